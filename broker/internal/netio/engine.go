@@ -59,6 +59,8 @@ type pollable interface {
 	// notify makes the loop call Conn.ready. If the loop does not watch the socket yet, it does so
 	// when watch is called.
 	notify()
+	// start runs a job in one of the loop's workers.
+	start(j job)
 }
 
 // SetWriteTimeout sets how long a client may take to accept one piece of the output, which is 64

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 	"unsafe"
+
+	"github.com/uniomq/unio/internal/lib/stack"
 )
 
 // loops are the event loops of an Engine. Each loop is one goroutine that reads many sockets. It
@@ -49,6 +51,7 @@ func (e *Engine) Close() {
 	for _, l := range e.loops.all {
 		_ = l.file.Close()
 		l.running.Wait()
+		l.workers.Close()
 		l.mu.Lock()
 		_, l.bell = sysClose(l.bell), -1
 		l.mu.Unlock()
@@ -108,6 +111,7 @@ type loop struct {
 	file    *os.File // keeps the descriptor in Go's poller
 	epfd    int
 	running sync.WaitGroup
+	workers stack.Workers[job]
 
 	mu       sync.Mutex
 	sockets  []*socket // the registered sockets, by descriptor
@@ -201,14 +205,14 @@ func epollWait(fd uintptr, events []syscall.EpollEvent) int {
 	return int(n)
 }
 
-// find returns the socket with a descriptor, or nil if it is not registered.
+// find returns the socket that must handle an event for a descriptor, or nil if there is none.
 func (l *loop) find(fd int32) *socket {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if int(fd) >= len(l.sockets) { // fd is the bell
 		return nil
 	}
-	return l.sockets[fd]
+	return l.recipient(fd)
 }
 
 // notify makes the loop call ready for the connection of s, if the loop watches s.
@@ -259,8 +263,7 @@ func (l *loop) register(s *socket, what uint32, watched bool) error {
 		return err
 	}
 	l.sockets[fd], s.watched = s, watched
-	// notify may have been called before, and did nothing; and a layer may hold input
-	if c := s.conn(); watched && (c.EndRequested() || c.link != nil && !isDrained(c.link.Conn)) {
+	if watched && s.conn().needsTurn() {
 		l.addNotified(s)
 	}
 	return nil

@@ -10,4 +10,5 @@ const (
 	sysRECVFROM    = syscall.SYS_RECVFROM
 	sysSENDTO      = syscall.SYS_SENDTO
 	sysSETSOCKOPT  = syscall.SYS_SETSOCKOPT
+	sysSHUTDOWN    = syscall.SYS_SHUTDOWN
 )

@@ -7,4 +7,5 @@ const (
 	sysRECVFROM    = 371
 	sysSENDTO      = 369
 	sysSETSOCKOPT  = 366
+	sysSHUTDOWN    = 373
 )

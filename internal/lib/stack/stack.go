@@ -1,4 +1,4 @@
-// Package stack sizes the stack of a short-lived goroutine.
+// Package stack saves short-lived goroutines the growth of their stacks.
 package stack
 
 // Grow gives a new goroutine a stack of 8 KiB. Otherwise the stack grows in several steps, deep in
