@@ -94,6 +94,10 @@ const commandCost = 256
 
 // chargeCommit counts a transaction of the reader until the store has finished it.
 func (c chargedConn) chargeCommit(bt *batch, cm *commit) {
+	if cm.tx.Deferrable {
+		bt.useRoom(c.conn) // A charge would last while the store defers, and hold up the client.
+		return
+	}
 	bytes := bt.grown + commandCost*int64(len(cm.tx.Commands))
 	for i := range cm.tx.Commands {
 		if cmd := &cm.tx.Commands[i]; cmd.Op == store.Enqueue {

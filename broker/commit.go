@@ -99,15 +99,16 @@ func (bt *batch) settleUp(c *conn) {
 	if c != nil && c.extra != nil {
 		cm.term = c.extra.term
 	}
-	if c != nil && c.Meter != nil {
-		chargedConn{c}.chargeCommit(bt, cm)
-	}
 	if len(bt.journeys) > 0 {
 		bt.storing(cm)
 	}
 	// If no client caused the transaction (c is nil), no client would repeat it after a crash.
 	cm.tx.Wait = len(bt.acks) > 0 || c == nil && !cm.onlySent()
 	cm.tx.Patient = cm.forLogs == len(cm.tx.Commands)
+	cm.tx.Deferrable = !cm.tx.Wait && !routes && cm.onlySettles()
+	if c != nil && c.Meter != nil {
+		chargedConn{c}.chargeCommit(bt, cm)
+	}
 	if len(bt.acks) > 0 {
 		cm.c, cm.owed = c, bt.owed
 		cm.acks = append(cm.acks, bt.acks...)
@@ -119,8 +120,8 @@ func (bt *batch) settleUp(c *conn) {
 		c.addPending(cm)
 		c.Unlock()
 	}
-	// A cluster holds back what nobody waits for, which is no latency.
-	holds := !cm.tx.Wait && bt.b.mode.sharesStore()
+	// A store holds back what nobody waits for, which is no latency.
+	holds := cm.tx.Deferrable || !cm.tx.Wait && bt.b.mode.sharesStore()
 	if holds && len(cm.journeys) > 0 {
 		cm.tx.Wait = true
 	}
@@ -146,6 +147,23 @@ func (cm *commit) onlySent() bool {
 		}
 	}
 	return cm.then == nil && cm.arrival == nil
+}
+
+// maxDeferrable is how many commands a transaction may have that the store defers.
+const maxDeferrable = 16
+
+// onlySettles reports whether a commit does no more than note that a few deliveries were sent or
+// settled, and nobody waits for its end.
+func (cm *commit) onlySettles() bool {
+	if n := len(cm.tx.Commands); n == 0 || n > maxDeferrable {
+		return false
+	}
+	for i := range cm.tx.Commands {
+		if op := cm.tx.Commands[i].Op; op != store.SetSent && op != store.Settle {
+			return false
+		}
+	}
+	return cm.then == nil && cm.arrival == nil && len(cm.journeys) == 0
 }
 
 // release sends acknowledgements that do not depend on a transaction. They still wait for the

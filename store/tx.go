@@ -106,6 +106,10 @@ type Tx struct {
 	// Patient lets a store sync a transaction without Wait some seconds later than others, so that
 	// a trickle of them does not wear out a flash disk.
 	Patient bool
+	// Deferrable lets a store keep a transaction without Wait until it has other work, but at most
+	// for about a second. Done is called that much later. It is for transactions that have only
+	// SetSent and Settle.
+	Deferrable bool
 	// Done is called once for each Commit, without locks held.
 	Done func(error)
 	// Applied may be nil. A replicated store calls it before Done with the commands of each shard
@@ -116,11 +120,12 @@ type Tx struct {
 	Owners []any
 }
 
-// Reset removes the commands and all references in them, and clears Wait, Patient and Applied.
+// Reset removes the commands and all references in them, and clears Wait, Patient, Deferrable
+// and Applied.
 func (tx *Tx) Reset() {
 	clear(tx.Commands)
 	tx.Commands, tx.Wait, tx.Applied = tx.Commands[:0], false, nil
-	tx.Patient = false
+	tx.Patient, tx.Deferrable = false, false
 	clear(tx.Owners)
 	tx.Owners = tx.Owners[:0]
 }

@@ -70,6 +70,9 @@ func (g *group) detached(sess *session) {
 
 // Commit implements store.Store.
 func (s *Store) Commit(tx *store.Tx) {
+	if s.deferTx(tx) {
+		return
+	}
 	if !s.work.Put(work{tx: tx}) {
 		tx.Done(store.ErrClosed)
 	}

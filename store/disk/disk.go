@@ -12,9 +12,10 @@
 // commit).
 //
 // SetSent, Settle and ClearWill do not ask for a sync. If they are lost, a message is sent once
-// more, with DUP. The log is sequential, so only commands at its end can be lost. A transaction
-// that need not survive (store.Tx.Wait) does not ask for a sync either. All of these are synced
-// within a second, or within patientSeconds if they are store.Tx.Patient.
+// more, with DUP. They need not even wake the committer (deferred.go). The log is sequential, so
+// only commands at its end can be lost. A transaction that need not survive (store.Tx.Wait) does
+// not ask for a sync either. All of these are synced within a second, or within patientSeconds if
+// they are store.Tx.Patient.
 //
 // # What is in memory
 //

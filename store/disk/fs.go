@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/spool"
 )
 
 // syncFS counts the syncs of the log. If the options say so, it delays them until the next
@@ -33,7 +34,8 @@ func (fs *syncFS) wrap(name string, f vfs.File, err error) (vfs.File, error) {
 	if err != nil || !isLog(name) {
 		return f, err
 	}
-	return &logFile{File: f, fs: fs}, nil
+	spooled, _ := f.(*spool.Log)
+	return &logFile{File: f, spooled: spooled, fs: fs}, nil
 }
 
 // Create implements vfs.FS.
@@ -56,8 +58,9 @@ func (fs *syncFS) Unwrap() vfs.FS { return fs.FS }
 // logFile is a file of the log.
 type logFile struct {
 	vfs.File
-	fs     *syncFS
-	synced bool // only one goroutine syncs
+	spooled *spool.Log // the same file; nil: it is not spooled, and then no sync is delayed
+	fs      *syncFS
+	synced  bool // only one goroutine syncs
 }
 
 // Sync implements vfs.File.
@@ -67,11 +70,12 @@ func (f *logFile) Sync() error { return f.sync(f.File.Sync) }
 func (f *logFile) SyncData() error { return f.sync(f.File.SyncData) }
 
 func (f *logFile) sync(now func() error) error {
-	if f.fs.now || !f.synced { // after its first sync, the loss of the file can be noticed
+	if f.fs.now || f.spooled == nil || !f.synced { // after its first sync, the loss of the file can be noticed
 		f.synced = true
 		f.fs.syncs.Add(1)
 		return now()
 	}
+	f.spooled.Flush()
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	if f.fs.late == nil {
@@ -109,7 +113,7 @@ func (fs *syncFS) syncLate() error {
 	defer fs.mu.Unlock() // so that no file is closed meanwhile
 	for f := range fs.late {
 		fs.syncs.Add(1)
-		if err := f.File.SyncData(); err != nil {
+		if err := f.spooled.SyncFlushed(); err != nil {
 			return err
 		}
 		delete(fs.late, f)
@@ -160,6 +164,7 @@ func (s *Store) watch() {
 			space.Reset(clock.UntilSecond())
 			s.checkSpace()
 			flushed = s.reclaim(flushed)
+			s.syncDeferred()
 			if !s.spool.Behind() && s.takeDueSync() && s.failed() == nil {
 				// so that unsynced data also reaches the disk soon
 				s.fail(s.db.LogData(nil, pebble.Sync))

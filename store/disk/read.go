@@ -92,6 +92,9 @@ func waiting(sent, last progress) store.Waiting {
 func (s *Store) Peek(
 	ref store.Ref, after uint64, dst []store.Delivery,
 ) ([]store.Delivery, error) {
+	if err := s.applyDeferredOf(ref); err != nil {
+		return dst, err
+	}
 	if err := s.refresh(ref.Shard()); err != nil {
 		return dst, err
 	}

@@ -15,7 +15,8 @@ type window struct {
 	ref store.Ref
 
 	mu         sync.Mutex // guards the rest
-	sent       progress   // as in queue; only the committer changes it
+	sent       progress   // as in queue, which deferred transactions reach later
+	deferred   bool       // see takeDeferred
 	uncertain  uint64     // as in session
 	attached   bool       // a connection has the session
 	owner      any

@@ -2,12 +2,15 @@ package integrity
 
 import (
 	"bytes"
+	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"io/fs"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -28,7 +31,8 @@ const (
 
 	headLine   = "unio progress %d\n"
 	extentLine = "%s %d %08x\n"
-	sumLine    = "crc32c %08x\n"
+	sumPrefix  = "crc32c "
+	sumLine    = sumPrefix + "%08x\n"
 )
 
 // errUnreadable means that PROGRESS is damaged. A power cut can do that, and no data is lost by it.
@@ -45,17 +49,30 @@ func indexOf(extents []extent, name string) int {
 	return slices.IndexFunc(extents, func(e extent) bool { return e.name == name })
 }
 
-// appendProgress appends the content of PROGRESS to an empty buffer.
+// appendProgress appends the content of PROGRESS to an empty buffer. It runs for each sync, which
+// is too often for package fmt.
 func appendProgress(b []byte, extents []extent) []byte {
-	b = fmt.Appendf(b, headLine, progressVersion)
+	b = append(b, progressHead...)
 	for _, e := range extents[:min(len(extents), maxExtents)] {
-		b = fmt.Appendf(b, extentLine, e.name, e.size, e.sum)
+		b = append(append(b, e.name...), ' ')
+		b = append(strconv.AppendInt(b, e.size, 10), ' ')
+		b = appendSum(b, e.sum)
 	}
-	b = fmt.Appendf(b, sumLine, crc32.Checksum(b, castagnoli))
-	for len(b) < progressSize {
-		b = append(b, '\n')
-	}
-	return b
+	sum := crc32.Checksum(b, castagnoli)
+	b = appendSum(append(b, sumPrefix...), sum)
+	return append(b, lineBreaks[min(len(b), progressSize):]...)
+}
+
+var (
+	progressHead = fmt.Sprintf(headLine, progressVersion)
+	lineBreaks   = strings.Repeat("\n", progressSize)
+)
+
+// appendSum ends a line with a checksum.
+func appendSum(b []byte, sum uint32) []byte {
+	var raw [4]byte
+	binary.BigEndian.PutUint32(raw[:], sum)
+	return append(hex.AppendEncode(b, raw[:]), '\n')
 }
 
 func parseProgress(p []byte) (extents []extent, err error) {

@@ -3,12 +3,13 @@ package integrity
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"log/slog"
 	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/uniomq/unio/internal/lib/appender"
 )
 
 // Tracker is a file system that rewrites PROGRESS after each sync of the manifest or a log. So
@@ -21,6 +22,8 @@ type Tracker struct {
 	dir    string
 	log    *slog.Logger
 	warned sync.Once
+	// appender is nil if the system has none, or if the files are not those of the system.
+	appender *appender.Appender
 
 	mu      sync.Mutex
 	file    vfs.File // nil: it is not open
@@ -55,6 +58,9 @@ func Track(fsys vfs.FS, dir string, f *Folder, log *slog.Logger) (_ *Tracker, er
 		t.extents = append(t.extents, f.former...) // for the next start, if this one ends early
 		t.note(t.extents[0])
 	}
+	if fsys == vfs.Default {
+		t.appender, _ = appender.New() // Without one, the logs only cost more CPU time.
+	}
 	return t, nil
 }
 
@@ -69,6 +75,9 @@ func Renew(dir string) error {
 
 // Close syncs and closes PROGRESS.
 func (t *Tracker) Close() {
+	if t.appender != nil {
+		t.appender.Close()
+	}
 	t.mu.Lock()
 	f := t.file
 	t.file = nil
@@ -174,16 +183,20 @@ type trackedFile struct {
 
 // Write implements vfs.File.
 func (f *trackedFile) Write(p []byte) (int, error) {
-	before := f.written.sum                    // only the writer changes it
-	sum := crc32.Update(before, castagnoli, p) // Write may change p
+	before := f.written     // Only the writer changes it.
+	after := before.with(p) // Write may change p.
 	n, err := f.File.Write(p)
 	if n < len(p) {
-		sum = crc32.Update(before, castagnoli, p[:n])
+		after = before.with(p[:n])
 	}
+	f.setWritten(after)
+	return n, err
+}
+
+func (f *trackedFile) setWritten(e extent) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.written.size, f.written.sum = f.written.size+int64(n), sum
-	return n, err
+	f.written = e
 }
 
 // Sync implements vfs.File.

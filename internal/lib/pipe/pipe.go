@@ -5,10 +5,11 @@ import "sync"
 
 // Pipe is a queue without a limit, so Put never waits. Call Init first.
 type Pipe[T any] struct {
-	mu     sync.Mutex
-	more   sync.Cond
-	items  []T
-	closed bool
+	mu       sync.Mutex
+	more     sync.Cond
+	items    []T
+	deferred int // This many of the items are no reason for Take to return.
+	closed   bool
 }
 
 // Init makes the pipe ready for use.
@@ -22,10 +23,31 @@ func (p *Pipe[T]) Put(v T) bool {
 		return false
 	}
 	p.items = append(p.items, v)
-	if len(p.items) == 1 {
+	if len(p.items) == p.deferred+1 {
 		p.more.Signal()
 	}
 	return true
+}
+
+// Defer appends an item that Take returns only together with one of Put, or after Close. It does
+// nothing and returns false if the pipe is closed, or already has limit such items. It must not be
+// used together with One.
+func (p *Pipe[T]) Defer(v T, limit int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed || p.deferred >= limit {
+		return false
+	}
+	p.items = append(p.items, v)
+	p.deferred++
+	return true
+}
+
+// HasDeferred reports whether the pipe has items of Defer.
+func (p *Pipe[T]) HasDeferred() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.deferred > 0
 }
 
 // Take waits until there are items and returns all of them. The pipe then uses the memory of buf
@@ -33,12 +55,12 @@ func (p *Pipe[T]) Put(v T) bool {
 func (p *Pipe[T]) Take(buf []T) []T {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for len(p.items) == 0 && !p.closed {
+	for len(p.items) == p.deferred && !p.closed {
 		p.more.Wait()
 	}
 	items := p.items
 	clear(buf)
-	p.items = buf[:0]
+	p.items, p.deferred = buf[:0], 0
 	return items
 }
 

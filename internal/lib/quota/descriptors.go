@@ -63,7 +63,7 @@ func SpareBeside(nc net.Conn) error {
 // Connections returns about how many clients fit beside the descriptors that are open, and those
 // that the event loops and so many Pebble databases will open. Each open table takes one more.
 func (d Descriptors) Connections(databases int) int {
-	const perDatabase, perLoop, mostCounted = 10, 2, 4096
+	const perDatabase, perLoop, mostCounted = 12, 2, 4096
 	shared := int(d) - d.Reserved()
 	own := countOpen(min(shared, mostCounted)) + perDatabase*databases
 	if runtime.GOOS == "linux" {

@@ -38,11 +38,15 @@ func (f *file) Write(p []byte) (int, error) {
 					return err
 				}
 			}
+			pads := f.identity != nil && f.needsPadding(len(rest))
 			n, err := f.disk().Write(rest)
 			f.written.Add(int64(n))
 			if err == nil && isLog(f.name) {
 				f.extend()
-				f.pad(rest)
+				if pads {
+					f.pad()
+				}
+				f.noteWrite(rest)
 			}
 			rest = rest[n:]
 			return err

@@ -77,6 +77,9 @@ func (s *FS) openToWrite(name string, open func() (vfs.File, error)) (vfs.File, 
 		}
 		return nil
 	}})
+	if isLog(name) {
+		return newLog(f), nil
+	}
 	return f, nil
 }
 

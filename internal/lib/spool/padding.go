@@ -28,24 +28,31 @@ type padding struct {
 	mark  atomic.Int64 // while zeros follow: the end of the last byte that is not zero; else 0
 }
 
-// pad follows the write of p to a log.
-func (f *file) pad(p []byte) {
-	if f.identity == nil {
-		return
+// needsPadding reports whether zeros must follow the next write to a log, which has n bytes.
+func (f *file) needsPadding(n int) bool {
+	z := &f.padding
+	return n < pageSize && z.small+1 >= padAfter &&
+		f.written.Load()+int64(n) > max(z.end, f.identity.Size())
+}
+
+// pad writes zeros from the end of a log up to the next multiple of padTo.
+func (f *file) pad() {
+	z := &f.padding
+	// Page by page: after one large write Linux would cache, and write back, larger units.
+	zeros := make([]byte, pageSize)
+	for z.end = f.written.Load(); z.end%padTo != 0; {
+		n, err := f.disk().WriteAt(zeros[z.end%pageSize:], z.end)
+		if z.end += int64(n); err != nil {
+			break // the log is whole without them, and its next write or sync meets the cause
+		}
 	}
+}
+
+// noteWrite follows the write of p to a log, and its padding.
+func (f *file) noteWrite(p []byte) {
 	z, written := &f.padding, f.written.Load()
 	if z.small = min(z.small+1, padAfter); len(p) >= pageSize {
 		z.small = 0
-	}
-	if z.small == padAfter && written > max(z.end, f.identity.Size()) {
-		// Page by page: after one large write Linux would cache, and write back, larger units.
-		zeros := make([]byte, pageSize)
-		for z.end = written; z.end%padTo != 0; {
-			n, err := f.disk().WriteAt(zeros[z.end%pageSize:], z.end)
-			if z.end += int64(n); err != nil {
-				break // the log is whole without them, and its next write or sync meets the cause
-			}
-		}
 	}
 	if written >= z.end {
 		z.mark.Store(0)
