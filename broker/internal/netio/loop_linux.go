@@ -161,11 +161,27 @@ func (l *loop) run(r Round) {
 	t := &turn{round: r, buffer: make([]byte, ReadSize)}
 	_ = raw.Read(func(fd uintptr) bool {
 		// Go's poller wakes the loop for each new event, but not for what a round has left.
-		for l.serve(t, events[:epollWait(fd, events)]) {
-			runtime.Gosched()
+		if l.serve(t, events[:epollWait(fd, events)]) {
+			l.serveRest(t, fd, events)
 		}
 		return false
 	})
+}
+
+// pollEvery is how long a busy loop runs before it lets Go's poller wake other goroutines. The
+// scheduler asks the poller only when no goroutine can run, or else every 10 ms at best.
+const pollEvery = time.Millisecond
+
+// serveRest runs more rounds until nothing is left to read, or until it is the turn of the poller.
+// Then it rings the bell, so that the loop continues afterwards.
+func (l *loop) serveRest(t *turn, fd uintptr, events []syscall.EpollEvent) {
+	for began := time.Now(); time.Since(began) < pollEvery; {
+		runtime.Gosched()
+		if !l.serve(t, events[:epollWait(fd, events)]) {
+			return
+		}
+	}
+	sysRing(l.bell)
 }
 
 // serve runs one round, and reports whether it has left something to read.
