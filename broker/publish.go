@@ -492,7 +492,10 @@ func (c *conn) handleDisconnect(frame []byte) error {
 	if err := p.Decode(c.version, frame); err != nil {
 		return err
 	}
-	c.reportReceived(&p)
+	if c.b.options.Load().watched {
+		reported := p // only this copy is allocated
+		c.reportReceived(&reported)
+	}
 	if !fromClient(p.Reason) {
 		// [MQTT-3.14.2-1]
 		return fmt.Errorf("DISCONNECT with the reason code 0x%02X: %w", byte(p.Reason),
