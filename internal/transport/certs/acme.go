@@ -4,9 +4,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"net/http"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
@@ -62,8 +66,35 @@ func newACME(o *ACME) (*acmeManager, error) {
 		Cache:      autocert.DirCache(o.CacheDir),
 		HostPolicy: autocert.HostWhitelist(o.Domains...),
 		Email:      o.Email,
-		Client:     &acme.Client{DirectoryURL: directoryURL(o), UserAgent: "unio"},
+		Client: &acme.Client{
+			DirectoryURL: directoryURL(o), UserAgent: "unio", RetryBackoff: retryDelay,
+		},
 	}}, nil
+}
+
+// Limits of retryDelay.
+const (
+	quickRetries  = 10
+	quickDelay    = 10 * time.Millisecond
+	maxRetryDelay = 10 * time.Second
+)
+
+// retryDelay implements acme.Client.RetryBackoff. The client repeats a request with the status 400
+// only if the authority has rejected its nonce. That is routine, and calls for an immediate retry
+// (RFC 8555, 6.5). The default would wait for seconds, while a client's handshake runs out of time.
+// Other failures get Retry-After or an exponential delay, and up to a second of jitter.
+func retryDelay(attempt int, _ *http.Request, answer *http.Response) time.Duration {
+	if answer.StatusCode == http.StatusBadRequest && attempt <= quickRetries {
+		return quickDelay
+	}
+	delay := min(time.Second<<min(max(attempt-1, 0), 4), maxRetryDelay)
+	asked := answer.Header.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(asked, 10, 31); err == nil {
+		delay = time.Duration(seconds) * time.Second
+	} else if at, err := http.ParseTime(asked); err == nil {
+		delay = time.Until(at)
+	}
+	return max(delay, quickDelay) + rand.N(time.Second)
 }
 
 func directoryURL(o *ACME) string {

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -39,6 +40,8 @@ type acmeServer struct {
 	proven bool
 	leaf   []byte
 	orders int
+	// badNonces is the number of signed requests that are still to be rejected.
+	badNonces int
 }
 
 const challengeToken = "token"
@@ -85,6 +88,12 @@ func newACMEServer(t *testing.T) *acmeServer {
 	a.http = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
+		if r.Method == http.MethodPost && a.badNonces > 0 {
+			a.badNonces--
+			a.answer(w, http.StatusBadRequest,
+				map[string]string{"type": "urn:ietf:params:acme:error:badNonce"})
+			return
+		}
 		mux.ServeHTTP(w, r)
 	}))
 	t.Cleanup(a.http.Close)
@@ -229,6 +238,48 @@ func serve(t *testing.T, s *Source) (address string) {
 		wg.Wait()
 	})
 	return l.Addr().String()
+}
+
+// With growing delays, these rejections would take longer than the handshake may.
+func TestACMERepeatsARequestWithABadNonceAtOnce(t *testing.T) {
+	t.Parallel()
+	a := newACMEServer(t)
+	a.badNonces = quickRetries
+	s, err := Open(t.Context(), Options{ACME: &ACME{
+		Domains: []string{domain}, CacheDir: t.TempDir(), DirectoryURL: a.http.URL + "/directory",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.target = serve(t, s)
+	c, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", a.target,
+		&tls.Config{ServerName: domain, InsecureSkipVerify: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Close()
+}
+
+func TestACMEWaitsAfterOtherFailures(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		attempt, status int
+		retryAfter      string
+		want            time.Duration
+	}{
+		{1, http.StatusServiceUnavailable, "", time.Second},
+		{3, http.StatusServiceUnavailable, "soon", 4 * time.Second},
+		{1, http.StatusTooManyRequests, "30", 30 * time.Second},
+		{1, http.StatusTooManyRequests, "Mon, 01 Jan 2001 00:00:00 GMT", quickDelay},
+		{quickRetries + 1, http.StatusBadRequest, "", maxRetryDelay},
+	} {
+		answer := &http.Response{
+			StatusCode: c.status, Header: http.Header{"Retry-After": {c.retryAfter}},
+		}
+		if got := retryDelay(c.attempt, nil, answer); got < c.want || got >= c.want+time.Second {
+			t.Errorf("%+v: the delay is %v", c, got)
+		}
+	}
 }
 
 func TestACMEObtainsACertificate(t *testing.T) {
