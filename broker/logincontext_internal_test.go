@@ -1,0 +1,60 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func newLoginContext(parent context.Context) *loginContext {
+	c := &conn{b: &Broker{ctx: parent}}
+	return &loginContext{parent: connContext{c}, deadline: time.Now().Add(time.Minute)}
+}
+
+func TestALoginContextEndsLikeOneWithADeadline(t *testing.T) {
+	t.Parallel()
+	endings := []struct {
+		name string
+		end  func(x *loginContext, shutDown func())
+		want error
+	}{
+		{"deadline", func(*loginContext, func()) { <-time.After(time.Hour) }, context.DeadlineExceeded},
+		{"shutdown", func(_ *loginContext, shutDown func()) { shutDown() }, context.Canceled},
+		{"end", func(x *loginContext, _ func()) { x.end() }, context.Canceled},
+	}
+	for _, ending := range endings {
+		synctest.Test(t, func(t *testing.T) {
+			for _, waitedFor := range []bool{false, true} {
+				parent, shutDown := context.WithCancel(t.Context())
+				x := newLoginContext(parent)
+				ctx, cancel := context.Context(x), func() {}
+				if waitedFor {
+					ctx, cancel = context.WithCancel(x)
+				}
+				if ctx.Err() != nil || ctx.Value(connKey{}) != x.parent.c {
+					t.Errorf("%s: the context has ended early, or lacks its connection", ending.name)
+				}
+				ending.end(x, shutDown)
+				if err := ctx.Err(); !errors.Is(err, ending.want) {
+					t.Errorf("%s: got %v, want %v", ending.name, err, ending.want)
+				}
+				<-ctx.Done()
+				cancel()
+				shutDown()
+			}
+		})
+	}
+}
+
+func TestALoginThatDoesNotWaitStartsNoTimer(t *testing.T) {
+	t.Parallel()
+	x := newLoginContext(t.Context())
+	_, _ = x.Deadline()
+	_, _ = x.Err(), x.Value(connKey{})
+	x.end()
+	if x.timed != nil {
+		t.Error("the context has a timer")
+	}
+}
