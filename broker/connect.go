@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -40,8 +41,9 @@ var (
 	errDisconnects = errors.New("client disconnected during authentication")
 	errVersion     = fmt.Errorf("a version that the listener does not accept: %w",
 		mqtt.UnsupportedProtocolVersion)
-	errNulInID = fmt.Errorf("a client id with NUL: %w", mqtt.ClientIdentifierNotValid)
-	errNoAuth  = fmt.Errorf("no authentication method is known: %w", mqtt.BadAuthenticationMethod)
+	errLeftEarly = fmt.Errorf("closed while it waited for its turn: %w", io.EOF)
+	errNulInID   = fmt.Errorf("a client id with NUL: %w", mqtt.ClientIdentifierNotValid)
+	errNoAuth    = fmt.Errorf("no authentication method is known: %w", mqtt.BadAuthenticationMethod)
 )
 
 // Begin implements netio.Owner. It runs the handshake, until CONNACK with success or an error. Then
@@ -65,17 +67,28 @@ func (c *conn) handshake() (rest []byte, err error) {
 	defer c.contain(&err, nil)
 	g := &handshakeShare{c: c}
 	defer g.over()
+	delay := c.Delay()
 	c.holdLogin()
 	judged := c.b.rechecks.Load()
 	timeout := c.b.options.Load().ConnectTimeout
-	deadline := c.seenAt().Add(timeout)
+	// A handshake that ran out of time because its turn came late would be computed in vain.
+	deadline := c.seenAt().Add(timeout + delay)
 	if err := c.Net().SetDeadline(deadline); err != nil {
 		return nil, err
 	}
-	if err = c.open(deadline, g); err == nil {
+	if delay > longWait && c.HungUp() {
+		// The client or ConnectTimeout has closed the connection, but its first bytes can be read.
+		err = handshakeError{errLeftEarly}
+	} else {
+		err = c.open(deadline, g)
+	}
+	if err == nil {
 		rest, err = c.connect(deadline, judged, g)
 	}
 	if cause := c.closeCause(); err != nil && errors.Is(cause, os.ErrDeadlineExceeded) {
+		if errors.As(err, &handshakeError{}) {
+			cause = handshakeError{cause}
+		}
 		err = cause
 	}
 	if err != nil && RefuseCauseOf(err) == RefuseTimeout {

@@ -120,7 +120,13 @@ type link struct {
 	sock  io.Writer       // for layer
 
 	stream Stream // see UseStream
+	// queued is when the first bytes for the layer's handshake arrived, since epoch. It is 0 if no
+	// event loop has waited for them.
+	queued time.Duration
 }
+
+// epoch makes an instant fit into a Duration.
+var epoch = time.Now()
 
 // ErrRestRead is the cause of the end after [Conn.ReadRest]: the data that had arrived was handled.
 var ErrRestRead = errors.New("the connection was heard out")
@@ -137,9 +143,14 @@ func (c *Conn) Init(e *Engine, nc net.Conn, o Owner) {
 
 // Start starts to read. If an event loop can watch the socket, and no layer may have read from it,
 // the owner's Begin runs when the first bytes have arrived. Otherwise it runs at once.
+//
+// If the handshake of a layer is still to come, Begin also waits for its turn, see Delay.
 func (c *Conn) Start() {
-	if c.socket != nil && (c.link == nil || isDrained(c.link.Conn)) {
-		c.Settle(true)
+	settled := c.link == nil || isDrained(c.link.Conn)
+	if c.socket != nil && (settled || isUnread(c.link.Conn)) {
+		if settled {
+			c.Settle(true)
+		}
 		c.event = firstBytes
 		if c.socket.await() == nil {
 			return
@@ -147,6 +158,15 @@ func (c *Conn) Start() {
 		c.event = received
 	}
 	go c.begin()
+}
+
+// Delay returns how long ago the first bytes for the handshake of a layer arrived, or 0 if that is
+// unknown. Begin may call it first, to learn how long it has waited for its turn.
+func (c *Conn) Delay() time.Duration {
+	if c.link == nil || c.link.queued == 0 {
+		return 0
+	}
+	return time.Since(epoch) - c.link.queued
 }
 
 func (c *Conn) begin() {

@@ -27,6 +27,13 @@ func isDrained(layer any) bool {
 	return ok && d.Drained()
 }
 
+// isUnread reports whether a layer says that its handshake has not begun, and that the first bytes
+// for it must come from the socket.
+func isUnread(layer any) bool {
+	u, ok := layer.(interface{ Unread() bool })
+	return ok && u.Unread()
+}
+
 // socketReader reads a descriptor, which must stay open meanwhile.
 type socketReader struct{ fd uintptr }
 

@@ -62,7 +62,11 @@ func (c *Conn) ready(t *turn) (more bool) {
 	switch {
 	case c.event == firstBytes:
 		c.event = received
-		go c.begin()
+		paced := c.link != nil && c.link.layer == nil // the layer's handshake comes first
+		if paced {
+			c.link.queued = time.Since(epoch)
+		}
+		c.socket.start(job{conn: c, paced: paced})
 		return false
 	case c.event == leftover:
 		c.discardOnce()
@@ -130,7 +134,7 @@ func (c *Conn) readOnce(t *turn, size int) (work func() error, err error) {
 // not nil, ends the connection.
 func (c *Conn) leaveLoop(work func() error, err error) {
 	c.socket.unwatch()
-	go job{conn: c, work: work, cause: err}.Run()
+	c.socket.start(job{conn: c, work: work, cause: err})
 }
 
 // A job is something that an event loop leaves to a goroutine, because it may wait. Without work
@@ -139,6 +143,7 @@ type job struct {
 	conn  *Conn
 	work  func() error // from Owner.Received
 	cause error        // the connection must end
+	paced bool         // see stack.Workers.Pace
 }
 
 // Run implements stack.Job.

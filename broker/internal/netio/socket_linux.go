@@ -62,20 +62,29 @@ func (s *socket) SyscallConn() (syscall.RawConn, error) { return s.raw(), nil }
 
 func (s *socket) await() error {
 	s.interest = awaited // the loop does not know the socket yet
-	return s.loop.register(s, syscall.EPOLLIN|syscall.EPOLLRDHUP|syscall.EPOLLONESHOT, false)
+	return s.loop.register(s, syscall.EPOLLIN|syscall.EPOLLRDHUP, false)
 }
 
 func (s *socket) watch() error {
-	_, err := s.leavePoller()
+	emptied, err := s.leavePoller()
 	if err != nil {
 		return err
+	}
+	if s.loop.resume(s, emptied) {
+		return nil
 	}
 	return s.loop.register(s, syscall.EPOLLIN|syscall.EPOLLRDHUP, true)
 }
 
-func (s *socket) unwatch() { s.loop.remove(s) }
+func (s *socket) unwatch() { s.loop.pause(s) }
 
-func (s *socket) start(j job) { go j.Run() }
+func (s *socket) start(j job) {
+	if j.paced {
+		s.loop.workers.Pace(j)
+	} else {
+		s.loop.workers.Start(j)
+	}
+}
 
 func (s *socket) notify() { s.loop.notify(s) }
 
@@ -141,7 +150,7 @@ func (w *socketWriter) farewell(layer Layered) {
 	layer.TryClose((*corkedWriter)(w))
 	// Close alone would discard the held bytes if the client's last ones are unread.
 	_ = (*socket)(w).use(func(fd uintptr) bool {
-		CloseWrite(fd)
+		_, _, _ = syscall.RawSyscall(sysSHUTDOWN, fd, syscall.SHUT_WR, 0)
 		return true
 	})
 }

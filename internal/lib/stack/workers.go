@@ -1,6 +1,9 @@
 package stack
 
-import "sync"
+import (
+	"runtime"
+	"sync"
+)
 
 // A Job is something that [Workers] run.
 type Job interface{ Run() }
@@ -11,12 +14,13 @@ type Job interface{ Run() }
 type Workers[J Job] struct {
 	running sync.WaitGroup
 
-	mu    sync.Mutex // guards the fields below
-	queue []J        // the jobs from index next on wait for a worker
-	next  int
-	// summoned is true while a worker has been woken or started, and has not looked at the queue
-	// yet. It is always true while a job waits.
+	mu     sync.Mutex // guards the fields below
+	urgent queue[J]   // see Start
+	paced  queue[J]   // see Pace
+	// summoned is true while a worker has been woken or started, and has not looked at the queues
+	// yet.
 	summoned bool
+	yielding bool       // a worker lets other goroutines run, and then takes a paced job
 	idle     int        // the number of workers that wait for wake
 	wake     *sync.Cond // nil until the first worker is idle
 	closed   bool
@@ -29,13 +33,23 @@ const maxIdleWorkers = 2
 func (w *Workers[J]) Start(j J) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.queue = append(w.queue, j)
+	w.urgent.push(j)
 	w.summon()
 }
 
-// summon makes sure that a worker which runs no job will look at the queue. mu is held.
+// Pace is like Start, for a job that takes much processor time. Such jobs begin in their order, and
+// before each of them the goroutines that are ready to run get a turn. So a flood of them does not
+// hold up the work that has begun.
+func (w *Workers[J]) Pace(j J) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.paced.push(j)
+	w.summon()
+}
+
+// summon makes sure that a worker which runs no job will take the next one. mu is held.
 func (w *Workers[J]) summon() {
-	if w.summoned {
+	if w.summoned || !w.hasJob() {
 		return
 	}
 	w.summoned = true
@@ -47,14 +61,18 @@ func (w *Workers[J]) summon() {
 	w.wake.Signal()
 }
 
+// hasJob reports whether there is a job for one more worker. mu is held.
+func (w *Workers[J]) hasJob() bool { return !w.urgent.empty() || !w.paced.empty() && !w.yielding }
+
 // work is the goroutine of a worker.
 func (w *Workers[J]) work() {
 	Grow()
 	w.mu.Lock()
 	for {
 		w.summoned = false
-		for w.next < len(w.queue) {
+		for w.hasJob() {
 			j := w.take()
+			w.summon() // j may wait
 			w.mu.Unlock()
 			j.Run()
 			w.mu.Lock()
@@ -71,23 +89,20 @@ func (w *Workers[J]) work() {
 	w.mu.Unlock()
 }
 
-// take removes the oldest job from the queue. That job may wait, so take summons a worker for the
-// others. mu is held.
+// take removes the next job from its queue. mu is held, but take may release it for a while.
 func (w *Workers[J]) take() J {
-	j := w.queue[w.next]
-	w.next++
-	if 2*w.next >= len(w.queue) {
-		n := copy(w.queue, w.queue[w.next:])
-		clear(w.queue[n:])
-		w.queue, w.next = w.queue[:n], 0
+	if !w.urgent.empty() {
+		return w.urgent.pop()
 	}
-	if len(w.queue) > 0 {
-		w.summon()
-	}
-	return j
+	w.yielding = true
+	w.mu.Unlock()
+	runtime.Gosched()
+	w.mu.Lock()
+	w.yielding = false
+	return w.paced.pop()
 }
 
-// Close waits for the jobs, and ends the workers. Start must not be called during or after it.
+// Close waits for the jobs, and ends the workers. No job may be added during or after it.
 func (w *Workers[J]) Close() {
 	w.mu.Lock()
 	w.closed, w.idle = true, 0
@@ -96,4 +111,31 @@ func (w *Workers[J]) Close() {
 	}
 	w.mu.Unlock()
 	w.running.Wait()
+}
+
+// queue holds jobs in the order in which they came.
+type queue[J any] struct {
+	jobs []J
+	next int // index of the oldest job
+}
+
+// maxKeptJobs is the capacity above which an empty queue frees its memory.
+const maxKeptJobs = 256
+
+func (q *queue[J]) empty() bool { return len(q.jobs) == 0 }
+
+func (q *queue[J]) push(j J) { q.jobs = append(q.jobs, j) }
+
+func (q *queue[J]) pop() J {
+	j := q.jobs[q.next]
+	q.next++
+	if 2*q.next >= len(q.jobs) {
+		n := copy(q.jobs, q.jobs[q.next:])
+		clear(q.jobs[n:])
+		q.jobs, q.next = q.jobs[:n], 0
+	}
+	if q.empty() && cap(q.jobs) > maxKeptJobs {
+		q.jobs = nil
+	}
+	return j
 }

@@ -1,6 +1,7 @@
 package stack
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,11 +19,13 @@ func TestJobsThatWaitDoNotHoldUpOthers(t *testing.T) {
 		for range 3 { // the later rounds find idle workers
 			var begun atomic.Int32
 			release := make(chan struct{})
-			for range jobs {
-				w.Start(func() {
+			for range jobs / 2 {
+				job := func() {
 					begun.Add(1)
 					<-release
-				})
+				}
+				w.Start(job)
+				w.Pace(job)
 			}
 			synctest.Wait()
 			if n := begun.Load(); n != jobs {
@@ -50,5 +53,23 @@ func TestAJobAllocatesNothing(t *testing.T) {
 	})
 	if allocations != 0 {
 		t.Errorf("a job takes %v allocations", allocations)
+	}
+}
+
+func TestPacedJobsComeLastAndInOrder(t *testing.T) {
+	var w Workers[funcJob]
+	var order []string
+	named := func(name string) funcJob { return func() { order = append(order, name) } }
+	w.summoned = true // so that no worker begins
+	w.Pace(named("first paced"))
+	w.Pace(named("second paced"))
+	w.Start(named("urgent"))
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.hasJob() {
+		w.take().Run()
+	}
+	if want := []string{"urgent", "first paced", "second paced"}; !slices.Equal(order, want) {
+		t.Errorf("the order is %q, want %q", order, want)
 	}
 }

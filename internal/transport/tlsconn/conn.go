@@ -89,6 +89,13 @@ func (c *Conn) HandshakeContext(ctx context.Context) error {
 	return nil
 }
 
+// Unread reports whether nothing has been read from the socket yet, so that the caller can wait for
+// the socket before it begins the handshake. It must not be called during the handshake.
+func (c *Conn) Unread() bool {
+	_, layerBelow := c.link.Conn.(interface{ HandshakeContext(context.Context) error })
+	return !layerBelow && c.link.arrived == 0
+}
+
 // Meter sets a function that limits the memory for handshakes. f is called each time that more
 // bytes of the handshake have arrived. held is their total number; they stay in memory until the
 // handshake is over. If f returns an error, the handshake fails. Meter must be called before the
