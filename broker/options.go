@@ -126,7 +126,8 @@ type Limits struct {
 	// connections within a second from one address (IPv6: from one /64); more connections are
 	// closed; none
 	MaxConnectionRate int
-	// from accept to the end of authentication, including all handshakes; 10 s
+	// from accept to the end of authentication, including all handshakes, plus the time that a TLS
+	// handshake has waited for its turn; 10 s
 	ConnectTimeout time.Duration
 	WriteTimeout   time.Duration // until a client that reads nothing is disconnected; 20 s
 	RetainedSweep  time.Duration // between two searches for expired retained messages; none
