@@ -84,8 +84,9 @@ func TestGivenBrokersRunWhatTheirTemplatesSupport(t *testing.T) {
 		}
 		configs = append(configs, string(testenv.ReadFile(t, filepath.Join(at.Dir, confFile))))
 	}
-	if !strings.Contains(configs[1], "listener 1234") || !strings.HasPrefix(configs[0], configs[1]) {
-		t.Errorf("Unio's file is\n%s\nand Mosquitto's\n%s", configs[0], configs[1])
+	ours, theirs := configs[0], configs[1]
+	if !strings.Contains(theirs, "listener 1234") || !strings.HasPrefix(ours, theirs) {
+		t.Errorf("Unio's file is\n%s\nand Mosquitto's\n%s", ours, theirs)
 	}
 	if want := []string{program, "-p", "1234", "-ws"}; !slices.Equal(command, want) {
 		t.Errorf("%q, expected %q", command, want)
@@ -129,9 +130,10 @@ func TestAStoppedSeriesContinuesWithTheMissingRuns(t *testing.T) {
 		}
 		return reportOf(bench.Phase{BrokerMicrosEach: float64(runs)}), nil
 	}
+	metrics := []metric{perMessage}
 	all := []scenario{
-		{name: "short", run: count, metrics: []metric{perMessage}},
-		{name: "long", run: count, metrics: []metric{perMessage}, repeat: longRounds, needs: withTLS},
+		{name: "short", run: count, metrics: metrics},
+		{name: "long", run: count, metrics: metrics, repeat: longRounds, needs: withTLS},
 	}
 	l := fakeLab(t, dir)
 	if err := l.measureAll(ctx, all, l.peers); !errors.Is(err, context.Canceled) {
@@ -152,7 +154,8 @@ func TestAStoppedSeriesContinuesWithTheMissingRuns(t *testing.T) {
 		if err := l.measureAll(t.Context(), all, l.peers); err != nil {
 			t.Fatal(err)
 		}
-		if long, _ := l.value(&all[1], l.peers[0], perMessage); runs != step.runs || long != step.long {
+		long, _ := l.value(&all[1], l.peers[0], perMessage)
+		if runs != step.runs || long != step.long {
 			t.Errorf("%d runs and a median of %v, expected %+v", runs, long, step)
 		}
 	}
@@ -160,7 +163,8 @@ func TestAStoppedSeriesContinuesWithTheMissingRuns(t *testing.T) {
 		"-quick=false":        {Began: time.Now(), Quick: true},
 		"more than a day old": {Began: time.Now().Add(25 * time.Hour)},
 	} {
-		if _, err := openResults(dir, now, nil); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := openResults(dir, now, nil)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, expected %q", err, want)
 		}
 	}

@@ -116,7 +116,8 @@ func (s *settings) complete(arguments []string) error {
 	case s.again != "" && s.resultsDir == "":
 		return errors.New("-again needs -results: the folder with the earlier runs")
 	case s.before != "" && (s.all || s.resultsDir != "" || len(s.given) > 0):
-		return errors.New("-before compares two builds of Unio: leave out -all, -results and -broker")
+		return errors.New("-before compares two builds of Unio: " +
+			"leave out -all, -results and -broker")
 	}
 	if s.quick && s.before == "" {
 		s.rounds = 1

@@ -143,14 +143,14 @@ func figure(v float64) string {
 const marker = "<!-- make compare writes the rest of this page -->\n"
 
 const methodText = "\n## Method\n\n`make compare` starts each broker anew for each run of [unio " +
-	"bench](../bench.md). Figures are\nmedians, and lower is better. The last column is the best " +
-	"other broker's figure divided by Unio's.\nA dash is a [failed run](#failed-runs), one too " +
-	"short to measure, or one that the broker's configuration\ndoes not support. A run fails if a message is lost, reordered, or duplicated at QoS 0 or 2.\n" +
-	"TLS is 1.3 with a " +
-	"P-256 key; the load generator offers X25519MLKEM768. Memory is from\none run, of all brokers " +
-	"at the same time. A flooding publisher shares the load's core, with `SCHED_IDLE`.\nThe row " +
-	"of `unio pub` compares it with the installed `mosquitto_pub`; both publish to Unio. The long " +
-	"loads\nare the reconnect storm and the cases of the Open MQTT Benchmark Suite.\n\n"
+	"bench](../bench.md). Figures are medians, and\nlower is better. The last column is the best " +
+	"other broker's figure divided by Unio's. A dash is a [failed\nrun](#failed-runs), one too " +
+	"short to measure, or one that the broker's configuration does not support. A run\nfails if " +
+	"a message is lost, reordered, or duplicated at QoS 0 or 2. TLS is 1.3 with a P-256 key; the " +
+	"load\ngenerator offers X25519MLKEM768. Memory is from one run, of all brokers at the same " +
+	"time. A flooding publisher\nshares the load's core, with `SCHED_IDLE`. The row of `unio " +
+	"pub` compares it with the installed\n`mosquitto_pub`; both publish to Unio. The long loads " +
+	"are the reconnect storm and the cases of the Open MQTT\nBenchmark Suite.\n\n"
 
 const fleetText = "\n## Fleet load\n\nMany clients, each of which sends one message at a time. A " +
 	"pair is a publisher and its subscriber.\n\n"

@@ -18,12 +18,12 @@ const stormUser, stormPassword = "device-", "secret-"
 const stormTimeout = 5 * time.Minute
 
 const stormText = "\n## Reconnect storm\n\nClients with persistent sessions have subscribed, and " +
-	"the broker is restarted. Then all of them connect\nat the same moment, from 250 addresses, " +
-	"with TLS (X25519) and each with its own password. All brokers\nread the same password file: " +
-	"PBKDF2 with 1,000 iterations, the default of `mosquitto_passwd`. An\nattempt times out after " +
-	"30 seconds, and the next one follows a second after a failure. A client is\nserved when " +
-	"CONNACK says that its session is present. The times include the broker's start. To save\n" +
-	"time, the sessions are created without TLS and passwords. Counts are those of the worst " +
+	"the broker is restarted. Then all of them connect at the\nsame moment, from 250 addresses, " +
+	"with TLS (X25519) and each with its own password. All brokers read the same\npassword file: " +
+	"PBKDF2 with 1,000 iterations, the default of `mosquitto_passwd`. An attempt times out after " +
+	"30\nseconds, and the next one follows a second after a failure. A client is served when " +
+	"CONNACK says that its\nsession is present. The times include the broker's start. To save " +
+	"time, the sessions are created without TLS\nand passwords. Counts are those of the worst " +
 	"round.\n\n"
 
 func stormClients(quick bool) int {
@@ -41,9 +41,8 @@ func stormScenario(quick bool) scenario {
 		}}
 	}
 	count := func(name, unit string, of func(*bench.Attempts) int) metric {
-		return metric{name: name, unit: unit, countsFaults: true, of: func(r *bench.Report) float64 {
-			return float64(of(phaseOf(r, phase).Attempts))
-		}}
+		value := func(r *bench.Report) float64 { return float64(of(phaseOf(r, phase).Attempts)) }
+		return metric{name: name, unit: unit, countsFaults: true, of: value}
 	}
 	return scenario{
 		name:  "reconnect storm of " + grouped(stormClients(quick)) + " clients",

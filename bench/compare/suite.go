@@ -7,15 +7,15 @@ import (
 )
 
 const suiteText = "\n## Open MQTT Benchmark Suite\n\nThese are the cases of the [Open MQTT " +
-	"Benchmark Suite](https://github.com/emqx/mqttbs) that fit 20,000\nfile descriptors, with its " +
-	"clients, rates, payloads, QoS, Keep Alive and protocol versions. Three do not\nfit: " +
-	"singlenode-conn-tcp-1M-5K, singlenode-p2p-50K-50K-50K-50K and " +
+	"Benchmark Suite](https://github.com/emqx/mqttbs) that fit 20,000 file\ndescriptors, with " +
+	"its clients, rates, payloads, QoS, Keep Alive and protocol versions. Three do not " +
+	"fit:\nsinglenode-conn-tcp-1M-5K, singlenode-p2p-50K-50K-50K-50K and " +
 	"singlenode-sharedsub-50K-500-50K-50K.\n\nThe suite runs each case for 30 minutes. Here " +
-	"messages flow for two seconds, or one in the case of\n250K, and the 10,000 connections are " +
-	"held for 12 seconds after the 100 seconds in which they connect.\nThat case runs once, for " +
-	"all brokers at the same time, and each of its clients has a subscription. The\nload comes " +
-	"from `unio bench` on the same machine, with other topic names. Where one core cannot send " +
-	"or\nreceive 250,000 messages a second, the latency is that of the backlog.\n\n"
+	"messages flow for two seconds, or one in the case of 250K, and\nthe 10,000 connections are " +
+	"held for 12 seconds after the 100 seconds in which they connect. That case runs\nonce, for " +
+	"all brokers at the same time, and each of its clients has a subscription. The load comes " +
+	"from `unio\nbench` on the same machine, with other topic names. Where one core cannot send " +
+	"or receive 250,000 messages a\nsecond, the latency is that of the backlog.\n\n"
 
 // suiteScenarios returns the cases of the Open MQTT Benchmark Suite that fit 20,000 descriptors.
 func suiteScenarios(quick bool) []scenario {

@@ -67,7 +67,7 @@ func TestEveryMessageOfEveryScenarioIsCounted(t *testing.T) {
 		{Options{Scenario: FanIn, Publishers: 30}, phasePublish, 403},
 		{Options{Scenario: FanIn, Publishers: 3, Subscribers: 2, Window: 20}, phasePublish, 806},
 		{Options{Scenario: Shared, Publishers: 10, Subscribers: 3}, phasePublish, 403},
-		{Options{Scenario: FanOut, Publishers: 3, Subscribers: 2, OwnTopics: true}, phasePublish, 806},
+		{Options{Scenario: FanIn, Publishers: 3, OwnTopics: true}, phasePublish, 403},
 		{Options{Scenario: Shared, Publishers: 10, OwnTopics: true}, phasePublish, 403},
 		{Options{Scenario: Wildcards, Filters: 200, Subscribers: 3}, phasePublish, 403},
 		{Options{Scenario: Wildcards, Filters: 100, Mix: MixHash}, phasePublish, 403},

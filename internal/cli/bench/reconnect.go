@@ -50,7 +50,8 @@ func (r *runner) reconnect() error {
 	r.describe()
 	r.report.last().Attempts = &s.attempts
 	if errors.Is(failed, errStandstill) && s.lastError != nil {
-		return fmt.Errorf("%w; the last attempt: %w", failed, s.lastError)
+		return fmt.Errorf("%w with %d of %d clients served; the last attempt: %w",
+			failed, r.operations.Load(), r.o.Connections, s.lastError)
 	}
 	return failed
 }
