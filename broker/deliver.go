@@ -72,6 +72,12 @@ func (bt *batch) prepare(m *message, d *store.Delivery) {
 func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 	c.Lock()
 	defer c.Unlock()
+	return sendLocked(c, bt, d)
+}
+
+// sendLocked is send for a caller that holds the lock of c. It is a function of its own, because Go
+// makes defer slow in a function whose returns times defers are more than 15.
+func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 	if c.phase != session.Live {
 		return skipped
 	}

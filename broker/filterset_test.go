@@ -50,7 +50,7 @@ func TestFilterSetReportsItsFilters(t *testing.T) {
 				filter = "$share/g/" + filter
 			}
 			switch {
-			case !want[filter] || random.IntN(4) == 0: // some are added twice
+			case !want[filter]:
 				f.add(filter)
 				want[filter] = true
 			default:
@@ -67,25 +67,40 @@ func TestFilterSetReportsItsFilters(t *testing.T) {
 	}
 }
 
-func TestFilterSetStoresAFilterOnce(t *testing.T) {
+func TestFilterSetBecomesAMapOnlyWhenItMust(t *testing.T) {
+	t.Parallel()
+	for _, n := range []int{1, fewFilters, fewFilters + 1, maxListed, maxListed + 2} {
+		var f filterSet
+		for i := range n {
+			f.add(fmt.Sprintf("$share/g/%d", i))
+		}
+		if mapped := f.mapped != nil; mapped != (n > maxListed) {
+			t.Errorf("%d filters: in a map is %v", n, mapped)
+		}
+		f.remove("$share/g/0")
+		if mapped := f.mapped != nil; mapped != (n > fewFilters) {
+			t.Errorf("%d filters, after a search: in a map is %v", n, mapped)
+		}
+		if all, shared := f.count(); all != n-1 || shared != n-1 || f.has("$share/g/0") {
+			t.Errorf("%d filters and %d shared ones are left of %d", all, shared, n)
+		}
+	}
+}
+
+// A client may subscribe again while an operator removes its subscription.
+func TestFilterSetCountsAFilterThatIsAddedBeforeItsRemoval(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, fewFilters, fewFilters + 1, 3 * fewFilters} {
 		var f filterSet
+		for i := range n {
+			f.add(fmt.Sprintf("$share/g/%d", i))
+		}
+		f.add("$share/g/0")
+		f.remove("$share/g/0")
 		want := map[string]bool{}
-		for range 2 {
-			for i := range n {
-				filter := fmt.Sprintf("$share/g/%d", i)
-				f.add(filter)
-				want[filter] = true
-			}
+		for _, filter := range f.all() {
+			want[filter] = true
 		}
 		checkFilters(t, &f, want)
-		if few := f.many == nil; few != (n <= fewFilters) {
-			t.Errorf("%d filters: in a slice is %v", n, few)
-		}
-		for filter := range want {
-			f.remove(filter)
-		}
-		checkFilters(t, &f, nil)
 	}
 }

@@ -6,11 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // MaxGrant is how many rules may come with a login.
@@ -191,7 +191,7 @@ func (r GrantRule) compile() (rules []*Rule, err error) {
 }
 
 // grantMarks finds the placeholders in the topic of a Grant, and other percent signs.
-var grantMarks = regexp.MustCompile(`\$\{[^}]*\}|%[uc]?`)
+var grantMarks = lazyregexp.New(`\$\{[^}]*\}|%[uc]?`)
 
 // grantPlaceholders has what they are in a rules file.
 var grantPlaceholders = map[string]string{

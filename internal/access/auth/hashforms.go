@@ -3,13 +3,14 @@ package auth
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // hashLike matches the beginning of a password hash of any program, also of those that Unio cannot
 // verify.
-var hashLike = regexp.MustCompile(`(?i)^!?(` + strings.Join([]string{
+var hashLike = lazyregexp.New(`(?i)^!?(` + strings.Join([]string{
 	`\$[a-z0-9-]{1,32}\$(.*\$|.{20})`,              // crypt(3), and the PHC string format
 	`\$(2[a-z]?|argon2[a-z]*|pbkdf2[a-z0-9-]*)\$`,  // the same, if the rest is cut off
 	`(pbkdf2|bcrypt|scrypt|argon2)[a-z0-9_-]*\$.+`, // mosquitto-go-auth and Django
@@ -19,13 +20,13 @@ var hashLike = regexp.MustCompile(`(?i)^!?(` + strings.Join([]string{
 }, "|") + `)`)
 
 // colonHash matches the beginning of Werkzeug's hashes, which contain colons.
-var colonHash = regexp.MustCompile(`^(pbkdf2:sha|scrypt:)\d`)
+var colonHash = lazyregexp.New(`^(pbkdf2:sha|scrypt:)\d`)
 
 // hexDigest matches MD5, SHA-1 and SHA-2 in hexadecimal. A random password can look the same.
-var hexDigest = regexp.MustCompile(`(?i)^([0-9a-f]{8}){4,16}$`)
+var hexDigest = lazyregexp.New(`(?i)^([0-9a-f]{8}){4,16}$`)
 
 // commonDigest matches MD5, SHA-1, SHA-256 and SHA-512 in hexadecimal.
-var commonDigest = regexp.MustCompile(`(?i)^([0-9a-f]{32}|[0-9a-f]{40}|([0-9a-f]{64}){1,2})$`)
+var commonDigest = lazyregexp.New(`(?i)^([0-9a-f]{32}|[0-9a-f]{40}|([0-9a-f]{64}){1,2})$`)
 
 var errCommonDigest = errors.New("expected a plain text password, but this looks like an MD5 or " +
 	"SHA hash; if it is the password, set it with `unio passwd FILE USER`")
@@ -53,7 +54,7 @@ func unknownHashError(text string) error {
 
 // phcPBKDF2 matches PBKDF2 in the PHC string format. Its groups are the digest, the parameters, the
 // salt and the hash.
-var phcPBKDF2 = regexp.MustCompile(`^\$pbkdf2-(sha512|sha256)\$([^$]*)\$([^$]*)\$([^$]*)$`)
+var phcPBKDF2 = lazyregexp.New(`^\$pbkdf2-(sha512|sha256)\$([^$]*)\$([^$]*)\$([^$]*)$`)
 
 // parsePHC reads the groups of phcPBKDF2.
 func parsePHC(digest, parameters, salt, sum string) (*Hash, error) {

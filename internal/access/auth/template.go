@@ -3,9 +3,10 @@ package auth
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // A Template is a text with placeholders for the data of a client: %u is the user name, %c the
@@ -24,8 +25,8 @@ type templatePart struct {
 }
 
 var (
-	allMarks   = regexp.MustCompile(`\$\{[^}]*\}?|%.?`)
-	namedMarks = regexp.MustCompile(`\$\{[^}]*\}?`)
+	allMarks   = lazyregexp.New(`\$\{[^}]*\}?|%.?`)
+	namedMarks = lazyregexp.New(`\$\{[^}]*\}?`)
 )
 
 // ParseTemplate parses a template. letters are the allowed placeholders.
@@ -38,7 +39,7 @@ func ParseNamed(text, letters string) (*Template, error) {
 	return parseTemplate(text, letters, namedMarks)
 }
 
-func parseTemplate(text, letters string, marks *regexp.Regexp) (*Template, error) {
+func parseTemplate(text, letters string, marks *lazyregexp.Regexp) (*Template, error) {
 	t, end := &Template{}, 0
 	for _, at := range marks.FindAllStringIndex(text, -1) {
 		part, err := parseMark(text[at[0]:at[1]], letters)

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/access/auth/sql"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // This file checks a configuration that an operator sends. It may name any file of the host, and a
@@ -34,7 +34,7 @@ const (
 )
 
 // namesFile matches the options whose value is a file or a folder.
-var namesFile = regexp.MustCompile(`(file|capath|_dir|_location|_cache)$`)
+var namesFile = lazyregexp.New(`(file|capath|_dir|_location|_cache)$`)
 
 // pathsOf returns the files and folders that the value of an option names.
 func pathsOf(option, value string) []string {

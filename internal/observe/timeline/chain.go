@@ -30,11 +30,7 @@ func (t *Timeline) link(i int32) {
 // unlink removes an entry from its chains, except that of its source.
 func (t *Timeline) unlink(i int32) {
 	e := t.at(i)
-	for _, r := range t.readers {
-		if r.at == i {
-			r.at = e.links[chainAll].older
-		}
-	}
+	t.rewindReaders(i)
 	t.cut(&t.all, chainAll, i)
 	client := t.clients[e.key]
 	if t.cut(&client, chainClient, i); client.n == 0 {
@@ -47,6 +43,15 @@ func (t *Timeline) unlink(i int32) {
 	t.owners[e.owner] = owner
 	if owner.n == 0 {
 		delete(t.owners, e.owner)
+	}
+}
+
+// rewindReaders moves the readers that stand at an entry to the one before it.
+func (t *Timeline) rewindReaders(i int32) {
+	for _, r := range t.readers {
+		if r.at == i {
+			r.at = t.at(i).links[chainAll].older
+		}
 	}
 }
 

@@ -207,13 +207,17 @@ func (t *Timeline) evict(i int32) {
 
 // repeat counts an event once more, and makes it the newest.
 func (t *Timeline) repeat(i int32, now int64) {
-	t.unlink(i)
 	e := t.at(i)
+	if i == t.all.newest {
+		t.rewindReaders(i)
+	} else {
+		t.unlink(i)
+		t.link(i)
+	}
 	t.seq++
 	e.seq, e.last = t.seq, now
 	if e.count++; e.count == 0 {
 		e.count-- // it stays at the largest number
 	}
-	t.link(i)
 	t.tell()
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/lib/sqldriver"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
@@ -71,7 +71,7 @@ func open(o *Options) (db *sql.DB, numbered bool, err error) {
 }
 
 // parameter finds the names of the parameters of a URL. For pgx, as for libpq, # is not special.
-var parameter = regexp.MustCompile(`[?&]([^?&=]*)=`)
+var parameter = lazyregexp.New(`[?&]([^?&=]*)=`)
 
 // Files returns the files that the parameters of a URL for PostgreSQL name.
 func Files(text string) (paths []string) {

@@ -3,11 +3,11 @@ package sql
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/lib/sqltext"
 )
 
@@ -19,7 +19,7 @@ type query struct {
 }
 
 // namedPlaceholder finds ${NAME} at the beginning of a text, also alone within double quotes.
-var namedPlaceholder = regexp.MustCompile(`^\$\{[^}]*\}|^"\$\{[^}"]*\}"`)
+var namedPlaceholder = lazyregexp.New(`^\$\{[^}]*\}|^"\$\{[^}"]*\}"`)
 
 // parseQuery replaces placeholders with parameters. A string literal with ${NAME} becomes one
 // parameter. It returns an error if %u, %c or %a is within quotes or a comment, where it would be
@@ -77,13 +77,13 @@ func nextToken(before, text, letters string) (n int, t *auth.Template, err error
 }
 
 var (
-	shortPlaceholder = regexp.MustCompile(`%[uca]`)
+	shortPlaceholder = lazyregexp.New(`%[uca]`)
 	// wildcardAndWord finds a wildcard of LIKE that is followed by a word, as in '%admin%'.
-	wildcardAndWord = regexp.MustCompile(`%[uca]\pL`)
+	wildcardAndWord = lazyregexp.New(`%[uca]\pL`)
 )
 
 // patternOperator finds an operator at the end of a text that takes a pattern on its right.
-var patternOperator = regexp.MustCompile(
+var patternOperator = lazyregexp.New(
 	`(?i)(\b(I?LIKE|RLIKE|REGEXP|GLOB|SIMILAR\s+TO)(\s+BINARY)?|~\*?)[\s(]*$`)
 
 // parseLiteral returns the template for a quoted text with placeholders.
