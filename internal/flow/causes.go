@@ -16,7 +16,8 @@ type LetterCause struct {
 
 // valuesInErrors matches what differs between messages: quoted texts, and numbers. Those after
 // these words are codes.
-var valuesInErrors = lazyregexp.New(`((?:responded|SQLSTATE|Error) \w+|"error":")|"[^"]*"|'[^']*'|\d+`)
+var valuesInErrors = lazyregexp.New(
+	`((?:responded|SQLSTATE|Error) \w+|"error":")|"[^"]*"|'[^']*'|\d+`)
 
 // LetterCauses groups the oldest 1,000 dead letters of a flow, or those that it reads before ctx
 // ends. The largest group is the first.
