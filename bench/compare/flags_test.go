@@ -159,6 +159,10 @@ func TestAStoppedSeriesContinuesWithTheMissingRuns(t *testing.T) {
 			t.Errorf("%d runs and a median of %v, expected %+v", runs, long, step)
 		}
 	}
+	l.peers[1].version = "2"
+	if v, ok := l.value(&all[0], l.peers[1], perMessage); ok {
+		t.Errorf("a new version has the figure %v of the old one", v)
+	}
 	for want, now := range map[string]series{
 		"-quick=false":        {Began: time.Now(), Quick: true},
 		"more than a day old": {Began: time.Now().Add(25 * time.Hour)},

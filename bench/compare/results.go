@@ -39,6 +39,11 @@ type runID struct {
 
 const memoryRound = 0
 
+// idOf returns the id of a run. Two versions of a broker do not share their results.
+func idOf(s *scenario, p *peer, round int) runID {
+	return runID{s.name, strings.TrimSpace(p.label() + " " + p.version), round}
+}
+
 // record is a line of runsFile. It replaces earlier lines for the same run.
 type record struct {
 	runID

@@ -72,7 +72,7 @@ func (l *lab) measureAll(ctx context.Context, all []scenario, peers []*peer) err
 			}
 			l.matched = true
 			due := slices.DeleteFunc(slices.Clone(peers), func(p *peer) bool {
-				_, done := l.results.runs[runID{s.name, p.label(), round}]
+				_, done := l.results.runs[idOf(s, p, round)]
 				return done || !slices.Contains(l.roundsOf(s, p), round)
 			})
 			part, atATime := s.in(round), 1
@@ -104,7 +104,7 @@ func (l *lab) measureGroup(ctx context.Context, round int, s *scenario, peers []
 	took := time.Since(began)
 	for i, p := range peers {
 		l.tell(round, s, p, outcomes[i])
-		if err := l.results.add(runID{s.name, p.label(), round}, outcomes[i], took); err != nil {
+		if err := l.results.add(idOf(s, p, round), outcomes[i], took); err != nil {
 			return err
 		}
 	}
@@ -133,7 +133,7 @@ func (l *lab) tell(round int, s *scenario, p *peer, o outcome) {
 func (l *lab) outcomes(s *scenario, p *peer, m *metric) []outcome {
 	var all []outcome
 	for _, round := range l.roundsOf(s, p) {
-		o, ok := l.results.runs[runID{s.name, p.label(), round}]
+		o, ok := l.results.runs[idOf(s, p, round)]
 		if m != nil && s.settle != "" && (m.chart == chartMemory) != (round == memoryRound) {
 			continue
 		}
