@@ -15,12 +15,13 @@ func newLoginContext(parent context.Context) *loginContext {
 
 func TestALoginContextEndsLikeOneWithADeadline(t *testing.T) {
 	t.Parallel()
+	awaitDeadline := func(*loginContext, func()) { <-time.After(time.Hour) }
 	endings := []struct {
 		name string
 		end  func(x *loginContext, shutDown func())
 		want error
 	}{
-		{"deadline", func(*loginContext, func()) { <-time.After(time.Hour) }, context.DeadlineExceeded},
+		{"deadline", awaitDeadline, context.DeadlineExceeded},
 		{"shutdown", func(_ *loginContext, shutDown func()) { shutDown() }, context.Canceled},
 		{"end", func(x *loginContext, _ func()) { x.end() }, context.Canceled},
 	}

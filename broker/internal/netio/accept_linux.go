@@ -93,12 +93,11 @@ func (s *socketListener) Accept() (net.Conn, error) {
 func (s *socketListener) tryAccept(l uintptr) bool {
 	for {
 		s.fd, s.err = sysAccept(l, &s.from)
-		switch s.err { //nolint:errorlint // a system call's own value
-		case syscall.EINTR, syscall.ECONNABORTED:
-		case syscall.EAGAIN:
+		if errors.Is(s.err, syscall.EAGAIN) {
 			s.caughtUp = true
 			return false
-		default:
+		}
+		if !errors.Is(s.err, syscall.EINTR) && !errors.Is(s.err, syscall.ECONNABORTED) {
 			return true
 		}
 	}
