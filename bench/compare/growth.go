@@ -69,7 +69,9 @@ func (s *sweep) step(n int) scenario {
 		repeat: once,
 	}
 	if s.idle {
-		sc.beside, sc.besidePhase = fmt.Sprintf("idle --connections %d --for 1h", n), "hold"
+		// With several addresses, the kernel finds free ports much faster.
+		sc.beside = fmt.Sprintf("idle --connections %d --for 1h --bind 127.0.0.1-127.0.0.8", n)
+		sc.besidePhase = "hold"
 	}
 	return sc
 }
