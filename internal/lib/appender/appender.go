@@ -12,11 +12,9 @@ package appender
 type Job struct {
 	// Guard is checked first.
 	Guard Guard
-	// Data is then written to the descriptor Log, at its offset.
+	// Data is then written to the descriptor Log, at its offset, and synced with fdatasync.
 	Log  uintptr
 	Data []byte
-	// Sync asks for fdatasync afterwards.
-	Sync bool
 	// Note is written after the sync to the beginning of the descriptor NoteFile. It may be empty.
 	NoteFile uintptr
 	Note     []byte

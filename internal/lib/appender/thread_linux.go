@@ -140,7 +140,7 @@ func (a *Appender) execute(job *Job) {
 		return
 	}
 	a.result.Written = int(n)
-	if a.result.Written < len(job.Data) || !job.Sync {
+	if a.result.Written < len(job.Data) {
 		return
 	}
 	_, _, a.syncErr = syscall.RawSyscall6(unix.SYS_FDATASYNC, job.Log, 0, 0, 0, 0, 0)

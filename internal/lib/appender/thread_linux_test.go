@@ -42,7 +42,7 @@ func newFolder(t *testing.T) *folder {
 		Guard: appender.Guard{
 			Path: append([]byte(log.Name()), 0), Inode: appender.Inode(info), MinSize: 3, Mark: 3,
 		},
-		Log: log.Fd(), Data: []byte("new"), Sync: true,
+		Log: log.Fd(), Data: []byte("new"),
 		NoteFile: notes.Fd(), Note: []byte("synced"),
 	}}
 }
@@ -71,11 +71,9 @@ func (f *folder) want(t *testing.T, got, want appender.Result, log, notes string
 func TestAJobWritesSyncsAndNotes(t *testing.T) {
 	t.Parallel()
 	f := newFolder(t)
-	f.job.Sync = false
-	f.want(t, f.Run(&f.job), appender.Result{Written: 3}, "oldnew", "")
-	f.job.Sync = true
-	f.want(t, f.Run(&f.job), appender.Result{Written: 3, Synced: true, Noted: true},
-		"oldnewnew", "synced")
+	whole := appender.Result{Written: 3, Synced: true, Noted: true}
+	f.want(t, f.Run(&f.job), whole, "oldnew", "synced")
+	f.want(t, f.Run(&f.job), whole, "oldnewnew", "synced")
 	f.Close()
 	f.want(t, f.Run(&f.job), appender.Result{}, "oldnewnew", "synced")
 }

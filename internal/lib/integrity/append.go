@@ -6,8 +6,8 @@ import (
 	"github.com/uniomq/unio/internal/lib/appender"
 )
 
-// Append is Write, and SyncData if the job asks for it, in one job of the Tracker's appender.
-// Without an appender it does nothing.
+// Append is Write and SyncData in one job of the Tracker's appender. Without an appender it does
+// nothing.
 func (f *trackedFile) Append(job *appender.Job) appender.Result {
 	if f.t.appender == nil {
 		return appender.Result{}
@@ -15,12 +15,7 @@ func (f *trackedFile) Append(job *appender.Job) appender.Result {
 	job.Log = f.Fd()
 	before := f.written // Only the writer changes it.
 	after := before.with(job.Data)
-	var done appender.Result
-	if job.Sync {
-		done = f.t.appendAndNote(job, after)
-	} else {
-		done = f.t.appender.Run(job)
-	}
+	done := f.t.appendAndNote(job, after)
 	if done.Written < len(job.Data) {
 		after = before.with(job.Data[:done.Written])
 	}

@@ -16,7 +16,7 @@ type Log struct {
 }
 
 // maxPending is how many bytes a Log keeps. Larger writes share the cost of ordinary system calls.
-const maxPending = 16 << 10
+const maxPending = pageSize
 
 func newLog(f *file) *Log { return &Log{file: f, path: append([]byte(f.name), 0)} }
 
@@ -31,15 +31,31 @@ func (l *Log) Write(p []byte) (int, error) {
 }
 
 // Flush passes all writes to the system, without a sync.
-func (l *Log) Flush() { l.commit(false) }
+func (l *Log) Flush() { l.flushFrom(0) }
+
+// flushFrom writes what is pending, except its first n bytes, which are written already.
+func (l *Log) flushFrom(n int) {
+	if n < len(l.pending) {
+		_, _ = l.file.Write(l.pending[n:]) // The FS reports errors.
+	}
+	l.pending = l.pending[:0]
+}
 
 // SyncFlushed is SyncData for what was written before the last Flush.
 func (l *Log) SyncFlushed() error { return l.file.SyncData() }
 
-// SyncData implements vfs.File.
+// SyncData implements vfs.File. What the appender leaves undone becomes ordinary operations, which
+// report or spool a failure.
 func (l *Log) SyncData() error {
-	l.commit(true)
-	return nil
+	done := l.append()
+	if done.SyncErr != nil {
+		l.s.fail(&fs.PathError{Op: "sync", Path: l.name, Err: done.SyncErr})
+	}
+	l.flushFrom(done.Written)
+	if done.Synced {
+		return nil
+	}
+	return l.file.SyncData()
 }
 
 // Sync implements vfs.File.
@@ -60,22 +76,6 @@ func (l *Log) Close() error {
 	return l.file.Close()
 }
 
-// commit writes what is pending, and syncs if asked to. What the appender leaves undone becomes
-// ordinary operations, which report or spool a failure.
-func (l *Log) commit(sync bool) {
-	done := l.append(sync)
-	if done.SyncErr != nil {
-		l.s.fail(&fs.PathError{Op: "sync", Path: l.name, Err: done.SyncErr})
-	}
-	if rest := l.pending[done.Written:]; len(rest) > 0 {
-		_, _ = l.file.Write(rest) // The FS reports errors.
-	}
-	l.pending = l.pending[:0]
-	if sync && !done.Synced {
-		_ = l.file.SyncData() // The FS reports errors.
-	}
-}
-
 // appendable is a file that has an appender, as those of integrity.Tracker do.
 type appendable interface {
 	// Append runs a job for the file. It sets the descriptors and the note.
@@ -83,7 +83,7 @@ type appendable interface {
 }
 
 // append gives the pending writes to the appender, if there is one and they need nothing else.
-func (l *Log) append(sync bool) appender.Result {
+func (l *Log) append() appender.Result {
 	if len(l.pending) == 0 || l.s.Behind() {
 		return appender.Result{}
 	}
@@ -91,7 +91,7 @@ func (l *Log) append(sync bool) appender.Result {
 	if !ok || l.identity == nil || l.needsPadding(len(l.pending)) {
 		return appender.Result{}
 	}
-	l.job = appender.Job{Data: l.pending, Sync: sync, Guard: appender.Guard{
+	l.job = appender.Job{Data: l.pending, Guard: appender.Guard{
 		Path: l.path, Inode: appender.Inode(l.identity),
 		MinSize: l.written.Load(), Mark: l.padding.mark.Load(),
 	}}
