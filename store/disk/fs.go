@@ -70,7 +70,8 @@ func (f *logFile) Sync() error { return f.sync(f.File.Sync) }
 func (f *logFile) SyncData() error { return f.sync(f.File.SyncData) }
 
 func (f *logFile) sync(now func() error) error {
-	if f.fs.now || f.spooled == nil || !f.synced { // after its first sync, the loss of the file can be noticed
+	// After its first sync, the loss of the file can be noticed.
+	if f.fs.now || f.spooled == nil || !f.synced {
 		f.synced = true
 		f.fs.syncs.Add(1)
 		return now()

@@ -57,6 +57,11 @@ func (p *process) wait() {
 func run(t *testing.T, input, name string, args ...string) {
 	t.Helper()
 	p := start(t, name, args...)
+	if input == "" { // The program need not wait for it, and its end closes the pipe.
+		_ = p.Input.Close()
+		p.wait()
+		return
+	}
 	if _, err := io.WriteString(p.Input, input); err != nil {
 		t.Fatalf("write to %s: %v", name, err)
 	}

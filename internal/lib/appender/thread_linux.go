@@ -48,7 +48,7 @@ func New() (*Appender, error) {
 	a.exchange = a.step
 	a.poller, err = a.responseFile.SyscallConn()
 	if err == nil {
-		err = a.responseFile.SetReadDeadline(time.Time{}) // This fails if the poller has refused it.
+		err = a.responseFile.SetReadDeadline(time.Time{}) // It fails if the poller has refused it.
 	}
 	if err != nil {
 		return nil, errors.Join(err, a.responseFile.Close(), unix.Close(requests))
@@ -70,7 +70,7 @@ func (a *Appender) Run(job *Job) Result {
 	return a.result
 }
 
-// step sends the request at its first call. At later calls it reports whether the response is there.
+// step sends the request at its first call. Later calls report whether the response is there.
 func (a *Appender) step(uintptr) bool {
 	if a.requested {
 		return receive(a.responses)
@@ -181,7 +181,8 @@ func (a *Appender) isUnchanged(log uintptr, guard *Guard) bool {
 //go:norace
 func send(eventfd uintptr) {
 	one := uint64(1)
-	_, _, _ = syscall.RawSyscall6(unix.SYS_WRITE, eventfd, uintptr(unsafe.Pointer(&one)), 8, 0, 0, 0)
+	_, _, _ = syscall.RawSyscall6(unix.SYS_WRITE, eventfd, uintptr(unsafe.Pointer(&one)), 8,
+		0, 0, 0)
 }
 
 // receive reads an eventfd, and reports whether it was signalled.
