@@ -146,7 +146,7 @@ func parseExported(text []byte) (d document, _ error) {
 	}
 	d.version = intOf(all.member([]byte(`"version"`)))
 	if d.version < 1 || d.version > maxVersion {
-		return d, invalid("document: expected a version from 1 to %d", maxVersion)
+		return d, invalid("document: expected a version from 1 to %d", int64(maxVersion))
 	}
 	d.state.copyTimes(all.member([]byte(`"metadata"`)))
 	return d, nil
