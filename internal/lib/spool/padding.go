@@ -42,7 +42,8 @@ func (f *file) pad() {
 	zeros := make([]byte, pageSize)
 	for z.end = f.written.Load(); z.end%padTo != 0; {
 		n, err := f.disk().WriteAt(zeros[z.end%pageSize:], z.end)
-		if z.end += int64(n); err != nil {
+		z.end += int64(n)
+		if err != nil {
 			break // the log is whole without them, and its next write or sync meets the cause
 		}
 	}
