@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 
@@ -100,21 +101,25 @@ func (b *Broker) PublishWills(wills []*store.Message, v store.Value, done func(e
 		return
 	}
 	bt.commit.then = done
+	shard := store.ShardOf(v.Key)
 	var arrived []func()
 	for _, m := range wills {
-		bt.routeWill(nil, nil, m, store.RefOf(store.ShardOf(v.Key), 1))
+		bt.routeWill(nil, nil, m, store.RefOf(shard, 1))
 		if done, _ := b.mode.beginWill(m.ClientID); done != nil {
 			arrived = append(arrived, done)
 		}
 	}
 	if len(arrived) > 0 {
-		bt.afterOutbox(arrived...)
+		bt.afterOutbox(b.cluster.shards.term(shard), arrived...)
 	}
 }
 
 // afterOutbox calls each function when all that the batch puts into an outbox has arrived, or has
-// failed.
-func (bt *batch) afterOutbox(all ...func()) {
+// failed. t is the term of the shard with the outbox, and may be nil.
+//
+// A commit that fails because the shard has left may still take effect at the next owner. The
+// functions then wait until the Cluster knows of the loss, so that it grants no claim meanwhile.
+func (bt *batch) afterOutbox(t *term, all ...func()) {
 	bt.stage()
 	cm, before := bt.commit, bt.commit.then
 	var left atomic.Int32
@@ -127,8 +132,12 @@ func (bt *batch) afterOutbox(all ...func()) {
 	}
 	cm.then = func(err error) {
 		left.Add(1)
-		if err == nil {
+		switch {
+		case err == nil:
 			cm.awaitOutbox(&left, arrived)
+		case errors.Is(err, errMoved):
+			left.Add(1)
+			t.afterEnd(func() { arrived(err) })
 		}
 		arrived(nil)
 		if before != nil {

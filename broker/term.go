@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/uniomq/unio/store"
 )
@@ -42,6 +43,23 @@ func (t *term) commit(s store.Store, tx *store.Tx) {
 	}
 	defer t.fence.RUnlock()
 	s.Commit(tx)
+}
+
+// maxLossDelay is how long afterEnd waits for the store to report the loss of a shard.
+const maxLossDelay = 10 * time.Second
+
+// afterEnd calls fn when a term has ended that the store has given up. It does not wait. If t is
+// nil, it calls fn at once.
+func (t *term) afterEnd(fn func()) {
+	if t == nil || t.ctx == nil {
+		fn()
+		return
+	}
+	ctx, cancel := context.WithTimeout(t.ctx, maxLossDelay)
+	context.AfterFunc(ctx, func() {
+		cancel()
+		fn()
+	})
 }
 
 func (m *member) termOf(sub *subscriber) *term {

@@ -143,7 +143,7 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 			bt.routeWill(w.client, sub, m, 0)
 		}
 		if arrived != nil {
-			bt.afterOutbox(arrived)
+			bt.afterOutbox(b.mode.termOf(sub), arrived)
 		}
 		bt.finish(nil)
 	}

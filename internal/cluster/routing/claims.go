@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"context"
 	"maps"
 	"time"
 
@@ -27,6 +28,10 @@ type localClaim struct {
 	isGranted     bool
 	ownerChanged  chan struct{}
 	willPublished bool // The other nodes have published the will of the connection.
+	// ownEpoch is the epoch of the shard in which this node has granted the claim itself, or 0.
+	ownEpoch uint64
+	// stays fails if the client has left. It is nil once the client is accepted.
+	stays func(context.Context) error
 }
 
 // holder is the node that has the connection of a client id.
@@ -94,6 +99,21 @@ func (cs *claims) request(key string, c *localClaim) {
 	}
 }
 
+// reopen repeats and returns the claim of a clean session if this node has granted it as the owner
+// of a shard that has left since. Otherwise it returns nil. A stored session leaves with its shard.
+func (cs *claims) reopen(key string, number uint64) *localClaim {
+	c, shard := cs.find(key, number), store.ShardOf(key)
+	if c == nil || c.stored || c.ownEpoch == 0 {
+		return nil
+	}
+	if cs.view.owns(shard) && cs.view.shards[shard].epoch == c.ownEpoch {
+		return nil
+	}
+	c.isGranted, c.granted, c.ownEpoch = false, make(chan struct{}), 0
+	cs.request(key, c)
+	return c
+}
+
 func (cs *claims) release(key string, number uint64) {
 	delete(cs.local, key)
 	cs.sendToOwner(frameRelease, key, number, false)
@@ -137,9 +157,9 @@ func (cs *claims) hasGranted(key string) bool {
 	return ok && !h.pending
 }
 
-// grant answers a claim, unless a later one has replaced it.
+// grant answers a claim, unless a later one has replaced it, or the shard has another owner.
 func (cs *claims) grant(key string, h holder) {
-	if cs.isHolder(key, h) {
+	if cs.isHolder(key, h) && cs.view.owns(store.ShardOf(key)) {
 		h.pending = false
 		cs.holders[key] = h
 		cs.view.send(h.node, claimFrame(frameGrant, key, h.number, h.stored))
@@ -193,10 +213,17 @@ func (cs *claims) learnEvict(key string, number uint64, stored bool) {
 	}
 }
 
-func (cs *claims) learnGrant(key string, number uint64) {
-	if c := cs.find(key, number); c != nil {
-		c.grant()
+// learnGrant takes the answer to a claim. That of an earlier owner does not count, because the next
+// one may still be publishing a will of the client.
+func (cs *claims) learnGrant(from uint64, key string, number uint64) {
+	c, shard := cs.find(key, number), store.ShardOf(key)
+	if c == nil || from != cs.view.owner(shard) {
+		return
 	}
+	if from == cs.view.id {
+		c.ownEpoch = cs.view.shards[shard].epoch
+	}
+	c.grant()
 }
 
 // learnHave is register for a client that has been connected for some time.

@@ -51,6 +51,32 @@ func TestANewOwnerLearnsTheClientsOfThisNode(t *testing.T) {
 	}
 }
 
+func TestTheGrantOfAnEarlierOwnerDoesNotCount(t *testing.T) {
+	n := linkedNode(wire.Newest(), 3, Options{})
+	var c *localClaim
+	n.claims.do(func() { c, _ = n.claims.begin("dev", false) })
+	receive(t, n, 3, feedFrame(store.ShardOf("dev"), 1))
+	receive(t, n, 2, claimFrame(frameGrant, "dev", c.number, false))
+	if c.isGranted {
+		t.Error("the earlier owner has granted the claim")
+	}
+	receive(t, n, 3, claimFrame(frameGrant, "dev", c.number, false))
+	if !c.isGranted {
+		t.Error("the owner has not granted the claim")
+	}
+}
+
+func TestANodeThatKnowsOfALaterOwnerGrantsNoClaim(t *testing.T) {
+	n := ownerOfClient()
+	h := holder{node: 2, number: 5, pending: true}
+	n.claims.do(func() { n.claims.register("dev", h) })
+	receive(t, n, 3, feedFrame(store.ShardOf("dev"), 2))
+	n.claims.do(func() { n.claims.grant("dev", h) })
+	if len(takeSent(n, 2, frameGrant)) != 0 {
+		t.Error("the claim is granted")
+	}
+}
+
 func TestAClaimIsPatientOnlyWhileTheNodeServes(t *testing.T) {
 	for _, c := range []struct {
 		name            string

@@ -217,7 +217,7 @@ func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 	case frameClaim:
 		return handler{r.takeover.do, func() { r.takeover.learnClaim(key, h) }}
 	case frameGrant:
-		return handler{r.claims.do, func() { r.claims.learnGrant(key, h.number) }}
+		return handler{r.claims.do, func() { r.claims.learnGrant(r.from, key, h.number) }}
 	case frameEvict:
 		return handler{r.claims.do, func() { r.claims.learnEvict(key, h.number, h.stored) }}
 	case frameRelease:

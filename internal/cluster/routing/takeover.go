@@ -44,7 +44,19 @@ func (n *Node) Claim(
 	ctx context.Context, key string, stored bool, stays func(context.Context) error,
 ) (claim uint64) {
 	var c *localClaim
-	n.takeover.do(func() { c = n.takeover.beginClaim(key, stored) })
+	n.takeover.do(func() {
+		c = n.takeover.beginClaim(key, stored)
+		c.stays = stays
+	})
+	if !n.awaitGrant(ctx, key, c) {
+		return 0
+	}
+	return c.number
+}
+
+// awaitGrant repeats a claim until it has an answer, or the client has waited long enough. It
+// returns false, and releases the claim, if the client has left.
+func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
 	ctx, cancel := context.WithTimeout(ctx, n.view.timeouts.patientClaim)
 	defer cancel()
 	retry := time.NewTicker(claimRetry)
@@ -52,23 +64,23 @@ func (n *Node) Claim(
 	for time.Since(c.began) < n.view.patience() {
 		select {
 		case <-c.granted:
-			return c.number
+			return true
 		case <-ctx.Done():
-			return c.number
+			return true
 		case <-c.ownerChanged:
 		case <-retry.C:
 			if time.Since(c.began) >= n.view.patience() || n.Ownerless(store.ShardOf(key)) {
-				return c.number
+				return true
 			}
 		}
 		// A client that has waited may have left, and connected elsewhere.
-		if stays(ctx) != nil {
+		if c.stays(ctx) != nil {
 			n.Release(key, c.number)
-			return 0
+			return false
 		}
 		n.claims.do(func() { n.claims.request(key, c) })
 	}
-	return c.number
+	return true
 }
 
 func (t *takeover) beginClaim(key string, stored bool) *localClaim {
@@ -139,8 +151,7 @@ func (t *takeover) awaitEarlierWills(key string, h holder) bool {
 func (n *Node) Accept(
 	ctx context.Context, key string, claim uint64, w *store.Will, end func(error),
 ) {
-	id, _ := store.SplitKey(key)
-	n.wills.await(ctx, id, func() bool { return n.wills.publishing[id] == 0 })
+	n.awaitPublishedWills(ctx, key, claim)
 	var c *localClaim
 	var held *will
 	n.takeover.do(func() {
@@ -159,6 +170,21 @@ func (n *Node) Accept(
 	}
 }
 
+// awaitPublishedWills waits until the wills of a client that this node publishes have arrived. If
+// the client's shard leaves meanwhile, they leave with its outbox, and the next owner must grant
+// the claim.
+func (n *Node) awaitPublishedWills(ctx context.Context, key string, claim uint64) {
+	id, _ := store.SplitKey(key)
+	for {
+		n.wills.await(ctx, id, func() bool { return n.wills.publishing[id] == 0 })
+		var reopened *localClaim
+		n.claims.do(func() { reopened = n.claims.reopen(key, claim) })
+		if reopened == nil || !n.awaitGrant(ctx, key, reopened) {
+			return
+		}
+	}
+}
+
 // accept makes a claim final, also if nobody has answered it.
 func (t *takeover) accept(key string, c *localClaim) {
 	v := t.view
@@ -170,6 +196,7 @@ func (t *takeover) accept(key string, c *localClaim) {
 		t.replaceEarlier(key, c.number)
 	}
 	c.grant()
+	c.stays = nil
 	t.wills.recent.note(key, c.number)
 }
 

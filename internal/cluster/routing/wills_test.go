@@ -23,6 +23,7 @@ type sensor struct {
 	qos     byte
 	padding int // bytes in the will
 	noWill  bool
+	retries int // This many refusals are followed by another attempt.
 }
 
 func (d sensor) connect(t *testing.T, p *process) *client.Client {
@@ -44,6 +45,10 @@ func (d sensor) connect(t *testing.T, p *process) *client.Client {
 		t.Fatal(err)
 	}
 	c, err := client.Connect(t.Context(), nc, o)
+	if errors.Is(err, mqtt.UseAnotherServer) && d.retries > 0 {
+		d.retries--
+		return d.connect(t, p)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
