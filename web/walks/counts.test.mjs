@@ -68,20 +68,20 @@ const flow = {
 }
 
 // For each page and count: the truth, the page and the API. Of the subscriptions, the bridge has
-// one, and the flow has three: topics, retries and dead letters. The problems are $queue/ and the
-// failed validation.
+// one, and the flow has four: topics, results, retries and dead letters. The problems are $queue/
+// and the failed validation.
 const pages = {
   '': {
     'link to clients': [5, link('Clients'), clients('')],
     'link to retained': [4, link('Retained'), api('retained')],
-    'link to subscriptions': [9, link('Subscriptions'), sum('subscriptions', 'subscribers')],
+    'link to subscriptions': [10, link('Subscriptions'), sum('subscriptions', 'subscribers')],
     'link to problems': [2, link('Problems'), api('problems')],
     verdict: [2, number('main', /(\d+) problem/), api('problems')],
     connected: [3, tile('Connected'), clients('state=connected')],
     offline: [2, number('.tile', /(\d+) offline/), clients('state=offline')],
     queued: [14, tile('Queued'), sum('clients', 'queued')],
     retained: [4, tile('Retained'), api('retained')],
-    subscriptions: [9, tile('Subscriptions'), sum('subscriptions', 'subscribers')],
+    subscriptions: [10, tile('Subscriptions'), sum('subscriptions', 'subscribers')],
   },
   clients: {
     all: [5, chip('All'), clients('')],
@@ -100,7 +100,7 @@ const pages = {
     total: [4, number('main', /(\d+) in total/), api('retained')],
   },
   subscriptions: {
-    filters: [6, rows, api('subscriptions')],
+    filters: [7, rows, api('subscriptions')],
     clients: [3, number('main', /plant\/\+\D+(\d+)/), api('subscriptions', (a) => a.items.find((f) => f.filter === 'plant/+').subscribers)],
   },
   problems: { rows: [2, rows, api('problems')] },
