@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -103,7 +104,7 @@ func (bt *batch) settleUp(c *conn) {
 		bt.storing(cm)
 	}
 	// If no client caused the transaction (c is nil), no client would repeat it after a crash.
-	cm.tx.Wait = len(bt.acks) > 0 || c == nil && !cm.onlySent()
+	cm.tx.Wait = len(bt.acks) > 0 || c == nil && !cm.onlyNotes(store.SetSent)
 	cm.tx.Patient = cm.forLogs == len(cm.tx.Commands)
 	cm.tx.Deferrable = !cm.tx.Wait && !routes && cm.onlySettles()
 	if c != nil && c.Meter != nil {
@@ -139,10 +140,11 @@ func (bt *batch) settleUp(c *conn) {
 	}
 }
 
-// onlySent reports whether a commit does no more than note how far queues were sent.
-func (cm *commit) onlySent() bool {
+// onlyNotes reports whether all commands of a commit are among ops, and no callback or other broker
+// waits for its end.
+func (cm *commit) onlyNotes(ops ...store.Op) bool {
 	for i := range cm.tx.Commands {
-		if cm.tx.Commands[i].Op != store.SetSent {
+		if !slices.Contains(ops, cm.tx.Commands[i].Op) {
 			return false
 		}
 	}
@@ -158,12 +160,7 @@ func (cm *commit) onlySettles() bool {
 	if n := len(cm.tx.Commands); n == 0 || n > maxDeferrable {
 		return false
 	}
-	for i := range cm.tx.Commands {
-		if op := cm.tx.Commands[i].Op; op != store.SetSent && op != store.Settle {
-			return false
-		}
-	}
-	return cm.then == nil && cm.arrival == nil && len(cm.journeys) == 0
+	return cm.onlyNotes(store.SetSent, store.Settle) && len(cm.journeys) == 0
 }
 
 // release sends acknowledgements that do not depend on a transaction. They still wait for the

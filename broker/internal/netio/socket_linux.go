@@ -136,13 +136,16 @@ func (r *rawSocket) Write(f func(fd uintptr) bool) error { return (*socket)(r).u
 // layers take their own locks first.
 type socketWriter socket
 
-func (w *socketWriter) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.closed {
+func (w *socketWriter) Write(p []byte) (int, error) { return (*socket)(w).tryWrite(writeAll, p) }
+
+// tryWrite calls write with the descriptor, which stays open during the call.
+func (s *socket) tryWrite(write transferFunc, p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
 		return 0, net.ErrClosed
 	}
-	return writeAll(uintptr(w.fd), p)
+	return write(uintptr(s.fd), p)
 }
 
 // farewell implements corker.
@@ -158,13 +161,10 @@ func (w *socketWriter) farewell(layer Layered) {
 // corkedWriter is like socketWriter, but the kernel holds the bytes back until it sends the FIN.
 type corkedWriter socket
 
-func (w *corkedWriter) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.closed {
-		return 0, net.ErrClosed
-	}
-	sent, _, errno := syscall.RawSyscall6(sysSENDTO, uintptr(w.fd),
+func (w *corkedWriter) Write(p []byte) (int, error) { return (*socket)(w).tryWrite(writeCorked, p) }
+
+func writeCorked(fd uintptr, p []byte) (int, error) {
+	sent, _, errno := syscall.RawSyscall6(sysSENDTO, fd,
 		uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), syscall.MSG_MORE, 0, 0)
 	n, err := result(sent, errno)
 	if err == nil && n < len(p) {
