@@ -45,6 +45,7 @@ var codecs = map[string]kgo.CompressionCodec{
 
 type connector struct {
 	options []kgo.Opt
+	codec   kgo.CompressionCodec
 	seeds   seeds
 	dial    sink.Dialer
 	limits  sink.Limits
@@ -84,14 +85,14 @@ func New(t sink.Table) sink.Connector {
 		return nil
 	}
 	opts := []kgo.Opt{
-		kgo.ProducerBatchCompression(codec), kgo.ProducerBatchMaxBytes(o.MaxBytes),
+		kgo.ProducerBatchMaxBytes(o.MaxBytes),
 		kgo.MetadataMinAge(100 * time.Millisecond), // so a missing topic is known soon
 		kgo.SeedBrokers(o.Servers...), kgo.ClientID("unio"),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0),
 	}
 	c := &connector{
 		dial: sink.NewDialer(t), limits: sink.LimitsOf(t), turns: semaphore.NewWeighted(allTurns),
-		seeds: seeds{all: o.Servers, turn: make(chan struct{}, 1)},
+		seeds: seeds{all: o.Servers, turn: make(chan struct{}, 1)}, codec: codec,
 	}
 	if o.Encrypted || o.HasCertificates() {
 		c.dial = c.dial.WithTLS(o.Config(t))
@@ -125,7 +126,9 @@ func (c *connector) clientWith(options []kgo.Opt) (_ *client, err error) {
 		next.footprint = newFootprint()
 		dial = next.footprint.dialer(dial, c.limits.Response)
 	}
-	next.Client, err = kgo.NewClient(append(slices.Clip(options), kgo.Dialer(dial))...)
+	// The library writes to the list of codecs, so clients cannot share that option.
+	options = append(slices.Clip(options), kgo.ProducerBatchCompression(c.codec), kgo.Dialer(dial))
+	next.Client, err = kgo.NewClient(options...)
 	return next, err
 }
 
