@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -41,9 +40,9 @@ var (
 	errDisconnects = errors.New("client disconnected during authentication")
 	errVersion     = fmt.Errorf("a version that the listener does not accept: %w",
 		mqtt.UnsupportedProtocolVersion)
-	errLeftEarly = fmt.Errorf("closed while it waited for its turn: %w", io.EOF)
-	errNulInID   = fmt.Errorf("a client id with NUL: %w", mqtt.ClientIdentifierNotValid)
-	errNoAuth    = fmt.Errorf("no authentication method is known: %w", mqtt.BadAuthenticationMethod)
+	errNoTurn  = fmt.Errorf("wait for the TLS handshake: %w", mqtt.ServerBusy)
+	errNulInID = fmt.Errorf("a client id with NUL: %w", mqtt.ClientIdentifierNotValid)
+	errNoAuth  = fmt.Errorf("no authentication method is known: %w", mqtt.BadAuthenticationMethod)
 )
 
 // Begin implements netio.Owner. It runs the handshake, until CONNACK with success or an error. Then
@@ -78,10 +77,9 @@ func (c *conn) handshake() (rest []byte, err error) {
 	}
 	if delay > longWait && c.HungUp() {
 		// The client or ConnectTimeout has closed the connection, but its first bytes can be read.
-		err = handshakeError{errLeftEarly}
-	} else {
-		err = c.open(deadline, g)
+		return nil, errNoTurn
 	}
+	err = c.open(deadline, g)
 	if err == nil {
 		rest, err = c.connect(deadline, judged, g)
 	}

@@ -58,7 +58,8 @@ var globalOptions = []Option{
 		Name: "connect_timeout", Kind: Number, Min: 1, Max: 3600, Unit: "seconds", Default: "10",
 		Doc: "How long a new connection may take until its CONNECT is accepted. This time " +
 			"includes the PROXY header, the TLS handshake, the WebSocket upgrade and AUTH " +
-			"exchanges. If a busy broker begins a TLS handshake late, the delay is added.",
+			"exchanges. A busy broker closes connections whose TLS handshake it has not begun in " +
+			"this time. If it begins one late, the delay is added.",
 		set: func(t *target, v value) error {
 			t.cfg.ConnectTimeout = time.Duration(v.number) * time.Second
 			return nil

@@ -10,8 +10,9 @@ var refusalAdvice = [broker.RefuseCauses]string{
 		"broker's certificate has the name that it connects to.",
 	broker.RefuseProtocol:    "Check the client's port and MQTT version.",
 	broker.RefuseCredentials: "Check the client's user name and password, the bans and the rules.",
-	broker.RefuseBusy:        "Raise the limit that the reason names.",
-	broker.RefuseClosed:      "The client may distrust the broker's certificate.",
+	broker.RefuseBusy: "Raise the limit that the reason names. If clients wait for a handshake " +
+		"or a password check, too many connect at once.",
+	broker.RefuseClosed: "The client may distrust the broker's certificate.",
 }
 
 // AdviceForRefusal says what an operator can do about a cause.
