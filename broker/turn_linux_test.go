@@ -53,7 +53,8 @@ func (lateLayer) TryClose(io.Writer)                             {}
 // dialLate sends CONNECT to a new broker, whose handshake has to wait.
 func dialLate(t *testing.T, o Options) (net.Conn, lateListener) {
 	t.Helper()
-	sockets, err := SocketListener(testenv.Listen(t).(*net.TCPListener), func() bool { return true })
+	tcp := testenv.Listen(t).(*net.TCPListener)
+	sockets, err := SocketListener(tcp, func() bool { return true })
 	if err != nil {
 		t.Fatal(err)
 	}

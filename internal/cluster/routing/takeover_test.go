@@ -32,7 +32,8 @@ func (h handover) test(t *testing.T, w *world) {
 	v := w.watch()
 	watcherShard := store.ShardOf("watcher")
 	victim := w.ownerOf(watcherShard)
-	others := slices.DeleteFunc(slices.Clone(w.nodes), func(m *machine) bool { return m.p == victim })
+	isVictim := func(m *machine) bool { return m.p == victim }
+	others := slices.DeleteFunc(slices.Clone(w.nodes), isVictim)
 	var shards store.ShardSet
 	var all sync.WaitGroup
 	want := map[string]string{}
