@@ -1,6 +1,9 @@
 package mqtt
 
-import "math/bits"
+import (
+	"math/bits"
+	"slices"
+)
 
 // UserProperty is a name and a value.
 type UserProperty struct{ Name, Value []byte }
@@ -320,9 +323,27 @@ func (p *Properties) decodeOne(r *reader, t Type) {
 	case kindBinary:
 		*p.bytesField(id) = r.binary()
 	case kindPair:
-		p.User = append(p.User, UserProperty{Name: r.text(), Value: r.text()})
+		user := UserProperty{Name: r.text(), Value: r.text()}
+		if len(p.User) == cap(p.User) {
+			// A list that grows step by step leaves garbage of several times its size.
+			p.User = slices.Grow(p.User, 1+countUsers(r.p))
+		}
+		p.User = append(p.User, user)
 	}
 	p.check(r, id)
+}
+
+// countUsers returns how many complete user properties are at the front of src.
+func countUsers(src []byte) (n int) {
+	r := reader{p: src}
+	for len(r.p) > 0 && r.byte() == byte(PropUser) {
+		r.binary()
+		r.binary()
+		if r.err == nil {
+			n++
+		}
+	}
+	return n
 }
 
 // check refuses values that this single property may not have.

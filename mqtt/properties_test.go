@@ -220,3 +220,18 @@ func TestForwardedLosesNothing(t *testing.T) {
 		t.Errorf("content type %q", back.ContentType)
 	}
 }
+
+func TestManyUserPropertiesAreDecodedIntoOneAllocation(t *testing.T) {
+	const many = 500
+	encoded := appendUsers(nil, make([]UserProperty, many))
+	var p Properties
+	allocations := testing.AllocsPerRun(100, func() {
+		p = Properties{}
+		if err := p.decodeAll(encoded, CONNECT); err != nil || len(p.User) != many {
+			t.Fatalf("%d user properties, and the error %v", len(p.User), err)
+		}
+	})
+	if allocations > 2 { // With the race detector, slices.Grow allocates twice.
+		t.Errorf("%v allocations", allocations)
+	}
+}
