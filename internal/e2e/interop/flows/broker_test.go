@@ -21,6 +21,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/sink/prometheus"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/testkit/clitest"
 	"github.com/uniomq/unio/internal/testkit/nodetest"
@@ -76,7 +77,9 @@ func (w *world) write(name, text string) {
 func (w *world) configure() {
 	for kind := range flow.Kinds {
 		has := func(to *target) bool { return strings.HasPrefix(to.connector, "type = '"+kind+"'") }
-		if *only == "" && kind != flowfile.Publish && !slices.ContainsFunc(w.targets, has) {
+		// Prometheus fetches the latest values, so the contract for messages does not apply to it.
+		sends := kind != flowfile.Publish && kind != prometheus.Type
+		if *only == "" && sends && !slices.ContainsFunc(w.targets, has) {
 			w.t.Fatalf("no target has the type %s", kind)
 		}
 	}
