@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // Each command pays for the initialization of all packages, and scripts call "unio pub" in loops
@@ -38,7 +39,8 @@ func TestInitializationAllocatesLittle(t *testing.T) {
 	if strings.Contains(string(out), "gc 1 @") {
 		t.Error("the command has collected garbage")
 	}
-	if total == 0 || total > maxTotal {
+	// The race detector makes the same code allocate more, and users do not get such a binary.
+	if total == 0 || total > maxTotal && !testenv.Race {
 		t.Errorf("all packages allocate %d bytes, want at most %d\n%s", total, maxTotal, out)
 	}
 }
