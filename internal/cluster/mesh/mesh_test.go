@@ -185,6 +185,12 @@ func TestALinkedNodeThatIsNotAtItsAddressIsUnreachable(t *testing.T) {
 	second, witness := start(t, 2, "1")
 	first.SetPeers([]Peer{{2, second.o.Address}})
 	testenv.Receive(t, witness.up)
+	// The greeting of a later connection would correct the wrong address.
+	testenv.Until(t, "all connections are there", func() bool {
+		second.mu.Lock()
+		defer second.mu.Unlock()
+		return second.peers[1].links[forLogs] != nil
+	})
 	if !second.Unproven(1) {
 		t.Error("the address counts as proven before anybody has dialled it")
 	}
