@@ -243,9 +243,7 @@ func (b *Broker) replaceSession(
 		// The Attach that follows ends the session in the store. So CONNACK is sent only after
 		// that.
 		replaced = sub.ref() != 0
-		b.cluster.moves.delete(sub)
-		deleteCursors(b, sub)
-		b.endSession(sub) // [MQTT-3.1.2-4]
+		beginRemoval(b, sub) // [MQTT-3.1.2-4]
 	}
 	if fresh = sub.dead; fresh {
 		sub = b.registry.renew(sub)
@@ -270,13 +268,15 @@ func (s *subscriber) expired(now time.Time) bool {
 	return away != nil && !away.due.IsZero() && !now.Before(away.due)
 }
 
-// attachStore asks the store for the session, if the session is stored or must be stored.
-// ConnectTimeout does not limit this call, because the client cannot influence how long a store
-// takes. [MQTT-3.1.2-7]
+// attachStore asks the store for the session, if the session is stored or must be stored, or if the
+// store may still have an earlier one. ConnectTimeout does not limit this call, because the client
+// cannot influence how long a store takes. [MQTT-3.1.2-7]
 func (b *Broker) attachStore(
 	c *conn, sub *subscriber, fresh, replaced bool,
 ) (store.Attached, error) {
-	if c.expiry == 0 && sub.ref() == 0 && !replaced {
+	pending := b.mode.removals(b, sub.key)
+	ended := pending.find(sub.key)
+	if c.expiry == 0 && sub.ref() == 0 && !replaced && ended == 0 {
 		return store.Attached{}, nil
 	}
 	if sub.ref() == 0 && c.expiry > 0 && b.full() {
@@ -292,7 +292,11 @@ func (b *Broker) attachStore(
 	if w := c.will(); w != nil {
 		a.Will = &w.Will
 	}
-	return b.askStore(a)
+	at, err := b.askStore(a)
+	if err == nil {
+		pending.confirm(sub.key, ended)
+	}
+	return at, err
 }
 
 // sessionConfig returns the limits for the protocol state of c, from the options and from CONNECT.
@@ -427,16 +431,14 @@ func (b *Broker) endSession(sub *subscriber) {
 // removeSession removes a session from the broker and from the store. c is the connection whose end
 // also ends the session, or nil. The caller holds sub.
 func (b *Broker) removeSession(sub *subscriber, c *conn) {
-	b.cluster.moves.delete(sub)
-	deleteCursors(b, sub)
-	b.endSession(sub)
+	beginRemoval(b, sub)
 	if sub.ref() != 0 {
 		bt := b.newBatch()
 		defer bt.finish(nil)
 		if c != nil {
 			c.markSent(bt)
 		}
-		bt.stage().Remove(sub.ref())
+		bt.stageRemoval(sub.key, sub.ref())
 	}
 }
 

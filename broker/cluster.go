@@ -340,28 +340,36 @@ func (b *Broker) Evict(key string, stored bool) error {
 	if !b.endEvicted(b.registry.find(key)) || stored {
 		return nil
 	}
-	sub := b.registry.holdKey(key) // an earlier CONNECT may be storing it
-	if sub == nil {
+	var ended store.Ref
+	if sub := b.registry.holdKey(key); sub != nil { // An earlier CONNECT may be storing it.
+		defer b.registry.release(sub)
+		ended = endEvictedSession(b, sub)
+	}
+	if ended == 0 {
+		ended = b.mode.removals(b, key).find(key)
+	}
+	if ended == 0 {
 		return nil
 	}
-	defer b.registry.release(sub)
+	bt := b.newBatch()
+	done := bt.stageRemoval(key, ended)
+	bt.finish(nil)
+	return <-done
+}
+
+// endEvictedSession ends a stored session in memory, and returns its Ref. It returns 0 if the
+// session stays, or is not stored. The caller holds sub.
+func endEvictedSession(b *Broker, sub *subscriber) store.Ref {
 	if sub.ref() == 0 || !b.endEvicted(sub) {
-		return nil
+		return 0
 	}
 	if c := sub.conn.Load(); c != nil {
 		b.leave(sub, c)
 	}
-	if sub.dead {
-		return nil
+	if !sub.dead {
+		beginRemoval(b, sub)
 	}
-	deleteCursors(b, sub)
-	b.endSession(sub)
-	done := make(chan error, 1)
-	bt := b.newBatch()
-	bt.stage().Remove(sub.ref())
-	bt.commit.then = func(err error) { done <- err }
-	bt.finish(nil)
-	return <-done
+	return sub.ref()
 }
 
 // endEvicted closes the connection of a session, which may be nil. It returns false if the session

@@ -41,6 +41,8 @@ type sessionMode interface {
 	owns(sub *subscriber) bool
 	// termOf returns the term in which this broker has a session; nil: it cannot lose the session.
 	termOf(sub *subscriber) *term
+	// removals returns the set that has the pending removal of the session with a key, if any.
+	removals(b *Broker, key string) *pendingRemovals
 	// awake returns when this broker knows what has changed while it did not run.
 	awake(ctx context.Context)
 	// reference returns where a client of a drained broker should go; empty: nowhere.

@@ -84,6 +84,8 @@ type registry struct {
 	shards [registryShards]registryShard
 	// restoredAt is when sessions last came from the store: at the start, or with a shard.
 	restoredAt atomic.Pointer[time.Time]
+	// removals is for a broker without a cluster: see mode.removals.
+	removals pendingRemovals
 }
 
 type registryShard struct {

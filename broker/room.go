@@ -101,8 +101,10 @@ func (c *conn) needsStalledStore() bool {
 	if c.b.Stalled() == nil {
 		return false
 	}
-	old := c.b.registry.find(c.sessionKey())
-	return c.expiry > 0 || old != nil && old.ref() != 0
+	key := c.sessionKey()
+	old := c.b.registry.find(key)
+	ended := c.b.mode.removals(c.b, key).find(key)
+	return c.expiry > 0 || old != nil && old.ref() != 0 || ended != 0
 }
 
 // hasNoRoom reports whether the broker refuses bt.message, which the client of c has published. A

@@ -24,6 +24,8 @@ type term struct {
 	// fence is read-locked while the store takes a transaction of the term. The end of the term
 	// locks it for ever.
 	fence sync.RWMutex
+
+	removals pendingRemovals
 }
 
 // commit gives the store a transaction that rests on what the broker knew during the term. After

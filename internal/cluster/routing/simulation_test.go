@@ -127,7 +127,24 @@ type process struct {
 	l       *memnet.Listener
 	served  chan error
 
+	// lossDelay is how long the node takes to learn that its store has lost a shard.
+	lossDelay atomic.Int64
+
 	programs programs
+}
+
+// routingNode lets a struct embed a Node without hiding the method of that name.
+type routingNode = routing.Node
+
+// lateNode is a node that learns late of the loss of a shard.
+type lateNode struct {
+	*routingNode
+	delay *atomic.Int64
+}
+
+func (n lateNode) Lost(shard byte) {
+	pause(time.Duration(n.delay.Load()))
+	n.routingNode.Lost(shard)
 }
 
 // boot starts a process.
@@ -165,7 +182,7 @@ func (m *machine) boot() {
 	p.node.SetMembers(len(w.nodes))
 	p.port.b, p.port.node, p.port.id = p.b, p.node, p.node.Node()
 	options := w.options()
-	options.Store, options.Cluster = p.s, p.node
+	options.Store, options.Cluster = p.s, lateNode{p.node, &p.lossDelay}
 	if err := p.b.Start(options); err != nil {
 		w.t.Fatal(err)
 	}

@@ -23,7 +23,8 @@ type sensor struct {
 	qos     byte
 	padding int // bytes in the will
 	noWill  bool
-	retries int // This many refusals are followed by another attempt.
+	retries int           // This many refusals are followed by another attempt.
+	backoff time.Duration // This is the pause before each of these attempts.
 }
 
 func (d sensor) connect(t *testing.T, p *process) *client.Client {
@@ -47,6 +48,7 @@ func (d sensor) connect(t *testing.T, p *process) *client.Client {
 	c, err := client.Connect(t.Context(), nc, o)
 	if errors.Is(err, mqtt.UseAnotherServer) && d.retries > 0 {
 		d.retries--
+		pause(d.backoff)
 		return d.connect(t, p)
 	}
 	if err != nil {
