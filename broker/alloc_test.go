@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // Not under the race detector, which makes sync.Pool forget things at random.
@@ -103,4 +104,29 @@ func TestLargePayloadsMakeNoGarbage(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestCheckingThePublisherOfRetainedMessagesMakesNoGarbageForEach(t *testing.T) {
+	b, l := serve(t, broker.Options{
+		Limits:     broker.Limits{CheckRetainSource: true},
+		Authorizer: authorizer(func(broker.Access) bool { return true }),
+	})
+	const messages = 5000
+	var frames []byte
+	for i := range messages {
+		name, payload := fmt.Sprint("t/", i), []byte("x")
+		inject(t, b, &store.Message{Topic: name, Payload: payload, Retain: true, ClientID: "gone"})
+		frames = (&mqtt.Publish{Topic: []byte(name), Payload: payload}).Append(frames, mqtt.V5)
+	}
+	c, _ := connect(t, l, clean("c"))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	c.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t/#"}}})
+	if _, err := io.ReadFull(c.nc, frames); err != nil {
+		t.Fatal(err)
+	}
+	runtime.ReadMemStats(&after)
+	if n := after.Mallocs - before.Mallocs; n > messages/10 {
+		t.Errorf("%d allocations to send %d messages", n, messages)
+	}
 }

@@ -279,13 +279,14 @@ func (c *conn) surveys(bt *batch, bl *backlog) bool {
 // it could not use, and returns false. The transaction may have chunk commands at most. The caller
 // holds the lock of c.
 func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessage, chunk int) bool {
+	var d store.Delivery // It escapes to the heap, so all messages share one.
 	for _, r := range found {
 		m := r.message
 		qos, ok := c.wants(bt, cur, r)
 		if !ok || c.backlog().newer[m.Topic] >= cur.number {
 			continue
 		}
-		d := cur.delivery(m, qos)
+		d = cur.delivery(m, qos)
 		if c.sub.ref() != 0 && qos > 0 {
 			if bt.commands() == chunk || c.Meter != nil && (chargedConn{c}).awaitsStore() {
 				cur.Back(m.Topic)

@@ -47,6 +47,7 @@ type batch struct {
 	delivery   store.Delivery     // what offer passes to a target
 	deliveries []store.Delivery   // buffer for conn.pull
 	found      []*retainedMessage // buffer for searches
+	publisher  publisherCache
 	// how many more names this batch may examine in searches for retained messages
 	steps int
 	// no member of a shared subscription has room in its output, see conn.takesExtra
@@ -121,6 +122,7 @@ func (bt *batch) finish(c *conn) {
 		}
 	}
 	bt.message, bt.delivery, bt.handling, bt.why = message{}, store.Delivery{}, nil, ""
+	bt.publisher = publisherCache{}
 	bt.matches.Reset()
 	bt.releaseBuffers()
 	bt.publish.Payload, bt.publish.Topic, bt.out.Payload, bt.out.Topic = nil, nil, nil, nil

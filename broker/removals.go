@@ -59,8 +59,8 @@ func beginRemoval(b *Broker, sub *subscriber) {
 	b.endSession(sub)
 }
 
-// stageRemoval has the store remove a session after beginRemoval. The channel gets the result of the
-// commit, and need not be read.
+// stageRemoval has the store remove a session after beginRemoval. The channel gets the result of
+// the commit, and need not be read.
 func (bt *batch) stageRemoval(key string, ref store.Ref) <-chan error {
 	pending := bt.b.mode.removals(bt.b, key)
 	done := make(chan error, 1)

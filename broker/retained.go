@@ -156,12 +156,10 @@ func (bt *batch) mayStillPublish(m *store.Message, reader *Client) bool {
 	if bt.o.Authorizer == nil || !bt.o.CheckRetainSource || m.ClientID == "" {
 		return true
 	}
-	source := bt.b.source(m)
-	if source.Partial && source.TenantName() == reader.TenantName() {
-		source.Tenant = reader.Tenant // it has the tenant's rules
-	}
+	source := bt.publisher.find(bt.b, m, reader)
+	bt.scratch = append(bt.scratch[:0], m.Topic...)
 	return bt.judged(ActionPublish, bt.o.may(&Access{
-		Client: source, Action: ActionPublish, Topic: []byte(m.Topic),
+		Client: source, Action: ActionPublish, Topic: bt.scratch,
 		QoS: m.QoS, Retain: true, Size: len(m.Payload), Source: true,
 	}))
 }
