@@ -31,6 +31,7 @@ func TestWrongFlagsAreExplained(t *testing.T) {
 	configured := []string{b + " -c {{.Config}}"}
 	for want, s := range map[string]settings{
 		"expected NAME VERSION=COMMAND": {given: []string{"/bin/broker"}},
+		"name and version without":      {given: []string{"a|b 1=broker"}},
 		"the name is taken":             {given: []string{"unio=unio"}},
 		"would not learn its port":      {given: []string{b}},
 		"can't evaluate field Prot":     {given: []string{b + " {{.Port}} {{.Prot}}"}},
@@ -171,5 +172,33 @@ func TestAStoppedSeriesContinuesWithTheMissingRuns(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, expected %q", err, want)
 		}
+	}
+}
+
+func TestATemplateMayHaveABOMAndAnyLineEndings(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "b.conf")
+	if err := os.WriteFile(file, []byte("\ufeff# plain\r\nport {{.Port}}\r"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	config, setup, err := givenConfig("b {{.Config}}", file)
+	if err != nil || config != "# plain\nport {{.Port}}\n" || setup != "plain" {
+		t.Errorf("got %q with the description %q, and %v", config, setup, err)
+	}
+}
+
+func TestADescriptionStaysInItsCell(t *testing.T) {
+	t.Parallel()
+	l := &lab{peers: []*peer{{name: "b", version: "1", setup: "a | <b>"}}}
+	if page := l.brokers(); !strings.Contains(page, `| b | 1 | a \| &lt;b> |`) {
+		t.Errorf("the table of the brokers:\n%s", page)
+	}
+}
+
+func TestRowsWithoutAnotherBrokerAreNoVictory(t *testing.T) {
+	t.Parallel()
+	got := losses([]line{{medians: map[string]float64{"unio": 1}}})
+	if !strings.HasPrefix(got, "Unknown") {
+		t.Errorf("got %q", got)
 	}
 }

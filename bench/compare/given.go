@@ -29,9 +29,12 @@ func givenPeers(brokers, configs []string) ([]*peer, error) {
 	for _, b := range brokers {
 		title, command, _ := strings.Cut(b, "=")
 		name, version, _ := strings.Cut(strings.TrimSpace(title), " ")
-		if name == "" || strings.ContainsAny(title, "/|,") || strings.TrimSpace(command) == "" {
+		if name == "" || strings.TrimSpace(command) == "" {
 			return nil, fmt.Errorf("-broker %q: expected NAME VERSION=COMMAND, such as "+
 				"'mosquitto 2.1.2=mosquitto -c {{.Config}}'", b)
+		}
+		if strings.ContainsAny(title, "/|,<") {
+			return nil, fmt.Errorf("-broker %q: expected a name and version without / | , <", title)
 		}
 		if name == "unio" || slices.ContainsFunc(all, isNamed(name)) {
 			return nil, fmt.Errorf("-broker %s: the name is taken; choose another one", name)
@@ -99,11 +102,13 @@ func givenConfig(command, file string) (config, setup string, err error) {
 	if err != nil {
 		return "", "", fmt.Errorf("-config: %w", err)
 	}
-	comment, isComment := strings.CutPrefix(firstLine(string(text)), "#")
+	config = strings.TrimPrefix(string(text), "\ufeff")
+	config = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(config)
+	comment, isComment := strings.CutPrefix(firstLine(config), "#")
 	if !isComment {
 		comment = filepath.Base(file)
 	}
-	return string(text), withoutPaths(strings.TrimSpace(comment)), nil
+	return config, withoutPaths(strings.TrimSpace(comment)), nil
 }
 
 // checkTemplates finds the mistakes in a broker's templates before the measurements begin.

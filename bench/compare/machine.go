@@ -41,13 +41,16 @@ func (l *lab) machine() string {
 	return b.String()
 }
 
+// cellEscaper keeps a text from ending its cell of a Markdown table, or from being read as HTML.
+var cellEscaper = strings.NewReplacer("|", `\|`, "<", "&lt;")
+
 // brokers returns a table of the brokers with their versions and configurations. It also lists the
 // missing ones.
 func (l *lab) brokers() string {
 	var b strings.Builder
 	b.WriteString("| broker | version | configuration |\n|---|---|---|\n")
 	for _, p := range l.peers {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", p.name, p.version, p.setup)
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", p.name, p.version, cellEscaper.Replace(p.setup))
 	}
 	for _, gone := range l.gone {
 		fmt.Fprintf(&b, "\nMissing: %s\n", gone)

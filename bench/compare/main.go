@@ -90,12 +90,32 @@ func main() {
 	flag.IntVar(&s.loadCore, "load-core", 1, "pin the load to this `CORE`")
 	flag.Parse()
 	s.log = os.Stderr
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := signal.NotifyContext(context.Background(), stopSignals()...)
 	defer stop()
 	if err := run(ctx, s, flag.Args()); err != nil {
+		if ctx.Err() != nil {
+			err = s.stopped()
+		}
 		fmt.Fprintln(os.Stderr, "compare:", err)
 		os.Exit(1)
 	}
+}
+
+// stopSignals returns the signals after which the program ends its brokers and removes its files.
+func stopSignals() []os.Signal {
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // Under nohup, the program must go on.
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signals
+}
+
+// stopped returns the error for a run that a signal has ended.
+func (s *settings) stopped() error {
+	if s.resultsDir == "" {
+		return errors.New("stopped; to be able to continue a run, start it with -results FOLDER")
+	}
+	return fmt.Errorf("stopped; the same command continues the runs in %s", s.resultsDir)
 }
 
 func appendTo(list *[]string) func(string) error {
@@ -276,7 +296,11 @@ func (l *lab) tryGivenPeers(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		err = r.checkListener()
 		r.halt()
+		if err != nil {
+			return fmt.Errorf("-broker %s: %w", p.name, err)
+		}
 	}
 	return nil
 }

@@ -89,6 +89,7 @@ func (l *lab) launch(ctx context.Context, p *peer, dir string, needs features) (
 		dir: dir, addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(at.Port)), peer: p, needs: needs,
 	}
 	cmd := exec.Command("taskset", append([]string{"-c", strconv.Itoa(l.brokerCore)}, args...)...)
+	env = append(env, r.environmentMark())
 	cmd.Env, cmd.Dir = append(os.Environ(), env...), dir
 	cmd.Stdout, cmd.Stderr = &r.log, &r.log
 	began := time.Now()
@@ -115,7 +116,7 @@ func (r *running) ready(ctx context.Context) error {
 		}
 		select {
 		case <-r.Ended():
-			return errors.New("it ended at once")
+			return errors.New("it ended at once; " + foregroundAdvice)
 		case <-ctx.Done():
 			return ctx.Err()
 		default:
@@ -148,7 +149,7 @@ func (r *running) halt() {
 func (r *running) end() {
 	_ = proceed(r.Cmd.Process)
 	if r.peer.stop == nil {
-		r.Kill() // An orderly end would take time to save data that nothing reads.
+		r.killAll() // An orderly end would take time to save data that nothing reads.
 	} else {
 		_ = r.Stop() // the measurement does not depend on the status
 		r.peer.stop(r)

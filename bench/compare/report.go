@@ -223,12 +223,18 @@ func (ln *line) best() (name string, ratio float64, ok bool) {
 func losses(lines []line) string {
 	const noise = 0.95
 	var b strings.Builder
+	compared := false
 	for _, ln := range lines {
-		if name, ratio, ok := ln.best(); ok && ratio < noise {
+		name, ratio, ok := ln.best()
+		compared = compared || ok
+		if ok && ratio < noise {
 			fmt.Fprintf(&b, "- %s, %s: %s needs %s %s, Unio %s (%.2f times as much)\n",
 				ln.scenario, ln.metric.name, name,
 				figure(ln.medians[name]), ln.metric.unit, figure(ln.medians["unio"]), 1/ratio)
 		}
+	}
+	if !compared {
+		return "Unknown: no row has figures of both Unio and another broker.\n"
 	}
 	if b.Len() == 0 {
 		return "None, by more than 5 %.\n"
