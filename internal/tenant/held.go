@@ -27,6 +27,8 @@ type heldTenant struct {
 	loadLock chan struct{}
 	// current is the record that is in force. It is nil until the first read.
 	current atomic.Pointer[compiledRecord]
+	// loaded says that current follows the stored record. That ends with the last hold.
+	loaded atomic.Bool
 
 	// refCount is the number of connections and other users, such as flows, that keep the tenant in
 	// memory. Tenants.mu guards it.
@@ -110,22 +112,24 @@ func (ts *Tenants) hold(ctx context.Context, name string) (*heldTenant, error) {
 	ts.mu.Lock()
 	held := ts.held[name]
 	if held == nil {
-		held = &heldTenant{
-			loadLock: make(chan struct{}, 1), clients: make(map[*broker.Client]struct{}),
-		}
-		held.Name = name
-		held.Owner = held
+		held = ts.released.take(name)
+		held.clients = make(map[*broker.Client]struct{})
 		ts.held[name] = held
 	}
 	held.refCount++
 	ts.mu.Unlock()
-	if held.current.Load() == nil {
-		if err := ts.load(ctx, held, false); err != nil {
-			ts.release(held)
-			return nil, err
-		}
+	if held.loaded.Load() {
+		return held, nil
 	}
-	return held, nil
+	err := ts.load(ctx, held, false)
+	if err == nil {
+		return held, nil
+	}
+	ts.release(held)
+	if errors.Is(err, errRecordReplaced) {
+		return ts.hold(ctx, name)
+	}
+	return nil, err
 }
 
 // release ends one hold on a tenant.
@@ -135,17 +139,22 @@ func (ts *Tenants) release(held *heldTenant) {
 	ts.releaseLocked(held)
 }
 
-// releaseLocked ends one hold. After the last one, it records the tenant's usage and removes the
-// tenant from memory. The caller holds mu.
+// releaseLocked ends one hold. After the last one, it records the tenant's usage and evicts the
+// tenant. The caller holds mu.
 func (ts *Tenants) releaseLocked(held *heldTenant) {
 	held.refCount--
-	if held.refCount == 0 {
-		ts.recordUsage(held, clock.Now())
-		ts.evict(held)
+	if held.refCount > 0 {
+		return
 	}
+	ts.recordUsage(held, clock.Now())
+	held.loaded.Store(false)
+	if ts.held[held.Name] == held && held.current.Load() != nil {
+		ts.released.add(held)
+	}
+	ts.evict(held)
 }
 
-// evict removes a tenant from memory, so that the next hold reads its record. The caller holds mu.
+// evict removes a tenant from held, so that the next hold reads its record. The caller holds mu.
 func (ts *Tenants) evict(held *heldTenant) {
 	if ts.held[held.Name] == held {
 		delete(ts.held, held.Name)
@@ -189,11 +198,14 @@ func (ts *Tenants) loadedTenants() []*heldTenant {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	return slices.DeleteFunc(slices.Collect(maps.Values(ts.held)),
-		func(held *heldTenant) bool { return held.current.Load() == nil })
+		func(held *heldTenant) bool { return !held.loaded.Load() })
 }
 
-// load reads a tenant's record and puts it in force. Without reload, it does nothing if the record
-// has been read before. With reload, it does nothing if it has not.
+// errRecordReplaced says that a released tenant cannot be reused.
+var errRecordReplaced = errors.New("the record of the tenant is gone or replaced")
+
+// load reads a tenant's record and puts it in force. Without reload, it does nothing if the tenant
+// is loaded. With reload, it does nothing if it is not.
 func (ts *Tenants) load(ctx context.Context, held *heldTenant, reload bool) error {
 	unlock, err := sharded.Enter(ctx, held.loadLock)
 	if err != nil {
@@ -201,7 +213,7 @@ func (ts *Tenants) load(ctx context.Context, held *heldTenant, reload bool) erro
 	}
 	defer unlock()
 	old := held.current.Load()
-	if isLoaded := old != nil; isLoaded != reload {
+	if held.loaded.Load() != reload {
 		return nil
 	}
 	data, err := ts.opts.Values.Get(ctx, format.TenantTable, held.Name)
@@ -216,6 +228,9 @@ func (ts *Tenants) load(ctx context.Context, held *heldTenant, reload bool) erro
 		ts.mu.Lock()
 		ts.evict(held)
 		ts.mu.Unlock()
+		if !reload {
+			return errRecordReplaced
+		}
 	}
 	if err != nil {
 		return err
@@ -224,7 +239,11 @@ func (ts *Tenants) load(ctx context.Context, held *heldTenant, reload bool) erro
 		held.ID = next.ID
 	}
 	held.current.Store(next)
-	if old == nil {
+	if old != nil && old.rules != next.rules {
+		old.rules.Retire()
+	}
+	if !reload {
+		held.loaded.Store(true)
 		return nil
 	}
 	return ts.applyChange(ctx, held, old, next)

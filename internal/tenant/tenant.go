@@ -101,6 +101,8 @@ type Tenants struct {
 	// held has the tenants that a login, a connection or a flow keeps in this node's memory, by
 	// name.
 	held map[string]*heldTenant
+	// released has the tenants that are no longer held, but still in memory.
+	released releasedTenants
 	// sysDue is the set of tenants that have a new subscription to $SYS, and wait for those topics.
 	sysDue map[*heldTenant]bool
 	// deletions has the deletions in progress, by the tenant's name. It has only tenants whose

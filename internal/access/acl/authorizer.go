@@ -102,7 +102,11 @@ func (a *Authorizer) rightsOf(c *broker.Client) *rights {
 		r.sets = append(r.sets, rules.setOf(c))
 	}
 	r.self = r
-	c.Rights.Store(&r.self)
+	if own != nil && own.rules != nil {
+		own.cached.cache(c, r)
+	} else {
+		c.Rights.Store(&r.self)
+	}
 	return r
 }
 

@@ -17,6 +17,15 @@ type TenantRules struct {
 	limits *Rules // nil: none
 	rules  *Rules // nil: none
 	size   int    // bytes of the text of rules
+	cached rightsIndex
+}
+
+// Retire makes all clients let go of rules that others have replaced, so that their memory is
+// freed. t may be nil.
+func (t *TenantRules) Retire() {
+	if t != nil {
+		t.cached.retire()
+	}
 }
 
 // A TenantOwner is a broker.Tenant.Owner with rules.
