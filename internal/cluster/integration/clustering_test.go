@@ -338,7 +338,7 @@ func (m *machine) expect(id string) {
 	if !present {
 		m.t.Error("the session is lost")
 	}
-	if p, ok := p.(*mqtt.Publish); !ok || string(p.Topic) != "t" {
-		m.t.Errorf("got %+v, want the message that was sent before", p)
+	if message, ok := p.(*mqtt.Publish); !ok || string(message.Topic) != "t" {
+		m.t.Errorf("got %v %+v, want the message that was sent before", p.Type(), p)
 	}
 }
