@@ -48,6 +48,10 @@ var kinds = []kind{
 	{"console bridge", consoleSettings, true, prepareConsoleBridge},
 	{"tenants", "tenant_from", true, prepareTenants},
 	{"things", "things", true, prepareThings},
+	{"streams", level5, true, fill(fillStreams).alone},
+	{"queue", level5, true, fill(fillQueue).alone},
+	{"delayed", level5, true, prepareDelayed},
+	{"flow state", level5, true, fill(fillFlowState).alone}, // after "flows", which counts flows
 }
 
 // alone is the prepare of a kind that needs no configuration.
