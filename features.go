@@ -34,6 +34,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/stream/replay"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
+	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/limit"
 	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/metrics/topiccount"
@@ -49,6 +50,7 @@ import (
 type services struct {
 	log        *slog.Logger
 	broker     *broker.Broker
+	network    network.Network
 	reasons    *reason.Finder
 	cluster    *cluster.Part
 	shared     files.Shared
@@ -94,7 +96,7 @@ var features = []func(*services) part.Part{
 	func(v *services) part.Part {
 		return bridges.New(bridge.Options{
 			Log: v.log, Broker: v.broker, Cluster: v.cluster, Shared: v.shared, Keys: v.keys,
-			Alone: v.alone, Changed: v.refresh,
+			Alone: v.alone, Changed: v.refresh, Network: v.network,
 		})
 	},
 	func(v *services) part.Part {
@@ -103,7 +105,7 @@ var features = []func(*services) part.Part{
 			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
 			MayReceive: v.rules.MayReceiveAny, Keys: v.keys, OwnsProcess: v.ownsProcess,
 			Tenants: v.tenants, TenantClient: v.tenantClient, Shadow: v.things.Shadow,
-			Checker: v.checker,
+			Checker: v.checker, Network: v.network,
 			Streams: func() *stream.Streams { return v.streams },
 			Allowance: func(c *broker.Client, mountPoint string) broker.Allowance {
 				return v.limiter.Allowance(c, mountPoint)

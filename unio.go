@@ -133,6 +133,7 @@ type Server struct {
 	// broker.Options.HoldLogin. It may be nil. Set it before Start.
 	HoldLogin func() <-chan struct{}
 
+	machine  engine.Machine
 	log      *slog.Logger
 	observer *mosqlog.Observer
 	broker   *broker.Broker
@@ -184,6 +185,11 @@ type Server struct {
 // A program that embeds the server may pass hooks. If there are several, they are asked in their
 // order.
 func New(cfg *config.Config, log *slog.Logger, hooks ...Hooks) (*Server, error) {
+	return newOn(engine.Machine{}, cfg, log, hooks)
+}
+
+// newOn is New for a server on a certain machine.
+func newOn(m engine.Machine, cfg *config.Config, log *slog.Logger, hooks []Hooks) (*Server, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
@@ -195,7 +201,7 @@ func New(cfg *config.Config, log *slog.Logger, hooks ...Hooks) (*Server, error) 
 		log: log, reasons: find, observer: mosqlog.NewObserver(log, find, cfg.ConnectionMessages),
 		broker: broker.Make(), timeline: timeline.New(), failed: make(chan error, 1),
 		program: hooks, changing: make(chan struct{}, 1), stopping: make(chan struct{}),
-		first: cfg,
+		first: cfg, machine: m,
 	}
 	find.Broker, find.ForTenant = s.broker, tenant.ExplainRefusal
 	s.pending.Store(new([]string))
@@ -224,6 +230,7 @@ func (s *Server) make() {
 		Describe: func() any { return new(s.sources()).Describe() },
 		Answer:   func(c net.Conn) { s.machines.Serve(c) }, TakeKeys: s.takeKeys, Failed: s.fail,
 	})
+	s.cluster.Network, s.cluster.FS = s.machine.Network, s.machine.FS
 	s.access = access.New(log, b, s.control, s.cluster.Files)
 	for i := range s.program {
 		s.access.Embed(s.program[i].Authenticator, s.program[i].Authorizer)
@@ -235,7 +242,7 @@ func (s *Server) make() {
 	s.admin = admin.NewPart(admin.Options{
 		Accounts: s.operators, Login: s.access.Operators.Authenticate, Gate: s.access.Gate,
 		Log: log, Audit: s.access.Audit.Write, Version: s.version,
-		Manual: func() http.Handler { return s.Manual },
+		Manual: func() http.Handler { return s.Manual }, Network: s.machine.Network,
 	}, b, s.fail)
 	s.machines = fanout.New(s.admin.API, s.cluster)
 	s.machines.ShareSessions()
@@ -260,7 +267,7 @@ func (s *Server) make() {
 		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
 		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,
 		ownsProcess: func() bool { return s.OwnsProcess }, machines: s.machines,
-		values: values, bans: s.access.Imposed, learning: s.learning,
+		values: values, bans: s.access.Imposed, learning: s.learning, network: s.machine.Network,
 		checker:        s.learning.Trying(s.access.Judge()),
 		latestProblems: func() []api.Finding { return operations.LatestProblems() },
 	})
@@ -270,7 +277,7 @@ func (s *Server) make() {
 	}
 	s.engine = engine.New(engine.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),
-		Cluster: s.openCluster, Opened: s.cluster.Use,
+		Cluster: s.openCluster, Opened: s.cluster.Use, Machine: s.machine,
 		Progress: func(int, int) {
 			if s.Progress != nil {
 				s.Progress()
@@ -290,7 +297,7 @@ func (s *Server) make() {
 	}}
 	s.listening = transport.New(transport.Options{
 		Log: log, Broker: b, Failed: s.fail, Endpoints: s.endpoints, Shared: s.cluster.Files,
-		AWS: devices.Server,
+		AWS: devices.Server, Network: s.machine.Network,
 		API: httpapi.Options{
 			Authenticator: s.access.Authenticator, Vouched: auth.Vouched,
 			Authorizer: s.learning.Observing(s.access.Authorizer), Log: log, Broker: b,

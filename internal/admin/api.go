@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/lib/network"
 )
 
 // prefix begins the paths of all operations.
@@ -36,6 +37,8 @@ type Options struct {
 	Version func() string
 	// Manual returns the handler for the paths below /manual. It may be nil, or return nil.
 	Manual func() http.Handler
+	// Network opens the TCP sockets of a Part.
+	Network network.Network
 }
 
 // Settings are the options of the configuration that a reload may change.

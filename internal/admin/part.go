@@ -39,7 +39,7 @@ func NewPart(o Options, b *broker.Broker, failed func(error)) *Part {
 		return at
 	}
 	p.listening = transport.New(transport.Options{
-		Log: o.Log, Broker: b, Failed: failed,
+		Log: o.Log, Broker: b, Failed: failed, Network: o.Network,
 		Admin: func(l config.Listener) transport.HTTPServer { return p.Server(l) },
 	})
 	return p

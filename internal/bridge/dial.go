@@ -32,7 +32,7 @@ func newDialer(
 	}
 	d := &client.Dialer{
 		Address: net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))), Bind: cfg.BindAddress,
-		Multipath: cfg.MPTCP, UserTimeout: cfg.TCPUserTimeout,
+		Multipath: cfg.MPTCP, UserTimeout: cfg.TCPUserTimeout, On: cfg.network,
 	}
 	if cfg.reach.Confined {
 		d.Allow = func(ip netip.Addr) error { return cfg.reach.Check(a.Host, ip) }

@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/keyring"
+	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/lib/reach"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/part"
@@ -35,12 +36,15 @@ type Options struct {
 	Alone func(func() error) error
 	// Changed is called when the result of HasMade has changed.
 	Changed func()
+	// Network opens the connections of the bridges.
+	Network network.Network
 }
 
 // settings are all that a bridge runs with.
 type settings struct {
 	config.Bridge
-	room room
+	room    room
+	network network.Network
 
 	// These are for a bridge that an operator has made.
 	reach  reach.Policy
@@ -108,7 +112,8 @@ func (s *Bridges) change(edit func()) {
 	edit()
 	s.wanted = nil
 	for _, b := range s.cfg.Bridges {
-		s.wanted = append(s.wanted, &settings{Bridge: b, room: roomOf(&b, s.cfg)})
+		cfg := &settings{Bridge: b, room: roomOf(&b, s.cfg), network: s.o.Network}
+		s.wanted = append(s.wanted, cfg)
 	}
 	s.planMade(keys)
 	s.watch()

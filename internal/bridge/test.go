@@ -43,6 +43,7 @@ func (s *Bridges) Test(ctx context.Context, name string, draft *Definition) (_ R
 		if _, b, err = s.accept(ctx, name, *draft); err != nil {
 			return Report{}, err
 		}
+		b.network = s.o.Network
 	case i < 0:
 		return Report{}, ErrUnknown
 	default:

@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/time/rate"
 
 	"github.com/uniomq/unio/broker"
@@ -29,6 +30,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/cluster/routing"
+	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/part"
@@ -83,6 +85,10 @@ type Part struct {
 	Files *documents.Keeper
 	// Timeouts may be changed before Open.
 	Timeouts Timeouts
+	// Network has the links to the other nodes, and FS the Raft logs. Both may be set before Open.
+	// By default they are those of the operating system.
+	Network network.Network
+	FS      vfs.FS
 
 	log      *slog.Logger
 	b        *broker.Broker
@@ -244,7 +250,7 @@ func (p *Part) open() error {
 	}
 	var place string
 	place, p.address = places(p.cfg, k != nil)
-	l, err := net.Listen("tcp", place)
+	l, err := p.Network.Listen(context.Background(), new(net.ListenConfig), "tcp", place)
 	if err != nil {
 		return fmt.Errorf("cluster_listener: %w", err)
 	}
@@ -303,7 +309,7 @@ func Advertised(cfg *config.Config) string {
 // connect opens the logs, and begins to speak with other machines.
 func (p *Part) connect(l net.Listener, k *keys) error {
 	o := mesh.Options{Cluster: p.cfg.Cluster.Name, Listener: l, Handler: p, Log: p.log}
-	o.Silence = p.Timeouts.Silence
+	o.Silence, o.Network = p.Timeouts.Silence, p.Network
 	if k != nil {
 		o.TLS = k.TLS
 	}
@@ -315,7 +321,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		}
 	}
 	ro := replica.Options{
-		ID: p.id.Machine, Dir: logsFolder(p.cfg), Log: p.log,
+		ID: p.id.Machine, Dir: logsFolder(p.cfg), FS: p.FS, Log: p.log,
 		Send:       func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
 		SendUrgent: func(to uint64, frame []byte) { p.mesh.SendUrgent(to, frame) },
 		Fetch:      p.fetch, Changed: p.membersChanged, Document: p.Files.Document,

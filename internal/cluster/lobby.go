@@ -21,13 +21,18 @@ type lobby struct {
 }
 
 // borrowed is a listener that stays open for its owner.
-type borrowed struct{ *net.TCPListener }
+type borrowed struct{ listenerWithDeadline }
+
+type listenerWithDeadline interface {
+	net.Listener
+	SetDeadline(t time.Time) error
+}
 
 // Close makes Accept fail.
 func (b borrowed) Close() error { return b.SetDeadline(time.Unix(1, 0)) }
 
 func openLobby(o mesh.Options, id uint64) *lobby {
-	l := &lobby{id: id, listener: borrowed{o.Listener.(*net.TCPListener)}}
+	l := &lobby{id: id, listener: borrowed{o.Listener.(listenerWithDeadline)}}
 	o.ID, o.Listener, o.Handler = id, l.listener, l
 	l.mesh = mesh.New(o)
 	l.mesh.Start()

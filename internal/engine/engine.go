@@ -33,6 +33,8 @@ type Options struct {
 	Answers map[string]func(io.Writer) error
 	// Progress is called from time to time while Start upgrades the store. It may be nil.
 	Progress func(written, all int)
+	// Machine has the disk of the store.
+	Machine Machine
 }
 
 // Engine is the part of a server that is the broker itself, with its store.

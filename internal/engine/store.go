@@ -37,7 +37,7 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 		Reserve: uint64(cfg.PersistenceReserve), Answers: e.o.Answers,
 		Replicator: e.replicator, MountPoints: MountPoints(cfg),
 		Progress: e.o.Progress, MemoryLimit: cfg.MemoryLimit, Tables: format.Tables(),
-		ManyValues: cfg.Things,
+		ManyValues: cfg.Things, FS: e.o.Machine.FS,
 	})
 	if errors.Is(err, fs.ErrPermission) {
 		err = fmt.Errorf("%w; the broker's user must be able to write in %s: chown -R %d %[2]s, "+
@@ -48,7 +48,7 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 		return nil, err // not a nil *disk.Store in an interface
 	}
 	e.store, e.path, e.memory = st, path, quota.Memory(cfg.MemoryLimit)
-	if err := st.ListenForBackups(); err != nil {
+	if err := e.o.Machine.listenForBackups(st); err != nil {
 		e.o.Log.Warn(err.Error() + "; unio db backup works only while the broker is stopped")
 	}
 	return st, nil

@@ -67,7 +67,7 @@ func (s *scripted) load(keys string) {
 		`sql = "FOREACH split(payload, ' ') DO item FROM 'a'"` +
 		"\n[[flow.f.action]]\nconnector = 'c'\n" + keys
 	servertest.Write(s.t, s.file, text)
-	file, err := load(s.file)
+	file, err := load(s.file, s.flows.o.Network)
 	if err != nil {
 		s.t.Fatal(err)
 	}

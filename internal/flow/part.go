@@ -37,9 +37,11 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/flow/stream"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
+	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -82,6 +84,8 @@ type Options struct {
 	// OwnsProcess reports whether the flows may have Go write its report of a crash to a file. It
 	// may be nil.
 	OwnsProcess func() bool
+	// Network opens the connections of the connectors.
+	Network network.Network
 }
 
 // Flows is the part of a server that consists of all its flows.
@@ -168,7 +172,7 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 	if p.Warnings, err = checkKeyFile(cfg); err != nil {
 		return p, err
 	}
-	file, err := load(cfg.FlowFile)
+	file, err := load(cfg.FlowFile, s.o.Network)
 	if err != nil {
 		return p, config.Errors{}.Add(err, at.File, at.Line, "flow_file")
 	}
@@ -214,7 +218,7 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 					s.crashes.folder = cfg.StorePath()
 				}
 			}
-			next.hosts = allowedHosts{cfg.FlowAllowHosts, cfg.TenantAllowHosts}
+			next.hosts = allowedHosts{cfg.FlowAllowHosts, cfg.TenantAllowHosts, s.o.Network}
 			next.things, next.bounds = things, bounds
 			next.sparkplugAware, next.maxPayload = cfg.SparkplugAware, maxPayloadOf(cfg)
 			if file.sum == next.file.sum {
@@ -228,7 +232,7 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 }
 
 // load reads flow_file.
-func load(name string) (*source, error) {
+func load(name string, on network.Network) (*source, error) {
 	if name == "" {
 		return &source{File: new(flowfile.File)}, nil
 	}
@@ -236,8 +240,9 @@ func load(name string) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := new(flowfile.File).ExtendWith(name, text,
-		flowfile.Options{Kinds: Kinds, AroundConnector: labelConnectorsOf("")})
+	f, err := new(flowfile.File).ExtendWith(name, text, flowfile.Options{
+		Kinds: Kinds, Reach: sink.Reach{Network: on}, AroundConnector: labelConnectorsOf(""),
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/flow/sink/http"
+	"github.com/uniomq/unio/internal/lib/network"
 )
 
 func textOf(keys Keys, key string) string {
@@ -159,13 +160,17 @@ func checkHosts(ctx context.Context, keys Keys, reach sink.Reach) error {
 	return nil
 }
 
-// allowedHosts are the options flow_allow_hosts and tenant_allow_hosts.
-type allowedHosts struct{ broker, tenants []string }
+// allowedHosts are the options flow_allow_hosts and tenant_allow_hosts, and the network on which
+// these hosts are.
+type allowedHosts struct {
+	broker, tenants []string
+	network         network.Network
+}
 
 // of returns where the connectors of a tenant, or of "", may connect.
 func (h allowedHosts) of(tenant string) sink.Reach {
 	if tenant == "" {
-		return sink.Reach{Confined: true, Hosts: h.broker}
+		return sink.Reach{Confined: true, Hosts: h.broker, Network: h.network}
 	}
-	return sink.Reach{Confined: true, Hosts: h.tenants, OfTenant: true}
+	return sink.Reach{Confined: true, Hosts: h.tenants, OfTenant: true, Network: h.network}
 }

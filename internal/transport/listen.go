@@ -18,6 +18,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 )
@@ -132,7 +133,7 @@ func (s *Listening) openAll(
 	var all []*openListener
 	defer passed.close()
 	for i, l := range cfg.Listeners {
-		sockets, err := open(l, passed, log)
+		sockets, err := open(s.o.Network, l, passed, log)
 		if err != nil && l.Optional {
 			log.Warn(fmt.Sprintf("No admin listener at %s: %v. Use 'admin_listener' to choose "+
 				"another address.",
@@ -203,7 +204,9 @@ func closeSockets(sockets []net.Listener) {
 }
 
 // open opens the sockets of one listener. There are several for a host name or for all addresses.
-func open(l config.Listener, passed *passedSockets, log *slog.Logger) ([]net.Listener, error) {
+func open(
+	on network.Network, l config.Listener, passed *passedSockets, log *slog.Logger,
+) ([]net.Listener, error) {
 	if l.Port == 0 {
 		if s := passed.unix(l.Path); s != nil {
 			log.Log(context.Background(), mosqlog.LevelInformation,
@@ -229,7 +232,7 @@ func open(l config.Listener, passed *passedSockets, log *slog.Logger) ([]net.Lis
 		}
 		log.Log(context.Background(), mosqlog.LevelInformation,
 			fmt.Sprintf("Opening %s listen socket on port %d.", a.family(), l.Port))
-		s, err := a.listen(l)
+		s, err := a.listen(on, l)
 		switch {
 		case err == nil:
 			opened = append(opened, s)
@@ -295,14 +298,14 @@ func addressesOf(l config.Listener) ([]address, error) {
 }
 
 // listen opens one socket.
-func (a address) listen(l config.Listener) (net.Listener, error) {
+func (a address) listen(on network.Network, l config.Listener) (net.Listener, error) {
 	at := net.JoinHostPort(a.host, strconv.Itoa(int(l.Port)))
 	lc := net.ListenConfig{KeepAlive: -1} // no keep-alive of TCP: MQTT has its own
 	lc.SetMultipathTCP(l.MPTCP)
 	if l.BindInterface != "" {
 		lc.Control = bindTo(l.BindInterface)
 	}
-	s, err := lc.Listen(context.Background(), a.network, at)
+	s, err := on.Listen(context.Background(), &lc, a.network, at)
 	if err != nil {
 		return nil, &Error{at, l.Protocol == config.AdminAPI, err}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/transport/certs"
@@ -44,6 +45,8 @@ type Options struct {
 	Failed func(error)
 	// Shared has the files that all machines of a cluster share; nil: there are none.
 	Shared files.Shared
+	// Network opens the TCP sockets.
+	Network network.Network
 }
 
 // An HTTPServer answers the requests to a listener whose clients do not speak MQTT.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -43,7 +44,8 @@ func TestAHostNameAndAllAddressesListenOnEachFamily(t *testing.T) {
 	} {
 		l := config.Default().Listeners[0]
 		l.Address, l.Port = test.address, uint16(testenv.FreePort(t))
-		sockets, err := open(l, new(passedSockets), slog.New(slog.DiscardHandler))
+		sockets, err := open(network.Network{}, l, new(passedSockets),
+			slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}

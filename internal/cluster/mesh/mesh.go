@@ -25,6 +25,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/network"
 )
 
 // Peer is another machine.
@@ -55,6 +57,7 @@ type Options struct {
 	Node     uint64 // another number after each start
 	Address  string // where the others reach this machine; empty: greetings do not have it
 	Listener net.Listener
+	Network  network.Network    // It opens the connections to other nodes.
 	TLS      func() *tls.Config // for a new connection, in both directions; nil: none
 	Handler  Handler
 	Log      *slog.Logger
@@ -304,7 +307,7 @@ func Ask(ctx context.Context, o Options, id uint64, address string, request any)
 func (m *Mesh) dial(
 	ctx context.Context, address string, h hello, patience time.Duration,
 ) (*call, error) {
-	conn, err := (&net.Dialer{Timeout: patience}).DialContext(ctx, "tcp", address)
+	conn, err := m.o.Network.Dial(ctx, &net.Dialer{Timeout: patience}, "tcp", address)
 	if err != nil {
 		return nil, err
 	}

@@ -105,7 +105,7 @@ func (m *Mesh) reach(machine uint64) (net.Conn, error) {
 	if !direct {
 		return nil, errors.New("the relay has no link to it either")
 	}
-	conn, err := (&net.Dialer{Timeout: silence}).DialContext(m.stop, "tcp", m.addressOf(p))
+	conn, err := m.o.Network.Dial(m.stop, &net.Dialer{Timeout: silence}, "tcp", m.addressOf(p))
 	if err != nil {
 		return nil, fmt.Errorf("the relay: %w", err)
 	}

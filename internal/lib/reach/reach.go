@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/network"
 )
 
 // Policy says where a connector or a bridge may connect. None reaches the addresses that give
@@ -21,6 +23,8 @@ type Policy struct {
 	Confined bool
 	Hosts    []string // names, addresses and networks
 	OfTenant bool     // Hosts is tenant_allow_hosts
+	// Network opens the sockets of Dial.
+	Network network.Network
 }
 
 func (r Policy) option() string {
@@ -125,5 +129,5 @@ func (r Policy) Dial(ctx context.Context, network, address string) (net.Conn, er
 		to, _ := netip.ParseAddrPort(address) // anything else is forbidden
 		return r.Check(host, to.Addr())
 	}
-	return d.DialContext(ctx, network, address)
+	return r.Network.Dial(ctx, &d, network, address)
 }

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/transport/psk"
 )
 
@@ -33,6 +34,8 @@ type Dialer struct {
 
 	// The other fields are for TCP.
 
+	// On opens the socket.
+	On network.Network
 	// Allow is asked about each address before it is dialed. It may be nil.
 	Allow func(netip.Addr) error
 	// Bind is the local host name or address to connect from. If it is "", the system chooses the
@@ -93,7 +96,7 @@ func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {
 	if d.Multipath {
 		dialer.SetMultipathTCP(true)
 	}
-	return dialer.DialContext(ctx, cmp.Or(d.Network, "tcp"), d.Address)
+	return d.On.Dial(ctx, &dialer, cmp.Or(d.Network, "tcp"), d.Address)
 }
 
 func (d *Dialer) control(network, address string, c syscall.RawConn) error {
