@@ -24,7 +24,7 @@ RACE_PACKAGES = ./broker/... ./store/disk ./internal/cluster/... ./internal/thin
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
 .PHONY: help build test e2e fullsize greedy race racebuild racefull compat lint lintmodules lintci platforms types fmt fuzz \
-	benchcheck compare growth durable second benchmarks conformance interop sinks windows crash chaos simulate release installtest kubernetes web webtest check
+	benchcheck compare growth durable second benchmarks conformance interop sinks windows crash chaos simulator simulate release installtest kubernetes web webtest check
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
@@ -38,7 +38,7 @@ test: ## run the quick tests, which need only Go
 e2e: ## run the tests that need other programs, root or many processes (the packages that .ci/long installs)
 	tools/e2e.sh
 
-fullsize: ## run the simulations and exhaustive tests at full size, without the race detector
+fullsize: ## run the randomized and exhaustive tests at full size, without the race detector
 	go test -count=1 -vet=off -tags e2e -timeout 30m $$(grep -rl --include='*_test.go' 'testenv\.Sample' . | xargs -n1 dirname | sort -u)
 
 GREED ?= 60s
@@ -123,8 +123,15 @@ sinks: ## hold all sinks to their contract, with long outages (micromamba, and t
 windows: ## run the Windows build and its service under Wine (Debian's wine and gcc-mingw-w64-x86-64)
 	tools/windows.sh
 
-simulate: ## run SEEDS (1000) simulations of three brokers that are killed, cut off, and change their shards
-	go test -count=1 -tags e2e -timeout 0 ./internal/cluster/routing -run NothingIsLost -v -seeds $(or $(SEEDS),1000)
+simulator: ## build bin/simulator, with a runtime that makes simulations repeatable
+	tools/simulation/build.sh bin/simulator
+
+# Each of these variables sets the flag of the simulator with its name. CONTRIBUTING.md has them.
+SIMULATE_VARIABLES = TIME SEED PLAN GATE SITES CLIENTS LENGTH STOCK SHRINK HUNT ALL TWICE VERBOSE LOG
+SIMULATE_DEFAULTS = $(if $(SEED)$(PLAN)$(GATE),,-simulate.time=5m) $(if $(PLAN)$(GATE),,-simulate.shrink=1m)
+simulate: simulator ## run whole servers in virtual time with new seeds for TIME (5m); SEED=N or PLAN=FILE replays one
+	bin/simulator -test.run='^TestSimulation$$' $(SIMULATE_DEFAULTS) $(strip $(foreach v,$(SIMULATE_VARIABLES),\
+		$(if $(filter command line,$(origin $v)),-simulate.$(shell echo $v | tr A-Z a-z)='$($v)')))
 
 crash: build ## kill the broker ROUNDS (100) times, then cut its power, fill its disk and exhaust its descriptors: nothing acknowledged may be lost
 	go run ./internal/e2e/crash -rounds $(ROUNDS)

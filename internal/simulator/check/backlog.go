@@ -1,0 +1,104 @@
+package check
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+)
+
+// defaultMaxQueued is the default of max_queued_messages.
+const defaultMaxQueued = 1000
+
+func (a *audience) maxQueued() int { return cmp.Or(a.setup.MaxQueued, defaultMaxQueued) }
+
+// mayOverflow reports whether the queue of a session may have been full when it was to take a
+// publication. counts selects the messages that take room.
+func (a *audience) mayOverflow(s *session, p *publication, counts func(*publication) bool) bool {
+	return a.longestQueue(s, p, counts) >= a.maxQueued()
+}
+
+// longestQueue returns how many messages a session may have had while a publication was routed.
+// With queue_full oldest, a later time counts too.
+func (a *audience) longestQueue(s *session, p *publication, counts func(*publication) bool) int {
+	var stays []stay
+	for _, candidate := range a.staysOf(s) {
+		if other := candidate.publication; other == nil || other != p && counts(other) {
+			stays = append(stays, candidate)
+		}
+	}
+	lengthIn := func(from, to time.Duration) (n int) {
+		for _, stay := range stays {
+			if stay.Overlaps(from, to) {
+				n++
+			}
+		}
+		return n
+	}
+	longest := lengthIn(p.earliest, p.latest)
+	for _, later := range stays {
+		if a.setup.DropOldest && longest < a.maxQueued() && later.From >= p.earliest {
+			longest = max(longest, lengthIn(later.From, later.To))
+		}
+	}
+	return longest
+}
+
+// stay is the time for which a message may have been in the queue of a session.
+type stay struct {
+	history.Period
+	publication *publication // It is nil for a message without an id.
+}
+
+func (a *audience) staysOf(s *session) []stay {
+	if s.stays != nil {
+		return s.stays
+	}
+	s.stays = []stay{}
+	for _, d := range s.deliveries {
+		next := stay{Period: history.Period{From: -never, To: a.settledBy(d)}}
+		if origins := a.origins(d, s.client.Site, s.client.Space); len(origins) > 0 {
+			next.From, next.publication = origins[0].earliest, origins[0]
+		}
+		s.stays = append(s.stays, next)
+	}
+	// What the session has never got may have been in its queue until the session or the message has
+	// expired.
+	for _, sub := range s.subscriptions {
+		for _, p := range a.matching(s.client.Site, s.client.Space, sub.filter) {
+			mayStay := !s.survives || p.message.Expiry > 0 || p.message.Clears
+			if mayStay && s.got(p) == nil && sub.mayGet(p, never, false) {
+				s.stays = append(s.stays, stay{history.Period{From: p.earliest, To: never}, p})
+			}
+		}
+	}
+	return s.stays
+}
+
+func anyPublication(*publication) bool { return true }
+
+// bridgeMayOverflow reports whether the bridge's queue for a crossing may have been full.
+func (a *audience) bridgeMayOverflow(crossed *publication) bool {
+	from, room := a.calmBefore(crossed.earliest)-while, a.maxQueued()
+	if crossed.latest == never {
+		from = -never
+	}
+	for _, other := range a.publications {
+		if other.route == byBridge && other.site == crossed.site && other.earliest >= from &&
+			other.earliest <= crossed.parent.latest {
+			room--
+		}
+	}
+	return room < 0
+}
+
+// mayBeDroppedOnTheWay reports whether one of the exceptions for features may apply to a
+// publication. It spends no counter.
+func (a *audience) mayBeDroppedOnTheWay(p *publication) bool {
+	for ; p != nil; p = p.parent {
+		if p.route == byBridge && a.bridgeMayOverflow(p) || p.route == byDelay && a.smallQueueFor(p) != nil {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,156 @@
+package check
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+)
+
+// checkDeliveries looks at what each session has got: whether it was entitled to it, whether it has
+// got it once, and in which order.
+func (m *model) checkDeliveries() {
+	for _, s := range m.sessions {
+		order := make(orderCheck)
+		seen := make(map[arrival][]*history.Delivery)
+		for _, d := range s.deliveries {
+			if d.Payload == "" || strings.HasPrefix(d.Topic, "$SYS/") {
+				continue
+			}
+			m.count("a delivery")
+			v := violation{
+				at: d.At, site: s.client.Site, connection: d.Connection, delivery: d,
+				subscription: s.subscriptionOf(d),
+			}
+			origins := m.origins(d, s.client.Site, s.client.Space)
+			if !m.isEntitled(s, origins, v) || d.Retain || v.subscription == nil {
+				continue
+			}
+			key := arrival{d.ID, d.Topic}
+			if v.subscription.source != fromQueue {
+				m.checkOnce(origins, seen[key], v)
+			}
+			isOrdered := v.subscription.source == live || v.subscription.source == fromStream
+			if len(seen[key]) == 0 && len(origins) == 1 && isOrdered {
+				v.publication = origins[0]
+				m.checkOrder(order, v)
+			}
+			seen[key] = append(seen[key], d)
+		}
+	}
+}
+
+// isEntitled reports a delivery that no publication and no subscription explain.
+func (m *model) isEntitled(s *session, origins []*publication, v violation) bool {
+	d := v.delivery
+	v.rule = unexpected
+	for _, p := range origins {
+		v.publication = p
+		for _, sub := range s.subscriptions {
+			// A message that a feature stores has the QoS that it had there.
+			hasRightQoS := d.QoS == sub.qosOf(p) || p.route == byBridge && d.QoS <= sub.request.QoS
+			if sub.mayGet(p, d.At, d.Retain) && hasRightQoS && (p.retain || !d.Retain) {
+				return !m.reportExpired(p, v)
+			}
+		}
+	}
+	if all := m.byID[d.ID]; v.publication == nil && len(all) > 0 {
+		v.publication = all[0]
+	}
+	m.report(v, "%s has got %s on %s at QoS %d, which it should not have got, or not then or so",
+		s.client.ID, d.Payload, d.Topic, d.QoS)
+	return false
+}
+
+func (m *model) reportExpired(p *publication, v violation) bool {
+	d, expiry := v.delivery, p.message.Expiry
+	isLate := expiry > 0 && p.route == direct && !p.repeatable && d.At > p.latest+expiry+2*moment
+	if !isLate || d.Dup || !m.calmFor(d.Connection.Client, p.earliest, d.At) || m.hadEver(d.At, plan.WrongClock) {
+		return false
+	}
+	m.report(v, "%s has got %v after it had expired", d.Connection.Client.ID, p)
+	return true
+}
+
+// checkOnce reports a message that arrives more often than it was published.
+func (m *model) checkOnce(origins []*publication, earlier []*history.Delivery, v violation) {
+	if len(earlier) < len(origins) {
+		return
+	}
+	v.rule, v.publication, v.earlier = duplicate, origins[0], earlier[len(earlier)-1]
+	if i := slices.IndexFunc(origins, func(p *publication) bool { return p.repeatable }); i >= 0 {
+		v.publication = origins[i]
+	}
+	m.report(v, "%s has got %v again", v.receiver(), v.publication)
+}
+
+// receiver names who has got the violation's delivery.
+func (v *violation) receiver() string {
+	if v.object != nil {
+		return "the " + string(v.object.Kind) + " " + v.object.Name
+	}
+	return v.delivery.Connection.Client.ID
+}
+
+// orderCheck has the newest message that a receiver has got from each publisher.
+type orderCheck map[lane]*publication
+
+// lane has the messages whose order is kept.
+type lane struct {
+	publisher *history.Client
+	route     route
+	// topic is empty for messages at QoS 1 and 2 that come directly. Those keep their order across
+	// topics.
+	topic string
+	qos0  bool
+}
+
+// checkOrder reports the first delivery of a message if a newer one has come before it.
+func (m *model) checkOrder(order orderCheck, v violation) {
+	p := v.publication
+	if p.came(byDelay) != nil {
+		return
+	}
+	key := lane{publisher: p.publisher(), route: p.route, topic: p.topic}
+	key.qos0 = p.message.QoS == 0 || p.qos == 0 || v.subscription != nil && v.delivery.QoS == 0
+	if key.qos0 && p.message.QoS > 0 {
+		return // It has changed its lane on the way.
+	}
+	if p.route == direct && !key.qos0 && v.subscription != nil && v.subscription.source == live {
+		key.topic = ""
+	}
+	newest := order[key]
+	if newest == nil || !precedes(p.message, newest.message) {
+		if newest == nil || newest.message.Number < p.message.Number && !p.message.IsWill {
+			order[key] = p
+		}
+		return
+	}
+	v.rule, v.other = outOfOrder, newest
+	m.report(v, "%s has got %v after the newer %s", v.receiver(), p, newest.message.ID)
+}
+
+// precedes reports whether a client's message must be routed before another one of that client.
+func precedes(a, b *history.Message) bool {
+	switch {
+	case b.IsWill:
+		return false
+	case a.IsWill:
+		return successorAnswered(a.Connection) <= b.Sent
+	case a.Connection == b.Connection:
+		return a.Number < b.Number
+	}
+	return a.Acknowledged() && a.Answered <= b.Sent
+}
+
+// successorAnswered returns when a later connection of the same client was first accepted.
+func successorAnswered(conn *history.Connection) time.Duration {
+	for next := following(conn); next != nil; next = following(next) {
+		if next.Accepted() {
+			return next.Answered
+		}
+	}
+	return never
+}

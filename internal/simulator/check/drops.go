@@ -1,0 +1,72 @@
+package check
+
+import "slices"
+
+// The counters of drops, as history.Site has them.
+const (
+	queueFull  = "unio_messages_dropped_total:queue_full"
+	bufferFull = "unio_messages_dropped_total:buffer_full"
+	expired    = "unio_messages_dropped_total:expired"
+)
+
+// drops has the exceptions for which a server counts each message. One applies only if its cause
+// may be true, and if the counter has risen far enough.
+var drops = []predicate{
+	// reasons.md: a message expires while it is queued.
+	{"expired", rules(lost), func(m *model, v *violation) bool {
+		p := v.publication
+		return p.message.Expiry > 0 && slices.ContainsFunc(v.receivers(), func(sub *subscription) bool {
+			return !m.keepsUp(sub.session, p.earliest, p.earliest+p.message.Expiry)
+		}) && m.spend(v, expired, queueFull)
+	}},
+	// concepts.md: a full queue drops a message for this one subscriber.
+	{"queue-full", rules(lost), func(m *model, v *violation) bool {
+		return slices.ContainsFunc(v.receivers(), func(sub *subscription) bool {
+			return m.mayOverflow(sub.session, v.publication, func(other *publication) bool {
+				return !m.isUnpaced(sub.session, v.publication) || other.came(byDelay) == nil
+			})
+		}) && m.spend(v, queueFull, bufferFull)
+	}},
+	// The retained messages for a subscription at QoS 1 or 2 go through the same queue.
+	{"queue-full-of-retained", rules(missingRetained), func(m *model, v *violation) bool {
+		sub := v.subscription
+		return sub.qosOf(v.publication) > 0 && len(sub.session.deliveries) >= m.maxQueued() &&
+			m.spend(v, queueFull)
+	}},
+}
+
+// counter is a metric of a site.
+type counter struct {
+	site int
+	name string
+}
+
+// spend reports whether one of some counters has risen far enough to explain one more violation. It
+// is also true if a server has taken its counters with it. A violation that a known fault may
+// explain as well takes nothing from the counters, which the other violations need.
+func (m *model) spend(v *violation, names ...string) bool {
+	for _, name := range names {
+		c := counter{v.site, name}
+		if m.spent[c] < m.Sites[v.site].Counters[name] {
+			if v.knownFault == "" {
+				m.spent[c]++
+			}
+			return true
+		}
+	}
+	return m.Sites[v.site].CountersLost
+}
+
+// receivers returns the subscriptions that should have got a lost message from a session's queue.
+func (v *violation) receivers() []*subscription {
+	if v.subscription != nil && v.subscription.source == live {
+		return []*subscription{v.subscription}
+	}
+	return v.group
+}
+
+// isUnpaced reports whether the broker itself has released a message to a session that keeps up. It
+// has no excuse then if the messages that it has released with it fill the queue.
+func (m *model) isUnpaced(s *session, p *publication) bool {
+	return p.route == byDelay && m.keepsUp(s, p.earliest-moment, p.latest)
+}

@@ -1,0 +1,187 @@
+package check
+
+import (
+	"slices"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+)
+
+func rules(all ...history.Rule) []history.Rule { return all }
+
+// exceptions has what the manual allows, and a user would not call a fault. Each comment names the
+// page. The drops from the queues of sessions are in drops.go.
+var exceptions = []predicate{
+	// bridges.md: the queue of a bridge, or its session at the remote broker, is full.
+	{"bridge-queue-full", rules(lost), func(m *model, v *violation) bool {
+		for p := v.publication; p != nil; p = p.parent {
+			if p.route == byBridge && m.bridgeMayOverflow(p) {
+				// Each subscriber misses the message that was dropped once.
+				site := m.Sites[p.parent.site]
+				return site.CountersLost || site.Counters[queueFull]+site.Counters[bufferFull] > 0
+			}
+		}
+		return false
+	}},
+	// streams.md: the stream of a tenant misses what comes while the disk is full.
+	{"stream-drops", rules(lost), func(m *model, v *violation) bool {
+		return v.meets(func(o *history.Object, p *publication) bool {
+			site := m.Sites[o.Site]
+			return o.Kind == plan.Stream && o.Space.IsTenant() && m.had(p.earliest, p.latest, fullDisks...) &&
+				(site.CountersLost || site.Counters["unio_stream_dropped_total"] > 0)
+		})
+	}},
+	// delayed.md: a full queue refuses a message that is due.
+	{"delayed-refused", rules(lost), func(m *model, v *violation) bool {
+		p := v.publication.came(byDelay)
+		return p != nil && m.smallQueueFor(p) != nil
+	}},
+	// delayed.md: a delay is measured between the clocks of two nodes.
+	{"delayed-by-clock", rules(lost, history.Unfinished), func(m *model, v *violation) bool {
+		isDelayed := v.rule == lost && v.publication.came(byDelay) != nil ||
+			v.complaint != nil && v.complaint.Subject == "unio_delayed_messages"
+		return isDelayed && m.hadEver(never, plan.WrongClock)
+	}},
+
+	// MQTT: a publisher at QoS 1 sends a message again. bridges.md: so does a bridge.
+	{"sent-again", rules(duplicate, outOfOrder), func(m *model, v *violation) bool {
+		if v.rule == outOfOrder {
+			// The first copy of the older message may have missed the receiver.
+			old, sub := v.publication, v.subscription
+			isFirstDue := old.route == direct && sub != nil && sub.covers(old) && sub.qosOf(old) > 0 &&
+				!m.mayOverflow(sub.session, old, anyPublication)
+			return old.repeatable && !isFirstDue || old.route != direct && v.other.repeatable
+		}
+		return v.publication.repeatable && !v.isReplay()
+	}},
+	// concepts.md: a subscriber with a clean session, or at QoS 0, gets a message before it is on the
+	// disk. After a crash, the publisher or the feature that has published it does so again.
+	{"sent-before-crash", rules(duplicate), func(m *model, v *violation) bool {
+		p := v.publication
+		return isUnstored(v.earlier) && v.earlier.Connection != v.delivery.Connection &&
+			(p.message.Sends > 1 || p.route != direct || p.message.IsWill) && m.had(v.earlier.At, v.at, processEnds...)
+	}},
+	// delayed.md: a connected subscriber with a clean session, or at QoS 0, may get a message twice if
+	// the node that publishes it fails at that moment. The same holds for the other features.
+	{"published-again-after-failover", rules(duplicate), func(m *model, v *violation) bool {
+		first := v.earlier
+		return isUnstored(first) && v.publication.route != direct && m.setup.IsCluster(v.site) && !m.calm(v.site, first.At, first.At)
+	}},
+	// MQTT: at QoS 1 the broker sends a message again unless it has stored the acknowledgement.
+	{"at-least-once", rules(duplicate), func(m *model, v *violation) bool {
+		first := v.earlier
+		if first.Connection == nil || first.QoS != 1 && v.object == nil {
+			return false
+		}
+		isUnconfirmed := first.Acked > first.Connection.Left-moment && first.Connection != v.delivery.Connection
+		// A worker with a persistent session gets again what has also gone on to the next one.
+		isResumed := v.object != nil && (first.Dup || v.delivery.Dup)
+		return isUnconfirmed || isResumed || !m.calmFor(first.Connection.Client, v.publication.earliest, v.at)
+	}},
+	// queues.md: a job that a worker has got, and not acknowledged, becomes a dead letter in the end.
+	{"attempts-used-up", rules(falseDeadLetter), func(m *model, v *violation) bool {
+		const maxAttempts = 10
+		return m.workersLost(v, func(e history.Ending) bool { return e != history.Crashed }) >= maxAttempts
+	}},
+	// streams-mqtt.md: a new stream-offset property makes a reader begin again.
+	{"stream-begins-again", rules(duplicate, outOfOrder), func(_ *model, v *violation) bool {
+		sub := v.subscription
+		return sub != nil && sub.request.Offset == "earliest" && sub.repeats > 0
+	}},
+	// streams-mqtt.md and queues.md: a client is disconnected when its stream or queue is deleted.
+	{"object-deleted", rules(notServed, duplicate, outOfOrder), func(m *model, v *violation) bool {
+		return v.connection != nil && m.hadEver(v.at, plan.Delete, plan.EmptyFlowFile) &&
+			slices.ContainsFunc(v.connection.Requests,
+				func(r *history.Request) bool { return r.Filter[0] == '$' })
+	}},
+	// bridges.md: a bridge is blocked if the remote broker refuses its subscription to a queue.
+	{"bridged-queue-deleted", rules(history.RedAfterHeal), func(m *model, v *violation) bool {
+		return v.complaint.Subject == "bridge" && slices.ContainsFunc(m.Objects, func(o *history.Object) bool {
+			return m.isBridged(o) && (o.Deleted != never || len(o.Absences) > 0)
+		})
+	}},
+	// queues.md: before MQTT 5.0, a message that a full queue refuses gets no acknowledgement. The
+	// broker closes the connection once there is room.
+	{"refused-silently", rules(notServed, outOfOrder), func(m *model, v *violation) bool {
+		if v.rule == outOfOrder {
+			return v.publication.message.Sends > 1 && m.mayBeRefusedSilently(v.publication.message)
+		}
+		conn := v.connection
+		return slices.ContainsFunc(conn.Client.Messages, func(message *history.Message) bool {
+			return message.Sent <= conn.Left && message.Answered > conn.Sent && m.mayBeRefusedSilently(message)
+		})
+	}},
+	// flows-state.md: the effect of a message at QoS 0 is stored within a second. flows.md: without
+	// store_qos0, its result keeps no order with the others.
+	{"changes-at-qos-0", rules(wrongResult), func(m *model, v *violation) bool {
+		o := v.object
+		return o.Mode == plan.Changes && v.at < m.Settled && m.hasQoS0(v) &&
+			(!o.StoreQoS0 || m.had(v.since, v.at, processEnds...))
+	}},
+
+	// cluster.md, exception 1: messages at QoS 0 of an old connection may be late, and so may
+	// unacknowledged ones from a node that was paused.
+	{"cluster-1-order", rules(outOfOrder), func(m *model, v *violation) bool {
+		old := v.publication.message
+		return m.setup.IsCluster(v.publication.publisher().Site) && !old.IsWill &&
+			(old.QoS == 0 && old.Connection != v.other.message.Connection ||
+				!old.Acknowledged() && m.had(old.Sent, old.Sent+moment, plan.Pause))
+	}},
+	// Exception 2: a persistent session at QoS 0 misses messages while it moves, and may get one twice
+	// after a failover. Sessions move back gradually after any disturbance.
+	{"cluster-2-qos-0", rules(lost, duplicate, outOfOrder), func(m *model, v *violation) bool {
+		sub := v.subscription
+		return sub != nil && sub.session.client.Persistent && sub.qosOf(v.publication) == 0 &&
+			m.setup.IsCluster(v.site) && !m.calm(v.site, -never, v.at)
+	}},
+	// Exception 3: a message at QoS 2 may reach a second member during a failover.
+	{"cluster-3-shared", rules(duplicate), func(m *model, v *violation) bool {
+		return v.group != nil && m.setup.IsCluster(v.site) && !m.calm(v.site, v.publication.earliest, v.at)
+	}},
+	// Exception 4: a clean start that cannot reach the owner of a persistent session keeps that.
+	{"cluster-4-clean-start", rules(staleSession, unexpected), func(m *model, v *violation) bool {
+		return v.connection != nil && m.setup.IsCluster(v.site) && m.hadUnheardCleanStart(v.connection)
+	}},
+	// Exception 5: a node that was paused takes an old CONNECT for a new one.
+	{"cluster-5-paused", rules(evicted, lostSession, duplicate), func(m *model, v *violation) bool {
+		conn := v.connection
+		return conn != nil && m.setup.IsCluster(v.site) &&
+			slices.ContainsFunc(conn.Client.Connections, func(old *history.Connection) bool {
+				return old.Sent < conn.Sent && old.Answered == never && m.wasPaused(old)
+			})
+	}},
+}
+
+// isUnstored reports whether a client has got a delivery that was in no stored session.
+func isUnstored(d *history.Delivery) bool {
+	return d.Connection != nil && (d.QoS == 0 || !d.Connection.Persistent)
+}
+
+// workersLost counts the connections of a queue's workers that have ended in some way while a job
+// was in the queue.
+func (m *model) workersLost(v *violation, counts func(history.Ending) bool) (n int) {
+	for _, sub := range m.workersOf(v.object) {
+		for _, conn := range sub.session.connections {
+			if v.publication.earliest <= conn.Ended && conn.Left < m.Settled && counts(conn.Ending) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// mayBeRefusedSilently reports whether a full queue or disk may have refused a message before MQTT
+// 5.0.
+func (m *model) mayBeRefusedSilently(message *history.Message) bool {
+	if message.Connection.Client.Version == 5 || message.QoS == 0 || message.IsWill {
+		return false
+	}
+	return m.had(message.Sent, message.LastSent, fullDisks...) ||
+		slices.ContainsFunc(m.byID[message.ID], func(p *publication) bool { return m.smallQueueFor(p) != nil })
+}
+
+// hasQoS0 reports whether the topic of a violation has had a message at QoS 0.
+func (m *model) hasQoS0(v *violation) bool {
+	return slices.ContainsFunc(m.byTopic[v.publication.place],
+		func(p *publication) bool { return p.qos == 0 && p.earliest <= v.at })
+}

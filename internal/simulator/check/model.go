@@ -1,0 +1,31 @@
+package check
+
+import (
+	"time"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+)
+
+const (
+	never = history.Never
+	// moment is how long a server without a fault may take to do what a packet asks for.
+	moment = time.Second
+	// while is how long it may take to work off a burst.
+	while = 8 * time.Second
+)
+
+// model is a history, what follows from it, and what the checks have found so far. Each layer builds
+// on the one that it embeds: timeline, fanOut, audience.
+type model struct {
+	*audience
+	violations []*violation
+	counts     map[string]int
+	spent      map[counter]float64 // It has the drops that have excused a violation so far.
+}
+
+func newModel(h *history.History) *model {
+	return &model{
+		audience: newAudience(newFanOut(&timeline{History: h, setup: &h.Plan.Setup})),
+		counts:   make(map[string]int), spent: make(map[counter]float64),
+	}
+}

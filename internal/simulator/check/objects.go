@@ -1,0 +1,189 @@
+package check
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+)
+
+// checkObjects keeps the account of streams, queues and flows. The subscribers of a flow that
+// republishes keep its account.
+func (m *model) checkObjects() {
+	for _, o := range m.Objects {
+		var inputs []*publication
+		for _, p := range m.matching(o.Site, o.Space, o.Filter) {
+			if mayTake(o, p) {
+				inputs = append(inputs, p)
+			}
+		}
+		switch {
+		case o.Deleted != never || o.Created == never:
+		case o.Kind == plan.Stream:
+			m.checkStream(o, inputs)
+		case o.Kind == plan.Queue:
+			m.checkQueue(o, inputs)
+		case o.Mode == plan.Webhook:
+			m.checkWebhook(o, inputs)
+		case o.Mode != plan.Republish:
+			m.checkFlowWithState(o, inputs)
+		}
+	}
+}
+
+// owes reports whether an object must have taken a publication, also if its server has crashed.
+func owes(o *history.Object, p *publication) bool { return p.qos > 0 && mustTake(o, p) }
+
+func (m *model) reportLostIn(o *history.Object, p *publication, format string) {
+	m.report(violation{rule: lost, at: m.Settled, site: o.Site, publication: p, object: o},
+		format, o.Name, p)
+}
+
+func (m *model) checkStream(o *history.Object, inputs []*publication) {
+	order := make(orderCheck)
+	seen := make(map[arrival][]*history.Delivery)
+	perTopic := make(map[string]int)
+	for _, d := range o.Content {
+		perTopic[d.Topic]++
+		if d.Payload == "" {
+			continue
+		}
+		v := violation{rule: unexpected, at: m.Settled, site: o.Site, object: o, delivery: d}
+		origins := slices.DeleteFunc(m.origins(d, o.Site, o.Space),
+			func(p *publication) bool { return !mayTake(o, p) })
+		if len(origins) == 0 {
+			m.report(v, "the stream %s has %s on %s, which does not belong there", o.Name, d.Payload, d.Topic)
+			continue
+		}
+		key := arrival{d.ID, d.Topic}
+		m.checkOnce(origins, seen[key], v)
+		if len(seen[key]) == 0 && len(origins) == 1 && (o.Keep == 0 || !origins[0].repeatable) {
+			v.publication = origins[0]
+			m.checkOrder(order, v)
+		}
+		seen[key] = append(seen[key], d)
+	}
+	for _, p := range inputs {
+		name := strings.TrimPrefix(p.topic, o.Space.Prefix())
+		isTrimmed := o.Keep > 0 && perTopic[name] >= o.Keep && m.mayHaveSuccessors(p, o.Keep)
+		if !owes(o, p) || isTrimmed {
+			continue
+		}
+		m.count("a message that a stream must have")
+		if len(seen[arrival{p.message.ID, name}]) == 0 {
+			m.reportLostIn(o, p, "the stream %s lacks %v")
+		}
+	}
+}
+
+// mayHaveSuccessors reports whether n messages may have followed a publication on its topic.
+func (m *model) mayHaveSuccessors(p *publication, n int) bool {
+	for _, other := range m.byTopic[p.place] {
+		switch {
+		case other == p || other.until < p.earliest:
+		case other.repeatable:
+			return true
+		default:
+			n--
+		}
+	}
+	return n <= 0
+}
+
+// checkQueue runs after the sweeper has emptied the queue. So each job is done, or a dead letter.
+func (m *model) checkQueue(o *history.Object, inputs []*publication) {
+	done := make(map[arrival][]*history.Delivery)
+	for _, sub := range m.workersOf(o) {
+		for _, d := range sub.session.deliveries {
+			if key := (arrival{d.ID, d.Topic}); d.Acked != never && !slices.Contains(done[key], d) {
+				done[key] = append(done[key], d)
+			}
+		}
+	}
+	for _, p := range inputs {
+		key := arrival{p.message.ID, strings.TrimPrefix(p.topic, o.Space.Prefix())}
+		isDead := slices.ContainsFunc(o.Content,
+			func(d *history.Delivery) bool { return key == arrival{d.ID, d.Topic} })
+		v := violation{at: m.Settled, site: o.Site, publication: p, object: o}
+		if isDead && !p.message.Poison {
+			v.rule = falseDeadLetter
+			m.report(v, "%v is a dead letter of %s, although it is a good job", p, o.Name)
+		}
+		if all := done[key]; len(all) > 1 {
+			slices.SortFunc(all, byTime)
+			v.delivery = all[len(all)-1]
+			m.checkOnce(m.origins(v.delivery, o.Site, o.Space), all[:len(all)-1], v)
+		}
+		if !owes(o, p) {
+			continue
+		}
+		m.count("a job that a queue must give out")
+		if len(done[key]) == 0 && !isDead && !m.hasCrossed(o, p) {
+			m.reportLostIn(o, p, "no worker of %s has got %v, and it is no dead letter")
+		}
+	}
+}
+
+// isBridged reports whether the bridge is a worker of a queue.
+func (m *model) isBridged(o *history.Object) bool {
+	return slices.ContainsFunc(m.setup.Bridge,
+		func(line plan.BridgeLine) bool { return line.Pattern == "$queue/"+o.Name })
+}
+
+// hasCrossed reports whether the bridge may have taken a job to the other site. It has not if a
+// subscriber there should have seen the job then, and none has.
+func (m *model) hasCrossed(o *history.Object, p *publication) bool {
+	if !m.isBridged(o) {
+		return false
+	}
+	job, isWatched := *p, false
+	job.site, job.latest = 0, never
+	for _, s := range m.sessions {
+		for _, sub := range s.subscriptions {
+			if s.client.Site == 0 && s.got(&job) != nil {
+				return true
+			}
+			isWatched = isWatched || s.client.Site == 0 && s.survives && sub.source == live &&
+				sub.covers(&job) && sub.qosOf(&job) > 0 && sub.mayGet(&job, never, false)
+		}
+	}
+	return !isWatched
+}
+
+func (m *model) checkWebhook(o *history.Object, inputs []*publication) {
+	order := make(orderCheck)
+	seen := make(map[string][]*history.Delivery)
+	for _, d := range o.Content {
+		if d.ID == "" {
+			continue
+		}
+		v := violation{rule: unexpected, at: d.At, site: o.Site, object: o, delivery: d}
+		origins := slices.DeleteFunc(slices.Clone(m.byID[d.ID]),
+			func(p *publication) bool { return !mayTake(o, p) || d.At < p.earliest })
+		if len(origins) == 0 {
+			m.report(v, "the flow %s has sent %s, which it should not have selected", o.Name, d.Payload)
+			continue
+		}
+		// A request that is sent again has the same Idempotency-Key.
+		if slices.ContainsFunc(seen[d.ID], func(e *history.Delivery) bool { return e.Topic == d.Topic }) &&
+			!m.allCalm(seen[d.ID][0].At, d.At) {
+			continue
+		}
+		m.checkOnce(origins, seen[d.ID], v)
+		if len(seen[d.ID]) == 0 && len(origins) == 1 {
+			v.publication = origins[0]
+			m.checkOrder(order, v)
+		}
+		seen[d.ID] = append(seen[d.ID], d)
+	}
+	for _, p := range inputs {
+		if !owes(o, p) && (!mustTake(o, p) || !m.allCalm(p.earliest, p.latest+while)) {
+			continue
+		}
+		m.count("a result that the webhook must get")
+		if len(seen[p.message.ID]) == 0 {
+			m.reportLostIn(o, p, "the flow %s has never sent %v")
+		}
+	}
+}

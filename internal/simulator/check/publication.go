@@ -1,0 +1,312 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+	"github.com/uniomq/unio/topic"
+)
+
+// fanOut has the publications of all messages.
+type fanOut struct {
+	*timeline
+	publications []*publication
+	byID         map[string][]*publication
+	byTopic      map[place][]*publication
+	places       []place // They are the keys of byTopic, in a fixed order.
+}
+
+// place is a topic at a site, with the prefix of its space.
+type place struct {
+	site  int
+	topic string
+}
+
+func newFanOut(tl *timeline) *fanOut {
+	f := &fanOut{
+		timeline: tl, byID: make(map[string][]*publication), byTopic: make(map[place][]*publication),
+	}
+	for _, c := range tl.Clients {
+		for _, message := range c.Messages {
+			f.addMessage(message)
+		}
+	}
+	return f
+}
+
+// route says how a message has come to a place.
+type route int
+
+const (
+	direct route = iota
+	byDelay
+	byShadow
+	byFlow
+	byBridge
+)
+
+// publication is a message at one place: where its client has published it, or where a bridge, a
+// flow or another feature has taken it from there.
+type publication struct {
+	message *history.Message
+	place
+	qos    byte
+	retain bool
+	route  route
+	flow   *history.Object // It is the flow whose result this is, or nil.
+	parent *publication    // It is nil unless a feature has published the parent again.
+
+	// The site has routed the message no sooner than earliest. If it is certain, the site must have
+	// routed it by latest. It may have done so up to until.
+	earliest, latest, until time.Duration
+	certain                 bool
+	// repeatable says that the site may have routed the message more than once.
+	repeatable bool
+}
+
+func (p *publication) String() string {
+	kind := "message"
+	if p.message.IsWill {
+		kind = "will"
+	}
+	via := [...]string{"", "delayed ", "shadow's response to ", "flow's result for ", "bridged "}
+	return fmt.Sprintf("the %s%s %s on %s", via[p.route], kind, p.message.ID, p.topic)
+}
+
+func (p *publication) publisher() *history.Client { return p.message.Connection.Client }
+
+// came returns the publication, of p and its ancestors, that has come by a route, or nil.
+func (p *publication) came(by route) *publication {
+	for p != nil && p.route != by {
+		p = p.parent
+	}
+	return p
+}
+
+// matches reports whether the filter of a space matches the whole name of a topic.
+func matches(space plan.Space, filter, name string) bool {
+	rest, isInside := strings.CutPrefix(name, space.Prefix())
+	return isInside && topic.Match(filter, rest)
+}
+
+// matching returns the publications at a site whose topics match the filter of a space.
+func (f *fanOut) matching(site int, space plan.Space, filter string) (all []*publication) {
+	for _, at := range f.places {
+		if at.site == site && matches(space, filter, at.topic) {
+			all = append(all, f.byTopic[at]...)
+		}
+	}
+	return all
+}
+
+// origins returns the publications that a delivery may be.
+func (f *fanOut) origins(d *history.Delivery, site int, space plan.Space) (all []*publication) {
+	for _, p := range f.byID[d.ID] {
+		if p.place == (place{site, space.Prefix() + d.Topic}) {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// addMessage adds all publications of a message.
+func (f *fanOut) addMessage(message *history.Message) {
+	c := message.Connection.Client
+	p := &publication{
+		message: message, place: place{c.Site, c.Space.Prefix() + message.Topic}, qos: message.QoS,
+		retain: message.Retain, earliest: message.Sent, latest: never, until: never,
+		repeatable: message.QoS == 1 && message.Sends > 1,
+	}
+	switch {
+	case message.IsWill:
+		if !f.boundWill(p) {
+			return
+		}
+	case message.Acknowledged():
+		p.certain, p.latest = true, f.routedBy(c.Site, message.Answered)
+	case message.QoS == 0:
+		end := message.Sent + moment
+		p.certain = f.calmFor(c, message.Sent, end+moment) && f.aliveUntil(message.Connection) > end &&
+			f.smallQueueFor(p) == nil
+		if p.certain {
+			p.latest = end
+		}
+	case message.Answered != never && message.Sends == 1 && f.calm(c.Site, message.Sent, message.Answered):
+		return // It was refused.
+	}
+	if message.Sends == 1 && !message.IsWill {
+		p.until = p.latest
+	}
+	switch {
+	case message.Delay > 0:
+		f.addDelayed(p)
+	case topic.Match(plan.ShadowRequests, message.Topic):
+		response := f.derive(p, byShadow, p.site, p.topic+plan.ShadowAccepted)
+		response.qos = 1
+		response.certain = response.certain && c.Space != plan.NoisyTenant // Its limit may reject it.
+		f.add(response)
+	default:
+		f.add(p)
+	}
+}
+
+// boundWill sets the bounds of a will, and reports whether it may be published at all.
+func (f *fanOut) boundWill(p *publication) bool {
+	conn := p.message.Connection
+	c, next := conn.Client, following(conn)
+	delay := time.Duration(c.WillDelay) * time.Second
+	ended := min(conn.Ended, f.Settled+while)
+	if !f.calmFor(c, conn.Sent, ended+delay+while) || !conn.Accepted() {
+		return true
+	}
+	if conn.Left > f.Settled {
+		return false
+	}
+	nextSent := never
+	if next != nil {
+		nextSent = next.Sent
+	}
+	p.earliest = conn.Left - moment
+	if conn.Ending == history.Disconnected {
+		return nextSent < conn.Left+moment // The new CONNECT may overtake the DISCONNECT.
+	}
+	if nextSent > ended+delay+moment {
+		p.earliest += delay
+		p.certain, p.latest = f.smallQueueFor(p) == nil, ended+delay+2*moment
+	}
+	resumesInTime := next != nil && next.SessionPresent && next.Answered < conn.Left+delay-moment
+	return !resumesInTime
+}
+
+// following returns the client's next connection, or nil.
+func following(conn *history.Connection) *history.Connection {
+	all := conn.Client.Connections
+	if i := slices.Index(all, conn) + 1; i < len(all) {
+		return all[i]
+	}
+	return nil
+}
+
+func (f *fanOut) addDelayed(p *publication) {
+	delay := p.message.Delay
+	p.route, p.until = byDelay, never
+	if f.hadEver(never, plan.WrongClock) { // A delay is measured between the clocks of two nodes.
+		p.latest = never
+	} else {
+		p.earliest += delay - time.Millisecond
+		p.latest = f.calmAfter(p.site, min(p.latest+delay+while, never))
+	}
+	f.add(p)
+}
+
+// derive returns the publication that a feature makes of another one.
+func (f *fanOut) derive(parent *publication, by route, site int, name string) *publication {
+	p := &publication{
+		message: parent.message, place: place{site, name}, qos: parent.qos, route: by, parent: parent,
+		earliest: parent.earliest, latest: never, until: never, repeatable: parent.repeatable,
+		certain: parent.certain && parent.message.Expiry == 0,
+	}
+	if end := parent.latest + while; f.allCalm(p.earliest, end) && f.smallQueueFor(p) == nil {
+		p.latest = min(end, never)
+	} else if p.qos == 0 {
+		p.certain = false
+	}
+	return p
+}
+
+// add adds a publication, and those that flows and the bridge make of it.
+func (f *fanOut) add(p *publication) {
+	f.publications = append(f.publications, p)
+	f.byID[p.message.ID] = append(f.byID[p.message.ID], p)
+	if f.byTopic[p.place] == nil {
+		f.places = append(f.places, p.place)
+	}
+	f.byTopic[p.place] = append(f.byTopic[p.place], p)
+	for _, o := range f.Objects {
+		if o.Mode == plan.Republish && mayTake(o, p) {
+			prefix := o.Space.Prefix()
+			result := f.derive(p, byFlow, p.site, prefix+o.OutputPrefix()+p.topic[len(prefix):])
+			result.certain = result.certain && mustTake(o, p) && o.Space != plan.NoisyTenant
+			result.flow = o
+			f.add(result)
+		}
+	}
+	for _, line := range f.setup.Bridge {
+		f.cross(p, line)
+	}
+}
+
+// mayTake reports whether a stream, a queue or a flow may have got a publication.
+func mayTake(o *history.Object, p *publication) bool {
+	return o.Site == p.site && matches(o.Space, o.Filter, p.topic) &&
+		o.Requested <= p.until && !(o.OnlyEven && (p.message.Value%2 != 0 || p.message.Clears))
+}
+
+// mustTake reports whether an object must have got a publication for which mayTake is true, and
+// must not have lost it to a deletion.
+func mustTake(o *history.Object, p *publication) bool {
+	return p.certain && !p.message.Clears && p.message.Expiry == 0 && o.Created < p.earliest &&
+		o.Deleted == never && !slices.ContainsFunc(o.Absences, func(a history.Period) bool {
+		return a.Overlaps(p.earliest-moment, p.latest)
+	})
+}
+
+// cross adds what a line of the bridge makes of a publication.
+func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
+	if name, isQueue := strings.CutPrefix(line.Pattern, "$queue/"); isQueue {
+		i := slices.IndexFunc(f.Objects, func(o *history.Object) bool { return o.Name == name })
+		if i >= 0 && mayTake(f.Objects[i], p) && p.came(byBridge) == nil {
+			job := f.derive(p, byBridge, 0, p.topic)
+			job.certain, job.repeatable = false, true // Another worker may get it.
+			f.add(job)
+		}
+		return
+	}
+	isOut := p.site == 0
+	if line.Direction == [...]string{"in", "out"}[p.site] || !topic.Match(line.Pattern, p.topic) {
+		return
+	}
+	// A message does not go back, unless the bridge gets it as a retained one when it connects.
+	returns := p.route == byBridge
+	if returns && (!p.retain || p.parent.route == byBridge) {
+		return
+	}
+	name := p.topic
+	if isOut {
+		name = line.RemotePrefix + name
+	}
+	crossed := f.derive(p, byBridge, 1-p.site, name)
+	crossed.qos, crossed.retain = min(p.qos, line.QoS), p.retain
+	if !f.bridgeIsCalm(p.earliest, crossed.latest) {
+		crossed.latest = never
+		crossed.certain = crossed.certain && crossed.qos > 0
+		crossed.repeatable = crossed.repeatable || crossed.qos < 2
+	}
+	mayReconnect := !f.bridgeIsCalm(p.earliest, never)
+	crossed.certain = crossed.certain && !returns
+	crossed.repeatable = crossed.repeatable || p.retain && mayReconnect
+	if !returns || mayReconnect {
+		f.add(crossed)
+	}
+}
+
+// bridgeIsCalm reports whether the bridge must have been connected and without a backlog. A full
+// queue holds it up, and before MQTT 5.0 makes it connect again.
+func (f *fanOut) bridgeIsCalm(from, to time.Duration) bool {
+	return f.allCalm(from, to) &&
+		!slices.ContainsFunc(f.Objects, func(o *history.Object) bool { return o.MaxMessages > 0 })
+}
+
+// smallQueueFor returns a queue that may be full, and then refuses a publication. It may be nil.
+func (f *fanOut) smallQueueFor(p *publication) *history.Object {
+	for _, o := range f.Objects {
+		if o.MaxMessages > 0 && mayTake(o, p) {
+			return o
+		}
+	}
+	return nil
+}

@@ -1,0 +1,80 @@
+package check
+
+import (
+	"slices"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// checkRefusals asks for a true cause of each refused message. What a tenant does is no cause for
+// refusing anybody else.
+func (m *model) checkRefusals() {
+	for _, c := range m.Clients {
+		for _, message := range c.Messages {
+			if message.Answered == never || !message.Code.Failed() {
+				continue
+			}
+			m.count("a refused message")
+			p := &publication{
+				message: message, place: place{c.Site, c.Space.Prefix() + message.Topic},
+				earliest: message.Sent, until: message.Answered,
+			}
+			if !m.hasTrueCause(p) {
+				m.report(violation{
+					rule: falseRefusal, at: message.Answered, site: c.Site, publication: p,
+					object: m.smallQueueFor(p),
+				}, "%v was refused with %v", p, message.Code)
+			}
+		}
+	}
+}
+
+func (m *model) hasTrueCause(p *publication) bool {
+	c, message := p.publisher(), p.message
+	if message.Code != mqtt.QuotaExceeded {
+		return !m.calm(p.site, message.Sent, message.Answered)
+	}
+	isOwnAndFull := func(o *history.Object) bool {
+		return o.MaxMessages > 0 && mayTake(o, p) && (o.Space == c.Space || o.Space == plan.Host) &&
+			m.mayBeFull(o, p)
+	}
+	return c.Space == plan.NoisyTenant || m.had(message.Sent, message.Answered, fullDisks...) ||
+		slices.ContainsFunc(m.Objects, isOwnAndFull)
+}
+
+// mayBeFull reports whether a queue may have got as many messages as it holds, before another one.
+func (m *model) mayBeFull(o *history.Object, p *publication) bool {
+	room := o.MaxMessages
+	for _, other := range m.matching(o.Site, o.Space, o.Filter) {
+		if other.earliest <= p.until && mayTake(o, other) {
+			room -= other.message.Sends
+		}
+	}
+	return room <= 0
+}
+
+// checkBridge asks that the bridge counts what it drops at QoS 0 while the other broker is down.
+func (m *model) checkBridge() {
+	for _, d := range m.Disturbances {
+		if d.Do != plan.Kill || m.setup.SiteOf(d.Node) != 1 {
+			continue
+		}
+		for _, p := range m.publications {
+			if p.route != byBridge || p.site != 1 || p.qos > 0 || p.retain {
+				continue
+			}
+			local := p.parent
+			if !local.certain || local.earliest < d.From+moment || local.latest > d.To-moment ||
+				m.hasArrived(p) {
+				continue
+			}
+			m.count("a message at QoS 0 for a broker that is down")
+			v := violation{rule: uncounted, at: d.To, publication: p}
+			if !m.spend(&v, "unio_bridge_messages_dropped_total") {
+				m.report(v, "the bridge has neither sent nor counted %v", p)
+			}
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package check
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+)
+
+// checkRetained treats each topic as a register, which a new subscription reads. It looks only at
+// clean sessions, which cannot have queued what they read, and only while their site is calm.
+func (m *model) checkRetained() {
+	for _, s := range m.sessions {
+		conn := s.connections[0]
+		for _, sub := range s.subscriptions {
+			if conn.Persistent || sub.source != live || sub.granted == never ||
+				!m.calm(s.client.Site, sub.requested, sub.granted+2*moment) {
+				continue
+			}
+			read := make(map[string]bool)
+			for _, d := range s.deliveries {
+				if s.subscriptionOf(d) != sub {
+					continue
+				}
+				read[s.client.Space.Prefix()+d.Topic] = true
+				if d.Retain {
+					m.checkRead(sub, d)
+				}
+			}
+			hadTime := min(m.aliveUntil(conn), sub.ending) > sub.granted+2*moment && s.client.AckDelay == 0
+			for _, at := range m.places {
+				if hadTime && at.site == s.client.Site && !read[at.topic] && matches(s.client.Space, sub.filter, at.topic) {
+					m.checkEmptyRead(sub, at)
+				}
+			}
+		}
+	}
+}
+
+// newestWrite returns the retained message that was sent last, of those that must have been stored
+// before a time. It may be nil.
+func (m *model) newestWrite(at place, before time.Duration) (newest *publication) {
+	for _, p := range m.byTopic[at] {
+		if !p.retain || !p.certain || p.latest >= before || m.mayBeDroppedOnTheWay(p) {
+			continue
+		}
+		// A message at QoS 0 is not synced at once, and a will is not acknowledged.
+		isDurable := p.message.Acknowledged() && p.qos > 0 || m.calm(p.site, p.earliest, p.latest+2*while)
+		if isDurable && (newest == nil || newest.earliest < p.earliest) {
+			newest = p
+		}
+	}
+	return newest
+}
+
+// readBy returns when the node with the publisher's session must have read a message for the last
+// time. That decides which of two retained messages is newer.
+func (m *model) readBy(p *publication) time.Duration {
+	message := p.message
+	switch {
+	case p.route != direct:
+		return p.until
+	case message.IsWill:
+		return min(successorAnswered(message.Connection), p.latest)
+	}
+	read := message.Answered
+	if message.Sends == 1 {
+		read = min(read, cmp.Or(m.firstSeen[message.ID], never))
+	}
+	return min(read, message.LastSent+m.transit(message))
+}
+
+func (m *model) checkRead(sub *subscription, d *history.Delivery) {
+	c := sub.session.client
+	origins := m.origins(d, c.Site, c.Space)
+	if len(origins) == 0 {
+		return // It is unexpected, or of $SYS.
+	}
+	m.count("a retained message")
+	newest := m.newestWrite(origins[0].place, sub.requested)
+	mayBeCurrent := func(p *publication) bool { return p == newest || newest.earliest <= m.readBy(p) }
+	if newest != nil && !slices.ContainsFunc(origins, mayBeCurrent) {
+		m.report(violation{
+			rule: staleRetained, at: d.At, site: c.Site, publication: origins[0], other: newest,
+			connection: d.Connection, delivery: d,
+		}, "%s has got %v as retained, although %s had replaced it", c.ID, origins[0], newest.message.ID)
+	}
+}
+
+// checkEmptyRead judges a topic on which a new subscription has got nothing.
+func (m *model) checkEmptyRead(sub *subscription, at place) {
+	newest := m.newestWrite(at, sub.requested)
+	if newest == nil || newest.message.Clears {
+		return
+	}
+	mayHaveCleared := func(p *publication) bool {
+		return p.retain && p.message.Clears && newest.earliest <= m.readBy(p) &&
+			p.earliest <= sub.granted+2*moment
+	}
+	if !slices.ContainsFunc(m.byTopic[at], mayHaveCleared) {
+		m.report(violation{
+			rule: missingRetained, at: sub.granted + 2*moment, site: at.site, publication: newest,
+			subscription: sub,
+		}, "%s has got nothing on %s, although %s was retained", sub.session.client.ID, at.topic,
+			newest.message.ID)
+	}
+}

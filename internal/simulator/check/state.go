@@ -1,0 +1,141 @@
+package check
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+)
+
+// result is what a flow with state sends, in any of the modes.
+type result struct {
+	Key, Topic, State string
+	V                 json.RawMessage
+	Start             int64
+	Count             int
+	at                time.Duration
+}
+
+// checkFlowWithState judges the results of each key, which is a topic.
+func (m *model) checkFlowWithState(o *history.Object, inputs []*publication) {
+	if len(o.Absences) > 0 {
+		return // The flow's state may have begun anew.
+	}
+	results, requests := make(map[string][]result), make(map[[2]string]bool)
+	for _, d := range o.Content {
+		r := result{at: d.At}
+		if err := json.Unmarshal([]byte(d.Payload), &r); err != nil {
+			m.report(violation{rule: wrongResult, at: d.At, site: o.Site, object: o},
+				"the flow %s has sent %s: %v", o.Name, d.Payload, err)
+		}
+		if request := [2]string{d.Topic, d.Payload}; !requests[request] {
+			requests[request] = true
+			key := cmp.Or(r.Key, r.Topic)
+			results[key] = append(results[key], r)
+		}
+	}
+	byKey := make(map[string][]*publication)
+	for _, p := range inputs {
+		byKey[p.topic] = append(byKey[p.topic], p)
+	}
+	check := map[plan.Mode]func(*history.Object, []*publication, []result){
+		plan.Changes: m.checkChanges, plan.Window: m.checkWindows, plan.Silence: m.checkSilence,
+	}[o.Mode]
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		m.count("a key of a flow with state")
+		check(o, byKey[key], results[key])
+	}
+}
+
+// checkChanges asks that each result differs from the one before it, and that the last one has the
+// value of a message that may be the last.
+func (m *model) checkChanges(o *history.Object, inputs []*publication, results []result) {
+	if slices.ContainsFunc(inputs, func(p *publication) bool { return p.message.Clears }) {
+		return
+	}
+	v := violation{rule: wrongResult, at: m.Settled, site: o.Site, object: o}
+	for i := 1; i < len(results); i++ {
+		if string(results[i].V) == string(results[i-1].V) {
+			v.at, v.since, v.publication = results[i].at, results[i-1].at, inputs[0]
+			m.report(v, "the flow %s has passed the value %s of %s twice in a row",
+				o.Name, results[i].V, inputs[0].topic)
+		}
+	}
+	for _, p := range inputs {
+		if owes(o, p) && (v.publication == nil || v.publication.earliest < p.earliest) {
+			v.publication = p
+		}
+	}
+	newest := v.publication
+	if newest == nil || !owes(o, newest) {
+		return
+	}
+	mayBeLast := func(p *publication) bool {
+		value, _ := json.Marshal(p.message.Value) // A number cannot fail.
+		// Messages at QoS 0 wait apart from the others, and so may be handled later.
+		mayFollow := newest.earliest <= p.until || p.qos == 0 && !m.allCalm(p.earliest, newest.latest)
+		return mayFollow && string(value) == string(results[len(results)-1].V)
+	}
+	if len(results) == 0 || !slices.ContainsFunc(inputs, mayBeLast) {
+		v.at, v.since = m.Settled, 0
+		m.report(v, "the last result of %s does not have the value of %v, or of a later one", o.Name, newest)
+	}
+}
+
+// checkWindows asks that all windows together have counted each message once.
+func (m *model) checkWindows(o *history.Object, inputs []*publication, results []result) {
+	counted, least, most := 0, 0, len(inputs)
+	for _, r := range results {
+		counted += r.Count
+	}
+	v := violation{rule: wrongResult, at: m.Settled, site: o.Site, object: o}
+	v.publication = slices.MinFunc(inputs,
+		func(a, b *publication) int { return cmp.Compare(a.earliest, b.earliest) })
+	for _, p := range inputs {
+		if owes(o, p) && !m.mayBeDroppedOnTheWay(p) {
+			least++
+		}
+		if p.repeatable {
+			most = max(most, counted)
+		}
+	}
+	if counted < least || counted > most {
+		m.report(v, "the windows of %s have counted %d messages on %s, expected from %d to %d",
+			o.Name, counted, inputs[0].topic, least, most)
+	}
+}
+
+// checkSilence asks for a report of each silence, and for none while messages come.
+func (m *model) checkSilence(o *history.Object, inputs []*publication, results []result) {
+	const period = plan.SilencePeriod
+	for _, p := range inputs {
+		if !owes(o, p) || p.until == never || m.mayBeDroppedOnTheWay(p) {
+			continue
+		}
+		v := violation{site: o.Site, object: o, publication: p, since: p.latest}
+		isReported := false
+		due := m.silenceDue(o, p.latest+period+while/2)
+		for _, r := range results {
+			if r.State != "silent" {
+				continue
+			}
+			isReported = isReported || p.earliest < r.at && r.at <= due
+			isEarly := p.latest+while/2 < r.at && r.at < p.earliest+period-moment
+			if isEarly && m.allCalm(p.earliest, r.at) && !m.hadEver(r.at, plan.WrongClock) {
+				v.rule, v.at = wrongResult, r.at
+				m.report(v, "the flow %s has reported a silence less than %v after %v", o.Name, period, p)
+			}
+		}
+		isLast := !slices.ContainsFunc(inputs, func(other *publication) bool {
+			return other != p && p.earliest <= other.until && other.earliest <= due
+		})
+		if isLast && due < m.Settled && !isReported {
+			v.rule, v.at = missedSilence, due
+			m.report(v, "the flow %s has not reported the silence after %v in time", o.Name, p)
+		}
+	}
+}

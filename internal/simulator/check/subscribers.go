@@ -1,0 +1,153 @@
+package check
+
+import (
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+)
+
+// checkSubscribers keeps the account of ordinary subscribers, and of the readers of streams.
+func (m *model) checkSubscribers() {
+	for _, s := range m.sessions {
+		overtaken := m.lastNumbers(s)
+		for _, sub := range s.subscriptions {
+			if sub.source != live && sub.source != fromStream {
+				continue
+			}
+			for _, p := range m.matching(s.client.Site, s.client.Space, sub.filter) {
+				due := m.dueAt(sub, p, overtaken)
+				if due == never {
+					continue
+				}
+				m.count("a message that a subscriber must get")
+				if s.got(p) == nil {
+					m.report(violation{rule: lost, at: due, site: p.site, publication: p, subscription: sub},
+						"%s has never got %v", s.client.ID, p)
+				}
+			}
+		}
+	}
+}
+
+// lastNumbers returns the last message at QoS 1 or 2 that a session has got directly from each
+// connection of a publisher. All earlier messages of that connection were due before it.
+func (m *model) lastNumbers(s *session) map[*history.Connection]*history.Delivery {
+	last := make(map[*history.Connection]*history.Delivery)
+	for _, d := range s.deliveries {
+		origins := m.origins(d, s.client.Site, s.client.Space)
+		if d.QoS == 0 || d.Retain || len(origins) != 1 || origins[0].route != direct {
+			continue
+		}
+		message := origins[0].message
+		if before := last[message.Connection]; before == nil || m.numberOf(before) < message.Number {
+			last[message.Connection] = d
+		}
+	}
+	return last
+}
+
+func (m *model) numberOf(d *history.Delivery) int { return m.byID[d.ID][0].message.Number }
+
+// dueAt returns by when a subscription must have got a publication, or never if it need not.
+func (m *model) dueAt(
+	sub *subscription, p *publication, last map[*history.Connection]*history.Delivery,
+) time.Duration {
+	s, routed := sub.session, p.latest
+	switch {
+	case !p.certain || p.message.Clears:
+		return never
+	case sub.source == fromStream:
+		o := sub.object
+		if o == nil || p.qos == 0 || !mayTake(o, p) || !mustTake(o, p) || sub.requested <= o.Created ||
+			len(o.Absences) > 0 || sub.granted == never || !sub.earliest && !sub.covers(p) {
+			return never
+		}
+		routed = max(routed, sub.granted)
+	case !sub.covers(p):
+		return never
+	}
+	if sub.qosOf(p) == 0 {
+		if m.keepsUp(s, p.earliest, routed+moment) {
+			return routed + moment
+		}
+		return never
+	}
+	later := last[p.message.Connection]
+	isOrdered := sub.source == live && p.route == direct && !p.message.IsWill && p.message.Sends == 1
+	if isOrdered && later != nil && m.numberOf(later) > p.message.Number {
+		return later.At
+	}
+	for _, conn := range s.connections {
+		from := m.calmAfter(p.site, max(conn.Answered, routed))
+		if m.keepsUp(s, from, from+while) && !s.client.Crashes && !s.isBusy(from, from+while) {
+			return from + while
+		}
+	}
+	if s.survives {
+		return m.Settled
+	}
+	return never
+}
+
+// checkGroups keeps the account of shared subscriptions. A message is due if one member that covers
+// it stays to the end, and no other member can have taken it along.
+func (m *model) checkGroups() {
+	type name struct {
+		site   int
+		space  plan.Space
+		filter string
+	}
+	groups := make(map[name][]*subscription)
+	var order []name
+	for _, s := range m.sessions {
+		for _, sub := range s.subscriptions {
+			key := name{s.client.Site, s.client.Space, sub.filter}
+			if sub.source == shared && groups[key] == nil {
+				order = append(order, key)
+			}
+			if sub.source == shared {
+				groups[key] = append(groups[key], sub)
+			}
+		}
+	}
+	for _, key := range order {
+		for _, p := range m.matching(key.site, key.space, key.filter) {
+			m.checkGroup(groups[key], p)
+		}
+	}
+}
+
+func (m *model) checkGroup(group []*subscription, p *publication) {
+	var got []*history.Delivery
+	var members []*subscription
+	isCovered, mayBeTakenAlong := false, false
+	for _, sub := range group {
+		s := sub.session
+		if d := s.got(p); d != nil && !slices.Contains(got, d) {
+			got = append(got, d)
+		}
+		if p.latest < sub.requested || m.endOf(s) < p.earliest {
+			continue
+		}
+		members = append(members, sub)
+		isCovered = isCovered || s.survives && sub.covers(p)
+		mayBeTakenAlong = mayBeTakenAlong || !s.survives && !m.keepsUp(s, p.earliest, p.latest+while) &&
+			!m.passesOn(sub, p)
+	}
+	if len(got) > 1 {
+		slices.SortFunc(got, byTime)
+		last := got[len(got)-1]
+		m.checkOnce(m.origins(last, p.site, last.Connection.Client.Space), got[:len(got)-1],
+			violation{at: last.At, site: p.site, group: members, delivery: last})
+	}
+	if !p.certain || p.qos == 0 || p.message.Clears || !isCovered || mayBeTakenAlong {
+		return
+	}
+	m.count("a message that a shared subscription must get")
+	if len(got) == 0 {
+		m.report(violation{rule: lost, at: m.Settled, site: p.site, publication: p, group: members},
+			"no member of a shared subscription has got %v", p)
+	}
+}

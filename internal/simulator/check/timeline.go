@@ -1,0 +1,211 @@
+package check
+
+import (
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+)
+
+// timeline knows when each site was disturbed, and so how long a server may have taken for something.
+type timeline struct {
+	*history.History
+	setup *plan.Setup
+}
+
+// aftermath returns the time in which clients may notice a disturbance. It begins a moment early,
+// because a fault also hits what is under way.
+func aftermath(d *history.Disturbance) history.Period {
+	return history.Period{From: d.From - moment, To: d.To + history.Recovery}
+}
+
+// disturbances returns those of a site whose aftermath touches a period.
+func (tl *timeline) disturbances(site int, from, to time.Duration) (all []*history.Disturbance) {
+	for _, d := range tl.Disturbances {
+		if slices.Contains(d.Sites, site) && aftermath(d).Overlaps(from, to) {
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// calm reports whether a site must have worked perfectly in a period.
+func (tl *timeline) calm(site int, from, to time.Duration) bool {
+	return len(tl.disturbances(site, from, to)) == 0
+}
+
+// calmFor is calm for a client. The noisy tenant is never left in peace, because its rate limit
+// delays all its packets.
+func (tl *timeline) calmFor(c *history.Client, from, to time.Duration) bool {
+	return c.Space != plan.NoisyTenant && tl.calm(c.Site, from, to)
+}
+
+// had reports whether the aftermath of one of some actions, at any site, touches a period.
+func (tl *timeline) had(from, to time.Duration, actions ...plan.Action) bool {
+	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		return slices.Contains(actions, d.Do) && aftermath(d).Overlaps(from, to)
+	})
+}
+
+// hadEver reports whether one of some actions has begun before a time.
+func (tl *timeline) hadEver(before time.Duration, actions ...plan.Action) bool {
+	return tl.had(-never, before, actions...)
+}
+
+// calmAfter returns the first time from t on at which a site is calm.
+func (tl *timeline) calmAfter(site int, t time.Duration) time.Duration {
+	for t < never {
+		open := tl.disturbances(site, t, t)
+		if len(open) == 0 {
+			break
+		}
+		t = aftermath(open[0]).To + 1
+	}
+	return t
+}
+
+// calmBefore returns the last time up to t at which nothing at all was disturbed.
+func (tl *timeline) calmBefore(t time.Duration) time.Duration {
+	for _, d := range slices.Backward(tl.Disturbances) {
+		if aftermath(d).Overlaps(t, t) {
+			return tl.calmBefore(aftermath(d).From - 1)
+		}
+	}
+	return t
+}
+
+// allCalm reports whether no site, link or webhook was disturbed in a period.
+func (tl *timeline) allCalm(from, to time.Duration) bool {
+	return !slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		return aftermath(d).Overlaps(from, to)
+	})
+}
+
+// The actions that have something in common.
+var (
+	// processEnds end a server.
+	processEnds = []plan.Action{
+		plan.Kill, plan.KillAll, plan.PowerCut, plan.Blackout, plan.WrongClock, plan.DiskFails,
+		plan.FlipBit, plan.EmptyDisk, plan.OldDisk, plan.Restore, plan.Restart, plan.Retire,
+		plan.Replace, plan.RemoveRunning,
+	}
+	// standstills may keep a server from reading its sockets.
+	standstills = []plan.Action{plan.Pause, plan.DiskHangs, plan.DiskSlow, plan.DiskFull, plan.SlowHook}
+	fullDisks   = []plan.Action{plan.DiskFull, plan.DiskNearlyFull}
+	linkCuts    = []plan.Action{plan.CutLink, plan.CutOneWay, plan.Isolate}
+	slowLinks   = []plan.Action{plan.SlowLink, plan.SlowNode, plan.SlowSite}
+)
+
+// routedBy returns when a site has routed what it has acknowledged at a time. A cluster may keep a
+// message in its publisher's session until its subscribers can be reached.
+func (tl *timeline) routedBy(site int, acknowledged time.Duration) time.Duration {
+	if !tl.setup.IsCluster(site) {
+		return acknowledged
+	}
+	return tl.calmAfter(site, acknowledged+moment)
+}
+
+// aliveUntil returns when a connection has stopped working. After a power cut, its client may
+// notice that much later.
+func (tl *timeline) aliveUntil(conn *history.Connection) time.Duration {
+	until := conn.Left
+	for _, d := range tl.Disturbances {
+		hits := d.Do == plan.PowerCut && d.Node == conn.Node ||
+			d.Do == plan.Blackout && slices.Contains(d.Sites, conn.Client.Site)
+		if hits && conn.Sent <= d.From+moment {
+			until = min(until, d.From)
+		}
+	}
+	return until
+}
+
+// mayHaveExpired reports whether a session may have expired between two connections. A server may
+// have seen the first one end long before its client has.
+func (tl *timeline) mayHaveExpired(last, next *history.Connection) bool {
+	expiry := time.Duration(last.Client.Expiry) * time.Second
+	ended := max(tl.calmBefore(tl.aliveUntil(last)), last.Sent)
+	return expiry > 0 && next.Answered-ended > expiry-moment
+}
+
+// lasted reports whether one of some actions was under way at some time in a period.
+func (tl *timeline) lasted(from, to time.Duration, actions ...plan.Action) bool {
+	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		return slices.Contains(actions, d.Do) && d.Overlaps(from, to)
+	})
+}
+
+// wasOvertaken reports whether a client has given up on a CONNECT that a disturbed server had not
+// answered, and has sent another one.
+func (tl *timeline) wasOvertaken(conn *history.Connection) bool {
+	return conn.Answered == never && conn.Ending != history.Dropped && following(conn) != nil &&
+		!tl.calm(conn.Client.Site, conn.Sent, conn.Left)
+}
+
+// wasPaused reports whether the node of a connection was paused when its CONNECT came.
+func (tl *timeline) wasPaused(conn *history.Connection) bool {
+	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		return d.Do == plan.Pause && d.Node == conn.Node && d.Overlaps(conn.Sent, conn.Sent+moment)
+	})
+}
+
+// hadUnheardCleanStart reports whether the client has had a clean session in a disturbance, between
+// two persistent ones.
+func (tl *timeline) hadUnheardCleanStart(conn *history.Connection) bool {
+	return conn.Persistent && slices.ContainsFunc(conn.Client.Connections, func(e *history.Connection) bool {
+		return e.Sent < conn.Sent && e.Accepted() && !e.Persistent &&
+			!tl.calm(conn.Client.Site, e.Sent, e.Answered)
+	})
+}
+
+// transit returns how long a message may take to reach the node with its publisher's session.
+func (tl *timeline) transit(message *history.Message) time.Duration {
+	c, longest := message.Connection.Client, 100*time.Millisecond
+	if c.Space == plan.NoisyTenant {
+		return never
+	}
+	mayBeProxied := c.Persistent && tl.setup.IsCluster(c.Site)
+	for _, d := range tl.disturbances(c.Site, message.Sent, message.LastSent) {
+		switch {
+		case mayBeProxied && slices.Contains(slowLinks, d.Do):
+			longest += 2 * time.Duration(d.Amount)
+		case mayBeProxied && d.From <= message.LastSent+longest, slices.Contains(standstills, d.Do):
+			return never
+		}
+	}
+	return longest
+}
+
+// silenceDue adds to the time at which a report is due all that may have held it up. The downtime of
+// a single broker only pauses the period.
+func (tl *timeline) silenceDue(o *history.Object, due time.Duration) time.Duration {
+	from := due - plan.SilencePeriod - while
+	for _, d := range tl.Disturbances {
+		isRestart := slices.Contains([]plan.Action{plan.Kill, plan.PowerCut, plan.Restart}, d.Do)
+		switch {
+		case !aftermath(d).Overlaps(from, due):
+		case !isRestart || tl.setup.IsCluster(o.Site):
+			return never
+		case d.Overlaps(from, due):
+			due += d.To - d.From
+		}
+	}
+	if tl.hadEver(due, plan.WrongClock, plan.TargetHangs, plan.TargetRefuses) {
+		return never
+	}
+	return due
+}
+
+// settledBy returns when a delivery must have left the queue of its session.
+func (tl *timeline) settledBy(d *history.Delivery) time.Duration {
+	c := d.Connection.Client
+	done := min(d.Acked, d.Connection.Left) + moment/2
+	if tl.calmFor(c, d.At, done) && done < d.Connection.Left {
+		return done
+	}
+	// The acknowledgement may be delayed, or an exchange at QoS 2 may go on in a later connection.
+	if done >= d.Connection.Left {
+		done = min(successorAnswered(d.Connection)+moment, never)
+	}
+	return tl.calmAfter(c.Site, done) + while/2
+}

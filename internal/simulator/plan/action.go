@@ -1,0 +1,160 @@
+package plan
+
+// Action is the kind of a Step.
+type Action string
+
+// What clients do. Those that connect choose the node by Step.Node.
+const (
+	Connect     Action = "connect"     // An old connection is closed without DISCONNECT.
+	TakeOver    Action = "take-over"   // It connects, and leaves the old socket open.
+	StartClean  Action = "start-clean" // It connects, and discards its session.
+	Disconnect  Action = "disconnect"
+	Close       Action = "close"       // It leaves without DISCONNECT.
+	FallSilent  Action = "fall-silent" // It leaves, and its socket stays open.
+	Publish     Action = "publish"
+	Clear       Action = "clear" // It clears a retained message.
+	Subscribe   Action = "subscribe"
+	Unsubscribe Action = "unsubscribe"
+)
+
+// What operators do. Step.Node is the node in question, or the one that gets the request.
+const (
+	Reload        Action = "reload"
+	Create        Action = "create"
+	Edit          Action = "edit"
+	Delete        Action = "delete"
+	EmptyFlowFile Action = "empty-flow-file" // The mistake is undone after Step.For.
+	BackUp        Action = "back-up"
+	Restore       Action = "restore" // A broker is stopped, and moved to a new disk by a backup.
+	Restart       Action = "restart"
+	Join          Action = "join"
+	Drain         Action = "drain"          // Step.For after it has finished, the node resumes.
+	Retire        Action = "retire"         // The node is drained, removed and stopped.
+	Replace       Action = "replace"        // The node is killed and removed, and joins anew.
+	RemoveRunning Action = "remove-running" // Step.Peer is asked to remove it, and should refuse.
+	Rebalance     Action = "rebalance"
+)
+
+// The faults. Each lasts for Step.For.
+const (
+	Kill       Action = "kill"
+	KillAll    Action = "kill-all" // It hits all nodes of the node's site.
+	PowerCut   Action = "power-cut"
+	Blackout   Action = "blackout" // It is a power cut of all nodes of the node's site.
+	Pause      Action = "pause"
+	WrongClock Action = "wrong-clock" // The node restarts with a clock that stays wrong.
+
+	CutLink   Action = "cut-link"
+	CutOneWay Action = "cut-one-way"
+	Isolate   Action = "isolate" // All links to other nodes are cut.
+	SlowLink  Action = "slow-link"
+	SlowNode  Action = "slow-node" // All links to other nodes are slow.
+	SlowSite  Action = "slow-site" // All links between the nodes of a cluster are slow.
+
+	DiskNearlyFull Action = "disk-nearly-full"
+	DiskFull       Action = "disk-full"
+	DiskSlow       Action = "disk-slow"
+	DiskHangs      Action = "disk-hangs"
+	DiskFails      Action = "disk-fails"
+	FlipBit        Action = "flip-bit"    // It happens while the node is down.
+	EmptyDisk      Action = "empty-disk"  // The node is killed, and returns without data.
+	OldDisk        Action = "old-disk"    // After Step.For, it returns to a copy from the beginning.
+	ClonedDisk     Action = "cloned-disk" // A copy of the node runs on another host.
+
+	TargetRefuses Action = "target-refuses"
+	TargetHangs   Action = "target-hangs"
+	SlowHook      Action = "slow-hook" // An interceptor holds some messages for up to 3 s.
+)
+
+// trigger says when the generator may draw an action.
+type trigger struct {
+	action Action
+	weight int
+	needs  need
+}
+
+// need is a set of conditions.
+type need uint16
+
+const (
+	needsCluster need = 1 << iota // The node is in a cluster.
+	needsAlone                    // The node is in none.
+	needsPeer                     // There is another node, in any site.
+	needsPatched                  // The runtime is that of the simulator.
+	needsObject
+	needsTarget
+	// A plan has either one fault that destroys a replica, or changes of the members. Together they
+	// could destroy a majority, and nothing is promised then.
+	destroys
+	changesMembers
+)
+
+// triggers has all faults and operations.
+var triggers = []trigger{
+	{Kill, 12, 0},
+	{KillAll, 4, needsCluster},
+	{PowerCut, 8, 0},
+	{Blackout, 3, needsCluster},
+	{Pause, 6, needsPatched},
+	{WrongClock, 2, needsCluster | needsPatched},
+	{CutLink, 8, needsPeer},
+	{CutOneWay, 6, needsPeer},
+	{Isolate, 8, needsPeer},
+	{SlowLink, 4, needsPeer},
+	{SlowNode, 6, needsPeer},
+	{SlowSite, 1, needsCluster},
+	{DiskNearlyFull, 2, 0},
+	{DiskFull, 3, 0},
+	{DiskSlow, 3, needsPatched},
+	{DiskHangs, 4, needsPatched},
+	{DiskFails, 2, 0},
+	{FlipBit, 1, destroys},
+	{EmptyDisk, 2, needsCluster | destroys},
+	{OldDisk, 2, needsCluster | destroys},
+	{ClonedDisk, 1, needsCluster | destroys},
+	{TargetRefuses, 4, needsTarget},
+	{TargetHangs, 3, needsTarget},
+	{SlowHook, 3, 0},
+
+	{Reload, 2, 0},
+	{Edit, 3, needsObject},
+	{Delete, 1, needsObject},
+	{EmptyFlowFile, 1, needsObject},
+	{BackUp, 2, 0},
+	{Restore, 2, needsAlone},
+	{Restart, 8, 0},
+	{Join, 3, needsCluster | changesMembers},
+	{Drain, 5, needsCluster | changesMembers},
+	{Retire, 1, needsCluster | changesMembers},
+	{Replace, 1, needsCluster | destroys},
+	{RemoveRunning, 1, needsCluster | destroys},
+	{Rebalance, 4, needsCluster},
+}
+
+// AllTraits returns each name that Plan.Traits may return.
+func AllTraits() []string {
+	all := []string{
+		"alone", "cluster", "bridge", "tls", "partitioned",
+		"tiny-limits", "delayed", "presence", "shadows", "tenants",
+		"mount-point", "shared", "history", string(Stream), string(Queue), string(Create),
+	}
+	for _, mode := range modes {
+		all = append(all, "flow-"+string(mode))
+	}
+	for _, t := range triggers {
+		all = append(all, string(t.action))
+	}
+	return all
+}
+
+// NeedsPatchedRuntime reports whether a plan has something that Go's own runtime cannot simulate.
+func (p *Plan) NeedsPatchedRuntime() bool {
+	for _, step := range p.Steps {
+		for _, t := range triggers {
+			if t.action == step.Do && t.needs&needsPatched != 0 {
+				return true
+			}
+		}
+	}
+	return p.Setup.SyncTime > 0 || p.Setup.Secret
+}

@@ -1,0 +1,244 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// ShadowRequests is the filter of the requests to shadows, and ShadowAccepted what the broker
+// appends to the topic of one for its response.
+const (
+	ShadowRequests = "$aws/things/+/shadow/update"
+	ShadowAccepted = "/accepted"
+)
+
+// BackendPrefix begins the id of a client of the host that may publish into tenants.
+const BackendPrefix = "backend"
+
+func (g *generator) drawClients() {
+	count := cmp.Or(g.options.Clients, oneOf(g, 30, 100, 100, 200, 200, 300))
+	for _, o := range g.Objects {
+		for n := range oneOf(g, 0, 1, 2, 4) {
+			g.drawReader(&o, fmt.Sprint(o.Name, "-", n))
+		}
+	}
+	if g.Setup.Tenants {
+		g.drawBackend()
+	}
+	for n := len(g.Clients); n < count; n++ {
+		c := g.drawClient(fmt.Sprint("c", n), g.IntN(len(g.Setup.Sites)), oneOf(g, g.spaces...))
+		if g.oneIn(2) {
+			c.Device, c.StatusQoS = true, oneOf[byte](g, 0, 1, 1, 1, 2)
+			if c.Version == 5 && c.Persistent && g.oneIn(4) {
+				c.WillDelay = 3
+			}
+		}
+		subscriptions := g.drawSubscriptions(c)
+		if g.hasShadow(c) {
+			subscriptions = append(subscriptions, Step{Topic: shadowOf(c) + ShadowAccepted, QoS: g.qos()})
+		}
+		g.live(c, subscriptions)
+		if g.IntN(3) > 0 {
+			g.drawMessages(c, oneOf(g, time.Second, 4*time.Second, 4*time.Second, 15*time.Second))
+		}
+	}
+}
+
+// hasShadow picks a tenth of the clients, by the last digit of their ids.
+func (g *generator) hasShadow(c *Client) bool {
+	return g.Setup.Shadows && c.Space != Mounted && strings.HasSuffix(c.ID, "0")
+}
+
+// shadowOf returns the topic on which a client updates its own shadow.
+func shadowOf(c *Client) string { return strings.Replace(ShadowRequests, "+", c.ID, 1) }
+
+// drawClient returns a client that is not in the plan yet.
+func (g *generator) drawClient(id string, site int, space Space) *Client {
+	c := &Client{
+		ID: id, Site: site, Space: space, Version: oneOf[byte](g, 3, 4, 4, 4, 5, 5, 5, 5),
+		Persistent: g.oneIn(2), KeepAlive: oneOf(g, 20, 60, 60), Resubscribes: g.oneIn(2),
+		Forgets: g.oneIn(4),
+	}
+	if c.Version == 5 {
+		c.ReceiveMaximum = oneOf(g, 0, 0, 1, 5)
+	}
+	if c.Version == 5 && c.Persistent {
+		c.Expiry = oneOf(g, 10, 3600, 3600, 3600, 86400)
+	}
+	if g.oneIn(12) {
+		c.AckDelay = Duration(oneOf(g, 20*time.Millisecond, 100*time.Millisecond))
+	}
+	return c
+}
+
+// drawSubscriptions returns steps without a time. No topic matches two of their filters.
+func (g *generator) drawSubscriptions(c *Client) []Step {
+	family := g.family()
+	filters := []string{g.topicIn(family)}
+	switch n := g.IntN(60); {
+	case n < 20:
+		return nil
+	case n < 24:
+		filters[0] = g.wideFilter(family)
+	case n < 25:
+		return []Step{{Topic: oneOf(g, "#", "+/3", "+/+"), QoS: g.qos()}}
+	case n < 30 && g.withShared:
+		return []Step{{Topic: "$share/g/" + family + "/#", QoS: oneOf[byte](g, 1, 1, 2)}}
+	}
+	others := []string{"r/#", g.topicIn("r"), g.topicIn("r"), "status/+", "out/#"}
+	if g.oneIn(4) {
+		filters = append(filters, oneOf(g, others...))
+	}
+	var steps []Step
+	for _, filter := range filters {
+		steps = append(steps, Step{Topic: filter, QoS: g.qos()})
+	}
+	return steps
+}
+
+func (g *generator) qos() byte { return oneOf[byte](g, 0, 1, 1, 1, 2, 2) }
+
+// drawReader adds a client that reads a stream, works for a queue, or gets the results of a flow.
+func (g *generator) drawReader(o *Object, id string) {
+	c := g.drawClient(id, o.Site, o.Space)
+	s := Step{QoS: oneOf[byte](g, 1, 1, 2)}
+	switch {
+	case o.Kind == Flow && o.Mode != Republish:
+		return
+	case o.Kind == Flow:
+		s.Topic = o.OutputPrefix() + "#"
+	case o.Kind == Queue:
+		s.Topic = oneOf(g, "$queue/"+o.Name, "$queue/"+o.Name+"/"+o.Filter)
+		c.Persistent, c.Crashes = c.Persistent && g.oneIn(3), g.oneIn(3)
+		if g.oneIn(10) {
+			c.Glances, s.QoS = true, 0
+		}
+	case o.Keep > 0:
+		s.Topic = fmt.Sprintf("$history/%d/%s", o.Keep, o.Filter)
+	case c.Version == 5 && g.oneIn(2):
+		s.Topic, s.Offset = "$stream/"+o.Name, oneOf(g, "", "latest", "earliest")
+	default:
+		s.Topic = oneOf(g, "$s/earliest/", "$s/latest/") + o.Filter
+	}
+	if o.Kind == Stream {
+		c.AckDelay /= 10 // Otherwise it would never reach the end of a long stream.
+	}
+	if !c.Persistent {
+		c.Expiry = 0
+	}
+	g.live(c, []Step{s})
+}
+
+// drawBackend adds a client of the host that publishes into both tenants.
+func (g *generator) drawBackend() {
+	c := g.drawClient(BackendPrefix, g.IntN(len(g.Setup.Sites)), Host)
+	g.live(c, nil)
+	for at := time.Second; at < g.length(); at += g.between(0, time.Second) {
+		topic := oneOf(g, QuietTenant, NoisyTenant).Prefix() + g.topicIn(g.family())
+		g.add(at, Step{Do: Publish, Client: c.ID, Topic: topic, QoS: 1})
+	}
+}
+
+// live adds a client to the plan, with its comings and goings and the changes of its subscriptions.
+func (g *generator) live(c *Client, subscriptions []Step) {
+	g.Clients = append(g.Clients, *c)
+	at := g.between(0, oneOf(g, 2*time.Second, 2*time.Second, 2*time.Second, g.length()/2))
+	for _, s := range subscriptions {
+		s.Do, s.Client = Subscribe, c.ID
+		g.add(at, s)
+		if g.oneIn(6) && !strings.HasPrefix(s.Topic, "$") {
+			ends := g.between(at, g.length())
+			g.add(ends, Step{Do: Unsubscribe, Client: c.ID, Topic: s.Topic})
+			g.add(ends+g.between(0, g.length()/2), s)
+		}
+	}
+	stays := oneOf(g, 15*time.Second, time.Minute, time.Minute, 10*time.Minute)
+	action := Connect
+	for at < g.length() {
+		g.add(at, Step{Do: action, Client: c.ID, Node: g.nodeOf(c.Site)})
+		at += g.between(stays/10, 2*stays)
+		action = oneOf(g, Connect, Connect, Connect, Connect, TakeOver, TakeOver)
+		if action == Connect {
+			g.add(at, Step{Do: oneOf(g, Disconnect, Disconnect, Close, Close, FallSilent), Client: c.ID})
+			at += oneOf(g, 0, g.between(0, time.Second), g.between(0, 40*time.Second))
+		}
+		// A client of MQTT 3.1 is not told whether it still has a session.
+		if c.Persistent && c.Version > 3 && g.oneIn(10) {
+			action = StartClean
+		}
+	}
+}
+
+func (g *generator) drawMessages(c *Client, interval time.Duration) {
+	qos := g.qos()
+	for at := g.between(0, 2*interval); at < g.length(); at += g.between(0, 2*interval) {
+		s := g.message(c, g.family(), oneOf(g, qos, qos, g.qos()))
+		switch n := g.IntN(100); {
+		case n < 3:
+			s = g.message(c, "r", s.QoS)
+			if g.oneIn(6) {
+				s.Do = Clear
+			}
+		case n < 6:
+			s.Repeat = oneOf(g, 2, 2, 5, 30)
+		case n < 10 && g.Setup.Delayed:
+			s.Delay = 1 + g.IntN(15)
+		case n < 50 && g.hasShadow(c):
+			s.Topic = shadowOf(c)
+		case n >= 97 && c.Version == 5:
+			s.Expiry = 5
+		case n == 96 && g.oneIn(3):
+			s.Poison = true
+		}
+		g.add(at, s)
+	}
+}
+
+func (g *generator) message(c *Client, family string, qos byte) Step {
+	return Step{
+		Do: Publish, Client: c.ID, Topic: g.topicIn(family), QoS: qos, Retain: family == "r",
+		Value: g.IntN(3),
+	}
+}
+
+// drawRushes makes many clients do the same thing at once, mostly as a fault begins or ends.
+func (g *generator) drawRushes() {
+	for n, moment := range append(g.moments, g.between(3*time.Second, g.length())) {
+		rush := func(oneIn int, step func(c *Client) Step) {
+			if !g.oneIn(oneIn) {
+				return
+			}
+			at := moment + g.between(-300*time.Millisecond, 700*time.Millisecond)
+			spread := oneOf(g, 0, 600*time.Millisecond, 600*time.Millisecond, 3*time.Second)
+			for _, c := range g.Clients {
+				if !g.oneIn(3) {
+					continue
+				}
+				s := step(&c)
+				if s.Delay > 0 { // Devices send their reminders one by one, for the same moment.
+					g.add(at-time.Duration(s.Delay)*time.Second, s)
+				} else {
+					g.add(at+g.between(0, spread), s)
+				}
+			}
+		}
+		rush(4, func(c *Client) Step {
+			return Step{Do: oneOf(g, Connect, TakeOver, TakeOver), Client: c.ID, Node: g.nodeOf(c.Site)}
+		})
+		rush(2, func(c *Client) Step {
+			s := g.message(c, "r", 1+byte(g.IntN(2)))
+			s.Topic = fmt.Sprintf("r/%d-%d", n, g.IntN(topicsPerFamily)) // Nobody changes it later.
+			return s
+		})
+		rush(8, func(c *Client) Step { return g.message(c, g.family(), 1+byte(g.IntN(2))) })
+		if g.Setup.Delayed {
+			rush(10, func(c *Client) Step {
+				s := g.message(c, "a", 1)
+				s.Delay = 2 + g.IntN(10)
+				return s
+			})
+		}
+	}
+}

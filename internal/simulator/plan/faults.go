@@ -1,0 +1,102 @@
+package plan
+
+import (
+	"slices"
+	"time"
+)
+
+// timeouts are the times after which a server decides something. Faults end on both sides of them.
+var timeouts = []time.Duration{
+	300 * time.Millisecond, time.Second, 1500 * time.Millisecond, 2 * time.Second, 3 * time.Second,
+	4500 * time.Millisecond, 5 * time.Second, 8 * time.Second, 10 * time.Second, 20 * time.Second,
+}
+
+// drawFaults adds the faults and the operations. They come in episodes, in which each one begins
+// during the one before it, or just as that ends.
+func (g *generator) drawFaults() {
+	allowed := changesMembers
+	if g.oneIn(3) {
+		allowed = destroys
+	}
+	for range oneOf(g, 0, 1, 2, 2, 3, 4) {
+		at := g.between(10*time.Second, max(g.length()-10*time.Second, 10*time.Second))
+		node := g.IntN(g.Setup.Nodes())
+		begins := at
+		for range oneOf(g, 1, 2, 2, 3, 3, 5) {
+			t := g.drawTrigger(node, allowed)
+			allowed &^= t.needs & destroys
+			step := g.completeFault(Step{Do: t.action, Node: node})
+			end := at + time.Duration(step.For)
+			g.add(at, step)
+			g.moments = append(g.moments, at, end)
+			at = oneOf(g, g.between(at, end), g.between(at, min(end, at+2*time.Second)),
+				end+g.between(0, 500*time.Millisecond))
+			if t.action == Join {
+				node = g.Setup.Nodes()
+			} else if g.oneIn(2) {
+				node = g.IntN(g.Setup.Nodes())
+			}
+		}
+		// Slow links make each window wider in which two things can cross.
+		if g.Setup.IsCluster(0) && g.oneIn(3) {
+			delay := oneOf(g, 30*time.Millisecond, 100*time.Millisecond, 200*time.Millisecond)
+			g.add(begins-time.Second,
+				Step{Do: SlowSite, For: Duration(at - begins + 10*time.Second), Amount: Duration(delay)})
+		}
+	}
+}
+
+func (g *generator) drawTrigger(node int, met need) trigger {
+	meet := func(n need, is bool) {
+		if is {
+			met |= n
+		}
+	}
+	inCluster := g.Setup.IsCluster(g.Setup.SiteOf(node))
+	meet(needsCluster, inCluster)
+	meet(needsAlone, !inCluster)
+	meet(needsPeer, g.Setup.Nodes() > 1)
+	meet(needsPatched, !g.options.Stock)
+	meet(needsObject, len(g.Objects) > 0)
+	meet(needsTarget, slices.ContainsFunc(g.Objects,
+		func(o Object) bool { return o.Kind == Flow && o.Mode != Republish }))
+	var lots []trigger
+	for _, t := range triggers {
+		if t.needs&^met == 0 {
+			lots = append(lots, slices.Repeat([]trigger{t}, t.weight)...)
+		}
+	}
+	return oneOf(g, lots...)
+}
+
+// completeFault draws the fields that a fault or an operation needs besides its node.
+func (g *generator) completeFault(s Step) Step {
+	timeout := oneOf(g, timeouts...)
+	s.For = Duration(g.between(timeout*7/10, timeout*15/10))
+	nodes := g.Setup.Nodes()
+	switch s.Do {
+	case CutLink, CutOneWay, SlowLink:
+		s.Peer = (s.Node + 1 + g.IntN(nodes-1)) % nodes
+	case RemoveRunning:
+		s.Peer = (s.Node + 1 + g.IntN(g.Setup.Sites[0]-1)) % g.Setup.Sites[0]
+	case Edit, Delete:
+		o := oneOf(g, g.Objects...)
+		s.Object, s.Node = o.Name, g.nodeOf(o.Site)
+	default:
+	}
+	switch s.Do {
+	case SlowLink, SlowNode, SlowSite, DiskSlow:
+		s.Amount = Duration(oneOf[time.Duration](g, 50, 100, 200, 400, 800, 1500) * time.Millisecond)
+		s.For *= 2
+	case SlowHook:
+		s.For *= 2
+	case Join:
+		s.For = Duration(g.between(0, 2*time.Second)) // It says only when the next step begins.
+	case WrongClock:
+		s.Amount = Duration(oneOf(g, -2*time.Hour, -30*time.Second, 30*time.Second, 2*time.Hour))
+	case Reload, Edit, Delete, BackUp, Retire, RemoveRunning, Rebalance:
+		s.For = 0
+	default:
+	}
+	return s
+}

@@ -1,0 +1,143 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Suspects are what a failure is about. Shrink first tries to keep only these.
+type Suspects struct {
+	Clients []string      `json:"clients,omitempty"`
+	Until   time.Duration `json:"until,omitempty"` // Later steps cannot matter. It is 0 if unknown.
+}
+
+// Shrink leaves out features, faults, clients and steps for as long as the plan still fails. It
+// returns the smallest failing plan when nothing more can go, or when fails reports that it is time
+// to stop.
+func Shrink(p *Plan, s Suspects, fails func(*Plan) (failed, stop bool)) *Plan {
+	sh := &shrinker{best: p, fails: fails}
+	if s.Until > 0 && Duration(s.Until) < p.Length {
+		sh.try(func(p *Plan) {
+			p.Length = Duration(s.Until.Truncate(time.Second) + time.Second)
+			p.Steps = slices.DeleteFunc(p.Steps, func(step Step) bool { return step.At > p.Length })
+		})
+	}
+	sh.try(func(p *Plan) {
+		p.Clients = slices.DeleteFunc(p.Clients,
+			func(c Client) bool { return !slices.Contains(s.Clients, c.ID) })
+	})
+	for size := 0; size != sh.best.size() && !sh.stopped; {
+		size = sh.best.size()
+		sh.dropSteps(func(step *Step) bool { return step.Client == "" })
+		sh.dropClients(s.Clients)
+		sh.dropFeatures()
+		sh.dropSteps(func(step *Step) bool { return step.Client != "" })
+	}
+	return sh.best
+}
+
+type shrinker struct {
+	best    *Plan
+	fails   func(*Plan) (failed, stop bool)
+	stopped bool
+}
+
+// size is smaller for each plan that the shrinker derives.
+func (p *Plan) size() int { return len(p.Text()) }
+
+// try reports whether the plan still fails after a change, and keeps the change if it does.
+func (sh *shrinker) try(change func(*Plan)) (failed bool) {
+	p := *sh.best
+	p.Objects, p.Clients = slices.Clone(p.Objects), slices.Clone(p.Clients)
+	p.Steps, p.Setup.Bridge = slices.Clone(p.Steps), slices.Clone(p.Setup.Bridge)
+	change(&p)
+	p.dropOrphans()
+	isSame := p.Length == sh.best.Length && p.size() == sh.best.size()
+	if sh.stopped || isSame {
+		return false
+	}
+	failed, sh.stopped = sh.fails(&p)
+	if failed {
+		sh.best = &p
+	}
+	return failed
+}
+
+// dropOrphans removes the steps of clients and objects that the plan no longer has.
+func (p *Plan) dropOrphans() {
+	ids := map[string]bool{"": true}
+	for _, c := range p.Clients {
+		ids[c.ID] = true
+	}
+	p.Steps = slices.DeleteFunc(p.Steps, func(s Step) bool {
+		return !ids[s.Client] || s.Object != "" && p.Object(s.Object) == nil
+	})
+}
+
+// dropRanges tries to remove all of count items, then halves of them, and so on down to single
+// ones. remove removes the items from one position up to another.
+func (sh *shrinker) dropRanges(count int, remove func(p *Plan, from, to int)) {
+	for length := count; length > 0; length /= 2 {
+		for from := 0; from < count && !sh.stopped; {
+			to := min(from+length, count)
+			if sh.try(func(p *Plan) { remove(p, from, to) }) {
+				count -= to - from
+			} else {
+				from = to
+			}
+		}
+	}
+}
+
+// dropAmong is dropRanges for those items of a list that may go.
+func dropAmong[T any](sh *shrinker, list func(*Plan) *[]T, mayGo func(*T) bool) {
+	count := 0
+	for _, item := range *list(sh.best) {
+		if mayGo(&item) {
+			count++
+		}
+	}
+	sh.dropRanges(count, func(p *Plan, from, to int) {
+		position := -1
+		*list(p) = slices.DeleteFunc(*list(p), func(item T) bool {
+			if !mayGo(&item) {
+				return false
+			}
+			position++
+			return from <= position && position < to
+		})
+	})
+}
+
+func (sh *shrinker) dropSteps(mayGo func(*Step) bool) {
+	dropAmong(sh, func(p *Plan) *[]Step { return &p.Steps }, mayGo)
+}
+
+func (sh *shrinker) dropClients(suspects []string) {
+	dropAmong(sh, func(p *Plan) *[]Client { return &p.Clients },
+		func(c *Client) bool { return !slices.Contains(suspects, c.ID) })
+}
+
+// dropFeatures switches a feature off only together with the clients and steps that need it.
+func (sh *shrinker) dropFeatures() {
+	dropAmong(sh, func(p *Plan) *[]Object { return &p.Objects }, func(*Object) bool { return true })
+	dropAmong(sh, func(p *Plan) *[]BridgeLine { return &p.Setup.Bridge },
+		func(*BridgeLine) bool { return true })
+	sh.try(func(p *Plan) {
+		s := &p.Setup
+		s.Delayed = slices.ContainsFunc(p.Steps, func(step Step) bool { return step.Delay > 0 })
+		s.Shadows = s.Shadows && slices.ContainsFunc(p.Steps, isForShadows)
+		s.Tenants = s.Tenants && p.usesTenants()
+	})
+	sh.try(func(p *Plan) { p.Setup.Presence, p.Setup.Secret, p.Setup.Partitioned = false, false, false })
+	sh.try(func(p *Plan) { p.Setup.MaxQueued, p.Setup.MaxInflight, p.Setup.DropOldest = 0, 0, false })
+}
+
+func isForShadows(s Step) bool { return strings.HasPrefix(s.Topic, "$aws/") }
+
+func (p *Plan) usesTenants() bool {
+	return slices.ContainsFunc(p.Objects, func(o Object) bool { return o.Space.IsTenant() }) ||
+		slices.ContainsFunc(p.Clients,
+			func(c Client) bool { return c.Space.IsTenant() || c.ID == BackendPrefix })
+}

@@ -1,0 +1,206 @@
+package world
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+)
+
+const (
+	// settlePatience is how long work may take after the last fault. It outlasts the longest backoff
+	// of a flow.
+	settlePatience = 150 * time.Second
+	// quietTime is how long nothing must arrive before the end.
+	quietTime = 4 * time.Second
+)
+
+// settle lets all clients with a session return, and waits until all work has finished.
+func (w *world) settle() {
+	for _, planned := range w.plan.Clients {
+		c := w.clients[planned.ID]
+		c.with(func() {
+			c.closeAbandoned()
+			if c.isConnected() {
+				c.conn.ping() // It finds out whether its node has lost its power.
+			} else if !c.online && c.Persistent && !c.Glances {
+				c.connect(nil)
+			}
+		})
+	}
+	w.sleepUntil(w.calmFrom())
+	w.checkWorkers()
+	w.addSweepers()
+	var open history.Complaint
+	err := poll(2*time.Second, settlePatience, func() error {
+		open = w.unfinished()
+		if open.Text != "" {
+			return errors.New(open.Text)
+		}
+		return nil
+	})
+	if err != nil {
+		open.Rule = history.Unfinished
+		w.complain(open)
+	}
+	if err := poll(5*time.Second, settlePatience, w.checkHealth); err != nil {
+		subject, _, _ := strings.Cut(err.Error(), ":")
+		w.complain(history.Complaint{Rule: history.RedAfterHeal, Subject: subject, Text: err.Error()})
+	}
+	now := w.now()
+	w.record(func(h *history.History) { h.Settled = now })
+}
+
+// calmFrom returns when all timers have run out that the steps may have started.
+func (w *world) calmFrom() time.Duration {
+	now := w.now()
+	end := now + quietTime
+	w.record(func(h *history.History) {
+		for _, d := range h.Disturbances {
+			end = max(end, d.To+history.Recovery+quietTime)
+		}
+	})
+	for _, s := range w.plan.Steps {
+		end = max(end, time.Duration(s.At)+time.Duration(s.Delay)*time.Second+quietTime)
+	}
+	for _, o := range w.plan.Objects {
+		if o.Mode == plan.Window || o.Mode == plan.Silence {
+			end = max(end, now+plan.SilencePeriod+2*quietTime)
+		}
+	}
+	return end
+}
+
+// addSweepers gives each queue a worker that takes all that is left.
+func (w *world) addSweepers() {
+	for _, planned := range w.plan.Objects {
+		o := w.objects[planned.Name]
+		if o.Kind == plan.Queue && o.isWanted() {
+			w.addVisitor("sweeper-"+o.Name, w.members(o.Site)[0], o.Space, "$queue/"+o.Name, 1)
+		}
+	}
+}
+
+// addVisitor connects a client that is not in the plan.
+func (w *world) addVisitor(id string, n *node, space plan.Space, filter string, qos byte) {
+	c := w.addClient(&plan.Client{ID: id, Site: n.site, Space: space, Version: 5, KeepAlive: 60})
+	c.do(plan.Step{Do: plan.Subscribe, Topic: filter, QoS: qos})
+	c.do(plan.Step{Do: plan.Connect, Node: n.index})
+}
+
+// eachClient calls a function for each client under its lock, in the order of the history.
+func (w *world) eachClient(fn func(*client)) {
+	for _, recorded := range w.history.Clients {
+		c := w.clients[recorded.ID]
+		c.with(func() { fn(c) })
+	}
+}
+
+// backlogs are the metrics that are 0 when all work has finished.
+var backlogs = []string{
+	"unio_bridge_queue_messages", "unio_flow_queue_messages", "unio_work_queue_messages",
+	"unio_delayed_messages", "unio_inflight_messages", "unio_subscriptions_pending",
+}
+
+// unfinished describes some work that is under way. The text is empty if there is none.
+func (w *world) unfinished() (open history.Complaint) {
+	now := w.now()
+	w.eachClient(func(c *client) {
+		what, since := c.waiting()
+		switch {
+		case c.Crashes: // A poisoned message in its session keeps it from ever finishing.
+			return
+		case c.online && !c.isConnected():
+			open.Subject, open.Text = "connect", c.ID+" cannot connect"
+		case since < now-time.Second:
+			open.Subject, open.Text = "request", fmt.Sprintf("%s waits for the answer to %s", c.ID, what)
+		case c.lastDelivery > now-quietTime:
+			open.Subject, open.Text = "deliveries", c.ID+" still gets messages"
+		default:
+			return
+		}
+		open.Client = c.Client
+	})
+	for _, n := range w.nodes {
+		if open.Text != "" || !n.isEnlisted() {
+			continue
+		}
+		metrics, err := n.api.metrics()
+		if i := slices.IndexFunc(backlogs, func(name string) bool { return metrics[name] > 0 }); i >= 0 {
+			open.Subject, open.Node = backlogs[i], n.index
+			open.Text = fmt.Sprintf("%s of %v stays at %v", backlogs[i], n, metrics[backlogs[i]])
+		} else if err != nil {
+			open.Subject, open.Text, open.Node = "metrics", err.Error(), n.index
+		}
+	}
+	return open
+}
+
+// lastingKinds are the kinds of problems that say what is broken now. The others also report what
+// has happened to clients, such as dropped messages.
+var lastingKinds = []string{"store", "machine", "broker", "bridge", "flow", "stream", "queue"}
+
+// checkHealth returns an error that begins with the kind of a problem, unless all nodes are well.
+func (w *world) checkHealth() error {
+	for _, n := range w.nodes {
+		if !n.isEnlisted() {
+			continue
+		}
+		if _, _, err := n.api.fetch("GET /readyz", nil, requestTimeout); err != nil {
+			return fmt.Errorf("readiness: %v: %w", n, err)
+		}
+		problems, err := n.api.problems()
+		if err != nil {
+			return fmt.Errorf("status: %v: %w", n, err)
+		}
+		for _, p := range problems {
+			if p.Severity == "error" && slices.Contains(lastingKinds, p.Kind) {
+				return fmt.Errorf("%s: %v: %s", p.Kind, n, p.Text)
+			}
+		}
+	}
+	return nil
+}
+
+// tearDown stops everything, and complains of the goroutines that are left.
+func (w *world) tearDown(goroutines int) {
+	for _, n := range w.nodes {
+		n.saveCounters()
+	}
+	w.eachClient(func(c *client) {
+		c.goOffline(history.Disconnected)
+		c.closeAbandoned()
+	})
+	var stopping sync.WaitGroup
+	for _, n := range w.nodes {
+		stopping.Go(n.terminate)
+	}
+	stopping.Wait()
+	_ = w.webhook.server.Close()
+	// A store that has failed keeps its database open on purpose.
+	if slices.ContainsFunc(w.nodes, func(n *node) (failed bool) {
+		n.with(func() { failed = n.onFailure != nil })
+		return failed
+	}) {
+		return
+	}
+	err := poll(5*time.Second, 2*stopPatience, func() error {
+		if left := runtime.NumGoroutine() - goroutines; left > 0 {
+			return fmt.Errorf("%d goroutines are left after the shutdown", left)
+		}
+		return nil
+	})
+	if err != nil {
+		stacks := make([]byte, 8<<10)
+		stacks = stacks[:runtime.Stack(stacks, true)]
+		w.complain(history.Complaint{
+			Rule: history.Unfinished, Subject: "goroutines", Text: fmt.Sprintf("%v:\n%s", err, stacks),
+		})
+	}
+}
