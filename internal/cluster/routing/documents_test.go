@@ -86,7 +86,7 @@ func changeDocuments(t *testing.T, seed uint64) {
 		ws.check(m)
 	}
 	w.end()
-	t.Logf("%d kills, %d cuts, %d lines", w.kills, w.cuts, len(ws.lines))
+	t.Logf("%d lines", len(ws.lines))
 }
 
 // write changes documents at one machine.

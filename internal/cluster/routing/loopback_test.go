@@ -52,7 +52,6 @@ type orders struct {
 	owner   [store.Shards]*member
 	epoch   [store.Shards]uint64
 	members map[*member]bool
-	moves   int
 	// lossless keeps all proposals, for a test that times what happens after one.
 	lossless atomic.Bool
 }
@@ -186,7 +185,6 @@ func (o *orders) hand(shard byte, m *member) {
 	}
 	o.owner[shard] = m
 	o.epoch[shard]++
-	o.moves++
 	epoch := o.epoch[shard]
 	m.crown(shard, epoch)
 	if old != nil {

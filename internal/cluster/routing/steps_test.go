@@ -2,6 +2,7 @@ package routing_test
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,11 +37,12 @@ func TestACrashAtEachStep(t *testing.T) {
 // whether there were as many steps.
 func testStep(t *testing.T, victim string, step int) (crashed bool) {
 	w := newWorld(t, 1, false)
-	cs := &clients{w: w, end: make(chan struct{})}
+	var receiving sync.WaitGroup
+	end := make(chan struct{})
 	s := &subscriber{
 		w: w, id: "subscriber0", filter: "t", qos: 2, got: newInbox(), ready: make(chan struct{}),
 	}
-	cs.receiving.Go(func() { s.play(cs.end) })
+	receiving.Go(func() { s.play(end) })
 	<-s.ready
 	time.Sleep(time.Second)
 
@@ -67,8 +69,8 @@ func testStep(t *testing.T, victim string, step int) (crashed bool) {
 	}
 	<-done
 	time.Sleep(20 * time.Second)
-	close(cs.end)
-	cs.receiving.Wait()
+	close(end)
+	receiving.Wait()
 	if n := s.got.all["once"]; n != 1 {
 		t.Errorf("the message has come %d times", n)
 	}

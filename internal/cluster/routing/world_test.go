@@ -5,14 +5,11 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -22,7 +19,6 @@ import (
 	"github.com/uniomq/unio/internal/cluster/routing"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/testkit/testenv"
-	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -35,74 +31,21 @@ var (
 	stride       = testenv.Sample(19, 1) // of the steps at which a test kills a broker
 )
 
-// TestNothingIsLostOrDoubled simulates three brokers in virtual time. Their processes are killed,
-// with the power of their machines, their links are cut, and shards move between them, while
-// clients publish and subscribe. What the clients know says what must have arrived.
-func TestNothingIsLostOrDoubled(t *testing.T) {
-	t.Parallel()
-	t.Run("loopback", func(t *testing.T) { simulateAll(t, false) })
-	if testenv.Full {
-		t.Run("raft", func(t *testing.T) { simulateAll(t, true) })
-	}
-}
-
-func simulateAll(t *testing.T, byRaft bool) {
-	total, n := new(account), *seeds
-	switch {
-	case n > 0:
-	case byRaft: // three times the work
-		n = max(1, defaultSeeds/3)
-	default:
-		n = defaultSeeds
-	}
-	for seed := *first; seed < *first+n; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { simulate(t, seed, byRaft, total) })
-		})
-	}
-	t.Log(total)
-}
-
 // pause lets virtual time pass.
 func pause(d time.Duration) { time.Sleep(d) }
 
-// world is a simulated cluster with its clients.
+// world is a cluster of bare brokers in virtual time, whose shards and links a test controls.
+// Package simulator plays random faults on whole servers.
 type world struct {
 	t *testing.T
 	*chance
 	orders *orders // nil: Raft has the logs, and chooses the owners
 	net    *net
 	nodes  []*machine
-	far    *outside      // nil: the processes run no programs
-	ended  chan struct{} // closed when publishers must come to an end
-	dark   time.Time     // when all machines were down for the last time
+	ended  chan struct{} // closed when the writers of documents must come to an end
 
 	grace      time.Duration // of the nodes that boot; 0: the constant
 	partitions bool          // its retained messages
-	*account
-}
-
-// account counts what has happened.
-type account struct {
-	mu                                         sync.Mutex
-	seeds, kills, moves, cuts                  int
-	acknowledged, received, lost, doubled      int
-	connections, refused, wills, hashes, loads int
-}
-
-func (a *account) String() string {
-	return fmt.Sprintf("%d seeds: %d kills, %d moves of shards, %d cut links, %d connections; "+
-		"%d messages acknowledged, %d wills, %d received: %d lost, %d doubled; "+
-		"%d shards compared, %d loaded",
-		a.seeds, a.kills, a.moves, a.cuts, a.connections, a.acknowledged, a.wills, a.received,
-		a.lost, a.doubled, a.hashes, a.loads)
-}
-
-// count adds one to a number of the account.
-func (a *account) count(n *int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	*n++
 }
 
 // machine is one node with its disk.
@@ -129,8 +72,6 @@ type process struct {
 
 	// lossDelay is how long the node takes to learn that its store has lost a shard.
 	lossDelay atomic.Int64
-
-	programs programs
 }
 
 // routingNode lets a struct embed a Node without hiding the method of that name.
@@ -181,7 +122,7 @@ func (m *machine) boot() {
 	}
 	p.node.SetMembers(len(w.nodes))
 	p.port.b, p.port.node, p.port.id = p.b, p.node, p.node.Node()
-	options := w.options()
+	options := broker.Options{Limits: broker.Limits{MaxQueuedMessages: broker.None}}
 	options.Store, options.Cluster = p.s, lateNode{p.node, &p.lossDelay}
 	if err := p.b.Start(options); err != nil {
 		w.t.Fatal(err)
@@ -197,34 +138,9 @@ func (m *machine) boot() {
 		}
 		w.net.join(p.port)
 	}
-	if w.far != nil {
-		p.start(w)
-	}
 	m.mu.Lock()
 	m.p = p
 	m.mu.Unlock()
-}
-
-// options returns those of a broker that boots.
-func (w *world) options() broker.Options {
-	o := broker.Options{Limits: broker.Limits{MaxQueuedMessages: broker.None}}
-	if w.far != nil {
-		o.Interceptors = []broker.Interceptor{slowHook{w.chance}}
-	}
-	return o
-}
-
-// slowHook holds some messages of clients for so long that their shards may leave and return.
-type slowHook struct{ *chance }
-
-func (slowHook) MayBlock() bool             { return true }
-func (slowHook) Concerns(topic []byte) bool { return string(topic) == "t/3" }
-
-func (h slowHook) Intercept(from broker.Source, _ *mqtt.Publish) error {
-	if _, mayWait := from.MayWait(); mayWait && from.Client != nil && h.intN(8) == 0 {
-		pause(h.within(3 * time.Second))
-	}
-	return nil
 }
 
 // openReplica opens the logs of a machine.
@@ -256,7 +172,6 @@ func (w *world) fetch(
 	if p == nil {
 		return nil, errors.New("it is down")
 	}
-	w.count(&w.loads)
 	r, to := io.Pipe()
 	go func() { to.CloseWithError(p.replica.Export(to, shard, latest)) }()
 	return r, nil
@@ -269,7 +184,6 @@ func (m *machine) kill(power bool) {
 	m.p = nil
 	m.mu.Unlock()
 	fs := m.fs
-	p.programs.kill()
 	if m.w.orders != nil {
 		m.w.orders.leave(p.member)
 	}
@@ -303,7 +217,6 @@ func (w *world) shut(p *process) {
 	for shard := range store.Shards {
 		p.s.Lose(byte(shard))
 	}
-	p.stop()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := p.b.Shutdown(ctx); err != nil {
@@ -356,12 +269,11 @@ func newWorld(t *testing.T, seed uint64, byRaft bool) *world {
 func newWorldOf(t *testing.T, size int, seed uint64, byRaft bool) *world {
 	c := newChance(seed)
 	w := &world{
-		t:       t,
-		chance:  c,
-		nodes:   make([]*machine, size),
-		net:     &net{chance: c, t: t, ports: make(map[uint64]*port)},
-		ended:   make(chan struct{}),
-		account: new(account),
+		t:      t,
+		chance: c,
+		nodes:  make([]*machine, size),
+		net:    &net{chance: c, t: t, ports: make(map[uint64]*port)},
+		ended:  make(chan struct{}),
 
 		partitions: seed%2 == 0,
 	}
@@ -407,9 +319,6 @@ func (w *world) end() {
 		w.shut(p)
 		p.port.end()
 	}
-	if w.far != nil {
-		w.far.close(w)
-	}
 }
 
 // elect gives shards without an owner to one of the processes. Raft does that itself.
@@ -417,31 +326,6 @@ func (w *world) elect() {
 	if w.orders != nil {
 		w.orders.elect()
 	}
-}
-
-func simulate(t *testing.T, seed uint64, byRaft bool, total *account) {
-	w := newWorld(t, seed, byRaft)
-	w.runPrograms()
-	for _, m := range w.nodes {
-		m.p.b.Reconfigure(w.options())
-	}
-	clients := w.clients()
-	w.wander(clients.storedIDs())
-	for range testenv.Sample(5, 12) {
-		time.Sleep(w.within(2 * time.Second))
-		w.disturb()
-	}
-	close(w.ended)
-	for _, m := range w.nodes {
-		if m.process() == nil {
-			m.boot()
-		}
-	}
-	w.elect()
-	clients.finish()
-	w.compare()
-	w.end()
-	w.add(total)
 }
 
 // disturb lets something happen to the cluster.
@@ -457,7 +341,6 @@ func (w *world) disturb() {
 			break
 		}
 		m.kill(w.intN(2) == 0)
-		w.count(&w.kills)
 		time.Sleep(grace + w.within(time.Second))
 		w.elect()
 		time.Sleep(w.within(2 * time.Second))
@@ -469,14 +352,12 @@ func (w *world) disturb() {
 			break
 		}
 		w.net.cut(a.port, b.port)
-		w.count(&w.cuts)
 		time.Sleep(w.within(2 * time.Second))
 		w.net.link(a.port, b.port)
 	default:
 		n := 1 + w.intN(100)
 		if p := m.process(); w.orders == nil && p != nil {
 			p.replica.HandOver(func(byte) bool { return w.intN(100) < n })
-			w.count(&w.moves)
 			return
 		}
 		if w.orders != nil {
@@ -501,72 +382,16 @@ func (w *world) move(n int) {
 	}
 }
 
-// wander gives the shards of some clients to one process after another, so that each returns to an
-// earlier owner while retries are on their way.
-func (w *world) wander(ids []string) {
-	if w.orders == nil {
-		return
-	}
-	for range 8 {
-		time.Sleep(grace + w.within(grace))
-		for _, id := range ids {
-			w.orders.move(store.ShardOf(id))
-		}
-	}
-}
-
 // blackout cuts the power of all machines at once.
 func (w *world) blackout() {
 	var all sync.WaitGroup
 	for _, m := range w.nodes {
 		all.Go(func() { m.kill(true) })
-		w.count(&w.kills)
 	}
 	all.Wait()
 	time.Sleep(grace)
-	w.dark = time.Now()
 	for _, m := range w.nodes {
 		m.boot()
 	}
 	w.elect()
-}
-
-// compare checks that all nodes have the same.
-func (w *world) compare() {
-	time.Sleep(10 * time.Second) // until nothing is on its way any more
-	for shard := range store.Shards {
-		var hashes []string
-		for _, m := range w.nodes {
-			sum, _, err := m.p.s.Hash(byte(shard))
-			if err != nil {
-				w.t.Fatal(err)
-			}
-			hashes = append(hashes, fmt.Sprintf("%x", sum[:4]))
-		}
-		if hashes[0] != hashes[1] || hashes[0] != hashes[2] {
-			w.t.Errorf("shard %d is not equal: %s", shard, strings.Join(hashes, ", "))
-		}
-		w.hashes++
-	}
-}
-
-// add adds the numbers of this simulation to those of all.
-func (w *world) add(total *account) {
-	total.mu.Lock()
-	defer total.mu.Unlock()
-	total.seeds++
-	total.kills += w.kills
-	total.moves += w.moves
-	if w.orders != nil {
-		total.moves += w.orders.moves
-	}
-	total.loads += w.loads
-	total.cuts += w.cuts
-	total.connections += w.connections
-	total.acknowledged += w.acknowledged
-	total.received += w.received
-	total.wills += w.wills
-	total.lost += w.lost
-	total.doubled += w.doubled
-	total.hashes += w.hashes
 }
