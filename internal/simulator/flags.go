@@ -104,8 +104,8 @@ func fromFiles(paths ...string) (jobs []Job, _ error) {
 	return jobs, nil
 }
 
-// gateSeeds returns the first seeds of each layout. Some are played twice, so the
-// gate notices when simulations are no longer repeatable.
+// gateSeeds returns the first seeds of each layout. Two without a cluster are played twice, so
+// the gate notices when simulations are no longer repeatable.
 func gateSeeds() (jobs []Job) {
 	for _, layout := range []struct {
 		sites []int
@@ -113,7 +113,7 @@ func gateSeeds() (jobs []Job) {
 	}{{[]int{5}, 1}, {[]int{3, 1}, 1}, {[]int{3}, 3}, {[]int{1, 1}, 4}, {[]int{1}, 6}} {
 		for seed := range layout.seeds {
 			job := FromSeed(1+seed, plan.Options{Sites: layout.sites, Clients: 100})
-			job.twice = seed == 1
+			job.twice = seed == 0 && len(job.Plan.Setup.Sites) == job.Plan.Setup.Nodes()
 			jobs = append(jobs, job)
 		}
 	}

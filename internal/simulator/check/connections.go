@@ -128,8 +128,11 @@ func (m *model) checkStatus() {
 	for _, p := range m.Probes {
 		m.count("a status while a client waits")
 		c := p.Connection.Client
-		// A hook belongs to the program that embeds the server, and is no part of its status.
-		if p.Healthy && !m.had(p.Since, p.At, plan.SlowHook) {
+		// A hook belongs to the program that embeds the server, and is no part of its status. Nor
+		// is a socket that a power cut has left behind.
+		isOwnFault := !m.had(p.Since, p.At, plan.SlowHook) &&
+			m.aliveUntil(p.Connection) >= min(p.Connection.Left, p.At)
+		if p.Healthy && isOwnFault {
 			m.report(violation{
 				rule: greenWhileBroken, at: p.At, since: p.Since, site: c.Site, connection: p.Connection,
 			}, "node%d is healthy, while %s has waited %.0f s for %s",

@@ -28,6 +28,9 @@ func (m *model) checkDeliveries() {
 			if !m.isEntitled(s, origins, v) || d.Retain || v.subscription == nil {
 				continue
 			}
+			if s.mayBeRenewed && v.subscription.source != live {
+				continue // A new session reads a stream from its beginning.
+			}
 			key := arrival{d.ID, d.Topic}
 			if v.subscription.source != fromQueue {
 				m.checkOnce(origins, seen[key], v)
@@ -59,8 +62,8 @@ func (m *model) isEntitled(s *session, origins []*publication, v violation) bool
 	if all := m.byID[d.ID]; v.publication == nil && len(all) > 0 {
 		v.publication = all[0]
 	}
-	m.report(v, "%s has got %s on %s at QoS %d, which it should not have got, or not then or so",
-		s.client.ID, d.Payload, d.Topic, d.QoS)
+	m.report(v, "%s has got %s on %s at QoS %d, but no message and no subscription fit that time, "+
+		"QoS and retain flag", s.client.ID, d.Payload, d.Topic, d.QoS)
 	return false
 }
 
@@ -101,8 +104,8 @@ type orderCheck map[lane]*publication
 type lane struct {
 	publisher *history.Client
 	route     route
-	// topic is empty for messages at QoS 1 and 2 that come directly. Those keep their order across
-	// topics.
+	// Messages at QoS 1 and 2 that come directly, or by one flow, keep their order across topics. For
+	// them, topic is empty or the name of the flow.
 	topic string
 	qos0  bool
 }
@@ -118,8 +121,14 @@ func (m *model) checkOrder(order orderCheck, v violation) {
 	if key.qos0 && p.message.QoS > 0 {
 		return // It has changed its lane on the way.
 	}
-	if p.route == direct && !key.qos0 && v.subscription != nil && v.subscription.source == live {
+	isLive := v.subscription != nil && v.subscription.source == live
+	isWebhook := v.object != nil && v.object.Mode == plan.Webhook
+	switch {
+	case key.qos0:
+	case p.route == direct && (isLive || isWebhook):
 		key.topic = ""
+	case p.route == byFlow && p.parent.route == direct && isLive:
+		key.topic = p.flow.Name
 	}
 	newest := order[key]
 	if newest == nil || !precedes(p.message, newest.message) {

@@ -15,10 +15,13 @@ var exceptions = []predicate{
 	// bridges.md: the queue of a bridge, or its session at the remote broker, is full.
 	{"bridge-queue-full", rules(lost), func(m *model, v *violation) bool {
 		for p := v.publication; p != nil; p = p.parent {
-			if p.route == byBridge && m.bridgeMayOverflow(p) {
-				// Each subscriber misses the message that was dropped once.
-				site := m.Sites[p.parent.site]
-				return site.CountersLost || site.Counters[queueFull]+site.Counters[bufferFull] > 0
+			if p.route != byBridge || !m.bridgeMayOverflow(p) {
+				continue
+			}
+			// It spends nothing, because each subscriber misses the message that was dropped once.
+			site := m.Sites[p.parent.site]
+			if site.CountersLost || site.Counters[queueFull]+site.Counters[bufferFull] > 0 {
+				return true
 			}
 		}
 		return false
@@ -48,7 +51,7 @@ var exceptions = []predicate{
 		if v.rule == outOfOrder {
 			// The first copy of the older message may have missed the receiver.
 			old, sub := v.publication, v.subscription
-			isFirstDue := old.route == direct && sub != nil && sub.covers(old) && sub.qosOf(old) > 0 &&
+			isFirstDue := old.route == direct && sub != nil && sub.covers(old) && sub.qosOf(old) > 0 && old.message.Expiry == 0 &&
 				!m.mayOverflow(sub.session, old, anyPublication)
 			return old.repeatable && !isFirstDue || old.route != direct && v.other.repeatable
 		}

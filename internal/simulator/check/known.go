@@ -56,17 +56,27 @@ var knownInClusters = []predicate{
 		return m.setup.IsCluster(v.site) && old.Sends > 1 &&
 			old.Connection == v.other.message.Connection && !m.calm(v.site, old.Sent, old.Connection.Left)
 	}},
-	// A node whose peers are slow, or which is slow itself, says that it is healthy.
-	{"slow-node-is-healthy", rules(greenWhileBroken), func(m *model, v *violation) bool {
-		return m.setup.IsCluster(v.site) && m.lasted(v.since, v.at, append(slowLinks, plan.DiskSlow)...)
+	// A copy of a node's disk takes the node's place. The others look for the node at the address of
+	// the copy from then on, and the node itself may never start again.
+	{"clone-takes-place", rules(history.Crash, history.RedAfterHeal), func(m *model, v *violation) bool {
+		return m.hadEver(v.at, plan.ClonedDisk) &&
+			(strings.Contains(v.text, "as in an older copy") || strings.Contains(v.text, "is not responding"))
 	}},
-	// A copy of a node's disk takes the node's place, and the node itself can then never start.
-	{"clone-takes-place", rules(history.Crash), func(m *model, v *violation) bool {
-		return m.hadEver(v.at, plan.ClonedDisk) && strings.Contains(v.text, "as in an older copy")
+	// A new node that is cut off while it copies its replicas never finishes, and serves nobody who
+	// needs those shards.
+	{"copy-never-ends", rules(history.RedAfterHeal, history.Unfinished, notServed, lost, staleRetained,
+		missingRetained), func(m *model, v *violation) bool {
+		return m.hadEver(v.at, plan.Join) && slices.ContainsFunc(m.Complaints, func(c history.Complaint) bool {
+			return c.Rule == history.RedAfterHeal && strings.Contains(c.Text, "shards have fewer than")
+		})
 	}},
-	// A node takes a healthy one for dead if its own link to it is bad, and removes it.
-	{"remove-takes-slow-for-dead", rules(history.WrongOperation), func(m *model, v *violation) bool {
-		return !m.calm(v.site, v.at, v.at)
+	// After a node has got its replicas anew, messages may be acknowledged although a stored session,
+	// a stream or a queue does not get them.
+	{"new-replica-misses-messages", rules(lost), func(m *model, v *violation) bool {
+		p := v.publication
+		isStored := v.subscription == nil || v.subscription.session.client.Persistent
+		return isStored && m.setup.IsCluster(v.site) &&
+			m.hadEver(p.earliest, plan.Join, plan.EmptyDisk, plan.OldDisk)
 	}},
 }
 
@@ -115,11 +125,6 @@ var knownInFeatures = []predicate{
 		return v.publication.route == byDelay && slices.ContainsFunc(v.receivers(),
 			func(sub *subscription) bool { return m.mayOverflow(sub.session, v.publication, anyPublication) })
 	}},
-	// While its log is closed, a tenant's stream with a wildcard also takes topics that begin with $.
-	{"closed-stream-takes-too-much", rules(unexpected), func(m *model, v *violation) bool {
-		return v.object != nil && v.object.Space.IsTenant() && strings.HasPrefix(v.delivery.Topic, "$") &&
-			!m.calm(v.site, v.object.Requested, v.at)
-	}},
 	// A tenant's full queue refuses a client of the host.
 	{"tenant-queue-refuses-host", rules(falseRefusal), func(_ *model, v *violation) bool {
 		return v.object != nil && v.object.Space.IsTenant() && v.publication.publisher().Space == plan.Host
@@ -129,11 +134,6 @@ var knownInFeatures = []predicate{
 		return v.meets(func(o *history.Object, p *publication) bool {
 			return slices.ContainsFunc(o.Absences, func(a history.Period) bool { return p.earliest < a.From })
 		})
-	}},
-	// With changes at QoS 0, a restart drops a result and keeps the state, so the target stays wrong.
-	{"changes-loses-result", rules(wrongResult), func(m *model, v *violation) bool {
-		o := v.object
-		return o.Mode == plan.Changes && !o.StoreQoS0 && m.hasQoS0(v) && !m.allCalm(v.since, v.at)
 	}},
 	// A restart, or a change of the flow file, begins each period of silence anew.
 	{"silence-begins-anew", rules(missedSilence), func(m *model, v *violation) bool {

@@ -261,7 +261,7 @@ func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
 		i := slices.IndexFunc(f.Objects, func(o *history.Object) bool { return o.Name == name })
 		if i >= 0 && mayTake(f.Objects[i], p) && p.came(byBridge) == nil {
 			job := f.derive(p, byBridge, 0, p.topic)
-			job.certain, job.repeatable = false, true // Another worker may get it.
+			job.qos, job.certain, job.repeatable = line.QoS, false, true // Another worker may get it.
 			f.add(job)
 		}
 		return

@@ -38,6 +38,8 @@ type session struct {
 	stays []stay // It is a cache: see audience.staysOf.
 	// survives says that the session was in use when everything had settled.
 	survives bool
+	// mayBeRenewed says that the server may have replaced the session without the client knowing.
+	mayBeRenewed bool
 }
 
 // arrival is a message with a topic as one client sees it.
@@ -82,6 +84,7 @@ func (a *audience) addSessions(c *history.Client) {
 		} else if last := s.last(); following(last) != conn &&
 			(a.mayHaveExpired(last, conn) || c.Expiry > 0 && a.hadEver(conn.Answered, plan.WrongClock)) {
 			// An attempt without an answer may have begun a new session, which this one resumes.
+			s.mayBeRenewed = true
 			for _, sub := range s.subscriptions {
 				sub.granted = never
 			}

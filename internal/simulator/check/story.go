@@ -77,6 +77,9 @@ func (m *model) tell(v *violation) *story {
 			s.tellDelivery(d)
 		}
 	}
+	if sub := v.subscription; sub != nil && v.other != nil && sub.session.got(v.other) != nil {
+		s.tellDelivery(sub.session.got(v.other))
+	}
 	m.tellObjects(s, v)
 	for _, d := range m.Disturbances {
 		if d.From <= v.at {

@@ -18,9 +18,9 @@ const (
 const BackendPrefix = "backend"
 
 func (g *generator) drawClients() {
-	count := cmp.Or(g.options.Clients, oneOf(g, 30, 100, 100, 200, 200, 300))
+	count := cmp.Or(g.options.Clients, oneOf(g, 30, 30, 30, 60, 60, 100, 200, 300))
 	for _, o := range g.Objects {
-		for n := range oneOf(g, 0, 1, 2, 4) {
+		for n := range oneOf(g, 0, 1, 2, 3, 4) {
 			g.drawReader(&o, fmt.Sprint(o.Name, "-", n))
 		}
 	}
@@ -112,7 +112,10 @@ func (g *generator) drawReader(o *Object, id string) {
 	case o.Kind == Queue:
 		s.Topic = oneOf(g, "$queue/"+o.Name, "$queue/"+o.Name+"/"+o.Filter)
 		c.Persistent, c.Crashes = c.Persistent && g.oneIn(3), g.oneIn(3)
-		if g.oneIn(10) {
+		if g.oneIn(2) { // It is likely to have a job in hand when it leaves.
+			c.AckDelay = Duration(oneOf(g, 20*time.Millisecond, 100*time.Millisecond))
+		}
+		if g.oneIn(16) {
 			c.Glances, s.QoS = true, 0
 		}
 	case o.Keep > 0:
@@ -232,13 +235,26 @@ func (g *generator) drawRushes() {
 			s.Topic = fmt.Sprintf("r/%d-%d", n, g.IntN(topicsPerFamily)) // Nobody changes it later.
 			return s
 		})
-		rush(8, func(c *Client) Step { return g.message(c, g.family(), 1+byte(g.IntN(2))) })
+		g.drawCrossfire(moment)
 		if g.Setup.Delayed {
 			rush(10, func(c *Client) Step {
 				s := g.message(c, "a", 1)
 				s.Delay = 2 + g.IntN(10)
 				return s
 			})
+		}
+	}
+}
+
+// drawCrossfire makes some clients publish so densely around a moment that a fault finds exchanges
+// in each of their stages.
+func (g *generator) drawCrossfire(moment time.Duration) {
+	const publishers, messages = 4, 10
+	for range publishers {
+		c, qos := oneOf(g, g.Clients...), oneOf[byte](g, 1, 2, 2)
+		spread := oneOf(g, 20*time.Millisecond, 20*time.Millisecond, time.Second, 3*time.Second)
+		for range messages {
+			g.add(moment+g.between(-spread/2, spread), g.message(&c, g.family(), qos))
 		}
 	}
 }

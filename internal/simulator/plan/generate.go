@@ -31,7 +31,7 @@ type generator struct {
 // Generate draws a plan.
 func Generate(seed uint64, o Options) *Plan {
 	g := &generator{Plan: &Plan{Seed: seed}, Rand: rand.New(rand.NewPCG(seed, 1)), options: o}
-	g.Length = Duration(cmp.Or(o.Length, oneOf(g, 60*time.Second, 90*time.Second)))
+	g.Length = Duration(cmp.Or(o.Length, oneOf(g, 40*time.Second, 40*time.Second, 80*time.Second)))
 	g.drawSetup()
 	g.drawObjects()
 	g.drawBridge()
@@ -64,8 +64,9 @@ func (g *generator) add(at time.Duration, s Step) {
 
 func (g *generator) drawSetup() {
 	s := &g.Setup
-	s.Sites = oneOf(g, []int{1}, []int{1}, []int{1}, []int{1, 1}, []int{1, 1}, []int{1, 1},
-		[]int{3}, []int{3}, []int{3}, []int{3}, []int{3, 1}, []int{5})
+	// A cluster costs six times as much as a single broker, and so gets half of the CPU time.
+	cluster := oneOf(g, []int{3}, []int{3}, []int{3}, []int{3}, []int{3}, []int{3, 1}, []int{5})
+	s.Sites = oneOf(g, []int{1}, []int{1}, []int{1, 1}, []int{1, 1}, []int{1, 1}, cluster)
 	if g.options.Sites != nil {
 		s.Sites = g.options.Sites
 	}
@@ -139,7 +140,7 @@ func (g *generator) drawObjects() {
 	})
 	draw(Stream, "history", 1, func(o *Object) { o.Keep = oneOf(g, 1, 3, 100) })
 	draw(Stream, "stream", 2, func(o *Object) {
-		o.Partitions = oneOf(g, 0, 0, 3)
+		o.Partitions = oneOf(g, 0, 3)
 		o.Filter = oneOf(g, o.Filter, o.Filter, o.Filter, "#", "out/#")
 		if g.Setup.Shadows && g.oneIn(8) {
 			o.Filter = ShadowRequests + ShadowAccepted

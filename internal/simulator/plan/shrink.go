@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +18,7 @@ type Suspects struct {
 // returns the smallest failing plan when nothing more can go, or when fails reports that it is time
 // to stop.
 func Shrink(p *Plan, s Suspects, fails func(*Plan) (failed, stop bool)) *Plan {
-	sh := &shrinker{best: p, fails: fails}
+	sh := &shrinker{best: p, fails: fails, tried: make(map[[sha256.Size]byte]bool)}
 	if s.Until > 0 && Duration(s.Until) < p.Length {
 		sh.try(func(p *Plan) {
 			p.Length = Duration(s.Until.Truncate(time.Second) + time.Second)
@@ -27,12 +29,16 @@ func Shrink(p *Plan, s Suspects, fails func(*Plan) (failed, stop bool)) *Plan {
 		p.Clients = slices.DeleteFunc(p.Clients,
 			func(c Client) bool { return !slices.Contains(s.Clients, c.ID) })
 	})
-	for size := 0; size != sh.best.size() && !sh.stopped; {
-		size = sh.best.size()
+	// Each attempt is a whole simulation, so the large cuts of all kinds come before any small one.
+	for sh.pieces = 1; !sh.stopped; sh.pieces *= 2 {
+		size := sh.best.size()
 		sh.dropSteps(func(step *Step) bool { return step.Client == "" })
 		sh.dropClients(s.Clients)
 		sh.dropFeatures()
 		sh.dropSteps(func(step *Step) bool { return step.Client != "" })
+		if size == sh.best.size() && sh.pieces >= len(sh.best.Steps)+len(sh.best.Clients) {
+			break
+		}
 	}
 	return sh.best
 }
@@ -41,6 +47,8 @@ type shrinker struct {
 	best    *Plan
 	fails   func(*Plan) (failed, stop bool)
 	stopped bool
+	pieces  int // It is the number of parts into which each list is divided at present.
+	tried   map[[sha256.Size]byte]bool
 }
 
 // size is smaller for each plan that the shrinker derives.
@@ -53,10 +61,12 @@ func (sh *shrinker) try(change func(*Plan)) (failed bool) {
 	p.Steps, p.Setup.Bridge = slices.Clone(p.Steps), slices.Clone(p.Setup.Bridge)
 	change(&p)
 	p.dropOrphans()
-	isSame := p.Length == sh.best.Length && p.size() == sh.best.size()
-	if sh.stopped || isSame {
+	text := p.Text()
+	sum := sha256.Sum256(text)
+	if sh.stopped || sh.tried[sum] || bytes.Equal(text, sh.best.Text()) {
 		return false
 	}
+	sh.tried[sum] = true
 	failed, sh.stopped = sh.fails(&p)
 	if failed {
 		sh.best = &p
@@ -75,17 +85,16 @@ func (p *Plan) dropOrphans() {
 	})
 }
 
-// dropRanges tries to remove all of count items, then halves of them, and so on down to single
-// ones. remove removes the items from one position up to another.
+// dropRanges divides count items into parts, and tries to remove each. remove removes the items from
+// one position up to another.
 func (sh *shrinker) dropRanges(count int, remove func(p *Plan, from, to int)) {
-	for length := count; length > 0; length /= 2 {
-		for from := 0; from < count && !sh.stopped; {
-			to := min(from+length, count)
-			if sh.try(func(p *Plan) { remove(p, from, to) }) {
-				count -= to - from
-			} else {
-				from = to
-			}
+	length := (count + sh.pieces - 1) / sh.pieces
+	for from := 0; from < count && !sh.stopped; {
+		to := min(from+length, count)
+		if sh.try(func(p *Plan) { remove(p, from, to) }) {
+			count -= to - from
+		} else {
+			from = to
 		}
 	}
 }
