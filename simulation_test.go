@@ -52,8 +52,8 @@ func shortJob(seed uint64, sites ...int) simulator.Job {
 	})
 }
 
-// BenchmarkSimulation plays the seeds 1 to N with three nodes and 200 clients. The CPU time includes
-// the start of each process, that of the cluster, and the checks.
+// BenchmarkSimulation plays the seeds 1 to N with three nodes and 200 clients. The CPU time
+// includes the start of each process, that of the cluster, and the checks.
 func BenchmarkSimulation(b *testing.B) {
 	var simulated, cpu time.Duration
 	for seed := uint64(1); b.Loop(); seed++ {

@@ -28,12 +28,13 @@ type Campaign struct {
 	Keep   string
 	// Hunt has known faults that count as failures, to get their stories and shrunk plans.
 	Hunt []string
-	// Twice plays each job again, and fails unless its clients have seen the same at the same times.
+	// Twice plays each job again, and fails unless its clients have seen the same at the same
+	// times.
 	Twice bool
 	// KeepGoing goes on after a failure.
 	KeepGoing bool
-	// Verbose prints a line for each job, and for each known fault in it. Log prints what the servers
-	// have logged.
+	// Verbose prints a line for each job, and for each known fault in it. Log prints what the
+	// servers have logged.
 	Verbose, Log bool
 
 	mu       sync.Mutex // It guards Out and the rest.

@@ -55,7 +55,8 @@ func PlayIfChild(t *testing.T, newServer world.NewServer) {
 		t.Fatal(err)
 	}
 	options := world.Options{NewServer: newServer, Dir: folder}
-	if log, err := os.OpenFile(filepath.Join(folder, logFile), os.O_WRONLY|os.O_APPEND, 0); err == nil {
+	log, err := os.OpenFile(filepath.Join(folder, logFile), os.O_WRONLY|os.O_APPEND, 0)
+	if err == nil {
 		options.Log = log
 	}
 	cryptotest.SetGlobalRandom(t, p.Seed)
@@ -69,7 +70,10 @@ func PlayIfChild(t *testing.T, newServer world.NewServer) {
 			fmt.Println("the world cannot be set up:", err)
 			os.Exit(1)
 		}
-		text, err := json.Marshal(outcome{Verdict: check.Judge(h), Digest: digest(h), Simulated: process.Now()})
+		text, err := json.Marshal(outcome{
+			Verdict: check.Judge(h), Digest: digest(h),
+			Simulated: process.Now(),
+		})
 		if err == nil {
 			err = os.WriteFile(filepath.Join(folder, outcomeFile), text, 0o600)
 		}
@@ -80,8 +84,8 @@ func PlayIfChild(t *testing.T, newServer world.NewServer) {
 	})
 }
 
-// collectGarbage replaces the runtime's collector, whose work in real time would change the order of
-// the goroutines. It collects only while all of them wait.
+// collectGarbage replaces the runtime's collector, whose work in real time would change the order
+// of the goroutines. It collects only while all of them wait.
 func collectGarbage() {
 	for range time.Tick(20 * time.Second) {
 		synctest.Wait()

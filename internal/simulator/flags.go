@@ -15,7 +15,8 @@ import (
 	"github.com/uniomq/unio/internal/simulator/plan"
 )
 
-// Flags say what a campaign plays. CONTRIBUTING.md describes them as the variables of make simulate.
+// Flags say what a campaign plays. CONTRIBUTING.md describes them as the variables of make
+// simulate.
 type Flags struct {
 	campaign Campaign
 	options  plan.Options

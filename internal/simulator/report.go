@@ -17,7 +17,8 @@ type report struct {
 	runs, failed   int
 	simulated, cpu time.Duration
 	counts         map[string]int
-	// firstSeen has the job in which each known fault has first matched, and the CPU time until then.
+	// firstSeen has the job in which each known fault has first matched, and the CPU time until
+	// then.
 	firstSeen map[string]string
 	// pairs counts the plans that have two traits. A trait with itself counts those that have it.
 	pairs map[[2]string]int
@@ -36,7 +37,8 @@ func (r *report) add(job Job, o *outcome) {
 	r.cpu += o.cpu
 	for name, n := range o.Counts {
 		if r.counts[name] == 0 && strings.HasPrefix(name, check.KnownPrefix) {
-			r.firstSeen[name] = fmt.Sprintf(" (first in %s, after %.0f s)", job.Name, r.cpu.Seconds())
+			r.firstSeen[name] = fmt.Sprintf(" (first in %s, after %.0f s)", job.Name,
+				r.cpu.Seconds())
 		}
 		r.counts[name] += n
 	}

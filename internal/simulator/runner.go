@@ -62,7 +62,8 @@ func play(ctx context.Context, p *plan.Plan, withLog bool) (*outcome, error) {
 		return nil, errors.Join(ctx.Err(), err)
 	}
 	o := &outcome{cpu: child.ProcessState.UserTime() + child.ProcessState.SystemTime()}
-	o.log, _ = files.Read(filepath.Join(folder, logFile), files.MaxUsers) // There is none without withLog.
+	// There is none without withLog.
+	o.log, _ = files.Read(filepath.Join(folder, logFile), files.MaxUsers)
 	if err != nil {
 		o.Failures = []check.Failure{crashOf(output, limited.Err() != nil)}
 		return o, nil

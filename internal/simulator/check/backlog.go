@@ -62,8 +62,8 @@ func (a *audience) staysOf(s *session) []stay {
 		}
 		s.stays = append(s.stays, next)
 	}
-	// What the session has never got may have been in its queue until the session or the message has
-	// expired.
+	// What the session has never got may have been in its queue until the session or the message
+	// has expired.
 	for _, sub := range s.subscriptions {
 		for _, p := range a.matching(s.client.Site, s.client.Space, sub.filter) {
 			mayStay := !s.survives || p.message.Expiry > 0 || p.message.Clears
@@ -96,7 +96,8 @@ func (a *audience) bridgeMayOverflow(crossed *publication) bool {
 // publication. It spends no counter.
 func (a *audience) mayBeDroppedOnTheWay(p *publication) bool {
 	for ; p != nil; p = p.parent {
-		if p.route == byBridge && a.bridgeMayOverflow(p) || p.route == byDelay && a.smallQueueFor(p) != nil {
+		if p.route == byBridge && a.bridgeMayOverflow(p) ||
+			p.route == byDelay && a.smallQueueFor(p) != nil {
 			return true
 		}
 	}

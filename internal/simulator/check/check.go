@@ -80,7 +80,8 @@ type Verdict struct {
 	// Failures and Known have the first violation of each name.
 	Failures []Failure `json:"failures,omitempty"`
 	Known    []Failure `json:"known,omitempty"`
-	// Counts say how often each exception and each known fault has matched, and how much was checked.
+	// Counts say how often each exception and each known fault has matched, and how much was
+	// checked.
 	Counts map[string]int `json:"counts"`
 }
 
@@ -105,7 +106,9 @@ func Judge(h *history.History) Verdict {
 	for _, check := range checks {
 		check(m)
 	}
-	slices.SortStableFunc(m.violations, func(a, b *violation) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(m.violations, func(a, b *violation) int {
+		return cmp.Compare(a.at, b.at)
+	})
 	verdict := Verdict{Counts: m.counts}
 	for _, v := range m.violations {
 		v.knownFault = firstMatch(knownFaults, m, v)
@@ -175,7 +178,8 @@ func (m *model) addFirst(all []Failure, name string, v *violation) []Failure {
 		return all
 	}
 	story := m.tell(v)
-	return append(all, Failure{Name: name, Text: v.text, Story: story.lines(), Suspects: story.suspects})
+	return append(all,
+		Failure{Name: name, Text: v.text, Story: story.lines(), Suspects: story.suspects})
 }
 
 // report notes a violation.

@@ -79,26 +79,39 @@ func TestEachKindOfFaultIsFound(t *testing.T) {
 		change func(*scene)
 		want   history.Rule
 	}{
-		"nothing":    {func(*scene) {}, ""},
-		"a loss":     {(*scene).loseLast, lost},
-		"a repeat":   {func(s *scene) { deliver(s.subscriber, s.message(8), 20*time.Second) }, duplicate},
-		"a stranger": {func(s *scene) { deliver(s.publisher, s.message(1), 20*time.Second) }, unexpected},
+		"nothing": {func(*scene) {}, ""},
+		"a loss":  {(*scene).loseLast, lost},
+		"a repeat": {
+			func(s *scene) { deliver(s.subscriber, s.message(8), 20*time.Second) },
+			duplicate,
+		},
+		"a stranger": {
+			func(s *scene) { deliver(s.publisher, s.message(1), 20*time.Second) },
+			unexpected,
+		},
 		"a swap": {func(s *scene) {
 			all := s.subscriber.Deliveries
 			all[0].ID, all[1].ID, all[0].At = all[1].ID, all[0].ID, all[1].At
 		}, outOfOrder},
 		"an old retained message": {func(s *scene) { s.reader.Deliveries[0].ID = "p.7" }, staleRetained},
 		"no retained message":     {func(s *scene) { s.reader.Deliveries = nil }, missingRetained},
-		"a session from nowhere":  {func(s *scene) { s.reader.SessionPresent = true }, staleSession},
+		"a session from nowhere": {
+			func(s *scene) { s.reader.SessionPresent = true },
+			staleSession,
+		},
 		"a disconnect": {func(s *scene) {
-			s.publisher.Left, s.publisher.Ended, s.publisher.Ending = 40*time.Second, 40*time.Second, history.Dropped
+			s.publisher.Left, s.publisher.Ended, s.publisher.Ending = 40*time.Second,
+				40*time.Second, history.Dropped
 		}, notServed},
 		"a refusal": {func(s *scene) {
 			s.loseLast()
 			s.message(8).Code, s.reader.Deliveries[0].ID = mqtt.QuotaExceeded, "p.7"
 		}, falseRefusal},
 		"a green status": {func(s *scene) {
-			s.Probes = []history.Probe{{At: 40 * time.Second, Connection: s.publisher, Healthy: true}}
+			s.Probes = []history.Probe{{
+				At: 40 * time.Second, Connection: s.publisher,
+				Healthy: true,
+			}}
 		}, greenWhileBroken},
 		"a drop that is true and counted": {func(s *scene) {
 			s.Plan.Setup.MaxQueued, s.Sites[0].Counters[queueFull] = 5, 1
@@ -149,7 +162,9 @@ func TestAFailureTellsItsStory(t *testing.T) {
 
 func TestEachKnownFaultHasAPlan(t *testing.T) {
 	for _, name := range KnownFaults() {
-		if _, err := os.Stat(filepath.Join("..", "..", "..", "testdata", "simulation", name+".json")); err != nil {
+		_, err := os.Stat(filepath.Join("..", "..", "..", "testdata", "simulation",
+			name+".json"))
+		if err != nil {
 			t.Errorf("%v: make one with make simulate HUNT=%s", err, name)
 		}
 	}

@@ -44,7 +44,9 @@ func (m *model) checkSessionPresent(earlier []*history.Connection, v violation) 
 	if expiry := time.Duration(c.Expiry) * time.Second; last != nil && expiry > 0 {
 		mayBeGone = mayBeGone || m.mayHaveExpired(last, conn)
 		isExpired := following(last) == conn && conn.Sent-last.Ended > expiry+2*moment
-		mayExist = mayExist && !(isExpired && m.calmFor(c, last.Sent, conn.Answered))
+		if isExpired && m.calmFor(c, last.Sent, conn.Answered) {
+			mayExist = false
+		}
 	}
 	v.at = conn.Answered
 	switch {
@@ -100,7 +102,8 @@ func (m *model) checkClosed(v violation) {
 // checkPresence compares what each watcher was told with the clients that were connected then.
 func (m *model) checkPresence() {
 	for _, watcher := range m.sessions {
-		if len(watcher.subscriptions) == 0 || watcher.subscriptions[0].filter != history.PresenceFilter {
+		if len(watcher.subscriptions) == 0 ||
+			watcher.subscriptions[0].filter != history.PresenceFilter {
 			continue
 		}
 		states := make(map[string]string)
@@ -108,7 +111,8 @@ func (m *model) checkPresence() {
 			states[d.Topic] = d.Payload
 		}
 		for _, c := range m.Clients {
-			if c.Site != watcher.client.Site || c.Space != plan.Host || len(c.Connections) == 0 || c.Crashes {
+			if c.Site != watcher.client.Site || c.Space != plan.Host || len(c.Connections) == 0 ||
+				c.Crashes {
 				continue
 			}
 			conn := c.Connections[len(c.Connections)-1]
@@ -116,7 +120,10 @@ func (m *model) checkPresence() {
 			isShown := states[strings.Replace(history.PresenceFilter, "+", c.ID, 1)] == "1"
 			m.count("a client's presence")
 			if isOnline != isShown && conn.Answered < m.Settled {
-				m.report(violation{rule: wrongPresence, at: m.Settled, site: c.Site, connection: conn},
+				m.report(violation{
+					rule: wrongPresence, at: m.Settled, site: c.Site,
+					connection: conn,
+				},
 					"presence says to %s that it is %t that %s is connected", watcher.client.ID, isShown, c.ID)
 			}
 		}
@@ -134,7 +141,8 @@ func (m *model) checkStatus() {
 			m.aliveUntil(p.Connection) >= min(p.Connection.Left, p.At)
 		if p.Healthy && isOwnFault {
 			m.report(violation{
-				rule: greenWhileBroken, at: p.At, since: p.Since, site: c.Site, connection: p.Connection,
+				rule: greenWhileBroken, at: p.At, since: p.Since, site: c.Site,
+				connection: p.Connection,
 			}, "node%d is healthy, while %s has waited %.0f s for %s",
 				p.Connection.Node, c.ID, (p.At - p.Since).Seconds(), p.Waiting)
 		}

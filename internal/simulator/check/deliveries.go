@@ -70,7 +70,8 @@ func (m *model) isEntitled(s *session, origins []*publication, v violation) bool
 func (m *model) reportExpired(p *publication, v violation) bool {
 	d, expiry := v.delivery, p.message.Expiry
 	isLate := expiry > 0 && p.route == direct && !p.repeatable && d.At > p.latest+expiry+2*moment
-	if !isLate || d.Dup || !m.calmFor(d.Connection.Client, p.earliest, d.At) || m.hadEver(d.At, plan.WrongClock) {
+	if !isLate || d.Dup || !m.calmFor(d.Connection.Client, p.earliest, d.At) ||
+		m.hadEver(d.At, plan.WrongClock) {
 		return false
 	}
 	m.report(v, "%s has got %v after it had expired", d.Connection.Client.ID, p)
@@ -104,8 +105,8 @@ type orderCheck map[lane]*publication
 type lane struct {
 	publisher *history.Client
 	route     route
-	// Messages at QoS 1 and 2 that come directly, or by one flow, keep their order across topics. For
-	// them, topic is empty or the name of the flow.
+	// Messages at QoS 1 and 2 that come directly, or by one flow, keep their order across topics.
+	// For them, topic is empty or the name of the flow.
 	topic string
 	qos0  bool
 }

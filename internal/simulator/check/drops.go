@@ -15,9 +15,10 @@ var drops = []predicate{
 	// reasons.md: a message expires while it is queued.
 	{"expired", rules(lost), func(m *model, v *violation) bool {
 		p := v.publication
-		return p.message.Expiry > 0 && slices.ContainsFunc(v.receivers(), func(sub *subscription) bool {
-			return !m.keepsUp(sub.session, p.earliest, p.earliest+p.message.Expiry)
-		}) && m.spend(v, expired, queueFull)
+		return p.message.Expiry > 0 &&
+			slices.ContainsFunc(v.receivers(), func(sub *subscription) bool {
+				return !m.keepsUp(sub.session, p.earliest, p.earliest+p.message.Expiry)
+			}) && m.spend(v, expired, queueFull)
 	}},
 	// concepts.md: a full queue drops a message for this one subscriber.
 	{"queue-full", rules(lost), func(m *model, v *violation) bool {

@@ -30,7 +30,8 @@ var exceptions = []predicate{
 	{"stream-drops", rules(lost), func(m *model, v *violation) bool {
 		return v.meets(func(o *history.Object, p *publication) bool {
 			site := m.Sites[o.Site]
-			return o.Kind == plan.Stream && o.Space.IsTenant() && m.had(p.earliest, p.latest, fullDisks...) &&
+			return o.Kind == plan.Stream && o.Space.IsTenant() &&
+				m.had(p.earliest, p.latest, fullDisks...) &&
 				(site.CountersLost || site.Counters["unio_stream_dropped_total"] > 0)
 		})
 	}},
@@ -51,24 +52,27 @@ var exceptions = []predicate{
 		if v.rule == outOfOrder {
 			// The first copy of the older message may have missed the receiver.
 			old, sub := v.publication, v.subscription
-			isFirstDue := old.route == direct && sub != nil && sub.covers(old) && sub.qosOf(old) > 0 && old.message.Expiry == 0 &&
+			isFirstDue := old.route == direct && sub != nil && sub.covers(old) &&
+				sub.qosOf(old) > 0 && old.message.Expiry == 0 &&
 				!m.mayOverflow(sub.session, old, anyPublication)
 			return old.repeatable && !isFirstDue || old.route != direct && v.other.repeatable
 		}
 		return v.publication.repeatable && !v.isReplay()
 	}},
-	// concepts.md: a subscriber with a clean session, or at QoS 0, gets a message before it is on the
-	// disk. After a crash, the publisher or the feature that has published it does so again.
+	// concepts.md: a subscriber with a clean session, or at QoS 0, gets a message before it is on
+	// the disk. After a crash, the publisher or the feature that has published it does so again.
 	{"sent-before-crash", rules(duplicate), func(m *model, v *violation) bool {
 		p := v.publication
 		return isUnstored(v.earlier) && v.earlier.Connection != v.delivery.Connection &&
-			(p.message.Sends > 1 || p.route != direct || p.message.IsWill) && m.had(v.earlier.At, v.at, processEnds...)
+			(p.message.Sends > 1 || p.route != direct || p.message.IsWill) &&
+			m.had(v.earlier.At, v.at, processEnds...)
 	}},
-	// delayed.md: a connected subscriber with a clean session, or at QoS 0, may get a message twice if
-	// the node that publishes it fails at that moment. The same holds for the other features.
+	// delayed.md: a connected subscriber with a clean session, or at QoS 0, may get a message twice
+	// if the node that publishes it fails at that moment. The same holds for the other features.
 	{"published-again-after-failover", rules(duplicate), func(m *model, v *violation) bool {
 		first := v.earlier
-		return isUnstored(first) && v.publication.route != direct && m.setup.IsCluster(v.site) && !m.calm(v.site, first.At, first.At)
+		return isUnstored(first) && v.publication.route != direct && m.setup.IsCluster(v.site) &&
+			!m.calm(v.site, first.At, first.At)
 	}},
 	// MQTT: at QoS 1 the broker sends a message again unless it has stored the acknowledgement.
 	{"at-least-once", rules(duplicate), func(m *model, v *violation) bool {
@@ -76,15 +80,20 @@ var exceptions = []predicate{
 		if first.Connection == nil || first.QoS != 1 && v.object == nil {
 			return false
 		}
-		isUnconfirmed := first.Acked > first.Connection.Left-moment && first.Connection != v.delivery.Connection
+		isUnconfirmed := first.Acked > first.Connection.Left-moment &&
+			first.Connection != v.delivery.Connection
 		// A worker with a persistent session gets again what has also gone on to the next one.
 		isResumed := v.object != nil && (first.Dup || v.delivery.Dup)
-		return isUnconfirmed || isResumed || !m.calmFor(first.Connection.Client, v.publication.earliest, v.at)
+		return isUnconfirmed || isResumed ||
+			!m.calmFor(first.Connection.Client, v.publication.earliest, v.at)
 	}},
-	// queues.md: a job that a worker has got, and not acknowledged, becomes a dead letter in the end.
+	// queues.md: a job that a worker has got, and not acknowledged, becomes a dead letter in the
+	// end.
 	{"attempts-used-up", rules(falseDeadLetter), func(m *model, v *violation) bool {
 		const maxAttempts = 10
-		return m.workersLost(v, func(e history.Ending) bool { return e != history.Crashed }) >= maxAttempts
+		return m.workersLost(v, func(e history.Ending) bool {
+			return e != history.Crashed
+		}) >= maxAttempts
 	}},
 	// streams-mqtt.md: a new stream-offset property makes a reader begin again.
 	{"stream-begins-again", rules(duplicate, outOfOrder), func(_ *model, v *violation) bool {
@@ -99,9 +108,10 @@ var exceptions = []predicate{
 	}},
 	// bridges.md: a bridge is blocked if the remote broker refuses its subscription to a queue.
 	{"bridged-queue-deleted", rules(history.RedAfterHeal), func(m *model, v *violation) bool {
-		return v.complaint.Subject == "bridge" && slices.ContainsFunc(m.Objects, func(o *history.Object) bool {
-			return m.isBridged(o) && (o.Deleted != never || len(o.Absences) > 0)
-		})
+		return v.complaint.Subject == "bridge" &&
+			slices.ContainsFunc(m.Objects, func(o *history.Object) bool {
+				return m.isBridged(o) && (o.Deleted != never || len(o.Absences) > 0)
+			})
 	}},
 	// queues.md: before MQTT 5.0, a message that a full queue refuses gets no acknowledgement. The
 	// broker closes the connection once there is room.
@@ -111,7 +121,8 @@ var exceptions = []predicate{
 		}
 		conn := v.connection
 		return slices.ContainsFunc(conn.Client.Messages, func(message *history.Message) bool {
-			return message.Sent <= conn.Left && message.Answered > conn.Sent && m.mayBeRefusedSilently(message)
+			return message.Sent <= conn.Left && message.Answered > conn.Sent &&
+				m.mayBeRefusedSilently(message)
 		})
 	}},
 	// flows-state.md: the effect of a message at QoS 0 is stored within a second. flows.md: without
@@ -130,8 +141,8 @@ var exceptions = []predicate{
 			(old.QoS == 0 && old.Connection != v.other.message.Connection ||
 				!old.Acknowledged() && m.had(old.Sent, old.Sent+moment, plan.Pause))
 	}},
-	// Exception 2: a persistent session at QoS 0 misses messages while it moves, and may get one twice
-	// after a failover. Sessions move back gradually after any disturbance.
+	// Exception 2: a persistent session at QoS 0 misses messages while it moves, and may get one
+	// twice after a failover. Sessions move back gradually after any disturbance.
 	{"cluster-2-qos-0", rules(lost, duplicate, outOfOrder), func(m *model, v *violation) bool {
 		sub := v.subscription
 		return sub != nil && sub.session.client.Persistent && sub.qosOf(v.publication) == 0 &&
@@ -139,11 +150,13 @@ var exceptions = []predicate{
 	}},
 	// Exception 3: a message at QoS 2 may reach a second member during a failover.
 	{"cluster-3-shared", rules(duplicate), func(m *model, v *violation) bool {
-		return v.group != nil && m.setup.IsCluster(v.site) && !m.calm(v.site, v.publication.earliest, v.at)
+		return v.group != nil && m.setup.IsCluster(v.site) &&
+			!m.calm(v.site, v.publication.earliest, v.at)
 	}},
 	// Exception 4: a clean start that cannot reach the owner of a persistent session keeps that.
 	{"cluster-4-clean-start", rules(staleSession, unexpected), func(m *model, v *violation) bool {
-		return v.connection != nil && m.setup.IsCluster(v.site) && m.hadUnheardCleanStart(v.connection)
+		return v.connection != nil && m.setup.IsCluster(v.site) &&
+			m.hadUnheardCleanStart(v.connection)
 	}},
 	// Exception 5: a node that was paused takes an old CONNECT for a new one.
 	{"cluster-5-paused", rules(evicted, lostSession, duplicate), func(m *model, v *violation) bool {
@@ -165,7 +178,8 @@ func isUnstored(d *history.Delivery) bool {
 func (m *model) workersLost(v *violation, counts func(history.Ending) bool) (n int) {
 	for _, sub := range m.workersOf(v.object) {
 		for _, conn := range sub.session.connections {
-			if v.publication.earliest <= conn.Ended && conn.Left < m.Settled && counts(conn.Ending) {
+			if v.publication.earliest <= conn.Ended && conn.Left < m.Settled &&
+				counts(conn.Ending) {
 				n++
 			}
 		}
@@ -180,7 +194,9 @@ func (m *model) mayBeRefusedSilently(message *history.Message) bool {
 		return false
 	}
 	return m.had(message.Sent, message.LastSent, fullDisks...) ||
-		slices.ContainsFunc(m.byID[message.ID], func(p *publication) bool { return m.smallQueueFor(p) != nil })
+		slices.ContainsFunc(m.byID[message.ID], func(p *publication) bool {
+			return m.smallQueueFor(p) != nil
+		})
 }
 
 // hasQoS0 reports whether the topic of a violation has had a message at QoS 0.

@@ -20,8 +20,8 @@ var knownInClusters = []predicate{
 			v.rule == lost && v.publication.message.Expiry > 0
 		return hasExpiry && m.hadEver(v.at, plan.WrongClock)
 	}},
-	// A new queue, stream or flow misses what is acknowledged before it is stored and all nodes know
-	// of it. Only the request that creates a flow waits for that, and only for a while.
+	// A new queue, stream or flow misses what is acknowledged before it is stored and all nodes
+	// know of it. Only the request that creates a flow waits for that, and only for a while.
 	{"new-queue-misses-jobs", rules(lost, wrongResult), func(m *model, v *violation) bool {
 		return v.meets(func(o *history.Object, p *publication) bool {
 			mayLag := o.InFile || o.Kind != plan.Flow && m.setup.IsCluster(o.Site) ||
@@ -40,7 +40,8 @@ var knownInClusters = []predicate{
 		conn := v.connection
 		return m.setup.IsCluster(v.site) && !m.calm(v.site, -never, v.at) &&
 			slices.ContainsFunc(conn.Client.Connections, func(old *history.Connection) bool {
-				return following(old) == conn && old.Accepted() && old.Persistent && conn.Sent < old.Ended+while
+				return following(old) == conn && old.Accepted() && old.Persistent &&
+					conn.Sent < old.Ended+while
 			})
 	}},
 	// A will is published after its client has connected again, when a wait for it has run out.
@@ -54,24 +55,34 @@ var knownInClusters = []predicate{
 	{"timeout-breaks-order", rules(outOfOrder), func(m *model, v *violation) bool {
 		old := v.publication.message
 		return m.setup.IsCluster(v.site) && old.Sends > 1 &&
-			old.Connection == v.other.message.Connection && !m.calm(v.site, old.Sent, old.Connection.Left)
+			old.Connection == v.other.message.Connection &&
+			!m.calm(v.site, old.Sent, old.Connection.Left)
 	}},
-	// A copy of a node's disk takes the node's place. The others look for the node at the address of
-	// the copy from then on, and the node itself may never start again.
-	{"clone-takes-place", rules(history.Crash, history.RedAfterHeal), func(m *model, v *violation) bool {
-		return m.hadEver(v.at, plan.ClonedDisk) &&
-			(strings.Contains(v.text, "as in an older copy") || strings.Contains(v.text, "is not responding"))
-	}},
+	// A copy of a node's disk takes the node's place. The others look for the node at the address
+	// of the copy from then on, and the node itself may never start again.
+	{
+		"clone-takes-place", rules(history.Crash, history.RedAfterHeal),
+		func(m *model, v *violation) bool {
+			return m.hadEver(v.at, plan.ClonedDisk) &&
+				(strings.Contains(v.text, "as in an older copy") ||
+					strings.Contains(v.text, "is not responding"))
+		},
+	},
 	// A new node that is cut off while it copies its replicas never finishes, and serves nobody who
 	// needs those shards.
-	{"copy-never-ends", rules(history.RedAfterHeal, history.Unfinished, notServed, lost, staleRetained,
-		missingRetained), func(m *model, v *violation) bool {
-		return m.hadEver(v.at, plan.Join) && slices.ContainsFunc(m.Complaints, func(c history.Complaint) bool {
-			return c.Rule == history.RedAfterHeal && strings.Contains(c.Text, "shards have fewer than")
-		})
-	}},
-	// After a node has got its replicas anew, messages may be acknowledged although a stored session,
-	// a stream or a queue does not get them.
+	{
+		"copy-never-ends",
+		rules(history.RedAfterHeal, history.Unfinished, notServed, lost, staleRetained,
+			missingRetained), func(m *model, v *violation) bool {
+			return m.hadEver(v.at, plan.Join) &&
+				slices.ContainsFunc(m.Complaints, func(c history.Complaint) bool {
+					return c.Rule == history.RedAfterHeal &&
+						strings.Contains(c.Text, "shards have fewer than")
+				})
+		},
+	},
+	// After a node has got its replicas anew, messages may be acknowledged although a stored
+	// session, a stream or a queue does not get them.
 	{"new-replica-misses-messages", rules(lost), func(m *model, v *violation) bool {
 		p := v.publication
 		isStored := v.subscription == nil || v.subscription.session.client.Persistent
@@ -100,7 +111,8 @@ var knownInFeatures = []predicate{
 		sub := v.subscription
 		return sub != nil && strings.HasPrefix(sub.request.Filter, "$s/") &&
 			slices.ContainsFunc(m.Objects, func(o *history.Object) bool {
-				return o.Keep > 0 && o.Site == v.site && matches(o.Space, o.Filter, v.publication.topic)
+				return o.Keep > 0 && o.Site == v.site &&
+					matches(o.Space, o.Filter, v.publication.topic)
 			})
 	}},
 	// A worker that has subscribed before the first queue existed never gets a job.
@@ -112,9 +124,10 @@ var knownInFeatures = []predicate{
 	}},
 	// A worker at QoS 0 that wants to see one job removes hundreds.
 	{"glance-destroys-jobs", rules(lost), func(m *model, v *violation) bool {
-		return v.object != nil && slices.ContainsFunc(m.workersOf(v.object), func(sub *subscription) bool {
-			return sub.request.QoS == 0 && v.publication.earliest <= m.endOf(sub.session)
-		})
+		return v.object != nil &&
+			slices.ContainsFunc(m.workersOf(v.object), func(sub *subscription) bool {
+				return sub.request.QoS == 0 && v.publication.earliest <= m.endOf(sub.session)
+			})
 	}},
 	// The jobs that a worker has beside a bad one become dead letters with it.
 	{"bad-job-buries-good-ones", rules(falseDeadLetter), func(m *model, v *violation) bool {
@@ -123,16 +136,21 @@ var knownInFeatures = []predicate{
 	// Delayed messages that fall due together overflow a subscriber that keeps up.
 	{"delayed-messages-overflow", rules(lost), func(m *model, v *violation) bool {
 		return v.publication.route == byDelay && slices.ContainsFunc(v.receivers(),
-			func(sub *subscription) bool { return m.mayOverflow(sub.session, v.publication, anyPublication) })
+			func(sub *subscription) bool {
+				return m.mayOverflow(sub.session, v.publication, anyPublication)
+			})
 	}},
 	// A tenant's full queue refuses a client of the host.
 	{"tenant-queue-refuses-host", rules(falseRefusal), func(_ *model, v *violation) bool {
-		return v.object != nil && v.object.Space.IsTenant() && v.publication.publisher().Space == plan.Host
+		return v.object != nil && v.object.Space.IsTenant() &&
+			v.publication.publisher().Space == plan.Host
 	}},
 	// An empty flow file deletes the messages of its streams, queues and flows.
 	{"empty-file-deletes", rules(lost), func(m *model, v *violation) bool {
 		return v.meets(func(o *history.Object, p *publication) bool {
-			return slices.ContainsFunc(o.Absences, func(a history.Period) bool { return p.earliest < a.From })
+			return slices.ContainsFunc(o.Absences, func(a history.Period) bool {
+				return p.earliest < a.From
+			})
 		})
 	}},
 	// A restart, or a change of the flow file, begins each period of silence anew.
@@ -149,15 +167,19 @@ var knownElsewhere = []predicate{
 	// A server that has stood still, or was starting, handles the CONNECTs that have waited in any
 	// order. One whose client has long closed its socket then evicts the client's newer connection,
 	// discards its session, or publishes its will.
-	{"dead-connect-wins", rules(evicted, lostSession, staleSession, outOfOrder, staleRetained), func(m *model, v *violation) bool {
-		if p := v.publication; p != nil {
-			return p.message.IsWill && m.wasOvertaken(p.message.Connection)
-		}
-		return slices.ContainsFunc(v.connection.Client.Connections, func(old *history.Connection) bool {
-			return old.Sent < v.connection.Sent && m.wasOvertaken(old) &&
-				v.connection.Sent <= m.calmAfter(v.site, old.Sent)
-		})
-	}},
+	{
+		"dead-connect-wins", rules(evicted, lostSession, staleSession, outOfOrder, staleRetained),
+		func(m *model, v *violation) bool {
+			if p := v.publication; p != nil {
+				return p.message.IsWill && m.wasOvertaken(p.message.Connection)
+			}
+			return slices.ContainsFunc(v.connection.Client.Connections,
+				func(old *history.Connection) bool {
+					return old.Sent < v.connection.Sent && m.wasOvertaken(old) &&
+						v.connection.Sent <= m.calmAfter(v.site, old.Sent)
+				})
+		},
+	},
 }
 
 // meets reports whether a condition holds for one of the streams, queues and flows that the

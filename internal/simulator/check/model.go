@@ -14,8 +14,8 @@ const (
 	while = 8 * time.Second
 )
 
-// model is a history, what follows from it, and what the checks have found so far. Each layer builds
-// on the one that it embeds: timeline, fanOut, audience.
+// model is a history, what follows from it, and what the checks have found so far. Each layer
+// builds on the one that it embeds: timeline, fanOut, audience.
 type model struct {
 	*audience
 	violations []*violation

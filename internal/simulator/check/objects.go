@@ -166,7 +166,8 @@ func (m *model) checkWebhook(o *history.Object, inputs []*publication) {
 			continue
 		}
 		// A request that is sent again has the same Idempotency-Key.
-		if slices.ContainsFunc(seen[d.ID], func(e *history.Delivery) bool { return e.Topic == d.Topic }) &&
+		if slices.ContainsFunc(seen[d.ID],
+			func(e *history.Delivery) bool { return e.Topic == d.Topic }) &&
 			!m.allCalm(seen[d.ID][0].At, d.At) {
 			continue
 		}

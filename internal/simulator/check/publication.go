@@ -28,7 +28,8 @@ type place struct {
 
 func newFanOut(tl *timeline) *fanOut {
 	f := &fanOut{
-		timeline: tl, byID: make(map[string][]*publication), byTopic: make(map[place][]*publication),
+		timeline: tl, byID: make(map[string][]*publication),
+		byTopic: make(map[place][]*publication),
 	}
 	for _, c := range tl.Clients {
 		for _, message := range c.Messages {
@@ -130,12 +131,14 @@ func (f *fanOut) addMessage(message *history.Message) {
 		p.certain, p.latest = true, f.routedBy(c.Site, message.Answered)
 	case message.QoS == 0:
 		end := message.Sent + moment
-		p.certain = f.calmFor(c, message.Sent, end+moment) && f.aliveUntil(message.Connection) > end &&
+		p.certain = f.calmFor(c, message.Sent, end+moment) &&
+			f.aliveUntil(message.Connection) > end &&
 			f.smallQueueFor(p) == nil
 		if p.certain {
 			p.latest = end
 		}
-	case message.Answered != never && message.Sends == 1 && f.calm(c.Site, message.Sent, message.Answered):
+	case message.Answered != never && message.Sends == 1 &&
+		f.calm(c.Site, message.Sent, message.Answered):
 		return // It was refused.
 	}
 	if message.Sends == 1 && !message.IsWill {
@@ -147,7 +150,8 @@ func (f *fanOut) addMessage(message *history.Message) {
 	case topic.Match(plan.ShadowRequests, message.Topic):
 		response := f.derive(p, byShadow, p.site, p.topic+plan.ShadowAccepted)
 		response.qos = 1
-		response.certain = response.certain && c.Space != plan.NoisyTenant // Its limit may reject it.
+		// Its limit may reject it.
+		response.certain = response.certain && c.Space != plan.NoisyTenant
 		f.add(response)
 	default:
 		f.add(p)
@@ -206,7 +210,8 @@ func (f *fanOut) addDelayed(p *publication) {
 // derive returns the publication that a feature makes of another one.
 func (f *fanOut) derive(parent *publication, by route, site int, name string) *publication {
 	p := &publication{
-		message: parent.message, place: place{site, name}, qos: parent.qos, route: by, parent: parent,
+		message: parent.message, place: place{site, name}, qos: parent.qos, route: by,
+		parent:   parent,
 		earliest: parent.earliest, latest: never, until: never, repeatable: parent.repeatable,
 		certain: parent.certain && parent.message.Expiry == 0,
 	}
@@ -242,8 +247,9 @@ func (f *fanOut) add(p *publication) {
 
 // mayTake reports whether a stream, a queue or a flow may have got a publication.
 func mayTake(o *history.Object, p *publication) bool {
+	isSelected := !o.OnlyEven || p.message.Value%2 == 0 && !p.message.Clears
 	return o.Site == p.site && matches(o.Space, o.Filter, p.topic) &&
-		o.Requested <= p.until && !(o.OnlyEven && (p.message.Value%2 != 0 || p.message.Clears))
+		o.Requested <= p.until && isSelected
 }
 
 // mustTake reports whether an object must have got a publication for which mayTake is true, and
@@ -261,7 +267,8 @@ func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
 		i := slices.IndexFunc(f.Objects, func(o *history.Object) bool { return o.Name == name })
 		if i >= 0 && mayTake(f.Objects[i], p) && p.came(byBridge) == nil {
 			job := f.derive(p, byBridge, 0, p.topic)
-			job.qos, job.certain, job.repeatable = line.QoS, false, true // Another worker may get it.
+			// Another worker may get it.
+			job.qos, job.certain, job.repeatable = line.QoS, false, true
 			f.add(job)
 		}
 		return

@@ -28,9 +28,11 @@ func (m *model) checkRetained() {
 					m.checkRead(sub, d)
 				}
 			}
-			hadTime := min(m.aliveUntil(conn), sub.ending) > sub.granted+2*moment && s.client.AckDelay == 0
+			hadTime := min(m.aliveUntil(conn), sub.ending) > sub.granted+2*moment &&
+				s.client.AckDelay == 0
 			for _, at := range m.places {
-				if hadTime && at.site == s.client.Site && !read[at.topic] && matches(s.client.Space, sub.filter, at.topic) {
+				if hadTime && at.site == s.client.Site && !read[at.topic] &&
+					matches(s.client.Space, sub.filter, at.topic) {
 					m.checkEmptyRead(sub, at)
 				}
 			}
@@ -46,7 +48,8 @@ func (m *model) newestWrite(at place, before time.Duration) (newest *publication
 			continue
 		}
 		// A message at QoS 0 is not synced at once, and a will is not acknowledged.
-		isDurable := p.message.Acknowledged() && p.qos > 0 || m.calm(p.site, p.earliest, p.latest+2*while)
+		isDurable := p.message.Acknowledged() && p.qos > 0 ||
+			m.calm(p.site, p.earliest, p.latest+2*while)
 		if isDurable && (newest == nil || newest.earliest < p.earliest) {
 			newest = p
 		}
@@ -79,7 +82,9 @@ func (m *model) checkRead(sub *subscription, d *history.Delivery) {
 	}
 	m.count("a retained message")
 	newest := m.newestWrite(origins[0].place, sub.requested)
-	mayBeCurrent := func(p *publication) bool { return p == newest || newest.earliest <= m.readBy(p) }
+	mayBeCurrent := func(p *publication) bool {
+		return p == newest || newest.earliest <= m.readBy(p)
+	}
 	if newest != nil && !slices.ContainsFunc(origins, mayBeCurrent) {
 		m.report(violation{
 			rule: staleRetained, at: d.At, site: c.Site, publication: origins[0], other: newest,

@@ -82,7 +82,8 @@ func (a *audience) addSessions(c *history.Client) {
 			s = &session{client: c, first: make(map[arrival]*history.Delivery)}
 			a.sessions = append(a.sessions, s)
 		} else if last := s.last(); following(last) != conn &&
-			(a.mayHaveExpired(last, conn) || c.Expiry > 0 && a.hadEver(conn.Answered, plan.WrongClock)) {
+			(a.mayHaveExpired(last, conn) ||
+				c.Expiry > 0 && a.hadEver(conn.Answered, plan.WrongClock)) {
 			// An attempt without an answer may have begun a new session, which this one resumes.
 			s.mayBeRenewed = true
 			for _, sub := range s.subscriptions {
@@ -190,9 +191,11 @@ func (sub *subscription) covers(p *publication) bool {
 
 // mayGet reports whether the subscription may have been given a publication by a time.
 func (sub *subscription) mayGet(p *publication, by time.Duration, isRetained bool) bool {
-	// What is stored may be older than the subscription, and a group passes on what a member leaves.
+	// What is stored may be older than the subscription, and a group passes on what a member
+	// leaves.
 	isInTime := isRetained || sub.source != live || sub.requested <= p.until
-	return matches(sub.session.client.Space, sub.filter, p.topic) && sub.requested <= by && p.earliest <= by && isInTime &&
+	return matches(sub.session.client.Space, sub.filter, p.topic) && sub.requested <= by &&
+		p.earliest <= by && isInTime &&
 		p.earliest <= sub.ended
 }
 

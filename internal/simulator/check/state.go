@@ -77,7 +77,8 @@ func (m *model) checkChanges(o *history.Object, inputs []*publication, results [
 	mayBeLast := func(p *publication) bool {
 		value, _ := json.Marshal(p.message.Value) // A number cannot fail.
 		// Messages at QoS 0 wait apart from the others, and so may be handled later.
-		mayFollow := newest.earliest <= p.until || p.qos == 0 && !m.allCalm(p.earliest, newest.latest)
+		mayFollow := newest.earliest <= p.until ||
+			p.qos == 0 && !m.allCalm(p.earliest, newest.latest)
 		return mayFollow && string(value) == string(results[len(results)-1].V)
 	}
 	if len(results) == 0 || !slices.ContainsFunc(inputs, mayBeLast) {

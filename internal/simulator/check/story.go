@@ -111,13 +111,16 @@ func (m *model) tellObjects(s *story, v *violation) {
 	for _, o := range m.Objects {
 		isMet := o == v.object
 		for p := v.publication; p != nil; p = p.parent {
-			isMet = isMet || mayTake(o, p) && (p != v.publication || v.subscription != nil && v.subscription.source != live)
+			isMet = isMet || mayTake(o, p) &&
+				(p != v.publication || v.subscription != nil && v.subscription.source != live)
 		}
 		if isMet {
-			s.add(o.Created, "site %d has the %s %s for %s%s%s", o.Site, o.Kind, o.Name, o.Space.Prefix(), o.Filter,
+			s.add(o.Created, "site %d has the %s %s for %s%s%s", o.Site, o.Kind, o.Name,
+				o.Space.Prefix(), o.Filter,
 				words(map[string]bool{
 					string(o.Mode): o.Mode != "", "in the file": o.InFile,
-					fmt.Sprint("keep ", o.Keep): o.Keep > 0, fmt.Sprint("at most ", o.MaxMessages): o.MaxMessages > 0,
+					fmt.Sprint("keep ", o.Keep):           o.Keep > 0,
+					fmt.Sprint("at most ", o.MaxMessages): o.MaxMessages > 0,
 				}))
 		}
 	}
@@ -146,7 +149,8 @@ func (m *model) tellMessage(s *story, p *publication) {
 		s.add(message.Sent, "%s has the will %s", c.ID, what)
 		return
 	}
-	s.tellClient(c, message.Sent, max(message.LastSent, min(message.Answered, message.LastSent+while)))
+	s.tellClient(c, message.Sent,
+		max(message.LastSent, min(message.Answered, message.LastSent+while)))
 	s.add(message.Sent, "%s publishes %s", c.ID, what)
 	if message.Sends > 1 {
 		s.add(message.LastSent, "%s sends %s again", c.ID, message.ID)
@@ -192,8 +196,12 @@ func (s *story) tellClient(c *history.Client, from, to time.Duration) {
 			}
 		}
 		reason := words(map[string]bool{conn.Reason.String(): conn.Reason.Failed()})
-		if conn.Left <= to && !conn.Code.Failed() {
-			s.add(conn.Left, "%s %s%s", c.ID, conn.Ending, map[bool]string{true: reason}[conn.Ending == history.Dropped])
+		switch {
+		case conn.Left > to || conn.Code.Failed():
+		case conn.Ending == history.Dropped:
+			s.add(conn.Left, "%s %s%s", c.ID, conn.Ending, reason)
+		default:
+			s.add(conn.Left, "%s %s", c.ID, conn.Ending)
 		}
 		if conn.Ending == history.Abandoned && conn.Ended <= to {
 			s.add(conn.Ended, "the old socket of %s to node%d is closed%s", c.ID, conn.Node, reason)
@@ -217,7 +225,10 @@ func (s *story) tellRequest(c *history.Client, r *history.Request) {
 func (s *story) tellDelivery(d *history.Delivery) {
 	s.suspect(d.Connection.Client)
 	s.add(d.At, "%s gets %s on %s at QoS %d%s", d.Connection.Client.ID, d.ID, d.Topic, d.QoS,
-		words(map[string]bool{"retained": d.Retain, "DUP": d.Dup, "never acknowledged": d.Acked == never}))
+		words(map[string]bool{
+			"retained": d.Retain, "DUP": d.Dup,
+			"never acknowledged": d.Acked == never,
+		}))
 }
 
 func (s *story) tellDisturbance(d *history.Disturbance) {

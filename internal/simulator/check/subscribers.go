@@ -23,7 +23,10 @@ func (m *model) checkSubscribers() {
 				}
 				m.count("a message that a subscriber must get")
 				if s.got(p) == nil {
-					m.report(violation{rule: lost, at: due, site: p.site, publication: p, subscription: sub},
+					m.report(violation{
+						rule: lost, at: due, site: p.site, publication: p,
+						subscription: sub,
+					},
 						"%s has never got %v", s.client.ID, p)
 				}
 			}
@@ -41,7 +44,8 @@ func (m *model) lastNumbers(s *session) map[*history.Connection]*history.Deliver
 			continue
 		}
 		message := origins[0].message
-		if before := last[message.Connection]; before == nil || m.numberOf(before) < message.Number {
+		if before := last[message.Connection]; before == nil ||
+			m.numberOf(before) < message.Number {
 			last[message.Connection] = d
 		}
 	}
@@ -60,7 +64,8 @@ func (m *model) dueAt(
 		return never
 	case sub.source == fromStream:
 		o := sub.object
-		if o == nil || p.qos == 0 || !mayTake(o, p) || !mustTake(o, p) || sub.requested <= o.Created ||
+		if o == nil || p.qos == 0 || !mayTake(o, p) || !mustTake(o, p) ||
+			sub.requested <= o.Created ||
 			len(o.Absences) > 0 || sub.granted == never || !sub.earliest && !sub.covers(p) {
 			return never
 		}
@@ -75,7 +80,8 @@ func (m *model) dueAt(
 		return never
 	}
 	later := last[p.message.Connection]
-	isOrdered := sub.source == live && p.route == direct && !p.message.IsWill && p.message.Sends == 1
+	isOrdered := sub.source == live && p.route == direct && !p.message.IsWill &&
+		p.message.Sends == 1
 	if isOrdered && later != nil && m.numberOf(later) > p.message.Number {
 		return later.At
 	}
@@ -133,8 +139,9 @@ func (m *model) checkGroup(group []*subscription, p *publication) {
 		}
 		members = append(members, sub)
 		isCovered = isCovered || s.survives && sub.covers(p)
-		mayBeTakenAlong = mayBeTakenAlong || !s.survives && !m.keepsUp(s, p.earliest, p.latest+while) &&
-			!m.passesOn(sub, p)
+		mayBeTakenAlong = mayBeTakenAlong ||
+			!s.survives && !m.keepsUp(s, p.earliest, p.latest+while) &&
+				!m.passesOn(sub, p)
 	}
 	if len(got) > 1 {
 		slices.SortFunc(got, byTime)

@@ -8,7 +8,8 @@ import (
 	"github.com/uniomq/unio/internal/simulator/plan"
 )
 
-// timeline knows when each site was disturbed, and so how long a server may have taken for something.
+// timeline knows when each site was disturbed, and so how long a server may have taken for
+// something.
 type timeline struct {
 	*history.History
 	setup *plan.Setup
@@ -91,10 +92,12 @@ var (
 		plan.Replace, plan.RemoveRunning,
 	}
 	// standstills may keep a server from reading its sockets.
-	standstills = []plan.Action{plan.Pause, plan.DiskHangs, plan.DiskSlow, plan.DiskFull, plan.SlowHook}
-	fullDisks   = []plan.Action{plan.DiskFull, plan.DiskNearlyFull}
-	linkCuts    = []plan.Action{plan.CutLink, plan.CutOneWay, plan.Isolate}
-	slowLinks   = []plan.Action{plan.SlowLink, plan.SlowNode, plan.SlowSite}
+	standstills = []plan.Action{
+		plan.Pause, plan.DiskHangs, plan.DiskSlow, plan.DiskFull,
+		plan.SlowHook,
+	}
+	fullDisks = []plan.Action{plan.DiskFull, plan.DiskNearlyFull}
+	slowLinks = []plan.Action{plan.SlowLink, plan.SlowNode, plan.SlowSite}
 )
 
 // routedBy returns when a site has routed what it has acknowledged at a time. A cluster may keep a
@@ -152,10 +155,11 @@ func (tl *timeline) wasPaused(conn *history.Connection) bool {
 // hadUnheardCleanStart reports whether the client has had a clean session in a disturbance, between
 // two persistent ones.
 func (tl *timeline) hadUnheardCleanStart(conn *history.Connection) bool {
-	return conn.Persistent && slices.ContainsFunc(conn.Client.Connections, func(e *history.Connection) bool {
-		return e.Sent < conn.Sent && e.Accepted() && !e.Persistent &&
-			!tl.calm(conn.Client.Site, e.Sent, e.Answered)
-	})
+	return conn.Persistent &&
+		slices.ContainsFunc(conn.Client.Connections, func(e *history.Connection) bool {
+			return e.Sent < conn.Sent && e.Accepted() && !e.Persistent &&
+				!tl.calm(conn.Client.Site, e.Sent, e.Answered)
+		})
 }
 
 // transit returns how long a message may take to reach the node with its publisher's session.
@@ -176,8 +180,8 @@ func (tl *timeline) transit(message *history.Message) time.Duration {
 	return longest
 }
 
-// silenceDue adds to the time at which a report is due all that may have held it up. The downtime of
-// a single broker only pauses the period.
+// silenceDue adds to the time at which a report is due all that may have held it up. The downtime
+// of a single broker only pauses the period.
 func (tl *timeline) silenceDue(o *history.Object, due time.Duration) time.Duration {
 	from := due - plan.SilencePeriod - while
 	for _, d := range tl.Disturbances {

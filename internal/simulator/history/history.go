@@ -1,5 +1,6 @@
-// Package history has what was seen from outside the servers during a simulation: by the clients, by
-// the operator through the admin API, and by the webhook. It also has the faults that were injected.
+// Package history has what was seen from outside the servers during a simulation: by the clients,
+// by the operator through the admin API, and by the webhook. It also has the faults that were
+// injected.
 //
 // All times count from the beginning of the plan's steps.
 package history
@@ -82,7 +83,8 @@ type Connection struct {
 
 	Left   time.Duration // when the client stopped to use it
 	Ending Ending
-	// Ended is when the socket was closed, by either side. Reason is that of the broker's DISCONNECT.
+	// Ended is when the socket was closed, by either side. Reason is that of the broker's
+	// DISCONNECT.
 	Ended  time.Duration
 	Reason mqtt.ReasonCode
 

@@ -56,10 +56,11 @@ const (
 	DiskSlow       Action = "disk-slow"
 	DiskHangs      Action = "disk-hangs"
 	DiskFails      Action = "disk-fails"
-	FlipBit        Action = "flip-bit"    // It happens while the node is down.
-	EmptyDisk      Action = "empty-disk"  // The node is killed, and returns without data.
-	OldDisk        Action = "old-disk"    // After Step.For, it returns to a copy from the beginning.
-	ClonedDisk     Action = "cloned-disk" // A copy of the node runs on another host.
+	FlipBit        Action = "flip-bit"   // It happens while the node is down.
+	EmptyDisk      Action = "empty-disk" // The node is killed, and returns without data.
+	// After Step.For, it returns to a copy from the beginning.
+	OldDisk    Action = "old-disk"
+	ClonedDisk Action = "cloned-disk" // A copy of the node runs on another host.
 
 	TargetRefuses Action = "target-refuses"
 	TargetHangs   Action = "target-hangs"

@@ -37,7 +37,8 @@ func (g *generator) drawClients() {
 		}
 		subscriptions := g.drawSubscriptions(c)
 		if g.hasShadow(c) {
-			subscriptions = append(subscriptions, Step{Topic: shadowOf(c) + ShadowAccepted, QoS: g.qos()})
+			subscriptions = append(subscriptions,
+				Step{Topic: shadowOf(c) + ShadowAccepted, QoS: g.qos()})
 		}
 		g.live(c, subscriptions)
 		if g.IntN(3) > 0 {
@@ -164,7 +165,8 @@ func (g *generator) live(c *Client, subscriptions []Step) {
 		at += g.between(stays/10, 2*stays)
 		action = oneOf(g, Connect, Connect, Connect, Connect, TakeOver, TakeOver)
 		if action == Connect {
-			g.add(at, Step{Do: oneOf(g, Disconnect, Disconnect, Close, Close, FallSilent), Client: c.ID})
+			g.add(at,
+				Step{Do: oneOf(g, Disconnect, Disconnect, Close, Close, FallSilent), Client: c.ID})
 			at += oneOf(g, 0, g.between(0, time.Second), g.between(0, 40*time.Second))
 		}
 		// A client of MQTT 3.1 is not told whether it still has a session.
@@ -228,7 +230,10 @@ func (g *generator) drawRushes() {
 			}
 		}
 		rush(4, func(c *Client) Step {
-			return Step{Do: oneOf(g, Connect, TakeOver, TakeOver), Client: c.ID, Node: g.nodeOf(c.Site)}
+			return Step{
+				Do: oneOf(g, Connect, TakeOver, TakeOver), Client: c.ID,
+				Node: g.nodeOf(c.Site),
+			}
 		})
 		rush(2, func(c *Client) Step {
 			s := g.message(c, "r", 1+byte(g.IntN(2)))

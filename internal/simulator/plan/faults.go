@@ -41,7 +41,10 @@ func (g *generator) drawFaults() {
 		if g.Setup.IsCluster(0) && g.oneIn(3) {
 			delay := oneOf(g, 30*time.Millisecond, 100*time.Millisecond, 200*time.Millisecond)
 			g.add(begins-time.Second,
-				Step{Do: SlowSite, For: Duration(at - begins + 10*time.Second), Amount: Duration(delay)})
+				Step{
+					Do: SlowSite, For: Duration(at - begins + 10*time.Second),
+					Amount: Duration(delay),
+				})
 		}
 	}
 }
@@ -86,7 +89,8 @@ func (g *generator) completeFault(s Step) Step {
 	}
 	switch s.Do {
 	case SlowLink, SlowNode, SlowSite, DiskSlow:
-		s.Amount = Duration(oneOf[time.Duration](g, 50, 100, 200, 400, 800, 1500) * time.Millisecond)
+		s.Amount = Duration(oneOf[time.Duration](g, 50, 100, 200, 400, 800,
+			1500) * time.Millisecond)
 		s.For *= 2
 	case SlowHook:
 		s.For *= 2

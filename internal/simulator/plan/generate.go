@@ -190,7 +190,8 @@ func (g *generator) drawBridge() {
 	}
 	for _, o := range g.Objects {
 		if o.Kind == Queue && o.Site == 1 && o.InFile && !o.Late && g.oneIn(3) {
-			s.Bridge = append(s.Bridge, BridgeLine{Pattern: "$queue/" + o.Name, Direction: "in", QoS: 1})
+			s.Bridge = append(s.Bridge,
+				BridgeLine{Pattern: "$queue/" + o.Name, Direction: "in", QoS: 1})
 		}
 	}
 }

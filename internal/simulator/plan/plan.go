@@ -229,7 +229,9 @@ func (p *Plan) Traits() []string {
 	add("presence", s.Presence)
 	add("shadows", s.Shadows)
 	add("tenants", s.Tenants)
-	add("mount-point", slices.ContainsFunc(p.Clients, func(c Client) bool { return c.Space == Mounted }))
+	add("mount-point", slices.ContainsFunc(p.Clients, func(c Client) bool {
+		return c.Space == Mounted
+	}))
 	for _, o := range p.Objects {
 		add(string(o.Kind), o.Keep == 0 && o.Mode == "")
 		add("history", o.Keep > 0)

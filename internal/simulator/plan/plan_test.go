@@ -27,7 +27,9 @@ func TestTheGeneratorDrawsEveryTrait(t *testing.T) {
 	missing := AllTraits()
 	for seed := range uint64(1000) {
 		traits := Generate(seed, Options{Clients: 10}).Traits()
-		missing = slices.DeleteFunc(missing, func(t string) bool { return slices.Contains(traits, t) })
+		missing = slices.DeleteFunc(missing, func(t string) bool {
+			return slices.Contains(traits, t)
+		})
 		for _, trait := range traits {
 			if !slices.Contains(AllTraits(), trait) {
 				t.Fatalf("AllTraits lacks %s", trait)
@@ -63,7 +65,10 @@ func TestParseSaysWhatIsWrong(t *testing.T) {
 func TestShrinkKeepsOnlyWhatTheFailureNeeds(t *testing.T) {
 	large := Generate(3, Options{Sites: []int{3}, Clients: 100})
 	isPublish := func(s Step) bool { return s.Do == Publish }
-	needed := []Step{large.Steps[slices.IndexFunc(large.Steps, isPublish)], {At: large.Length, Do: Kill}}
+	needed := []Step{
+		large.Steps[slices.IndexFunc(large.Steps, isPublish)],
+		{At: large.Length, Do: Kill},
+	}
 	large.Steps = append(large.Steps, needed[1])
 	small := Shrink(large, Suspects{Clients: []string{"c0"}}, func(p *Plan) (failed, stop bool) {
 		return slices.Contains(p.Steps, needed[0]) && slices.Contains(p.Steps, needed[1]), false

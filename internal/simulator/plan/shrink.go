@@ -85,8 +85,8 @@ func (p *Plan) dropOrphans() {
 	})
 }
 
-// dropRanges divides count items into parts, and tries to remove each. remove removes the items from
-// one position up to another.
+// dropRanges divides count items into parts, and tries to remove each. remove removes the items
+// from one position up to another.
 func (sh *shrinker) dropRanges(count int, remove func(p *Plan, from, to int)) {
 	length := (count + sh.pieces - 1) / sh.pieces
 	for from := 0; from < count && !sh.stopped; {
@@ -139,8 +139,12 @@ func (sh *shrinker) dropFeatures() {
 		s.Shadows = s.Shadows && slices.ContainsFunc(p.Steps, isForShadows)
 		s.Tenants = s.Tenants && p.usesTenants()
 	})
-	sh.try(func(p *Plan) { p.Setup.Presence, p.Setup.Secret, p.Setup.Partitioned = false, false, false })
-	sh.try(func(p *Plan) { p.Setup.MaxQueued, p.Setup.MaxInflight, p.Setup.DropOldest = 0, 0, false })
+	sh.try(func(p *Plan) {
+		p.Setup.Presence, p.Setup.Secret, p.Setup.Partitioned = false, false, false
+	})
+	sh.try(func(p *Plan) {
+		p.Setup.MaxQueued, p.Setup.MaxInflight, p.Setup.DropOldest = 0, 0, false
+	})
 }
 
 func isForShadows(s Step) bool { return strings.HasPrefix(s.Topic, "$aws/") }

@@ -2,7 +2,8 @@
 //
 // The files are real, in a temporary folder, so that the parts of a server that use package os see
 // the same ones as its databases. What the databases do goes through a Mount, which takes virtual
-// time, fails on demand, and knows what a power cut would undo. Changes of names are durable at once.
+// time, fails on demand, and knows what a power cut would undo. Changes of names are durable at
+// once.
 package simdisk
 
 import (
@@ -113,7 +114,8 @@ func (d *Disk) Detach(powerCut bool) error {
 			continue
 		}
 		kept := d.random.IntN(len(state.unsynced)+1) * d.random.IntN(2)
-		if err := copied.undo(filepath.Join(d.current.dir, name), state.unsynced[kept:]); err != nil {
+		err := copied.undo(filepath.Join(d.current.dir, name), state.unsynced[kept:])
+		if err != nil {
 			return err
 		}
 	}
@@ -191,4 +193,6 @@ func copyFolder(from, to string, copied func(name string, size int64)) error {
 	})
 }
 
-func noSpace(path string) error { return &fs.PathError{Op: "write", Path: path, Err: syscall.ENOSPC} }
+func noSpace(path string) error {
+	return &fs.PathError{Op: "write", Path: path, Err: syscall.ENOSPC}
+}

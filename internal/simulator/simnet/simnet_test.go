@@ -84,7 +84,8 @@ func TestAKilledProcessClosesItsSockets(t *testing.T) {
 		if text, _, err := read(p.atA, 5); text != "last" || !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("got %q and %v, want the last bytes and their end", text, err)
 		}
-		if _, err := p.stackA.Connect(t.Context(), "tcp", addressOfB); !errors.Is(err, syscall.ECONNREFUSED) {
+		_, err := p.stackA.Connect(t.Context(), "tcp", addressOfB)
+		if !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Errorf("a new connection gives %v", err)
 		}
 	})
@@ -99,7 +100,8 @@ func TestAHostWithoutPowerIsSilentUntilItIsBackAndGetsAPacket(t *testing.T) {
 			t.Errorf("got %q and %v, want nothing", text, err)
 		}
 		write(t, p.atA, "anybody?")
-		if _, took, err := read(p.atA, 1); !errors.Is(err, syscall.ECONNRESET) || took < 29*time.Second {
+		if _, took, err := read(p.atA, 1); !errors.Is(err, syscall.ECONNRESET) ||
+			took < 29*time.Second {
 			t.Errorf("got %v after %v, want a reset once the host is back", err, took)
 		}
 	})

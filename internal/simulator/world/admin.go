@@ -69,7 +69,10 @@ func (a *adminClient) fetch(request string, in any, timeout time.Duration) (
 	defer res.Body.Close()
 	body, err = io.ReadAll(res.Body)
 	if err == nil && res.StatusCode >= http.StatusMultipleChoices {
-		err = refusal{res.StatusCode, fmt.Sprintf("%s: %s: %s", request, res.Status, bytes.TrimSpace(body))}
+		err = refusal{
+			res.StatusCode,
+			fmt.Sprintf("%s: %s: %s", request, res.Status, bytes.TrimSpace(body)),
+		}
 	}
 	return body, res.Header, err
 }

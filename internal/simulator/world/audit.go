@@ -83,7 +83,8 @@ func (o *object) readDeadLetters(api *adminClient, now time.Duration) error {
 			return err
 		}
 		for _, letter := range page.Items {
-			o.Content, after = append(o.Content, newDelivery(letter.Topic, letter.Payload, now)), letter.ID
+			o.Content, after = append(o.Content, newDelivery(letter.Topic, letter.Payload, now)),
+				letter.ID
 		}
 	}
 }
@@ -112,7 +113,8 @@ func (w *world) checkWorkers() {
 			isIdle := c.isConnected() && max(c.conn.Answered, c.lastDelivery) < now-2*quietTime
 			if isIdle && slices.ContainsFunc(c.filters, worksHere) {
 				w.complain(history.Complaint{
-					Rule: history.Unfinished, Subject: "idle worker", Client: c.Client, Object: o.Object,
+					Rule: history.Unfinished, Subject: "idle worker", Client: c.Client,
+					Object: o.Object,
 					Text: fmt.Sprintf("%s gets nothing, while %d messages wait in %s",
 						c.ID, status.Messages-status.InFlight, o.Name),
 				})

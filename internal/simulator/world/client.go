@@ -28,8 +28,8 @@ type client struct {
 
 	mu     sync.Mutex
 	random *rand.Rand
-	// online says that the client wants a connection, and cleanStart that the next one is to discard
-	// its session.
+	// online says that the client wants a connection, and cleanStart that the next one is to
+	// discard its session.
 	online, cleanStart bool
 	attempt            int // It is raised to cancel a dial, or the wait before one.
 	// failingSince is when the first of the attempts began that the servers have refused, or Never.
@@ -195,7 +195,8 @@ func (c *client) begin(socket net.Conn, n *node) *connection {
 	conn := newConnection(c, socket, &history.Connection{
 		Client: c.Client, Node: n.index, CleanStart: clean,
 		Persistent: c.Persistent && (!clean || c.Version == 5),
-		Sent:       c.world.now(), Answered: history.Never, Left: history.Never, Ended: history.Never,
+		Sent:       c.world.now(), Answered: history.Never, Left: history.Never,
+		Ended: history.Never,
 	})
 	c.conn, c.Connections = conn, append(c.Connections, conn.Connection)
 	p := &mqtt.Connect{
@@ -225,7 +226,9 @@ func (c *client) begin(socket net.Conn, n *node) *connection {
 // ended is called when the broker has closed a socket.
 func (c *client) ended(conn *connection) {
 	conn.close()
-	c.abandoned = slices.DeleteFunc(c.abandoned, func(other *connection) bool { return other == conn })
+	c.abandoned = slices.DeleteFunc(c.abandoned, func(other *connection) bool {
+		return other == conn
+	})
 	if conn != c.conn {
 		return
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// settlePatience is how long work may take after the last fault. It outlasts the longest backoff
-	// of a flow.
+	// settlePatience is how long work may take after the last fault. It outlasts the longest
+	// backoff of a flow.
 	settlePatience = 150 * time.Second
 	// quietTime is how long nothing must arrive before the end.
 	quietTime = 4 * time.Second
@@ -51,7 +51,10 @@ func (w *world) settle() {
 	}
 	if err := poll(5*time.Second, settlePatience, w.checkHealth); err != nil {
 		subject, _, _ := strings.Cut(err.Error(), ":")
-		w.complain(history.Complaint{Rule: history.RedAfterHeal, Subject: subject, Text: err.Error()})
+		w.complain(history.Complaint{
+			Rule: history.RedAfterHeal, Subject: subject,
+			Text: err.Error(),
+		})
 	}
 	now := w.now()
 	w.record(func(h *history.History) { h.Settled = now })
@@ -119,7 +122,8 @@ func (w *world) unfinished() (open history.Complaint) {
 		case c.online && !c.isConnected():
 			open.Subject, open.Text = "connect", c.ID+" cannot connect"
 		case since < now-time.Second:
-			open.Subject, open.Text = "request", fmt.Sprintf("%s waits for the answer to %s", c.ID, what)
+			open.Subject, open.Text = "request",
+				fmt.Sprintf("%s waits for the answer to %s", c.ID, what)
 		case c.lastDelivery > now-quietTime:
 			open.Subject, open.Text = "deliveries", c.ID+" still gets messages"
 		default:
@@ -132,7 +136,8 @@ func (w *world) unfinished() (open history.Complaint) {
 			continue
 		}
 		metrics, err := n.api.metrics()
-		if i := slices.IndexFunc(backlogs, func(name string) bool { return metrics[name] > 0 }); i >= 0 {
+		i := slices.IndexFunc(backlogs, func(name string) bool { return metrics[name] > 0 })
+		if i >= 0 {
 			open.Subject, open.Node = backlogs[i], n.index
 			open.Text = fmt.Sprintf("%s of %v stays at %v", backlogs[i], n, metrics[backlogs[i]])
 		} else if err != nil {
@@ -200,7 +205,8 @@ func (w *world) tearDown(goroutines int) {
 		stacks := make([]byte, 8<<10)
 		stacks = stacks[:runtime.Stack(stacks, true)]
 		w.complain(history.Complaint{
-			Rule: history.Unfinished, Subject: "goroutines", Text: fmt.Sprintf("%v:\n%s", err, stacks),
+			Rule: history.Unfinished, Subject: "goroutines",
+			Text: fmt.Sprintf("%v:\n%s", err, stacks),
 		})
 	}
 }

@@ -42,8 +42,8 @@ type node struct {
 	claimed     bool // See claim.
 	wasStarted  bool // Only the spare node uses it.
 	clockOffset time.Duration
-	// onFailure is asked when a server has failed. It reports whether a fault explains that, and may
-	// repair the disk.
+	// onFailure is asked when a server has failed. It reports whether a fault explains that, and
+	// may repair the disk.
 	onFailure func(error) bool
 }
 
@@ -189,8 +189,8 @@ func (n *node) take() (r *run) {
 	return r
 }
 
-// kill ends the server at once. With a powerCut, the host is also silent for so long. The goroutines
-// of the server shut down in the background, cut off from the network and the disk.
+// kill ends the server at once. With a powerCut, the host is also silent for so long. The
+// goroutines of the server shut down in the background, cut off from the network and the disk.
 func (n *node) kill(powerCut time.Duration) {
 	n.saveCounters()
 	n.endProcess(powerCut)
@@ -299,9 +299,11 @@ type logHandler struct {
 	run  *run
 }
 
-func (logHandler) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelInfo }
-func (h logHandler) WithAttrs([]slog.Attr) slog.Handler             { return h }
-func (h logHandler) WithGroup(string) slog.Handler                  { return h }
+func (logHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelInfo
+}
+func (h logHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
+func (h logHandler) WithGroup(string) slog.Handler      { return h }
 
 func (h logHandler) Handle(_ context.Context, r slog.Record) error {
 	if h.run.stack.IsDead() {

@@ -29,7 +29,9 @@ func newObject(o *plan.Object) *object {
 	return &object{Object: recorded}
 }
 
-func (o *object) isWanted() bool { return o.Requested != history.Never && o.Deleted == history.Never }
+func (o *object) isWanted() bool {
+	return o.Requested != history.Never && o.Deleted == history.Never
+}
 
 // path returns the path of the object in the API, with something appended to its name.
 func (o *object) path(suffix string) string {
@@ -125,7 +127,8 @@ func (w *world) furnish(site int) error {
 	if err == nil && w.plan.Setup.Tenants {
 		const limits = "limit per=tenant stream_bytes=10G"
 		err = errors.Join(
-			api.call(http.MethodPost, "/tenants", keys{"name": plan.QuietTenant, "limits": limits}, nil),
+			api.call(http.MethodPost, "/tenants", keys{"name": plan.QuietTenant, "limits": limits},
+				nil),
 			api.call(http.MethodPost, "/tenants", keys{
 				"name": plan.NoisyTenant, "limits": limits + " messages=20/s over=refuse",
 			}, nil))

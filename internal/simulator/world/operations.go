@@ -45,7 +45,9 @@ func (w *world) operate(n *node, s plan.Step) error {
 	case plan.Drain, plan.Retire:
 		return w.drain(n, s)
 	case plan.Replace:
-		return n.whileDown(kill, s.For, func() error { return errors.Join(w.remove(n), n.disk.Erase()) })
+		return n.whileDown(kill, s.For, func() error {
+			return errors.Join(w.remove(n), n.disk.Erase())
+		})
 	case plan.RemoveRunning:
 		w.removeRunning(n, w.nodes[s.Peer])
 	case plan.EmptyDisk:

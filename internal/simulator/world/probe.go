@@ -81,7 +81,10 @@ func (w *world) overdue() []*history.Probe {
 			}
 			if (now - since).Truncate(time.Second) == statusDelay {
 				conn := c.Connections[len(c.Connections)-1]
-				byNode[conn.Node] = &history.Probe{At: now, Since: since, Connection: conn, Waiting: what}
+				byNode[conn.Node] = &history.Probe{
+					At: now, Since: since, Connection: conn,
+					Waiting: what,
+				}
 			}
 		})
 	}

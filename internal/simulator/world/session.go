@@ -140,7 +140,8 @@ func (c *client) sendWaiting() {
 		c.unsent = c.unsent[1:]
 		if m.QoS > 0 {
 			packetID = c.nextPacketID()
-			c.inFlight = append(c.inFlight, &flight{message: m, packetID: packetID, since: c.world.now()})
+			c.inFlight = append(c.inFlight,
+				&flight{message: m, packetID: packetID, since: c.world.now()})
 		}
 		c.sendMessage(m, packetID)
 	}
@@ -158,8 +159,11 @@ func (c *client) sendRequest(f *filter) {
 		return
 	}
 	p := &mqtt.Subscribe{
-		PacketID:      f.packetID,
-		Subscriptions: []mqtt.Subscription{{Filter: f.Topic, Options: mqtt.SubscribeOptions(f.QoS)}},
+		PacketID: f.packetID,
+		Subscriptions: []mqtt.Subscription{{
+			Filter:  f.Topic,
+			Options: mqtt.SubscribeOptions(f.QoS),
+		}},
 	}
 	if f.Offset != "" {
 		p.Properties.AddUser("stream-offset", f.Offset)
@@ -220,7 +224,9 @@ func (c *client) handleConnack(p *mqtt.Connack) {
 // resend continues the exchanges of a resumed session.
 func (c *client) resend() {
 	if c.Forgets {
-		c.inFlight = slices.DeleteFunc(c.inFlight, func(f *flight) bool { return f.message.QoS == 1 })
+		c.inFlight = slices.DeleteFunc(c.inFlight, func(f *flight) bool {
+			return f.message.QoS == 1
+		})
 	}
 	for _, f := range c.inFlight {
 		f.since = c.world.now()

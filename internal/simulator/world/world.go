@@ -34,7 +34,8 @@ type Server interface {
 }
 
 // NewServer is unio.New on a machine.
-type NewServer func(engine.Machine, *config.Config, *slog.Logger, []broker.Interceptor) (Server, error)
+type NewServer func(engine.Machine, *config.Config, *slog.Logger, []broker.Interceptor) (Server,
+	error)
 
 // Options say how a plan is played.
 type Options struct {
