@@ -26,7 +26,8 @@ func newSimulatedServer(
 	return newOn(m, cfg, log, []Hooks{{Interceptors: interceptors}})
 }
 
-// TestSimulation plays a short seed for each layout, unless the flags ask for something else.
+// TestSimulation plays a short seed for each layout, unless the flags ask for something else. Go's
+// own runtime does not repeat a run, so the cluster has a seed without faults.
 func TestSimulation(t *testing.T) {
 	simulator.PlayIfChild(t, newSimulatedServer)
 	t.Parallel()
@@ -38,7 +39,7 @@ func TestSimulation(t *testing.T) {
 	if jobs == nil {
 		campaign.Out, campaign.Keep = t.Output(), t.TempDir()
 		jobs = slices.Values([]simulator.Job{
-			shortJob(1, 1), shortJob(2, 1, 1), shortJob(3, 3),
+			shortJob(1, 1), shortJob(2, 1, 1), shortJob(2, 3),
 		})
 	}
 	if err := campaign.Run(t.Context(), jobs); err != nil {

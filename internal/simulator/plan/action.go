@@ -1,5 +1,7 @@
 package plan
 
+import "slices"
+
 // Action is the kind of a Step.
 type Action string
 
@@ -151,6 +153,9 @@ func AllTraits() []string {
 // NeedsPatchedRuntime reports whether a plan has something that Go's own runtime cannot simulate.
 func (p *Plan) NeedsPatchedRuntime() bool {
 	for _, step := range p.Steps {
+		if step.Client == "" && p.Setup.waitsUnderLock(step.Do) {
+			return true
+		}
 		for _, t := range triggers {
 			if t.action == step.Do && t.needs&needsPatched != 0 {
 				return true
@@ -158,4 +163,11 @@ func (p *Plan) NeedsPatchedRuntime() bool {
 		}
 	}
 	return p.Setup.SyncTime > 0 || p.Setup.Secret
+}
+
+// waitsUnderLock reports whether an action may make the nodes of a cluster wait for the network
+// while they hold a mutex. Go's own runtime would stop virtual time then.
+func (s *Setup) waitsUnderLock(a Action) bool {
+	harmless := []Action{Kill, KillAll, Restart, Rebalance, Reload, Create, Edit, Delete, BackUp}
+	return s.IsCluster(0) && !slices.Contains(harmless, a)
 }

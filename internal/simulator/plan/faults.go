@@ -38,7 +38,7 @@ func (g *generator) drawFaults() {
 			}
 		}
 		// Slow links make each window wider in which two things can cross.
-		if g.Setup.IsCluster(0) && g.oneIn(3) {
+		if g.Setup.IsCluster(0) && !g.options.Stock && g.oneIn(3) {
 			delay := oneOf(g, 30*time.Millisecond, 100*time.Millisecond, 200*time.Millisecond)
 			g.add(begins-time.Second,
 				Step{
@@ -65,7 +65,8 @@ func (g *generator) drawTrigger(node int, met need) trigger {
 		func(o Object) bool { return o.Kind == Flow && o.Mode != Republish }))
 	var lots []trigger
 	for _, t := range triggers {
-		if t.needs&^met == 0 {
+		isImpossible := g.options.Stock && g.Setup.waitsUnderLock(t.action)
+		if t.needs&^met == 0 && !isImpossible {
 			lots = append(lots, slices.Repeat([]trigger{t}, t.weight)...)
 		}
 	}
