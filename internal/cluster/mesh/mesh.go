@@ -331,6 +331,9 @@ func (m *Mesh) introduce(conn net.Conn, h hello) (*call, error) {
 	if err == nil && c.theirs.Error != "" {
 		err = errors.New(c.theirs.Error)
 	}
+	if err == nil && h.Kind != "" && c.theirs.Node == 0 {
+		err = errStillJoining
+	}
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})
 	}
@@ -340,6 +343,10 @@ func (m *Mesh) introduce(conn net.Conn, h hello) (*call, error) {
 	m.learnAddress(&c.theirs)
 	return c, nil
 }
+
+// errStillJoining is the error for a link to a machine that is admitted, but has no node number
+// yet. The Handler must never get the number 0, which stands for no node.
+var errStillJoining = errors.New("it has not finished joining")
 
 // ErrOther is the error if two machines are in clusters that only have the same name.
 var ErrOther = errors.New("it is in another cluster with the same name. If the cluster was " +

@@ -156,6 +156,28 @@ func TestAMachineThatIsRemovedDuringItsHandshakeGetsNoLink(t *testing.T) {
 	}
 }
 
+// The members learn of a new machine before it has a node number.
+func TestAMachineThatIsStillJoiningGetsNoLink(t *testing.T) {
+	t.Parallel()
+	member, memberWitness := start(t, 1, "1")
+	l := testenv.Listen(t)
+	called := &witness{make(chan string, 100), make(chan string, 100)}
+	joining := New(Options{
+		Cluster: "home", ID: 2, Listener: l, Handler: called,
+		Log: slog.New(slog.DiscardHandler),
+	})
+	joining.Start()
+	t.Cleanup(joining.Close)
+	member.SetPeers([]Peer{{2, l.Addr().String()}})
+	for range 2 { // A second call shows that the member has given up the first connection.
+		select {
+		case <-memberWitness.up:
+			t.Fatal("the member has linked with the node number 0")
+		case <-called.up:
+		}
+	}
+}
+
 // The third node has announced the address of the second. Both others dial it.
 func TestAWrongAddressReplacesNoLink(t *testing.T) {
 	t.Parallel()

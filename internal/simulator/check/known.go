@@ -81,14 +81,6 @@ var knownInClusters = []predicate{
 				})
 		},
 	},
-	// After a node has got its replicas anew, messages may be acknowledged although a stored
-	// session, a stream or a queue does not get them.
-	{"new-replica-misses-messages", rules(lost), func(m *model, v *violation) bool {
-		p := v.publication
-		isStored := v.subscription == nil || v.subscription.session.client.Persistent
-		return isStored && m.setup.IsCluster(v.site) &&
-			m.hadEver(p.earliest, plan.Join, plan.EmptyDisk, plan.OldDisk)
-	}},
 }
 
 var knownInFeatures = []predicate{
