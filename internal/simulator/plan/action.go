@@ -114,7 +114,7 @@ var triggers = []trigger{
 	{FlipBit, 1, destroys},
 	{EmptyDisk, 2, needsCluster | destroys},
 	{OldDisk, 2, needsCluster | destroys},
-	{ClonedDisk, 1, needsCluster | destroys},
+	{ClonedDisk, 2, needsCluster | destroys},
 	{TargetRefuses, 4, needsTarget},
 	{TargetHangs, 3, needsTarget},
 	{SlowHook, 3, 0},
