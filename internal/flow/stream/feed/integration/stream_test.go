@@ -220,6 +220,7 @@ func TestADeletedStreamEndsItsReaders(t *testing.T) {
 	present.Subscribe("$stream/plant", 1)
 	absent.Subscribe("$s/latest/plant/#", 1)
 	s.check(absent.Close())
+	testenv.Until(t, "the reader has left", func() bool { return len(s.Broker().Clients()) == 1 })
 	s.do("DELETE /streams/plant", nil, nil)
 	s.do("PUT /streams/plant", definition, nil)
 	publishNumbers(t, s.connect(clean("publisher")), "plant/a", 1, 1)
