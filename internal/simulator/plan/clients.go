@@ -19,6 +19,10 @@ const BackendPrefix = "backend"
 
 func (g *generator) drawClients() {
 	count := cmp.Or(g.options.Clients, oneOf(g, 30, 30, 30, 60, 60, 100, 200, 300))
+	// Many clients are there to meet the faults. The traffic between two faults finds little, and
+	// costs most of the CPU time, so it is that of a few clients in each plan.
+	const talkers = 24
+	pace := time.Duration(max(count/talkers, 1)) * time.Second
 	for _, o := range g.Objects {
 		for n := range oneOf(g, 0, 1, 2, 3, 4) {
 			g.drawReader(&o, fmt.Sprint(o.Name, "-", n))
@@ -42,7 +46,7 @@ func (g *generator) drawClients() {
 		}
 		g.live(c, subscriptions)
 		if g.IntN(3) > 0 {
-			g.drawMessages(c, oneOf(g, time.Second, 4*time.Second, 4*time.Second, 15*time.Second))
+			g.drawMessages(c, oneOf(g, pace, 4*pace, 4*pace, 15*pace))
 		}
 	}
 }
@@ -197,7 +201,7 @@ func (g *generator) drawMessages(c *Client, interval time.Duration) {
 		case n == 96 && g.oneIn(3):
 			s.Poison = true
 		}
-		g.add(at, s)
+		g.add(at.Truncate(g.beat), s)
 	}
 }
 

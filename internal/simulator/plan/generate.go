@@ -24,6 +24,9 @@ type generator struct {
 
 	spaces     []Space
 	withShared bool
+	// beat is the period on which clients send their ordinary messages. Messages of the same instant
+	// race with each other, and share their syncs.
+	beat time.Duration
 	// moments are the beginnings and ends of faults and operations. Clients rush at them.
 	moments []time.Duration
 }
@@ -81,6 +84,7 @@ func (g *generator) drawSetup() {
 	}
 	s.Delayed, s.Presence, s.Shadows, s.Tenants = g.oneIn(2), g.oneIn(2), g.oneIn(2), g.oneIn(2)
 	g.withShared = g.oneIn(2)
+	g.beat = oneOf(g, time.Millisecond, 500*time.Millisecond, time.Second, time.Second)
 	g.spaces = []Space{Host, Host, Host, Host}
 	if g.oneIn(2) {
 		g.spaces = append(g.spaces, Mounted)
