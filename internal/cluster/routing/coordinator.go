@@ -248,7 +248,7 @@ func (c *coordinator) learnLost(from uint64, shard byte, epoch uint64) {
 
 // learnLive handles the filters of the clean sessions of another node.
 func (c *coordinator) learnLive(from uint64, filters []string) {
-	c.routes.replace(destination{node: from}, filters)
+	c.routes.replace(nodeDestination(from), filters)
 	c.view.peers[from].fed = true
 	c.outbound.dropUnwantedByNode(from)
 }

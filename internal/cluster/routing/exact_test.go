@@ -55,3 +55,14 @@ func TestARouteOutlivesAnotherWithItsHash(t *testing.T) {
 		}
 	}
 }
+
+func TestForgettingANodeWithoutANumberKeepsTheRoutesOfShardZero(t *testing.T) {
+	n := sender(partitionLevel)
+	n.routes.add("a", destination{shard: 0})
+	n.routes.removeNode(0)
+	var p broker.Parcel
+	n.Route([]byte("a"), 1, &p)
+	if !p.Shards.Has(0) {
+		t.Error("the message does not go to shard 0")
+	}
+}

@@ -78,7 +78,7 @@ func (v *view) destinationOf(stored bool, shard byte) destination {
 	if stored {
 		return destination{shard: shard}
 	}
-	return destination{node: v.id}
+	return nodeDestination(v.id)
 }
 
 func (f *feeds) countsOf(to destination) filterCounts {

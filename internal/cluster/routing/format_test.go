@@ -37,7 +37,7 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 	}
 	var shards store.ShardSet
 	shards.Add(200)
-	streams := []*stream{{destination: destination{shard: 7}}, {destination: destination{node: 9}}}
+	streams := []*stream{{destination: destination{shard: 7}}, {destination: nodeDestination(9)}}
 	sent := &inflightFrame{fresh: shards, streams: streams, transfer: &transfer{
 		parcel: &broker.Parcel{Message: m, Group: "$share/g/a/#", Retain: true},
 		source: 5, number: 6,

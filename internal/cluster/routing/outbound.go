@@ -90,7 +90,7 @@ var errClosed = fmt.Errorf("the node has stopped: %w", mqtt.ServerShuttingDown)
 func newOutbound(v *view, routes *routes, records *records, gaps *gaps) *outbound {
 	o := &outbound{
 		guard: guard{view: v}, routes: routes, records: records, gaps: gaps,
-		nodeStreams: map[uint64]*stream{v.id: {destination: destination{node: v.id}}},
+		nodeStreams: map[uint64]*stream{v.id: {destination: nodeDestination(v.id)}},
 		inflight:    make(map[uint64]*inflightFrame),
 		awaited:     make(map[*transfer]struct{}),
 		outbox:      make(map[parcelID]*transfer),
@@ -313,7 +313,7 @@ func (o *outbound) streams(yield func(*stream) bool) {
 
 func (o *outbound) linkUp(to uint64) {
 	if o.nodeStreams[to] == nil {
-		o.nodeStreams[to] = &stream{destination: destination{node: to}}
+		o.nodeStreams[to] = &stream{destination: nodeDestination(to)}
 	}
 	o.restart(o.nodeStreams[to])
 }

@@ -143,7 +143,7 @@ func (r receiver) decodeFeedChange(kind byte, stamp uint64, d *wire.Decoder) han
 	switch kind {
 	case frameSubscribed, frameUnsubscribed:
 		stored, shard := d.Byte() != 0, d.Byte()
-		filter, to := string(d.P), destination{node: r.from}
+		filter, to := string(d.P), nodeDestination(r.from)
 		if stored {
 			to = destination{shard: shard}
 		}

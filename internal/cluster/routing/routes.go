@@ -205,7 +205,7 @@ func (r *routes) replaceLocked(set *routeSet, filters []string) {
 func (r *routes) removeNode(node uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.replaceLocked(r.setLocked(destination{node: node}), nil)
+	r.replaceLocked(r.setLocked(nodeDestination(node)), nil)
 	delete(r.nodes, node)
 	delete(r.absent, node)
 }

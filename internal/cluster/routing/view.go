@@ -65,11 +65,14 @@ type shardState struct {
 
 // A destination is where messages go: to a shard, or to the clean sessions of a node.
 type destination struct {
-	shard byte
-	node  uint64 // It is 0 for a shard.
+	node   uint64
+	isNode bool
+	shard  byte
 }
 
-func (d destination) isShard() bool { return d.node == 0 }
+func nodeDestination(id uint64) destination { return destination{node: id, isNode: true} }
+
+func (d destination) isShard() bool { return !d.isNode }
 
 // timeouts are the times for which a node waits for others.
 type timeouts struct {
