@@ -139,7 +139,6 @@ func (s *Bridges) planMade(keys []string) {
 			continue
 		}
 		b.locked, b.room = !ok, roomOf(&b.Bridge, s.cfg)
-		b.network = s.o.Network
 		s.wanted = append(s.wanted, b)
 	}
 }

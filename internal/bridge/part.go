@@ -112,10 +112,12 @@ func (s *Bridges) change(edit func()) {
 	edit()
 	s.wanted = nil
 	for _, b := range s.cfg.Bridges {
-		cfg := &settings{Bridge: b, room: roomOf(&b, s.cfg), network: s.o.Network}
-		s.wanted = append(s.wanted, cfg)
+		s.wanted = append(s.wanted, &settings{Bridge: b, room: roomOf(&b, s.cfg)})
 	}
 	s.planMade(keys)
+	for _, cfg := range s.wanted {
+		cfg.network = s.o.Network
+	}
 	s.watch()
 	if s.started {
 		s.reapply()

@@ -174,6 +174,8 @@ func TestAMachineThatIsStillJoiningGetsNoLink(t *testing.T) {
 		case <-memberWitness.up:
 			t.Fatal("the member has linked with the node number 0")
 		case <-called.up:
+		case <-time.After(testenv.Patience):
+			t.Fatal("the member does not call")
 		}
 	}
 }
