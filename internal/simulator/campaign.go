@@ -113,6 +113,10 @@ func (c *Campaign) record(job Job, o *outcome) (fresh []check.Failure) {
 			fmt.Fprintf(c.Out, "  known fault %s: %s\n", f.Name, f.Text)
 		}
 	}
+	if job.shows != "" && o.find(job.shows) == nil {
+		fmt.Fprintf(c.Out, "%s no longer shows its known fault. If that is mended, remove its "+
+			"predicate. If not, get a new plan with: make simulate HUNT=%s\n", job.Name, job.shows)
+	}
 	for _, f := range o.Failures {
 		fmt.Fprintf(c.Out, "FAIL %s: %s: %s\n", job.Name, f.Name, f.Text)
 		if !c.failures[f.Name] {

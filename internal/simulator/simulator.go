@@ -14,10 +14,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/simulator/check"
 	"github.com/uniomq/unio/internal/simulator/plan"
 	"github.com/uniomq/unio/internal/simulator/process"
 )
@@ -27,7 +30,8 @@ type Job struct {
 	Plan *plan.Plan
 	// Name is "seed N" or the path of a file, and Replay the arguments of make that play it again.
 	Name, Replay string
-	twice        bool // See Campaign.Twice.
+	twice        bool   // See Campaign.Twice.
+	shows        string // It is the known fault for which the plan is kept, if there is one.
 }
 
 // FromSeed returns the job of a seed.
@@ -63,7 +67,12 @@ func FromFile(path string) (Job, error) {
 	if p.NeedsPatchedRuntime() && !process.Patched {
 		return Job{}, fmt.Errorf("%s needs the simulator's runtime: use make simulate PLAN=%[1]s", path)
 	}
-	return Job{Plan: p, Name: path, Replay: "PLAN=" + path}, nil
+	job := Job{Plan: p, Name: path, Replay: "PLAN=" + path}
+	name := strings.TrimSuffix(filepath.Base(path), ".json")
+	if slices.Contains(check.KnownFaults(), name) {
+		job.shows = name
+	}
+	return job, nil
 }
 
 // newSeed does not use the runtime's generator, which the simulator's runtime always starts alike.

@@ -121,6 +121,16 @@ func TestEachKindOfFaultIsFound(t *testing.T) {
 			s.Plan.Setup.MaxQueued = 5
 			s.fallBehind()
 		}, lost},
+		"a drop while nobody could read the counters": {func(s *scene) {
+			s.Plan.Setup.MaxQueued = 5
+			s.Sites[0].Unwatched = []history.Period{{From: 15 * time.Second, To: 17 * time.Second}}
+			s.fallBehind()
+		}, ""},
+		"a drop after the counters were lost": {func(s *scene) {
+			s.Plan.Setup.MaxQueued = 5
+			s.Sites[0].Unwatched = []history.Period{{To: 10 * time.Second}}
+			s.fallBehind()
+		}, lost},
 		"a drop with a false cause": {func(s *scene) {
 			s.Plan.Setup.MaxQueued, s.Sites[0].Counters[queueFull] = 5, 1
 			s.loseLast()

@@ -1,12 +1,16 @@
 package check
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // The counters of drops, as history.Site has them.
 const (
-	queueFull  = "unio_messages_dropped_total:queue_full"
-	bufferFull = "unio_messages_dropped_total:buffer_full"
-	expired    = "unio_messages_dropped_total:expired"
+	queueFull   = "unio_messages_dropped_total:queue_full"
+	bufferFull  = "unio_messages_dropped_total:buffer_full"
+	expired     = "unio_messages_dropped_total:expired"
+	bridgeDrops = "unio_bridge_messages_dropped_total"
 )
 
 // drops has the exceptions for which a server counts each message. One applies only if its cause
@@ -43,7 +47,7 @@ type counter struct {
 }
 
 // spend reports whether one of some counters has risen far enough to explain one more violation. It
-// is also true if a server has taken its counters with it. A violation that a known fault may
+// is also true if nobody could read them at that time. A violation that a known fault may
 // explain as well takes nothing from the counters, which the other violations need.
 func (m *model) spend(v *violation, names ...string) bool {
 	for _, name := range names {
@@ -55,7 +59,17 @@ func (m *model) spend(v *violation, names ...string) bool {
 			return true
 		}
 	}
-	return m.Sites[v.site].CountersLost
+	return m.Sites[v.site].WasUnwatched(v.publication.earliest, m.droppedBy(v))
+}
+
+// droppedBy returns when a session must have dropped the message of a violation. Unless a queue
+// drops its oldest message, or the message expires, that happens when the message is routed.
+func (m *model) droppedBy(v *violation) time.Duration {
+	p := v.publication
+	if v.rule != lost || m.setup.DropOldest || p.message.Expiry > 0 || v.group != nil {
+		return v.at
+	}
+	return p.latest
 }
 
 // receivers returns the subscriptions that should have got a lost message from a session's queue.

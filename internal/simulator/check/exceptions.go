@@ -20,7 +20,8 @@ var exceptions = []predicate{
 			}
 			// It spends nothing, because each subscriber misses the message that was dropped once.
 			site := m.Sites[p.parent.site]
-			if site.CountersLost || site.Counters[queueFull]+site.Counters[bufferFull] > 0 {
+			isCounted := site.Counters[queueFull]+site.Counters[bufferFull] > 0
+			if isCounted || site.WasUnwatched(p.earliest, v.at) {
 				return true
 			}
 		}
@@ -30,9 +31,10 @@ var exceptions = []predicate{
 	{"stream-drops", rules(lost), func(m *model, v *violation) bool {
 		return v.meets(func(o *history.Object, p *publication) bool {
 			site := m.Sites[o.Site]
+			isCounted := site.Counters["unio_stream_dropped_total"] > 0
 			return o.Kind == plan.Stream && o.Space.IsTenant() &&
 				m.had(p.earliest, p.latest, fullDisks...) &&
-				(site.CountersLost || site.Counters["unio_stream_dropped_total"] > 0)
+				(isCounted || site.WasUnwatched(p.earliest, p.latest))
 		})
 	}},
 	// delayed.md: a full queue refuses a message that is due.
@@ -59,16 +61,15 @@ var exceptions = []predicate{
 		}
 		return v.publication.repeatable && !v.isReplay()
 	}},
-	// concepts.md: a subscriber with a clean session, or at QoS 0, gets a message before it is on
-	// the disk. After a crash, the publisher or the feature that has published it does so again.
+	// concepts.md: what goes to a clean session, or at QoS 0, is not recorded. After a crash, the
+	// publisher or the feature that has published it does so again.
 	{"sent-before-crash", rules(duplicate), func(m *model, v *violation) bool {
 		p := v.publication
 		return isUnstored(v.earlier) && v.earlier.Connection != v.delivery.Connection &&
 			(p.message.Sends > 1 || p.route != direct || p.message.IsWill) &&
 			m.had(v.earlier.At, v.at, processEnds...)
 	}},
-	// delayed.md: a connected subscriber with a clean session, or at QoS 0, may get a message twice
-	// if the node that publishes it fails at that moment. The same holds for the other features.
+	// concepts.md: a feature does the same after a failover, when the subscriber is still connected.
 	{"published-again-after-failover", rules(duplicate), func(m *model, v *violation) bool {
 		first := v.earlier
 		return isUnstored(first) && v.publication.route != direct && m.setup.IsCluster(v.site) &&

@@ -68,19 +68,6 @@ var knownInClusters = []predicate{
 					strings.Contains(v.text, "is not responding"))
 		},
 	},
-	// A new node that is cut off while it copies its replicas never finishes, and serves nobody who
-	// needs those shards.
-	{
-		"copy-never-ends",
-		rules(history.RedAfterHeal, history.Unfinished, notServed, lost, staleRetained,
-			missingRetained), func(m *model, v *violation) bool {
-			return m.hadEver(v.at, plan.Join) &&
-				slices.ContainsFunc(m.Complaints, func(c history.Complaint) bool {
-					return c.Rule == history.RedAfterHeal &&
-						strings.Contains(c.Text, "shards have fewer than")
-				})
-		},
-	},
 }
 
 var knownInFeatures = []predicate{
@@ -89,7 +76,10 @@ var knownInFeatures = []predicate{
 		return v.object != nil && v.object.Kind == plan.Queue && m.isBridged(v.object)
 	}},
 	// A bridge without a connection drops messages at QoS 0, and does not count them.
-	{"bridge-drops-uncounted", rules(uncounted), func(*model, *violation) bool { return true }},
+	{"bridge-drops-uncounted", rules(uncounted), func(m *model, v *violation) bool {
+		return v.publication.route == byBridge && v.publication.qos == 0 &&
+			m.Sites[v.site].Counters[bridgeDrops] == 0
+	}},
 	// A retained message that a bridge gets again when it connects enters streams, queues and flows
 	// a second time.
 	{"replay-is-news", rules(duplicate), func(_ *model, v *violation) bool { return v.isReplay() }},

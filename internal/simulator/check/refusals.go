@@ -72,7 +72,7 @@ func (m *model) checkBridge() {
 			}
 			m.count("a message at QoS 0 for a broker that is down")
 			v := violation{rule: uncounted, at: d.To, publication: p}
-			if !m.spend(&v, "unio_bridge_messages_dropped_total") {
+			if !m.spend(&v, bridgeDrops) {
 				m.report(v, "the bridge has neither sent nor counted %v", p)
 			}
 		}

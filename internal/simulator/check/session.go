@@ -236,10 +236,8 @@ func (a *audience) keepsUp(s *session, from, to time.Duration) bool {
 // endOf returns when the server must have ended a session.
 func (a *audience) endOf(s *session) time.Duration {
 	conn := s.last()
-	for next := following(conn); next != nil; next = following(next) {
-		if next.Accepted() {
-			return a.calmAfter(s.client.Site, next.Answered+moment)
-		}
+	if replaced := successorAnswered(conn); replaced != never {
+		return a.calmAfter(s.client.Site, replaced+moment)
 	}
 	if conn.Persistent || s.client.Space == plan.NoisyTenant {
 		return never

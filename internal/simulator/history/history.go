@@ -8,6 +8,7 @@ package history
 import (
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/uniomq/unio/internal/simulator/plan"
@@ -173,8 +174,13 @@ type Object struct {
 type Site struct {
 	// Counters has the sums of the last values that each run of a server has shown.
 	Counters map[string]float64
-	// CountersLost is set if a server has ended without a last look at its metrics.
-	CountersLost bool
+	// Unwatched has the times in which a server may have counted something that nobody has read.
+	Unwatched []Period
+}
+
+// WasUnwatched reports whether Counters may lack something that has happened between two times.
+func (s *Site) WasUnwatched(from, to time.Duration) bool {
+	return slices.ContainsFunc(s.Unwatched, func(p Period) bool { return p.Overlaps(from, to) })
 }
 
 // Probe is the status of a node at a time at which one of its clients had waited in vain for long.

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ type Suspects struct {
 // to stop.
 func Shrink(p *Plan, s Suspects, fails func(*Plan) (failed, stop bool)) *Plan {
 	sh := &shrinker{best: p, fails: fails, tried: make(map[[sha256.Size]byte]bool)}
+	sh.tried[sha256.Sum256(p.Text())] = true
 	if s.Until > 0 && Duration(s.Until) < p.Length {
 		sh.try(func(p *Plan) {
 			p.Length = Duration(s.Until.Truncate(time.Second) + time.Second)
@@ -61,9 +61,8 @@ func (sh *shrinker) try(change func(*Plan)) (failed bool) {
 	p.Steps, p.Setup.Bridge = slices.Clone(p.Steps), slices.Clone(p.Setup.Bridge)
 	change(&p)
 	p.dropOrphans()
-	text := p.Text()
-	sum := sha256.Sum256(text)
-	if sh.stopped || sh.tried[sum] || bytes.Equal(text, sh.best.Text()) {
+	sum := sha256.Sum256(p.Text())
+	if sh.stopped || sh.tried[sum] {
 		return false
 	}
 	sh.tried[sum] = true

@@ -109,21 +109,28 @@ func (a *adminClient) metrics() (map[string]float64, error) {
 
 // saveCounters adds the metrics of a server that is about to end to those of its site.
 func (n *node) saveCounters() {
-	if n.serving() == nil {
+	r := n.current()
+	if r == nil {
 		return
 	}
 	metrics, err := n.api.metrics()
+	if err != nil {
+		n.loseCounters(r.began)
+	}
 	n.world.record(func(h *history.History) {
-		site := h.Sites[n.site]
-		site.CountersLost = site.CountersLost || err != nil
 		for name, value := range metrics {
-			site.Counters[name] += value
+			h.Sites[n.site].Counters[name] += value
 		}
 	})
 }
 
-func (n *node) loseCounters() {
-	n.world.record(func(h *history.History) { h.Sites[n.site].CountersLost = true })
+// loseCounters notes that nobody can read what the node has counted since a time.
+func (n *node) loseCounters(since time.Duration) {
+	unwatched := history.Period{From: since, To: n.world.now()}
+	n.world.record(func(h *history.History) {
+		site := h.Sites[n.site]
+		site.Unwatched = append(site.Unwatched, unwatched)
+	})
 }
 
 // problem is an item of GET /problems.

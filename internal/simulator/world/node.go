@@ -51,6 +51,7 @@ type node struct {
 type run struct {
 	process *process.Process
 	stack   *simnet.Stack
+	began   time.Duration
 	stop    context.CancelFunc
 	started chan struct{} // It is closed when the server serves clients.
 	exited  chan struct{}
@@ -116,10 +117,10 @@ func (n *node) launch(delay time.Duration) {
 	ctx, stop := context.WithCancel(context.Background())
 	r := &run{
 		process: process.New(n.clockOffset), stack: n.host.NewStack(), stop: stop,
-		started: make(chan struct{}), exited: make(chan struct{}),
+		began: n.world.now(), started: make(chan struct{}), exited: make(chan struct{}),
 	}
 	n.run = r
-	n.world.runs.Go(func() {
+	go func() {
 		defer close(r.exited)
 		defer stop()
 		r.process.Enter()
@@ -130,7 +131,7 @@ func (n *node) launch(delay time.Duration) {
 		if err := n.serve(ctx, r); err != nil && ctx.Err() == nil {
 			n.failed(r, err)
 		}
-	})
+	}()
 }
 
 // serve does what unio.Server.Run does.
@@ -168,7 +169,7 @@ func (n *node) failed(r *run, err error) {
 	if n.run != r {
 		return
 	}
-	n.loseCounters()
+	n.loseCounters(r.began)
 	r.stack.Kill()
 	n.world.must(n.disk.Detach(false))
 	if n.onFailure == nil || !n.onFailure(err) {
@@ -216,8 +217,9 @@ const stopPatience = 90 * time.Second
 // stop is SIGTERM. It returns when the server has exited.
 func (n *node) stop() {
 	n.saveCounters()
-	n.loseCounters() // A server may drop messages while it stops.
+	signalled := n.world.now()
 	n.terminate()
+	n.loseCounters(signalled) // A server may drop messages while it stops.
 }
 
 func (n *node) terminate() {

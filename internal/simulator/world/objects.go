@@ -218,9 +218,6 @@ func (w *world) changeObject(s plan.Step) error {
 	if !applies {
 		return errSkipped
 	}
-	if o.Kind == plan.Flow {
-		w.members(o.Site)[0].loseCounters() // The counters of a flow begin again after a change.
-	}
 	if err := w.apply(o, s.Node); err != nil {
 		return err
 	}

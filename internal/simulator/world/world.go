@@ -59,7 +59,6 @@ type world struct {
 	draining atomic.Bool // The operator is draining a node.
 
 	tasks sync.WaitGroup // It has the faults and operations under way.
-	runs  sync.WaitGroup // It has all servers that have not shut down, also killed ones.
 
 	mu          sync.Mutex // It guards the rest. No other lock is taken while it is held.
 	history     *history.History
