@@ -50,6 +50,9 @@ type counter struct {
 // is also true if nobody could read them at that time. A violation that a known fault may
 // explain as well takes nothing from the counters, which the other violations need.
 func (m *model) spend(v *violation, names ...string) bool {
+	if m.Sites[v.site].WasUnwatched(v.publication.earliest, m.droppedBy(v)) {
+		return true
+	}
 	for _, name := range names {
 		c := counter{v.site, name}
 		if m.spent[c] < m.Sites[v.site].Counters[name] {
@@ -59,7 +62,7 @@ func (m *model) spend(v *violation, names ...string) bool {
 			return true
 		}
 	}
-	return m.Sites[v.site].WasUnwatched(v.publication.earliest, m.droppedBy(v))
+	return false
 }
 
 // droppedBy returns when a session must have dropped the message of a violation. Unless a queue
