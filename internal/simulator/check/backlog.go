@@ -83,9 +83,13 @@ func (a *audience) bridgeMayOverflow(crossed *publication) bool {
 	if crossed.latest == never {
 		from = -never
 	}
+	until := crossed.parent.latest
+	if a.setup.DropOldest {
+		until = crossed.latest
+	}
 	for _, other := range a.publications {
 		if other.route == byBridge && other.site == crossed.site && other.earliest >= from &&
-			other.earliest <= crossed.parent.latest {
+			other.earliest <= until {
 			room--
 		}
 	}

@@ -30,6 +30,7 @@ const (
 	missedSilence   history.Rule = "missed-silence"
 
 	unexpected      history.Rule = "unexpected"
+	altered         history.Rule = "altered"
 	duplicate       history.Rule = "duplicate"
 	outOfOrder      history.Rule = "out-of-order"
 	staleRetained   history.Rule = "stale-retained"

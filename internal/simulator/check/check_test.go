@@ -35,7 +35,8 @@ func (s *scene) connect(id string, at time.Duration, filter string) *history.Con
 
 func deliver(conn *history.Connection, m *history.Message, at time.Duration) *history.Delivery {
 	d := &history.Delivery{
-		Connection: conn, ID: m.ID, Topic: m.Topic, Payload: m.ID, QoS: 2, At: at, Acked: at,
+		Connection: conn, ID: m.ID, Topic: m.Topic, Payload: m.Payload, Label: m.Label,
+		Lifetime: never, QoS: 2, At: at, Acked: at,
 	}
 	conn.Deliveries = append(conn.Deliveries, d)
 	return d
@@ -54,6 +55,7 @@ func newScene() *scene {
 		m = &history.Message{
 			ID: fmt.Sprint("p.", n), Connection: s.publisher, Number: n, Topic: "a/1", QoS: 2,
 			Retain: true, Sent: at, LastSent: at, Sends: 1, Answered: at + time.Millisecond,
+			Payload: "{}", Label: "label",
 		}
 		s.publisher.Client.Messages = append(s.publisher.Client.Messages, m)
 		deliver(s.subscriber, m, m.Answered)
@@ -93,6 +95,15 @@ func TestEachKindOfFaultIsFound(t *testing.T) {
 			all := s.subscriber.Deliveries
 			all[0].ID, all[1].ID, all[0].At = all[1].ID, all[0].ID, all[1].At
 		}, outOfOrder},
+		"another payload": {func(s *scene) { s.subscriber.Deliveries[0].Payload = "[]" }, altered},
+		"lost properties": {func(s *scene) { s.reader.Deliveries[0].Label = "" }, altered},
+		"a lost expiry":   {func(s *scene) { s.message(1).Lifetime = time.Hour }, altered},
+		"a lost subscription identifier": {
+			func(s *scene) { s.subscriber.Requests[0].SubscriptionID = 7 }, altered,
+		},
+		"an unwanted retained message": {
+			func(s *scene) { s.reader.Requests[0].RetainHandling = noRetained }, unexpected,
+		},
 		"an old retained message": {func(s *scene) { s.reader.Deliveries[0].ID = "p.7" }, staleRetained},
 		"no retained message":     {func(s *scene) { s.reader.Deliveries = nil }, missingRetained},
 		"a session from nowhere": {

@@ -44,7 +44,10 @@ func (m *model) checkSessionPresent(earlier []*history.Connection, v violation) 
 	if expiry := time.Duration(c.Expiry) * time.Second; last != nil && expiry > 0 {
 		mayBeGone = mayBeGone || m.mayHaveExpired(last, conn)
 		isExpired := following(last) == conn && conn.Sent-last.Ended > expiry+2*moment
-		if isExpired && m.calmFor(c, last.Sent, conn.Answered) {
+		// The time in which a broker is down counts, if it has seen the connection end.
+		isNoticed := m.calmFor(c, m.aliveUntil(last)-moment, last.Ended+2*moment)
+		if isExpired && isNoticed && m.calmFor(c, conn.Sent, conn.Answered) &&
+			!m.hasWrongClock(conn.Answered) {
 			mayExist = false
 		}
 	}

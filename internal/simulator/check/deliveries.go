@@ -10,38 +10,65 @@ import (
 )
 
 // checkDeliveries looks at what each session has got: whether it was entitled to it, whether it has
-// got it once, and in which order.
+// got it unchanged and once, and in which order.
 func (m *model) checkDeliveries() {
 	for _, s := range m.sessions {
-		order := make(orderCheck)
-		seen := make(map[arrival][]*history.Delivery)
+		got := newInbox()
 		for _, d := range s.deliveries {
 			if d.Payload == "" || strings.HasPrefix(d.Topic, "$SYS/") {
 				continue
 			}
 			m.count("a delivery")
+			sub := s.subscriptionOf(d)
 			v := violation{
 				at: d.At, site: s.client.Site, connection: d.Connection, delivery: d,
-				subscription: s.subscriptionOf(d),
+				subscription: sub,
 			}
 			origins := m.origins(d, s.client.Site, s.client.Space)
-			if !m.isEntitled(s, origins, v) || d.Retain || v.subscription == nil {
+			if !m.isEntitled(s, origins, v) || sub == nil {
 				continue
 			}
-			if s.mayBeRenewed && v.subscription.source != live {
-				continue // A new session reads a stream from its beginning.
+			switch {
+			case d.Retain, sub.source == fromQueue:
+				m.checkUnchanged(origins, v)
+			case s.mayBeRenewed && sub.source != live:
+				// A new session reads a stream from its beginning.
+			default:
+				m.checkArrival(got, arrival{d.ID, d.Topic}, origins, sub.source != shared, v)
 			}
-			key := arrival{d.ID, d.Topic}
-			if v.subscription.source != fromQueue {
-				m.checkOnce(origins, seen[key], v)
-			}
-			isOrdered := v.subscription.source == live || v.subscription.source == fromStream
-			if len(seen[key]) == 0 && len(origins) == 1 && isOrdered {
-				v.publication = origins[0]
-				m.checkOrder(order, v)
-			}
-			seen[key] = append(seen[key], d)
 		}
+	}
+}
+
+// inbox has what one receiver has got so far.
+type inbox struct {
+	seen  map[arrival][]*history.Delivery
+	order orderCheck
+}
+
+func newInbox() *inbox {
+	return &inbox{seen: make(map[arrival][]*history.Delivery), order: make(orderCheck)}
+}
+
+// checkArrival asks that a delivery is unchanged, no repetition, and in its order. It then puts it
+// into the inbox.
+func (m *model) checkArrival(
+	got *inbox, key arrival, origins []*publication, isOrdered bool, v violation,
+) {
+	m.checkUnchanged(origins, v)
+	m.checkOnce(origins, got.seen[key], v)
+	if isOrdered && len(got.seen[key]) == 0 && len(origins) == 1 {
+		v.publication = origins[0]
+		m.checkOrder(got.order, v)
+	}
+	got.seen[key] = append(got.seen[key], v.delivery)
+}
+
+// checkUnchanged judges only a delivery whose way is certain.
+func (m *model) checkUnchanged(origins []*publication, v violation) {
+	if len(origins) == 1 {
+		v.publication = origins[0]
+		m.checkContent(v)
 	}
 }
 
@@ -62,20 +89,26 @@ func (m *model) isEntitled(s *session, origins []*publication, v violation) bool
 	if all := m.byID[d.ID]; v.publication == nil && len(all) > 0 {
 		v.publication = all[0]
 	}
-	m.report(v, "%s has got %s on %s at QoS %d, but no message and no subscription fit that time, "+
+	m.report(v, "%s has got %.80s on %s at QoS %d, but no message and no subscription fit that time, "+
 		"QoS and retain flag", s.client.ID, d.Payload, d.Topic, d.QoS)
 	return false
 }
 
 func (m *model) reportExpired(p *publication, v violation) bool {
 	d, expiry := v.delivery, p.message.Expiry
-	isLate := expiry > 0 && p.route == direct && !p.repeatable && d.At > p.latest+expiry+2*moment
-	if !isLate || d.Dup || !m.calmFor(d.Connection.Client, p.earliest, d.At) ||
-		m.hadEver(d.At, plan.WrongClock) {
+	isLate := expiry > 0 && d.At > p.latest+expiry+2*moment
+	if !isLate || !m.isTimely(p, d) || m.hasWrongClock(d.At) {
 		return false
 	}
 	m.report(v, "%s has got %v after it had expired", d.Connection.Client.ID, p)
 	return true
+}
+
+// isTimely reports whether a delivery has left the broker just before it arrived, for the first
+// time, and whether the broker has got its message only once.
+func (m *model) isTimely(p *publication, d *history.Delivery) bool {
+	return p.route == direct && !p.repeatable && !d.Dup &&
+		m.calmFor(d.Connection.Client, d.At-moment, d.At)
 }
 
 // checkOnce reports a message that arrives more often than it was published.

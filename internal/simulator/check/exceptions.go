@@ -46,7 +46,7 @@ var exceptions = []predicate{
 	{"delayed-by-clock", rules(lost, history.Unfinished), func(m *model, v *violation) bool {
 		isDelayed := v.rule == lost && v.publication.came(byDelay) != nil ||
 			v.complaint != nil && v.complaint.Subject == "unio_delayed_messages"
-		return isDelayed && m.hadEver(never, plan.WrongClock)
+		return isDelayed && m.hasWrongClock(never)
 	}},
 
 	// MQTT: a publisher at QoS 1 sends a message again. bridges.md: so does a bridge.
@@ -54,10 +54,10 @@ var exceptions = []predicate{
 		if v.rule == outOfOrder {
 			// The first copy of the older message may have missed the receiver.
 			old, sub := v.publication, v.subscription
-			isFirstDue := old.route == direct && sub != nil && sub.covers(old) &&
+			isFirstDue := m.arrivesAtFirstTry(old) && sub != nil && sub.covers(old) &&
 				sub.qosOf(old) > 0 && old.message.Expiry == 0 &&
 				!m.mayOverflow(sub.session, old, anyPublication)
-			return old.repeatable && !isFirstDue || old.route != direct && v.other.repeatable
+			return !isFirstDue && (old.repeatable || old.route != direct && v.other.repeatable)
 		}
 		return v.publication.repeatable && !v.isReplay()
 	}},
@@ -85,21 +85,27 @@ var exceptions = []predicate{
 			first.Connection != v.delivery.Connection
 		// A worker with a persistent session gets again what has also gone on to the next one.
 		isResumed := v.object != nil && (first.Dup || v.delivery.Dup)
+		// A single broker stores an acknowledgement soon. A cluster may route the message again.
+		storedBy := v.at
+		if !m.setup.IsCluster(v.site) {
+			storedBy = min(storedBy, first.Acked+3*moment)
+		}
 		return isUnconfirmed || isResumed ||
-			!m.calmFor(first.Connection.Client, v.publication.earliest, v.at)
+			!m.calmFor(first.Connection.Client, v.publication.earliest, storedBy)
 	}},
 	// queues.md: a job that a worker has got, and not acknowledged, becomes a dead letter in the
 	// end.
 	{"attempts-used-up", rules(falseDeadLetter), func(m *model, v *violation) bool {
 		const maxAttempts = 10
-		return m.workersLost(v, func(e history.Ending) bool {
+		return v.object.Kind == plan.Queue && m.workersLost(v, func(e history.Ending) bool {
 			return e != history.Crashed
 		}) >= maxAttempts
 	}},
 	// streams-mqtt.md: a new stream-offset property makes a reader begin again.
 	{"stream-begins-again", rules(duplicate, outOfOrder), func(_ *model, v *violation) bool {
 		sub := v.subscription
-		return sub != nil && sub.request.Offset == "earliest" && sub.repeats > 0
+		return sub != nil && sub.request.Offset == "earliest" && sub.repeats > 0 &&
+			!sub.session.client.Bookmarks
 	}},
 	// streams-mqtt.md and queues.md: a client is disconnected when its stream or queue is deleted.
 	{"object-deleted", rules(notServed, duplicate, outOfOrder), func(m *model, v *violation) bool {
@@ -167,6 +173,16 @@ var exceptions = []predicate{
 				return old.Sent < conn.Sent && old.Answered == never && m.wasPaused(old)
 			})
 	}},
+}
+
+// arrivesAtFirstTry reports whether the first copy of a publication cannot have been dropped or
+// refused on its way. A bridge also sends old retained messages when it connects.
+func (m *model) arrivesAtFirstTry(p *publication) bool {
+	if p.route == direct {
+		return true
+	}
+	return p.certain && !p.retain && !m.mayBeDroppedOnTheWay(p) && !m.hasSmallQueue() &&
+		!m.hadEver(never, fullDisks...)
 }
 
 // isUnstored reports whether a client has got a delivery that was in no stored session.

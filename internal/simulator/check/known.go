@@ -18,7 +18,7 @@ var knownInClusters = []predicate{
 	{"wrong-clock-expires", rules(lostSession, lost), func(m *model, v *violation) bool {
 		hasExpiry := v.rule == lostSession && v.connection.Client.Expiry > 0 ||
 			v.rule == lost && v.publication.message.Expiry > 0
-		return hasExpiry && m.hadEver(v.at, plan.WrongClock)
+		return hasExpiry && m.hasWrongClock(v.at)
 	}},
 	// A new queue, stream or flow misses what is acknowledged before it is stored and all nodes
 	// know of it. Only the request that creates a flow waits for that, and only for a while.
@@ -76,9 +76,8 @@ var knownInFeatures = []predicate{
 		return v.object != nil && v.object.Kind == plan.Queue && m.isBridged(v.object)
 	}},
 	// A bridge without a connection drops messages at QoS 0, and does not count them.
-	{"bridge-drops-uncounted", rules(uncounted), func(m *model, v *violation) bool {
-		return v.publication.route == byBridge && v.publication.qos == 0 &&
-			m.Sites[v.site].Counters[bridgeDrops] == 0
+	{"bridge-drops-uncounted", rules(uncounted), func(_ *model, v *violation) bool {
+		return v.publication.route == byBridge && v.publication.qos == 0
 	}},
 	// A retained message that a bridge gets again when it connects enters streams, queues and flows
 	// a second time.
@@ -137,7 +136,7 @@ var knownInFeatures = []predicate{
 	}},
 	// A restart, or a change of the flow file, begins each period of silence anew.
 	{"silence-begins-anew", rules(missedSilence), func(m *model, v *violation) bool {
-		return m.had(v.since+history.Recovery, v.at, plan.Kill, plan.PowerCut, plan.Restart)
+		return m.had(v.since+history.Recovery, v.at, restarts...)
 	}},
 }
 

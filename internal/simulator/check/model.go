@@ -20,12 +20,14 @@ type model struct {
 	*audience
 	violations []*violation
 	counts     map[string]int
-	spent      map[counter]float64 // It has the drops that have excused a violation so far.
+	spent      map[counter]float64                                 // It has the drops that have excused a violation so far.
+	done       map[*history.Object]map[arrival][]*history.Delivery // It is a cache: see jobsDone.
 }
 
 func newModel(h *history.History) *model {
 	return &model{
 		audience: newAudience(newFanOut(&timeline{History: h, setup: &h.Plan.Setup})),
 		counts:   make(map[string]int), spent: make(map[counter]float64),
+		done: make(map[*history.Object]map[arrival][]*history.Delivery),
 	}
 }

@@ -41,8 +41,7 @@ func (m *model) reportLostIn(o *history.Object, p *publication, format string) {
 }
 
 func (m *model) checkStream(o *history.Object, inputs []*publication) {
-	order := make(orderCheck)
-	seen := make(map[arrival][]*history.Delivery)
+	got := newInbox()
 	perTopic := make(map[string]int)
 	for _, d := range o.Content {
 		perTopic[d.Topic]++
@@ -53,16 +52,11 @@ func (m *model) checkStream(o *history.Object, inputs []*publication) {
 		origins := slices.DeleteFunc(m.origins(d, o.Site, o.Space),
 			func(p *publication) bool { return !mayTake(o, p) })
 		if len(origins) == 0 {
-			m.report(v, "the stream %s has %s on %s, which does not belong there", o.Name, d.Payload, d.Topic)
+			m.report(v, "the stream %s has %.80s on %s, which does not belong there", o.Name, d.Payload, d.Topic)
 			continue
 		}
-		key := arrival{d.ID, d.Topic}
-		m.checkOnce(origins, seen[key], v)
-		if len(seen[key]) == 0 && len(origins) == 1 && (o.Keep == 0 || !origins[0].repeatable) {
-			v.publication = origins[0]
-			m.checkOrder(order, v)
-		}
-		seen[key] = append(seen[key], d)
+		isOrdered := o.Keep == 0 || !origins[0].repeatable
+		m.checkArrival(got, arrival{d.ID, d.Topic}, origins, isOrdered, v)
 	}
 	for _, p := range inputs {
 		name := strings.TrimPrefix(p.topic, o.Space.Prefix())
@@ -71,7 +65,7 @@ func (m *model) checkStream(o *history.Object, inputs []*publication) {
 			continue
 		}
 		m.count("a message that a stream must have")
-		if len(seen[arrival{p.message.ID, name}]) == 0 {
+		if len(got.seen[arrival{p.message.ID, name}]) == 0 {
 			m.reportLostIn(o, p, "the stream %s lacks %v")
 		}
 	}
@@ -93,17 +87,10 @@ func (m *model) mayHaveSuccessors(p *publication, n int) bool {
 
 // checkQueue runs after the sweeper has emptied the queue. So each job is done, or a dead letter.
 func (m *model) checkQueue(o *history.Object, inputs []*publication) {
-	done := make(map[arrival][]*history.Delivery)
-	for _, sub := range m.workersOf(o) {
-		for _, d := range sub.session.deliveries {
-			if key := (arrival{d.ID, d.Topic}); d.Acked != never && !slices.Contains(done[key], d) {
-				done[key] = append(done[key], d)
-			}
-		}
-	}
+	done := m.jobsDone(o)
 	for _, p := range inputs {
-		key := arrival{p.message.ID, strings.TrimPrefix(p.topic, o.Space.Prefix())}
-		isDead := slices.ContainsFunc(o.Content,
+		key := p.arrivalIn(o.Space)
+		isDead := slices.ContainsFunc(o.DeadLetters,
 			func(d *history.Delivery) bool { return key == arrival{d.ID, d.Topic} })
 		v := violation{at: m.Settled, site: o.Site, publication: p, object: o}
 		if isDead && !p.message.Poison {
@@ -123,6 +110,23 @@ func (m *model) checkQueue(o *history.Object, inputs []*publication) {
 			m.reportLostIn(o, p, "no worker of %s has got %v, and it is no dead letter")
 		}
 	}
+}
+
+// jobsDone returns the deliveries that the workers of a queue have acknowledged.
+func (m *model) jobsDone(o *history.Object) map[arrival][]*history.Delivery {
+	if m.done[o] != nil {
+		return m.done[o]
+	}
+	done := make(map[arrival][]*history.Delivery)
+	for _, sub := range m.workersOf(o) {
+		for _, d := range sub.session.deliveries {
+			if key := (arrival{d.ID, d.Topic}); d.Acked != never && !slices.Contains(done[key], d) {
+				done[key] = append(done[key], d)
+			}
+		}
+	}
+	m.done[o] = done
+	return done
 }
 
 // isBridged reports whether the bridge is a worker of a queue.
@@ -152,8 +156,7 @@ func (m *model) hasCrossed(o *history.Object, p *publication) bool {
 }
 
 func (m *model) checkWebhook(o *history.Object, inputs []*publication) {
-	order := make(orderCheck)
-	seen := make(map[string][]*history.Delivery)
+	got := newInbox()
 	for _, d := range o.Content {
 		if d.ID == "" {
 			continue
@@ -162,29 +165,32 @@ func (m *model) checkWebhook(o *history.Object, inputs []*publication) {
 		origins := slices.DeleteFunc(slices.Clone(m.byID[d.ID]),
 			func(p *publication) bool { return !mayTake(o, p) || d.At < p.earliest })
 		if len(origins) == 0 {
-			m.report(v, "the flow %s has sent %s, which it should not have selected", o.Name, d.Payload)
+			m.report(v, "the flow %s has sent %.80s, which it should not have selected", o.Name, d.Payload)
 			continue
 		}
 		// A request that is sent again has the same Idempotency-Key.
-		if slices.ContainsFunc(seen[d.ID],
-			func(e *history.Delivery) bool { return e.Topic == d.Topic }) &&
-			!m.allCalm(seen[d.ID][0].At, d.At) {
-			continue
+		key := arrival{id: d.ID}
+		isRetry := slices.ContainsFunc(got.seen[key],
+			func(e *history.Delivery) bool { return e.Topic == d.Topic })
+		if !isRetry || m.allCalm(got.seen[key][0].At, d.At) {
+			m.checkArrival(got, key, origins, true, v)
 		}
-		m.checkOnce(origins, seen[d.ID], v)
-		if len(seen[d.ID]) == 0 && len(origins) == 1 {
-			v.publication = origins[0]
-			m.checkOrder(order, v)
-		}
-		seen[d.ID] = append(seen[d.ID], d)
 	}
 	for _, p := range inputs {
+		isDead := slices.ContainsFunc(o.DeadLetters,
+			func(d *history.Delivery) bool { return d.ID == p.message.ID })
+		if isDead && !p.message.Poison && !p.message.Clears {
+			v := violation{
+				rule: falseDeadLetter, at: m.Settled, site: o.Site, publication: p, object: o,
+			}
+			m.report(v, "%v is a dead letter of %s, although the webhook takes it", p, o.Name)
+		}
 		if !owes(o, p) && (!mustTake(o, p) || !m.allCalm(p.earliest, p.latest+while)) {
 			continue
 		}
 		m.count("a result that the webhook must get")
-		if len(seen[p.message.ID]) == 0 {
-			m.reportLostIn(o, p, "the flow %s has never sent %v")
+		if len(got.seen[arrival{id: p.message.ID}]) == 0 && !isDead {
+			m.reportLostIn(o, p, "the flow %s has never sent %v, and it is no dead letter")
 		}
 	}
 }

@@ -80,6 +80,11 @@ func (p *publication) String() string {
 
 func (p *publication) publisher() *history.Client { return p.message.Connection.Client }
 
+// arrivalIn returns the publication as the clients of a space see it.
+func (p *publication) arrivalIn(space plan.Space) arrival {
+	return arrival{p.message.ID, strings.TrimPrefix(p.topic, space.Prefix())}
+}
+
 // came returns the publication, of p and its ancestors, that has come by a route, or nil.
 func (p *publication) came(by route) *publication {
 	for p != nil && p.route != by {
@@ -158,34 +163,6 @@ func (f *fanOut) addMessage(message *history.Message) {
 	}
 }
 
-// boundWill sets the bounds of a will, and reports whether it may be published at all.
-func (f *fanOut) boundWill(p *publication) bool {
-	conn := p.message.Connection
-	c, next := conn.Client, following(conn)
-	delay := time.Duration(c.WillDelay) * time.Second
-	ended := min(conn.Ended, f.Settled+while)
-	if !f.calmFor(c, conn.Sent, ended+delay+while) || !conn.Accepted() {
-		return true
-	}
-	if conn.Left > f.Settled {
-		return false
-	}
-	nextSent := never
-	if next != nil {
-		nextSent = next.Sent
-	}
-	p.earliest = conn.Left - moment
-	if conn.Ending == history.Disconnected {
-		return nextSent < conn.Left+moment // The new CONNECT may overtake the DISCONNECT.
-	}
-	if nextSent > ended+delay+moment {
-		p.earliest += delay
-		p.certain, p.latest = f.smallQueueFor(p) == nil, ended+delay+2*moment
-	}
-	resumesInTime := next != nil && next.SessionPresent && next.Answered < conn.Left+delay-moment
-	return !resumesInTime
-}
-
 // following returns the client's next connection, or nil.
 func following(conn *history.Connection) *history.Connection {
 	all := conn.Client.Connections
@@ -198,7 +175,7 @@ func following(conn *history.Connection) *history.Connection {
 func (f *fanOut) addDelayed(p *publication) {
 	delay := p.message.Delay
 	p.route, p.until = byDelay, never
-	if f.hadEver(never, plan.WrongClock) { // A delay is measured between the clocks of two nodes.
+	if f.hasWrongClock(never) { // A delay is measured between the clocks of two nodes.
 		p.latest = never
 	} else {
 		p.earliest += delay - time.Millisecond
@@ -273,8 +250,10 @@ func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
 		}
 		return
 	}
-	isOut := p.site == 0
-	if line.Direction == [...]string{"in", "out"}[p.site] || !topic.Match(line.Pattern, p.topic) {
+	prefixes := [...]string{line.LocalPrefix, line.RemotePrefix}
+	rest, hasPrefix := strings.CutPrefix(p.topic, prefixes[p.site])
+	isAgainst := line.Direction == [...]string{"in", "out"}[p.site]
+	if isAgainst || !hasPrefix || !topic.Match(line.Pattern, rest) {
 		return
 	}
 	// A message does not go back, unless the bridge gets it as a retained one when it connects.
@@ -282,11 +261,7 @@ func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
 	if returns && (!p.retain || p.parent.route == byBridge) {
 		return
 	}
-	name := p.topic
-	if isOut {
-		name = line.RemotePrefix + name
-	}
-	crossed := f.derive(p, byBridge, 1-p.site, name)
+	crossed := f.derive(p, byBridge, 1-p.site, prefixes[1-p.site]+rest)
 	crossed.qos, crossed.retain = min(p.qos, line.QoS), p.retain
 	if !f.bridgeIsCalm(p.earliest, crossed.latest) {
 		crossed.latest = never
@@ -304,8 +279,11 @@ func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
 // bridgeIsCalm reports whether the bridge must have been connected and without a backlog. A full
 // queue holds it up, and before MQTT 5.0 makes it connect again.
 func (f *fanOut) bridgeIsCalm(from, to time.Duration) bool {
-	return f.allCalm(from, to) &&
-		!slices.ContainsFunc(f.Objects, func(o *history.Object) bool { return o.MaxMessages > 0 })
+	return f.allCalm(from, to) && !f.hasSmallQueue()
+}
+
+func (f *fanOut) hasSmallQueue() bool {
+	return slices.ContainsFunc(f.Objects, func(o *history.Object) bool { return o.MaxMessages > 0 })
 }
 
 // smallQueueFor returns a queue that may be full, and then refuses a publication. It may be nil.

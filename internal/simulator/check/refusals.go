@@ -44,11 +44,16 @@ func (m *model) hasTrueCause(p *publication) bool {
 		slices.ContainsFunc(m.Objects, isOwnAndFull)
 }
 
-// mayBeFull reports whether a queue may have got as many messages as it holds, before another one.
+// mayBeFull reports whether a queue may have had as many messages as it holds when another one came.
 func (m *model) mayBeFull(o *history.Object, p *publication) bool {
 	room := o.MaxMessages
 	for _, other := range m.matching(o.Site, o.Space, o.Filter) {
-		if other.earliest <= p.until && mayTake(o, other) {
+		isGone := other.message.Sends == 1 && slices.ContainsFunc(
+			m.jobsDone(o)[other.arrivalIn(o.Space)], func(d *history.Delivery) bool {
+				return m.settledBy(d)+moment < p.earliest && d.Acked+moment < d.Connection.Left &&
+					m.calm(o.Site, d.At, p.until)
+			})
+		if other.earliest <= p.until && mayTake(o, other) && !isGone {
 			room -= other.message.Sends
 		}
 	}

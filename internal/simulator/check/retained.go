@@ -29,7 +29,8 @@ func (m *model) checkRetained() {
 				}
 			}
 			hadTime := min(m.aliveUntil(conn), sub.ending) > sub.granted+2*moment &&
-				s.client.AckDelay == 0
+				s.client.AckDelay == 0 && !sub.request.NoLocal &&
+				sub.request.RetainHandling != noRetained && sub == s.firstWith(sub.filter)
 			for _, at := range m.places {
 				if hadTime && at.site == s.client.Site && !read[at.topic] &&
 					matches(s.client.Space, sub.filter, at.topic) {
@@ -47,8 +48,10 @@ func (m *model) newestWrite(at place, before time.Duration) (newest *publication
 		if !p.retain || !p.certain || p.latest >= before || m.mayBeDroppedOnTheWay(p) {
 			continue
 		}
-		// A message at QoS 0 is not synced at once, and a will is not acknowledged.
-		isDurable := p.message.Acknowledged() && p.qos > 0 ||
+		// A message at QoS 0 is not synced at once, and the will of a clean session is not stored.
+		isStored := p.message.Acknowledged() ||
+			p.message.IsWill && p.message.Connection.Persistent
+		isDurable := isStored && p.qos > 0 ||
 			m.calm(p.site, p.earliest, p.latest+2*while)
 		if isDurable && (newest == nil || newest.earliest < p.earliest) {
 			newest = p
@@ -96,12 +99,12 @@ func (m *model) checkRead(sub *subscription, d *history.Delivery) {
 // checkEmptyRead judges a topic on which a new subscription has got nothing.
 func (m *model) checkEmptyRead(sub *subscription, at place) {
 	newest := m.newestWrite(at, sub.requested)
-	if newest == nil || newest.message.Clears {
+	if newest == nil || newest.message.Clears || newest.message.Expiry > 0 {
 		return
 	}
 	mayHaveCleared := func(p *publication) bool {
-		return p.retain && p.message.Clears && newest.earliest <= m.readBy(p) &&
-			p.earliest <= sub.granted+2*moment
+		return p.retain && (p.message.Clears || p.message.Expiry > 0) &&
+			newest.earliest <= m.readBy(p) && p.earliest <= sub.granted+2*moment
 	}
 	if !slices.ContainsFunc(m.byTopic[at], mayHaveCleared) {
 		m.report(violation{

@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -56,6 +57,9 @@ const (
 	fromQueue
 )
 
+// noRetained is the Retain Handling of a subscription that wants no retained messages.
+const noRetained = 2
+
 // subscription is a filter of a session, from a SUBSCRIBE to an UNSUBSCRIBE.
 type subscription struct {
 	session *session
@@ -65,6 +69,7 @@ type subscription struct {
 	// object is the queue or the stream that the filter names, or the stream that must answer it.
 	object   *history.Object
 	earliest bool // It reads a stream from its beginning.
+	depth    int  // It reads so many old messages of each topic from a history.
 	repeats  int  // It counts the further SUBSCRIBEs.
 
 	// The subscription may exist from requested to ended, and must exist from granted to ending.
@@ -77,13 +82,14 @@ func (a *audience) addSessions(c *history.Client) {
 		if !conn.Accepted() {
 			continue
 		}
-		wasDiscarded := s == nil || !s.last().Persistent
-		if wasDiscarded || !conn.SessionPresent {
+		wasDiscarded := s != nil && !s.last().Persistent
+		// The sessions of a client with bookmarks must together get what one session would.
+		if s == nil || !c.Bookmarks && (wasDiscarded || !conn.SessionPresent) {
 			s = &session{client: c, first: make(map[arrival]*history.Delivery)}
 			a.sessions = append(a.sessions, s)
 		} else if last := s.last(); following(last) != conn &&
 			(a.mayHaveExpired(last, conn) ||
-				c.Expiry > 0 && a.hadEver(conn.Answered, plan.WrongClock)) {
+				c.Expiry > 0 && a.hasWrongClock(conn.Answered)) {
 			// An attempt without an answer may have begun a new session, which this one resumes.
 			s.mayBeRenewed = true
 			for _, sub := range s.subscriptions {
@@ -120,8 +126,11 @@ func (a *audience) addRequest(s *session, r *history.Request) {
 		}
 		return
 	}
+	if open != nil && open.request.QoS != r.QoS {
+		open.ending = min(open.ending, r.Sent)
+	}
 	if open == nil || open.ending != never {
-		if open != nil {
+		if open != nil && !r.Code.Failed() {
 			open.ended = r.Answered
 		}
 		open = &subscription{
@@ -153,6 +162,8 @@ func (a *audience) parseFilter(sub *subscription) {
 		sub.source, sub.filter = shared, levels[2]
 	case "$history":
 		sub.source, sub.filter = fromHistory, levels[2]
+		sub.depth, _ = strconv.Atoi(levels[1]) // The generator writes a number.
+		find(func(o *history.Object) bool { return o.Keep > 0 })
 	case "$s":
 		sub.source, sub.filter, sub.earliest = fromStream, levels[2], levels[1] == "earliest"
 		find(func(o *history.Object) bool {
@@ -166,6 +177,9 @@ func (a *audience) parseFilter(sub *subscription) {
 		find(func(o *history.Object) bool { return o.Name == levels[1] })
 		if sub.object != nil {
 			sub.filter = sub.object.Filter
+		}
+		if len(levels) > 2 {
+			sub.filter = levels[2]
 		}
 	default:
 		sub.filter = r.Filter
@@ -186,17 +200,27 @@ func (sub *subscription) qosOf(p *publication) byte {
 
 // covers reports whether the subscription must have existed when a publication was routed.
 func (sub *subscription) covers(p *publication) bool {
-	return sub.granted < p.earliest && (sub.ending == never || p.latest < sub.ending)
+	return sub.granted < p.earliest && (sub.ending == never || p.latest < sub.ending) &&
+		!sub.excludes(p)
+}
+
+// excludes reports whether the option No Local applies to a publication.
+func (sub *subscription) excludes(p *publication) bool {
+	return sub.request.NoLocal && p.route == direct && p.publisher() == sub.session.client
 }
 
 // mayGet reports whether the subscription may have been given a publication by a time.
 func (sub *subscription) mayGet(p *publication, by time.Duration, isRetained bool) bool {
 	// What is stored may be older than the subscription, and a group passes on what a member
 	// leaves.
-	isInTime := isRetained || sub.source != live || sub.requested <= p.until
+	isOnlyNew := sub.source == live || sub.source == fromStream && !sub.earliest
+	isInTime := isRetained || !isOnlyNew || sub.requested <= p.until
+	isWanted := !sub.excludes(p) || p.message.IsWill
+	if isRetained {
+		isWanted = sub.request.RetainHandling != noRetained
+	}
 	return matches(sub.session.client.Space, sub.filter, p.topic) && sub.requested <= by &&
-		p.earliest <= by && isInTime &&
-		p.earliest <= sub.ended
+		p.earliest <= min(by, sub.ended) && isInTime && isWanted
 }
 
 // subscriptionOf returns the latest subscription that a delivery may belong to, or nil.
@@ -211,7 +235,7 @@ func (s *session) subscriptionOf(d *history.Delivery) *subscription {
 
 // got returns the session's first delivery of a publication, or nil.
 func (s *session) got(p *publication) *history.Delivery {
-	return s.first[arrival{p.message.ID, strings.TrimPrefix(p.topic, s.client.Space.Prefix())}]
+	return s.first[p.arrivalIn(s.client.Space)]
 }
 
 // isBusy reports whether a session has got so many messages in a period that more may have waited.
@@ -267,4 +291,10 @@ func (a *audience) workersOf(o *history.Object) (all []*subscription) {
 func (a *audience) hasArrived(p *publication) bool {
 	return slices.ContainsFunc(a.sessions,
 		func(s *session) bool { return s.client.Site == p.site && s.got(p) != nil })
+}
+
+// firstWith returns the session's first subscription to a filter.
+func (s *session) firstWith(filter string) *subscription {
+	return s.subscriptions[slices.IndexFunc(s.subscriptions,
+		func(sub *subscription) bool { return sub.filter == filter })]
 }

@@ -141,8 +141,8 @@ func (m *model) tellMessage(s *story, p *publication) {
 	what := fmt.Sprintf("%s on %s at QoS %d", message.ID, message.Topic, message.QoS)
 	what += words(map[string]bool{
 		"retained": message.Retain, "empty": message.Clears, "poisoned": message.Poison,
-		fmt.Sprint("delayed by ", message.Delay): message.Delay > 0,
-		fmt.Sprint("valid for ", message.Expiry): message.Expiry > 0,
+		fmt.Sprint("delayed by ", message.Delay):   message.Delay > 0,
+		fmt.Sprint("valid for ", message.Lifetime): message.Lifetime > 0,
 	})
 	if message.IsWill {
 		s.tellClient(c, message.Sent, min(successorAnswered(message.Connection), m.Settled))
@@ -219,7 +219,10 @@ func (s *story) tellRequest(c *history.Client, r *history.Request) {
 		return
 	}
 	s.add(r.Sent, "%s subscribes to %s at QoS %d%s: %s", c.ID, r.Filter, r.QoS,
-		words(map[string]bool{"offset " + r.Offset: r.Offset != ""}), answer)
+		words(map[string]bool{
+			"offset " + r.Offset: r.Offset != "", "no local": r.NoLocal,
+			fmt.Sprint("retain handling ", r.RetainHandling): r.RetainHandling > 0,
+		}), answer)
 }
 
 func (s *story) tellDelivery(d *history.Delivery) {

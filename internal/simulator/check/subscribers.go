@@ -13,9 +13,10 @@ func (m *model) checkSubscribers() {
 	for _, s := range m.sessions {
 		overtaken := m.lastNumbers(s)
 		for _, sub := range s.subscriptions {
-			if sub.source != live && sub.source != fromStream {
+			if sub.source == shared || sub.source == fromQueue {
 				continue
 			}
+			m.checkDepth(sub)
 			for _, p := range m.matching(s.client.Site, s.client.Space, sub.filter) {
 				due := m.dueAt(sub, p, overtaken)
 				if due == never {
@@ -62,11 +63,8 @@ func (m *model) dueAt(
 	switch {
 	case !p.certain || p.message.Clears:
 		return never
-	case sub.source == fromStream:
-		o := sub.object
-		if o == nil || p.qos == 0 || !mayTake(o, p) || !mustTake(o, p) ||
-			sub.requested <= o.Created ||
-			len(o.Absences) > 0 || sub.granted == never || !sub.earliest && !sub.covers(p) {
+	case sub.source != live:
+		if !m.mustRead(sub, p) {
 			return never
 		}
 		routed = max(routed, sub.granted)
@@ -95,6 +93,41 @@ func (m *model) dueAt(
 		return m.Settled
 	}
 	return never
+}
+
+// mustRead reports whether the reader of a stream or a history has asked for a publication.
+func (m *model) mustRead(sub *subscription, p *publication) bool {
+	o := sub.object
+	if o == nil || !mayTake(o, p) || !owes(o, p) || len(o.Absences) > 0 ||
+		sub.requested <= o.Created || sub.granted == never {
+		return false
+	}
+	if sub.source == fromStream {
+		return sub.earliest || sub.covers(p)
+	}
+	isLive := sub.covers(p) && m.keepsUp(sub.session, p.earliest, p.latest+while)
+	return isLive || !m.mayHaveSuccessors(p, sub.depth)
+}
+
+// checkDepth asks that a history sends no more old messages of a topic than its reader has wanted.
+func (m *model) checkDepth(sub *subscription) {
+	s, old := sub.session, make(map[string]int)
+	if sub.source != fromHistory || s.mayBeRenewed {
+		return
+	}
+	for _, d := range s.deliveries {
+		origins := m.origins(d, s.client.Site, s.client.Space)
+		if len(origins) != 1 || origins[0].until >= sub.requested || s.got(origins[0]) != d {
+			continue
+		}
+		old[d.Topic]++
+		if old[d.Topic] == sub.depth+1 {
+			m.report(violation{
+				rule: unexpected, at: d.At, site: s.client.Site, publication: origins[0],
+				subscription: sub, connection: d.Connection, delivery: d,
+			}, "%s has got more than %d old messages on %s", s.client.ID, sub.depth, d.Topic)
+		}
+	}
 }
 
 // checkGroups keeps the account of shared subscriptions. A message is due if one member that covers

@@ -21,10 +21,20 @@ func aftermath(d *history.Disturbance) history.Period {
 	return history.Period{From: d.From - moment, To: d.To + history.Recovery}
 }
 
+// aftermathAt is aftermath for the clients of a site. A single broker works as soon as it has
+// started again.
+func (tl *timeline) aftermathAt(site int, d *history.Disturbance) history.Period {
+	period := aftermath(d)
+	if !tl.setup.IsCluster(site) && slices.Contains(restarts, d.Do) {
+		period.To = d.To + moment
+	}
+	return period
+}
+
 // disturbances returns those of a site whose aftermath touches a period.
 func (tl *timeline) disturbances(site int, from, to time.Duration) (all []*history.Disturbance) {
 	for _, d := range tl.Disturbances {
-		if slices.Contains(d.Sites, site) && aftermath(d).Overlaps(from, to) {
+		if slices.Contains(d.Sites, site) && tl.aftermathAt(site, d).Overlaps(from, to) {
 			all = append(all, d)
 		}
 	}
@@ -54,6 +64,9 @@ func (tl *timeline) hadEver(before time.Duration, actions ...plan.Action) bool {
 	return tl.had(-never, before, actions...)
 }
 
+// hasWrongClock reports whether a node has got a wrong clock before a time.
+func (tl *timeline) hasWrongClock(at time.Duration) bool { return tl.hadEver(at, plan.WrongClock) }
+
 // calmAfter returns the first time from t on at which a site is calm.
 func (tl *timeline) calmAfter(site int, t time.Duration) time.Duration {
 	for t < never {
@@ -61,7 +74,7 @@ func (tl *timeline) calmAfter(site int, t time.Duration) time.Duration {
 		if len(open) == 0 {
 			break
 		}
-		t = aftermath(open[0]).To + 1
+		t = tl.aftermathAt(site, open[0]).To + 1
 	}
 	return t
 }
@@ -91,6 +104,8 @@ var (
 		plan.FlipBit, plan.EmptyDisk, plan.OldDisk, plan.Restore, plan.Restart, plan.Retire,
 		plan.Replace, plan.RemoveRunning,
 	}
+	// restarts end a server, and do nothing else.
+	restarts = []plan.Action{plan.Kill, plan.PowerCut, plan.Restart}
 	// standstills may keep a server from reading its sockets.
 	standstills = []plan.Action{
 		plan.Pause, plan.DiskHangs, plan.DiskSlow, plan.DiskFull,
@@ -185,7 +200,7 @@ func (tl *timeline) transit(message *history.Message) time.Duration {
 func (tl *timeline) silenceDue(o *history.Object, due time.Duration) time.Duration {
 	from := due - plan.SilencePeriod - while
 	for _, d := range tl.Disturbances {
-		isRestart := slices.Contains([]plan.Action{plan.Kill, plan.PowerCut, plan.Restart}, d.Do)
+		isRestart := slices.Contains(restarts, d.Do)
 		switch {
 		case !aftermath(d).Overlaps(from, due):
 		case !isRestart || tl.setup.IsCluster(o.Site):

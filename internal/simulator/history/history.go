@@ -63,6 +63,7 @@ type Ending string
 const (
 	StillOpen    Ending = ""
 	Disconnected Ending = "sends DISCONNECT"
+	AskedForWill Ending = "sends DISCONNECT, and asks for its will"
 	Closed       Ending = "closes its socket"
 	Abandoned    Ending = "falls silent, with its socket open"
 	Crashed      Ending = "crashes on a message"
@@ -98,11 +99,13 @@ func (c *Connection) Accepted() bool { return c.Answered != Never && !c.Code.Fai
 
 // Request is a SUBSCRIBE or an UNSUBSCRIBE with one filter.
 type Request struct {
-	Unsubscribe    bool
-	Filter, Offset string
-	QoS            byte
-	Sent, Answered time.Duration
-	Code           mqtt.ReasonCode
+	Unsubscribe         bool
+	Filter, Offset      string
+	QoS, RetainHandling byte
+	NoLocal             bool
+	SubscriptionID      uint32
+	Sent, Answered      time.Duration
+	Code                mqtt.ReasonCode
 }
 
 // Message is a PUBLISH of a client, or a will.
@@ -118,7 +121,10 @@ type Message struct {
 	Poison     bool
 	Value      int
 	Delay      time.Duration
-	Expiry     time.Duration
+	// Lifetime is the Message Expiry Interval. Expiry is the same if it may run out, and else 0.
+	Lifetime, Expiry time.Duration
+	Payload          string
+	Label            string // It stands for the other properties, if the message has any.
 
 	Sent, LastSent time.Duration
 	Sends          int
@@ -132,15 +138,18 @@ func (m *Message) Acknowledged() bool { return m.Answered != Never && !m.Code.Fa
 // Delivery is a message that has reached a client, a stream, the dead letters or the webhook. A
 // client does not record a message at QoS 2 that its packet id shows to be a repetition.
 type Delivery struct {
-	Connection *Connection // It is nil unless a client has got the message.
-	ID         string      // It is empty if the payload has none.
-	Topic      string
-	Payload    string
-	QoS        byte
-	Retain     bool
-	Dup        bool
-	At         time.Duration
-	Acked      time.Duration
+	Connection      *Connection // It is nil unless a client has got the message.
+	ID              string      // It is empty if the payload has none.
+	Topic           string
+	Payload         string
+	Label           string
+	Lifetime        time.Duration // It is Never without a Message Expiry Interval.
+	SubscriptionIDs []uint32
+	QoS             byte
+	Retain          bool
+	Dup             bool
+	At              time.Duration
+	Acked           time.Duration
 }
 
 // Period is a time from one instant to another.
@@ -165,9 +174,10 @@ type Object struct {
 	Deleted            time.Duration // when the operator began to delete it
 	Absences           []Period      // The flow file lacked it by mistake.
 
-	// Content has what a stream holds at the end, the dead letters of a queue, or what the webhook
-	// has got from a flow. There, Delivery.Topic is the header Idempotency-Key.
-	Content []*Delivery
+	// Content has what a stream holds at the end, or what the webhook has got from a flow. There,
+	// Delivery.Topic is the header Idempotency-Key.
+	Content     []*Delivery
+	DeadLetters []*Delivery
 }
 
 // Site has the metrics of all nodes of a site.

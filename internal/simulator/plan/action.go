@@ -11,8 +11,9 @@ const (
 	TakeOver    Action = "take-over"   // It connects, and leaves the old socket open.
 	StartClean  Action = "start-clean" // It connects, and discards its session.
 	Disconnect  Action = "disconnect"
-	Close       Action = "close"       // It leaves without DISCONNECT.
-	FallSilent  Action = "fall-silent" // It leaves, and its socket stays open.
+	AskForWill  Action = "ask-for-will" // Its DISCONNECT of MQTT 5.0 does so.
+	Close       Action = "close"        // It leaves without DISCONNECT.
+	FallSilent  Action = "fall-silent"  // It leaves, and its socket stays open.
 	Publish     Action = "publish"
 	Clear       Action = "clear" // It clears a retained message.
 	Subscribe   Action = "subscribe"

@@ -23,6 +23,7 @@ func (g *generator) drawClients() {
 	// costs most of the CPU time, so it is that of a few clients in each plan.
 	const talkers = 24
 	pace := time.Duration(max(count/talkers, 1)) * time.Second
+	g.filters = make(map[string][]Step)
 	for _, o := range g.Objects {
 		for n := range oneOf(g, 0, 1, 2, 3, 4) {
 			g.drawReader(&o, fmt.Sprint(o.Name, "-", n))
@@ -35,8 +36,8 @@ func (g *generator) drawClients() {
 		c := g.drawClient(fmt.Sprint("c", n), g.IntN(len(g.Setup.Sites)), oneOf(g, g.spaces...))
 		if g.oneIn(2) {
 			c.Device, c.StatusQoS = true, oneOf[byte](g, 0, 1, 1, 1, 2)
-			if c.Version == 5 && c.Persistent && g.oneIn(4) {
-				c.WillDelay = 3
+			if c.Version == 5 && c.Persistent && g.oneIn(2) {
+				c.WillDelay = oneOf(g, 3, 8)
 			}
 		}
 		subscriptions := g.drawSubscriptions(c)
@@ -68,6 +69,8 @@ func (g *generator) drawClient(id string, site int, space Space) *Client {
 	}
 	if c.Version == 5 {
 		c.ReceiveMaximum = oneOf(g, 0, 0, 1, 5)
+		c.Labels, c.Aliases = !g.oneIn(3), g.oneIn(5)
+		c.Rejects = c.Version == 5 && !c.Crashes
 	}
 	if c.Version == 5 && c.Persistent {
 		c.Expiry = oneOf(g, 10, 3600, 3600, 3600, 86400)
@@ -85,11 +88,11 @@ func (g *generator) drawSubscriptions(c *Client) []Step {
 	switch n := g.IntN(60); {
 	case n < 20:
 		return nil
-	case n < 24:
+	case n < 26:
 		filters[0] = g.wideFilter(family)
-	case n < 25:
+	case n < 27:
 		return []Step{{Topic: oneOf(g, "#", "+/3", "+/+"), QoS: g.qos()}}
-	case n < 30 && g.withShared:
+	case n < 32 && g.withShared:
 		return []Step{{Topic: "$share/g/" + family + "/#", QoS: oneOf[byte](g, 1, 1, 2)}}
 	}
 	others := []string{"r/#", g.topicIn("r"), g.topicIn("r"), "status/+", "out/#"}
@@ -98,7 +101,11 @@ func (g *generator) drawSubscriptions(c *Client) []Step {
 	}
 	var steps []Step
 	for _, filter := range filters {
-		steps = append(steps, Step{Topic: filter, QoS: g.qos()})
+		s := Step{Topic: filter, QoS: g.qos()}
+		if c.Version == 5 && g.oneIn(3) {
+			s.NoLocal, s.RetainHandling = g.oneIn(2), byte(g.IntN(3))
+		}
+		steps = append(steps, s)
 	}
 	return steps
 }
@@ -124,9 +131,14 @@ func (g *generator) drawReader(o *Object, id string) {
 			c.Glances, s.QoS = true, 0
 		}
 	case o.Keep > 0:
-		s.Topic = fmt.Sprintf("$history/%d/%s", o.Keep, o.Filter)
+		s.Topic = fmt.Sprintf("$history/%d/%s", oneOf(g, o.Keep, o.Keep/2+1), o.Filter)
+	case c.Version == 5 && !c.Persistent && o.Partitions == 0 && g.oneIn(2):
+		c.Bookmarks, s.Topic, s.Offset, s.QoS = true, "$stream/"+o.Name, "earliest", 2
 	case c.Version == 5 && g.oneIn(2):
 		s.Topic, s.Offset = "$stream/"+o.Name, oneOf(g, "", "latest", "earliest")
+		if o.Filter == "#" && g.oneIn(2) {
+			s.Topic += "/" + g.wideFilter(g.family())
+		}
 	default:
 		s.Topic = oneOf(g, "$s/earliest/", "$s/latest/") + o.Filter
 	}
@@ -156,10 +168,9 @@ func (g *generator) live(c *Client, subscriptions []Step) {
 	for _, s := range subscriptions {
 		s.Do, s.Client = Subscribe, c.ID
 		g.add(at, s)
-		if g.oneIn(6) && !strings.HasPrefix(s.Topic, "$") {
-			ends := g.between(at, g.length())
-			g.add(ends, Step{Do: Unsubscribe, Client: c.ID, Topic: s.Topic})
-			g.add(ends+g.between(0, g.length()/2), s)
+		if !strings.HasPrefix(s.Topic, "$") {
+			g.filters[c.ID] = append(g.filters[c.ID], s)
+			g.drawChange(s, g.between(at, g.length()))
 		}
 	}
 	stays := oneOf(g, 15*time.Second, time.Minute, time.Minute, 10*time.Minute)
@@ -169,14 +180,28 @@ func (g *generator) live(c *Client, subscriptions []Step) {
 		at += g.between(stays/10, 2*stays)
 		action = oneOf(g, Connect, Connect, Connect, Connect, TakeOver, TakeOver)
 		if action == Connect {
-			g.add(at,
-				Step{Do: oneOf(g, Disconnect, Disconnect, Close, Close, FallSilent), Client: c.ID})
+			leave := oneOf(g, Disconnect, Disconnect, AskForWill, Close, Close, FallSilent)
+			g.add(at, Step{Do: leave, Client: c.ID})
 			at += oneOf(g, 0, g.between(0, time.Second), g.between(0, 40*time.Second))
 		}
-		// A client of MQTT 3.1 is not told whether it still has a session.
-		if c.Persistent && c.Version > 3 && g.oneIn(10) {
+		if c.mayStartClean() && g.oneIn(10) {
 			action = StartClean
 		}
+	}
+}
+
+// mayStartClean is false for MQTT 3.1, whose client is not told whether it still has a session.
+func (c *Client) mayStartClean() bool { return c.Persistent && c.Version > 3 }
+
+// drawChange sometimes interrupts a subscription at a time, or gives it another QoS.
+func (g *generator) drawChange(s Step, at time.Duration) {
+	switch {
+	case g.oneIn(6):
+		g.add(at, Step{Do: Unsubscribe, Client: s.Client, Topic: s.Topic})
+		g.add(at+g.between(0, g.length()/2), s)
+	case s.QoS > 0 && g.oneIn(6):
+		s.QoS = 3 - s.QoS
+		g.add(at, s)
 	}
 }
 
@@ -185,21 +210,24 @@ func (g *generator) drawMessages(c *Client, interval time.Duration) {
 	for at := g.between(0, 2*interval); at < g.length(); at += g.between(0, 2*interval) {
 		s := g.message(c, g.family(), oneOf(g, qos, qos, g.qos()))
 		switch n := g.IntN(100); {
-		case n < 3:
+		case n < 5:
 			s = g.message(c, "r", s.QoS)
 			if g.oneIn(6) {
 				s.Do = Clear
 			}
-		case n < 6:
+		case n < 8:
 			s.Repeat = oneOf(g, 2, 2, 5, 30)
-		case n < 10 && g.Setup.Delayed:
+		case n < 12 && g.Setup.Delayed:
 			s.Delay = 1 + g.IntN(15)
 		case n < 50 && g.hasShadow(c):
 			s.Topic = shadowOf(c)
-		case n >= 97 && c.Version == 5:
-			s.Expiry = 5
-		case n == 96 && g.oneIn(3):
+		case n >= 98:
 			s.Poison = true
+		case n >= 94:
+			s.Padding = oneOf(g, 300, 300, 5000, 70_000)
+		}
+		if c.Version == 5 && s.Delay == 0 && s.Topic != shadowOf(c) && g.oneIn(8) {
+			s.Expiry = oneOf(g, 5, 5, 86400)
 		}
 		g.add(at.Truncate(g.beat), s)
 	}
@@ -209,61 +237,5 @@ func (g *generator) message(c *Client, family string, qos byte) Step {
 	return Step{
 		Do: Publish, Client: c.ID, Topic: g.topicIn(family), QoS: qos, Retain: family == "r",
 		Value: g.IntN(3),
-	}
-}
-
-// drawRushes makes many clients do the same thing at once, mostly as a fault begins or ends.
-func (g *generator) drawRushes() {
-	for n, moment := range append(g.moments, g.between(3*time.Second, g.length())) {
-		rush := func(oneIn int, step func(c *Client) Step) {
-			if !g.oneIn(oneIn) {
-				return
-			}
-			at := moment + g.between(-300*time.Millisecond, 700*time.Millisecond)
-			spread := oneOf(g, 0, 600*time.Millisecond, 600*time.Millisecond, 3*time.Second)
-			for _, c := range g.Clients {
-				if !g.oneIn(3) {
-					continue
-				}
-				s := step(&c)
-				if s.Delay > 0 { // Devices send their reminders one by one, for the same moment.
-					g.add(at-time.Duration(s.Delay)*time.Second, s)
-				} else {
-					g.add(at+g.between(0, spread), s)
-				}
-			}
-		}
-		rush(4, func(c *Client) Step {
-			return Step{
-				Do: oneOf(g, Connect, TakeOver, TakeOver), Client: c.ID,
-				Node: g.nodeOf(c.Site),
-			}
-		})
-		rush(2, func(c *Client) Step {
-			s := g.message(c, "r", 1+byte(g.IntN(2)))
-			s.Topic = fmt.Sprintf("r/%d-%d", n, g.IntN(topicsPerFamily)) // Nobody changes it later.
-			return s
-		})
-		g.drawCrossfire(moment)
-		if g.Setup.Delayed {
-			rush(10, func(c *Client) Step {
-				s := g.message(c, "a", 1)
-				s.Delay = 2 + g.IntN(10)
-				return s
-			})
-		}
-	}
-}
-
-// drawCrossfire makes some clients publish so densely around a moment that a fault finds exchanges
-// in each of their stages.
-func (g *generator) drawCrossfire(moment time.Duration) {
-	const publishers, messages = 4, 10
-	for range publishers {
-		c, qos := oneOf(g, g.Clients...), oneOf[byte](g, 1, 2, 2)
-		spread := oneOf(g, 20*time.Millisecond, 20*time.Millisecond, time.Second, 3*time.Second)
-		for range messages {
-			g.add(moment+g.between(-spread/2, spread), g.message(&c, g.family(), qos))
-		}
 	}
 }

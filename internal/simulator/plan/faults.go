@@ -21,9 +21,13 @@ func (g *generator) drawFaults() {
 	for range oneOf(g, 0, 1, 2, 2, 3, 4) {
 		at := g.between(10*time.Second, max(g.length()-10*time.Second, 10*time.Second))
 		node := g.IntN(g.Setup.Nodes())
-		begins := at
+		begins, isStalled := at, false
 		for range oneOf(g, 1, 2, 2, 3, 3, 5) {
 			t := g.drawTrigger(node, allowed)
+			if isStalled && g.oneIn(2) { // What the stalled disk has not taken is then lost.
+				t = trigger{action: oneOf(g, Kill, PowerCut)}
+			}
+			isStalled = t.action == DiskHangs || t.action == DiskSlow
 			allowed &^= t.needs & destroys
 			step := g.completeFault(Step{Do: t.action, Node: node})
 			end := at + time.Duration(step.For)
@@ -33,7 +37,7 @@ func (g *generator) drawFaults() {
 				end+g.between(0, 500*time.Millisecond))
 			if t.action == Join {
 				node = g.Setup.Nodes()
-			} else if g.oneIn(2) {
+			} else if !isStalled && g.oneIn(2) {
 				node = g.IntN(g.Setup.Nodes())
 			}
 		}

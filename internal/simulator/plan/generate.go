@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -27,6 +28,8 @@ type generator struct {
 	// beat is the period on which clients send their ordinary messages. Messages of the same instant
 	// race with each other, and share their syncs.
 	beat time.Duration
+	// filters has the steps, without a time, by which each client subscribes to ordinary topics.
+	filters map[string][]Step
 	// moments are the beginnings and ends of faults and operations. Clients rush at them.
 	moments []time.Duration
 }
@@ -41,6 +44,7 @@ func Generate(seed uint64, o Options) *Plan {
 	g.drawFaults()
 	g.drawClients()
 	g.drawRushes()
+	g.drawLastWords()
 	g.sortSteps()
 	return g.Plan
 }
@@ -78,6 +82,8 @@ func (g *generator) drawSetup() {
 		s.SyncTime = Duration(oneOf(g, 200*time.Microsecond, time.Millisecond, 5*time.Millisecond))
 		s.Secret = s.IsCluster(0) && g.oneIn(10)
 	}
+	s.WebhookTime = Duration(oneOf(g, 0, 5*time.Millisecond, 50*time.Millisecond))
+	s.RollCall = true
 	s.Partitioned = s.IsCluster(0) && g.oneIn(3)
 	if g.oneIn(2) {
 		s.MaxQueued, s.MaxInflight, s.DropOldest = oneOf(g, 5, 20), oneOf(g, 1, 3), g.oneIn(3)
@@ -100,6 +106,16 @@ const (
 	retainedTopics  = 24
 )
 
+// OrdinaryTopics returns the topics whose messages are not retained.
+func OrdinaryTopics() (all []string) {
+	for _, family := range []string{"a", "b", "c"} {
+		for n := range topicsPerFamily {
+			all = append(all, fmt.Sprint(family, "/", n))
+		}
+	}
+	return all
+}
+
 // family prefers the first families, so that features meet there and the last one has silences.
 func (g *generator) family() string { return oneOf(g, "a", "a", "a", "b", "b", "c") }
 
@@ -113,7 +129,7 @@ func (g *generator) topicIn(family string) string {
 // wideFilter returns a filter with a wildcard.
 func (g *generator) wideFilter(family string) string { return family + oneOf(g, "/#", "/+") }
 
-var modes = []Mode{Republish, Webhook, Changes, Window, Silence}
+var modes = []Mode{Republish, Webhook, Changes, Throttle, Window, Silence}
 
 func (g *generator) drawObjects() {
 	draw := func(kind Kind, prefix string, most int, complete func(*Object)) {
@@ -138,9 +154,13 @@ func (g *generator) drawObjects() {
 		if o.Space != Host {
 			o.Mode = Republish
 		}
+		if o.Mode == Webhook && g.oneIn(2) {
+			o.Batch = 5
+		}
 	})
-	draw(Flow, "state", 2, func(o *Object) {
-		o.Mode, o.Space, o.StoreQoS0 = oneOf(g, Changes, Window, Silence), Host, g.oneIn(2)
+	draw(Flow, "state", 3, func(o *Object) {
+		o.Mode, o.Space = oneOf(g, Changes, Throttle, Window, Silence), Host
+		o.StoreQoS0 = g.oneIn(2)
 	})
 	draw(Stream, "history", 1, func(o *Object) { o.Keep = oneOf(g, 1, 3, 100) })
 	draw(Stream, "stream", 2, func(o *Object) {
@@ -188,8 +208,8 @@ func (g *generator) drawBridge() {
 			Pattern: family + "/#", Direction: oneOf(g, "out", "in", "both"),
 			QoS: oneOf[byte](g, 0, 1, 1, 1, 2, 2),
 		})
-		if line := &s.Bridge[len(s.Bridge)-1]; line.Direction == "out" && g.oneIn(3) {
-			line.RemotePrefix = Mounted.Prefix()
+		if line := &s.Bridge[len(s.Bridge)-1]; slices.Contains(g.spaces, Mounted) && g.oneIn(2) {
+			*oneOf(g, &line.LocalPrefix, &line.RemotePrefix) = Mounted.Prefix()
 		}
 	}
 	for _, o := range g.Objects {

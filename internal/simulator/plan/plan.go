@@ -31,6 +31,9 @@ type Setup struct {
 	Partitioned bool     `json:"partitioned,omitempty"` // A cluster divides its retained messages.
 	Latency     Duration `json:"latency"`
 	SyncTime    Duration `json:"sync_time,omitempty"`
+	WebhookTime Duration `json:"webhook_time,omitempty"` // The webhook needs it for each request.
+	// RollCall publishes on each topic once all faults are over.
+	RollCall bool `json:"roll_call,omitempty"`
 
 	// The limits have their defaults if they are 0.
 	MaxQueued   int  `json:"max_queued,omitempty"`
@@ -66,11 +69,12 @@ func (s *Setup) SiteOf(node int) int {
 // IsCluster reports whether a site has several nodes.
 func (s *Setup) IsCluster(site int) bool { return s.Sites[site] > 1 }
 
-// BridgeLine is a topic line. The remote topic is the local one, after RemotePrefix.
+// BridgeLine is a topic line.
 type BridgeLine struct {
 	Pattern      string `json:"pattern"`
 	Direction    string `json:"direction"` // It is out, in or both.
 	QoS          byte   `json:"qos"`
+	LocalPrefix  string `json:"local_prefix,omitempty"`
 	RemotePrefix string `json:"remote_prefix,omitempty"`
 }
 
@@ -120,14 +124,16 @@ const (
 	Republish Mode = "republish"
 	Webhook   Mode = "webhook"
 	Changes   Mode = "changes"
+	Throttle  Mode = "throttle"
 	Window    Mode = "window"
 	Silence   Mode = "silence"
 )
 
 // The periods of flows with state.
 const (
-	WindowLength  = 5 * time.Second
-	SilencePeriod = 20 * time.Second
+	ThrottlePeriod = 4 * time.Second
+	WindowLength   = 5 * time.Second
+	SilencePeriod  = 20 * time.Second
 )
 
 // Object is a stream, a queue or a flow.
@@ -145,6 +151,7 @@ type Object struct {
 	MaxMessages int  `json:"max_messages,omitempty"` // It limits a queue.
 	Mode        Mode `json:"mode,omitempty"`
 	StoreQoS0   bool `json:"store_qos0,omitempty"`
+	Batch       int  `json:"batch,omitempty"`     // The flow sends up to so many results in one request.
 	OnlyEven    bool `json:"only_even,omitempty"` // The flow's WHERE lets only even values pass.
 }
 
@@ -172,6 +179,13 @@ type Client struct {
 	Forgets        bool     `json:"forgets,omitempty"`      // It sends no message a second time.
 	Crashes        bool     `json:"crashes,omitempty"`      // It does so on a message with poison.
 	Glances        bool     `json:"glances,omitempty"`      // It leaves after one message.
+
+	// These habits need MQTT 5.0.
+	Labels  bool `json:"labels,omitempty"`  // Its messages have properties, its subscriptions ids.
+	Aliases bool `json:"aliases,omitempty"` // It sends and accepts topic aliases.
+	Rejects bool `json:"rejects,omitempty"` // Its PUBACK for a message with poison is an error.
+	// Bookmarks makes each new session go on after the last offset that the client has got.
+	Bookmarks bool `json:"bookmarks,omitempty"`
 }
 
 // StatusTopic returns the topic of a device's state.
@@ -183,16 +197,20 @@ type Step struct {
 	At Duration `json:"at"`
 	Do Action   `json:"do"`
 
-	Client string `json:"client,omitempty"`
-	Topic  string `json:"topic,omitempty"` // It is a filter for Subscribe and Unsubscribe.
-	QoS    byte   `json:"qos,omitempty"`
-	Retain bool   `json:"retain,omitempty"`
-	Value  int    `json:"value,omitempty"`
-	Poison bool   `json:"poison,omitempty"`
-	Repeat int    `json:"repeat,omitempty"` // So many further messages follow at once.
-	Delay  int    `json:"delay,omitempty"`  // It is that of a delayed message, in seconds.
-	Expiry int    `json:"expiry,omitempty"` // It is that of the message, in seconds.
-	Offset string `json:"offset,omitempty"` // It is the property stream-offset of a SUBSCRIBE.
+	Client  string `json:"client,omitempty"`
+	Topic   string `json:"topic,omitempty"` // It is a filter for Subscribe and Unsubscribe.
+	QoS     byte   `json:"qos,omitempty"`
+	Retain  bool   `json:"retain,omitempty"`
+	Value   int    `json:"value,omitempty"`
+	Poison  bool   `json:"poison,omitempty"`
+	Repeat  int    `json:"repeat,omitempty"`  // So many further messages follow at once.
+	Delay   int    `json:"delay,omitempty"`   // It is that of a delayed message, in seconds.
+	Expiry  int    `json:"expiry,omitempty"`  // It is that of the message, in seconds.
+	Padding int    `json:"padding,omitempty"` // The payload is longer by so many bytes.
+
+	Offset         string `json:"offset,omitempty"` // It is the property stream-offset of a SUBSCRIBE.
+	NoLocal        bool   `json:"no_local,omitempty"`
+	RetainHandling byte   `json:"retain_handling,omitempty"`
 
 	Node   int      `json:"node,omitempty"`
 	Peer   int      `json:"peer,omitempty"`

@@ -108,8 +108,8 @@ func (p *Plan) validate() error {
 
 func (p *Plan) validateStep(s *Step, clients map[string]bool) error {
 	ofClient := slices.Contains([]Action{
-		Connect, TakeOver, StartClean, Disconnect, Close, FallSilent, Publish, Clear, Subscribe,
-		Unsubscribe,
+		Connect, TakeOver, StartClean, Disconnect, AskForWill, Close, FallSilent, Publish, Clear,
+		Subscribe, Unsubscribe,
 	}, s.Do)
 	ofObject := s.Do == Create || s.Do == Edit || s.Do == Delete
 	isTrigger := slices.ContainsFunc(triggers, func(t trigger) bool { return t.action == s.Do })

@@ -33,12 +33,12 @@ func (w *world) audit() {
 	time.Sleep(quietTime)
 	for _, planned := range w.plan.Objects {
 		o := w.objects[planned.Name]
-		if o.Kind == plan.Flow || !o.isWanted() {
+		if !o.isWanted() {
 			continue
 		}
-		read := o.readStream
-		if o.Kind == plan.Queue {
-			read = o.readDeadLetters
+		read := o.readDeadLetters
+		if o.Kind == plan.Stream {
+			read = o.readStream
 		}
 		if err := read(w.members(o.Site)[0].api, w.now()); err != nil {
 			w.complain(history.Complaint{
@@ -48,43 +48,74 @@ func (w *world) audit() {
 	}
 }
 
-func (o *object) readStream(api *adminClient, now time.Duration) error {
-	for query := ""; ; {
-		body, header, err := api.fetch("GET /api/v1"+o.path("/messages")+query, nil, requestTimeout)
+// readStream also compares the two orders in which a stream can be read.
+func (o *object) readStream(api *adminClient, now time.Duration) (err error) {
+	o.Content, err = o.readPages(api, "&limit=97", now)
+	if err != nil || o.Keep > 0 { // A history may be trimmed meanwhile.
+		return err
+	}
+	reversed, err := o.readPages(api, "&limit=97&order=newest", now)
+	if err == nil && !slices.Equal(sortedPayloads(o.Content), sortedPayloads(reversed)) {
+		return fmt.Errorf("%s has %d messages from the oldest on, and %d others from the newest on",
+			o.Name, len(o.Content), len(reversed))
+	}
+	return err
+}
+
+func sortedPayloads(all []*history.Delivery) (payloads []string) {
+	for _, d := range all {
+		payloads = append(payloads, d.Payload)
+	}
+	slices.Sort(payloads)
+	return payloads
+}
+
+func (o *object) readPages(
+	api *adminClient, query string, now time.Duration,
+) (all []*history.Delivery, _ error) {
+	request := "GET /api/v1" + o.path("/messages") + query
+	for next := request; ; {
+		body, header, err := api.fetch(next, nil, requestTimeout)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for line := range bytes.Lines(body) {
 			var m struct{ Topic, Payload string }
 			if err := json.Unmarshal(line, &m); err != nil {
-				return err
+				return nil, err
 			}
-			o.Content = append(o.Content, newDelivery(m.Topic, []byte(m.Payload), now))
+			all = append(all, newDelivery(m.Topic, []byte(m.Payload), now))
 		}
 		cursor := header.Get("Unio-Cursor")
 		if cursor == "" {
-			return nil
+			return all, nil
 		}
-		query = "&cursor=" + url.QueryEscape(cursor)
+		next = request + "&cursor=" + url.QueryEscape(cursor)
+	}
+}
+
+// deadLetterPage has the fields that a queue and a flow fill, each its own.
+type deadLetterPage struct {
+	Last  uint64
+	Items []struct {
+		ID           uint64
+		Topic        string
+		QueuePayload []byte `json:"payload_base64"`
+		FlowPayload  []byte `json:"base64OriginalPayload"`
 	}
 }
 
 func (o *object) readDeadLetters(api *adminClient, now time.Duration) error {
 	for after := uint64(0); ; {
-		var page struct {
-			Items []struct {
-				ID      uint64
-				Topic   string
-				Payload []byte `json:"payload_base64"`
-			}
-		}
+		var page deadLetterPage
 		path := fmt.Sprint(o.path("/dead-letters"), "&after=", after)
 		if err := api.call(http.MethodGet, path, nil, &page); err != nil || len(page.Items) == 0 {
 			return err
 		}
 		for _, letter := range page.Items {
-			o.Content, after = append(o.Content, newDelivery(letter.Topic, letter.Payload, now)),
-				letter.ID
+			payload := slices.Concat(letter.QueuePayload, letter.FlowPayload)
+			o.DeadLetters = append(o.DeadLetters, newDelivery(letter.Topic, payload, now))
+			after = max(letter.ID, page.Last)
 		}
 	}
 }

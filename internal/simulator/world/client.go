@@ -90,6 +90,8 @@ func (c *client) do(s plan.Step) {
 			c.connect(c.world.nodes[s.Node])
 		case plan.Disconnect:
 			c.goOffline(history.Disconnected)
+		case plan.AskForWill:
+			c.goOffline(history.AskedForWill)
 		case plan.Close:
 			c.goOffline(history.Closed)
 		case plan.FallSilent:
@@ -118,10 +120,13 @@ func (c *client) leave(how history.Ending) {
 	if conn == nil {
 		return
 	}
-	if how == history.Disconnected && !conn.Accepted() {
+	switch {
+	case how != history.Disconnected && how != history.AskedForWill:
+	case !conn.Accepted(), how == history.AskedForWill && c.Version < 5:
 		how = history.Closed
-	}
-	if how == history.Disconnected {
+	case how == history.AskedForWill:
+		conn.send(&mqtt.Disconnect{Reason: mqtt.DisconnectWithWill})
+	default:
 		conn.send(new(mqtt.Disconnect))
 	}
 	conn.flush()
@@ -208,13 +213,18 @@ func (c *client) begin(socket net.Conn, n *node) *connection {
 	if c.ReceiveMaximum > 0 {
 		p.Properties.SetReceiveMaximum(uint16(c.ReceiveMaximum))
 	}
+	if c.Aliases {
+		p.Properties.SetTopicAliasMaximum(maxAliases)
+	}
 	if c.Device {
 		conn.Will = c.newMessage(plan.Step{Topic: c.StatusTopic(), QoS: c.StatusQoS, Retain: true})
 		conn.Will.IsWill = true
 		c.noteSent(conn.Will)
 		p.Will = &mqtt.Will{
-			Topic: conn.Will.Topic, Payload: payloadOf(conn.Will), QoS: c.StatusQoS, Retain: true,
+			Topic: conn.Will.Topic, Payload: []byte(conn.Will.Payload), QoS: c.StatusQoS,
+			Retain: true,
 		}
+		setProperties(&p.Will.Properties, conn.Will)
 		if c.WillDelay > 0 {
 			p.Will.Properties.SetWillDelay(uint32(c.WillDelay))
 		}

@@ -124,8 +124,8 @@ func addBridgeLines(l *lines, setup *plan.Setup) {
 	}
 	for _, line := range setup.Bridge {
 		prefixes := ""
-		if line.RemotePrefix != "" {
-			prefixes = ` "" ` + line.RemotePrefix
+		if line.LocalPrefix+line.RemotePrefix != "" {
+			prefixes = fmt.Sprintf(" %q %q", line.LocalPrefix, line.RemotePrefix)
 		}
 		l.add("topic %s %s %d%s", line.Pattern, line.Direction, line.QoS, prefixes)
 	}

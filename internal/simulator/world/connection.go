@@ -16,6 +16,7 @@ type connection struct {
 	socket  net.Conn
 	version mqtt.Version
 	output  []byte
+	aliases aliases
 
 	timer     *time.Timer // It calls tick.
 	lastSent  time.Duration

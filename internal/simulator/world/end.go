@@ -37,6 +37,9 @@ func (w *world) settle() {
 	w.sleepUntil(w.calmFrom())
 	w.checkWorkers()
 	w.addSweepers()
+	if w.plan.Setup.RollCall {
+		w.callRoll()
+	}
 	var open history.Complaint
 	err := poll(2*time.Second, settlePatience, func() error {
 		open = w.unfinished()
@@ -78,6 +81,31 @@ func (w *world) calmFrom() time.Duration {
 		}
 	}
 	return end
+}
+
+// callRoll publishes on each ordinary topic of each site, at one node after the other. So it shows
+// whether a fault has left a subscription, a route or a feature broken.
+func (w *world) callRoll() {
+	var callers []*client
+	for _, n := range w.nodes {
+		if n.isEnlisted() {
+			c := w.addClient(&plan.Client{
+				ID: fmt.Sprint("caller", n.index), Site: n.site, Version: 5, KeepAlive: 60,
+			})
+			c.do(plan.Step{Do: plan.Connect, Node: n.index})
+			callers = append(callers, c)
+		}
+	}
+	time.Sleep(time.Second)
+	for i, topic := range plan.OrdinaryTopics() {
+		for site := range w.plan.Setup.Sites {
+			here := slices.DeleteFunc(slices.Clone(callers),
+				func(c *client) bool { return c.Site != site })
+			here[i%len(here)].do(plan.Step{Do: plan.Publish, Topic: topic, QoS: 2, Value: i % 3})
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	time.Sleep(plan.WindowLength + quietTime) // The flows with state send their results.
 }
 
 // addSweepers gives each queue a worker that takes all that is left.

@@ -69,7 +69,10 @@ func (o *object) flowDefinition() keys {
 	d, fields := keys{}, "payload, topic"
 	action := keys{"timeout": fmt.Sprint(5+o.edits, "s"), "store_qos0": o.StoreQoS0}
 	if o.Mode != plan.Republish {
-		maps.Copy(action, keys{"connector": "webhook", "path": "/" + o.Name})
+		action["connector"] = o.Name
+	}
+	if o.Batch > 0 {
+		action["batch"] = o.Batch
 	}
 	switch o.Mode {
 	case plan.Republish:
@@ -78,6 +81,8 @@ func (o *object) flowDefinition() keys {
 		action["body"] = "${payload}"
 	case plan.Changes:
 		d["changes"], fields = true, "payload.v AS v, topic"
+	case plan.Throttle:
+		d["throttle"], fields = plan.ThrottlePeriod.String(), "payload.v AS v, topic"
 	case plan.Window:
 		d["window"], fields = plan.WindowLength.String(), "payload.v AS v"
 	case plan.Silence:
@@ -102,9 +107,12 @@ func (w *world) flowFile(site int) ([]byte, error) {
 	if w.emptyFlowFiles[site] > 0 {
 		return nil, nil
 	}
-	url := fmt.Sprintf("http://%s/", addressOf(webhookAddresses, 0))
-	file := map[string]keys{"connector": {"webhook": keys{"type": "http", "url": url}}}
+	file := map[string]keys{"connector": {}}
 	for _, o := range w.objects {
+		if o.Kind == plan.Flow && o.Mode != plan.Republish {
+			url := fmt.Sprintf("http://%s/%s", addressOf(webhookAddresses, 0), o.Name)
+			file["connector"][o.Name] = keys{"type": "http", "url": url}
+		}
 		if !o.InFile || o.Site != site || !o.isWanted() {
 			continue
 		}

@@ -95,6 +95,9 @@ func (w *world) overdue() []*history.Probe {
 func (w *world) probe(p *history.Probe) {
 	problems, err := w.nodes[p.Connection.Node].api.problems()
 	p.Healthy = err == nil && len(problems) == 0
+	if w.now() > p.At+time.Second {
+		time.Sleep(time.Second) // The node has stood still, and now answers all that has waited.
+	}
 	c, stillWaits := w.clients[p.Connection.Client.ID], false
 	c.with(func() {
 		_, since := c.waiting()

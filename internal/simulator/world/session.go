@@ -1,7 +1,6 @@
 package world
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
 	"github.com/uniomq/unio/mqtt"
-	"github.com/uniomq/unio/topic"
 )
 
 // session is the client's side of the protocol's state.
@@ -19,6 +17,7 @@ type session struct {
 	// lastPacketID goes on in a new session, so that no id of an old one can be mistaken.
 	lastPacketID uint16
 	lastNumber   int
+	bookmark     string // It is the offset of the last message from a stream.
 
 	unsent   []*history.Message // They wait for room in the broker's Receive Maximum.
 	inFlight []*flight
@@ -60,44 +59,10 @@ func (c *client) want(s plan.Step) {
 	c.filters[i].Step, c.filters[i].confirmed = s, false
 }
 
-func (c *client) newMessage(s plan.Step) *history.Message {
-	c.lastNumber++
-	return &history.Message{
-		ID: fmt.Sprint(c.ID, ".", c.lastNumber), Number: c.lastNumber, Topic: s.Topic, QoS: s.QoS,
-		Retain: s.Retain, Clears: s.Do == plan.Clear, Poison: s.Poison, Value: s.Value,
-		Delay: time.Duration(s.Delay) * time.Second, Expiry: time.Duration(s.Expiry) * time.Second,
-		Answered: history.Never,
-	}
-}
-
 // publish sends a message as soon as there is room. A client without a connection skips it.
 func (c *client) publish(s plan.Step) {
 	if c.isConnected() {
 		c.unsent = append(c.unsent, c.newMessage(s))
-	}
-}
-
-// The payload of a message is JSON, which a shadow accepts as an update.
-const (
-	idKey  = `"id":"`
-	poison = `"poison":true`
-)
-
-func payloadOf(m *history.Message) []byte {
-	switch {
-	case m.Clears:
-		return nil
-	case topic.Match(plan.ShadowRequests, m.Topic):
-		return fmt.Appendf(nil, `{"state":{"reported":{%s%s"}}}`, idKey, m.ID)
-	}
-	return fmt.Appendf(nil, `{%s%s","v":%d,"poison":%t}`, idKey, m.ID, m.Value, m.Poison)
-}
-
-func newDelivery(topic string, payload []byte, at time.Duration) *history.Delivery {
-	_, rest, _ := bytes.Cut(payload, []byte(idKey))
-	id, _, _ := bytes.Cut(rest, []byte(`"`))
-	return &history.Delivery{
-		ID: string(id), Topic: topic, Payload: string(payload), At: at, Acked: history.Never,
 	}
 }
 
@@ -113,15 +78,14 @@ func (c *client) noteSent(m *history.Message) {
 func (c *client) sendMessage(m *history.Message, packetID uint16) {
 	c.noteSent(m)
 	p := &mqtt.Publish{
-		Topic: []byte(m.Topic), Payload: payloadOf(m), QoS: m.QoS, Retain: m.Retain,
+		Topic: []byte(m.Topic), Payload: []byte(m.Payload), QoS: m.QoS, Retain: m.Retain,
 		PacketID: packetID, Dup: m.Sends > 1,
 	}
 	if m.Delay > 0 {
 		p.Topic = fmt.Appendf(nil, "$delayed/%d/%s", m.Delay/time.Second, m.Topic)
 	}
-	if m.Expiry > 0 {
-		p.Properties.SetMessageExpiry(uint32(m.Expiry / time.Second))
-	}
+	setProperties(&p.Properties, m)
+	c.conn.aliases.shorten(p)
 	c.conn.send(p)
 }
 
@@ -151,6 +115,7 @@ func (c *client) sendRequest(f *filter) {
 	f.packetID = c.nextPacketID()
 	f.request = &history.Request{
 		Unsubscribe: f.Do == plan.Unsubscribe, Filter: f.Topic, Offset: f.Offset, QoS: f.QoS,
+		NoLocal: f.NoLocal, RetainHandling: f.RetainHandling,
 		Sent: c.world.now(), Answered: history.Never,
 	}
 	c.conn.Requests = append(c.conn.Requests, f.request)
@@ -158,17 +123,26 @@ func (c *client) sendRequest(f *filter) {
 		c.conn.send(&mqtt.Unsubscribe{PacketID: f.packetID, Filters: []string{f.Topic}})
 		return
 	}
+	c.conn.send(c.newSubscribe(f))
+}
+
+func (c *client) newSubscribe(f *filter) *mqtt.Subscribe {
+	const noLocalBit, retainHandlingShift = 1 << 2, 4
+	options := mqtt.SubscribeOptions(f.QoS | f.RetainHandling<<retainHandlingShift)
+	if f.NoLocal {
+		options |= noLocalBit
+	}
 	p := &mqtt.Subscribe{
-		PacketID: f.packetID,
-		Subscriptions: []mqtt.Subscription{{
-			Filter:  f.Topic,
-			Options: mqtt.SubscribeOptions(f.QoS),
-		}},
+		PacketID: f.packetID, Subscriptions: []mqtt.Subscription{{Filter: f.Topic, Options: options}},
 	}
-	if f.Offset != "" {
-		p.Properties.AddUser("stream-offset", f.Offset)
+	if offset := cmp.Or(c.bookmark, f.Offset); offset != "" {
+		p.Properties.AddUser("stream-offset", offset)
 	}
-	c.conn.send(p)
+	if c.Labels {
+		f.request.SubscriptionID = uint32(1 + hash(f.Topic)%1000)
+		p.Properties.AddSubscriptionID(f.request.SubscriptionID)
+	}
+	return p
 }
 
 // handle handles a packet from the current connection.
@@ -209,6 +183,9 @@ func (c *client) handleConnack(p *mqtt.Connack) {
 	}
 	c.exists, c.cleanStart, c.failingSince = conn.Persistent, false, history.Never
 	conn.sendQuota = min(cmp.Or(int(p.Properties.ReceiveMaximum), maxInFlight), maxInFlight)
+	if c.Aliases {
+		conn.aliases.allowed = min(int(p.Properties.TopicAliasMaximum), maxAliases)
+	}
 	c.resend()
 	for _, f := range c.filters {
 		f.request = nil
@@ -250,7 +227,8 @@ func (c *client) handleAnswer(packetID uint16, code mqtt.ReasonCode) {
 	}
 	f, now := c.filters[i], c.world.now()
 	f.request.Answered, f.request.Code = now, code
-	f.confirmed = !code.Failed() && f.request.Unsubscribe == (f.Do == plan.Unsubscribe)
+	isCurrent := f.request.Unsubscribe == (f.Do == plan.Unsubscribe) && f.request.QoS == f.QoS
+	f.confirmed = !code.Failed() && isCurrent
 	if !f.request.Unsubscribe && c.Space != plan.NoisyTenant {
 		c.world.noteAnswer(c.conn.Connection, f.request)
 	}
@@ -283,50 +261,4 @@ func (c *client) handleAck(p *mqtt.Ack) {
 		return
 	}
 	c.inFlight = slices.Delete(c.inFlight, i, i+1)
-}
-
-func (c *client) handlePublish(p *mqtt.Publish) {
-	conn, now := c.conn, c.world.now()
-	d := newDelivery(string(p.Topic), p.Payload, now)
-	d.Connection, d.QoS, d.Retain, d.Dup = conn.Connection, p.QoS, p.Retain, p.Dup
-	if p.QoS < 2 || !slices.Contains(c.received, p.PacketID) {
-		conn.Deliveries, c.lastDelivery = append(conn.Deliveries, d), now
-		if p.QoS == 2 {
-			c.received = append(c.received, p.PacketID)
-		}
-	}
-	if p.QoS > 0 {
-		conn.unacked++
-	}
-	if c.ReceiveMaximum > 0 && conn.unacked > c.ReceiveMaximum {
-		c.complain("Receive Maximum exceeded", fmt.Sprint(conn.unacked, " messages are in flight"))
-	}
-	switch {
-	case c.Glances:
-		d.Acked = now
-		c.goOffline(history.Disconnected)
-	case c.Crashes && bytes.Contains(p.Payload, []byte(poison)):
-		c.reconnect(history.Crashed)
-	case p.QoS == 0:
-		d.Acked = now
-	case c.AckDelay == 0:
-		conn.acknowledge(d, p.PacketID)
-	default:
-		conn.busyUntil = max(conn.busyUntil, now) + time.Duration(c.AckDelay)
-		packetID := p.PacketID
-		c.after(conn.busyUntil-now, func() { conn.acknowledge(d, packetID) })
-	}
-}
-
-func (conn *connection) acknowledge(d *history.Delivery, packetID uint16) {
-	if conn != conn.client.conn {
-		return
-	}
-	d.Acked = conn.client.world.now()
-	if d.QoS == 2 {
-		conn.send(&mqtt.Ack{Kind: mqtt.PUBREC, PacketID: packetID})
-		return
-	}
-	conn.unacked--
-	conn.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: packetID})
 }

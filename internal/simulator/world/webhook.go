@@ -1,13 +1,16 @@
 package world
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"io"
 	"net/http"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/process"
 )
@@ -44,20 +47,35 @@ func (h *webhook) fail(hangs bool, length time.Duration) {
 	*until = max(*until, process.Now()+length)
 }
 
-// ServeHTTP keeps a result only if it answers with success.
+// ServeHTTP keeps a result only if it answers with success. It rejects a request with poison, and
+// drops one whose sender has not waited for the answer.
 func (h *webhook) ServeHTTP(res http.ResponseWriter, req *http.Request) {
 	body, err := io.ReadAll(req.Body)
+	clock.Sleep(req.Context(), time.Duration(h.world.plan.Setup.WebhookTime))
 	h.mu.Lock()
 	hangsUntil, fails := h.hangsUntil, process.Now() < max(h.refusesUntil, h.hangsUntil)
 	h.mu.Unlock()
-	if err != nil || fails {
+	switch {
+	case err != nil || fails || req.Context().Err() != nil:
 		process.SleepUntil(hangsUntil)
 		res.WriteHeader(http.StatusServiceUnavailable)
-		return
+	case bytes.Contains(body, []byte(poison)):
+		res.WriteHeader(http.StatusBadRequest)
+	default:
+		h.keep(req, body)
 	}
-	d := newDelivery(req.Header.Get("Idempotency-Key"), body, h.world.now())
+}
+
+func (h *webhook) keep(req *http.Request, body []byte) {
+	var results []json.RawMessage
+	if json.Unmarshal(body, &results) != nil {
+		results = []json.RawMessage{body} // It is no batch.
+	}
+	now := h.world.now()
 	h.world.record(func(*history.History) {
 		o := h.world.objects[strings.TrimPrefix(req.URL.Path, "/")]
-		o.Content = append(o.Content, d)
+		for _, result := range results {
+			o.Content = append(o.Content, newDelivery(req.Header.Get("Idempotency-Key"), result, now))
+		}
 	})
 }

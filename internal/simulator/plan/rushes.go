@@ -1,0 +1,124 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// drawRushes makes many clients do the same thing at once, mostly as a fault begins or ends.
+func (g *generator) drawRushes() {
+	for n, moment := range append(g.moments, g.between(3*time.Second, g.length())) {
+		rush := func(oneIn int, step func(c *Client) Step) {
+			if !g.oneIn(oneIn) {
+				return
+			}
+			at := moment + g.between(-300*time.Millisecond, 700*time.Millisecond)
+			spread := oneOf(g, 0, 600*time.Millisecond, 600*time.Millisecond, 3*time.Second)
+			for _, c := range g.Clients {
+				if !g.oneIn(3) {
+					continue
+				}
+				s := step(&c)
+				if s.Delay > 0 { // Devices send their reminders one by one, for the same moment.
+					g.add(at-time.Duration(s.Delay)*time.Second, s)
+				} else {
+					g.add(at+g.between(0, spread), s)
+				}
+			}
+		}
+		rush(4, func(c *Client) Step {
+			return Step{
+				Do: oneOf(g, Connect, TakeOver, TakeOver), Client: c.ID,
+				Node: g.nodeOf(c.Site),
+			}
+		})
+		rush(2, func(c *Client) Step {
+			s := g.message(c, "r", 1+byte(g.IntN(2)))
+			s.Topic = fmt.Sprintf("r/%d-%d", n, g.IntN(topicsPerFamily)) // Nobody changes it later.
+			return s
+		})
+		if !g.oneIn(3) {
+			g.drawCrossfire(moment)
+		}
+		if g.Setup.Delayed {
+			rush(10, func(c *Client) Step {
+				s := g.message(c, "a", 1)
+				s.Delay = 2 + g.IntN(10)
+				return s
+			})
+		}
+	}
+}
+
+// drawCrossfire makes some clients publish so densely around a moment that a fault finds exchanges
+// in each of their stages.
+func (g *generator) drawCrossfire(moment time.Duration) {
+	const publishers, messages = 4, 10
+	for range publishers {
+		c, qos := oneOf(g, g.Clients...), oneOf[byte](g, 1, 2, 2)
+		spread := oneOf(g, 20*time.Millisecond, 20*time.Millisecond, time.Second, 3*time.Second)
+		for range messages {
+			g.add(moment+g.between(-spread/2, spread), g.message(&c, g.family(), qos))
+		}
+	}
+}
+
+// drawLastWords makes some clients send one kind of request just before each crash. Any later sync
+// would also store what the server has acknowledged too early.
+func (g *generator) drawLastWords() {
+	const speakers = 6
+	crashes := []Action{Kill, KillAll, PowerCut, Blackout}
+	roundTrip := 4*time.Duration(g.Setup.Latency) + 4*time.Duration(g.Setup.SyncTime)
+	for _, crash := range slices.Clone(g.Steps) {
+		if !slices.Contains(crashes, crash.Do) {
+			continue
+		}
+		say := oneOf(g, g.changeSubscription, g.changeRetained, g.changeSession, g.addMessage)
+		for range speakers {
+			c := oneOf(g, g.Clients...)
+			say(&c, time.Duration(crash.At)-g.between(0, oneOf(g, 2*roundTrip, time.Second)))
+		}
+	}
+}
+
+// changeSubscription makes a client end one of its subscriptions at a time, or renew it then.
+func (g *generator) changeSubscription(c *Client, at time.Duration) {
+	if len(g.filters[c.ID]) == 0 {
+		return
+	}
+	s := oneOf(g, g.filters[c.ID]...)
+	end := Step{Do: Unsubscribe, Client: c.ID, Topic: s.Topic}
+	if g.oneIn(3) {
+		g.add(at, end)
+		return
+	}
+	g.add(at-2*time.Second, end)
+	g.add(at, s)
+}
+
+// changeRetained makes a client replace or clear a retained message of its own at a time.
+func (g *generator) changeRetained(c *Client, at time.Duration) {
+	s := g.message(c, "r", oneOf[byte](g, 1, 2))
+	s.Topic = "r/" + c.ID
+	g.add(at-2*time.Second, s)
+	s.Do = oneOf(g, Publish, Clear)
+	g.add(at, s)
+}
+
+// changeSession makes a client come or go at a time.
+func (g *generator) changeSession(c *Client, at time.Duration) {
+	action := oneOf(g, Connect, Disconnect, Close)
+	if c.mayStartClean() && g.oneIn(2) {
+		action = StartClean
+	}
+	g.add(at, Step{Do: action, Client: c.ID, Node: g.nodeOf(c.Site)})
+}
+
+func (g *generator) addMessage(c *Client, at time.Duration) {
+	s := g.message(c, g.family(), oneOf[byte](g, 1, 2))
+	if g.Setup.Delayed && g.oneIn(4) {
+		s.Delay = 1 + g.IntN(5)
+	}
+	g.add(at, s)
+}
