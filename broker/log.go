@@ -25,6 +25,9 @@ type LogOptions struct {
 	// Filters replace those that the log has from an earlier time. The log gets one copy of each
 	// message that any of them matches, at each QoS. It gets them also while it is closed.
 	Filters []string
+	// OfTenant makes the filters below [TenantRoot] match as they do for the tenant's clients. So a
+	// wildcard at their start does not match the tenant's topics that begin with $.
+	OfTenant bool
 	// With several Partitions, the log gets only topics whose [PartitionOf] is Partition.
 	Partition, Partitions int
 	// DropOnFullStore makes the log miss a message for which the store has no room, as a counted
@@ -54,7 +57,7 @@ func (o LogOptions) Mailbox() MailboxOptions {
 	}
 	for _, filter := range o.Filters {
 		m.Filters = append(m.Filters,
-			store.Subscription{Filter: filter, Options: 1, ID: uint32(routeOf(o))})
+			store.Subscription{Filter: filter, Options: 1, ID: uint32(routeOf(o, filter))})
 	}
 	if o.Match != nil {
 		m.Match = func(msg *store.Message, _ *Memo) bool { return o.Match(msg) }

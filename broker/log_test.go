@@ -164,6 +164,30 @@ func TestClosedPartitionsDivideTheTopics(t *testing.T) {
 	}
 }
 
+func TestAClosedLogOfATenantGetsWhatTheTenantsFiltersMatch(t *testing.T) {
+	t.Parallel()
+	b, _ := serve(t, broker.Options{})
+	open := func(ofTenant bool) *broker.Log {
+		return openLog(t, b, broker.LogOptions{
+			ID: fmt.Sprint(ofTenant), Filters: []string{"$tenant/t/#", "$tenant/t/$aws/b"},
+			OfTenant: ofTenant,
+		})
+	}
+	open(true).Close(false)
+	open(false).Close(false)
+	const all = "$tenant/t/a $tenant/t/$aws/a $tenant/t/$aws/b"
+	for name := range strings.FieldsSeq(all) {
+		if err := b.Publish(&store.Message{Topic: name}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for ofTenant, want := range map[bool]string{true: "$tenant/t/a $tenant/t/$aws/b", false: all} {
+		if got := topicsInLog(t, open(ofTenant)); got != want {
+			t.Errorf("with OfTenant %t the log has %q, want %q", ofTenant, got, want)
+		}
+	}
+}
+
 // publishTo publishes a message at QoS 1, and returns the reason code of its acknowledgement.
 func publishTo(c *client, topic string) mqtt.ReasonCode {
 	c.send(&mqtt.Publish{Topic: []byte(topic), QoS: 1, PacketID: 1})

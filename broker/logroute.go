@@ -10,22 +10,36 @@ import (
 
 // logRoute has those options of a Log that routing needs while the log is closed, too: at a start,
 // and during a failover. It is stored as the identifier of the log's subscriptions, so it is a
-// format: bits 0 to 3 have the partition, bits 4 to 7 the highest partition, and bit 8 is
-// DropOnFullStore.
+// format: bits 0 to 3 have the partition, bits 4 to 7 the highest partition, bit 8 is
+// DropOnFullStore, and bit 9 is hidesDollar. A release that does not know a bit ignores it.
 type logRoute uint32
 
-const dropsOnFullStore logRoute = 1 << 8
+const (
+	dropsOnFullStore logRoute = 1 << 8
+	// hidesDollar is set for a filter of a tenant that does not begin with $ for that tenant.
+	hidesDollar logRoute = 1 << 9
+)
 
-func routeOf(o LogOptions) logRoute {
+func routeOf(o LogOptions, filter string) logRoute {
 	r := logRoute(o.Partition | (max(o.Partitions, 1)-1)<<4)
 	if o.DropOnFullStore {
 		r |= dropsOnFullStore
 	}
+	tenant, rest := SplitTenant(filter)
+	if o.OfTenant && tenant != "" && !strings.HasPrefix(rest, "$") {
+		r |= hidesDollar
+	}
 	return r
 }
 
-// has reports whether a topic name belongs to the log's partition.
+// has reports whether the log takes a topic name that the filter of the subscription matches.
 func (r logRoute) has(name []byte) bool {
+	if r&hidesDollar != 0 {
+		tenant, rest := SplitTenant(name)
+		if len(tenant) == 0 || len(rest) == 0 || rest[0] == '$' {
+			return false
+		}
+	}
 	partition, partitions := int(r&15), int(r>>4&15)+1
 	return PartitionOf(name, partitions) == partition
 }

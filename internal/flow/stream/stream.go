@@ -134,7 +134,7 @@ func (s *Streams) specOf(st *catalog.Stream, number int) logset.Spec {
 	limits := limitsOf(st, s.Catalog.MemoryLimit())
 	return logset.Spec{
 		Options: broker.LogOptions{
-			ID: st.Logs[number], Filters: st.Filters, Match: st.Match(),
+			ID: st.Logs[number], Filters: st.Filters, OfTenant: st.Tenant != "",
 			Partition: number, Partitions: len(st.Logs),
 			DropOnFullStore: st.Definition.StoreFull == flowfile.Drop,
 			MaxMessageSize:  limits.bytes / 2, // A larger one would displace all others.

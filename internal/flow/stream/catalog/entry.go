@@ -86,14 +86,6 @@ func (e *Entry) Takes(name string) bool {
 	})
 }
 
-// Match returns broker.LogOptions.Match for the logs of the definition.
-func (e *Entry) Match() func(*store.Message) bool {
-	if e.Mount == "" {
-		return nil
-	}
-	return func(m *store.Message) bool { return e.Takes(m.Topic) }
-}
-
 func (e *Entry) compare(other *Entry) int {
 	return cmp.Or(strings.Compare(e.Tenant, other.Tenant), strings.Compare(e.Name, other.Name))
 }

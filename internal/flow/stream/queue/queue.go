@@ -17,7 +17,6 @@ import (
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/internal/part"
-	"github.com/uniomq/unio/store"
 )
 
 // Queues is the part of a server that runs the queues of a catalog.
@@ -99,11 +98,8 @@ func (s *Queues) update() {
 
 func (s *Queues) messageLog(q *catalog.Queue, n *counts) logset.Spec {
 	o := broker.LogOptions{
-		ID: q.Log, Filters: []string{q.Filters[0], retryTopic(q)},
+		ID: q.Log, Filters: []string{q.Filters[0], retryTopic(q)}, OfTenant: q.Tenant != "",
 		MaxMessages: q.Definition.MaxMessages, MaxBytes: q.MaxBytes,
-	}
-	if takes := q.Match(); takes != nil {
-		o.Match = func(m *store.Message) bool { return takes(m) || isLetter(m) }
 	}
 	return logset.Spec{
 		Options: o, Version: fmt.Sprintf("%+v", q.Definition), Shared: !q.InFile(),
