@@ -58,6 +58,14 @@ var knownInClusters = []predicate{
 			old.Connection == v.other.message.Connection &&
 			!m.calm(v.site, old.Sent, old.Connection.Left)
 	}},
+	// A node that has just started holds a message until it knows all shards. But it has then
+	// already decided that no shared subscription wants the message.
+	{"new-node-misses-groups", rules(lost), func(m *model, v *violation) bool {
+		p := v.publication
+		wasHeld := p.route == direct && p.message.Answered > p.earliest+moment
+		return v.group != nil && m.setup.IsCluster(v.site) && wasHeld &&
+			m.had(p.earliest, p.earliest, processEnds...)
+	}},
 	// A copy of a node's disk takes the node's place. The others look for the node at the address
 	// of the copy from then on, and the node itself may never start again.
 	{

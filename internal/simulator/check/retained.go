@@ -18,7 +18,7 @@ func (m *model) checkRetained() {
 				!m.calm(s.client.Site, sub.requested, sub.granted+2*moment) {
 				continue
 			}
-			read := make(map[string]bool)
+			read, lastRead := make(map[string]bool), sub.granted
 			for _, d := range s.deliveries {
 				if s.subscriptionOf(d) != sub {
 					continue
@@ -26,9 +26,10 @@ func (m *model) checkRetained() {
 				read[s.client.Space.Prefix()+d.Topic] = true
 				if d.Retain {
 					m.checkRead(sub, d)
+					lastRead = d.At
 				}
 			}
-			hadTime := min(m.aliveUntil(conn), sub.ending) > sub.granted+2*moment &&
+			hadTime := min(m.aliveUntil(conn), sub.ending) > lastRead+2*moment &&
 				s.client.AckDelay == 0 && !sub.request.NoLocal &&
 				sub.request.RetainHandling != noRetained && sub == s.firstWith(sub.filter)
 			for _, at := range m.places {
