@@ -639,7 +639,9 @@ func (p *Part) membersChanged(all []replica.Member) {
 	for i, m := range all {
 		peers[i] = mesh.Peer{ID: m.ID, Address: m.Address}
 	}
-	p.members.Store(&all)
+	if before := p.members.Swap(&all); before != nil && hasNew(all, *before) {
+		p.node.MemberAdded()
+	}
 	p.mesh.SetLevel(p.Level())
 	p.mesh.SetPeers(peers)
 	p.node.SetLevel(p.Level())

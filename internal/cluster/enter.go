@@ -263,6 +263,11 @@ func (p *Part) replace(old *replica.Member, m replica.Member) error {
 	return err
 }
 
+// hasNew reports whether a list has a member that an earlier one lacks.
+func hasNew(all, before []replica.Member) bool {
+	return slices.ContainsFunc(all, func(m replica.Member) bool { return !has(before, m.ID) })
+}
+
 func has(all []replica.Member, id uint64) bool {
 	return slices.ContainsFunc(all, func(m replica.Member) bool { return m.ID == id })
 }

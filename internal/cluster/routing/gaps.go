@@ -52,6 +52,16 @@ func (n *Node) Gaps() (clients, shared int64) {
 	return n.gaps.disconnected.Load(), shared
 }
 
+// MemberAdded must be called before a link to a new member comes up. This node may learn of the
+// member late, and has then acknowledged messages without it.
+func (n *Node) MemberAdded() {
+	select {
+	case <-n.Ready():
+		n.gaps.do(func() { n.gaps.lastOmission = time.Now() })
+	default: // It has served no client yet.
+	}
+}
+
 // noteOmission notes that a message has left out a node. It takes the lock of gaps itself.
 func (g *gaps) noteOmission() { g.nested(func() { g.lastOmission = time.Now() }) }
 
