@@ -96,7 +96,7 @@ func (m *model) checkClosed(v violation) {
 	}
 	keepAlive := time.Duration(c.KeepAlive) * time.Second
 	due := min(successorAnswered(conn), conn.Left+keepAlive*3/2+moment) + 2*moment
-	if due < conn.Ended && m.calmFor(c, conn.Sent, due) {
+	if due < conn.Ended && m.aliveUntil(conn) == conn.Left && m.calmFor(c, conn.Left, due) {
 		v.rule, v.at = notClosed, due
 		m.report(v, "an old connection of %s is still open", c.ID)
 	}

@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"time"
 
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
@@ -130,6 +131,20 @@ var exceptions = []predicate{
 		return slices.ContainsFunc(conn.Client.Messages, func(message *history.Message) bool {
 			return message.Sent <= conn.Left && message.Answered > conn.Sent &&
 				m.mayBeRefusedSilently(message)
+		})
+	}},
+	// queues.md: the other nodes learn late that a queue has room again.
+	{"queue-was-full", rules(falseRefusal), func(m *model, v *violation) bool {
+		earlier := *v.publication
+		earlier.earliest -= 2500 * time.Millisecond
+		return m.setup.IsCluster(v.site) && m.hasTrueCause(&earlier)
+	}},
+	// cluster.md: a node that is lost or stalled can be removed.
+	{"stalled-node-removed", rules(history.WrongOperation), func(m *model, v *violation) bool {
+		outages := slices.Concat(standstills, fullDisks, []plan.Action{plan.Isolate})
+		return slices.ContainsFunc(m.Disturbances, func(d *history.Disturbance) bool {
+			return d.Node == v.complaint.Node && slices.Contains(outages, d.Do) &&
+				d.Do != plan.SlowHook && d.Overlaps(v.at-while, v.at)
 		})
 	}},
 	// flows-state.md: the effect of a message at QoS 0 is stored within a second. flows.md: without

@@ -26,7 +26,13 @@ var knownInClusters = []predicate{
 		return v.meets(func(o *history.Object, p *publication) bool {
 			mayLag := o.InFile || o.Kind != plan.Flow && m.setup.IsCluster(o.Site) ||
 				!m.calm(o.Site, o.Requested, o.Created)
-			return mayLag && p.earliest < m.calmAfter(o.Site, o.Created+moment)
+			created := o.Created
+			for _, absence := range o.Absences {
+				if absence.To <= p.earliest {
+					created = max(created, absence.To)
+				}
+			}
+			return mayLag && p.earliest < m.calmAfter(o.Site, created+moment)
 		})
 	}},
 	// A retained message that a new owner finds in its publisher's session replaces a newer one.
@@ -65,6 +71,21 @@ var knownInClusters = []predicate{
 		wasHeld := p.route == direct && p.message.Answered > p.earliest+moment
 		return v.group != nil && m.setup.IsCluster(v.site) && wasHeld &&
 			m.had(p.earliest, p.earliest, processEnds...)
+	}},
+	// No Local holds back a client's own delayed message if another node publishes that.
+	{"no-local-holds-delayed", rules(lost), func(m *model, v *violation) bool {
+		sub, p := v.subscription, v.publication
+		return sub != nil && sub.request.NoLocal && m.setup.IsCluster(v.site) &&
+			p.route == byDelay && p.publisher() == sub.session.client
+	}},
+	// Each SUBACK waits for a slow node, and the status does not name that node.
+	{"slow-node-is-healthy", rules(greenWhileBroken), func(m *model, v *violation) bool {
+		return m.setup.IsCluster(v.site) && m.lasted(v.since, v.at, slowLinks...)
+	}},
+	// A node takes another one for lost, and removes it, if only its own link to that one is bad.
+	{"slow-node-is-removed", rules(history.WrongOperation), func(m *model, v *violation) bool {
+		from := v.at - while
+		return m.lasted(from, v.at, slowLinks...) || m.lasted(from, v.at, plan.CutLink, plan.CutOneWay)
 	}},
 	// A copy of a node's disk takes the node's place. The others look for the node at the address
 	// of the copy from then on, and the node itself may never start again.

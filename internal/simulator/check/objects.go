@@ -142,7 +142,7 @@ func (m *model) hasCrossed(o *history.Object, p *publication) bool {
 		return false
 	}
 	job, isWatched := *p, false
-	job.site, job.latest = 0, never
+	job.place, job.latest = place{0, m.localTopic(p.topic)}, never
 	for _, s := range m.sessions {
 		for _, sub := range s.subscriptions {
 			if s.client.Site == 0 && s.got(&job) != nil {

@@ -125,7 +125,7 @@ func (f *fanOut) addMessage(message *history.Message) {
 	p := &publication{
 		message: message, place: place{c.Site, c.Space.Prefix() + message.Topic}, qos: message.QoS,
 		retain: message.Retain, earliest: message.Sent, latest: never, until: never,
-		repeatable: message.QoS == 1 && message.Sends > 1,
+		repeatable: message.Sends > 1 && (message.QoS == 1 || f.mayOutliveSession(message)),
 	}
 	switch {
 	case message.IsWill:
@@ -161,6 +161,19 @@ func (f *fanOut) addMessage(message *history.Message) {
 	default:
 		f.add(p)
 	}
+}
+
+// mayOutliveSession reports whether a client may have sent a message again into a new session. It
+// does not know of one that a CONNECT without an answer has begun.
+func (f *fanOut) mayOutliveSession(message *history.Message) bool {
+	first := message.Connection
+	next := following(first)
+	for next != nil && next.Accepted() {
+		next = following(next)
+	}
+	return next != nil && next.Sent < message.LastSent && first.Client.Expiry > 0 &&
+		(f.hasWrongClock(message.LastSent) ||
+			message.LastSent-message.Sent > time.Duration(first.Client.Expiry)*time.Second-moment)
 }
 
 // following returns the client's next connection, or nil.
@@ -243,7 +256,7 @@ func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
 	if name, isQueue := strings.CutPrefix(line.Pattern, "$queue/"); isQueue {
 		i := slices.IndexFunc(f.Objects, func(o *history.Object) bool { return o.Name == name })
 		if i >= 0 && mayTake(f.Objects[i], p) && p.came(byBridge) == nil {
-			job := f.derive(p, byBridge, 0, p.topic)
+			job := f.derive(p, byBridge, 0, f.localTopic(p.topic))
 			// Another worker may get it.
 			job.qos, job.certain, job.repeatable = line.QoS, false, true
 			f.add(job)
@@ -274,6 +287,17 @@ func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
 	if !returns || mayReconnect {
 		f.add(crossed)
 	}
+}
+
+// localTopic returns what the lines of the bridge make of a remote topic.
+func (f *fanOut) localTopic(name string) string {
+	for _, line := range f.setup.Bridge {
+		rest, hasPrefix := strings.CutPrefix(name, line.RemotePrefix)
+		if line.Direction != "out" && hasPrefix && topic.Match(line.Pattern, rest) {
+			return line.LocalPrefix + rest
+		}
+	}
+	return name
 }
 
 // bridgeIsCalm reports whether the bridge must have been connected and without a backlog. A full

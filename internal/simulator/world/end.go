@@ -84,7 +84,7 @@ func (w *world) calmFrom() time.Duration {
 }
 
 // callRoll publishes on each ordinary topic of each site, at one node after the other. So it shows
-// whether a fault has left a subscription, a route or a feature broken.
+// whether a fault has left a subscription, a route, a feature or a takeover broken.
 func (w *world) callRoll() {
 	var callers []*client
 	for _, n := range w.nodes {
@@ -105,7 +105,21 @@ func (w *world) callRoll() {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
+	w.takeOverSome()
 	time.Sleep(plan.WindowLength + quietTime) // The flows with state send their results.
+}
+
+// takeOverSome makes each fourth client connect again, and leave its old socket open.
+func (w *world) takeOverSome() {
+	for i := 0; i < len(w.plan.Clients); i += 4 {
+		c := w.clients[w.plan.Clients[i].ID]
+		c.with(func() {
+			if c.isConnected() {
+				c.leave(history.Abandoned)
+				c.connect(nil)
+			}
+		})
+	}
 }
 
 // addSweepers gives each queue a worker that takes all that is left.
