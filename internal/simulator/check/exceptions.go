@@ -70,7 +70,7 @@ var exceptions = []predicate{
 			(p.message.Sends > 1 || p.route != direct || p.message.IsWill) &&
 			m.had(v.earlier.At, v.at, processEnds...)
 	}},
-	// concepts.md: a feature does the same after a failover, when the subscriber is still connected.
+	// concepts.md: a feature does the same after a failover, while the subscriber stays connected.
 	{"published-again-after-failover", rules(duplicate), func(m *model, v *violation) bool {
 		first := v.earlier
 		return isUnstored(first) && v.publication.route != direct && m.setup.IsCluster(v.site) &&

@@ -84,8 +84,8 @@ var knownInClusters = []predicate{
 	}},
 	// A node takes another one for lost, and removes it, if only its own link to that one is bad.
 	{"slow-node-is-removed", rules(history.WrongOperation), func(m *model, v *violation) bool {
-		from := v.at - while
-		return m.lasted(from, v.at, slowLinks...) || m.lasted(from, v.at, plan.CutLink, plan.CutOneWay)
+		badLinks := slices.Concat(slowLinks, []plan.Action{plan.CutLink, plan.CutOneWay})
+		return m.lasted(v.at-while, v.at, badLinks...)
 	}},
 	// A copy of a node's disk takes the node's place. The others look for the node at the address
 	// of the copy from then on, and the node itself may never start again.

@@ -20,8 +20,9 @@ type model struct {
 	*audience
 	violations []*violation
 	counts     map[string]int
-	spent      map[counter]float64                                 // It has the drops that have excused a violation so far.
-	done       map[*history.Object]map[arrival][]*history.Delivery // It is a cache: see jobsDone.
+	spent      map[counter]float64 // It has the drops that have excused a violation so far.
+
+	done map[*history.Object]map[arrival][]*history.Delivery // It is a cache: see jobsDone.
 }
 
 func newModel(h *history.History) *model {

@@ -44,7 +44,7 @@ func (m *model) hasTrueCause(p *publication) bool {
 		slices.ContainsFunc(m.Objects, isOwnAndFull)
 }
 
-// mayBeFull reports whether a queue may have had as many messages as it holds when another one came.
+// mayBeFull reports whether a queue may have been at its limit when a message came.
 func (m *model) mayBeFull(o *history.Object, p *publication) bool {
 	room := o.MaxMessages
 	for _, other := range m.matching(o.Site, o.Space, o.Filter) {

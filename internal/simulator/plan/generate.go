@@ -25,8 +25,8 @@ type generator struct {
 
 	spaces     []Space
 	withShared bool
-	// beat is the period on which clients send their ordinary messages. Messages of the same instant
-	// race with each other, and share their syncs.
+	// beat is the period on which clients send their ordinary messages. Those of one instant race
+	// with each other, and share their syncs.
 	beat time.Duration
 	// filters has the steps, without a time, by which each client subscribes to ordinary topics.
 	filters map[string][]Step

@@ -26,8 +26,8 @@ func (c *client) newMessage(s plan.Step) *history.Message {
 	m := &history.Message{
 		ID: fmt.Sprint(c.ID, ".", c.lastNumber), Number: c.lastNumber, Topic: s.Topic, QoS: s.QoS,
 		Retain: s.Retain, Clears: s.Do == plan.Clear, Poison: s.Poison, Value: s.Value,
-		Delay: time.Duration(s.Delay) * time.Second, Lifetime: time.Duration(s.Expiry) * time.Second,
-		Answered: history.Never,
+		Delay: time.Duration(s.Delay) * time.Second, Answered: history.Never,
+		Lifetime: time.Duration(s.Expiry) * time.Second,
 	}
 	if m.Lifetime < time.Hour {
 		m.Expiry = m.Lifetime

@@ -133,7 +133,8 @@ func (c *client) newSubscribe(f *filter) *mqtt.Subscribe {
 		options |= noLocalBit
 	}
 	p := &mqtt.Subscribe{
-		PacketID: f.packetID, Subscriptions: []mqtt.Subscription{{Filter: f.Topic, Options: options}},
+		PacketID:      f.packetID,
+		Subscriptions: []mqtt.Subscription{{Filter: f.Topic, Options: options}},
 	}
 	if offset := cmp.Or(c.bookmark, f.Offset); offset != "" {
 		p.Properties.AddUser("stream-offset", offset)

@@ -71,11 +71,11 @@ func (h *webhook) keep(req *http.Request, body []byte) {
 	if json.Unmarshal(body, &results) != nil {
 		results = []json.RawMessage{body} // It is no batch.
 	}
-	now := h.world.now()
+	key, now := req.Header.Get("Idempotency-Key"), h.world.now()
 	h.world.record(func(*history.History) {
 		o := h.world.objects[strings.TrimPrefix(req.URL.Path, "/")]
 		for _, result := range results {
-			o.Content = append(o.Content, newDelivery(req.Header.Get("Idempotency-Key"), result, now))
+			o.Content = append(o.Content, newDelivery(key, result, now))
 		}
 	})
 }
