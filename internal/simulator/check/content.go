@@ -28,9 +28,9 @@ func (m *model) checkContent(v violation) {
 }
 
 // keepsProperties reports whether the way of a publication passes on the properties of MQTT 5.0.
-func (m *model) keepsProperties(p *publication) bool {
+func (tl *timeline) keepsProperties(p *publication) bool {
 	return p.came(byFlow) == nil && p.came(byShadow) == nil &&
-		(p.came(byBridge) == nil || m.setup.BridgeV5)
+		(p.came(byBridge) == nil || tl.setup.BridgeV5)
 }
 
 // hasRightLifetime asks that the time which a message has waited is taken from its expiry interval.

@@ -106,9 +106,9 @@ func (m *model) reportExpired(p *publication, v violation) bool {
 
 // isTimely reports whether a delivery has left the broker just before it arrived, for the first
 // time, and whether the broker has got its message only once.
-func (m *model) isTimely(p *publication, d *history.Delivery) bool {
+func (tl *timeline) isTimely(p *publication, d *history.Delivery) bool {
 	return p.route == direct && !p.repeatable && !d.Dup &&
-		m.calmFor(d.Connection.Client, d.At-moment, d.At)
+		tl.calmFor(d.Connection.Client, d.At-moment, d.At)
 }
 
 // checkOnce reports a message that arrives more often than it was published.

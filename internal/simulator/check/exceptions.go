@@ -192,12 +192,12 @@ var exceptions = []predicate{
 
 // arrivesAtFirstTry reports whether the first copy of a publication cannot have been dropped or
 // refused on its way. A bridge also sends old retained messages when it connects.
-func (m *model) arrivesAtFirstTry(p *publication) bool {
+func (a *audience) arrivesAtFirstTry(p *publication) bool {
 	if p.route == direct {
 		return true
 	}
-	return p.certain && !p.retain && !m.mayBeDroppedOnTheWay(p) && !m.hasSmallQueue() &&
-		!m.hadEver(never, fullDisks...)
+	return p.certain && !p.retain && !a.mayBeDroppedOnTheWay(p) && !a.hasSmallQueue() &&
+		!a.hadEver(never, fullDisks...)
 }
 
 // isUnstored reports whether a client has got a delivery that was in no stored session.
