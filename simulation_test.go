@@ -1,9 +1,11 @@
 package unio
 
 import (
+	"context"
 	"flag"
 	"log/slog"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -36,13 +38,18 @@ func TestSimulation(t *testing.T) {
 		t.Fatal(err)
 	}
 	campaign.Out, campaign.Keep = os.Stdout, filepath.Join("bin", "simulation")
-	if jobs == nil {
+	ctx := t.Context()
+	if jobs != nil {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, os.Interrupt)
+		defer stop()
+	} else {
 		campaign.Out, campaign.Keep = t.Output(), t.TempDir()
 		jobs = slices.Values([]simulator.Job{
 			shortJob(1, 1), shortJob(2, 1, 1), shortJob(2, 3),
 		})
 	}
-	if err := campaign.Run(t.Context(), jobs); err != nil {
+	if err := campaign.Run(ctx, jobs); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -42,7 +42,8 @@ type Campaign struct {
 	failures map[string]bool
 }
 
-// Run plays the jobs and prints a report. It returns an error if one of them has failed.
+// Run plays the jobs and prints a report. It returns an error if one of them has failed, or
+// if ctx has ended.
 func (c *Campaign) Run(ctx context.Context, jobs iter.Seq[Job]) error {
 	c.failures = make(map[string]bool)
 	workers, ctx := errgroup.WithContext(ctx)
@@ -53,10 +54,11 @@ func (c *Campaign) Run(ctx context.Context, jobs iter.Seq[Job]) error {
 		}
 		workers.Go(func() error { return c.play(ctx, job) })
 	}
-	if err := workers.Wait(); err != nil {
+	err := workers.Wait()
+	c.report.print(c.Out)
+	if err != nil {
 		return err
 	}
-	c.report.print(c.Out)
 	if len(c.failures) > 0 {
 		return fmt.Errorf("%d of %d simulations have failed", c.report.failed, c.report.runs)
 	}
@@ -139,8 +141,15 @@ func (c *Campaign) shrink(ctx context.Context, job Job, f check.Failure) error {
 			return failed, err != nil || time.Now().After(end)
 		})
 	}
+	replay := "make simulate"
+	if slices.Contains(c.Hunt, f.Name) {
+		replay += " HUNT=" + f.Name
+	} else if f.Name == notRepeatable {
+		replay += " TWICE=1"
+	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n%s fails with %s. Replay it with: make simulate %s\n", job.Name, f.Name, job.Replay)
+	fmt.Fprintf(&b, "\n%s fails with %s. Replay it with: %s %s\n",
+		job.Name, f.Name, replay, job.Replay)
 	if small != job.Plan {
 		path := filepath.Join(c.Keep, fmt.Sprintf("%s-%d.json", f.Name, small.Seed))
 		if err := os.MkdirAll(c.Keep, 0o755); err != nil {
@@ -149,8 +158,8 @@ func (c *Campaign) shrink(ctx context.Context, job Job, f check.Failure) error {
 		if err := os.WriteFile(path, small.Text(), 0o644); err != nil {
 			return err
 		}
-		fmt.Fprintf(&b, "It is shrunk from %d steps to %d. Replay that with: make simulate PLAN=%s\n",
-			len(job.Plan.Steps), len(small.Steps), path)
+		fmt.Fprintf(&b, "It is shrunk from %d steps to %d. Replay that with: %s PLAN=%s\n",
+			len(job.Plan.Steps), len(small.Steps), replay, path)
 	}
 	fmt.Fprintf(&b, "%s\n%s\n\n", describe(small), strings.Join(f.Story, "\n"))
 	c.mu.Lock()

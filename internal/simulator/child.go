@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"runtime"
 	"testing"
@@ -46,6 +47,7 @@ func PlayIfChild(t *testing.T, newServer world.NewServer) {
 	if folder == "" {
 		return
 	}
+	signal.Ignore(os.Interrupt) // The parent gets Ctrl-C too, and ends this process.
 	text, err := files.Read(filepath.Join(folder, planFile), files.MaxText)
 	if err != nil {
 		t.Fatal(err)

@@ -24,29 +24,61 @@ type Flags struct {
 	seed     uint64
 	plan     string
 	gate     bool
+	err      error // It has all wrong values.
 }
 
 // NewFlags adds the flags to a set.
 func NewFlags(set *flag.FlagSet) *Flags {
 	f := new(Flags)
 	c, o := &f.campaign, &f.options
-	set.DurationVar(&f.length, "simulate.time", 0, "play new seeds for this long")
-	set.Uint64Var(&f.seed, "simulate.seed", 0, "play this seed; with a time, begin with it")
+	// Package flag would bury an error under the usage of all the flags of a test.
+	add := func(name, usage string, parse func(string) error) {
+		set.Func("simulate."+name, usage, func(text string) error {
+			if err := parse(text); err != nil {
+				variable := strings.ToUpper(name)
+				f.err = errors.Join(f.err, fmt.Errorf("%s=%s: %w", variable, text, err))
+			}
+			return nil
+		})
+	}
+	add("time", "play new seeds for this long", duration(&f.length, time.Millisecond))
+	add("seed", "play this seed; with a time, begin with it", positive(&f.seed))
 	set.StringVar(&f.plan, "simulate.plan", "", "play the plan in this file")
 	set.BoolVar(&f.gate, "simulate.gate", false, "play the fixed seeds and the kept plans")
 
-	set.Func("simulate.sites", "draw only sites of these sizes, such as 3 or 1,1", f.setSites)
-	set.IntVar(&o.Clients, "simulate.clients", 0, "draw so many clients")
-	set.DurationVar(&o.Length, "simulate.length", 0, "draw steps for this much virtual time")
+	add("sites", "draw only sites of these sizes, such as 3 or 1,1", f.setSites)
+	add("clients", "draw so many clients", positive(&o.Clients))
+	add("length", "draw steps for this much virtual time", duration(&o.Length, time.Millisecond))
 	set.BoolVar(&o.Stock, "simulate.stock", false, "draw only what Go's own runtime can simulate")
 
-	set.DurationVar(&c.Shrink, "simulate.shrink", 0, "shrink each failure for this long")
-	set.Func("simulate.hunt", "treat these known faults as failures, such as A,B", f.setHunt)
+	add("shrink", "shrink each failure for this long", duration(&c.Shrink, 0))
+	add("hunt", "treat these known faults as failures, such as A,B", f.setHunt)
 	set.BoolVar(&c.KeepGoing, "simulate.all", false, "go on after a failure")
 	set.BoolVar(&c.Twice, "simulate.twice", false, "fail unless a second run shows the same")
 	set.BoolVar(&c.Verbose, "simulate.verbose", false, "print a line for each simulation")
 	set.BoolVar(&c.Log, "simulate.log", false, "print what the servers log")
 	return f
+}
+
+func duration(d *time.Duration, least time.Duration) func(string) error {
+	return func(text string) (err error) {
+		*d, err = time.ParseDuration(text)
+		if err != nil || *d < least {
+			return fmt.Errorf("expected a time of at least %v with a unit, such as 30s or 5m", least)
+		}
+		return nil
+	}
+}
+
+func positive[T int | uint64](n *T) func(string) error {
+	return func(text string) error {
+		parsed, err := strconv.ParseUint(text, 10, 64)
+		*n = T(parsed)
+		if err != nil || *n <= 0 {
+			return errors.New("expected a whole number above 0")
+		}
+		return nil
+	}
 }
 
 func (f *Flags) setSites(text string) error {
@@ -74,8 +106,8 @@ func (f *Flags) Campaign(kept string) (*Campaign, iter.Seq[Job], error) {
 	var jobs []Job
 	var err error
 	switch {
-	case f.length < 0 || f.options.Length < 0 || f.options.Clients < 0:
-		err = errors.New("expected no negative time, length or number of clients")
+	case f.err != nil:
+		err = f.err
 	case f.plan != "" && (f.length > 0 || f.seed > 0):
 		err = errors.New("expected either a plan or seeds")
 	case f.length > 0:

@@ -132,6 +132,8 @@ func (m *model) tellObjects(s *story, v *violation) {
 		if d := sub.session.got(v.publication); d != nil {
 			s.tellRequest(sub.session.client, sub.request)
 			s.tellDelivery(d)
+		} else if v.rule == lost && v.publication.earliest <= m.endOf(sub.session) {
+			s.tellClient(sub.session.client, sub.requested, sub.session.last().Left)
 		}
 	}
 }
@@ -246,5 +248,8 @@ func (s *story) tellDisturbance(d *history.Disturbance) {
 	if d.Amount != 0 {
 		what += fmt.Sprint(" by ", time.Duration(d.Amount))
 	}
-	s.add(d.From, "%s, until %s", what, strings.TrimSpace(history.Clock(d.To)))
+	if d.For > 0 {
+		what += fmt.Sprint(" for ", time.Duration(d.For))
+	}
+	s.add(d.From, "%s, over by %s", what, strings.TrimSpace(history.Clock(d.To)))
 }

@@ -20,6 +20,11 @@ const (
 	Unsubscribe Action = "unsubscribe"
 )
 
+var clientActions = []Action{
+	Connect, TakeOver, StartClean, Disconnect, AskForWill, Close, FallSilent, Publish, Clear,
+	Subscribe, Unsubscribe,
+}
+
 // What operators do. Step.Node is the node in question, or the one that gets the request.
 const (
 	Reload        Action = "reload"
@@ -73,7 +78,7 @@ const (
 // trigger says when the generator may draw an action.
 type trigger struct {
 	action Action
-	weight int
+	weight int // It says how often the action is drawn, compared with the others.
 	needs  need
 }
 
@@ -130,9 +135,17 @@ var triggers = []trigger{
 	{Join, 3, needsCluster | changesMembers},
 	{Drain, 5, needsCluster | changesMembers},
 	{Retire, 1, needsCluster | changesMembers},
-	{Replace, 1, needsCluster | destroys},
-	{RemoveRunning, 1, needsCluster | destroys},
+	{Replace, 2, needsCluster | destroys},
+	{RemoveRunning, 2, needsCluster | destroys},
 	{Rebalance, 4, needsCluster},
+}
+
+func allActions() []Action {
+	all := append(slices.Clone(clientActions), Create)
+	for _, t := range triggers {
+		all = append(all, t.action)
+	}
+	return all
 }
 
 // AllTraits returns each name that Plan.Traits may return.

@@ -54,8 +54,9 @@ func oneOf[T any](g *generator, choices ...T) T { return choices[g.IntN(len(choi
 // oneIn is true in one of n cases.
 func (g *generator) oneIn(n int) bool { return g.IntN(n) == 0 }
 
-// between returns whole milliseconds.
+// between returns whole milliseconds. In a short plan, most may be less than least.
 func (g *generator) between(least, most time.Duration) time.Duration {
+	most = max(most, least)
 	return (least + time.Duration(g.Int64N(int64(most-least)+1))).Truncate(time.Millisecond)
 }
 
@@ -208,7 +209,8 @@ func (g *generator) drawBridge() {
 			Pattern: family + "/#", Direction: oneOf(g, "out", "in", "both"),
 			QoS: oneOf[byte](g, 0, 1, 1, 1, 2, 2),
 		})
-		if line := &s.Bridge[len(s.Bridge)-1]; slices.Contains(g.spaces, Mounted) && g.oneIn(2) {
+		if slices.Contains(g.spaces, Mounted) && g.oneIn(2) {
+			line := &s.Bridge[len(s.Bridge)-1]
 			*oneOf(g, &line.LocalPrefix, &line.RemotePrefix) = Mounted.Prefix()
 		}
 	}

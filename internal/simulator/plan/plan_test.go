@@ -2,9 +2,12 @@ package plan
 
 import (
 	"bytes"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestAPlanSurvivesItsText(t *testing.T) {
@@ -19,6 +22,15 @@ func TestAPlanSurvivesItsText(t *testing.T) {
 		}
 		if !bytes.Equal(text, parsed.Text()) {
 			t.Errorf("the plan of seed %d has changed", seed)
+		}
+	}
+}
+
+func TestEveryPlanIsValidHoweverShort(t *testing.T) {
+	for seed := range uint64(200) {
+		length := time.Duration(1+seed*seed) * time.Millisecond
+		if err := Generate(seed, Options{Clients: 20, Length: length}).validate(); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
 		}
 	}
 }
@@ -46,15 +58,32 @@ func TestTheGeneratorDrawsEveryTrait(t *testing.T) {
 
 func TestParseSaysWhatIsWrong(t *testing.T) {
 	const begin = `{"setup": {"sites": [1]}, "clients": [{"id": "a", "version": 5}], "steps": [`
+	const publish = begin + `{"do": "publish", "client": "a", "topic": `
+	const subscribe = begin + `{"do": "subscribe", "client": "a", "topic": `
+	const object = `{"setup": {"sites": [1]}, "objects": [{"name": "o", "filter": "#", `
 	for text, want := range map[string]string{
 		``:                          "expected a plan in JSON",
 		`{"setup": {"sites": []}}`:  "setup.sites: expected from 1 to 9 nodes",
 		`{"setup": {"nodes": [1]}}`: `unknown field "nodes"`,
 
-		begin + `{"do": "explode"}]}`:                "step 1, " + `{"at":"0s","do":"explode"}: there is no such`,
-		begin + `{"do": "publish", "client": "b"}]}`: "expected one of the plan's clients",
-		begin + `{"do": "edit", "object": "q"}]}`:    "one of the plan's objects",
-		begin + `{"do": "kill", "node": 7}]}`:        "expected nodes from 0 to 1",
+		begin + `{"do": "explode"}]}`:                 "step 1, " + `{"at":"0s","do":"explode"}: there is no such`,
+		begin + `{"do": "publish", "client": "b"}]}`:  "expected one of the plan's clients",
+		begin + `{"do": "edit", "object": "q"}]}`:     "one of the plan's objects",
+		begin + `{"do": "kill", "node": 7}]}`:         "expected nodes from 0 to 0",
+		begin + `{"do": "kill", "for": "-1s"}]}`:      "expected no negative",
+		begin + "\n" + `{"do": "kill", "for": "1"}]}`: "line 2: expected a plan in JSON: expected a time",
+		begin + "\n\n" + `{"do": "kill"},]}`:          "line 3: ",
+		begin + "\n" + `{"dos": "kill"}]}`:            "line 2: ",
+		begin + `]} {}`:                               "expected nothing after the plan",
+
+		publish + `"a/+"}]}`:                            "expected a topic name",
+		publish + `"a", "qos": 7}]}`:                    "expected a qos",
+		publish + `"a", "delay": 1}]}`:                  "expected setup.delayed",
+		subscribe + `"a/#/b"}]}`:                        "expected a topic filter",
+		subscribe + `"$s/latest"}]}`:                    "expected at least 3 levels",
+		object + `"kind": "strem"}]}`:                   "expected one of the kinds",
+		object + `"kind": "flow", "mode": "windw"}]}`:   "expected one of the modes",
+		object + `"kind": "queue", "space": "quiet"}]}`: "expected setup.tenants",
 	} {
 		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s gives %v, want %s", text, err, want)
@@ -75,5 +104,21 @@ func TestShrinkKeepsOnlyWhatTheFailureNeeds(t *testing.T) {
 	})
 	if !slices.Equal(small.Steps, needed) || len(small.Clients) != 1 || len(small.Objects) > 0 {
 		t.Errorf("the result is %s", small.Text())
+	}
+}
+
+func TestTheKeptPlansAreValid(t *testing.T) {
+	paths, _ := filepath.Glob(filepath.Join("..", "..", "..", "testdata", "simulation", "*.json"))
+	if len(paths) == 0 {
+		t.Fatal("there are no plans")
+	}
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err == nil {
+			_, err = Parse(text)
+		}
+		if err != nil {
+			t.Errorf("%s: %v", path, err)
+		}
 	}
 }

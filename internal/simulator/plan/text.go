@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -20,8 +21,11 @@ func (d Duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d)
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (d *Duration) UnmarshalText(text []byte) error {
 	parsed, err := time.ParseDuration(string(text))
+	if err != nil {
+		return fmt.Errorf("expected a time with a unit, such as 1.5s, and not %q", text)
+	}
 	*d = Duration(parsed)
-	return err
+	return nil
 }
 
 // Text returns the plan as JSON, with a line for each object, client and step.
@@ -54,10 +58,14 @@ func writeList[T any](w io.Writer, name string, items []T) {
 // Parse reads what Text has written, or what somebody has made of it.
 func Parse(text []byte) (*Plan, error) {
 	p := new(Plan)
-	decoder := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("\ufeff"))))
+	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(p); err != nil {
-		return nil, fmt.Errorf("expected a plan in JSON: %w", err)
+		return nil, fmt.Errorf("%sexpected a plan in JSON: %w", placeOf(err, text), err)
+	}
+	if rest := text[decoder.InputOffset():]; len(bytes.TrimSpace(rest)) > 0 {
+		return nil, errors.New("expected nothing after the plan")
 	}
 	if err := p.validate(); err != nil {
 		return nil, err
@@ -66,64 +74,21 @@ func Parse(text []byte) (*Plan, error) {
 	return p, nil
 }
 
-// CheckSites returns an error unless there is one site, or one with a single broker beside it.
-func CheckSites(sites []int) error {
-	const mostNodes = 9
-	if len(sites) == 0 || sites[0] < 1 || sites[0] > mostNodes || len(sites) > 1 &&
-		!slices.Equal(sites[1:], []int{1}) {
-		return fmt.Errorf("expected from 1 to %d nodes, and perhaps one more broker, such as 3 or 3,1",
-			mostNodes)
+// placeOf returns "line N: " for an error of the decoder, or "" if it cannot tell. Some errors have
+// no offset, but quote the text that is wrong.
+func placeOf(err error, text []byte) string {
+	offset := -1
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		offset = int(syntax.Offset)
+	} else if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		offset = int(mismatch.Offset)
+	} else if _, quoted, found := strings.Cut(err.Error(), `"`); found {
+		offset = bytes.LastIndex(text, []byte(`"`+quoted))
 	}
-	return nil
-}
-
-func (p *Plan) validate() error {
-	sites := p.Setup.Sites
-	if err := CheckSites(sites); err != nil {
-		return fmt.Errorf("setup.sites: %w", err)
+	if offset < 0 {
+		return ""
 	}
-	if len(p.Setup.Bridge) > 0 && len(sites) < 2 {
-		return errors.New("setup.bridge: expected two sites")
-	}
-	ids := make(map[string]bool)
-	for _, c := range p.Clients {
-		if ids[c.ID] || c.Site < 0 || c.Site >= len(sites) || c.Version < 3 || c.Version > 5 {
-			return fmt.Errorf("client %q: expected an id of its own, a site of setup.sites, and "+
-				"version 3, 4 or 5", c.ID)
-		}
-		ids[c.ID] = true
-	}
-	for _, o := range p.Objects {
-		if o.Site < 0 || o.Site >= len(sites) {
-			return fmt.Errorf("object %q: expected a site of setup.sites", o.Name)
-		}
-	}
-	for i, s := range p.Steps {
-		if err := p.validateStep(&s, ids); err != nil {
-			return fmt.Errorf("step %d, %s: %w", i+1, line(s), err)
-		}
-	}
-	return nil
-}
-
-func (p *Plan) validateStep(s *Step, clients map[string]bool) error {
-	ofClient := slices.Contains([]Action{
-		Connect, TakeOver, StartClean, Disconnect, AskForWill, Close, FallSilent, Publish, Clear,
-		Subscribe, Unsubscribe,
-	}, s.Do)
-	ofObject := s.Do == Create || s.Do == Edit || s.Do == Delete
-	isTrigger := slices.ContainsFunc(triggers, func(t trigger) bool { return t.action == s.Do })
-	switch {
-	case !ofClient && !ofObject && !isTrigger:
-		return errors.New("there is no such action")
-	case ofClient != clients[s.Client]:
-		return errors.New("expected one of the plan's clients for a client's action, and else none")
-	case ofObject && p.Object(s.Object) == nil:
-		return errors.New("expected the name of one of the plan's objects")
-	case min(s.Node, s.Peer) < 0 || max(s.Node, s.Peer) > p.Setup.Nodes():
-		return fmt.Errorf("expected nodes from 0 to %d", p.Setup.Nodes())
-	}
-	return nil
+	return fmt.Sprintf("line %d: ", 1+bytes.Count(text[:offset], []byte("\n")))
 }
 
 func (p *Plan) sortSteps() {
