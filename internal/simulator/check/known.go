@@ -6,6 +6,7 @@ import (
 
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // knownFaults has the faults of the server that are not mended yet, so that a campaign can go on
@@ -178,8 +179,12 @@ var knownElsewhere = []predicate{
 	// order. One whose client has long closed its socket then evicts the client's newer connection,
 	// discards its session, or publishes its will.
 	{
-		"dead-connect-wins", rules(evicted, lostSession, staleSession, outOfOrder, staleRetained),
+		"dead-connect-wins",
+		rules(evicted, lostSession, staleSession, outOfOrder, staleRetained, lost),
 		func(m *model, v *violation) bool {
+			if v.rule == lost {
+				return slices.ContainsFunc(v.receivers(), m.mayBeDiscardedLate)
+			}
 			if p := v.publication; p != nil {
 				return p.message.IsWill && m.wasOvertaken(p.message.Connection)
 			}
@@ -208,6 +213,16 @@ func (v *violation) meets(holds func(*history.Object, *publication) bool) bool {
 		}
 	}
 	return false
+}
+
+// mayBeDiscardedLate reports whether a CONNECT with Clean Start that was long given up may have
+// evicted the connection that has begun a subscription's session.
+func (tl *timeline) mayBeDiscardedLate(sub *subscription) bool {
+	first := sub.session.connections[0]
+	return first.Reason == mqtt.SessionTakenOver && first.Ending == history.Dropped &&
+		slices.ContainsFunc(first.Client.Connections, func(old *history.Connection) bool {
+			return old.CleanStart && old.Sent < first.Sent && tl.wasOvertaken(old)
+		})
 }
 
 // isReplay reports whether a stream, a queue or a flow has got a retained message again that had

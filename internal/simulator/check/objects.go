@@ -185,7 +185,7 @@ func (m *model) checkWebhook(o *history.Object, inputs []*publication) {
 			}
 			m.report(v, "%v is a dead letter of %s, although the webhook takes it", p, o.Name)
 		}
-		if !owes(o, p) && (!mustTake(o, p) || !m.allCalm(p.earliest, p.latest+while)) {
+		if !owes(o, p) && (!mustTake(o, p) || !m.staysInMemory(p)) {
 			continue
 		}
 		m.count("a result that the webhook must get")
@@ -193,4 +193,12 @@ func (m *model) checkWebhook(o *history.Object, inputs []*publication) {
 			m.reportLostIn(o, p, "the flow %s has never sent %v, and it is no dead letter")
 		}
 	}
+}
+
+// staysInMemory reports whether a flow must keep a message at QoS 0 until its target takes it. That
+// holds through an outage of the target, and through an edit.
+func (tl *timeline) staysInMemory(p *publication) bool {
+	mayEnd := tl.setup.IsCluster(p.site) || tl.had(p.earliest, never, processEnds...) ||
+		tl.had(p.earliest, never, fullDisks...) || tl.had(p.earliest, never, plan.EmptyFlowFile)
+	return !mayEnd || tl.allCalm(p.earliest, p.latest+while)
 }

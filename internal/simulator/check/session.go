@@ -167,7 +167,7 @@ func (a *audience) parseFilter(sub *subscription) {
 	case "$s":
 		sub.source, sub.filter, sub.earliest = fromStream, levels[2], levels[1] == "earliest"
 		find(func(o *history.Object) bool {
-			return o.Kind == plan.Stream && o.Keep == 0 && o.Filter == sub.filter
+			return o.Kind == plan.Stream && o.Keep == 0 && includes(o.Filter, sub.filter)
 		})
 	case "$stream", "$queue":
 		sub.source, sub.earliest = fromStream, r.Offset == "earliest"
@@ -184,6 +184,12 @@ func (a *audience) parseFilter(sub *subscription) {
 	default:
 		sub.filter = r.Filter
 	}
+}
+
+// includes reports whether a filter has all topics of another one, for those that are drawn.
+func includes(filter, other string) bool {
+	start, isOpen := strings.CutSuffix(filter, "#")
+	return filter == other || isOpen && strings.HasPrefix(other, start) && other[0] != '$'
 }
 
 // qosOf returns the QoS at which the subscription gets a publication.

@@ -161,11 +161,12 @@ func (m *model) checkGroups() {
 func (m *model) checkGroup(group []*subscription, p *publication) {
 	var got []*history.Delivery
 	var members []*subscription
-	isCovered, mayBeTakenAlong := false, false
+	isCovered, isTaken, mayBeTakenAlong := false, false, false
 	for _, sub := range group {
 		s := sub.session
 		if d := s.got(p); d != nil && !slices.Contains(got, d) {
 			got = append(got, d)
+			isTaken = isTaken || d.Acked != never || !m.passesOn(sub, p)
 		}
 		if p.latest < sub.requested || m.endOf(s) < p.earliest {
 			continue
@@ -186,8 +187,8 @@ func (m *model) checkGroup(group []*subscription, p *publication) {
 		return
 	}
 	m.count("a message that a shared subscription must get")
-	if len(got) == 0 {
+	if !isTaken {
 		m.report(violation{rule: lost, at: m.Settled, site: p.site, publication: p, group: members},
-			"no member of a shared subscription has got %v", p)
+			"no member of a shared subscription has taken %v", p)
 	}
 }

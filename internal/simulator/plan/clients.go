@@ -41,6 +41,10 @@ func (g *generator) drawClients() {
 			}
 		}
 		subscriptions := g.drawSubscriptions(c)
+		isMember := len(subscriptions) > 0 && strings.HasPrefix(subscriptions[0].Topic, "$share/")
+		if isMember && !c.Persistent { // It is likely to leave with a message in hand.
+			c.AckDelay = Duration(oneOf(g, 0, 100*time.Millisecond, 400*time.Millisecond))
+		}
 		if g.hasShadow(c) {
 			subscriptions = append(subscriptions,
 				Step{Topic: shadowOf(c) + ShadowAccepted, QoS: g.qos()})
@@ -69,8 +73,7 @@ func (g *generator) drawClient(id string, site int, space Space) *Client {
 	}
 	if c.Version == 5 {
 		c.ReceiveMaximum = oneOf(g, 0, 0, 1, 5)
-		c.Labels, c.Aliases = !g.oneIn(3), g.oneIn(5)
-		c.Rejects = c.Version == 5 && !c.Crashes
+		c.Labels, c.Aliases = !g.oneIn(3), g.oneIn(3)
 	}
 	if c.Version == 5 && c.Persistent {
 		c.Expiry = oneOf(g, 10, 3600, 3600, 3600, 86400)
@@ -123,7 +126,8 @@ func (g *generator) drawReader(o *Object, id string) {
 		s.Topic = o.OutputPrefix() + "#"
 	case o.Kind == Queue:
 		s.Topic = oneOf(g, "$queue/"+o.Name, "$queue/"+o.Name+"/"+o.Filter)
-		c.Persistent, c.Crashes = c.Persistent && g.oneIn(3), g.oneIn(3)
+		c.Persistent, c.Crashes = c.Persistent && g.oneIn(3), g.oneIn(5)
+		c.Rejects = c.Version == 5 && !c.Crashes
 		if g.oneIn(2) { // It is likely to have a job in hand when it leaves.
 			c.AckDelay = Duration(oneOf(g, 20*time.Millisecond, 100*time.Millisecond))
 		}

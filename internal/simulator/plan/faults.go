@@ -11,6 +11,12 @@ var timeouts = []time.Duration{
 	4500 * time.Millisecond, 5 * time.Second, 8 * time.Second, 10 * time.Second, 20 * time.Second,
 }
 
+// sequels has the faults that pile something up, with the steps that then put it at risk.
+var sequels = map[Action][]Action{
+	DiskHangs: {Kill, PowerCut}, DiskSlow: {Kill, PowerCut},
+	TargetRefuses: {Edit, Edit, Restart}, TargetHangs: {Edit, Edit, Restart},
+}
+
 // drawFaults adds the faults and the operations. They come in episodes, in which each one begins
 // during the one before it, or just as that ends.
 func (g *generator) drawFaults() {
@@ -21,13 +27,13 @@ func (g *generator) drawFaults() {
 	for range oneOf(g, 0, 1, 2, 2, 3, 4) {
 		at := g.between(10*time.Second, max(g.length()-10*time.Second, 10*time.Second))
 		node := g.IntN(g.Setup.Nodes())
-		begins, isStalled := at, false
+		begins, last := at, Action("")
 		for range oneOf(g, 1, 2, 2, 3, 3, 5) {
 			t := g.drawTrigger(node, allowed)
-			if isStalled && g.oneIn(2) { // What the stalled disk has not taken is then lost.
-				t = trigger{action: oneOf(g, Kill, PowerCut)}
+			if next := sequels[last]; next != nil && g.oneIn(2) {
+				t = trigger{action: oneOf(g, next...)}
 			}
-			isStalled = t.action == DiskHangs || t.action == DiskSlow
+			last = t.action
 			allowed &^= t.needs & destroys
 			step := g.completeFault(Step{Do: t.action, Node: node})
 			end := at + time.Duration(step.For)
@@ -37,7 +43,7 @@ func (g *generator) drawFaults() {
 				end+g.between(0, 500*time.Millisecond))
 			if t.action == Join {
 				node = g.Setup.Nodes()
-			} else if !isStalled && g.oneIn(2) {
+			} else if sequels[last] == nil && g.oneIn(2) {
 				node = g.IntN(g.Setup.Nodes())
 			}
 		}
@@ -88,7 +94,7 @@ func (g *generator) completeFault(s Step) Step {
 	case RemoveRunning:
 		s.Peer = (s.Node + 1 + g.IntN(g.Setup.Sites[0]-1)) % g.Setup.Sites[0]
 	case Edit, Delete:
-		o := oneOf(g, g.Objects...)
+		o := oneOf(g, g.Objects[0], oneOf(g, g.Objects...)) // The first is a flow, if there is any.
 		s.Object, s.Node = o.Name, g.nodeOf(o.Site)
 	default:
 	}

@@ -91,11 +91,14 @@ func (w *world) overdue() []*history.Probe {
 	return byNode
 }
 
+// promptAnswer is how long a node that runs needs for its status.
+const promptAnswer = 50 * time.Millisecond
+
 // probe notes nothing if the request has got its answer before the status has come.
 func (w *world) probe(p *history.Probe) {
 	problems, err := w.nodes[p.Connection.Node].api.problems()
 	p.Healthy = err == nil && len(problems) == 0
-	if w.now() > p.At+time.Second {
+	if w.now() > p.At+promptAnswer {
 		time.Sleep(time.Second) // The node has stood still, and now answers all that has waited.
 	}
 	c, stillWaits := w.clients[p.Connection.Client.ID], false
