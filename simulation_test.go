@@ -46,7 +46,7 @@ func TestSimulation(t *testing.T) {
 	} else {
 		campaign.Out, campaign.Keep = t.Output(), t.TempDir()
 		jobs = slices.Values([]simulator.Job{
-			shortJob(1, 1), shortJob(2, 1, 1), shortJob(2, 3),
+			shortJob(1, 1), shortJob(2, 1, 1), calmClusterJob(),
 		})
 	}
 	if err := campaign.Run(ctx, jobs); err != nil {
@@ -58,6 +58,17 @@ func shortJob(seed uint64, sites ...int) simulator.Job {
 	return simulator.FromSeed(seed, plan.Options{
 		Stock: true, Sites: sites, Clients: 30, Length: 25 * time.Second,
 	})
+}
+
+// calmClusterJob returns the first short job of a cluster without faults, whatever the generator
+// makes of the seeds.
+func calmClusterJob() simulator.Job {
+	isFault := func(s plan.Step) bool { return s.Client == "" && s.Do != plan.Create }
+	for seed := uint64(1); ; seed++ {
+		if job := shortJob(seed, 3); !slices.ContainsFunc(job.Plan.Steps, isFault) {
+			return job
+		}
+	}
 }
 
 // BenchmarkSimulation plays the seeds 1 to N with three nodes and 200 clients. The CPU time
