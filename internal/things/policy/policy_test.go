@@ -24,6 +24,12 @@ var facts = policy.Facts{
 	},
 }
 
+// ownFacts returns a copy of facts. Bind writes to its argument, and the tests run in parallel.
+func ownFacts() *policy.Facts {
+	own := facts
+	return &own
+}
+
 // attribute returns the attribute of a distinguished name with the OID 2.5.4.n.
 func attribute(n int, value string) pkix.AttributeTypeAndValue {
 	return pkix.AttributeTypeAndValue{Type: []int{2, 5, 4, n}, Value: value}
@@ -40,7 +46,7 @@ func decide(t *testing.T, topic string, statements ...string) policy.Verdict {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rights := policy.Bind([]*policy.Policy{p}, &facts)
+	rights := policy.Bind([]*policy.Policy{p}, ownFacts())
 	if rights.Decide(policy.Receive, []byte("topic/"+topic)).Allow {
 		t.Error("another action is allowed")
 	}
@@ -167,8 +173,8 @@ func FuzzPolicy(f *testing.F) {
 		if err != nil {
 			return
 		}
-		v := policy.Bind([]*policy.Policy{p}, &facts).Decide(policy.Publish, []byte(resource))
-		denied := policy.Bind([]*policy.Policy{p, denial}, &facts)
+		v := policy.Bind([]*policy.Policy{p}, ownFacts()).Decide(policy.Publish, []byte(resource))
+		denied := policy.Bind([]*policy.Policy{p, denial}, ownFacts())
 		if v.Allow && v.By == "" || denied.Decide(policy.Publish, []byte(resource)).Allow {
 			t.Error("allowed without a statement, or despite a denial")
 		}
