@@ -27,7 +27,8 @@ type stuck struct {
 func (c *stuck) TryRead(sock io.Reader, p []byte) (int, error) { return sock.Read(p) }
 
 func (c *stuck) TryWrite(sock io.Writer, p []byte) (int, error) {
-	if c.stick.CompareAndSwap(true, false) {
+	// The reader also calls the layer, without data. If that call stuck, nobody would see the close.
+	if len(p) > 0 && c.stick.CompareAndSwap(true, false) {
 		close(c.writing)
 		<-c.let
 	}
