@@ -27,7 +27,7 @@ type stuck struct {
 func (c *stuck) TryRead(sock io.Reader, p []byte) (int, error) { return sock.Read(p) }
 
 func (c *stuck) TryWrite(sock io.Writer, p []byte) (int, error) {
-	// The reader also calls the layer, without data. If that call stuck, nobody would see the close.
+	// The reader calls the layer too, without data. If that stuck, nobody would see the close.
 	if len(p) > 0 && c.stick.CompareAndSwap(true, false) {
 		close(c.writing)
 		<-c.let
