@@ -2,7 +2,6 @@ package check
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
@@ -59,13 +58,13 @@ func (m *model) checkStream(o *history.Object, inputs []*publication) {
 		m.checkArrival(got, arrival{d.ID, d.Topic}, origins, isOrdered, v)
 	}
 	for _, p := range inputs {
-		name := strings.TrimPrefix(p.topic, o.Space.Prefix())
-		isTrimmed := o.Keep > 0 && perTopic[name] >= o.Keep && m.mayHaveSuccessors(p, o.Keep)
+		key := p.arrivalIn(o.Space)
+		isTrimmed := o.Keep > 0 && perTopic[key.topic] >= o.Keep && m.mayHaveSuccessors(p, o.Keep)
 		if !owes(o, p) || isTrimmed {
 			continue
 		}
 		m.count("a message that a stream must have")
-		if len(got.seen[arrival{p.message.ID, name}]) == 0 {
+		if len(got.seen[key]) == 0 {
 			m.reportLostIn(o, p, "the stream %s lacks %v")
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 // checkWindows asks that all windows together have counted each message once.
 func (k *flowKey) checkWindows() {
-	counted, least, most := 0, 0, len(k.inputs)
+	counted, least, most := 0, len(k.certainInputs()), len(k.inputs)
 	for _, r := range k.results {
 		counted += r.Count
 	}
@@ -16,9 +16,6 @@ func (k *flowKey) checkWindows() {
 	v.publication = slices.MinFunc(k.inputs,
 		func(a, b *publication) int { return cmp.Compare(a.earliest, b.earliest) })
 	for _, p := range k.inputs {
-		if owes(k.flow, p) && !k.mayBeDroppedOnTheWay(p) {
-			least++
-		}
 		if p.repeatable {
 			most = max(most, counted)
 		}
