@@ -5,7 +5,8 @@
 // shows. Only dates can be stored, or shown to people.
 //
 // A [History] has the jumps of the wall clock, and corrects the dates from before them. Tests make
-// the clock jump with [Shift], which changes the dates of this package and nothing else.
+// the clock jump with [Shift], which changes the dates of this package and nothing else. In a
+// cluster, [Agree] replaces a wrong clock of the machine by the time of most nodes.
 package clock
 
 import (
@@ -28,7 +29,10 @@ var (
 func Now() time.Time { return Shown(time.Now()) }
 
 // Shown returns the date that the clock showed at an instant that time.Now has just returned.
-func Shown(now time.Time) time.Time { return now.Round(0).Add(time.Duration(offset.Load())) }
+func Shown(now time.Time) time.Time { return Own(now).Add(correction(now)) }
+
+// Own is Shown by the clock of this machine, whatever Agree has said.
+func Own(now time.Time) time.Time { return now.Round(0).Add(time.Duration(offset.Load())) }
 
 // Date returns the date of any instant, by the clock as it is set now. Zero stays zero.
 func Date(instant time.Time) time.Time {
@@ -40,7 +44,7 @@ func Date(instant time.Time) time.Time {
 	if jumped.Abs() < Tolerance/2 {
 		jumped = 0
 	}
-	return Shown(instant).Add(jumped)
+	return Own(instant).Add(jumped + correction(now))
 }
 
 // Instant returns the instant of a date, by the clock as it is set now. Zero stays zero.
@@ -62,7 +66,10 @@ func FromSteady(nanoseconds int64) time.Time {
 }
 
 // Skew returns how far the clock was set since the process began. time.Now has just returned now.
-func Skew(now time.Time) time.Duration {
+func Skew(now time.Time) time.Duration { return OwnSkew(now) + correction(now) }
+
+// OwnSkew is Skew of the clock of this machine, whatever Agree has said.
+func OwnSkew(now time.Time) time.Duration {
 	return time.Duration(now.UnixNano()-origin.UnixNano()+offset.Load()) - now.Sub(origin)
 }
 
