@@ -446,6 +446,10 @@ func (r *Replica) step(frame []byte) {
 			r.compare(g, m)
 		case m.GetType() == reported:
 			r.takeReport(m)
+		case m.GetType() == diverged:
+			r.o.Diverged(m.GetFrom())
+		case g.isContradictedBy(m):
+			r.stopDiverged()
 		case !r.dismissed(g, m) && (!g.loading || m.GetType() != raftpb.MsgTimeoutNow):
 			r.receive(g, m)
 		}
@@ -471,7 +475,7 @@ func (r *Replica) dismissed(g *group, m *raftpb.Message) bool {
 			}})
 		}
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
-		g.left = false
+		g.left, g.leaderHeard = false, r.ticks
 		r.takeBack(g)
 	default:
 	}

@@ -28,6 +28,22 @@ func (r *Replica) dropUnneeded(g *group) {
 	if g.unneeded += r.o.CareEvery; g.unneeded <= dropAfter || g.trimming || g.checking {
 		return
 	}
+	r.beginDrop(g)
+}
+
+// dropIfLeft drops what was fetched of a group that this node has left, and reports whether it has.
+// Only the goroutine that fetches the group calls it.
+func (r *Replica) dropIfLeft(g *group) (dropped bool) {
+	r.call(func() {
+		dropped = g.left && r.members.level() >= ReportLevel
+		if dropped {
+			r.beginDrop(g)
+		}
+	})
+	return dropped
+}
+
+func (r *Replica) beginDrop(g *group) {
 	if err := r.db.Set([]byte{g.number, kindLoad}, []byte(droppedMark), pebble.NoSync); err != nil {
 		r.o.Failed(err)
 		return

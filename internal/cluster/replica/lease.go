@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -126,7 +127,7 @@ func (l *leases) grant(group byte, epoch uint64) {
 	defer l.mu.Unlock()
 	l.groups[group] = lease{epoch: epoch, renewed: l.now}
 	for _, shard := range shardsOf(group) {
-		l.store.Gain(shard, epoch, time.Now())
+		l.store.Gain(shard, epoch, clock.Now())
 	}
 }
 
@@ -187,15 +188,34 @@ func (r *Replica) Supersede(shard byte, epoch uint64) {
 // firstEpoch is more than the epochs of a store that was not in a cluster: they count its starts.
 const firstEpoch = 1 << 32
 
-// acquireLease is called when an entry of the leader's own term is applied. The leader then has
-// everything that earlier ones have committed. It gets one lease in each term.
+// earnedLease says that a leader has everything that earlier ones have committed.
+type earnedLease struct {
+	term uint64 // It is zero if no lease waits to be granted.
+	tick int
+}
+
+// acquireLease is called when an entry of the leader's own term is applied. The leader gets one
+// lease in each term.
 func (r *Replica) acquireLease(g *group) {
 	term := g.node.BasicStatus().GetTerm()
-	if g.leaseTerm == term || g.loading {
+	if g.leaseTerm == term || g.earned.term == term || g.loading {
 		return
 	}
-	g.leaseTerm = term
-	r.leases.grant(g.number, firstEpoch+term)
+	g.earned = earnedLease{term, r.ticks}
+	r.grantEarned(g)
+}
+
+// grantEarned grants a lease that is earned. A node that has just started first waits a little for
+// the date, because a new owner lets the sessions of its shards expire.
+func (r *Replica) grantEarned(g *group) {
+	switch term := g.earned.term; {
+	case term == 0:
+	case !g.leads() || g.node.BasicStatus().GetTerm() != term:
+		g.earned.term = 0
+	case r.o.KnowsDate() || r.ticks-g.earned.tick > 2*r.o.ElectionTicks:
+		g.leaseTerm, g.earned.term = term, 0
+		r.leases.grant(g.number, firstEpoch+term)
+	}
 }
 
 // releaseLease ends what acquireLease has begun.

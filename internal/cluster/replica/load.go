@@ -146,7 +146,21 @@ func (r *Replica) loadGroup(g *group, s *raftpb.Snapshot) error {
 // loadRetry is the time after which a machine asks again for the shards of a group.
 const loadRetry = 500 * time.Millisecond
 
-// fetchLater fetches the shards of a group in a goroutine, until that has succeeded.
+// watchLoading does for a loading group what the ticks of Raft do for the others. It forgets a
+// leader that is silent, or it would refuse its vote to the next one. And it notices that this node
+// was removed from the group, which then has no leader to fetch the shards from.
+func (r *Replica) watchLoading(g *group) {
+	if g.dropped || r.ticks-g.leaderHeard <= r.silentTicks() {
+		return
+	}
+	_ = g.node.ForgetLeader() // It never fails.
+	if v := r.views[g.number]; v.foreign && v.at > g.leaderHeard+r.silentTicks() {
+		g.left = true
+	}
+}
+
+// fetchLater fetches the shards of a group in a goroutine, until that has succeeded or the node has
+// left the group.
 func (r *Replica) fetchLater(g *group) {
 	r.tasks.Go(func() {
 		for {
@@ -154,7 +168,7 @@ func (r *Replica) fetchLater(g *group) {
 			if err == nil {
 				break
 			}
-			if r.stop.Err() != nil {
+			if r.stop.Err() != nil || r.dropIfLeft(g) {
 				return
 			}
 			r.o.Log.Warn(fmt.Sprintf("cluster: the data of group %d: %v; retrying",

@@ -72,6 +72,12 @@ type Options struct {
 	// may not reach it. Groups are not moved to it for the balance. It must not wait, and it
 	// may be nil.
 	Unreachable func(id uint64) bool
+	// KnowsDate reports whether the node has compared its clock with those of most others. It must
+	// not wait, and it may be nil.
+	KnowsDate func() bool
+	// Diverged is called when another node stops because it has committed entries that this one's
+	// groups have lost. It must not wait, and it may be nil.
+	Diverged func(id uint64)
 	// Leaving is called before this machine gives shards to another one. It may wait, or be nil.
 	Leaving func(shards []byte)
 	// Changed is called when the members of the cluster have changed. It must not wait.
@@ -202,6 +208,12 @@ func Open(o Options) (*Replica, error) {
 	}
 	if o.Unreachable == nil {
 		o.Unreachable = func(uint64) bool { return false }
+	}
+	if o.KnowsDate == nil {
+		o.KnowsDate = func() bool { return true }
+	}
+	if o.Diverged == nil {
+		o.Diverged = func(uint64) {}
 	}
 	if o.Document == nil {
 		o.Document = func(string, Document, uint64) {}
@@ -442,9 +454,11 @@ func (r *Replica) tick() {
 		if g.leaseTerm != 0 && !r.leases.holds(g.number) {
 			r.stepDown(g)
 		}
-		if g.loading { // it must not lead without its data
+		if g.loading { // Raft does not tick, because it must not lead without its data.
+			r.watchLoading(g)
 			continue
 		}
+		r.grantEarned(g)
 		g.node.Tick()
 		if g.orphaned > 0 {
 			if g.orphaned--; g.orphaned == 0 && g.node.BasicStatus().Lead == raft.None {
@@ -602,6 +616,9 @@ type group struct {
 	appended map[uint64]appended // by follower
 	// leaseTerm is the term in which this node was granted the lease, or zero.
 	leaseTerm uint64
+	earned    earnedLease
+	// leaderHeard is the tick of the last message from a leader of the group.
+	leaderHeard int
 	// firstCommitSeen is the commit index in the first append that this node has received.
 	firstCommitSeen uint64
 }

@@ -1,0 +1,70 @@
+package replica
+
+import (
+	"errors"
+
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// Raft relies on disks that keep what they have acknowledged. A node that returns to an old copy of
+// its disk may form a majority with one that lags, and their leader then overwrites committed
+// entries. Only a node that still has these entries can tell. It must not go on, because its store
+// has applied them, and its data is all that is left of them.
+
+// diverged is the type of the message with which such a node informs the others. Raft does not use
+// it between nodes.
+const diverged = raftpb.MsgBeat
+
+// divergedLevel is the level from which on nodes know that message.
+const divergedLevel = 6
+
+var errDiverged = errors.New("they have acknowledged writes that the other nodes have lost, " +
+	"because one of those has started from an old copy of its disk. Keep a copy of this node's " +
+	"data: 'unio db salvage' reads what only it has. Then run 'unio cluster remove' for this " +
+	"node on another one, and 'unio cluster join --force' here")
+
+// isContradictedBy reports whether a message of a current leader has another entry in the place of
+// one that this node has applied.
+func (g *group) isContradictedBy(m *raftpb.Message) bool {
+	if m.GetTerm() < g.log.hard.GetTerm() {
+		return false
+	}
+	switch m.GetType() {
+	case raftpb.MsgSnap:
+		last := m.GetSnapshot().GetMetadata()
+		return g.hasAppliedOther(last.GetIndex(), last.GetTerm())
+	case raftpb.MsgApp:
+		for _, e := range m.GetEntries() {
+			if g.hasAppliedOther(e.GetIndex(), e.GetTerm()) {
+				return true
+			}
+		}
+		return g.hasAppliedOther(m.GetIndex(), m.GetLogTerm())
+	default:
+		return false
+	}
+}
+
+// hasAppliedOther reports whether the log has an applied entry of another term at an index.
+func (g *group) hasAppliedOther(index, term uint64) bool {
+	if index > g.applied || term == 0 {
+		return false
+	}
+	own, err := g.log.Term(index)
+	return err == nil && own != term
+}
+
+// stopDiverged informs the other members, and makes this node fail.
+func (r *Replica) stopDiverged() {
+	if r.failed.Load() {
+		return
+	}
+	for id := range r.members {
+		if id != r.o.ID && r.members.level() >= divergedLevel {
+			r.send(r.groups[meta],
+				[]*raftpb.Message{{Type: diverged.Enum(), From: new(r.o.ID), To: new(id)}})
+		}
+	}
+	r.flush()
+	r.fail(errDiverged)
+}
