@@ -16,7 +16,7 @@ import (
 func (m *Mesh) learnAddress(h *hello) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p := m.peers[h.Machine]; p != nil && h.Address != "" {
+	if p := m.peers[h.Machine]; p != nil && h.Address != "" && !p.runsAsOther(h.Node) {
 		p.Address = h.Address
 	}
 }

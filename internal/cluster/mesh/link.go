@@ -16,6 +16,7 @@ import (
 // link is one lasting connection to a machine.
 type link struct {
 	conn net.Conn
+	node uint64 // It is the number of the process at the other end.
 	via  uint64 // the machine that relays it; 0: none
 	// stall is how long the other node may stand still. A write waits at least that long.
 	stall time.Duration
@@ -27,16 +28,17 @@ type link struct {
 	due    bool // it is time for a sign of life
 }
 
-// run uses a connection until it ends.
-func (m *Mesh) run(p *peer, kind int, c *call, via uint64) {
+// run uses a connection until it ends. It returns false if the connection has not become a link.
+func (m *Mesh) run(p *peer, kind int, c *call, via uint64) (linked bool) {
 	conn, r, node := c.conn, c.r, c.theirs.Node
 	defer m.hold(conn)()
-	l := &link{conn: conn, via: via, stall: m.o.Silence}
+	l := &link{conn: conn, node: node, via: via, stall: m.o.Silence}
 	l.more.L = &l.mu
 	m.mu.Lock()
-	if p.ctx.Err() != nil { // it has left during the handshake
+	// During the handshake, the machine may have left, or got another link, or become too slow.
+	if p.ctx.Err() != nil || p.runsAsOther(node) || p.avoided && via == 0 {
 		m.mu.Unlock()
-		return
+		return false
 	}
 	old := p.links[kind]
 	p.links[kind] = l
@@ -44,7 +46,7 @@ func (m *Mesh) run(p *peer, kind int, c *call, via uint64) {
 		p.node = 0 // until Down of the old link, frames would go to the new one
 	}
 	m.mu.Unlock()
-	if old != nil { // the other machine has started again, and this is not noticed yet
+	if old != nil { // It is relayed, or its end is not noticed yet.
 		old.close()
 	}
 	switch kind {
@@ -67,6 +69,7 @@ func (m *Mesh) run(p *peer, kind int, c *call, via uint64) {
 		)
 	}
 	l.close()
+	return true
 }
 
 func (m *Mesh) forget(p *peer, kind int, l *link) {
@@ -86,6 +89,14 @@ func (m *Mesh) forget(p *peer, kind int, l *link) {
 func (m *Mesh) read(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint64) error {
 	var head [4]byte
 	var frames [][]byte // that have come together
+	// The first frame may take a whole round trip. Otherwise a slow link would begin and end for
+	// ever, and nobody could measure it.
+	if err := conn.SetReadDeadline(time.Now().Add(max(dialTime, m.o.Silence))); err != nil {
+		return err
+	}
+	if _, err := r.Peek(1); err != nil {
+		return err
+	}
 	for {
 		if len(frames) > 0 && !hasFrame(r) {
 			if err := m.o.Handler.Receive(node, frames...); err != nil {
@@ -165,6 +176,12 @@ func (l *link) close() {
 	_ = l.conn.Close()
 }
 
+func (l *link) isClosed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.closed
+}
+
 // write writes frames, and from time to time a sign of life.
 func (l *link) write() {
 	alive := time.AfterFunc(beat, func() {
@@ -239,7 +256,8 @@ func (m *Mesh) SendUrgent(machine uint64, frame []byte) { m.sendLog(machine, for
 func (m *Mesh) sendLog(machine uint64, kind int, frame []byte) {
 	m.mu.Lock()
 	var l *link
-	if p := m.peers[machine]; p != nil && p.links[forLogs] != nil { // no leader without entries
+	// A machine must not stay the leader of groups while its entries or messages cannot pass.
+	if p := m.peers[machine]; p != nil && p.links[forLogs] != nil && p.links[forNodes] != nil {
 		l = cmp.Or(p.links[kind], p.links[forLogs])
 	}
 	m.mu.Unlock()

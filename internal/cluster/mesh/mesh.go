@@ -87,6 +87,8 @@ type Mesh struct {
 	end   context.CancelFunc
 	tasks sync.WaitGroup
 	door  *door
+	// started is closed by Start. No link is made before that.
+	started chan struct{}
 
 	mu    sync.Mutex // guards the rest
 	level int        // see SetLevel
@@ -104,6 +106,7 @@ type peer struct {
 	// dialled is set if Open has tried the node's address since its link began, and unreachable if
 	// the last try has not found it there.
 	dialled, unreachable bool
+	avoided              bool // See Avoid.
 
 	links [len(kinds)]*link // by kind; nil: there is none
 	dials int               // how many kinds of connections this machine makes to it
@@ -162,13 +165,17 @@ func New(o Options) *Mesh {
 	m := &Mesh{
 		o: o, peers: make(map[uint64]*peer), ups: make(map[uint64]*sync.Mutex),
 		conns: make(map[net.Conn]struct{}), said: make(map[string]time.Time), door: newDoor(),
+		started: make(chan struct{}),
 	}
 	m.stop, m.end = context.WithCancel(context.Background())
 	return m
 }
 
-// Start begins to accept connections.
-func (m *Mesh) Start() { m.tasks.Go(m.accept) }
+// Start begins to accept connections, and to make links.
+func (m *Mesh) Start() {
+	close(m.started)
+	m.tasks.Go(m.accept)
+}
 
 // Close ends all connections, and waits for the Handler.
 func (m *Mesh) Close() {
@@ -259,17 +266,22 @@ func (m *Mesh) addressOf(p *peer) string {
 
 // keep keeps a connection to a machine. It tries a direct one even while a relayed one works.
 func (m *Mesh) keep(p *peer, kind int) {
+	select {
+	case <-m.started:
+	case <-p.ctx.Done():
+	}
 	pause := firstRetry
 	for p.ctx.Err() == nil {
 		address, patience := m.addressOf(p), dialTime
 		if m.relayFor(p) != nil {
 			patience = silence
 		}
-		c, err := m.dial(p.ctx, address, hello{Kind: kinds[kind], For: p.ID}, patience)
+		c, err := m.dialLink(p, address, kind, patience)
 		if err == nil {
 			pause = firstRetry
-			m.run(p, kind, c, 0)
-			continue
+			if m.run(p, kind, c, 0) {
+				continue
+			}
 		}
 		if via := m.relayFor(p); via != nil {
 			m.keepRelayed(p, via, kind)
@@ -286,6 +298,14 @@ func (m *Mesh) keep(p *peer, kind int) {
 		}
 		pause = min(2*pause, lastRetry)
 	}
+}
+
+// dialLink makes the connection for a direct link.
+func (m *Mesh) dialLink(p *peer, address string, kind int, patience time.Duration) (*call, error) {
+	if m.Avoids(p.ID) {
+		return nil, errAvoided
+	}
+	return m.dial(p.ctx, address, hello{Kind: kinds[kind], For: p.ID}, patience)
 }
 
 // Ask is Open for a machine that is not in the cluster yet. The options need no Listener and no
@@ -329,7 +349,7 @@ func (m *Mesh) introduce(conn net.Conn, h hello) (*call, error) {
 		err = wrongNode(c.theirs.Machine, h.For)
 	}
 	if err == nil && c.theirs.Error != "" {
-		err = errors.New(c.theirs.Error)
+		err = refusal(c.theirs.Error)
 	}
 	if err == nil && h.Kind != "" && c.theirs.Node == 0 {
 		err = errStillJoining
@@ -442,11 +462,13 @@ func (m *Mesh) greet(plain net.Conn) {
 	r := reader(conn)
 	h, err := m.hear(r)
 	if err == nil {
-		err = m.checkRecipient(&h)
+		err = cmp.Or(m.checkCopy(&h), m.checkRecipient(&h), m.checkAvoided(&h))
 	}
 	if err != nil {
 		defer m.door.leave(plain)
-		m.complain(hostOf(conn), fmt.Errorf("refused: %w", err))
+		if !errors.Is(err, errAvoided) {
+			m.complain(hostOf(conn), fmt.Errorf("refused: %w", err))
+		}
 		_ = m.say(conn, hello{Error: err.Error()})
 		return
 	}
