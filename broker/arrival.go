@@ -15,6 +15,9 @@ type Arrival struct {
 	Retain  bool
 	// Superseded says that the topic has a newer retained message, which stays.
 	Superseded bool
+	// Record is stored in the transaction that retains the message. It may be nil. Its key must be
+	// in the shard of the topic.
+	Record *store.Value
 	// Source and Number prevent that a stored session gets the message twice: see [store.Tx.Once].
 	// With the Source 0 nothing prevents it.
 	Source, Number uint64
@@ -64,6 +67,9 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	if shard := store.ShardOf(a.Message.Topic); a.Retain && a.Shards.Has(shard) {
 		if bt.number(shard); !a.Superseded { // the number is durable only after the newer one
 			bt.stage().Retain(a.Message)
+			if v := a.Record; v != nil {
+				_ = bt.stage().Put(v.Table, v.Key, v.Data) // Only a bad key fails.
+			}
 			bt.commit.tx.Applied = bt.commit.retainApplied
 		}
 	}

@@ -44,6 +44,8 @@ func (b *Broker) attach(
 		func(sub *subscriber, e Entry) error {
 			if in.ticket != nil {
 				e = AcceptedBefore
+			} else if in.wasGivenUpFor(sub.conn.Load()) {
+				return errSuperseded
 			}
 			if err := a.enter(sub, e); err != nil {
 				return err
@@ -162,7 +164,7 @@ func (c *conn) take(sub *subscriber, state *session.Session) {
 		c.Meter = m
 		c.Unlock()
 	}
-	now, serial := clock.Now(), c.claim()
+	now, serial := clock.Now(), c.b.cluster.serialOf(c)
 	if serial == 0 { // the broker is alone
 		raise(&c.b.clientSerial, uint64(max(now.UnixMicro(), 0)))
 		serial = c.b.clientSerial.Add(1)

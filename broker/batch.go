@@ -86,6 +86,7 @@ var batches = sync.Pool{New: func() any {
 func (b *Broker) newBatch() *batch {
 	bt := batches.Get().(*batch)
 	bt.b, bt.o, bt.steps = b, b.options.Load(), searchSteps
+	bt.author = author{}
 	bt.now, bt.date = b.now()
 	bt.second = clock.Steady(bt.now).Unix()
 	bt.timed = bt.turn%timedBatches == 0

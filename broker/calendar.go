@@ -61,7 +61,8 @@ func (b *Broker) noteJump() time.Time {
 	if by == 0 {
 		return now
 	}
-	if by > 0 || !b.mode.sharesStore() { // most dates in a cluster are from other clocks
+	// Most dates in a cluster are from other clocks, and all are until the broker gains a shard.
+	if by > 0 && b.cluster.shards.hasEverGained() || !b.mode.sharesStore() {
 		c.replace(c.history.Load().With(by.Milliseconds(), clock.Shown(now).UnixMilli()))
 	}
 	c.skew.Add(int64(by))

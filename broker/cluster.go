@@ -157,13 +157,17 @@ func (b *Broker) routeParcels(bt *batch) int {
 			bt.parcel = nil
 		}
 	}
+	if p.Retain || m.origin == store.OriginWill {
+		p.Birth = b.cluster.birthOf(bt)
+	}
 	n := b.spread(bt, "")
 	all := b.cluster.Route(m.topic, m.qos, others)
-	if len(all) > 0 && bt.audience() != "" {
-		all = nil // No shared subscription belongs to an audience.
+	if (len(all) > 0 || p.Served != nil) && bt.audience() != "" {
+		all, p.Served = nil, nil // No shared subscription belongs to an audience.
 	}
 	for i, group := range all {
 		all[i] = bt.placeByKey(group)
+		all[i].Birth = p.Birth
 	}
 	all = append(all, p)
 	if _, now := b.cluster.shards.get(); now != version && bt.parcel != nil {

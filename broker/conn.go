@@ -65,6 +65,7 @@ type conn struct {
 // extra has the fields that only few connections need.
 type extra struct {
 	claim       uint64 // see Cluster.Claim
+	born        uint64 // It is the number of the connection in a cluster: see birth.go.
 	term        *term  // in which it has got its stored session in a cluster; nil: none
 	identifyErr error  // error of ListenerOptions.Identify; it refuses the CONNECT that follows
 	will        *will

@@ -67,4 +67,5 @@ type FullCluster interface {
 	keyedRouter
 	caller
 	ticketChecker
+	numberer
 }

@@ -36,6 +36,9 @@ type Forwarded struct {
 	// Services has the names of the node's Services, one on each line. A broker that lacks one
 	// refuses the client.
 	Services string `json:",omitempty"`
+	// Born is the number that the connection has got when its CONNECT was read, or 0. Of two
+	// connections with one client id, that with the higher number stays.
+	Born uint64 `json:",omitempty"`
 }
 
 // Endpoint is a network address as text. It implements net.Addr.
@@ -157,6 +160,7 @@ func (c *conn) reach(ctx context.Context, node, number uint64, moved bool) (net.
 		Local:     endpoint(c.client.LocalAddr),
 		Transport: c.client.Transport,
 		Moved:     moved,
+		Born:      c.extra.born,
 		Services:  strings.Join(c.b.options.Load().serviceNames(), "\n"),
 	})
 	if err != nil {
@@ -217,7 +221,7 @@ func (c *conn) remains(ctx context.Context) error {
 		return errSuperseded
 	}
 	f, ok := c.Net().(*forwardedConn)
-	if !ok {
+	if !ok || c.b.cluster.numberSuffices(f) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, homeTime)
@@ -245,6 +249,7 @@ type forwardedConn struct {
 	net.Conn
 	remote, local net.Addr
 	node, number  uint64 // see Forwarded
+	born          uint64 // See Forwarded.Born.
 	moved         bool
 	transport     *Transport
 	lacks         string // one of Forwarded.Services that this broker does not have
@@ -275,7 +280,7 @@ func (b *Broker) AcceptForwarded(f *Forwarded, nc net.Conn) { b.acceptForwarded(
 func (b *Broker) acceptForwarded(f *Forwarded, nc net.Conn, closed func()) {
 	c := &forwardedConn{
 		Conn: nc, remote: f.Remote.addr(), local: f.Local.addr(), transport: f.Transport,
-		node: f.Node, number: f.Number, moved: f.Moved, closed: closed,
+		node: f.Node, number: f.Number, born: f.Born, moved: f.Moved, closed: closed,
 	}
 	for name := range strings.SplitSeq(f.Services, "\n") {
 		if name != "" && !slices.Contains(b.options.Load().serviceNames(), name) {

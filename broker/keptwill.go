@@ -94,6 +94,23 @@ func (b *Broker) AcceptWill(w *store.Will) *store.Message { return b.acceptWill(
 // value of this shard. It calls done when that is durable, or with the error of the store. It is
 // for a Cluster, which notes in the value that the wills are published.
 func (b *Broker) PublishWills(wills []*store.Message, v store.Value, done func(error)) {
+	kept := make([]KeptWill, len(wills))
+	for i, m := range wills {
+		kept[i].Message = m
+	}
+	PublishKeptWills(b, kept, v, done)
+}
+
+// A KeptWill is a will that a [Cluster] has kept, and that the hooks have accepted.
+type KeptWill struct {
+	Message *store.Message
+	// Key is the store.Key of the client, and Claim the number of its connection. They may be zero.
+	Key   string
+	Claim uint64
+}
+
+// PublishKeptWills is [Broker.PublishWills] for wills whose connections are known: see [Birth].
+func PublishKeptWills(b *Broker, wills []KeptWill, v store.Value, done func(error)) {
 	bt := b.newBatch()
 	defer bt.finish(nil)
 	if err := bt.stage().Put(v.Table, v.Key, v.Data); err != nil {
@@ -103,9 +120,10 @@ func (b *Broker) PublishWills(wills []*store.Message, v store.Value, done func(e
 	bt.commit.then = done
 	shard := store.ShardOf(v.Key)
 	var arrived []func()
-	for _, m := range wills {
-		bt.routeWill(nil, nil, m, store.RefOf(shard, 1))
-		if done, _ := b.mode.beginWill(m.ClientID); done != nil {
+	for _, w := range wills {
+		bt.author = author{w.Key, w.Claim}
+		bt.routeWill(nil, nil, w.Message, store.RefOf(shard, 1))
+		if done, _ := b.mode.beginWill(w.Message.ClientID); done != nil {
 			arrived = append(arrived, done)
 		}
 	}

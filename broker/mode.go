@@ -61,7 +61,8 @@ type routingMode interface {
 	// It reports whether that takes time. promises is as in memberBatch.
 	announce(bt *batch, promises bool) bool
 	// mayRoute is called before a PUBLISH at QoS 1 or 2 is handled. It returns as throttle does.
-	mayRoute(c *conn, bt *batch) (hold bool, err error)
+	// needsOutbox says that it is at QoS 2 or retained.
+	mayRoute(c *conn, bt *batch, needsOutbox bool) (hold bool, err error)
 	// mayRetain is called before a PUBLISH with RETAIN is handled. It returns as throttle does.
 	mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error)
 	// order chooses the way of bt.message, which is retained or at QoS 1 or 2.
@@ -96,7 +97,7 @@ func (alone) sharesStore() bool                                    { return fals
 func (alone) endWill(c *conn, sub *subscriber, w *will)            { c.b.publishWill(w, sub) }
 func (alone) beginWill(string) (func(), bool)                      { return nil, false }
 func (alone) announce(*batch, bool) bool                           { return false }
-func (alone) mayRoute(*conn, *batch) (bool, error)                 { return false, nil }
+func (alone) mayRoute(*conn, *batch, bool) (bool, error)           { return false, nil }
 func (alone) mayRetain(*conn, *batch, bool) (bool, error)          { return false, nil }
 func (alone) order(*conn, *batch, *mqtt.Publish)                   {}
 func (alone) committed(*commit)                                    {}
@@ -111,7 +112,9 @@ type member struct {
 	batcher batcher     // the same
 	keyed   keyedRouter // the same
 	caller  caller      // the same
-	lookup  *lookup.Client
+	// numberer is nil if the Cluster lacks these methods.
+	numberer numberer
+	lookup   *lookup.Client
 
 	shards   shardsHere
 	names    namesByShard
@@ -135,6 +138,7 @@ func (b *Broker) join(c Cluster, r *store.Recovery) {
 	m.keyed, _ = c.(keyedRouter)
 	m.caller, _ = c.(caller)
 	m.lookup = lookup.New(m.caller)
+	m.numberer, _ = c.(numberer)
 	m.keeper, _ = c.(willKeeper)
 	m.moves.b = b
 	m.moves.cluster, _ = c.(ticketChecker)
@@ -150,15 +154,17 @@ func (b *Broker) join(c Cluster, r *store.Recovery) {
 type memberBatch struct {
 	arrival   *Arrival       // what Deliver delivers; nil: the message was accepted here
 	numbered  store.ShardSet // for which the number of the arrival is staged
+	author    author         // It is that of bt.message, if that is a will or from a client.
 	parcel    *Parcel        // collects where bt.message must go; nil: nowhere else
 	parcels   []*Parcel      // that must have arrived before the acknowledgements are sent
 	announces bool           // others must know new subscriptions before that
 	promises  bool           // one of them is at QoS 1 or 2, so most others must know it
 }
 
-func (*member) delegate(
+func (m *member) delegate(
 	ctx context.Context, c *conn, p *mqtt.Connect, frame []byte, in *handshakeReader,
 ) error {
+	m.number(c)
 	return c.delegate(ctx, p, frame, in)
 }
 
@@ -166,9 +172,17 @@ func (m *member) claim(ctx context.Context, c *conn, in *handshakeReader) error 
 	if err := c.remains(ctx); err != nil {
 		return err
 	}
-	c.withExtra().claim = m.Claim(ctx, c.sessionKey(), c.expiry > 0, in.stays)
+	x, key, stored := c.withExtra(), c.sessionKey(), c.expiry > 0
+	if m.numberer == nil {
+		x.claim = m.Claim(ctx, key, stored, in.stays)
+	} else {
+		x.claim = m.numberer.ClaimAs(ctx, key, x.born, stored, in.stays)
+	}
 	if !c.holdsClaim() {
 		return errSuperseded
+	}
+	if x.will != nil && m.comparesNumbers() {
+		x.will.setConnection(x.claim)
 	}
 	return nil
 }

@@ -77,10 +77,11 @@ func (b *Broker) sessionOf(m *store.Message) string {
 	return m.ClientID
 }
 
-// hasPublished is sessionOf for a message from another broker, whose listeners may differ.
+// hasPublished is sessionOf for a message from another broker, whose listeners may differ. A
+// delayed message has store.OriginNode, and is from no session any more.
 func (s *subscriber) hasPublished(m *store.Message) bool {
 	_, tenant, _ := listenerOf(m)
-	return s.clientID() == m.ClientID && s.tenant() == tenant
+	return s.clientID() == m.ClientID && s.tenant() == tenant && m.Origin != store.OriginNode
 }
 
 // tooLong reports whether a topic name or filter of the client becomes too long for a packet when

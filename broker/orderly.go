@@ -41,6 +41,7 @@ func (cm *commit) paceOutbox(shard byte) {
 }
 
 func (*member) order(c *conn, bt *batch, p *mqtt.Publish) {
+	bt.author = author{c.sub.key, c.claim()}
 	if p.QoS == 0 {
 		c.marks.Or(markRetains)
 	} else if c.usesOutbox(bt, p) {
@@ -68,6 +69,25 @@ func (c *conn) usesOutbox(bt *batch, p *mqtt.Publish) bool {
 		c.Unlock()
 	}
 	return c.outboxed
+}
+
+// awaitDirect makes the first message for the outbox of a session wait until the client's earlier
+// messages are acknowledged. These take the direct way, and may fail while the outbox goes on.
+// Their retries would then come after it. It returns as throttle does.
+func awaitDirect(c *conn, bt *batch) (hold bool, err error) {
+	if c.outboxed || c.sub.ref() == 0 || int(c.owed.Load())+bt.owed == 0 {
+		return false, nil
+	}
+	if !bt.readyToWait(c) {
+		return true, nil
+	}
+	c.beginWait()
+	defer c.endWait()
+	c.pause(func() bool { return c.owed.Load() > 0 })
+	if c.owed.Load() > 0 {
+		return false, c.closeCause()
+	}
+	return false, nil
 }
 
 // awaitRetained makes a retained message at QoS 0 wait until the client's earlier retained messages

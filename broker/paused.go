@@ -12,7 +12,12 @@ import (
 // routesCheck is how often a message asks whether it must still wait for the routes.
 const routesCheck = 50 * time.Millisecond
 
-func (m *member) mayRoute(c *conn, bt *batch) (hold bool, err error) {
+func (m *member) mayRoute(c *conn, bt *batch, needsOutbox bool) (hold bool, err error) {
+	if needsOutbox {
+		if hold, err := awaitDirect(c, bt); hold || err != nil {
+			return hold, err
+		}
+	}
 	if m.keeper == nil || !m.keeper.HasStaleRoutes() {
 		return false, nil
 	}

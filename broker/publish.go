@@ -225,7 +225,8 @@ func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
 		}
 	}
 	if mqtt.Type(frame[0]>>4) == mqtt.PUBLISH && frame[0]&publishQoS != 0 {
-		if hold, err := c.b.mode.mayRoute(c, bt); hold || err != nil {
+		needsOutbox := frame[0]&^publishDup != publishQoS1
+		if hold, err := c.b.mode.mayRoute(c, bt, needsOutbox); hold || err != nil {
 			return hold, err
 		}
 	}

@@ -16,6 +16,9 @@ func (b *Broker) ReplaceRetained(shard byte, all []*store.Message) {
 
 // loadRetained is the function RetainedOf of store.Recovery.
 func (b *Broker) loadRetained(shard byte, all []*store.Message) {
+	if n := b.cluster.numberer; n != nil {
+		n.Gaining(shard)
+	}
 	l := &b.cluster.loading
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -98,6 +98,12 @@ func (h *shardsHere) has(shard byte) bool {
 	return set.Has(shard)
 }
 
+func (h *shardsHere) hasEverGained() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.terms != nil
+}
+
 // join tells a broker without shards from one without a cluster: see Broker.Shards.
 func (h *shardsHere) join() {
 	h.mu.Lock()

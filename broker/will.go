@@ -132,6 +132,7 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 	arrived, anyQoS := b.mode.beginWill(w.client.ID)
 	// clearedIn is the term in which an earlier transaction has cleared the will, or nil.
 	publish := func(bt *batch, clearedIn *term) {
+		bt.author = author{sub.key, w.connection()}
 		switch m := b.acceptWill(w); {
 		case m == nil:
 		case m.QoS > 0 || anyQoS:
@@ -200,6 +201,7 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 	defer bt.finish(nil)
 	defer b.containWill(w.client)
 	m := *w.Message
+	m.Accepted = 0 // See will.setConnection.
 	a := Access{
 		Client: w.client, Action: ActionWill, Topic: DelaysOf(b).target(bt.o, []byte(m.Topic)),
 		QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload),
@@ -231,13 +233,14 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 }
 
 // routeWill routes what acceptWill has returned. Nobody would send it again, so a full mailbox gets
-// it, too. c and from may be nil. from and outbox are as in message.
+// it, too. c and from may be nil. from and outbox are as in message. The caller may set bt.author.
 func (bt *batch) routeWill(c *Client, from *subscriber, m *store.Message, outbox store.Ref) {
 	m.Origin = store.OriginWill
 	if c == nil {
 		c = storedWill(&store.Will{Message: m}).client
 	}
 	defer bt.b.containWill(c)
+	defer func() { bt.author = author{} }()
 	bt.use(m)
 	bt.message.outbox, bt.message.publisher, bt.message.from = outbox, c, from
 	bt.message.unstored = !bt.b.mayDefer(bt)

@@ -20,9 +20,11 @@ import (
 //	   sessions; the API creates bridges, users, rules, schemas, validations and tenants
 //	5  members have zones, by which the replicas are placed; shards are recorded as ownerless at
 //	   once, and the store names the connections that move
+//	6  connections, wills and retained messages carry numbers from their birth, and the store has
+//	   the latest ones; the nodes compare their clocks and measure their round trips
 //
 // A test builds a program that knows one more, by the linker's flag -X.
-var newest = "5"
+var newest = "6"
 
 // Newest returns the highest level that this program knows.
 func Newest() int {

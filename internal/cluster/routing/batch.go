@@ -37,14 +37,14 @@ func (n *Node) SendAll(all []*broker.Parcel, done func(error)) {
 
 // followers returns the first messages of next, as far as they can share the transfer of a Parcel.
 func followers(first *broker.Parcel, next []*broker.Parcel) (more []*store.Message) {
-	if first.Retain || first.Group != "" {
+	if !canShareTransfer(first) {
 		return nil
 	}
 	size := first.Message.Size()
 	for _, p := range next[:min(len(next), batchMessages-1)] {
 		m := p.Message
 		size += m.Size()
-		if size > batchBytes || p.Retain || p.Group != "" ||
+		if size > batchBytes || !canShareTransfer(p) ||
 			p.Shards != first.Shards || !slices.Equal(p.Nodes, first.Nodes) ||
 			m.Origin != first.Message.Origin || m.ClientID != first.Message.ClientID {
 			break
@@ -52,6 +52,10 @@ func followers(first *broker.Parcel, next []*broker.Parcel) (more []*store.Messa
 		more = append(more, m)
 	}
 	return more
+}
+
+func canShareTransfer(p *broker.Parcel) bool {
+	return !p.Retain && p.Group == "" && p.Birth == nil && p.Served == nil
 }
 
 func (t *transfer) messages() int { return 1 + len(t.more) }

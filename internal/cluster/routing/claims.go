@@ -17,6 +17,9 @@ type claims struct {
 	guard
 	local   map[string]*localClaim // These are of the clients that connect here, by store.Key.
 	holders map[string]holder      // These are of all clients in the shards of this node.
+	// clients has the connections that were granted while some wills were unknown. Only the shards
+	// of this node have a register.
+	clients [store.Shards]*register
 }
 
 // localClaim is a client id that this node has a connection for, or is about to have one.
@@ -78,13 +81,13 @@ func (cs *claims) find(key string, number uint64) *localClaim {
 }
 
 // begin makes a claim, and sends it. It reports whether that replaces another one of this node.
-func (cs *claims) begin(key string, stored bool) (c *localClaim, replaces bool) {
+func (cs *claims) begin(key string, number uint64, stored bool) (c *localClaim, replaces bool) {
 	old := cs.local[key]
 	if old != nil {
 		old.grant() // It need not wait any more.
 	}
 	c = &localClaim{
-		number: cs.view.clock.next(), stored: stored, began: time.Now(),
+		number: number, stored: stored, began: time.Now(),
 		granted: make(chan struct{}), ownerChanged: make(chan struct{}, 1),
 	}
 	cs.local[key] = c
@@ -151,24 +154,48 @@ func (cs *claims) isHolder(key string, h holder) bool {
 	return latest.node == h.node && latest.number == h.number
 }
 
-// hasGranted reports whether the owner knows of a connection of a client that may have its CONNACK.
-func (cs *claims) hasGranted(key string) bool {
-	h, ok := cs.holders[key]
-	return ok && !h.pending
+// granted returns the connection of a client that may have its CONNACK, if the owner knows of one.
+func (cs *claims) granted(key string) (h holder, ok bool) {
+	h, ok = cs.holders[key]
+	return h, ok && !h.pending
 }
 
-// grant answers a claim, unless a later one has replaced it, or the shard has another owner.
-func (cs *claims) grant(key string, h holder) {
-	if cs.isHolder(key, h) && cs.view.owns(store.ShardOf(key)) {
-		h.pending = false
-		cs.holders[key] = h
-		cs.view.send(h.node, claimFrame(frameGrant, key, h.number, h.stored))
+// grant answers a claim, unless a later one has replaced it, or the shard has another owner. It
+// reports whether it has.
+func (cs *claims) grant(key string, h holder) bool {
+	if !cs.isHolder(key, h) || !cs.view.owns(store.ShardOf(key)) {
+		return false
+	}
+	h.pending = false
+	cs.holders[key] = h
+	cs.view.send(h.node, claimFrame(frameGrant, key, h.number, h.stored))
+	return true
+}
+
+// keep writes the number of a connection into the register of its shard, if this node owns that.
+// It does not wait: until the record is durable, two nodes have the number in memory.
+func (cs *claims) keep(key string, number uint64) {
+	clients, client := cs.clients[store.ShardOf(key)], digest(key)
+	if clients == nil || clients.stampOf(client) >= number {
+		return
+	}
+	rec := record{subject: client}
+	rec.Stamp = number
+	tx := &store.Tx{Done: func(error) {}}
+	if v := clients.note(rec); v != nil && tx.Put(v.Table, v.Key, v.Data) == nil {
+		cs.view.broker.Store().Commit(tx)
 	}
 }
 
-// precedes reports whether a has no stored session, and is known to have connected before b.
+// isOrdered reports whether the number of a connection says when it began. Before numbersLevel,
+// that with a stored session gets a new one at each owner.
+func (cs *claims) isOrdered(stored bool) bool {
+	return cs.view.level >= numbersLevel || cs.view.level >= willsLevel && !stored
+}
+
+// precedes reports whether a is known to have connected before b.
 func (cs *claims) precedes(a, b holder) bool {
-	return cs.view.level >= willsLevel && !a.stored && a.number < b.number
+	return cs.isOrdered(a.stored) && a.number < b.number
 }
 
 // evictHolder ends a connection at any node. stored is as for Broker.Evict.
@@ -185,13 +212,13 @@ func (cs *claims) evict(key string, stored bool) {
 	go func() { _ = cs.view.broker.Evict(key, stored) }()
 }
 
-// evictEarlier ends the connections of a client with a clean session from before a claim.
+// evictEarlier ends the connections of a client from before a claim.
 func (cs *claims) evictEarlier(key string, claim uint64) {
-	if h, ok := cs.holders[key]; ok && !h.stored && h.number < claim {
+	if h, ok := cs.holders[key]; ok && cs.isOrdered(h.stored) && h.number < claim {
 		delete(cs.holders, key)
 		cs.evictHolder(key, h, true)
 	}
-	if c := cs.local[key]; c != nil && !c.stored && c.number < claim {
+	if c := cs.local[key]; c != nil && cs.isOrdered(c.stored) && c.number < claim {
 		cs.release(key, c.number)
 		c.grant()
 		cs.evict(key, true)

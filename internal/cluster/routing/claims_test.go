@@ -43,7 +43,7 @@ func TestAClaimThatWasDelayedEvictsNoLaterConnection(t *testing.T) {
 func TestANewOwnerLearnsTheClientsOfThisNode(t *testing.T) {
 	n := linkedNode(wire.Newest(), 3, Options{})
 	var c *localClaim
-	n.claims.do(func() { c, _ = n.claims.begin("dev", false) })
+	n.claims.do(func() { c, _ = n.claims.begin("dev", 5, false) })
 	receive(t, n, 2, claimFrame(frameGrant, "dev", c.number, false))
 	receive(t, n, 3, feedFrame(store.ShardOf("dev"), 1))
 	if len(takeSent(n, 3, frameHave)) != 1 || !n.Holds("dev", c.number) {
@@ -54,7 +54,7 @@ func TestANewOwnerLearnsTheClientsOfThisNode(t *testing.T) {
 func TestTheGrantOfAnEarlierOwnerDoesNotCount(t *testing.T) {
 	n := linkedNode(wire.Newest(), 3, Options{})
 	var c *localClaim
-	n.claims.do(func() { c, _ = n.claims.begin("dev", false) })
+	n.claims.do(func() { c, _ = n.claims.begin("dev", 5, false) })
 	receive(t, n, 3, feedFrame(store.ShardOf("dev"), 1))
 	receive(t, n, 2, claimFrame(frameGrant, "dev", c.number, false))
 	if c.isGranted {

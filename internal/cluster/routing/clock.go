@@ -16,7 +16,7 @@ type clock struct {
 	mu          sync.Mutex
 	offset      uint64
 	last        uint64 // This is the last claim number or stamp.
-	lastRunning uint64 // This is the last tick before which the node had not stood still.
+	lastRunning uint64 // This is the last number or tick before which the node had not stood still.
 }
 
 // clockError is far more than the clocks of two linked nodes differ by, in microseconds.
@@ -42,6 +42,15 @@ func (c *clock) next() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last = max(c.last+1, c.atLocked(time.Now()))
+	c.lastRunning = c.last
+	return c.last
+}
+
+// afterPause is next for a node that has just resumed. It does not affect beforePause.
+func (c *clock) afterPause() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.last = max(c.last+1, c.atLocked(time.Now()))
 	return c.last
 }
 
@@ -49,23 +58,35 @@ func (c *clock) next() uint64 {
 func (c *clock) beforePause() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.last = max(c.last+1, c.lastRunning)
-	return c.last
+	c.lastRunning++
+	c.last = max(c.last, c.lastRunning)
+	return c.lastRunning
 }
 
 // noteRunning notes a tick that has followed no pause.
 func (c *clock) noteRunning(tick time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lastRunning = c.atLocked(tick)
+	c.lastRunning = max(c.lastRunning, c.atLocked(tick))
 }
 
-// observe moves the clock forward to the time of another node, if that is ahead.
-func (c *clock) observe(other uint64) {
+// observe moves the clock forward to the time of another node, if that is ahead. It returns by how
+// much. The next number is higher than that time.
+func (c *clock) observe(other uint64) (jump uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now := c.atLocked(time.Now()); other > now {
-		c.offset += other - now
+		jump = other - now
+	}
+	c.offset += jump
+	c.last = max(c.last, other)
+	return jump
+}
+
+// learnTime is observe, and passes a large jump on to the other nodes at once.
+func (v *view) learnTime(other uint64) {
+	if v.clock.observe(other) > clockError && v.level >= willsLevel {
+		v.broadcast(numberFrame(frameTime, v.clock.now()))
 	}
 }
 

@@ -81,6 +81,7 @@ func (c *coordinator) tick(now time.Time, healthy bool) {
 	c.catchUp(now)
 	c.listeners.broadcastChange(c.view, now)
 	c.broadcastTime(now)
+	c.pulse.tick(now)
 	c.outbound.retry()
 	c.forgetLostNodes(now)
 	c.gaps.noteIsolation(now)
@@ -120,6 +121,7 @@ func (c *coordinator) linkUp(to uint64) {
 	c.inbound.linkUp(to)
 	if to != v.id {
 		v.send(to, liveFrame(c.feeds.clean.list()))
+		c.pulse.linkUp(to)
 		c.wills.linkUp(to)
 		c.feeds.linkUp(to)
 		v.send(to, c.listeners.frame)
@@ -139,6 +141,7 @@ func (c *coordinator) linkDown(to uint64) {
 	v.graceEnds = v.linksNoticed
 	c.wills.linkDown(to, now)
 	c.calls.linkDown(to)
+	c.pulse.linkDown(to)
 	c.claims.linkDown(to)
 	c.feeds.linkDown(to)
 	c.inbound.linkDown(to)
@@ -204,6 +207,7 @@ func (c *coordinator) gainShard(shard byte, epoch uint64) {
 func (c *coordinator) loseShard(shard byte) {
 	v := c.view
 	c.claims.dropHolders(shard)
+	c.inbound.topics[shard], c.claims.clients[shard] = nil, nil
 	c.outbound.dropOutbox(shard)
 	c.inbound.noteOutdated(shard) // The store may have replaced retained messages in a failed gain.
 	own, to := c.feeds.stored[shard].list(), destination{shard: shard}

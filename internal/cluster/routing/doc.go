@@ -16,6 +16,7 @@
 //   - outbound retries messages until their destinations have them, and inbound delivers them.
 //   - claims keeps a client id to one connection, and wills replicates and publishes wills.
 //   - calls has requests to other nodes, and gaps notes which nodes may have missed messages.
+//   - Pulse measures the round trips to other nodes, and finds the date on which most agree.
 //
 // # Locks
 //
@@ -47,6 +48,7 @@
 //     what an earlier connection or an earlier epoch has left undone is never committed later.
 //   - A retained message never replaces one with a later stamp.
 //   - Of two connections with one client id, that with the higher claim number remains.
-//   - A will is published at most once, and never after the CONNACK of a later connection.
+//   - A will is published at most once, and never after the messages of a later connection.
+//   - A timeout delays or refuses. Only numbers decide which of two things is later (numbers.go).
 //   - Only a node with a quorum (see Node.HasQuorum) continues without other nodes.
 package routing

@@ -7,7 +7,10 @@ import "time"
 func (n *Node) Stall(d time.Duration) {
 	n.coordinator.do(func() {
 		n.view.pause.lastTick = time.Now().Add(-d)
-		n.view.clock.noteRunning(n.view.pause.lastTick)
+		c := n.view.clock
+		c.mu.Lock()
+		c.lastRunning = c.atLocked(n.view.pause.lastTick)
+		c.mu.Unlock()
 		n.gaps.isolatedFrom, n.gaps.wasIsolated = time.Time{}, false
 	})
 }

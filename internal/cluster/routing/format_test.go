@@ -56,6 +56,11 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 		sizeFrame(7, size), digestFrame("a/b"), hashed.feeds.shardFrame(7),
 		absentFrame("$share/g/a/#", shards), liveFrame([]string{"a/#"}),
 		listenersFrame([]broker.Door{{Listener: "1883", Order: 1, Reference: "a:1883"}}),
+		pong{own: 1767323045000, agreed: 1767323046000, isBusy: true}.frame(),
+		(&broker.Parcel{
+			Message: m, Birth: &broker.Birth{Stamp: 1, Client: 2, Connection: 3},
+			Served: &[]string{"$share/g/a/#"},
+		}).Append([]byte{frameCast}),
 	} {
 		lines = append(lines, fmt.Sprintf("%c %x", frame[0], frame[1:]))
 	}

@@ -61,6 +61,10 @@ const (
 	frameDigest    = 'd' // frameRetained for such a shard: shard, the digest of the topic
 	frameCall      = 'q' // number, a request for the broker: see calls.go
 	frameReturn    = 'u' // number, its answer
+
+	// from level 6 on
+	framePing = 'i' // The receiver answers with framePong: see pulse.go.
+	framePong = 'o' // It has two dates, and whether the sender is busy.
 )
 
 // shardFeed is what the owner of a shard tells all others.
@@ -162,7 +166,7 @@ func parcelFrame(number uint64, to *inflightFrame) []byte {
 // parcel returns the Parcel with only the destinations of the frame.
 func (f *inflightFrame) parcel() broker.Parcel {
 	p := *f.transfer.parcel
-	p.Shards, p.Nodes = store.ShardSet{}, nil
+	p.Shards, p.Nodes, p.Served = store.ShardSet{}, nil, nil
 	for _, s := range f.streams {
 		if s.isShard() {
 			p.Shards.Add(s.shard)

@@ -93,6 +93,7 @@ func (o *outbound) dropUnwantedByNode(node uint64) {
 	s := o.nodeStreams[node]
 	matches := func(m *store.Message) bool { return o.routes.leadsTo(s.destination, m.Topic) }
 	for _, t := range slices.Clone(s.transfers) {
+		o.serveLateGroups(t)
 		p := t.parcel
 		// At QoS 0, the node also stands for its shards.
 		wanted := p.Group != "" || p.Message.QoS == 0 || matches(p.Message) ||

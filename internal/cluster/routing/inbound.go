@@ -14,6 +14,7 @@ type inbound struct {
 	guard
 	feeds         *feeds
 	announcements *announcements
+	wills         *wills
 
 	// refusing has, for each link, the shards that refuse its messages until a new series begins.
 	refusing map[uint64]*store.ShardSet
@@ -21,6 +22,7 @@ type inbound struct {
 	lastNumber map[uint64]uint64
 	held       []*arrival // Their replies wait until queues have room: see pace.go.
 	stamps     stamps
+	topics     [store.Shards]*register // Only the shards of this node have one.
 	// outdated has the shards whose retained messages this node has changed as a former owner.
 	outdated store.ShardSet
 }
@@ -45,9 +47,9 @@ type arrival struct {
 	err     error
 }
 
-func newInbound(v *view, f *feeds, as *announcements) *inbound {
+func newInbound(v *view, f *feeds, as *announcements, ws *wills) *inbound {
 	return &inbound{
-		guard: guard{view: v}, feeds: f, announcements: as,
+		guard: guard{view: v}, feeds: f, announcements: as, wills: ws,
 		refusing: make(map[uint64]*store.ShardSet), lastNumber: make(map[uint64]uint64),
 	}
 }
@@ -95,6 +97,9 @@ func (in *inbound) receiveCast(d *wire.Decoder, out *broker.Flusher) error {
 	if err != nil {
 		return err
 	}
+	if in.wills.isOvertaken(p) {
+		return nil
+	}
 	a := &broker.Arrival{
 		Message: p.Message, Shards: p.Shards, Here: slices.Contains(p.Nodes, in.view.id),
 		Group: p.Group, Retain: p.Retain, Flusher: out,
@@ -113,16 +118,24 @@ func (a *arrival) deliver(p *broker.Parcel, fresh *store.ShardSet) {
 	d.Message, d.More, d.Shards, d.Group, d.Retain = p.Message, &a.more, p.Shards, p.Group, p.Retain
 	d.Here = slices.Contains(p.Nodes, in.view.id)
 	shard := store.ShardOf(p.Message.Topic)
+	if p.Birth != nil && p.Retain {
+		a.stamp = p.Birth.Stamp
+	}
+	isOvertaken := in.wills.isOvertaken(p)
 	if a.stamp != 0 && p.Shards.Has(shard) {
 		in.stamps.arriving[shard].Lock()
 		defer in.stamps.arriving[shard].Unlock()
 	}
 	in.do(func() {
 		a.accept(fresh)
-		if a.stamp != 0 && d.Shards.Has(shard) {
-			in.view.clock.observe(a.stamp)
-			a.topic = digest(p.Message.Topic)
-			d.Superseded = !in.stamps.note(a.topic, a.stamp)
+		switch {
+		case isOvertaken:
+			d.Here, d.Shards = false, store.ShardSet{}
+		case a.stamp == 0 || !d.Shards.Has(shard):
+		case in.view.level >= numbersLevel && !in.view.owns(shard):
+			a.postpone(shard) // The broker may have the shard before its register is in use.
+		default:
+			in.compareStamps(a, p.Birth)
 		}
 	})
 	if !d.Here && d.Shards.Empty() {
@@ -159,6 +172,13 @@ func (a *arrival) accept(fresh *store.ShardSet) {
 		d.Here = d.Number > last
 		a.in.lastNumber[d.Source] = max(d.Number, last)
 	}
+}
+
+// postpone refuses the message for one shard before its delivery. It needs the lock of inbound.
+func (a *arrival) postpone(shard byte) {
+	a.delivery.Shards.Remove(shard)
+	a.missing.Add(shard)
+	a.in.refusing[a.from].Add(shard)
 }
 
 // refuse notes that shards have not accepted a message, so that they accept no later one before it.

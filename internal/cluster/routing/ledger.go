@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/store"
 )
 
@@ -118,9 +119,15 @@ type ledgerTx struct {
 	requests []*request
 
 	changed  bool
-	accepted []*store.Message
-	orphans  []*store.Will // These are of lost nodes.
-	ends     []func()      // These are of wills.beginPublishing.
+	accepted []broker.KeptWill
+	orphans  []orphan
+	ends     []func() // These are of wills.beginPublishing.
+}
+
+// orphan is the will of a lost node, about which the hooks were not asked yet.
+type orphan struct {
+	kept broker.KeptWill // It has no message yet.
+	will *store.Will
 }
 
 // run may wait for the disk, and for the hooks of the broker. read says that the ledger is not in
@@ -155,13 +162,14 @@ func (t *ledgerTx) run(read bool) {
 		t.end(nil)
 		return
 	}
-	for _, w := range t.orphans {
-		if m := ws.view.broker.AcceptWill(w); m != nil {
-			t.accepted = append(t.accepted, m)
+	for _, o := range t.orphans {
+		o.kept.Message = ws.view.broker.AcceptWill(o.will)
+		if o.kept.Message != nil {
+			t.accepted = append(t.accepted, o.kept)
 		}
 	}
 	if t.isInEpoch() {
-		ws.view.broker.PublishWills(t.accepted, v, t.end)
+		broker.PublishKeptWills(ws.view.broker, t.accepted, v, t.end)
 	} else {
 		t.end(store.ErrNotOwner)
 	}
@@ -201,10 +209,12 @@ func (t *ledgerTx) post(l *ledger, r *request) {
 		}
 		m := r.messages[i]
 		t.ends = append(t.ends, t.wills.beginPublishing(m.Message.ClientID))
+		kept := broker.KeptWill{Key: w.key, Claim: w.claim}
 		if r.upTo == 0 {
-			t.accepted = append(t.accepted, m.Message)
+			kept.Message = m.Message
+			t.accepted = append(t.accepted, kept)
 		} else {
-			t.orphans = append(t.orphans, m)
+			t.orphans = append(t.orphans, orphan{kept, m})
 		}
 	}
 	if r.upTo > e.upTo {
@@ -218,8 +228,14 @@ func (t *ledgerTx) post(l *ledger, r *request) {
 
 // hasReconnected reports whether a later connection of a will's client has been granted.
 func (t *ledgerTx) hasReconnected(w *will) (granted bool) {
-	cs := t.wills.claims
-	cs.nested(func() { granted = cs.hasGranted(w.key) })
+	ws, cs := t.wills, t.wills.claims
+	cs.nested(func() {
+		if ws.view.level >= numbersLevel {
+			granted = ws.latestAccepted(w.key) > w.claim
+		} else {
+			_, granted = cs.granted(w.key)
+		}
+	})
 	return granted
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	wall "github.com/uniomq/unio/internal/lib/clock"
 )
 
 // A Mesh carries frames between nodes. A node has another number after each start.
@@ -44,6 +45,7 @@ type Options struct {
 // Node is one broker of a cluster.
 type Node struct {
 	parts
+	numbering
 	coordinator *coordinator
 	suspend     func(cause error, stalled bool)
 }
@@ -65,6 +67,7 @@ type parts struct {
 	wills         *wills
 	takeover      *takeover
 	calls         *calls
+	pulse         *Pulse
 }
 
 // New returns a Node for a broker that Make has returned, and that is not started. Broker.Start
@@ -78,16 +81,18 @@ func New(b *broker.Broker, o Options) *Node {
 // newNode returns a Node that does not tick.
 func newNode(id uint64, b *broker.Broker, o Options) *Node {
 	v := newView(id, b, o)
-	p := parts{view: v, routes: newRoutes(v), gaps: newGaps(v)}
+	p := parts{view: v, routes: newRoutes(v), gaps: newGaps(v), pulse: newPulse(v)}
 	p.claims, p.calls = newClaims(v), newCalls(v)
 	p.feeds = newFeeds(v, p.routes)
 	p.records = newRecords(v, p.routes, o)
 	p.announcements = newAnnouncements(v, p.feeds)
 	p.outbound = newOutbound(v, p.routes, p.records, p.gaps)
-	p.inbound = newInbound(v, p.feeds, p.announcements)
 	p.wills = newWills(v, p.claims, p.outbound, p.announcements)
+	p.inbound = newInbound(v, p.feeds, p.announcements, p.wills)
 	p.takeover = &takeover{view: v, claims: p.claims, wills: p.wills}
-	return &Node{parts: p, coordinator: newCoordinator(p, o)}
+	n := &Node{parts: p, coordinator: newCoordinator(p, o)}
+	n.numbering = numbering{n}
+	return n
 }
 
 // Node implements broker.Cluster.
@@ -116,6 +121,7 @@ func (n *Node) Close() {
 	close(n.view.stop)
 	n.view.workers.Wait()
 	n.outbound.do(n.outbound.close)
+	wall.Leave()
 }
 
 // SetMembers sets how many nodes the cluster has, including those that are down.

@@ -47,8 +47,9 @@ type transfer struct {
 	more           []*store.Message // These follow the message of the Parcel: see batch.go.
 	source, number uint64           // They are as in broker.Arrival.
 	sequence       uint64           // It orders all transfers of this node, of any source.
-	stamp          uint64           // A retained message has one: see stamps.go.
+	stamp          uint64           // A retained message without a Birth has one: see stamps.go.
 	remaining      int              // This many destinations lack it.
+	parent         *transfer        // It counts this transfer as a destination: see lategroups.go.
 
 	inOutbox    bool
 	outboxShard byte
@@ -119,7 +120,7 @@ func (o *outbound) send(p *broker.Parcel, done func(error)) {
 			o.dispatch(&transfer{parcel: p, source: o.view.id}, done)
 			return
 		}
-		if o.retainUnacked(p.Message, done) {
+		if o.retainUnacked(p, done) {
 			p.Shards = store.ShardSet{}
 		}
 		o.cast(p)
@@ -179,18 +180,22 @@ func (o *outbound) enqueue(t *transfer) {
 	if t.sequence == 0 { // Otherwise it has waited in unacked.
 		t.sequence = o.nextSequence()
 		if t.parcel.Retain {
-			if !o.isInherited(t) { // An inherited message may be old, or retained already.
+			// An inherited message may be old, or retained already.
+			if t.parcel.Birth == nil && !o.isInherited(t) {
 				t.stamp = o.view.newStamp(t.parcel.Message)
 			}
 			o.beginRetaining(t)
 		}
 	}
 	streams := o.appendStreams(make([]*stream, 0, 4), t)
-	t.remaining = len(streams)
-	if t.remaining == 0 {
-		o.complete(t)
-		return
-	}
+	t.remaining = len(streams) + 1 // It cannot be complete before the end of this call.
+	o.addTo(streams, t)
+	o.serveLateGroups(t)
+	o.countDown(t)
+}
+
+// addTo adds a transfer to streams, and sends it in those in which it need not wait.
+func (o *outbound) addTo(streams []*stream, t *transfer) {
 	frames := make([]*inflightFrame, 0, 4)
 	for _, s := range streams {
 		s.transfers = append(s.transfers, t)
@@ -253,6 +258,7 @@ func (o *outbound) wants(shard byte, t *transfer) bool {
 func (o *outbound) dropUnwanted(shard byte) {
 	s := &o.shardStreams[shard]
 	for _, t := range slices.Clone(s.transfers) {
+		o.serveLateGroups(t)
 		if !o.wants(shard, t) {
 			o.delivered(t, s)
 		}
@@ -378,6 +384,11 @@ func (o *outbound) delivered(t *transfer, s *stream) {
 	if s.isPaced() {
 		o.lastDrained = time.Now()
 	}
+	o.countDown(t)
+}
+
+// countDown notes that one destination less lacks a transfer.
+func (o *outbound) countDown(t *transfer) {
 	t.remaining--
 	if t.remaining == 0 {
 		o.complete(t)
@@ -408,6 +419,9 @@ func (o *outbound) complete(t *transfer) {
 		o.removeFromOutbox(t, nil)
 	}
 	o.notify(t, nil)
+	if t.parent != nil {
+		o.countDown(t.parent)
+	}
 }
 
 // notify ends the wait of the publisher of a transfer, if there is one.
@@ -430,7 +444,11 @@ func (o *outbound) reassign(t *transfer, s *stream) {
 	if !s.remove(t) {
 		return
 	}
-	next.Message = t.parcel.Message
+	next.Message, next.Birth = t.parcel.Message, t.parcel.Birth
+	if t.parent != nil {
+		o.dispatch(&transfer{parcel: next, source: o.view.id, parent: t.parent}, nil)
+		return
+	}
 	if t.inOutbox {
 		o.notify(t, nil)
 		o.removeFromOutbox(t, next)
@@ -444,7 +462,7 @@ func (o *outbound) reassign(t *transfer, s *stream) {
 func (o *outbound) removeAll(which func(*transfer) bool) {
 	for s := range o.streams {
 		for _, t := range slices.Clone(s.transfers) {
-			if which(t) {
+			if which(t) || t.parent != nil && which(t.parent) {
 				s.remove(t)
 			}
 		}
@@ -458,7 +476,29 @@ func (o *outbound) expire(now time.Time) {
 	if now.Sub(o.lastDrained) < 2*o.view.timeouts.grace {
 		now = now.Add(-paceTime)
 	}
-	o.abandon(func(t *transfer) bool { return !now.Before(t.deadline) }, errTimeout)
+	// The later messages of a publisher fail with the first, or they would overtake its retry.
+	var publishers map[string]bool
+	for t := range o.awaited {
+		if !now.Before(t.deadline) && t.publisher() != "" {
+			if publishers == nil {
+				publishers = make(map[string]bool)
+			}
+			publishers[t.publisher()] = true
+		}
+	}
+	o.abandon(func(t *transfer) bool {
+		return !now.Before(t.deadline) || publishers != nil && publishers[t.publisher()]
+	}, errTimeout)
+}
+
+// publisher names the client that sends the message of a transfer again if it fails. It is empty if
+// there is none.
+func (t *transfer) publisher() string {
+	if t.inOutbox || t.parcel.Message.QoS == 0 || t.parcel.Message.ClientID == "" {
+		return ""
+	}
+	tenant, _ := broker.SplitTenant(t.parcel.Message.Topic)
+	return store.Key(t.parcel.Message.ClientID, tenant)
 }
 
 // Flush waits until the messages that this node has sent so far have arrived, or until ctx ends. It

@@ -3,6 +3,7 @@ package routing
 import (
 	"bytes"
 	"fmt"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/store"
@@ -16,6 +17,9 @@ const flushBytes = 16 << 10
 // node in their order. An error means that a frame is not what this version of Unio expects, and
 // that the Mesh must end the link.
 func (n *Node) Receive(from uint64, frames ...[]byte) error {
+	if from != n.view.id {
+		defer n.pulse.noteHandling(time.Now())
+	}
 	var out broker.Flusher
 	defer out.Flush()
 	r := receiver{parts: &n.parts, coordinator: n.coordinator, from: from, out: &out}
@@ -84,6 +88,11 @@ func (r receiver) receive(frame []byte) error {
 		h = r.decodeClaim(kind, d)
 	case frameWills, frameCopied, frameDiscard, framePosition, framePublish, frameEntry, frameTime:
 		h = handler{r.wills.do, r.decodeWills(kind, d)}
+	case framePing:
+		h = handler{r.pulse.do, func() { r.pulse.learnPing(r.from) }}
+	case framePong:
+		answer := readPong(d)
+		h = handler{r.pulse.do, func() { r.pulse.learnPong(r.from, answer) }}
 	default:
 		return fmt.Errorf("a frame of the kind %q is not known here: it is from a newer version",
 			kind)
@@ -206,7 +215,7 @@ func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 	switch kind {
 	case frameReplaced:
 		claim, key := d.Uint(), d.Text()
-		return handler{r.takeover.do, func() { r.takeover.replaceEarlier(key, claim) }}
+		return handler{r.takeover.do, func() { r.takeover.learnReplaced(key, claim) }}
 	case frameRecent:
 		claims := readRecent(d)
 		return handler{r.takeover.do, func() { r.takeover.learnRecent(claims) }}
@@ -223,7 +232,7 @@ func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 	case frameRelease:
 		return handler{r.claims.do, func() { r.claims.learnRelease(key, h) }}
 	default: // It is frameHave.
-		return handler{r.claims.do, func() { r.claims.learnHave(key, h) }}
+		return handler{r.takeover.do, func() { r.takeover.learnHave(key, h) }}
 	}
 }
 
@@ -258,6 +267,6 @@ func (r receiver) decodeWills(kind byte, d *wire.Decoder) func() {
 		return func() { r.wills.learnEntry(r.from, shard, e) }
 	default: // It is frameTime.
 		now := d.Uint()
-		return func() { r.view.clock.observe(now) }
+		return func() { r.view.learnTime(now) }
 	}
 }

@@ -4,11 +4,14 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"time"
+
+	"github.com/uniomq/unio/store"
 )
 
-// recent has the clients that have connected to this node while a link was missing, or just before
+// recent has the clients that have connected while a link or an owner was missing, or just before
 // that was noticed. They may have an earlier connection behind that link, whose will must not be
-// published any more. So a node sends them to each new link. The lock of wills guards it.
+// published any more. So a node sends them to each new link. From numbersLevel on, it also has the
+// connections to other nodes of which this one has heard. The lock of wills guards it.
 type recent struct {
 	// These have the claim of each client, by digest. A full map replaces the older one.
 	newer, older map[uint64]uint64
@@ -24,19 +27,25 @@ func digest[S string | []byte](key S) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-func (r *recent) note(key string, claim uint64) {
+// of returns the latest claim of a client's digest, or 0.
+func (r *recent) of(client uint64) uint64 { return max(r.newer[client], r.older[client]) }
+
+func (r *recent) note(client, claim uint64) {
+	if claim <= r.of(client) {
+		return
+	}
 	if len(r.newer) == maxRecent {
 		r.newer, r.older = nil, r.newer
 	}
 	if r.newer == nil {
 		r.newer = make(map[uint64]uint64)
 	}
-	r.newer[digest(key)] = claim
+	r.newer[client] = claim
 }
 
-// expire forgets the clients when all links have been there for some time.
+// expire forgets the clients when all links and owners have been there for some time.
 func (r *recent) expire(v *view, now time.Time) {
-	if v.lacksLinks() {
+	if v.lacksLinks() || v.fed != store.AllShards {
 		r.since = now
 	} else if now.Sub(r.since) > v.timeouts.lost {
 		r.newer, r.older, r.since = nil, r.newer, now

@@ -71,7 +71,11 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 	for i := range p.Shards {
 		p.Shards[i] |= unknown[i]
 	}
+	known := len(p.Nodes)
 	n.gaps.addUnknownNodes(name, p, stale)
+	if n.view.level >= numbersLevel && (!unknown.Empty() || len(p.Nodes) > known) {
+		p.Served = servedBy(groups)
+	}
 	return groups
 }
 

@@ -4,15 +4,17 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/store"
 )
 
 // A retained message may wait for a link or an owner, and arrive after a newer one. So it has a
-// stamp, the cluster's time when it was sent, and replaces no value with a later stamp. All nodes
-// learn the stamps, because any of them may be the next owner. See ADR 90.
+// stamp, the cluster's time when it was sent, and replaces no value with a later stamp. The
+// owner of the topic stores the stamps in a register. Before numbersLevel all nodes keep them in
+// memory instead, because any of them may be the next owner. See ADR 90.
 
-// stamps has those of the values that were retained lately. The lock of inbound guards it, but for
-// arriving.
+// stamps has those of the values that were retained lately, before numbersLevel. The lock of
+// inbound guards it, but for arriving.
 type stamps struct {
 	newer, older map[uint64]uint64 // The key is the digest of the topic.
 	rotated      time.Time
@@ -65,10 +67,34 @@ func (v *view) newStamp(m *store.Message) uint64 {
 	if v.level < willsLevel {
 		return 0
 	}
-	if m.Origin == store.OriginClient && v.justResumed(time.Now()) {
-		return v.clock.beforePause() // Later packets wait in Confirm.
+	return v.newNumber(m.Origin == store.OriginClient) // Later packets wait in Confirm.
+}
+
+// compareStamps decides whether the message of an arrival replaces the retained one of its topic.
+func (in *inbound) compareStamps(a *arrival, birth *broker.Birth) {
+	d := &a.delivery
+	topic, topics := digest(d.Message.Topic), in.topics[store.ShardOf(d.Message.Topic)]
+	in.view.clock.observe(a.stamp)
+	if topics == nil || birth == nil && in.view.level < numbersLevel {
+		a.topic = topic
+		d.Superseded = !in.stamps.note(topic, a.stamp)
+		return
 	}
-	return v.clock.next()
+	rec := record{subject: topic, isWill: d.Message.Origin == store.OriginWill}
+	rec.Stamp = a.stamp
+	if birth != nil {
+		rec.Birth = *birth
+	}
+	known := topics.find(topic)
+	d.Superseded = known != nil && rec.precedes(known) || a.stamp < in.stamps.of(topic)
+	if d.Superseded {
+		return
+	}
+	d.Record = topics.note(rec)
+	if d.Record == nil { // The message is so old that the dates are exact enough.
+		there := in.view.broker.Retained().Local().Get(d.Message.Topic)
+		d.Superseded = there != nil && there.Accepted > d.Message.Accepted
+	}
 }
 
 // tick expires stamps, and asks the owners of outdated shards for their feeds. A new owner or link
@@ -108,7 +134,9 @@ func (in *inbound) learnStamp(from uint64, shard byte, topic, stamp uint64) bool
 	owns := in.view.owner(shard) == from
 	if owns && stamp != 0 {
 		in.view.clock.observe(stamp)
-		in.stamps.note(topic, stamp)
+		if in.view.level < numbersLevel {
+			in.stamps.note(topic, stamp)
+		}
 	}
 	return owns
 }

@@ -43,15 +43,7 @@ func (v *view) patience() time.Duration {
 func (n *Node) Claim(
 	ctx context.Context, key string, stored bool, stays func(context.Context) error,
 ) (claim uint64) {
-	var c *localClaim
-	n.takeover.do(func() {
-		c = n.takeover.beginClaim(key, stored)
-		c.stays = stays
-	})
-	if !n.awaitGrant(ctx, key, c) {
-		return 0
-	}
-	return c.number
+	return n.ClaimAs(ctx, key, 0, stored, stays)
 }
 
 // awaitGrant repeats a claim until it has an answer, or the client has waited long enough. It
@@ -83,25 +75,103 @@ func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
 	return true
 }
 
-func (t *takeover) beginClaim(key string, stored bool) *localClaim {
-	c, replaces := t.claims.begin(key, stored)
+// beginClaim makes the claim of a connection, whose number may be 0. It returns nil if the client
+// has had a later connection.
+func (t *takeover) beginClaim(key string, number uint64, stored bool) *localClaim {
+	if number == 0 || t.view.level < numbersLevel {
+		number = t.view.newNumber(false)
+	} else if t.isOutdated(key, number) || t.claims.find(key, number) != nil {
+		return nil
+	}
+	t.view.clock.observe(number)
+	c, replaces := t.claims.begin(key, number, stored)
 	if replaces && t.wills.latestOwn(key) != nil && t.view.level >= willsLevel {
 		t.claims.evict(key, true) // The owner waits for the will of the earlier connection.
 	}
 	return c
 }
 
+// isOutdated reports whether this node knows of a later connection than one with a number.
+func (t *takeover) isOutdated(key string, number uint64) bool {
+	if t.view.level < numbersLevel {
+		return false
+	}
+	latest := max(t.wills.latestAccepted(key), t.claims.holders[key].number)
+	if c := t.claims.local[key]; c != nil {
+		latest = max(latest, c.number)
+	}
+	for w := t.wills.byKey[key]; w != nil; w = w.next {
+		latest = max(latest, w.claim)
+	}
+	return number < latest
+}
+
+// refuseOutdated ends a connection at the owner of its shard if the client has had a later one, and
+// reports whether it has. The node of the connection gets the time, in case its clock is behind.
+func (t *takeover) refuseOutdated(key string, h holder) bool {
+	v := t.view
+	v.clock.observe(h.number)
+	if !v.owns(store.ShardOf(key)) || !t.isOutdated(key, h.number) {
+		return false
+	}
+	v.send(h.node, numberFrame(frameTime, v.clock.now()))
+	t.claims.evictHolder(key, h, true)
+	return true
+}
+
+// grant answers a claim, and remembers it.
+func (t *takeover) grant(key string, h holder) {
+	if t.claims.grant(key, h) {
+		t.remember(key, h)
+	}
+}
+
+// remember notes a connection that waits for no earlier will any more.
+func (t *takeover) remember(key string, h holder) {
+	if t.view.level < numbersLevel {
+		return
+	}
+	t.view.clock.observe(h.number)
+	if h.node != t.view.id { // A connection here has yet to end the session's last one: see accept.
+		t.wills.recent.note(digest(key), h.number)
+	}
+	t.keepIfNeeded(key, h.number)
+}
+
+// keepIfNeeded stores the number of a connection if an earlier will of the client may be on a node
+// that this one has not heard from.
+func (t *takeover) keepIfNeeded(key string, number uint64) {
+	if t.view.level >= numbersLevel && t.wills.mayLackWills() {
+		t.claims.keep(key, number)
+	}
+}
+
+// learnHave handles a connection that an earlier owner has granted, or that has not waited for one.
+func (t *takeover) learnHave(key string, h holder) {
+	if !t.refuseOutdated(key, h) {
+		t.claims.learnHave(key, h)
+		t.keepIfNeeded(key, h.number)
+	}
+}
+
+// learnReplaced handles a connection that another node has accepted without waiting for the end of
+// the earlier ones.
+func (t *takeover) learnReplaced(key string, claim uint64) {
+	t.replaceEarlier(key, claim)
+	t.remember(key, holder{number: claim})
+}
+
 // learnClaim handles a claim at the owner of the client's shard. It grants the claim when the
 // client's stored session and its earlier wills are out of the way.
 func (t *takeover) learnClaim(key string, h holder) {
 	h.pending = true
-	if !t.claims.register(key, h) {
+	if t.refuseOutdated(key, h) || !t.claims.register(key, h) {
 		return
 	}
 	// A clean session on another node ends the client's stored session here.
 	endsSession := h.node != t.view.id && !h.stored
 	if !endsSession && len(t.wills.earlier(key, h.node, h.number)) == 0 {
-		t.claims.grant(key, h)
+		t.grant(key, h)
 		return
 	}
 	go func() {
@@ -110,7 +180,7 @@ func (t *takeover) learnClaim(key string, h holder) {
 			return
 		}
 		if t.awaitEarlierWills(key, h) {
-			t.do(func() { t.claims.grant(key, h) })
+			t.do(func() { t.grant(key, h) })
 		}
 	}()
 }
@@ -124,7 +194,7 @@ func (t *takeover) awaitEarlierWills(key string, h holder) bool {
 	expire := func(anyway bool) {
 		ws.do(func() {
 			// While another node is missing, a healthy one delays its wills: see submitEnded.
-			overdue = anyway || !v.lacksLinks()
+			overdue = anyway || !ws.delaysWills()
 			ws.wake(id)
 		})
 	}
@@ -191,17 +261,22 @@ func (t *takeover) accept(key string, c *localClaim) {
 	// Without an answer of the owner, or if it has no link to the node of an earlier will, nobody
 	// has ended the earlier connection.
 	unended := !c.isGranted && !c.stored || len(t.wills.earlier(key, v.id, c.number)) > 0
+	if v.level >= numbersLevel {
+		id, _ := store.SplitKey(key)
+		// The destinations of a will that is still on its way must know this connection.
+		unended = unended || !c.isGranted || t.wills.publishing[id] > 0
+	}
 	if unended && v.level >= willsLevel {
 		v.broadcast(replacedFrame(c.number, key))
 		t.replaceEarlier(key, c.number)
 	}
 	c.grant()
 	c.stays = nil
-	t.wills.recent.note(key, c.number)
+	t.wills.recent.note(digest(key), c.number)
 }
 
 // replaceEarlier ends the client's connections and wills from before a claim that has got its
-// CONNACK. These wills must not be published any more. Stored sessions are not affected.
+// CONNACK. These wills must not be published any more. Stored sessions stay.
 func (t *takeover) replaceEarlier(key string, claim uint64) {
 	t.wills.dropEarlier(key, claim)
 	t.claims.evictEarlier(key, claim)
@@ -217,5 +292,12 @@ func (t *takeover) learnRecent(claims map[uint64]uint64) {
 				t.replaceEarlier(key, claim)
 			}
 		}
+	}
+	if t.view.level < numbersLevel {
+		return
+	}
+	for client, claim := range claims {
+		t.view.clock.observe(claim)
+		t.wills.recent.note(client, claim)
 	}
 }

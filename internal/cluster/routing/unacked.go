@@ -19,8 +19,8 @@ func weight(m *store.Message) int64 { return m.Size() + 512 }
 
 // retainUnacked has the owner of its topic retain a message at QoS 0, and retries as for one at QoS
 // 1. It returns false if it does not. done is called only for the last message of a topic.
-func (o *outbound) retainUnacked(m *store.Message, done func(error)) bool {
-	u := &o.unacked
+func (o *outbound) retainUnacked(p *broker.Parcel, done func(error)) bool {
+	u, m := &o.unacked, p.Message
 	t, follows := u.next[m.Topic]
 	if o.view.level < willsLevel || !follows && u.bytes > maxUnacked {
 		return false
@@ -32,8 +32,10 @@ func (o *outbound) retainUnacked(m *store.Message, done func(error)) bool {
 		u.bytes -= weight(t.parcel.Message)
 	}
 	u.bytes += weight(m)
-	t.parcel, t.stamp = &broker.Parcel{Message: m, Retain: true}, o.view.newStamp(m)
-	t.done = done
+	t.parcel, t.stamp, t.done = &broker.Parcel{Message: m, Retain: true, Birth: p.Birth}, 0, done
+	if p.Birth == nil {
+		t.stamp = o.view.newStamp(m)
+	}
 	t.parcel.Shards.Add(store.ShardOf(m.Topic))
 	if follows {
 		u.next[m.Topic] = t

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -45,6 +46,7 @@ type wills struct {
 	// unansweredSince has since when these wait without an answer of the owner.
 	unansweredSince [store.Shards]time.Time
 	lastIsolated    time.Time // This is the last tick without a quorum.
+	lastUnlinked    time.Time // This is the last tick at which a link was missing.
 
 	publishing map[string]int           // It counts the wills being published here, by client id.
 	changed    map[string]chan struct{} // Each is closed when something changes for a client id.
@@ -84,7 +86,7 @@ func newWills(v *view, cs *claims, o *outbound, as *announcements) *wills {
 		own: own, sets: map[uint64]*willSet{v.id: own}, byKey: make(map[string]*will),
 		replicas: make(map[uint64]*willReplica), uncopied: make(map[uint64]*will),
 		publishing: make(map[string]int), changed: make(map[string]chan struct{}),
-		lastIsolated: time.Now(),
+		lastIsolated: time.Now(), lastUnlinked: time.Now(),
 	}
 	ws.ledgers.wills = ws
 	return ws
@@ -269,11 +271,40 @@ func (ws *wills) end(w *will, m *store.Message) error {
 	return nil
 }
 
+// latestAccepted returns the highest number of a client's connections that may have got their
+// CONNACK, as far as this node knows. It also needs the lock of claims.
+func (ws *wills) latestAccepted(key string) uint64 {
+	client := digest(key)
+	latest := max(ws.recent.of(client), ws.claims.clients[store.ShardOf(key)].stampOf(client))
+	if h, ok := ws.claims.granted(key); ok {
+		latest = max(latest, h.number)
+	}
+	return latest
+}
+
+// mayLackWills reports whether some node may have wills of which this one has no copy.
+func (ws *wills) mayLackWills() bool {
+	return ws.view.lacksLinks() || time.Since(ws.lastUnlinked) < ws.view.timeouts.lost
+}
+
+// isOvertaken reports whether a Parcel has a will whose client is known to have connected again.
+// The caller holds no lock.
+func (ws *wills) isOvertaken(p *broker.Parcel) (overtaken bool) {
+	if b := p.Birth; b != nil && b.Connection != 0 && p.Message.Origin == store.OriginWill {
+		ws.do(func() { overtaken = ws.recent.of(b.Client) > b.Connection })
+	}
+	return overtaken
+}
+
+// delaysWills reports whether a node waits for the recent clients of the others after a partition.
+// From numbersLevel on it need not, because the owners have stored them.
+func (ws *wills) delaysWills() bool { return ws.view.level < numbersLevel && ws.view.lacksLinks() }
+
 // submitEnded hands the ended wills to the owners as soon as they cannot overtake messages of their
-// clients. After a partition, it also waits for the recent clients of the other nodes.
+// clients.
 func (ws *wills) submitEnded(now time.Time) {
 	if ws.announcing || len(ws.ended) == 0 ||
-		ws.view.lacksLinks() && now.Sub(ws.lastIsolated) < ws.view.timeouts.lost {
+		ws.delaysWills() && now.Sub(ws.lastIsolated) < ws.view.timeouts.lost {
 		return
 	}
 	ended := ws.ended
@@ -329,6 +360,9 @@ func (ws *wills) tick(now time.Time) {
 	if !ws.view.hasQuorum() {
 		ws.lastIsolated = now
 		ws.ended = slices.DeleteFunc(ws.ended, func(w *will) bool { return w.set == nil })
+	}
+	if ws.view.lacksLinks() {
+		ws.lastUnlinked = now
 	}
 	ws.recent.expire(ws.view, now)
 	for to, r := range ws.replicas {

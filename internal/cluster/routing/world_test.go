@@ -25,6 +25,7 @@ import (
 
 var (
 	seeds = flag.Uint64("seeds", 0, "number of simulations, each with another seed; 0: a few")
+	level = flag.Int("level", 6, "the level of the cluster")
 	first = flag.Uint64("first", 0, "the first seed")
 
 	defaultSeeds = testenv.Sample[uint64](1, 6)
@@ -116,7 +117,7 @@ func (m *machine) boot() {
 			return nil
 		},
 	})
-	p.node.SetLevel(5)
+	p.node.SetLevel(*level)
 	if w.partitions {
 		p.node.SetRetainedCache(0)
 	}

@@ -240,7 +240,7 @@ type quitter struct {
 }
 
 // ownerlessTime is how long a shard may have no owner before a Clean Start no longer waits for it,
-// and leaves the stored session. docs/cluster.md states this.
+// and leaves the stored session. docs/cluster-reference.md states this.
 const ownerlessTime = 3 * time.Second
 
 func (q *quitter) play(w *world) error {

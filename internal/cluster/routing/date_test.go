@@ -1,0 +1,74 @@
+package routing
+
+import (
+	"testing"
+	"time"
+
+	wall "github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/store/wire"
+)
+
+func TestTheMedianOfMissingClocksIsARange(t *testing.T) {
+	for _, c := range []struct {
+		known            []int
+		count, low, high int
+	}{
+		{[]int{7}, 1, 7, 7},
+		{[]int{9, 1}, 2, 1, 9},
+		{[]int{9, 1}, 3, 1, 9},
+		{[]int{9, 1, 2}, 3, 2, 2},
+		{[]int{9, 1, 2, 3}, 4, 2, 3},
+		{[]int{9, 1, 2, 3}, 5, 2, 3},
+		{[]int{9, 1}, 4, 0, 0},
+	} {
+		low, high, ok := medianRange(c.known, c.count)
+		if low != c.low || high != c.high || ok != (c.high != 0) {
+			t.Errorf("%v of %d: got %d to %d, %t", c.known, c.count, low, high, ok)
+		}
+	}
+}
+
+// answer gives a node the pong of another one, whose dates are ahead by some time.
+func answer(t *testing.T, n *Node, from uint64, own time.Duration, agreed *time.Duration) {
+	t.Helper()
+	n.pulse.do(func() { n.pulse.ping(from) })
+	a := pong{own: uint64(time.Now().Add(own).UnixMilli())}
+	if agreed != nil {
+		a.agreed = uint64(time.Now().Add(*agreed).UnixMilli())
+	}
+	receive(t, n, from, a.frame())
+}
+
+func expectDate(t *testing.T, n *Node, ahead time.Duration) {
+	t.Helper()
+	got := time.Until(wall.Now())
+	if (got-ahead).Abs() > time.Second || (n.pulse.ClockError()+ahead).Abs() > time.Second {
+		t.Errorf("the date is %v ahead, and the clock's error %v", got, n.pulse.ClockError())
+	}
+}
+
+// These tests change the dates of the process, so they do not run in parallel.
+
+func TestANodeWithAWrongClockFollowsTheOthers(t *testing.T) {
+	defer wall.Leave()
+	n := linkedNode(wire.Newest(), 3, Options{})
+	if n.pulse.KnowsDate() {
+		t.Error("it knows the date before any answer")
+	}
+	answer(t, n, 2, 2*time.Hour, nil)
+	expectDate(t, n, 0) // Of two dates, the earlier one counts.
+	answer(t, n, 3, 2*time.Hour, nil)
+	expectDate(t, n, 2*time.Hour)
+	n.Down(3)
+	answer(t, n, 2, 2*time.Hour, nil)
+	expectDate(t, n, 2*time.Hour)
+}
+
+func TestOneWrongClockChangesNoDate(t *testing.T) {
+	defer wall.Leave()
+	n := linkedNode(wire.Newest(), 3, Options{})
+	answer(t, n, 2, -2*time.Hour, new(time.Duration(0)))
+	expectDate(t, n, 0)
+	answer(t, n, 3, 0, nil)
+	expectDate(t, n, 0)
+}

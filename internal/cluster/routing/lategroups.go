@@ -1,0 +1,52 @@
+package routing
+
+import (
+	"slices"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/topic"
+)
+
+// A message goes to each shard and node whose filters are unknown, which then matches it itself.
+// That does not work for a shared subscription, because the sender must choose one member. So such
+// a message notes the shared subscriptions that it has served (broker.Parcel.Served). When the
+// filters come, it serves the others, and is complete only when these have it, too.
+
+// servedBy returns broker.Parcel.Served for the Parcels of some shared subscriptions.
+func servedBy(groups []*broker.Parcel) *[]string {
+	served := make([]string, len(groups))
+	for i, p := range groups {
+		served[i] = p.Group
+	}
+	return &served
+}
+
+// serveLateGroups sends the message of a transfer that is not complete to the shared subscriptions
+// that were unknown when it was routed.
+func (o *outbound) serveLateGroups(t *transfer) {
+	served, m := t.parcel.Served, t.parcel.Message
+	if served == nil {
+		return
+	}
+	for _, p := range o.routes.otherGroups(m.Topic, m.QoS, *served) {
+		*served = append(*served, p.Group)
+		p.Message, p.Birth = m, t.parcel.Birth
+		t.remaining++
+		o.dispatch(&transfer{parcel: p, source: o.view.id, parent: t}, nil)
+	}
+}
+
+// otherGroups returns a Parcel for each shared subscription that matches a topic, but for some.
+func (r *routes) otherGroups(name string, qos byte, but []string) (groups []*broker.Parcel) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	r.matchLocked([]byte(name), func(destination) {}, func(g *topic.Group[*routeSet]) {
+		if slices.Contains(but, g.Shared()) {
+			return
+		}
+		if p := r.memberLocked(g, qos); p != nil {
+			groups = append(groups, p)
+		}
+	})
+	return groups
+}

@@ -1,0 +1,106 @@
+package routing
+
+import (
+	"context"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/store"
+)
+
+// From numbersLevel on, numbers decide the order, and no timeout does (ADR 139):
+//
+//   - A connection gets its number at the node with its socket, and keeps it when it moves. It is
+//     refused or ended wherever a higher number of its client is known.
+//   - A will has the number of its connection. Its owner does not publish it, and no destination
+//     delivers it, if a later connection of the client is known there.
+//   - A retained message gets a stamp when it is first routed, and keeps it in an outbox. The owner
+//     of its topic compares that with the stored stamp of the value that it has.
+const numbersLevel = 6
+
+// numbering has the methods of a Node that the broker needs for that. They are optional methods of
+// broker.Cluster.
+type numbering struct{ node *Node }
+
+// shortWait is more than the error with which a system measures how long a CONNECT has waited.
+const shortWait = 20 * time.Millisecond
+
+// NumberConnection returns the number of a CONNECT that was just read. It is from the time of its
+// arrival, because it may have waited for the start of this node while its client went elsewhere.
+func (n numbering) NumberConnection(waited time.Duration) (number uint64) {
+	v := n.node.view
+	v.read(func() { number = v.newNumber(true) })
+	if waited > shortWait {
+		number = min(number, v.clock.now()-uint64(waited.Microseconds()))
+	}
+	return number
+}
+
+// NextNumber returns a number that is higher than all that this node has given out or heard of.
+func (n numbering) NextNumber() (number uint64) {
+	n.node.view.read(func() { number = n.node.view.newNumber(false) })
+	return number
+}
+
+// ComparesNumbers reports whether all nodes have numbersLevel.
+func (n numbering) ComparesNumbers() (compares bool) {
+	n.node.view.read(func() { compares = n.node.view.level >= numbersLevel })
+	return compares
+}
+
+// ClaimAs is Node.Claim for a connection that may have a number.
+func (n numbering) ClaimAs(
+	ctx context.Context, key string, number uint64, stored bool, stays func(context.Context) error,
+) (claim uint64) {
+	var c *localClaim
+	t := n.node.takeover
+	t.do(func() {
+		c = t.beginClaim(key, number, stored)
+		if c != nil {
+			c.stays = stays
+		}
+	})
+	if c == nil || !n.node.awaitGrant(ctx, key, c) {
+		return 0
+	}
+	return c.number
+}
+
+// BirthOf returns the numbers of a message that is routed now, or nil before numbersLevel.
+func (n numbering) BirthOf(origin store.Origin, key string, connection uint64) *broker.Birth {
+	v := n.node.view
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	if v.level < numbersLevel {
+		return nil
+	}
+	b := &broker.Birth{Stamp: v.newNumber(origin == store.OriginClient)}
+	if connection != 0 {
+		b.Client, b.Connection = digest(key), connection
+	}
+	return b
+}
+
+// Gaining reads the registers of a shard. The clock then is beyond all their numbers, also if it
+// has begun anew with all nodes, and the other nodes learn that before the feed of the shard.
+func (n numbering) Gaining(shard byte) {
+	node := n.node
+	topics, clients := readRegisters(node.view.broker.Store(), shard)
+	node.coordinator.do(func() {
+		node.inbound.topics[shard], node.claims.clients[shard] = topics, clients
+		node.view.learnTime(max(topics.highest(), clients.highest()))
+	})
+}
+
+// newNumber returns the number for something that begins now. fromSocket says that it was read from
+// a client. Just after a pause it may have lain in the socket, and so gets a number from before.
+func (v *view) newNumber(fromSocket bool) uint64 {
+	switch {
+	case !v.justResumed(time.Now()):
+		return v.clock.next()
+	case fromSocket:
+		return v.clock.beforePause()
+	default:
+		return v.clock.afterPause()
+	}
+}

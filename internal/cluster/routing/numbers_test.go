@@ -1,0 +1,85 @@
+package routing
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/wire"
+)
+
+func TestAMovingConnectionDisplacesNoLaterOne(t *testing.T) {
+	n := ownerOfClient()
+	begin := func(number uint64) (c *localClaim) {
+		n.takeover.do(func() { c = n.takeover.beginClaim("dev", number, true) })
+		return c
+	}
+	if begin(6) == nil || begin(5) != nil || !n.Holds("dev", 6) {
+		t.Error("the earlier connection has got the client id")
+	}
+}
+
+func TestAClaimIsRefusedAfterALaterConnectionHasEnded(t *testing.T) {
+	n := ownerOfClient()
+	receive(t, n, 2, claimFrame(frameClaim, "dev", 6, true))
+	receive(t, n, 2, claimFrame(frameRelease, "dev", 6, false))
+	receive(t, n, 3, claimFrame(frameClaim, "dev", 5, false))
+	if len(takeSent(n, 3, frameEvict)) != 1 {
+		t.Error("the earlier claim is not refused")
+	}
+}
+
+func TestAConnectThatHasWaitedIsOlderThanOneMeanwhile(t *testing.T) {
+	n := ownerOfClient()
+	if meanwhile := n.NumberConnection(0); n.NumberConnection(time.Second) >= meanwhile {
+		t.Error("it has the higher number")
+	}
+}
+
+func TestNoNodeDeliversAWillAfterALaterConnection(t *testing.T) {
+	n := linkedNode(wire.Newest(), 3, Options{})
+	receive(t, n, 3, replacedFrame(6, "dev"))
+	for connection, want := range map[uint64]bool{5: true, 6: false} {
+		will := &broker.Parcel{
+			Message: &store.Message{Origin: store.OriginWill},
+			Birth:   n.BirthOf(store.OriginWill, "dev", connection),
+		}
+		if got := n.wills.isOvertaken(will); got != want {
+			t.Errorf("the will of connection %d is dropped: %t", connection, got)
+		}
+	}
+}
+
+func TestTheLaterMessagesOfAPublisherFailWithTheFirst(t *testing.T) {
+	n, failed := linkedNode(wire.Newest(), 2, Options{Timeout: time.Hour}), ""
+	send := func(client string) {
+		m := &store.Message{Topic: "t", ClientID: client, QoS: 1}
+		n.Send(&broker.Parcel{Message: m, Shards: store.ShardSet{1}}, func(err error) {
+			if errors.Is(err, errTimeout) {
+				failed += client
+			}
+		})
+	}
+	send("a")
+	n.view.timeouts.ack = 3 * time.Hour
+	send("a")
+	send("b")
+	n.outbound.do(func() { n.outbound.expire(time.Now().Add(2 * time.Hour)) })
+	if failed != "aa" {
+		t.Errorf("the messages of %q have failed", failed)
+	}
+}
+
+func TestARoundTripCountsOnlyIfItLasts(t *testing.T) {
+	l := &pulseLink{trips: []time.Duration{time.Second, time.Millisecond, time.Second}}
+	if got := l.roundTrip(); got != time.Millisecond {
+		t.Errorf("after a hiccup: %v", got)
+	}
+	long := time.Now().Add(-time.Minute)
+	l.unanswered = []time.Time{long, long, long}
+	if got := l.roundTrip(); got < time.Minute {
+		t.Errorf("without answers: %v", got)
+	}
+}

@@ -1,0 +1,141 @@
+package routing
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	wall "github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/store/wire"
+)
+
+// Pulse pings the linked nodes from numbersLevel on. The answers tell their round trips, behind
+// all other frames, and their dates (date.go). Its exported methods take the locks themselves.
+type Pulse struct {
+	guard
+	links     map[uint64]*pulseLink // There is one for each link to another node.
+	lastPing  time.Time
+	agreement agreement
+
+	handling atomic.Int64 // It counts the nanoseconds spent on frames since lastPing.
+	isBusy   bool         // That took much of the time before lastPing.
+}
+
+// pulseLink is what the pings over one link have shown.
+type pulseLink struct {
+	unanswered []time.Time
+	trips      []time.Duration // These are the last ones.
+	isBusy     bool
+	date       *dateSample // It is nil until the first answer.
+}
+
+const (
+	pingEvery = 500 * time.Millisecond
+	// lastingTrips is how many round trips must be long until that counts.
+	lastingTrips = 3
+	// maxUnanswered is how many pings may be on their way over one link.
+	maxUnanswered = 64
+	// A node is busy if it handles frames for more than one in busyShare parts of the time.
+	busyShare = 3
+)
+
+// RoundTrip is how long the last questions to a node have all waited for their answers.
+type RoundTrip struct {
+	Time time.Duration
+	// IsBusy says that one of the two nodes is busy with frames, so the network may be fast.
+	IsBusy bool
+}
+
+func newPulse(v *view) *Pulse {
+	return &Pulse{guard: guard{view: v}, links: make(map[uint64]*pulseLink), lastPing: time.Now()}
+}
+
+// Pulse returns what the node knows of the round trips and the clocks of the others.
+func (n *Node) Pulse() *Pulse { return n.pulse }
+
+// RoundTrips returns the round trip to each linked node. It is 0 until it is known.
+func (p *Pulse) RoundTrips() map[uint64]RoundTrip {
+	all := make(map[uint64]RoundTrip)
+	p.do(func() {
+		for node, l := range p.links {
+			all[node] = RoundTrip{Time: l.roundTrip(), IsBusy: l.isBusy || p.isBusy}
+		}
+	})
+	return all
+}
+
+func (l *pulseLink) roundTrip() (trip time.Duration) {
+	if len(l.trips) == lastingTrips {
+		trip = slices.Min(l.trips)
+	}
+	if len(l.unanswered) >= lastingTrips {
+		trip = max(trip, time.Since(l.unanswered[lastingTrips-1]))
+	}
+	return trip
+}
+
+// noteHandling notes that the node has handled frames since a time. It needs no lock.
+func (p *Pulse) noteHandling(since time.Time) { p.handling.Add(int64(time.Since(since))) }
+
+func (p *Pulse) linkUp(to uint64) {
+	p.links[to] = new(pulseLink)
+	p.ping(to)
+}
+
+func (p *Pulse) linkDown(to uint64) { delete(p.links, to) }
+
+func (p *Pulse) ping(to uint64) {
+	if l := p.links[to]; p.view.level >= numbersLevel && len(l.unanswered) < maxUnanswered {
+		l.unanswered = append(l.unanswered, time.Now())
+		p.view.send(to, []byte{framePing})
+	}
+}
+
+func (p *Pulse) tick(now time.Time) {
+	if passed := now.Sub(p.lastPing); passed >= pingEvery {
+		p.lastPing, p.isBusy = now, busyShare*time.Duration(p.handling.Swap(0)) > passed
+		for to := range p.links {
+			p.ping(to)
+		}
+	}
+	p.agree()
+}
+
+// pong answers a ping. Its dates are milliseconds since 1970.
+type pong struct {
+	own    uint64 // It is the date by the sender's own clock.
+	agreed uint64 // It is the cluster's date as the sender knows it, or 0.
+	isBusy bool
+}
+
+func (a pong) frame() []byte {
+	return appendBool(appendNumbers([]byte{framePong}, a.own, a.agreed), a.isBusy)
+}
+
+func readPong(d *wire.Decoder) pong { return pong{d.Uint(), d.Uint(), d.Byte() != 0} }
+
+func (p *Pulse) learnPing(from uint64) {
+	now := time.Now()
+	own := wall.Own(now)
+	a := pong{own: uint64(max(own.UnixMilli(), 0)), isBusy: p.isBusy}
+	if p.agreement.exists {
+		a.agreed = uint64(max(own.Add(p.agreement.skew-wall.OwnSkew(now)).UnixMilli(), 0))
+	}
+	p.view.send(from, a.frame())
+}
+
+func (p *Pulse) learnPong(from uint64, a pong) {
+	l := p.links[from]
+	if l == nil || len(l.unanswered) == 0 {
+		return
+	}
+	now := time.Now()
+	trip := now.Sub(l.unanswered[0])
+	l.unanswered = slices.Delete(l.unanswered, 0, 1)
+	if len(l.trips) == lastingTrips {
+		l.trips = slices.Delete(l.trips, 0, 1)
+	}
+	l.trips, l.isBusy = append(l.trips, trip), a.isBusy
+	l.date = newDateSample(l.date, a, now, trip)
+	p.agree()
+}
