@@ -114,7 +114,9 @@ type Part struct {
 	started     atomic.Bool
 	enforced    atomic.Pointer[assessment] // It is nil until the start has ended.
 	stopping    atomic.Bool
-	estranged   sync.Map               // IDs of lost members that are in another cluster
+	estranged   sync.Map // IDs of lost members that are in another cluster
+	diverged    sync.Map // Its keys are the IDs that replica.Options.Diverged has got.
+	copyCheck   copyCheck
 	outside     atomic.Pointer[string] // why the machine is in no cluster yet
 
 	removed chan struct{}      // closed when another node has said so
@@ -329,6 +331,8 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		ElectionTicks: p.Timeouts.ElectionTicks, LeaseTicks: p.Timeouts.LeaseTicks,
 		Memory: quota.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
 		Unreachable: func(id uint64) bool { return p.mesh.Unproven(id) },
+		KnowsDate:   func() bool { return p.node.Pulse().KnowsDate() },
+		Diverged:    func(id uint64) { p.diverged.Store(id, nil) },
 		Leaving:     func(shards []byte) { p.b.HandOver(shards, p.stopping.Load()) },
 	}
 	if p.id.Founder {
@@ -460,6 +464,9 @@ func (p *Part) Start() error {
 	if err != nil {
 		return err
 	}
+	if err := p.refuseCopy(); err != nil {
+		return err
+	}
 	p.mesh.Start() // only now can requests of other nodes be served
 	p.wg.Go(p.announce)
 	p.wg.Go(p.greetSeeds)
@@ -467,6 +474,7 @@ func (p *Part) Start() error {
 	p.wg.Go(p.tellFull)
 	p.wg.Go(p.watch)
 	p.wg.Go(p.watchRemoval)
+	p.wg.Go(newSlowNodes(p).watch)
 	defer func() {
 		p.started.Store(true)
 		p.enforceState()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/store"
@@ -157,9 +158,11 @@ func (h *Health) Problems(all []Machine) (found []string) {
 		misses := func(other Machine) bool {
 			return other.About != nil && slices.Contains(other.Unreachable, m.ID)
 		}
-		switch {
+		switch trip := slowness(all, m.ID); {
 		case slices.ContainsFunc(all, misses):
 			found = append(found, m.Name+" "+isUnreachable)
+		case trip > 0:
+			found = append(found, m.Name+" "+isSlow(trip))
 		case m.About == nil && m.linked:
 			found = append(found, m.Name+" is lost, or overloaded: it has a link, but has not "+
 				"responded in time")
@@ -170,7 +173,14 @@ func (h *Health) Problems(all []Machine) (found []string) {
 		case m.State == Copying:
 			found = append(found, m.Name+" is still copying its replicas")
 		}
+		if m.About != nil && m.ClockError != 0 {
+			found = append(found, m.Name+" "+hasWrongClock(m.ClockError))
+		}
 		for k := range all[:i] {
+			if trip := slowLink(all, m, &all[k]); trip > 0 {
+				found = append(found, fmt.Sprintf("the link between %s and %s %s", all[k].Name,
+					m.Name, isSlow(trip)))
+			}
 			if m.relays(all[k].ID) || all[k].relays(m.ID) {
 				found = append(found, fmt.Sprintf("the link between %s and %s is broken, and a "+
 					"third node relays it", all[k].Name, m.Name))
@@ -178,6 +188,29 @@ func (h *Health) Problems(all []Machine) (found []string) {
 		}
 	}
 	return found
+}
+
+// hasWrongClock describes a node whose clock is ahead by some time, which may be negative.
+func hasWrongClock(by time.Duration) string {
+	side := "ahead of"
+	if by < 0 {
+		side = "behind"
+	}
+	return fmt.Sprintf("has a wrong clock, which is %v %s the cluster's time. Deadlines follow "+
+		"the cluster's time. Set the clocks of all nodes, for example by NTP",
+		by.Abs().Round(time.Second), side)
+}
+
+// WhySilent returns why a member has not answered, if more is known than that it is lost. Otherwise
+// the text is empty. all is the result of Machines.
+func (m *Machine) WhySilent(all []Machine) string {
+	if trip := slowness(all, m.ID); trip > 0 {
+		return m.Name + " " + isSlow(trip)
+	}
+	if m.loss == hasDiverged || m.loss == isTooSlow {
+		return m.Name + " " + m.loss
+	}
+	return ""
 }
 
 func (m *Machine) relays(to uint64) bool { return m.About != nil && slices.Contains(m.Relayed, to) }

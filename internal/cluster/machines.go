@@ -43,6 +43,12 @@ type About struct {
 	State State `json:"state,omitempty"`
 	// CriticalZones are the zones that a group which the node leads cannot do without.
 	CriticalZones []string `json:"critical_zones,omitempty"`
+	// Linked are the members to which it has a link. It is empty for a node before level 6.
+	Linked []uint64 `json:"linked,omitempty"`
+	// Slow has its round trips that are too long, by the ID of the other node.
+	Slow map[uint64]time.Duration `json:"slow,omitempty"`
+	// ClockError is how far its clock is ahead of the cluster's time, or 0 if they agree.
+	ClockError time.Duration `json:"clock_error,omitempty"`
 	// Description is what Handlers.Describe has returned.
 	Description json.RawMessage `json:"description"`
 }
@@ -191,8 +197,9 @@ func (p *Part) about() *About {
 	state, _ := p.State()
 	return &About{
 		Self: p.id.Machine, State: state, CriticalZones: p.replica.CriticalZones(),
-		Unreachable: p.unreachable(),
-		Leads:       p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
+		Unreachable: p.unreachable(), Linked: p.linkedMembers(), Slow: p.slowLinks(),
+		ClockError: p.node.Pulse().ClockError(),
+		Leads:      p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
 		Proxied: p.b.Proxied(),
 		Clients: int(p.b.Stats().Connections), Description: description, Relayed: p.relayed(),
 	}
@@ -228,14 +235,8 @@ func (p *Part) Resume(id uint64) error {
 // Remove removes a machine that is lost or stalled, or that was drained.
 func (p *Part) Remove(ctx context.Context, id uint64) error {
 	return p.change(id, func(m *replica.Member, _ []replica.Member) error {
-		ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
-		defer cancel()
-		a := p.ask(ctx, id)
-		takesPart := a != nil && a.State != Stalled
-		if takesPart && (!m.Leaving || a.Copies > 0) {
-			return fmt.Errorf("%w: it is running and holds replicas. Drain it first, and wait "+
-				"until that is done",
-				ErrNeeded)
+		if err := p.awaitRemovable(ctx, m); err != nil {
+			return err
 		}
 		return p.settle(func(all []replica.Member) bool { return !has(all, id) },
 			func() error { return p.replica.Remove(id) })

@@ -57,8 +57,15 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 		} else if !p.linked(m.ID) {
 			loss := p.loss(m.ID)
 			f = fact{loss, slog.LevelWarn, m.Address + " " + loss}
+			if loss == hasDiverged {
+				f.level = slog.LevelError
+			}
 		}
 		facts[m.Address] = f
+	}
+	facts["clock"] = fact{text: "this node's clock agrees with those of most nodes again"}
+	if by := p.node.Pulse().ClockError(); by != 0 {
+		facts["clock"] = fact{"wrong", slog.LevelWarn, "this node " + hasWrongClock(by)}
 	}
 	if own, most := int(p.replicas.Load()), replica.MinReplicas(all); own != 0 && own < most {
 		facts["option"] = fact{fmt.Sprint(own, most), slog.LevelWarn, fmt.Sprintf(

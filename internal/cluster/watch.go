@@ -63,6 +63,9 @@ func (p *Part) invite(m *replica.Member) {
 	if err == nil {
 		_ = conn.Close()
 	}
+	if p.copyCheck.isCertain(m.ID, err, p.Timeouts.Silence) {
+		p.failed(errCopy)
+	}
 	if errors.Is(err, mesh.ErrOther) {
 		p.estranged.Store(m.ID, nil)
 	} else {
@@ -75,8 +78,18 @@ func (p *Part) loss(id uint64) string {
 	if _, is := p.estranged.Load(id); is {
 		return "is lost, and " + mesh.ErrOther.Error()
 	}
+	if _, is := p.diverged.Load(id); is {
+		return hasDiverged
+	}
+	if p.mesh.Avoids(id) {
+		return isTooSlow
+	}
 	return isLost
 }
+
+const hasDiverged = "has stopped, because it has acknowledged writes that the other nodes have " +
+	"lost. One of them has started from an old copy of its disk. The log of the stopped node " +
+	"says what to do"
 
 const isLost = "is lost"
 

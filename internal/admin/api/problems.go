@@ -90,8 +90,14 @@ func (o *Operations) ofCluster(ctx context.Context) (all []Finding, _ error) {
 		return nil, nil
 	}
 	var running []cluster.Machine
-	for _, m := range o.Cluster.Machines(ctx) {
+	machines := o.Cluster.Machines(ctx)
+	for _, m := range machines {
 		if m.About == nil {
+			if text := m.WhySilent(machines); text != "" {
+				subject, _, _ := strings.Cut(text, ", ")
+				all = append(all,
+					Finding{Kind: "machine", Text: text, Subject: subjectOf(subject), Count: 1})
+			}
 			lost := LostNode(m.Name)
 			lost.implied = true // The alerts notice it themselves, when they ask all nodes.
 			all = append(all, lost)

@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clock"
+)
+
+// Two processes with one id would vote and acknowledge as one node. The members refuse the second
+// one (mesh.ErrCopy). It then stops, or it would take the node's place at its next restart.
+
+var errCopy = errors.New("cluster: another process with the id of this node is running, so one " +
+	"of them has a copy of the other's disk. To add this host as a new node, run 'unio cluster " +
+	"join --force' here. To move the node to this host, stop it first, and copy its disk again")
+
+// copyCheck has since when each member refuses this process as a copy.
+type copyCheck struct{ refusedSince sync.Map }
+
+// isCertain notes the answer of a member to a greeting. It reports whether the member has refused
+// this process for longer than the links of an earlier run can last.
+func (c *copyCheck) isCertain(member uint64, answer error, silence time.Duration) bool {
+	if !errors.Is(answer, mesh.ErrCopy) {
+		c.refusedSince.Delete(member)
+		return false
+	}
+	since, _ := c.refusedSince.LoadOrStore(member, time.Now())
+	return time.Since(since.(time.Time)) > 3*silence
+}
+
+// refuseCopy returns errCopy if this node has a new address, and still runs elsewhere. It asks
+// before the first link, because a member that is cut off from the original would accept the copy.
+func (p *Part) refuseCopy() error {
+	all := p.Members()
+	hasMoved := func(m replica.Member) bool {
+		return m.ID == p.id.Machine && m.Address != p.address
+	}
+	if !slices.ContainsFunc(all, hasMoved) {
+		return nil
+	}
+	for {
+		answers, isRefused := p.greetAll(all), false
+		for i, answer := range answers {
+			if p.copyCheck.isCertain(all[i].ID, answer, p.Timeouts.Silence) {
+				return errCopy
+			}
+			isRefused = isRefused || errors.Is(answer, mesh.ErrCopy)
+		}
+		if !isRefused || !clock.Sleep(p.sound, p.Timeouts.Watch) {
+			return nil
+		}
+	}
+}
+
+// greetAll greets the members at their recorded addresses, without telling them that of this node.
+// It returns the error of each one.
+func (p *Part) greetAll(all []replica.Member) []error {
+	ctx, cancel := context.WithTimeout(p.sound, p.Timeouts.Ask)
+	defer cancel()
+	o := p.meshOptions
+	o.Address = ""
+	answers := make([]error, len(all))
+	var greeting sync.WaitGroup
+	for i, m := range all {
+		greeting.Go(func() {
+			conn, err := mesh.Ask(ctx, o, p.id.Machine, m.Address, request{})
+			if err == nil {
+				_ = conn.Close()
+			}
+			answers[i] = err
+		})
+	}
+	greeting.Wait()
+	return answers
+}

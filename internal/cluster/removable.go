@@ -1,0 +1,72 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/files"
+)
+
+// A member that does not answer this node need not be lost: the fault may be in their link. So it
+// counts as lost only if most nodes answer, and none of them has a link to it.
+
+var (
+	errRunning = fmt.Errorf("%w: it is running and holds replicas. Drain it first, and wait "+
+		"until that is done", ErrNeeded)
+	errStillLinked = fmt.Errorf("%w: it does not answer this node in time, but it is running and "+
+		"has links to other nodes. Ask one of those, or stop it first", ErrNeeded)
+)
+
+// awaitRemovable returns nil if a member is lost, stalled or drained. The links of a node that has
+// just stopped get the time to end.
+func (p *Part) awaitRemovable(ctx context.Context, m *replica.Member) error {
+	deadline := time.Now().Add(p.Timeouts.Silence * 3 / 2)
+	for {
+		err := checkRemovable(m, p.Machines(ctx), p.Level())
+		if !errors.Is(err, errStillLinked) || time.Now().After(deadline) ||
+			!clock.Sleep(ctx, stateInterval) {
+			return err
+		}
+	}
+}
+
+// checkRemovable is awaitRemovable for one result of Machines.
+func checkRemovable(m *replica.Member, all []Machine, level int) error {
+	var witnesses, members []replica.Member
+	isLinked := false
+	for _, other := range all {
+		members = append(members, other.Member)
+		switch {
+		case other.About == nil:
+		case other.ID != m.ID:
+			witnesses = append(witnesses, other.Member)
+			isLinked = isLinked || slices.Contains(other.Linked, m.ID)
+		case other.State == Stalled || m.Leaving && other.Copies == 0:
+			return nil
+		default:
+			return errRunning
+		}
+	}
+	if isLinked {
+		return errStillLinked
+	}
+	if 2*len(voters(witnesses, level)) <= len(voters(members, level)) {
+		return files.ErrTooFew
+	}
+	return nil
+}
+
+// linkedMembers returns About.Linked.
+func (p *Part) linkedMembers() (ids []uint64) {
+	for _, m := range p.Members() {
+		if p.mesh.Linked(m.ID) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
