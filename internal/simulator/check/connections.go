@@ -47,7 +47,7 @@ func (m *model) checkSessionPresent(earlier []*history.Connection, v violation) 
 		// The time in which a broker is down counts, if it has seen the connection end.
 		isNoticed := m.calmFor(c, m.aliveUntil(last)-moment, last.Ended+2*moment)
 		if isExpired && isNoticed && m.calmFor(c, conn.Sent, conn.Answered) &&
-			!m.hasWrongClock(conn.Answered) {
+			!m.hasUncertainDate(conn.Answered) {
 			mayExist = false
 		}
 	}

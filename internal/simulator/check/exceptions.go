@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/simulator/history"
@@ -43,12 +44,11 @@ var exceptions = []predicate{
 		p := v.publication.came(byDelay)
 		return p != nil && m.smallQueueFor(p) != nil
 	}},
-	// delayed.md: a delay is measured between the clocks of two nodes.
-	{"delayed-by-clock", rules(lost, history.Unfinished), func(m *model, v *violation) bool {
-		isDelayed := v.rule == lost && v.publication.came(byDelay) != nil ||
-			v.complaint != nil && v.complaint.Subject == "unio_delayed_messages"
-		return isDelayed && m.hasWrongClock(never)
-	}},
+	// cluster.md: deadlines follow the clocks of most nodes, also if these are wrong.
+	{
+		"most-clocks-wrong", rules(lost, lostSession, history.Unfinished),
+		func(m *model, v *violation) bool { return hasDeadline(v) && m.wrongClocks() > 1 },
+	},
 
 	// MQTT: a publisher at QoS 1 sends a message again. bridges.md: so does a bridge.
 	{"sent-again", rules(duplicate, outOfOrder), func(m *model, v *violation) bool {
@@ -139,14 +139,24 @@ var exceptions = []predicate{
 		earlier.earliest -= 2500 * time.Millisecond
 		return m.setup.IsCluster(v.site) && m.hasTrueCause(&earlier)
 	}},
-	// cluster.md: a node that is lost or stalled can be removed.
+	// cluster.md: a node that is lost, stalled or treated as failed can be removed.
 	{"stalled-node-removed", rules(history.WrongOperation), func(m *model, v *violation) bool {
 		outages := slices.Concat(standstills, fullDisks, []plan.Action{plan.Isolate})
 		return slices.ContainsFunc(m.Disturbances, func(d *history.Disturbance) bool {
-			return d.Node == v.complaint.Node && slices.Contains(outages, d.Do) &&
+			isTooSlow := d.Do == plan.SlowNode && 2*time.Duration(d.Amount) > time.Second
+			return d.Node == v.complaint.Node && (slices.Contains(outages, d.Do) || isTooSlow) &&
 				d.Do != plan.SlowHook && d.Overlaps(v.at-while, v.at)
 		})
 	}},
+	// cluster.md: a copy of a node that starts while the node is away is that node at a new
+	// address.
+	{
+		"copy-replaces-absent-node", rules(history.Crash, history.RedAfterHeal),
+		func(m *model, v *violation) bool {
+			return m.wasClonedWhileAway() && (strings.Contains(v.text, "join --force") ||
+				strings.Contains(v.text, "is not responding"))
+		},
+	},
 	// flows-state.md: the effect of a message at QoS 0 is stored within a second. flows.md: without
 	// store_qos0, its result keeps no order with the others.
 	{"changes-at-qos-0", rules(wrongResult), func(m *model, v *violation) bool {
@@ -155,8 +165,8 @@ var exceptions = []predicate{
 			(!o.StoreQoS0 || m.had(v.since, v.at, processEnds...))
 	}},
 
-	// cluster.md, exception 1: messages at QoS 0 of an old connection may be late, and so may
-	// unacknowledged ones from a node that was paused.
+	// cluster-reference.md, exception 1: messages at QoS 0 of an old connection may be late, and so
+	// may unacknowledged ones from a node that was paused.
 	{"cluster-1-order", rules(outOfOrder), func(m *model, v *violation) bool {
 		old := v.publication.message
 		return m.setup.IsCluster(v.publication.publisher().Site) && !old.IsWill &&
@@ -180,14 +190,35 @@ var exceptions = []predicate{
 		return v.connection != nil && m.setup.IsCluster(v.site) &&
 			m.hadUnheardCleanStart(v.connection)
 	}},
-	// Exception 5: a node that was paused takes an old CONNECT for a new one.
-	{"cluster-5-paused", rules(evicted, lostSession, duplicate), func(m *model, v *violation) bool {
-		conn := v.connection
-		return conn != nil && m.setup.IsCluster(v.site) &&
-			slices.ContainsFunc(conn.Client.Connections, func(old *history.Connection) bool {
-				return old.Sent < conn.Sent && old.Answered == never && m.wasPaused(old)
-			})
-	}},
+}
+
+// wasClonedWhileAway reports whether a copy of a node has started while no other node could reach
+// the original.
+func (tl *timeline) wasClonedWhileAway() bool {
+	absences := slices.Concat(processEnds, []plan.Action{plan.Pause, plan.Isolate, plan.SlowNode})
+	for _, clone := range tl.Disturbances {
+		isAway := func(d *history.Disturbance) bool {
+			hitsNode := d.Node == clone.Node || d.Do == plan.KillAll || d.Do == plan.Blackout
+			return d != clone && hitsNode && slices.Contains(absences, d.Do) &&
+				d.Overlaps(clone.From-moment, clone.From+5*time.Second)
+		}
+		if clone.Do == plan.ClonedDisk && slices.ContainsFunc(tl.Disturbances, isAway) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasDeadline reports whether a violation is about something that expires or falls due.
+func hasDeadline(v *violation) bool {
+	switch v.rule {
+	case lostSession:
+		return v.connection.Client.Expiry > 0
+	case lost:
+		return v.publication.message.Expiry > 0 || v.publication.came(byDelay) != nil
+	default:
+		return v.complaint.Subject == "unio_delayed_messages"
+	}
 }
 
 // arrivesAtFirstTry reports whether the first copy of a publication cannot have been dropped or

@@ -172,7 +172,7 @@ func (f *fanOut) mayOutliveSession(message *history.Message) bool {
 		next = following(next)
 	}
 	return next != nil && next.Sent < message.LastSent && first.Client.Expiry > 0 &&
-		(f.hasWrongClock(message.LastSent) ||
+		(f.hasUncertainDate(message.LastSent) ||
 			message.LastSent-message.Sent > time.Duration(first.Client.Expiry)*time.Second-moment)
 }
 
@@ -188,7 +188,7 @@ func following(conn *history.Connection) *history.Connection {
 func (f *fanOut) addDelayed(p *publication) {
 	delay := p.message.Delay
 	p.route, p.until = byDelay, never
-	if f.hasWrongClock(never) { // A delay is measured between the clocks of two nodes.
+	if f.hasUncertainDate(never) { // A delay is measured between the clocks of two nodes.
 		p.latest = never
 	} else {
 		p.earliest += delay - time.Millisecond

@@ -89,7 +89,7 @@ func (a *audience) addSessions(c *history.Client) {
 			a.sessions = append(a.sessions, s)
 		} else if last := s.last(); following(last) != conn &&
 			(a.mayHaveExpired(last, conn) ||
-				c.Expiry > 0 && a.hasWrongClock(conn.Answered)) {
+				c.Expiry > 0 && a.hasUncertainDate(conn.Answered)) {
 			// An attempt without an answer may have begun a new session, which this one resumes.
 			s.mayBeRenewed = true
 			for _, sub := range s.subscriptions {

@@ -23,7 +23,7 @@ func (k *flowKey) checkSilence() {
 			}
 			isReported = isReported || p.earliest < r.at && r.at <= due
 			isEarly := p.latest+while/2 < r.at && r.at < p.earliest+period-moment
-			if isEarly && k.allCalm(p.earliest, r.at) && !k.hasWrongClock(r.at) {
+			if isEarly && k.allCalm(p.earliest, r.at) && !k.hasUncertainDate(r.at) {
 				v.rule, v.at = wrongResult, r.at
 				k.report(v, "the flow %s has reported a silence less than %v after %v",
 					k.flow.Name, period, p)

@@ -64,8 +64,23 @@ func (tl *timeline) hadEver(before time.Duration, actions ...plan.Action) bool {
 	return tl.had(-never, before, actions...)
 }
 
-// hasWrongClock reports whether a node has got a wrong clock before a time.
-func (tl *timeline) hasWrongClock(at time.Duration) bool { return tl.hadEver(at, plan.WrongClock) }
+// hasUncertainDate reports whether the cluster's date may have been wrong before a time. One wrong
+// clock has that effect only for a moment after all nodes have restarted.
+func (tl *timeline) hasUncertainDate(at time.Duration) bool {
+	return tl.hadEver(at, plan.WrongClock) &&
+		(tl.wrongClocks() > 1 || tl.hadEver(at, plan.KillAll, plan.Blackout))
+}
+
+// wrongClocks returns how many nodes have ever had a wrong clock.
+func (tl *timeline) wrongClocks() int {
+	nodes := make(map[int]bool)
+	for _, d := range tl.Disturbances {
+		if d.Do == plan.WrongClock {
+			nodes[d.Node] = true
+		}
+	}
+	return len(nodes)
+}
 
 // calmAfter returns the first time from t on at which a site is calm.
 func (tl *timeline) calmAfter(site int, t time.Duration) time.Duration {
@@ -150,20 +165,6 @@ func (tl *timeline) mayHaveExpired(last, next *history.Connection) bool {
 func (tl *timeline) lasted(from, to time.Duration, actions ...plan.Action) bool {
 	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
 		return slices.Contains(actions, d.Do) && d.Overlaps(from, to)
-	})
-}
-
-// wasOvertaken reports whether a client has given up on a CONNECT that a disturbed server had not
-// answered, and has sent another one.
-func (tl *timeline) wasOvertaken(conn *history.Connection) bool {
-	return conn.Answered == never && conn.Ending != history.Dropped && following(conn) != nil &&
-		!tl.calm(conn.Client.Site, conn.Sent, conn.Left)
-}
-
-// wasPaused reports whether the node of a connection was paused when its CONNECT came.
-func (tl *timeline) wasPaused(conn *history.Connection) bool {
-	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
-		return d.Do == plan.Pause && d.Node == conn.Node && d.Overlaps(conn.Sent, conn.Sent+moment)
 	})
 }
 

@@ -50,5 +50,5 @@ func (f *fanOut) isWillSafe(p *publication) bool {
 	conn := p.message.Connection
 	mayBeDropped := f.had(conn.Sent, never, plan.DiskFull, plan.DiskNearlyFull, plan.SlowHook)
 	return conn.Persistent && conn.Ending != history.Disconnected && p.qos > 0 && !mayBeDropped &&
-		f.smallQueueFor(p) == nil && !f.hasWrongClock(never)
+		f.smallQueueFor(p) == nil && !f.hasUncertainDate(never)
 }

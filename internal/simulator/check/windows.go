@@ -44,7 +44,7 @@ func (k *flowKey) checkStatistics(v violation) {
 	for _, r := range k.results {
 		s := r.statistics()
 		isWithin := s.Min <= min(s.First, s.Last, s.Avg) && max(s.First, s.Last, s.Avg) <= s.Max
-		if !isWithin || starts[r.Start] && !k.hasWrongClock(r.at) {
+		if !isWithin || starts[r.Start] && !k.hasUncertainDate(r.at) {
 			k.report(v, "the flow %s has sent a wrong or second window for %s: %s",
 				k.flow.Name, r.Key, r.V)
 		}

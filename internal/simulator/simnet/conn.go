@@ -37,6 +37,7 @@ type conn struct {
 	incoming    fifo.Queue[segment]
 	buffered    int // It is the number of bytes in incoming.
 	lastArrival time.Duration
+	readArrival time.Duration // It is when the bytes have arrived that were read last.
 	resetAt     time.Duration // when the peer's host says that it has no such connection
 	closed      bool
 	shutDown    bool // This end has sent the end of its stream.
@@ -107,6 +108,7 @@ func (c *conn) Read(p []byte) (n int, _ error) {
 		if atEnd {
 			break
 		}
+		c.readArrival = next.arrival
 		copied := copy(p[n:], next.data)
 		n += copied
 		next.data = next.data[copied:]
@@ -123,6 +125,14 @@ func (c *conn) Read(p []byte) (n int, _ error) {
 		return 0, io.EOF
 	}
 	return 0, opError("read", syscall.ECONNRESET)
+}
+
+// SinceArrival returns how long ago the bytes have arrived that were read last, as Linux tells of a
+// socket.
+func (c *conn) SinceArrival() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return process.Now() - c.readArrival
 }
 
 // Write implements net.Conn.

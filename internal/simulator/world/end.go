@@ -206,13 +206,31 @@ func (w *world) checkHealth() error {
 		if err != nil {
 			return fmt.Errorf("status: %v: %w", n, err)
 		}
+		namesClock := false
 		for _, p := range problems {
-			if p.Severity == "error" && slices.Contains(lastingKinds, p.Kind) {
+			if strings.Contains(p.Text, "has a wrong clock") {
+				namesClock = true
+			} else if p.Severity == "error" && slices.Contains(lastingKinds, p.Kind) {
 				return fmt.Errorf("%s: %v: %s", p.Kind, n, p.Text)
 			}
 		}
+		if differ := w.clocksDiffer(n.site); namesClock != differ {
+			return fmt.Errorf("clock: %v: clocks differ: %t, and its status says so: %t", n, differ,
+				namesClock)
+		}
 	}
 	return nil
+}
+
+// clocksDiffer reports whether two nodes of a site have different clocks.
+func (w *world) clocksDiffer(site int) bool {
+	offsets := make(map[time.Duration]bool)
+	for _, n := range w.nodes {
+		if n.site == site && n.isEnlisted() {
+			n.with(func() { offsets[n.clockOffset] = true })
+		}
+	}
+	return len(offsets) > 1
 }
 
 // tearDown stops everything, and complains of the goroutines that are left.

@@ -41,6 +41,7 @@ type node struct {
 	enlisted    bool // See world.members.
 	claimed     bool // See claim.
 	wasStarted  bool // Only the spare node uses it.
+	isClone     bool // It runs a copy of another node, and nobody restarts it.
 	clockOffset time.Duration
 	// onFailure is asked when a server has failed. It reports whether a fault explains that, and
 	// may repair the disk.
@@ -177,6 +178,10 @@ func (n *node) failed(r *run, err error) {
 			Rule: history.Crash, Subject: "exit", Node: n.index,
 			Text: fmt.Sprintf("%v exits without a cause: %v", n, err),
 		})
+	}
+	if n.isClone {
+		n.run = nil
+		return
 	}
 	if strings.Contains(err.Error(), rejoinAdvice) {
 		n.world.must(n.disk.Erase())

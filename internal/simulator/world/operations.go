@@ -136,6 +136,7 @@ func (w *world) runClone(n *node, length time.Duration) error {
 		return err
 	}
 	clone.tolerate("", func() {}) // It does well to refuse.
+	clone.with(func() { clone.isClone = true })
 	clone.start()
 	time.Sleep(length)
 	clone.kill(0)
