@@ -44,7 +44,7 @@ func (b *Broker) attach(
 		func(sub *subscriber, e Entry) error {
 			if in.ticket != nil {
 				e = AcceptedBefore
-			} else if in.wasGivenUpFor(sub.conn.Load()) {
+			} else if isOvertakenBy(c, sub.conn.Load()) {
 				return errSuperseded
 			}
 			if err := a.enter(sub, e); err != nil {
@@ -99,6 +99,22 @@ func (b *Broker) attach(
 	c.take(sub, session.New(cfg)) // [MQTT-3.1.3-9] also discards a delayed will
 	c.goLive(connack, in.ticket, fresh, rules)
 	return nil
+}
+
+// isOvertakenBy reports whether the CONNECT of c has waited while another connection, which may be
+// nil, has arrived and got the session. A broker that has stood still handles what has waited in
+// any order, and the client may have given up c for the other one.
+func isOvertakenBy(c, other *conn) bool {
+	if other == nil {
+		return false
+	}
+	waited, ok := c.SinceArrival()
+	connected := clock.Now().Sub(time.UnixMilli(other.client.ConnectedAtMilli()))
+	if !ok || waited < longWait || connected > waited {
+		return false
+	}
+	silent, ok := other.SinceArrival()
+	return ok && silent < waited
 }
 
 // goLive sends CONNACK, and what has waited. rules is Broker.rechecks from before the limits were

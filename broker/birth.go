@@ -23,8 +23,9 @@ type Birth struct {
 // numberer is a Cluster that gives out these numbers. Only ClaimAs and Gaining may wait.
 type numberer interface {
 	// NumberConnection returns the number for a CONNECT that was just read from a client's socket,
-	// in which it has waited for some time.
-	NumberConnection(waited time.Duration) uint64
+	// in which it has waited for some time. isKnown is false if the system cannot tell for how
+	// long.
+	NumberConnection(waited time.Duration, isKnown bool) uint64
 	// NextNumber returns a number that is higher than all so far.
 	NextNumber() uint64
 	// ComparesNumbers reports whether all brokers do so.

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/session"
-	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )
@@ -107,7 +106,6 @@ func (c *conn) connect(
 ) (rest []byte, err error) {
 	in := handshakeReader{
 		c: c, handshakeShare: g, limit: c.b.options.Load().MaxConnectSize, deadline: deadline,
-		began: c.seenAt(),
 	}
 	if err := in.takeTicket(); err != nil {
 		return nil, err
@@ -287,7 +285,6 @@ type handshakeReader struct {
 	ticket         *ticket   // of a connection that has moved here, or nil
 	limit          uint32    // how many bytes of MaxConnectSize are left
 	deadline       time.Time // of the socket
-	began          time.Time // It is when the socket was accepted.
 	p              []byte    // bytes that have arrived, and that next has not returned yet
 	// size of the buffer that contains CONNECT; it is needed until the client is accepted
 	kept int
@@ -416,22 +413,6 @@ func (r *handshakeReader) stays(ctx context.Context) error {
 	if err := r.c.remains(ctx); err != nil {
 		return err
 	}
-	return r.checkOpen()
-}
-
-// wasGivenUpFor reports whether the client has closed this connection after a bare CONNECT, and
-// another one of about the same age has the session. other may be nil. A broker that has stood
-// still handles the CONNECTs that have waited in any order, so the other one may be the retry.
-func (r *handshakeReader) wasGivenUpFor(other *conn) bool {
-	if other == nil || len(r.p) > 0 {
-		return false
-	}
-	age := clock.Date(r.began).Sub(time.UnixMilli(other.client.ConnectedAtMilli()))
-	return age < longWait && r.checkOpen() != nil
-}
-
-// checkOpen returns an error if the next thing to read is the end of the connection.
-func (r *handshakeReader) checkOpen() error {
 	if err := r.c.Net().SetDeadline(time.Now().Add(time.Millisecond)); err != nil {
 		return err
 	}

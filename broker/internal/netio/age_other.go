@@ -4,4 +4,4 @@ package netio
 
 import "time"
 
-func sinceArrival(uintptr) time.Duration { return 0 }
+func sinceArrival(uintptr) (age time.Duration, ok bool) { return 0, false }

@@ -23,15 +23,17 @@ const numbersLevel = 6
 type numbering struct{ node *Node }
 
 // shortWait is more than the error with which a system measures how long a CONNECT has waited.
+// It is left out, so that a CONNECT never seems older than the connection before it.
 const shortWait = 20 * time.Millisecond
 
 // NumberConnection returns the number of a CONNECT that was just read. It is from the time of its
-// arrival, because it may have waited for the start of this node while its client went elsewhere.
-func (n numbering) NumberConnection(waited time.Duration) (number uint64) {
+// arrival, because it may have waited for this node to start or resume while its client went
+// elsewhere.
+func (n numbering) NumberConnection(waited time.Duration, isKnown bool) (number uint64) {
 	v := n.node.view
-	v.read(func() { number = v.newNumber(true) })
+	v.read(func() { number = v.newNumber(!isKnown) })
 	if waited > shortWait {
-		number = min(number, v.clock.now()-uint64(waited.Microseconds()))
+		number = min(number, v.clock.now()-uint64((waited - shortWait).Microseconds()))
 	}
 	return number
 }

@@ -33,7 +33,8 @@ func TestAClaimIsRefusedAfterALaterConnectionHasEnded(t *testing.T) {
 
 func TestAConnectThatHasWaitedIsOlderThanOneMeanwhile(t *testing.T) {
 	n := ownerOfClient()
-	if meanwhile := n.NumberConnection(0); n.NumberConnection(time.Second) >= meanwhile {
+	meanwhile := n.NumberConnection(0, true)
+	if n.NumberConnection(time.Second, true) >= meanwhile {
 		t.Error("it has the higher number")
 	}
 }

@@ -31,7 +31,8 @@ func (m *model) checkRetained() {
 			}
 			hadTime := min(m.aliveUntil(conn), sub.ending) > lastRead+2*moment &&
 				s.client.AckDelay == 0 && !sub.request.NoLocal &&
-				sub.request.RetainHandling != noRetained && sub == s.firstWith(sub.filter)
+				sub.request.RetainHandling != noRetained &&
+				(sub.request.RetainHandling == 0 || sub == s.firstWith(sub.filter))
 			for _, at := range m.places {
 				if hadTime && at.site == s.client.Site && !read[at.topic] &&
 					matches(s.client.Space, sub.filter, at.topic) {
