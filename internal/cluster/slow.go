@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -29,12 +30,15 @@ const (
 
 const isTooSlow = "is too slow, and is treated as failed until it keeps up again. Check its network"
 
-// slowNodes decides which direct links are too slow. Only the goroutine of watch uses since.
+// slowNodes decides which direct links are too slow. Only the goroutine of watch uses spells.
 type slowNodes struct {
-	p     *Part
-	since map[uint64]time.Time // It has since when each of these members is too slow.
-	past  sync.Map             // It has the last readmission of each member.
+	p      *Part
+	spells map[uint64]spell
+	past   sync.Map // It has the last readmission of each member.
 }
+
+// spell is a time in which a member was too slow whenever it had a link.
+type spell struct{ first, last time.Time }
 
 // readmission is the end of a time in which a member was avoided.
 type readmission struct {
@@ -42,7 +46,7 @@ type readmission struct {
 	hold time.Duration
 }
 
-func newSlowNodes(p *Part) *slowNodes { return &slowNodes{p: p, since: map[uint64]time.Time{}} }
+func newSlowNodes(p *Part) *slowNodes { return &slowNodes{p: p, spells: map[uint64]spell{}} }
 
 // roundTrips returns the round trips to the linked members, by their IDs.
 func (p *Part) roundTrips() map[uint64]routing.RoundTrip {
@@ -71,30 +75,30 @@ func (s *slowNodes) watch() {
 	p := s.p
 	for last := time.Now(); clock.Sleep(p.stop, p.Timeouts.Watch); last = time.Now() {
 		if time.Since(last) > p.Timeouts.Watch+p.Timeouts.Silence/2 {
-			clear(s.since) // This node has stood still itself.
+			clear(s.spells) // This node has stood still itself.
 			continue
 		}
 		s.check(time.Now())
 	}
 }
 
+// check avoids the members that have been too slow for long enough. A spell outlasts the end of a
+// link, because one that is too slow often ends by its silence, and then begins again.
 func (s *slowNodes) check(now time.Time) {
-	p := s.p
-	trips := p.roundTrips()
-	// Nodes that are busy with messages are not failed: their links make the publishers wait.
-	maps.DeleteFunc(trips, func(_ uint64, trip routing.RoundTrip) bool {
-		return trip.Time <= p.Timeouts.Silence || trip.IsBusy
-	})
-	maps.DeleteFunc(s.since, func(id uint64, _ time.Time) bool {
-		_, isSlow := trips[id]
-		return !isSlow
-	})
-	for id := range trips {
-		if s.since[id].IsZero() {
-			s.since[id] = now
+	p, period := s.p, slowPeriods*s.p.Timeouts.Silence
+	maps.DeleteFunc(s.spells, func(_ uint64, sp spell) bool { return now.Sub(sp.last) > 2*period })
+	for id, trip := range p.roundTrips() {
+		// The queue of a node that is busy with messages says nothing about the network.
+		if trip.Least <= p.Timeouts.Silence || trip.IsBusy {
+			if trip.HasAnswer {
+				delete(s.spells, id)
+			}
+			continue
 		}
-		isLasting := now.Sub(s.since[id]) >= slowPeriods*p.Timeouts.Silence
-		if isLasting && p.mesh.Via(id) == 0 && !p.mesh.Avoids(id) && s.canDoWithout(id) {
+		sp := spell{first: cmp.Or(s.spells[id].first, now), last: now}
+		s.spells[id] = sp
+		if now.Sub(sp.first) >= period && p.mesh.Via(id) == 0 && !p.mesh.Avoids(id) &&
+			s.canDoWithout(id) {
 			p.log.Warn(fmt.Sprintf("cluster: the round trip to %s stays above %v, so this node "+
 				"ends its direct link", p.nameOf(id), p.Timeouts.Silence))
 			p.mesh.Avoid(id)
@@ -109,8 +113,8 @@ func (s *slowNodes) canDoWithout(id uint64) bool {
 	p := s.p
 	all, trips, unfit := p.Members(), p.roundTrips(), 0
 	for _, m := range voters(all, p.Level()) {
-		trip, isLinked := trips[m.ID]
-		if m.ID != p.id.Machine && (m.ID == id || !isLinked || trip.Time > p.Timeouts.Silence/2) {
+		isFast := trips[m.ID].HasAnswer && trips[m.ID].Least <= p.Timeouts.Silence/2
+		if m.ID != p.id.Machine && (m.ID == id || !isFast) {
 			unfit++
 		}
 	}
@@ -182,5 +186,5 @@ func (m *Machine) roundTripTo(id uint64) time.Duration {
 // isSlow describes a node or a link. Only what follows the comma changes with the round trip.
 func isSlow(trip time.Duration) string {
 	return fmt.Sprintf("is slow, with a round trip of %v. Subscriptions and retained messages "+
-		"wait that long. Check the network and the CPUs", trip.Round(10*time.Millisecond))
+		"wait at least that long. Check the network and the CPUs", trip.Round(10*time.Millisecond))
 }
