@@ -39,6 +39,8 @@ type numberer interface {
 	// BirthOf returns the Birth of a message that is routed now, or nil unless ComparesNumbers.
 	// connection is 0 if the message is of no known connection.
 	BirthOf(origin store.Origin, key string, connection uint64) *Birth
+	// DateDoubt returns how much later than this broker's date that of the cluster may be.
+	DateDoubt() time.Duration
 	// Gaining is called before Gained, and may read the store.
 	Gaining(shard byte)
 }
@@ -92,6 +94,19 @@ func (m *member) birthOf(bt *batch) *Birth {
 		by = bt.author
 	}
 	return m.numberer.BirthOf(bt.message.origin, by.key, by.connection)
+}
+
+// allowForDoubt makes bt.message expire later while the cluster has had to guess its date. The date
+// may then step forward, and brokers that come later would not know of that step.
+func (m *member) allowForDoubt(bt *batch) {
+	if m.numberer == nil || !bt.message.hasExpiry {
+		return
+	}
+	if doubt := m.numberer.DateDoubt(); doubt > 0 {
+		later := *bt.kept()
+		later.Expires += doubt.Milliseconds()
+		bt.message.stored = &later
+	}
 }
 
 // A will keeps the number of its connection in Message.Accepted, which has no other use before the

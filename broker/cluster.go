@@ -139,6 +139,7 @@ func (bt *batch) collects(sub *subscriber) bool {
 func (b *Broker) routeParcels(bt *batch) int {
 	m, p := &bt.message, new(Parcel)
 	bt.parcel = p
+	b.cluster.allowForDoubt(bt)
 	_, version := b.cluster.shards.get()
 	if bt.retains() {
 		if isSys(m.topic) {

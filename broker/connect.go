@@ -107,6 +107,7 @@ func (c *conn) connect(
 	in := handshakeReader{
 		c: c, handshakeShare: g, limit: c.b.options.Load().MaxConnectSize, deadline: deadline,
 	}
+	defer in.endLogin()
 	if err := in.takeTicket(); err != nil {
 		return nil, err
 	}
@@ -283,6 +284,7 @@ type handshakeReader struct {
 	c              *conn
 	handshakeShare *handshakeShare
 	ticket         *ticket   // of a connection that has moved here, or nil
+	term           *term     // It counts this login, or is nil: see term.beginLogin.
 	limit          uint32    // how many bytes of MaxConnectSize are left
 	deadline       time.Time // of the socket
 	p              []byte    // bytes that have arrived, and that next has not returned yet

@@ -137,7 +137,9 @@ func (c *conn) home(ctx context.Context, stored bool) (node uint64, err error) {
 	}
 	err = c.b.cluster.admission.awaitResumption(ctx)
 	if err == nil {
-		node, err = c.b.cluster.Home(ctx, store.ShardOf(c.sessionKey()))
+		shard := store.ShardOf(c.sessionKey())
+		c.b.cluster.shards.term(shard).awaitMove(ctx)
+		node, err = c.b.cluster.Home(ctx, shard)
 	}
 	if err != nil && c.b.Stalled() != nil {
 		err = errStoreFull

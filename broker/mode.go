@@ -173,6 +173,11 @@ func (m *member) claim(ctx context.Context, c *conn, in *handshakeReader) error 
 		return err
 	}
 	x, key, stored := c.withExtra(), c.sessionKey(), c.expiry > 0
+	if stored {
+		if err := m.shards.term(store.ShardOf(key)).beginLogin(ctx, in); err != nil {
+			return err
+		}
+	}
 	if m.numberer == nil {
 		x.claim = m.Claim(ctx, key, stored, in.stays)
 	} else {

@@ -23,6 +23,8 @@ const (
 	// quiesceTime is how long a move waits for connections to have nothing pending.
 	quiesceTime = time.Second
 	quiescePoll = 2 * time.Millisecond
+	// handOverTime is how long a new connection waits for the end of a move.
+	handOverTime = 4 * time.Second
 	// moveGrace is how many seconds a moving session and its will wait for the connection.
 	moveGrace = 10
 )
@@ -124,7 +126,7 @@ func (c *conn) proxyPaused() bool {
 // HandOver prepares the clients of shards that are about to get another owner, so that they stay
 // connected. Those that cannot follow are disconnected when the shard is lost, at the latest. If
 // the broker is stopping, only the clients of other brokers follow, and clean sessions with a will
-// are refused from then on. HandOver waits for up to two seconds. It is for a Cluster.
+// are refused from then on. HandOver waits for up to three seconds. It is for a Cluster.
 func (b *Broker) HandOver(shards []byte, stopping bool) {
 	if stopping {
 		b.cluster.stopping.Store(true)
@@ -132,6 +134,7 @@ func (b *Broker) HandOver(shards []byte, stopping bool) {
 	if !b.cluster.calls() {
 		return
 	}
+	b.cluster.shards.holdLogins(b.ctx, shards)
 	var moving []*conn
 	for _, shard := range shards {
 		for _, sub := range b.registry.part(nil, int(shard), registryShards) {
@@ -162,6 +165,56 @@ func (b *Broker) HandOver(shards []byte, stopping bool) {
 		case <-late:
 			return
 		}
+	}
+}
+
+// holdLogins makes new clients of some shards wait for the end of a move, and gives those that are
+// getting their sessions the time to finish.
+func (h *shardsHere) holdLogins(ctx context.Context, shards []byte) {
+	terms := make([]*term, len(shards))
+	for i, shard := range shards {
+		terms[i] = h.term(shard)
+		terms[i].leavesBy.Store(new(time.Now().Add(handOverTime)))
+	}
+	ctx, cancel := context.WithTimeout(ctx, quiesceTime)
+	defer cancel()
+	hasLogins := func(t *term) bool { return t.logins.Load() > 0 }
+	for slices.ContainsFunc(terms, hasLogins) {
+		if !clock.Sleep(ctx, quiescePoll) {
+			return
+		}
+	}
+}
+
+// beginLogin makes a move wait for a client, unless the move has begun. Then the client waits.
+func (t *term) beginLogin(ctx context.Context, in *handshakeReader) error {
+	t.awaitMove(ctx)
+	if t.ctx == nil || t.ctx.Err() != nil {
+		return errMoved
+	}
+	t.logins.Add(1)
+	in.term = t
+	return nil
+}
+
+// endLogin undoes term.beginLogin, if that was called.
+func (r *handshakeReader) endLogin() {
+	if r.term != nil {
+		r.term.logins.Add(-1)
+	}
+}
+
+// awaitMove waits while the shard is being handed over. A client that was accepted now would be too
+// late to follow its session, and so be disconnected with its will.
+func (t *term) awaitMove(ctx context.Context) {
+	deadline := t.leavesBy.Load()
+	if t.ctx == nil || deadline == nil {
+		return
+	}
+	select {
+	case <-t.ctx.Done():
+	case <-time.After(time.Until(*deadline)):
+	case <-ctx.Done():
 	}
 }
 

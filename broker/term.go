@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/store"
@@ -26,6 +27,10 @@ type term struct {
 	fence sync.RWMutex
 
 	removals pendingRemovals
+	// leavesBy is when a move of the shard should have ended the term. It is nil if none has begun.
+	leavesBy atomic.Pointer[time.Time]
+	// logins counts the clients that are getting their sessions, and cannot follow a move yet.
+	logins atomic.Int32
 }
 
 // commit gives the store a transaction that rests on what the broker knew during the term. After

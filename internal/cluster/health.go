@@ -196,8 +196,8 @@ func hasWrongClock(by time.Duration) string {
 	if by < 0 {
 		side = "behind"
 	}
-	return fmt.Sprintf("has a wrong clock, which is %v %s the cluster's time. Deadlines follow "+
-		"the cluster's time. Set the clocks of all nodes, for example by NTP",
+	return fmt.Sprintf("has a different clock, which is %v %s the cluster's time. Deadlines "+
+		"follow the cluster's time. Check the clocks of all nodes, and set them by NTP",
 		by.Abs().Round(time.Second), side)
 }
 

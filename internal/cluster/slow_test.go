@@ -22,7 +22,7 @@ func TestTheStatusNamesWhatIsSlowOrHasAWrongClock(t *testing.T) {
 		{[3]*About{slowTo(3), slowTo(3), slowTo(1, 2)}, "c is slow, with a round trip of 800ms"},
 		{[3]*About{slowTo(3), slowTo(3), nil}, "c is slow"},
 		{[3]*About{slowTo(3), slowTo(), slowTo(1)}, "the link between a and c is slow"},
-		{[3]*About{slowTo(), late, slowTo()}, "b has a wrong clock, which is 2h0m0s behind"},
+		{[3]*About{slowTo(), late, slowTo()}, "b has a different clock, which is 2h0m0s behind"},
 	} {
 		got := (&Health{Quorum: true}).Problems(threeMachines(c.answers))
 		if len(got) != 1 || !strings.HasPrefix(got[0], c.want) {

@@ -20,8 +20,9 @@ const divergedLevel = 6
 
 var errDiverged = errors.New("they have acknowledged writes that the other nodes have lost, " +
 	"because one of those has started from an old copy of its disk. Keep a copy of this node's " +
-	"data: 'unio db salvage' reads what only it has. Then run 'unio cluster remove' for this " +
-	"node on another one, and 'unio cluster join --force' here")
+	"whole data folder: 'unio db salvage' reads these writes from its store, but the last ones " +
+	"may be only in these logs. Then run 'unio cluster remove' for this node on another one, " +
+	"and 'unio cluster join --force' here")
 
 // isContradictedBy reports whether a message of a current leader has another entry in the place of
 // one that this node has applied.

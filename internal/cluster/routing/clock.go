@@ -13,8 +13,12 @@ import (
 type clock struct {
 	started time.Time
 
-	mu          sync.Mutex
-	offset      uint64
+	mu     sync.Mutex
+	offset uint64
+	// heard is the least offset that the times of other nodes demand. Until the clock is settled,
+	// only that is passed on, so that a wrong wall clock makes no other node jump.
+	heard       uint64
+	isSettled   bool
 	last        uint64 // This is the last claim number or stamp.
 	lastRunning uint64 // This is the last number or tick before which the node had not stood still.
 }
@@ -37,12 +41,36 @@ func (c *clock) now() uint64 {
 	return c.atLocked(time.Now())
 }
 
+// settle starts the clock anew at a date on which the nodes agree, unless it has given out a
+// number.
+func (c *clock) settle(date time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.isSettled {
+		return
+	}
+	c.isSettled = true
+	c.offset = max(c.heard, uint64(max(0, date.Add(-time.Since(c.started)).UnixMicro())))
+	c.lastRunning = min(c.lastRunning, c.atLocked(time.Now()))
+}
+
+// frame returns the frameTime for other nodes.
+func (c *clock) frame() []byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.atLocked(time.Now())
+	if !c.isSettled {
+		now -= c.offset - c.heard
+	}
+	return numberFrame(frameTime, now)
+}
+
 // next returns a time that is later than all that it has returned before.
 func (c *clock) next() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last = max(c.last+1, c.atLocked(time.Now()))
-	c.lastRunning = c.last
+	c.lastRunning, c.isSettled = c.last, true
 	return c.last
 }
 
@@ -50,7 +78,7 @@ func (c *clock) next() uint64 {
 func (c *clock) afterPause() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.last = max(c.last+1, c.atLocked(time.Now()))
+	c.last, c.isSettled = max(c.last+1, c.atLocked(time.Now())), true
 	return c.last
 }
 
@@ -59,7 +87,7 @@ func (c *clock) beforePause() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lastRunning++
-	c.last = max(c.last, c.lastRunning)
+	c.last, c.isSettled = max(c.last, c.lastRunning), true
 	return c.lastRunning
 }
 
@@ -75,10 +103,12 @@ func (c *clock) noteRunning(tick time.Time) {
 func (c *clock) observe(other uint64) (jump uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now := c.atLocked(time.Now()); other > now {
-		jump = other - now
+	if passed := uint64(time.Since(c.started).Microseconds()); other > passed {
+		c.heard = max(c.heard, other-passed)
 	}
-	c.offset += jump
+	if c.heard > c.offset {
+		jump, c.offset = c.heard-c.offset, c.heard
+	}
 	c.last = max(c.last, other)
 	return jump
 }
@@ -86,7 +116,7 @@ func (c *clock) observe(other uint64) (jump uint64) {
 // learnTime is observe, and passes a large jump on to the other nodes at once.
 func (v *view) learnTime(other uint64) {
 	if v.clock.observe(other) > clockError && v.level >= willsLevel {
-		v.broadcast(numberFrame(frameTime, v.clock.now()))
+		v.broadcast(v.clock.frame())
 	}
 }
 
@@ -94,6 +124,6 @@ func (v *view) learnTime(other uint64) {
 func (c *coordinator) broadcastTime(now time.Time) {
 	if c.view.level >= willsLevel && now.Sub(c.lastTimeBroadcast) >= time.Second {
 		c.lastTimeBroadcast = now
-		c.view.broadcast(numberFrame(frameTime, c.view.clock.now()))
+		c.view.broadcast(c.view.clock.frame())
 	}
 }

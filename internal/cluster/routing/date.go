@@ -48,33 +48,56 @@ func newDateSample(last *dateSample, a pong, now time.Time, trip time.Duration) 
 
 // agreement is the cluster's date as this node knows it.
 type agreement struct {
-	exists  bool
-	skew    time.Duration
+	exists bool
+	skew   time.Duration
+	// doubt is how much later the date may be. It is 0 unless the date is a guess.
+	doubt   time.Duration
 	isWrong bool // This node's clock differs from it.
 }
 
 // agree updates the agreement, and makes the dates of the process follow it.
 func (p *Pulse) agree() {
-	a, own := &p.agreement, wall.OwnSkew(time.Now())
+	now := time.Now()
+	a, own := &p.agreement, wall.OwnSkew(now)
 	if p.view.level < numbersLevel {
+		if p.view.level > 0 {
+			p.view.clock.settle(now)
+		}
 		return
 	}
 	if low, high, ok := medianRange(p.clocks(own), p.view.voterCount()); ok {
-		if !a.exists {
-			// Without a date of another node, the earliest one lets nothing expire too soon.
-			a.skew, a.exists = p.agreedElsewhere(low), true
-		}
-		a.skew = min(max(a.skew, low), high)
+		a.narrow(low, high, p.agreedElsewhere())
 	}
 	if !a.exists {
 		return
 	}
+	p.view.clock.settle(now.Add(a.skew - own))
 	difference := (own - a.skew).Abs()
 	a.isWrong = difference >= wrongClock || a.isWrong && difference >= rightClock
+	p.doubt.Store(int64(a.doubt))
 	if a.isWrong {
 		wall.Agree(a.skew)
 	} else {
 		wall.Agree(own)
+	}
+}
+
+// narrow keeps the date within the range in which the median lies. A node that has no date takes
+// one from elsewhere. Without that it guesses the earliest one, which lets nothing expire too soon.
+func (a *agreement) narrow(low, high time.Duration, elsewhere []time.Duration) {
+	isGuess := !a.exists || a.doubt > 0
+	switch {
+	case !isGuess:
+	case len(elsewhere) > 0:
+		a.skew, isGuess = slices.Min(elsewhere), false
+	case wall.IsUnset(low) && !wall.IsUnset(high):
+		a.skew = high
+	default:
+		a.skew = low
+	}
+	a.exists, a.skew, a.doubt = true, min(max(a.skew, low), high), 0
+	if isGuess && high-a.skew >= wrongClock {
+		a.doubt = high - a.skew
 	}
 }
 
@@ -91,18 +114,14 @@ func (p *Pulse) clocks(own time.Duration) (all []time.Duration) {
 	return all
 }
 
-// agreedElsewhere returns the earliest date of the cluster that another node knows, or otherwise.
-func (p *Pulse) agreedElsewhere(otherwise time.Duration) time.Duration {
-	var all []time.Duration
+// agreedElsewhere returns the cluster's date as each other node knows it for sure.
+func (p *Pulse) agreedElsewhere() (all []time.Duration) {
 	for _, l := range p.links {
 		if l.date != nil && l.date.hasAgreed {
 			all = append(all, l.date.agreed)
 		}
 	}
-	if len(all) == 0 {
-		return otherwise
-	}
-	return slices.Min(all)
+	return all
 }
 
 // medianRange returns between which values the median of count values lies, if some of them are
@@ -125,6 +144,10 @@ func (p *Pulse) KnowsDate() (knows bool) {
 	})
 	return knows
 }
+
+// DateDoubt returns how much later than the dates of this node the cluster's date may turn out to
+// be. It implements an optional method of broker.Cluster.
+func (n numbering) DateDoubt() time.Duration { return time.Duration(n.node.pulse.doubt.Load()) }
 
 // ClockError returns how far this node's clock is ahead of the cluster's date, or 0 if it is right.
 func (p *Pulse) ClockError() (by time.Duration) {

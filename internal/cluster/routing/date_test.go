@@ -57,11 +57,38 @@ func TestANodeWithAWrongClockFollowsTheOthers(t *testing.T) {
 	}
 	answer(t, n, 2, 2*time.Hour, nil)
 	expectDate(t, n, 0) // Of two dates, the earlier one counts.
+	if got := n.DateDoubt(); (got - 2*time.Hour).Abs() > time.Second {
+		t.Errorf("the doubt is %v", got)
+	}
 	answer(t, n, 3, 2*time.Hour, nil)
 	expectDate(t, n, 2*time.Hour)
 	n.Down(3)
 	answer(t, n, 2, 2*time.Hour, nil)
 	expectDate(t, n, 2*time.Hour)
+	if got := n.DateDoubt(); got != 0 {
+		t.Errorf("after all have answered, the doubt is %v", got)
+	}
+}
+
+func TestAWallClockThatIsAheadMakesNoOtherNodeJump(t *testing.T) {
+	c := newClock()
+	told := func() time.Time {
+		return time.UnixMicro(int64((&wire.Decoder{P: c.frame()[1:]}).Uint()))
+	}
+	right := time.Now().Add(-2 * time.Hour)
+	c.observe(uint64(right.UnixMicro()))
+	before := told()
+	c.settle(right)
+	if before.Sub(right).Abs() > time.Minute || told().Sub(right).Abs() > time.Minute {
+		t.Errorf("at %v it tells %v, and then %v", right, before, told())
+	}
+}
+
+func TestAClockThatWasNeverSetIsNoGuess(t *testing.T) {
+	defer wall.Leave()
+	n := linkedNode(wire.Newest(), 3, Options{})
+	answer(t, n, 2, time.Until(time.Unix(60, 0)), nil)
+	expectDate(t, n, 0)
 }
 
 func TestOneWrongClockChangesNoDate(t *testing.T) {

@@ -33,7 +33,7 @@ func (n numbering) NumberConnection(waited time.Duration, isKnown bool) (number 
 	v := n.node.view
 	v.read(func() { number = v.newNumber(!isKnown) })
 	if waited > shortWait {
-		number = min(number, v.clock.now()-uint64((waited - shortWait).Microseconds()))
+		number = min(number, v.clock.now()-uint64((waited-shortWait).Microseconds()))
 	}
 	return number
 }

@@ -16,6 +16,7 @@ type Pulse struct {
 	links     map[uint64]*pulseLink // There is one for each link to another node.
 	lastPing  time.Time
 	agreement agreement
+	doubt     atomic.Int64 // It has agreement.doubt, for those without the lock.
 
 	handling atomic.Int64 // It counts the nanoseconds spent on frames since lastPing.
 	isBusy   bool         // That took much of the time before lastPing.
@@ -42,6 +43,10 @@ const (
 // RoundTrip is how long the last questions to a node have all waited for their answers.
 type RoundTrip struct {
 	Time time.Duration
+	// Least is Time, but also has a value for a new link, with fewer answers or none yet. HasAnswer
+	// says that there is one.
+	Least     time.Duration
+	HasAnswer bool
 	// IsBusy says that one of the two nodes is busy with frames, so the network may be fast.
 	IsBusy bool
 }
@@ -58,7 +63,10 @@ func (p *Pulse) RoundTrips() map[uint64]RoundTrip {
 	all := make(map[uint64]RoundTrip)
 	p.do(func() {
 		for node, l := range p.links {
-			all[node] = RoundTrip{Time: l.roundTrip(), IsBusy: l.isBusy || p.isBusy}
+			all[node] = RoundTrip{
+				Time: l.roundTrip(), Least: l.leastTrip(), HasAnswer: len(l.trips) > 0,
+				IsBusy: l.isBusy || p.isBusy,
+			}
 		}
 	})
 	return all
@@ -72,6 +80,16 @@ func (l *pulseLink) roundTrip() (trip time.Duration) {
 		trip = max(trip, time.Since(l.unanswered[lastingTrips-1]))
 	}
 	return trip
+}
+
+func (l *pulseLink) leastTrip() time.Duration {
+	switch {
+	case len(l.trips) > 0:
+		return max(slices.Min(l.trips), l.roundTrip())
+	case len(l.unanswered) > 0:
+		return time.Since(l.unanswered[0])
+	}
+	return 0
 }
 
 // noteHandling notes that the node has handled frames since a time. It needs no lock.
@@ -104,7 +122,7 @@ func (p *Pulse) tick(now time.Time) {
 // pong answers a ping. Its dates are milliseconds since 1970.
 type pong struct {
 	own    uint64 // It is the date by the sender's own clock.
-	agreed uint64 // It is the cluster's date as the sender knows it, or 0.
+	agreed uint64 // It is the cluster's date if the sender knows it for sure, or 0.
 	isBusy bool
 }
 
@@ -118,7 +136,7 @@ func (p *Pulse) learnPing(from uint64) {
 	now := time.Now()
 	own := wall.Own(now)
 	a := pong{own: uint64(max(own.UnixMilli(), 0)), isBusy: p.isBusy}
-	if p.agreement.exists {
+	if p.agreement.exists && p.agreement.doubt == 0 {
 		a.agreed = uint64(max(own.Add(p.agreement.skew-wall.OwnSkew(now)).UnixMilli(), 0))
 	}
 	p.view.send(from, a.frame())

@@ -114,7 +114,7 @@ func (t *takeover) refuseOutdated(key string, h holder) bool {
 	if !v.owns(store.ShardOf(key)) || !t.isOutdated(key, h.number) {
 		return false
 	}
-	v.send(h.node, numberFrame(frameTime, v.clock.now()))
+	v.send(h.node, v.clock.frame())
 	t.claims.evictHolder(key, h, true)
 	return true
 }

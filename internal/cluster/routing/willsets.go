@@ -116,7 +116,7 @@ func (ws *wills) beginCopies(to uint64, r *willReplica) {
 		return
 	}
 	r.copying = make(map[uint64]*copying)
-	ws.view.send(to, numberFrame(frameTime, ws.view.clock.now()))
+	ws.view.send(to, ws.view.clock.frame())
 	ws.recent.send(ws.view, to)
 	for origin, s := range ws.sets {
 		if origin == ws.view.id || !ws.view.links[origin] {

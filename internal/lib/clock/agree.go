@@ -7,6 +7,12 @@ import "time"
 // follow this time instead. So they do not jump if somebody sets only this machine's clock.
 func Agree(skew time.Duration) { agreedSkew().Store(int64(skew) | 1) }
 
+// IsUnset reports whether a clock with an OwnSkew shows a date so early that it was never set.
+func IsUnset(skew time.Duration) bool {
+	now := time.Now()
+	return Own(now).Add(skew-OwnSkew(now)).UnixMilli() < unset
+}
+
 // Leave ends the effect of Agree.
 func Leave() { agreedSkew().Store(0) }
 

@@ -67,15 +67,18 @@ func (tl *timeline) hadEver(before time.Duration, actions ...plan.Action) bool {
 // hasUncertainDate reports whether the cluster's date may have been wrong before a time. One wrong
 // clock has that effect only for a moment after all nodes have restarted.
 func (tl *timeline) hasUncertainDate(at time.Duration) bool {
-	return tl.hadEver(at, plan.WrongClock) &&
-		(tl.wrongClocks() > 1 || tl.hadEver(at, plan.KillAll, plan.Blackout))
+	return tl.hadEver(at, plan.WrongClock) && (tl.wrongClocks() > 1 ||
+		tl.hadEver(at, plan.KillAll, plan.Blackout) || tl.nodesWith(processEnds...) > 2)
 }
 
 // wrongClocks returns how many nodes have ever had a wrong clock.
-func (tl *timeline) wrongClocks() int {
+func (tl *timeline) wrongClocks() int { return tl.nodesWith(plan.WrongClock) }
+
+// nodesWith returns how many nodes have ever had one of some disturbances.
+func (tl *timeline) nodesWith(actions ...plan.Action) int {
 	nodes := make(map[int]bool)
 	for _, d := range tl.Disturbances {
-		if d.Do == plan.WrongClock {
+		if slices.Contains(actions, d.Do) {
 			nodes[d.Node] = true
 		}
 	}
@@ -182,6 +185,12 @@ func (tl *timeline) hadUnheardCleanStart(conn *history.Connection) bool {
 func (tl *timeline) transit(message *history.Message) time.Duration {
 	c, longest := message.Connection.Client, 100*time.Millisecond
 	if c.Space == plan.NoisyTenant {
+		return never
+	}
+	// The broker reads nothing behind a SUBSCRIBE that waits for a stream or a queue.
+	if slices.ContainsFunc(message.Connection.Requests, func(r *history.Request) bool {
+		return r.Filter[0] == '$' && r.Sent <= message.Sent && message.Sent < r.Answered
+	}) && !tl.calm(c.Site, message.Sent, message.Sent) {
 		return never
 	}
 	mayBeProxied := c.Persistent && tl.setup.IsCluster(c.Site)
