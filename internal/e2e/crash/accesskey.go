@@ -62,14 +62,26 @@ func (f *fleet) checkKeyFiles() error {
 // useAccessKey sends a signed request to each machine.
 func (f *fleet) useAccessKey() {
 	for _, m := range f.members() {
-		if err := retry(func() error { return f.accessKey.listThings(m) }); err != nil {
+		if err := retry(func() error { return f.listThings(m) }); err != nil {
 			f.r.fault("the access key is %s at machine %d: %v", lost, m.place, err)
 		}
 		f.r.count(&f.r.checks)
 	}
 }
 
-func (k *accessKey) listThings(m *member) error {
+// listThings signs with the right time, and then with each machine's clock, because the cluster's
+// time is wrong if most clocks are.
+func (f *fleet) listThings(at *member) error {
+	err := f.accessKey.listThings(at, 0)
+	for _, m := range f.members() {
+		if err != nil && m.clockOffset != 0 {
+			err = f.accessKey.listThings(at, m.clockOffset)
+		}
+	}
+	return err
+}
+
+func (k *accessKey) listThings(m *member, clockOffset time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	url := fmt.Sprint("http://", m.ip(), ":", m.awsPort, "/things")
@@ -78,7 +90,7 @@ func (k *accessKey) listThings(m *member) error {
 		return err
 	}
 	key := aws.Credentials{AccessKeyID: k.ID, SecretAccessKey: k.Secret}
-	emptyBody, now := fmt.Sprintf("%x", sha256.Sum256(nil)), time.Now().Add(m.clockOffset)
+	emptyBody, now := fmt.Sprintf("%x", sha256.Sum256(nil)), time.Now().Add(clockOffset)
 	if err := v4.NewSigner().SignHTTP(ctx, key, r, emptyBody, "iot", "any", now); err != nil {
 		return err
 	}

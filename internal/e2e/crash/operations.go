@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/admin/client"
@@ -159,12 +160,20 @@ func (f *fleet) loseZone() error {
 	return f.boot(victims...)
 }
 
+// isUnexpected reports whether a problem is not about a clock that a round has made wrong.
+func (f *fleet) isUnexpected(problem string) bool {
+	isWrong := func(m *member) bool { return m.clockOffset != 0 }
+	return !strings.Contains(problem, "has a different clock") ||
+		!slices.ContainsFunc(f.members(), isWrong)
+}
+
 // withoutProblems waits until the status of the cluster lists no problem, and no shard is moving.
 func (f *fleet) withoutProblems() error {
 	return retry(func() error {
 		all := f.nodes()
 		for _, n := range all {
-			if n.Moving > 0 || n.Cluster != nil && len(n.Cluster.Problems) > 0 {
+			if n.Moving > 0 ||
+				n.Cluster != nil && slices.ContainsFunc(n.Cluster.Problems, f.isUnexpected) {
 				return fmt.Errorf("the cluster does not settle: %+v, %+v", n, n.Cluster)
 			}
 		}
