@@ -23,8 +23,9 @@ const (
 	// quiesceTime is how long a move waits for connections to have nothing pending.
 	quiesceTime = time.Second
 	quiescePoll = 2 * time.Millisecond
-	// handOverTime is how long a new connection waits for the end of a move.
-	handOverTime = 4 * time.Second
+	// handOverTime is how long after the last step of HandOver a shard is expected to leave. It is
+	// below transferTime, so that a new connection comes before a ticket that returns.
+	handOverTime = 2 * time.Second
 	// moveGrace is how many seconds a moving session and its will wait for the connection.
 	moveGrace = 10
 )
@@ -134,7 +135,9 @@ func (b *Broker) HandOver(shards []byte, stopping bool) {
 	if !b.cluster.calls() {
 		return
 	}
-	b.cluster.shards.holdLogins(b.ctx, shards)
+	awaitLogins(b.ctx, b.cluster.shards.expectLoss(shards))
+	b.cluster.shards.expectLoss(shards)
+	defer b.cluster.shards.expectLoss(shards)
 	var moving []*conn
 	for _, shard := range shards {
 		for _, sub := range b.registry.part(nil, int(shard), registryShards) {
@@ -168,14 +171,18 @@ func (b *Broker) HandOver(shards []byte, stopping bool) {
 	}
 }
 
-// holdLogins makes new clients of some shards wait for the end of a move, and gives those that are
-// getting their sessions the time to finish.
-func (h *shardsHere) holdLogins(ctx context.Context, shards []byte) {
+// expectLoss makes new clients of some shards wait for handOverTime. It returns their terms.
+func (h *shardsHere) expectLoss(shards []byte) []*term {
 	terms := make([]*term, len(shards))
 	for i, shard := range shards {
 		terms[i] = h.term(shard)
 		terms[i].leavesBy.Store(new(time.Now().Add(handOverTime)))
 	}
+	return terms
+}
+
+// awaitLogins gives the clients that are getting their sessions the time to finish.
+func awaitLogins(ctx context.Context, terms []*term) {
 	ctx, cancel := context.WithTimeout(ctx, quiesceTime)
 	defer cancel()
 	hasLogins := func(t *term) bool { return t.logins.Load() > 0 }
@@ -207,14 +214,18 @@ func (r *handshakeReader) endLogin() {
 // awaitMove waits while the shard is being handed over. A client that was accepted now would be too
 // late to follow its session, and so be disconnected with its will.
 func (t *term) awaitMove(ctx context.Context) {
-	deadline := t.leavesBy.Load()
-	if t.ctx == nil || deadline == nil {
-		return
-	}
-	select {
-	case <-t.ctx.Done():
-	case <-time.After(time.Until(*deadline)):
-	case <-ctx.Done():
+	for t.ctx != nil {
+		deadline := t.leavesBy.Load()
+		if deadline == nil || !time.Now().Before(*deadline) {
+			return
+		}
+		select {
+		case <-time.After(time.Until(*deadline)): // HandOver may have extended it.
+		case <-t.ctx.Done():
+			return
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 

@@ -4,12 +4,14 @@ import (
 	"net"
 	"testing"
 	"time"
-
-	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 func TestASocketKnowsHowLongItsBytesHaveWaitedBeforeAccept(t *testing.T) {
-	l := testenv.Listen(t)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
 	client, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)

@@ -28,6 +28,21 @@ func (w *world) handOver(id string, to *process) {
 	pause(2 * time.Second)
 }
 
+func TestAClientThatConnectsDuringAMoveStaysConnected(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		first, second := w.nodes[0].p, w.nodes[1].p
+		id := w.nameAt(first, "device")
+		first.b.HandOver([]byte{store.ShardOf(id)}, false)
+		time.AfterFunc(grace/2, func() { w.orders.give(store.ShardOf(id), second.member) })
+		c := w.connectStored(first, id)
+		defer c.Close()
+		pause(4 * grace)
+		if c.Err() != nil {
+			t.Errorf("the connection has ended: %v", c.Err())
+		}
+	})
+}
+
 func TestAConnectionFollowsItsSession(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		for qos := byte(1); qos <= 2; qos++ {
