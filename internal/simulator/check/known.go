@@ -92,6 +92,15 @@ var knownInFeatures = []predicate{
 			})
 		})
 	}},
+	// A flow stores that it has passed on a change at QoS 0, while the result is only in memory. If
+	// that is lost, an acknowledged message with the same value is no change any more.
+	{"qos-0-hides-change", rules(wrongResult), func(m *model, v *violation) bool {
+		o := v.object
+		return o.Mode == plan.Changes && !o.StoreQoS0 && v.at == m.Settled &&
+			slices.ContainsFunc(m.byTopic[v.publication.place], func(p *publication) bool {
+				return p.qos == 0 && !m.allCalm(p.earliest, p.earliest+moment)
+			})
+	}},
 	// A restart, or a change of the flow file, begins each period of silence anew.
 	{"silence-begins-anew", rules(missedSilence), func(m *model, v *violation) bool {
 		return m.had(v.since+history.Recovery, v.at, restarts...)
