@@ -188,7 +188,7 @@ func (cs *claims) keep(key string, number uint64) {
 }
 
 // isOrdered reports whether the number of a connection says when it began. Before numbersLevel,
-// that with a stored session gets a new one at each owner.
+// one with a stored session may get a new one at each owner.
 func (cs *claims) isOrdered(stored bool) bool {
 	return cs.view.level >= numbersLevel || cs.view.level >= willsLevel && !stored
 }

@@ -21,6 +21,21 @@ func TestAMovingConnectionDisplacesNoLaterOne(t *testing.T) {
 	}
 }
 
+func TestAConnectionKeepsItsNumberThroughAnUpgrade(t *testing.T) {
+	earlier, later := linkedNode(numbersLevel-1, 3, Options{}), ownerOfClient()
+	const born = 5
+	earlier.takeover.do(func() {
+		earlier.takeover.accept("dev", earlier.takeover.beginClaim("dev", born, true))
+	})
+	later.takeover.do(func() {
+		later.takeover.beginClaim("dev", born, true)
+		later.takeover.learnRecent(earlier.wills.recent.newer)
+	})
+	if !later.Holds("dev", born) {
+		t.Error("what its earlier owner remembers of it has ended the connection")
+	}
+}
+
 func TestAClaimIsRefusedAfterALaterConnectionHasEnded(t *testing.T) {
 	n := ownerOfClient()
 	receive(t, n, 2, claimFrame(frameClaim, "dev", 6, true))

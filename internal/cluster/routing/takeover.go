@@ -78,7 +78,8 @@ func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
 // beginClaim makes the claim of a connection, whose number may be 0. It returns nil if the client
 // has had a later connection.
 func (t *takeover) beginClaim(key string, number uint64, stored bool) *localClaim {
-	if number == 0 || t.view.level < numbersLevel {
+	// A stored connection may move after the level has risen, and must have the same number then.
+	if number == 0 || t.view.level < numbersLevel && !stored {
 		number = t.view.newNumber(false)
 	} else if t.isOutdated(key, number) || t.claims.find(key, number) != nil {
 		return nil
