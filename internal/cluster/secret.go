@@ -104,9 +104,12 @@ func CheckSecret(cfg *config.Config) ([]config.Warning, error) {
 	return nil, nil
 }
 
-// certificateLife is how long the certificate of a machine is valid. The machine makes a new one in
-// time.
-const certificateLife = 30 * 24 * time.Hour
+// The certificates are valid at any date, so that a machine with a wrong clock reaches the others
+// and learns the time from them.
+var (
+	validFrom  = time.Unix(0, 0)
+	validUntil = time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)
+)
 
 // memberName is the name in the certificates of all machines: who has the secret is one of them.
 const memberName = "member.cluster.unio"
@@ -175,7 +178,7 @@ func (k *keys) read(info fs.FileInfo) error {
 
 // security returns the TLS configuration for the secrets of a cluster.
 func security(cluster string, secrets []string) (*tls.Config, error) {
-	pool, own := x509.NewCertPool(), new(ownCertificate)
+	pool := x509.NewCertPool()
 	var all []*pki.Pair
 	for _, secret := range secrets {
 		a, err := authority(cluster, secret, nil)
@@ -186,13 +189,17 @@ func security(cluster string, secrets []string) (*tls.Config, error) {
 		all = append(all, a)
 	}
 	last := len(all) - 1
-	own.authority = all[last]
+	var vouchers [][]byte
 	for _, earlier := range all[:last] { // for machines that do not know the last secret yet
 		a, err := authority(cluster, secrets[last], earlier)
 		if err != nil {
 			return nil, err
 		}
-		own.vouchers = append(own.vouchers, a.Cert.Raw)
+		vouchers = append(vouchers, a.Cert.Raw)
+	}
+	own, err := memberCertificate(all[last], vouchers)
+	if err != nil {
+		return nil, err
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
@@ -201,10 +208,10 @@ func security(cluster string, secrets []string) (*tls.Config, error) {
 		ServerName: memberName,
 		ClientAuth: tls.RequireAndVerifyClientCert,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return own.get()
+			return own, nil
 		},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			return own.get()
+			return own, nil
 		},
 	}, nil
 }
@@ -220,39 +227,23 @@ func authority(cluster, secret string, by *pki.Pair) (*pki.Pair, error) {
 	}
 	return pki.Issue(&x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "unio cluster " + cluster},
-		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC),
+		NotBefore: validFrom, NotAfter: validUntil,
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}, ed25519.NewKeyFromSeed(seed), by)
 }
 
-// ownCertificate is the certificate of this machine.
-type ownCertificate struct {
-	authority *pki.Pair
-	vouchers  [][]byte // the certificates of the authority by earlier ones
-	mu        sync.Mutex
-	cert      *tls.Certificate
-	until     time.Time
-}
-
-func (c *ownCertificate) get() (*tls.Certificate, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	now := time.Now()
-	if c.cert != nil && now.Before(c.until.Add(-certificateLife/2)) {
-		return c.cert, nil
-	}
+// memberCertificate returns a new certificate for this machine. The vouchers are certificates of
+// the authority by earlier ones.
+func memberCertificate(authority *pki.Pair, vouchers [][]byte) (*tls.Certificate, error) {
 	p, err := pki.Issue(&x509.Certificate{
 		Subject: pkix.Name{CommonName: memberName}, DNSNames: []string{memberName},
-		NotBefore: now.Add(-certificateLife), // clocks may differ
-		NotAfter:  now.Add(certificateLife), KeyUsage: x509.KeyUsageDigitalSignature,
+		NotBefore: validFrom, NotAfter: validUntil, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}, nil, c.authority)
+	}, nil, authority)
 	if err != nil {
 		return nil, err
 	}
-	c.cert = &tls.Certificate{
-		Certificate: append([][]byte{p.Cert.Raw}, c.vouchers...), PrivateKey: p.Key, Leaf: p.Cert,
-	}
-	c.until = p.Cert.NotAfter
-	return c.cert, nil
+	return &tls.Certificate{
+		Certificate: append([][]byte{p.Cert.Raw}, vouchers...), PrivateKey: p.Key, Leaf: p.Cert,
+	}, nil
 }

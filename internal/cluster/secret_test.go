@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/uniomq/unio/internal/testkit/servertest"
@@ -44,42 +43,26 @@ func closeAfter(err error, c net.Conn) error {
 	return c.Close()
 }
 
-// A connection between two machines may last longer than their certificates, and new ones get new
-// certificates in time.
-func TestCertificatesAreRenewed(t *testing.T) {
+func TestMachinesConnectWhateverTheirClocksSay(t *testing.T) {
 	t.Parallel()
 	secret := []string{NewSecret()}
-	synctest.Test(t, func(t *testing.T) {
-		one, err := security("home", secret)
+	right, err := security("home", secret)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, date := range []time.Time{time.Unix(1, 0), time.Now().AddDate(50, 0, 0)} {
+		wrong, err := security("home", secret)
 		if err != nil {
 			t.Fatal(err)
 		}
-		other, err := security("home", secret)
-		if err != nil {
-			t.Fatal(err)
+		wrong.Time = func() time.Time { return date }
+		if _, _, err := connect(t, wrong, right); err != nil {
+			t.Errorf("a machine in %d cannot connect: %v", date.Year(), err)
 		}
-		first, there, err := connect(t, one, other)
-		if err != nil {
-			t.Fatal(err)
+		if _, _, err := connect(t, right, wrong); err != nil {
+			t.Errorf("a machine in %d accepts nobody: %v", date.Year(), err)
 		}
-		used := make(map[string]bool)
-		for range 10 {
-			time.Sleep(certificateLife / 3)
-			from, _, err := connect(t, one, other)
-			if err != nil {
-				t.Fatal(err)
-			}
-			peer := from.(*tls.Conn).ConnectionState().PeerCertificates[0]
-			used[peer.SerialNumber.String()] = true
-		}
-		if len(used) < 4 {
-			t.Errorf("the machine has used %d certificates in more than three lives", len(used))
-		}
-		go func() { _, _ = first.Write([]byte("x")) }()
-		if _, err := io.ReadFull(there, make([]byte, 1)); err != nil {
-			t.Errorf("the first connection has ended: %v", err)
-		}
-	})
+	}
 }
 
 // While the secret is replaced, some machines know only the old one, some only the new one, and
