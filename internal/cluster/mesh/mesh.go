@@ -96,6 +96,8 @@ type Mesh struct {
 	ups   map[uint64]*sync.Mutex // of all machines that there were
 	conns map[net.Conn]struct{}
 	said  map[string]time.Time // when the log has got a complaint for the last time
+
+	isUnlinked bool // See Unlink.
 }
 
 type peer struct {
@@ -107,6 +109,7 @@ type peer struct {
 	// the last try has not found it there.
 	dialled, unreachable bool
 	avoided              bool // See Avoid.
+	knocking             sync.Once
 
 	links [len(kinds)]*link // by kind; nil: there is none
 	dials int               // how many kinds of connections this machine makes to it
@@ -148,6 +151,8 @@ type hello struct {
 	Address string `json:"address,omitempty"` // of the sender; releases up to 0.3.0 ignore it
 	// For is the node that the caller expects, or zero. Releases up to 0.3.0 ignore it.
 	For uint64 `json:"for,omitempty,string"`
+	// Knock asks the other side to make the links. Releases up to 0.4.0 ignore it.
+	Knock bool `json:"knock,omitempty"`
 }
 
 // call is a connection on which both sides have said hello.
@@ -219,6 +224,7 @@ func (m *Mesh) SetPeers(all []Peer) {
 func (m *Mesh) Unlink() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.isUnlinked = true
 	for _, p := range m.peers {
 		p.leave()
 	}
@@ -248,7 +254,11 @@ func (m *Mesh) addPeer(id uint64) *peer {
 
 // connect begins to connect to a machine. Of two machines, the one with the lower number does so.
 func (m *Mesh) connect(p *peer) {
-	if m.o.ID >= p.ID || p.Address == "" {
+	if p.Address == "" {
+		return
+	}
+	if m.o.ID > p.ID {
+		p.knocking.Do(func() { m.tasks.Go(func() { m.keepKnocking(p) }) })
 		return
 	}
 	for ; p.dials < forBeats || p.dials == forBeats && m.level >= beatsLevel; p.dials++ {
@@ -475,6 +485,9 @@ func (m *Mesh) greet(plain net.Conn) {
 	m.door.leave(plain)
 	defer m.door.pass(plain)()
 	m.learnAddress(&h)
+	if h.Knock {
+		m.answerKnock(&h)
+	}
 	if h.Kind == "" || h.Via != 0 {
 		defer m.hold(m.tie(cmp.Or(h.Via, h.Machine), plain))()
 	}
