@@ -1,9 +1,11 @@
 package unio
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"maps"
+	"net/http"
 	"slices"
 
 	"github.com/uniomq/unio/broker"
@@ -42,6 +44,8 @@ import (
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/presence"
+	"github.com/uniomq/unio/internal/retired"
+	retiredapi "github.com/uniomq/unio/internal/retired/api"
 	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/internal/things"
 )
@@ -74,6 +78,7 @@ type services struct {
 	machines     *fanout.Machines
 	values       *sharded.Values
 	bans         *guard.List
+	retired      *retired.Keeper  // set by its feature
 	flows        *flow.Flows      // set by its feature, like the next two
 	catalog      *catalog.Catalog // has the definitions of streams and queues
 	streams      *stream.Streams
@@ -94,9 +99,13 @@ var features = []func(*services) part.Part{
 		return v.things // before those that may publish requests
 	},
 	func(v *services) part.Part {
+		v.retired = retired.New(v.log, v.broker)
+		return retiredapi.New(v.retired, v.broker)
+	},
+	func(v *services) part.Part {
 		return bridges.New(bridge.Options{
 			Log: v.log, Broker: v.broker, Cluster: v.cluster, Shared: v.shared, Keys: v.keys,
-			Alone: v.alone, Changed: v.refresh, Network: v.network,
+			Alone: v.alone, Changed: v.refresh, Network: v.network, Retired: v.retired,
 		})
 	},
 	func(v *services) part.Part {
@@ -105,7 +114,7 @@ var features = []func(*services) part.Part{
 			Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
 			MayReceive: v.rules.MayReceiveAny, Keys: v.keys, OwnsProcess: v.ownsProcess,
 			Tenants: v.tenants, TenantClient: v.tenantClient, Shadow: v.things.Shadow,
-			Checker: v.checker, Network: v.network,
+			Checker: v.checker, Network: v.network, Retired: v.retired,
 			Streams: func() *stream.Streams { return v.streams },
 			Allowance: func(c *broker.Client, mountPoint string) broker.Allowance {
 				return v.limiter.Allowance(c, mountPoint)
@@ -171,7 +180,9 @@ var features = []func(*services) part.Part{
 }
 
 func (v *services) logHost() logset.Host {
-	return logset.Host{Log: v.log, Broker: v.broker, Cluster: v.cluster, Machines: v.machines}
+	return logset.Host{
+		Log: v.log, Broker: v.broker, Cluster: v.cluster, Machines: v.machines, Retired: v.retired,
+	}
 }
 
 func newFeatures(v *services) (all part.List) {
@@ -221,6 +232,10 @@ type (
 	// StoredByTenant returns the bytes that this node keeps for each tenant outside of its
 	// sessions.
 	withStored interface{ StoredByTenant() map[string]int64 }
+	// EffectsOf returns what a reload with a configuration would do to stored messages.
+	withEffects interface {
+		EffectsOf(context.Context, *config.Config) ([]retired.Effect, error)
+	}
 	// Redact removes from a line of the log what may quote a payload.
 	withPayloadsInLog interface{ Redact(line string) string }
 )
@@ -255,6 +270,21 @@ func (s *Server) takeKeys(keys []string) (answer []string) {
 		answer = f.TakeKeys(keys) // only one feature has keys
 	}
 	return answer
+}
+
+// removalsOfReload returns the messages that a reload with a configuration would remove.
+func removalsOfReload(
+	ctx context.Context, features part.List, next *config.Config,
+) ([]api.Removal, error) {
+	var all []retired.Effect
+	for _, f := range having[withEffects](features) {
+		effects, err := f.EffectsOf(ctx, next)
+		if err != nil {
+			return nil, admin.NewProblem(http.StatusConflict, "mistakes", err.Error())
+		}
+		all = append(all, effects...)
+	}
+	return having[*retiredapi.Feature](features)[0].Preview(ctx, all)
 }
 
 func (s *Server) reserved(topic string) bool {

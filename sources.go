@@ -41,6 +41,9 @@ func (s *Server) sources() api.Sources {
 		Console: s.console, Export: s.export, ProblemsWatched: problemsWatchedBy(s.features),
 		EventLog: s.eventLog, TenantCreated: s.tenants.Created,
 		ImpactOfReload: s.learning.ImpactOfReload,
+		RemovalsOfReload: func(ctx context.Context, next *config.Config) ([]api.Removal, error) {
+			return removalsOfReload(ctx, s.features, next)
+		},
 	}
 }
 

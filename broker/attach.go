@@ -101,6 +101,9 @@ func (b *Broker) attach(
 	return nil
 }
 
+// arrivalPrecision is the longest tick by which a kernel measures when bytes have arrived.
+const arrivalPrecision = 10 * time.Millisecond
+
 // isOvertakenBy reports whether the CONNECT of c has waited while another connection, which may be
 // nil, has arrived and got the session. A broker that has stood still handles what has waited in
 // any order, and the client may have given up c for the other one.
@@ -110,7 +113,7 @@ func isOvertakenBy(c, other *conn) bool {
 	}
 	waited, ok := c.SinceArrival()
 	connected := clock.Now().Sub(time.UnixMilli(other.client.ConnectedAtMilli()))
-	if !ok || waited < longWait || connected > waited {
+	if !ok || waited <= connected+arrivalPrecision {
 		return false
 	}
 	silent, ok := other.SinceArrival()
@@ -156,6 +159,7 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 	c.pump(bt) // sends what waited; for later messages the store calls wake
 	c.Unlock()
 	startFeeds(c)
+	adoptFeeds(c)
 }
 
 // resumeSubscriptions adapts the subscriptions of a session to its new connection. The user or the

@@ -23,7 +23,7 @@ func (c *conn) autoSubscribe(bt *batch) error {
 		if !bt.accepts(s.Filter) || c.sub.filters.has(filter) {
 			continue
 		}
-		if found := lookUpFeed(c, s.Filter, nil); !found.isOrdinary() {
+		if found := lookUpFeed(c, s, nil); !found.isOrdinary() {
 			_ = found.subscribe(c, bt, s, 0) // There is no SUBACK for it.
 			bt.why = ""
 			continue

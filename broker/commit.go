@@ -315,7 +315,7 @@ func (cm *commit) reportDrops() {
 			m := cmd.Delivery.Message
 			sub.overflowed(cm.b)
 			drop(cm.b, sub, DropQueueFull, m.Topic, m.ClientID)
-		case cmd.Void && cmd.Delivery.Group != "" && !cm.repeats(cmd):
+		case cmd.Void && isShared(&cmd.Delivery) && !cm.repeats(cmd):
 			cm.b.passOnLater(0, []store.Delivery{cmd.Delivery}, func() {})
 		case cm.mailboxes && (cm.err == nil || cmd.Ordinal != 0): // another shard may have failed
 			if box := sub.mailbox.Load(); box != nil {

@@ -92,7 +92,7 @@ func (c *conn) consultSession(ctx context.Context, sub *subscriber) error {
 	}
 	all := Session{c.b, sub}.Subscriptions()
 	for _, s := range c.automatic() {
-		if !lookUpFeed(c, s.Filter, nil).isOrdinary() {
+		if !lookUpFeed(c, s, nil).isOrdinary() {
 			continue
 		}
 		s.Filter = c.mountFilter(s.Filter)

@@ -170,6 +170,8 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 	b := c.mailbox.b
 	bt := b.newBatch()
 	defer bt.finish(nil)
+	bt.worksFor = c.mailbox.o.Tenant
+	defer func() { bt.worksFor = "" }()
 	accepted := make([]*store.Message, 0, len(u.Publish))
 	unrouted := make(unitDemands)
 	for _, m := range u.Publish {
@@ -205,7 +207,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 			return err
 		}
 	}
-	if u.Backlog {
+	if u.Backlog && c.mailbox.sub.ref() != 0 {
 		bt.commit.paceOutbox(c.mailbox.sub.ref().Shard())
 	}
 	for _, m := range accepted {

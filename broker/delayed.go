@@ -334,7 +334,8 @@ func (s Delays) Read(m *store.Message) (*Delayed, error) {
 		return d, nil
 	}
 	_, now := s.b.now()
-	accepted := s.b.calendar.history.Load().Correct(m.Accepted, now)
+	// A date in the future is from a wrong clock whose correction this broker has not seen.
+	accepted := min(s.b.calendar.history.Load().Correct(m.Accepted, now), now)
 	// Accepted is rounded down, and the message must not be early.
 	d.Due = time.UnixMilli(accepted + 1 + 1000*header.seconds)
 	return d, nil

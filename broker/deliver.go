@@ -8,6 +8,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
 )
 
 // frame is bt.message encoded for one kind of receiver: the same version, QoS and RETAIN flag. Most
@@ -79,7 +80,7 @@ func (c *conn) send(bt *batch, d *store.Delivery) DropCause {
 // makes defer slow in a function whose returns times defers are more than 15.
 func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 	if c.phase != session.Live {
-		return skipped
+		return c.sub.fateWhileAway()
 	}
 	if c.Meter != nil {
 		if fate := (chargedConn{c}).refuses(bt, d.QoS); fate != delivered {
@@ -94,7 +95,7 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 	if d.QoS == 0 && !held {
 		switch {
 		case early:
-			return skipped
+			return c.sub.fateWhileAway()
 		case c.sheds(bt):
 			return DropRefused
 		case full && !c.takesExtra(bt, d):
@@ -162,7 +163,7 @@ func (c *conn) countSent(bt *batch, qos byte, size int) {
 func (c *conn) sent(bt *batch, d *store.Delivery, size int) {
 	c.sess.Sent(d, size, store.Sent)
 	bt.count(inFlight, 1)
-	if d.Group == "" || d.QoS != 1 || c.sub.ref() != 0 {
+	if !isShared(d) || d.QoS != 1 || c.sub.ref() != 0 {
 		return
 	}
 	if d.Message == nil {
@@ -223,6 +224,12 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 // see. It reports whether p is within the client's Maximum Packet Size [MQTT-3.1.2-24, -25].
 func (c *conn) address(p *mqtt.Publish, d *store.Delivery) bool {
 	p.Topic = c.unmount(p.Topic)
+	if len(d.Group) > len(feedGroup) && isFromFeed(d) {
+		p.Topic = append([]byte(d.Group), p.Topic...)
+		if len(p.Topic) > topic.MaxBytes {
+			return false
+		}
+	}
 	if c.client.Tenant != nil && len(p.Forwarded) > 0 && c.b.options.Load().TenantResponseTopics {
 		unmountResponse(c.ns.MountPoint, p)
 	}

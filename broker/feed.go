@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -34,6 +35,8 @@ type FeedRequest struct {
 	Filter string
 	// Properties are the user properties of SUBSCRIBE. They are valid only during the call.
 	Properties []mqtt.UserProperty
+	// QoS is the highest one that the subscription can get.
+	QoS byte
 	// Resumed is true if the session has the feed already, and the broker continues it.
 	Resumed bool
 }
@@ -48,6 +51,12 @@ type Feed struct {
 	Filters []string
 	// Restart makes a session that has the subscription already begin again, without its cursor.
 	Restart bool
+	// Continues, if it is set, is asked about the cursor of that subscription. If it returns true,
+	// Restart has no effect. It must not wait.
+	Continues func(cursor []byte) bool
+	// TopicPrefix is put in front of the topic of each message that the client gets. It is empty,
+	// or the first levels of Filter with the slash after them.
+	TopicPrefix string
 	// Acknowledged is for a feed that must learn the outcome of each message. Its QoS is at most 1,
 	// and it is read only as far as the client's window has room.
 	Acknowledged bool
@@ -103,6 +112,16 @@ func shownOptions(options byte) byte {
 	}
 	return options
 }
+
+// Deliveries of a feed have its TopicPrefix as their store.Delivery.Group, or feedGroup if there is
+// none. So the mark is stored with them, and no group of a shared subscription looks like it.
+const feedGroup = "$"
+
+// isShared reports whether a delivery is from a shared subscription.
+func isShared(d *store.Delivery) bool { return strings.HasPrefix(d.Group, "$share/") }
+
+// isFromFeed reports whether a delivery is from a feed.
+func isFromFeed(d *store.Delivery) bool { return d.Group != "" && !isShared(d) }
 
 // findFeed asks the sources about a subscription. It returns nil for an ordinary one.
 func (o *Options) findFeed(r FeedRequest) (*Feed, error) {

@@ -132,14 +132,14 @@ func restoreFeeds(ctx context.Context, c *conn, sub *subscriber, at store.Attach
 		if !ok || !isFeedSubscription(has.Options) {
 			continue
 		}
+		subscription := store.Subscription{Filter: filter, Options: has.Options, ID: has.ID}
 		// After an error, the goroutine of the feed tries again, or ends the subscription.
-		feed, _ := findResumed(c, filter)
+		feed, _ := findResumed(c, subscription)
 		if feed != nil {
 			if err := consultFeed(ctx, c, feed, has.Options); err != nil {
 				return err
 			}
 		}
-		subscription := store.Subscription{Filter: filter, Options: has.Options, ID: has.ID}
 		restored = append(restored, s.newFeed(subscription, feed, cursors[digestOfFilter(filter)]))
 	}
 	c.Lock()

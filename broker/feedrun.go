@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,7 +146,7 @@ func (f *runningFeed) reopen() error {
 	c.Lock()
 	subscription, cursor := f.subscription, f.cursor
 	c.Unlock()
-	feed, err := findResumed(c, subscription.Filter)
+	feed, err := findResumed(c, subscription)
 	if err != nil {
 		return err
 	}
@@ -180,10 +181,11 @@ var errFeedNotServed = fmt.Errorf("the broker does not serve this prefix any mor
 	mqtt.TopicFilterInvalid)
 
 // findResumed returns the feed of a subscription that the session has.
-func findResumed(c *conn, filter string) (*Feed, error) {
+func findResumed(c *conn, s store.Subscription) (*Feed, error) {
 	feed, err := c.b.options.Load().findFeed(FeedRequest{
 		Client: c.client, MountPoint: c.ns.MountPoint,
-		Filter: strings.TrimPrefix(filter, c.ns.MountPoint), Resumed: true,
+		Filter: strings.TrimPrefix(s.Filter, c.ns.MountPoint),
+		QoS:    mqtt.SubscribeOptions(s.Options).QoS(), Resumed: true,
 	})
 	if feed == nil && err == nil {
 		return nil, errFeedNotServed
@@ -326,7 +328,7 @@ func (f *runningFeed) room(bt *batch) int {
 func (f *runningFeed) hold(page FeedPage) heldPage {
 	c := f.set.c
 	c.Lock()
-	s, filters := f.subscription, f.feed.Filters
+	s, filters, group := f.subscription, f.feed.Filters, cmp.Or(f.feed.TopicPrefix, feedGroup)
 	c.Unlock()
 	if page.Missed > 0 { // The events get one drop for all of them.
 		c.b.counters.dropped[DropExpired].Add(page.Missed - 1)
@@ -335,7 +337,8 @@ func (f *runningFeed) hold(page FeedPage) heldPage {
 	}
 	options := mqtt.SubscribeOptions(s.Options)
 	held := heldPage{
-		FeedPage: page, delivery: store.Delivery{QoS: options.QoS(), SubscriptionID: s.ID},
+		FeedPage: page,
+		delivery: store.Delivery{QoS: options.QoS(), SubscriptionID: s.ID, Group: group},
 	}
 	for i, m := range page.Messages {
 		isOwn := options.NoLocal() && c.b.sessionOf(m) == c.sub.key

@@ -53,7 +53,7 @@ func findFeeds(c *conn, bt *batch, p *mqtt.Subscribe) (foundFeeds, error) {
 		if !bt.accepts(s.Filter) {
 			continue
 		}
-		found := lookUpFeed(c, s.Filter, p.Properties.User)
+		found := lookUpFeed(c, s, p.Properties.User)
 		if found.isOrdinary() {
 			continue
 		}
@@ -68,15 +68,16 @@ func findFeeds(c *conn, bt *batch, p *mqtt.Subscribe) (foundFeeds, error) {
 	return all, nil
 }
 
-// lookUpFeed asks the sources about a valid filter, as the client has sent it.
-func lookUpFeed(c *conn, filter string, properties []mqtt.UserProperty) foundFeed {
+// lookUpFeed asks the sources about a valid subscription, as the client has sent it.
+func lookUpFeed(c *conn, s mqtt.Subscription, properties []mqtt.UserProperty) foundFeed {
 	o := c.b.options.Load()
-	_, rest, shared := topic.SplitShare(filter)
+	_, rest, shared := topic.SplitShare(s.Filter)
 	if shared && o.reservedByFeed(c.client.TenantName(), rest) {
 		return foundFeed{refusal: errSharedFeed}
 	}
 	feed, err := o.findFeed(FeedRequest{
-		Client: c.client, MountPoint: c.ns.MountPoint, Filter: filter, Properties: properties,
+		Client: c.client, MountPoint: c.ns.MountPoint, Filter: s.Filter, Properties: properties,
+		QoS: min(s.Options.QoS(), byte(c.ns.MaxQoS)),
 	})
 	return foundFeed{feed, err}
 }
@@ -89,16 +90,8 @@ func (found foundFeed) subscribe(
 	if found.refusal != nil {
 		return refuseFeed(c, bt, found.refusal)
 	}
-	feed, options := found.feed, asked.Options
-	qos := min(options.QoS(), byte(c.ns.MaxQoS))
-	if feed.Acknowledged {
-		qos = min(qos, 1)
-	}
-	options = options&^3 | mqtt.SubscribeOptions(qos) | feedMark
-	if c.client.Bridge {
-		options = options.Bridged()
-	}
-	s := store.Subscription{Filter: c.mountFilter(feed.Filter), Options: byte(options), ID: id}
+	feed := found.feed
+	s := subscriptionOf(c, feed, asked.Options, id)
 	if len(s.Filter) > topic.MaxBytes {
 		return mqtt.TopicFilterInvalid
 	}
@@ -112,9 +105,24 @@ func (found foundFeed) subscribe(
 		c.unsubscribe(bt, c.mountFilter(asked.Filter))
 	}
 	if event := bt.o.Events.Subscribed; event != nil {
-		event(c.client, s.Filter, qos)
+		event(c.client, s.Filter, mqtt.SubscribeOptions(s.Options).QoS())
 	}
 	return code
+}
+
+// subscriptionOf returns the subscription that a session keeps for a feed.
+func subscriptionOf(
+	c *conn, feed *Feed, options mqtt.SubscribeOptions, id uint32,
+) store.Subscription {
+	qos := min(options.QoS(), byte(c.ns.MaxQoS))
+	if feed.Acknowledged {
+		qos = min(qos, 1)
+	}
+	options = options&^3 | mqtt.SubscribeOptions(qos) | feedMark
+	if c.client.Bridge {
+		options = options.Bridged()
+	}
+	return store.Subscription{Filter: c.mountFilter(feed.Filter), Options: byte(options), ID: id}
 }
 
 // addFeed checks the rights and the limits for a subscription, and opens and stores its feed.
@@ -136,14 +144,14 @@ func addFeed(c *conn, bt *batch, feed *Feed, s store.Subscription) mqtt.ReasonCo
 		c.reportLimit(bt, s.Filter, err)
 		return mqtt.QuotaExceeded
 	}
-	if !feed.Restart && set.changeOptions(s) {
+	if set.changeOptions(feed, s) {
 		bt.subscribe(c.sub, s)
 		return mqtt.ReasonCode(qos)
 	}
 	bt.settleUp(c) // Earlier messages must not wait, and earlier commands must come first.
 	bt.flush()
 	c.beginWait()
-	err := set.open(feed, s)
+	err := set.open(feed, s, nil)
 	c.endWait()
 	if err != nil {
 		return refuseFeed(c, bt, err)
@@ -227,21 +235,27 @@ func (s *feedSet) mayAdd(bt *batch, filter string) error {
 	return c.mayAdd(bt, filter, false)
 }
 
-// changeOptions gives a running feed the options of a new SUBSCRIBE. It reports whether there is
-// such a feed.
-func (s *feedSet) changeOptions(to store.Subscription) bool {
+// changeOptions gives a running feed the options of a new SUBSCRIBE. It returns false if there is
+// no such feed, or if it must be opened again.
+func (s *feedSet) changeOptions(asked *Feed, to store.Subscription) bool {
 	s.c.Lock()
 	defer s.c.Unlock()
 	f := s.find(to.Filter)
-	if f != nil {
-		f.subscription = to
+	if f == nil || asked.Restart && (asked.Continues == nil || !asked.Continues(f.cursor)) {
+		return false
 	}
-	return f != nil
+	qos := mqtt.SubscribeOptions(to.Options).QoS()
+	if asked.Acknowledged && qos != mqtt.SubscribeOptions(f.subscription.Options).QoS() {
+		return false // Its reader depends on the QoS.
+	}
+	f.subscription = to
+	return true
 }
 
 // open opens a feed, which replaces one with the same filter. For a stored session, it stores the
-// subscription and the first cursor in one transaction, and waits for that.
-func (s *feedSet) open(feed *Feed, subscription store.Subscription) error {
+// subscription and the first cursor in one transaction, and waits for that. isDue may be nil. If it
+// returns false at the last moment, open fails with errNotDue.
+func (s *feedSet) open(feed *Feed, subscription store.Subscription, isDue func() bool) error {
 	c := s.c
 	ctx, cancel := context.WithTimeout(s.ctx, feedOpenTime)
 	defer cancel()
@@ -254,6 +268,10 @@ func (s *feedSet) open(feed *Feed, subscription store.Subscription) error {
 		return ctx.Err()
 	}
 	defer s.endTurn()
+	if isDue != nil && !isDue() {
+		reader.Close()
+		return errNotDue
+	}
 	f := s.newFeed(subscription, feed, reader.Cursor())
 	f.reader = reader
 	c.Lock()
@@ -279,7 +297,7 @@ func unsubscribeFeed(c *conn, bt *batch, asked string) (code mqtt.ReasonCode, ha
 	}
 	filter := c.mountFilter(asked)
 	if !c.sub.filters.has(filter) {
-		found := lookUpFeed(c, asked, nil)
+		found := lookUpFeed(c, mqtt.Subscription{Filter: asked, Options: 1}, nil)
 		if found.feed == nil {
 			return mqtt.NoSubscriptionExisted, found.refusal != nil
 		}

@@ -88,6 +88,61 @@ func (l *Link) Age() time.Duration {
 	return max(0, clock.Now().Sub(time.UnixMilli(first[0].Message.Accepted)))
 }
 
+// Oldest returns the first message in the store that the other broker has not accepted. It may wait
+// for a disk.
+func (l *Link) Oldest() (d store.Delivery, found bool) {
+	m := &l.mailbox
+	buffer := make([]store.Delivery, 0, 1)
+	for m.sub.ref() != 0 {
+		// A store reports its own failure.
+		next, _ := m.b.store.Peek(m.sub.ref(), d.Ordinal, buffer)
+		if len(next) == 0 {
+			break
+		}
+		d = next[0]
+		if d.State != store.Released {
+			return d, true
+		}
+	}
+	return store.Delivery{}, false
+}
+
+var errDroppedByOperator = errors.New("an operator has dropped the oldest message")
+
+// DropOldest removes the result of Oldest as a counted drop, if that has this ordinal, and reports
+// whether it has. It ends the connection, so that the message is not in flight any more.
+func (l *Link) DropOldest(ctx context.Context, ordinal uint64) (bool, error) {
+	m := &l.mailbox
+	b, sub := m.b, m.sub
+	if !b.registry.hold(sub) {
+		return false, ErrLinkClosed
+	}
+	defer b.registry.release(sub)
+	if !m.isOpen() {
+		return false, ErrLinkClosed
+	}
+	if d, found := l.Oldest(); !found || d.Ordinal != ordinal {
+		return false, nil
+	}
+	if c := sub.conn.Load(); c != nil {
+		c.Close(errDroppedByOperator)
+		if err := c.awaitGone(ctx); err != nil {
+			return false, err
+		}
+		b.leave(sub, c)
+	}
+	d, found := l.Oldest()
+	if !found || d.Ordinal != ordinal { // The other broker has accepted it at the last moment.
+		return false, nil
+	}
+	if err := m.settleAndWait(ordinal); err != nil {
+		return false, err
+	}
+	drop(b, sub, DropRefused, d.Message.Topic, d.Message.ClientID)
+	l.unanswered.Store(int64(b.countUnanswered(sub.ref(), false)))
+	return true, nil
+}
+
 // Full reports whether MaxMessages or more wait in the store.
 func (l *Link) Full() bool { return l.mailbox.isFull(l.mailbox.b.options.Load()) }
 
@@ -125,6 +180,11 @@ type Peer struct {
 	// Incoming is called for each PUBLISH of the other broker. It may change p, for example its
 	// topic. If it returns false, the message is acknowledged, but not published here.
 	Incoming func(p *mqtt.Publish) bool
+	// Lost, if it is set, is asked about a message for which Incoming has returned false. If it
+	// returns true, the message is a counted drop, and the other broker gets a reason code.
+	Lost func(p *mqtt.Publish) bool
+	// MaxQoS, if it is set, returns the highest QoS for a message from the store. It must not wait.
+	MaxQoS func(m *store.Message) byte
 	// Outgoing is called for each PUBLISH to the other broker. It may change p, for example its
 	// topic. The changes must be valid until the next call. It must not wait.
 	Outgoing func(p *mqtt.Publish)
@@ -350,7 +410,7 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 		return nil, fmt.Errorf("%v instead of CONNACK: %w", mqtt.Type(frame[0]>>4),
 			mqtt.ProtocolError)
 	}
-	if err := ack.Decode(c.version, frame); err != nil {
+	if err := ack.DecodeAnswer(c.version, frame); err != nil {
 		return nil, err
 	}
 	c.reportReceived(&ack)
@@ -667,6 +727,9 @@ func (pe *peer) resume(d *store.Delivery) {
 		pe.noteUnanswered()
 	}
 	d.QoS = min(d.QoS, pe.maxQoS)
+	if pe.MaxQoS != nil && d.State != store.Released {
+		d.QoS = min(d.QoS, pe.MaxQoS(d.Message))
+	}
 }
 
 // acknowledged is called for each answer to a message in flight. The caller holds the lock of the

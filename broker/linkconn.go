@@ -107,6 +107,10 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 	code, taken := mqtt.Success, true
 	switch {
 	case pe.Incoming != nil && !pe.Incoming(p):
+		if pe.Lost != nil && pe.Lost(p) {
+			c.dismiss(DropRefused, p.Topic)
+			code = mqtt.TopicNameInvalid
+		}
 	case c.b.checkTopic(p.Topic) != nil:
 		c.dismiss(DropRefused, p.Topic)
 		code = mqtt.TopicNameInvalid

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
@@ -37,6 +38,9 @@ type LogOptions struct {
 	// [MailboxOptions.Refuse], and counts a drop for those at QoS 0. Zero means no limit.
 	MaxMessages int
 	MaxBytes    int64
+	// CountsPublishers adds the names of its publisher to the size of each message, because the
+	// store keeps those, too. OpenLog then reads the whole log.
+	CountsPublishers bool
 	// MaxMessageSize makes the open log miss a larger message, as a counted drop. Zero means no
 	// limit.
 	MaxMessageSize int64
@@ -59,6 +63,9 @@ func (o LogOptions) Mailbox() MailboxOptions {
 		m.Filters = append(m.Filters,
 			store.Subscription{Filter: filter, Options: 1, ID: uint32(routeOf(o, filter))})
 	}
+	if o.OfTenant && len(o.Filters) > 0 {
+		m.Tenant, _ = SplitTenant(o.Filters[0])
+	}
 	if o.Match != nil {
 		m.Match = func(msg *store.Message, _ *Memo) bool { return o.Match(msg) }
 	}
@@ -78,6 +85,7 @@ type Log struct {
 	consumer Consumer // It commits the Units, and its Next is never called.
 	reader   store.SpanReader
 	closed   chan struct{}
+	ration   atomic.Int64 // This is what is left of the argument of Ration.
 
 	mu   sync.Mutex
 	size LogSize
@@ -91,7 +99,7 @@ type Log struct {
 // LogSize says how much a Log has.
 type LogSize struct {
 	Messages int64
-	Bytes    int64  // This is the sum of store.Message.Size.
+	Bytes    int64  // This is the sum of Log.SizeOf.
 	Newest   uint64 // This is the ordinal of the last message that has arrived, or 0.
 }
 
@@ -110,6 +118,7 @@ func OpenLog(ctx context.Context, b *Broker, o LogOptions) (*Log, error) {
 		return nil, fmt.Errorf("broker: there is no partition %d of %d", o.Partition, o.Partitions)
 	}
 	l := &Log{o: o, reader: reader, closed: make(chan struct{}), counted: math.MaxUint64}
+	l.ration.Store(math.MaxInt64)
 	l.consumer.unstored = &unstored{ready: make(chan struct{}, 1)}
 	box := &l.consumer.mailbox
 	box.o, box.consumer, box.log = o.Mailbox(), &l.consumer, l
@@ -122,7 +131,7 @@ func OpenLog(ctx context.Context, b *Broker, o LogOptions) (*Log, error) {
 	b.rest(box.sub) // The store then keeps no messages of the log in memory.
 	release()
 	if err == nil {
-		err = l.countUpTo(ctx, settledUpTo)
+		err = l.countInherited(ctx, settledUpTo)
 	}
 	if err != nil {
 		l.Close(false)
@@ -144,24 +153,43 @@ func (l *Log) countWaiting(settledUpTo uint64) error {
 	return err
 }
 
-// countUpTo adds the messages up to an ordinal to the size.
-func (l *Log) countUpTo(ctx context.Context, to uint64) error {
+// countInherited adds to the size what the totals of the store lack: the messages up to the newest
+// settled one, and the publishers of the later ones.
+func (l *Log) countInherited(ctx context.Context, settledUpTo uint64) error {
+	span := store.Span{To: settledUpTo}
+	if l.o.CountsPublishers {
+		span.To = l.counted
+	}
 	buffer := make([]store.Delivery, 0, 256)
-	for after := uint64(0); ctx.Err() == nil; {
-		part, err := l.Read(store.Span{After: after, To: to}, buffer)
+	for ctx.Err() == nil {
+		part, err := l.Read(span, buffer)
 		if err != nil || len(part) == 0 {
 			return err
 		}
-		l.addToSize(int64(len(part)), sizeOf(part), 0)
-		after = part[len(part)-1].Ordinal
+		messages, bytes := int64(len(part)), l.sizeOfAll(part)
+		for i := range part {
+			if part[i].Ordinal > settledUpTo {
+				messages--
+				bytes -= part[i].Message.Size()
+			}
+		}
+		l.addToSize(messages, bytes, 0)
+		span.After = part[len(part)-1].Ordinal
 	}
 	return ctx.Err()
 }
 
-// sizeOf returns the sum of the sizes of some messages.
-func sizeOf(all []store.Delivery) (bytes int64) {
+// SizeOf returns the bytes with which a message counts in the log.
+func (l *Log) SizeOf(m *store.Message) int64 {
+	if !l.o.CountsPublishers {
+		return m.Size()
+	}
+	return m.Size() + int64(len(m.ClientID)+len(m.Username)+len(m.Listener))
+}
+
+func (l *Log) sizeOfAll(all []store.Delivery) (bytes int64) {
 	for i := range all {
-		bytes += all[i].Message.Size()
+		bytes += l.SizeOf(all[i].Message)
 	}
 	return bytes
 }
@@ -184,7 +212,7 @@ func (l *Log) arrived(ordinal uint64, m *store.Message) {
 		return
 	}
 	l.size.Messages++
-	l.size.Bytes += m.Size()
+	l.size.Bytes += l.SizeOf(m)
 	if ordinal < l.size.Newest { // Two commits may finish on different goroutines.
 		return
 	}
@@ -235,6 +263,23 @@ func (l *Log) Full() bool {
 	return l.o.MaxMessages > 0 && size.Messages >= int64(l.o.MaxMessages) ||
 		l.o.MaxBytes > 0 && size.Bytes >= l.o.MaxBytes
 }
+
+// lateMessages is how many messages the other brokers may accept before they learn of a full log.
+const lateMessages = 10_000
+
+// isFarBeyondLimits reports whether the log has more than such late messages can explain.
+func (l *Log) isFarBeyondLimits() bool {
+	size := l.Size()
+	return l.o.MaxMessages > 0 && size.Messages >= int64(l.o.MaxMessages)+lateMessages ||
+		l.o.MaxBytes > 0 && size.Bytes/2 >= l.o.MaxBytes
+}
+
+// Ration lets the log take about so many further bytes, until the next call. It misses the messages
+// beyond them as if the store were full.
+func (l *Log) Ration(bytes int64) { l.ration.Store(bytes) }
+
+// spendRation reports whether something is left of the ration, and subtracts a size from it.
+func (l *Log) spendRation(size int64) bool { return l.ration.Add(-size)+size > 0 }
 
 // Read appends the first committed messages of a span to dst, up to cap(dst). It may stop earlier
 // to bound their memory, but appends at least one if the span has any. Only Ordinal and Message are
@@ -289,7 +334,8 @@ func (l *Log) Commit(u Unit, done func(error)) error {
 	for i := range u.Settle {
 		newest = max(newest, u.Settle[i].Ordinal)
 	}
-	return l.consumer.Commit(u, l.afterSettling(len(u.Settle), sizeOf(u.Settle), newest, done))
+	then := l.afterSettling(len(u.Settle), l.sizeOfAll(u.Settle), newest, done)
+	return l.consumer.Commit(u, then)
 }
 
 // Trim settles messages by their ordinals and the sum of their sizes, so the caller need not keep

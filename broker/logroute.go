@@ -79,13 +79,31 @@ func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
 		return DropOversize
 	case m.unstored || !bt.logNeedsRoom(s) && !bt.b.HasRoom():
 		return DropStoreFull
-	case box != nil && box.full.Load() && !bt.isRefusable() && !box.exempts(bt):
+	case box != nil && box.full.Load() && !box.mustTake(bt):
 		return DropQueueFull
+	case box != nil && box.log != nil && !box.log.spendRation(m.size()):
+		return DropStoreFull
 	}
 	bt.enqueueWithin(sub, store.Delivery{Message: bt.kept(), QoS: 1}, store.Limit{})
 	bt.commit.mailboxes = true // The log may be opened before the commit has finished.
 	bt.commit.forLogs++
 	return delivered
+}
+
+// mustTake reports whether a full log takes bt.message. It does if it would have refused the
+// message, which was then accepted just before the log became full, or by another broker.
+func (m *mailbox) mustTake(bt *batch) bool {
+	switch {
+	case m.exempts(bt):
+		return true
+	case !bt.isRefusable():
+		return false
+	case !m.isForeign(bt):
+		return true
+	}
+	// Such a message does not say whether its program works for the tenant.
+	isUnknown := bt.arrival != nil && bt.message.origin != store.OriginClient
+	return isUnknown && m.log != nil && !m.log.isFarBeyondLimits()
 }
 
 // isStagedFor reports whether another filter has already staged bt.message for a session.

@@ -74,6 +74,9 @@ type MailboxOptions struct {
 	// MaxMemory limits the messages of a Consumer that are not in the Store, in bytes; 0: no limit
 	// of their own.
 	MaxMemory int64
+	// Tenant names the tenant that the mailbox works for, if there is one. A full [Log] of a tenant
+	// refuses only what the tenant's own clients and mailboxes publish, and misses other messages.
+	Tenant string
 }
 
 // Memo lets the calls of Match about one message share work, such as decoding the payload.
@@ -332,7 +335,24 @@ func (m *mailbox) refuses(bt *batch) bool {
 	if !strings.HasPrefix(m.o.ID, LogIDs) {
 		return m.wants(bt)
 	}
-	return m.wants(bt) && bt.isRefusable() && !m.exempts(bt)
+	return m.wants(bt) && bt.isRefusable() && !m.exempts(bt) && !m.isForeign(bt)
+}
+
+// isForeign reports whether bt.message is for the topics of the mailbox's tenant, and somebody else
+// has published it.
+func (m *mailbox) isForeign(bt *batch) bool {
+	msg, tenant := &bt.message, m.o.Tenant
+	if tenant == "" || bt.worksFor == tenant {
+		return false
+	}
+	if name, _ := SplitTenant(msg.topic); string(name) != tenant {
+		return false
+	}
+	if msg.publisher != nil {
+		return msg.publisher.TenantName() != tenant
+	}
+	_, own, _ := listenerOf(bt.lentMessage())
+	return own != tenant
 }
 
 func (m *mailbox) exempts(bt *batch) bool {
@@ -395,6 +415,20 @@ func (m *mailbox) noteFull() {
 func (m *mailbox) left(ordinal uint64) {
 	raise(&m.taken, ordinal)
 	m.noteRoom()
+}
+
+// settleAndWait removes a delivery from the queue, and waits until that is durable.
+func (m *mailbox) settleAndWait(ordinal uint64) error {
+	done := make(chan error, 1)
+	bt := m.b.newBatch()
+	bt.stage().Settle(m.sub.ref(), ordinal)
+	bt.commit.term, bt.commit.then = m.term, func(err error) { done <- err }
+	bt.finish(nil)
+	if err := <-done; err != nil {
+		return err
+	}
+	m.left(ordinal)
+	return nil
 }
 
 // noteRoom ends the effect of noteFull if the mailbox has room again.

@@ -124,14 +124,16 @@ func (b *Broker) trim(sub *subscriber, committed *sync.WaitGroup) {
 				more = false
 				break
 			}
-			over.Messages, over.Bytes = over.Messages-1, over.Bytes-d.Message.Size()
+			if !isFromFeed(d) {
+				over.Messages, over.Bytes = over.Messages-1, over.Bytes-d.Message.Size()
+			}
 		}
 		more = b.dropUnsent(sub, page[:n], committed) && more
 	}
 }
 
-// dropUnsent settles those deliveries that were not sent. It returns false if the client has yet to
-// get an earlier one again.
+// dropUnsent settles those deliveries that were not sent, except those of feeds, whose cursors have
+// passed them. It returns false if a connected client has yet to get one that stays.
 func (b *Broker) dropUnsent(sub *subscriber, all []store.Delivery, committed *sync.WaitGroup) bool {
 	bt := b.newBatch()
 	defer bt.finish(nil)
@@ -148,9 +150,11 @@ func (b *Broker) dropUnsent(sub *subscriber, all []store.Delivery, committed *sy
 	}
 	for _, d := range all {
 		switch {
-		case c != nil && d.Ordinal <= c.cursor, c == nil && d.State != store.Queued:
+		case c != nil && d.Ordinal <= c.cursor:
 			continue
-		case d.State != store.Queued:
+		case c == nil && (d.State != store.Queued || isFromFeed(&d)):
+			continue
+		case d.State != store.Queued || isFromFeed(&d):
 			return false
 		case c != nil:
 			c.cursor = d.Ordinal

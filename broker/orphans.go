@@ -101,7 +101,7 @@ func (b *Broker) passOn(ref store.Ref, ds []store.Delivery) {
 // [MQTT-4.8.2-5]
 func (b *Broker) passOnOne(bt *batch, ref store.Ref, d *store.Delivery) {
 	unsent := d.State == store.Queued && !d.Uncertain
-	if d.Group == "" || d.QoS == 0 || d.QoS == 2 && !unsent {
+	if !isShared(d) || d.QoS == 0 || d.QoS == 2 && !unsent {
 		return
 	}
 	defer func() { // a hook may panic

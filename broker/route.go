@@ -376,7 +376,7 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	}
 	switch {
 	case t == nil && !stored:
-		return skipped
+		return sub.fateWhileAway()
 	case t != nil && (group != "" || !stored): // otherwise conn.forward checks later
 		if fate := t.judge(bt, d); fate != delivered {
 			return fate
@@ -397,6 +397,15 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 		bt.addSlack(sub)
 	}
 	return delivered
+}
+
+// fateWhileAway returns what becomes of a message that is not queued for a session without a
+// connection. A client expects to miss it, but the subscribers behind a Link do not.
+func (s *subscriber) fateWhileAway() DropCause {
+	if box := s.mailbox.Load(); box != nil && box.consumer == nil {
+		return DropBufferFull
+	}
+	return skipped
 }
 
 // mayReceive asks the Authorizer whether the client may get a message with this topic name and

@@ -14,7 +14,8 @@ type DropCause uint8
 const (
 	// MaxQueuedMessages or MaxQueuedBytes is reached; the newest message is dropped
 	DropQueueFull DropCause = iota
-	// a message at QoS 0, while MaxBufferedBytes wait for the client's socket
+	// a message at QoS 0, while MaxBufferedBytes wait for the client's socket; or one that a Link
+	// does not queue, while it is not connected
 	DropBufferFull
 	DropTooLarge // larger than the client's Maximum Packet Size [MQTT-3.1.2-25]
 	DropExpired  // its Message Expiry Interval passed while it waited

@@ -58,6 +58,8 @@ type Bridge struct {
 	// the broker, if one is set. With RefuseWhenFull, publishers cannot publish what has no room.
 	MaxQueuedMessages int
 	RefuseWhenFull    bool
+	// StoreQoS0 queues messages at QoS 0 like the others, also while the bridge is not connected.
+	StoreQoS0 bool
 	// AttemptUnsubscribe unsubscribes at the other broker from the topics that only go out.
 	AttemptUnsubscribe bool
 	// OutgoingRetain keeps the retain flag of messages to the other broker.

@@ -160,6 +160,9 @@ var bridgeOptions = []Option{
 			"disconnect; 4294967295 means forever. With 0, messages that are in flight or "+
 			"published during a disconnect are lost or duplicated.",
 		func(b *Bridge) *uint32 { return &b.SessionExpiry }),
+	bridgeBool("bridge_store_qos0", "false", "Queues QoS 0 messages like the others, so that they "+
+		"survive an outage. They are sent at QoS 1, unless their topic line has QoS 0.",
+		func(b *Bridge) *bool { return &b.StoreQoS0 }),
 	{
 		Name: "bridge_tcp_keepalive", Kind: Fields, Scope: PerBridge,
 		Syntax: "IDLE INTERVAL COUNT",

@@ -50,6 +50,15 @@ func (c *Connack) Decode(v Version, frame []byte) error {
 	return r.end()
 }
 
+// DecodeAnswer is Decode for a client that has asked for a version. A server that does not know
+// that version refuses it in the format of 3.1.1.
+func (c *Connack) DecodeAnswer(asked Version, frame []byte) error {
+	if string(frame) == "\x20\x02\x00\x01" {
+		return c.Decode(V311, frame)
+	}
+	return c.Decode(asked, frame)
+}
+
 // Append implements [Packet]. A refusal is never written with session present
 // [MQTT-3.2.2-6].
 func (c *Connack) Append(dst []byte, v Version) []byte {

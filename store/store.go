@@ -300,7 +300,8 @@ const (
 type Delivery struct {
 	Ordinal uint64 // position in the session's queue, from 1 without gaps; assigned by the store
 	Message *Message
-	// the whole shared subscription ("$share/...") that the message came by; empty: none
+	// the whole shared subscription ("$share/...") that the message came by; empty: none.
+	// Any other text is a mark of the broker.
 	Group          string
 	SubscriptionID uint32
 	// in the order of ordinals, from 1 to 65535 and again from 1; assigned by the store; 0 at QoS 0

@@ -13,7 +13,6 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,6 +22,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -34,6 +34,7 @@ type bridge struct {
 	cfg     *settings
 	topics  topics
 	cluster Cluster // nil: the broker is alone
+	retired *retired.Keeper
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -59,8 +60,6 @@ type bridge struct {
 // start starts the bridge. If the broker is alone, messages wait for the bridge from the time that
 // start returns. In a cluster, this is so as soon as one machine runs it.
 func (b *bridge) start() error {
-	b.status.lossy.Store(slices.ContainsFunc(b.cfg.Topics,
-		func(l config.BridgeTopic) bool { return l.Out && l.QoS == 0 }))
 	unshare := func() {}
 	if b.cluster != nil {
 		unshare = b.cluster.ShareFull(b.mailbox(), b.refuses)
@@ -86,9 +85,17 @@ func (b *bridge) start() error {
 	return nil
 }
 
-// end stops the bridge, and waits until it has ended. If forget is true, and the bridge runs here,
-// what waits for the other broker is removed.
-func (b *bridge) end(forget bool) error {
+// fate is what becomes of the queue of a bridge that ends.
+type fate int
+
+const (
+	queueStays fate = iota
+	queueRetires
+	queueGoes
+)
+
+// end stops the bridge, and waits until it has ended. The fate applies if the bridge runs here.
+func (b *bridge) end(f fate) error {
 	b.stop()
 	b.done.Wait()
 	l := b.link.Load()
@@ -96,13 +103,17 @@ func (b *bridge) end(forget bool) error {
 		return nil
 	}
 	b.notify(false, "the bridge has stopped")
-	if l.Close(false); forget {
-		part.RemoveMailbox(b.log, b.broker, b.cfg.LocalClientID, "Bridge "+b.cfg.Name)
-		b.hide(b.cfg.NotificationTopic)
-		b.hide(b.cfg.NotificationTopic + "/reason")
-		return b.remember(false)
+	l.Close(false)
+	if f == queueStays {
+		return nil
 	}
-	return nil
+	b.hide(b.cfg.NotificationTopic)
+	b.hide(b.cfg.NotificationTopic + "/reason")
+	if f == queueRetires && b.retired.Retire(b.cfg.LocalClientID, ownerOf(b.cfg.Name), false) {
+		return nil
+	}
+	part.RemoveMailbox(b.log, b.broker, b.cfg.LocalClientID, "Bridge "+b.cfg.Name)
+	return b.remember(false)
 }
 
 // host runs the bridge on this machine, until ctx ends.
@@ -147,6 +158,7 @@ func (b *bridge) refuses() bool {
 func (b *bridge) mailbox() broker.MailboxOptions {
 	o := broker.MailboxOptions{
 		ID: b.cfg.LocalClientID, Stored: !b.cfg.LocalCleanSession, Refuse: b.cfg.RefuseWhenFull,
+		StoreQoS0: b.cfg.StoreQoS0,
 	}
 	o.MaxMessages, o.MaxBytes = b.cfg.room.messages, b.cfg.room.bytes
 	for _, l := range b.cfg.Topics {
@@ -165,6 +177,9 @@ func (b *bridge) mailbox() broker.MailboxOptions {
 
 // open opens the mailbox of the bridge.
 func (b *bridge) open(ctx context.Context) error {
+	if err := b.retired.Revive(b.cfg.LocalClientID, nil); err != nil {
+		return err
+	}
 	link, err := b.broker.OpenLink(ctx, b.mailbox())
 	if err != nil {
 		return err

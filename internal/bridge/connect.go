@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // manner is the way in which a bridge connects.
@@ -36,13 +37,33 @@ var errProbed = errors.New("the remote broker accepts a client that is not a bri
 var experiment = []manner{probing, withBit, withBit, withBit, probing, probing, withBit}
 
 // private reports whether the bridge tries the bridge bit.
-func (b *bridge) private() bool { return b.cfg.TryPrivate && mqtt.Version(b.cfg.Version) < mqtt.V5 }
+func (b *bridge) private() bool { return b.cfg.TryPrivate && b.version() < mqtt.V5 }
 
-// attempt connects, and runs the connection until its end. Each attempt begins with the bridge bit.
+// version returns the version of MQTT with which the bridge connects now.
+func (b *bridge) version() mqtt.Version {
+	if b.status.fallsBack.Load() {
+		return mqtt.V311
+	}
+	return mqtt.Version(b.cfg.Version)
+}
+
+// attempt connects, and runs the connection until its end. Each attempt begins with the configured
+// version, and falls back to 3.1.1 if the other broker refuses 5.0.
+func (b *bridge) attempt(ctx context.Context) error {
+	err := b.attemptVersion(ctx)
+	if b.accepted || b.version() != mqtt.V5 || !errors.Is(err, mqtt.UnsupportedProtocolVersion) {
+		return err
+	}
+	b.status.fallsBack.Store(true)
+	defer b.status.fallsBack.Store(false)
+	return b.attemptVersion(ctx)
+}
+
+// attemptVersion is attempt for one version. It begins with the bridge bit.
 //
 // A broker that does not know the bit refuses the protocol version, or just closes the connection.
 // But a proxy closes it, too, while nobody is behind it. So that counts only after an experiment.
-func (b *bridge) attempt(ctx context.Context) error {
+func (b *bridge) attemptVersion(ctx context.Context) error {
 	if !b.private() {
 		return b.connect(ctx, withoutBit)
 	}
@@ -117,7 +138,8 @@ func (b *bridge) answers(ctx context.Context, a config.BridgeAddress) bool {
 	}
 	// it may allow only the client id of the bridge
 	return errors.Is(err, mqtt.ClientIdentifierNotValid) || errors.Is(err, mqtt.NotAuthorized) ||
-		errors.Is(err, mqtt.BadUserNameOrPassword)
+		errors.Is(err, mqtt.BadUserNameOrPassword) ||
+		b.version() == mqtt.V5 && errors.Is(err, mqtt.UnsupportedProtocolVersion)
 }
 
 // peer describes the other broker for one connection.
@@ -125,7 +147,8 @@ func (b *bridge) peer(address string, m manner) broker.Peer {
 	p := broker.Peer{
 		Connect: b.connectPacket(m == withBit), Username: b.cfg.LocalUsername,
 		MaxPacketSize: b.cfg.MaxPacketSize, MaxRate: b.cfg.MaxMessageRate, Fits: b.fits,
-		Incoming: b.incoming, Outgoing: newOutgoing(b),
+		Incoming: b.incoming, Lost: b.hasNoPlace, Outgoing: newOutgoing(b),
+		MaxQoS: func(m *store.Message) byte { return b.topics.maxQoS(m.Topic) },
 		Accepted: func(ack *mqtt.Connack) error {
 			if m == probing {
 				return errProbed
@@ -176,7 +199,7 @@ func (b *bridge) subscriptions() (wanted []mqtt.Subscription, unwanted []string)
 		switch filter := l.Remote + l.Pattern; {
 		case l.In:
 			options := mqtt.SubscribeOptions(l.QoS)
-			if mqtt.Version(b.cfg.Version) == mqtt.V5 {
+			if b.version() == mqtt.V5 {
 				options = options.Bridged()
 			}
 			if sharePrefix(filter) > 0 {
@@ -203,7 +226,7 @@ func (b *bridge) notifiesRemote() bool {
 func (b *bridge) connectPacket(bit bool) mqtt.Connect {
 	c := b.cfg
 	p := mqtt.Connect{
-		Version: mqtt.Version(c.Version), Bridge: bit, CleanStart: c.CleanSession,
+		Version: b.version(), Bridge: bit, CleanStart: c.CleanSession,
 		KeepAlive: c.KeepAlive, ClientID: c.RemoteClientID,
 		HasUsername: c.RemoteUsername != "", Username: c.RemoteUsername,
 		HasPassword: c.RemotePassword != "", Password: []byte(c.RemotePassword),
@@ -236,8 +259,16 @@ func (b *bridge) warn(format string, args ...any) {
 	b.log.Warn("Bridge " + b.cfg.Name + ": " + fmt.Sprintf(format, args...) + ".")
 }
 
+// FallbackAdvice says what it means that a bridge's Status has Fallback.
+const FallbackAdvice = "the remote broker refuses MQTT 5.0, so this connection uses 3.1.1, and " +
+	"messages lose their properties. The next one tries 5.0 again, unless you set " +
+	"'bridge_protocol_version mqttv311'"
+
 // reportFallbacks logs what this connection does otherwise than the configuration says.
 func (b *bridge) reportFallbacks(ack *mqtt.Connack, m manner) {
+	if b.status.fallsBack.Load() {
+		b.warn("%s", FallbackAdvice)
+	}
 	if m == withoutBit && b.private() {
 		b.warn("the remote broker does not accept the bridge bit, so this connection is without " +
 			"it: messages may come back, and lose their retain flag. The next one tries the bit " +

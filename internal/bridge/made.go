@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/keyring"
 )
@@ -94,6 +95,9 @@ func (s *Bridges) Use(text []byte) error {
 		return nil
 	})
 }
+
+// All nodes know the option storeQoS0 from storeQoS0Level on.
+const storeQoS0, storeQoS0Level = "bridge_store_qos0", 6
 
 // recall reads the Document at the start.
 func (s *Bridges) recall() error {
@@ -212,6 +216,9 @@ func (s *Bridges) Set(ctx context.Context, name string, sent Definition) error {
 	}
 	if err != nil {
 		return err
+	}
+	if d.Options[storeQoS0] != "" && s.clustered && s.o.Cluster.Level() < storeQoS0Level {
+		return fmt.Errorf("%s: %w", storeQoS0, files.ErrOlder)
 	}
 	b := split(d)
 	if len(b.Plain) > 0 && s.o.Keys.Seals() {

@@ -14,8 +14,8 @@ import (
 // incoming changes a message of the other broker to what it is here. It returns false if no topic
 // line asks for the message. The other broker may still have subscriptions from an earlier time.
 func (b *bridge) incoming(p *mqtt.Publish) bool {
-	name, ok := b.topics.in(string(p.Topic))
-	if !ok || b.cfg.reach.Confined && broker.IsControl([]byte(name)) {
+	name, ok := b.place(p)
+	if !ok {
 		b.status.ignored.add(string(p.Topic))
 		return false
 	}
@@ -31,6 +31,18 @@ func (b *bridge) incoming(p *mqtt.Publish) bool {
 	return true
 }
 
+// place returns the topic that a message of the other broker gets here, if there is one.
+func (b *bridge) place(p *mqtt.Publish) (name string, ok bool) {
+	name, ok = b.topics.in(string(p.Topic))
+	return name, ok && (!b.cfg.reach.Confined || !broker.IsControl([]byte(name)))
+}
+
+// hasNoPlace reports whether a message of the other broker is lost here.
+func (b *bridge) hasNoPlace(p *mqtt.Publish) bool {
+	_, ok := b.place(p)
+	return !ok
+}
+
 // newOutgoing returns a function that changes a message to what it is at the other broker. The
 // function uses its memory again for each message.
 func newOutgoing(b *bridge) func(p *mqtt.Publish) {
@@ -42,7 +54,7 @@ func newOutgoing(b *bridge) func(p *mqtt.Publish) {
 			name = append(name[:0], there...)
 			p.Topic = name
 		}
-		if b.cfg.Version == byte(mqtt.V5) && len(p.Forwarded) > 0 &&
+		if b.version() == mqtt.V5 && len(p.Forwarded) > 0 &&
 			props.DecodeForwarded(p.Forwarded) == nil && props.Has(mqtt.PropResponseTopic) {
 			props.ResponseTopic = []byte(b.topics.responseOut(string(props.ResponseTopic)))
 			forwarded = props.AppendForwarded(forwarded[:0])

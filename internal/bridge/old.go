@@ -1,16 +1,20 @@
 package bridge
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/store"
 )
 
 // The store remembers the mailboxes of bridges. So the mailbox of a bridge that is not in the
-// configuration any more is removed at the next start, and does not collect messages for ever.
+// configuration any more is retired at the next start, and does not collect messages for ever.
 
 // table is the table of the store with the local client ids of all bridges.
 const table = format.BridgeMailboxTable
@@ -47,13 +51,44 @@ func remember(s store.Store, id, name string, has bool) error {
 	return <-done
 }
 
-// forgetOld removes the mailboxes of bridges that are not in the configuration any more. In a
+func ownerOf(name string) retired.Owner { return retired.Owner{Kind: retired.Bridge, Name: name} }
+
+// fateAmong returns what becomes of the queue of a bridge that ends. needed is as from sessions.
+func (b *settings) fateAmong(needed map[string]bool) fate {
+	switch isStored, isNeeded := needed[b.LocalClientID]; {
+	case isStored:
+		return queueStays
+	case isNeeded || b.reach.Confined:
+		return queueGoes
+	}
+	return queueRetires
+}
+
+// EffectsOf returns the queues that a reload with a configuration would retire.
+func (s *Bridges) EffectsOf(
+	_ context.Context, next *config.Config,
+) (all []retired.Effect, _ error) {
+	now, _ := s.snapshot()
+	for i := range now.Bridges {
+		b := &now.Bridges[i]
+		hasItsQueue := func(other config.Bridge) bool {
+			return other.LocalClientID == b.LocalClientID
+		}
+		if !slices.ContainsFunc(next.Bridges, hasItsQueue) {
+			all = append(all,
+				retired.Effect{Owner: ownerOf(b.Name), Retires: []string{b.LocalClientID}})
+		}
+	}
+	return all, nil
+}
+
+// forgetOld retires the mailboxes of bridges that are not in the configuration any more. In a
 // cluster, other machines may still have these bridges, so forgetOld only warns.
 func (s *Bridges) forgetOld() error {
 	wanted := s.sessions()
 	old := make(map[string]string)
 	err := s.broker.Store().Scan(store.Range{Table: table}, func(id string, name []byte) bool {
-		if !wanted[id] {
+		if !wanted[id] && !s.o.Retired.Has(id) {
 			old[id] = string(name)
 		}
 		return true
@@ -68,6 +103,9 @@ func (s *Bridges) forgetOld() error {
 			s.log.Warn(fmt.Sprintf("The cluster has a bridge %s that is missing from this node's "+
 				"configuration: add it, because this node may have to run it. If no node needs "+
 				"it any more, delete its session with 'unio kick --remove %s'.", name, id))
+			continue
+		}
+		if _, isNeeded := wanted[id]; !isNeeded && s.o.Retired.Retire(id, ownerOf(name), false) {
 			continue
 		}
 		part.RemoveMailbox(s.log, s.broker, id, "Bridge "+name)

@@ -21,6 +21,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/reach"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )
@@ -38,6 +39,8 @@ type Options struct {
 	Changed func()
 	// Network opens the connections of the bridges.
 	Network network.Network
+	// Retired keeps the queues of bridges that have left the configuration. It may be nil.
+	Retired *retired.Keeper
 }
 
 // settings are all that a bridge runs with.
@@ -86,6 +89,9 @@ func New(o Options) *Bridges {
 	}
 	local := state.Value{Store: o.Broker.Store, Table: format.ConsoleTable, Key: Document}
 	s.document = state.New(o.Shared, state.Named(Document), local, s.Use)
+	o.Retired.AfterDelete(retired.Bridge, func(id string) {
+		_ = remember(s.broker.Store(), id, "", false) // The next start tries again.
+	})
 	return s
 }
 
@@ -179,7 +185,7 @@ func (s *Bridges) Close(context.Context) error {
 	defer s.mu.Unlock()
 	var all sync.WaitGroup
 	for _, b := range s.running {
-		all.Go(func() { _ = b.end(false) }) // without an error, because it forgets nothing
+		all.Go(func() { _ = b.end(queueStays) }) // without an error, because it forgets nothing
 	}
 	all.Wait()
 	clear(s.running)
@@ -200,12 +206,11 @@ func (s *Bridges) apply() error {
 	}
 	before := maps.Clone(s.running)
 	for name, b := range s.running {
-		keep := needed[b.cfg.LocalClientID]
 		switch cfg := next[name]; {
 		case reflect.DeepEqual(cfg, b.cfg):
 			b.outdated.Store(false)
 		case cfg == nil || cfg.ReloadNow || b.cfg.reach.Confined || b.status.now() != Connected:
-			errs = append(errs, b.end(!keep))
+			errs = append(errs, b.end(b.cfg.fateAmong(needed)))
 			delete(s.running, name)
 		default:
 			b.outdated.Store(true)
@@ -216,7 +221,10 @@ func (s *Bridges) apply() error {
 		if s.running[name] != nil {
 			continue
 		}
-		b := &bridge{log: s.log, broker: s.broker, cfg: cfg, topics: newTopics(cfg.Topics)}
+		b := &bridge{
+			log: s.log, broker: s.broker, cfg: cfg, topics: newTopics(cfg.Topics),
+			retired: s.o.Retired,
+		}
 		if old := before[name]; old != nil {
 			b.status.inherit(&old.status)
 			s.log.Info("Bridge " + name + " has its new settings.")
@@ -269,6 +277,31 @@ func (s *Bridges) Dropped(clientID string, cause broker.DropCause, name string) 
 			b.status.dropped[cause].add(name)
 		}
 	}
+}
+
+// The errors of DropOldest.
+var (
+	ErrNotHere   = errors.New("there is no bridge with this name, or no node runs it")
+	ErrNotOldest = errors.New("this is not the oldest message of the bridge any more")
+)
+
+// DropOldest drops the oldest message of a bridge that runs here, if it has this id.
+func (s *Bridges) DropOldest(ctx context.Context, name string, id uint64) error {
+	s.mu.Lock()
+	b := s.running[name]
+	s.mu.Unlock()
+	if b == nil {
+		return ErrNotHere
+	}
+	l := b.link.Load()
+	if l == nil {
+		return ErrNotHere
+	}
+	dropped, err := l.DropOldest(ctx, id)
+	if err == nil && !dropped {
+		return ErrNotOldest
+	}
+	return err
 }
 
 // List returns the state of all bridges, in the order of the configuration.

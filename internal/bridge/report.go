@@ -109,9 +109,22 @@ func (b *bridge) report() Status {
 		got, _ = l.Queue()
 	}
 	s := b.status.report(b.cfg.Name, got, waiting)
-	s.Age = max(s.Age, stored.Seconds())
+	s.Age, s.Lossy = max(s.Age, stored.Seconds()), b.cfg.adviceOnOutages()
+	if l := b.link.Load(); l != nil && s.Cause != "" && waiting > 0 {
+		if d, found := l.Oldest(); found {
+			s.Oldest = &OldestMessage{d.Ordinal, d.Message.Topic, len(d.Message.Payload)}
+		}
+	}
 	s.Pending, s.Summary = b.outdated.Load(), errortext.Sentence(s.Cause)
 	return s
+}
+
+// adviceOnOutages says how a bridge would keep the messages that it drops in an outage.
+func (b *settings) adviceOnOutages() string {
+	if b.LocalCleanSession {
+		return "to queue them, set 'local_cleansession false'"
+	}
+	return "to queue those at QoS 0, too, set 'bridge_store_qos0 true'"
 }
 
 // reportLosses logs the first message that is lost for each cause.
@@ -119,8 +132,12 @@ func (b *bridge) reportLosses() {
 	const further = "The bridge's status counts further ones."
 	for cause := range b.status.dropped {
 		if name, ok := b.status.dropped[cause].news(); ok {
-			b.log.Warn(fmt.Sprintf("Bridge %s dropped a message on %q: %v. %s",
-				b.cfg.Name, name, broker.DropCause(cause), further))
+			why := broker.DropCause(cause).String()
+			if broker.DropCause(cause) == broker.DropBufferFull {
+				why = "it was not connected, or too slow"
+			}
+			b.log.Warn(fmt.Sprintf("Bridge %s dropped a message on %q: %s. %s",
+				b.cfg.Name, name, why, further))
 		}
 	}
 	if name, ok := b.status.ignored.news(); ok {

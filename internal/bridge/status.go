@@ -34,6 +34,10 @@ type Status struct {
 	DownSince time.Time `json:"down_since,omitzero"`
 	// Pending says that a reload has changed the bridge, but it still has its old settings.
 	Pending bool `json:"pending,omitempty"`
+	// Fallback says that it is connected with MQTT 3.1.1, because the other broker refuses 5.0.
+	Fallback bool `json:"fallback,omitempty"`
+	// Oldest is the first message of the queue. It is only set while there is a Cause.
+	Oldest *OldestMessage `json:"oldest,omitempty"`
 	// Session is the client id of its queue.
 	Session string `json:"session,omitempty"`
 	// Node is the machine of the cluster that runs the bridge. It is empty if the broker is alone,
@@ -65,8 +69,15 @@ type Status struct {
 	Dropped map[string]int64 `json:"dropped,omitempty"`
 	// Ignored are messages of the other broker that no topic line asks for.
 	Ignored int64 `json:"ignored"`
-	// Lossy says that an outgoing topic line has QoS 0.
-	Lossy bool `json:"-"`
+	// Lossy says what to do about the messages that the bridge drops while it is not connected.
+	Lossy string `json:"-"`
+}
+
+// OldestMessage is the message that a bridge sends next.
+type OldestMessage struct {
+	ID    uint64 `json:"id"`
+	Topic string `json:"topic"`
+	Bytes int    `json:"bytes"` // This is the size of its payload.
 }
 
 // status collects the Status of a bridge.
@@ -75,7 +86,8 @@ type status struct {
 	resent, retried, rejected                  atomic.Int64
 	ignored                                    tally
 	dropped                                    [broker.DropCauses]tally
-	lossy                                      atomic.Bool
+	// fallsBack is set if the attempt, or its connection, uses 3.1.1.
+	fallsBack atomic.Bool
 
 	mu       sync.Mutex
 	state    State
@@ -239,7 +251,8 @@ func (s *status) report(name string, got uint64, waiting int) Status {
 		MessagesIn: s.messagesIn.Load(), MessagesOut: s.messagesOut.Load(),
 		BytesIn: s.bytesIn.Load(), BytesOut: s.bytesOut.Load(), Connections: s.accepted,
 		Failures: s.failures, Resent: s.resent.Load(), Rejected: s.rejected.Load(),
-		Ignored: s.ignored.Load(), Retried: s.retried.Load(), Lossy: s.lossy.Load(),
+		Ignored: s.ignored.Load(), Retried: s.retried.Load(),
+		Fallback: s.state == Connected && s.fallsBack.Load(),
 	}
 	if s.cause != nil {
 		r.Cause, r.DownSince = s.cause.Error(), s.down

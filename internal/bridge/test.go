@@ -61,7 +61,13 @@ func (b *settings) test(ctx context.Context, w io.Writer) error {
 	var errs []error
 	for _, a := range b.Addresses {
 		t := &test{cfg: b, out: w}
-		if err := t.run(ctx, a); err != nil {
+		err := t.run(ctx, a)
+		if mqtt.Version(b.Version) == mqtt.V5 && errors.Is(err, mqtt.UnsupportedProtocolVersion) {
+			t.say("MQTT", "5.0 is refused, so the bridge falls back to 3.1.1")
+			t.fallsBack = true
+			err = t.run(ctx, a)
+		}
+		if err != nil {
 			t.say("FAILED", "%v", explain(err))
 			errs = append(errs, fmt.Errorf("%s: %w", a.Host, err))
 		}
@@ -74,6 +80,8 @@ type test struct {
 	cfg   *settings
 	out   io.Writer
 	state *tls.ConnectionState // nil: no handshake with certificates yet
+	// fallsBack makes the test use 3.1.1.
+	fallsBack bool
 }
 
 func (t *test) say(step, format string, args ...any) {
@@ -112,6 +120,7 @@ func (t *test) run(ctx context.Context, a config.BridgeAddress) error {
 	}
 	t.say("connected", "after %v", time.Since(began).Round(time.Millisecond))
 	b := &bridge{cfg: t.cfg}
+	b.status.fallsBack.Store(t.fallsBack)
 	c, err := client.Connect(ctx, nc, client.Options{Connect: b.visitPacket(b.private())})
 	if err != nil {
 		return err
@@ -162,6 +171,10 @@ func (t *test) subscribe(ctx context.Context, c *client.Client) error {
 		filter := l.Remote + l.Pattern
 		if !l.In {
 			t.say("topic", "%s goes out; this is not tested", filter)
+			continue
+		}
+		if sharePrefix(filter) > 0 {
+			t.say("topic", "%s is not tested, because that would take its messages", filter)
 			continue
 		}
 		ack, err := c.Subscribe(ctx, &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{

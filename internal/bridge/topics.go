@@ -12,20 +12,50 @@ import (
 // of a bridge. The first line that matches counts.
 type topics []config.BridgeTopic
 
-// newTopics returns the topics for the lines of a bridge. The messages of a shared subscription
-// arrive without its prefix, so each line that makes one gets a second line without the prefix.
+// newTopics returns the topics for the lines of a bridge. The messages of a shared subscription, a
+// queue or a stream arrive without its prefix, so each line that reads one gets further lines
+// without the prefix. Those that take all topics come last.
 func newTopics(lines []config.BridgeTopic) topics {
 	t := slices.Clone(lines)
+	var forAll topics
 	for _, l := range lines {
-		n := sharePrefix(l.Remote + l.Pattern)
-		if !l.In || n == 0 {
+		if !l.In {
 			continue
 		}
-		inRemote := min(n, len(l.Remote))
-		l.Out, l.Remote, l.Pattern = false, l.Remote[inRemote:], l.Pattern[n-inRemote:]
-		t = append(t, l)
+		l.Out = false
+		filter := l.Remote + l.Pattern
+		if n := sharePrefix(filter); n > 0 {
+			t = append(t, withoutPrefix(l, n))
+		}
+		switch n := feedPrefix(filter); {
+		case n == len(filter):
+			forAll = append(forAll, config.BridgeTopic{In: true, Local: l.Local, Pattern: "#"})
+		case n > 0:
+			t = append(t, withoutPrefix(l, n))
+		}
 	}
-	return t
+	return append(t, forAll...)
+}
+
+// withoutPrefix returns a line without the first n bytes of its filter at the other broker.
+func withoutPrefix(l config.BridgeTopic, n int) config.BridgeTopic {
+	inRemote := min(n, len(l.Remote))
+	l.Remote, l.Pattern = l.Remote[inRemote:], l.Pattern[n-inRemote:]
+	return l
+}
+
+// feedPrefix returns the length of the two levels that name a queue or a stream, or a position in
+// one, with the slash after them if a filter follows. It is 0 for other filters.
+func feedPrefix(filter string) int {
+	levels := strings.SplitN(filter, "/", 3)
+	isFeed := slices.Contains([]string{"$queue", "$stream", "$s", "$history"}, levels[0])
+	switch {
+	case !isFeed || len(levels) == 1 || levels[1] == "+" || levels[1] == "#":
+		return 0
+	case len(levels) == 2:
+		return len(filter)
+	}
+	return len(filter) - len(levels[2])
 }
 
 // sharePrefix returns the length of $share/GROUP/ at the beginning of a filter, or of $queue/,
@@ -50,6 +80,27 @@ func (t topics) out(name string) (_ string, ok bool) {
 		}
 	}
 	return name, false
+}
+
+// maxQoS returns the highest QoS of the lines that send a message to the other broker. For one that
+// a former line has queued, all outgoing lines count.
+func (t topics) maxQoS(name string) byte {
+	var ofAll, ofMatching byte
+	matches := false
+	for i := range t {
+		l := &t[i]
+		if !l.Out {
+			continue
+		}
+		ofAll = max(ofAll, l.QoS)
+		if _, ok := move(name, l.Local, l.Local, l.Pattern); ok {
+			ofMatching, matches = max(ofMatching, l.QoS), true
+		}
+	}
+	if matches {
+		return ofMatching
+	}
+	return max(ofAll, 1)
 }
 
 // in returns the name that a message of the other broker gets at this one. ok is false if no line

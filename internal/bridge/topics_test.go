@@ -1,6 +1,10 @@
 package bridge
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/uniomq/unio/config"
+)
 
 func TestTopicsAreChangedOnTheirWay(t *testing.T) {
 	t.Parallel()
@@ -45,6 +49,24 @@ func TestTopicsAreChangedOnTheirWay(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s %s: got %s, want %s", c.how, c.name, got, c.want)
+		}
+	}
+}
+
+func TestMessagesOfQueuesAndStreamsHaveAPlace(t *testing.T) {
+	t.Parallel()
+	for _, l := range []config.BridgeTopic{
+		{Pattern: "$queue/print"},
+		{Pattern: "$queue/print/jobs/#"},
+		{Pattern: "$queue/jobs/#"},
+		{Pattern: "jobs/+", Remote: "$queue/print/"},
+		{Pattern: "$stream/plant"},
+		{Pattern: "$s/-15m/jobs/#"},
+		{Pattern: "$history/10/#"},
+	} {
+		l.In, l.Local = true, "here/"
+		if got, _ := newTopics([]config.BridgeTopic{l}).in("jobs/1"); got != "here/jobs/1" {
+			t.Errorf("%+v: got %s", l, got)
 		}
 	}
 }

@@ -27,7 +27,7 @@ import (
 // bookkeepingTables have only what a broker writes again by itself.
 var bookkeepingTables = []string{
 	format.ClockTable, format.FlowMailboxTable, format.FlowEditTable, format.BridgeMailboxTable,
-	format.BridgeTopicsTable, format.FlowBackfillTable, format.LogTable,
+	format.BridgeTopicsTable, format.FlowBackfillTable, format.LogTable, format.RetiredTable,
 }
 
 // documentTables have the documents with what operators have created.

@@ -57,9 +57,13 @@ func stageBackfill(tx *store.Tx, id string, wanted bool) error {
 	return tx.Put(format.FlowBackfillTable, id, data)
 }
 
-// checkStart refuses the key start while a node of the cluster does not know it.
+// checkStart refuses the keys start and start_stream while a node does not know them.
 func (s *Flows) checkStart(d *Definition) error {
 	hasStart := func(action Keys) bool { return action["start"] != nil }
+	namesStream := func(action Keys) bool { return action["start_stream"] != nil }
+	if s.clustered && slices.ContainsFunc(d.Actions, namesStream) {
+		return s.o.Streams().Catalog.UpgradedFully()
+	}
 	if s.clustered && slices.ContainsFunc(d.Actions, hasStart) {
 		return s.o.Streams().Catalog.Upgraded()
 	}
@@ -127,7 +131,31 @@ func (b *backfill) open(ctx context.Context) (*stream.Reader, error) {
 	if c := b.state.Cursor; c != nil {
 		return f.s.o.Streams().Resume(st, selection, *c)
 	}
-	return f.s.o.Streams().NewReader(ctx, st, selection, stream.Start{})
+	reader, err := f.s.o.Streams().NewReader(ctx, st, selection, stream.Start{})
+	if err != nil {
+		return nil, err
+	}
+	cut, err := reader.CutBefore(ctx)
+	if cut != 0 {
+		b.reportCut(st, cut)
+	}
+	return reader, err
+}
+
+// A CutBackfill says that an action has begun with less than the whole past.
+type CutBackfill struct {
+	Stream string    `json:"stream"`
+	Before time.Time `json:"before" doc:"the limits of the stream had removed messages from before this time"`
+	Began  time.Time `json:"began"`
+}
+
+func (b *backfill) reportCut(st *catalog.Stream, at int64) {
+	r := b.in.r
+	cut := &CutBackfill{Stream: st.Name, Before: stream.DateOf(at), Began: clock.Now().UTC()}
+	r.status.cutBackfill.Store(cut)
+	r.f.s.o.Log.Warn(fmt.Sprintf("The action %s does not get all earlier messages: the stream %s "+
+		"has removed some from before %s.", r.id[len(mailboxIDs):], st.Name,
+		cut.Before.Format(time.RFC3339)))
 }
 
 // awaitStream waits until there is a stream for the action, which counts as failing meanwhile. It
@@ -153,7 +181,8 @@ func (b *backfill) awaitStream(ctx context.Context) *catalog.Stream {
 	}
 }
 
-// findStream returns the stream of the cursor, or else one that covers the flow.
+// findStream returns the stream of the cursor, the one that the action names, or else the best
+// one that covers the flow.
 func (b *backfill) findStream() (*catalog.Stream, error) {
 	f := b.in.r.f
 	for _, st := range f.s.o.Streams().Catalog.StreamsOf(f.tenant) {
@@ -161,7 +190,15 @@ func (b *backfill) findStream() (*catalog.Stream, error) {
 			return st, nil
 		}
 	}
-	return f.coveringStream()
+	name := b.in.r.a.StartStream
+	if name == "" {
+		return f.coveringStream()
+	}
+	st := f.s.o.Streams().Find(f.tenant, name)
+	if st == nil || !stream.Covers(st, f.Statement.Topics()...) {
+		return nil, fmt.Errorf("there is no stream %s with all messages of the flow", name)
+	}
+	return st, nil
 }
 
 // sendPage has the workers send the next page, and reports whether it was the last one.

@@ -5,23 +5,13 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/pace"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
 
 // What has queued up while a flow stood still is republished at the pace of the subscribers. Later
 // messages never wait, so a slow subscriber cannot hold a flow up for good.
-
-const (
-	backlogBatch = 50 // the batches of all workers fit into half of a default queue
-	backlogPoll  = 5 * time.Millisecond
-	// backlogPatience is how long a subscriber may take to make room, before it is passed over.
-	backlogPatience = 5 * time.Second
-	// burstPatience is how long the results of windows that close together are paced at most.
-	burstPatience = time.Minute
-	// unpacedTime is how long a worker does not wait for other nodes, once one has taken too long.
-	unpacedTime = time.Minute
-)
 
 // inBacklog reports whether a message is to be republished, and came while the worker stood still.
 // So do the results that the clock causes, which may come for all keys of a flow at once, and
@@ -35,13 +25,13 @@ func (w *worker) inBacklog(j *job) bool {
 	}
 	accepted := w.accepted(j)
 	isBurst := j.result != nil && j.result.IsTimed
-	return accepted.Before(w.resumed) || isBurst && time.Since(accepted) < burstPatience
+	return accepted.Before(w.resumed) || isBurst && time.Since(accepted) < pace.BurstPatience
 }
 
 // due returns how many messages the next attempt may have.
 func (w *worker) due() int {
-	if len(w.todo) > backlogBatch && w.inBacklog(w.todo[0]) {
-		return backlogBatch
+	if len(w.todo) > pace.Batch && w.inBacklog(w.todo[0]) {
+		return pace.Batch
 	}
 	return len(w.todo)
 }
@@ -53,12 +43,12 @@ func (w *worker) awaitSubscribers(all []*job) {
 	}
 	w.awaitCommits()
 	if w.pacer == nil {
-		w.pacer = broker.NewPacer(w.r.f.s.o.Broker, backlogPatience)
+		w.pacer = broker.NewPacer(w.r.f.s.o.Broker, pace.Patience)
 	}
 	for _, j := range all {
 		for _, r := range j.records {
 			for w.inBacklog(j) && w.pacer.MustWait(r.(*store.Message)) {
-				if !clock.Sleep(w.ctx, backlogPoll) {
+				if !clock.Sleep(w.ctx, pace.Poll) {
 					return
 				}
 			}
@@ -72,7 +62,7 @@ func (w *worker) awaitSubscribers(all []*job) {
 func (w *worker) awaitCommits() {
 	began := time.Now()
 	for w.committing.Load() > 0 && clock.Sleep(w.ctx, time.Millisecond) {
-		if time.Since(began) > backlogPatience {
+		if time.Since(began) > pace.Patience {
 			w.committing, w.gaveUpOnNodes = new(atomic.Int32), time.Now()
 		}
 	}
@@ -80,5 +70,5 @@ func (w *worker) awaitCommits() {
 
 // waitsForNodes reports whether the unit with a job is to wait for subscribers on other nodes.
 func (w *worker) waitsForNodes(j *job) bool {
-	return w.inBacklog(j) && time.Since(w.gaveUpOnNodes) > unpacedTime
+	return w.inBacklog(j) && time.Since(w.gaveUpOnNodes) > pace.UnpacedTime
 }

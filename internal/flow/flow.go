@@ -142,7 +142,11 @@ func (f *running) end(after *running) {
 		if stop(); !after.keeps(id) || after.problem != nil {
 			f.s.closeMailbox(id)
 		}
-		if !after.keeps(id) {
+		switch {
+		case after.keeps(id):
+		case f.definition == nil: // It is from flow_file.
+			f.s.retire(id, after == nil)
+		default:
 			f.s.forget(id)
 		}
 	}

@@ -23,6 +23,7 @@
 package flow
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -46,6 +47,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/retired"
 )
 
 // Options are what flows need of a server. A caller that only calls Prepare may leave them empty.
@@ -86,6 +88,8 @@ type Options struct {
 	OwnsProcess func() bool
 	// Network opens the connections of the connectors.
 	Network network.Network
+	// Retired keeps the queues of flows and actions that have left flow_file. It may be nil.
+	Retired *retired.Keeper
 }
 
 // Flows is the part of a server that consists of all its flows.
@@ -148,6 +152,7 @@ type source struct {
 	// the owner of the flow, and its prefix; "": the broker
 	tenant, mount string
 	compiledBytes int64 // see lang.Quota
+	isBlank       bool  // flow_file has nothing but white space
 }
 
 // New returns the flows of a server.
@@ -158,6 +163,7 @@ func New(o Options) *Flows {
 	s.trials.SetLimits(0, tenantTrials)
 	local := state.Value{Store: o.Broker.Store, Table: madeTable, Key: Document}
 	s.document = state.New(o.Shared, state.Named(Document), local, s.Use)
+	o.Retired.AfterDelete(retired.Flow, s.forget)
 	s.events = newEvents(s)
 	keys := cmp.Or(o.Keys, new(keyring.Ring))
 	s.secrets = &secrets{s: s, keys: keys, wake: make(chan struct{}, 1)}
@@ -195,6 +201,13 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 	for _, m := range file.Warnings {
 		p.Warnings = append(p.Warnings,
 			config.Warning{File: m.File, Line: m.Line, Option: m.Option, Msg: m.Msg})
+	}
+	if cfg.FlowFile != "" && file.isBlank {
+		p.Warnings = append(p.Warnings, config.Warning{
+			File: at.File, Line: at.Line, Option: "flow_file",
+			Msg: cfg.FlowFile + " is empty: if it has defined streams, queues or flows before, " +
+				"they stop, and their messages are kept only for a day",
+		})
 	}
 	if len(file.Flows) > 0 && !cfg.Persistence {
 		p.Warnings = append(p.Warnings, config.Warning{
@@ -251,7 +264,8 @@ func load(name string, on network.Network) (*source, error) {
 		more, _ := files.Read(name, files.MaxText) // a connector has read it
 		text = append(text, more...)
 	}
-	return &source{File: f, sum: sha256.Sum256(text)}, nil
+	isBlank := len(bytes.TrimSpace(text)) == 0
+	return &source{File: f, sum: sha256.Sum256(text), isBlank: isBlank}, nil
 }
 
 // Start implements part.Part.
@@ -449,18 +463,20 @@ func (s *Flows) dropped(clientID string, cause broker.DropCause, _ string) {
 	}
 }
 
-// forgetOld removes the mailboxes of flows that do not exist any more.
+// forgetOld retires the mailboxes of flows that do not exist any more.
 func (s *Flows) forgetOld() error {
 	old, err := remembered(s.o.Broker.Store())
 	now := s.current.Load()
 	for id, ofCluster := range old {
 		name, _, _ := strings.Cut(strings.TrimPrefix(id, mailboxIDs), "/")
 		switch {
-		case now.flows[name].keeps(id):
+		case now.flows[name].keeps(id) || s.o.Retired.Has(id):
 		case s.clustered || ofCluster: // this machine may be the one that lacks something
 			s.o.Log.Warn("Messages may be queued in the " +
 				"session " + id + ", but this node has no such " +
 				"flow. Add the flow, or remove the session.")
+		case ownerOf(name) == "":
+			s.retire(id, now.flows[name] == nil)
 		default:
 			s.forget(id)
 		}

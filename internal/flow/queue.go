@@ -35,6 +35,9 @@ func (s *Flows) host(
 		if err := b.Stalled(); err != nil { // The start of the broker must not wait for the disk.
 			return err
 		}
+		if err := s.o.Retired.Revive(o.ID, nil); err != nil {
+			return err
+		}
 		if prepare != nil {
 			if err := prepare(ctx); err != nil {
 				return err

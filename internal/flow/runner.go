@@ -163,7 +163,7 @@ func (r *runner) mailbox() broker.MailboxOptions {
 		memory, queued = r.f.bounds.unstored(), min(queued, r.f.bounds.queued())
 	}
 	return broker.MailboxOptions{
-		ID: r.id, Stored: true, Match: match, StoreQoS0: r.a.StoreQoS0,
+		ID: r.id, Stored: true, Match: match, StoreQoS0: r.a.StoreQoS0, Tenant: r.f.tenant,
 		Once: len(filters) > 1, Exempt: r.isRetry,
 		MaxMessages: r.a.MaxQueued, MaxBytes: queued, MaxMemory: memory, Refuse: r.a.Refuse,
 		Filters: append(subscriptions(filters...), subscriptions(own...)...),

@@ -68,6 +68,8 @@ type ActionStatus struct {
 	Retries     int64            `json:"retries" doc:"failed attempts"`
 	Failed      map[string]int64 `json:"failed" doc:"messages that failed permanently, by cause: statement, refused, too_old"`
 	Dropped     map[string]int64 `json:"dropped" doc:"messages dropped before they reached the action, by cause"`
+
+	CutBackfill *CutBackfill `json:"cut_backfill,omitempty" doc:"is set if start = earliest could not supply the whole past"`
 }
 
 // The causes for which an action gives up a message.
@@ -87,10 +89,11 @@ type status struct {
 	dropped  [broker.DropCauses]atomic.Int64
 	consumer atomic.Pointer[broker.Consumer]
 	// for each worker: when the broker has accepted its oldest message; 0: it has none
-	oldest   []atomic.Int64
-	failing  atomic.Uint64 // a bit for each worker whose last attempt has failed
-	unstored atomic.Int64  // messages that have left the mailbox, and are only in memory
-	resume   atomic.Pointer[time.Time]
+	oldest      []atomic.Int64
+	failing     atomic.Uint64 // a bit for each worker whose last attempt has failed
+	unstored    atomic.Int64  // messages that have left the mailbox, and are only in memory
+	resume      atomic.Pointer[time.Time]
+	cutBackfill atomic.Pointer[CutBackfill]
 
 	mu      sync.Mutex
 	state   State
@@ -268,6 +271,7 @@ func (r *runner) report() ActionStatus {
 		Matched: s.matched.Load(), Passed: s.passed.Load(), Sent: s.sent.Load(),
 		Without: s.without.Load(), Retries: s.retries.Load(), Filtered: s.filtered.Load(),
 		Failed: make(map[string]int64), Dropped: make(map[string]int64),
+		CutBackfill: s.cutBackfill.Load(),
 	}
 	for i := range s.oldest {
 		if at := s.oldest[i].Load(); at != 0 {

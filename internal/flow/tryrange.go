@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/flow/stream"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
-	"github.com/uniomq/unio/internal/lib/filters"
 )
 
 const (
@@ -22,7 +20,7 @@ const (
 
 // A Range is the part of a stream on which a statement is tried.
 type Range struct {
-	// Stream is a name. If it is empty, the first stream that covers FROM is used.
+	// Stream is a name. If it is empty, the best stream that covers FROM is used.
 	Stream string `json:"-"`
 	// From and To are as in stream.Selection.
 	From int64 `json:"from,omitempty"`
@@ -33,14 +31,15 @@ type Range struct {
 
 // RangeResult says what a statement has made of the messages of a Range.
 type RangeResult struct {
-	Stream  string    `json:"stream" doc:"the one that was read"`
-	Read    int       `json:"read" doc:"messages whose topic matches FROM"`
-	Passed  int       `json:"passed" doc:"how many of them gave results"`
-	Results int       `json:"results" doc:"of all those"`
-	Failed  int       `json:"failed" doc:"messages for which the statement gave an error"`
-	First   time.Time `json:"first,omitzero" doc:"the time of the first message that was read"`
-	Last    time.Time `json:"last,omitzero"`
-	Next    string    `json:"next,omitempty" doc:"is set if the time was over before the end of the range: repeat the request with it as cursor, and add up the numbers"`
+	Stream    string    `json:"stream" doc:"the one that was read"`
+	Read      int       `json:"read" doc:"messages whose topic matches FROM"`
+	Passed    int       `json:"passed" doc:"how many of them gave results"`
+	Results   int       `json:"results" doc:"of all those"`
+	Failed    int       `json:"failed" doc:"messages for which the statement gave an error"`
+	First     time.Time `json:"first,omitzero" doc:"the time of the first message that was read"`
+	Last      time.Time `json:"last,omitzero"`
+	CutBefore time.Time `json:"cut_before,omitzero" doc:"is set if the limits of the stream have removed a part of the range; it is complete from this time on"`
+	Next      string    `json:"next,omitempty" doc:"is set if the time was over before the end of the range: repeat the request with it as cursor, and add up the numbers"`
 
 	// Steps explain the first messages that gave results or an error.
 	Steps []Step `json:"-"`
@@ -48,17 +47,11 @@ type RangeResult struct {
 	Rest *Range `json:"-"`
 }
 
-// coveringStream returns the first stream by name that has all messages of the flow.
+// coveringStream returns the stream that keeps most of the messages of the flow.
 func (f *running) coveringStream() (*catalog.Stream, error) {
 	wanted := f.Statement.Topics()
-	for _, st := range f.s.o.Streams().Catalog.StreamsOf(f.tenant) {
-		lacks := func(filter string) bool {
-			return !slices.ContainsFunc(st.Definition.Filters,
-				func(own string) bool { return filters.Covers(own, filter) })
-		}
-		if !slices.ContainsFunc(wanted, lacks) {
-			return st, nil
-		}
+	if st := f.s.o.Streams().Covering(f.tenant, false, wanted...); st != nil {
+		return st, nil
 	}
 	return nil, fmt.Errorf("no stream has all messages of %s", strings.Join(wanted, " and "))
 }
@@ -86,7 +79,12 @@ func (s *Flows) TryRange(
 	if err != nil {
 		return nil, err
 	}
-	result, deadline := &RangeResult{Stream: st.Name}, time.Now().Add(rangeTime)
+	cut, err := reader.CutBefore(ctx)
+	if err != nil {
+		return nil, err
+	}
+	result := &RangeResult{Stream: st.Name, CutBefore: stream.DateOf(cut)}
+	deadline := time.Now().Add(rangeTime)
 	for {
 		cursor := reader.Cursor()
 		page, err := reader.Next(ctx, readSize, false)

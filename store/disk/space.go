@@ -103,6 +103,13 @@ func (s *Store) checkSpace() {
 	}
 }
 
+// Space returns the free bytes of the volume at the last look, and those below which the store is
+// full. ok is false if the volume does not tell.
+func (s *Store) Space() (free, reserve uint64, ok bool) {
+	free = s.free.Load()
+	return free, s.o.Reserve, free > 0 || s.full.Load()
+}
+
 // enough returns the free space with which a full store has room again.
 func (s *Store) enough() uint64 { return s.o.Reserve + s.o.Reserve/4 }
 

@@ -74,8 +74,8 @@ type scope struct {
 func New(o Options) *Learner {
 	l := &Learner{o: o, secret: []byte(rand.Text()), wake: make(chan struct{}, 1)}
 	l.created = time.Now().UTC()
-	local := state.Value{Store: o.Broker.Store, Table: format.ConsoleTable, Key: documentName}
-	l.document = state.New(o.Shared, state.Named(documentName), local, l.use)
+	local := state.Value{Store: o.Broker.Store, Table: format.ConsoleTable, Key: Document}
+	l.document = state.New(o.Shared, state.Named(Document), local, l.use)
 	l.scopes.Store(&map[string]scope{})
 	return l
 }
@@ -134,7 +134,7 @@ func (l *Learner) Close(context.Context) error {
 // Documents returns the document with the plans.
 func (l *Learner) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: documentName,
+		Name: Document,
 		Use:  func(_ *documents.File, text []byte, _ bool) error { return l.use(text) },
 	}}
 }

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// documentName is the name of the plans in a cluster, and their key in format.ConsoleTable.
-	documentName = "learning"
+	// Document is the name of the plans in a cluster, and their key in format.ConsoleTable.
+	Document = "learning"
 	// maxTenants is how many tenants may have a record or a trial of their own at the same time.
 	maxTenants = 64
 	// MaxTenantText is the size in bytes of the longest text that a tenant may try.

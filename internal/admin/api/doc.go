@@ -81,6 +81,8 @@ type Sources struct {
 	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	// TenantCreated returns when a tenant was created. Its error is one for the operator.
 	TenantCreated func(ctx context.Context, name string) (time.Time, error)
+	// RemovalsOfReload returns the messages that a configuration would remove. It may be nil.
+	RemovalsOfReload func(context.Context, *config.Config) ([]Removal, error)
 	// Reserved reports whether only a feature may publish to a topic.
 	Reserved func(topic string) bool
 	// Log returns the last lines of the log after the one with a number, at most limit of them.

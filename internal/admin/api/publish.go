@@ -55,7 +55,7 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 	if p := v.refusePublish(target, b.Retain && len(payload) > 0); p != nil {
 		return nil, p
 	}
-	if s.Reserved(b.Topic) || broker.Reserved([]byte(b.Topic)) {
+	if s.Reserved(b.Topic) || s.Reserved(v.mount(target)) || broker.Reserved([]byte(b.Topic)) {
 		return nil, admin.Invalid("body.topic",
 			"only the broker publishes $SYS, events and dead letters, and $share is not a topic")
 	}
@@ -95,6 +95,8 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 	}
 	t := admin.CallerOf(ctx).Held()
 	if t != nil {
+		// The message is the tenant's own.
+		m.Listener = (&broker.Client{Tenant: t}).StoredListener()
 		if err := s.Broker.Visit(s.TenantClient(t, "$api", "")).Charge(m); err != nil {
 			return nil, admin.NewProblem(http.StatusTooManyRequests, "limited",
 				"the message is beyond a limit of the tenant: "+err.Error())

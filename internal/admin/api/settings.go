@@ -35,6 +35,7 @@ type configCheck struct {
 		OK       bool            `json:"ok"`
 		Mistakes []configMistake `json:"mistakes"`
 		Warnings []string        `json:"warnings" doc:"after a reload, the changes that are not in force yet"`
+		Removes  []Removal       `json:"removes,omitempty" doc:"after a reload, the messages that it has removed"`
 	}
 }
 
@@ -94,8 +95,17 @@ type configDiff struct {
 	Body struct {
 		Removed []string     `json:"removed"`
 		Added   []string     `json:"added"`
+		Removes []Removal    `json:"removes,omitempty" doc:"the messages that the reload would remove"`
 		Impact  *RulesImpact `json:"impact,omitempty" doc:"the learned requests that the new files would deny; absent without a record, or without the scope access:read"`
 	}
+}
+
+// A Removal says how many messages a change takes from a stream, a queue, a flow or a bridge.
+type Removal struct {
+	Kind    string `json:"kind" doc:"stream, queue, flow, bridge or delayed"`
+	Name    string `json:"name"`
+	Retired int64  `json:"retired" doc:"these are kept for a day, and come back with the definition"`
+	Deleted int64  `json:"deleted" doc:"these are gone at once; for a large stream it is an estimate"`
 }
 
 // ErrFixed is the error of Sources.Read and Sources.Reload if the program that runs the broker does
@@ -117,7 +127,10 @@ func (s settings) diff(ctx context.Context, _ *struct{}) (*configDiff, error) {
 	old, fresh := linesOf(s.Config()), linesOf(next)
 	out := &configDiff{}
 	out.Body.Removed, out.Body.Added = without(old, fresh), without(fresh, old)
-	if s.ImpactOfReload != nil {
+	if s.RemovalsOfReload != nil {
+		out.Body.Removes, err = s.RemovalsOfReload(ctx, next)
+	}
+	if err == nil && s.ImpactOfReload != nil {
 		out.Body.Impact, err = s.ImpactOfReload(ctx, next)
 	}
 	return out, err
@@ -157,7 +170,18 @@ func without(lines, others []configLine) []string {
 	return left
 }
 
-func (s settings) reload(context.Context, *struct{}) (*configCheck, error) {
+// removals returns the messages that a reload would remove. The reload itself reports all errors.
+func (s settings) removals(ctx context.Context) []Removal {
+	next, err := s.Read()
+	if err != nil || s.RemovalsOfReload == nil {
+		return nil
+	}
+	all, _ := s.RemovalsOfReload(ctx, next)
+	return all
+}
+
+func (s settings) reload(ctx context.Context, _ *struct{}) (*configCheck, error) {
+	removals := s.removals(ctx)
 	err := s.Reload()
 	if errors.Is(err, ErrFixed) {
 		return nil, fixed()
@@ -166,6 +190,7 @@ func (s settings) reload(context.Context, *struct{}) (*configCheck, error) {
 	out.Body.OK, out.Body.Mistakes, out.Body.Warnings = err == nil, mistakesOf(err), []string{}
 	if err == nil {
 		out.Body.Warnings = append(out.Body.Warnings, s.Pending()...)
+		out.Body.Removes = removals
 	}
 	return out, nil
 }

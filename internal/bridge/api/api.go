@@ -52,6 +52,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/bridges", "list-bridges",
 		"The broker", "List bridges"), f.list(m))
 	f.mountChanges(a)
+	f.mountDrop(a, m)
 }
 
 // list returns the handler for the list of bridges. It has each of them once, as the machine

@@ -25,6 +25,20 @@ func (f Feature) Problems(*admin.Caller) (all []adminapi.Finding) {
 		if found, ok := troubleOf(&b); ok {
 			all = append(all, found)
 		}
+		if b.Fallback {
+			all = append(all, adminapi.Finding{
+				Kind: "bridge", Name: b.Name, Address: b.Address, Text: bridge.FallbackAdvice,
+				Severity: adminapi.SeverityWarning,
+			})
+		}
+		if b.Ignored > 0 {
+			all = append(all, adminapi.Finding{
+				Kind: "bridge", Name: b.Name, Address: b.Address, Count: int(b.Ignored),
+				Unit: adminapi.UnitDropped, Severity: adminapi.SeverityWarning,
+				Text: "it has dropped messages of the remote broker that match no topic line: " +
+					"add a line, or end the old subscription with 'cleansession true'",
+			})
+		}
 		if b.Pending {
 			all = append(all, adminapi.Finding{
 				Kind: "bridge", Name: b.Name, Address: b.Address,
@@ -74,9 +88,8 @@ func outageOf(b *bridge.Status) adminapi.Finding {
 	}
 	found.Since = b.DownSince
 	found = found.Quoting("not connected", b.Cause)
-	if b.Lossy {
-		const loss = ". Without queue_qos0_messages, the messages of its QoS 0 topic lines are " +
-			"lost meanwhile, and not counted"
+	if b.Dropped[broker.DropBufferFull.String()] > 0 {
+		loss := ". It drops messages meanwhile: " + b.Lossy
 		found.Text += loss
 		if found.Summary != "" {
 			found.Summary += loss

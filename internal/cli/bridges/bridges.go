@@ -47,18 +47,18 @@ type flags struct {
 func Command(load func(file string) (*config.Config, error)) *cobra.Command {
 	f := &flags{load: load}
 	cmd := &cobra.Command{
-		Use:   "bridge {list | test NAME} [-c FILE]",
+		Use:   "bridge {list | test NAME | drop NAME} [-c FILE]",
 		Short: "Show and test the connections to other brokers",
 		Long: `Bridge is about the bridges of a configuration, which begin with a line "connection NAME".
 List asks the running broker what they do. Test connects by itself, and says step by step
-what works.`,
+what works. Drop removes a message that holds up the others.`,
 		Args:                  exit.NoArguments,
 		DisableFlagsInUseLine: true,
 		RunE:                  exit.NoSubcommand,
 	}
 	cmd.PersistentFlags().StringVarP(&f.configFile, "config", "c", defaultConfig,
 		"the broker's configuration `FILE`")
-	cmd.AddCommand(f.list(), f.test())
+	cmd.AddCommand(f.list(), f.test(), f.drop())
 	return cmd
 }
 

@@ -28,7 +28,7 @@ func Commands(load func(file string) (*config.Config, error)) []*cobra.Command {
 	all := []*cobra.Command{
 		t.top(), t.clients(), t.sessions(), t.kick(), t.ban(), t.retained(), t.trace(),
 		t.admin(), t.tenant(), t.thing(), t.cluster(), t.console(), t.status(), t.reload(),
-		streamCommand(t), queueCommand(t), delayedCommand(t), rulesCommand(t),
+		streamCommand(t), queueCommand(t), delayedCommand(t), rulesCommand(t), retiredCommand(t),
 	}
 	for _, cmd := range all {
 		t.prepare(cmd)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
@@ -21,6 +22,7 @@ type reloaded struct {
 		Line               int
 	}
 	Warnings []string
+	Removes  []api.Removal
 }
 
 // reload returns the command "unio reload".
@@ -48,11 +50,25 @@ If a file has errors, it prints them, and the old configuration stays active.`,
 			for _, w := range r.Warnings {
 				fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", w)
 			}
+			for _, removal := range r.Removes {
+				warnOfRemoval(cmd, removal)
+			}
 			if err == nil {
 				_, err = fmt.Fprintln(cmd.OutOrStdout(), r.verdict())
 			}
 			return err
 		}),
+	}
+}
+
+func warnOfRemoval(cmd *cobra.Command, r api.Removal) {
+	if r.Retired > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s %s: %s retired, and kept for a day. Restore "+
+			"the definition to get them back.\n", r.Kind, r.Name, messages(r.Retired))
+	}
+	if r.Deleted > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s %s: about %s deleted.\n", r.Kind, r.Name,
+			messages(r.Deleted))
 	}
 }
 

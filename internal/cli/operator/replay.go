@@ -39,6 +39,9 @@ broker goes on if the command is interrupted: 'unio stream cancel ID' ends the r
 			var r replay.Replay
 			path := "/streams/" + url.PathEscape(args[0]) + "/replay"
 			err := c.Do(cmd.Context(), http.MethodPost, path, t.query(), &request, &r)
+			if !r.CutBefore.IsZero() {
+				warnOfCut(cmd, r.CutBefore.Format(time.RFC3339Nano))
+			}
 			if err == nil && !detach {
 				fmt.Fprintf(cmd.ErrOrStderr(), "The replay %s has begun.\n", r.ID)
 				r, err = t.awaitReplay(cmd, c, r)
@@ -56,7 +59,7 @@ broker goes on if the command is interrupted: 'unio stream cancel ID' ends the r
 	fs.StringVar(&request.From, "from", "", "begin at this `TIME`")
 	fs.StringVar(&request.To, "to", "", "end at this `TIME`")
 	fs.Float64Var(&request.Speed, "speed", 0,
-		"keep this `FACTOR` of the original pace; as fast as possible by default")
+		"keep this `FACTOR` of the original pace; as fast as the subscribers can by default")
 	fs.BoolVar(&detach, "detach", false, "do not wait for the end")
 	return cmd
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 	streams "github.com/uniomq/unio/internal/flow/stream/api"
-	"github.com/uniomq/unio/internal/flow/stream/queue"
 )
 
 // streamTarget is a broker, and the tenant whose streams, queues or delayed messages a command is
@@ -114,6 +113,14 @@ func (t *streamTarget) read() *cobra.Command {
 	return cmd
 }
 
+// warnOfCut says from which time on a stream is complete, unless that is "".
+func warnOfCut(cmd *cobra.Command, at string) {
+	if at != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the limits of the stream have removed messages "+
+			"from before %s, so the range is complete only from then on.\n", printable(at))
+	}
+}
+
 // copyPages prints all pages of a stream's messages. It fails at the end if some were missed.
 func copyPages(cmd *cobra.Command, c *client.Client, path string, query url.Values) error {
 	missed := 0
@@ -128,6 +135,7 @@ func copyPages(cmd *cobra.Command, c *client.Client, path string, query url.Valu
 		}
 		n, _ := strconv.Atoi(answer.Header.Get("Unio-Missed")) // It may be absent.
 		missed += n
+		warnOfCut(cmd, answer.Header.Get("Unio-Cut-Before"))
 		cursor := answer.Header.Get("Unio-Cursor")
 		if cursor == "" {
 			break
@@ -139,26 +147,4 @@ func copyPages(cmd *cobra.Command, c *client.Client, path string, query url.Valu
 			messages(missed))
 	}
 	return nil
-}
-
-// queueCommand returns the command "unio queue".
-func queueCommand(t *target) *cobra.Command {
-	x := &streamTarget{target: t}
-	names := []string{
-		"NAME", "FILTER", "MESSAGES", "IN FLIGHT", "OLDEST", "MEMBERS", "DEAD LETTERS", "PROBLEM",
-	}
-	row := func(q *queue.QueueStatus) []cell {
-		return []cell{
-			text(q.Name), text(q.Definition.Filter), number(count(q.Messages)),
-			number(count(q.InFlight)), age(q.Oldest), number(count(q.MemberCount)),
-			number(count(q.DeadLetters)), text(q.Problem),
-		}
-	}
-	return x.forTenant("queue", "List the queues that keep work for their members",
-		"Queue shows the queues that flow_file or the console defines.", &cobra.Command{
-			Use: "list", Short: "List the queues with their lengths", Args: exit.NoArguments,
-			RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
-				return listPages(t, cmd, c, "/queues", x.query(), names, row)
-			}),
-		})
 }

@@ -67,11 +67,19 @@ func (t *target) forTenants(
 func (t *target) deleteTenants() *cobra.Command {
 	cmd := t.forTenants("delete", "Delete tenants with all their data", "being deleted",
 		func(name string) (string, string, any) { return http.MethodDelete, tenantPath(name), nil })
+	askBeforeDeleting(cmd, func(args []string) string {
+		return fmt.Sprintf("Delete %d tenants with their users, sessions, messages and flows?",
+			len(args))
+	})
+	return cmd
+}
+
+// askBeforeDeleting makes a command ask a question first, unless it gets the flag --yes.
+func askBeforeDeleting(cmd *cobra.Command, question func(args []string) string) {
 	yes := cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation")
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) (err error) {
 		if !*yes {
-			*yes, err = ask.Confirm(cmd.InOrStdin(), cmd.ErrOrStderr(), fmt.Sprintf(
-				"Delete %d tenants with their users, sessions, messages and flows?", len(args)))
+			*yes, err = ask.Confirm(cmd.InOrStdin(), cmd.ErrOrStderr(), question(args))
 		}
 		switch {
 		case err != nil:
@@ -81,7 +89,6 @@ func (t *target) deleteTenants() *cobra.Command {
 		}
 		return nil
 	}
-	return cmd
 }
 
 func (t *target) listTenants() *cobra.Command {

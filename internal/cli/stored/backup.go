@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/auth/guard"
+	"github.com/uniomq/unio/internal/access/learn"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cli/exit"
@@ -24,6 +25,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
@@ -241,6 +243,7 @@ func storeDocuments(folder string, shared map[string][]byte) error {
 	tables := map[string]string{
 		guard.Document: format.BanTable, flow.Document: format.FlowTable,
 		bridge.Document: format.ConsoleTable, access.Document: format.ConsoleTable,
+		catalog.Document: format.ConsoleTable, learn.Document: format.ConsoleTable,
 	}
 	texts := make(map[string][]byte)
 	for name := range tables {

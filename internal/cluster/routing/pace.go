@@ -1,6 +1,10 @@
 package routing
 
-import "time"
+import (
+	"time"
+
+	"github.com/uniomq/unio/store"
+)
 
 // Messages that have waited for a link or for an owner are a backlog. All at once, they would
 // overflow the queues of subscribers that keep up otherwise. So only a window of them is on its
@@ -60,7 +64,9 @@ func (n *Node) PaceOutbox(shard byte) {
 
 // isProgramBacklog reports whether PaceOutbox applies to a transfer.
 func (o *outbound) isProgramBacklog(t *transfer) bool {
-	return t.inOutbox && t.parcel.Message.ClientID == "" && o.view.level >= paceLevel &&
+	m := t.parcel.Message
+	isOfProgram := m.ClientID == "" || m.Origin == store.OriginNode // The latter is a delayed one.
+	return t.inOutbox && isOfProgram && o.view.level >= paceLevel &&
 		time.Now().Before(o.pacedOutbox[t.outboxShard])
 }
 

@@ -127,6 +127,10 @@ func ofFlow(s *flow.Status) (all []adminapi.Finding) {
 			}
 			all = append(all, failing.Quoting("action "+a.Name+" is failing", a.Cause))
 		}
+		if cut := a.CutBackfill; cut != nil && time.Since(cut.Began) < time.Hour {
+			warn(1, "", "action "+a.Name+" has not got all earlier messages: the stream "+
+				cut.Stream+" had removed some from before "+cut.Before.Format(time.RFC3339))
+		}
 		for _, cause := range slices.Sorted(maps.Keys(a.Dropped)) {
 			warn(int(a.Dropped[cause]), adminapi.UnitDropped,
 				"action "+a.Name+" has dropped messages since it started: "+cause)

@@ -33,6 +33,8 @@ type Action struct {
 	Timeout   time.Duration // for one attempt
 	// FromEarliest says that a new action first gets the messages of a stream.
 	FromEarliest bool
+	// StartStream names that stream. If it is empty, the best one that covers the flow is used.
+	StartStream string
 	// NeedsBirths says that the statement or a template decodes Sparkplug B.
 	NeedsBirths bool
 	births      bool // a template does
@@ -41,17 +43,18 @@ type Action struct {
 
 // actionOptions are the keys that all actions have.
 type actionOptions struct {
-	Name      string        `toml:"name"`
-	Connector string        `toml:"connector"`
-	Workers   int           `toml:"workers"`
-	OrderBy   string        `toml:"order_by"`
-	MaxQueued int           `toml:"max_queued_messages"`
-	MaxBytes  int64         `toml:"max_queued_bytes"`
-	StoreQoS0 bool          `toml:"store_qos0"`
-	QueueFull string        `toml:"queue_full"`
-	MaxAge    time.Duration `toml:"max_age"`
-	Timeout   time.Duration `toml:"timeout"`
-	Start     string        `toml:"start"`
+	Name        string        `toml:"name"`
+	Connector   string        `toml:"connector"`
+	Workers     int           `toml:"workers"`
+	OrderBy     string        `toml:"order_by"`
+	MaxQueued   int           `toml:"max_queued_messages"`
+	MaxBytes    int64         `toml:"max_queued_bytes"`
+	StoreQoS0   bool          `toml:"store_qos0"`
+	QueueFull   string        `toml:"queue_full"`
+	MaxAge      time.Duration `toml:"max_age"`
+	Timeout     time.Duration `toml:"timeout"`
+	Start       string        `toml:"start"`
+	StartStream string        `toml:"start_stream"`
 }
 
 // AllActionsHave reports whether a key of an action does not depend on its connector.
@@ -109,6 +112,7 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 		Name: o.Name, Connector: o.Connector, Workers: o.Workers, MaxQueued: o.MaxQueued,
 		Refuse: o.QueueFull == "refuse", MaxAge: o.MaxAge, Timeout: o.Timeout,
 		MaxBytes: o.MaxBytes, StoreQoS0: o.StoreQoS0, FromEarliest: o.Start == "earliest",
+		StartStream: o.StartStream,
 	}
 	t.checkName("name", o.Name)
 	if o.Workers < 1 || o.Workers > maxWorkers {
@@ -125,6 +129,11 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	}
 	if o.Start != "" && o.Start != "earliest" && o.Start != "latest" {
 		t.Wrong("start", "expected earliest or latest, not %q", o.Start)
+	}
+	if o.StartStream != "" && o.Start != "earliest" {
+		t.Wrong("start_stream", "expected it only together with start = \"earliest\"")
+	} else if err := CheckLogName(o.StartStream); err != nil && o.StartStream != "" {
+		t.Wrong("start_stream", "%v", err)
 	}
 	if o.Start != "" && f.Statement == Letter {
 		t.Wrong("start", "expected it only in an action: no stream has the failures of the past")

@@ -32,6 +32,7 @@ type QueueDefinition struct {
 	MaxMessages int    `toml:"max_messages,omitzero" json:"max_messages,omitempty" doc:"1,000,000 by default"`
 	MaxBytes    Size   `toml:"max_bytes,omitempty" json:"max_bytes,omitempty" doc:"at least 1M; 1G by default"`
 	MaxAttempts int    `toml:"max_attempts,omitzero" json:"max_attempts,omitempty" doc:"deliveries before a message becomes a dead letter; 10 by default"`
+	RefuseQoS0  bool   `toml:"refuse_qos0,omitempty" json:"refuse_qos0,omitempty" doc:"refuses members at QoS 0, which cannot confirm their messages"`
 }
 
 // Refuse is a value of store_full. The other one is Drop.

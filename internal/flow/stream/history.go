@@ -36,7 +36,13 @@ type history struct {
 type topicIndex struct {
 	name        string
 	ordinals    []uint64 // They ascend, and there is at least one.
-	evictedUpTo uint64   // This is the newest ordinal that keep has evicted.
+	evictedUpTo uint64   // This is the newest ordinal that keep or the size has evicted.
+	meanSize    float32  // This is about the size of each of its messages.
+}
+
+// weight estimates the bytes of the topic. The store needs overhead for each message.
+func (t *topicIndex) weight(overhead int64) int64 {
+	return int64(len(t.ordinals)) * (int64(t.meanSize) + overhead)
 }
 
 // topicBytes is the average length that topic names may have. A history with longer ones keeps
@@ -59,8 +65,9 @@ func (h *history) topicCount() int {
 	return len(h.topics)
 }
 
-// add adds the next messages of the log, which has no others up to an ordinal.
-func (h *history) add(all []store.Delivery, upTo uint64) {
+// add adds the next messages of the log, which has no others up to an ordinal. It returns how many
+// messages it has evicted with their topics, because there are too many.
+func (h *history) add(all []store.Delivery, upTo uint64) (lost int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i := range all {
@@ -73,12 +80,15 @@ func (h *history) add(all []store.Delivery, upTo uint64) {
 			t.ordinals = append(make([]uint64, 0, n+n/4+1), t.ordinals...)
 		}
 		t.ordinals = append(t.ordinals, all[i].Ordinal)
+		t.meanSize += (float32(all[i].Message.Size()) - t.meanSize) / float32(len(t.ordinals))
 		for h.hasTooManyTopics() {
 			gone := h.removeTopic(h.byAge.Front()).ordinals
 			h.evicted, h.lostUpTo = append(h.evicted, gone...), max(h.lostUpTo, gone[len(gone)-1])
+			lost += int64(len(gone))
 		}
 	}
 	h.indexed = upTo
+	return lost
 }
 
 func (h *history) hasTooManyTopics() bool {
@@ -113,6 +123,33 @@ func (h *history) mayHaveLost(filter string, after uint64) bool {
 		}
 	}
 	return false
+}
+
+// completeAfter returns an ordinal after which the history has all messages of a filter. It is 0 if
+// it has lost none.
+func (h *history) completeAfter(filter string) uint64 {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	after := h.lostUpTo
+	for element := h.byAge.Front(); element != nil; element = element.Next() {
+		t := element.Value.(*topicIndex)
+		oldest := t.ordinals[0]
+		hasLost := t.evictedUpTo > 0 || len(t.ordinals) == h.keep && oldest <= h.inherited
+		if hasLost && oldest-1 > after && (filter == "" || topic.Match(filter, t.name)) {
+			after = oldest - 1
+		}
+	}
+	return after
+}
+
+// ordinalsOf returns a copy of the ordinals of a topic, up to one.
+func (h *history) ordinalsOf(name string, upTo uint64) []uint64 {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if element := h.topics[name]; element != nil {
+		return slices.Clone(element.Value.(*topicIndex).last(h.keep, upTo))
+	}
+	return nil
 }
 
 // touch returns the index of a topic, and makes it the most recent one. The caller holds mu.

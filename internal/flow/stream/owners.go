@@ -20,6 +20,8 @@ type request struct {
 	Selection Selection
 	// Seek, if it is set, asks only for the Position of a Start.
 	Seek *Start `json:",omitempty"`
+	// AsksForCut, together with Seek, asks only for answer.CompleteFrom.
+	AsksForCut bool `json:",omitempty"`
 	// Turn asks only for the position before the message that a reverse reader has passed last.
 	Turn bool `json:",omitempty"`
 
@@ -31,12 +33,13 @@ type request struct {
 
 // answer is the response to a request.
 type answer struct {
-	Position Position // This is after the last message that the owner has examined.
-	Epoch    uint64
-	Horizon  int64 // This is the time of that message.
-	Missed   int64
-	End      bool
-	Encoded  []byte `json:",omitempty"` // It has the entries on their way to another node.
+	Position     Position // This is after the last message that the owner has examined.
+	Epoch        uint64
+	Horizon      int64 // This is the time of that message.
+	Missed       int64
+	End          bool
+	CompleteFrom int64  `json:",omitempty"` // This is the result of partition.completeFrom.
+	Encoded      []byte `json:",omitempty"` // It has the entries on their way to another node.
 
 	entries []Entry
 }

@@ -38,6 +38,9 @@ type partition struct {
 	// overhead estimates the bytes that the store needs for a message beyond store.Message.Size.
 	overhead atomic.Int64
 
+	cuts          *cuts
+	diskNeedsRoom atomic.Bool // It is only set with store_full = "drop".
+
 	history *history      // It is nil without keep.
 	hurry   chan struct{} // It asks maintain to bring the history up to date now.
 }
@@ -47,7 +50,7 @@ func openPartition(
 ) (*partition, error) {
 	p := &partition{
 		id: st.Logs[number], number: number, log: l, limits: limits, skew: skew,
-		epoch: rand.Uint64()>>12 | 1, hurry: make(chan struct{}, 1),
+		epoch: rand.Uint64()>>12 | 1, hurry: make(chan struct{}, 1), cuts: new(cuts),
 	}
 	p.overhead.Store(leastOverhead)
 	err := p.raiseFloor()
@@ -137,7 +140,7 @@ func (p *partition) index(to uint64) (done bool, _ error) {
 			p.history.add(nil, to)
 			return true, nil
 		}
-		p.history.add(chunk, chunk[len(chunk)-1].Ordinal)
+		p.cuts.byTopics.add(p.history.add(chunk, chunk[len(chunk)-1].Ordinal))
 	}
 	return false, nil
 }

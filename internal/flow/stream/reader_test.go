@@ -24,9 +24,11 @@ type published struct {
 func selected(all []published, sel Selection) (payloads []string) {
 	counts := make(map[string]int)
 	for _, m := range slices.Backward(all) {
+		if sel.To != 0 && m.at > sel.To {
+			continue
+		}
 		counts[m.topic]++
 		if (sel.Filter == "" || topic.Match(sel.Filter, m.topic)) && m.at >= sel.From &&
-			(sel.To == 0 || m.at <= sel.To) &&
 			(sel.PerTopic == 0 || counts[m.topic] <= sel.PerTopic) {
 			payloads = append(payloads, m.payload)
 		}

@@ -2,6 +2,8 @@ package stream
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -38,6 +40,10 @@ func (p *partition) answer(ctx context.Context, q *request) (answer, error) {
 	s := scan{p: p, q: q, dates: p.log.Dates(), a: answer{Position: q.Position, Epoch: p.epoch}}
 	q.Limit = min(q.Limit, maxPage)
 	var err error
+	if q.AsksForCut {
+		s.a.CompleteFrom, err = p.completeFrom(ctx, q.Selection.Filter)
+		return s.a, err
+	}
 	if q.Seek != nil {
 		s.a.Position, err = p.seek(q.Seek, &q.Selection)
 		return s.a, err
@@ -225,6 +231,9 @@ func (s *scan) lastOfTopics(ctx context.Context) error {
 		return err // The reader asks again.
 	}
 	span := store.Span{After: pos.Ordinal, To: pos.Began}
+	if sel.Client != "" {
+		return s.lastOfClient(span)
+	}
 	ordinals, isIndexed := h.lookUp(sel.Filter, sel.PerTopic, span, s.q.Limit)
 	var whole bool
 	var err error
@@ -246,6 +255,56 @@ func (s *scan) lastOfTopics(ctx context.Context) error {
 		*pos, err = s.p.positionAt(pos.Began, *pos)
 	}
 	return err
+}
+
+// lastOfClient is lastOfTopics among the messages of one publisher, which the index does not know.
+func (s *scan) lastOfClient(span store.Span) error {
+	firstWanted, reads := make(map[string]uint64), 0
+	var failed error
+	whole, err := s.chunks(span, func(chunk []store.Delivery) bool {
+		for i := 0; i < len(chunk) && !s.isFull(); i++ {
+			d := &chunk[i]
+			first, isKnown := firstWanted[d.Message.Topic]
+			if !isKnown && s.q.Selection.has(d.Message) {
+				if reads >= scanMessages {
+					return false
+				}
+				first, failed = s.firstOfLast(d.Message.Topic, span.To, &reads)
+				firstWanted[d.Message.Topic] = first
+			}
+			if failed != nil {
+				return false
+			}
+			s.pass(d, d.Ordinal >= first)
+		}
+		return true
+	})
+	err = errors.Join(err, failed)
+	if err != nil || !whole {
+		return err
+	}
+	s.a.Position, err = s.p.positionAt(span.To, s.a.Position)
+	return err
+}
+
+// firstOfLast returns the ordinal from which a topic has the last selected messages up to an
+// ordinal. It adds the messages that it has read to reads.
+func (s *scan) firstOfLast(name string, upTo uint64, reads *int) (uint64, error) {
+	first, wanted := upTo+1, s.q.Selection.PerTopic
+	for _, ordinal := range slices.Backward(s.p.history.ordinalsOf(name, upTo)) {
+		d, found, err := s.p.first(store.Span{After: ordinal - 1, To: ordinal})
+		*reads++
+		if err != nil {
+			return 0, err
+		}
+		if found && s.q.Selection.has(d.Message) {
+			first, wanted = ordinal, wanted-1
+		}
+		if wanted == 0 {
+			break
+		}
+	}
+	return first, nil
 }
 
 // awaitIndex waits for indexPatience until the history has the messages up to an ordinal.

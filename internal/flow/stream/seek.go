@@ -17,9 +17,36 @@ func (p *partition) seek(start *Start, sel *Selection) (Position, error) {
 	case len(start.After) > 0:
 		after := start.After[0]
 		return p.verify(Position{Ordinal: after.Ordinal, Accepted: after.Accepted, Began: newest})
+	case sel.PerTopic > 0 && sel.To != 0:
+		// The last messages of each topic are those that the history had at that time.
+		began, err := p.lastUpTo(sel.To, newest)
+		if err != nil {
+			return Position{}, err
+		}
+		return p.seekTime(max(start.Time, sel.From), began)
 	default:
 		return p.seekTime(max(start.Time, sel.From), newest)
 	}
+}
+
+// lastUpTo returns the ordinal before the first message that is later than a time.
+func (p *partition) lastUpTo(to int64, newest uint64) (uint64, error) {
+	after, err := p.bisect(to + 1)
+	dates, buffer := p.log.Dates(), make([]store.Delivery, 0, readChunk)
+	for err == nil && after < newest {
+		var chunk []store.Delivery
+		chunk, err = p.log.Read(store.Span{After: after, To: newest}, buffer)
+		if len(chunk) == 0 {
+			break
+		}
+		for _, d := range chunk {
+			if dates.Of(d.Message.Accepted) > to {
+				return after, nil
+			}
+			after = d.Ordinal
+		}
+	}
+	return min(after, newest), err
 }
 
 // positionAt returns a position that is moved to just after an ordinal.

@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 )
@@ -45,8 +46,9 @@ func newSite(t testing.TB, s store.Store, file string) *site {
 }
 
 func (h *site) makeParts() {
+	log := slog.New(slog.NewTextHandler(&h.log, nil))
 	c := catalog.New(catalog.Options{
-		Host:  logset.Host{Log: slog.New(slog.NewTextHandler(&h.log, nil)), Broker: h.b},
+		Host:  logset.Host{Log: log, Broker: h.b, Retired: retired.New(log, h.b)},
 		Alone: func(f func() error) error { return f() },
 	})
 	h.Streams = New(Options{
@@ -93,7 +95,13 @@ func (h *site) tryReload(file string) error {
 // publish publishes a message with a time, or with the present one for 0.
 func (h *site) publish(topic, payload string, at int64) {
 	h.t.Helper()
-	err := h.b.Publish(&store.Message{Topic: topic, Payload: []byte(payload), Accepted: at})
+	h.publishAs("", topic, payload, at)
+}
+
+func (h *site) publishAs(client, topic, payload string, at int64) {
+	h.t.Helper()
+	err := h.b.Publish(
+		&store.Message{ClientID: client, Topic: topic, Payload: []byte(payload), Accepted: at})
 	if err != nil {
 		h.t.Fatal(err)
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
-	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
@@ -25,7 +24,17 @@ type event struct {
 	count Count
 }
 
+// cuts counts the messages that a limit has removed before max_age or keep would have.
+type cuts struct {
+	bySize   event // This is max_bytes, or the most messages of a history.
+	byTopics event
+	byDisk   event
+}
+
 func (e *event) add(n int64) {
+	if n == 0 {
+		return
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.count.Last = clock.Now().UTC()
@@ -48,8 +57,10 @@ type Status struct {
 	Problem    string            // This says why it cannot open one that it owns.
 	Dropped    Count             // These messages did not reach the stream.
 	Missed     Count             // These were trimmed before a reader on this node had them.
-	Readers    []ReaderStatus    // These are the first maxReaders on this node, slowest first.
-	AllReaders int
+	// These were removed early by max_bytes, by max_topics, and because the disk needed the room.
+	CutBySize, CutByTopics, CutByDisk Count
+	Readers                           []ReaderStatus // These are the first maxReaders on this node, slowest first.
+	AllReaders                        int
 }
 
 // PartitionStatus describes an open partition.
@@ -83,6 +94,8 @@ func (s *Streams) Status(st *catalog.Stream) Status {
 	}
 	if r := s.runningOf(st); r != nil {
 		status.Dropped, status.Missed = r.dropped.read(), r.missed.read()
+		status.CutBySize, status.CutByTopics = r.cuts.bySize.read(), r.cuts.byTopics.read()
+		status.CutByDisk = r.cuts.byDisk.read()
 		status.Readers = r.readerStatuses()
 		status.AllReaders = len(status.Readers)
 		status.Readers = status.Readers[:min(len(status.Readers), maxReaders)]
@@ -154,6 +167,3 @@ func (s *Streams) StoredByTenant() map[string]int64 {
 
 // Orphans returns the ids of the logs of this node that belong to no stream that it knows.
 func (s *Streams) Orphans() []string { return s.logs.Orphans() }
-
-// Removals returns the logs that were removed lately, because flow_file lacks their streams.
-func (s *Streams) Removals() []logset.Removal { return s.logs.Removals() }

@@ -13,9 +13,11 @@
 package stream
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -64,6 +66,7 @@ type Streams struct {
 type running struct {
 	dropped event // These messages did not reach the stream.
 	missed  event // These were trimmed before a reader on this node had them.
+	cuts    cuts
 
 	mu      sync.Mutex
 	readers map[*Reader]struct{} // It has those with a name.
@@ -71,7 +74,8 @@ type running struct {
 
 // New returns the streams of a server.
 func New(o Options) *Streams {
-	s := &Streams{Catalog: o.Catalog, logs: logset.New(o.Catalog.Host, catalog.StreamIDs)}
+	s := &Streams{Catalog: o.Catalog}
+	s.logs = logset.New(o.Catalog.Host, catalog.StreamIDs, catalog.RetiredOwner)
 	s.owners = newOwners(o.Machines, o.Home)
 	s.running.Store(new(map[string]*running))
 	return s
@@ -90,7 +94,7 @@ func (s *Streams) Start() error {
 }
 
 // checkPartitions refuses a stream of flow_file whose number of partitions was changed while the
-// broker was stopped. Otherwise its logs would be removed.
+// broker was stopped. Otherwise its logs would be retired.
 func (s *Streams) checkPartitions() error {
 	ids, err := s.logs.Stored()
 	for _, id := range ids {
@@ -122,7 +126,7 @@ func (s *Streams) update() {
 		}
 		next[st.Key()] = r
 		for number := range st.Logs {
-			specs = append(specs, s.specOf(st, number))
+			specs = append(specs, s.specOf(st, number, &r.cuts))
 		}
 	}
 	s.running.Store(&next)
@@ -130,7 +134,7 @@ func (s *Streams) update() {
 }
 
 // specOf describes the log of one partition.
-func (s *Streams) specOf(st *catalog.Stream, number int) logset.Spec {
+func (s *Streams) specOf(st *catalog.Stream, number int, counted *cuts) logset.Spec {
 	limits := limitsOf(st, s.Catalog.MemoryLimit())
 	return logset.Spec{
 		Options: broker.LogOptions{
@@ -144,6 +148,10 @@ func (s *Streams) specOf(st *catalog.Stream, number int) logset.Spec {
 			p, err := openPartition(st, number, l, limits, s.skew())
 			if err != nil {
 				return err
+			}
+			p.cuts = counted
+			if st.Definition.StoreFull == flowfile.Drop {
+				defer p.giveWay(s.Catalog.Broker)()
 			}
 			s.owners.local.Store(p.id, p)
 			defer s.owners.local.Delete(p.id)
@@ -188,16 +196,37 @@ func (s *Streams) Find(tenant, name string) *catalog.Stream {
 	return s.Catalog.Stream(tenant, name)
 }
 
-// Covering returns the first stream by name that has all messages of a filter, or nil. With
-// needsKeep it looks only at histories.
-func (s *Streams) Covering(tenant, filter string, needsKeep bool) *catalog.Stream {
+// Await waits until a stream takes each message that any node acknowledges.
+func (s *Streams) Await(ctx context.Context, st *catalog.Stream) error {
+	return s.logs.Await(ctx, st.Logs...)
+}
+
+// Covers reports whether a stream has all messages of some filters, which lack the tenant's prefix.
+func Covers(st *catalog.Stream, wanted ...string) bool {
+	lacks := func(filter string) bool {
+		return !slices.ContainsFunc(st.Definition.Filters,
+			func(own string) bool { return filters.Covers(own, filter) })
+	}
+	return !slices.ContainsFunc(wanted, lacks)
+}
+
+// Covering returns the stream that keeps most of the messages of some filters, which lack the
+// tenant's prefix. With needsKeep it looks only at histories. It is nil if none has all filters.
+func (s *Streams) Covering(tenant string, needsKeep bool, wanted ...string) (best *catalog.Stream) {
 	for _, st := range s.Catalog.StreamsOf(tenant) {
-		rest, inside := strings.CutPrefix(filter, st.Mount)
-		covers := func(own string) bool { return filters.Covers(own, rest) }
-		if inside && (st.Definition.Keep > 0 || !needsKeep) &&
-			slices.ContainsFunc(st.Definition.Filters, covers) {
-			return st
+		isCandidate := (st.Definition.Keep > 0 || !needsKeep) && Covers(st, wanted...)
+		if isCandidate && (best == nil || keepsMore(st, best)) {
+			best = st
 		}
 	}
-	return nil
+	return best
+}
+
+// keepsMore compares two streams by keep, then by max_age, and then by max_bytes.
+func keepsMore(a, b *catalog.Stream) bool {
+	return cmp.Or(
+		cmp.Compare(cmp.Or(a.Definition.Keep, math.MaxInt), cmp.Or(b.Definition.Keep, math.MaxInt)),
+		cmp.Compare(cmp.Or(a.MaxAge, math.MaxInt64), cmp.Or(b.MaxAge, math.MaxInt64)),
+		cmp.Compare(a.MaxBytes, b.MaxBytes),
+	) > 0
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/store"
 )
 
@@ -75,8 +76,7 @@ const (
 	// message.
 	batchShares, settleMemory = 256, 512
 
-	// leastOverhead is what the store needs for a message besides its texts, in bytes.
-	leastOverhead   = 32
+	leastOverhead   = logset.MessageOverhead
 	overheadSamples = 32
 )
 
@@ -84,6 +84,8 @@ const (
 type trimmer struct {
 	p   *partition
 	due time.Time // This is when the next periodic trim is.
+	// maxBytes is the limit of the partition, or less while the disk needs room.
+	maxBytes int64
 	// ripe is how many messages had been evicted at the last periodic trim. The others stay for one
 	// more period, so that a live reader of a history does not miss them.
 	ripe    int
@@ -105,8 +107,9 @@ func (t *trimmer) trim(ctx context.Context) error {
 			return err
 		}
 	}
+	t.adaptToDisk(isDue)
 	size := p.log.Size()
-	isOver := p.storedBytes(size) > p.limits.bytes+p.limits.bytes/slackDivisor ||
+	isOver := p.storedBytes(size) > t.maxBytes+t.maxBytes/slackDivisor ||
 		size.Messages > p.limits.messages+p.limits.messages/slackDivisor
 	if p.history != nil {
 		if err := t.trimEvicted(isDue, isOver); err != nil {
@@ -116,14 +119,49 @@ func (t *trimmer) trim(ctx context.Context) error {
 	if !isDue && !isOver {
 		return nil
 	}
-	return t.trimOldest(ctx)
+	if err := t.trimOldest(ctx); err != nil || p.history == nil {
+		return err
+	}
+	return t.trimLargest(ctx)
+}
+
+// trimLargest takes messages from the topics that need the most room, until a history is within its
+// limits.
+func (t *trimmer) trimLargest(ctx context.Context) error {
+	p := t.p
+	for size := p.log.Size(); t.exceeds(size) && ctx.Err() == nil; size = p.log.Size() {
+		overhead := p.overhead.Load()
+		messages, bytes := size.Messages, p.storedBytes(size)
+		if p.history.indexedUpTo() < size.Newest { // The later messages must not displace others.
+			messages, bytes = p.history.size(overhead)
+		}
+		n := p.history.shed(messages-p.limits.messages, bytes-t.maxBytes, overhead)
+		if n == 0 {
+			break
+		}
+		t.countCut(n)
+		if err := t.trimEvicted(false, true); err != nil {
+			return err
+		}
+	}
+	return p.raiseFloor()
+}
+
+// countCut counts messages that the size has removed, if the operator has expected them to stay.
+func (t *trimmer) countCut(n int64) {
+	switch p := t.p; {
+	case t.maxBytes < p.limits.bytes:
+		p.cuts.byDisk.add(n)
+	case p.limits.age > 0 || p.history != nil:
+		p.cuts.bySize.add(n)
+	}
 }
 
 // trimEvicted settles messages that have left the index of a history.
 func (t *trimmer) trimEvicted(isDue, isOver bool) error {
 	h, n := t.p.history, 0
 	switch {
-	case isOver || t.p.exceeds(t.p.log.Size()) && isDue: // They go before the oldest that are kept.
+	case isOver || t.exceeds(t.p.log.Size()) && isDue: // They go before the oldest that are kept.
 		n = len(h.evicted)
 	case len(h.evicted) > maxEvicted:
 		n = len(h.evicted) - graceEvicted
@@ -156,11 +194,12 @@ func (t *trimmer) trimEvicted(isDue, isOver bool) error {
 }
 
 // exceeds reports whether a size is beyond the limits of the partition.
-func (p *partition) exceeds(size broker.LogSize) bool {
-	return p.storedBytes(size) > p.limits.bytes || size.Messages > p.limits.messages
+func (t *trimmer) exceeds(size broker.LogSize) bool {
+	return t.p.storedBytes(size) > t.maxBytes || size.Messages > t.p.limits.messages
 }
 
-// trimOldest settles the oldest messages, until the partition is within its limits.
+// trimOldest settles the oldest messages, until the partition is within its limits. In a
+// history it applies only max_age.
 func (t *trimmer) trimOldest(ctx context.Context) error {
 	p := t.p
 	size, dates := p.log.Size(), p.log.Dates()
@@ -168,9 +207,18 @@ func (t *trimmer) trimOldest(ctx context.Context) error {
 	if p.history != nil {
 		span.To = p.history.indexedUpTo()
 	}
+	cut := int64(0)
+	defer func() { t.countCut(cut) }()
 	mustGo := func(m *store.Message) bool {
 		age := time.Duration(dates.Now-dates.Of(m.Accepted)) * time.Millisecond
-		return p.exceeds(size) || p.limits.age > 0 && age > p.limits.age
+		if p.limits.age > 0 && age > p.limits.age {
+			return true
+		}
+		isCut := p.history == nil && t.exceeds(size)
+		if isCut {
+			cut++
+		}
+		return isCut
 	}
 	buffer := make([]store.Delivery, 0, 1) // Mostly the oldest message stays.
 	for done := false; !done && ctx.Err() == nil; {

@@ -155,7 +155,7 @@ func TestAHistoryNeedsAtMost16BytesForAMessage(t *testing.T) {
 	}
 }
 
-func TestRemovingAStreamDeletesItsMessages(t *testing.T) {
+func TestARemovedStreamComesBackOnlyWithItsFilters(t *testing.T) {
 	t.Parallel()
 	const file = "[stream.s]\nfilters = ['#']\npartitions = 2"
 	h := newSite(t, nil, file)
@@ -176,12 +176,21 @@ func TestRemovingAStreamDeletesItsMessages(t *testing.T) {
 	if _, err := r.Next(t.Context(), 1, true); !errors.Is(err, ErrDeleted) {
 		t.Errorf("a reader gets %v", err)
 	}
-	if got := h.Removals(); len(got) != 1 || !strings.Contains(h.log.String(), "its 1 messages") {
-		t.Errorf("the removals are %v; the log has %s", got, h.log.String())
+	h.publish("a", "2", 0)
+	if err := h.restart(""); err != nil {
+		t.Fatal(err)
 	}
 	h.reload(file)
+	if got := h.all(Selection{}); got != "[1]" {
+		t.Errorf("the stream has come back with %s", got)
+	}
+	h.reload("")
+	h.reload(strings.ReplaceAll(file, "#", "+"))
 	if got := h.all(Selection{}); got != "[]" {
 		t.Errorf("the new stream has %s", got)
+	}
+	if got := h.Catalog.Retired.Losses(); len(got) != 1 || got[0].Messages != 1 {
+		t.Errorf("the losses are %v", got)
 	}
 }
 

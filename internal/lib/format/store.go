@@ -48,6 +48,10 @@ const (
 
 	LogTable = "stream/logs"
 	Log      = Version(1)
+
+	// The values describe the mailboxes and logs that are kept without a definition.
+	RetiredTable = "retired"
+	Retired      = Version(1)
 )
 
 // The tables that may be large. Their values are checked when they are read.
@@ -81,6 +85,7 @@ func Tables() map[string]func(data []byte) error {
 		FlowBackfillTable: FlowBackfill.checkJSON,
 		FlowBirthTable:    FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
 		LogTable: Log.checkJSON, FlowSourceTable: FlowSource.checkJSON,
+		RetiredTable: Retired.checkJSON,
 	}
 }
 

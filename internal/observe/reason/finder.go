@@ -69,11 +69,11 @@ func (f *Finder) Use(cfg *config.Config) {
 // OfDrop returns the reason for a cause of broker.Events.Dropped.
 func (f *Finder) OfDrop(cause broker.DropCause) *Reason { return &f.inForce.Load().drops[cause] }
 
-// OfDropFor is OfDrop for a session. The queue of a bridge or a flow has a limit of its own.
+// OfDropFor is OfDrop for a session. Bridges and flows have causes of their own.
 func (f *Finder) OfDropFor(clientID string, cause broker.DropCause) *Reason {
-	if cause == broker.DropQueueFull && f.Broker != nil {
+	if own := ofMailboxes[cause]; own != nil && f.Broker != nil {
 		if s, ok := f.Broker.Session(clientID, ""); ok && s.Internal() {
-			return &mailboxFull
+			return own
 		}
 	}
 	return f.OfDrop(cause)
@@ -110,9 +110,19 @@ func (f *Finder) TenantOfDrop(clientID, topic string) string {
 	return name
 }
 
-var mailboxFull = Reason{
-	Event: Dropped, Cause: Word(broker.DropQueueFull),
-	Text: "the queue of the bridge or flow is full",
+var ofMailboxes = map[broker.DropCause]*Reason{
+	broker.DropQueueFull: {
+		Event: Dropped, Cause: Word(broker.DropQueueFull),
+		Text: "the queue of the bridge or flow is full",
+	},
+	broker.DropBufferFull: {
+		Event: Dropped, Cause: Word(broker.DropBufferFull),
+		Text: "the bridge is not connected or too slow, and does not queue such messages",
+	},
+	broker.DropRefused: {
+		Event: Dropped, Cause: Word(broker.DropRefused),
+		Text: "the bridge has no topic line for the message, or an operator has dropped it",
+	},
 }
 
 // OfRefusal returns the reason for the error of broker.Events.Refused.

@@ -21,6 +21,7 @@ const delayed = "$delayed/"
 
 var remedies = map[string]string{
 	"$queue/":     "define a queue, or use $share/GROUP/ for a shared subscription",
+	"$q/":         "define a queue, and subscribe to $share/NAME/FILTER or $queue/NAME",
 	"$stream/":    "define a stream, or use a persistent session to get missed messages",
 	"$s/":         "define a stream, or use a persistent session to get missed messages",
 	"$history/":   "define a stream with keep",

@@ -229,7 +229,7 @@ func (c *Client) handshake(ctx context.Context) error {
 		return &mqtt.Error{Reason: mqtt.ProtocolError, Detail: t.String() + " instead of CONNACK"}
 	}
 	// The properties point into the frame, which the next packet overwrites.
-	if err := c.connack.Decode(c.version, append([]byte(nil), frame...)); err != nil {
+	if err := c.connack.DecodeAnswer(c.version, append([]byte(nil), frame...)); err != nil {
 		return err
 	}
 	c.opts.Trace(Received, &c.connack)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -104,12 +105,18 @@ func TestACounterAddsAndEndsWhenItIsStale(t *testing.T) {
 	c := d.outsider("c")
 	c.Publish("doors/1", "-1", 1)
 	d.awaitPage("/metrics", `unio_flow_dead_letters{flow="doors"} 1`)
-	testenv.Eventually(t, func() error { // On a slow machine the series may end between two steps.
-		c.Publish("doors/1", "0.25", 1)
-		if !strings.Contains(d.page("/metrics/flows"), "\ndoor_openings_total 0.75\n") {
-			return fmt.Errorf("the page is %s", d.page("/metrics/flows"))
+	// On a slow machine the series may end between two steps, or pass the sum between two looks.
+	// It then gets nothing more, so that it ends and begins again.
+	isBeyond := regexp.MustCompile(`\ndoor_openings_total [1-9]`)
+	testenv.Eventually(t, func() error {
+		page := d.page("/metrics/flows")
+		if strings.Contains(page, "\ndoor_openings_total 0.75\n") {
+			return nil
 		}
-		return nil
+		if !isBeyond.MatchString(page) {
+			c.Publish("doors/1", "0.25", 1)
+		}
+		return fmt.Errorf("the page is %s", page)
 	})
 	testenv.Eventually(t, func() error {
 		if page := d.page("/metrics/flows"); strings.Contains(page, "door_openings_total") {

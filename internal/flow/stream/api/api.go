@@ -89,6 +89,8 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 		"Get a stream, with its size and readers"), s.get)
 	admin.Add(a, accounts.WriteFlows, describe(http.MethodPut, one, "set-stream",
 		"Create a stream, or change one, which keeps its messages"), s.set)
+	admin.Add(a, accounts.WriteFlows, describe(http.MethodPost, one+"/preview", "preview-stream",
+		"Count the messages that another definition would remove from a stream"), s.preview)
 	admin.Add(a, accounts.WriteFlows, describe(http.MethodDelete, one, "delete-stream",
 		"Delete a stream with its messages"), s.delete)
 	admin.Add(a, accounts.ReadPayloads, withLines(describe(http.MethodGet, one+"/messages",
@@ -112,12 +114,34 @@ func (s *routes) set(ctx context.Context, in *newStream) (*struct{}, error) {
 		// This waits until each partition is open, so that the stream has the caller's next
 		// message.
 		_, err := s.NewReader(ctx, st, stream.Selection{}, stream.Start{Latest: true})
+		if err == nil {
+			err = s.Await(ctx, st) // A partition may still be open with its earlier filters.
+		}
 		if err != nil {
 			return nil, admin.NewProblem(http.StatusServiceUnavailable, "stream_unavailable",
 				"the stream is saved, but does not take messages yet: "+err.Error())
 		}
 	}
 	return nil, nil
+}
+
+type streamPreview struct {
+	Body struct {
+		Removes int64 `json:"removes" doc:"for a large stream it is an estimate"`
+	}
+}
+
+func (s *routes) preview(ctx context.Context, in *newStream) (*streamPreview, error) {
+	st, err := in.Find(ctx, s.Streams)
+	if err != nil {
+		return nil, err
+	}
+	if wrong := in.Body.Complete(); len(wrong) > 0 {
+		return nil, catalog.Problem(wrong[0])
+	}
+	out := new(streamPreview)
+	out.Body.Removes, err = s.WouldRemove(ctx, st, st.With(in.Body))
+	return out, err
 }
 
 func (s *routes) delete(ctx context.Context, in *Named) (*struct{}, error) {

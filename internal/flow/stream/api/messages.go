@@ -54,6 +54,7 @@ type page struct {
 	ContentType string `header:"Content-Type"`
 	Cursor      string `header:"Unio-Cursor" doc:"is set if more messages may follow"`
 	Missed      int64  `header:"Unio-Missed" doc:"how many messages were trimmed before this page reached them"`
+	CutBefore   string `header:"Unio-Cut-Before" doc:"is set on the first page if the limits of the stream have removed a part of the range; it is complete from this time on"`
 	Body        []byte
 }
 
@@ -177,7 +178,22 @@ func (s *routes) messages(ctx context.Context, in *messagesQuery) (*page, error)
 		defer q.statement.Close()
 	}
 	q.wanted = in.Last
-	return q.run(ctx)
+	out, err := q.run(ctx)
+	wantsOnlyLast := sel.From == 0 && sel.To == 0 && (in.Last > 0 || in.PerTopic > 0)
+	if err != nil || in.Cursor != "" || wantsOnlyLast {
+		return out, err
+	}
+	return out, q.noteCut(ctx, out, 0)
+}
+
+// noteCut says in a page from which time on the stream is complete, if that is after needed and
+// after the beginning of the range.
+func (q *query) noteCut(ctx context.Context, out *page, needed int64) error {
+	at, err := q.reader.CutBefore(ctx)
+	if at > needed {
+		out.CutBefore = stream.DateOf(at).Format(time.RFC3339Nano)
+	}
+	return Problem(err)
 }
 
 func (s *routes) state(ctx context.Context, in *stateQuery) (*page, error) {
@@ -190,7 +206,11 @@ func (s *routes) state(ctx context.Context, in *stateQuery) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	return q.run(ctx)
+	out, err := q.run(ctx)
+	if err != nil || in.Cursor != "" || q.selection.To == 0 {
+		return out, err
+	}
+	return out, q.noteCut(ctx, out, q.selection.To)
 }
 
 // run returns the page.

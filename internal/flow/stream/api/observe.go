@@ -6,7 +6,6 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/flow/stream"
-	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/metrics"
 )
@@ -51,11 +50,16 @@ func problemsOf(s stream.Status) (all []adminapi.Finding) {
 		"or because they were larger than half of max_bytes")
 	addLoss(s.Missed, "messages were trimmed before a slow reader had passed them, and some may "+
 		"have been for it: raise the stream's limits, or make the reader faster")
+	addLoss(s.CutBySize, "the stream is too large, so messages go before max_age or keep would "+
+		"remove them: raise max_bytes, or lower those")
+	addLoss(s.CutByTopics, "the history has too many topics, so the quiet ones lose their "+
+		"messages: raise max_topics, or narrow its filters")
+	addLoss(s.CutByDisk, "the disk is nearly full, so the stream removes its oldest messages: "+
+		"free some space, or lower max_bytes")
 	return all
 }
 
-func (f Feature) problemsOfBroker() []adminapi.Finding {
-	all := catalog.Findings("stream", f.Removals())
+func (f Feature) problemsOfBroker() (all []adminapi.Finding) {
 	for _, text := range f.Catalog.Warnings() {
 		all = append(all, adminapi.Finding{
 			Kind: "settings", Severity: adminapi.SeverityWarning, Count: 1, Text: text,

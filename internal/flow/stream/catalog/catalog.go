@@ -25,8 +25,8 @@ import (
 	"github.com/uniomq/unio/internal/part"
 )
 
-// documentName is the name of the document in a cluster, and its key in format.ConsoleTable.
-const documentName = "streams"
+// Document is the name of the document in a cluster, and its key in format.ConsoleTable.
+const Document = "streams"
 
 // Tenants is what a Catalog needs of package tenant.
 type Tenants interface {
@@ -52,6 +52,7 @@ type Catalog struct {
 	Options
 	document *state.Document
 	current  atomic.Pointer[inForce]
+	adopter  *adopter
 	edits    turns.Slots // Tenants take turns to change the document.
 
 	mu       sync.Mutex // It is held while the definitions change, and guards watchers.
@@ -74,9 +75,9 @@ type inForce struct {
 
 // New returns an empty Catalog.
 func New(o Options) *Catalog {
-	c := &Catalog{Options: o}
-	local := state.Value{Store: o.Broker.Store, Table: format.ConsoleTable, Key: documentName}
-	c.document = state.New(o.Shared, state.Named(documentName), local, c.use)
+	c := &Catalog{Options: o, adopter: newAdopter(o.Broker)}
+	local := state.Value{Store: o.Broker.Store, Table: format.ConsoleTable, Key: Document}
+	c.document = state.New(o.Shared, state.Named(Document), local, c.use)
 	c.current.Store(&inForce{made: new(made)})
 	c.edits.SetLimits(1, 0)
 	return c
@@ -154,6 +155,7 @@ func (c *Catalog) Start() error {
 		return fmt.Errorf("the streams and queues that operators created: %w", err)
 	}
 	c.change(func(next *inForce) { next.made, next.started = m, true })
+	c.adopter.start()
 	if len(text) > 0 && c.Upgraded() == nil {
 		if err := c.document.Share(); err != nil { // The broker may have been alone before.
 			c.Log.Warn("Other nodes do not have the streams from the console: " + err.Error() + ".")
@@ -163,12 +165,15 @@ func (c *Catalog) Start() error {
 }
 
 // Close implements part.Part.
-func (*Catalog) Close(context.Context) error { return nil }
+func (c *Catalog) Close(context.Context) error {
+	c.adopter.stop()
+	return nil
+}
 
 // Documents returns the document with the definitions of the API.
 func (c *Catalog) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: documentName,
+		Name: Document,
 		Use:  func(_ *documents.File, text []byte, _ bool) error { return c.use(text) },
 	}}
 }
@@ -189,13 +194,26 @@ func (c *Catalog) use(text []byte) error {
 func (c *Catalog) change(edit func(next *inForce)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	next := *c.current.Load()
+	before := c.current.Load()
+	next := *before
 	edit(&next)
 	next.list()
 	c.current.Store(&next)
 	for _, changed := range c.watchers {
 		changed()
 	}
+	if before.started {
+		c.adopter.add(tenantsWithNews(before, &next))
+	}
+}
+
+// Planned returns the streams and queues that would be in force with another configuration.
+func (c *Catalog) Planned(cfg *config.Config) ([]*Stream, []*Queue, error) {
+	next := *c.current.Load()
+	file, err := readFile(cfg.FlowFile)
+	next.file = file
+	next.list()
+	return next.streams, next.queues, err
 }
 
 // list sets the streams and queues to those of the file and of the document. If both have a name,

@@ -10,6 +10,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/stream/logset"
+	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -111,6 +113,19 @@ func newStream(qualified string, generation uint64, d flowfile.StreamDefinition)
 	return s
 }
 
+// With returns the stream as it would be with another definition, which must be complete.
+func (s *Stream) With(d flowfile.StreamDefinition) *Stream {
+	d.Partitions = s.Definition.Partitions
+	return newStream(s.Qualified(), s.Generation, d)
+}
+
+// Retention returns the limits of each partition.
+func (s *Stream) Retention() logset.Retention {
+	return logset.Retention{
+		Age: s.MaxAge, Bytes: s.MaxBytes / int64(len(s.Logs)), Keep: s.Definition.Keep,
+	}
+}
+
 // Queue is a queue that is in force.
 type Queue struct {
 	Entry
@@ -147,6 +162,16 @@ func OwnerOf(id string) (o Owner, ok bool) {
 	generation, err := strconv.ParseUint(levels[1], 10, 64)
 	o.Generation = generation
 	return o, err == nil
+}
+
+// RetiredOwner returns the definition that a log of a stream or a queue has belonged to.
+func RetiredOwner(id string) retired.Owner {
+	o, _ := OwnerOf(id)
+	kind := retired.Queue
+	if strings.HasPrefix(id, StreamIDs) {
+		kind = retired.Stream
+	}
+	return retired.Owner{Kind: kind, Name: Qualified(o.Tenant, o.Name)}
 }
 
 // PartitionsOf returns how many partitions the stream of a log has.

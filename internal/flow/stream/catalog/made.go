@@ -142,6 +142,9 @@ func (c *Catalog) SetQueue(
 	if wrong := d.Complete(); len(wrong) > 0 {
 		return wrong[0]
 	}
+	if err := c.UpgradedFully(); err != nil && d.RefuseQoS0 {
+		return fmt.Errorf("refuse_qos0: %w", err)
+	}
 	qualified := Qualified(tenant, name)
 	return c.set(ctx, tenant, name, func(m *made, file flowfile.Logs) error {
 		before, exists := m.Queues[qualified]

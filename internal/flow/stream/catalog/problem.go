@@ -5,24 +5,9 @@ import (
 	"net/http"
 
 	"github.com/uniomq/unio/internal/admin"
-	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/flow/flowfile"
-	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/internal/tenant"
 )
-
-// Findings returns the removals of logs as problems of a kind, stream or queue.
-func Findings(kind string, removals []logset.Removal) (all []adminapi.Finding) {
-	for _, r := range removals {
-		owner, _ := OwnerOf(r.ID)
-		all = append(all, adminapi.Finding{
-			Kind: kind, Name: owner.Name, Severity: adminapi.SeverityWarning, Subject: r.ID,
-			Count: int(r.Messages), Unit: adminapi.UnitMessages, Since: r.At, Last: r.At,
-			Text: "its messages were deleted, because flow_file does not define it any more",
-		})
-	}
-	return all
-}
 
 // Problem returns an error of a change as the admin API sends it. Other errors stay as they are.
 func Problem(err error) error {

@@ -17,6 +17,8 @@ import (
 	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/retired"
+	"github.com/uniomq/unio/topic"
 )
 
 // Tenants is what delayed messages need of the tenants of a server.
@@ -69,10 +71,14 @@ type settings struct {
 	hasTenants  bool
 }
 
+// option is the owner of the log.
+var option = retired.Owner{Kind: retired.Delayed, Name: "delayed_messages"}
+
 // New returns the delayed messages of a server.
 func New(o Options) *Messages {
 	m := &Messages{
-		o: o, delays: broker.DelaysOf(o.Broker), logs: logset.New(o.Host, broker.DelayedLog),
+		o: o, delays: broker.DelaysOf(o.Broker),
+		logs: logset.New(o.Host, broker.DelayedLog, func(string) retired.Owner { return option }),
 	}
 	m.settings.Store(new(settings))
 	if o.Values != nil { // A check of the configuration has no services.
@@ -106,7 +112,7 @@ func (m *Messages) Start() error {
 	return nil
 }
 
-// applySettings opens the log, or removes it. The caller holds changing.
+// applySettings opens the log, or retires it. The caller holds changing.
 func (m *Messages) applySettings() {
 	if !m.settings.Load().On {
 		m.refresh.Stop()
@@ -142,6 +148,17 @@ func (m *Messages) AddFirstHooks(cfg *config.Config, o *broker.Options) {
 		}
 	}
 }
+
+// EffectsOf returns the log if a reload with a configuration would retire it.
+func (m *Messages) EffectsOf(_ context.Context, next *config.Config) ([]retired.Effect, error) {
+	if !m.settings.Load().On || next.Delayed.On {
+		return nil, nil
+	}
+	return []retired.Effect{{Owner: option, Retires: []string{broker.DelayedLog}}}, nil
+}
+
+// Reserves reports whether a topic is one of those that lead into the log.
+func (*Messages) Reserves(name string) bool { return topic.Match(broker.DelayedFilter, name) }
 
 // Serves reports whether a topic prefix has a meaning.
 func (m *Messages) Serves(prefix string) bool {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/pace"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/mqtt"
@@ -13,10 +14,11 @@ import (
 )
 
 const (
-	// maxPerRound is how many messages are published before requests and new messages get a turn.
-	maxPerRound = 1024
-	// parkedPeriod is how often the tenants with parked messages are read again.
-	parkedPeriod = 2 * time.Second
+	// maxPerRound is how many messages join their lines before requests and new messages get a
+	// turn.
+	maxPerRound = 4096
+	// suspendedPause is how often a tenant that is suspended, or cannot be read, is read again.
+	suspendedPause = 2 * time.Second
 	// holdTimeout bounds the wait for the tenants of one round.
 	holdTimeout = time.Second
 )
@@ -28,60 +30,84 @@ func (s *schedule) publishDue(ctx context.Context, w *writes) error {
 	if (clock.Skew(instant) - s.skew).Abs() >= clock.Tolerance {
 		return errClockSet
 	}
-	now := clock.Shown(instant).UnixMilli()
+	var due []string
+	s.withTable(func(t *table) {
+		t.lineUp(clock.Shown(instant).UnixMilli(), maxPerRound)
+		due = t.unpaused(instant)
+	})
 	tenants := s.m.newHeldTenants(ctx)
 	defer tenants.release()
-	s.resumeTenants(tenants)
-	for range maxPerRound {
+	for _, name := range due {
+		if tenants.mustWait(name) {
+			s.pause(name, suspendedPause)
+		} else if err := s.publishBatch(w, name, tenants.hold(name)); err != nil {
+			return err
+		}
+	}
+	began := time.Now()
+	err := w.wait()
+	if time.Since(began) > pace.Patience {
+		s.gaveUpOnNodes = time.Now()
+	}
+	return err
+}
+
+func (s *schedule) pause(tenant string, d time.Duration) {
+	s.withTable(func(t *table) { t.lines[tenant].pausedUntil = time.Now().Add(d) })
+}
+
+// publishBatch publishes the first messages of a tenant's line, while their subscribers have room.
+func (s *schedule) publishBatch(w *writes, tenant string, owner heldTenant) error {
+	for i := range pace.Batch {
 		var e *entry
-		var isParked bool
+		waiting := 0
 		s.withTable(func(t *table) {
-			e = t.first()
-			isParked = e != nil && t.parked[e.tenant] != nil
+			if l := t.lines[tenant]; l != nil {
+				e, waiting = l.dueHeap[0], l.Len()
+			}
 		})
-		if e == nil || e.Due > now || !s.m.o.Broker.HasRoom() {
-			break
+		if e == nil || !s.m.o.Broker.HasRoom() {
+			return nil
 		}
-		if isParked || tenants.mustWait(e.tenant) {
-			s.withTable(func(t *table) { t.park(e) })
-			continue
+		stored, d, err := s.load(e.Ordinal)
+		if err != nil {
+			return err
 		}
-		if err := s.publish(w, e, tenants.hold(e.tenant)); err != nil {
+		isPaced := s.isPaced(e)
+		if isPaced && s.pacer.MustWait(&d.Message) {
+			s.pause(tenant, pace.Poll)
+			return nil
+		}
+		if err := w.makeRoom(); err != nil {
+			return err
+		}
+		s.withTable(func(t *table) { t.remove(e) })
+		unit := broker.Unit{
+			Settle: []store.Delivery{stored},
+			Backlog: isPaced && i+waiting >= pace.Batch &&
+				time.Since(s.gaveUpOnNodes) > pace.UnpacedTime,
+		}
+		if err := s.publish(w, unit, d, e.tenant, owner); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// resumeTenants unparks the messages of the tenants that are active again.
-func (s *schedule) resumeTenants(tenants *heldTenants) {
-	if time.Since(s.parkedChecked) < parkedPeriod {
-		return
-	}
-	s.parkedChecked = time.Now()
-	var names []string
-	s.withTable(func(t *table) { names = t.parkedTenants() })
-	for _, name := range names {
-		if !tenants.mustWait(name) {
-			s.withTable(func(t *table) { t.unpark(name) })
-		}
-	}
+// isPaced reports whether a message may still wait for its subscribers.
+func (s *schedule) isPaced(e *entry) bool {
+	late := clock.Now().Sub(time.UnixMilli(e.Due))
+	return min(late, time.Since(s.began)) < pace.BurstPatience
 }
 
 // publish publishes a message in the Unit that removes it from the log, or counts it as dropped.
-func (s *schedule) publish(w *writes, e *entry, owner heldTenant) error {
+func (s *schedule) publish(
+	w *writes, unit broker.Unit, d *broker.Delayed, tenant string, owner heldTenant,
+) error {
 	m := s.m
-	stored, d, err := s.load(e.Ordinal)
-	if err != nil {
-		return err
-	}
-	if err := w.makeRoom(); err != nil {
-		return err
-	}
-	s.withTable(func(t *table) { t.remove(e) })
-	onlySettle := broker.Unit{Settle: []store.Delivery{stored}}
+	onlySettle := broker.Unit{Settle: unit.Settle}
 	id := d.Message.ClientID
-	if owner.err != nil || id != "" && m.o.Banned(e.tenant, id, d.Message.Username) {
+	if owner.err != nil || id != "" && m.o.Banned(tenant, id, d.Message.Username) {
 		m.drop(d, broker.DropUnauthorized)
 		return w.commit(onlySettle)
 	}
@@ -90,8 +116,8 @@ func (s *schedule) publish(w *writes, e *entry, owner heldTenant) error {
 		m.outcomes[dropped].Add(1)
 		return w.commit(onlySettle)
 	}
-	err = w.try(broker.Unit{Settle: onlySettle.Settle, Publish: []*store.Message{accepted}})
-	switch {
+	unit.Publish = []*store.Message{accepted}
+	switch err := w.try(unit); {
 	case err == nil:
 		m.outcomes[published].Add(1)
 		return nil

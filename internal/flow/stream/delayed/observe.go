@@ -63,13 +63,6 @@ func (m *Messages) Problems(c *admin.Caller) (all []api.Finding) {
 	if c != nil && c.Tenant != "" {
 		return nil // A tenant sees its refusals as drops of its clients.
 	}
-	for _, r := range m.logs.Removals() {
-		all = append(all, api.Finding{
-			Kind: "settings", Severity: api.SeverityWarning, Since: r.At, Last: r.At,
-			Count: int(r.Messages), Unit: api.UnitMessages,
-			Text: "The delayed messages were deleted, because delayed_messages is off",
-		})
-	}
 	if !settings.On {
 		return all
 	}

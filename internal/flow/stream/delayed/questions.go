@@ -159,8 +159,12 @@ func (m *Messages) removeTenant(ctx context.Context, name string) error {
 func (m *Messages) overdue(now time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.schedule == nil || m.schedule.table.first() == nil {
+	if m.schedule == nil {
 		return 0
 	}
-	return now.Sub(time.UnixMilli(m.schedule.table.first().Due))
+	due, ok := m.schedule.table.firstDue(time.Now())
+	if !ok {
+		return 0
+	}
+	return now.Sub(time.UnixMilli(due))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/pace"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
@@ -44,8 +45,10 @@ type schedule struct {
 	ended   bool
 	// indexed is the ordinal up to which the messages of the log are in the table.
 	indexed uint64
-	// parkedChecked is when the tenants with parked messages were last read.
-	parkedChecked time.Time
+	pacer   *broker.Pacer
+	// began is when the schedule began. gaveUpOnNodes is when other nodes have last taken too long
+	// to make room.
+	began, gaveUpOnNodes time.Time
 }
 
 // run implements logset.Spec.Run.
@@ -61,7 +64,7 @@ func (m *Messages) runSchedule(ctx context.Context, l *broker.Log) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	s := &schedule{
 		m: m, log: l, fail: fail, skew: clock.Skew(time.Now()), inherited: l.Size().Newest,
-		table: newTable(),
+		table: newTable(), pacer: broker.NewPacer(m.o.Broker, pace.Patience), began: time.Now(),
 	}
 	m.setSchedule(s)
 	defer m.setSchedule(nil)
@@ -111,10 +114,10 @@ func (s *schedule) change(ctx context.Context, do func(*writes) error) error {
 func (s *schedule) sleep(ctx context.Context, after uint64) {
 	wait := maxSleep
 	s.m.mu.Lock()
-	first, isEmpty := s.table.first(), s.table.All.Messages == 0
+	untilNext, isEmpty := s.table.untilNext(wait), s.table.All.Messages == 0
 	s.m.mu.Unlock()
-	if first != nil && s.m.o.Broker.HasRoom() {
-		wait = min(wait, time.UnixMilli(first.Due).Sub(clock.Now()))
+	if s.m.o.Broker.HasRoom() {
+		wait = untilNext
 	}
 	if !isEmpty {
 		var cancel context.CancelFunc

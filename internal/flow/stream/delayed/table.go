@@ -6,6 +6,9 @@ import (
 	"crypto/sha256"
 	"maps"
 	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
 )
 
 // A keyHash stands for a delay-key together with its topic. The zero value means no key.
@@ -35,7 +38,8 @@ type entry struct {
 	size   int64
 	key    keyHash
 	tenant string
-	// index is the entry's place in the heap, or -1 while it is parked.
+	// heap has the entry at this index.
+	heap  *dueHeap
 	index int
 }
 
@@ -68,20 +72,27 @@ func (u *usages) add(tenant string, messages int, bytes int64) {
 	}
 }
 
-// A table has an entry for each message that waits. An entry is in the heap, unless it is parked:
-// then it is due, but its tenant is suspended or cannot be read.
+// A table has an entry for each message that waits. An entry is in the heap until it is due, and
+// then in the line of its tenant. So the messages of one tenant can wait without holding up others.
 type table struct {
 	usages
 	byOrdinal map[uint64]*entry
 	byKey     map[keyHash]*entry
 	heap      dueHeap
-	parked    map[string]map[*entry]bool // by tenant
+	lines     map[string]*line // The keys are tenants, and no line is empty.
+}
+
+// A line has the entries of one tenant that are due.
+type line struct {
+	dueHeap
+	// pausedUntil is set while the tenant is suspended, or its subscribers have no room.
+	pausedUntil time.Time
 }
 
 func newTable() *table {
 	return &table{
 		byOrdinal: make(map[uint64]*entry), byKey: make(map[keyHash]*entry),
-		parked: make(map[string]map[*entry]bool),
+		lines: make(map[string]*line),
 	}
 }
 
@@ -100,55 +111,60 @@ func (t *table) remove(e *entry) {
 	delete(t.byOrdinal, e.Ordinal)
 	delete(t.byKey, e.key)
 	t.add(e.tenant, -1, -e.size)
-	if e.index >= 0 {
-		heap.Remove(&t.heap, e.index)
-		return
-	}
-	delete(t.parked[e.tenant], e)
-	if len(t.parked[e.tenant]) == 0 {
-		delete(t.parked, e.tenant)
+	heap.Remove(e.heap, e.index)
+	if l := t.lines[e.tenant]; l != nil && l.Len() == 0 {
+		delete(t.lines, e.tenant)
 	}
 }
 
-// first returns the entry of the heap that is due first, or nil.
-func (t *table) first() *entry {
-	if len(t.heap) == 0 {
-		return nil
+// lineUp moves the entries that are due at a date into their lines, at most limit of them.
+func (t *table) lineUp(now int64, limit int) {
+	for ; limit > 0 && len(t.heap) > 0 && t.heap[0].Due <= now; limit-- {
+		e := heap.Pop(&t.heap).(*entry)
+		if t.lines[e.tenant] == nil {
+			t.lines[e.tenant] = new(line)
+		}
+		heap.Push(&t.lines[e.tenant].dueHeap, e)
 	}
-	return t.heap[0]
 }
 
-// park takes an entry out of the heap.
-func (t *table) park(e *entry) {
-	heap.Remove(&t.heap, e.index)
-	if t.parked[e.tenant] == nil {
-		t.parked[e.tenant] = make(map[*entry]bool)
-	}
-	t.parked[e.tenant][e] = true
+// unpaused returns the tenants whose lines may go on, sorted.
+func (t *table) unpaused(now time.Time) []string {
+	isPaused := func(tenant string) bool { return t.lines[tenant].pausedUntil.After(now) }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.lines)), isPaused)
 }
 
-// unpark puts the parked entries of a tenant back into the heap.
-func (t *table) unpark(tenant string) {
-	for e := range t.parked[tenant] {
-		heap.Push(&t.heap, e)
+// untilNext returns how long it is until there is something to publish, at most limit.
+func (t *table) untilNext(limit time.Duration) time.Duration {
+	if len(t.heap) > 0 {
+		limit = min(limit, time.UnixMilli(t.heap[0].Due).Sub(clock.Now()))
 	}
-	delete(t.parked, tenant)
+	for _, l := range t.lines {
+		limit = min(limit, max(time.Until(l.pausedUntil), 0))
+	}
+	return limit
 }
 
-func (t *table) parkedTenants() []string { return slices.Collect(maps.Keys(t.parked)) }
+// firstDue returns the earliest due time of the lines that are not paused, and of the heap.
+func (t *table) firstDue(now time.Time) (due int64, ok bool) {
+	var all []int64
+	if len(t.heap) > 0 {
+		all = append(all, t.heap[0].Due)
+	}
+	for _, tenant := range t.unpaused(now) {
+		all = append(all, t.lines[tenant].dueHeap[0].Due)
+	}
+	if len(all) == 0 {
+		return 0, false
+	}
+	return slices.Min(all), true
+}
 
 // positions returns those of a tenant's entries, or of all if tenant is empty, in no order.
 func (t *table) positions(tenant string) (all []position) {
-	for _, e := range t.heap {
+	for _, e := range t.byOrdinal {
 		if tenant == "" || e.tenant == tenant {
 			all = append(all, e.position)
-		}
-	}
-	for name, parked := range t.parked {
-		if tenant == "" || name == tenant {
-			for e := range parked {
-				all = append(all, e.position)
-			}
 		}
 	}
 	return all
@@ -168,14 +184,13 @@ func (h *dueHeap) Swap(i, j int) {
 
 func (h *dueHeap) Push(x any) {
 	e := x.(*entry)
-	e.index = len(*h)
+	e.heap, e.index = h, len(*h)
 	*h = append(*h, e)
 }
 
 func (h *dueHeap) Pop() any {
 	last := len(*h) - 1
 	e := (*h)[last]
-	e.index = -1
 	*h = slices.Delete(*h, last, last+1)
 	return e
 }

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -10,8 +11,24 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// cursorVersion is that of the stream.Cursor in JSON that a session stores.
+// cursorVersion is that of storedCursor in JSON.
 const cursorVersion format.Version = 1
+
+// storedCursor is what a session stores of a subscription.
+type storedCursor struct {
+	stream.Cursor
+	// Offset is the stream-offset with which the subscription has begun. "" stands for latest.
+	Offset string `json:"offset,omitempty"`
+}
+
+// continues is broker.Feed.Continues. Most clients repeat their SUBSCRIBE after each connect, so
+// only another offset begins anew.
+func (r *request) continues(stored []byte) bool {
+	var cursor storedCursor
+	const latest = "latest"
+	return cursorVersion.Unmarshal(stored, &cursor) == nil &&
+		cmp.Or(cursor.Offset, latest) == r.offset
+}
 
 var (
 	errDeleted = refusal("the stream was deleted, and the subscription has ended")
@@ -35,7 +52,7 @@ func withCode(err error) error {
 
 // resume returns a reader that continues at a stored cursor.
 func (r *request) resume(stored []byte) (*stream.Reader, error) {
-	var cursor stream.Cursor
+	var cursor storedCursor
 	err := cursorVersion.Unmarshal(stored, &cursor)
 	if errors.Is(err, format.ErrNewer) {
 		return nil, err
@@ -56,7 +73,8 @@ func (r *request) resume(stored []byte) (*stream.Reader, error) {
 	if r.stream.Definition.Keep == 0 { // The stream has been a history, and keeps all messages now.
 		r.selection.PerTopic = 0
 	}
-	return r.streams.Resume(r.stream, r.selection, cursor)
+	r.offset = cursor.Offset
+	return r.streams.Resume(r.stream, r.selection, cursor.Cursor)
 }
 
 // streamWithKey returns the stream of the client's tenant that has a key.

@@ -26,6 +26,8 @@ const (
 	streamPrefix  = "$stream/"
 	offsetPrefix  = "$s/"
 	historyPrefix = "$history/"
+	// keepsPrefix, before the level that follows a prefix, keeps both in the topic of each message.
+	keepsPrefix = "="
 	// maxPerTopic is the highest N of $history/N/, and the highest keep of a stream.
 	maxPerTopic = 10_000
 )
@@ -78,6 +80,8 @@ type request struct {
 	stream    *catalog.Stream
 	isMissing bool // A resumed subscription names a stream that this node does not have.
 	start     stream.Start
+	// offset is the value of the user property, and restarts says that there is one.
+	offset    string
 	restarts  bool
 	selection stream.Selection
 	// filters are those that the subscription stands for, with the mount point. isWhole is true if
@@ -106,6 +110,13 @@ func (s source) Find(from broker.FeedRequest) (*broker.Feed, error) {
 		return nil, refusal("expected $stream/NAME, $stream/NAME/FILTER, $s/OFFSET/FILTER or " +
 			"$history/N/FILTER")
 	}
+	topicPrefix := ""
+	if name, ok := strings.CutPrefix(first, keepsPrefix); ok {
+		if !hasFilter {
+			return nil, refusal("expected $stream/=NAME/FILTER, such as $stream/=%.64s/#", name)
+		}
+		topicPrefix, first = prefix+first+"/", name
+	}
 	if hasFilter {
 		r.selection.Filter = r.mount + filter
 		r.filters = []string{r.selection.Filter}
@@ -123,7 +134,8 @@ func (s source) Find(from broker.FeedRequest) (*broker.Feed, error) {
 		return nil, err
 	}
 	return &broker.Feed{
-		Filter: from.Filter, Filters: r.filters, Restart: r.restarts, Open: r.open,
+		Filter: from.Filter, Filters: r.filters, TopicPrefix: topicPrefix, Open: r.open,
+		Restart: r.restarts, Continues: r.continues,
 	}, nil
 }
 
@@ -148,8 +160,8 @@ func (r *request) byName(name string, properties []mqtt.UserProperty) error {
 	}
 	for _, p := range properties {
 		if slices.Contains(offsetProperties, string(p.Name)) {
-			r.restarts = true
-			return r.parseStart(string(p.Value))
+			r.offset, r.restarts = string(p.Value), true
+			return r.parseStart(r.offset)
 		}
 	}
 	return nil
@@ -198,12 +210,19 @@ func (r *request) parseStart(offset string) (err error) {
 	return nil
 }
 
+// covering returns the best stream for the filter, or nil.
+func (r *request) covering(needsKeep bool) *catalog.Stream {
+	tenant := r.client.TenantName()
+	filter := strings.TrimPrefix(r.selection.Filter, broker.TenantPrefix(tenant))
+	return r.streams.Covering(tenant, needsKeep, filter)
+}
+
 // byOffset completes a request for $s/OFFSET/FILTER.
 func (r *request) byOffset(offset string) error {
 	if r.resumed {
 		return nil
 	}
-	r.stream = r.streams.Covering(r.client.TenantName(), r.selection.Filter, false)
+	r.stream = r.covering(false)
 	if r.stream == nil {
 		return refusal("no stream has all topics of this filter")
 	}
@@ -221,7 +240,7 @@ func (r *request) byCount(count string) error {
 	if r.resumed {
 		return nil
 	}
-	r.stream = r.streams.Covering(r.client.TenantName(), r.selection.Filter, true)
+	r.stream = r.covering(true)
 	if r.stream == nil {
 		return refusal("no stream with keep has all topics of this filter")
 	}

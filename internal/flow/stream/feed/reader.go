@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/stream"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -40,9 +41,11 @@ func (r *reader) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
 	case err != nil:
 		return broker.FeedPage{}, withCode(err)
 	}
-	now := time.Now()
+	now := clock.Now().UnixMilli()
 	entries := slices.DeleteFunc(page.Entries, func(e stream.Entry) bool {
-		return e.Message.Expired(now) || !r.selects(e.Message.Topic)
+		m := e.Message
+		hasExpired := m.Expires != 0 && now-e.Time >= m.Expires-m.Accepted
+		return hasExpired || !r.selects(m.Topic)
 	})
 	return broker.FeedPage{Messages: r.messagesOf(entries), Missed: page.Missed}, nil
 }
@@ -77,7 +80,8 @@ func (r *reader) messagesOf(entries []stream.Entry) []*store.Message {
 
 // Cursor implements broker.FeedReader.
 func (r *reader) Cursor() []byte {
-	text, _ := cursorVersion.Marshal(r.from.Cursor()) // It has only numbers and a string.
+	// It has only numbers and strings.
+	text, _ := cursorVersion.Marshal(storedCursor{r.from.Cursor(), r.offset})
 	return text
 }
 

@@ -2,17 +2,24 @@ package logset
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/lib/clock"
 )
 
 // The files of a cluster's nodes may differ, so the nodes ask each other about their logs.
 
-// check is the periodic work of a Set in a cluster.
+// check is the periodic work of a Set in a cluster, or after a sweep that could not finish.
 func (s *Set) check() {
+	if !s.Clustered() {
+		s.sweepAgain(nil)
+		return
+	}
 	s.sweepAgain(s.unwantedOrphans())
 	s.checkOwners()
 }
@@ -47,6 +54,72 @@ func (s *Set) unwantedOrphans() []string {
 			func(id string) bool { return slices.Contains(node.Value, id) })
 	}
 	return orphans
+}
+
+// stateQuestion asks a node about a log that should have some filters.
+type stateQuestion struct {
+	ID      string   `json:"id"`
+	Filters []string `json:"filters"`
+}
+
+type logState struct {
+	Defined    bool `json:"defined"`
+	Subscribed bool `json:"subscribed"`
+}
+
+func (s *Set) stateHere(_ context.Context, q stateQuestion) (logState, error) {
+	m := (*s.members.Load())[q.ID]
+	if m == nil || !slices.Equal(m.Options.Filters, q.Filters) {
+		return logState{}, nil
+	}
+	return logState{Defined: true, Subscribed: m.subscribed.Load()}, nil
+}
+
+var errNotOpen = errors.New("no node has opened it")
+
+// Await waits until some logs get each message that any node acknowledges, and until all nodes that
+// respond have their definitions. It gives up after fanout.Patience.
+func (s *Set) Await(ctx context.Context, ids ...string) error {
+	if s.UpgradedFully() != nil {
+		return nil //nolint:nilerr // Some nodes do not know the question.
+	}
+	ctx, cancel := context.WithTimeout(sharded.AsNode(ctx), fanout.Patience)
+	defer cancel()
+	for _, id := range ids {
+		for !s.isReady(ctx, id) {
+			if clock.Sleep(ctx, awaitPoll) {
+				continue
+			}
+			if err := s.Err(id); err != nil {
+				return err
+			}
+			return errNotOpen
+		}
+	}
+	return nil
+}
+
+const awaitPoll = 20 * time.Millisecond
+
+func (s *Set) isReady(ctx context.Context, id string) bool {
+	m := (*s.members.Load())[id]
+	if m == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, askPatience)
+	defer cancel()
+	found, err := s.states.Ask(ctx, stateQuestion{id, m.Options.Filters}, "")
+	if err != nil {
+		return false
+	}
+	isSubscribed := false
+	for _, node := range found.All {
+		if !node.Value.Defined {
+			return false
+		}
+		isSubscribed = isSubscribed || node.Value.Subscribed
+	}
+	return isSubscribed
 }
 
 // askPatience is how long one check waits for other nodes.

@@ -1,9 +1,9 @@
 // Package logset keeps a set of logs open, each on the node that owns it. Streams, queues and
-// delayed messages each have a Set. It opens a log again after a failover or an error, and removes
+// delayed messages each have a Set. It opens a log again after a failover or an error, and retires
 // the logs that have left the set.
 //
 // Each node of a cluster should have the same Specs. But one may have another flow_file, so a Set
-// removes a log only if it knows that no node needs it.
+// retires a log only if it knows that no node needs it.
 package logset
 
 import (
@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,10 +22,15 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/retired"
 )
 
 // level is the cluster level from which all nodes know logs.
 const level = 5
+
+// retiredLevel is the one from which they answer the questions about open logs, and know
+// refuse_qos0 and start_stream.
+const retiredLevel = 6
 
 const (
 	openRetry = time.Second
@@ -52,6 +58,7 @@ type Host struct {
 	Cluster Cluster
 	// Machines is nil for a caller that only prepares parts.
 	Machines *fanout.Machines
+	Retired  *retired.Keeper
 }
 
 // Clustered reports whether the broker is in a cluster. The broker must have started.
@@ -61,7 +68,13 @@ func (h Host) Clustered() bool {
 }
 
 // Upgraded returns files.ErrOlder while a node of the cluster does not know logs.
-func (h Host) Upgraded() error {
+func (h Host) Upgraded() error { return h.reaches(level) }
+
+// UpgradedFully returns files.ErrOlder while a node of the cluster has release 0.4.0 or an earlier
+// one.
+func (h Host) UpgradedFully() error { return h.reaches(retiredLevel) }
+
+func (h Host) reaches(level int) error {
 	if h.Clustered() && h.Cluster.Level() < level {
 		return files.ErrOlder
 	}
@@ -85,10 +98,13 @@ type Spec struct {
 // A Set has all logs whose ids begin with one prefix. Call Update only after the broker's start.
 type Set struct {
 	Host
-	prefix   string
-	sweeper  part.Periodic
-	wantedBy *fanout.Question[[]string, []string]
-	updated  atomic.Bool
+	prefix    string
+	ownerOf   func(id string) retired.Owner
+	states    *fanout.Question[stateQuestion, logState]
+	estimates *fanout.Question[estimateQuestion, int64]
+	sweeper   part.Periodic
+	wantedBy  *fanout.Question[[]string, []string]
+	updated   atomic.Bool
 
 	// changing is held during Update, Close and each sweep, and guards the next three fields.
 	changing sync.Mutex
@@ -96,9 +112,8 @@ type Set struct {
 	closed   bool
 	obsolete func(id string) bool
 
-	members  atomic.Pointer[map[string]*member] // The map is replaced, and never changed.
-	orphans  atomic.Pointer[[]string]
-	removals atomic.Pointer[[]Removal]
+	members atomic.Pointer[map[string]*member] // The map is replaced, and never changed.
+	orphans atomic.Pointer[[]string]
 }
 
 // member is a Spec that is in force.
@@ -109,27 +124,33 @@ type member struct {
 	open    atomic.Pointer[broker.Log]
 	err     atomic.Pointer[error]
 	opening atomic.Bool
+	// subscribed is true once all nodes know the filters of the log, and this node has seen that.
+	subscribed atomic.Bool
 	// unopened counts the checks in a row at which the owner had not opened the log.
 	unopened atomic.Int64
 }
 
-// New returns an empty Set. prefix begins with broker.LogIDs.
-func New(h Host, prefix string) *Set {
-	s := &Set{Host: h, prefix: prefix}
+// New returns an empty Set. prefix begins with broker.LogIDs. ownerOf returns the definition that
+// a log has belonged to.
+func New(h Host, prefix string, ownerOf func(id string) retired.Owner) *Set {
+	s := &Set{Host: h, prefix: prefix, ownerOf: ownerOf}
+	h.Retired.AfterDelete(ownerOf(prefix).Kind, func(id string) {
+		_ = s.forget(id) // The next sweep tries again.
+	})
 	if h.Machines != nil {
 		kind := strings.Trim(strings.TrimPrefix(prefix, broker.LogIDs), "/")
 		s.wantedBy = fanout.Add(h.Machines, kind+"-logs-wanted", s.wanted)
+		s.states = fanout.Add(h.Machines, kind+"-log-state", s.stateHere)
+		s.estimates = fanout.Add(h.Machines, kind+"-log-estimate", s.estimateHere)
 	}
 	s.members.Store(new(map[string]*member))
 	s.orphans.Store(new([]string))
-	s.removals.Store(new([]Removal))
 	return s
 }
 
-// Update puts some Specs in force, and removes other logs with their messages. A single broker
-// removes those that no cluster has created. A cluster removes a log within checkPeriod after no
-// node has its Spec. Both remove a log at once if obsolete, which may be nil, reports true for its
-// id.
+// Update puts some Specs in force, and retires the other logs. A single broker retires those that
+// no cluster has created. A cluster retires a log within checkPeriod after no node has its Spec.
+// Both remove a log at once if obsolete, which may be nil, reports true for its id.
 //
 // Without a cluster, the logs get their messages from the time that Update returns.
 func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
@@ -144,7 +165,10 @@ func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
 		id := spec.Options.ID
 		m := before[id]
 		if m == nil || m.Version != spec.Version {
+			isSubscribed := m != nil && m.subscribed.Load() &&
+				slices.Equal(m.Options.Filters, spec.Options.Filters)
 			m = &member{Spec: spec, tried: make(chan struct{})}
+			m.subscribed.Store(isSubscribed)
 			added = append(added, m)
 		}
 		next[id] = m
@@ -160,10 +184,11 @@ func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
 	s.members.Store(&next)
 	s.obsolete = obsolete
 	s.updated.Store(true)
-	s.sweep(nil)
+	isFinished := s.sweep(nil)
 	if !s.Clustered() {
 		awaitFirstAttempts(added)
-	} else if !s.sweeping {
+	}
+	if !s.sweeping && (s.Clustered() || !isFinished) {
 		s.sweeping = true
 		s.sweeper.Start(checkPeriod, s.check)
 	}
@@ -273,6 +298,7 @@ func (s *Set) openAndRun(ctx context.Context, m *member, tried func()) error {
 	defer l.Close(false)
 	m.err.Store(nil)
 	m.open.Store(l)
+	m.subscribed.Store(true)
 	defer m.open.Store(nil)
 	tried()
 	return m.Run(ctx, l)
@@ -282,6 +308,9 @@ func (s *Set) openAndRun(ctx context.Context, m *member, tried func()) error {
 func (s *Set) openLog(ctx context.Context, m *member) (*broker.Log, error) {
 	m.opening.Store(true)
 	defer m.opening.Store(false)
+	if err := s.Retired.Revive(m.Options.ID, m.Options.Filters); err != nil {
+		return nil, err
+	}
 	if err := s.remember(m.Options.ID); err != nil {
 		return nil, err
 	}

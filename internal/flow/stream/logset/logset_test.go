@@ -5,28 +5,39 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/memory"
 )
 
 const prefix = broker.LogIDs + "test/"
 
 func newSet(t *testing.T) *Set {
 	t.Helper()
-	b := brokertest.Start(t, broker.Options{}, memnet.Listen())
-	s := New(Host{Log: slog.New(slog.DiscardHandler), Broker: b}, prefix)
+	return newSetOn(t, nil)
+}
+
+func newSetOn(t *testing.T, on store.Store) *Set {
+	t.Helper()
+	b := brokertest.Start(t, broker.Options{Store: on}, memnet.Listen())
+	s := New(Host{Log: slog.New(slog.DiscardHandler), Broker: b}, prefix,
+		func(id string) retired.Owner { return retired.Owner{Kind: retired.Stream, Name: id} })
 	t.Cleanup(s.Close)
 	return s
 }
 
-// The store of a cluster lacks the definitions of the API, so its backup must keep their logs.
+// The store of a cluster lacks the definitions of the API, so a copy of it must keep their logs.
 func TestASingleBrokerKeepsTheLogOfACluster(t *testing.T) {
 	t.Parallel()
 	s := newSet(t)
@@ -80,4 +91,42 @@ func TestALogIsOpenedAgainAfterAnError(t *testing.T) {
 	if n := testenv.Receive(t, sizes); n != 1 || s.Err(id) != nil {
 		t.Errorf("the log has %d messages, and the error %v", n, s.Err(id))
 	}
+}
+
+// stalledStore cannot write while a test says so.
+type stalledStore struct {
+	*memory.Store
+	isStalled atomic.Bool
+}
+
+func (*stalledStore) StopWaiting() {}
+
+func (s *stalledStore) Stalled() error {
+	if s.isStalled.Load() {
+		return errors.New("the disk is full")
+	}
+	return nil
+}
+
+func TestALogThatIsDeletedOnAFullDiskIsGone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disk := &stalledStore{Store: memory.New()}
+		s := newSetOn(t, disk)
+		const id = prefix + "a"
+		s.Update([]Spec{{
+			Options: broker.LogOptions{ID: id, Filters: []string{"#"}},
+			Run:     func(ctx context.Context, l *broker.Log) error { return l.Await(ctx, 0) },
+		}}, nil)
+		disk.isStalled.Store(true)
+		s.Update(nil, func(string) bool { return true })
+		if _, exists := s.Broker.Session(id, ""); exists {
+			t.Error("the log still takes messages")
+		}
+		disk.isStalled.Store(false)
+		<-time.After(2 * checkPeriod)
+		if ids, err := s.Stored(); len(ids) > 0 || err != nil {
+			t.Errorf("its record stays: %v, %v", ids, err)
+		}
+	})
 }

@@ -1,25 +1,23 @@
 package logset
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/store"
 )
 
 // record is what format.LogTable has for each log, under its id. So the logs can be found without a
 // walk through all sessions.
 type record struct {
-	// Cluster is true if a cluster has created the log. Its store does not have the definitions of
-	// the API, so a single broker that starts from its backup must not remove the log.
+	// Cluster is true if a cluster has created the log. A single broker that starts from its store
+	// may lack the definitions of the API, and so must not remove the log.
 	Cluster bool `json:"cluster"`
 }
 
@@ -54,11 +52,14 @@ func (s *Set) records() (map[string]record, error) {
 	return all, errors.Join(err, damaged)
 }
 
-// Stored returns the ids of the Set's logs that the store of this node has, with or without a Spec.
+// Stored returns the ids of the Set's logs that the store of this node has, with or without a Spec,
+// except those that are retired.
 func (s *Set) Stored() (ids []string, _ error) {
 	all, err := s.records()
 	for id := range all {
-		ids = append(ids, id)
+		if !s.Retired.Has(id) {
+			ids = append(ids, id)
+		}
 	}
 	return ids, err
 }
@@ -71,26 +72,27 @@ func (s *Set) sweepAgain(unwanted []string) {
 	}
 }
 
-// sweep removes the logs of this node that are not needed. No other node needs those of unwanted.
-// The caller holds changing.
-func (s *Set) sweep(unwanted []string) {
+// sweep retires or removes the logs of this node that are not needed, and reports whether it has
+// finished. No other node needs those of unwanted. The caller holds changing.
+func (s *Set) sweep(unwanted []string) (isFinished bool) {
 	all, err := s.records()
 	if err != nil {
 		s.Log.Error("The list of logs cannot be read: " + err.Error() + ".")
-		return
+		return false
 	}
 	members := *s.members.Load()
 	owned, _ := s.Broker.Shards()
 	var orphans []string
-	for id, r := range all {
-		isLocal := !s.Clustered() && !r.Cluster
+	isFinished = true
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		isLocal := !s.Clustered() && !all[id].Cluster
 		isObsolete := s.obsolete != nil && s.obsolete(id)
 		switch {
 		case members[id] != nil || s.Clustered() && !owned.Has(store.ShardOf(id)):
-		case isLocal || slices.Contains(unwanted, id) || isObsolete:
-			if err := s.remove(id, isObsolete); err != nil {
-				s.Log.Warn("The log " + id + " cannot be removed yet: " + err.Error() + ".")
-			}
+		case isObsolete:
+			isFinished = s.remove(id) && isFinished
+		case isLocal || slices.Contains(unwanted, id) || s.Retired.Has(id):
+			isFinished = (s.Retired.Retire(id, s.ownerOf(id), false) || s.remove(id)) && isFinished
 		default:
 			if _, exists := s.Broker.Session(id, ""); exists {
 				orphans = append(orphans, id)
@@ -98,37 +100,23 @@ func (s *Set) sweep(unwanted []string) {
 		}
 	}
 	s.orphans.Store(&orphans)
+	return isFinished
 }
 
-// A Removal says that a log has lost its messages, because no file defines it any more.
-type Removal struct {
-	ID       string
-	Messages int64
-	At       time.Time
-}
-
-// Removals returns those of the last hour.
-func (s *Set) Removals() []Removal {
-	return slices.DeleteFunc(slices.Clone(*s.removals.Load()),
-		func(r Removal) bool { return clock.Now().Sub(r.At) > time.Hour })
-}
-
-// remove removes a closed log and its record.
-func (s *Set) remove(id string, isObsolete bool) error {
-	if _, exists := s.Broker.Session(id, ""); exists {
-		l, err := broker.OpenLog(context.Background(), s.Broker, broker.LogOptions{ID: id})
-		if err != nil {
-			return err
-		}
-		n := l.Size().Messages
-		if n > 0 {
+// remove removes a closed log, which takes no more messages from then on. It reports whether it has
+// also removed its record, for which the store must be able to write.
+func (s *Set) remove(id string) bool {
+	if session, exists := s.Broker.Session(id, ""); exists {
+		if n := retired.Count(session); n > 0 {
 			s.Log.Warn(fmt.Sprintf("The log %s is removed, along with its %d messages.", id, n))
 		}
-		if n > 0 && !isObsolete {
-			s.removals.Store(new(append(s.Removals(), Removal{id, n, clock.Now().UTC()})))
-		}
-		l.Close(true)
+		s.Broker.RemoveSession(id)
 	}
+	return s.Broker.Stalled() == nil && s.forget(id) == nil
+}
+
+// forget removes the record of a log.
+func (s *Set) forget(id string) error {
 	return state.Commit(s.Broker.Store(), func(tx *store.Tx) error {
 		tx.Delete(format.LogTable, id)
 		return nil

@@ -85,6 +85,8 @@ type routes struct {
 	statuses    *fanout.Question[string, []QueueStatus]
 	listLetters *fanout.Question[lettersRequest, []QueueLetter]
 	takeLetters *fanout.Question[lettersRequest, int]
+	peeking     *fanout.Question[peekRequest, []PeekedMessage]
+	purging     *fanout.Question[string, purged]
 }
 
 // Routes adds the operations on queues, and the questions between nodes.
@@ -94,6 +96,8 @@ func (s *Queues) Routes(a *admin.API, m *fanout.Machines) {
 	r.statuses = fanout.Add(m, "queue-statuses", r.statusesHere)
 	r.listLetters = fanout.Add(m, "queue-letters", r.listLettersHere)
 	r.takeLetters = fanout.Add(m, "queue-take-letters", r.takeLettersHere)
+	r.peeking = fanout.Add(m, "queue-peek", r.peekHere)
+	r.purging = fanout.Add(m, "queue-purge", r.purgeHere)
 	const one, letters = "/queues/{name}", "/queues/{name}/dead-letters"
 	op := func(method, path, name, summary string) huma.Operation {
 		return admin.Describe(method, path, name, "Queues", summary)
@@ -106,6 +110,12 @@ func (s *Queues) Routes(a *admin.API, m *fanout.Machines) {
 		"Create a queue, or change one, which keeps its messages"), r.set)
 	addOwned(a, accounts.WriteFlows, op(http.MethodDelete, one, "delete-work-queue",
 		"Delete a queue with its messages and dead letters"), r.remove)
+	addOwned(a, accounts.WriteFlows, op(http.MethodPost, one+"/preview", "preview-work-queue",
+		"Count the messages that another definition would remove from a queue"), r.preview)
+	addOwned(a, accounts.ReadPayloads, op(http.MethodGet, one+"/messages", "peek-work-queue",
+		"Look at a queue's messages, oldest first, without taking them"), r.peek)
+	addOwned(a, accounts.WriteFlows, op(http.MethodDelete, one+"/messages", "purge-work-queue",
+		"Delete the messages of a queue that no member has"), r.purge)
 	addOwned(a, accounts.ReadPayloads, op(http.MethodGet, letters, "list-work-queue-dead-letters",
 		"List a queue's dead letters, oldest first"), r.letters)
 	addOwned(a, accounts.ActOnClients, op(http.MethodPost, letters+"/retry",
@@ -213,7 +223,36 @@ func (r *routes) get(ctx context.Context, in *Named) (*oneQueue, error) {
 
 func (r *routes) set(ctx context.Context, in *newQueue) (*struct{}, error) {
 	admin.Note(ctx, slog.String("name", in.Name), slog.String("filter", in.Body.Filter))
-	return nil, catalog.Problem(r.catalog.SetQueue(ctx, in.Tenant, in.Name, in.Body))
+	if err := r.catalog.SetQueue(ctx, in.Tenant, in.Name, in.Body); err != nil {
+		return nil, catalog.Problem(err)
+	}
+	if q := r.catalog.Queue(in.Tenant, in.Name); q != nil {
+		if err := r.logs.Await(ctx, q.Log); err != nil {
+			return nil, admin.NewProblem(http.StatusServiceUnavailable, "unavailable",
+				"the queue is saved, but does not take messages yet: "+err.Error())
+		}
+	}
+	return nil, nil
+}
+
+type queuePreview struct {
+	Body struct {
+		Removes int64 `json:"removes" doc:"for a large queue it is an estimate"`
+	}
+}
+
+func (r *routes) preview(ctx context.Context, in *newQueue) (*queuePreview, error) {
+	q, err := r.find(&in.Named)
+	if err != nil {
+		return nil, err
+	}
+	if wrong := in.Body.Complete(); len(wrong) > 0 {
+		return nil, catalog.Problem(wrong[0])
+	}
+	maxAge, _ := in.Body.MaxAge.Duration() // Complete has checked it.
+	out := new(queuePreview)
+	out.Body.Removes, err = r.wouldRemove(ctx, q, maxAge)
+	return out, err
 }
 
 func (r *routes) remove(ctx context.Context, in *Named) (*struct{}, error) {

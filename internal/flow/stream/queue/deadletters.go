@@ -65,7 +65,7 @@ func (d *deadLetters) trim(ctx context.Context) error {
 		n := 0
 		for ; n < len(found) && d.hasTooMany(size); n++ {
 			size.Messages--
-			size.Bytes -= found[n].Message.Size()
+			size.Bytes -= d.log.SizeOf(found[n].Message)
 		}
 		if err := part.CommitAndWait(d.log, broker.Unit{Settle: found[:n]}); err != nil {
 			return err

@@ -23,6 +23,14 @@ const (
 	maxLoans = 1000
 	// declineTime is how long a member is not offered a message that it could not receive.
 	declineTime = 30 * time.Second
+
+	// A message is a suspect once suspectAfter members have left with it. It then waits before each
+	// further attempt, and is lent alone. Only a message that was alone becomes a dead letter.
+	suspectAfter                 = 2
+	firstBackoff, longestBackoff = 250 * time.Millisecond, 30 * time.Second
+	// While maxSuspects wait, no new message is lent. So a member that always crashes turns few
+	// messages into dead letters.
+	maxSuspects = 100
 )
 
 // dispatcher lends the messages of a queue to its members, and settles them. It runs on the node
@@ -36,6 +44,7 @@ type dispatcher struct {
 
 	pulls    chan *waitingPull
 	reports  chan report
+	purges   chan chan purged
 	ended    chan struct{}
 	snapshot atomic.Pointer[snapshot]
 
@@ -48,6 +57,7 @@ type dispatcher struct {
 	entries map[uint64]*entry
 	// returned are the sorted ordinals of the entries that wait for another member.
 	returned []uint64
+	suspects int // This many of them are suspects.
 	// finished are the ordinals to settle, and dying those to move to the dead letters.
 	finished, dying []uint64
 	// buryError says why messages cannot become dead letters now. They stay in dying.
@@ -60,9 +70,13 @@ type dispatcher struct {
 type entry struct {
 	holder   *borrower // It is nil unless a member has the message.
 	attempts int
-	ending   bool   // The entry is in finished or in dying.
-	cause    string // This is why it is in dying.
+	// retryAt is when a suspect may be lent again. It is zero for other messages.
+	retryAt time.Time
+	ending  bool   // The entry is in finished or in dying.
+	cause   string // This is why it is in dying.
 }
+
+func (e *entry) isSuspect() bool { return !e.retryAt.IsZero() }
 
 // borrower is a member as its dispatcher knows it.
 type borrower struct {
@@ -84,6 +98,7 @@ func newDispatcher(s *Queues, q *catalog.Queue, l *broker.Log, n *counts) *dispa
 	d := &dispatcher{
 		queues: s, queue: q, log: l, counts: n, epoch: rand.Uint64(),
 		pulls: make(chan *waitingPull), reports: make(chan report), ended: make(chan struct{}),
+		purges:  make(chan chan purged),
 		members: make(map[memberID]*borrower), reporters: make(map[uint64]time.Time),
 		entries: make(map[uint64]*entry),
 	}
@@ -146,6 +161,10 @@ func (d *dispatcher) run(ctx context.Context) error {
 			d.addPull(w)
 		case r := <-d.reports:
 			d.apply(r)
+		case answer := <-d.purges:
+			if err := d.answerPurge(ctx, answer); err != nil {
+				return err
+			}
 		case <-arrived:
 		case <-ticker.C:
 			if err := d.tidy(ctx); err != nil {
@@ -223,6 +242,9 @@ func (d *dispatcher) applyOutcome(o outcome, e *entry, from *borrower) {
 	case o.Code != 0:
 		d.giveUp(o.Ordinal, e,
 			fmt.Sprintf("a member has answered with %v", mqtt.ReasonCode(o.Code)))
+	case o.Unconfirmed:
+		d.counts.unconfirmed.Add(1)
+		d.finish(o.Ordinal, e)
 	default:
 		d.counts.acknowledged.Add(1)
 		d.finish(o.Ordinal, e)
@@ -231,16 +253,27 @@ func (d *dispatcher) applyOutcome(o outcome, e *entry, from *borrower) {
 
 // removeMember takes back the loans of a member that has left.
 func (d *dispatcher) removeMember(id memberID) {
-	for ordinal := range d.members[id].loans {
+	loans, most := d.members[id].loans, d.queue.Definition.MaxAttempts
+	wasAlone := len(loans) == 1
+	for ordinal := range loans {
 		e := d.entries[ordinal]
-		if e.attempts >= d.queue.Definition.MaxAttempts {
+		if e.attempts >= most && wasAlone {
 			d.giveUp(ordinal, e, "no member has acknowledged it (max_attempts)")
-		} else {
-			d.takeBack(ordinal, e)
+			continue
 		}
+		if e.attempts >= min(suspectAfter, most) {
+			e.retryAt = time.Now().Add(backoff(e.attempts))
+		}
+		d.takeBack(ordinal, e)
 	}
 	delete(d.members, id)
 	d.answerEmpty(func(w *waitingPull) bool { return w.Member == id })
+}
+
+// backoff returns how long a suspect waits after some attempts.
+func backoff(attempts int) time.Duration {
+	doublings := min(max(attempts-suspectAfter, 0), 16)
+	return min(firstBackoff<<doublings, longestBackoff)
 }
 
 // answerEmpty ends some pulls without messages.
@@ -261,6 +294,9 @@ func (d *dispatcher) detach(ordinal uint64, e *entry) {
 		e.holder = nil
 	} else if i, found := slices.BinarySearch(d.returned, ordinal); found {
 		d.returned = slices.Delete(d.returned, i, i+1)
+		if e.isSuspect() {
+			d.suspects--
+		}
 	}
 }
 
@@ -269,6 +305,9 @@ func (d *dispatcher) takeBack(ordinal uint64, e *entry) {
 	d.detach(ordinal, e)
 	i, _ := slices.BinarySearch(d.returned, ordinal)
 	d.returned = slices.Insert(d.returned, i, ordinal)
+	if e.isSuspect() {
+		d.suspects++
+	}
 }
 
 // finish makes settle remove a message.

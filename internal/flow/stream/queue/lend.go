@@ -2,7 +2,6 @@ package queue
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"github.com/uniomq/unio/store"
@@ -53,21 +52,45 @@ type page struct {
 
 func (p *page) isFull() bool { return len(p.messages) >= p.limit || p.bytes >= pageBytes }
 
+// holdsSuspect reports whether a member has a suspect, which is then its only message.
+func (d *dispatcher) holdsSuspect(m *borrower) bool {
+	if len(m.loans) != 1 {
+		return false
+	}
+	for ordinal := range m.loans {
+		return d.entries[ordinal].isSuspect()
+	}
+	return false
+}
+
 // fill lends messages that have come back, and then new ones.
 func (d *dispatcher) fill(p *page) error {
-	for _, ordinal := range slices.Clone(d.returned) {
-		if p.isFull() {
-			return nil
-		}
-		if p.to.declined[ordinal] {
+	now := time.Now()
+	for i := 0; i < len(d.returned); {
+		ordinal := d.returned[i]
+		e := d.entries[ordinal]
+		if p.to.declined[ordinal] || e.retryAt.After(now) {
+			i++
 			continue
+		}
+		// A member that has other messages gets no more, so that it can take the suspect later.
+		if p.isFull() || d.holdsSuspect(p.to) || e.isSuspect() && len(p.to.loans) > 0 {
+			return nil
 		}
 		found, err := d.load([]uint64{ordinal})
 		if err != nil {
 			return err
 		}
-		d.offer(p, found[0], d.entries[ordinal])
+		d.offer(p, found[0], e) // This takes it out of d.returned.
 	}
+	if d.holdsSuspect(p.to) || d.suspects >= maxSuspects {
+		return nil
+	}
+	return d.fillWithNew(p)
+}
+
+// fillWithNew lends messages that no member has had yet.
+func (d *dispatcher) fillWithNew(p *page) error {
 	// Entries that cannot be settled must not pile up.
 	for !p.isFull() && len(d.dying) < maxLoans && len(d.finished) < maxLoans {
 		newest := d.log.Size().Newest
@@ -98,7 +121,7 @@ func (d *dispatcher) newEntry(ordinal uint64) *entry {
 func (d *dispatcher) offer(p *page, stored store.Delivery, e *entry) {
 	m := original(stored.Message)
 	switch {
-	case d.isTooOld(stored.Message) || m.Expired(time.Now()):
+	case d.isTooOld(stored.Message) || d.hasExpired(m):
 		d.counts.expired.Add(1)
 		d.finish(stored.Ordinal, e)
 	case !d.queue.Takes(m.Topic):
@@ -118,6 +141,11 @@ func (d *dispatcher) offer(p *page, stored store.Delivery, e *entry) {
 
 func (d *dispatcher) isTooOld(m *store.Message) bool {
 	return d.queue.MaxAge > 0 && time.Since(d.acceptedAt(m)) > d.queue.MaxAge
+}
+
+// hasExpired is store.Message.Expired by the cluster's time, and across jumps of the clock.
+func (d *dispatcher) hasExpired(m *store.Message) bool {
+	return m.Expires != 0 && time.Since(d.acceptedAt(m)).Milliseconds() >= m.Expires-m.Accepted
 }
 
 func (d *dispatcher) acceptedAt(m *store.Message) time.Time {

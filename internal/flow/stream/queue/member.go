@@ -32,7 +32,7 @@ func (s source) Find(r broker.FeedRequest) (*broker.Feed, error) {
 		if q == nil || q.Filters[0] != r.MountPoint+filter {
 			return nil, nil
 		}
-		return s.feed(q, prefix+group+"/"+filter, r.Client), nil
+		return s.feed(q, prefix+group+"/"+filter, r)
 	}
 	rest, ok := strings.CutPrefix(r.Filter, prefix)
 	if !ok || !r.Resumed && !s.Reserves(tenant, r.Filter) {
@@ -48,16 +48,24 @@ func (s source) Find(r broker.FeedRequest) (*broker.Feed, error) {
 		return nil, fmt.Errorf("the queue %s has another filter: subscribe to $queue/%[1]s: %w",
 			name, mqtt.TopicFilterInvalid)
 	}
-	return s.feed(q, r.Filter, r.Client), nil
+	return s.feed(q, r.Filter, r)
 }
 
-func (s source) feed(q *catalog.Queue, filter string, c *broker.Client) *broker.Feed {
-	return &broker.Feed{
-		Filter: filter, Filters: q.Filters, Acknowledged: true,
-		Open: func(context.Context, []byte) (broker.FeedReader, error) {
-			return s.join(q, c.ID)
-		},
+func (s source) feed(q *catalog.Queue, filter string, r broker.FeedRequest) (*broker.Feed, error) {
+	client, confirms := r.Client.ID, r.QoS > 0
+	if q.Definition.RefuseQoS0 && !confirms {
+		return nil, fmt.Errorf("the queue %s needs members that acknowledge: subscribe at QoS 1: %w",
+			q.Name, mqtt.TopicFilterInvalid)
 	}
+	open := func(context.Context, []byte) (broker.FeedReader, error) {
+		m, err := s.join(q, client)
+		if err != nil {
+			return nil, err
+		}
+		m.confirms = confirms
+		return m, nil
+	}
+	return &broker.Feed{Filter: filter, Filters: q.Filters, Acknowledged: true, Open: open}, nil
 }
 
 // member is the broker.FeedReader of one subscription.
@@ -66,22 +74,28 @@ type member struct {
 	queue    *catalog.Queue
 	number   uint64
 	client   string
+	confirms bool      // It is false at QoS 0.
+	start    slowStart // It applies at QoS 0.
 }
 
 // errChanged makes the broker find the queue again, and ask for the rights to its filter.
 var errChanged = errors.New("the queue was changed or deleted")
 
-// isCurrent reports whether the queue still has the filter that the member was allowed to read.
+// isCurrent reports whether the queue still has the filter that the member was allowed to read,
+// and accepts its QoS.
 func (m *member) isCurrent() bool {
 	now := m.reporter.queues.catalog.Queue(m.queue.Tenant, m.queue.Name)
 	return now != nil && now.Generation == m.queue.Generation &&
-		slices.Equal(now.Filters, m.queue.Filters)
+		slices.Equal(now.Filters, m.queue.Filters) && (m.confirms || !now.Definition.RefuseQoS0)
 }
 
 // Next implements broker.FeedReader. After an error the broker closes the member, so messages whose
 // answer was lost return to the queue.
 func (m *member) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
 	s := m.reporter.queues
+	if !m.confirms {
+		limit = min(limit, m.start.await(ctx))
+	}
 	if !m.isCurrent() {
 		return broker.FeedPage{}, errChanged
 	}
@@ -92,6 +106,7 @@ func (m *member) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
 	if err != nil {
 		return broker.FeedPage{}, err
 	}
+	m.start.spend(len(got.Messages))
 	messages := make([]*store.Message, len(got.Messages))
 	ordinals := make([]uint64, len(got.Messages))
 	for i := range got.Messages {
@@ -105,7 +120,7 @@ func (m *member) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
 		code, refused := errors.AsType[mqtt.ReasonCode](err)
 		m.reporter.add(outcome{
 			Epoch: epoch, Ordinal: ordinals[index], Member: m.number, Code: byte(code),
-			Undelivered: err != nil && !refused,
+			Undelivered: err != nil && !refused, Unconfirmed: err == nil && !m.confirms,
 		})
 	}
 	return broker.FeedPage{Messages: messages, Done: done}, nil

@@ -5,7 +5,6 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/metrics"
 )
 
@@ -41,6 +40,12 @@ func (s *Queues) Metrics() []metrics.Metric {
 		metric("unio_work_queue_acknowledged_total", metrics.Counter, "",
 			"Messages that a member of a queue has acknowledged.",
 			func(q *ownedStatus) float64 { return float64(q.Acknowledged) }),
+		metric("unio_work_queue_unconfirmed_total", metrics.Counter, "",
+			"Messages that a queue has sent at QoS 0, and so removed without an acknowledgement.",
+			func(q *ownedStatus) float64 { return float64(q.Unconfirmed) }),
+		metric("unio_work_queue_dropped_total", metrics.Counter, "",
+			"Messages that a full queue has missed, because their publishers could not be refused.",
+			func(q *ownedStatus) float64 { return float64(q.Dropped) }),
 		metric("unio_work_queue_redelivered_total", metrics.Counter, "",
 			"Messages that were given to a member again.",
 			func(q *ownedStatus) float64 { return float64(q.Redelivered) }),
@@ -79,7 +84,6 @@ func (s *Queues) Problems(c *admin.Caller) (all []adminapi.Finding) {
 	if c.Tenant != "" {
 		return all
 	}
-	all = append(all, catalog.Findings("queue", s.logs.Removals())...)
 	for _, id := range s.logs.Orphans() {
 		all = append(all, adminapi.Finding{
 			Kind: "queue", Severity: adminapi.SeverityWarning, Name: id, Count: 1,
@@ -103,6 +107,8 @@ func (q *ownedStatus) findings() (all []adminapi.Finding) {
 	add(adminapi.SeverityWarning, q.DeadLetters, adminapi.UnitMessages, "it has dead letters")
 	add(adminapi.SeverityWarning, q.Expired, adminapi.UnitDropped,
 		"messages expired before a member took them")
+	add(adminapi.SeverityWarning, q.Dropped, adminapi.UnitDropped,
+		"it has missed messages while it or the disk was full")
 	add(adminapi.SeverityError, q.DroppedLetters, adminapi.UnitDropped,
 		"the oldest dead letters were dropped to make room for newer ones")
 	return all

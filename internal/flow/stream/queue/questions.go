@@ -82,13 +82,14 @@ type report struct {
 	Members []uint64 `json:"members"`
 }
 
-// outcome says what has become of a loan. Without Code and Undelivered it was acknowledged.
+// outcome says what has become of a loan. Without the last three fields it was acknowledged.
 type outcome struct {
 	Epoch       uint64 `json:"epoch"`
 	Ordinal     uint64 `json:"ordinal"`
 	Member      uint64 `json:"member"`
 	Code        byte   `json:"code,omitempty"` // The member has answered with this error.
 	Undelivered bool   `json:"undelivered,omitempty"`
+	Unconfirmed bool   `json:"unconfirmed,omitempty"` // It was sent at QoS 0.
 }
 
 // errNotOpen is the error of a node that does not run a queue now.

@@ -10,6 +10,8 @@ package queue
 import (
 	"context"
 	"fmt"
+	"maps"
+	"strings"
 	"sync"
 
 	"github.com/uniomq/unio/broker"
@@ -42,7 +44,7 @@ type Queues struct {
 // key, as cluster.Part.Home does.
 func New(c *catalog.Catalog, home func(key string) string) *Queues {
 	s := &Queues{
-		catalog: c, home: home, logs: logset.New(c.Host, catalog.QueueIDs),
+		catalog: c, home: home, logs: logset.New(c.Host, catalog.QueueIDs, catalog.RetiredOwner),
 		dispatchers: make(map[string]*dispatcher), deadLetters: make(map[string]*deadLetters),
 		reporters: make(map[string]*reporter), counts: make(map[string]*counts),
 	}
@@ -69,11 +71,29 @@ func (s *Queues) Close(context.Context) error {
 	return nil
 }
 
-// AddHooks lets clients subscribe to queues.
-func (s *Queues) AddHooks(o *broker.Options) { o.Feeds = append(o.Feeds, source{s}) }
+// AddHooks lets clients subscribe to queues, and the queues count the messages that they miss.
+func (s *Queues) AddHooks(o *broker.Options) {
+	o.Feeds = append(o.Feeds, source{s})
+	o.Events = broker.Tee(o.Events, broker.Events{Dropped: s.dropped})
+}
+
+func (s *Queues) dropped(clientID string, _ broker.DropCause, _ string) {
+	if !strings.HasPrefix(clientID, catalog.QueueIDs) {
+		return
+	}
+	owner, _ := catalog.OwnerOf(clientID)
+	if q := s.catalog.Queue(owner.Tenant, owner.Name); q != nil {
+		if n := lookUp(s, s.counts, q.Key()); n != nil {
+			n.dropped.Add(1)
+		}
+	}
+}
 
 // Reserves reports whether operators must not publish to a topic.
 func (s *Queues) Reserves(name string) bool {
+	if strings.HasPrefix(name, letterTopics) {
+		return true
+	}
 	tenant, name := broker.SplitTenant(name)
 	return source{s}.Reserves(tenant, name)
 }
@@ -82,8 +102,8 @@ func (s *Queues) Reserves(name string) bool {
 func (s *Queues) update() {
 	var specs []logset.Spec
 	s.mu.Lock()
-	before := s.counts
-	s.counts = make(map[string]*counts)
+	before := maps.Clone(s.counts)
+	clear(s.counts)
 	for _, q := range s.catalog.Queues() {
 		n := before[q.Key()]
 		if n == nil {
@@ -96,10 +116,13 @@ func (s *Queues) update() {
 	s.logs.Update(specs, s.catalog.Obsolete())
 }
 
+// logFilters returns the filters of the log with the messages of a queue.
+func logFilters(q *catalog.Queue) []string { return []string{q.Filters[0], retryTopic(q)} }
+
 func (s *Queues) messageLog(q *catalog.Queue, n *counts) logset.Spec {
 	o := broker.LogOptions{
-		ID: q.Log, Filters: []string{q.Filters[0], retryTopic(q)}, OfTenant: q.Tenant != "",
-		MaxMessages: q.Definition.MaxMessages, MaxBytes: q.MaxBytes,
+		ID: q.Log, Filters: logFilters(q), OfTenant: q.Tenant != "",
+		MaxMessages: q.Definition.MaxMessages, MaxBytes: q.MaxBytes, CountsPublishers: true,
 	}
 	return logset.Spec{
 		Options: o, Version: fmt.Sprintf("%+v", q.Definition), Shared: !q.InFile(),
@@ -113,7 +136,9 @@ func (s *Queues) messageLog(q *catalog.Queue, n *counts) logset.Spec {
 
 func (s *Queues) deadLog(q *catalog.Queue, n *counts) logset.Spec {
 	return logset.Spec{
-		Options: broker.LogOptions{ID: q.DeadLog, Filters: []string{deadTopic(q)}},
+		Options: broker.LogOptions{
+			ID: q.DeadLog, Filters: []string{deadTopic(q)}, CountsPublishers: true,
+		},
 		Version: string(q.Definition.MaxBytes), Shared: !q.InFile(),
 		Run: func(ctx context.Context, l *broker.Log) error {
 			letters := newDeadLetters(q, l, n)

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
@@ -40,7 +39,7 @@ type reporter struct {
 }
 
 // join adds a member on this node.
-func (s *Queues) join(q *catalog.Queue, client string) (broker.FeedReader, error) {
+func (s *Queues) join(q *catalog.Queue, client string) (*member, error) {
 	node := s.asks.machines.Here()
 	s.mu.Lock()
 	defer s.mu.Unlock()

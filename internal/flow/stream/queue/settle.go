@@ -140,14 +140,23 @@ func (d *dispatcher) finishOld(found []store.Delivery) bool {
 		if !d.isTooOld(stored.Message) {
 			return false
 		}
-		e := d.entries[stored.Ordinal]
-		if e == nil {
-			e = d.newEntry(stored.Ordinal)
-		}
-		if e.holder == nil && !e.ending {
+		if d.finishUnlessLent(stored.Ordinal) {
 			d.counts.expired.Add(1)
-			d.finish(stored.Ordinal, e)
 		}
 	}
+	return true
+}
+
+// finishUnlessLent finishes a message that waits, and reports whether it has. All earlier messages
+// must have been offered, or passed to it.
+func (d *dispatcher) finishUnlessLent(ordinal uint64) bool {
+	e := d.entries[ordinal]
+	if e == nil {
+		e = d.newEntry(ordinal)
+	}
+	if e.holder != nil || e.ending {
+		return false
+	}
+	d.finish(ordinal, e)
 	return true
 }

@@ -14,7 +14,7 @@ import (
 
 // counts has what has happened to the messages of a queue on this node, since its start.
 type counts struct {
-	acknowledged, redelivered, expired, droppedLetters atomic.Int64
+	acknowledged, unconfirmed, redelivered, expired, dropped, droppedLetters atomic.Int64
 }
 
 // QueueStatus is a queue as the API shows it.
@@ -35,7 +35,9 @@ type QueueStatus struct {
 	MemberCount int           `json:"member_count"`
 	Members     []QueueMember `json:"members" nullable:"false" doc:"the first 100 by client id"`
 
-	Acknowledged   int64 `json:"acknowledged" doc:"this and the next three count since the start of the node"`
+	Acknowledged   int64 `json:"acknowledged" doc:"this and the next five count since the start of the node"`
+	Unconfirmed    int64 `json:"unconfirmed" doc:"sent to members at QoS 0, which may not have got them"`
+	Dropped        int64 `json:"dropped" doc:"not queued, because the queue or the disk was full and the publisher could not be refused"`
 	Redelivered    int64 `json:"redelivered"`
 	Expired        int64 `json:"expired" doc:"dropped because of max_age or their Message Expiry Interval"`
 	DroppedLetters int64 `json:"dropped_dead_letters" doc:"dropped to make room for newer ones"`
@@ -62,12 +64,15 @@ type snapshot struct {
 	memberCount int
 	inFlight    int
 	undelivered int // This is the most messages that one member has declined.
+	suspects    int
 	oldest      time.Time
 	buryError   error
 }
 
 func (d *dispatcher) takeSnapshot() {
-	now := &snapshot{memberCount: len(d.members), oldest: d.oldest, buryError: d.buryError}
+	now := &snapshot{
+		memberCount: len(d.members), suspects: d.suspects, oldest: d.oldest, buryError: d.buryError,
+	}
 	for _, m := range d.members {
 		now.members = append(now.members, QueueMember{
 			Client: m.client, Node: m.node, InFlight: len(m.loans), Undelivered: len(m.declined),
@@ -111,6 +116,7 @@ func (s *Queues) statusHere(q *catalog.Queue) (_ QueueStatus, isHere bool) {
 		status.DeadLetters = letters.log.Size().Messages
 	}
 	status.Acknowledged = d.counts.acknowledged.Load()
+	status.Unconfirmed, status.Dropped = d.counts.unconfirmed.Load(), d.counts.dropped.Load()
 	status.Redelivered = d.counts.redelivered.Load()
 	status.Expired, status.DroppedLetters = d.counts.expired.Load(), d.counts.droppedLetters.Load()
 	switch {
@@ -118,6 +124,8 @@ func (s *Queues) statusHere(q *catalog.Queue) (_ QueueStatus, isHere bool) {
 		status.Problem = "messages cannot become dead letters: " + now.buryError.Error()
 	case status.Full:
 		status.Problem = "it is full, so publishers are refused"
+	case now.suspects >= maxSuspects:
+		status.Problem = "its members keep leaving without an acknowledgement, so new messages wait"
 	case now.undelivered > 0:
 		status.Problem = "a member may not receive some messages, or they are too large for it"
 	}

@@ -94,10 +94,15 @@ func (r *routes) start(ctx context.Context, in *startRequest) (*oneReplay, error
 	if err != nil {
 		return nil, streams.Problem(err)
 	}
+	cut, err := reader.CutBefore(ctx)
+	if err != nil {
+		return nil, streams.Problem(err)
+	}
 	status, err := r.begin(&job{
 		stream: st, reader: reader, allowed: caller.KeepsRights,
 		status: Replay{
 			Stream: st.Name, Prefix: prefix, Filter: b.Filter, Speed: b.Speed, By: caller.Name,
+			CutBefore: stream.DateOf(cut),
 		},
 	})
 	if err != nil {

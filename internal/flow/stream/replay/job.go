@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/pace"
 	"github.com/uniomq/unio/internal/flow/stream"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -16,7 +17,7 @@ import (
 )
 
 const (
-	// pageSize is how many messages a job reads at once, and has on their way to the store.
+	// pageSize is how many messages a job reads at once.
 	pageSize = 256
 	// checkPeriod is how often a job that waits checks that it may go on.
 	checkPeriod = time.Second
@@ -38,6 +39,7 @@ var (
 type job struct {
 	s      *Replays
 	stream *catalog.Stream
+	slot   int // No other running job of this node has this number.
 	// allowed reports whether the operator still has the rights with which the job was started.
 	allowed func() bool
 	cancel  context.CancelCauseFunc
@@ -47,7 +49,10 @@ type job struct {
 
 	reader *stream.Reader
 	// out is a mailbox without subscriptions. Its Units report when their messages are durable.
-	out *broker.Consumer
+	out   *broker.Consumer
+	pacer *broker.Pacer
+	// gaveUpOnNodes is when other nodes have last taken too long to make room.
+	gaveUpOnNodes time.Time
 	// results gets the result of each Unit, and open counts those that were not received yet.
 	results chan error
 	open    int
@@ -84,12 +89,11 @@ func (j *job) run(ctx context.Context) (err error) {
 		defer release()
 		defer j.setAllowance(nil)
 	}
-	j.out, err = o.Broker.Consume(ctx, broker.MailboxOptions{ID: "$service/replay/" + j.status.ID})
-	if err != nil {
+	if err := j.openMailbox(ctx); err != nil {
 		return err
 	}
-	defer j.out.Close(true)
-	j.results = make(chan error, pageSize)
+	defer func() { j.out.Close(true) }()
+	j.results, j.pacer = make(chan error, pace.Batch), broker.NewPacer(o.Broker, pace.Patience)
 	for end := false; !end; {
 		end, err = j.replayPage(ctx)
 		if err != nil {
@@ -97,6 +101,30 @@ func (j *job) run(ctx context.Context) (err error) {
 		}
 	}
 	return nil
+}
+
+// openMailbox opens j.out. In a cluster it is stored in a shard of this node, if there is one,
+// because only the outbox of a shard waits for the subscribers of other nodes.
+func (j *job) openMailbox(ctx context.Context) error {
+	b := j.s.o.Broker
+	o := broker.MailboxOptions{ID: "$service/replay/" + j.status.ID, Tenant: j.stream.Tenant}
+	if owned, version := b.Shards(); version != 0 {
+		for shard := range owned.All {
+			stored := o
+			stored.ID = store.KeyIn(shard, fmt.Sprintf("$service/replay/%d/", j.slot))
+			stored.Stored = true
+			if out, err := b.Consume(ctx, stored); err == nil {
+				j.out = out
+				return nil
+			}
+			break
+		}
+	}
+	out, err := b.Consume(ctx, o)
+	if err == nil {
+		j.out = out
+	}
+	return err
 }
 
 // replayPage publishes the next page, and reports whether it was the last one.
@@ -135,7 +163,16 @@ func (j *job) replayEntry(ctx context.Context, e *stream.Entry) error {
 	if err := j.keepRates(ctx, m); err != nil {
 		return err
 	}
+	if err := j.awaitSubscribers(ctx, m); err != nil {
+		return err
+	}
 	refusal := j.publish(m)
+	if errors.Is(refusal, broker.ErrMailboxClosed) { // Its shard has moved.
+		if err := j.openMailbox(ctx); err != nil {
+			return err
+		}
+		refusal = j.publish(m)
+	}
 	for errors.Is(refusal, mqtt.QuotaExceeded) {
 		j.update(func(r *Replay) { r.Error = "it waits: " + refusal.Error() })
 		if err := j.sleep(ctx, fullPause); err != nil {
@@ -158,10 +195,27 @@ func (j *job) replayEntry(ctx context.Context, e *stream.Entry) error {
 	return nil
 }
 
+// awaitSubscribers waits until they have room for a message.
+func (j *job) awaitSubscribers(ctx context.Context, m *store.Message) error {
+	if j.open == pace.Batch {
+		if err := j.awaitStore(ctx); err != nil {
+			return err
+		}
+	}
+	for j.pacer.MustWait(m) {
+		if err := j.sleep(ctx, pace.Poll); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // publish begins to publish a message. After an error nobody has got it.
 func (j *job) publish(m *store.Message) error {
-	err := j.out.Commit(broker.Unit{Publish: []*store.Message{m}},
-		func(err error) { j.results <- err })
+	unit := broker.Unit{
+		Publish: []*store.Message{m}, Backlog: time.Since(j.gaveUpOnNodes) > pace.UnpacedTime,
+	}
+	err := j.out.Commit(unit, func(err error) { j.results <- err })
 	if err == nil {
 		j.open++
 		j.tenant.Add(broker.UseReceived, 1)
@@ -172,9 +226,12 @@ func (j *job) publish(m *store.Message) error {
 
 // awaitStore waits until all that the job has published is durable.
 func (j *job) awaitStore(ctx context.Context) error {
-	for ; j.open > 0; j.open-- {
+	for began := time.Now(); j.open > 0; j.open-- {
 		select {
 		case err := <-j.results:
+			if time.Since(began) > pace.Patience {
+				j.gaveUpOnNodes = time.Now()
+			}
 			if err != nil {
 				return fmt.Errorf("a message may not have been stored: %w", err)
 			}

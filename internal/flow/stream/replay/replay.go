@@ -68,6 +68,7 @@ type Replay struct {
 	Began     time.Time `json:"began"`
 	Ended     time.Time `json:"ended,omitzero"`
 	Position  time.Time `json:"position,omitzero" doc:"the original time of the last message that it has passed"`
+	CutBefore time.Time `json:"cut_before,omitzero" doc:"is set if the limits of the stream have removed a part of the range; it is complete from this time on"`
 	Published int64     `json:"published"`
 	Refused   int64     `json:"refused" doc:"messages that a validation or a limit has refused"`
 	Missed    int64     `json:"missed" doc:"messages that were trimmed before it reached them"`
@@ -118,6 +119,10 @@ func (s *Replays) begin(j *job) (Replay, error) {
 	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	j.s, j.cancel, j.ended = s, cancel, make(chan struct{})
+	for slices.ContainsFunc(s.jobs,
+		func(other *job) bool { return other.status.State == Running && other.slot == j.slot }) {
+		j.slot++
+	}
 	j.status.ID = strings.ToLower(rand.Text()[:10])
 	j.status.State, j.status.Began = Running, clock.Now().UTC()
 	s.jobs = slices.Insert(s.jobs, 0, j)

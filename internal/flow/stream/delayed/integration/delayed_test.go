@@ -283,3 +283,20 @@ func TestAClientWithoutAConnectionIsJudgedByTheTopic(t *testing.T) {
 	}
 	waiting(t, s.Admin, "a=x")
 }
+
+func TestMessagesThatFallDueTogetherWaitForTheirSubscriber(t *testing.T) {
+	s := start(t, open("max_queued_messages 200"))
+	sub, pub := s.subscriber(), s.connect(0, hello("publisher"))
+	name := fmt.Sprintf("$delayed/%d/a", time.Now().Unix()+2)
+	want := make([]string, 2000)
+	for n := range want {
+		want[n] = fmt.Sprint("a=", n)
+		pub.Send(&mqtt.Publish{
+			Topic: []byte(name), Payload: fmt.Append(nil, n), QoS: 1, PacketID: uint16(n%20 + 1),
+		})
+		for i := 0; n%20 == 19 && i < 20; i++ {
+			servertest.Expect[*mqtt.Ack](pub)
+		}
+	}
+	gets(t, sub, want...)
+}

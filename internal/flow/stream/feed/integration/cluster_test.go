@@ -74,3 +74,23 @@ func takeJobs(c *servertest.Client, seen map[string]bool, count int) {
 		seen[string(p.Payload)] = true
 	}
 }
+
+func TestANewQueueHasEachJobAfterItsPut(t *testing.T) {
+	t.Parallel()
+	members := nodetest.NewCluster(t)
+	var nodes []*site
+	for range 3 {
+		s := newSite(t, "")
+		members.Add(t, s.config)
+		s.start()
+		nodes = append(nodes, s)
+	}
+	nodetest.AwaitCopies(t, nodes[0].Admin, len(nodes))
+	publisher := nodes[1].connect(clean("publisher"))
+	for n := range 5 {
+		name := fmt.Sprint("q", n)
+		nodes[2].do("PUT /queues/"+name, object{"filter": name}, nil)
+		publishNumbers(t, publisher, name, 1, 20)
+		nodes[0].awaitQueue(name, func(q queueStatus) bool { return q.Messages == 20 })
+	}
+}

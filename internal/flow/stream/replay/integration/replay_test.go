@@ -125,3 +125,11 @@ func TestATenantHasOneReplayAtItsRates(t *testing.T) {
 		t.Errorf("the broker has %+v", own.Items)
 	}
 }
+
+func TestAReplayWaitsForASubscriberThatKeepsUp(t *testing.T) {
+	s := start(t, "max_queued_messages 200")
+	sub := s.connect("sub", "test/#")
+	count(s.connect("pub"), "plant/a", 1, 2000)
+	s.do("POST", replayPath, object{"prefix": "test"}, nil)
+	s.getsNumbers(sub, "test/plant/a", 1, 2000)
+}

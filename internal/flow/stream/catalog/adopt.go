@@ -1,0 +1,111 @@
+package catalog
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clock"
+)
+
+// adoptPause is the least time between two walks through the sessions. Each tenant is in two of
+// them, because a SUBSCRIBE may have been on its way during the first.
+const adoptPause = time.Second
+
+// adopter gives new streams and queues the subscriptions that clients have made too early.
+type adopter struct {
+	broker  *broker.Broker
+	news    chan struct{}
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	tenants map[string]bool // These have new definitions. The broker itself is "".
+}
+
+func newAdopter(b *broker.Broker) *adopter {
+	return &adopter{broker: b, news: make(chan struct{}, 1), tenants: make(map[string]bool)}
+}
+
+// tenantsWithNews returns the tenants that have a new definition, or one with other filters.
+func tenantsWithNews(before, now *inForce) map[string]bool {
+	known, tenants := before.filters(), make(map[string]bool)
+	for filters, tenant := range now.filters() {
+		if _, isKnown := known[filters]; !isKnown {
+			tenants[tenant] = true
+		}
+	}
+	return tenants
+}
+
+// filters returns the tenant of each definition, by a text that has its first log and its filters.
+func (now *inForce) filters() map[string]string {
+	all := make(map[string]string)
+	for _, s := range now.streams {
+		all[s.Logs[0]+"\x00"+strings.Join(s.Filters, "\x00")] = s.Tenant
+	}
+	for _, q := range now.queues {
+		all[q.Log+"\x00"+q.Filters[0]] = q.Tenant
+	}
+	return all
+}
+
+func (a *adopter) add(tenants map[string]bool) {
+	if len(tenants) == 0 {
+		return
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	maps.Copy(a.tenants, tenants)
+	select {
+	case a.news <- struct{}{}:
+	default:
+	}
+}
+
+func (a *adopter) take() map[string]bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	taken := a.tenants
+	a.tenants = make(map[string]bool)
+	return taken
+}
+
+func (a *adopter) start() {
+	var ctx context.Context
+	ctx, a.cancel = context.WithCancel(context.Background())
+	a.running.Go(func() {
+		for {
+			select {
+			case <-a.news:
+				a.walkUntilQuiet(ctx)
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+}
+
+func (a *adopter) walkUntilQuiet(ctx context.Context) {
+	var earlier map[string]bool
+	for latest := a.take(); len(latest)+len(earlier) > 0; latest, earlier = a.take(), latest {
+		for s := range a.broker.Sessions() {
+			if tenant := s.Tenant(); latest[tenant] || earlier[tenant] {
+				s.AdoptFeeds()
+			}
+		}
+		if !clock.Sleep(ctx, adoptPause) {
+			return
+		}
+	}
+}
+
+func (a *adopter) stop() {
+	if a.cancel != nil {
+		a.cancel()
+	}
+	a.running.Wait()
+}

@@ -1,0 +1,103 @@
+package integration
+
+import (
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/api"
+	retired "github.com/uniomq/unio/internal/retired/api"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+)
+
+func (s *site) saveFlowFile(text string) {
+	s.t.Helper()
+	testenv.WriteFile(s.t, filepath.Join(s.config.Dir, "flows.toml"), text)
+}
+
+// reloadWith reloads with another flow file.
+func (s *site) reloadWith(text string) {
+	s.t.Helper()
+	s.saveFlowFile(text)
+	s.check(s.Reload(s.config.Parse(s.t)))
+}
+
+func (s *site) retiredItems() (all []string) {
+	s.t.Helper()
+	var list struct{ Items []retired.RetiredItem }
+	s.do("GET /retired", nil, &list)
+	for _, item := range list.Items {
+		all = append(all, fmt.Sprint(item.Kind, " ", item.Name, " ", item.Messages))
+	}
+	return all
+}
+
+// stuckFlow returns a flow whose target never answers.
+func stuckFlow(t *testing.T) string {
+	t.Helper()
+	return fmt.Sprintf(`
+[connector.hook]
+type = "http"
+url = "http://127.0.0.1:%d/"
+[flow.send]
+sql = "SELECT payload FROM 'jobs/#'"
+action = [{connector = "hook"}]
+`, testenv.Listen(t).Addr().(*net.TCPAddr).Port)
+}
+
+func TestAnEmptyFlowFileCanBeUndone(t *testing.T) {
+	t.Parallel()
+	file := jobStream + work + stuckFlow(t)
+	s := startSite(t, file)
+	s.ReadConfig = func() (*config.Config, error) { return s.config.Parse(t), nil }
+	publisher := s.connect(clean("publisher"))
+	publishNumbers(t, publisher, "jobs/a", 1, 10)
+
+	s.saveFlowFile("")
+	var diff struct{ Removes []api.Removal }
+	s.do("GET /config/diff", nil, &diff)
+	if want := []api.Removal{
+		{Kind: "flow", Name: "send", Retired: 10},
+		{Kind: "stream", Name: "jobs", Retired: 10},
+		{Kind: "queue", Name: "work", Retired: 10},
+	}; !slices.Equal(diff.Removes, want) {
+		t.Errorf("the preview has %+v", diff.Removes)
+	}
+	s.reloadWith("")
+	publishNumbers(t, publisher, "jobs/a", 100, 101)
+	s.expectProblem("unio retired delete queue work")
+	s.stop()
+	s.start()
+	s.do("DELETE /retired/stream/jobs", nil, nil)
+	if got := s.retiredItems(); !slices.Equal(got, []string{"flow send 10", "queue work 10"}) {
+		t.Errorf("these are retired: %v", got)
+	}
+
+	s.reloadWith(file)
+	publishNumbers(t, s.connect(clean("publisher")), "jobs/a", 11, 12)
+	expectNumbers(t, s.worker(clean("worker"), 5, "$queue/work"), "jobs/a", 1, 12)
+	expectNumbers(t, s.worker(clean("reader"), 5, "$s/earliest/jobs/#"), "jobs/a", 11, 12)
+	session, _ := s.Broker().Session("$flow/send/hook", "")
+	if n, _ := session.CountStored(); n != 12 || len(s.retiredItems()) > 0 {
+		t.Errorf("the flow has %d messages, and %v are retired", n, s.retiredItems())
+	}
+}
+
+func TestAPreviewCountsWhatLowerLimitsRemove(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, "")
+	definition := object{"filters": []string{"jobs/#"}}
+	s.do("PUT /streams/jobs", definition, nil)
+	publishNumbers(t, s.connect(clean("publisher")), "jobs/a", 1, 100)
+	for keep, want := range map[int]int{0: 0, 30: 70} {
+		var preview struct{ Removes int }
+		definition["keep"] = keep
+		s.do("POST /streams/jobs/preview", definition, &preview)
+		if preview.Removes != want {
+			t.Errorf("keep %d removes %d messages", keep, preview.Removes)
+		}
+	}
+}

@@ -1,0 +1,36 @@
+package retired
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+)
+
+// A Loss says that the messages of a retired mailbox were deleted.
+type Loss struct {
+	Mailbox
+	Cause string
+	At    time.Time
+}
+
+// losses has those of the last hour.
+type losses struct {
+	mu  sync.Mutex
+	all []Loss
+}
+
+func (l *losses) add(loss Loss) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all = append(l.all, loss)
+}
+
+func (l *losses) recent() []Loss {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all = slices.DeleteFunc(l.all,
+		func(loss Loss) bool { return clock.Now().Sub(loss.At) > time.Hour })
+	return slices.Clone(l.all)
+}

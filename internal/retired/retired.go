@@ -1,0 +1,312 @@
+// Package retired keeps the messages of streams, queues, flows and bridges that have disappeared
+// from a file, so that the operator can undo a mistake.
+//
+// A retired mailbox is a closed session without subscriptions, and a record in the same shard. So
+// it takes no messages and refuses nobody, and in a cluster it moves with its shard. Its owner
+// calls [Keeper.Revive] before it opens the mailbox. Otherwise the Keeper deletes it after a day,
+// or as soon as the disk needs the room.
+package retired
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/store"
+)
+
+const (
+	keepTime    = 24 * time.Hour
+	sweepPeriod = 10 * time.Second
+)
+
+// The kinds of owners.
+const (
+	Stream  = "stream"
+	Queue   = "queue"
+	Flow    = "flow"
+	Bridge  = "bridge"
+	Delayed = "delayed"
+)
+
+// An Owner is the definition that a mailbox belongs to. It may have several.
+type Owner struct {
+	Kind string `json:"kind"`
+	Name string `json:"name"`
+}
+
+func (o Owner) String() string {
+	if o.Kind == Delayed {
+		return "the option " + o.Name
+	}
+	return "the " + o.Kind + " " + o.Name
+}
+
+// A Mailbox is the record of a retired mailbox.
+type Mailbox struct {
+	Owner
+	ID       string   `json:"id"`
+	Since    int64    `json:"since"` // This is a date in milliseconds since 1970.
+	Messages int64    `json:"messages"`
+	Filters  []string `json:"filters,omitempty"` // It has had these, which are sorted.
+}
+
+// Keeper is the part of a server that keeps retired mailboxes. A nil Keeper keeps nothing.
+type Keeper struct {
+	log     *slog.Logger
+	broker  *broker.Broker
+	sweeper part.Periodic
+	cleanUp map[string]func(id string) // The keys are kinds.
+	losses  losses
+
+	// changing is held while a mailbox is retired, revived or deleted. No client waits for it.
+	changing sync.Mutex
+}
+
+// New returns the Keeper of a server.
+func New(log *slog.Logger, b *broker.Broker) *Keeper {
+	return &Keeper{log: log, broker: b, cleanUp: make(map[string]func(string))}
+}
+
+// AfterDelete sets the function that removes what else the store has about a deleted mailbox of a
+// kind. Call it before Start.
+func (k *Keeper) AfterDelete(kind string, cleanUp func(id string)) {
+	if k != nil {
+		k.cleanUp[kind] = cleanUp
+	}
+}
+
+// Prepare implements part.Part.
+func (*Keeper) Prepare(*config.Config) (part.Prepared, error) { return part.Prepared{}, nil }
+
+// Start implements part.Part.
+func (k *Keeper) Start() error {
+	k.sweeper.Start(sweepPeriod, k.sweep)
+	return nil
+}
+
+// Close implements part.Part.
+func (k *Keeper) Close(context.Context) error {
+	k.sweeper.Stop()
+	return nil
+}
+
+// Retire takes over a closed mailbox. It returns false if the caller should remove it instead: this
+// node does not have it, or it has no messages and evenEmpty is false.
+func (k *Keeper) Retire(id string, o Owner, evenEmpty bool) (taken bool) {
+	if k == nil {
+		return false
+	}
+	k.changing.Lock()
+	defer k.changing.Unlock()
+	session, exists := k.broker.Session(id, "")
+	if !exists || !session.Stored() {
+		return false
+	}
+	_, found, err := k.find(id)
+	if err == nil && !found {
+		m := Mailbox{Owner: o, ID: id, Since: clock.Now().UnixMilli(), Messages: Count(session)}
+		if m.Messages == 0 && !evenEmpty {
+			return false
+		}
+		if k.broker.Stalled() != nil {
+			return k.discard(m, noRoom) == nil
+		}
+		err = k.record(m, session)
+	}
+	if err != nil { // The messages stay, and the next start tries again.
+		k.log.Error(fmt.Sprintf("The mailbox %s cannot be retired: %v.", id, err))
+		return true
+	}
+	for _, s := range session.Subscriptions() {
+		_, _ = session.Unsubscribe(s.Filter) // It fails only if the session has ended or moved.
+	}
+	return true
+}
+
+func (k *Keeper) record(m Mailbox, session broker.Session) error {
+	for _, s := range session.Subscriptions() {
+		m.Filters = append(m.Filters, s.Filter)
+	}
+	slices.Sort(m.Filters)
+	data, err := format.Retired.Marshal(m)
+	if err != nil {
+		return err
+	}
+	if m.Messages > 0 {
+		k.log.Warn(fmt.Sprintf("No file defines %v any more. Its %d messages are kept for a day.",
+			m.Owner, m.Messages))
+	}
+	return state.Commit(k.broker.Store(), func(tx *store.Tx) error {
+		return tx.Put(format.RetiredTable, m.ID, data)
+	})
+}
+
+// exactCount is the length of a queue up to which Count reads its messages.
+const exactCount = 100_000
+
+// Count returns how many messages a mailbox has. Beyond exactCount it leaves out those in flight.
+func Count(session broker.Session) int64 {
+	q, _ := session.Queue() // A store reports its own failure.
+	if q.Messages > exactCount {
+		return int64(q.Messages)
+	}
+	n, _ := session.CountStored()
+	return int64(n)
+}
+
+// Has reports whether a mailbox is retired.
+func (k *Keeper) Has(id string) bool {
+	if k == nil {
+		return false
+	}
+	_, found, _ := k.find(id) // A store reports its own failure.
+	return found
+}
+
+func (k *Keeper) find(id string) (m Mailbox, found bool, _ error) {
+	data, found, err := k.broker.Store().Get(format.RetiredTable, id)
+	if err != nil || !found {
+		return m, false, err
+	}
+	return m, true, format.Retired.Unmarshal(data, &m)
+}
+
+// HasOtherFilters reports whether some filters differ from those that the mailbox has had.
+func (m *Mailbox) HasOtherFilters(filters []string) bool {
+	return !slices.Equal(m.Filters, slices.Compact(slices.Sorted(slices.Values(filters))))
+}
+
+// Revive ends the retirement of a mailbox, if it is retired. With filters, it deletes a mailbox
+// that has had other ones, because the new definition then only has the name of the old one.
+func (k *Keeper) Revive(id string, filters []string) error {
+	if !k.Has(id) {
+		return nil
+	}
+	k.changing.Lock()
+	defer k.changing.Unlock()
+	m, found, err := k.find(id)
+	if err != nil || !found {
+		return err
+	}
+	if filters != nil && m.HasOtherFilters(filters) {
+		return k.discard(m, "it has come back with other filters")
+	}
+	if m.Messages > 0 {
+		k.log.Info(fmt.Sprintf("A file defines %v again, so its %d messages are back.",
+			m.Owner, m.Messages))
+	}
+	return k.forget(id)
+}
+
+func (k *Keeper) forget(id string) error {
+	return state.Commit(k.broker.Store(), func(tx *store.Tx) error {
+		tx.Delete(format.RetiredTable, id)
+		return nil
+	})
+}
+
+// List returns the retired mailboxes that this node owns.
+func (k *Keeper) List() ([]Mailbox, error) {
+	all, err := k.records()
+	return slices.DeleteFunc(all, func(m Mailbox) bool { return !k.exists(m.ID) }), err
+}
+
+func (k *Keeper) exists(id string) bool {
+	session, exists := k.broker.Session(id, "")
+	return exists && !session.Internal()
+}
+
+// records returns the records in the shards that this node owns.
+func (k *Keeper) records() (all []Mailbox, _ error) {
+	owned, version := k.broker.Shards()
+	var damaged error
+	err := k.broker.Store().Scan(store.Range{Table: format.RetiredTable},
+		func(id string, data []byte) bool {
+			var m Mailbox
+			damaged = format.Retired.Unmarshal(data, &m)
+			if damaged == nil && (version == 0 || owned.Has(store.ShardOf(id))) {
+				all = append(all, m)
+			}
+			return damaged == nil
+		})
+	return all, errors.Join(err, damaged)
+}
+
+// Until returns when a mailbox is deleted at the latest.
+func (k *Keeper) Until(m Mailbox) time.Time {
+	since := k.broker.AcceptedAt(&store.Message{Accepted: m.Since}) // The clock may have been set.
+	return clock.Date(since).Add(keepTime)
+}
+
+// Delete deletes the retired mailboxes of an owner that this node has, and returns them.
+func (k *Keeper) Delete(o Owner) (deleted []Mailbox, _ error) {
+	k.changing.Lock()
+	defer k.changing.Unlock()
+	all, err := k.List()
+	for _, m := range all {
+		if m.Owner == o {
+			deleted = append(deleted, m)
+			err = errors.Join(err, k.remove(m))
+		}
+	}
+	return deleted, err
+}
+
+// sweep deletes the mailboxes whose time is over.
+func (k *Keeper) sweep() {
+	k.changing.Lock()
+	defer k.changing.Unlock()
+	all, _ := k.records() // A store reports its own failure.
+	for _, m := range all {
+		var err error
+		switch {
+		case !k.exists(m.ID): // An operator has removed its session.
+			err = k.remove(m)
+		case part.NeedsRoom(k.broker):
+			err = k.discard(m, noRoom)
+		case clock.Now().After(k.Until(m)):
+			err = k.discard(m, "no file has defined it for a day")
+		}
+		if err != nil {
+			k.log.Warn(fmt.Sprintf("The mailbox %s cannot be deleted yet: %v.", m.ID, err))
+		}
+	}
+}
+
+const noRoom = "the disk needed the room"
+
+// discard deletes a mailbox that no operator has asked to delete.
+func (k *Keeper) discard(m Mailbox, cause string) error {
+	if m.Messages > 0 {
+		k.log.Warn(fmt.Sprintf("The %d messages of %v are deleted, because %s.",
+			m.Messages, m.Owner, cause))
+		k.losses.add(Loss{Mailbox: m, Cause: cause, At: clock.Now().UTC()})
+	}
+	return k.remove(m)
+}
+
+// remove deletes a mailbox. If the store cannot write, a later sweep deletes the records.
+func (k *Keeper) remove(m Mailbox) error {
+	k.broker.RemoveSession(m.ID)
+	if k.broker.Stalled() != nil {
+		return nil
+	}
+	if cleanUp := k.cleanUp[m.Kind]; cleanUp != nil {
+		cleanUp(m.ID)
+	}
+	return k.forget(m.ID)
+}
+
+// Losses returns the mailboxes with messages that this node has deleted by itself in the last hour.
+func (k *Keeper) Losses() []Loss { return k.losses.recent() }

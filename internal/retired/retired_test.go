@@ -1,0 +1,101 @@
+package retired
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/testkit/brokertest"
+	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/internal/testkit/memnet"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/memory"
+)
+
+// smallDisk is a store on a volume that a test can fill.
+type smallDisk struct {
+	*memory.Store
+	isNearlyFull atomic.Bool
+}
+
+func (d *smallDisk) Space() (free, reserve uint64, _ bool) {
+	if d.isNearlyFull.Load() {
+		return 120, 100, true
+	}
+	return 1000, 100, true
+}
+
+const id = "$flow/totals/sum"
+
+// retireOne returns a Keeper that has retired a mailbox with one message.
+func retireOne(t *testing.T, disk *smallDisk) (k *Keeper, cleanedUp *atomic.Bool) {
+	t.Helper()
+	b := brokertest.Start(t, broker.Options{Store: disk}, memnet.Listen())
+	k, cleanedUp = New(slog.New(slog.DiscardHandler), b), new(atomic.Bool)
+	k.AfterDelete(Flow, func(string) { cleanedUp.Store(true) })
+	c, err := b.Consume(t.Context(), broker.MailboxOptions{
+		ID: id, Stored: true, Filters: []store.Subscription{{Filter: "#", Options: 1}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Close(false)
+	publish := func() {
+		if err := b.Publish(&store.Message{Topic: "a", QoS: 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	publish()
+	if !k.Retire(id, Owner{Flow, "totals"}, false) || k.Start() != nil {
+		t.Fatal("the mailbox is not retired")
+	}
+	t.Cleanup(func() { _ = k.Close(t.Context()) })
+	publish()
+	if session, _ := b.Session(id, ""); Count(session) != 1 {
+		t.Errorf("the retired mailbox has %d messages", Count(session))
+	}
+	return k, cleanedUp
+}
+
+func TestAMailboxIsKeptForADay(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		k, cleanedUp := retireOne(t, &smallDisk{Store: memory.New()})
+		<-time.After(keepTime - time.Minute)
+		if all, err := k.List(); len(all) != 1 || err != nil {
+			t.Fatalf("before its time: %v, %v", all, err)
+		}
+		<-time.After(2 * time.Minute)
+		if k.Has(id) || k.exists(id) || !cleanedUp.Load() || len(k.Losses()) != 1 {
+			t.Errorf("it is not deleted and shown: %v", k.Losses())
+		}
+	})
+}
+
+func TestAMailboxGivesWayWhenTheDiskNeedsRoom(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disk := &smallDisk{Store: memory.New()}
+		k, _ := retireOne(t, disk)
+		disk.isNearlyFull.Store(true)
+		<-time.After(2 * sweepPeriod)
+		if all := k.Losses(); k.exists(id) || len(all) != 1 || all[0].Cause != noRoom {
+			t.Errorf("the losses are %v", all)
+		}
+	})
+}
+
+func TestTheRecordKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	golden.Document(t, "retired", format.Retired, func(text []byte) ([]byte, error) {
+		var m Mailbox
+		if err := format.Retired.Unmarshal(text, &m); err != nil {
+			return nil, err
+		}
+		return format.Retired.Marshal(m)
+	})
+}
