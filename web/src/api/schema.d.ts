@@ -145,6 +145,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/bridges/{id}/messages/{message}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Drop the oldest message of a bridge, so that the others can follow */
+        delete: operations["drop-bridge-message"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/bridges/{id}/test": {
         parameters: {
             query?: never;
@@ -1280,6 +1297,41 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/queues/{name}/messages": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Look at a queue's messages, oldest first, without taking them */
+        get: operations["peek-work-queue"];
+        put?: never;
+        post?: never;
+        /** Delete the messages of a queue that no member has */
+        delete: operations["purge-work-queue"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/queues/{name}/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Count the messages that another definition would remove from a queue */
+        post: operations["preview-work-queue"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/replays": {
         parameters: {
             query?: never;
@@ -1428,6 +1480,40 @@ export interface paths {
         /** Preview a bulk deletion of retained messages */
         post: operations["preview-retained"];
         delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/retired": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List what has disappeared from a file, and whose messages are kept */
+        get: operations["list-retired"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/retired/{kind}/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Delete the messages of something that is retired */
+        delete: operations["delete-retired"];
         options?: never;
         head?: never;
         patch?: never;
@@ -1792,6 +1878,23 @@ export interface paths {
         get: operations["read-stream"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/streams/{name}/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Count the messages that another definition would remove from a stream */
+        post: operations["preview-stream"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2426,6 +2529,13 @@ export interface components {
             /** @description its secrets. A change of the topics alone keeps those that it names */
             withheld?: string[];
         };
+        BridgeOldestMessage: {
+            /** Format: int64 */
+            bytes: number;
+            /** Format: int64 */
+            id: number;
+            topic: string;
+        };
         BridgeReport: {
             ok: boolean;
             /** @description a line for each */
@@ -2449,6 +2559,7 @@ export interface components {
             };
             /** Format: int64 */
             failures: number;
+            fallback?: boolean;
             /** Format: int64 */
             ignored: number;
             /** Format: int64 */
@@ -2457,6 +2568,7 @@ export interface components {
             messages_out: number;
             name: string;
             node?: string;
+            oldest?: components["schemas"]["BridgeOldestMessage"];
             pending?: boolean;
             /** Format: int64 */
             queue: number;
@@ -2789,6 +2901,8 @@ export interface components {
         ConfigCheck: {
             mistakes: components["schemas"]["ConfigMistake"][];
             ok: boolean;
+            /** @description after a reload, the messages that it has removed */
+            removes?: components["schemas"]["Removal"][];
             /** @description after a reload, the changes that are not in force yet */
             warnings: string[];
         };
@@ -2797,6 +2911,8 @@ export interface components {
             /** @description the learned requests that the new files would deny; absent without a record, or without the scope access:read */
             impact?: components["schemas"]["RulesImpact"];
             removed: string[];
+            /** @description the messages that the reload would remove */
+            removes?: components["schemas"]["Removal"][];
         };
         ConfigMistake: {
             file?: string;
@@ -3128,6 +3244,8 @@ export interface components {
             /** @description why it is failing */
             cause?: string;
             connector: string;
+            /** @description is set if start = earliest could not supply the whole past */
+            cut_backfill?: components["schemas"]["FlowCutBackfill"];
             /** @description messages dropped before they reached the action, by cause */
             dropped: {
                 [key: string]: number;
@@ -3211,6 +3329,16 @@ export interface components {
             items: components["schemas"]["FlowConnector"][];
             /** @description cluster nodes that did not respond */
             missing?: string[];
+        };
+        FlowCutBackfill: {
+            /**
+             * Format: date-time
+             * @description the limits of the stream had removed messages from before this time
+             */
+            before: string;
+            /** Format: date-time */
+            began: string;
+            stream: string;
         };
         FlowDefinition: {
             /** @description each with the keys of an action in flow_file */
@@ -3319,6 +3447,11 @@ export interface components {
             missing?: string[];
         };
         FlowRangeResult: {
+            /**
+             * Format: date-time
+             * @description is set if the limits of the stream have removed a part of the range; it is complete from this time on
+             */
+            cut_before?: string;
             /**
              * Format: int64
              * @description messages for which the statement gave an error
@@ -3975,6 +4108,24 @@ export interface components {
         PasswordChange: {
             password: string;
         };
+        PeekedMessage: {
+            /** @description the client id of the publisher */
+            client?: string;
+            /** Format: int64 */
+            id: number;
+            payload_base64: string;
+            /**
+             * Format: date-time
+             * @description when it was queued
+             */
+            time: string;
+            topic: string;
+            user?: string;
+        };
+        PeekedMessages: {
+            /** @description at most 20, including those in flight */
+            items: components["schemas"]["PeekedMessage"][];
+        };
         Preview: {
             /** Format: int64 */
             count: number;
@@ -4029,6 +4180,12 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        Purged: {
+            /** Format: int64 */
+            count: number;
+            /** @description the time was over before the end of the queue: repeat the request */
+            more?: boolean;
+        };
         QueueDefinition: {
             filter: string;
             /** @description such as 12h or 7d; none: no limit */
@@ -4045,6 +4202,8 @@ export interface components {
              * @description 1,000,000 by default
              */
             max_messages?: number;
+            /** @description refuses members at QoS 0, which cannot confirm their messages */
+            refuse_qos0?: boolean;
         };
         QueuedMessage: {
             /** Format: int64 */
@@ -4115,10 +4274,17 @@ export interface components {
              */
             undelivered?: number;
         };
+        QueuePreview: {
+            /**
+             * Format: int64
+             * @description for a large queue it is an estimate
+             */
+            removes: number;
+        };
         QueueStatus: {
             /**
              * Format: int64
-             * @description this and the next three count since the start of the node
+             * @description this and the next five count since the start of the node
              */
             acknowledged: number;
             /** Format: int64 */
@@ -4126,6 +4292,11 @@ export interface components {
             /** Format: int64 */
             dead_letters: number;
             definition: components["schemas"]["QueueDefinition"];
+            /**
+             * Format: int64
+             * @description not queued, because the queue or the disk was full and the publisher could not be refused
+             */
+            dropped: number;
             /**
              * Format: int64
              * @description dropped to make room for newer ones
@@ -4166,6 +4337,11 @@ export interface components {
             problem?: string;
             /** Format: int64 */
             redelivered: number;
+            /**
+             * Format: int64
+             * @description sent to members at QoS 0, which may not have got them
+             */
+            unconfirmed: number;
         };
         Refreshed: {
             /** Format: int64 */
@@ -4184,6 +4360,21 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        Removal: {
+            /**
+             * Format: int64
+             * @description these are gone at once; for a large stream it is an estimate
+             */
+            deleted: number;
+            /** @description stream, queue, flow, bridge or delayed */
+            kind: string;
+            name: string;
+            /**
+             * Format: int64
+             * @description these are kept for a day, and come back with the definition
+             */
+            retired: number;
+        };
         RemovedMessages: {
             /** Format: int64 */
             removed: number;
@@ -4193,6 +4384,11 @@ export interface components {
             began: string;
             /** @description the operator who has started it */
             by: string;
+            /**
+             * Format: date-time
+             * @description is set if the limits of the stream have removed a part of the range; it is complete from this time on
+             */
+            cut_before?: string;
             /** Format: date-time */
             ended?: string;
             /** @description why it has failed, why it waits, or the last refusal */
@@ -4270,6 +4466,23 @@ export interface components {
         RetainedSelection: {
             /** @description a topic filter */
             filter: string;
+        };
+        RetiredItem: {
+            /** @enum {string} */
+            kind: "stream" | "queue" | "flow" | "bridge" | "delayed";
+            /** Format: int64 */
+            messages: number;
+            name: string;
+            /**
+             * Format: date-time
+             * @description when they are deleted, unless the disk needs the room earlier
+             */
+            until: string;
+        };
+        RetiredItemList: {
+            items: components["schemas"]["RetiredItem"][];
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
         };
         RuleExplanation: {
             allow: boolean;
@@ -4481,6 +4694,13 @@ export interface components {
             missing?: string[];
             /** @description why no stream can be created */
             unavailable?: string;
+        };
+        StreamPreview: {
+            /**
+             * Format: int64
+             * @description for a large stream it is an estimate
+             */
+            removes: number;
         };
         StreamReader: {
             client: string;
@@ -5703,6 +5923,64 @@ export interface operations {
             header?: never;
             path: {
                 id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "drop-bridge-message": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                /** @description oldest.id in the status of the bridge */
+                message: number;
             };
             cookie?: never;
         };
@@ -10333,6 +10611,195 @@ export interface operations {
             };
         };
     };
+    "peek-work-queue": {
+        parameters: {
+            query?: {
+                /** @description the id of the last message of the previous page */
+                after?: number;
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PeekedMessages"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "purge-work-queue": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Purged"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "preview-work-queue": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["QueueDefinition"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["QueuePreview"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     "list-replays": {
         parameters: {
             query?: {
@@ -10815,6 +11282,110 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["Preview"];
                 };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-retired": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RetiredItemList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "delete-retired": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                kind: "stream" | "queue" | "flow" | "bridge" | "delayed";
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             /** @description Unauthorized */
             401: {
@@ -12481,12 +13052,78 @@ export interface operations {
                 headers: {
                     "Content-Type"?: string;
                     "Unio-Cursor"?: string;
+                    "Unio-Cut-Before"?: string;
                     "Unio-Missed"?: number;
                     [name: string]: unknown;
                 };
                 content: {
                     "application/x-ndjson": unknown;
                     "text/csv": unknown;
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "preview-stream": {
+        parameters: {
+            query?: {
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["StreamDefinition"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StreamPreview"];
                 };
             };
             /** @description Unauthorized */
@@ -12621,6 +13258,7 @@ export interface operations {
                 headers: {
                     "Content-Type"?: string;
                     "Unio-Cursor"?: string;
+                    "Unio-Cut-Before"?: string;
                     "Unio-Missed"?: number;
                     [name: string]: unknown;
                 };

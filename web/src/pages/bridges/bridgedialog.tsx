@@ -15,7 +15,7 @@ type Props = { name?: string; old?: Schemas['BridgeDefinition']; taken?: string[
 
 export function BridgeDialog({ name: first = '', old, taken = [], close }: Props) {
   const client = useQueryClient()
-  const saved = Object.entries(old?.options ?? {})
+  const saved = Object.entries(old?.options ?? { bridge_store_qos0: 'true' })
   const [name, setName] = useState(first)
   const [form, setForm] = useState<Options>({
     ...Object.fromEntries(saved.filter(([o]) => withField.includes(o))), topic: old?.topics.join('\n') ?? '',
@@ -78,7 +78,7 @@ export function BridgeDialog({ name: first = '', old, taken = [], close }: Props
           </select>
         </Field>
         <div className="wide">
-          <Field label="Topics" error={at('topic')} help="One a line: pattern; out, in or both; QoS; optionally a local and a remote prefix. QoS 0, the default, queues nothing while the bridge is down.">
+          <Field label="Topics" error={at('topic')} help="One a line: pattern; out, in or both; QoS; optionally a local and a remote prefix.">
             <textarea rows={3} required {...bind('topic')} placeholder={preset.topics} />
           </Field>
         </div>
@@ -94,6 +94,11 @@ export function BridgeDialog({ name: first = '', old, taken = [], close }: Props
           </Field>
         </div>
       </div>
+      <Check
+        label="Also queue QoS 0 messages while the bridge is down" checked={form.bridge_store_qos0 === 'true'}
+        onChange={(on) => change({ bridge_store_qos0: on ? 'true' : '' })}
+      />
+      {at('bridge_store_qos0') && <p className="bad" role="alert">{at('bridge_store_qos0')}</p>}
       {old?.withheld && <Check label={`Keep ${old.withheld.join(', ')}`} checked={keep} onChange={setKeep} />}
       <div className="tools">
         <Button busy={send.isPending} onClick={(e) => e.currentTarget.form?.reportValidity() && send.mutate(false)}>Test</Button>

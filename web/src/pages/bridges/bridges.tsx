@@ -15,6 +15,7 @@ import { ManualLink } from '../../ui/manuallink'
 import { Button } from '../../ui/button'
 import { Acts } from './acts'
 import { BridgeDialog } from './bridgedialog'
+import { Oldest } from './oldest'
 
 // kindOf shows a bridge that another machine runs as one that is not here, and not as trouble.
 function kindOf(b: { state: string; cause?: string }) {
@@ -71,6 +72,8 @@ export function Bridges() {
                       add <code>bridge_reload_type immediate</code> to it, and reload.
                     </p>
                   )}
+                  {b.fallback && <p className="panel-body warn">The remote broker refuses MQTT 5.0, so this connection uses 3.1.1.</p>}
+                  {b.oldest && <Oldest bridge={b.name} of={b.oldest} />}
                   <Facts
                     of={[
                       ['Address', b.address && <span key="a" className="mono">{b.address}</span>],
@@ -83,6 +86,7 @@ export function Bridges() {
                       ['Failed attempts', b.failures > 0 && exact(b.failures)],
                       ['Rejected by remote', b.rejected > 0 && exact(b.rejected)],
                       ['Dropped', dropped.length > 0 && dropped.map(([c, n]) => `${exact(n)} ${c.replaceAll('_', ' ')}`).join(', ')],
+                      ['Matched no topic line', b.ignored > 0 && exact(b.ignored)],
                       ['Retried (rejected or unacknowledged)', !!b.retried && exact(b.retried)],
                       ['Resent after session loss', b.resent_after_session_loss > 0 && exact(b.resent_after_session_loss)],
                       ['Session', <Link key="s" to="/clients/client" search={{ id: b.session ?? b.name }}>Queue and timeline</Link>],

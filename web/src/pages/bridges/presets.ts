@@ -23,7 +23,8 @@ export const pems: Options = { ca_pem: 'CA certificates', cert_pem: 'Client cert
 
 // withField are the options that have a field of their own.
 export const withField: string[] = [
-  'bridge_preset', 'address', 'remote_username', 'remote_password', 'remote_clientid', ...Object.keys({ ...v5, ...pems }),
+  'bridge_preset', 'address', 'remote_username', 'remote_password', 'remote_clientid', 'bridge_store_qos0',
+  ...Object.keys({ ...v5, ...pems }),
 ]
 
 // optionsOf reads lines as unio.conf has them.

@@ -22,6 +22,7 @@ export const queueing: Key[] = [
   { key: 'queue_full', label: 'When the queue is full', example: 'drop' },
   { key: 'store_qos0', label: 'Store QoS 0', example: false },
   { key: 'start', label: 'Start (earliest: first the messages of a stream)', example: '' },
+  { key: 'start_stream', label: 'Stream to start from', example: '' },
 ]
 
 // mistakeOf finds the part of the broker's error that is about a key.

@@ -8,6 +8,7 @@ import { ManualLink } from '../../ui/manuallink'
 import { Panel } from '../../ui/panel'
 import { RequestError } from '../../ui/requesterror'
 import { TimeField } from '../../ui/timefield'
+import { cutWarning } from '../streams/cut'
 import { useReadableStreams } from '../streams/queries'
 import { Steps } from './steps'
 import { addAnswer, failuresOf, verdictOf, type Tally } from './tally'
@@ -99,6 +100,7 @@ function Verdict({ of: t, period, outdated }: { of: Tally; period: Period; outda
           {t.passed + t.failed > t.steps.length && ` These are the first ${t.steps.length} with a result or an error.`}
         </p>
       )}
+      {t.cut_before && <p className="warn">{cutWarning(t.cut_before)}</p>}
       {outdated && <p className="warn">The statement has changed since this test.</p>}
     </div>
   )

@@ -12,6 +12,7 @@ export function addAnswer(old: Tally | undefined, part: Schemas['FlowRangeResult
     return { ...part, steps }
   }
   return {
+    ...old,
     stream: part.stream, next: part.next, first: old.first ?? part.first, last: part.last ?? old.last,
     read: old.read + part.read, passed: old.passed + part.passed, results: old.results + part.results, failed: old.failed + part.failed,
     steps: [...old.steps, ...steps].slice(0, shownSteps),

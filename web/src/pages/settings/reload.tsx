@@ -1,5 +1,6 @@
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
-import { api, body } from '../../api/client'
+import { api, body, type Schemas } from '../../api/client'
+import { plural } from '../../format/number'
 import { Confirm } from '../../ui/confirm'
 import { Loaded } from '../../ui/loaded'
 import { Modal } from '../../ui/modal'
@@ -7,6 +8,15 @@ import { say } from '../../ui/toast'
 import { Impact } from '../access/denials'
 import { Mistakes } from './mistakes'
 import './settings.css'
+
+function Removal({ of: r }: { of: Schemas['Removal'] }) {
+  return (
+    <p className="warn break">
+      {r.retired > 0 && `No file defines ${r.kind} ${r.name} any more. Its ${plural(r.retired, 'message')} will be kept for a day. `}
+      {r.deleted > 0 && `The ${r.kind} ${r.name} will lose about ${plural(r.deleted, 'message')}.`}
+    </p>
+  )
+}
 
 // Reload shows what has changed in the file, and lets the broker use it.
 export function Reload({ close }: { close: () => void }) {
@@ -50,6 +60,7 @@ export function Reload({ close }: { close: () => void }) {
               </pre>
             )}
       </Loaded>
+      {diff.data?.removes?.map((r) => <Removal key={`${r.kind} ${r.name}`} of={r} />)}
       {diff.data?.impact && <Impact of={diff.data.impact} />}
       {reload.data && <Mistakes of={reload.data} />}
     </Confirm>

@@ -14,6 +14,7 @@ import { Table } from '../../ui/table'
 import { TimeField } from '../../ui/timefield'
 import { previewOf } from '../topics/messagelist'
 import type { Came } from '../topics/messages'
+import { cutWarning } from './cut'
 import { entriesOf, fetchMessages, messageOf, resultsOf, type Entry, type Selection } from './entries'
 import { Export } from './export'
 import { StoredMessage } from './storedmessage'
@@ -29,12 +30,13 @@ export function Browse({ name, tenant }: { name: string; tenant?: string }) {
     queryKey: ['stream messages', name, selection, order], gcTime: 0, refetchOnWindowFocus: false, initialPageParam: '',
     queryFn: async ({ pageParam, signal }) => {
       const query = { ...selection, order: order === 'oldest' ? order : 'newest', limit: pageSize, cursor: pageParam } as const
-      const { text, cursor } = await fetchMessages(name, query, signal)
-      return { entries: sql ? resultsOf(text) : entriesOf(text), cursor }
+      const { text, cursor, cutBefore } = await fetchMessages(name, query, signal)
+      return { entries: sql ? resultsOf(text) : entriesOf(text), cursor, cutBefore }
     },
     getNextPageParam: (page) => page.cursor,
   })
   const entries = useMemo(() => found.data?.pages.flatMap((p) => p.entries) ?? [], [found.data])
+  const cutBefore = found.data?.pages[0]?.cutBefore
   const search = (wanted: Search) => {
     if (JSON.stringify(wanted) === JSON.stringify({ ...selection, order })) {
       void found.refetch()
@@ -46,6 +48,7 @@ export function Browse({ name, tenant }: { name: string; tenant?: string }) {
     <Panel title="Messages" aside={<Export name={name} selection={selection} />}>
       <SearchForm key={JSON.stringify([selection, order])} applied={{ ...selection, order }} search={search} />
       {found.error && <div className="panel-body"><RequestError error={found.error} /></div>}
+      {cutBefore && <p className="panel-body warn">{cutWarning(cutBefore)}</p>}
       {found.isPending && <Loading />}
       {entries.length > 0 && (sql ? <Results all={entries} /> : <Entries name={name} tenant={tenant} all={entries} />)}
       {found.isSuccess && entries.length === 0 && <Empty title={found.hasNextPage ? 'No matching message so far' : 'No matching messages'} />}

@@ -23,12 +23,12 @@ export type Selection = { tenant?: string; filter?: string; client?: string; fro
 type Query = Selection & { order?: 'oldest' | 'newest'; limit?: number; cursor?: string; format?: 'jsonl' | 'csv' }
 
 // A TextPage is a response as it came. It has a cursor if more may follow, and may be empty even then.
-export type TextPage = { text: string; cursor?: string }
+export type TextPage = { text: string; cursor?: string; cutBefore?: string }
 
 const withoutEmpty = <T extends object>(query: T) => Object.fromEntries(Object.entries(query).filter(([, value]) => value)) as T
 
 const textPageOf = ({ data, response }: { data?: string; response: Response }): TextPage =>
-  ({ text: data ?? '', cursor: response.headers.get('Unio-Cursor') ?? undefined })
+  ({ text: data ?? '', cursor: response.headers.get('Unio-Cursor') ?? undefined, cutBefore: response.headers.get('Unio-Cut-Before') ?? undefined })
 
 export async function fetchMessages(name: string, query: Query, signal?: AbortSignal): Promise<TextPage> {
   const params = { path: { name }, query: withoutEmpty(query) }

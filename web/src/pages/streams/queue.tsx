@@ -1,6 +1,6 @@
 import { Link, useNavigate } from '@tanstack/react-router'
 import { useState } from 'react'
-import { api } from '../../api/client'
+import { api, body } from '../../api/client'
 import { useMay } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { bytes, dateAndTime, exact, plural } from '../../format/number'
@@ -32,7 +32,12 @@ export function QueuePage() {
   return (
     <Page
       title={name || 'Queue'} note={tenant ? `of the tenant ${tenant}` : queue?.in_file && 'defined in flow_file'}
-      actions={queue && mayWrite && !queue.in_file && <QueueActions of={queue} tenant={tenant} />}
+      actions={queue && mayWrite && (
+        <>
+          {queue.messages > 0 && <Purge of={queue} tenant={tenant} />}
+          {!queue.in_file && <QueueActions of={queue} tenant={tenant} />}
+        </>
+      )}
     >
       <Loaded of={found}>
         {() => queue
@@ -46,6 +51,22 @@ export function QueuePage() {
           : <Panel><Empty title="No such queue"><Link to="/streams" search={{ part: 'queues', tenant }}>All queues</Link></Empty></Panel>}
       </Loaded>
     </Page>
+  )
+}
+
+function Purge({ of: q, tenant }: Props) {
+  const refresh = useRefresh('queues')
+  const purge = async () => {
+    let result
+    do {
+      result = await body(api.DELETE('/api/v1/queues/{name}/messages', named(q.name, tenant)))
+    } while (result.more)
+    await refresh()
+  }
+  return (
+    <Remove label="Purge" title={`Purge ${q.name}?`} remove={purge}>
+      {`This deletes the ${plural(q.messages - q.in_flight, 'message')} that no member has, and cannot be undone.`}
+    </Remove>
   )
 }
 
@@ -87,6 +108,8 @@ function Status({ of: q }: Props) {
           ['Limits', limits],
           ['Dead letters', exact(q.dead_letters)],
           ['Acknowledged since start', exact(q.acknowledged)],
+          ['Sent at QoS 0, unconfirmed', q.unconfirmed > 0 && exact(q.unconfirmed)],
+          ['Missed while full', lost(q.dropped)],
           ['Redelivered since start', exact(q.redelivered)],
           ['Expired', lost(q.expired)],
           ['Dropped dead letters', lost(q.dropped_dead_letters)],
@@ -101,7 +124,7 @@ function Members({ of: q, tenant }: Props) {
   return (
     <Panel title="Members" aside={q.member_count > q.members.length && <span className="muted">the first of {exact(q.member_count)}</span>}>
       {q.members.length === 0
-        ? <p className="panel-body muted break">No member is connected. A worker joins by subscribing to <code>$queue/{q.name}</code>.</p>
+        ? <p className="panel-body muted break">No member is connected. A worker joins by subscribing to <code>$share/{q.name}/{q.definition.filter}</code> at QoS 1.</p>
         : (
             <Table label="Members" head={['Client', 'In flight', '']}>
               {q.members.map((m, i) => (

@@ -1,6 +1,7 @@
 import { useMutation } from '@tanstack/react-query'
 import { useState } from 'react'
-import { api } from '../../api/client'
+import { api, body } from '../../api/client'
+import { Check } from '../../ui/check'
 import { Field } from '../../ui/field'
 import { Modal } from '../../ui/modal'
 import { say } from '../../ui/toast'
@@ -8,6 +9,7 @@ import { CountField } from './countfield'
 import { NameField } from './namefield'
 import { named, useRefresh } from './queries'
 import type { Queue } from './queues'
+import { Removes } from './removes'
 import { RetentionFields } from './retention'
 
 type Definition = Queue['definition']
@@ -17,10 +19,11 @@ type Props = { tenant?: string; old?: Queue; taken?: readonly string[]; close: (
 export function QueueDialog({ tenant, old, taken = [], close }: Props) {
   const refresh = useRefresh('queues')
   const [name, setName] = useState(old?.name ?? '')
-  const [definition, setDefinition] = useState<Definition>(old?.definition ?? { filter: '' })
+  const [definition, setDefinition] = useState<Definition>(old?.definition ?? { filter: '', refuse_qos0: true })
   const change = (to: Partial<Definition>) => setDefinition({ ...definition, ...to })
+  const request = { ...named(name, tenant), body: definition }
   const save = useMutation({
-    mutationFn: () => api.PUT('/api/v1/queues/{name}', { ...named(name, tenant), body: definition }),
+    mutationFn: () => api.PUT('/api/v1/queues/{name}', request),
     onSuccess: async () => {
       await refresh()
       say(`${name} is saved`)
@@ -47,6 +50,11 @@ export function QueueDialog({ tenant, old, taken = [], close }: Props) {
           value={definition.max_attempts} onChange={(max_attempts) => change({ max_attempts })}
         />
       </div>
+      <Check
+        label="Refuse members at QoS 0, which cannot confirm their messages" checked={definition.refuse_qos0 ?? false}
+        onChange={(refuse_qos0) => change({ refuse_qos0 })}
+      />
+      {old && <Removes about={['queue', request]} preview={() => body(api.POST('/api/v1/queues/{name}/preview', request))} />}
     </Modal>
   )
 }

@@ -1,6 +1,6 @@
 import { useMutation } from '@tanstack/react-query'
 import { useState } from 'react'
-import { api } from '../../api/client'
+import { api, body } from '../../api/client'
 import { useTenant } from '../../app/session'
 import { Field } from '../../ui/field'
 import { Modal } from '../../ui/modal'
@@ -8,6 +8,7 @@ import { say } from '../../ui/toast'
 import { CountField } from './countfield'
 import { NameField } from './namefield'
 import { named, useRefresh, type Stream } from './queries'
+import { Removes } from './removes'
 import { RetentionFields } from './retention'
 
 type Definition = Stream['definition']
@@ -20,12 +21,10 @@ export function StreamDialog({ tenant, old, taken = [], close }: Props) {
   const [name, setName] = useState(old?.name ?? '')
   const [definition, setDefinition] = useState<Definition>(old?.definition ?? { filters: [], max_age: '7d', store_full: 'drop' })
   const change = (to: Partial<Definition>) => setDefinition({ ...definition, ...to })
+  const filters = definition.filters.filter(Boolean)
+  const request = { ...named(name, tenant), body: { ...definition, filters, max_topics: definition.keep ? definition.max_topics : undefined } }
   const save = useMutation({
-    mutationFn: () => {
-      const filters = definition.filters.filter(Boolean)
-      const body = { ...definition, filters, max_topics: definition.keep ? definition.max_topics : undefined }
-      return api.PUT('/api/v1/streams/{name}', { ...named(name, tenant), body })
-    },
+    mutationFn: () => api.PUT('/api/v1/streams/{name}', request),
     onSuccess: async () => {
       await refresh()
       say(`${name} is saved`)
@@ -64,7 +63,7 @@ export function StreamDialog({ tenant, old, taken = [], close }: Props) {
           </Field>
         )}
       </div>
-      {old && <p className="faint">The stream keeps its messages, except those beyond the new limits.</p>}
+      {old && <Removes about={['stream', request]} preview={() => body(api.POST('/api/v1/streams/{name}/preview', request))} />}
     </Modal>
   )
 }
