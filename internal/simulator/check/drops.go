@@ -10,6 +10,8 @@ const (
 	queueFull   = "unio_messages_dropped_total:queue_full"
 	bufferFull  = "unio_messages_dropped_total:buffer_full"
 	expired     = "unio_messages_dropped_total:expired"
+	queueDrops  = "unio_work_queue_dropped_total"
+	unconfirmed = "unio_work_queue_unconfirmed_total"
 	bridgeDrops = "unio_bridge_messages_dropped_total"
 )
 
@@ -31,6 +33,17 @@ var drops = []predicate{
 				return !m.isUnpaced(sub.session, v.publication) || other.came(byDelay) == nil
 			})
 		}) && m.spend(v, queueFull, bufferFull)
+	}},
+	// queues.md: the full queue of a tenant misses what others publish.
+	{"tenant-queue-full", rules(lost), func(m *model, v *violation) bool {
+		o, p := v.object, v.publication
+		return o != nil && o.MaxMessages > 0 && o.Space.IsTenant() &&
+			(p.route != direct || p.publisher().Space != o.Space) && m.mayBeFull(o, p) &&
+			m.spend(v, queueDrops)
+	}},
+	// queues.md: a job is gone once it is sent at QoS 0, but a short look takes few.
+	{"unconfirmed-job", rules(lost), func(m *model, v *violation) bool {
+		return v.object != nil && m.mayLoseToGlance(v) && m.spend(v, unconfirmed)
 	}},
 	// The retained messages for a subscription at QoS 1 or 2 go through the same queue.
 	{"queue-full-of-retained", rules(missingRetained), func(m *model, v *violation) bool {
@@ -63,6 +76,20 @@ func (m *model) spend(v *violation, names ...string) bool {
 		}
 	}
 	return false
+}
+
+// mayLoseToGlance reports whether the workers at QoS 0 may have taken one more job of a queue.
+func (m *model) mayLoseToGlance(v *violation) bool {
+	const jobsPerGlance = 20
+	glances := 0
+	for _, sub := range m.workersOf(v.object) {
+		if sub.request.QoS == 0 {
+			glances += len(sub.session.connections)
+		}
+	}
+	c := counter{v.site, "glances at " + v.object.Name}
+	m.spent[c]++
+	return m.spent[c] <= float64(jobsPerGlance*glances)
 }
 
 // droppedBy returns when a session must have dropped the message of a violation. Unless a queue

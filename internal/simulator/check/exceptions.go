@@ -39,6 +39,19 @@ var exceptions = []predicate{
 				(isCounted || site.WasUnwatched(p.earliest, p.latest))
 		})
 	}},
+	// streams.md: in a cluster, a definition of a file is in force once its owner has opened it.
+	{"file-not-open-yet", rules(lost, wrongResult), func(m *model, v *violation) bool {
+		return v.meets(func(o *history.Object, p *publication) bool {
+			loaded := o.Created
+			for _, absence := range o.Absences {
+				if absence.To <= p.earliest {
+					loaded = max(loaded, absence.To)
+				}
+			}
+			return o.InFile && m.setup.IsCluster(o.Site) &&
+				p.earliest < m.calmAfter(o.Site, loaded+moment)
+		})
+	}},
 	// delayed.md: a full queue refuses a message that is due.
 	{"delayed-refused", rules(lost), func(m *model, v *violation) bool {
 		p := v.publication.came(byDelay)
@@ -102,12 +115,6 @@ var exceptions = []predicate{
 			return e != history.Crashed
 		}) >= maxAttempts
 	}},
-	// streams-mqtt.md: a new stream-offset property makes a reader begin again.
-	{"stream-begins-again", rules(duplicate, outOfOrder), func(_ *model, v *violation) bool {
-		sub := v.subscription
-		return sub != nil && sub.request.Offset == "earliest" && sub.repeats > 0 &&
-			!sub.session.client.Bookmarks
-	}},
 	// streams-mqtt.md and queues.md: a client is disconnected when its stream or queue is deleted.
 	{"object-deleted", rules(notServed, duplicate, outOfOrder), func(m *model, v *violation) bool {
 		return v.connection != nil && m.hadEver(v.at, plan.Delete, plan.EmptyFlowFile) &&
@@ -132,6 +139,12 @@ var exceptions = []predicate{
 			return message.Sent <= conn.Left && message.Answered > conn.Sent &&
 				m.mayBeRefusedSilently(message)
 		})
+	}},
+	// limits.md: a client that has missed the refusal of a message sends it again, after newer ones
+	// that were accepted.
+	{"refusal-missed", rules(outOfOrder), func(_ *model, v *violation) bool {
+		old := v.publication
+		return old.message.Sends > 1 && old.publisher().Space == plan.NoisyTenant
 	}},
 	// queues.md: the other nodes learn late that a queue has room again.
 	{"queue-was-full", rules(falseRefusal), func(m *model, v *violation) bool {
@@ -172,6 +185,10 @@ var exceptions = []predicate{
 		return m.setup.IsCluster(v.publication.publisher().Site) && !old.IsWill &&
 			(old.QoS == 0 && old.Connection != v.other.message.Connection ||
 				!old.Acknowledged() && m.had(old.Sent, old.Sent+moment, plan.Pause))
+	}},
+	// Exception 1 also covers two CONNECTs that arrive at different nodes at nearly the same time.
+	{"cluster-1-connects", rules(evicted), func(m *model, v *violation) bool {
+		return m.setup.IsCluster(v.site) && isSimultaneous(v.connection)
 	}},
 	// Exception 2: a persistent session at QoS 0 misses messages while it moves, and may get one
 	// twice after a failover. Sessions move back gradually after any disturbance.

@@ -185,6 +185,16 @@ func following(conn *history.Connection) *history.Connection {
 	return nil
 }
 
+// isSimultaneous reports whether a client has sent a CONNECT so soon after one to another node that
+// the nodes cannot tell their order.
+func isSimultaneous(conn *history.Connection) bool {
+	const precision = 25 * time.Millisecond // It includes the way to the node.
+	return slices.ContainsFunc(conn.Client.Connections, func(other *history.Connection) bool {
+		gap := conn.Sent - other.Sent
+		return other.Node != conn.Node && !other.Accepted() && gap > 0 && gap < precision
+	})
+}
+
 func (f *fanOut) addDelayed(p *publication) {
 	delay := p.message.Delay
 	p.route, p.until = byDelay, never
@@ -192,6 +202,9 @@ func (f *fanOut) addDelayed(p *publication) {
 		p.latest = never
 	} else {
 		p.earliest += delay - time.Millisecond
+		if f.wrongClocks() > 0 { // Such a node knows the date only to within a round trip.
+			p.earliest -= min(delay, moment)
+		}
 		p.latest = f.calmAfter(p.site, min(p.latest+delay+while, never))
 	}
 	f.add(p)

@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"time"
 
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
@@ -41,7 +42,17 @@ func (m *model) hasTrueCause(p *publication) bool {
 			m.mayBeFull(o, p)
 	}
 	return c.Space == plan.NoisyTenant || m.had(message.Sent, message.Answered, fullDisks...) ||
+		m.wasPausedWithFullDisk(message.Sent, message.Answered) ||
 		slices.ContainsFunc(m.Objects, isOwnAndFull)
+}
+
+// wasPausedWithFullDisk reports whether a server may not have seen yet that its disk has room
+// again, because it has stood still since then.
+func (tl *timeline) wasPausedWithFullDisk(from, to time.Duration) bool {
+	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		return d.Do == plan.Pause && d.Overlaps(from-moment, to) &&
+			tl.had(d.From, d.From, fullDisks...)
+	})
 }
 
 // mayBeFull reports whether a queue may have been at its limit when a message came.

@@ -70,7 +70,6 @@ type subscription struct {
 	object   *history.Object
 	earliest bool // It reads a stream from its beginning.
 	depth    int  // It reads so many old messages of each topic from a history.
-	repeats  int  // It counts the further SUBSCRIBEs.
 
 	// The subscription may exist from requested to ended, and must exist from granted to ending.
 	requested, granted, ending, ended time.Duration
@@ -135,12 +134,10 @@ func (a *audience) addRequest(s *session, r *history.Request) {
 		}
 		open = &subscription{
 			session: s, request: r, requested: r.Sent, granted: never, ending: never, ended: never,
-			repeats: -1,
 		}
 		a.parseFilter(open)
 		s.subscriptions = append(s.subscriptions, open)
 	}
-	open.repeats++
 	if !r.Code.Failed() {
 		open.granted = min(open.granted, r.Answered)
 	}
