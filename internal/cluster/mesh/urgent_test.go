@@ -35,7 +35,7 @@ func TestAnUrgentFrameOvertakesEntries(t *testing.T) {
 		here.mu.Lock()
 		defer here.mu.Unlock()
 		links := here.peers[2].links
-		return links[forLogs] != nil && links[forBeats] != nil
+		return links[forNodes] != nil && links[forLogs] != nil && links[forBeats] != nil
 	})
 	here.SendLog(2, []byte("entries"))
 	here.SendUrgent(2, []byte{1})
