@@ -146,6 +146,10 @@ var exceptions = []predicate{
 		old := v.publication
 		return old.message.Sends > 1 && old.publisher().Space == plan.NoisyTenant
 	}},
+	// queues.md: a message on which a worker has crashed waits up to 30 seconds for the next try.
+	{"suspect-waits", rules(history.Unfinished), func(m *model, v *violation) bool {
+		return v.complaint.Subject == "idle worker" && m.hadCrashedWorker(v.at-longestBackoff, v.at)
+	}},
 	// queues.md: the other nodes learn late that a queue has room again.
 	{"queue-was-full", rules(falseRefusal), func(m *model, v *violation) bool {
 		earlier := *v.publication
@@ -265,6 +269,19 @@ func (m *model) workersLost(v *violation, counts func(history.Ending) bool) (n i
 		}
 	}
 	return n
+}
+
+// longestBackoff is how long a suspect message waits at most, with the time that the audit takes.
+const longestBackoff = 35 * time.Second
+
+// hadCrashedWorker reports whether a client has crashed on a message between two times.
+func (m *model) hadCrashedWorker(from, to time.Duration) bool {
+	hasCrashed := func(conn *history.Connection) bool {
+		return conn.Ending == history.Crashed && from <= conn.Left && conn.Left <= to
+	}
+	return slices.ContainsFunc(m.Clients, func(c *history.Client) bool {
+		return slices.ContainsFunc(c.Connections, hasCrashed)
+	})
 }
 
 // mayBeRefusedSilently reports whether a full queue or disk may have refused a message before MQTT
