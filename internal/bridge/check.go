@@ -11,11 +11,16 @@ import (
 	"github.com/uniomq/unio/internal/transport/psk"
 )
 
-// check finds cipher suites that no bridge can use. It reads no certificates: a bridge reads them
-// for each connection.
+// check finds cipher suites that no bridge can use, and topic lines that it cannot tell apart. It
+// reads no certificates: a bridge reads them for each connection.
 func check(cfg *config.Config) (warnings []config.Warning, err error) {
 	var mistakes config.Errors
 	for i := range cfg.Bridges {
+		if text := whyAmbiguous(cfg.Bridges[i].Topics); text != "" {
+			at := cfg.BridgeOrigin("topic", i)
+			warnings = append(warnings,
+				config.Warning{File: at.File, Line: at.Line, Option: "topic", Msg: text})
+		}
 		found, err := checkSuites(&cfg.Bridges[i].TLS)
 		if wrong, ok := errors.AsType[*certs.OptionError](err); ok {
 			option := "bridge_" + wrong.Option

@@ -34,3 +34,18 @@ func TestCipherSuitesOfBridgesAreChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestLinesThatCannotBeToldApartGetAWarning(t *testing.T) {
+	t.Parallel()
+	for second, want := range map[string]int{"$queue/b in 1 b/": 1, "$queue/b/x/# in 1 b/": 0} {
+		text := "connection x\naddress h\ntopic $queue/a in 1 a/\ntopic " + second + "\n"
+		cfg, err := config.Parse("x.conf", strings.NewReader(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := bridge.New(bridge.Options{}).Prepare(cfg)
+		if err != nil || len(p.Warnings) != want {
+			t.Errorf("%s: got %v, %v", second, p.Warnings, err)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -35,6 +36,23 @@ func newTopics(lines []config.BridgeTopic) topics {
 		}
 	}
 	return append(t, forAll...)
+}
+
+// whyAmbiguous returns a warning if two lines read whole queues or streams into different prefixes.
+// A message does not say which of them it has come from.
+func whyAmbiguous(lines []config.BridgeTopic) string {
+	whole := slices.DeleteFunc(slices.Clone(lines), func(l config.BridgeTopic) bool {
+		filter := l.Remote + l.Pattern
+		return !l.In || feedPrefix(filter) != len(filter)
+	})
+	for _, l := range whole {
+		if first := whole[0]; l.Local != first.Local {
+			return fmt.Sprintf("the messages of %s cannot be told from those of %s, and arrive "+
+				"with the same local prefix: add the filter to each, as in %[1]s/jobs/#",
+				l.Remote+l.Pattern, first.Remote+first.Pattern)
+		}
+	}
+	return ""
 }
 
 // withoutPrefix returns a line without the first n bytes of its filter at the other broker.
