@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/internal/part"
 )
 
 // clientQuery has the parameters of the list of clients.
@@ -407,7 +408,7 @@ func (l *clients) topHere(ctx context.Context, _ struct{}) (*TopClients, error) 
 	defer leave()
 	c, v := l.candidateAt(time.Now()), viewOf(ctx)
 	for s := range ahead(l.Broker.Sessions()) {
-		if c.look(s); s.Internal() || !v.has(s) {
+		if c.look(s); part.IsMailbox(s) || !v.has(s) {
 			continue
 		}
 		for i, r := range rankings {

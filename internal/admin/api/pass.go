@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/part"
 )
 
 // maxParts is how many goroutines look at the sessions for one list, at most.
@@ -40,11 +41,11 @@ type pass struct {
 	later int // of these, those after the cursor
 }
 
-func (p *pass) run(part iter.Seq[broker.Session]) {
+func (p *pass) run(sessions iter.Seq[broker.Session]) {
 	c := p.candidate
-	for s := range ahead(part) {
+	for s := range ahead(sessions) {
 		c.look(s)
-		if s.Internal() || !p.filter.accepts(c, &p.count) {
+		if part.IsMailbox(s) || !p.filter.accepts(c, &p.count) {
 			continue
 		}
 		p.total++

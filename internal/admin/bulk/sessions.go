@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/part"
 )
 
 // Disconnect returns work that closes the connections of sessions, for a cause as with
@@ -59,7 +60,7 @@ func sessions(
 		Items: func() iter.Seq[broker.Session] {
 			return func(yield func(broker.Session) bool) {
 				for s := range all() {
-					if !s.Internal() && !yield(s) {
+					if !part.IsMailbox(s) && !yield(s) {
 						return
 					}
 				}
