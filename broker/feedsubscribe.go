@@ -75,10 +75,16 @@ func lookUpFeed(c *conn, s mqtt.Subscription, properties []mqtt.UserProperty) fo
 	if shared && o.reservedByFeed(c.client.TenantName(), rest) {
 		return foundFeed{refusal: errSharedFeed}
 	}
-	feed, err := o.findFeed(FeedRequest{
+	request := FeedRequest{
 		Client: c.client, MountPoint: c.ns.MountPoint, Filter: s.Filter, Properties: properties,
 		QoS: min(s.Options.QoS(), byte(c.ns.MaxQoS)),
-	})
+	}
+	feed, err := o.findFeed(request)
+	if feed == nil && s.Filter[0] == '$' && hasFeed(c.b, c.sub, c.mountFilter(s.Filter)) {
+		// The source takes no new readers now, but this one keeps its feed and its cursor.
+		request.Resumed = true
+		feed, err = o.findFeed(request)
+	}
 	return foundFeed{feed, err}
 }
 

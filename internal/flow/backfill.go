@@ -163,7 +163,7 @@ func (b *backfill) reportCut(st *catalog.Stream, at int64) {
 func (b *backfill) awaitStream(ctx context.Context) *catalog.Stream {
 	r, began, hasFailed := b.in.r, time.Now(), false
 	for {
-		st, err := b.findStream()
+		st, err := b.findStream(ctx)
 		if err == nil {
 			if hasFailed {
 				r.status.enter(Running)
@@ -183,16 +183,14 @@ func (b *backfill) awaitStream(ctx context.Context) *catalog.Stream {
 
 // findStream returns the stream of the cursor, the one that the action names, or else the best
 // one that covers the flow.
-func (b *backfill) findStream() (*catalog.Stream, error) {
+func (b *backfill) findStream(ctx context.Context) (*catalog.Stream, error) {
 	f := b.in.r.f
-	for _, st := range f.s.o.Streams().Catalog.StreamsOf(f.tenant) {
-		if c := b.state.Cursor; c != nil && c.Stream == st.Key() {
-			return st, nil
-		}
+	if st := f.streamOf(b.state.Cursor); st != nil {
+		return st, nil
 	}
 	name := b.in.r.a.StartStream
 	if name == "" {
-		return f.coveringStream()
+		return f.coveringStream(ctx, 0)
 	}
 	st := f.s.o.Streams().Find(f.tenant, name)
 	if st == nil || !stream.Covers(st, f.Statement.Topics()...) {

@@ -47,10 +47,18 @@ type RangeResult struct {
 	Rest *Range `json:"-"`
 }
 
-// coveringStream returns the stream that keeps most of the messages of the flow.
-func (f *running) coveringStream() (*catalog.Stream, error) {
-	wanted := f.Statement.Topics()
-	if st := f.s.o.Streams().Covering(f.tenant, false, wanted...); st != nil {
+// streamOf returns the stream of a cursor. Both may be nil.
+func (f *running) streamOf(c *stream.Cursor) *catalog.Stream {
+	if c == nil {
+		return nil
+	}
+	return f.s.o.Streams().Catalog.StreamWithKey(f.tenant, c.Stream)
+}
+
+// coveringStream returns the stream that has most of the messages of the flow since a time.
+func (f *running) coveringStream(ctx context.Context, from int64) (*catalog.Stream, error) {
+	wanted, selection := f.Statement.Topics(), f.selection(from, 0)
+	if st := f.s.o.Streams().ReachingFurthest(ctx, f.tenant, selection, wanted...); st != nil {
 		return st, nil
 	}
 	return nil, fmt.Errorf("no stream has all messages of %s", strings.Join(wanted, " and "))
@@ -113,10 +121,12 @@ func (f *running) openRange(
 	ctx context.Context, r Range,
 ) (st *catalog.Stream, reader *stream.Reader, err error) {
 	streams := f.s.o.Streams()
-	if r.Stream == "" {
-		st, err = f.coveringStream()
-	} else {
+	st = f.streamOf(r.Cursor)
+	switch {
+	case r.Stream != "":
 		st = streams.Find(f.tenant, r.Stream)
+	case st == nil:
+		st, err = f.coveringStream(ctx, r.From)
 	}
 	if err == nil && st == nil {
 		err = errors.New("there is no stream with this name")

@@ -13,7 +13,8 @@ func TestStreamsAndQueuesGetTheirDefaults(t *testing.T) {
 	const text = "\ufeff[stream.\"a.b\"]\r\nfilters = ['a/#']\r\nkeep = 5\r\nmax_bytes = 2000000\r\n" +
 		"[queue.q]\r\nfilter = 'jobs/#'\r\nmax_age = '2w'\r\n"
 	logs, err := flowfile.ParseLogs("f", []byte(text))
-	const want = "{map[a.b:{[a/#]  2000000 5 10000 1 refuse}] map[q:{jobs/# 2w 1000000 1G 10}]}"
+	const want = "{map[a.b:{[a/#]  2000000 5 10000 1 refuse}] " +
+		"map[q:{jobs/# 2w 1000000 1G 10 false}]}"
 	if got := fmt.Sprint(logs); err != nil || got != want {
 		t.Errorf("got %s, %v", got, err)
 	}

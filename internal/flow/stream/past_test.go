@@ -29,6 +29,29 @@ func TestTheStreamThatKeepsMostAnswers(t *testing.T) {
 	}
 }
 
+func TestAStreamThatWasCutGivesWayToOneThatHasThePast(t *testing.T) {
+	t.Parallel()
+	const both = `
+		stream.small = {filters = ["#"], max_age = "7d", max_bytes = "1M"}
+		stream.whole = {filters = ["plant/#"], max_age = "1d"}`
+	h := newSite(t, nil, both)
+	began := time.Now().Add(-time.Hour).UnixMilli()
+	for n := range int64(30) {
+		h.publish("plant/a", strings.Repeat("x", 100_000), began+1000*n)
+	}
+	testenv.Until(t, "the small stream is cut", func() bool {
+		return h.Status(h.Find("", "small")).CutBySize.N > 0
+	})
+	h.reload(both + "\nstream.new = {filters = ['plant/#'], max_age = '9d'}")
+	h.publish("plant/a", "x", 0)
+	for from, want := range map[int64]string{0: "whole", began + 7_200_000: "new"} {
+		got := h.ReachingFurthest(t.Context(), "", Selection{From: from}, "plant/#")
+		if got.Name != want {
+			t.Errorf("from %d: got %s, want %s", from, got.Name, want)
+		}
+	}
+}
+
 func TestTheLastMessagesOfEachTopicRespectTimeAndClient(t *testing.T) {
 	t.Parallel()
 	h := newSite(t, nil, "[stream.s]\nfilters = ['#']\nkeep = 10")

@@ -13,11 +13,9 @@
 package stream
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -29,7 +27,6 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/flow/stream/logset"
-	"github.com/uniomq/unio/internal/lib/filters"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -201,32 +198,8 @@ func (s *Streams) Await(ctx context.Context, st *catalog.Stream) error {
 	return s.logs.Await(ctx, st.Logs...)
 }
 
-// Covers reports whether a stream has all messages of some filters, which lack the tenant's prefix.
-func Covers(st *catalog.Stream, wanted ...string) bool {
-	lacks := func(filter string) bool {
-		return !slices.ContainsFunc(st.Definition.Filters,
-			func(own string) bool { return filters.Covers(own, filter) })
-	}
-	return !slices.ContainsFunc(wanted, lacks)
-}
-
-// Covering returns the stream that keeps most of the messages of some filters, which lack the
-// tenant's prefix. With needsKeep it looks only at histories. It is nil if none has all filters.
-func (s *Streams) Covering(tenant string, needsKeep bool, wanted ...string) (best *catalog.Stream) {
-	for _, st := range s.Catalog.StreamsOf(tenant) {
-		isCandidate := (st.Definition.Keep > 0 || !needsKeep) && Covers(st, wanted...)
-		if isCandidate && (best == nil || keepsMore(st, best)) {
-			best = st
-		}
-	}
-	return best
-}
-
-// keepsMore compares two streams by keep, then by max_age, and then by max_bytes.
-func keepsMore(a, b *catalog.Stream) bool {
-	return cmp.Or(
-		cmp.Compare(cmp.Or(a.Definition.Keep, math.MaxInt), cmp.Or(b.Definition.Keep, math.MaxInt)),
-		cmp.Compare(cmp.Or(a.MaxAge, math.MaxInt64), cmp.Or(b.MaxAge, math.MaxInt64)),
-		cmp.Compare(a.MaxBytes, b.MaxBytes),
-	) > 0
+// MayReturn reports whether a stream that this node does not define still has its messages: it is
+// retired, or another node has it.
+func (s *Streams) MayReturn(ctx context.Context, key string) bool {
+	return s.logs.Exists(ctx, catalog.StreamIDs+key+"/")
 }

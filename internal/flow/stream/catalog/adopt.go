@@ -11,9 +11,13 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
-// adoptPause is the least time between two walks through the sessions. Each tenant is in two of
-// them, because a SUBSCRIBE may have been on its way during the first.
-const adoptPause = time.Second
+const (
+	// secondWalkAfter is when the sessions of the tenants with news are visited once more, because
+	// a SUBSCRIBE may have been on its way during the first walk.
+	secondWalkAfter = time.Second
+	// restFactor is how many times as long as a walk the rest after it is.
+	restFactor = 9
+)
 
 // adopter gives new streams and queues the subscriptions that clients have made too early.
 type adopter struct {
@@ -77,30 +81,38 @@ func (a *adopter) take() map[string]bool {
 func (a *adopter) start() {
 	var ctx context.Context
 	ctx, a.cancel = context.WithCancel(context.Background())
-	a.running.Go(func() {
-		for {
-			select {
-			case <-a.news:
-				a.walkUntilQuiet(ctx)
-			case <-ctx.Done():
-				return
-			}
-		}
-	})
+	a.running.Go(func() { a.run(ctx) })
 }
 
-func (a *adopter) walkUntilQuiet(ctx context.Context) {
-	var earlier map[string]bool
-	for latest := a.take(); len(latest)+len(earlier) > 0; latest, earlier = a.take(), latest {
-		for s := range a.broker.Sessions() {
-			if tenant := s.Tenant(); latest[tenant] || earlier[tenant] {
-				s.AdoptFeeds()
-			}
-		}
-		if !clock.Sleep(ctx, adoptPause) {
+// run walks as soon as there is news, because until then a worker gets each job twice: from the
+// queue, and through its shared subscription.
+func (a *adopter) run(ctx context.Context) {
+	recent := make(map[string]bool)
+	var secondWalk <-chan time.Time
+	for {
+		select {
+		case <-a.news:
+			maps.Copy(recent, a.take())
+			secondWalk = time.After(secondWalkAfter)
+			a.walk(ctx, recent)
+		case <-secondWalk:
+			a.walk(ctx, recent)
+			clear(recent)
+		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// walk visits the sessions of some tenants, and then rests, so that no tenant can keep a core busy.
+func (a *adopter) walk(ctx context.Context, tenants map[string]bool) {
+	began := time.Now()
+	for s := range a.broker.Sessions() {
+		if tenants[s.Tenant()] {
+			s.AdoptFeeds()
+		}
+	}
+	clock.Sleep(ctx, restFactor*time.Since(began))
 }
 
 func (a *adopter) stop() {

@@ -297,6 +297,16 @@ func (c *Catalog) Stream(tenant, name string) *Stream {
 	return nil
 }
 
+// StreamWithKey is like Stream, for the result of Entry.Key.
+func (c *Catalog) StreamWithKey(tenant, key string) *Stream {
+	for _, s := range c.StreamsOf(tenant) {
+		if s.Key() == key {
+			return s
+		}
+	}
+	return nil
+}
+
 // Has reports whether a stream is still in force, possibly with a changed definition.
 func (c *Catalog) Has(s *Stream) bool {
 	now := c.Stream(s.Tenant, s.Name)

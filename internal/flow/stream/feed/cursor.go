@@ -2,11 +2,14 @@ package feed
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/uniomq/unio/internal/flow/stream"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -33,7 +36,7 @@ func (r *request) continues(stored []byte) bool {
 var (
 	errDeleted = refusal("the stream was deleted, and the subscription has ended")
 	errLost    = refusal("the position in the stream is lost, and the subscription has ended")
-	// errUnknownHere is for a stream that is newer than this node's copy of the catalog.
+	// errUnknownHere is for a stream that is retired, or newer than this node's copy of the catalog.
 	errUnknownHere = errors.New("this node does not know the stream yet")
 )
 
@@ -51,7 +54,7 @@ func withCode(err error) error {
 }
 
 // resume returns a reader that continues at a stored cursor.
-func (r *request) resume(stored []byte) (*stream.Reader, error) {
+func (r *request) resume(ctx context.Context, stored []byte) (*stream.Reader, error) {
 	var cursor storedCursor
 	err := cursorVersion.Unmarshal(stored, &cursor)
 	if errors.Is(err, format.ErrNewer) {
@@ -60,7 +63,7 @@ func (r *request) resume(stored []byte) (*stream.Reader, error) {
 	if err != nil {
 		return nil, errLost
 	}
-	st, err := r.streamWithKey(cursor.Stream)
+	st, err := r.streamWithKey(ctx, cursor.Stream)
 	if err != nil {
 		return nil, err
 	}
@@ -78,17 +81,32 @@ func (r *request) resume(stored []byte) (*stream.Reader, error) {
 }
 
 // streamWithKey returns the stream of the client's tenant that has a key.
-func (r *request) streamWithKey(key string) (*catalog.Stream, error) {
+func (r *request) streamWithKey(ctx context.Context, key string) (*catalog.Stream, error) {
 	all := r.streams.Catalog
-	for _, st := range all.StreamsOf(r.client.TenantName()) {
-		if st.Key() == key {
-			return st, nil
-		}
+	if st := all.StreamWithKey(r.client.TenantName(), key); st != nil {
+		return st, nil
 	}
 	log := catalog.StreamIDs + key + "/"
 	owner, _ := catalog.OwnerOf(log)
-	if all.Clustered() && owner.Generation != 0 && !all.Obsolete()(log) {
+	isOfFile := owner.Generation == 0
+	switch {
+	case isOfFile && r.streams.MayReturn(ctx, key):
+		r.awaitStream(ctx, key)
+		return nil, errUnknownHere
+	case !isOfFile && all.Clustered() && !all.Obsolete()(log):
 		return nil, errUnknownHere
 	}
 	return nil, errDeleted
+}
+
+// returnPoll is how often a reader looks whether its retired stream is back.
+const returnPoll = 250 * time.Millisecond
+
+// awaitStream waits until this node has the stream with a key, or until ctx ends.
+func (r *request) awaitStream(ctx context.Context, key string) {
+	for r.streams.Catalog.StreamWithKey(r.client.TenantName(), key) == nil {
+		if !clock.Sleep(ctx, returnPoll) {
+			return
+		}
+	}
 }

@@ -8,6 +8,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -79,6 +80,7 @@ type request struct {
 	// stream is nil until open if a resumed subscription does not name it. Its cursor does.
 	stream    *catalog.Stream
 	isMissing bool // A resumed subscription names a stream that this node does not have.
+	mayChoose bool // The subscription begins in the past, and any stream with its topics will do.
 	start     stream.Start
 	// offset is the value of the user property, and restarts says that there is one.
 	offset    string
@@ -212,9 +214,18 @@ func (r *request) parseStart(offset string) (err error) {
 
 // covering returns the best stream for the filter, or nil.
 func (r *request) covering(needsKeep bool) *catalog.Stream {
-	tenant := r.client.TenantName()
-	filter := strings.TrimPrefix(r.selection.Filter, broker.TenantPrefix(tenant))
-	return r.streams.Covering(tenant, needsKeep, filter)
+	return r.streams.Covering(r.client.TenantName(), needsKeep, r.filterInTenant())
+}
+
+func (r *request) filterInTenant() string {
+	return strings.TrimPrefix(r.selection.Filter, broker.TenantPrefix(r.client.TenantName()))
+}
+
+// chooseByContent takes another stream if that has more of the past that the reader asks for.
+func (r *request) chooseByContent(ctx context.Context) {
+	past := stream.Selection{Filter: r.selection.Filter, From: r.start.Time}
+	best := r.streams.ReachingFurthest(ctx, r.client.TenantName(), past, r.filterInTenant())
+	r.stream = cmp.Or(best, r.stream)
 }
 
 // byOffset completes a request for $s/OFFSET/FILTER.
@@ -226,7 +237,9 @@ func (r *request) byOffset(offset string) error {
 	if r.stream == nil {
 		return refusal("no stream has all topics of this filter")
 	}
-	return r.parseStart(offset)
+	err := r.parseStart(offset)
+	r.mayChoose = !r.start.Latest && len(r.start.After) == 0
+	return err
 }
 
 // byCount completes a request for $history/N/FILTER.
@@ -252,10 +265,13 @@ func (r *request) open(ctx context.Context, cursor []byte) (broker.FeedReader, e
 	if r.isWhole && strings.HasSuffix(r.mount, "/") { // The owners leave out what is not below it.
 		r.selection.Filter = r.mount + "#"
 	}
+	if r.mayChoose {
+		r.chooseByContent(ctx)
+	}
 	var from *stream.Reader
 	var err error
 	if r.resumed {
-		from, err = r.resume(cursor)
+		from, err = r.resume(ctx, cursor)
 	} else {
 		from, err = r.streams.NewReader(ctx, r.stream, r.selection, r.start)
 	}

@@ -38,6 +38,8 @@ func (r *reader) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
 		return broker.FeedPage{}, errNewFilters
 	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
 		return broker.FeedPage{}, nil
+	case errors.Is(err, stream.ErrDeleted):
+		return broker.FeedPage{}, errUnknownHere // The next Open finds out whether it is retired.
 	case err != nil:
 		return broker.FeedPage{}, withCode(err)
 	}

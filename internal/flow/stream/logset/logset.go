@@ -102,6 +102,7 @@ type Set struct {
 	ownerOf   func(id string) retired.Owner
 	states    *fanout.Question[stateQuestion, logState]
 	estimates *fanout.Question[estimateQuestion, int64]
+	presence  *fanout.Question[string, bool]
 	sweeper   part.Periodic
 	wantedBy  *fanout.Question[[]string, []string]
 	updated   atomic.Bool
@@ -141,6 +142,7 @@ func New(h Host, prefix string, ownerOf func(id string) retired.Owner) *Set {
 		kind := strings.Trim(strings.TrimPrefix(prefix, broker.LogIDs), "/")
 		s.wantedBy = fanout.Add(h.Machines, kind+"-logs-wanted", s.wanted)
 		s.states = fanout.Add(h.Machines, kind+"-log-state", s.stateHere)
+		s.presence = fanout.Add(h.Machines, kind+"-log-exists", s.existsHere)
 		s.estimates = fanout.Add(h.Machines, kind+"-log-estimate", s.estimateHere)
 	}
 	s.members.Store(new(map[string]*member))

@@ -11,7 +11,6 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/testkit/servertest"
-	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -250,7 +249,7 @@ func TestTenantsHaveTheirOwnMessagesAndLimit(t *testing.T) {
 	waiting(t, s.Admin, "$tenant/b/t=b")
 }
 
-func TestTurningTheOptionOffDeletesTheMessages(t *testing.T) {
+func TestTurningTheOptionOffCanBeUndone(t *testing.T) {
 	s := start(t, open())
 	send(t, s.connect(0, hello("pub")), "$delayed/1000/a", "x", "")
 	on := s.config.Lines
@@ -262,7 +261,7 @@ func TestTurningTheOptionOffDeletesTheMessages(t *testing.T) {
 	gets(t, c, "$delayed/1000/a=ordinary")
 	s.config.Lines = on
 	s.restart()
-	testenv.Until(t, "nothing waits", func() bool { return listOf(t, s.Admin, nil).Total == 0 })
+	waiting(t, s.Admin, "a=x")
 }
 
 func TestAClientWithoutAConnectionIsJudgedByTheTopic(t *testing.T) {

@@ -86,6 +86,31 @@ func TestAnEmptyFlowFileCanBeUndone(t *testing.T) {
 	}
 }
 
+func TestReadersOfARetiredStreamKeepTheirPositions(t *testing.T) {
+	t.Parallel()
+	for _, others := range []string{"", "[stream.other]\nfilters = ['other']\n"} {
+		s := startSite(t, jobStream+others)
+		present := s.worker(stored("present"), 5, "$stream/jobs")
+		s.check(s.worker(stored("away"), 5, "$stream/jobs").Close())
+		s.awaitAway("away")
+		publisher := s.connect(clean("publisher"))
+		publishNumbers(t, publisher, "jobs/a", 1, 10)
+		expectNumbers(t, present, "jobs/a", 1, 10)
+
+		s.reloadWith(others)
+		away := s.worker(stored("away"), 5, "$stream/jobs")
+		var clients struct{ Items []struct{ ID string } }
+		s.do("GET /clients?state=offline", nil, &clients)
+		if len(clients.Items) > 0 {
+			t.Errorf("%v are shown as clients", clients.Items)
+		}
+		s.reloadWith(jobStream + others)
+		publishNumbers(t, publisher, "jobs/a", 11, 12)
+		expectNumbers(t, away, "jobs/a", 1, 12)
+		expectNumbers(t, present, "jobs/a", 11, 12)
+	}
+}
+
 func TestAPreviewCountsWhatLowerLimitsRemove(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, "")

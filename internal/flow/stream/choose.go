@@ -1,0 +1,107 @@
+package stream
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+
+	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/filters"
+)
+
+// Covers reports whether a stream has all messages of some filters, which lack the tenant's prefix.
+func Covers(st *catalog.Stream, wanted ...string) bool {
+	lacks := func(filter string) bool {
+		return !slices.ContainsFunc(st.Definition.Filters,
+			func(own string) bool { return filters.Covers(own, filter) })
+	}
+	return !slices.ContainsFunc(wanted, lacks)
+}
+
+// Covering returns the stream that keeps most of the messages of some filters, which lack the
+// tenant's prefix. With needsKeep it looks only at histories. It is nil if none has all filters.
+func (s *Streams) Covering(tenant string, needsKeep bool, wanted ...string) (best *catalog.Stream) {
+	for _, st := range s.Catalog.StreamsOf(tenant) {
+		isCandidate := (st.Definition.Keep > 0 || !needsKeep) && Covers(st, wanted...)
+		if isCandidate && (best == nil || keepsMore(st, best)) {
+			best = st
+		}
+	}
+	return best
+}
+
+// keepsMore compares two streams by keep, then by max_age, and then by max_bytes.
+func keepsMore(a, b *catalog.Stream) bool {
+	return cmp.Or(
+		cmp.Compare(cmp.Or(a.Definition.Keep, math.MaxInt), cmp.Or(b.Definition.Keep, math.MaxInt)),
+		cmp.Compare(cmp.Or(a.MaxAge, math.MaxInt64), cmp.Or(b.MaxAge, math.MaxInt64)),
+		cmp.Compare(a.MaxBytes, b.MaxBytes),
+	) > 0
+}
+
+// ReachingFurthest is Covering for a reader of the past. If that stream lacks the beginning of the
+// selection, because it is young or was cut, it returns the one that has more of it. A stream that
+// cannot be asked counts with its limits alone.
+func (s *Streams) ReachingFurthest(
+	ctx context.Context, tenant string, sel Selection, wanted ...string,
+) *catalog.Stream {
+	best := s.Covering(tenant, false, wanted...)
+	isNoRival := func(st *catalog.Stream) bool { return st == best || !Covers(st, wanted...) }
+	rivals := slices.DeleteFunc(slices.Clone(s.Catalog.StreamsOf(tenant)), isNoRival)
+	if best == nil || len(rivals) == 0 {
+		return best
+	}
+	bestReach, err := s.reachOf(ctx, best, sel)
+	if err != nil {
+		return best
+	}
+	for _, st := range rivals {
+		if bestReach <= sel.From {
+			break
+		}
+		reach, err := s.reachOf(ctx, st, sel)
+		if err == nil && reach < bestReach && s.hasAnyBefore(ctx, st, sel, bestReach) {
+			best, bestReach = st, reach
+		}
+	}
+	return best
+}
+
+// reachOf returns the time from which a stream is known to have all messages of a selection. That
+// is not before its oldest message.
+func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection) (int64, error) {
+	r, err := s.NewReader(ctx, st, Selection{}, Start{})
+	if err != nil {
+		return 0, err
+	}
+	page, err := r.Next(ctx, 1, false)
+	if err != nil || len(page.Entries) == 0 {
+		return clock.Now().UnixMilli(), err
+	}
+	r.selection = sel
+	cut, err := r.CutBefore(ctx)
+	return max(cut, page.Entries[0].Time), err
+}
+
+// searchPages bounds the search of hasAnyBefore.
+const searchPages = 16
+
+// hasAnyBefore reports whether a stream has a message of a selection from before a time.
+func (s *Streams) hasAnyBefore(
+	ctx context.Context, st *catalog.Stream, sel Selection, before int64,
+) bool {
+	sel.To = before - 1
+	r, err := s.NewReader(ctx, st, sel, Start{})
+	if err != nil {
+		return false
+	}
+	for range searchPages {
+		page, err := r.Next(ctx, 1, false)
+		if err != nil || page.End || len(page.Entries) > 0 {
+			return len(page.Entries) > 0
+		}
+	}
+	return false
+}
