@@ -23,6 +23,8 @@ import (
 	bridges "github.com/uniomq/unio/internal/bridge/api"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/crash"
+	"github.com/uniomq/unio/internal/exposure"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/alert"
 	flows "github.com/uniomq/unio/internal/flow/api"
@@ -71,6 +73,7 @@ type services struct {
 	// latestProblems is api.Operations.LatestProblems, which is made after the features.
 	latestProblems func() []api.Finding
 
+	crashes      *crash.Watch
 	tenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	limiter      *limit.Limiter // set by its feature
 	things       *things.Things
@@ -86,6 +89,12 @@ type services struct {
 
 // features lists the features, in the order in which they start. Tests add one.
 var features = []func(*services) part.Part{
+	func(v *services) part.Part {
+		if v.crashes == nil {
+			return part.List{}
+		}
+		return v.crashes // before the flows, which remove Go's reports
+	},
 	func(v *services) part.Part {
 		if v.learning == nil {
 			return part.List{}
@@ -171,7 +180,14 @@ var features = []func(*services) part.Part{
 	func(v *services) part.Part {
 		return alert.New(alert.Options{
 			Log: v.log, Broker: v.broker, Cluster: v.cluster, Flows: v.flows,
-			Latest: v.latestProblems,
+			Latest:  v.latestProblems,
+			Failure: v.crashes.Failure,
+			Crashes: func() []api.Finding { return v.crashes.Problems(new(admin.Caller)) },
+		})
+	},
+	func(v *services) part.Part {
+		return exposure.New(exposure.Options{
+			Broker: v.broker, Shared: v.shared, Upgraded: v.logHost().UpgradedFully,
 		})
 	},
 	func(v *services) part.Part { return aclrefresh.New(v.log, v.broker) },
@@ -327,8 +343,9 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 			api.Finding{Kind: "settings", Severity: api.SeverityInfo, Count: 1, Text: text})
 	}
 	for _, text := range s.access.Authenticator.Faults() {
-		all = append(all,
-			api.Finding{Kind: "broker", Severity: api.SeverityError, Count: 1, Text: text})
+		all = append(all, api.Finding{
+			Kind: "broker", Severity: api.SeverityError, Count: 1, Text: text, NeedsLog: true,
+		})
 	}
 	return append(all, new(s.sources()).ConsoleProblems()...)
 }

@@ -22,6 +22,7 @@ import (
 // sources returns what operators see and do over the admin listener.
 func (s *Server) sources() api.Sources {
 	return api.Sources{
+		Logger: s.log,
 		Broker: s.broker, Reasons: s.reasons, Timeline: s.timeline, Traces: s.traces,
 		Access: s.access, Cluster: s.cluster, Files: s.cluster.Files, Machines: s.machines,
 		Recent: s.sys.Recent, Ready: s.ready, Fault: s.fault, Damaged: s.engine.Damaged,

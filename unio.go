@@ -70,6 +70,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/learnapi"
 	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/crash"
 	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/engine/memlimit"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
@@ -141,6 +142,7 @@ type Server struct {
 	timeline *timeline.Timeline
 	lastSeen *lastseen.Log
 	eventLog *eventlog.Log
+	crashes  *crash.Watch
 	unserved unserved.Uses
 	reasons  *reason.Finder
 	program  []Hooks
@@ -231,6 +233,10 @@ func (s *Server) make() {
 		Answer:   func(c net.Conn) { s.machines.Serve(c) }, TakeKeys: s.takeKeys, Failed: s.fail,
 	})
 	s.cluster.Network, s.cluster.FS = s.machine.Network, s.machine.FS
+	s.crashes = crash.New(crash.Options{
+		Log: log, Broker: b, Timeline: s.timeline, EventLog: s.eventLog,
+		AsksNodes: func() bool { return s.cluster.Level() >= crash.Level },
+	})
 	s.access = access.New(log, b, s.control, s.cluster.Files)
 	for i := range s.program {
 		s.access.Embed(s.program[i].Authenticator, s.program[i].Authorizer)
@@ -268,6 +274,7 @@ func (s *Server) make() {
 		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,
 		ownsProcess: func() bool { return s.OwnsProcess }, machines: s.machines,
 		values: values, bans: s.access.Imposed, learning: s.learning, network: s.machine.Network,
+		crashes:        s.crashes,
 		checker:        s.learning.Trying(s.access.Judge()),
 		latestProblems: func() []api.Finding { return operations.LatestProblems() },
 	})
@@ -468,6 +475,7 @@ func (s *Server) Wait(ctx context.Context) error {
 
 // fail makes Wait return err, or Start if it waits for a cluster. Only the first error counts.
 func (s *Server) fail(err error) {
+	s.crashes.Fail(err)
 	s.cluster.Abort(err)
 	select {
 	case s.failed <- err:

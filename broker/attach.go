@@ -208,7 +208,7 @@ func (b *Broker) ownSession(
 	if err != nil {
 		return nil, false, false, err
 	}
-	if sub.mailbox.Load() != nil {
+	if sub.mailbox.Load() != nil || isParked(b, sub) {
 		b.registry.release(sub)
 		return nil, false, false, errReservedID
 	}

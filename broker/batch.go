@@ -17,6 +17,8 @@ import (
 // matching and encoding allocate nothing. Other work that routes messages, such as publishing a
 // will, uses a batch, too. Only one goroutine uses a batch.
 type batch struct {
+	isReplay bool // The packet that is handled is a replay: see linkConn.isReplay.
+
 	b      *Broker
 	o      *Options
 	now    time.Time

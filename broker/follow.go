@@ -64,6 +64,9 @@ func (b *Broker) follow(bt *batch) int {
 		ClientID: m.clientID, Origin: m.origin, Topic: m.topic, Properties: m.forwarded,
 		Size: len(m.payload), QoS: m.qos, Retain: m.retain, Received: bt.now,
 	}
+	if m.origin == store.OriginReplay {
+		p.Origin = store.OriginBridge
+	}
 	j := bt.o.Follower.Publish(p)
 	if !slices.Equal(p.Properties, m.forwarded) {
 		m.forwarded, m.stored, m.matched = p.Properties, nil, false

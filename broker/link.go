@@ -244,6 +244,7 @@ type peer struct {
 	granted []mqtt.ReasonCode // the answers, in the order of Subscribe
 	// SUBSCRIBEs and UNSUBSCRIBEs without an answer, by packet id, with their part of granted
 	requests map[uint16][]mqtt.ReasonCode
+	answers  answers
 
 	subscribed atomic.Bool // all SUBSCRIBEs are answered
 
@@ -613,7 +614,7 @@ func before(id uint16) uint16 {
 // subscriptions returns the requests for the subscriptions, with packet ids from id downwards.
 func (pe *peer) subscriptions(id uint16) (all []mqtt.Packet) {
 	pe.granted = make([]mqtt.ReasonCode, len(pe.Subscribe))
-	pe.requests = make(map[uint16][]mqtt.ReasonCode)
+	pe.requests, pe.answers.asked = make(map[uint16][]mqtt.ReasonCode), time.Now()
 	for part := range slices.Chunk(pe.Unsubscribe, requestSize) {
 		all = append(all, &mqtt.Unsubscribe{PacketID: id, Filters: part})
 		pe.requests[id] = nil
@@ -677,7 +678,9 @@ func (c linkConn) answer(id uint16, codes []mqtt.ReasonCode) error {
 	if !ok || len(codes) != len(part) {
 		return fmt.Errorf("an answer to no request: %w", mqtt.ProtocolError)
 	}
-	copy(part, codes)
+	if copy(part, codes) > 0 {
+		pe.answers.expect()
+	}
 	delete(pe.requests, id)
 	c.answered()
 	return nil

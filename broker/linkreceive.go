@@ -28,6 +28,8 @@ type parked struct {
 	packet []byte // PUBLISH in 5.0
 	digest uint64
 	id     uint16
+
+	isReplay bool
 }
 
 const (
@@ -52,7 +54,7 @@ func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	if pe.parkedBytes >= maxParked {
 		return errNoRoomForMessage // the other broker sends them again on the next connection
 	}
-	m := parked{p.Append(nil, mqtt.V5), digest, p.PacketID}
+	m := parked{p.Append(nil, mqtt.V5), digest, p.PacketID, bt.isReplay}
 	pe.parked = append(pe.parked, m)
 	pe.parkedBytes += len(m.packet) + parkedCost
 	pe.waiting.Store(true)
@@ -71,8 +73,10 @@ func (c linkConn) place(bt *batch, p *mqtt.Publish, digest uint64) bool {
 // unpark routes the parked messages as far as there is room. It is called for each PINGRESP.
 func (c linkConn) unpark(bt *batch) error {
 	pe := c.peer
+	defer func() { bt.isReplay = false }()
 	for len(pe.parked) > 0 {
 		m, p := pe.parked[0], &bt.publish
+		bt.isReplay = m.isReplay
 		if err := p.Decode(mqtt.V5, m.packet); err != nil {
 			return err
 		}

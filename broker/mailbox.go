@@ -97,7 +97,7 @@ const (
 var closedLimit = store.Limit{Bytes: 4 << 30}
 
 // ReservedIDs are the beginnings of client ids that clients cannot use.
-var ReservedIDs = []string{"$bridge/", "$flow/", "$service/"}
+var ReservedIDs = []string{"$bridge/", flowIDs, "$service/"}
 
 // Errors of mailboxes.
 var (

@@ -6,6 +6,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -191,6 +192,9 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 	bt.load(p)
 	c.sub.allowed.Load().expire(&bt.message.hasExpiry, &bt.message.expiry)
 	bt.message.origin = c.ns.origin
+	if bt.isReplay {
+		bt.message.origin = store.OriginReplay
+	}
 	if p.QoS > 0 || p.Retain {
 		c.b.mode.order(c, bt, p)
 	}

@@ -173,6 +173,7 @@ func (b *Broker) source(m *store.Message) *Client {
 		return c.client
 	}
 	partial := partialClient(m)
-	partial.Trusted = m.Origin == store.OriginBridge && m.Username == ""
+	byBridge := m.Origin == store.OriginBridge || m.Origin == store.OriginReplay
+	partial.Trusted = byBridge && m.Username == ""
 	return partial
 }

@@ -336,6 +336,9 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if o.NoLocal() && sub == m.from {
 		return skipped // [MQTT-3.8.3-3]
 	}
+	if m.mayBeNoNews() && m.isNoNewsFor(s) {
+		return skipped
+	}
 	if isFeedSubscription(s.Options) || group != "" && hides(sub.mountPoint(), group, m.topic) {
 		return skipped
 	}

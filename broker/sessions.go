@@ -300,7 +300,7 @@ func (s Session) hold() error {
 	if !s.b.registry.hold(s.sub) {
 		return ErrNoSession
 	}
-	if s.sub.mailbox.Load() != nil {
+	if s.Internal() || s.Parked() {
 		s.b.registry.release(s.sub)
 		return fmt.Errorf("%w: %s", ErrMailboxInUse, s.ID())
 	}

@@ -427,7 +427,7 @@ func (b *bench) labelPlace() place {
 			}
 			page := httptest.NewRecorder()
 			prometheus.Serve(page, httptest.NewRequest("GET", "/", nil),
-				[]prometheus.Family{a.Family()}, 0)
+				[]prometheus.Family{a.Family("")}, 0)
 			found := regexp.MustCompile(`(?m)^m\{v="((?:[^"\\\n]|\\.)*)"\} 1$`).
 				FindStringSubmatch(page.Body.String())
 			if found == nil {

@@ -43,6 +43,8 @@ type Definition struct {
 	Actions     []Keys `json:"actions" minItems:"1" maxItems:"16" nullable:"false" doc:"each with the keys of an action in flow_file"`
 	ErrorAction Keys   `json:"error_action,omitempty"`
 	flowfile.ModeKeys
+
+	ByAdmin bool `json:"by_admin,omitempty" readOnly:"true" doc:"an admin of the broker has saved it, and nobody else has changed it or its connectors since; so it needs no user if it only notifies"`
 }
 
 // made is the content of the Document. In memory Connectors also has the sealed ones that a key has
@@ -209,6 +211,12 @@ func (s *Flows) SetPaused(name string, paused bool) error {
 
 // SetConnector adds a connector, or replaces all its keys.
 func (s *Flows) SetConnector(name string, keys Keys) error {
+	return s.SetConnectorAs(false, name, keys)
+}
+
+// SetConnectorAs is SetConnector for a caller who may be an admin of the broker. Anybody else ends
+// Definition.ByAdmin for the flows that use the connector.
+func (s *Flows) SetConnectorAs(isAdmin bool, name string, keys Keys) error {
 	if err := s.checkModeLevel(); err != nil && slices.Contains(level5Kinds, textOf(keys, "type")) {
 		return err
 	}
@@ -236,6 +244,9 @@ func (s *Flows) SetConnector(name string, keys Keys) error {
 				return Mistake{fmt.Errorf("the flow %s: %w", shortName(user), err)}
 			}
 			release()
+			d := m.Flows[user]
+			d.ByAdmin = d.ByAdmin && isAdmin
+			m.Flows[user] = d
 		}
 		return m.seal(key)
 	})

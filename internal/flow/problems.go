@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -34,8 +35,12 @@ func (s *Flows) SelectsProblemsOf(tenant string) bool {
 }
 
 // TellProblems gives events to the flows that select them. It publishes them if canStore is set,
-// and waits a moment until they are durable. Otherwise this node sends them from memory.
-func (s *Flows) TellProblems(ctx context.Context, all []ProblemEvent, canStore bool) {
+// and waits a moment until they are durable. Otherwise this node sends them from memory. isSettled
+// reports whether all of them are stored, delivered, or counted as dropped.
+func (s *Flows) TellProblems(
+	ctx context.Context, all []ProblemEvent, canStore bool,
+) (isSettled func() bool) {
+	owed := new(atomic.Int64)
 	for _, e := range all {
 		m, err := e.message()
 		if err != nil {
@@ -47,12 +52,13 @@ func (s *Flows) TellProblems(ctx context.Context, all []ProblemEvent, canStore b
 			continue
 		}
 		for _, r := range runners {
-			s.events.unstored.add(r, m)
+			s.events.unstored.add(r, m, owed)
 		}
 	}
 	if canStore {
-		s.awaitStore(ctx)
+		s.awaitStore(ctx, owed)
 	}
+	return func() bool { return owed.Load() == 0 }
 }
 
 func (e *ProblemEvent) message() (*store.Message, error) {
@@ -79,11 +85,17 @@ func (s *Flows) runnersFor(m *store.Message) (all []*runner) {
 }
 
 // awaitStore waits until the store has what was published. It gives up on a disk that hangs, which
-// the next events must be able to report.
-func (s *Flows) awaitStore(ctx context.Context) {
+// the next events must be able to report. owed counts the wait until it has succeeded.
+func (s *Flows) awaitStore(ctx context.Context, owed *atomic.Int64) {
 	const patience = 2 * time.Second
 	done := make(chan struct{})
-	s.o.Broker.Store().Commit(&store.Tx{Wait: true, Done: func(error) { close(done) }})
+	owed.Add(1)
+	s.o.Broker.Store().Commit(&store.Tx{Wait: true, Done: func(err error) {
+		if err == nil {
+			owed.Add(-1)
+		}
+		close(done)
+	}})
 	select {
 	case <-done:
 	case <-ctx.Done():

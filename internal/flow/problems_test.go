@@ -252,3 +252,18 @@ func TestAnUnknownConnectorIsReportedWithoutAFile(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestAnAlertThatItsServiceRefusesIsKept(t *testing.T) {
+	t.Parallel()
+	const noRights = `{"description":"Bad Request: not enough rights to send text messages"}`
+	for status, keys := range map[int]flow.Keys{
+		http.StatusNotFound: {}, http.StatusBadRequest: telegramKeys(),
+	} {
+		s, _ := notified(t, keys, "", "SELECT * FROM '$events/problem/+'", flow.Keys{},
+			func(w http.ResponseWriter, _ *http.Request) { http.Error(w, noRights, status) })
+		s.raise(true, "bridge", "cloud")
+		s.until(func(a flow.ActionStatus, dead int) bool {
+			return a.State == flow.Failing && a.Queue == 1 && a.Retries > 1 && dead == 0
+		})
+	}
+}

@@ -46,9 +46,15 @@ func (f *running) userName() string {
 	return *f.Source.User
 }
 
+// needsNoUser reports whether the flow notifies an admin of the broker. The access rules must not
+// switch that off.
+func (f *running) needsNoUser() bool {
+	return f.definition != nil && f.definition.ByAdmin && f.tenant == "" && f.OnlyNotifies
+}
+
 // subscribedFilters returns the filters for which the user needs the right to subscribe.
 func (f *running) subscribedFilters() []string {
-	if f.Source != nil {
+	if f.Source != nil || f.needsNoUser() {
 		return nil
 	}
 	return f.Statement.Topics()
@@ -79,6 +85,9 @@ func (f *running) may(action broker.Action, m *store.Message) bool {
 
 // allows is like running.may, and asks a given Authorizer.
 func allows(a broker.Authorizer, f *running, action broker.Action, m *store.Message) bool {
+	if action != broker.ActionPublish && f.needsNoUser() {
+		return true
+	}
 	u := f.user.Load()
 	if u == nil { // for a tenant the message is queued, and a worker asks again
 		return f.tenant == "" || action != broker.ActionPublish
@@ -170,7 +179,7 @@ func (f *running) checkUser() error {
 	if err := f.checkRights(); err != nil || f.definition == nil {
 		return err
 	}
-	for _, filter := range f.Statement.Topics() {
+	for _, filter := range f.subscribedFilters() {
 		if may := f.s.o.MayReceive; may != nil && !may(f.user.Load().client, filter) {
 			return f.denied("read any topic of", filter)
 		}

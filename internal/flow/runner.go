@@ -166,8 +166,19 @@ func (r *runner) mailbox() broker.MailboxOptions {
 		ID: r.id, Stored: true, Match: match, StoreQoS0: r.a.StoreQoS0, Tenant: r.f.tenant,
 		Once: len(filters) > 1, Exempt: r.isRetry,
 		MaxMessages: r.a.MaxQueued, MaxBytes: queued, MaxMemory: memory, Refuse: r.a.Refuse,
-		Filters: append(subscriptions(filters...), subscriptions(own...)...),
+		Filters: append(r.inputs(filters), subscriptions(own...)...),
 	}
+}
+
+// inputs returns the subscriptions for the filters of the flow.
+func (r *runner) inputs(filters []string) []store.Subscription {
+	all := subscriptions(filters...)
+	if r.f.Mode != nil && r.f.Mode.Silence > 0 {
+		for i := range all {
+			all[i].ID = broker.SignsOfLife
+		}
+	}
+	return all
 }
 
 func subscriptions(filters ...string) (all []store.Subscription) {

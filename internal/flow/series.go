@@ -61,8 +61,8 @@ func (s *Flows) clearSeries(id string) {
 }
 
 // Series returns the series that the flows of a tenant, or those of the broker for "", have on
-// this node.
-func (s *Flows) Series(tenant string) (all []prometheus.Family) {
+// this node. scraper is the result of prometheus.ScraperOf.
+func (s *Flows) Series(tenant, scraper string) (all []prometheus.Family) {
 	flows := s.current.Load().flows
 	for _, name := range slices.Sorted(maps.Keys(flows)) {
 		f := flows[name]
@@ -71,12 +71,18 @@ func (s *Flows) Series(tenant string) (all []prometheus.Family) {
 		}
 		for _, a := range f.AllActions() {
 			if exporter, ok := a.Action.(*prometheus.Action); ok {
-				all = append(all, exporter.Family())
+				all = append(all, exporter.Family(scraper))
 			}
 		}
 	}
 	return all
 }
+
+// scraperLevel is the cluster level from which nodes tell each other who scrapes.
+const scraperLevel = 6
+
+// KnowsScrapers reports whether all nodes can be asked for the series of a certain scraper.
+func (s *Flows) KnowsScrapers() bool { return !s.clustered || s.o.Cluster.Level() >= scraperLevel }
 
 // checkMetrics returns an error if a new version of a flow defines a metric differently than
 // another flow of its owner, or asks for more series than a tenant may have.

@@ -22,6 +22,7 @@ type stage struct {
 	r *runner
 
 	keys, silentKeys atomic.Int64
+	hint             atomic.Pointer[string] // See mode.Table.Hint.
 
 	mu    sync.Mutex  // guards the following, and is not held while anything waits
 	table *mode.Table // nil: the stage does not run on this node
@@ -81,10 +82,18 @@ func (st *stage) run(w *worker) {
 			return
 		}
 	}
-	s.mustSave = true
+	s.noteEnd()
 	if err := s.commit(); err != nil {
 		w.fail(err)
 	}
+}
+
+// noteEnd makes the next Unit save the state with the time up to which it has watched its keys.
+func (s *stageRun) noteEnd() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.table.SaveClock()
+	s.mustSave = true
 }
 
 // step works off one batch of messages, or waits a moment.
@@ -239,7 +248,7 @@ func (s *stageRun) advance(to int64) error {
 	for {
 		s.mu.Lock()
 		isDone := s.table.Advance(to, s.batchBytes-s.resultBytes)
-		s.collect(1)
+		s.collect()
 		s.mu.Unlock()
 		if isDone {
 			return nil
@@ -254,12 +263,13 @@ func (s *stageRun) advance(to int64) error {
 	}
 }
 
-// collect moves the results of the Table to the next Unit. mu is held.
-func (s *stageRun) collect(qos byte) {
+// collect moves the results of the Table to the next Unit. They are always stored, because the
+// state says that the actions have them. mu is held.
+func (s *stageRun) collect() {
 	for _, encoded := range s.table.Results() {
-		s.results = append(s.results, s.r.f.resultMessage(encoded, qos))
+		s.results = append(s.results, s.r.f.resultMessage(encoded, 1))
 		s.resultBytes += len(encoded) + recordOverhead
-		s.mustSave = s.mustSave || qos > 0
+		s.mustSave = true
 	}
 }
 
@@ -287,7 +297,7 @@ func (s *stageRun) process(j *job) error {
 	}
 	w.todo[0], w.todo = nil, w.todo[1:]
 	if j.err == nil {
-		j.err = s.add(j, at)
+		j.err = s.add(at)
 	}
 	switch {
 	case j.err != nil:
@@ -317,17 +327,12 @@ func (s *stageRun) readInputs(j *job) error {
 	return s.r.excluded(j.m)
 }
 
-// add applies the inputs of a job. The results of changes are stored only if their message was. All
-// others are few, and must neither be lost nor overtake each other.
-func (s *stageRun) add(j *job, at int64) error {
-	qos, m := byte(1), s.r.f.Mode
-	if j.delivery.Ordinal == 0 && m.Changes && m.Throttle == 0 {
-		qos = 0
-	}
+// add applies the inputs of a job.
+func (s *stageRun) add(at int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.table.Add(at, s.inputs.All)
-	s.collect(qos)
+	s.collect()
 	return err
 }
 

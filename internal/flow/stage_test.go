@@ -360,7 +360,7 @@ func TestADryRunAppliesTheMode(t *testing.T) {
 	t.Parallel()
 	s := begin(t, t.TempDir(), "")
 	defer s.end()
-	steps, results, err := s.flows.TryMode(t.Context(), "", flow.ModeTrial{
+	tried, err := s.flows.TryMode(t.Context(), "", flow.ModeTrial{
 		SQL: "SELECT payload.n AS n FROM 'a'", Keys: flowfile.ModeKeys{Throttle: "10s"},
 		Messages: []flowfile.TimedMessage{
 			{Topic: "a", Payload: `{"n":1}`},
@@ -369,6 +369,7 @@ func TestADryRunAppliesTheMode(t *testing.T) {
 			{Topic: "a", Payload: `no JSON`},
 		},
 	})
+	steps, results := tried.Steps, tried.Results
 	s.must(err)
 	if got := strings.Join(results, ""); got != `{"n":1}{"n":3}` || steps[3].Outcome != "failed" {
 		t.Errorf("got %s from %+v", got, steps)
@@ -505,4 +506,42 @@ func TestAnEmptyKeyIsAMissingKey(t *testing.T) {
 		})
 		s.end()
 	}
+}
+
+func TestNeitherAWillNorAClearingIsASignOfLife(t *testing.T) {
+	t.Parallel()
+	s := begin(t, t.TempDir(), withMode("silence = '1s'"))
+	defer s.end()
+	out := s.outlet()
+	s.publishNumbers("in/a", 1)
+	out.expect(`{"key":"in/a","state":"silent"`)
+	s.must(s.broker.Publish(&store.Message{Topic: "in/a", QoS: 1, Retain: true}))
+	watcher := servertest.MustConnect(t, s.listen(), mqtt.Connect{Version: mqtt.V5, CleanStart: true})
+	watcher.Subscribe("in/a", 0)
+	dying := servertest.MustConnect(t, s.listen(), mqtt.Connect{
+		Version: mqtt.V5, CleanStart: true,
+		Will: &mqtt.Will{Topic: "in/a", Payload: []byte("{}"), QoS: 1},
+	})
+	s.must(dying.Close())
+	watcher.Message()
+	s.publishNumbers("in/b", 1)
+	out.expect(`{"key":"in/b","state":"silent"`)
+}
+
+func TestAChangeAtQoS0WaitsForItsTargetAcrossARestart(t *testing.T) {
+	t.Parallel()
+	var status atomic.Int64
+	status.Store(http.StatusServiceUnavailable)
+	hook := serve(t, func(string) int { return int(status.Load()) })
+	dir := t.TempDir()
+	file := "[connector.hook]\ntype = 'http'\nurl = '" + hook.URL + "'\n[flow.f]\n" +
+		"sql = \"SELECT payload FROM 'in'\"\nchanges = true\naction = [{connector = 'hook'}]"
+	s := begin(t, dir, file)
+	s.must(s.broker.Publish(&store.Message{Topic: "in", Payload: []byte("open")}))
+	s.untilStage(func(f flow.Status, _ flow.ActionStatus) bool { return f.Actions[0].Retries > 0 })
+	s.end()
+	status.Store(http.StatusOK)
+	s = begin(t, dir, file)
+	defer s.end()
+	expect(t, hook.got, `{"payload":"open"}`)
 }

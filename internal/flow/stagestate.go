@@ -88,7 +88,7 @@ func (s *stageRun) begin() error {
 		return s.w.ctx.Err()
 	}
 	f.logDiscard(discarded)
-	table.Resume(nowInMilliseconds())
+	table.Continue(nowInMilliseconds())
 	if isNew {
 		for _, key := range f.ExpectedKeys() {
 			table.Expect(key)
@@ -111,6 +111,7 @@ func (s *stageRun) end() {
 	s.table, s.awaitingSave = nil, nil
 	s.keys.Store(0)
 	s.silentKeys.Store(0)
+	s.hint.Store(nil)
 }
 
 // countKeys updates the numbers of the status. mu is held.
@@ -118,6 +119,17 @@ func (st *stage) countKeys() {
 	all, silent := st.table.Count()
 	st.keys.Store(int64(all))
 	st.silentKeys.Store(int64(silent))
+	if hint := st.table.Hint(); hint != "" && st.hint.Load() == nil {
+		st.hint.Store(new(hint))
+	}
+}
+
+// currentHint is empty for a flow without a stage.
+func (st *stage) currentHint() string {
+	if st == nil || st.hint.Load() == nil {
+		return ""
+	}
+	return *st.hint.Load()
 }
 
 // keyCounts returns nil for a flow without a stage.

@@ -38,6 +38,7 @@ type Status struct {
 	Keys    *KeyCounts     `json:"keys,omitempty" doc:"only if the flow has a mode"`
 	Source  *SourceStatus  `json:"source,omitempty" doc:"only for a flow that reads from Kafka"`
 
+	Hint      string `json:"hint,omitempty" doc:"why the mode has no effect on some results, and what to do"`
 	TopicRule string `json:"topic_rule,omitempty" enum:"enabled,disabled" doc:"only for the flow of a topic rule, which is changed through the API of AWS IoT; a disabled one takes no new messages"`
 }
 
@@ -330,7 +331,7 @@ func (now *inForce) list(names []string) (all []Status) {
 		}
 		if problem == nil {
 			one.Topics, one.Letters = f.Statement.Topics(), waiting(&f.dead.c)
-			one.Keys = f.stage.keyCounts()
+			one.Keys, one.Hint = f.stage.keyCounts(), cmp.Or(f.Mode.Hint(), f.stage.currentHint())
 			if problem = f.checkUser(); problem == nil && !one.InFile {
 				problem = now.made.checkKeys(name)
 			}

@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,26 +25,32 @@ type ModeTrial struct {
 // maxTrialResults is how many results a ModeTrial may have.
 const maxTrialResults = 1000
 
-// TryMode returns what the statement makes of each message, and the results that actions would get,
-// as JSON. It sends nothing.
+// A ModeOutcome is the result of a ModeTrial.
+type ModeOutcome struct {
+	Steps   []Step   // These say what the statement makes of each message.
+	Results []string // The actions would get these, as JSON.
+	Hint    string   // It is as in Status.
+}
+
+// TryMode runs a trial. It sends nothing.
 func (s *Flows) TryMode(
 	ctx context.Context, tenant string, trial ModeTrial,
-) (steps []Step, results []string, _ error) {
+) (out ModeOutcome, _ error) {
 	release, err := s.beginTrial(ctx, tenant)
 	if err != nil {
-		return nil, nil, err
+		return out, err
 	}
 	defer release()
 	f, err := s.newDryRun(ctx, tenant, trial.SQL, trial.Profile)
 	if err != nil {
-		return nil, nil, err
+		return out, err
 	}
 	if err := f.readMode(trial); err != nil {
-		return nil, nil, err
+		return out, err
 	}
 	timeline, err := flowfile.NewTimeline(trial.Messages, trial.Until, f.Mode)
 	if err != nil {
-		return nil, nil, Mistake{err}
+		return out, Mistake{err}
 	}
 	start := flowfile.SimulationStart
 	run := &modeTrialRun{f: f, Simulation: flowfile.NewSimulation(f.Flow, start)}
@@ -54,16 +61,17 @@ func (s *Flows) TryMode(
 	}
 	for i, m := range trial.Messages {
 		at := start.Add(timeline.Arrivals[i])
-		steps = append(steps, run.add(ctx, m, at))
+		out.Steps = append(out.Steps, run.add(ctx, m, at))
 		if err := run.advance(ctx, at); err != nil {
-			return nil, nil, err
+			return out, err
 		}
-		if hasEnoughSteps(tenant, steps, len(trial.Messages)+1) {
-			return nil, nil, errLargeTrial
+		if hasEnoughSteps(tenant, out.Steps, len(trial.Messages)+1) {
+			return out, errLargeTrial
 		}
 	}
 	err = run.advance(ctx, start.Add(timeline.End))
-	return steps, run.results, err
+	out.Results, out.Hint = run.results, cmp.Or(f.Mode.Hint(), run.Table.Hint())
+	return out, err
 }
 
 // readMode gives a dry run its mode.

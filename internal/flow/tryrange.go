@@ -58,6 +58,7 @@ func (f *running) streamOf(c *stream.Cursor) *catalog.Stream {
 // coveringStream returns the stream that has most of the messages of the flow since a time.
 func (f *running) coveringStream(ctx context.Context, from int64) (*catalog.Stream, error) {
 	wanted, selection := f.Statement.Topics(), f.selection(from, 0)
+	selection.Snapshot = true
 	if st := f.s.o.Streams().ReachingFurthest(ctx, f.tenant, selection, wanted...); st != nil {
 		return st, nil
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/sink"
@@ -35,7 +36,8 @@ type unstoredProblems struct {
 // A problemQueue has the events of one action, the oldest first.
 type problemQueue struct {
 	jobs  []*job
-	cause string // why the last attempt has failed; empty if it has not
+	owed  []*atomic.Int64 // Each counts the job with its index until that is finished.
+	cause string          // why the last attempt has failed; empty if it has not
 }
 
 func newUnstoredProblems(s *Flows) *unstoredProblems {
@@ -44,7 +46,7 @@ func newUnstoredProblems(s *Flows) *unstoredProblems {
 	return u
 }
 
-func (u *unstoredProblems) add(r *runner, m *store.Message) {
+func (u *unstoredProblems) add(r *runner, m *store.Message, owed *atomic.Int64) {
 	limit := maxUnstoredProblems
 	if r.f.tenant != "" {
 		limit /= 10
@@ -63,6 +65,8 @@ func (u *unstoredProblems) add(r *runner, m *store.Message) {
 		return
 	}
 	q.jobs = append(q.jobs, &job{m: m, id: rand.Text()})
+	q.owed = append(q.owed, owed)
+	owed.Add(1)
 }
 
 // drain sends the events of an action until there are none left. It looks the action up for each
@@ -95,8 +99,8 @@ func (u *unstoredProblems) next(id string, q *problemQueue) *job {
 		return q.jobs[0]
 	}
 	if len(q.jobs) > 0 {
-		u.s.o.Log.Warn(fmt.Sprintf("The action %s stops, and drops %d events about problems that "+
-			"were only in memory.", id[len(mailboxIDs):], len(q.jobs)))
+		u.s.o.Log.Warn(fmt.Sprintf("The action %s stops with %d events about problems that were "+
+			"only in memory. With persistence, the next start sends them.", id[len(mailboxIDs):], len(q.jobs)))
 	}
 	delete(u.queues, id)
 	return nil
@@ -105,7 +109,8 @@ func (u *unstoredProblems) next(id string, q *problemQueue) *job {
 func (u *unstoredProblems) finish(q *problemQueue) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	q.jobs, q.cause = slices.Delete(q.jobs, 0, 1), ""
+	q.owed[0].Add(-1)
+	q.jobs, q.owed, q.cause = slices.Delete(q.jobs, 0, 1), slices.Delete(q.owed, 0, 1), ""
 }
 
 func (u *unstoredProblems) noteFailure(q *problemQueue, cause string) {

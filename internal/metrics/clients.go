@@ -128,7 +128,7 @@ func (s *Part) choose(ctx context.Context, query url.Values) (found []broker.Ses
 		id := one.ID()
 		wanted := ids[id] || slices.ContainsFunc(prefixes,
 			func(prefix string) bool { return strings.HasPrefix(id, prefix) })
-		if !wanted || one.Internal() {
+		if !wanted || one.Internal() || one.Parked() {
 			continue
 		}
 		all++

@@ -3,8 +3,6 @@ package part
 import (
 	"fmt"
 	"log/slog"
-	"slices"
-	"strings"
 
 	"github.com/uniomq/unio/broker"
 )
@@ -24,9 +22,7 @@ func RemoveMailbox(log *slog.Logger, b *broker.Broker, id, owner string) (n int)
 // IsMailbox reports whether a session belongs to the program itself, also if it is closed because
 // it is retired. Lists of clients and actions on many clients leave it out.
 func IsMailbox(s broker.Session) bool {
-	id := s.ID()
-	isPrefix := func(prefix string) bool { return strings.HasPrefix(id, prefix) }
-	return s.Internal() || isPrefix("$") && slices.ContainsFunc(broker.ReservedIDs, isPrefix)
+	return s.Internal() || s.Parked()
 }
 
 // Committer is a mailbox or a log that is open, such as a broker.Consumer.

@@ -1,7 +1,7 @@
 // Package retired keeps the messages of streams, queues, flows and bridges that have disappeared
 // from a file, so that the operator can undo a mistake.
 //
-// A retired mailbox is a closed session without subscriptions, and a record in the same shard. So
+// A retired mailbox is a parked session, and a record in the same shard. So
 // it takes no messages and refuses nobody, and in a cluster it moves with its shard. Its owner
 // calls [Keeper.Revive] before it opens the mailbox. Otherwise the Keeper deletes it after a day,
 // or as soon as the disk needs the room.
@@ -128,9 +128,7 @@ func (k *Keeper) Retire(id string, o Owner, evenEmpty bool) (taken bool) {
 		k.log.Error(fmt.Sprintf("The mailbox %s cannot be retired: %v.", id, err))
 		return true
 	}
-	for _, s := range session.Subscriptions() {
-		_, _ = session.Unsubscribe(s.Filter) // It fails only if the session has ended or moved.
-	}
+	_ = session.Park() // It fails only if the session has ended or moved.
 	return true
 }
 

@@ -140,6 +140,8 @@ func (s *Store) write(g *group) error {
 	if err := s.failed(); err != nil {
 		return err
 	}
+	s.watchdog.begin(writing)
+	defer s.watchdog.end(writing)
 	g.batch = s.db.NewBatch()
 	full := batchLimit(quota.Memory(s.o.MemoryLimit))
 	for i, given := 0, len(g.works); i < given; i++ { // a Replicator adds more, which are done
@@ -294,7 +296,10 @@ func (s *Store) completeAll() {
 	var owners []any
 	for g := range s.groups {
 		if g.err == nil && g.sync {
-			g.err = errors.Join(g.batch.SyncWait(), s.spool.Wait())
+			s.watchdog.begin(syncing)
+			g.err = g.batch.SyncWait()
+			s.watchdog.end(syncing)
+			g.err = errors.Join(g.err, s.spool.Wait())
 			s.fail(g.err)
 		}
 		if g.err == nil {

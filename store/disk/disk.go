@@ -173,6 +173,9 @@ type Store struct {
 	free    atomic.Uint64 // bytes on the volume, at the last look
 	failure atomic.Pointer[error]
 	damaged atomic.Pointer[error] // see Damaged
+
+	watchdog  watchdog
+	lastStats atomic.Pointer[Stats]
 }
 
 var _ store.Store = (*Store)(nil)
@@ -324,6 +327,7 @@ func (s *Store) Start(wake func([]any), r store.Recovery) error {
 	}
 	s.helpers.Go(s.clean)
 	s.helpers.Go(s.watch)
+	s.helpers.Go(s.guard)
 	s.wakeCleaner() // for what was left before the start
 	if s.o.Replicator != nil {
 		s.helpers.Go(s.follow)
@@ -395,6 +399,15 @@ type Stats struct {
 
 // Stats returns the numbers of the store. It must not be called after Close.
 func (s *Store) Stats() Stats {
+	if last := s.lastStats.Load(); last != nil && s.watchdog.isOverdue.Load() {
+		return *last // The library may hold its lock while it waits for the disk.
+	}
+	now := s.readStats()
+	s.lastStats.Store(&now)
+	return now
+}
+
+func (s *Store) readStats() Stats {
 	m := s.db.Metrics()
 	total := m.Total()
 	return Stats{

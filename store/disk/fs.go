@@ -159,10 +159,13 @@ func (s *Store) watch() {
 	var late <-chan time.Time // nil while there is nothing to sync
 	began := time.Now()
 	var flushed uint64
+	defer s.watchdog.end(watching)
 	for {
+		s.watchdog.end(watching)
 		select {
 		case <-space.C:
 			space.Reset(clock.UntilSecond())
+			s.watchdog.begin(watching)
 			s.checkSpace()
 			flushed = s.reclaim(flushed)
 			s.syncDeferred()
@@ -176,6 +179,7 @@ func (s *Store) watch() {
 			}
 		case <-late:
 			late = nil
+			s.watchdog.begin(watching)
 			if err := s.fs.syncLate(); err != nil {
 				s.fail(err)
 			}

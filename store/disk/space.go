@@ -136,9 +136,15 @@ func (s *Store) reclaim(flushed uint64) uint64 {
 // maxSublevels is half of Pebble's L0StopWritesThreshold.
 const maxSublevels = 6
 
-// Stalled implements store.Staller. The cause is a disk with next to nothing free, or a lack of
-// file descriptors.
-func (s *Store) Stalled() error { return s.spool.Stalled() }
+// Stalled implements store.Staller. The cause is a disk with next to nothing free or one that
+// does not respond, or a lack of file descriptors.
+func (s *Store) Stalled() error {
+	err := s.spool.Stalled()
+	if err == nil && s.watchdog.isOverdue.Load() {
+		return errOverdue
+	}
+	return err
+}
 
 // StopWaiting implements store.Staller.
 func (s *Store) StopWaiting() { s.spool.Stop() }

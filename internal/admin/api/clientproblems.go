@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clientid"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/observe/lastseen"
@@ -166,7 +167,35 @@ func (o *Operations) repeated(groups eventGroups) (all []Finding) {
 		}
 		all = append(all, f)
 	}
-	return worst(all)
+	all = worst(all)
+	for i := range all {
+		all[i].Important = all[i].Important || o.isLockedOut(&all[i])
+	}
+	return all
+}
+
+// isLockedOut reports whether a problem is that of a device which the rules do not let work.
+// Strangers are refused all day, so a refusal counts only for a client that was let in before.
+func (o *Operations) isLockedOut(f *Finding) bool {
+	switch {
+	case f.Severity == SeverityInfo:
+		return false
+	case f.Kind == string(reason.Denied):
+		return true
+	case f.Kind != string(reason.Refused) || f.Client == "":
+		return false
+	}
+	connected := timeline.Filter{
+		Client: f.Client, Tenant: f.Tenant, Events: []reason.Event{reason.Connected},
+	}
+	if len(o.Timeline.Events(connected, 1)) > 0 {
+		return true
+	}
+	isSameDevice := func(e *timeline.Event) bool { // It may make up its id for each connection.
+		return e.Event == reason.Disconnected && e.Tenant == f.Tenant && e.User == f.User &&
+			hostOf(e.Address) == f.Address && clientid.Stem(e.Client) == clientid.Stem(f.Client)
+	}
+	return len(o.LastSeen.Find(f.Address, 1, isSameDevice)) > 0
 }
 
 func (o *Operations) severityOf(e *timeline.Event) string {

@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -187,7 +188,7 @@ func (l *clients) getHere(ctx context.Context, w Which) (*ClientDetail, error) {
 	}
 	c := l.candidateOf(s, time.Now())
 	out := &ClientDetail{Client: l.rowOf(c), Filters: []Subscription{}}
-	out.Internal, out.Expiry = s.Internal(), int64(s.Expiry())
+	out.Internal, out.Expiry = part.IsMailbox(s), int64(s.Expiry())
 	limit := s.QueueLimit()
 	out.QueueLimit, out.QueueLimitBytes = limit.Messages, limit.Bytes
 	for _, sub := range s.Subscriptions() {

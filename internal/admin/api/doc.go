@@ -12,6 +12,7 @@ package api
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -52,6 +53,7 @@ type Cluster interface {
 
 // Sources are the parts of a server that the operations need.
 type Sources struct {
+	Logger   *slog.Logger
 	Broker   *broker.Broker
 	Reasons  *reason.Finder
 	Timeline *timeline.Timeline

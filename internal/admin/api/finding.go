@@ -24,7 +24,7 @@ type Finding struct {
 	Tenant   string    `json:"tenant,omitempty" doc:"of the client"`
 	User     string    `json:"user,omitempty" doc:"the username of the client"`
 	Address  string    `json:"address,omitempty" doc:"of the client, or of a bridge's remote broker"`
-	Cause    string    `json:"cause,omitempty" doc:"as in the timeline"`
+	Cause    string    `json:"cause,omitempty" doc:"as in the timeline, or crash, anonymous or silent"`
 	Text     string    `json:"text"`
 	Summary  string    `json:"summary,omitempty" doc:"replaces text with one sentence, if text quotes an error"`
 	Detail   string    `json:"detail,omitempty" doc:"the original error, if summary does not contain it"`
@@ -34,6 +34,8 @@ type Finding struct {
 	Last     time.Time `json:"last,omitzero"`
 	Node     string    `json:"node,omitempty" doc:"the cluster node that reports it"`
 
+	Important bool `json:"important,omitempty" doc:"is set for errors, and for the warnings that the default of Notify me includes"`
+
 	// Subject tells the problem apart from others of the same kind about the same client, bridge or
 	// flow. It must stay the same while the problem lasts. By default it is taken from Text.
 	Subject string `json:"-"`
@@ -41,6 +43,10 @@ type Finding struct {
 	Outage incident.Outage `json:"-"`
 	// Topic is that of the newest denial. Notifications name it, since they have no timeline.
 	Topic string `json:"-"`
+	// NeedsLog is set if the part that has the problem does not log it.
+	NeedsLog bool `json:"-"`
+	// ToldOtherwise is set if a flow of the operator reports the problem, as for a silent sensor.
+	ToldOtherwise bool `json:"-"`
 	// expected is set for a state that a cluster passes through when it starts. The history records
 	// it as information.
 	expected bool
@@ -51,8 +57,21 @@ type Finding struct {
 }
 
 // IsSecondary reports whether a finding deserves no notification of its own, because it is
-// expected, follows from another problem, or is over.
-func (f *Finding) IsSecondary() bool { return f.expected || f.implied || f.over }
+// expected, follows from another problem, is over, or is told otherwise.
+func (f *Finding) IsSecondary() bool { return f.expected || f.implied || f.over || f.ToldOtherwise }
+
+// The causes of problems that are not from the timeline.
+const (
+	CauseCrash     = "crash"
+	CauseAnonymous = "anonymous"
+	CauseSilent    = "silent"
+)
+
+// HasDeadLetters is the Subject of a flow or a queue with dead letters.
+const HasDeadLetters = "it has dead letters"
+
+// StableSubject returns what tells the problem apart from others of its kind about the same thing.
+func (f *Finding) StableSubject() string { return cmp.Or(f.Subject, subjectOf(f.Text)) }
 
 // The severities of findings.
 const (
@@ -82,9 +101,8 @@ func (f Finding) Quoting(what, errorText string) Finding {
 
 // key identifies the problem from one check to the next.
 func (f *Finding) key() string {
-	subject := cmp.Or(f.Subject, subjectOf(f.Text))
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{
-		f.Kind, f.Name, f.Client, f.Tenant, f.Cause, subject,
+		f.Kind, f.Name, f.Client, f.Tenant, f.Cause, f.StableSubject(),
 	}))
 	return hex.EncodeToString(sum[:8])
 }
@@ -144,6 +162,7 @@ func rank(all []Finding) {
 		if all[i].Tenant != "" && all[i].Severity == SeverityError {
 			all[i].Severity = SeverityWarning
 		}
+		all[i].Important = all[i].Important || all[i].Severity == SeverityError
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int {
 		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity),

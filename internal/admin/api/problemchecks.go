@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -37,6 +38,7 @@ type check struct {
 
 	latest  atomic.Pointer[[]Finding] // the result of the last recorded run
 	history *incident.Log
+	log     *slog.Logger
 	turn    chan struct{} // holds a value during a run, so that results are recorded in order
 }
 
@@ -54,7 +56,7 @@ func (o *Operations) newProblemChecks(a *admin.API) *problemChecks {
 		name string, period time.Duration, find func(context.Context) ([]Finding, error),
 	) *check {
 		return &check{
-			name: name, period: period, find: find, history: o.Incidents,
+			name: name, period: period, find: find, history: o.Incidents, log: o.Logger,
 			turn: make(chan struct{}, 1),
 		}
 	}
@@ -104,6 +106,35 @@ func (p *problemChecks) ofThisNode(ctx context.Context) (all []Finding, _ error)
 		all = append(all, found...)
 	}
 	return all, nil
+}
+
+// stalledPatience is how long an operator waits for checks while the store is stalled.
+const stalledPatience = time.Second
+
+// problemsHere returns the problems of this node. If its checks wait for a disk that does not
+// respond, it returns what is known without them.
+func (o *Operations) problemsHere(ctx context.Context) ([]Finding, error) {
+	if o.Broker.Stalled() == nil {
+		return o.checks.ofThisNode(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, stalledPatience)
+	defer cancel()
+	found := make(chan []Finding, 1)
+	go func() { // The others wait for the turn of the check, so only one outlasts its context.
+		if all, err := o.checks.ofThisNode(ctx); err == nil {
+			found <- all
+		}
+	}()
+	select {
+	case all := <-found:
+		return all, nil
+	case <-ctx.Done():
+		all := o.endings()
+		for i := range all {
+			setSince(&all[i], o.Incidents)
+		}
+		return all, nil
+	}
 }
 
 // LatestProblems returns what the checks of this node have found in their last runs. It does not
@@ -159,6 +190,9 @@ func (c *check) run(ctx context.Context) ([]Finding, error) {
 	if hasTurn {
 		defer func() { <-c.turn }()
 	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
 	found, err := c.find(ctx)
 	if err != nil {
 		return nil, err
@@ -180,9 +214,33 @@ func (c *check) run(ctx context.Context) ([]Finding, error) {
 		setSince(&found[i], c.history)
 	}
 	if hasTurn && seesAll {
-		c.latest.Store(new(slices.Clone(found)))
+		c.logChanges(c.latest.Swap(new(slices.Clone(found))), found)
 	}
 	return found, nil
+}
+
+// logChanges logs the beginning and the end of the problems that no other part logs. before is nil
+// at the first run.
+func (c *check) logChanges(before *[]Finding, now []Finding) {
+	var earlier []Finding
+	if before != nil {
+		earlier = *before
+	}
+	lacks := func(all []Finding, f *Finding) bool {
+		return !slices.ContainsFunc(all, func(other Finding) bool {
+			return other.NeedsLog && other.key() == f.key() && other.Severity == f.Severity
+		})
+	}
+	for i := range earlier {
+		if f := &earlier[i]; f.NeedsLog && lacks(now, f) {
+			c.log.Warn("This problem has ended: " + f.Text + ".")
+		}
+	}
+	for i := range now {
+		if f := &now[i]; f.NeedsLog && lacks(earlier, f) {
+			c.log.Warn("A problem has begun: " + f.Text + ".")
+		}
+	}
 }
 
 // takeTurn waits until no other run records, and reports whether this one may. A check that asks

@@ -2,8 +2,10 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/lib/quota"
 )
 
 // certificateEnd is how long before it expires a certificate is a problem.
@@ -21,7 +24,7 @@ func (o *Operations) mountProblems(a *admin.API) {
 	o.checks = o.newProblemChecks(a)
 	q := fanout.Add(o.Machines, "problems",
 		func(ctx context.Context, _ struct{}) ([]Finding, error) {
-			return o.checks.ofThisNode(ctx)
+			return o.problemsHere(ctx)
 		})
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/problems", "list-problems",
 		"Why", "List problems of the broker, its bridges, flows and clients, the worst first"),
@@ -119,20 +122,32 @@ func (o *Operations) ofCluster(ctx context.Context) (all []Finding, _ error) {
 	return all, nil
 }
 
+// whyNothingIsStored describes a store that takes nothing. stalled may be nil.
+func whyNothingIsStored(stalled error) string {
+	const consequence = ": messages that must be stored are refused"
+	switch {
+	case errors.Is(stalled, os.ErrDeadlineExceeded):
+		return "the disk does not respond" + consequence
+	case quota.Exhausted(stalled):
+		return "too many files are open" + consequence
+	}
+	return "the disk is full" + consequence
+}
+
 // endings returns what ends soon: certificates, the room on the disk, and a damaged store.
 func (o *Operations) endings() (all []Finding) {
 	if o.Broker.Stats().StoreFull {
-		all = append(all, Finding{
-			Kind: "store", Text: "the disk is full: messages that must be stored are refused",
-		})
+		all = append(all, Finding{Kind: "store", Text: whyNothingIsStored(o.Broker.Stalled())})
 	}
 	if err := o.Damaged(); err != nil {
 		all = append(all, Finding{Kind: "store", Text: err.Error()})
 	}
 	if err := o.Fault(); err != nil && len(all) == 0 {
 		h, clustered := o.Cluster.Health()
-		all = append(all,
-			Finding{Kind: "broker", Text: err.Error(), Count: 1, implied: clustered && !h.Quorum})
+		all = append(all, Finding{
+			Kind: "broker", Text: err.Error(), Count: 1, implied: clustered && !h.Quorum,
+			NeedsLog: quota.Exhausted(err),
+		})
 	}
 	o.CertificateEnds(func(listener string, end time.Time) {
 		if left := time.Until(end); left < certificateEnd {
@@ -144,7 +159,8 @@ func (o *Operations) endings() (all []Finding) {
 				Kind: "certificate", Count: max(int(left.Hours()/24), 0), Last: end.UTC(),
 				Text: fmt.Sprintf("a certificate of listener %s %s on %s", listener, verb,
 					end.UTC().Format(time.DateOnly)),
-				Severity: severity, Name: listener, Subject: "expiry",
+				Severity: severity, Name: listener, Subject: "expiry", NeedsLog: true,
+				Important: true,
 			})
 		}
 	})

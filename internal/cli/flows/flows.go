@@ -95,7 +95,8 @@ func checkCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check FILE...",
 		Short: "Check flow files for errors",
-		Long: `Check reads flow files and reports each error with its line. It runs no test cases.
+		Long: `Check reads flow files and reports each error with its line. It warns of a mode that has
+no effect with its statement, or on the messages of a test case.
 The exit status is 0 if there are no errors, and 3 otherwise.`,
 		Args: exit.AtLeastOne("FILE"),
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -122,6 +123,11 @@ func each(names []string, warn io.Writer, do func(name string, f *flowfile.File)
 		}
 		for _, m := range f.Warnings {
 			fmt.Fprintln(warn, "Warning:", m)
+		}
+		for _, c := range f.Cases {
+			if hint := c.Hint(); hint != "" {
+				fmt.Fprintf(warn, "Warning: %s:%d: %s%s\n", name, c.Line, title(c), hint)
+			}
 		}
 		do(name, f)
 		f.Close()

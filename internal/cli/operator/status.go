@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -31,6 +32,7 @@ const unhealthy = "unhealthy"
 // status returns the command "unio status".
 func (t *target) status() *cobra.Command {
 	var history bool
+	var dismiss string
 	status := &cobra.Command{
 		Use:   "status",
 		Short: "Say whether a running broker is healthy, and list its problems",
@@ -39,6 +41,10 @@ bridges, flows and clients. The exit status is 1 if no broker responds or a prob
 such as a bridge that is down or a full queue. Warnings leave it at 0.`,
 		Args: exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			if dismiss != "" {
+				return c.Do(cmd.Context(), http.MethodPut, "/problems/dismissed/anonymous",
+					url.Values{"listener": {dismiss}}, nil, nil)
+			}
 			if history {
 				return t.printProblemHistory(cmd, c)
 			}
@@ -58,6 +64,9 @@ such as a bridge that is down or a full queue. Warnings leave it at 0.`,
 	}
 	status.Flags().BoolVar(&history, "history", false,
 		"list when problems were raised and resolved, the newest first")
+	status.Flags().StringVar(&dismiss, "dismiss", "",
+		"accept that this `LISTENER` is open to anonymous clients, and hide that problem")
+	status.MarkFlagsMutuallyExclusive("history", "dismiss")
 	return status
 }
 

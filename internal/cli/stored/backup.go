@@ -24,6 +24,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/operator"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/exposure"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -244,6 +245,7 @@ func storeDocuments(folder string, shared map[string][]byte) error {
 		guard.Document: format.BanTable, flow.Document: format.FlowTable,
 		bridge.Document: format.ConsoleTable, access.Document: format.ConsoleTable,
 		catalog.Document: format.ConsoleTable, learn.Document: format.ConsoleTable,
+		exposure.Document: format.ConsoleTable,
 	}
 	texts := make(map[string][]byte)
 	for name := range tables {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -20,19 +19,15 @@ import (
 // lease makes a former owner let go of its clients. Its clock counts ticks and not wall time, so a
 // pause of the whole host does not end the leases of all nodes at once.
 
-// These errors say why a node is stalled although its disk has room.
-var (
-	errLogsOverdue  = errors.New("the disk does not respond: a write to the Raft logs is overdue")
-	errStoreOverdue = errors.New("the disk does not respond: a write to the store is overdue")
-)
+// errLogsOverdue says why a node is stalled although its disk has room.
+var errLogsOverdue = errors.New("the disk does not respond: a write to the Raft logs is overdue")
 
-const (
-	// storeProbeTicks is how often the lease clock checks that the store finishes its work.
-	storeProbeTicks = 10
-	// storeLeases is for how many lease durations a probe may wait. It queues behind all other
-	// work, so a busy store needs more time than a single write does.
-	storeLeases = 4
-)
+// DiskPatience returns how long the watchdog of the store waits for the disk. The store writes much
+// at once, so it gets the time of several leases.
+func (r *Replica) DiskPatience() time.Duration {
+	const leases = 4
+	return leases * time.Duration(r.o.LeaseTicks) * r.o.Tick
+}
 
 // lease is this node's right to serve the shards of one group.
 type lease struct {
@@ -46,14 +41,12 @@ type leases struct {
 	store    *disk.Store
 	duration int
 
-	logsOverdue  atomic.Bool // The clock sets it, and the Raft loop clears it after stepping down.
-	storeOverdue atomic.Bool
+	logsOverdue atomic.Bool // The clock sets it, and the Raft loop clears it after stepping down.
 
-	mu         sync.Mutex // It guards the rest, and keeps the calls of Gain and Lose in order.
-	now        int
-	loopSeen   int
-	probeBegan int // It is zero while no probe waits for the store.
-	groups     [Groups]lease
+	mu       sync.Mutex // It guards the rest, and keeps the calls of Gain and Lose in order.
+	now      int
+	loopSeen int
+	groups   [Groups]lease
 }
 
 // run is the clock. It returns when stop is closed.
@@ -66,50 +59,29 @@ func (l *leases) run(tick time.Duration, stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
-		if l.advance() {
-			l.store.Commit(&store.Tx{Done: l.probeDone})
-		}
+		l.advance()
 	}
 }
 
-// advance ends the leases that are due, and reports whether the store is to be probed now.
-func (l *leases) advance() (probe bool) {
+// advance ends the leases that are due.
+func (l *leases) advance() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.now++
 	if l.now-l.loopSeen > l.duration {
 		l.logsOverdue.Store(true)
 	}
-	if l.probeBegan != 0 && l.now-l.probeBegan > storeLeases*l.duration {
-		l.storeOverdue.Store(true)
-	}
 	for group, held := range &l.groups {
 		if held.superseded || l.now-held.renewed > l.duration {
 			l.endLocked(byte(group))
 		}
 	}
-	if l.probeBegan != 0 || l.now%storeProbeTicks != 0 {
-		return false
-	}
-	l.probeBegan = l.now
-	return true
 }
 
-// probeDone ignores the error, because a store reports its own failure.
-func (l *leases) probeDone(error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.probeBegan = 0
-	l.storeOverdue.Store(false)
-}
-
-// overdue returns an error while the disk does not complete a write.
+// overdue returns an error while the disk does not complete a write to the logs.
 func (l *leases) overdue() error {
-	switch {
-	case l.logsOverdue.Load():
+	if l.logsOverdue.Load() {
 		return errLogsOverdue
-	case l.storeOverdue.Load():
-		return errStoreOverdue
 	}
 	return nil
 }

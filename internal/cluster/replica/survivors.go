@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -39,7 +40,7 @@ var ErrFrozen = errors.New("'unio cluster recover' on another node has taken thi
 // Positions returns how far the copies of this machine are. With freeze they stay so, because the
 // node takes no further part in the groups.
 func (r *Replica) Positions(freeze bool) (all Positions, err error) {
-	if err := r.leases.overdue(); err != nil {
+	if err := cmp.Or(r.leases.overdue(), r.store.Stalled()); isOverdue(err) {
 		return all, fmt.Errorf("%w. To recover without that node, take it off the network", err)
 	}
 	if !r.call(func() {
@@ -140,3 +141,7 @@ func (t *Tail) documents() ([]byte, error) {
 
 // Shards returns the shards of a group.
 func Shards(n byte) []byte { return (&group{number: n}).shards() }
+
+func isOverdue(err error) bool {
+	return errors.Is(err, errLogsOverdue) || errors.Is(err, os.ErrDeadlineExceeded)
+}

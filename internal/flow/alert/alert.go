@@ -46,17 +46,25 @@ type Options struct {
 	Flows   *flow.Flows
 	// Latest returns what the checks of this node have found in their last runs. It does not wait.
 	Latest func() []api.Finding
+	// Crashes returns the crash before this start, which is known before the first check.
+	Crashes func() []api.Finding
+	// Failure returns why the server ends by itself, or nil.
+	Failure func() error
 }
 
 // Alerts is the part of a server that announces problems.
 type Alerts struct {
 	o        Options
 	question *fanout.Question[[]entry, report]
+	here     func() string // It returns the name of this node.
 	ledger   *ledger
 	file     file
-	started  bool
-	stop     context.CancelFunc
-	running  sync.WaitGroup
+	// deliveries has the events that are owed, by the ID of their problem. Only rounds use it.
+	deliveries map[string]delivery
+
+	started bool
+	stop    context.CancelFunc
+	running sync.WaitGroup
 }
 
 // A report is what one node contributes to a round.
@@ -74,11 +82,13 @@ func New(o Options) *Alerts { return &Alerts{o: o, ledger: newLedger()} }
 // Routes adds the question by which the nodes share their problems. It brings the entries that the
 // asking node has just changed.
 func (a *Alerts) Routes(_ *admin.API, m *fanout.Machines) {
+	a.here = m.Here
 	a.question = fanout.Add(m, "alerts", func(_ context.Context, changed []entry) (report, error) {
 		a.ledger.merge(changed)
+		found := append(a.o.Crashes(), a.o.Latest()...)
 		return report{
 			Announces: a.o.Flows.SelectsAnyProblems(), CanStore: a.canStore(),
-			Problems: problemsOf(a.o.Latest(), m.Here(), a.o.Flows.SelectsProblemsOf),
+			Problems: problemsOf(found, m.Here(), a.o.Flows.SelectsProblemsOf),
 			Ledger:   a.ledger.list(),
 		}, nil
 	})
@@ -104,6 +114,9 @@ func (a *Alerts) Start() error {
 	ctx := admin.WithCaller(context.Background(), new(admin.Caller))
 	ctx, a.stop = context.WithCancel(ctx)
 	a.running.Go(func() {
+		if len(a.o.Crashes()) > 0 && clock.Sleep(ctx, afterChecks) {
+			a.round(ctx)
+		}
 		for clock.Sleep(ctx, clock.UntilBeat(time.Now(), period)+afterChecks) {
 			a.round(ctx)
 			a.file.saveSoon(a.ledger, a.o.Log)
@@ -113,12 +126,13 @@ func (a *Alerts) Start() error {
 }
 
 // Close implements part.Part.
-func (a *Alerts) Close(context.Context) error {
+func (a *Alerts) Close(ctx context.Context) error {
 	if a.stop == nil {
 		return nil
 	}
 	a.stop()
 	a.running.Wait()
+	a.announceFailure(ctx)
 	a.file.close(a.ledger, a.o.Log)
 	return nil
 }
@@ -192,17 +206,16 @@ func (a *Alerts) round(ctx context.Context) {
 		func(p problem) bool { return !a.o.Flows.SelectsProblemsOf(p.Owner) })
 	a.ledger.keepOwners(a.o.Flows.SelectsProblemsOf)
 	due := a.ledger.observe(seen, clock.Now().UTC())
-	if len(due) == 0 || !a.isAnnouncer(answers.All) {
+	if !a.isAnnouncer(answers.All) {
 		return
 	}
-	events := make([]flow.ProblemEvent, len(due))
-	for i := range due {
-		events[i] = due[i].event()
+	changed := a.announce(ctx, due, canStore)
+	if len(changed) == 0 {
+		return
 	}
-	a.o.Flows.TellProblems(ctx, events, canStore)
-	a.ledger.merge(due)
+	a.ledger.merge(changed)
 	a.file.saveSoon(a.ledger, a.o.Log)
-	_, _ = a.question.Ask(ctx, due, "") // A node that misses them gets them in its next round.
+	_, _ = a.question.Ask(ctx, changed, "") // A node that misses them gets them in its next round.
 }
 
 // isAnnouncer reports whether this node is the first of those that have answered and have a flow

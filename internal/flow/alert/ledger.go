@@ -38,6 +38,8 @@ type entry struct {
 	// Changed orders the entries of one problem: the later one replaces the earlier one.
 	Changed  time.Time `json:"changed"`
 	Relapses int       `json:"relapses,omitempty"`
+	// Owed is how many of the last two events are neither stored nor delivered yet.
+	Owed int `json:"owed,omitempty"`
 }
 
 // A streak counts the rounds in which this node has seen or missed a problem.
@@ -74,7 +76,7 @@ func (l *ledger) merge(all []entry) {
 		if known, ok := l.entries[e.ID]; ok && !e.Changed.After(known.Changed) {
 			continue
 		}
-		if e.Resolved {
+		if e.Resolved && e.Owed == 0 {
 			e.Finding = api.Finding{}
 		}
 		l.entries[e.ID] = e
@@ -130,7 +132,8 @@ func (l *ledger) observe(o observation, now time.Time) (due []entry) {
 		present[p.ID] = true
 		s := l.streakOf(p.ID)
 		s.seen, s.seenInRow, s.absent = s.seen+1, s.seenInRow+1, 0
-		if !l.isRaised(p.ID) && (s.seenInRow >= roundsToRaise || s.seen > roundsToRaise) {
+		isCertain := p.Finding.Cause == api.CauseCrash // The next crash may come within seconds.
+		if !l.isRaised(p.ID) && (isCertain || s.seenInRow >= roundsToRaise || s.seen > roundsToRaise) {
 			due = append(due, l.raised(p, now))
 		}
 	}
@@ -211,19 +214,29 @@ func (l *ledger) trim(now time.Time) {
 	l.removeIf(func(e *entry) bool { return e.Resolved && !kept[e.ID] })
 }
 
-// withoutRepeats returns each problem once. It leaves out a new warning about something that has an
-// error, or whose error is not resolved yet: a full disk also fails the writing of several files,
-// which are tried again only after a while.
+// withoutRepeats returns each problem once. It leaves out a new warning that is an error, too, or
+// whose error is not resolved yet. For the store any error counts: a full disk also fails the
+// writing of several files, which are tried again only after a while.
 func (l *ledger) withoutRepeats(all []problem) (kept []problem) {
-	found := make(map[string]bool, len(all))
+	known, failingStores := make(map[string]bool), make(map[string]bool)
+	note := func(p *problem) {
+		known[p.ID] = true
+		if p.Finding.Kind == "store" && p.Finding.Severity == api.SeverityError {
+			failingStores[p.Finding.Node] = true
+		}
+	}
 	for i := range all {
-		found[all[i].ID] = true
+		note(&all[i])
+	}
+	for _, e := range l.entries {
+		if !e.Resolved {
+			note(&e.problem)
+		}
 	}
 	isOutranked := func(p *problem) bool {
-		asError := p.Finding
-		asError.Severity = api.SeverityError
-		id := newProblem(p.Owner, asError, "").ID
-		return p.Finding.Severity != api.SeverityError && (found[id] || l.isRaised(id))
+		f := &p.Finding
+		return f.Severity != api.SeverityError &&
+			(known[p.AsError] || f.Kind == "store" && failingStores[f.Node])
 	}
 	taken := make(map[string]bool, len(all))
 	for _, p := range all {

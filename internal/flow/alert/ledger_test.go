@@ -15,7 +15,9 @@ import (
 )
 
 var (
-	outage   = api.Finding{Kind: "bridge", Name: "cloud", Severity: "error", Text: "not connected"}
+	outage = api.Finding{
+		Kind: "bridge", Name: "cloud", Severity: "error", Text: "not connected", Subject: "outage",
+	}
 	fullDisk = api.Finding{Kind: "store", Severity: "error", Text: "the disk is full"}
 )
 
@@ -127,6 +129,54 @@ func TestAWarningNeitherRepeatsNorHidesAnError(t *testing.T) {
 	a.expect(t, "+bridge")
 	a.run(20, warning, outage)
 	a.expect(t, "+bridge")
+}
+
+func TestAProblemHidesNoOtherOneOfItsKind(t *testing.T) {
+	t.Parallel()
+	failing := func(action string) api.Finding {
+		return api.Finding{Kind: "flow", Name: "f", Severity: "error", Subject: "failing " + action}
+	}
+	letters := api.Finding{Kind: "flow", Name: "f", Severity: "warning", Text: api.HasDeadLetters}
+	a := newAnnouncer()
+	a.run(2, failing("a"))
+	a.run(2, failing("a"), failing("b"), letters)
+	a.expect(t, "+flow +flow +flow")
+}
+
+func TestADeviceWithRandomIDsIsOneProblem(t *testing.T) {
+	t.Parallel()
+	refused := func(id, address string) api.Finding {
+		return api.Finding{Kind: "refused", Severity: "warning", Client: id, Address: address}
+	}
+	found := []api.Finding{refused("door", "192.0.2.1"), refused("ESP-a0ff", "192.0.2.2")}
+	for n := range 20 {
+		found = append(found, refused(fmt.Sprintf("ESP-%04x", 4321*n), "192.0.2.1"))
+	}
+	a := newAnnouncer()
+	a.run(5, found...)
+	a.expect(t, "+refused +refused +refused")
+}
+
+func TestAnEventThatIsOwedIsSentAgainOnlyAfterARestart(t *testing.T) {
+	t.Parallel()
+	owed := entry{problem: newProblem("", fullDisk, ""), Changed: time.Now(), Owed: 1}
+	isSettled := false
+	running, restarted := New(Options{}), New(Options{})
+	running.deliveries = map[string]delivery{
+		owed.ID: {owed.Changed, func() bool { return isSettled }},
+	}
+	review := func(a *Alerts) string {
+		a.ledger.merge([]entry{owed})
+		confirmed, repeats := a.reviewOwed(nil)
+		return fmt.Sprint(len(confirmed), " confirmed, ", len(repeats), " repeated")
+	}
+	got := []string{review(restarted), review(running)}
+	isSettled = true
+	got = append(got, review(running))
+	want := []string{"0 confirmed, 1 repeated", "0 confirmed, 0 repeated", "1 confirmed, 0 repeated"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
 }
 
 func TestAFloodIsBoundedAndDisplacesNothingElse(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/lib/clientid"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/observe/reason"
 )
@@ -25,24 +26,45 @@ type problem struct {
 	ID      string      `json:"id"`
 	Owner   string      `json:"owner,omitempty"` // a tenant, or "" for the broker
 	Finding api.Finding `json:"finding"`
+
+	// AsError is the ID that the problem would have as an error. It is empty for an error.
+	AsError string `json:"as_error,omitempty"`
 }
 
 // newProblem gives a finding its identity. Its text is no part of that, because texts have numbers
 // and errors that change. subject tells apart problems that have no other difference.
 func newProblem(owner string, f api.Finding, subject string) problem {
-	node := ""
-	if isBoundToNode(&f) {
-		node = f.Node
+	p := problem{ID: identity(owner, &f, f.Severity, subject), Owner: owner}
+	if f.Severity != api.SeverityError {
+		p.AsError = identity(owner, &f, api.SeverityError, subject)
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{
-		owner, f.Kind, f.Severity, f.Name, f.Client, f.Tenant, f.Cause, node, subject,
-	}))
 	if f.Topic != "" {
 		f.Text += " (topic " + flow.Unmounted(owner, f.Topic) + ")"
 	}
 	f.Text, f.Summary = clip.Middle(f.Text, maxText), clip.End(f.Summary, maxText)
 	f.Detail = clip.Middle(f.Detail, maxText)
-	return problem{ID: hex.EncodeToString(sum[:8]), Owner: owner, Finding: f}
+	p.Finding = f
+	return p
+}
+
+func identity(owner string, f *api.Finding, severity, subject string) string {
+	node := ""
+	if isBoundToNode(f) {
+		node = f.Node
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{
+		owner, f.Kind, severity, f.Name, deviceOf(f), f.Tenant, f.Cause, node, subject,
+	}))
+	return hex.EncodeToString(sum[:8])
+}
+
+// deviceOf names the client of a problem. The random ids of one device get the same name.
+func deviceOf(f *api.Finding) string {
+	stem := clientid.Stem(f.Client)
+	if stem == f.Client || f.Address == "" || f.Kind != "refused" && f.Kind != "denied" {
+		return f.Client
+	}
+	return fmt.Sprintf("%q", []string{stem, f.Address, f.User})
 }
 
 // isBoundToNode reports whether each node has a problem for itself. Any other problem is the same
@@ -59,15 +81,12 @@ func problemsOf(
 			continue
 		}
 		if tenant, own := asTenantSees(f); tenant != "" && selects(tenant) {
-			all = append(all, newProblem(tenant, own, ""))
+			all = append(all, newProblem(tenant, own, f.StableSubject()))
 		}
-		subject := ""
-		if f.Kind == "machine" {
-			subject = f.Subject
-		} else {
+		if f.Kind != "machine" {
 			f.Node = node
 		}
-		all = append(all, newProblem("", f, subject))
+		all = append(all, newProblem("", f, f.StableSubject()))
 	}
 	return all
 }
@@ -80,6 +99,7 @@ func asTenantSees(f api.Finding) (tenant string, _ api.Finding) {
 		if f.Outage.Action != "" { // For the broker a tenant's failing action is only a warning.
 			f.Severity = api.SeverityError
 		}
+		f.Important = f.Important || f.Subject == api.HasDeadLetters
 		return tenant, f
 	}
 	tenant, f.Tenant = f.Tenant, ""
@@ -111,6 +131,7 @@ func ownerAndName(f *api.Finding) (tenant, name string) {
 func (e *entry) event() flow.ProblemEvent {
 	f := &e.Finding
 	fields := flow.Keys{"problem": e.ID, "count": f.Count}
+	fields["important"] = f.Important || f.Severity == api.SeverityError
 	for name, text := range map[string]string{
 		"kind": f.Kind, "severity": f.Severity, "name": f.Name, "client": f.Client,
 		"tenant": f.Tenant, "user": f.User, "address": f.Address, "cause": f.Cause, "text": f.Text,

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
@@ -58,6 +59,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPut, path, "set-flow", flowsTag,
 		"Create or replace a flow"), func(ctx context.Context, in *newFlow) (*struct{}, error) {
 		admin.Note(ctx, slog.String("sql", in.Body.SQL), slog.String("user", in.Body.User))
+		in.Body.ByAdmin = isAdmin(ctx) && !flow.OfTenant(in.Name) && in.Body.User == ""
 		err := s.Flows.SetFlow(in.Name, in.Body)
 		if err == nil {
 			awaitStart(ctx, in.Name)
@@ -78,7 +80,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 		flowsTag, "Create a connector, or replace all its keys. The keys are the same as in "+
 			"flow_file"),
 		func(ctx context.Context, in *newConnector) (*struct{}, error) {
-			return changed(ctx, in.Name, s.Flows.SetConnector(in.Name, in.Body))
+			return changed(ctx, in.Name, s.Flows.SetConnectorAs(isAdmin(ctx), in.Name, in.Body))
 		})
 	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodDelete, connector,
 		"delete-connector", flowsTag, "Delete a connector that no flow uses"),
@@ -104,6 +106,13 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	}
 	s.mountTrials(a)
 	f.tenants.OnDelete(s.remover())
+}
+
+// isAdmin reports whether the caller is an admin of the broker, or a key that could give a user the
+// rights of a flow anyway.
+func isAdmin(ctx context.Context) bool {
+	c := admin.CallerOf(ctx)
+	return c.Tenant == "" && c.May(accounts.WriteAccess)
 }
 
 func changed(ctx context.Context, name string, err error) (*struct{}, error) {
@@ -158,6 +167,9 @@ func (s *routes) listFlows() func(context.Context, *flowsQuery) (*admin.Items[fl
 const notShown = "(not shown without the scope payloads:read)"
 
 func hideQuotes(f *flow.Status) {
+	if before, _, namesField := strings.Cut(f.Hint, ": "); namesField { // It may be from a payload.
+		f.Hint = before + ": " + notShown
+	}
 	for i := range f.Actions {
 		a := &f.Actions[i]
 		for _, text := range []*string{&a.Cause, &a.Summary, &a.LastFailure} {
@@ -181,6 +193,7 @@ func (Feature) Redact(line string) string {
 
 func joinFlow(to, other *flow.Status) {
 	to.Letters, to.Problem = to.Letters+other.Letters, max(to.Problem, other.Problem)
+	to.Hint = max(to.Hint, other.Hint)
 	if to.Keys == nil || other.Keys != nil && other.Keys.Count > to.Keys.Count {
 		to.Keys = other.Keys // Only the node that runs the stage has any.
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/observe/incident"
 )
 
@@ -57,13 +59,14 @@ func (f Feature) ofFlows(c *admin.Caller, flows []flow.Status) (all []adminapi.F
 		if !c.May(accounts.ReadPayloads) {
 			hideQuotes(&s)
 		}
-		for _, found := range ofFlow(&s) {
+		for _, found := range append(ofFlow(&s), f.silentKeys(c, &s)...) {
 			found.Kind, found.Name = "flow", s.Name
 			if found.Subject == hasLetters {
 				found.Since = f.oldestLetterTime(flow.Qualified(c.Tenant, s.Name))
 			}
-			if c.Tenant == "" && flow.OfTenant(s.Name) { // only its tenant can mend it
-				found.Severity = adminapi.SeverityWarning
+			// Only its tenant can mend it.
+			if c.Tenant == "" && flow.OfTenant(s.Name) && found.Severity != adminapi.SeverityInfo {
+				found.Severity, found.Important = adminapi.SeverityWarning, false
 			}
 			all = append(all, found)
 		}
@@ -82,7 +85,36 @@ func (f Feature) ofFlows(c *admin.Caller, flows []flow.Status) (all []adminapi.F
 	return all
 }
 
-const hasLetters = "it has dead letters"
+// namedKeys is how many silent keys a problem names.
+const namedKeys = 5
+
+// silentKeys returns the problem of a flow that has silent keys. Keys may come from payloads, so
+// they follow a colon, where the history of problems cuts its texts for others.
+func (f Feature) silentKeys(c *admin.Caller, s *flow.Status) []adminapi.Finding {
+	if s.Keys == nil || s.Keys.Silent == 0 {
+		return nil
+	}
+	text := fmt.Sprintf("%d of its %d keys are silent", s.Keys.Silent, s.Keys.Count)
+	if c.May(accounts.ReadPayloads) {
+		// After an error the flow has just moved, and the count has to do.
+		keys, _ := f.ListKeys(flow.Qualified(c.Tenant, s.Name),
+			flow.KeyQuery{State: "silent", Limit: namedKeys})
+		names := make([]string, len(keys))
+		for i, k := range keys {
+			names[i] = clip.End(k.Key, clip.Name)
+		}
+		if len(names) < s.Keys.Silent {
+			names = append(names, "and others")
+		}
+		text += ": " + strings.Join(names, ", ")
+	}
+	return []adminapi.Finding{{
+		Severity: adminapi.SeverityWarning, Cause: adminapi.CauseSilent, Count: s.Keys.Silent,
+		Text: text, Subject: adminapi.CauseSilent, ToldOtherwise: true,
+	}}
+}
+
+const hasLetters = adminapi.HasDeadLetters
 
 // oldestLetterTime returns when the oldest dead letter of a flow was made, or zero if the letter
 // cannot be read. Unlike the history of problems, the letter always survives a crash.
@@ -117,6 +149,12 @@ func ofFlow(s *flow.Status) (all []adminapi.Finding) {
 	}
 	if s.Letters > 0 {
 		warn(s.Letters, adminapi.UnitMessages, hasLetters)
+		all[len(all)-1].Important = true
+	}
+	if s.Hint != "" {
+		all = append(all, adminapi.Finding{
+			Severity: adminapi.SeverityInfo, Count: 1, Text: s.Hint, Subject: "hint",
+		})
 	}
 	for _, a := range s.Actions {
 		if a.State == flow.Failing {

@@ -8,22 +8,36 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/sink/prometheus"
 	"github.com/uniomq/unio/internal/lib/turns"
 )
 
 // seriesPage serves the values that flows keep for Prometheus, from all nodes.
 type seriesPage struct {
-	question *fanout.Question[string, []prometheus.Family]
+	flows    *flow.Flows
+	question *fanout.Question[scrape, []prometheus.Family]
+	// ofTenant is the question that release 0.4.0 knows.
+	ofTenant *fanout.Question[string, []prometheus.Family]
 	// slots lets each owner have one page at a time. So a slow reader holds up only its own.
 	slots turns.Slots
 }
 
+type scrape struct {
+	Tenant  string `json:"tenant"`
+	Scraper string `json:"scraper"`
+}
+
 func (s *routes) addSeriesPage(a *admin.API) {
-	page := &seriesPage{question: fanout.Add(s.Machines, "flow-series",
+	page := &seriesPage{flows: s.Flows}
+	page.question = fanout.Add(s.Machines, "flow-scrape",
+		func(_ context.Context, in scrape) ([]prometheus.Family, error) {
+			return s.Flows.Series(in.Tenant, in.Scraper), nil
+		})
+	page.ofTenant = fanout.Add(s.Machines, "flow-series",
 		func(_ context.Context, tenant string) ([]prometheus.Family, error) {
-			return s.Flows.Series(tenant), nil
-		})}
+			return s.Flows.Series(tenant, ""), nil
+		})
 	page.slots.SetLimits(0, 1)
 	a.HandleForTenants("GET /metrics/flows", accounts.ReadPayloads, page)
 }
@@ -47,7 +61,7 @@ func (p *seriesPage) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer p.slots.Release(tenant)
-	found, err := p.question.Ask(ctx, tenant, "")
+	found, err := p.ask(ctx, scrape{tenant, prometheus.ScraperOf(r)})
 	if err != nil {
 		return err
 	}
@@ -57,4 +71,13 @@ func (p *seriesPage) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	prometheus.Serve(w, r, families, len(found.Missing))
 	return nil
+}
+
+func (p *seriesPage) ask(
+	ctx context.Context, in scrape,
+) (*fanout.Answers[[]prometheus.Family], error) {
+	if !p.flows.KnowsScrapers() {
+		return p.ofTenant.Ask(ctx, in.Tenant, "")
+	}
+	return p.question.Ask(ctx, in, "")
 }

@@ -26,10 +26,10 @@ func (s *routes) tryMode(ctx context.Context, in *dryRun) (*dryRunAnswer, error)
 		m := &b.Messages[i]
 		m.Topic, m.ClientID = cmp.Or(m.Topic, b.Topic), cmp.Or(m.ClientID, b.ClientID)
 	}
-	steps, results, err := s.Flows.TryMode(ctx, in.Tenant, flow.ModeTrial{
+	tried, err := s.Flows.TryMode(ctx, in.Tenant, flow.ModeTrial{
 		SQL: b.SQL, Profile: b.Profile, Keys: b.ModeKeys, Messages: b.Messages, Until: b.Until,
 	})
-	out := dryRunAnswerOf(steps)
-	out.Body.Results = append([]string{}, results...)
+	out := dryRunAnswerOf(tried.Steps)
+	out.Body.Results, out.Body.Hint = append([]string{}, tried.Results...), tried.Hint
 	return out, flowProblem(err)
 }

@@ -25,6 +25,7 @@ type dryRunAnswer struct {
 		Missing []string          `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 		Range   *flow.RangeResult `json:"range,omitempty"`
 		Results []string          `json:"results,omitzero" doc:"with a mode, what the actions would get, as JSON"`
+		Hint    string            `json:"hint,omitempty" doc:"why the mode has no effect on some results, and what to do"`
 	}
 }
 

@@ -63,6 +63,18 @@ func (c *Case) allResults() (all []string, _ error) {
 	return all, nil
 }
 
+// Hint returns why the mode of the flow has no effect on the messages of the case, or "".
+func (c *Case) Hint() string {
+	if c.flow == nil || c.flow.Mode == nil || c.flow.Mode.Hint() != "" { // That one is a warning.
+		return ""
+	}
+	s := NewSimulation(c.flow, c.Time)
+	for _, one := range c.messages() {
+		_ = one.addTo(s) // Run reports it.
+	}
+	return s.Table.Hint()
+}
+
 func (c *Case) simulate() (all []string, _ error) {
 	s := NewSimulation(c.flow, c.Time)
 	for i, one := range c.messages() {
@@ -87,7 +99,8 @@ func (c *Case) addTo(s *Simulation) error {
 		Username: m.Username, QoS: m.QoS, Retain: m.Retain, Address: &c.Peer,
 	}
 	m.ReadEvent()
-	if !c.statement.Takes(c.Topic) {
+	isClearing := m.Retain && len(m.Payload) == 0
+	if !c.statement.Takes(c.Topic) || isClearing && c.flow.Mode.Silence > 0 {
 		return nil
 	}
 	if passes, err := c.statement.Check(m); !passes {

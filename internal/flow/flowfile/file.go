@@ -58,6 +58,9 @@ type Flow struct {
 	Actions   []*Action
 	// Failed gets the messages that a target does not take. nil: the dead letters of the flow
 	Failed *Action
+	// OnlyNotifies is true if the flow sends nothing but problems, or the names of silent topics,
+	// and only to notifiers and webhooks.
+	OnlyNotifies bool
 }
 
 // NeedsShadows reports whether the statement or a template reads a shadow.
@@ -175,6 +178,7 @@ func (r *reader) read(text []byte) (*File, error) {
 		if next.Mode != nil {
 			r.fitActions(table, next)
 		}
+		next.noteAlerts()
 	}
 	for id, options := range d.Sources {
 		r.source(id, options)

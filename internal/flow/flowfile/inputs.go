@@ -38,7 +38,10 @@ func (in *Inputs) Read(f *Flow, m *store.Message, decoded *lang.Message) error {
 	if keyErr == nil {
 		in.buffer = mode.AppendKey(in.buffer, key)
 	}
-	common := mode.Input{Key: in.buffer}
+	common := mode.Input{Key: in.buffer, Paths: f.Mode.nestedFields}
+	if mode.IsNumberText(m.Payload) {
+		common.BareNumber = m.Payload
+	}
 	if f.Mode.Shape() == mode.Selected {
 		isWhole := f.Mode.needsPayload || decoded.Event != ""
 		in.buffer = mode.AppendOrigin(in.buffer, m, isWhole)

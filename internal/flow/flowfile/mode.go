@@ -1,6 +1,7 @@
 package flowfile
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"regexp"
@@ -55,6 +56,16 @@ type Mode struct {
 	keyField string
 	// needsPayload says that the actions read more of a message than its result.
 	needsPayload bool
+	nestedFields [][]string // Only a window has them.
+	hint         string
+}
+
+// Hint says why the mode can have no effect with its statement, and what to do. m may be nil.
+func (m *Mode) Hint() string {
+	if m == nil {
+		return ""
+	}
+	return m.hint
 }
 
 // StageName is the name under which the stage of a mode is listed among the actions of its flow.
@@ -129,6 +140,11 @@ func (r *reader) mode(id string, keys ModeKeys, statement *lang.Statement) *Mode
 		m.needsPayload = statement.Profile() == lang.AWS
 		in.readKey(m, statement)
 		in.checkWindowFields(m, statement)
+		if m.Window > 0 {
+			m.nestedFields = statement.NestedFields()
+		}
+		m.hint = whyNoEffect(m, statement)
+		in.warn(m.hint)
 	}
 	return m
 }
@@ -180,6 +196,37 @@ func (r modeReader) checkWindowFields(m *Mode, statement *lang.Statement) {
 		if err := mode.CheckWindowField(name); err != nil {
 			r.wrongKey("sql", "%v", err)
 		}
+	}
+}
+
+// selectsAll matches a statement whose first field is *.
+var selectsAll = lazyregexp.New(`(?is)^\s*select\s+\*\s*(,|from\b)`)
+
+// selectsUnique matches a statement with a field that is another one for each message.
+var selectsUnique = lazyregexp.New(`(?is)^\s*select\s+(?:[^'"()]*,\s*)?` +
+	`(?:id|timestamp(?:\(\))?|publish_received_at)\s*(?:,|\sas\s|\sfrom\s)`)
+
+// whyNoEffect returns Mode.Hint.
+func whyNoEffect(m *Mode, statement *lang.Statement) string {
+	hasMetadata := statement.Profile() != lang.AWS && selectsAll.MatchString(statement.Text())
+	switch {
+	case m.Changes && hasMetadata:
+		return "changes lets each result pass, because * has the id and the time of the message; " +
+			"select only the fields to compare, as in payload.temp AS temp"
+	case m.Changes && statement.Profile() != lang.AWS && selectsUnique.MatchString(statement.Text()):
+		return "changes lets each result pass, because the id or the time of the message is " +
+			"selected; select only the fields to compare"
+	case m.Window > 0 && hasMetadata:
+		return "the window has no statistics for the fields of the payload, because * has that " +
+			"as one string; select the fields, as in payload.temp AS temp"
+	}
+	return ""
+}
+
+// warn adds a warning about the statement, unless its text is empty.
+func (r modeReader) warn(text string) {
+	if text != "" {
+		r.file.Warnings = append(r.file.Warnings, r.inText(r.table+".sql", errors.New(text)))
 	}
 }
 

@@ -112,6 +112,17 @@ func (s *Statement) FieldNames() (names []string) {
 	return names
 }
 
+// NestedFields returns the paths of the selected fields that are below another one in the result,
+// such as payload.temp without AS.
+func (s *Statement) NestedFields() (paths [][]string) {
+	for _, c := range s.result.columns {
+		if !c.merge && len(c.path) > 1 {
+			paths = append(paths, c.path)
+		}
+	}
+	return paths
+}
+
 // Profile returns the profile that the statement follows.
 func (s *Statement) Profile() Profile { return s.profile }
 

@@ -13,8 +13,9 @@ import (
 
 // addSelected handles an input for changes, throttle, or both.
 func (t *Table) addSelected(e *entry, in Input, at int64) {
+	within := tolerance{t.settings.Deadband, in.BareNumber}
 	switch {
-	case t.settings.Changes && e.state != nil && !differ(e.state, in.Value, t.settings.Deadband):
+	case t.settings.Changes && e.state != nil && !differ(e.state, in.Value, within):
 		if e.held == nil {
 			return
 		}
@@ -70,19 +71,29 @@ func (t *Table) selectedSize(in Input) (size int, _ error) {
 	return size, nil
 }
 
-// differ reports whether two values differ. Numbers at any depth must do so by more than deadband.
-func differ(x, y Packed, deadband float64) bool {
+// A tolerance says by how much numbers must differ.
+type tolerance struct {
+	deadband   float64
+	bareNumber []byte // This is Input.BareNumber of the newer value.
+}
+
+// differ reports whether a value y differs from an older one. The tolerance applies to numbers at
+// any depth.
+func differ(x, y Packed, within tolerance) bool {
 	switch {
 	case bytes.Equal(x, y):
 		return false
 	case x.tag() == tagObject && y.tag() == tagObject:
-		return objectsDiffer(x, y, deadband)
+		return objectsDiffer(x, y, within)
 	case x.tag() == tagArray && y.tag() == tagArray:
-		return arraysDiffer(x, y, deadband)
+		return arraysDiffer(x, y, within)
 	case x.isMissing() && y.isMissing():
 		return false
 	}
-	a, b := x.number(), y.number()
+	a, b, deadband := x.number(), y.number(), within.deadband
+	if deadband > 0 && y.equalsText(within.bareNumber) {
+		a, b = x.numberInText(), y.numberInText()
+	}
 	if !a.IsNumber() || !b.IsNumber() {
 		return true
 	}
@@ -95,10 +106,10 @@ func differ(x, y Packed, deadband float64) bool {
 	return math.Abs(a.Float()-b.Float()) > deadband+2*epsilon*largest
 }
 
-func arraysDiffer(x, y Packed, deadband float64) bool {
+func arraysDiffer(x, y Packed, within tolerance) bool {
 	xs, ys := scanner{rest: x[1:]}, scanner{rest: y[1:]}
 	for xs.more() && ys.more() {
-		if differ(xs.bytes(), ys.bytes(), deadband) {
+		if differ(xs.bytes(), ys.bytes(), within) {
 			return true
 		}
 	}
@@ -106,24 +117,24 @@ func arraysDiffer(x, y Packed, deadband float64) bool {
 }
 
 // objectsDiffer ignores the order of the members, but is fastest if it is the same.
-func objectsDiffer(x, y Packed, deadband float64) bool {
+func objectsDiffer(x, y Packed, within tolerance) bool {
 	xs, ys := scanner{rest: x[1:]}, scanner{rest: y[1:]}
 	for xs.more() && ys.more() {
 		if !bytes.Equal(xs.bytes(), ys.bytes()) {
-			return shuffledObjectsDiffer(x, y, deadband)
+			return shuffledObjectsDiffer(x, y, within)
 		}
-		if differ(xs.bytes(), ys.bytes(), deadband) {
+		if differ(xs.bytes(), ys.bytes(), within) {
 			return true
 		}
 	}
 	return xs.more() || ys.more()
 }
 
-func shuffledObjectsDiffer(x, y Packed, deadband float64) bool {
+func shuffledObjectsDiffer(x, y Packed, within tolerance) bool {
 	xs, ys := x.byName(), y.byName()
 	for name, member := range xs {
 		other, found := ys[name]
-		if !found || differ(member, other, deadband) {
+		if !found || differ(member, other, within) {
 			return true
 		}
 	}

@@ -67,18 +67,20 @@ func (j *journal) touch(e *entry) {
 }
 
 // HasUnsaved reports whether the Table differs from what was saved.
-func (t *Table) HasUnsaved() bool { return len(t.journal.unsaved) > 0 || t.journal.mustSave }
+func (t *Table) HasUnsaved() bool {
+	return len(t.journal.unsaved) > 0 || t.journal.mustSave || t.mustSavePause()
+}
 
 // Save returns a segment to put, and the names of segments to delete. The store must do both at
 // once, and before anything from a later Save. The Table must be from Load.
 func (t *Table) Save() (put Segment, deleted []string) {
-	j := &t.journal
+	j, clock := &t.journal, t.savePause()
 	j.lastNumber++
 	next := segment{name: j.takeName(), number: j.lastNumber, bytes: entryOverhead}
 	next.entries = make([]*entry, 0, len(j.unsaved))
 	data := binary.AppendUvarint(make([]byte, 0, 64+j.unsavedBytes/3), uint64(Version))
 	data = appendBytes(data, j.fingerprint)
-	data = appendTime(binary.AppendUvarint(data, next.number), t.clock)
+	data = appendTime(binary.AppendUvarint(data, next.number), clock)
 	for _, e := range j.unsaved {
 		e.isUnsaved = false
 		if !e.isRemoved || e.segment != 0 {

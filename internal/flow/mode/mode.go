@@ -85,4 +85,9 @@ type Input struct {
 	Value Packed
 	// Origin is the result of [AppendOrigin] for the message. Only changes and throttle use it.
 	Origin []byte
+	// BareNumber is the payload if that is only a number, such as 21.5. A statement selects it as a
+	// string, but a string that equals it counts as a number.
+	BareNumber []byte
+	// Paths are the selected fields that are below another one in Value, such as payload.temp.
+	Paths [][]string
 }

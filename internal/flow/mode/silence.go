@@ -14,6 +14,7 @@ func (t *Table) Expect(key string) {
 		return
 	}
 	e := t.insert(key)
+	e.since = max(t.clock, t.resumed, t.pause.ended)
 	t.journal.touch(e)
 	t.schedule(e)
 }
@@ -23,7 +24,7 @@ func (t *Table) Expect(key string) {
 func (t *Table) Resume(now int64) { t.resumed = max(t.resumed, now) }
 
 func (t *Table) addSignOfLife(e *entry) {
-	e.since = t.clock
+	e.since = max(t.clock, t.pause.ended) // A message may have been queued before the pause.
 	if e.isSilent {
 		e.isSilent = false
 		t.silent--

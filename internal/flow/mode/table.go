@@ -22,6 +22,8 @@ type Table struct {
 	bytes    int64 // the sum of their sizes
 	clock    int64 // the latest time that the Table has seen
 	resumed  int64 // see Resume
+	pause    pause
+	hint     string
 
 	results     [][]byte // encoded, and not taken yet
 	resultBytes int
@@ -105,6 +107,7 @@ func (t *Table) Add(at int64, inputs []Input) error {
 		}
 		before := e.size()
 		e.lastSeen = max(e.lastSeen, at)
+		t.noteHint(in)
 		switch {
 		case t.settings.Window > 0:
 			e.state = assign(e.state, t.steps[i].state)
@@ -245,7 +248,7 @@ func (t *Table) Horizon() int64 {
 
 // Rewind sets the clock back. All periods begin anew. The caller has advanced to the Horizon.
 func (t *Table) Rewind(now int64) {
-	t.clock, t.resumed = now, now
+	t.clock, t.resumed, t.pause = now, now, pause{}
 	for _, e := range t.entries {
 		e.since, e.lastSeen = min(e.since, now), min(e.lastSeen, now)
 		t.schedule(e)

@@ -51,7 +51,8 @@ func TestWhatCountsAsAChange(t *testing.T) {
 		{`[1]`, `[1,1]`, 0, true},
 	} {
 		x, y := inputOf(t, "", c.x).Value, inputOf(t, "", c.y).Value
-		if differ(x, y, c.deadband) != c.want || differ(y, x, c.deadband) != c.want {
+		within := tolerance{deadband: c.deadband}
+		if differ(x, y, within) != c.want || differ(y, x, within) != c.want {
 			t.Errorf("%s and %s with %v: want %v", c.x, c.y, c.deadband, c.want)
 		}
 	}

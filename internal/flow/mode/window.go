@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/uniomq/unio/internal/flow/lang/value"
 )
@@ -77,20 +78,41 @@ func (a *aggregate) append(dst []byte) []byte {
 func (a *aggregate) add(in Input) error {
 	a.count++
 	if in.Value.tag() != tagObject {
-		a.addMember(loneField, in.Value)
+		a.addMember(loneField, in.Value, &in)
 		return nil
 	}
 	for name, member := range in.Value.members() {
 		if !slices.Contains(summaryFields, string(name)) {
-			a.addMember(name, member)
+			a.addMember(name, member, &in)
 		} else if string(name) != "key" || !bytes.Equal(AppendKey(nil, member.Unpack()), in.Key) {
 			return errOwnField(string(name))
+		}
+	}
+	for _, path := range in.Paths {
+		a.addMember([]byte(strings.Join(path, pathSeparator)), in.Value.at(path), &in)
+	}
+	return nil
+}
+
+// pathSeparator joins the names of a field that is below another one. UTF-8 never has this byte.
+const pathSeparator = "\xff"
+
+// at returns the value at a path, which is undefined if there is none.
+func (p Packed) at(path []string) Packed {
+	if len(path) == 0 {
+		return p
+	}
+	if p.tag() == tagObject {
+		for name, member := range p.members() {
+			if string(name) == path[0] {
+				return member.at(path[1:])
+			}
 		}
 	}
 	return nil
 }
 
-func (a *aggregate) addMember(name []byte, member Packed) {
+func (a *aggregate) addMember(name []byte, member Packed, of *Input) {
 	if member.isMissing() {
 		return
 	}
@@ -103,7 +125,7 @@ func (a *aggregate) addMember(name []byte, member Packed) {
 	}
 	f := &a.fields[i]
 	f.last = member
-	number := member.number()
+	number := of.numberOf(member)
 	if !number.IsNumber() {
 		return
 	}
@@ -143,6 +165,12 @@ func (t *Table) appendWindows(dst, windows []byte, in Input, at int64) ([]byte, 
 		return nil, err
 	}
 	t.scratch = t.aggregate.append(t.scratch[:0])
+	if len(t.scratch) > MaxStateBytes { // The fields below others give way first.
+		t.aggregate.fields = slices.DeleteFunc(t.aggregate.fields, func(f field) bool {
+			return bytes.Contains(f.name, []byte(pathSeparator))
+		})
+		t.scratch = t.aggregate.append(t.scratch[:0])
+	}
 	if len(t.scratch) > MaxStateBytes {
 		return nil, ErrStateSize
 	}
@@ -161,12 +189,29 @@ func (t *Table) closeWindow(e *entry) {
 		value.OfInt(int64(t.aggregate.count)),
 	}
 	for _, f := range t.aggregate.fields {
+		path := strings.Split(string(f.name), pathSeparator)
+		if above := slices.Index(names, path[0]); above >= 0 && len(path) > 1 {
+			items[above] = withMember(items[above], path[1:], f.summary())
+			continue
+		}
 		names, items = append(names, string(f.name)), append(items, f.summary())
 	}
 	t.yieldJSON(Result{Shape: WindowSummary, Key: e.key, Time: end, IsTimed: true},
 		value.OfObject(names, items))
 	e.state = assign(e.state, s.rest)
 	e.isRemoved = len(e.state) == 0
+}
+
+// withMember returns an object with one more value at a path. A name that is taken by first or last
+// keeps its meaning.
+func withMember(object value.Value, path []string, v value.Value) value.Value {
+	if slices.Contains(statistics[4:], path[0]) && object.Get(path[0]).Defined() {
+		return object
+	}
+	var b value.Builder
+	b.Merge(object)
+	b.Put(path, v)
+	return b.Object()
 }
 
 var statistics = []string{"min", "max", "avg", "sum", "first", "last"}

@@ -124,3 +124,10 @@ func (r Results) Fill(from int, err error) {
 		r[i] = err
 	}
 }
+
+// A Notifier is an Action that can bring alerts to people.
+type Notifier interface {
+	// CarryAlerts says that the action gets only alerts, and reports whether it is made for them.
+	// It then takes a refusal for something that an operator must mend, and keeps the alert.
+	CarryAlerts() bool
+}

@@ -43,14 +43,20 @@ func keepsMore(a, b *catalog.Stream) bool {
 
 // ReachingFurthest is Covering for a reader of the past. If that stream lacks the beginning of the
 // selection, because it is young or was cut, it returns the one that has more of it. A stream that
-// cannot be asked counts with its limits alone.
+// cannot be asked counts with its limits alone. Only a Snapshot leaves a full stream for a history,
+// which would lose the later messages of a reader that is away.
 func (s *Streams) ReachingFurthest(
 	ctx context.Context, tenant string, sel Selection, wanted ...string,
 ) *catalog.Stream {
-	best := s.Covering(tenant, false, wanted...)
-	isNoRival := func(st *catalog.Stream) bool { return st == best || !Covers(st, wanted...) }
+	best := s.Covering(tenant, sel.PerTopic > 0, wanted...)
+	isNoRival := func(st *catalog.Stream) bool {
+		return st == best || !Covers(st, wanted...) || !mayStandIn(st, best, &sel)
+	}
+	if best == nil {
+		return nil
+	}
 	rivals := slices.DeleteFunc(slices.Clone(s.Catalog.StreamsOf(tenant)), isNoRival)
-	if best == nil || len(rivals) == 0 {
+	if len(rivals) == 0 {
 		return best
 	}
 	bestReach, err := s.reachOf(ctx, best, sel)
@@ -69,6 +75,15 @@ func (s *Streams) ReachingFurthest(
 	return best
 }
 
+// mayStandIn reports whether a stream keeps enough of each topic to take the place of the best one.
+func mayStandIn(st, best *catalog.Stream, sel *Selection) bool {
+	keep := st.Definition.Keep
+	if sel.PerTopic > 0 {
+		return keep >= min(sel.PerTopic, best.Definition.Keep)
+	}
+	return keep == 0 || best.Definition.Keep > 0 || sel.Snapshot
+}
+
 // reachOf returns the time from which a stream is known to have all messages of a selection. That
 // is not before its oldest message.
 func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection) (int64, error) {
@@ -79,6 +94,9 @@ func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection
 	page, err := r.Next(ctx, 1, false)
 	if err != nil || len(page.Entries) == 0 {
 		return clock.Now().UnixMilli(), err
+	}
+	if sel.PerTopic > 0 { // What keep has removed is not asked for.
+		return page.Entries[0].Time, nil
 	}
 	r.selection = sel
 	cut, err := r.CutBefore(ctx)
@@ -92,7 +110,7 @@ const searchPages = 16
 func (s *Streams) hasAnyBefore(
 	ctx context.Context, st *catalog.Stream, sel Selection, before int64,
 ) bool {
-	sel.To = before - 1
+	sel.To, sel.PerTopic = before-1, 0
 	r, err := s.NewReader(ctx, st, sel, Start{})
 	if err != nil {
 		return false

@@ -9,7 +9,8 @@ import (
 )
 
 // CutBefore returns a time if the limits of the stream have removed messages that the reader's
-// Selection may have had. The stream has all of them from that time on. Otherwise it returns 0.
+// Selection may have had, or if it has missed some while it was retired. The stream has all of them
+// from that time on. Otherwise it returns 0.
 func (r *Reader) CutBefore(ctx context.Context) (at int64, _ error) {
 	answers, err := r.askAll(ctx, func(int) request {
 		return request{Selection: r.selection, Seek: &Start{Latest: true}, AsksForCut: true}

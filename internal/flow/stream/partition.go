@@ -32,6 +32,8 @@ type partition struct {
 	// epoch is another number each time that the log is opened. A crash or a restore in between may
 	// have given an ordinal to another message.
 	epoch uint64
+	// revived is when the stream has last come back from retirement, or 0.
+	revived int64
 
 	// floor is an ordinal up to which all messages are trimmed, or are about to be.
 	floor atomic.Uint64

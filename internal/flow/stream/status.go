@@ -59,8 +59,9 @@ type Status struct {
 	Missed     Count             // These were trimmed before a reader on this node had them.
 	// These were removed early by max_bytes, by max_topics, and because the disk needed the room.
 	CutBySize, CutByTopics, CutByDisk Count
-	Readers                           []ReaderStatus // These are the first maxReaders on this node, slowest first.
-	AllReaders                        int
+
+	Readers    []ReaderStatus // These are the first maxReaders on this node, slowest first.
+	AllReaders int
 }
 
 // PartitionStatus describes an open partition.

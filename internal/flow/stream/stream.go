@@ -146,7 +146,7 @@ func (s *Streams) specOf(st *catalog.Stream, number int, counted *cuts) logset.S
 			if err != nil {
 				return err
 			}
-			p.cuts = counted
+			p.cuts, p.revived = counted, s.logs.RevivedAt(p.id)
 			if st.Definition.StoreFull == flowfile.Drop {
 				defer p.giveWay(s.Catalog.Broker)()
 			}

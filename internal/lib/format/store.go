@@ -8,7 +8,7 @@ const (
 	ClockTable = "clock"
 	Clock      = Version(1)
 
-	// The keys are the names of the documents "bridges" and "access".
+	// The keys are the names of the documents "bridges", "access" and "dismissed".
 	ConsoleTable = "console"
 	Console      = Version(1)
 

@@ -3,6 +3,7 @@ package eventlog
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -18,6 +19,31 @@ type session struct{ clientID, mountPoint string }
 // takes no lock. The caller must not change the result.
 func (l *Log) Departure(clientID, mountPoint string) *timeline.Event {
 	return l.departures[session{clientID, mountPoint}]
+}
+
+// Client names the session of a client.
+type Client struct {
+	ID         string `json:"id"`
+	MountPoint string `json:"mount_point,omitempty"`
+}
+
+// LastRun returns when the broker is last known to have run before this start, or the zero time. It
+// also returns the clients that were connected if that run has crashed.
+func (l *Log) LastRun() (lastAlive time.Time, connected []Client) {
+	return l.lastAlive, l.interrupted
+}
+
+// clientsOf leaves out the ids that the broker has made up, because those never return, and the
+// bridges, which have problems of their own.
+func clientsOf(cfg *config.Config, ends []timeline.Event) (all []Client) {
+	for i := range ends {
+		e := &ends[i]
+		isCounted := e.Listener != broker.LinkListener && !strings.HasPrefix(e.Client, "auto-")
+		if isCounted && e.Cause == reason.Crash.Cause {
+			all = append(all, Client{e.Client, MountPointOf(cfg, e)})
+		}
+	}
+	return all
 }
 
 // MountPointOf returns the mount point of the client of an event.

@@ -59,6 +59,9 @@ type Log struct {
 
 	// departures has the last disconnect of each client before the start. Only Start changes it.
 	departures map[session]*timeline.Event
+	// These describe the end of the last run: see LastRun.
+	lastAlive   time.Time
+	interrupted []Client
 	// loadFault and saveFault describe what went wrong with the file. They are nil if nothing did.
 	loadFault, saveFault atomic.Pointer[string]
 
@@ -98,6 +101,9 @@ func (l *Log) Prepare(cfg *config.Config) (part.Prepared, error) {
 // does not stop the broker.
 func (l *Log) Start() error {
 	l.started = true
+	if l.cfg.Persistence {
+		l.lastAlive = l.lastHeartbeat()
+	}
 	if !l.cfg.Persistence || l.cfg.EventHistory.MaxBytes == 0 {
 		return nil
 	}
@@ -113,7 +119,12 @@ func (l *Log) Start() error {
 	l.reportLoad(journalErr)
 	l.reportLoad(importErr)
 
-	unsaved := slices.Concat(missingDisconnects(records, l.lastHeartbeat()), imported)
+	interrupted := missingDisconnects(records, l.lastAlive)
+	if len(records) > 0 && records[len(records)-1].Time.After(l.lastAlive) {
+		l.lastAlive = records[len(records)-1].Time
+	}
+	l.interrupted = clientsOf(l.cfg, interrupted)
+	unsaved := slices.Concat(interrupted, imported)
 	saved := eventsOf(records)
 	l.options.Timeline.SetMemoryLimit(l.cfg.MemoryLimit)
 	l.options.Timeline.Restore(saved)

@@ -1192,6 +1192,24 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/problems/dismissed/anonymous": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Accept that a listener is open to anonymous clients */
+        put: operations["dismiss-anonymous"];
+        post?: never;
+        /** Show again that a listener is open to anonymous clients */
+        delete: operations["restore-anonymous"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/problems/history": {
         parameters: {
             query?: never;
@@ -3115,6 +3133,8 @@ export interface components {
             window?: string;
         };
         DryRunAnswer: {
+            /** @description why the mode has no effect on some results, and what to do */
+            hint?: string;
             /** @description for a range, the first 20 messages with results or an error */
             items: components["schemas"]["FlowStep"][];
             /** @description cluster nodes that did not respond */
@@ -3197,7 +3217,7 @@ export interface components {
         Finding: {
             /** @description of the client, or of a bridge's remote broker */
             address?: string;
-            /** @description as in the timeline */
+            /** @description as in the timeline, or crash, anonymous or silent */
             cause?: string;
             client?: string;
             /**
@@ -3207,6 +3227,8 @@ export interface components {
             count: number;
             /** @description the original error, if summary does not contain it */
             detail?: string;
+            /** @description is set for errors, and for the warnings that the default of Notify me includes */
+            important?: boolean;
             /** @enum {string} */
             kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported" | "stream" | "queue";
             /** Format: date-time */
@@ -3345,6 +3367,8 @@ export interface components {
             actions: {
                 [key: string]: unknown;
             }[];
+            /** @description an admin of the broker has saved it, and nobody else has changed it or its connectors since; so it needs no user if it only notifies */
+            readonly by_admin?: boolean;
             /** @description pass a result only if it differs from the last one that has passed */
             changes?: boolean;
             /**
@@ -3505,6 +3529,8 @@ export interface components {
             actions: components["schemas"]["FlowActionStatus"][];
             /** Format: int64 */
             dead_letters: number;
+            /** @description why the mode has no effect on some results, and what to do */
+            hint?: string;
             /** @description defined in flow_file, so the API cannot change it */
             in_file: boolean;
             /** @description only if the flow has a mode */
@@ -10021,6 +10047,120 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["FindingList"];
                 };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "dismiss-anonymous": {
+        parameters: {
+            query: {
+                /** @description the name in the problem */
+                listener: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "restore-anonymous": {
+        parameters: {
+            query: {
+                /** @description the name in the problem */
+                listener: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             /** @description Unauthorized */
             401: {

@@ -32,9 +32,7 @@ type webhook struct {
 
 func startWebhook(t *testing.T) *webhook {
 	t.Helper()
-	if os.Getenv(testenv.PackagesVariable) != "" { // Only the gate sets it.
-		t.Skip("it takes minutes, so it runs in the slice interop of the long tier")
-	}
+	skipInGate(t)
 	node := testenv.Program(t, "node", "nodejs")
 	p := testenv.Start(t, exec.Command(node, "testdata/webhook.mjs"))
 	address := "http://127.0.0.1:" + strings.TrimPrefix(p.Await("^port "), "port ")
@@ -52,6 +50,9 @@ connector = "hook"
 	return &webhook{t, p, address, "flow_file " + file}
 }
 
+// crashEvent is that of a broker which a test has killed. It is resolved only after an hour.
+const crashEvent = "problem.raised broker -"
+
 // events returns what the webhook has got, such as "problem.raised bridge cloud".
 func (w *webhook) events() (all []string) {
 	for _, line := range w.process.Since(0) {
@@ -60,6 +61,10 @@ func (w *webhook) events() (all []string) {
 		}
 	}
 	return all
+}
+
+func (w *webhook) withoutCrashes() []string {
+	return slices.DeleteFunc(w.events(), func(event string) bool { return event == crashEvent })
 }
 
 // await waits until the webhook has got an event that begins with a text, and returns it.
@@ -90,7 +95,7 @@ func (w *webhook) expectOnly(problems ...string) {
 		want = append(want, "problem.raised "+problem, "problem.resolved "+problem)
 	}
 	slices.Sort(want)
-	if got := w.events(); !slices.Equal(slices.Sorted(slices.Values(got)), want) {
+	if got := w.withoutCrashes(); !slices.Equal(slices.Sorted(slices.Values(got)), want) {
 		w.t.Errorf("the webhook has got %q, want %q", got, want)
 	}
 }
@@ -132,6 +137,7 @@ func TestAStoppedBridgeIsAnnouncedOnceAcrossRestarts(t *testing.T) {
 	n.Kill()
 	remote.Start()
 	n.Start()
+	hook.await(crashEvent)
 	hook.expectOnly("bridge cloud", "bridge second")
 }
 
@@ -175,7 +181,7 @@ func TestALostQuorumIsAnnouncedFromMemory(t *testing.T) {
 	nodes[0].Start()
 	nodes[1].Start()
 	var problems []string
-	for _, event := range hook.events() {
+	for _, event := range hook.withoutCrashes() {
 		problems = append(problems, strings.TrimPrefix(event, "problem.raised "))
 	}
 	if len(problems) != 3 {
@@ -213,4 +219,11 @@ func TestATenantGetsOnlyItsOwnProblems(t *testing.T) {
 	}
 	send(http.MethodPost, "/flows/of-acme/resume", url.Values{"tenant": {"acme"}}, nil)
 	ofTenant.expectOnly("flow of-acme")
+}
+
+func skipInGate(t *testing.T) {
+	t.Helper()
+	if os.Getenv(testenv.PackagesVariable) != "" { // Only the gate sets it.
+		t.Skip("it takes minutes, so it runs in the slice interop of the long tier")
+	}
 }

@@ -28,28 +28,37 @@ labels = {room = "${room}"}
 stale_after = "5s"
 `
 
-func TestPrometheusScrapesAValueUntilItIsStale(t *testing.T) {
-	t.Parallel()
+// startWithFlows starts a broker, and a Prometheus that scrapes the series of its flows.
+func startWithFlows(t *testing.T, flows string) (*node, *prometheus) {
+	t.Helper()
 	adminPort := testenv.FreePort(t)
-	c := nodetest.OnPort(t, "allow_anonymous true", "flow_file "+clitest.File(t, valueFlows),
+	c := nodetest.OnPort(t, "allow_anonymous true", "flow_file "+clitest.File(t, flows),
 		fmt.Sprintf("admin_listener %d 127.0.0.1", adminPort))
 	c.DataDir = c.Dir
 	clitest.NewNode(t, c).Start()
 	n := &node{t: t, port: fmt.Sprint(c.Port), admin: fmt.Sprint("127.0.0.1:", adminPort)}
 	n.key = strings.TrimSpace(run(t, "", "admin", "key", "add", "prometheus", "--scope",
 		"payloads:read", "--socket", c.AdminSocket))
-	p := startPrometheus(t, n, "    static_configs:",
+	return n, startPrometheus(t, n, "    static_configs:",
 		"    metrics_path: /metrics/flows\n    static_configs:")
+}
 
+func (n *node) publish(topic, payload string) {
+	n.t.Helper()
+	publish := exec.Command(testenv.Program(n.t, "mosquitto_pub", "mosquitto-clients"),
+		"-h", "127.0.0.1", "-p", n.port, "-q", "1", "-t", topic, "-m", payload)
+	if out, err := publish.CombinedOutput(); err != nil {
+		n.t.Fatalf("mosquitto_pub: %v\n%s", err, out)
+	}
+}
+
+func TestPrometheusScrapesAValueUntilItIsStale(t *testing.T) {
+	t.Parallel()
+	n, p := startWithFlows(t, valueFlows)
 	const series = `room_celsius{room="the \"big\"\nhall"} == 21.5`
-	mosquittoPub := testenv.Program(t, "mosquitto_pub", "mosquitto-clients")
 	var page string
 	p.await(series, func() bool {
-		publish := exec.Command(mosquittoPub, "-h", "127.0.0.1", "-p", n.port, "-q", "1",
-			"-t", "rooms/1", "-m", `{"room": "the \"big\"\nhall", "temp": 21.5}`)
-		if out, err := publish.CombinedOutput(); err != nil {
-			t.Fatalf("mosquitto_pub: %v\n%s", err, out)
-		}
+		n.publish("rooms/1", `{"room": "the \"big\"\nhall", "temp": 21.5}`)
 		page = n.get("/metrics/flows")
 		return p.finds(series) && strings.Contains(page, "room_celsius")
 	})
@@ -59,4 +68,46 @@ func TestPrometheusScrapesAValueUntilItIsStale(t *testing.T) {
 		t.Errorf("promtool: %v\n%s\n%s", err, out, page)
 	}
 	p.await("no stale series", func() bool { return !p.finds("room_celsius") })
+}
+
+const counterFlows = `
+[connector.prom]
+type = "prometheus"
+
+[flow.front]
+sql = "SELECT payload FROM 'front'"
+[[flow.front.action]]
+connector = "prom"
+metric = "opened_total"
+kind = "counter"
+value = "${payload}"
+stale_after = "3s"
+
+[flow.back]
+sql = "SELECT payload FROM 'back'"
+[[flow.back.action]]
+connector = "prom"
+metric = "opened_total"
+kind = "counter"
+value = "${payload}"
+stale_after = "12s"
+`
+
+func TestPrometheusComputesTheIncreaseOfRareAndSharedCounters(t *testing.T) {
+	t.Parallel()
+	n, p := startWithFlows(t, counterFlows)
+	p.await("the broker", func() bool { return p.finds("up == 1") })
+	// This is increase() without its extrapolation.
+	const growth = "max_over_time(opened_total[5m]) - min_over_time(opened_total[5m])"
+	n.publish("front", "1")
+	p.await("the first event", func() bool { return p.finds("increase(opened_total[5m]) >= 1") })
+	n.publish("back", "100")
+	p.await("no stale series", func() bool {
+		return p.finds(growth+" == 101") && !p.finds("opened_total")
+	})
+	n.publish("front", "1")
+	p.await("the last event", func() bool { return p.finds(growth + " == 102") })
+	if p.finds("resets(opened_total[5m]) > 0") {
+		t.Error("the counter has fallen, so increase() counts its rest again")
+	}
 }

@@ -136,6 +136,13 @@ type action struct {
 	serial  bool
 	varies  bool // a value says where the request goes, or who sends it
 	coarse  bool // body has the time of the message in milliseconds, filled up with zeros
+	alerts  bool // see CarryAlerts
+}
+
+// CarryAlerts implements sink.Notifier. A webhook may reach people, and a database does not.
+func (a *action) CarryAlerts() bool {
+	a.alerts = a.format.kind == ""
+	return a.alerts
 }
 
 // record is a part of a request. Only one that is alone in it has its own URL and header.
@@ -380,6 +387,9 @@ func (a *action) post(ctx context.Context, all []sink.Record) error {
 	switch {
 	case err != nil:
 		return err
+	case a.alerts && got.Err() != nil && got.Status < http.StatusInternalServerError &&
+		got.Status != http.StatusRequestEntityTooLarge:
+		return answer{got, a.varies}.mendable()
 	case a.format.read == nil:
 		return answer{got, a.varies}.judge()
 	case got.Status == http.StatusNotFound: // the database or the table is missing

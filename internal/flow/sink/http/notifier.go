@@ -95,6 +95,9 @@ type notifyAction struct {
 	priority int
 }
 
+// CarryAlerts implements sink.Notifier. Such an action always keeps what an operator can mend.
+func (*notifyAction) CarryAlerts() bool { return true }
+
 // Action implements sink.Connector.
 func (c *notifier) Action(t sink.Table) sink.Action {
 	a := &notifyAction{notifier: c}

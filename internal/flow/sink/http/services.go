@@ -176,4 +176,5 @@ func (telegram) judge(a sink.Answer) error {
 }
 
 // telegramTextFault finds the refusals of a text, such as one that has only invisible characters.
-var telegramTextFault = lazyregexp.New(`(?i)\btext\b|message is too long`)
+var telegramTextFault = lazyregexp.New(
+	`(?i)text is empty|text must be|(text|message) is too long|must be encoded in UTF-8`)

@@ -1,6 +1,7 @@
 package prometheus
 
 import (
+	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -20,6 +21,17 @@ type Series struct {
 	Labels []string      `json:"labels,omitempty"` // These are the values for Metric.Labels.
 	Value  float64       `json:"value"`
 	Age    time.Duration `json:"age"` // This is the time since its last message.
+	// Stale is set for the share of a counter that only counts while another share is current.
+	Stale bool `json:"stale,omitempty"`
+}
+
+// ScraperOf names the Prometheus server that has sent a request. It is empty for other readers.
+func ScraperOf(r *http.Request) string {
+	if r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds") == "" {
+		return ""
+	}
+	host, _, _ := net.SplitHostPort(r.RemoteAddr) // The address of a Unix socket has no host.
+	return "at " + host
 }
 
 // Serve answers a scrape. Where several actions have the same series, counters are added, and the
@@ -48,6 +60,9 @@ func (p page) Collect(out chan<- client.Metric) {
 			kind = client.CounterValue
 		}
 		for _, s := range m.series {
+			if s.Stale {
+				continue
+			}
 			series, err := client.NewConstMetric(description, kind, s.Value, s.Labels...)
 			if err != nil {
 				series = client.NewInvalidMetric(description, err)
@@ -97,6 +112,7 @@ func (m mergedMetric) add(s Series) {
 	before, exists := m.series[key]
 	if m.Counter {
 		s.Value += before.Value
+		s.Stale = s.Stale && (!exists || before.Stale)
 	} else if exists && before.Age <= s.Age {
 		return
 	}

@@ -110,7 +110,7 @@ func (connector) Action(t sink.Table) sink.Action {
 			Labels: slices.Sorted(maps.Keys(o.Labels)),
 		},
 		value:  t.Template("value", o.Value),
-		series: newSeriesTable(o.MaxSeries, o.StaleAfter),
+		series: newSeriesTable(o.MaxSeries, o.StaleAfter, o.Kind == "counter"),
 	}
 	for _, name := range a.Metric.Labels {
 		a.labels = append(a.labels, t.Template("labels", o.Labels[name]))
@@ -236,7 +236,7 @@ func (a *Action) Send(_ context.Context, all []sink.Record) error {
 	results := make(sink.Results, len(all))
 	now := time.Now()
 	for i, r := range all {
-		if err := a.series.apply(r.(update), a.Metric.Counter, now); err != nil {
+		if err := a.series.apply(r.(update), now); err != nil {
 			results[i] = sink.Permanent(err)
 		}
 	}
@@ -264,23 +264,13 @@ func (a *Action) Inherit(old *Action) {
 	if old.Metric.Name != a.Metric.Name || old.Metric.Conflicts(a.Metric) {
 		return
 	}
-	now := time.Now()
-	for _, u := range old.series.list(now) {
-		_ = a.series.apply(u, false, now) // Beyond a lowered limit, the next message is refused.
-	}
+	a.series.inherit(old.series, time.Now()) // Beyond a lowered limit, the next message is refused.
 }
 
 // Clear removes all series. Another node may have newer values.
 func (a *Action) Clear() { a.series.clear() }
 
-// Family returns the series that are not stale.
-func (a *Action) Family() Family {
-	now := time.Now()
-	f := Family{Metric: a.Metric}
-	for _, u := range a.series.list(now) {
-		values := strings.Split(u.key, labelEnd)
-		f.Series = append(f.Series,
-			Series{Labels: values[:len(values)-1], Value: u.number, Age: now.Sub(u.at)})
-	}
-	return f
+// Family returns the series for a scrape. scraper is the result of ScraperOf.
+func (a *Action) Family(scraper string) Family {
+	return Family{Metric: a.Metric, Series: a.series.list(scraper, time.Now())}
 }

@@ -3,7 +3,10 @@ package prometheus
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -27,23 +30,45 @@ type update struct {
 type sample struct {
 	number float64
 	at     time.Time
+	onset  *onset // It is nil unless the sample is that of a counter which has just appeared.
 }
+
+// Prometheus computes an increase from two samples. So a counter that appears, or returns after it
+// was stale, first shows a Prometheus server the value that it had before. That lasts until the
+// same server comes again, so that the other server of a pair sees it, too.
+type onset struct {
+	before  float64
+	scraper string // This server was the first to see it, at the time seen.
+	seen    time.Time
+}
+
+const (
+	// maxOnset is how long an onset waits for its scraper to come again.
+	maxOnset = 2 * time.Minute
+	// scrapedFor is how long after a scrape the next one is expected.
+	scrapedFor = 10 * time.Minute
+)
 
 // seriesTable has the series of one action. Any goroutine may use it.
 type seriesTable struct {
 	maxSeries  int
 	staleAfter time.Duration // Zero means never.
+	// counts says that the series are counters. They stay while they are stale, until their room is
+	// needed, because another action may have a share in the same series.
+	counts bool
 
 	mu        sync.Mutex
 	samples   map[string]sample
 	bytes     int64
 	maxBytes  int64
 	lastSweep time.Time
+	// lastScrape is when a Prometheus server was last here.
+	lastScrape time.Time
 }
 
-func newSeriesTable(maxSeries int, staleAfter time.Duration) *seriesTable {
+func newSeriesTable(maxSeries int, staleAfter time.Duration, counts bool) *seriesTable {
 	return &seriesTable{
-		maxSeries: maxSeries, staleAfter: staleAfter, maxBytes: math.MaxInt64,
+		maxSeries: maxSeries, staleAfter: staleAfter, counts: counts, maxBytes: math.MaxInt64,
 		samples: make(map[string]sample),
 	}
 }
@@ -97,7 +122,8 @@ func (t *seriesTable) checkLimits(key string) error {
 func sizeOf(key string) int64 { return int64(len(key)) + seriesOverhead }
 
 func (t *seriesTable) isStale(s sample, now time.Time) bool {
-	return t.staleAfter > 0 && now.Sub(s.at) > t.staleAfter
+	awaitsScrape := s.onset != nil && now.Sub(t.lastScrape) < scrapedFor
+	return t.staleAfter > 0 && now.Sub(s.at) > t.staleAfter && !awaitsScrape
 }
 
 func (t *seriesTable) removeStale(now time.Time) {
@@ -112,8 +138,8 @@ func (t *seriesTable) removeStale(now time.Time) {
 
 var errOverflow = errors.New("value: the counter would overflow")
 
-// apply sets a series to the number of an update, or adds the number to it.
-func (t *seriesTable) apply(u update, adds bool, now time.Time) error {
+// apply sets a gauge to the number of an update, or adds the number to a counter.
+func (t *seriesTable) apply(u update, now time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	before, exists := t.samples[u.key]
@@ -123,32 +149,79 @@ func (t *seriesTable) apply(u update, adds bool, now time.Time) error {
 		}
 		t.bytes += sizeOf(u.key)
 	}
-	next := sample{number: u.number, at: u.at}
-	if exists && !t.isStale(before, now) {
-		switch {
-		case adds && math.IsInf(before.number+u.number, 0):
-			return errOverflow
-		case adds:
-			next.number += before.number
-		case t.isStale(next, now): // An old dead letter must not end a series that is current.
-			return nil
+	next, isCurrent := sample{number: u.number, at: u.at}, exists && !t.isStale(before, now)
+	switch {
+	case t.counts && math.IsInf(before.number+u.number, 0):
+		return errOverflow
+	case t.counts:
+		next.number, next.onset = before.number+u.number, before.onset
+		if !isCurrent && next.onset == nil {
+			next.onset = &onset{before: before.number}
 		}
-		if next.at.Before(before.at) {
-			next.at = before.at
-		}
+	case isCurrent && t.isStale(next, now): // An old dead letter must not end a current series.
+		return nil
+	}
+	if next.at.Before(before.at) {
+		next.at = before.at
 	}
 	t.samples[u.key] = next
 	return nil
 }
 
-// list removes the stale series, and returns the others.
-func (t *seriesTable) list(now time.Time) []update {
+// inherit takes over the series of another table, as far as the limits allow.
+func (t *seriesTable) inherit(old *seriesTable, now time.Time) {
+	old.mu.Lock()
+	samples, lastScrape := maps.Clone(old.samples), old.lastScrape
+	old.mu.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.removeStale(now)
-	all := make([]update, 0, len(t.samples))
+	t.lastScrape = lastScrape
+	newestFirst := func(a, b string) int { return samples[b].at.Compare(samples[a].at) }
+	for _, key := range slices.SortedFunc(maps.Keys(samples), newestFirst) {
+		if _, exists := t.samples[key]; !exists && t.makeRoom(key, now) == nil {
+			t.samples[key] = samples[key]
+			t.bytes += sizeOf(key)
+		}
+	}
+}
+
+// list returns the series for a scrape. scraper names a Prometheus server, and is empty for any
+// other reader, which gets the numbers as they are.
+func (t *seriesTable) list(scraper string, now time.Time) []Series {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.counts {
+		t.removeStale(now)
+	}
+	all := make([]Series, 0, len(t.samples))
 	for key, s := range t.samples {
-		all = append(all, update{key: key, number: s.number, at: s.at})
+		labels := strings.Split(key, labelEnd)
+		one := Series{
+			Labels: labels[:len(labels)-1], Value: s.number, Age: now.Sub(s.at),
+			Stale: t.isStale(s, now),
+		}
+		if scraper != "" && s.onset != nil {
+			s.onset = s.onset.seenBy(scraper, now)
+			if s.onset != nil {
+				one.Value = s.onset.before
+			}
+			t.samples[key] = s
+		}
+		all = append(all, one)
+	}
+	if scraper != "" {
+		t.lastScrape = now
 	}
 	return all
+}
+
+// seenBy returns the onset after a scrape, or nil if it has ended.
+func (o *onset) seenBy(scraper string, now time.Time) *onset {
+	switch {
+	case o.scraper == "":
+		return &onset{before: o.before, scraper: scraper, seen: now}
+	case o.scraper == scraper || now.Sub(o.seen) > maxOnset:
+		return nil
+	}
+	return o
 }

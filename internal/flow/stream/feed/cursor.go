@@ -36,7 +36,7 @@ func (r *request) continues(stored []byte) bool {
 var (
 	errDeleted = refusal("the stream was deleted, and the subscription has ended")
 	errLost    = refusal("the position in the stream is lost, and the subscription has ended")
-	// errUnknownHere is for a stream that is retired, or newer than this node's copy of the catalog.
+	// errUnknownHere is for a stream that is retired, or newer than this node's catalog.
 	errUnknownHere = errors.New("this node does not know the stream yet")
 )
 

@@ -76,6 +76,8 @@ type request struct {
 	client  *broker.Client
 	mount   string
 	resumed bool
+	// namesStream is false if the broker chooses the stream for the filter.
+	namesStream bool
 
 	// stream is nil until open if a resumed subscription does not name it. Its cursor does.
 	stream    *catalog.Stream
@@ -105,7 +107,7 @@ func (s source) Find(from broker.FeedRequest) (*broker.Feed, error) {
 	}
 	r := &request{
 		streams: s.streams, client: from.Client, mount: from.MountPoint, resumed: from.Resumed,
-		start: stream.Start{Latest: true},
+		start: stream.Start{Latest: true}, namesStream: prefix == streamPrefix,
 	}
 	first, filter, hasFilter := strings.Cut(rest, "/")
 	if filter == "" && (hasFilter || prefix != streamPrefix) {
@@ -223,7 +225,8 @@ func (r *request) filterInTenant() string {
 
 // chooseByContent takes another stream if that has more of the past that the reader asks for.
 func (r *request) chooseByContent(ctx context.Context) {
-	past := stream.Selection{Filter: r.selection.Filter, From: r.start.Time}
+	past := r.selection
+	past.From = r.start.Time
 	best := r.streams.ReachingFurthest(ctx, r.client.TenantName(), past, r.filterInTenant())
 	r.stream = cmp.Or(best, r.stream)
 }
@@ -257,6 +260,7 @@ func (r *request) byCount(count string) error {
 	if r.stream == nil {
 		return refusal("no stream with keep has all topics of this filter")
 	}
+	r.mayChoose = true
 	return nil
 }
 

@@ -37,7 +37,7 @@ func (r *reader) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
 	case r.hasNewFilters():
 		return broker.FeedPage{}, errNewFilters
 	case errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil:
-		return broker.FeedPage{}, nil
+		return broker.FeedPage{}, r.checkStillCovered()
 	case errors.Is(err, stream.ErrDeleted):
 		return broker.FeedPage{}, errUnknownHere // The next Open finds out whether it is retired.
 	case err != nil:
@@ -50,6 +50,19 @@ func (r *reader) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
 		return hasExpired || !r.selects(m.Topic)
 	})
 	return broker.FeedPage{Messages: r.messagesOf(entries), Missed: page.Missed}, nil
+}
+
+var errTopicsMoved = refusal("another stream has the topics of this filter now: subscribe again")
+
+// checkStillCovered ends a subscription that has read all that its stream has, if its topics have
+// moved to another stream.
+func (r *reader) checkStillCovered() error {
+	now := r.streams.Find(r.stream.Tenant, r.stream.Name)
+	if r.namesStream || now == nil || stream.Covers(now, r.filterInTenant()) ||
+		r.covering(r.selection.PerTopic > 0) == nil {
+		return nil
+	}
+	return errTopicsMoved
 }
 
 // hasNewFilters reports whether the subscription stands for other filters than it was allowed.

@@ -310,10 +310,11 @@ func (s *Set) openAndRun(ctx context.Context, m *member, tried func()) error {
 func (s *Set) openLog(ctx context.Context, m *member) (*broker.Log, error) {
 	m.opening.Store(true)
 	defer m.opening.Store(false)
+	wasRetired := s.Retired.Has(m.Options.ID)
 	if err := s.Retired.Revive(m.Options.ID, m.Options.Filters); err != nil {
 		return nil, err
 	}
-	if err := s.remember(m.Options.ID); err != nil {
+	if err := s.remember(m.Options.ID, wasRetired); err != nil {
 		return nil, err
 	}
 	return broker.OpenLog(ctx, s.Broker, m.Options)

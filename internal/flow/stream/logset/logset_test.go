@@ -45,7 +45,7 @@ func TestASingleBrokerKeepsTheLogOfACluster(t *testing.T) {
 	err := state.Commit(s.Broker.Store(), func(tx *store.Tx) error {
 		return tx.Put(format.LogTable, ofCluster, testenv.ReadFile(t, "testdata/log-1.json"))
 	})
-	if err := errors.Join(err, s.remember(own)); err != nil {
+	if err := errors.Join(err, s.remember(own, false)); err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range []string{ofCluster, own} {

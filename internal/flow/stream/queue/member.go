@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -40,15 +42,44 @@ func (s source) Find(r broker.FeedRequest) (*broker.Feed, error) {
 	}
 	name, filter, hasFilter := strings.Cut(rest, "/")
 	q := s.catalog.Queue(tenant, name)
+	if q == nil && r.Resumed && tenant == "" {
+		return s.awaitedFeed(name, r.Filter), nil
+	}
 	if q == nil || !strings.HasPrefix(q.Filters[0], r.MountPoint) {
-		return nil, fmt.Errorf("there is no queue %.64q: expected $queue/NAME or "+
-			"$queue/NAME/FILTER with the name of a queue: %w", name, mqtt.TopicFilterInvalid)
+		return nil, errNoQueue(name)
 	}
 	if hasFilter && q.Filters[0] != r.MountPoint+filter {
 		return nil, fmt.Errorf("the queue %s has another filter: subscribe to $queue/%[1]s: %w",
 			name, mqtt.TopicFilterInvalid)
 	}
 	return s.feed(q, r.Filter, r)
+}
+
+func errNoQueue(name string) error {
+	return fmt.Errorf("there is no queue %.64q: expected $queue/NAME or "+
+		"$queue/NAME/FILTER with the name of a queue: %w", name, mqtt.TopicFilterInvalid)
+}
+
+// returnPoll is how often a member looks whether its retired queue is back.
+const returnPoll = 250 * time.Millisecond
+
+// awaitedFeed returns the feed of a member whose queue this node does not define. It keeps the
+// subscription for as long as the queue is retired, or another node has it.
+func (s source) awaitedFeed(name, filter string) *broker.Feed {
+	open := func(ctx context.Context, _ []byte) (broker.FeedReader, error) {
+		isBack := func() bool { return s.catalog.Queue("", name) != nil }
+		ofFile := catalog.Entry{Name: name}
+		if !s.logs.Exists(ctx, catalog.QueueIDs+ofFile.Key()+"/") && !isBack() {
+			return nil, errNoQueue(name)
+		}
+		for !isBack() {
+			if !clock.Sleep(ctx, returnPoll) {
+				break
+			}
+		}
+		return nil, errChanged
+	}
+	return &broker.Feed{Filter: filter, Acknowledged: true, Open: open}
 }
 
 func (s source) feed(q *catalog.Queue, filter string, r broker.FeedRequest) (*broker.Feed, error) {

@@ -97,14 +97,16 @@ func (s *Queues) Problems(c *admin.Caller) (all []adminapi.Finding) {
 func (q *ownedStatus) findings() (all []adminapi.Finding) {
 	add := func(severity string, count int64, unit, text string) {
 		if count > 0 {
-			all = append(all,
-				adminapi.Finding{Severity: severity, Count: int(count), Unit: unit, Text: text})
+			all = append(all, adminapi.Finding{
+				Severity: severity, Count: int(count), Unit: unit, Text: text,
+				Important: text == adminapi.HasDeadLetters,
+			})
 		}
 	}
 	if q.Problem != "" {
 		add(adminapi.SeverityError, 1, "", q.Problem)
 	}
-	add(adminapi.SeverityWarning, q.DeadLetters, adminapi.UnitMessages, "it has dead letters")
+	add(adminapi.SeverityWarning, q.DeadLetters, adminapi.UnitMessages, adminapi.HasDeadLetters)
 	add(adminapi.SeverityWarning, q.Expired, adminapi.UnitDropped,
 		"messages expired before a member took them")
 	add(adminapi.SeverityWarning, q.Dropped, adminapi.UnitDropped,

@@ -39,6 +39,7 @@ export function DryRun({ sql, profile, draft, summarize }: Props) {
       <Steps label="Dry run results" all={run.data?.items} error={run.error} />
       {run.data?.results && (
         <div className="panel-body">
+          {run.data.hint && <p className="warn">{run.data.hint}</p>}
           <p className="muted">The actions get:</p>
           {run.data.results.map((result, i) => <p key={i} className="mono break">{result}</p>)}
         </div>

@@ -42,6 +42,7 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
       )}
     >
       {flow.problem && <p className="panel-body bad">{flow.problem}</p>}
+      {flow.hint && <p className="panel-body warn">{flow.hint}</p>}
       <Table label={`Actions of ${flow.name}`} head={['Action', 'State', 'Total', 'Filtered', 'Sent', 'Queued', 'Failed', 'Dropped', 'Latency']}>
         {flow.actions.map((a) => (
           <tr key={a.name}>

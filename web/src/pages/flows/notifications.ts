@@ -13,7 +13,7 @@ export const reachesPeople = (c: Schemas['FlowConnector']): boolean => (c.produc
 export const selectsProblems = (flow: Schemas['FlowStatus']): boolean => flow.topics.some((t) => t.startsWith('$events/problem/'))
 
 export function problemFlow(connector: string, withWarnings: boolean): Definition {
-  const where = withWarnings ? '' : "\nWHERE severity = 'error'"
+  const where = withWarnings ? '' : "\nWHERE severity = 'error' OR important = true"
   return { sql: `SELECT *\nFROM '$events/problem/+'${where}`, actions: [{ ...newAction, connector }] }
 }
 

@@ -83,7 +83,7 @@ export function NotifyDialog({ title, flowName, flowFor, children, onClose }: Pr
           <summary className="muted">More</summary>
           <div className="form">
             <KeyFields key={target} form={optional} keys={keys} onChange={change} />
-            <Field label="Run as user" help="The rules must let this user read what the flow selects.">
+            <Field label="Run as user" help="An admin of the broker needs none. Otherwise the rules must let this user read what the flow selects.">
               <input value={user} placeholder="anonymous" onChange={(e) => setUser(e.target.value)} />
             </Field>
           </div>

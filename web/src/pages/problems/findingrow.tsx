@@ -3,6 +3,7 @@ import { dateAndTime, exact, plural, secondsSince, span } from '../../format/num
 import { ErrorText } from '../../ui/errortext'
 import { ManualLink } from '../../ui/manuallink'
 import { State } from '../../ui/state'
+import { OpenListener } from './openlistener'
 import { marks, titleOf, type Finding } from './query'
 import { remedyPage } from './remedy'
 import { Who } from './who'
@@ -38,6 +39,7 @@ export function FindingRow({ of: p }: { of: Finding }) {
             {' · '}
           </>
         )}
+        {p.kind === 'settings' && p.cause === 'anonymous' && p.name && <OpenListener name={p.name} />}
         <ManualLink page={remedyPage(p)}>What to do</ManualLink>
       </td>
     </tr>

@@ -19,8 +19,8 @@ export function NotifyMe() {
         <NotifyDialog title="Notify me of problems" flowName="notify-problems" flowFor={(to) => problemFlow(to, withWarnings)} onClose={() => setOpen(false)}>
           <Field label="About">
             <select value={String(withWarnings)} onChange={(e) => setWithWarnings(e.target.value === 'true')}>
-              <option value="false">Errors</option>
-              <option value="true">Errors and warnings</option>
+              <option value="false">Errors and important warnings</option>
+              <option value="true">Errors and all warnings</option>
             </select>
           </Field>
         </NotifyDialog>

@@ -13,7 +13,9 @@ export const kinds: Record<Finding['kind'], string> = {
   refused: 'Refused', limited: 'Limit reached', unsupported: 'Unsupported topic', stream: 'Stream', queue: 'Queue',
 }
 
-export const titleOf = (p: Subject): string => (p.cause === 'taken_over' ? 'Duplicate client id' : kinds[p.kind])
+const causes = new Map([['taken_over', 'Duplicate client id'], ['crash', 'Crash'], ['anonymous', 'Open listener'], ['silent', 'Silence']])
+
+export const titleOf = (p: Subject): string => causes.get(p.cause ?? '') ?? kinds[p.kind]
 
 export const marks = { error: 'bad', warning: 'waits', info: 'off' } as const
 

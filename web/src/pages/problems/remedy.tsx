@@ -16,6 +16,9 @@ const pages: Record<Subject['kind'], string> = {
 // remedyPage returns the place in the manual that says what to do about a problem.
 export function remedyPage({ kind, cause }: Subject): string {
   if (cause === 'taken_over') return 'guides/refused.md#duplicate-client-ids'
+  if (kind === 'settings' && cause === 'anonymous') return 'guides/closing.md'
+  if (kind === 'flow' && cause === 'silent') return 'flows-state.md#silence'
+  if (kind === 'broker' && cause === 'crash') return 'console.md#after-a-crash'
   const hasOwnSection = cause && (kind === 'refused' || kind === 'dropped')
   return hasOwnSection ? `${pages[kind]}-${cause}` : pages[kind]
 }

@@ -126,3 +126,36 @@ func TestAPreviewCountsWhatLowerLimitsRemove(t *testing.T) {
 		}
 	}
 }
+
+func TestMembersOfARetiredQueueGoOnWhenItIsBack(t *testing.T) {
+	t.Parallel()
+	for _, filter := range []string{"$queue/work", "$share/work/jobs/#"} {
+		s := startSite(t, work)
+		worker := s.worker(clean("worker"), 5, filter)
+		s.reloadWith("")
+		worker.Ping()
+		s.reloadWith(work)
+		publishNumbers(t, s.connect(clean("publisher")), "jobs/a", 1, 3)
+		expectNumbers(t, worker, "jobs/a", 1, 3)
+	}
+}
+
+func TestAStreamWithAGapOrWithoutAPastGivesWay(t *testing.T) {
+	t.Parallel()
+	const (
+		day   = "stream.day = {filters = ['jobs/#'], max_age = '1d'}\n"
+		week  = "stream.week = {filters = ['jobs/#'], max_age = '7d'}\n"
+		short = "stream.short = {filters = ['jobs/#'], keep = 10}\n"
+		long  = "stream.long = {filters = ['jobs/#'], keep = 20}\n"
+	)
+	s := startSite(t, day+week+short)
+	publisher := s.connect(clean("publisher"))
+	publishNumbers(t, publisher, "jobs/a", 1, 2)
+	s.reloadWith(day + short)
+	publishNumbers(t, publisher, "jobs/a", 3, 4)
+	s.reloadWith(day + week + short + long)
+	publishNumbers(t, publisher, "jobs/a", 5, 6)
+	for _, filter := range []string{"$s/-15m/jobs/#", "$history/6/jobs/#"} {
+		expectNumbers(t, s.worker(clean("reader"), 5, filter), "jobs/a", 1, 6)
+	}
+}

@@ -1,0 +1,95 @@
+package broker
+
+import (
+	"bytes"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
+)
+
+// Clients get every message. But a replay is no news for a log or a flow, which has had it before,
+// and a will or the clearing of a retained topic is no sign of life. See ADR 143.
+
+const (
+	flowIDs = "$flow/"
+	// SignsOfLife, as the ID of a subscription of a flow's mailbox, leaves out wills and the
+	// clearing of retained topics. It is stored, so it also counts while the mailbox is closed.
+	SignsOfLife = 1
+)
+
+// mayBeNoNews is the quick part of isNoNewsFor.
+func (m *message) mayBeNoNews() bool {
+	return m.origin == store.OriginWill || m.origin == store.OriginReplay ||
+		m.retain && len(m.payload) == 0
+}
+
+// isNoNewsFor reports whether a subscription does without a message for which mayBeNoNews holds.
+func (m *message) isNoNewsFor(s *topic.Subscription[*subscriber]) bool {
+	isOfFlow := strings.HasPrefix(s.Key.key, flowIDs)
+	if m.origin == store.OriginReplay {
+		return isOfFlow || isLog(s)
+	}
+	return isOfFlow && s.ID == SignsOfLife
+}
+
+// No flag tells a bridge which retained messages answer its SUBSCRIBE, because live ones keep their
+// flag, too. The answers follow SUBACK without a pause, and have each topic once. In doubt, a
+// message is news.
+const (
+	// answerPause, plus twice the time that SUBACK has taken, ends the answers.
+	answerPause = 200 * time.Millisecond
+	// maxAnswers bounds the topics that are remembered meanwhile.
+	maxAnswers = 1 << 18
+)
+
+// answers follows the retained messages with which another broker answers the SUBSCRIBEs of one
+// connection. Only the reader uses it.
+type answers struct {
+	asked  time.Time
+	pause  time.Duration
+	until  time.Time
+	topics map[string]bool
+}
+
+// expect is called for each SUBACK.
+func (a *answers) expect() {
+	if a.topics == nil {
+		a.topics = make(map[string]bool)
+	}
+	a.pause = answerPause + 2*min(time.Since(a.asked), time.Second)
+	a.until = time.Now().Add(a.pause)
+}
+
+// includes reports whether a retained message that has just arrived is one of the answers.
+func (a *answers) includes(name []byte) bool {
+	if a.topics != nil && (time.Now().After(a.until) || len(a.topics) == maxAnswers) {
+		a.topics = nil
+	}
+	if a.topics == nil || a.topics[string(name)] {
+		return false
+	}
+	a.topics[string(name)] = true
+	return true
+}
+
+// isReplay reports whether a message of the other broker answers a SUBSCRIBE, and equals the
+// retained message of this one.
+func (c linkConn) isReplay(bt *batch, p *mqtt.Publish) bool {
+	a := &c.peer.answers
+	if !p.Retain || !a.includes(p.Topic) {
+		return false
+	}
+	has := c.b.Retained().Local().Get(string(p.Topic))
+	if has == nil && c.b.mode.sharesStore() && bt.round == nil {
+		var err error
+		has = c.b.Retained().Reporting(&err).Get(string(p.Topic))
+		if err != nil { // The other answers must not wait for that node, too.
+			a.topics = nil
+		}
+	}
+	a.until = time.Now().Add(a.pause)
+	return has != nil && bytes.Equal(has.Payload, p.Payload)
+}

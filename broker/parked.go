@@ -1,0 +1,38 @@
+package broker
+
+import "github.com/uniomq/unio/store"
+
+// parkedMark is the only subscription of a parked session. No client can have its options, routing
+// skips it, and it is stored and moves with the session.
+var parkedMark = store.Subscription{Filter: "$parked", Options: feedMark | ownLimit}
+
+// Park keeps a closed mailbox for its program. It loses its subscriptions and keeps its messages.
+// Until the mailbox is opened again, no client can use its id, and only [Broker.RemoveSession]
+// changes it.
+func (s Session) Park() error {
+	if s.Parked() {
+		return nil
+	}
+	if err := s.hold(); err != nil {
+		return err
+	}
+	defer s.b.registry.release(s.sub)
+	bt := s.b.newBatch()
+	defer bt.finish(nil)
+	for _, filter := range s.sub.filters.all() {
+		bt.unsubscribe(s.sub, filter)
+	}
+	bt.subscribe(s.sub, parkedMark)
+	return nil
+}
+
+// Parked reports whether the session is a mailbox that [Session.Park] keeps.
+func (s Session) Parked() bool { return isParked(s.b, s.sub) }
+
+func isParked(b *Broker, sub *subscriber) bool {
+	if sub.ref() == 0 || !sub.filters.has(parkedMark.Filter) {
+		return false
+	}
+	has, ok := b.index.Get(parkedMark.Filter, sub)
+	return ok && has.Options == parkedMark.Options
+}

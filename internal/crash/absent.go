@@ -1,0 +1,144 @@
+package crash
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
+)
+
+const (
+	countEvery = 10 * time.Second
+	// askedAtOnce is how many clients one question to the other nodes names.
+	askedAtOnce = 1000
+)
+
+// A name identifies a client in the timeline.
+type name struct{ tenant, id string }
+
+// absentees are the clients that were connected at a crash, and have not connected since.
+type absentees struct {
+	question *fanout.Question[[]eventlog.Client, []eventlog.Client]
+
+	mu      sync.Mutex
+	missing map[name]eventlog.Client
+	all     int
+	read    uint64 // The timeline was read up to this Seq.
+}
+
+func nameOf(c eventlog.Client) name {
+	tenant, _ := broker.SplitTenant(c.MountPoint)
+	return name{tenant, c.ID}
+}
+
+func (a *absentees) expect(clients []eventlog.Client, seq uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.missing, a.read = make(map[name]eventlog.Client, len(clients)), seq
+	for _, c := range clients {
+		a.missing[nameOf(c)] = c
+	}
+	a.all = len(a.missing)
+}
+
+func (a *absentees) count() (missing, all int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.missing), a.all
+}
+
+// some returns missing clients. The order of a map makes them other ones each time.
+func (a *absentees) some(limit int) (clients []eventlog.Client) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for c := range maps.Values(a.missing) {
+		if len(clients) == limit {
+			break
+		}
+		clients = append(clients, c)
+	}
+	return clients
+}
+
+func (a *absentees) remove(returned []eventlog.Client) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, c := range returned {
+		delete(a.missing, nameOf(c))
+	}
+}
+
+// noteReturnedHere finds the clients that have connected to this node, also if they have left
+// again.
+func (w *Watch) noteReturnedHere() {
+	a := &w.absent
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.missing) == 0 {
+		return
+	}
+	seq := w.o.Timeline.Seq()
+	since := timeline.Filter{
+		Events: []reason.Event{reason.Connected}, After: a.read, Before: seq + 1,
+	}
+	for page := range w.o.Timeline.Pages(since) {
+		for i := range page {
+			delete(a.missing, name{page[i].Tenant, page[i].Client})
+		}
+	}
+	a.read = seq
+}
+
+// countReturned looks for the missing clients on all nodes. The timeline forgets events when many
+// clients return at once, so it also looks at the sessions.
+func (w *Watch) countReturned() {
+	if !w.isShown() {
+		return
+	}
+	w.noteReturnedHere()
+	missing, _ := w.absent.count()
+	for wanted := range slices.Chunk(w.absent.some(missing), askedAtOnce) {
+		if !w.findConnected(wanted) {
+			return
+		}
+	}
+}
+
+// findConnected removes those of some clients that are connected. It returns false if a node has
+// not responded, and the others should wait for the next count.
+func (w *Watch) findConnected(wanted []eventlog.Client) bool {
+	ctx, cancel := context.WithTimeout(sharded.AsNode(context.Background()), time.Second)
+	defer cancel()
+	if !w.o.AsksNodes() {
+		found, _ := w.connectedHere(ctx, wanted) // It never fails.
+		w.absent.remove(found)
+		return true
+	}
+	found, err := w.absent.question.Ask(ctx, wanted, "")
+	if err != nil {
+		return false
+	}
+	for _, node := range found.All {
+		w.absent.remove(node.Value)
+	}
+	return len(found.Missing) == 0
+}
+
+func (w *Watch) connectedHere(
+	_ context.Context, wanted []eventlog.Client,
+) (found []eventlog.Client, _ error) {
+	for _, c := range wanted {
+		if s, ok := w.o.Broker.Session(c.ID, c.MountPoint); ok && s.Client() != nil {
+			found = append(found, c)
+		}
+	}
+	return found, nil
+}

@@ -1,0 +1,93 @@
+package mode
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/clip"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
+)
+
+// maxNumberText is the longest text that is taken for a number.
+const maxNumberText = 64
+
+var numberText = lazyregexp.New(`^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$`)
+
+// IsNumberText reports whether a text is a number of JSON, apart from white space around it.
+func IsNumberText(text []byte) bool {
+	if len(text) > maxNumberText {
+		return false
+	}
+	text = bytes.TrimSpace(text)
+	mayBeNumber := len(text) > 0 && (text[0] == '-' || '0' <= text[0] && text[0] <= '9')
+	return mayBeNumber && numberText.Match(text)
+}
+
+// numberInText returns the number that a string spells. For anything else it is not a number.
+func (p Packed) numberInText() value.Value {
+	if p.tag() != tagText || !IsNumberText(p[1:]) {
+		return value.Value{}
+	}
+	digits := bytes.TrimSpace(p[1:])
+	return value.OfDigits(string(digits), !bytes.ContainsAny(digits, ".eE"))
+}
+
+// equalsText reports whether a value is a string with this text, which is not empty.
+func (p Packed) equalsText(text []byte) bool {
+	return len(text) > 0 && p.tag() == tagText && bytes.Equal(p[1:], text)
+}
+
+// numberOf returns the number that a part of the input's value stands for.
+func (in *Input) numberOf(p Packed) value.Value {
+	if p.equalsText(in.BareNumber) {
+		return p.numberInText()
+	}
+	return p.number()
+}
+
+// Hint says why a deadband or a window has had no effect on a field, and what to do. It is empty
+// until that has happened. The name of the field follows the first colon.
+func (t *Table) Hint() string { return t.hint }
+
+// noteHint looks for a string in which a user would expect the mode to see numbers.
+func (t *Table) noteHint(in Input) {
+	if t.hint != "" || t.settings.Deadband == 0 && t.settings.Window == 0 {
+		return
+	}
+	name, text := in.findText(loneField, in.Value)
+	if text == nil {
+		return
+	}
+	what := "the deadband has no effect on a string"
+	if t.settings.Window > 0 {
+		what = "a window has no statistics for a string"
+	}
+	field := clip.End(string(name), clip.Name)
+	if IsNumberText(text) {
+		t.hint = fmt.Sprintf("%s: %q is a number in quotes; unless it is an id, select it with "+
+			"float(...) and AS", what, field)
+		return
+	}
+	t.hint = fmt.Sprintf("%s: %q is JSON as a whole; select its fields, as in payload.temp AS temp",
+		what, field)
+}
+
+// findText returns the first string in a value that is a quoted number or a JSON object.
+func (in *Input) findText(name []byte, p Packed) (foundIn, text []byte) {
+	switch p.tag() {
+	case tagText:
+		isKey := bytes.Equal(p[1:], in.Key)
+		isQuoted := IsNumberText(p[1:]) && !p.equalsText(in.BareNumber) && !isKey
+		if isQuoted || bytes.HasPrefix(p[1:], []byte(`{"`)) {
+			return name, p[1:]
+		}
+	case tagObject:
+		for inner, member := range p.members() {
+			if foundIn, text = in.findText(inner, member); text != nil {
+				return foundIn, text
+			}
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,87 @@
+package disk
+
+import (
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+)
+
+// A disk that hangs returns no error, so the watchdog looks at how long the store waits for it. It
+// counts its own ticks, so a pause of the whole process is not blamed on the disk.
+
+// defaultPatience is how long one step may wait for the disk.
+const defaultPatience = 7 * time.Second
+
+// patientReplicator is a Replicator whose cluster has its own limit for that.
+type patientReplicator interface{ DiskPatience() time.Duration }
+
+// overdueError is an os.ErrDeadlineExceeded.
+type overdueError struct{}
+
+func (overdueError) Error() string {
+	return "the disk does not respond: a write to the store is overdue"
+}
+
+func (overdueError) Unwrap() error { return os.ErrDeadlineExceeded }
+
+var errOverdue error = overdueError{}
+
+// A step is the work of one goroutine that waits for the disk.
+type step int
+
+const (
+	writing step = iota
+	syncing
+	watching
+	steps
+)
+
+type watchdog struct {
+	ticks     atomic.Int64
+	began     [steps]atomic.Int64 // Each is 1 plus the tick of a step that is under way, or 0.
+	isOverdue atomic.Bool
+}
+
+func (w *watchdog) begin(s step) { w.began[s].Store(w.ticks.Load() + 1) }
+
+func (w *watchdog) end(s step) { w.began[s].Store(0) }
+
+// tick counts a second, and reports whether a step has taken longer than patience.
+func (w *watchdog) tick(patience time.Duration) bool {
+	now := w.ticks.Add(1)
+	for i := range w.began {
+		began := w.began[i].Load()
+		if began != 0 && time.Duration(now-began)*time.Second >= patience {
+			return true
+		}
+	}
+	return false
+}
+
+// guard is the goroutine of the watchdog. It never touches the disk.
+func (s *Store) guard() {
+	patience := defaultPatience
+	if r, ok := s.o.Replicator.(patientReplicator); ok {
+		patience = r.DiskPatience()
+	}
+	beat := time.NewTimer(clock.UntilSecond())
+	defer beat.Stop()
+	for {
+		select {
+		case <-beat.C:
+			beat.Reset(clock.UntilSecond())
+		case <-s.stop:
+			return
+		}
+		switch isOverdue := s.watchdog.tick(patience); {
+		case s.watchdog.isOverdue.Swap(isOverdue) == isOverdue:
+		case isOverdue:
+			s.log.Error("store: " + s.dir + ": " + errOverdue.Error() +
+				". Everything that needs the disk is refused until it responds.")
+		default:
+			s.log.Warn("store: " + s.dir + ": the disk responds again.")
+		}
+	}
+}
