@@ -35,7 +35,7 @@ var exceptions = []predicate{
 			site := m.Sites[o.Site]
 			isCounted := site.Counters["unio_stream_dropped_total"] > 0
 			return o.Kind == plan.Stream && o.Space.IsTenant() &&
-				m.had(p.earliest, p.latest, fullDisks...) &&
+				m.couldNotStore(p.earliest, p.latest) &&
 				(isCounted || site.WasUnwatched(p.earliest, p.latest))
 		})
 	}},
@@ -121,6 +121,24 @@ var exceptions = []predicate{
 			slices.ContainsFunc(v.connection.Requests,
 				func(r *history.Request) bool { return r.Filter[0] == '$' })
 	}},
+	// retired.md: what is retired is deleted if the disk needs the room.
+	{"retired-gives-way", rules(lost), func(m *model, v *violation) bool {
+		return v.meets(func(o *history.Object, p *publication) bool {
+			return slices.ContainsFunc(o.Absences, func(absence history.Period) bool {
+				return p.earliest <= absence.To && m.had(absence.From, absence.To, fullDisks...)
+			})
+		})
+	}},
+	// bridges.md: a replay counts as news if a second fault interrupts or delays the answers.
+	{"replay-in-doubt", rules(duplicate), func(m *model, v *violation) bool {
+		faults := 0
+		for _, d := range m.Disturbances {
+			if d.Do != plan.Create {
+				faults++
+			}
+		}
+		return v.isReplay() && faults > 1
+	}},
 	// bridges.md: a bridge is blocked if the remote broker refuses its subscription to a queue.
 	{"bridged-queue-deleted", rules(history.RedAfterHeal), func(m *model, v *violation) bool {
 		return v.complaint.Subject == "bridge" &&
@@ -191,8 +209,14 @@ var exceptions = []predicate{
 				!old.Acknowledged() && m.had(old.Sent, old.Sent+moment, plan.Pause))
 	}},
 	// Exception 1 also covers two CONNECTs that arrive at different nodes at nearly the same time.
-	{"cluster-1-connects", rules(evicted), func(m *model, v *violation) bool {
-		return m.setup.IsCluster(v.site) && isSimultaneous(v.connection)
+	// The will of the earlier one may then follow the messages of the later one.
+	{"cluster-1-connects", rules(evicted, outOfOrder), func(m *model, v *violation) bool {
+		if v.rule == evicted {
+			return m.setup.IsCluster(v.site) && isSimultaneous(v.connection)
+		}
+		will, later := v.publication.message, v.other.message.Connection
+		return will.IsWill && m.setup.IsCluster(v.publication.publisher().Site) &&
+			!will.Connection.Accepted() && later != nil && isSimultaneous(later)
 	}},
 	// Exception 2: a persistent session at QoS 0 misses messages while it moves, and may get one
 	// twice after a failover. Sessions move back gradually after any disturbance.
@@ -249,7 +273,7 @@ func (a *audience) arrivesAtFirstTry(p *publication) bool {
 		return true
 	}
 	return p.certain && !p.retain && !a.mayBeDroppedOnTheWay(p) && !a.hasSmallQueue() &&
-		!a.hadEver(never, fullDisks...)
+		!a.couldNotStore(0, never)
 }
 
 // isUnstored reports whether a client has got a delivery that was in no stored session.
@@ -290,7 +314,7 @@ func (m *model) mayBeRefusedSilently(message *history.Message) bool {
 	if message.Connection.Client.Version == 5 || message.QoS == 0 || message.IsWill {
 		return false
 	}
-	return m.had(message.Sent, message.LastSent, fullDisks...) ||
+	return m.couldNotStore(message.Sent, message.LastSent) ||
 		slices.ContainsFunc(m.byID[message.ID], func(p *publication) bool {
 			return m.smallQueueFor(p) != nil
 		})

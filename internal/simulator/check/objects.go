@@ -198,6 +198,6 @@ func (m *model) checkWebhook(o *history.Object, inputs []*publication) {
 // holds through an outage of the target, and through an edit.
 func (tl *timeline) staysInMemory(p *publication) bool {
 	mayEnd := tl.setup.IsCluster(p.site) || tl.had(p.earliest, never, processEnds...) ||
-		tl.had(p.earliest, never, fullDisks...) || tl.had(p.earliest, never, plan.EmptyFlowFile)
+		tl.couldNotStore(p.earliest, never) || tl.had(p.earliest, never, plan.EmptyFlowFile)
 	return !mayEnd || tl.allCalm(p.earliest, p.latest+while)
 }

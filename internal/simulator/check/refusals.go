@@ -41,9 +41,23 @@ func (m *model) hasTrueCause(p *publication) bool {
 		return o.MaxMessages > 0 && mayTake(o, p) && (o.Space == c.Space || o.Space == plan.Host) &&
 			m.mayBeFull(o, p)
 	}
-	return c.Space == plan.NoisyTenant || m.had(message.Sent, message.Answered, fullDisks...) ||
+	return c.Space == plan.NoisyTenant || m.couldNotStore(message.Sent, message.Answered) ||
 		m.wasPausedWithFullDisk(message.Sent, message.Answered) ||
 		slices.ContainsFunc(m.Objects, isOwnAndFull)
+}
+
+// couldNotStore reports whether a server may have refused what it must store between two times,
+// because its disk was full, or had kept it waiting for longer than its watchdog allows.
+func (tl *timeline) couldNotStore(from, to time.Duration) bool {
+	const patience = 7 * time.Second
+	hasHung := func(d *history.Disturbance) bool {
+		isStuck := d.Do == plan.DiskHangs || d.Do == plan.DiskSlow
+		isStuck = isStuck && d.Overlaps(from-2*time.Second, to)
+		// The wait may have begun in an earlier disturbance that overlaps this one.
+		began := min(to, d.To) - patience
+		return isStuck && tl.had(began, began, plan.DiskHangs, plan.DiskSlow)
+	}
+	return tl.had(from, to, fullDisks...) || slices.ContainsFunc(tl.Disturbances, hasHung)
 }
 
 // wasPausedWithFullDisk reports whether a server may not have seen yet that its disk has room

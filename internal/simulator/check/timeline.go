@@ -233,7 +233,8 @@ func (tl *timeline) settledBy(d *history.Delivery) time.Duration {
 		return done
 	}
 	// The acknowledgement may be delayed, or an exchange at QoS 2 may go on in a later connection.
-	if done >= d.Connection.Left {
+	// A loss of power may undo it until then.
+	if done >= d.Connection.Left || tl.had(done, tl.calmAfter(c.Site, done), plan.PowerCut) {
 		done = min(successorAnswered(d.Connection)+moment, never)
 	}
 	return tl.calmAfter(c.Site, done) + while/2

@@ -48,7 +48,7 @@ func (f *fanOut) boundWill(p *publication) bool {
 // isWillSafe reports whether a will must outlast the faults around the end of its connection.
 func (f *fanOut) isWillSafe(p *publication) bool {
 	conn := p.message.Connection
-	mayBeDropped := f.had(conn.Sent, never, plan.DiskFull, plan.DiskNearlyFull, plan.SlowHook)
+	mayBeDropped := f.couldNotStore(conn.Sent, never) || f.had(conn.Sent, never, plan.SlowHook)
 	return conn.Persistent && conn.Ending != history.Disconnected && p.qos > 0 && !mayBeDropped &&
 		f.smallQueueFor(p) == nil && !f.hasUncertainDate(never)
 }
