@@ -74,6 +74,7 @@ type services struct {
 	latestProblems func() []api.Finding
 
 	crashes      *crash.Watch
+	bridgeGate   bridge.Gate
 	tenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	limiter      *limit.Limiter // set by its feature
 	things       *things.Things
@@ -115,6 +116,7 @@ var features = []func(*services) part.Part{
 		return bridges.New(bridge.Options{
 			Log: v.log, Broker: v.broker, Cluster: v.cluster, Shared: v.shared, Keys: v.keys,
 			Alone: v.alone, Changed: v.refresh, Network: v.network, Retired: v.retired,
+			Gate: &v.bridgeGate,
 		})
 	},
 	func(v *services) part.Part {
@@ -177,6 +179,7 @@ var features = []func(*services) part.Part{
 			},
 		})
 	},
+	func(v *services) part.Part { return &v.bridgeGate },
 	func(v *services) part.Part {
 		return alert.New(alert.Options{
 			Log: v.log, Broker: v.broker, Cluster: v.cluster, Flows: v.flows,

@@ -384,7 +384,7 @@ func (b *Broker) endEvicted(sub *subscriber) bool {
 		return true
 	}
 	c := sub.conn.Load()
-	if sub.mailbox.Load() != nil || c != nil && c.holdsClaim() {
+	if sub.mailbox.Load() != nil || isParked(b, sub) || c != nil && c.holdsClaim() {
 		return false
 	}
 	if c != nil {

@@ -39,6 +39,8 @@ type FeedRequest struct {
 	QoS byte
 	// Resumed is true if the session has the feed already, and the broker continues it.
 	Resumed bool
+	// Adopted is true if the client has subscribed before the feed existed. Properties are lost.
+	Adopted bool
 }
 
 // A Feed describes what a subscription reads.

@@ -63,7 +63,8 @@ func findEarly(c *conn, filter string) (e earlySubscription, ok bool) {
 	}
 	e.Subscription = store.Subscription{Filter: filter, Options: has.Options, ID: has.ID}
 	options := mqtt.SubscribeOptions(has.Options)
-	e.feed = lookUpFeed(c, mqtt.Subscription{Filter: asked, Options: options}, nil).feed
+	subscription := mqtt.Subscription{Filter: asked, Options: options}
+	e.feed = lookUpFeedAs(c, subscription, FeedRequest{Adopted: true}).feed
 	return e, e.feed != nil
 }
 

@@ -70,15 +70,18 @@ func findFeeds(c *conn, bt *batch, p *mqtt.Subscribe) (foundFeeds, error) {
 
 // lookUpFeed asks the sources about a valid subscription, as the client has sent it.
 func lookUpFeed(c *conn, s mqtt.Subscription, properties []mqtt.UserProperty) foundFeed {
+	return lookUpFeedAs(c, s, FeedRequest{Properties: properties})
+}
+
+// lookUpFeedAs is lookUpFeed for a request that has only its Properties or Adopted so far.
+func lookUpFeedAs(c *conn, s mqtt.Subscription, request FeedRequest) foundFeed {
 	o := c.b.options.Load()
 	_, rest, shared := topic.SplitShare(s.Filter)
 	if shared && o.reservedByFeed(c.client.TenantName(), rest) {
 		return foundFeed{refusal: errSharedFeed}
 	}
-	request := FeedRequest{
-		Client: c.client, MountPoint: c.ns.MountPoint, Filter: s.Filter, Properties: properties,
-		QoS: min(s.Options.QoS(), byte(c.ns.MaxQoS)),
-	}
+	request.Client, request.MountPoint, request.Filter = c.client, c.ns.MountPoint, s.Filter
+	request.QoS = min(s.Options.QoS(), byte(c.ns.MaxQoS))
 	feed, err := o.findFeed(request)
 	if feed == nil && s.Filter[0] == '$' && hasFeed(c.b, c.sub, c.mountFilter(s.Filter)) {
 		// The source takes no new readers now, but this one keeps its feed and its cursor.

@@ -122,9 +122,8 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 		c.addAck(bt, p, digest, code)
 		return nil
 	}
-	if bt.isReplay = c.isReplay(bt, p); bt.isReplay {
-		defer func() { bt.isReplay = false }()
-	}
+	bt.isReplay = c.isReplay(bt, p)
+	defer func() { bt.isReplay = false }()
 	if p.QoS > 0 {
 		return c.receive(bt, p, digest)
 	}

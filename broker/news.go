@@ -36,11 +36,13 @@ func (m *message) isNoNewsFor(s *topic.Subscription[*subscriber]) bool {
 }
 
 // No flag tells a bridge which retained messages answer its SUBSCRIBE, because live ones keep their
-// flag, too. The answers follow SUBACK without a pause, and have each topic once. In doubt, a
-// message is news.
+// flag, too. The answers have each topic once, and follow SUBACK and the backlog of the session
+// without a pause. In doubt, a message is news.
 const (
 	// answerPause, plus twice the time that SUBACK has taken, ends the answers.
 	answerPause = 200 * time.Millisecond
+	// maxBacklog is for how long after SUBACK other messages may put that off.
+	maxBacklog = 10 * time.Second
 	// maxAnswers bounds the topics that are remembered meanwhile.
 	maxAnswers = 1 << 18
 )
@@ -63,15 +65,23 @@ func (a *answers) expect() {
 	a.until = time.Now().Add(a.pause)
 }
 
-// includes reports whether a retained message that has just arrived is one of the answers.
-func (a *answers) includes(name []byte) bool {
-	if a.topics != nil && (time.Now().After(a.until) || len(a.topics) == maxAnswers) {
-		a.topics = nil
-	}
-	if a.topics == nil || a.topics[string(name)] {
+// includes reports whether a message that has just arrived is one of the answers.
+func (a *answers) includes(p *mqtt.Publish) bool {
+	if a.topics == nil {
 		return false
 	}
-	a.topics[string(name)] = true
+	now := time.Now()
+	if now.After(a.until) || len(a.topics) == maxAnswers {
+		a.topics = nil
+		return false
+	}
+	if !p.Retain || a.topics[string(p.Topic)] {
+		if now.Sub(a.asked) < maxBacklog {
+			a.until = now.Add(a.pause)
+		}
+		return false
+	}
+	a.topics[string(p.Topic)] = true
 	return true
 }
 
@@ -79,7 +89,7 @@ func (a *answers) includes(name []byte) bool {
 // retained message of this one.
 func (c linkConn) isReplay(bt *batch, p *mqtt.Publish) bool {
 	a := &c.peer.answers
-	if !p.Retain || !a.includes(p.Topic) {
+	if !a.includes(p) {
 		return false
 	}
 	has := c.b.Retained().Local().Get(string(p.Topic))

@@ -5,16 +5,12 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/testkit/brokertest"
-	"github.com/uniomq/unio/internal/testkit/servertest"
-	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
 func TestNoClientOrOperatorTakesAParkedMailbox(t *testing.T) {
 	t.Parallel()
-	l := testenv.Listen(t)
-	b := brokertest.Start(t, broker.Options{}, l)
+	b, l := serve(t, broker.Options{})
 	openAndClose := func() {
 		c, err := b.Consume(t.Context(), broker.MailboxOptions{ID: "cloud", Stored: true})
 		if err != nil {
@@ -28,7 +24,7 @@ func TestNoClientOrOperatorTakesAParkedMailbox(t *testing.T) {
 		t.Fatal(err)
 	}
 	hello := mqtt.Connect{Version: mqtt.V5, ClientID: "cloud", CleanStart: true}
-	if _, ack := servertest.Connect(t, l.Addr(), hello); ack.Reason != mqtt.ClientIdentifierNotValid {
+	if _, ack := connect(t, l, hello); ack.Reason != mqtt.ClientIdentifierNotValid {
 		t.Errorf("a client with its id gets %v", ack.Reason)
 	}
 	if _, err := session.Unsubscribe("a"); !errors.Is(err, broker.ErrMailboxInUse) {

@@ -35,6 +35,7 @@ type bridge struct {
 	topics  topics
 	cluster Cluster // nil: the broker is alone
 	retired *retired.Keeper
+	gate    *Gate
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -194,6 +195,7 @@ func (b *bridge) open(ctx context.Context) error {
 
 // run connects again and again, until ctx ends.
 func (b *bridge) run(ctx context.Context) {
+	b.gate.await(ctx)
 	pause := newPause(b.cfg.Restart)
 	for first := true; ctx.Err() == nil; first = false {
 		if !b.due(ctx, first) {

@@ -101,8 +101,8 @@ func (s *Bridges) forgetOld() error {
 		}
 		if s.clustered {
 			s.log.Warn(fmt.Sprintf("The cluster has a bridge %s that is missing from this node's "+
-				"configuration: add it, because this node may have to run it. If no node needs "+
-				"it any more, delete its session with 'unio kick --remove %s'.", name, id))
+				"configuration: add it, because this node may have to run it. If no node has "+
+				"it any more, it is retired.", name))
 			continue
 		}
 		if _, isNeeded := wanted[id]; !isNeeded && s.o.Retired.Retire(id, ownerOf(name), false) {

@@ -41,6 +41,7 @@ type Options struct {
 	Network network.Network
 	// Retired keeps the queues of bridges that have left the configuration. It may be nil.
 	Retired *retired.Keeper
+	Gate    *Gate // It may be nil.
 }
 
 // settings are all that a bridge runs with.
@@ -69,6 +70,8 @@ type Bridges struct {
 	clustered bool               // the broker is in a cluster
 	stop      context.CancelFunc // ends the goroutine that publishes the numbers
 	done      sync.WaitGroup
+	unwanted  Unwanted // It is nil without the admin API.
+	orphans   part.Periodic
 
 	// the running bridges by their local client ids; never changed, but replaced
 	byID atomic.Pointer[map[string]*bridge]
@@ -103,6 +106,7 @@ func (s *Bridges) Prepare(cfg *config.Config) (part.Prepared, error) {
 			s.clustered = cfg.Cluster.Name != ""
 		}
 		s.cfg = cfg
+		s.o.Gate.shut()
 	}
 	return part.Prepared{Warnings: warnings, Use: func() { s.change(use) }}, err
 }
@@ -172,11 +176,15 @@ func (s *Bridges) Start() error {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.done.Go(func() { s.report(ctx) })
+	if s.clustered && s.unwanted != nil {
+		s.orphans.Start(orphanPeriod, s.retireOrphans)
+	}
 	return s.apply()
 }
 
 // Close implements part.Part.
 func (s *Bridges) Close(context.Context) error {
+	s.orphans.Stop()
 	if s.stop != nil {
 		s.stop()
 		s.done.Wait()
@@ -223,7 +231,7 @@ func (s *Bridges) apply() error {
 		}
 		b := &bridge{
 			log: s.log, broker: s.broker, cfg: cfg, topics: newTopics(cfg.Topics),
-			retired: s.o.Retired,
+			retired: s.o.Retired, gate: s.o.Gate,
 		}
 		if old := before[name]; old != nil {
 			b.status.inherit(&old.status)

@@ -49,6 +49,7 @@ func (f Feature) Answers() map[string]func(io.Writer) error {
 
 // Routes adds the operations on bridges.
 func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
+	f.shareWanted(m)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/bridges", "list-bridges",
 		"The broker", "List bridges"), f.list(m))
 	f.mountChanges(a)

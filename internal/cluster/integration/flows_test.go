@@ -210,3 +210,33 @@ func TestTheNodeThatTakesOverKnowsTheBirths(t *testing.T) {
 	data("y", 3)
 	await("c=3;")
 }
+
+func TestABridgeThatNoNodeHasAfterARestartIsRetired(t *testing.T) {
+	t.Parallel()
+	a, b, c := three(t, "connection far", "address 127.0.0.1:1", "remote_clientid far",
+		"local_clientid near", "topic a out 1")
+	retired := func() (messages int64) {
+		var list struct{ Items []struct{ Messages int64 } }
+		if a.try("GET", "/retired", nil, &list) == nil && len(list.Items) == 1 {
+			messages = list.Items[0].Messages
+		}
+		return messages
+	}
+	publisher := a.guest("publisher")
+	testenv.Until(t, "the bridge takes messages", func() bool {
+		return publisher.Publish("a", "1", 1) == mqtt.Success
+	})
+	all := []*machine{a, b, c}
+	for _, m := range all {
+		m.stop()
+		m.more = nil
+		m.start()
+	}
+	testenv.Until(t, "the bridge is retired", func() bool { return retired() == 1 })
+	for _, m := range all {
+		// Its owner refuses the client, and the others must not delete the session for it.
+		_, _, _ = servertest.TryConnect(t, m.Addrs()[0],
+			mqtt.Connect{Version: mqtt.V5, ClientID: "near", CleanStart: true})
+	}
+	testenv.Until(t, "the bridge is still retired", func() bool { return retired() == 1 })
+}
