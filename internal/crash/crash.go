@@ -197,7 +197,7 @@ func (w *Watch) Problems(caller *admin.Caller) []api.Finding {
 	return []api.Finding{{
 		Kind: "broker", Severity: api.SeverityWarning, Cause: api.CauseCrash, Text: text,
 		Count: missing, Unit: api.UnitClients, Since: c.at, Important: true,
-		Subject: fmt.Sprint(c.series.First.UnixNano(), c.isLoop()),
+		Subject: fmt.Sprint(c.series.First.UnixNano(), min(c.series.Crashes, loopLength)),
 	}}
 }
 

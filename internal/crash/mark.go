@@ -69,7 +69,7 @@ func (m *mark) cause(report, boot string) string {
 
 // bootID is empty on systems other than Linux.
 func bootID() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	id, _ := files.Read("/proc/sys/kernel/random/boot_id", files.MaxText)
 	return string(bytes.TrimSpace(id))
 }
 

@@ -185,7 +185,7 @@ func (b *backfill) awaitStream(ctx context.Context) *catalog.Stream {
 // one that covers the flow.
 func (b *backfill) findStream(ctx context.Context) (*catalog.Stream, error) {
 	f := b.in.r.f
-	if st := f.streamOf(b.state.Cursor); st != nil {
+	if st := f.s.o.Streams().Of(f.tenant, b.state.Cursor); st != nil {
 		return st, nil
 	}
 	name := b.in.r.a.StartStream

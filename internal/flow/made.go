@@ -134,6 +134,7 @@ func (s *Flows) edit(change func(m *made, file *source) error) error {
 
 // SetFlow adds a flow, or replaces it. Messages that wait for an action stay if it keeps its name.
 func (s *Flows) SetFlow(name string, d Definition) error {
+	d.ByAdmin = d.ByAdmin && !OfTenant(name) && d.User == ""
 	if err := s.checkStart(&d); err != nil {
 		return err
 	}

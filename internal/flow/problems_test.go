@@ -23,7 +23,7 @@ func notifyingFlow(url string) string {
 type = "http"
 url = "` + url + `"
 [flow.notify]
-sql = "SELECT event, name FROM '$events/problem/+' WHERE severity = 'error'"
+sql = "SELECT event, name FROM '$events/problem/+' WHERE severity = 'error' OR important = true"
 [[flow.notify.action]]
 connector = "hook"
 `
@@ -54,10 +54,11 @@ func TestAFlowGetsNeitherForgedProblemsNorItsOwn(t *testing.T) {
 		s.raise(canStore, "flow", "notify")
 		s.flows.TellProblems(t.Context(), []flow.ProblemEvent{
 			{Tenant: "acme", Fields: flow.Keys{"severity": "error"}},
-			{Fields: flow.Keys{"severity": "warning"}},
+			{Fields: flow.Keys{"severity": "warning", "important": false}},
+			{Fields: flow.Keys{"severity": "warning", "important": true, "name": "other"}},
 		}, canStore)
 		s.raise(canStore, "flow", "other")
-		expect(t, hook.got, raised("other"))
+		expect(t, hook.got, raised("other"), raised("other"))
 	}
 }
 

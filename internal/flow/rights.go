@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
@@ -46,15 +47,15 @@ func (f *running) userName() string {
 	return *f.Source.User
 }
 
-// needsNoUser reports whether the flow notifies an admin of the broker. The access rules must not
-// switch that off.
-func (f *running) needsNoUser() bool {
-	return f.definition != nil && f.definition.ByAdmin && f.tenant == "" && f.OnlyNotifies
+// needsNoUser reports whether a flow notifies an admin of the broker. The access rules must not
+// switch that off. d is nil for a flow of flow_file.
+func (d *Definition) needsNoUser(compiled *flowfile.Flow) bool {
+	return d != nil && d.ByAdmin && compiled.OnlyNotifies
 }
 
 // subscribedFilters returns the filters for which the user needs the right to subscribe.
 func (f *running) subscribedFilters() []string {
-	if f.Source != nil || f.needsNoUser() {
+	if f.Source != nil || f.definition.needsNoUser(f.Flow) {
 		return nil
 	}
 	return f.Statement.Topics()
@@ -85,7 +86,7 @@ func (f *running) may(action broker.Action, m *store.Message) bool {
 
 // allows is like running.may, and asks a given Authorizer.
 func allows(a broker.Authorizer, f *running, action broker.Action, m *store.Message) bool {
-	if action != broker.ActionPublish && f.needsNoUser() {
+	if action != broker.ActionPublish && f.definition.needsNoUser(f.Flow) {
 		return true
 	}
 	u := f.user.Load()

@@ -47,14 +47,6 @@ type RangeResult struct {
 	Rest *Range `json:"-"`
 }
 
-// streamOf returns the stream of a cursor. Both may be nil.
-func (f *running) streamOf(c *stream.Cursor) *catalog.Stream {
-	if c == nil {
-		return nil
-	}
-	return f.s.o.Streams().Catalog.StreamWithKey(f.tenant, c.Stream)
-}
-
 // coveringStream returns the stream that has most of the messages of the flow since a time.
 func (f *running) coveringStream(ctx context.Context, from int64) (*catalog.Stream, error) {
 	wanted, selection := f.Statement.Topics(), f.selection(from, 0)
@@ -122,7 +114,7 @@ func (f *running) openRange(
 	ctx context.Context, r Range,
 ) (st *catalog.Stream, reader *stream.Reader, err error) {
 	streams := f.s.o.Streams()
-	st = f.streamOf(r.Cursor)
+	st = streams.Of(f.tenant, r.Cursor)
 	switch {
 	case r.Stream != "":
 		st = streams.Find(f.tenant, r.Stream)

@@ -119,7 +119,7 @@ func (k *Keeper) Retire(id string, o Owner, evenEmpty bool) (taken bool) {
 		if m.Messages == 0 && !evenEmpty {
 			return false
 		}
-		if k.broker.Stalled() != nil {
+		if k.broker.Stalled() != nil && part.NeedsRoom(k.broker) {
 			return k.discard(m, noRoom) == nil
 		}
 		err = k.record(m, session)

@@ -166,6 +166,7 @@ func (s *Store) watch() {
 		case <-space.C:
 			space.Reset(clock.UntilSecond())
 			s.watchdog.begin(watching)
+			s.touchFolder()
 			s.checkSpace()
 			flushed = s.reclaim(flushed)
 			s.syncDeferred()

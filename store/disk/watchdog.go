@@ -60,6 +60,10 @@ func (w *watchdog) tick(patience time.Duration) bool {
 	return false
 }
 
+// touchFolder asks the file system for a change that it need not write: the removal of a file that
+// does not exist. So a store that is idle also waits for a file system that is frozen.
+func (s *Store) touchFolder() { _ = s.o.FS.Remove(s.o.FS.PathJoin(s.dir, "no-such-file")) }
+
 // guard is the goroutine of the watchdog. It never touches the disk.
 func (s *Store) guard() {
 	patience := defaultPatience

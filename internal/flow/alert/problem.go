@@ -61,7 +61,7 @@ func identity(owner string, f *api.Finding, severity, subject string) string {
 // deviceOf names the client of a problem. The random ids of one device get the same name.
 func deviceOf(f *api.Finding) string {
 	stem := clientid.Stem(f.Client)
-	if stem == f.Client || f.Address == "" || f.Kind != "refused" && f.Kind != "denied" {
+	if stem == f.Client || f.Address == "" {
 		return f.Client
 	}
 	return fmt.Sprintf("%q", []string{stem, f.Address, f.User})

@@ -59,7 +59,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 	addOwned(a, accounts.WriteFlows, admin.Describe(http.MethodPut, path, "set-flow", flowsTag,
 		"Create or replace a flow"), func(ctx context.Context, in *newFlow) (*struct{}, error) {
 		admin.Note(ctx, slog.String("sql", in.Body.SQL), slog.String("user", in.Body.User))
-		in.Body.ByAdmin = isAdmin(ctx) && !flow.OfTenant(in.Name) && in.Body.User == ""
+		in.Body.ByAdmin = isAdmin(ctx)
 		err := s.Flows.SetFlow(in.Name, in.Body)
 		if err == nil {
 			awaitStart(ctx, in.Name)

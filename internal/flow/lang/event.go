@@ -53,6 +53,7 @@ var (
 var problemFields = []string{
 	"problem", "kind", "severity", "name", "client", "tenant", "user", "address", "cause", "text",
 	"summary", "detail", "count", "unit", "since", "last",
+	"important",
 }
 
 // isProblemField reports whether a name is an attribute of problems that the statement selects.

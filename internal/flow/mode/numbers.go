@@ -84,7 +84,8 @@ func (in *Input) findText(name []byte, p Packed) (foundIn, text []byte) {
 		}
 	case tagObject:
 		for inner, member := range p.members() {
-			if foundIn, text = in.findText(inner, member); text != nil {
+			foundIn, text = in.findText(inner, member)
+			if text != nil {
 				return foundIn, text
 			}
 		}

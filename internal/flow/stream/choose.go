@@ -59,17 +59,21 @@ func (s *Streams) ReachingFurthest(
 	if len(rivals) == 0 {
 		return best
 	}
-	bestReach, err := s.reachOf(ctx, best, sel)
+	has, err := s.reachOf(ctx, best, sel)
 	if err != nil {
 		return best
 	}
 	for _, st := range rivals {
-		if bestReach <= sel.From {
+		if has.from <= sel.From && !has.hasGap {
 			break
 		}
-		reach, err := s.reachOf(ctx, st, sel)
-		if err == nil && reach < bestReach && s.hasAnyBefore(ctx, st, sel, bestReach) {
-			best, bestReach = st, reach
+		other, err := s.reachOf(ctx, st, sel)
+		if err != nil {
+			continue
+		}
+		closesGap := has.hasGap && !other.hasGap && other.from <= max(has.from, sel.From)
+		if closesGap || other.from < has.from && s.hasAnyBefore(ctx, st, sel, has.from) {
+			best, has = st, other
 		}
 	}
 	return best
@@ -84,23 +88,27 @@ func mayStandIn(st, best *catalog.Stream, sel *Selection) bool {
 	return keep == 0 || best.Definition.Keep > 0 || sel.Snapshot
 }
 
-// reachOf returns the time from which a stream is known to have all messages of a selection. That
-// is not before its oldest message.
-func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection) (int64, error) {
+// A reach says how much of a selection a stream has.
+type reach struct {
+	from   int64 // No limit has removed a message since then. It is not before the oldest one.
+	hasGap bool  // The stream was retired for a while.
+}
+
+func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection) (reach, error) {
 	r, err := s.NewReader(ctx, st, Selection{}, Start{})
 	if err != nil {
-		return 0, err
+		return reach{}, err
 	}
 	page, err := r.Next(ctx, 1, false)
 	if err != nil || len(page.Entries) == 0 {
-		return clock.Now().UnixMilli(), err
-	}
-	if sel.PerTopic > 0 { // What keep has removed is not asked for.
-		return page.Entries[0].Time, nil
+		return reach{from: clock.Now().UnixMilli()}, err
 	}
 	r.selection = sel
-	cut, err := r.CutBefore(ctx)
-	return max(cut, page.Entries[0].Time), err
+	cut, revived, err := r.losses(ctx)
+	if sel.PerTopic > 0 { // What keep has removed is not asked for.
+		cut = 0
+	}
+	return reach{max(cut, page.Entries[0].Time), revived > 0}, err
 }
 
 // searchPages bounds the search of hasAnyBefore.

@@ -12,16 +12,24 @@ import (
 // Selection may have had, or if it has missed some while it was retired. The stream has all of them
 // from that time on. Otherwise it returns 0.
 func (r *Reader) CutBefore(ctx context.Context) (at int64, _ error) {
+	cut, revived, err := r.losses(ctx)
+	return max(cut, revived), err
+}
+
+// losses returns the two causes of CutBefore. Each is 0 unless it is within the Selection.
+func (r *Reader) losses(ctx context.Context) (cut, revived int64, _ error) {
 	answers, err := r.askAll(ctx, func(int) request {
 		return request{Selection: r.selection, Seek: &Start{Latest: true}, AsksForCut: true}
 	})
 	for i := range answers {
-		at = max(at, answers[i].CompleteFrom)
+		if at := answers[i].CompleteFrom; at > r.selection.From {
+			cut = max(cut, at)
+		}
+		if at := answers[i].Revived; at > r.selection.From {
+			revived = max(revived, at)
+		}
 	}
-	if at <= r.selection.From {
-		return 0, err
-	}
-	return at, err
+	return cut, revived, err
 }
 
 // DateOf returns a result of CutBefore as a date, which is zero for 0.

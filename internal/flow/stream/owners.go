@@ -39,6 +39,7 @@ type answer struct {
 	Missed       int64
 	End          bool
 	CompleteFrom int64  `json:",omitempty"` // This is the result of partition.completeFrom.
+	Revived      int64  `json:",omitempty"` // This is partition.revived.
 	Encoded      []byte `json:",omitempty"` // It has the entries on their way to another node.
 
 	entries []Entry

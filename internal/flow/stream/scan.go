@@ -42,7 +42,7 @@ func (p *partition) answer(ctx context.Context, q *request) (answer, error) {
 	var err error
 	if q.AsksForCut {
 		s.a.CompleteFrom, err = p.completeFrom(ctx, q.Selection.Filter)
-		s.a.CompleteFrom = max(s.a.CompleteFrom, p.revived)
+		s.a.Revived = p.revived
 		return s.a, err
 	}
 	if q.Seek != nil {

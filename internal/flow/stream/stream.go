@@ -193,6 +193,14 @@ func (s *Streams) Find(tenant, name string) *catalog.Stream {
 	return s.Catalog.Stream(tenant, name)
 }
 
+// Of returns the stream of a cursor. Both may be nil.
+func (s *Streams) Of(tenant string, c *Cursor) *catalog.Stream {
+	if c == nil {
+		return nil
+	}
+	return s.Catalog.StreamWithKey(tenant, c.Stream)
+}
+
 // Await waits until a stream takes each message that any node acknowledges.
 func (s *Streams) Await(ctx context.Context, st *catalog.Stream) error {
 	return s.logs.Await(ctx, st.Logs...)

@@ -104,7 +104,9 @@ func (s *scene) connect() *servertest.Client {
 
 // write sends a message that the broker must store, and does not wait for the answer.
 func (s *scene) write(c *servertest.Client) {
-	c.Send(&mqtt.Publish{Topic: []byte("a"), Payload: []byte("1"), QoS: 1, PacketID: 1, Retain: true})
+	c.Send(&mqtt.Publish{
+		Topic: []byte("a"), Payload: []byte("1"), QoS: 1, PacketID: 1, Retain: true,
+	})
 }
 
 // status returns a line for each problem of a kind.
@@ -162,9 +164,9 @@ type dependency struct {
 }
 
 var dependencies = map[string]dependency{
-	"full disk": {"store", "disk is full", "(?i)disk.*full|nearly full", "(?i)room again|works again", fillDisk},
-	"hung disk": {"store", "disk does not respond", "disk does not respond", "responds again", hangDisk},
-	"memory":    {"broker", "memory_limit", "eighths of memory_limit", "room for messages", fillMemory},
+	"full disk": {"store", "disk is full", "disk is full", "has space again", fillDisk},
+	"hung disk": {"store", "disk does not respond", "not respond", "responds again", hangDisk},
+	"memory":    {"broker", "memory_limit", "eighths of memory", "room for messages", fillMemory},
 	"descriptors": {
 		"broker", "too many open files", "too many open files", "has ended.*open files", useUpFiles,
 	},
@@ -172,10 +174,13 @@ var dependencies = map[string]dependency{
 		"certificate", "expired", "begun.*certificate", "ended.*certificate", expireCertificate,
 	},
 	"login backend": {"broker", "by http failed", "begun.*http", "ended.*http", stopLogins},
-	"bridge":        {"bridge", "not connected", "(?i)bridge.*cloud", "(?i)bridge.*cloud", stopRemote},
-	"target":        {"flow", "action db is failing", "Flow db.*503", "Flow db.*again", stopTarget},
-	"notifier":      {"flow", "action pager is failing", "Flow pager.*503", "Flow pager.*again", stopPager},
-	"node":          {"machine", "is not responding", "(?i)cluster: .*lost", "(?i)cluster: ", killNode},
+	"bridge": {
+		"bridge", "not connected", "(?i)bridge.*cloud.*refused", "(?i)bridge.*cloud.*connected",
+		stopRemote,
+	},
+	"target":   {"flow", "action db is failing", "db.*503", "db, has recovered", stopTarget},
+	"notifier": {"flow", "pager is failing", "pager.*503", "pager, has recovered", stopPager},
+	"node":     {"machine", "is not responding", "(?i)cluster: .*lost", "(?i)cluster: ", killNode},
 }
 
 func TestWhatBreaksIsNamedEverywhereAndRecovers(t *testing.T) {
@@ -234,10 +239,7 @@ func checkFailingDisk(t *testing.T) {
 func fillDisk(s *scene) func() { return s.startOnVolume().fill() }
 
 func hangDisk(s *scene) func() {
-	v := s.startOnVolume()
-	c := s.connect()
-	thaw := v.freeze()
-	s.write(c)
+	thaw := s.startOnVolume().freeze()
 	s.await("readiness", func() string { return fmt.Sprint(s.node.Admin().Ready(s.t.Context())) },
 		"does not respond", true)
 	return thaw

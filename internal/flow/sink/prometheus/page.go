@@ -1,7 +1,6 @@
 package prometheus
 
 import (
-	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -30,8 +29,7 @@ func ScraperOf(r *http.Request) string {
 	if r.Header.Get("X-Prometheus-Scrape-Timeout-Seconds") == "" {
 		return ""
 	}
-	host, _, _ := net.SplitHostPort(r.RemoteAddr) // The address of a Unix socket has no host.
-	return "at " + host
+	return "at " + r.RemoteAddr // It keeps its connection, and so its port.
 }
 
 // Serve answers a scrape. Where several actions have the same series, counters are added, and the

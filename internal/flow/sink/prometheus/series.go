@@ -1,6 +1,7 @@
 package prometheus
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -35,19 +36,15 @@ type sample struct {
 
 // Prometheus computes an increase from two samples. So a counter that appears, or returns after it
 // was stale, first shows a Prometheus server the value that it had before. That lasts until the
-// same server comes again, so that the other server of a pair sees it, too.
+// same server comes again, and for two scrapes at most, so that both servers of a pair see it.
 type onset struct {
 	before  float64
-	scraper string // This server was the first to see it, at the time seen.
-	seen    time.Time
+	scraper string // This server was the first to see it.
+	scrapes int
 }
 
-const (
-	// maxOnset is how long an onset waits for its scraper to come again.
-	maxOnset = 2 * time.Minute
-	// scrapedFor is how long after a scrape the next one is expected.
-	scrapedFor = 10 * time.Minute
-)
+// scrapedFor is how long after a scrape the next one is expected.
+const scrapedFor = 10 * time.Minute
 
 // seriesTable has the series of one action. Any goroutine may use it.
 type seriesTable struct {
@@ -201,7 +198,7 @@ func (t *seriesTable) list(scraper string, now time.Time) []Series {
 			Stale: t.isStale(s, now),
 		}
 		if scraper != "" && s.onset != nil {
-			s.onset = s.onset.seenBy(scraper, now)
+			s.onset = s.onset.seenBy(scraper)
 			if s.onset != nil {
 				one.Value = s.onset.before
 			}
@@ -216,12 +213,10 @@ func (t *seriesTable) list(scraper string, now time.Time) []Series {
 }
 
 // seenBy returns the onset after a scrape, or nil if it has ended.
-func (o *onset) seenBy(scraper string, now time.Time) *onset {
-	switch {
-	case o.scraper == "":
-		return &onset{before: o.before, scraper: scraper, seen: now}
-	case o.scraper == scraper || now.Sub(o.seen) > maxOnset:
+func (o *onset) seenBy(scraper string) *onset {
+	const pair = 2
+	if o.scraper == scraper || o.scrapes == pair {
 		return nil
 	}
-	return o
+	return &onset{before: o.before, scraper: cmp.Or(o.scraper, scraper), scrapes: o.scrapes + 1}
 }

@@ -24,13 +24,16 @@ type storedCursor struct {
 	Offset string `json:"offset,omitempty"`
 }
 
+// unknownOffset is that of a subscription from before its stream existed. It equals any other.
+const unknownOffset = "?"
+
 // continues is broker.Feed.Continues. Most clients repeat their SUBSCRIBE after each connect, so
 // only another offset begins anew.
 func (r *request) continues(stored []byte) bool {
 	var cursor storedCursor
 	const latest = "latest"
 	return cursorVersion.Unmarshal(stored, &cursor) == nil &&
-		cmp.Or(cursor.Offset, latest) == r.offset
+		(cmp.Or(cursor.Offset, latest) == r.offset || cursor.Offset == unknownOffset)
 }
 
 var (

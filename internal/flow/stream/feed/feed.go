@@ -109,6 +109,9 @@ func (s source) Find(from broker.FeedRequest) (*broker.Feed, error) {
 		streams: s.streams, client: from.Client, mount: from.MountPoint, resumed: from.Resumed,
 		start: stream.Start{Latest: true}, namesStream: prefix == streamPrefix,
 	}
+	if from.Adopted {
+		r.offset = unknownOffset
+	}
 	first, filter, hasFilter := strings.Cut(rest, "/")
 	if filter == "" && (hasFilter || prefix != streamPrefix) {
 		return nil, refusal("expected $stream/NAME, $stream/NAME/FILTER, $s/OFFSET/FILTER or " +

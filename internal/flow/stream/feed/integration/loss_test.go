@@ -217,3 +217,16 @@ func TestOperatorsCannotPublishIntoTheLogsOfTheBroker(t *testing.T) {
 		}
 	}
 }
+
+func TestANewStreamHasWhatABridgeBringsAtOnce(t *testing.T) {
+	t.Parallel()
+	port := testenv.FreePort(t)
+	remote := startSite(t, "", fmt.Sprint("listener ", port, " 127.0.0.1"))
+	publisher := remote.connect(clean("publisher"))
+	publisher.PublishPacket(
+		mqtt.Publish{Topic: []byte("jobs/a"), Payload: []byte("1"), QoS: 1, Retain: true})
+	s := startSite(t, jobStream+work,
+		"connection far", fmt.Sprint("address 127.0.0.1:", port), "topic jobs/# in 1")
+	expectNumbers(t, s.worker(clean("reader"), 5, "$s/earliest/jobs/#"), "jobs/a", 1, 1)
+	expectNumbers(t, s.worker(clean("worker"), 5, "$queue/work"), "jobs/a", 1, 1)
+}

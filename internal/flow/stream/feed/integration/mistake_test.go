@@ -158,4 +158,8 @@ func TestAStreamWithAGapOrWithoutAPastGivesWay(t *testing.T) {
 	for _, filter := range []string{"$s/-15m/jobs/#", "$history/6/jobs/#"} {
 		expectNumbers(t, s.worker(clean("reader"), 5, filter), "jobs/a", 1, 6)
 	}
+	const young = "stream.young = {filters = ['jobs/#'], max_age = '2d'}\n"
+	s.reloadWith(week + young)
+	publishNumbers(t, publisher, "jobs/a", 7, 8)
+	expectNumbers(t, s.worker(clean("reader"), 5, "$s/-15m/jobs/#"), "jobs/a", 1, 2)
 }
