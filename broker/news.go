@@ -15,7 +15,7 @@ import (
 
 const (
 	flowIDs = "$flow/"
-	// SignsOfLife, as the ID of a subscription of a flow's mailbox, leaves out wills and the
+	// SignsOfLife is the ID of a subscription of a flow's mailbox that leaves out wills and the
 	// clearing of retained topics. It is stored, so it also counts while the mailbox is closed.
 	SignsOfLife = 1
 )
@@ -101,5 +101,10 @@ func (c linkConn) isReplay(bt *batch, p *mqtt.Publish) bool {
 		}
 	}
 	a.until = time.Now().Add(a.pause)
-	return has != nil && bytes.Equal(has.Payload, p.Payload)
+	isEqual := has != nil && bytes.Equal(has.Payload, p.Payload)
+	if !isEqual && c.peer.present && p.QoS > 0 {
+		// The session has queued this change, so the answer for its topic is still to come.
+		delete(a.topics, string(p.Topic))
+	}
+	return isEqual
 }

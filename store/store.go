@@ -265,8 +265,8 @@ const (
 	OriginBridge                 // it came by a bridge from another broker
 	OriginFlow                   // a flow has made it
 	OriginNode                   // another node of the cluster has accepted it
-	// OriginReplay is OriginBridge for a retained message that the other broker has sent again for a
-	// SUBSCRIBE, and that this broker has already.
+	// OriginReplay is OriginBridge for a retained message that the other broker has sent again for
+	// a SUBSCRIBE, and that this broker has already.
 	OriginReplay
 )
 

@@ -516,7 +516,8 @@ func TestNeitherAWillNorAClearingIsASignOfLife(t *testing.T) {
 	s.publishNumbers("in/a", 1)
 	out.expect(`{"key":"in/a","state":"silent"`)
 	s.must(s.broker.Publish(&store.Message{Topic: "in/a", QoS: 1, Retain: true}))
-	watcher := servertest.MustConnect(t, s.listen(), mqtt.Connect{Version: mqtt.V5, CleanStart: true})
+	hello := mqtt.Connect{Version: mqtt.V5, CleanStart: true}
+	watcher := servertest.MustConnect(t, s.listen(), hello)
 	watcher.Subscribe("in/a", 0)
 	dying := servertest.MustConnect(t, s.listen(), mqtt.Connect{
 		Version: mqtt.V5, CleanStart: true,

@@ -295,11 +295,12 @@ func (s *Store) completeAll() {
 	defer s.tasks.Done()
 	var owners []any
 	for g := range s.groups {
+		s.watchdog.begin(completing)
 		if g.err == nil && g.sync {
-			s.watchdog.begin(syncing)
 			g.err = g.batch.SyncWait()
-			s.watchdog.end(syncing)
+			s.watchdog.end(completing) // A disk that is full stalls the store anyway.
 			g.err = errors.Join(g.err, s.spool.Wait())
+			s.watchdog.begin(completing)
 			s.fail(g.err)
 		}
 		if g.err == nil {
@@ -340,6 +341,7 @@ func (s *Store) completeAll() {
 		for _, fn := range g.then {
 			fn()
 		}
+		s.watchdog.end(completing)
 	}
 }
 

@@ -33,7 +33,7 @@ type step int
 
 const (
 	writing step = iota
-	syncing
+	completing
 	watching
 	steps
 )

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clientid"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/observe/lastseen"
@@ -167,35 +166,8 @@ func (o *Operations) repeated(groups eventGroups) (all []Finding) {
 		}
 		all = append(all, f)
 	}
-	all = worst(all)
-	for i := range all {
-		all[i].Important = all[i].Important || o.isLockedOut(&all[i])
-	}
-	return all
-}
-
-// isLockedOut reports whether a problem is that of a device which the rules do not let work.
-// Strangers are refused all day, so a refusal counts only for a client that was let in before.
-func (o *Operations) isLockedOut(f *Finding) bool {
-	switch {
-	case f.Severity == SeverityInfo:
-		return false
-	case f.Kind == string(reason.Denied):
-		return true
-	case f.Kind != string(reason.Refused) || f.Client == "":
-		return false
-	}
-	connected := timeline.Filter{
-		Client: f.Client, Tenant: f.Tenant, Events: []reason.Event{reason.Connected},
-	}
-	if len(o.Timeline.Events(connected, 1)) > 0 {
-		return true
-	}
-	isSameDevice := func(e *timeline.Event) bool { // It may make up its id for each connection.
-		return e.Event == reason.Disconnected && e.Tenant == f.Tenant && e.User == f.User &&
-			hostOf(e.Address) == f.Address && clientid.Stem(e.Client) == clientid.Stem(f.Client)
-	}
-	return len(o.LastSeen.Find(f.Address, 1, isSameDevice)) > 0
+	o.markLockedOut(all)
+	return worst(all)
 }
 
 func (o *Operations) severityOf(e *timeline.Event) string {
@@ -267,12 +239,15 @@ func (o *Operations) unsupported() (all []Finding) {
 	return worst(all)
 }
 
-// worst returns the findings of one kind that are listed. Tenants share the places.
+// worst returns the findings of one kind that are listed. Tenants share the places. Among
+// findings of one severity, the important ones come first, and each device gets a place before one
+// with random ids gets a second.
 func worst(all []Finding) []Finding {
 	slices.SortFunc(all, func(a, b Finding) int {
 		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Client, b.Client), cmp.Compare(a.Text, b.Text),
 			cmp.Compare(a.Address, b.Address))
 	})
+	all = firstOfEachDeviceFirst(all)
 	rank(all)
 	return fair.First(all, mostOfAKind,
 		func(f *Finding) string { return reason.Owner(reason.Event(f.Kind), f.Tenant) })

@@ -133,7 +133,8 @@ func (l *ledger) observe(o observation, now time.Time) (due []entry) {
 		s := l.streakOf(p.ID)
 		s.seen, s.seenInRow, s.absent = s.seen+1, s.seenInRow+1, 0
 		isCertain := p.Finding.Cause == api.CauseCrash // The next crash may come within seconds.
-		if !l.isRaised(p.ID) && (isCertain || s.seenInRow >= roundsToRaise || s.seen > roundsToRaise) {
+		hasLasted := s.seenInRow >= roundsToRaise || s.seen > roundsToRaise
+		if !l.isRaised(p.ID) && (isCertain || hasLasted) {
 			due = append(due, l.raised(p, now))
 		}
 	}

@@ -173,7 +173,9 @@ func TestAnEventThatIsOwedIsSentAgainOnlyAfterARestart(t *testing.T) {
 	got := []string{review(restarted), review(running)}
 	isSettled = true
 	got = append(got, review(running))
-	want := []string{"0 confirmed, 1 repeated", "0 confirmed, 0 repeated", "1 confirmed, 0 repeated"}
+	want := []string{
+		"0 confirmed, 1 repeated", "0 confirmed, 0 repeated", "1 confirmed, 0 repeated",
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}

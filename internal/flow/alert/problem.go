@@ -12,7 +12,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/flow"
-	"github.com/uniomq/unio/internal/lib/clientid"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/observe/reason"
 )
@@ -53,18 +52,9 @@ func identity(owner string, f *api.Finding, severity, subject string) string {
 		node = f.Node
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{
-		owner, f.Kind, severity, f.Name, deviceOf(f), f.Tenant, f.Cause, node, subject,
+		owner, f.Kind, severity, f.Name, f.Device(), f.Tenant, f.Cause, node, subject,
 	}))
 	return hex.EncodeToString(sum[:8])
-}
-
-// deviceOf names the client of a problem. The random ids of one device get the same name.
-func deviceOf(f *api.Finding) string {
-	stem := clientid.Stem(f.Client)
-	if stem == f.Client || f.Address == "" {
-		return f.Client
-	}
-	return fmt.Sprintf("%q", []string{stem, f.Address, f.User})
 }
 
 // isBoundToNode reports whether each node has a problem for itself. Any other problem is the same

@@ -208,12 +208,13 @@ var selectsUnique = lazyregexp.New(`(?is)^\s*select\s+(?:[^'"()]*,\s*)?` +
 
 // whyNoEffect returns Mode.Hint.
 func whyNoEffect(m *Mode, statement *lang.Statement) string {
-	hasMetadata := statement.Profile() != lang.AWS && selectsAll.MatchString(statement.Text())
+	isEMQX := statement.Profile() != lang.AWS
+	hasMetadata := isEMQX && selectsAll.MatchString(statement.Text())
 	switch {
 	case m.Changes && hasMetadata:
 		return "changes lets each result pass, because * has the id and the time of the message; " +
 			"select only the fields to compare, as in payload.temp AS temp"
-	case m.Changes && statement.Profile() != lang.AWS && selectsUnique.MatchString(statement.Text()):
+	case m.Changes && isEMQX && selectsUnique.MatchString(statement.Text()):
 		return "changes lets each result pass, because the id or the time of the message is " +
 			"selected; select only the fields to compare"
 	case m.Window > 0 && hasMetadata:

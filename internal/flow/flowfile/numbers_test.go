@@ -23,7 +23,7 @@ func TestAModeComputesWithNumbersOrSaysWhyNot(t *testing.T) {
 		{"payload.t", window, "${payload.t.avg} ${payload.last.t}", fields, `"20 30"`, ""},
 		{"payload.t AS t", deadband, "${t}", quoted, `"1", "1.1"`, "float"},
 		{"payload", window, "${count}", fields, `"2"`, "select its fields"},
-		{"*", "changes = true", "${payload}", []string{"1", "1"}, `"1", "1"`, "lets each result pass"},
+		{"*", "changes = true", "${payload}", []string{"1", "1"}, `"1", "1"`, "each result"},
 	} {
 		var messages []string
 		for i, payload := range c.payloads {

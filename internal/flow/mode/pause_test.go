@@ -35,7 +35,9 @@ func TestAPeriodOfSilenceStandsStillOnlyWhileTheTableIsStored(t *testing.T) {
 			add(t, table, 100*hour, fmt.Sprint(n), "1")
 		}
 	})
-	got := []int{runFor(t, d, 200, 10, idle), runFor(t, d, 300, 3, idle), runFor(t, d, 400, 1, idle)}
+	got := []int{
+		runFor(t, d, 200, 10, idle), runFor(t, d, 300, 3, idle), runFor(t, d, 400, 1, idle),
+	}
 	if fmt.Sprint(got) != fmt.Sprint([]int{0, 0, keys}) {
 		t.Errorf("after 20, 23 and 24 hours, %v keys are silent", got)
 	}

@@ -164,13 +164,6 @@ func (tl *timeline) mayHaveExpired(last, next *history.Connection) bool {
 	return expiry > 0 && next.Answered-ended > expiry-moment
 }
 
-// lasted reports whether one of some actions was under way at some time in a period.
-func (tl *timeline) lasted(from, to time.Duration, actions ...plan.Action) bool {
-	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
-		return slices.Contains(actions, d.Do) && d.Overlaps(from, to)
-	})
-}
-
 // hadUnheardCleanStart reports whether the client has had a clean session in a disturbance, between
 // two persistent ones.
 func (tl *timeline) hadUnheardCleanStart(conn *history.Connection) bool {

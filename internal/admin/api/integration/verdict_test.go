@@ -1,12 +1,16 @@
 package integration_test
 
 import (
+	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
 )
 
 func TestAnOpenListenerIsAWarningUntilItIsDismissed(t *testing.T) {
@@ -57,8 +61,30 @@ func TestTheAlertsOfAnAdminNeedNoUser(t *testing.T) {
 	if editor.Do(t.Context(), http.MethodPut, "/flows/watch", nil, silence, nil) == nil {
 		t.Error("somebody who is no admin has saved the flow")
 	}
-	if err := editor.Do(t.Context(), http.MethodPut, "/connectors/hook", nil, hook, nil); err != nil {
+	err := editor.Do(t.Context(), http.MethodPut, "/connectors/hook", nil, hook, nil)
+	if err != nil {
 		t.Fatal(err)
 	}
 	d.awaitProblem("flow", "error", "may not subscribe")
+}
+
+func TestStrangersHideNoDeviceThatIsLockedOut(t *testing.T) {
+	t.Parallel()
+	var closed config.Config
+	d := start(t, func(cfg *config.Config) { closed = *cfg })
+	d.connect("pump")
+	closed.Listeners = slices.Clone(closed.Listeners)
+	closed.Listeners[0].AllowAnonymous = false
+	d.reloadWith(&closed)
+	knock := func(id string) {
+		servertest.Connect(t, d.Addrs()[0], mqtt.Connect{Version: mqtt.V5, ClientID: id})
+	}
+	for n := range 60 {
+		knock(fmt.Sprint("stranger-", n%30))
+	}
+	knock("pump")
+	testenv.Until(t, "the device comes first", func() bool {
+		all := d.problems("refused")
+		return len(all) > 1 && all[0].Client == "pump" && all[0].Important && !all[1].Important
+	})
 }

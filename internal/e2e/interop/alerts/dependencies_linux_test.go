@@ -145,7 +145,7 @@ func (s *scene) await(what string, read func() string, pattern string, want bool
 	matcher := regexp.MustCompile(pattern)
 	err := testenv.Poll(4*time.Minute, func() error {
 		if text := read(); matcher.MatchString(text) != want {
-			return fmt.Errorf("%s: want a match of %q to be %v:\n%.2000s", what, pattern, want, text)
+			return fmt.Errorf("%s: want a match of %q: %v\n%.2000s", what, pattern, want, text)
 		}
 		return nil
 	})
@@ -261,7 +261,9 @@ func fillMemory(s *scene) func() {
 	}, "memory_limit", true)
 	return func() {
 		for n := range stored {
-			retain(n, 0)
+			if code := retain(n, 0); code.Failed() {
+				s.t.Fatalf("clearing a topic: %v", code)
+			}
 		}
 	}
 }
@@ -269,8 +271,8 @@ func fillMemory(s *scene) func() {
 func useUpFiles(s *scene) func() {
 	const limit = 200
 	s.node.Prepare = func(cmd *exec.Cmd) {
-		cmd.Args = append([]string{"sh", "-c", fmt.Sprint("ulimit -n ", limit, `; exec "$@"`), "sh"},
-			cmd.Args...)
+		script := fmt.Sprint("ulimit -n ", limit, `; exec "$@"`)
+		cmd.Args = append([]string{"sh", "-c", script, "sh"}, cmd.Args...)
 		cmd.Path = "/bin/sh"
 	}
 	s.start()

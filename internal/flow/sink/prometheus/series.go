@@ -1,7 +1,6 @@
 package prometheus
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -34,18 +33,6 @@ type sample struct {
 	onset  *onset // It is nil unless the sample is that of a counter which has just appeared.
 }
 
-// Prometheus computes an increase from two samples. So a counter that appears, or returns after it
-// was stale, first shows a Prometheus server the value that it had before. That lasts until the
-// same server comes again, and for two scrapes at most, so that both servers of a pair see it.
-type onset struct {
-	before  float64
-	scraper string // This server was the first to see it.
-	scrapes int
-}
-
-// scrapedFor is how long after a scrape the next one is expected.
-const scrapedFor = 10 * time.Minute
-
 // seriesTable has the series of one action. Any goroutine may use it.
 type seriesTable struct {
 	maxSeries  int
@@ -59,8 +46,7 @@ type seriesTable struct {
 	bytes     int64
 	maxBytes  int64
 	lastSweep time.Time
-	// lastScrape is when a Prometheus server was last here.
-	lastScrape time.Time
+	scrapers  scrapers
 }
 
 func newSeriesTable(maxSeries int, staleAfter time.Duration, counts bool) *seriesTable {
@@ -119,7 +105,7 @@ func (t *seriesTable) checkLimits(key string) error {
 func sizeOf(key string) int64 { return int64(len(key)) + seriesOverhead }
 
 func (t *seriesTable) isStale(s sample, now time.Time) bool {
-	awaitsScrape := s.onset != nil && now.Sub(t.lastScrape) < scrapedFor
+	awaitsScrape := s.onset != nil && t.scrapers.areExpected(now)
 	return t.staleAfter > 0 && now.Sub(s.at) > t.staleAfter && !awaitsScrape
 }
 
@@ -153,7 +139,7 @@ func (t *seriesTable) apply(u update, now time.Time) error {
 	case t.counts:
 		next.number, next.onset = before.number+u.number, before.onset
 		if !isCurrent && next.onset == nil {
-			next.onset = &onset{before: before.number}
+			next.onset = &onset{before: before.number, began: now}
 		}
 	case isCurrent && t.isStale(next, now): // An old dead letter must not end a current series.
 		return nil
@@ -168,11 +154,11 @@ func (t *seriesTable) apply(u update, now time.Time) error {
 // inherit takes over the series of another table, as far as the limits allow.
 func (t *seriesTable) inherit(old *seriesTable, now time.Time) {
 	old.mu.Lock()
-	samples, lastScrape := maps.Clone(old.samples), old.lastScrape
+	samples, known := maps.Clone(old.samples), slices.Clone(old.scrapers)
 	old.mu.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.lastScrape = lastScrape
+	t.scrapers = known
 	newestFirst := func(a, b string) int { return samples[b].at.Compare(samples[a].at) }
 	for _, key := range slices.SortedFunc(maps.Keys(samples), newestFirst) {
 		if _, exists := t.samples[key]; !exists && t.makeRoom(key, now) == nil {
@@ -190,6 +176,7 @@ func (t *seriesTable) list(scraper string, now time.Time) []Series {
 	if !t.counts {
 		t.removeStale(now)
 	}
+	seenByAll := t.scrapers.seenByAll(now)
 	all := make([]Series, 0, len(t.samples))
 	for key, s := range t.samples {
 		labels := strings.Split(key, labelEnd)
@@ -198,7 +185,7 @@ func (t *seriesTable) list(scraper string, now time.Time) []Series {
 			Stale: t.isStale(s, now),
 		}
 		if scraper != "" && s.onset != nil {
-			s.onset = s.onset.seenBy(scraper)
+			s.onset = s.onset.seenBy(scraper, seenByAll)
 			if s.onset != nil {
 				one.Value = s.onset.before
 			}
@@ -207,16 +194,7 @@ func (t *seriesTable) list(scraper string, now time.Time) []Series {
 		all = append(all, one)
 	}
 	if scraper != "" {
-		t.lastScrape = now
+		t.scrapers.note(scraper, now)
 	}
 	return all
-}
-
-// seenBy returns the onset after a scrape, or nil if it has ended.
-func (o *onset) seenBy(scraper string) *onset {
-	const pair = 2
-	if o.scraper == scraper || o.scrapes == pair {
-		return nil
-	}
-	return &onset{before: o.before, scraper: cmp.Or(o.scraper, scraper), scrapes: o.scrapes + 1}
 }

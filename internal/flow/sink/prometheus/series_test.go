@@ -2,6 +2,7 @@ package prometheus
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -45,4 +46,28 @@ func TestACounterRisesFromWhatPrometheusHasSeen(t *testing.T) {
 	count(a, 1)
 	expect("first", "101")
 	expect("first", "102")
+}
+
+func TestANewCounterWaitsForTheSlowestScraper(t *testing.T) {
+	t.Parallel()
+	now, table := time.Now(), newSeriesTable(10, time.Hour, true)
+	seen := make(map[string][]float64)
+	for second := range 100 {
+		now = now.Add(time.Second)
+		if second == 61 {
+			if err := table.apply(update{number: 1, at: now}, now); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for scraper, interval := range map[string]int{"fast": 2, "slow": 15} {
+			if second%interval == 0 {
+				for _, s := range table.list(scraper, now) {
+					seen[scraper] = append(seen[scraper], s.Value)
+				}
+			}
+		}
+	}
+	if got := fmt.Sprint(seen["slow"], slices.Compact(seen["fast"])); got != "[0 1] [0 1]" {
+		t.Errorf("they have seen %s", got)
+	}
 }

@@ -24,7 +24,7 @@ type storedCursor struct {
 	Offset string `json:"offset,omitempty"`
 }
 
-// unknownOffset is that of a subscription from before its stream existed. It equals any other.
+// unknownOffset is that of a subscription from before its stream existed.
 const unknownOffset = "?"
 
 // continues is broker.Feed.Continues. Most clients repeat their SUBSCRIBE after each connect, so
@@ -32,8 +32,13 @@ const unknownOffset = "?"
 func (r *request) continues(stored []byte) bool {
 	var cursor storedCursor
 	const latest = "latest"
-	return cursorVersion.Unmarshal(stored, &cursor) == nil &&
-		(cmp.Or(cursor.Offset, latest) == r.offset || cursor.Offset == unknownOffset)
+	if cursorVersion.Unmarshal(stored, &cursor) != nil {
+		return false
+	}
+	if cursor.Offset == unknownOffset { // It cannot have named a message of that stream.
+		return len(r.start.After) == 0
+	}
+	return cmp.Or(cursor.Offset, latest) == r.offset
 }
 
 var (

@@ -223,8 +223,10 @@ func TestANewStreamHasWhatABridgeBringsAtOnce(t *testing.T) {
 	port := testenv.FreePort(t)
 	remote := startSite(t, "", fmt.Sprint("listener ", port, " 127.0.0.1"))
 	publisher := remote.connect(clean("publisher"))
-	publisher.PublishPacket(
-		mqtt.Publish{Topic: []byte("jobs/a"), Payload: []byte("1"), QoS: 1, Retain: true})
+	job := mqtt.Publish{Topic: []byte("jobs/a"), Payload: []byte("1"), QoS: 1, Retain: true}
+	if code := publisher.PublishPacket(job); code.Failed() {
+		t.Fatal(code)
+	}
 	s := startSite(t, jobStream+work,
 		"connection far", fmt.Sprint("address 127.0.0.1:", port), "topic jobs/# in 1")
 	expectNumbers(t, s.worker(clean("reader"), 5, "$s/earliest/jobs/#"), "jobs/a", 1, 1)
