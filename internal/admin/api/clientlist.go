@@ -408,7 +408,8 @@ func (l *clients) topHere(ctx context.Context, _ struct{}) (*TopClients, error) 
 	defer leave()
 	c, v := l.candidateAt(time.Now()), viewOf(ctx)
 	for s := range ahead(l.Broker.Sessions()) {
-		if c.look(s); part.IsMailbox(s) || !v.has(s) {
+		c.look(s)
+		if part.IsMailbox(s) || !v.has(s) {
 			continue
 		}
 		for i, r := range rankings {

@@ -54,13 +54,12 @@ type Options struct {
 
 // Alerts is the part of a server that announces problems.
 type Alerts struct {
-	o        Options
-	question *fanout.Question[[]entry, report]
-	here     func() string // It returns the name of this node.
-	ledger   *ledger
-	file     file
-	// deliveries has the events that are owed, by the ID of their problem. Only rounds use it.
-	deliveries map[string]delivery
+	o          Options
+	question   *fanout.Question[[]entry, report]
+	here       func() string // It returns the name of this node.
+	ledger     *ledger
+	file       file
+	deliveries deliveries
 
 	started bool
 	stop    context.CancelFunc
@@ -85,6 +84,7 @@ func (a *Alerts) Routes(_ *admin.API, m *fanout.Machines) {
 	a.here = m.Here
 	a.question = fanout.Add(m, "alerts", func(_ context.Context, changed []entry) (report, error) {
 		a.ledger.merge(changed)
+		a.deliveries.review(a.ledger)
 		found := append(a.o.Crashes(), a.o.Latest()...)
 		return report{
 			Announces: a.o.Flows.SelectsAnyProblems(), CanStore: a.canStore(),
@@ -133,6 +133,7 @@ func (a *Alerts) Close(ctx context.Context) error {
 	a.stop()
 	a.running.Wait()
 	a.announceFailure(ctx)
+	a.awaitAnswers(ctx)
 	a.file.close(a.ledger, a.o.Log)
 	return nil
 }
@@ -213,7 +214,6 @@ func (a *Alerts) round(ctx context.Context) {
 	if len(changed) == 0 {
 		return
 	}
-	a.ledger.merge(changed)
 	a.file.saveSoon(a.ledger, a.o.Log)
 	_, _ = a.question.Ask(ctx, changed, "") // A node that misses them gets them in its next round.
 }

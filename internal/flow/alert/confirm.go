@@ -2,7 +2,9 @@ package alert
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/uniomq/unio/internal/admin/api"
@@ -20,9 +22,63 @@ type delivery struct {
 	isSettled func() bool
 }
 
-// announce gives the flows the events that are due or owed, and returns the changed entries.
+// deliveries has the events of this node that are owed. It is safe for concurrent use.
+type deliveries struct {
+	mu   sync.Mutex
+	byID map[string]delivery
+}
+
+func (all *deliveries) add(e *entry, isSettled func() bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.byID == nil {
+		all.byID = make(map[string]delivery)
+	}
+	all.byID[e.ID] = delivery{e.Changed, isSettled}
+}
+
+// review confirms the entries whose events have arrived meanwhile. It returns the owed entries
+// whose events this node has not sent, and the ids of those that are still under way. Each node
+// does this whenever it shows its ledger, because another one may be the next to announce.
+func (all *deliveries) review(l *ledger) (unsent []entry, underWay map[string]bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	underWay = make(map[string]bool)
+	for _, e := range l.list() {
+		d, isSent := all.byID[e.ID]
+		switch {
+		case e.Owed == 0:
+		case !isSent || !d.changed.Equal(e.Changed):
+			unsent = append(unsent, e)
+		case d.isSettled():
+			e.Owed, e.Changed = 0, e.Changed.Add(time.Millisecond)
+			l.merge([]entry{e})
+		default:
+			underWay[e.ID] = true
+		}
+	}
+	maps.DeleteFunc(all.byID, func(id string, _ delivery) bool { return !underWay[id] })
+	return unsent, underWay
+}
+
+// lastAnswerTime is how long a broker that stops waits for the answers of its notifiers.
+const lastAnswerTime = 500 * time.Millisecond
+
+// awaitAnswers keeps the next start from repeating an event that has just been delivered.
+func (a *Alerts) awaitAnswers(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, lastAnswerTime)
+	defer cancel()
+	for {
+		_, underWay := a.deliveries.review(a.ledger)
+		if len(underWay) == 0 || !clock.Sleep(ctx, lastAnswerTime/20) {
+			return
+		}
+	}
+}
+
+// announce gives the flows the events that are due or owed, and merges and returns their entries.
 func (a *Alerts) announce(ctx context.Context, due []entry, canStore bool) (changed []entry) {
-	changed, repeats := a.reviewOwed(due)
+	repeats, underWay := a.deliveries.review(a.ledger)
 	var events []flow.ProblemEvent
 	for _, e := range repeats {
 		if e.Resolved && e.Owed > 1 {
@@ -34,49 +90,25 @@ func (a *Alerts) announce(ctx context.Context, due []entry, canStore bool) (chan
 	}
 	for i := range due {
 		due[i].Owed = 1
-		if d, isOwed := a.deliveries[due[i].ID]; isOwed && !d.isSettled() {
+		if underWay[due[i].ID] {
 			due[i].Owed = 2
 		}
 		events = append(events, due[i].event())
 	}
 	if len(events) == 0 {
-		return changed
+		return nil
 	}
 	isSettled := a.o.Flows.TellProblems(ctx, events, canStore)
 	for _, e := range slices.Concat(repeats, due) {
 		e.Changed = after(e.Changed, clock.Now().UTC())
 		if isSettled() {
 			e.Owed = 0
-			delete(a.deliveries, e.ID)
-		} else {
-			a.deliveries[e.ID] = delivery{e.Changed, isSettled}
 		}
+		a.ledger.merge([]entry{e}) // A review forgets a delivery whose entry is not there yet.
+		a.deliveries.add(&e, isSettled)
 		changed = append(changed, e)
 	}
 	return changed
-}
-
-// reviewOwed returns the owed entries whose events have arrived meanwhile, and those whose events
-// this node has not sent. An entry that is due again needs no confirmation.
-func (a *Alerts) reviewOwed(due []entry) (confirmed, repeats []entry) {
-	underWay := make(map[string]delivery)
-	for _, e := range a.ledger.list() {
-		if e.Owed == 0 {
-			continue
-		}
-		d, isSent := a.deliveries[e.ID]
-		switch {
-		case !isSent || !d.changed.Equal(e.Changed):
-			repeats = append(repeats, e)
-		case !d.isSettled():
-			underWay[e.ID] = d
-		case !slices.ContainsFunc(due, func(next entry) bool { return next.ID == e.ID }):
-			e.Owed, e.Changed = 0, e.Changed.Add(time.Millisecond)
-			confirmed = append(confirmed, e)
-		}
-	}
-	a.deliveries = underWay
-	return confirmed, repeats
 }
 
 // lastWordsTime is how long a server that fails waits for its notifiers.

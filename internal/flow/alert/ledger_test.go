@@ -162,20 +162,16 @@ func TestAnEventThatIsOwedIsSentAgainOnlyAfterARestart(t *testing.T) {
 	owed := entry{problem: newProblem("", fullDisk, ""), Changed: time.Now(), Owed: 1}
 	isSettled := false
 	running, restarted := New(Options{}), New(Options{})
-	running.deliveries = map[string]delivery{
-		owed.ID: {owed.Changed, func() bool { return isSettled }},
-	}
+	running.deliveries.add(&owed, func() bool { return isSettled })
 	review := func(a *Alerts) string {
 		a.ledger.merge([]entry{owed})
-		confirmed, repeats := a.reviewOwed(nil)
-		return fmt.Sprint(len(confirmed), " confirmed, ", len(repeats), " repeated")
+		unsent, _ := a.deliveries.review(a.ledger)
+		return fmt.Sprint(a.ledger.list()[0].Owed, " owed, ", len(unsent), " repeated")
 	}
 	got := []string{review(restarted), review(running)}
 	isSettled = true
 	got = append(got, review(running))
-	want := []string{
-		"0 confirmed, 1 repeated", "0 confirmed, 0 repeated", "1 confirmed, 0 repeated",
-	}
+	want := []string{"1 owed, 1 repeated", "1 owed, 0 repeated", "0 owed, 0 repeated"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}

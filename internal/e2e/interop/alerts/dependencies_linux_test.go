@@ -277,14 +277,25 @@ func useUpFiles(s *scene) func() {
 	}
 	s.start()
 	var clients []*servertest.Client
-	for range limit {
-		c := clitest.Dial(s.t, s.node.Port, mqtt.V5)
-		_, _ = c.TryConnect(mqtt.Connect{Version: mqtt.V5, CleanStart: true}) // Many are refused.
-		clients = append(clients, c)
-	}
+	// The broker may have had a file open for a moment, so clients keep coming.
+	s.await("notification", func() string {
+		for isAccepted := true; isAccepted; {
+			c := clitest.Dial(s.t, s.node.Port, mqtt.V5)
+			ack, err := c.TryConnect(mqtt.Connect{Version: mqtt.V5, CleanStart: true})
+			isAccepted = err == nil && !ack.Reason.Failed()
+			if isAccepted {
+				clients = append(clients, c)
+			} else {
+				_ = c.Close() // The broker has closed it already.
+			}
+		}
+		return s.phone.got.String()
+	}, "raised broker .*too many open files", true)
 	return func() {
 		for _, c := range clients {
-			_ = c.Close() // The broker has closed some of them.
+			if err := c.Close(); err != nil {
+				s.t.Error(err)
+			}
 		}
 	}
 }
