@@ -92,7 +92,7 @@ func TestAStreamIsReadAtEachNodeAndOutlivesOne(t *testing.T) {
 	})
 }
 
-func TestAStreamOfAFileIsDeletedOnlyWhenNoNodeDefinesIt(t *testing.T) {
+func TestAStreamOfAFileIsRetiredOnlyWhenNoNodeDefinesIt(t *testing.T) {
 	t.Parallel()
 	a := newMachine(t, "", "")
 	all := []*machine{a, newMachine(t, a.address(), ""), newMachine(t, a.address(), "")}
@@ -121,11 +121,11 @@ func TestAStreamOfAFileIsDeletedOnlyWhenNoNodeDefinesIt(t *testing.T) {
 	}
 	err := testenv.Poll(time.Minute, func() error {
 		for _, m := range all {
-			if strings.Contains(m.log.String(), "is removed, along with its 1 messages") {
+			if strings.Contains(m.log.String(), "Its 1 messages are kept for a day") {
 				return nil
 			}
 		}
-		return errors.New("no node has removed the stream")
+		return errors.New("no node has retired the stream")
 	})
 	if err != nil {
 		t.Error(err)
