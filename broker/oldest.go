@@ -133,7 +133,8 @@ func (b *Broker) trim(sub *subscriber, committed *sync.WaitGroup) {
 }
 
 // dropUnsent settles those deliveries that were not sent, except those of feeds, whose cursors have
-// passed them. It returns false if a connected client has yet to get one that stays.
+// passed them. The store then counts these as sent, so they no longer use up the limit. It returns
+// false if a connected client has yet to get one that stays.
 func (b *Broker) dropUnsent(sub *subscriber, all []store.Delivery, committed *sync.WaitGroup) bool {
 	bt := b.newBatch()
 	defer bt.finish(nil)

@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -72,14 +73,19 @@ func TestDroppingTheOldestSkipsNothingOfAStream(t *testing.T) {
 	publishNumbers(t, publisher, "live", 1, 300)
 	testenv.Until(t, "the queue is trimmed", func() bool {
 		session, _ := s.Broker().Session("reader", "")
-		n, _ := session.CountStored()
-		return n <= 101
+		// The limit is for waiting messages. Those that a drop has passed count as in flight.
+		queue, _ := session.Queue()
+		return queue.Messages <= 100
 	})
 	reader = s.connect(stored("reader"))
-	for n := 1; n <= 200; {
+	for n, live := 1, 0; n <= 200 || live < 300; {
 		m := reader.Message()
 		reader.Acknowledge(m)
 		if string(m.Topic) == "live" {
+			live, _ = strconv.Atoi(string(m.Payload))
+			if live <= 200 {
+				t.Fatalf("got the live message %s, which is beyond the limit", m.Payload)
+			}
 			continue
 		}
 		if string(m.Payload) != fmt.Sprint(n) {
