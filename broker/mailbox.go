@@ -130,6 +130,20 @@ func (o *MailboxOptions) check() error {
 	return nil
 }
 
+// subscriptions returns the filters with the flags that stand for the other options.
+func (o *MailboxOptions) subscriptions() []store.Subscription {
+	all := slices.Clone(o.Filters)
+	for i := range all {
+		if o.StoreQoS0 {
+			all[i].Options |= storesQoS0
+		}
+		if o.MaxMessages != 0 || o.MaxBytes != 0 {
+			all[i].Options |= ownLimit
+		}
+	}
+	return all
+}
+
 // openMailbox opens the session of a Consumer or of a Link. The caller must hold it until release
 // is called. In a cluster, only one broker can open a stored one: see RunOnOne. There release waits
 // until all brokers know the subscriptions.
@@ -229,6 +243,7 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 	known = make(chan struct{})
 	bt := m.b.newBatch()
 	defer bt.finish(nil)
+	wasParked := isParked(m.b, m.sub)
 	wanted := make(map[string]bool, len(m.o.Filters))
 	for _, s := range m.o.Filters {
 		wanted[s.Filter] = true
@@ -238,24 +253,17 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 			bt.unsubscribe(m.sub, filter)
 		}
 	}
-	for _, s := range m.o.Filters {
-		if m.o.StoreQoS0 {
-			s.Options |= storesQoS0
-		}
-		if m.o.MaxMessages != 0 || m.o.MaxBytes != 0 {
-			s.Options |= ownLimit
-		}
+	for _, s := range m.o.subscriptions() {
 		has, ok := m.b.index.Get(s.Filter, m.sub)
-		if ok && has.Options == s.Options && has.ID == s.ID {
-			continue
-		}
-		if !ok && m.consumer == nil {
+		if (!ok || wasParked) && m.consumer == nil {
 			if m.fresh == nil {
 				m.fresh = make(map[string]bool)
 			}
 			m.fresh[s.Filter] = true
 		}
-		bt.subscribe(m.sub, s)
+		if !ok || has.Options != s.Options || has.ID != s.ID {
+			bt.subscribe(m.sub, s)
+		}
 	}
 	if !m.b.mode.announce(bt, false) {
 		close(known)

@@ -10,10 +10,10 @@ var parkedMark = store.Subscription{Filter: "$parked", Options: feedMark | ownLi
 // Until the mailbox is opened again, no client can use its id, and only [Broker.RemoveSession]
 // changes it.
 func (s Session) Park() error {
-	if s.Parked() {
+	if all, _ := s.CountSubscriptions(); all == 1 && s.Parked() {
 		return nil
 	}
-	if err := s.hold(); err != nil {
+	if err := s.holdClosed(); err != nil {
 		return err
 	}
 	defer s.b.registry.release(s.sub)
@@ -23,6 +23,30 @@ func (s Session) Park() error {
 		bt.unsubscribe(s.sub, filter)
 	}
 	bt.subscribe(s.sub, parkedMark)
+	return nil
+}
+
+// Resubscribe gives a parked mailbox the subscriptions with which it is about to be opened. Unlike
+// opening, this does not wait for the store. So from now on the broker keeps or refuses the
+// messages of the mailbox, even if the disk hangs.
+func (s Session) Resubscribe(o MailboxOptions) error {
+	if err := o.check(); err != nil {
+		return err
+	}
+	if err := s.holdClosed(); err != nil {
+		return err
+	}
+	defer s.b.registry.release(s.sub)
+	if !s.Parked() {
+		return nil
+	}
+	bt := s.b.newBatch()
+	defer bt.finish(nil)
+	for _, subscription := range o.subscriptions() {
+		if !s.sub.filters.has(subscription.Filter) {
+			bt.subscribe(s.sub, subscription)
+		}
+	}
 	return nil
 }
 

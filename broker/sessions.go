@@ -297,10 +297,22 @@ func (s Session) Peek(after uint64, dst []store.Delivery) ([]store.Delivery, err
 
 // hold holds the session, so that no connection begins to use it or ends.
 func (s Session) hold() error {
+	if err := s.holdClosed(); err != nil {
+		return err
+	}
+	if s.Parked() {
+		s.b.registry.release(s.sub)
+		return fmt.Errorf("%w: %s", ErrMailboxInUse, s.ID())
+	}
+	return nil
+}
+
+// holdClosed is like hold, but it also holds a mailbox that is parked.
+func (s Session) holdClosed() error {
 	if !s.b.registry.hold(s.sub) {
 		return ErrNoSession
 	}
-	if s.Internal() || s.Parked() {
+	if s.Internal() {
 		s.b.registry.release(s.sub)
 		return fmt.Errorf("%w: %s", ErrMailboxInUse, s.ID())
 	}

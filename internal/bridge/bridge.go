@@ -178,10 +178,11 @@ func (b *bridge) mailbox() broker.MailboxOptions {
 
 // open opens the mailbox of the bridge.
 func (b *bridge) open(ctx context.Context) error {
-	if err := b.retired.Revive(b.cfg.LocalClientID, nil); err != nil {
+	o := b.mailbox()
+	if err := b.retired.Revive(o); err != nil {
 		return err
 	}
-	link, err := b.broker.OpenLink(ctx, b.mailbox())
+	link, err := b.broker.OpenLink(ctx, o)
 	if err != nil {
 		return err
 	}

@@ -32,10 +32,10 @@ func (s *Flows) host(
 	hasTried := sync.OnceFunc(func() { close(tried) })
 	once := func(ctx context.Context) error {
 		defer hasTried()
-		if err := b.Stalled(); err != nil { // The start of the broker must not wait for the disk.
+		if err := s.o.Retired.Revive(o); err != nil {
 			return err
 		}
-		if err := s.o.Retired.Revive(o.ID, nil); err != nil {
+		if err := b.Stalled(); err != nil { // The start of the broker must not wait for the disk.
 			return err
 		}
 		if prepare != nil {

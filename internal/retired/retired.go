@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -185,26 +186,53 @@ func (m *Mailbox) HasOtherFilters(filters []string) bool {
 	return !slices.Equal(m.Filters, slices.Compact(slices.Sorted(slices.Values(filters))))
 }
 
-// Revive ends the retirement of a mailbox, if it is retired. With filters, it deletes a mailbox
-// that has had other ones, because the new definition then only has the name of the old one.
-func (k *Keeper) Revive(id string, filters []string) error {
-	if !k.Has(id) {
+// isReplacedBy reports whether a new definition has only the name of the retired one. That is so
+// for a log with other filters.
+func (m *Mailbox) isReplacedBy(o broker.MailboxOptions) bool {
+	if !strings.HasPrefix(o.ID, broker.LogIDs) || len(o.Filters) == 0 {
+		return false
+	}
+	var filters []string
+	for _, s := range o.Filters {
+		filters = append(filters, s.Filter)
+	}
+	return m.HasOtherFilters(filters)
+}
+
+// Revive ends the retirement of a mailbox that is about to be opened, if it is retired. The mailbox
+// gets its subscriptions before anything waits for the disk, and also if Revive then fails.
+func (k *Keeper) Revive(o broker.MailboxOptions) error {
+	if k == nil {
 		return nil
 	}
-	k.changing.Lock()
-	defer k.changing.Unlock()
-	m, found, err := k.find(id)
+	m, found, err := k.find(o.ID)
 	if err != nil || !found {
 		return err
 	}
-	if filters != nil && m.HasOtherFilters(filters) {
+	if session, exists := k.broker.Session(o.ID, ""); exists && o.Stored && !m.isReplacedBy(o) {
+		_ = session.Resubscribe(o) // Opening the mailbox reports the same errors.
+	}
+	if err := k.broker.Stalled(); err != nil {
+		return fmt.Errorf("it is opened once the store can write again: %w", err)
+	}
+	return k.endRetirement(o)
+}
+
+func (k *Keeper) endRetirement(o broker.MailboxOptions) error {
+	k.changing.Lock()
+	defer k.changing.Unlock()
+	m, found, err := k.find(o.ID)
+	if err != nil || !found {
+		return err
+	}
+	if m.isReplacedBy(o) {
 		return k.discard(m, "it has come back with other filters")
 	}
 	if m.Messages > 0 {
 		k.log.Info(fmt.Sprintf("A file defines %v again, so its %d messages are back.",
 			m.Owner, m.Messages))
 	}
-	return k.forget(id)
+	return k.forget(o.ID)
 }
 
 func (k *Keeper) forget(id string) error {

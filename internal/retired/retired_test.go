@@ -31,15 +31,17 @@ func (d *smallDisk) Space() (free, reserve uint64, _ bool) {
 
 const id = "$flow/totals/sum"
 
+var mailbox = broker.MailboxOptions{
+	ID: id, Stored: true, Filters: []store.Subscription{{Filter: "#", Options: 1}},
+}
+
 // retireOne returns a Keeper that has retired a mailbox with one message.
 func retireOne(t *testing.T, disk *smallDisk) (k *Keeper, cleanedUp *atomic.Bool) {
 	t.Helper()
 	b := brokertest.Start(t, broker.Options{Store: disk}, memnet.Listen())
 	k, cleanedUp = New(slog.New(slog.DiscardHandler), b), new(atomic.Bool)
 	k.AfterDelete(Flow, func(string) { cleanedUp.Store(true) })
-	c, err := b.Consume(t.Context(), broker.MailboxOptions{
-		ID: id, Stored: true, Filters: []store.Subscription{{Filter: "#", Options: 1}},
-	})
+	c, err := b.Consume(t.Context(), mailbox)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,6 +89,25 @@ func TestAMailboxGivesWayWhenTheDiskNeedsRoom(t *testing.T) {
 			t.Errorf("the losses are %v", all)
 		}
 	})
+}
+
+func TestAMailboxGetsMessagesFromItsRevivalOn(t *testing.T) {
+	t.Parallel()
+	k, _ := retireOne(t, &smallDisk{Store: memory.New()})
+	session, _ := k.broker.Session(id, "")
+	expectAfterPublish := func(want int64) {
+		t.Helper()
+		err := k.broker.Publish(&store.Message{Topic: "a", QoS: 1})
+		if got := Count(session); got != want || err != nil {
+			t.Errorf("it has %d messages, want %d: %v", got, want, err)
+		}
+	}
+	if err := k.Revive(mailbox); err != nil {
+		t.Fatal(err)
+	}
+	expectAfterPublish(2)
+	k.Retire(id, Owner{Flow, "totals"}, false)
+	expectAfterPublish(2)
 }
 
 func TestTheRecordKeepsItsFormat(t *testing.T) {

@@ -1,27 +1,13 @@
 package check
 
 import (
-	"slices"
-
 	"github.com/uniomq/unio/internal/simulator/history"
-	"github.com/uniomq/unio/internal/simulator/plan"
 )
 
 // knownFaults has the faults of the server that are not mended yet, so that a campaign can go on
 // past them. Each predicate is as narrow as a client can tell, and has a plan with its name in
 // testdata/simulation. Who mends a fault removes its predicate, and keeps its plan.
-var knownFaults = []predicate{
-	// A stream or a queue that returns from retirement while the disk hangs cannot open its log. It
-	// misses what is acknowledged meanwhile, and does not count that.
-	{"returns-during-hang", rules(lost), func(m *model, v *violation) bool {
-		return v.meets(func(o *history.Object, p *publication) bool {
-			return slices.ContainsFunc(o.Absences, func(absence history.Period) bool {
-				return absence.To <= p.earliest && m.had(absence.To, absence.To, plan.DiskHangs) &&
-					m.had(p.earliest, p.latest, plan.DiskHangs)
-			})
-		})
-	}},
-}
+var knownFaults = []predicate{}
 
 // meets reports whether a condition holds for one of the streams, queues and flows that the
 // violation's message has passed through, and for the publication that this one was to take.

@@ -311,7 +311,7 @@ func (s *Set) openLog(ctx context.Context, m *member) (*broker.Log, error) {
 	m.opening.Store(true)
 	defer m.opening.Store(false)
 	wasRetired := s.Retired.Has(m.Options.ID)
-	if err := s.Retired.Revive(m.Options.ID, m.Options.Filters); err != nil {
+	if err := s.Retired.Revive(m.Options.Mailbox()); err != nil {
 		return nil, err
 	}
 	if err := s.remember(m.Options.ID, wasRetired); err != nil {
