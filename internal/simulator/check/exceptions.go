@@ -98,7 +98,8 @@ var exceptions = []predicate{
 		isUnconfirmed := first.Acked > first.Connection.Left-moment &&
 			first.Connection != v.delivery.Connection
 		// A worker with a persistent session gets again what has also gone on to the next one.
-		isResumed := v.object != nil && (first.Dup || v.delivery.Dup)
+		isResumed := v.object != nil &&
+			(waitedInSession(first, v.publication) || waitedInSession(v.delivery, v.publication))
 		// A single broker stores an acknowledgement soon. A cluster may route the message again.
 		storedBy := v.at
 		if !m.setup.IsCluster(v.site) {
@@ -324,4 +325,12 @@ func (m *model) mayBeRefusedSilently(message *history.Message) bool {
 func (m *model) hasQoS0(v *violation) bool {
 	return slices.ContainsFunc(m.byTopic[v.publication.place],
 		func(p *publication) bool { return p.qos == 0 && p.earliest <= v.at })
+}
+
+// waitedInSession reports whether a delivery may come from the session's earlier connection. It has
+// no DUP flag if that connection has ended between storing and sending it.
+func waitedInSession(d *history.Delivery, p *publication) bool {
+	c := d.Connection
+	isResumed := c != nil && c.SessionPresent
+	return d.Dup || isResumed && p.earliest < c.Answered && d.At < c.Answered+moment
 }
