@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 
 	"github.com/uniomq/unio/broker"
@@ -155,18 +154,8 @@ func (s *Server) fault() error {
 	if s.broker.Stats().StoreFull {
 		return errors.New("the disk is full, so messages that must be stored are refused")
 	}
-	if err := spareForClient(); err != nil {
+	if err := quota.SpareForClient(); err != nil {
 		return fmt.Errorf("new clients are refused: %w", err)
 	}
 	return s.memory.Short()
-}
-
-// spareForClient returns the error that a listener would give a new client. A listener asks for a
-// spare descriptor while the new connection already has one, so this holds one in its place.
-func spareForClient() error {
-	standIn, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
-	if err == nil {
-		defer func() { _ = standIn.Close() }() // Nothing was written.
-	}
-	return quota.Spare()
 }

@@ -159,5 +159,5 @@ func (f *running) unprocessed(m *store.Message) *store.Message {
 	r := mode.Result{
 		Shape: mode.Unprocessed, Time: m.Accepted, Origin: mode.AppendOrigin(nil, m, true),
 	}
-	return f.resultMessage(r.Encode(), 1)
+	return f.resultMessage(r.Encode())
 }

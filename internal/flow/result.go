@@ -21,8 +21,8 @@ func resultTopic(flow string) string { return resultTopics + ownerOf(flow) + "/"
 
 func isResultTopic(name string) bool { return strings.HasPrefix(name, resultTopics) }
 
-func (f *running) resultMessage(encoded []byte, qos byte) *store.Message {
-	return &store.Message{Topic: f.results, Payload: encoded, QoS: qos, Origin: store.OriginFlow}
+func (f *running) resultMessage(encoded []byte) *store.Message {
+	return &store.Message{Topic: f.results, Payload: encoded, QoS: 1, Origin: store.OriginFlow}
 }
 
 // isStage reports whether the runner is that of the flow's stage, and not of an action.

@@ -267,7 +267,7 @@ func (s *stageRun) advance(to int64) error {
 // state says that the actions have them. mu is held.
 func (s *stageRun) collect() {
 	for _, encoded := range s.table.Results() {
-		s.results = append(s.results, s.r.f.resultMessage(encoded, 1))
+		s.results = append(s.results, s.r.f.resultMessage(encoded))
 		s.resultBytes += len(encoded) + recordOverhead
 		s.mustSave = true
 	}

@@ -17,3 +17,12 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 		return false
 	}
 }
+
+// Poll looks at a condition once in each period, until it holds or ctx ends.
+func Poll(ctx context.Context, period time.Duration, holds func() bool) {
+	for !holds() {
+		if !Sleep(ctx, period) {
+			return
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"runtime"
 	"syscall"
 )
@@ -43,6 +44,16 @@ func Spare() error {
 			"with the broker's own files)", syscall.EMFILE, d, d.Reserved())
 	}
 	return nil
+}
+
+// SpareForClient returns the error that a listener would give a new client. A listener asks for a
+// spare descriptor while the new connection already has one, so this holds one in its place.
+func SpareForClient() error {
+	standIn, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	if err == nil {
+		defer func() { _ = standIn.Close() }() // Nothing was written.
+	}
+	return Spare()
 }
 
 // SpareBeside is Spare for a connection that was just accepted. Far from the limit its descriptor

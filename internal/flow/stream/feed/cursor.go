@@ -112,9 +112,7 @@ const returnPoll = 250 * time.Millisecond
 
 // awaitStream waits until this node has the stream with a key, or until ctx ends.
 func (r *request) awaitStream(ctx context.Context, key string) {
-	for r.streams.Catalog.StreamWithKey(r.client.TenantName(), key) == nil {
-		if !clock.Sleep(ctx, returnPoll) {
-			return
-		}
-	}
+	clock.Poll(ctx, returnPoll, func() bool {
+		return r.streams.Catalog.StreamWithKey(r.client.TenantName(), key) != nil
+	})
 }

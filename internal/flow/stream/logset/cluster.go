@@ -39,21 +39,13 @@ func (s *Set) wanted(_ context.Context, ids []string) ([]string, error) {
 // unwantedOrphans returns the orphans for which no node has a Spec. It returns none unless all
 // nodes respond.
 func (s *Set) unwantedOrphans() []string {
-	orphans := slices.Clone(s.Orphans())
+	orphans := s.Orphans()
 	if len(orphans) == 0 || s.Upgraded() != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askPatience)
 	defer cancel()
-	found, err := s.wantedBy.Ask(sharded.AsNode(ctx), orphans, "")
-	if err != nil || len(found.Missing) > 0 {
-		return nil
-	}
-	for _, node := range found.All {
-		orphans = slices.DeleteFunc(orphans,
-			func(id string) bool { return slices.Contains(node.Value, id) })
-	}
-	return orphans
+	return sharded.Unwanted(ctx, s.wantedBy, orphans)
 }
 
 // stateQuestion asks a node about a log that should have some filters.

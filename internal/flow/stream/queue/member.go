@@ -72,11 +72,7 @@ func (s source) awaitedFeed(name, filter string) *broker.Feed {
 		if !s.logs.Exists(ctx, catalog.QueueIDs+ofFile.Key()+"/") && !isBack() {
 			return nil, errNoQueue(name)
 		}
-		for !isBack() {
-			if !clock.Sleep(ctx, returnPoll) {
-				break
-			}
-		}
+		clock.Poll(ctx, returnPoll, isBack)
 		return nil, errChanged
 	}
 	return &broker.Feed{Filter: filter, Acknowledged: true, Open: open}
