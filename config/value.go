@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/uniomq/unio/internal/lib/amount"
 )
 
 // value is the value of one line. The kind of its option says which field holds it.
@@ -62,7 +64,11 @@ func readBool(word string) (bool, error) {
 // strtol(3) does for Mosquitto.
 func (o *Option) readNumber(word string) (int64, error) {
 	n, err := strconv.ParseInt(word, 0, 64)
-	if err != nil || strings.Contains(word, "_") {
+	isValid := err == nil && !strings.Contains(word, "_")
+	if !isValid {
+		n, isValid = readAmount(word, o.Unit)
+	}
+	if !isValid {
 		return 0, expected("a number, %s, not %q", o.Values(), word)
 	}
 	if n < o.Min && o.Lowest {
@@ -72,6 +78,24 @@ func (o *Option) readNumber(word string) (int64, error) {
 		return 0, expected("%s, not %s", o.Values(), word)
 	}
 	return n, nil
+}
+
+// readAmount reads a size such as 500M or a duration such as 7d, as a whole number of an option's
+// unit. A word without a unit of its own is none, so a wrong octal number stays wrong.
+func readAmount(word, unit string) (n int64, ok bool) {
+	if last := word[len(word)-1]; '0' <= last && last <= '9' {
+		return 0, false
+	}
+	if unit == "bytes" {
+		n, err := amount.ParseSize(word)
+		return n, err == nil
+	}
+	per := map[string]time.Duration{"seconds": time.Second, "milliseconds": time.Millisecond}[unit]
+	d, err := amount.ParseDuration(word)
+	if err != nil || per == 0 || d%per != 0 {
+		return 0, false
+	}
+	return int64(d / per), true
 }
 
 // seconds maps Mosquitto's units of time to their length in seconds.
@@ -87,6 +111,9 @@ func readDuration(word string) (int64, error) {
 	number, unit := word[:len(word)-1], word[len(word)-1]
 	n, err := strconv.ParseInt(number, 10, 64)
 	per, known := seconds[unit]
+	if combined, ok := readAmount(word, "seconds"); err != nil && ok && combined > 0 {
+		return combined, nil // It has several units, as in 1h30m, or a fraction.
+	}
 	if err != nil || !known || n < 1 || n > most/per {
 		return 0, expected("a positive number and one of s, h, d, w, m, y, such as 14d, not %q",
 			word)

@@ -59,6 +59,7 @@ func (p Program) command() *cobra.Command {
 	}
 	root.AddCommand(homeassistant.Command(load, serveApp))
 	group(root)
+	acceptDays(root)
 	return root
 }
 

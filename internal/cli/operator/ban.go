@@ -16,6 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
+	amounts "github.com/uniomq/unio/internal/lib/amount"
 )
 
 // ban returns the command "unio ban".
@@ -79,7 +80,7 @@ func period(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
-	d, err := time.ParseDuration(text)
+	d, err := amounts.ParseDuration(text)
 	if days, ok := strings.CutSuffix(text, "d"); ok {
 		var n uint64
 		n, err = strconv.ParseUint(days, 10, 16)

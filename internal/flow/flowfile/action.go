@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/amount"
 )
 
 // Action is an action of a flow, and how messages come to it.
@@ -43,18 +44,18 @@ type Action struct {
 
 // actionOptions are the keys that all actions have.
 type actionOptions struct {
-	Name        string        `toml:"name"`
-	Connector   string        `toml:"connector"`
-	Workers     int           `toml:"workers"`
-	OrderBy     string        `toml:"order_by"`
-	MaxQueued   int           `toml:"max_queued_messages"`
-	MaxBytes    int64         `toml:"max_queued_bytes"`
-	StoreQoS0   bool          `toml:"store_qos0"`
-	QueueFull   string        `toml:"queue_full"`
-	MaxAge      time.Duration `toml:"max_age"`
-	Timeout     time.Duration `toml:"timeout"`
-	Start       string        `toml:"start"`
-	StartStream string        `toml:"start_stream"`
+	Name        string          `toml:"name"`
+	Connector   string          `toml:"connector"`
+	Workers     int             `toml:"workers"`
+	OrderBy     string          `toml:"order_by"`
+	MaxQueued   int             `toml:"max_queued_messages"`
+	MaxBytes    amount.Bytes    `toml:"max_queued_bytes"`
+	StoreQoS0   bool            `toml:"store_qos0"`
+	QueueFull   string          `toml:"queue_full"`
+	MaxAge      amount.Duration `toml:"max_age"`
+	Timeout     amount.Duration `toml:"timeout"`
+	Start       string          `toml:"start"`
+	StartStream string          `toml:"start_stream"`
 }
 
 // AllActionsHave reports whether a key of an action does not depend on its connector.
@@ -99,7 +100,7 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	defer t.end()
 	o := actionOptions{
 		Connector: Publish, Workers: defaultWorkers, MaxQueued: defaultQueued,
-		QueueFull: defaultFullName, Timeout: defaultTimeout, MaxBytes: 1 << 30,
+		QueueFull: defaultFullName, Timeout: amount.Duration(defaultTimeout), MaxBytes: 1 << 30,
 	}
 	a := &Action{}
 	if !t.Decode(&o) {
@@ -110,8 +111,9 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	}
 	*a = Action{
 		Name: o.Name, Connector: o.Connector, Workers: o.Workers, MaxQueued: o.MaxQueued,
-		Refuse: o.QueueFull == "refuse", MaxAge: o.MaxAge, Timeout: o.Timeout,
-		MaxBytes: o.MaxBytes, StoreQoS0: o.StoreQoS0, FromEarliest: o.Start == "earliest",
+		Refuse: o.QueueFull == "refuse", MaxBytes: int64(o.MaxBytes),
+		MaxAge: time.Duration(o.MaxAge), Timeout: time.Duration(o.Timeout),
+		StoreQoS0: o.StoreQoS0, FromEarliest: o.Start == "earliest",
 		StartStream: o.StartStream,
 	}
 	t.checkName("name", o.Name)
@@ -138,10 +140,10 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	if o.Start != "" && f.Statement == Letter {
 		t.Wrong("start", "expected it only in an action: no stream has the failures of the past")
 	}
-	if o.MaxAge != 0 && o.MaxAge < time.Millisecond { // a number would be nanoseconds
+	if o.MaxAge != 0 && time.Duration(o.MaxAge) < time.Millisecond { // a number would be nanoseconds
 		t.Wrong("max_age", "expected a time such as '24h'")
 	}
-	if o.Timeout < time.Millisecond {
+	if time.Duration(o.Timeout) < time.Millisecond {
 		t.Wrong("timeout", "expected a time such as '30s'")
 	}
 	if o.OrderBy != "" && f.Statement != nil {

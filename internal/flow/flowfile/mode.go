@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/mode"
+	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
@@ -153,7 +154,7 @@ func (r modeReader) period(key string, text Age) time.Duration {
 	if !r.has(key) {
 		return 0
 	}
-	period, err := ParseDuration(string(text))
+	period, err := amount.ParseDuration(string(text))
 	if err != nil || period < mode.MinPeriod || period > mode.MaxPeriod {
 		r.wrongKey(key, `expected a period from 1 second to 31 days, such as "10s", "15m" or `+
 			`"7d", not %.40q`, text)

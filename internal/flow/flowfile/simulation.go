@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/flow/mode"
+	"github.com/uniomq/unio/internal/lib/amount"
 )
 
 // A TimedMessage is one of several messages of a test case or a dry run.
@@ -55,7 +56,7 @@ func notBefore(earlier time.Duration, text Age) (time.Duration, error) {
 		return earlier, nil
 	}
 	const longest = 3650 * 24 * time.Hour
-	at, err := ParseDuration(string(text))
+	at, err := amount.ParseDuration(string(text))
 	if err != nil || at < earlier || at > longest {
 		return 0, fmt.Errorf(`expected a time after the start, such as "90s", and not before the `+
 			"previous message, not %.40q", text)

@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/schema"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/topic"
 )
@@ -128,7 +129,7 @@ func (r *reader) hook(t *table, v *Validation) {
 	if v.Hook, _ = r.file.Connectors[name].(sink.Caller); v.Hook == nil {
 		t.Wrong("connector", "expected the name of a connector of the type http in flow_file")
 	}
-	v.Timeout, _ = time.ParseDuration(cmp.Or(timeout, "1s")) // 0 after an error
+	v.Timeout, _ = amount.ParseDuration(cmp.Or(timeout, "1s")) // 0 after an error
 	if v.Timeout < time.Millisecond || v.Timeout > time.Minute {
 		t.Wrong("timeout", "expected a time from '1ms' to '1m'")
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
@@ -99,7 +99,7 @@ func ParseStart(text string) (Start, error) {
 // least 1, because 0 means that there is no time.
 func ParseTime(text string) (int64, error) {
 	if ago, isRelative := strings.CutPrefix(text, "-"); isRelative {
-		if d, err := flowfile.ParseDuration(ago); err == nil && d >= 0 {
+		if d, err := amount.ParseDuration(ago); err == nil && d >= 0 {
 			return max(clock.Now().Add(-d).UnixMilli(), 1), nil
 		}
 	}

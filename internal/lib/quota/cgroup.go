@@ -37,7 +37,10 @@ func cgroupLimit(root fs.FS) Memory {
 		controllers, group := fields[1], fields[2]
 		switch {
 		case controllers == "":
-			lowest = min(lowest, lowestLimit(root, "sys/fs/cgroup", group, "memory.max"))
+			// Beyond memory.high the kernel slows the process down so much that it seems to hang.
+			for _, file := range []string{"memory.max", "memory.high"} {
+				lowest = min(lowest, lowestLimit(root, "sys/fs/cgroup", group, file))
+			}
 		case slices.Contains(strings.Split(controllers, ","), "memory"):
 			limit := lowestLimit(root, "sys/fs/cgroup/memory", group, "memory.limit_in_bytes")
 			lowest = min(lowest, limit)

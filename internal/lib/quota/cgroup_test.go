@@ -24,6 +24,11 @@ func TestTheLowestLimitOfTheCgroupApplies(t *testing.T) {
 			"sys/fs/cgroup/slice/memory.max":      "2000\n",
 			"sys/fs/cgroup/slice/unit/memory.max": "3000\n",
 		}, 2000},
+		"a service with MemoryHigh": {map[string]string{
+			self:                             "0::/unit\n",
+			"sys/fs/cgroup/unit/memory.max":  "3000\n",
+			"sys/fs/cgroup/unit/memory.high": "2500\n",
+		}, 2500},
 		"version 1, mounted at the container's group": {map[string]string{
 			self: "5:cpu,cpuacct:/docker/1\n4:memory:/docker/1\nnonsense\n",
 			"sys/fs/cgroup/memory/memory.limit_in_bytes": "4000\n",

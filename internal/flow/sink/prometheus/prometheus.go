@@ -17,6 +17,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
@@ -65,7 +66,7 @@ type options struct {
 	Kind       string            `toml:"kind"`
 	Value      string            `toml:"value"`
 	Labels     map[string]string `toml:"labels"`
-	StaleAfter time.Duration     `toml:"stale_after"`
+	StaleAfter amount.Duration   `toml:"stale_after"`
 	MaxSeries  int               `toml:"max_series"`
 }
 
@@ -93,7 +94,9 @@ type Action struct {
 
 // Action implements sink.Connector.
 func (connector) Action(t sink.Table) sink.Action {
-	o := options{Kind: "gauge", StaleAfter: defaultStaleAfter, MaxSeries: defaultMaxSeries}
+	o := options{
+		Kind: "gauge", StaleAfter: amount.Duration(defaultStaleAfter), MaxSeries: defaultMaxSeries,
+	}
 	if !t.Decode(&o) {
 		return nil
 	}
@@ -110,7 +113,7 @@ func (connector) Action(t sink.Table) sink.Action {
 			Labels: slices.Sorted(maps.Keys(o.Labels)),
 		},
 		value:  t.Template("value", o.Value),
-		series: newSeriesTable(o.MaxSeries, o.StaleAfter, o.Kind == "counter"),
+		series: newSeriesTable(o.MaxSeries, time.Duration(o.StaleAfter), o.Kind == "counter"),
 	}
 	for _, name := range a.Metric.Labels {
 		a.labels = append(a.labels, t.Template("labels", o.Labels[name]))
@@ -151,7 +154,7 @@ func (o *options) check(t sink.Table) {
 				"a digit nor __, not %.60q", name)
 		}
 	}
-	if o.StaleAfter != 0 && o.StaleAfter < time.Second {
+	if o.StaleAfter != 0 && time.Duration(o.StaleAfter) < time.Second {
 		t.Wrong("stale_after", "expected a time of at least 1s, such as '15m', or '0s' for never")
 	}
 	if o.MaxSeries < 1 || o.MaxSeries > largestMaxSeries {
