@@ -24,6 +24,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/crash"
+	"github.com/uniomq/unio/internal/engine/memlimit"
 	"github.com/uniomq/unio/internal/exposure"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/alert"
@@ -251,6 +252,8 @@ type (
 	// StoredByTenant returns the bytes that this node keeps for each tenant outside of its
 	// sessions.
 	withStored interface{ StoredByTenant() map[string]int64 }
+	// MemoryUsers returns what holds memory in amounts that depend on the traffic.
+	withMemory interface{ MemoryUsers() []part.MemoryUser }
 	// EffectsOf returns what a reload with a configuration would do to stored messages.
 	withEffects interface {
 		EffectsOf(context.Context, *config.Config) ([]retired.Effect, error)
@@ -272,6 +275,14 @@ func having[T any](all part.List) (some []T) {
 func featureMetrics(features part.List) (all []metrics.Metric) {
 	for _, f := range having[withMetrics](features) {
 		all = append(all, f.Metrics()...)
+	}
+	return all
+}
+
+func memoryUsers(b *broker.Broker, features part.List) []part.MemoryUser {
+	all := memlimit.UsersOf(b.Stats())
+	for _, f := range having[withMemory](features) {
+		all = append(all, f.MemoryUsers()...)
 	}
 	return all
 }

@@ -51,7 +51,7 @@ func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	if p.Dup && slices.ContainsFunc(pe.parked, func(m parked) bool { return m.id == p.PacketID }) {
 		return nil
 	}
-	if pe.parkedBytes >= maxParked {
+	if int64(pe.parkedBytes) >= mostParked(c.b.mostRoom.Load()) {
 		return errNoRoomForMessage // the other broker sends them again on the next connection
 	}
 	m := parked{p.Append(nil, mqtt.V5), digest, p.PacketID, bt.isReplay}
@@ -59,6 +59,14 @@ func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	pe.parkedBytes += len(m.packet) + parkedCost
 	pe.waiting.Store(true)
 	return nil
+}
+
+// mostParked returns maxParked, or less if those could use up the room that they wait for.
+func mostParked(room int64) int64 {
+	if room > 0 {
+		return min(room/8, maxParked)
+	}
+	return maxParked
 }
 
 // place routes and acknowledges a message, if there is room for it.

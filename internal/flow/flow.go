@@ -46,6 +46,8 @@ type running struct {
 	dead     *letters
 	reader   *kafkasource.Reader       // nil: the flow has no source
 	trace    atomic.Pointer[chan Step] // nil: nobody watches
+	// tombstones counts the records of the source that were dropped under tombstoneCause.
+	tombstones atomic.Int64
 
 	// disabled is true while the flow is that of a disabled topic rule. It then takes no new
 	// messages, and still sends those that are queued.

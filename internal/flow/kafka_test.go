@@ -135,3 +135,28 @@ func TestKafkaGetsARecordOnceThatOutlivesItsAttempt(t *testing.T) {
 		t.Errorf("the topic has %d records", n)
 	}
 }
+
+func TestKafkaRecoversFromATopicThatWasCreatedAgain(t *testing.T) {
+	t.Parallel()
+	k, connector := kafkaServer(t)
+	send := sender(t, connector, "topic = 't'")
+	if got := send("before"); got != "t" {
+		t.Fatal(got)
+	}
+	operator, err := kgo.NewClient(kgo.SeedBrokers(k.ListenAddrs()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer operator.Close()
+	deletion, creation := kmsg.NewPtrDeleteTopicsRequest(), kmsg.NewPtrCreateTopicsRequest()
+	deletion.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: new("t")}}
+	creation.Topics = []kmsg.CreateTopicsRequestTopic{
+		{Topic: "t", NumPartitions: 1, ReplicationFactor: 1},
+	}
+	for _, request := range []kmsg.Request{deletion, creation} {
+		if _, err := operator.Request(t.Context(), request); err != nil {
+			t.Fatal(err)
+		}
+	}
+	testenv.Until(t, "a record is taken again", func() bool { return send("after") == "t" })
+}

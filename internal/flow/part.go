@@ -43,6 +43,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/network"
+	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -136,8 +137,9 @@ type inForce struct {
 	wanted     *wanted
 	things     bool // the option; it cannot change after the start
 
-	sparkplugAware bool // The plugin keeps the certificates of births up to date.
-	maxPayload     int  // This is the limit for what a source publishes, in bytes.
+	sparkplugAware bool  // The plugin keeps the certificates of births up to date.
+	maxPayload     int   // This is the limit for what a source publishes, in bytes.
+	memory         int64 // This is memory_limit, or what stands in for it.
 
 	bounds        tenantBounds
 	tenantActions map[string]int64 // how many actions the flows of each tenant have
@@ -234,6 +236,7 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 			next.hosts = allowedHosts{cfg.FlowAllowHosts, cfg.TenantAllowHosts, s.o.Network}
 			next.things, next.bounds = things, bounds
 			next.sparkplugAware, next.maxPayload = cfg.SparkplugAware, maxPayloadOf(cfg)
+			next.memory = cmp.Or(cfg.MemoryLimit, int64(quota.Available()))
 			if file.sum == next.file.sum {
 				file.Close()
 			} else {

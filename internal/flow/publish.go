@@ -125,6 +125,9 @@ func (*publisher) Most() int { return 100 }
 // Make implements sink.Action. A record is a *store.Message.
 func (p *publisher) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 	name, err := p.topic.Append(nil, o)
+	if err != nil && p.isTombstone(m) {
+		return nil, errTombstone
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -146,10 +149,13 @@ func (p *publisher) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 		Origin: store.OriginFlow,
 		Hops:   m.Hops + 1,
 	}
-	if err := p.flag(next, o); err != nil {
+	if err := p.flag(next, o); err != nil && !p.isTombstone(m) {
 		return nil, err
 	}
 	next.Payload, err = sink.Body(p.payload, o)
+	if err != nil && p.isTombstone(m) {
+		next.Payload, err = nil, nil
+	}
 	var props mqtt.Properties
 	if p.content != "" {
 		props.SetContentType(p.content)
@@ -160,6 +166,10 @@ func (p *publisher) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 		}
 		var text []byte
 		text, err = p.users[name].Append(nil, o)
+		if err != nil && p.isTombstone(m) {
+			err = nil
+			continue
+		}
 		if !isText(text) {
 			return nil, fmt.Errorf("the user property %s is no text that MQTT allows", name)
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/value"
 	kafkasource "github.com/uniomq/unio/internal/flow/source"
-	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/part"
@@ -33,6 +32,8 @@ const (
 	sourceLevel = 5
 	// skippedCause is the cause under which an action shows the records that Kafka has deleted.
 	skippedCause = "deleted_by_kafka"
+	// tombstoneCause is the one for the records without a value that have no topic without it.
+	tombstoneCause = "tombstone"
 )
 
 // SourceStatus describes what a source reads.
@@ -48,8 +49,9 @@ func (f *running) newReader() *kafkasource.Reader {
 	}
 	return kafkasource.NewReader(kafkasource.Options{
 		Connector: f.Source.Connector, Topics: f.Source.Topics, Earliest: f.Source.Earliest,
-		Group: f.Source.Group,
-		Warn:  func(text string) { f.s.o.Log.Warn("Source " + f.name + ": " + text) },
+		Group:  f.Source.Group,
+		Memory: func() int64 { return f.s.current.Load().memory },
+		Warn:   func(text string) { f.s.o.Log.Warn("Source " + f.name + ": " + text) },
 	})
 }
 
@@ -73,7 +75,7 @@ type sourceQueue struct {
 }
 
 // Store implements source.Queue.
-func (q sourceQueue) Store(ctx context.Context, records [][]byte, checkpoint []byte) error {
+func (q sourceQueue) Store(records [][]byte, checkpoint []byte) error {
 	u := broker.Unit{
 		Put: []store.Value{{Table: format.FlowSourceTable, Key: q.r.id, Data: checkpoint}},
 	}
@@ -82,19 +84,19 @@ func (q sourceQueue) Store(ctx context.Context, records [][]byte, checkpoint []b
 		u.Publish = append(u.Publish,
 			&store.Message{Topic: topic, Payload: record, QoS: 1, Origin: store.OriginFlow})
 	}
-	for {
-		if err := part.CommitAndWait(q.c, u); !errors.Is(err, mqtt.QuotaExceeded) {
-			return err
-		}
-		if !clock.Sleep(ctx, openRetry) { // The disk has become full.
-			return ctx.Err()
-		}
+	err := part.CommitAndWait(q.c, u)
+	if errors.Is(err, mqtt.QuotaExceeded) {
+		return kafkasource.ErrNoRoom
 	}
+	return err
 }
+
+// IsShort implements source.Queue.
+func (q sourceQueue) IsShort() bool { return !q.r.f.s.o.Broker.HasRoom() }
 
 // HasRoom implements source.Queue.
 func (q sourceQueue) HasRoom() bool {
-	if s := q.r.f.s; s.current.Load().made.Paused[q.r.f.name] || !s.o.Broker.HasRoom() {
+	if q.r.f.s.current.Load().made.Paused[q.r.f.name] || q.IsShort() {
 		return false
 	}
 	session, ok := q.r.f.s.o.Broker.Session(q.r.id, "")
@@ -133,10 +135,31 @@ func (f *running) describeSource(to *Status) {
 	if reader.Skipped > 0 {
 		to.Actions[0].Dropped[skippedCause] = reader.Skipped
 	}
+	if n := f.tombstones.Load(); n > 0 {
+		to.Actions[0].Dropped[tombstoneCause] = n
+	}
 	if reader.Problem != nil && to.Problem == "" {
 		to.Problem = "Kafka: " + f.tell(reader.Problem).Error()
 	}
 }
+
+// MemoryUsers returns the records that each source has fetched and not stored yet.
+func (s *Flows) MemoryUsers() (all []part.MemoryUser) {
+	for name, f := range s.current.Load().flows {
+		if f.reader != nil {
+			user := part.MemoryUser{Name: "the source " + name, Bytes: f.reader.Buffered()}
+			all = append(all, user)
+		}
+	}
+	return all
+}
+
+// errTombstone says that a record has no value, and that the topic is made of fields of the value.
+var errTombstone = errors.New("the record is a tombstone")
+
+// isTombstone reports whether a message is a record without a value, which stands for a deletion.
+// A template that reads a field of the value fails for it.
+func (p *publisher) isTombstone(m *lang.Message) bool { return p.ofSource && len(m.Payload) == 0 }
 
 // ForSource implements flowfile.RecordPublisher.
 func (p *publisher) ForSource(value *lang.Template) {

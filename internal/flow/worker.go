@@ -171,6 +171,9 @@ func (w *worker) prepare(j *job) bool {
 	case w.ctx.Err() != nil: // the message stays in the mailbox
 	case errors.Is(err, errTooOld):
 		w.giveUp(j, byAge, err)
+	case errors.Is(err, errTombstone):
+		w.r.f.tombstones.Add(1)
+		w.settle(j)
 	case err != nil:
 		w.giveUp(j, byStatement, err)
 	case len(j.records) == 0:

@@ -276,3 +276,33 @@ func TestAStalledSubscriberEndsThePacingOnlyForItself(t *testing.T) {
 		s.expect(c, "out", fmt.Sprint(i))
 	}
 }
+
+func TestATombstoneIsAnEmptyPayload(t *testing.T) {
+	t.Parallel()
+	s := newKafkaSite(t, "topic = 'd/${key.id}'\npayload = '${value.after}'\nretain = true\n"+
+		"user_properties = {op = '${value.op}', from = '${topic}'}")
+	c := s.connect()
+	c.Subscribe("#", 1)
+	key := []byte(`{"id":1}`)
+	s.produce(&kgo.Record{Key: key, Value: []byte(`{"after":7,"op":"c"}`)}, &kgo.Record{Key: key})
+	s.expect(c, "d/1", "7")
+	if got := fmt.Sprintf("%s", s.expect(c, "d/1", "").Properties.User); got != "[{from t}]" {
+		t.Errorf("its properties are %s", got)
+	}
+	s.awaitLetters(0)
+}
+
+func TestATombstoneWithoutATopicIsCounted(t *testing.T) {
+	t.Parallel()
+	s := newKafkaSite(t, "topic = 'd/${value.id}'")
+	c := s.connect()
+	c.Subscribe("#", 1)
+	s.produce(&kgo.Record{}, kgo.StringRecord(`{"id":2}`))
+	s.expect(c, "d/2", `{"id":2}`)
+	s.awaitLetters(0)
+	var list struct{ Items []flow.Status }
+	err := s.node.Admin.Do(t.Context(), "GET", "/flows", nil, nil, &list)
+	if err != nil || list.Items[0].Actions[0].Dropped["tombstone"] != 1 {
+		t.Errorf("got %+v, %v", list.Items, err)
+	}
+}

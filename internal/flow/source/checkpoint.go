@@ -23,6 +23,27 @@ type topicPosition struct {
 	ID string `json:"id"`
 	// Next has the offset of the next record to read, for each partition.
 	Next map[int32]int64 `json:"next"`
+	// Epochs has the leader epoch of the record before that, where it is known.
+	Epochs map[int32]int32 `json:"epochs,omitempty"`
+}
+
+func (t *topicPosition) moveTo(partition int32, next int64, epoch int32) {
+	t.Next[partition] = next
+	if epoch < 0 {
+		delete(t.Epochs, partition)
+		return
+	}
+	if t.Epochs == nil {
+		t.Epochs = make(map[int32]int32)
+	}
+	t.Epochs[partition] = epoch
+}
+
+func (t *topicPosition) epochOf(partition int32) int32 {
+	if epoch, known := t.Epochs[partition]; known {
+		return epoch
+	}
+	return noEpoch
 }
 
 func parseCheckpoint(stored []byte) (*checkpoint, error) {
@@ -51,22 +72,22 @@ func (c *checkpoint) offsets(topics []string) map[string]map[int32]kgo.Offset {
 		}
 		all[name] = make(map[int32]kgo.Offset)
 		for partition, next := range t.Next {
-			all[name][partition] = kgo.NoResetOffset().At(next)
+			all[name][partition] = kgo.NoResetOffset().At(next).WithEpoch(t.epochOf(partition))
 		}
 	}
 	return all
 }
 
 // advance moves past a record. It reports false for one that was read before or not asked for.
-func (c *checkpoint) advance(topic string, partition int32, offset int64) bool {
-	t := c.Topics[topic]
+func (c *checkpoint) advance(r *kgo.Record) bool {
+	t := c.Topics[r.Topic]
 	if t == nil {
 		return false
 	}
-	if next, known := t.Next[partition]; !known || offset < next {
+	if next, known := t.Next[r.Partition]; !known || r.Offset < next {
 		return false
 	}
-	t.Next[partition] = offset + 1
+	t.moveTo(r.Partition, r.Offset+1, r.LeaderEpoch)
 	return true
 }
 
@@ -140,6 +161,7 @@ func (c *checkpoint) reconcileTopic(r *reconciliation, name string, t *topic, ea
 			r.warn("The topic %s was deleted and created again, and is read from its beginning.",
 				name)
 			clear(position.Next)
+			clear(position.Epochs)
 		}
 		position.ID, r.changed = t.id, true
 	}
@@ -150,29 +172,35 @@ func (c *checkpoint) reconcileTopic(r *reconciliation, name string, t *topic, ea
 			continue
 		}
 		before, known := position.Next[number]
-		next := p.first
-		if known {
-			next = r.within(before, p, fmt.Sprintf("partition %d of %s", number, name))
-		} else if fromEnd {
-			next = p.stable
+		switch {
+		case known:
+			r.keepWithin(position, number, p, fmt.Sprintf("partition %d of %s", number, name))
+		case fromEnd:
+			position.moveTo(number, p.stable, p.epoch)
+		default:
+			position.moveTo(number, p.first, noEpoch)
 		}
-		position.Next[number] = next
+		next := position.Next[number]
 		r.changed = r.changed || !known || next != before
 		r.lag += max(p.stable-next, 0)
 	}
 }
 
-// within returns the offset at which reading continues, if the checkpoint has next.
-func (r *reconciliation) within(next int64, p *partition, name string) int64 {
-	switch {
-	case next < p.first:
+// keepWithin moves the position in a partition if Kafka no longer has the records around it.
+func (r *reconciliation) keepWithin(t *topicPosition, number int32, p *partition, name string) {
+	end := epochEnd{epoch: noEpoch, offset: p.end}
+	if p.epochEnd != nil && p.epochEnd.offset <= p.end {
+		end = *p.epochEnd
+	}
+	if next := t.Next[number]; next > end.offset {
+		r.warn("Kafka has lost %d records at the end of %s, which were read already. Reading "+
+			"continues at offset %d, with the records that have replaced them.",
+			next-end.offset, name, end.offset)
+		t.moveTo(number, end.offset, end.epoch)
+	}
+	if next := t.Next[number]; next < p.first {
 		r.skipped += p.first - next
 		r.warn("Kafka has deleted %d records of %s before they were read.", p.first-next, name)
-		return p.first
-	case next > p.end:
-		r.warn("Kafka has lost the end of %s: it now ends at offset %d, and %d was next. Reading "+
-			"continues at its end.", name, p.end, next)
-		return p.end
+		t.moveTo(number, p.first, noEpoch)
 	}
-	return next
 }

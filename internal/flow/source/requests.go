@@ -31,7 +31,21 @@ type partition struct {
 	stable int64 // The transactions before this offset have ended.
 	end    int64 // This is the offset of the next record.
 	err    error
+	// epoch is the leader's present one, or noEpoch.
+	epoch int32
+	// epochEnd is nil unless the leader has said where the epoch of the checkpoint ends.
+	epochEnd *epochEnd
 }
+
+// epochEnd is the offset after the records that a leader has of an epoch, or of the last one before
+// it. What an earlier leader had beyond that offset is lost.
+type epochEnd struct {
+	epoch  int32
+	offset int64
+}
+
+// noEpoch is what Kafka sends in the place of an unknown leader epoch.
+const noEpoch = -1
 
 var (
 	errNoTopic  = errors.New("it does not exist; create it, or remove it from topics")
@@ -106,7 +120,7 @@ func askMetadata(ctx context.Context, client *kgo.Client, names []string) (*clus
 			t.rawID, t.id = found.TopicID, hex.EncodeToString(found.TopicID[:])
 		}
 		for _, p := range found.Partitions {
-			t.partitions[p.Partition] = new(partition)
+			t.partitions[p.Partition] = &partition{epoch: p.LeaderEpoch}
 		}
 	}
 	return c, nil
@@ -146,12 +160,8 @@ func (c *cluster) askOffsets(
 
 func (c *cluster) takeOffsets(response *kmsg.ListOffsetsResponse, field func(*partition) *int64) {
 	for _, found := range response.Topics {
-		t := c.topics[found.Topic]
-		if t == nil {
-			continue
-		}
 		for _, answer := range found.Partitions {
-			p := t.partitions[answer.Partition]
+			p := c.partition(found.Topic, answer.Partition)
 			if p == nil || answer.ErrorCode == 0 && answer.Offset < 0 {
 				continue
 			}
@@ -160,50 +170,49 @@ func (c *cluster) takeOffsets(response *kmsg.ListOffsetsResponse, field func(*pa
 	}
 }
 
-// commitToGroup tells Kafka the offsets, for programs that monitor the lag of a consumer group.
-// The source never reads them back.
-func (s *session) commitToGroup(ctx context.Context, kafka *cluster) error {
-	if s.o.Group == "" {
-		return nil
-	}
-	request := kmsg.NewPtrOffsetCommitRequest()
-	request.Group = s.o.Group
-	for name, position := range s.position.Topics {
-		if kafka.topics[name].err != nil {
-			continue
-		}
-		t := kmsg.NewOffsetCommitRequestTopic()
-		t.Topic, t.TopicID = name, kafka.topics[name].rawID
-		for number, next := range position.Next {
-			p := kmsg.NewOffsetCommitRequestTopicPartition()
-			p.Partition, p.Offset = number, next
-			t.Partitions = append(t.Partitions, p)
-		}
-		request.Topics = append(request.Topics, t)
-	}
-	if len(request.Topics) == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, s.o.RequestTimeout)
-	defer cancel()
-	if err := commitError(request.RequestWith(ctx, s.client)); err != nil {
-		return fmt.Errorf("the offsets cannot be committed to the group %s, which must have no "+
-			"other members: %w", s.o.Group, err)
-	}
-	return nil
-}
-
-// commitError returns the first error of a commit.
-func commitError(response *kmsg.OffsetCommitResponse, err error) error {
-	if err != nil {
-		return err
-	}
-	for _, t := range response.Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode != 0 {
-				return kerr.ErrorForCode(p.ErrorCode)
+// askEpochEnds asks each leader where the epoch ends in which the source has last read. A server
+// that does not answer leaves that unknown.
+func (c *cluster) askEpochEnds(ctx context.Context, client *kgo.Client, position *checkpoint) {
+	request := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	for name, offsets := range position.Topics {
+		asked := kmsg.NewOffsetForLeaderEpochRequestTopic()
+		asked.Topic = name
+		for number, epoch := range offsets.Epochs {
+			if p := c.partition(name, number); p != nil && p.err == nil {
+				one := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
+				one.Partition, one.LeaderEpoch = number, epoch
+				asked.Partitions = append(asked.Partitions, one)
 			}
 		}
+		if len(asked.Partitions) > 0 {
+			request.Topics = append(request.Topics, asked)
+		}
+	}
+	if len(request.Topics) == 0 {
+		return
+	}
+	for _, shard := range client.RequestSharded(ctx, request) {
+		if response, ok := shard.Resp.(*kmsg.OffsetForLeaderEpochResponse); ok && shard.Err == nil {
+			c.takeEpochEnds(response)
+		}
+	}
+}
+
+func (c *cluster) takeEpochEnds(response *kmsg.OffsetForLeaderEpochResponse) {
+	for _, found := range response.Topics {
+		for _, answer := range found.Partitions {
+			p := c.partition(found.Topic, answer.Partition)
+			if p != nil && answer.ErrorCode == 0 && answer.EndOffset >= 0 {
+				p.epochEnd = &epochEnd{epoch: answer.LeaderEpoch, offset: answer.EndOffset}
+			}
+		}
+	}
+}
+
+// partition returns nil for a partition that Kafka has not described.
+func (c *cluster) partition(topic string, number int32) *partition {
+	if t := c.topics[topic]; t != nil {
+		return t.partitions[number]
 	}
 	return nil
 }

@@ -12,17 +12,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/uniomq/unio/internal/flow/sink"
-	"github.com/uniomq/unio/internal/flow/sink/kafka"
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
@@ -37,7 +31,7 @@ const (
 	batchBytes   = 1 << 20
 	// fetchBytes is what one server sends at once, unless a single batch is larger. Then
 	// responseBytes is the limit.
-	fetchBytes    = 2 << 20
+	fetchBytes    = 512 << 10
 	responseBytes = 128 << 20
 )
 
@@ -45,9 +39,16 @@ const (
 type Queue interface {
 	// HasRoom reports whether the Reader should fetch more records.
 	HasRoom() bool
-	// Store stores the records and the checkpoint in one transaction. An error ends the Reader.
-	Store(ctx context.Context, records [][]byte, checkpoint []byte) error
+	// IsShort reports whether the broker lacks memory or space. The Reader then gives up the records
+	// that it has fetched, because they may be the cause.
+	IsShort() bool
+	// Store stores the records and the checkpoint in one transaction. Any error but ErrNoRoom ends
+	// the Reader.
+	Store(records [][]byte, checkpoint []byte) error
 }
+
+// ErrNoRoom says that a Queue has stored nothing, and that the Reader should try again later.
+var ErrNoRoom = errors.New("the broker has no room for records")
 
 // Options say what a Reader reads.
 type Options struct {
@@ -59,6 +60,8 @@ type Options struct {
 	Group string
 	// Warn is called with a sentence about records that are skipped or read again.
 	Warn func(text string)
+	// Memory returns how many bytes the whole process may use.
+	Memory func() int64
 	// These replace the defaults of five and ten seconds, unless they are zero.
 	CheckPeriod, RequestTimeout time.Duration
 }
@@ -68,6 +71,7 @@ type Reader struct {
 	o       Options
 	lag     atomic.Int64
 	skipped atomic.Int64
+	buffer  atomic.Pointer[buffer] // It is nil between two sessions.
 
 	mu      sync.Mutex
 	problem error // mu guards it.
@@ -97,6 +101,14 @@ func (r *Reader) Status() Status {
 	return Status{Lag: r.lag.Load(), Skipped: r.skipped.Load(), Problem: r.problem}
 }
 
+// Buffered returns about how many bytes of records the Reader has in memory.
+func (r *Reader) Buffered() int64 {
+	if b := r.buffer.Load(); b != nil {
+		return b.size()
+	}
+	return 0
+}
+
 func (r *Reader) setProblem(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -111,13 +123,18 @@ type storeError struct{ error }
 func (r *Reader) Run(ctx context.Context, stored []byte, queue Queue) error {
 	defer r.lag.Store(0)
 	defer r.setProblem(nil)
-	position, err := parseCheckpoint(stored)
-	if err != nil {
-		return err
-	}
+	var err error
 	for {
-		s := &session{Reader: r, queue: queue, position: position, fetchProblem: err}
+		position, damaged := parseCheckpoint(stored)
+		if damaged != nil {
+			return damaged
+		}
+		s := &session{Reader: r, queue: queue, position: position, stored: stored, fetchProblem: err}
 		err = s.run(ctx)
+		stored = s.stored
+		if errors.Is(err, ErrNoRoom) { // The broker has that problem, and shows it.
+			err = nil
+		}
 		if failed, ok := errors.AsType[storeError](err); ok {
 			return failed.error
 		}
@@ -128,139 +145,4 @@ func (r *Reader) Run(ctx context.Context, stored []byte, queue Queue) error {
 			return ctx.Err()
 		}
 	}
-}
-
-// session is the work of a Reader with one client.
-type session struct {
-	*Reader
-	queue    Queue
-	position *checkpoint // It is ahead of the store only while store runs.
-	client   *kgo.Client
-	topics   []string // These are the topics that the client reads.
-	// fetchProblem is the error of a fetch since the last check, or the one that has ended the last
-	// session. So a fault that comes at each fetch is shown without a break.
-	fetchProblem error
-}
-
-// run reads until something fails, or returns nil when the offsets must be compared again.
-func (s *session) run(ctx context.Context) (err error) {
-	s.client, err = kafka.NewClient(s.o.Connector,
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.KeepControlRecords(), // The offsets must pass the markers of transactions.
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.FetchMaxBytes(fetchBytes), kgo.BrokerMaxReadBytes(responseBytes))
-	if err != nil {
-		return err
-	}
-	defer s.client.Close()
-	if _, err := s.check(ctx); err != nil {
-		return err
-	}
-	s.client.AddConsumePartitions(s.position.offsets(s.topics))
-	for {
-		if err := s.readFor(ctx, s.o.CheckPeriod); err != nil {
-			return ignoreMoved(err)
-		}
-		if changed, err := s.check(ctx); changed || err != nil {
-			return err
-		}
-	}
-}
-
-// ignoreMoved returns nil for the error about an offset that a partition no longer has. The next
-// check finds out what has happened.
-func ignoreMoved(err error) error {
-	if errors.Is(err, kerr.OffsetOutOfRange) {
-		return nil
-	}
-	return err
-}
-
-// check compares the offsets with the partitions, and stores and reports any change of them.
-func (s *session) check(ctx context.Context) (changed bool, _ error) {
-	limited, cancel := context.WithTimeout(ctx, s.o.RequestTimeout)
-	defer cancel()
-	cluster, err := describe(limited, s.client, s.o.Topics)
-	if err != nil {
-		return false, err
-	}
-	result := s.position.reconcile(cluster, s.o.Earliest)
-	if result.changed {
-		if err := s.store(ctx, nil); err != nil {
-			return false, err
-		}
-	}
-	for _, text := range result.warnings {
-		s.o.Warn(text)
-	}
-	s.skipped.Add(result.skipped)
-	s.lag.Store(result.lag)
-	groupProblem := s.commitToGroup(ctx, cluster)
-	s.setProblem(errors.Join(result.problem, s.fetchProblem, groupProblem))
-	changed = result.changed || !slices.Equal(s.topics, result.readable)
-	s.topics = result.readable
-	return changed, nil
-}
-
-// readFor stores the records that arrive within some time.
-func (s *session) readFor(ctx context.Context, period time.Duration) error {
-	polling, cancel := context.WithTimeout(ctx, period)
-	defer cancel()
-	s.fetchProblem = nil
-	for s.awaitRoom(polling) {
-		fetches := s.client.PollRecords(polling, batchRecords)
-		if err := s.storeRecords(ctx, fetches.Records()); err != nil {
-			return err
-		}
-		for _, failed := range fetches.Errors() {
-			if failed.Topic == "" && polling.Err() != nil {
-				continue
-			}
-			err := fmt.Errorf("partition %d of %s: %w", failed.Partition, failed.Topic, failed.Err)
-			if !errors.Is(err, kerr.TopicAuthorizationFailed) {
-				return err
-			}
-			s.fetchProblem = err // The client retries, and reads the other topics meanwhile.
-		}
-	}
-	return ctx.Err()
-}
-
-// awaitRoom waits until the Queue has room. It reports false if ctx ends first.
-func (s *session) awaitRoom(ctx context.Context) bool {
-	for pause := time.Millisecond; !s.queue.HasRoom(); pause = min(2*pause, longestPause) {
-		if !clock.Sleep(ctx, pause) {
-			return false
-		}
-	}
-	return ctx.Err() == nil
-}
-
-// storeRecords stores records in batches of a limited size.
-func (s *session) storeRecords(ctx context.Context, records []*kgo.Record) error {
-	var batch [][]byte
-	size := 0
-	for i, record := range records {
-		isNew := s.position.advance(record.Topic, record.Partition, record.Offset)
-		if isNew && !record.Attrs.IsControl() {
-			encoded := encode(record)
-			batch = append(batch, encoded)
-			size += len(encoded)
-		}
-		if size < batchBytes && i < len(records)-1 {
-			continue
-		}
-		if err := s.store(ctx, batch); err != nil {
-			return err
-		}
-		batch, size = nil, 0
-	}
-	return nil
-}
-
-func (s *session) store(ctx context.Context, records [][]byte) error {
-	if err := s.queue.Store(ctx, records, s.position.encode()); err != nil {
-		return storeError{err}
-	}
-	return nil
 }

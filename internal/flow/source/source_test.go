@@ -30,11 +30,13 @@ type site struct {
 	client    *kgo.Client
 	connector sink.Connector
 	full      atomic.Bool
+	short     atomic.Bool
 
 	mu         sync.Mutex
 	values     []string
 	checkpoint []byte
 	warnings   []string
+	afterStore func()
 }
 
 func newSite(t *testing.T) *site {
@@ -92,9 +94,11 @@ func (s *site) createTopic(name string) {
 	s.request(request)
 }
 
-func (s *site) HasRoom() bool { return !s.full.Load() }
+func (s *site) HasRoom() bool { return !s.full.Load() && !s.short.Load() }
 
-func (s *site) Store(_ context.Context, records [][]byte, checkpoint []byte) error {
+func (s *site) IsShort() bool { return s.short.Load() }
+
+func (s *site) Store(records [][]byte, checkpoint []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, data := range records {
@@ -105,12 +109,18 @@ func (s *site) Store(_ context.Context, records [][]byte, checkpoint []byte) err
 		s.values = append(s.values, r.Value)
 	}
 	s.checkpoint = checkpoint
+	if s.afterStore != nil {
+		s.afterStore()
+	}
 	return nil
 }
+
+const testMemory = 32 << 20
 
 // start runs a Reader from the last checkpoint, and returns when it has stored one.
 func (s *site) start(o Options) (_ *Reader, stop func()) {
 	o.Connector, o.CheckPeriod = s.connector, 100*time.Millisecond
+	o.Memory = func() int64 { return testMemory }
 	o.Warn = func(text string) {
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -18,16 +18,17 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/amount"
 )
 
 // options are the keys of a connector.
 type options struct {
-	Servers   []string `toml:"servers"`
-	SASL      string   `toml:"sasl"`
-	Username  string   `toml:"username"`
-	Encrypted bool     `toml:"tls"`
-	Codec     string   `toml:"compression"`
-	MaxBytes  int32    `toml:"max_record_bytes"`
+	Servers   []string     `toml:"servers"`
+	SASL      string       `toml:"sasl"`
+	Username  string       `toml:"username"`
+	Encrypted bool         `toml:"tls"`
+	Codec     string       `toml:"compression"`
+	MaxBytes  amount.Bytes `toml:"max_record_bytes"`
 	sink.TLS
 }
 
@@ -85,7 +86,7 @@ func New(t sink.Table) sink.Connector {
 		return nil
 	}
 	opts := []kgo.Opt{
-		kgo.ProducerBatchMaxBytes(o.MaxBytes),
+		kgo.ProducerBatchMaxBytes(int32(o.MaxBytes)),
 		kgo.MetadataMinAge(100 * time.Millisecond), // so a missing topic is known soon
 		kgo.SeedBrokers(o.Servers...), kgo.ClientID("unio"),
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0),
@@ -246,6 +247,7 @@ func (a *action) Send(ctx context.Context, all []sink.Record) error {
 		}
 	}
 	results := a.produce(ctx, 1, all)
+	a.forgetRecreated(all, results)
 	a.isolate(ctx, all, results)
 	full := a.client.Load().footprint.err() // the client only retries after such a response
 	for i, err := range results {
@@ -321,6 +323,18 @@ func (a *action) launch(ctx context.Context, r *kgo.Record) *flight {
 		close(f.done)
 	})
 	return f
+}
+
+// forgetRecreated makes the client forget the topics that were deleted and created again. It would
+// refuse their records for ever, so this lets the next attempt succeed.
+func (a *action) forgetRecreated(all []sink.Record, results sink.Results) {
+	topics := make(map[string]bool)
+	for i, err := range results {
+		if errors.Is(err, kerr.UnknownTopicID) {
+			topics[all[i].(*kgo.Record).Topic] = true
+		}
+	}
+	a.client.Load().PurgeTopicsFromClient(slices.Collect(maps.Keys(topics))...)
 }
 
 // isolate finds the records that are at fault. The client fails all that wait for a partition with

@@ -1,0 +1,105 @@
+package source
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	// mostBuffered is how much a client may have unpacked before it stops unpacking.
+	mostBuffered = 8 << 20
+	// mostInBatch is the size to which one batch may unpack.
+	mostInBatch = 128 << 20
+	// recordCost is about how many bytes a kgo.Record takes besides its contents.
+	recordCost = 200
+)
+
+// errBufferFull makes the client leave the rest of a response. It fetches that again later.
+var errBufferFull = errors.New("the records that were unpacked before must be stored first")
+
+// bufferLimits are the two constants above, lowered to fit the memory of the process.
+type bufferLimits struct{ buffered, batch int64 }
+
+func limitsFor(memory int64) bufferLimits {
+	return bufferLimits{buffered: min(memory/32, mostBuffered), batch: min(memory/4, mostInBatch)}
+}
+
+type partitionID struct {
+	topic  string
+	number int32
+}
+
+// buffer bounds the records in the memory of a client. The client's own limits count only what
+// Kafka sends, which may unpack to a thousand times that size.
+type buffer struct {
+	limits   bufferLimits
+	unpacker kgo.Decompressor
+	client   *kgo.Client // It is set before the client fetches anything.
+
+	mu sync.Mutex
+	// unpacking has the cost of the batches whose response the client is still working through.
+	unpacking      map[partitionID]int64
+	unpackingTotal int64
+}
+
+func newBuffer(limits bufferLimits) (*buffer, error) {
+	// Only a client can make a decompressor with a limit. This one never connects.
+	maker, err := kgo.NewClient(kgo.MaxDecompressBatchBytes(int(limits.batch)))
+	if err != nil {
+		return nil, err
+	}
+	defer maker.Close()
+	unpacker := maker.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
+	return &buffer{limits: limits, unpacker: unpacker, unpacking: make(map[partitionID]int64)}, nil
+}
+
+// size returns about how many bytes the records in the client take.
+func (b *buffer) size() int64 {
+	waiting := b.client.BufferedFetchBytes() + recordCost*b.client.BufferedFetchRecords()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return waiting + b.unpackingTotal
+}
+
+// Decompress implements kgo.Decompressor.
+func (b *buffer) Decompress(packed []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if b.size() >= b.limits.buffered {
+		return nil, errBufferFull
+	}
+	return b.unpacker.Decompress(packed, codec)
+}
+
+// OnFetchBatchRead implements kgo.HookFetchBatchRead.
+func (b *buffer) OnFetchBatchRead(
+	_ kgo.BrokerMetadata, topic string, number int32, batch kgo.FetchBatchMetrics,
+) {
+	if batch.NumRecords == 0 {
+		return
+	}
+	cost := int64(batch.UncompressedBytes) + recordCost*int64(batch.NumRecords)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.unpacking[partitionID{topic, number}] += cost
+	b.unpackingTotal += cost
+}
+
+// OnFetchRecordBuffered implements kgo.HookFetchRecordBuffered. From now on the client counts the
+// records of this partition.
+func (b *buffer) OnFetchRecordBuffered(r *kgo.Record) {
+	id := partitionID{r.Topic, r.Partition}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.unpackingTotal -= b.unpacking[id]
+	delete(b.unpacking, id)
+}
+
+// forgetDiscarded stops counting batches that the client has unpacked and not kept, such as those
+// of an aborted transaction. No hook reports them.
+func (b *buffer) forgetDiscarded() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	clear(b.unpacking)
+	b.unpackingTotal = 0
+}
