@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // sender returns a function that sends some values of the client c1 as one batch. It returns a
@@ -192,5 +193,21 @@ func TestAWSUsesTheCredentialsThatTheOperatorAsksFor(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "only a connector in flow_file") {
 			t.Errorf("%s over the API: %v", key, err)
 		}
+	}
+}
+
+func TestSNSTakesWhatItsTopicAllows(t *testing.T) {
+	t.Parallel()
+	secret := testenv.WriteFile(t, filepath.Join(t.TempDir(), "secret"), "s")
+	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if len(r.FormValue("Message")) > 512<<10 {
+			http.Error(w, "<Code>InvalidParameter</Code>", http.StatusBadRequest)
+		}
+	}))
+	defer web.Close()
+	send := sender(t, fmt.Sprintf("type = 'sns'\nurl = %q\nregion = 'r'\naccess_key_id = 'k'\n"+
+		"secret_access_key_file = %q", web.URL, secret), "target_arn = 't'")
+	if got := send(strings.Repeat("x", 300<<10)) + send(strings.Repeat("x", 600<<10)); got != "tp" {
+		t.Errorf("got %s", got)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -416,4 +417,56 @@ func TestTheRecordOfAnImportStaysReadable(t *testing.T) {
 		return tx.Put(table, "deleted", golden.Read(t, "shadow-import-1.json", now))
 	}))
 	s.script(fmt.Sprintf(request, "deleted", "unchanged"))
+}
+
+func TestAnImportTellsItsVersionAndNeverGoesBack(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	device := s.connect("lamp", "", lampShadow+"update/accepted")
+	imports := func(door string, at, version int, want string) {
+		t.Helper()
+		s.script(fmt.Sprintf(`PUT /unio/import/shadows/lamp {"document":{"version":%d,`+
+			`"state":{"desired":{"door":%q,"a":1}},`+
+			`"metadata":{"desired":{"door":{"timestamp":%d}}}}} => %s`, version, door, at, want))
+	}
+	imports("open", 5, 20, "created")
+	s.gets(device, `"version":20`)
+	imports("locked", 6, 21, "changed")
+	s.gets(device, `{"state":{"desired":{"door":"locked"}},..."version":21`)
+	imports("open", 5, 20, "unchanged")
+	imports("locked", 6, 30, "changed")
+	s.gets(device, `{"state":{},..."version":30`)
+	// The shadow of the source was deleted, and has begun again.
+	imports("ajar", 7, 1, "changed")
+	s.gets(device, `"ajar"..."version":31`)
+}
+
+// enriching adds an mqtt5Configuration to each thing type in a response.
+type enriching struct{ next http.RoundTripper }
+
+func (e enriching) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := e.next.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	text, err := io.ReadAll(response.Body)
+	enriched := strings.ReplaceAll(string(text), `"thingTypeProperties":{`,
+		`"thingTypeProperties":{"mqtt5Configuration":{"propagatingAttributes":[{"a":"b"}]},`)
+	err = errors.Join(err, response.Body.Close())
+	response.Body, response.ContentLength = io.NopCloser(strings.NewReader(enriched)), -1
+	response.Header.Del("Content-Length")
+	return response, err
+}
+
+func TestATypeForMQTT5AndManyNamedShadowsAreCopied(t *testing.T) {
+	t.Parallel()
+	m := newMove(t)
+	m.proxy.Next, m.proxy.PageSize = enriching{m.proxy.Next}, 50
+	m.aws.script(`POST /thing-types/t {"thingTypeProperties":{"thingTypeDescription":"d"}}
+		POST /things/lamp {"thingTypeName":"t"}`)
+	for i := range 120 {
+		m.aws.script(fmt.Sprintf(`iotdata POST /things/lamp/shadow?name=n%d {"state":{}}`, i))
+	}
+	m.run(nil, "Left (types): the mqtt5Configuration of t", "shadows 120 ")
+	m.unio.script(`GET /things/lamp => "thingTypeName":"t"`)
 }

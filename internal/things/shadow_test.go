@@ -161,18 +161,18 @@ func TestDeletedShadowsDoNotCountForTheLimit(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	c := s.connect("lamp", "", lampShadow+"name/+/+/rejected")
-	const update = `{"state":{"desired":{"a":1}}}`
-	for i := range 250 {
+	const update, most = `{"state":{"desired":{"a":1}}}`, 2000
+	for i := range most + 150 {
 		c.Publish(fmt.Sprint(lampShadow, "name/", i, "/update"), update, 0)
-		if i >= 100 {
+		if i >= most {
 			c.Publish(fmt.Sprint(lampShadow, "name/", i, "/delete"), "", 0)
-		} else if i == 99 {
+		} else if i == most-1 {
 			c.Publish(lampShadow+"name/over/update", update, 0)
 			c.Publish(lampShadow+"name/0/delete", "", 0)
 		}
 	}
 	c.Publish(lampShadow+"name/end/get", "", 0)
-	s.gets(c, "over/update/rejected ...at most 100", "end/get/rejected")
+	s.gets(c, "over/update/rejected ...at most 2000", "end/get/rejected")
 	index, _, err := s.Broker().Store().Get("things//shadows", "lamp")
 	s.check(err)
 	if n := strings.Count(string(index), ":1") - 1; n != 100 {

@@ -25,6 +25,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/sigv4"
 	"github.com/uniomq/unio/internal/migrate/awsiot"
 )
 
@@ -228,10 +229,7 @@ func (a *awsFlags) endpoint(ctx context.Context) (e awsiot.Endpoint, _ error) {
 	if otherURL == "" && cfg.BaseEndpoint != nil {
 		otherURL = *cfg.BaseEndpoint
 	}
-	usualURL := "https://iot." + cfg.Region + ".amazonaws.com"
-	if strings.HasPrefix(cfg.Region, "cn-") {
-		usualURL += ".cn"
-	}
+	usualURL := "https://" + sigv4.Host("iot", cfg.Region)
 	return awsiot.Endpoint{
 		Name: awsiot.AWS, Control: cmp.Or(otherURL, usualURL),
 		Data:   cmp.Or(a.dataURL, os.Getenv("AWS_ENDPOINT_URL_IOT_DATA_PLANE"), otherURL),

@@ -2,12 +2,20 @@ package awsiot
 
 import "context"
 
+// errNoEnrichment is the reason for copying a type without its mqtt5Configuration.
+const errNoEnrichment = uncopyable("Unio adds no attributes of things to their messages; the " +
+	"type and its things are copied")
+
 func (m *migration) copyType(ctx context.Context, name string, item object) error {
 	own, err := m.target.find(ctx, describeType.request(name))
 	if err != nil {
 		return err
 	}
-	const properties = "thingTypeProperties"
+	const properties, enrichment = "thingTypeProperties", "mqtt5Configuration"
+	if len(item.child(properties).pick(enrichment)) > 0 {
+		m.report.leave(kindTypes, "the "+enrichment+" of "+name, errNoEnrichment)
+	}
+	delete(item.child(properties), enrichment)
 	switch {
 	case own == nil:
 		err = m.apply(ctx, kindTypes, created,

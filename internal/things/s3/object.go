@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"net/url"
 	"strings"
 	"unicode"
@@ -73,6 +74,9 @@ func (s *settings) parseLink(link string) (Object, error) {
 	query.Del("versionId")
 	host := withoutDefaultPort(*u).Host
 	aws := awsHost.FindStringSubmatch(host)
+	if aws != nil {
+		o.Key = keyAtAmazon(u)
+	}
 	switch {
 	case err != nil || len(query) > 0:
 		return Object{}, errLink
@@ -84,6 +88,12 @@ func (s *settings) parseLink(link string) (Object, error) {
 		return Object{}, errLink
 	}
 	return o, nil
+}
+
+// keyAtAmazon returns the path of a URL as Amazon S3 reads it, for which a + is a space.
+func keyAtAmazon(u *url.URL) string {
+	path, _ := url.QueryUnescape(cmp.Or(u.RawPath, u.EscapedPath())) // url.Parse has checked it.
+	return strings.TrimPrefix(path, "/")
 }
 
 // withoutDefaultPort removes a port that clients leave out of the Host header, which is signed.

@@ -37,7 +37,7 @@ func TestEachFormOfALinkLeadsToTheConfiguredStore(t *testing.T) {
 	}, new(bytes.Buffer))
 	for _, link := range []string{
 		"s3://b.1/a b/c", "https://s3.amazonaws.com/b.1/a%20b/c",
-		"https://s3.eu-west-1.amazonaws.com/b.1/a b/c",
+		"https://s3.eu-west-1.amazonaws.com/b.1/a+b/c",
 		"https://s3-eu-west-1.amazonaws.com/b.1/a b/c",
 		"https://b.1.s3.dualstack.cn-north-1.amazonaws.com.cn/a b/c",
 		"http://inner.test:9000/b.1/a b/c", "https://outer.test/b.1/a b/c?versionId=1",
@@ -164,5 +164,17 @@ func TestTheLogHasNoSignedURL(t *testing.T) {
 	_, err := s.Read(iot.Call{Context: t.Context()}, s3.Object{Bucket: "b", Key: "k"}, "", 0, 1)
 	if err == nil || log.Len() == 0 || strings.Contains(log.String(), "Signature") {
 		t.Errorf("got %v, and the log has: %s", err, &log)
+	}
+}
+
+func TestAnEscapedPlusStaysAPlus(t *testing.T) {
+	t.Parallel()
+	s := newStore(t, config.S3{Endpoint: "http://store.test"}, new(bytes.Buffer))
+	for link, want := range map[string]string{
+		"https://b.s3.amazonaws.com/1%2B2+3 4": "1+2 3 4", "s3://b/1+2": "1+2",
+	} {
+		if got, err := s.Locate("", link); got.Key != want || err != nil {
+			t.Errorf("%s: got %q, %v", link, got.Key, err)
+		}
 	}
 }

@@ -74,6 +74,10 @@ func (sh *Shadows) importShadow(tx *shard.Tx, in *Import) (result string, _ erro
 	if err != nil {
 		return "", err
 	}
+	if lastImport != nil && source.isOlderThan(&base) {
+		// Another run has read the source later, and has got here first.
+		return Unchanged, nil
+	}
 	thisImport, _ := source.encode(len(in.Document))
 	isSourceNew := !bytes.Equal(thisImport, lastImport)
 	exists := old.deletedAt == 0
@@ -101,11 +105,32 @@ func (sh *Shadows) importShadow(tx *shard.Tx, in *Import) (result string, _ erro
 	if !bytes.Equal(data, stored) {
 		documents.Of(in.Name).Store(tx, data)
 	}
-	if !equal(old.state, d.state) {
+	if d.version != old.version {
 		update := Request{Thing: in.Thing, Name: in.Name, Operation: Update}
-		publishDelta(tx, update.topic(), &d, new(requestPayload))
+		publishImport(tx, update.topic(), &old, &d)
 	}
 	return result, nil
+}
+
+// isOlderThan compares two states of the source's shadow. One that was deleted and created again
+// may have a lower version, but then it has newer values.
+func (d *document) isOlderThan(other *document) bool {
+	return d.version < other.version && d.state.lastUpdate() <= other.state.lastUpdate()
+}
+
+// publishImport tells a device the new version, which it must name in its next update, and the
+// values that have changed. topic is that of an update.
+func publishImport(tx *shard.Tx, topic string, old, d *document) {
+	changes, differs := delta(&d.state, &old.state)
+	if !differs {
+		changes = emptyObject
+	}
+	var request requestPayload
+	accepted := beginResponse(nil, &changes, &changes, d.version)
+	tx.Publish(topic+"/accepted", request.finishResponse(accepted, tx.Now.Unix()))
+	if !equal(old.state, d.state) {
+		publishDelta(tx, topic, d, &request)
+	}
 }
 
 // afterImport returns the shadow that has the changes of both sides since base, and the result of

@@ -100,6 +100,10 @@ async function startV1(device, { cert, key }) {
   // The SDK subscribes again in order, so a ping shows that it is ready.
   shadows.on("message", (_, payload) => { device.readyAt = Number(payload); });
   shadows.subscribe(`ping/${device.name}`, { qos: 1 });
+  // It sends the last version that it has heard of with each report.
+  shadows.on("status", (_, status, __, response) => {
+    if (status === "accepted") device.reported = response.state.reported;
+  });
   device.report = (state) => shadows.update(device.name, { state });
 }
 
@@ -121,7 +125,8 @@ async function startV2(device, { cert, key }, port) {
   });
   deltas.open();
   // A report may fail at the switch, and the next one replaces it.
-  device.report = (state) => shadows.updateShadow({ thingName: device.name, state }).catch(() => {});
+  device.report = (state) => shadows.updateShadow({ thingName: device.name, state })
+    .then(() => { device.reported = state.reported; }, () => {});
 }
 
 const starts = [startV1, startV2, (device, pair) => startV2(device, pair, 443)];
@@ -163,6 +168,22 @@ await ready();
 await desire(aws, ++n);
 await migrate("--only", "shadows");
 await seen(n);
+
+// A copy that brings only a higher version has no delta from which a device could learn it.
+await Promise.all(fleet.map((d) => unio.data.updateThingShadow({
+  thingName: d.name, payload: JSON.stringify({ state: { reported: { n } } }),
+})));
+await Promise.all(fleet.map(async ({ name }) => {
+  const versionAt = async (at) =>
+    JSON.parse(Buffer.from((await at.data.getThingShadow({ thingName: name })).payload)).version;
+  const goal = await versionAt(unio) + 200;
+  for (let version = await versionAt(aws); version < goal; version++) {
+    await aws.data.updateThingShadow({ thingName: name, payload: JSON.stringify({ state: {} }) });
+  }
+}));
+await migrate("--only", "shadows");
+const since = reports;
+await Promise.all(fleet.map((d) => until(`${d.name} reports`, () => d.reported?.uptime >= since)));
 
 const first = n + 1;
 for (let i = 0; i < deltasAfter; i++) await desire(unio, ++n);

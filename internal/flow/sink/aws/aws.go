@@ -20,6 +20,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/sigv4"
 )
 
 type connector struct {
@@ -41,10 +42,10 @@ func Kind(service string) sink.Kind {
 		if !t.Decode(&o) {
 			return nil
 		}
+		usualURL := "https://" + sigv4.Host(service, o.Region)
 		c := &connector{
 			Client: sink.NewClient(t, &o.TLS), service: service, region: o.Region,
-			url: cmp.Or(strings.TrimSuffix(o.URL, "/"),
-				"https://"+service+"."+o.Region+".amazonaws.com"),
+			url:         cmp.Or(strings.TrimSuffix(o.URL, "/"), usualURL),
 			credentials: o.provider(t, o.Region),
 			signer: v4.NewSigner(func(o *v4.SignerOptions) {
 				// All services but S3 expect a signature over a path that is escaped twice.

@@ -13,8 +13,9 @@ import (
 	"github.com/uniomq/unio/internal/flow/sink"
 )
 
-// maxSNSMessage is the size of the largest message of SNS, in bytes.
-const maxSNSMessage = 256 << 10
+// maxSNSMessage is the size of the largest message of SNS, in bytes. A topic takes only
+// usualSNSMessage unless its MaximumMessageSize was changed.
+const maxSNSMessage, usualSNSMessage = 1 << 20, 256 << 10
 
 // sns publishes to a topic of SNS, or to the endpoint of a mobile application.
 type sns struct {
@@ -43,7 +44,7 @@ func (s *sns) Make(m *lang.Message, o lang.Output) (sink.Record, error) {
 	case !utf8.Valid(r.body):
 		return nil, errors.New("expected a text for SNS: use base64_encode")
 	case len(r.body) == 0 || len(r.body) > maxSNSMessage:
-		return nil, errors.New("expected a message of 1 byte to 256 KiB for SNS")
+		return nil, errors.New("expected a message of 1 byte to 1 MiB for SNS")
 	case s.perProtocol && !hasDefaultText(r.body):
 		return nil, errors.New(`message_format json needs a JSON object with a text in "default"`)
 	}
@@ -74,5 +75,17 @@ func (s *sns) Send(ctx context.Context, all []sink.Record) error {
 	}
 	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded; charset=utf-8"}}
 	_, err := s.do(ctx, http.MethodPost, "/", header, []byte(form.Encode()))
+	if err != nil && isTooLongForTopic(r.body, err) {
+		// The error of do would blame the target, so only its text is kept.
+		return sink.Permanent(errors.New(err.Error() + "; check the topic's MaximumMessageSize"))
+	}
 	return err
+}
+
+// isTooLongForTopic reports whether an error is about the size of one message, which must then not
+// hold up the others.
+func isTooLongForTopic(message []byte, err error) bool {
+	text := err.Error()
+	return strings.Contains(text, "InvalidParameter") &&
+		(len(message) > usualSNSMessage || strings.Contains(text, "Message too long"))
 }
