@@ -20,7 +20,7 @@ func (d distinct) plus(other distinct) distinct {
 
 // ids returns the client ids that a Client stands for.
 func (c *Client) ids() distinct {
-	if c.Pooled {
+	if c.Pooled || c.hasRandomID() {
 		return distinct{exists: true, several: true}
 	}
 	return only(c.ID)

@@ -3,22 +3,21 @@ package learn
 import (
 	"slices"
 	"strings"
-
-	"github.com/uniomq/unio/broker"
 )
 
 // A path is a topic or a filter whose levels may be widened to "+".
 type path struct {
 	levels []string
-	fixed  int  // how many levels at the beginning stay as they are
-	reads  bool // Subscriptions and messages are not siblings of each other.
+	fixed  int   // how many levels at the beginning stay as they are
+	right  right // Paths for different rights are not siblings of each other.
+	forced bool  // A level is "+" although the rules of widenVaried would have kept it.
 }
 
 // ownUser is like ownID, for the user name. Only suggestions use it.
 const ownUser = "\x00u"
 
-func pathOf(topic string, fixed int, action broker.Action) *path {
-	return &path{strings.Split(topic, "/"), fixed, action == broker.ActionSubscribe}
+func pathOf(topic string, fixed int, op Operation) *path {
+	return &path{levels: strings.Split(topic, "/"), fixed: fixed, right: rightOf(op)}
 }
 
 func (p *path) String() string { return strings.Join(p.levels, "/") }
@@ -29,85 +28,7 @@ func (p *path) mayWiden(depth int) bool {
 		return false
 	}
 	level := p.levels[depth]
-	return level != "+" && level != "#" && level != ownID && level != ownUser
-}
-
-// A family is the paths that have the same levels before some depth.
-type family struct {
-	members  []*path
-	siblings int // how many distinct literals they have at that depth
-}
-
-// rootFamilies returns the families at depth 0.
-func rootFamilies(paths []*path) []family {
-	var reading, writing family
-	for _, p := range paths {
-		if p.reads {
-			reading.members = append(reading.members, p)
-		} else {
-			writing.members = append(writing.members, p)
-		}
-	}
-	return []family{reading, writing}
-}
-
-// childFamilies splits families by their level at depth, and returns the families of the next
-// depth. It leaves out those with one member, which have no siblings.
-func childFamilies(parents []family, depth int) (children []family) {
-	for _, parent := range parents {
-		byLevel := map[string][]*path{}
-		for _, p := range parent.members {
-			if depth+1 < len(p.levels) {
-				byLevel[p.levels[depth]] = append(byLevel[p.levels[depth]], p)
-			}
-		}
-		for _, members := range byLevel {
-			if len(members) > 1 {
-				children = append(children, family{members, countSiblings(members, depth+1)})
-			}
-		}
-	}
-	return children
-}
-
-func countSiblings(members []*path, depth int) int {
-	literals := map[string]bool{}
-	for _, p := range members {
-		if p.mayWiden(depth) {
-			literals[p.levels[depth]] = true
-		}
-	}
-	return len(literals)
-}
-
-// widenCrowded replaces by "+" each level that has more than most siblings, from left to right.
-func widenCrowded(paths []*path, most int) {
-	families := rootFamilies(paths)
-	for depth := 1; len(families) > 0; depth++ {
-		families = childFamilies(families, depth-1)
-		for _, f := range families {
-			if f.siblings <= most {
-				continue
-			}
-			for _, p := range f.members {
-				if p.mayWiden(depth) {
-					p.levels[depth] = "+"
-				}
-			}
-		}
-	}
-}
-
-// mostSiblings returns the largest number of siblings that any level has.
-func mostSiblings(paths []*path) (most int) {
-	families := rootFamilies(paths)
-	for depth := 1; len(families) > 0; depth++ {
-		families = childFamilies(families, depth-1)
-		for _, f := range families {
-			most = max(most, f.siblings)
-		}
-	}
-	return most
+	return level != "+" && level != "#" && !strings.Contains(level, ownID)
 }
 
 // isPattern reports whether a recorded topic may stand for other topics than itself.
@@ -161,3 +82,25 @@ func (p *path) replaceLevels(from int, value, placeholder string) {
 		}
 	}
 }
+
+// minPart is the length of the shortest name that is recognised as a part of a level.
+const minPart = 4
+
+// replaceParts is like replaceLevels, but also for a value that a level has between punctuation, as
+// in NAME_fb.
+func (p *path) replaceParts(from int, value, placeholder string) {
+	p.replaceLevels(from, value, placeholder)
+	if !fitsPlaceholder(value) || len(value) < minPart {
+		return
+	}
+	for depth := from; depth < len(p.levels); depth++ {
+		before, after, found := strings.Cut(p.levels[depth], value)
+		isApart := (before == "" || isPunctuation(before[len(before)-1])) &&
+			(after == "" || isPunctuation(after[0]))
+		if found && isApart && !strings.Contains(p.levels[depth], ownID) {
+			p.levels[depth] = before + placeholder + after
+		}
+	}
+}
+
+func isPunctuation(b byte) bool { return strings.IndexByte("-_.:", b) >= 0 }

@@ -1,10 +1,12 @@
 package learn
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 )
 
 // generatedPrefixes begin the client ids that the broker and common clients make up for each
@@ -37,6 +39,60 @@ func looksRandom(text string) bool {
 	hasUpperCase := strings.ToLower(text) != text
 	return isHexadecimal || len(text) >= 2*minGenerated && hasUpperCase &&
 		!strings.Contains(text, "-")
+}
+
+var uuidText = lazyregexp.New(`^[0-9a-fA-F]{8}(-?[0-9a-fA-F]{4}){3}-?[0-9a-fA-F]{12}$`)
+
+// isRandomWord reports whether a text is a long run of random letters and digits. Home Assistant's
+// ids are a UUID in base 62, which has 22 characters and begins with a digit below 8.
+func isRandomWord(text string) bool {
+	const homeAssistantLength, minLength = 22, 20
+	if len(text) < minLength || strings.ToLower(text) == text || strings.ToUpper(text) == text {
+		return false
+	}
+	changes := 0
+	for i := range len(text) {
+		if classOf(text[i]) == 0 {
+			return false
+		}
+		if i > 0 && classOf(text[i]) != classOf(text[i-1]) {
+			changes++
+		}
+	}
+	return len(text) == homeAssistantLength && text[0] < '8' || 2*changes > len(text)
+}
+
+// classOf returns 'a', 'A' or '0' for a lower-case letter, a capital or a digit, and otherwise 0.
+func classOf(b byte) byte {
+	for _, class := range []string{"az", "AZ", "09"} {
+		if class[0] <= b && b <= class[1] {
+			return class[0]
+		}
+	}
+	return 0
+}
+
+// hasRandomID reports whether a client will probably have another id after its next start, with no
+// prefix in common. A UUID that is in its topics is the name of a device.
+func (c *Client) hasRandomID() bool {
+	if c.Pooled || c.Internal {
+		return false
+	}
+	namesIt := func(q Request) bool { return strings.Contains(q.Topic, c.ID) }
+	return isRandomWord(c.ID) ||
+		uuidText.MatchString(c.ID) && !slices.ContainsFunc(c.Requests, namesIt)
+}
+
+// requestIDTest returns a function that reports whether a level looks like the id of a request,
+// and is not the name of a recorded client or user.
+func (r Record) requestIDTest() func(level string) bool {
+	names := map[string]bool{}
+	for i := range r.Clients {
+		names[r.Clients[i].ID], names[r.Clients[i].Name] = true, true
+	}
+	return func(level string) bool {
+		return (isRandomWord(level) || uuidText.MatchString(level)) && !names[level]
+	}
 }
 
 func identityOf(c *broker.Client) Identity {

@@ -16,6 +16,8 @@ type Record struct {
 	// Missed counts the requests that were not kept, or were removed again, because of a limit.
 	Missed int64 `json:"missed,omitempty"`
 	Gaps   []Gap `json:"gaps,omitempty"`
+	// Away has the stored sessions whose clients this node has not seen. It is not saved.
+	Away []Sighting `json:"away,omitempty"`
 }
 
 // An Identity is who rules are suggested for: a user, or the client id of an anonymous client.
@@ -27,6 +29,9 @@ type Identity struct {
 	Name      string `json:"name"`
 	// Prefix says that Name is only the fixed beginning of client ids that a library generates.
 	Prefix bool `json:"prefix,omitempty"`
+
+	// isAddress says that Name is the address of a client with random ids. Only suggestions set it.
+	isAddress bool
 }
 
 // A Client is one client id of an Identity at one listener, with its requests.
@@ -74,9 +79,11 @@ type Request struct {
 	Topic string `json:"topic"`
 	// Fixed is how many levels at the beginning are never widened: the first one, and those of a
 	// mount point.
-	Fixed int   `json:"fixed"`
-	Count int64 `json:"count"`
-	Last  int64 `json:"last"` // in Unix seconds
+	Fixed int `json:"fixed"`
+	// Widened says that Topic has a "+" only because the record was full.
+	Widened bool  `json:"widened,omitempty"`
+	Count   int64 `json:"count"`
+	Last    int64 `json:"last"` // in Unix seconds
 }
 
 // An Operation is what a request does with its topic.

@@ -125,25 +125,25 @@ func (r *recorder) add(c *broker.Client, op Operation, name string) {
 	valid := isRecordable(name) && isRecordable(op.Share) && isValid(op.Action, name)
 	op.Share = strings.Clone(op.Share)
 	r.change(c, func(s *subject, owner *client) (recorded bool) {
-		cost := costOf(name + op.Share)
-		if valid && s.requestCost+cost > maxOfSubject && !s.saturated {
-			s.makeRoom()
+		cost, room := costOf(name+op.Share), s.room(r.limits)
+		if valid && s.requestCost+cost > room && !s.saturated {
+			s.makeRoom(room)
 		}
 		if known := s.find(c, op, []byte(name)); known != nil {
 			known.touch(r.now.Load())
 			return true
 		}
-		if !valid || s.requestCost+cost > maxOfSubject {
+		if !valid || s.requestCost+cost > room {
 			return false
 		}
 		if s.pooled {
 			owner = s.poolOf(owner)
 		}
-		p := pathOf(name, r.fixedLevels(c, op, name), op.Action)
+		p := pathOf(name, r.fixedLevels(c, op, name), op)
 		if owner.pooled {
 			p.replaceLevels(p.fixed, c.ID, ownID)
 		}
-		s.add(requestKey{owner, op, p.String()}, p.fixed, 1, r.now.Load())
+		s.add(requestKey{owner, op, p.String()}, p, 1, r.now.Load())
 		return true
 	})
 }
@@ -327,7 +327,8 @@ func (r *recorder) restore(saved Record, tenant string) {
 		owner.connects += c.Connects
 		owner.noPassword = c.NoPassword
 		for _, q := range c.Requests {
-			s.add(requestKey{owner, q.Operation, q.Topic}, max(q.Fixed, 1), q.Count, q.Last)
+			p := &path{fixed: max(q.Fixed, 1), forced: q.Widened}
+			s.add(requestKey{owner, q.Operation, q.Topic}, p, q.Count, q.Last)
 		}
 		r.charge(s, s.cost()-before)
 	}

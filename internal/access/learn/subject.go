@@ -8,13 +8,9 @@ import (
 )
 
 const (
-	// maxOfSubject is the cost of the requests that are kept of one Identity: see costOf.
-	maxOfSubject = 1000
-	// afterFolding is the cost to which folding tries to reduce them. So one fold pays for many
-	// new requests.
-	afterFolding = maxOfSubject * 3 / 4
-	// maxFoldRounds bounds the time of one fold.
-	maxFoldRounds = 6
+	// roomOfSubject is the cost of the requests that are kept of one Identity: see costOf. Each of
+	// its further clients adds roomOfClient.
+	roomOfSubject, roomOfClient = 1000, 20
 	// maxClientIDs is how many client ids of a user are kept apart. Further ones are pooled.
 	maxClientIDs = 1000
 )
@@ -63,11 +59,12 @@ type requestKey struct {
 	topic string
 }
 
-// A request becomes a Request in a Record. Only its atomic fields change.
+// A request becomes a Request in a Record. Without the lock, only its atomic fields change.
 type request struct {
 	requestKey
 	fixed       int
 	isPattern   bool
+	widened     bool // This is Request.Widened.
 	count, last atomic.Int64
 	// retired says that the request was folded or evicted, though the cache may still have it.
 	retired atomic.Bool
@@ -161,23 +158,30 @@ func (s *subject) find(c *broker.Client, op Operation, topic []byte) *request {
 }
 
 // add adds uses to a request, which it creates if necessary.
-func (s *subject) add(key requestKey, fixed int, count, last int64) {
+func (s *subject) add(key requestKey, p *path, count, last int64) {
 	r := s.requests[key]
 	if r == nil {
-		r = &request{requestKey: key, fixed: fixed, isPattern: isPattern(key.topic)}
+		r = &request{requestKey: key, fixed: p.fixed, isPattern: isPattern(key.topic)}
 		s.requests[key] = r
 		s.requestCost += costOf(key.topic + key.Share)
 		if r.isPattern {
 			s.patterns = append(s.patterns, r)
 		}
 	}
+	r.widened = r.widened || p.forced
 	r.count.Add(count)
 	r.last.Store(max(r.last.Load(), last))
 }
 
-// makeRoom folds the requests of a full subject. It first stops keeping client ids apart, which
-// widens nothing. Then it widens the levels with the most siblings.
-func (s *subject) makeRoom() {
+// room returns the cost that the requests may have, in a recorder with some limits.
+func (s *subject) room(l limits) int {
+	return min(roomOfSubject+roomOfClient*(len(s.clients)-1), max(l.cost/5, roomOfSubject))
+}
+
+// makeRoom folds the requests of a full subject, until a quarter of its room is free. So one fold
+// pays for many new requests. The steps that allow the least come first.
+func (s *subject) makeRoom(room int) {
+	goal := room * 3 / 4
 	if !s.Anonymous && !s.pooled && len(s.clients) > 1 {
 		s.pooled = true
 		s.rewrite(func(all []*request, paths []*path) {
@@ -188,12 +192,15 @@ func (s *subject) makeRoom() {
 			}
 		})
 	}
-	for round := 0; round < maxFoldRounds && s.requestCost > afterFolding; round++ {
-		s.rewrite(func(_ []*request, paths []*path) {
-			widenCrowded(paths, max(1, mostSiblings(paths)/2))
-		})
+	steps := []func([]*path){
+		widenVaried, widenCrowded, func(paths []*path) { widenSiblings(paths, minVariety) },
 	}
-	s.saturated = s.requestCost > afterFolding
+	for _, widen := range steps {
+		if s.requestCost > goal {
+			s.rewrite(func(_ []*request, paths []*path) { widen(paths) })
+		}
+	}
+	s.saturated = s.requestCost > goal
 }
 
 // rewrite replaces all requests by those with the topics that change makes of theirs.
@@ -203,7 +210,9 @@ func (s *subject) rewrite(change func(all []*request, paths []*path)) {
 	for _, r := range s.requests {
 		r.retired.Store(true)
 		all = append(all, r)
-		paths = append(paths, pathOf(r.topic, r.fixed, r.Action))
+		p := pathOf(r.topic, r.fixed, r.Operation)
+		p.forced = r.widened
+		paths = append(paths, p)
 	}
 	change(all, paths)
 	s.requests, s.patterns, s.requestCost = map[requestKey]*request{}, nil, 0
@@ -212,7 +221,7 @@ func (s *subject) rewrite(change func(all []*request, paths []*path)) {
 		if s.pooled {
 			key.client = s.poolOf(r.client)
 		}
-		s.add(key, r.fixed, r.count.Load(), r.last.Load())
+		s.add(key, paths[i], r.count.Load(), r.last.Load())
 	}
 }
 
@@ -231,8 +240,10 @@ func (s *subject) uses() (uses int64) {
 func (s *subject) export() []Client {
 	requests := map[*client][]Request{}
 	for _, r := range s.requests {
-		requests[r.client] = append(requests[r.client],
-			Request{r.Operation, r.topic, r.fixed, r.count.Load(), r.last.Load()})
+		requests[r.client] = append(requests[r.client], Request{
+			Operation: r.Operation, Topic: r.topic, Fixed: r.fixed, Widened: r.widened,
+			Count: r.count.Load(), Last: r.last.Load(),
+		})
 	}
 	all := make([]Client, 0, len(s.clients))
 	for _, c := range s.clients {

@@ -2,17 +2,14 @@ package learn
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/filters"
 )
-
-// maxSiblings is how many values a level may have in a suggestion before it becomes "+".
-const maxSiblings = 20
 
 // SuggestOptions say what a suggestion is for.
 type SuggestOptions struct {
@@ -26,6 +23,8 @@ type SuggestOptions struct {
 	RefuseAnonymous bool
 	// KnownUsers are the users with a password. The suggestion names those that never connected.
 	KnownUsers []string
+	// Away are the stored sessions without a connection. It names those that were not seen.
+	Away []Sighting
 	// MissingNodes are the nodes of the cluster whose records are missing.
 	MissingNodes []string
 	// Gaps are sentences about what else the record lacks.
@@ -62,19 +61,14 @@ type usage struct {
 	ids         distinct
 	// inherited says that a user gets it for a request that only an anonymous client has made.
 	inherited bool
+	widened   bool // This is Request.Widened.
 }
 
 func (u usage) plus(other usage) usage {
 	return usage{
 		count: u.count + other.count, last: max(u.last, other.last), ids: u.ids.plus(other.ids),
-		inherited: u.inherited || other.inherited,
+		inherited: u.inherited || other.inherited, widened: u.widened || other.widened,
 	}
-}
-
-// A group is the identities that need the same grants.
-type group struct {
-	members []Identity // They have the same tenant, and are all anonymous or all users.
-	grants  map[grant]usage
 }
 
 // Suggest returns the least rules that allow each request of the record.
@@ -93,12 +87,16 @@ func (r Record) Suggest(o SuggestOptions) Suggestion {
 		}
 		who := c.Identity
 		who.TenantID = "" // Rules know tenants by their names.
+		if c.Anonymous && c.hasRandomID() && c.Address.IsValid() {
+			who.Name, who.isAddress = c.Address.WithZone("").String(), true
+		}
 		byIdentity[who] = append(byIdentity[who], c)
 	}
-	s := Suggestion{NeverConnected: original.neverConnected(o.KnownUsers)}
-	groups := groupsOf(byIdentity)
-	s.Warnings = warningsOf(original, groups, refused, s.NeverConnected, o.MissingNodes)
-	s.Warnings = slices.Concat(o.Gaps, s.Warnings)
+	unseen := original.Sightings().Unseen(o.KnownUsers, o.Away)
+	s := Suggestion{NeverConnected: unseen.Users}
+	groups := groupsOf(byIdentity, original.requestIDTest())
+	s.Warnings = slices.Concat(o.Gaps, unseen.Sentences(),
+		warningsOf(original, groups, refused, o.MissingNodes))
 	if moved := len(r.successors()); moved > 0 {
 		s.Warnings = append(s.Warnings, "Since they were anonymous, "+plural(moved, "client")+
 			" logged in. The option inherit gives their users these rights, too.")
@@ -107,19 +105,9 @@ func (r Record) Suggest(o SuggestOptions) Suggestion {
 	return s
 }
 
-func (r Record) neverConnected(known []string) []string {
-	seen := map[string]bool{}
-	for i := range r.Clients {
-		if c := &r.Clients[i]; !c.Anonymous && c.Tenant == "" {
-			seen[c.Name] = true
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(known), func(name string) bool { return seen[name] })
-}
-
 func compareIdentities(a, b Identity) int {
 	kind := func(who Identity) string {
-		return strconv.FormatBool(who.Anonymous) + strconv.FormatBool(who.Prefix)
+		return fmt.Sprint(who.Anonymous, who.isAddress, who.Prefix)
 	}
 	return cmp.Or(strings.Compare(a.Tenant, b.Tenant), strings.Compare(kind(a), kind(b)),
 		strings.Compare(a.Name, b.Name))
@@ -129,65 +117,18 @@ func compareGrants(a, b grant) int {
 	return cmp.Or(cmp.Compare(a.right, b.right), strings.Compare(a.filter, b.filter))
 }
 
-// groupsOf returns the groups of the identities that need any grant, in a fixed order.
-func groupsOf(byIdentity map[Identity][]*Client) (groups []*group) {
-	bySignature := map[string]*group{}
-	for _, who := range slices.SortedFunc(maps.Keys(byIdentity), compareIdentities) {
-		grants := grantsOf(who, byIdentity[who])
-		if len(grants) == 0 {
-			continue
-		}
-		signature := []string{strconv.Quote(who.Tenant), strconv.FormatBool(who.Anonymous)}
-		for _, g := range slices.SortedFunc(maps.Keys(grants), compareGrants) {
-			signature = append(signature, strconv.Itoa(int(g.right)), strconv.Quote(g.filter))
-		}
-		key := strings.Join(signature, " ")
-		same := bySignature[key]
-		if same == nil {
-			same = &group{grants: map[grant]usage{}}
-			bySignature[key] = same
-			groups = append(groups, same)
-		}
-		same.members = append(same.members, who)
-		for g, used := range grants {
-			same.grants[g] = same.grants[g].plus(used)
-		}
+func rightOf(op Operation) right {
+	switch {
+	case op.Action == broker.ActionSubscribe:
+		return reading
+	case op.Retain:
+		return retaining
 	}
-	for _, g := range groups {
-		g.spellSoleIDs()
-	}
-	return groups
-}
-
-// spellSoleIDs replaces ownID by the id in the grants that only one client id has used. A client
-// chooses its id, so %c would let it pose as any neighbour for no gain.
-func (g *group) spellSoleIDs() {
-	spelled := map[grant]usage{}
-	for one, used := range g.grants {
-		if !used.ids.several {
-			levels := strings.Split(one.filter, "/")
-			for i, level := range levels {
-				if level == ownID {
-					levels[i] = used.ids.name
-				}
-			}
-			one.filter = strings.Join(levels, "/")
-		}
-		spelled[one] = spelled[one].plus(used)
-	}
-	g.grants = spelled
+	return publishing
 }
 
 // grantOf returns the grant for a request, with a filter that covers its topic.
-func grantOf(q *Request, filter string) grant {
-	switch {
-	case q.Action == broker.ActionSubscribe:
-		return grant{reading, filter}
-	case q.Retain:
-		return grant{retaining, filter}
-	}
-	return grant{publishing, filter}
-}
+func grantOf(q *Request, filter string) grant { return grant{rightOf(q.Operation), filter} }
 
 // ownGrants returns the exact grants of the requests that are not inherited.
 func ownGrants(clients []*Client) map[grant]bool {
@@ -204,8 +145,8 @@ func ownGrants(clients []*Client) map[grant]bool {
 }
 
 // grantsOf returns the grants that the clients of one identity need.
-func grantsOf(who Identity, clients []*Client) map[grant]usage {
-	var paths []*path
+func grantsOf(who Identity, clients []*Client, isRequestID func(string) bool) map[grant]usage {
+	var paths, usedOnce []*path
 	var requests []*Request
 	var usages []usage
 	own := ownGrants(clients)
@@ -216,10 +157,15 @@ func grantsOf(who Identity, clients []*Client) map[grant]usage {
 			paths = append(paths, withPlaceholders(who, c, q))
 			usages = append(usages, usage{
 				count: q.Count, last: q.Last, ids: c.ids(), inherited: !own[grantOf(q, q.Topic)],
+				widened: q.Widened,
 			})
+			if q.Count == 1 {
+				usedOnce = append(usedOnce, paths[len(paths)-1])
+			}
 		}
 	}
-	widenCrowded(paths, maxSiblings)
+	widenRequestIDs(usedOnce, isRequestID)
+	widenVaried(paths)
 	grants := map[grant]usage{}
 	for i, q := range requests {
 		g := grantOf(q, paths[i].String())
@@ -235,19 +181,21 @@ func grantsOf(who Identity, clients []*Client) map[grant]usage {
 // stands for one value, also in the first level. Any other id is the client's own choice, and
 // would widen the first level.
 func withPlaceholders(who Identity, c *Client, q *Request) *path {
-	p := pathOf(q.Topic, q.Fixed, q.Action)
+	p := pathOf(q.Topic, q.Fixed, q.Operation)
 	firstOwnLevel := p.fixed - 1
 	if q.Spelled > 0 || strings.HasPrefix(q.Topic, broker.TenantRoot) {
 		firstOwnLevel = p.fixed // Rules must spell these levels out.
 	}
 	switch {
 	case !who.Anonymous:
-		p.replaceLevels(firstOwnLevel, who.Name, ownUser)
+		p.replaceParts(firstOwnLevel, who.Name, ownUser)
 		if !c.Pooled {
-			p.replaceLevels(p.fixed, c.ID, ownID)
+			p.replaceParts(p.fixed, c.ID, ownID)
 		}
+	case who.isAddress:
+		p.replaceParts(p.fixed, c.ID, ownID)
 	case !who.Prefix:
-		p.replaceLevels(firstOwnLevel, who.Name, ownID)
+		p.replaceParts(firstOwnLevel, who.Name, ownID)
 	}
 	return p
 }
@@ -265,7 +213,7 @@ func removeCovered(grants map[grant]usage, paths []*path) {
 			if exists && wide != narrow && wide.includes(narrow) &&
 				(!mustStay[narrow.filter] || wide.filter == narrow.filter) {
 				covered := grants[narrow]
-				covered.inherited = false // It adds no right to the wide grant.
+				covered.inherited, covered.widened = false, false // It adds no right.
 				grants[wide] = grants[wide].plus(covered)
 				delete(grants, narrow)
 				break

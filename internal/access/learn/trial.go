@@ -2,6 +2,8 @@ package learn
 
 import (
 	"hash/maphash"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -30,6 +32,10 @@ type TrialResult struct {
 	// Unlisted counts the denials that did not fit into Denials.
 	Unlisted int64 `json:"unlisted,omitempty"`
 	Gaps     []Gap `json:"gaps,omitempty"`
+	// Seen has the clients that the trial has checked. If it is full, others count as not seen.
+	Seen Sightings `json:"seen,omitempty"`
+	// Away is as in Record.
+	Away []Sighting `json:"away,omitempty"`
 }
 
 // A trial evaluates rules without enforcing them. Any number of goroutines may use it.
@@ -45,6 +51,8 @@ type trial struct {
 	ofClient map[denialName]int
 	ofParty  map[string]int
 	unlisted int64
+	seen     map[Sighting]bool
+	maxSeen  int
 }
 
 func newTrial(rules *acl.Rules, l limits, report func(broker.Access, func() string)) *trial {
@@ -52,7 +60,7 @@ func newTrial(rules *acl.Rules, l limits, report func(broker.Access, func() stri
 		rules: rules, seed: maphash.MakeSeed(), report: report,
 		deciders: make([]atomic.Pointer[acl.Decider], l.cacheSlots),
 		denials:  map[denialName]*Denial{}, ofClient: map[denialName]int{},
-		ofParty: map[string]int{},
+		ofParty: map[string]int{}, seen: map[Sighting]bool{}, maxSeen: l.cost / 5,
 	}
 }
 
@@ -63,11 +71,20 @@ func (t *trial) check(q *broker.Access) {
 	if decider == nil || decider.Client() != q.Client {
 		decider = t.rules.For(q.Client)
 		slot.Store(decider)
+		t.see(sightingOf(q.Client))
 	}
 	own := *q
 	own.Topic = ownTopic(q)
 	if allow, _ := decider.Decide(&own); !allow {
 		t.deny(*q, own, decider)
+	}
+}
+
+func (t *trial) see(s Sighting) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.seen) < t.maxSeen {
+		t.seen[s] = true
 	}
 }
 
@@ -118,7 +135,7 @@ func (t *trial) add(d *Denial, party string, rule func() string) {
 func (t *trial) export() TrialResult {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	result := TrialResult{Unlisted: t.unlisted}
+	result := TrialResult{Unlisted: t.unlisted, Seen: slices.Collect(maps.Keys(t.seen))}
 	for _, d := range t.denials {
 		result.Denials = append(result.Denials, *d)
 	}
@@ -128,6 +145,9 @@ func (t *trial) export() TrialResult {
 // restore adds a saved result. The parties of its denials are not known, so each client is one.
 func (t *trial) restore(saved TrialResult) {
 	t.unlisted = saved.Unlisted
+	for _, s := range saved.Seen {
+		t.see(s)
+	}
 	for _, d := range saved.Denials {
 		t.add(&d, d.Client, func() string { return d.Rule })
 	}

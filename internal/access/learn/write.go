@@ -10,8 +10,8 @@ import (
 	"github.com/uniomq/unio/internal/access/acl"
 )
 
-// maxNamed is how many names a warning lists.
-const maxNamed = 20
+// maxNamed is how many warnings of one kind there are, and maxListedNames how many names one lists.
+const maxNamed, maxListedNames = 20, 1000
 
 // lineOf has the actions and the further conditions of the line for each right.
 var lineOf = [rights]struct{ actions, conditions string }{
@@ -58,7 +58,9 @@ func (g *group) conditions(o *SuggestOptions) string {
 	}
 	first := g.members[0]
 	text := "user=" + strings.Join(names, ",")
-	if first.Anonymous {
+	if first.isAddress {
+		text = "anonymous=yes address=" + strings.Join(names, ",")
+	} else if first.Anonymous {
 		text = "anonymous=yes client=" + strings.Join(names, ",")
 	}
 	switch {
@@ -115,7 +117,7 @@ func writeFilter(filter string) string {
 	return acl.Quote(text)
 }
 
-func warningsOf(r Record, groups []*group, refused, neverConnected, missing []string) []string {
+func warningsOf(r Record, groups []*group, refused, missing []string) []string {
 	var all []string
 	warn := func(format string, names []string) {
 		if len(names) > 0 {
@@ -128,7 +130,23 @@ func warningsOf(r Record, groups []*group, refused, neverConnected, missing []st
 			plural(int(r.Missed), "request")))
 	}
 	warn("These clients have no login, and will be refused: %s.", refused)
-	warn("These users never connected, and get no rights: %s.", neverConnected)
+	var widened, addresses []string
+	for _, g := range groups {
+		for one, used := range g.grants {
+			if used.widened {
+				widened = append(widened, placeholders.Replace(one.filter))
+			}
+		}
+		for _, who := range g.members {
+			if who.isAddress {
+				addresses = append(addresses, who.Name)
+			}
+		}
+	}
+	warn("The record was full, so these topics were widened, and may allow what nobody has "+
+		"done: %s.", widened)
+	warn("The clients at these addresses make up a new id at each start, so all anonymous clients "+
+		"there get their rights. A login is safer: %s.", addresses)
 	switch {
 	case slices.ContainsFunc(groups, func(g *group) bool { return g.members[0].Anonymous }):
 		all = append(all, "The client id (client= and %c) is the client's own choice. Only a login "+
@@ -140,23 +158,14 @@ func warningsOf(r Record, groups []*group, refused, neverConnected, missing []st
 	return all
 }
 
-func (g *group) usesClientID() bool {
-	for one := range g.grants {
-		if slices.Contains(strings.Split(one.filter, "/"), ownID) {
-			return true
-		}
-	}
-	return false
-}
-
 func listNames(names []string) string {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	var quoted []string
-	for _, name := range names[:min(len(names), maxNamed)] {
+	for _, name := range names[:min(len(names), maxListedNames)] {
 		quoted = append(quoted, acl.Quote(strings.ReplaceAll(name, "\x00", "")))
 	}
-	if len(names) > maxNamed {
-		quoted = append(quoted, fmt.Sprintf("and %d more", len(names)-maxNamed))
+	if len(names) > maxListedNames {
+		quoted = append(quoted, fmt.Sprintf("and %d more", len(names)-maxListedNames))
 	}
 	return strings.Join(quoted, ", ")
 }

@@ -66,11 +66,15 @@ func (f *Feature) Routes(a *admin.API, m *fanout.Machines) {
 	f.api = a
 	f.records = fanout.Add(m, "learned-record",
 		func(ctx context.Context, _ struct{}) (learn.Record, error) {
-			return f.Record(admin.TenantOf(ctx)), nil
+			record := f.Record(admin.TenantOf(ctx))
+			record.Away = f.Away(admin.TenantOf(ctx), record.Sightings())
+			return record, nil
 		})
 	f.trials = fanout.Add(m, "learned-trial",
 		func(ctx context.Context, _ struct{}) (learn.TrialResult, error) {
-			return f.TrialResult(admin.TenantOf(ctx)), nil
+			result := f.TrialResult(admin.TenantOf(ctx))
+			result.Away = f.Away(admin.TenantOf(ctx), result.Seen)
+			return result, nil
 		})
 	f.passwords = fanout.Add(m, "learned-passwords", f.compareHere)
 	f.dismissals = fanout.Add(m, "learned-dismiss",
@@ -132,6 +136,7 @@ type view struct {
 	// missing has the nodes that have not answered. A tenant does not get their names.
 	missing []string
 	gaps    []string // sentences about what else the record lacks
+	away    []learn.Sighting
 }
 
 // viewOf merges the records of all nodes. The record is empty if nothing was learned.
@@ -150,6 +155,7 @@ func (f *Feature) viewOf(ctx context.Context) (*view, error) {
 	}
 	for _, a := range answers.All {
 		v.Record = learn.Merge(v.Record, a.Value)
+		v.away = append(v.away, a.Value.Away...)
 	}
 	var unseen []string
 	v.Record, unseen = f.WithNeeds(v.Record, f.needsOf(v.tenant), v.period.Began)

@@ -111,7 +111,7 @@ func (f *Feature) suggest(
 	}
 	o := learn.SuggestOptions{
 		ForTenant: v.tenant != nil, HasTenants: f.Config().HasTenants(), MissingNodes: v.missing,
-		Inherit: in.Inherit, RefuseAnonymous: in.RefuseAnonymous, Gaps: v.gaps,
+		Inherit: in.Inherit, RefuseAnonymous: in.RefuseAnonymous, Gaps: v.gaps, Away: v.away,
 	}
 	var unreadable error
 	if v.tenant == nil {

@@ -34,21 +34,42 @@ func (f *Feature) getTrial(ctx context.Context, _ *struct{}) (*trialAnswer, erro
 	var denials []learn.Denial
 	var missing []string
 	var gaps []learn.Gap
+	var unseen []string
 	if plan.Trial.Exists() {
 		answers, err := f.trials.Ask(ctx, struct{}{}, "")
 		if err != nil {
 			return nil, err
 		}
+		var seen learn.Sightings
+		var away []learn.Sighting
 		for _, a := range answers.All {
+			seen, away = append(seen, a.Value.Seen...), append(away, a.Value.Away...)
 			denials = append(denials, a.Value.Denials...)
 			s.Unlisted += a.Value.Unlisted
 			gaps = append(gaps, a.Value.Gaps...)
 		}
-		missing = answers.Missing
+		missing, unseen = answers.Missing, f.describeUnseen(ctx, seen, away)
 	}
 	s.PeriodStatus = statusOf(plan.Trial, missingNodes(ctx, missing), learn.DescribeGaps(gaps))
+	s.Gaps = append(s.Gaps, unseen...)
 	s.Impact = summaryByLine(learn.Summarize(denials))
 	return &trialAnswer{s}, nil
+}
+
+// describeUnseen names those about whom a trial says nothing.
+func (f *Feature) describeUnseen(
+	ctx context.Context, seen learn.Sightings, away []learn.Sighting,
+) []string {
+	var users []string
+	var unreadable error
+	if admin.TenantOf(ctx) == "" {
+		users, unreadable = f.console.UserNames(f.Config())
+	}
+	sentences := seen.Unseen(users, away).Sentences()
+	if unreadable != nil {
+		sentences = append(sentences, "Some users are not known: "+unreadable.Error())
+	}
+	return sentences
 }
 
 func summaryByLine(summary learn.Impact) learn.Impact {
