@@ -1,4 +1,9 @@
 // Command unio is an MQTT broker.
+//
+// Like Mosquitto, it admits certificates with a negative serial number, which older tools have put
+// into many devices. A program that embeds the broker decides that with its own GODEBUG.
+//
+//go:debug x509negativeserial=1
 package main
 
 import (

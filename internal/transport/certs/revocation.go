@@ -26,7 +26,8 @@ type revocationList struct {
 	serials map[string]bool // the revoked certificates; serialKey returns the keys
 }
 
-func serialKey(n *big.Int) string { return string(n.Bytes()) }
+// serialKey keeps the sign, because old certificates may have a negative number.
+func serialKey(n *big.Int) string { return n.Text(16) }
 
 // issuerKey returns a key for an authority. The name is not enough, because an authority may have
 // several keys under one name.
