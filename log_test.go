@@ -107,7 +107,7 @@ func TestDenialsAreLoggedAndToldToClients(t *testing.T) {
 	for _, want := range []string{
 		"Denied publish of client id-ann to 'b' (q1, r0): no rule matched, default deny",
 		"Denied connect of client e: " + rules + ":2: deny connect user=eve",
-		"Client id-ann disconnected, not authorised. Cause: the rules no longer allow it to be " +
+		"] disconnected: not authorised. Cause: the rules no longer allow it to be " +
 			"connected: " + rules + ":3: deny connect user=ann.",
 	} {
 		if !strings.Contains(log, want) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -138,8 +139,9 @@ func TestTheOperatorIsNamedWhereverAClientWasDisconnected(t *testing.T) {
 	if n := s.Broker().Stats().EndedBy[broker.EndAdministrative]; n != 2 {
 		t.Errorf("%d ends were counted", n)
 	}
-	want := "Client id- been disconnected by administrative action. Cause: by the operator ann.\n"
-	if n := strings.Count(out.String(), want); n != 2 {
+	want := regexp.MustCompile(
+		`Client id- \S+ disconnected: administrative action\. Cause: by the operator ann\.\n`)
+	if n := len(want.FindAllString(out.String(), -1)); n != 2 {
 		t.Errorf("%d lines say so:\n%s", n, out.String())
 	}
 }

@@ -32,6 +32,7 @@ contents:
   - {src: packaging/unio.service, dst: /usr/lib/systemd/system/unio.service}
   - {src: packaging/unio.socket, dst: /usr/lib/systemd/system/unio.socket}
   - {src: packaging/unio.logrotate, dst: /etc/logrotate.d/unio, type: config|noreplace}
+  - {src: packaging/fail2ban.conf, dst: /etc/fail2ban/filter.d/unio.conf, type: config|noreplace}
   - {expand: true, src: "${GENERATED}/man/*.1.gz", dst: /usr/share/man/man1/}
   - {expand: true, src: "${GENERATED}/man/unio.conf.5.gz", dst: /usr/share/man/man5/unio.conf.5.gz}
   - expand: true

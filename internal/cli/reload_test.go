@@ -60,7 +60,7 @@ func TestSIGHUPReloadsOrKeepsWhatWasInForce(t *testing.T) {
 	if _, err := conn.TryReceive(); err != io.EOF {
 		t.Errorf("an anonymous client is still there: %v", err)
 	}
-	p.Await(`Client x disconnected, not authorised\. Cause: its credentials are no longer valid\.$`)
+	p.Await(`Client x \S+ disconnected: not authorised\. Cause: its credentials are no longer valid\.$`)
 	p.Terminate()
 }
 

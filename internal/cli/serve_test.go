@@ -332,7 +332,7 @@ func TestAListenerRefusesAnonymousClientsByDefault(t *testing.T) {
 	p.Await("running$")
 	exchange(t, clitest.Dial(t, port, mqtt.V311),
 		&mqtt.Connect{Version: mqtt.V311, CleanStart: true, ClientID: "x"}, "20020005")
-	p.Await(`^\d+: Client x disconnected, not authorised\. Cause: .*allow_anonymous false`)
+	p.Await(`^\d+: Client x \[127\.0\.0\.1:\d+\] disconnected: not authorised\. Cause: .*allow_anonymous false`)
 }
 
 func TestVerboseLogsPacketsAsMosquittoDoes(t *testing.T) {
@@ -366,7 +366,8 @@ func TestVerboseLogsPacketsAsMosquittoDoes(t *testing.T) {
 		"Received PUBLISH from x (d0, q0, r0, m0, 'a/b', ... (5 bytes))",
 		"Sending PUBLISH to x (d0, q0, r0, m0, 'a/b', ... (5 bytes))",
 		"Received UNSUBSCRIBE from x", "\ta/#", "x a/#", "Sending UNSUBACK to x",
-		"Received PINGREQ from x", "Sending PINGRESP to x", "Client x closed its connection.",
+		"Received PINGREQ from x", "Sending PINGRESP to x",
+		fmt.Sprintf("Client x [%s] disconnected: connection closed by client.", local),
 	} {
 		p.Await(`^\d+: ` + regexp.QuoteMeta(want) + "$")
 	}

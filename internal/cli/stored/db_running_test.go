@@ -93,7 +93,7 @@ func TestAcknowledgedMessagesSurviveAKill(t *testing.T) {
 	away := talk(t, port, connect3("away", false), false)
 	away.subscribe("q", 1, 0)
 	away.drop()
-	broker.Await("Client away closed its connection")
+	broker.Await("Client away \\S+ disconnected: connection closed by client")
 	talk(t, port, connect3("pub", true), false).publish(&mqtt.Publish{
 		QoS: 1, Topic: []byte("q"), Payload: []byte("kept"), Retain: true,
 	})

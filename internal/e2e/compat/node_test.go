@@ -107,7 +107,7 @@ func (n *node) launch(t *testing.T, v *version) {
 
 // routine matches the lines that a broker logs at each start, and for each client.
 var routine = regexp.MustCompile(
-	`: (Opening|New c|Config loaded|Client \S+ .*(connection|disconnected)\.$)`)
+	`: (Opening|New c|Config loaded|Client \S+ .*(connection|disconnected|closed by client)\.$)`)
 
 // running matches the line that a broker logs when it serves clients.
 const running = "unio version .* running$"

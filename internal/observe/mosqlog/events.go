@@ -2,21 +2,16 @@ package mosqlog
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/observe/reason"
-	"github.com/uniomq/unio/mqtt"
 )
 
 // An Observer logs the events of the engine.
@@ -100,10 +95,18 @@ func (o *Observer) opened(remote, local net.Addr) {
 }
 
 func (o *Observer) connected(c *broker.Client) {
-	defer o.will(c)
-	if !o.logsConnections() {
-		return
+	if o.logsConnections() {
+		o.newClient(c)
 	}
+	o.will(c)
+	if t := c.Transport; t != nil && t.Cipher != "" && o.logsConnections() {
+		line := fmt.Sprintf("Client %s negotiated %s cipher %s",
+			nameBeforeAddress(c), t.TLS, t.Cipher)
+		o.log.LogAttrs(context.Background(), LevelNotice, line, Tenant(c.TenantName()))
+	}
+}
+
+func (o *Observer) newClient(c *broker.Client) {
 	user := ""
 	if c.HasUsername {
 		user = ", u'" + c.Username + "'"
@@ -111,9 +114,13 @@ func (o *Observer) connected(c *broker.Client) {
 	if c.Tenant != nil {
 		user = ", u'" + c.Username + "@" + c.Tenant.Name + "'"
 	}
+	kind := "client"
+	if c.Bridge {
+		kind = "bridge"
+	}
 	o.event(LevelNotice, c, &reason.Reason{Event: reason.Connected}, "", fmt.Sprintf(
-		"New client connected from %s as %s (p%d, c%d, k%d%s).",
-		peer(c.RemoteAddr), c.ID, c.Version, bit(c.CleanStart), c.KeepAlive, user))
+		"New %s connected from %s as %s (p%d, c%d, k%d%s).",
+		kind, peer(c.RemoteAddr), c.ID, c.Version, bit(c.CleanStart), c.KeepAlive, user))
 }
 
 // peer returns an address and a port in Mosquitto's format, where IPv6 addresses have no brackets.
@@ -172,37 +179,6 @@ func (o *Observer) disconnected(c *broker.Client, cause error) {
 	o.ended(c, cause, o.find.OfEnd)
 }
 
-// ended logs the end of a connection, whether it was accepted or refused. why returns the reason.
-func (o *Observer) ended(c *broker.Client, cause error, why func(error) *reason.Reason) {
-	o.wills.Delete(c)
-	line := ending(cause)
-	if line == "" || !o.logsConnections() {
-		return
-	}
-	r := why(cause)
-	if errors.Is(cause, broker.ErrMaxConnections) {
-		line := "Client connection from " + host(c) + " denied: max_connections exceeded."
-		if r.Option != "" {
-			line += " Cause: " + r.Option + " " + r.Limit + "."
-		}
-		o.event(LevelNotice, c, r, "", line)
-		return
-	}
-	if errors.Is(cause, mqtt.ErrProtocolLevel) {
-		o.printf(LevelNotice, "Invalid protocol version in CONNECT from %s.", host(c))
-	}
-	// Mosquitto writes neither the address nor the cause.
-	details := reason.Details(cause)
-	known := r.Code == 0 || strings.Contains(line, details)
-	if c != nil && c.ID == "" {
-		line = strings.TrimSuffix(line, ".") + " (" + host(c) + ")."
-	}
-	if !known {
-		line += " Cause: " + details + "."
-	}
-	o.event(LevelNotice, c, r, "", "Client "+name(c)+" "+line)
-}
-
 // name returns the name of a client in a log line.
 func name(c *broker.Client) string {
 	if c == nil || c.ID == "" {
@@ -223,50 +199,6 @@ func host(c *broker.Client) string {
 		return addr.IP.String()
 	}
 	return c.RemoteAddr.String()
-}
-
-// ending returns the text about the end of a connection, which follows the client's name. If it is
-// empty, nothing is logged.
-func ending(cause error) string {
-	code, hasCode := errors.AsType[mqtt.ReasonCode](cause)
-	switch {
-	case cause == nil:
-		return "disconnected."
-	case hasCode:
-		return endingOf(code, cause)
-	case errors.Is(cause, io.EOF), errors.Is(cause, io.ErrUnexpectedEOF),
-		errors.Is(cause, syscall.ECONNRESET), errors.Is(cause, syscall.EPIPE):
-		return "closed its connection."
-	}
-	return "disconnected: " + cause.Error() + "."
-}
-
-// endingOf is like ending, for a reason code. Mosquitto has texts for only some of the codes. For
-// the others, the text contains the name of the code.
-func endingOf(code mqtt.ReasonCode, cause error) string {
-	switch code {
-	case mqtt.ServerShuttingDown:
-		return ""
-	case mqtt.Success, mqtt.DisconnectWithWill:
-		return "disconnected."
-	case mqtt.SessionTakenOver:
-		return "already connected, closing old connection."
-	case mqtt.KeepAliveTimeout:
-		return "has exceeded timeout, disconnecting."
-	case mqtt.MalformedPacket:
-		return "disconnected due to malformed packet."
-	case mqtt.ProtocolError:
-		return "disconnected due to protocol error."
-	case mqtt.PacketTooLarge:
-		return "disconnected due to oversize packet."
-	case mqtt.NotAuthorized, mqtt.BadUserNameOrPassword:
-		return "disconnected, not authorised."
-	case mqtt.QoSNotSupported, mqtt.RetainNotSupported, mqtt.BadAuthenticationMethod:
-		return "disconnected due to using not allowed feature (QoS too high, retain not supported, or bad AUTH method)."
-	case mqtt.AdministrativeAction:
-		return "been disconnected by administrative action."
-	}
-	return "disconnected: " + cause.Error() + "."
 }
 
 func (o *Observer) subscribed(c *broker.Client, filter string, qos byte) {

@@ -68,62 +68,62 @@ func TestConnectionsAreLoggedAsByMosquitto(t *testing.T) {
 			func(e broker.Events) { e.Connected(old) },
 		},
 		{
-			"Client sensor disconnected.",
+			"Client sensor [127.0.0.1:5555] disconnected.",
 			func(e broker.Events) { e.Disconnected(sensor, nil) },
 		},
 		{
-			"Client sensor closed its connection.",
+			"Client sensor [127.0.0.1:5555] disconnected: connection closed by client.",
 			func(e broker.Events) { e.Disconnected(sensor, io.EOF) },
 		},
 		{
-			"Client old closed its connection.",
+			"Client old [127.0.0.1:5555] disconnected: connection closed by client.",
 			func(e broker.Events) {
 				e.Disconnected(old, fmt.Errorf("read: %w", syscall.ECONNRESET))
 			},
 		},
 		{
-			"Client sensor has exceeded timeout, disconnecting.",
+			"Client sensor [127.0.0.1:5555] disconnected: exceeded timeout.",
 			func(e broker.Events) { e.Disconnected(sensor, mqtt.KeepAliveTimeout) },
 		},
 		{
-			"Client sensor already connected, closing old connection.",
+			"Client sensor [127.0.0.1:5555] disconnected: session taken over.",
 			func(e broker.Events) { e.Disconnected(sensor, mqtt.SessionTakenOver) },
 		},
 		{
-			"Client sensor disconnected due to malformed packet. Cause: bytes are missing.",
+			"Client sensor [127.0.0.1:5555] disconnected: malformed packet. Cause: bytes are missing.",
 			func(e broker.Events) {
 				e.Disconnected(sensor,
 					&mqtt.Error{Reason: mqtt.MalformedPacket, Detail: "bytes are missing"})
 			},
 		},
 		{
-			"Client sensor disconnected due to protocol error. Cause: x.",
+			"Client sensor [127.0.0.1:5555] disconnected: protocol error. Cause: x.",
 			func(e broker.Events) {
 				e.Disconnected(sensor, fmt.Errorf("x: %w", mqtt.ProtocolError))
 			},
 		},
 		{
-			"Client sensor disconnected due to oversize packet.",
+			"Client sensor [127.0.0.1:5555] disconnected: oversize packet.",
 			func(e broker.Events) { e.Disconnected(sensor, mqtt.PacketTooLarge) },
 		},
 		{
-			"Client sensor been disconnected by administrative action.",
+			"Client sensor [127.0.0.1:5555] disconnected: administrative action.",
 			func(e broker.Events) { e.Disconnected(sensor, mqtt.AdministrativeAction) },
 		},
 		{
-			"Client old disconnected, not authorised.",
+			"Client old [127.0.0.1:5555] disconnected: not authorised.",
 			func(e broker.Events) { e.Refused(old, mqtt.NotAuthorized) },
 		},
 		{
-			"Client <unknown> disconnected: slow (127.0.0.1).",
+			"Client 127.0.0.1 [127.0.0.1:5555] disconnected: slow.",
 			func(e broker.Events) { e.Refused(nobody, errors.New("slow")) },
 		},
 		{
-			"Client <unknown> closed its connection.",
+			"Client <unknown> [<unknown>:0] disconnected: connection closed by client.",
 			func(e broker.Events) { e.Refused(nil, io.EOF) },
 		},
 		{
-			"Client <unknown> disconnected due to protocol error (127.0.0.1). Cause: why.",
+			"Client 127.0.0.1 [127.0.0.1:5555] disconnected: protocol error. Cause: why.",
 			func(e broker.Events) { e.Refused(nobody, fmt.Errorf("why: %w", mqtt.ProtocolError)) },
 		},
 		{
@@ -131,7 +131,7 @@ func TestConnectionsAreLoggedAsByMosquitto(t *testing.T) {
 			func(e broker.Events) { e.Refused(old, broker.ErrMaxConnections) },
 		},
 		{
-			"Client sensor disconnected: " + mqtt.ReceiveMaximumExceeded.Error() + ".",
+			"Client sensor [127.0.0.1:5555] disconnected: receive maximum exceeded.",
 			func(e broker.Events) { e.Disconnected(sensor, mqtt.ReceiveMaximumExceeded) },
 		},
 		{
@@ -368,12 +368,12 @@ func TestLogWatchersFindTheirLines(t *testing.T) {
 		e.Disconnected(sensor, io.EOF)
 	})
 	for _, pattern := range []string{
-		`New connection from (?P<host>[0-9.]+):\d+ on port \d+\.\n(?:.*\n)*?Client \S+ disconnected, not authorised\.`,
-		`^Client \S+ disconnected, not authorised\.$`,
+		`^New connection from [0-9.]+:\d+ on port \d+\.$`,
+		`^Client \S+ \[127\.0\.0\.1:\d+\] disconnected: not authorised\.$`,
 		`^Sending CONNACK to \S+ \(0, 5\)$`,
 		`^New client connected from (\S+):(\d+) as (\S+) \(p(\d), c([01]), k(\d+)(?:, u'(.*)')?\)\.$`,
-		`^Client (\S+) has exceeded timeout, disconnecting\.$`,
-		`^Client (\S+) closed its connection\.$`,
+		`^Client (\S+) \[\S+\] disconnected: exceeded timeout\.$`,
+		`^Client (\S+) \[\S+\] disconnected: connection closed by client\.$`,
 	} {
 		if !regexp.MustCompile("(?m)" + pattern).MatchString(logged) {
 			t.Errorf("nothing matches %s in:\n%s", pattern, logged)
@@ -398,7 +398,7 @@ Will message specified (2 bytes) (r0, q2).
 	w
 New client connected from 127.0.0.1:5555 as old (p4, c1, k60).
 No will message specified.
-Client <unknown> disconnected, not authorised (127.0.0.1).
+Client 127.0.0.1 [127.0.0.1:5555] disconnected: not authorised.
 New client connected from 127.0.0.1:5555 as  (p0, c0, k0).
 `
 	if got != want {

@@ -146,7 +146,7 @@ func (h *Handler) Handle(_ context.Context, r slog.Record) error {
 	} else {
 		line = h.appendText(line, s.log, r)
 	}
-	line = append(line, '\n')
+	line = append(escapeImitations(line, &r, s.log.JSON), '\n')
 	h.out.line = line
 	if cap(line) > maxKept {
 		h.out.line = nil

@@ -172,7 +172,8 @@ func TestJSONHasOneObjectALineWithTheDetails(t *testing.T) {
 	}
 	want := []map[string]string{
 		{
-			"level": "notice", "msg": "Client x\ufffd disconnected, not authorised. " +
+			"level": "notice",
+			"msg": "Client x\ufffd [127.0.0.1:5555] disconnected: not authorised. " +
 				"Cause: a foreign client id (clientid_prefixes dev-).",
 			"node": "a\"b", "g.client": "x\ufffd", "g.address": "127.0.0.1:5555", "g.user": "bob",
 			"g.event": "refused", "g.cause": "credentials",

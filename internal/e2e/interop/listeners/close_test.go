@@ -64,7 +64,7 @@ func TestAlertsReachTheClient(t *testing.T) {
 		if _, err := io.Copy(io.Discard, c); !isAlert(err, "bad record MAC") {
 			t.Errorf("%s, a damaged record: %v", tls.VersionName(version), err)
 		}
-		b.await(`^Client a disconnected: local error: tls: bad record MAC\.$`)
+		b.await(`^Client a \S+ disconnected: local error: tls: bad record MAC\.$`)
 
 		c = p.dialMQTT(t, port, "b", only)
 		other := p.dialMQTT(t, port, "b", only) // takes the session over
@@ -125,7 +125,7 @@ func TestRenegotiationEndsTheConnection(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.await("RENEGOTIATING")
-		b.await("^Client " + id + " disconnected: .*" + client.line)
+		b.await("^Client " + id + " \\S+ disconnected: .*" + client.line)
 		c.end()
 	}
 	stop()

@@ -30,8 +30,8 @@ func TestConnectionsAboveALimitAreRefusedAndCounted(t *testing.T) {
 		silent = append(silent, dial(t, at))
 	}
 	sub.await("MSG $SYS/broker/connections/refused/unaccepted 2")
-	b.await(`^Client <unknown> disconnected: too many connections that have not sent CONNECT \(max_unauthenticated_connections \d+\) \(127.0.0.1\)\.$`)
-	b.await(`^Client <unknown> disconnected: too many connections that speak HTTP: .* \(max_http_connections \d+\)`)
+	b.await(`^Client \S+ \S+ disconnected: too many connections that have not sent CONNECT \(max_unauthenticated_connections \d+\)\.$`)
+	b.await(`^Client \S+ \S+ disconnected: too many connections that speak HTTP: .* \(max_http_connections \d+\)`)
 	for _, c := range silent {
 		_ = c.Close()
 	}
@@ -49,7 +49,7 @@ func TestConnectionsAboveALimitAreRefusedAndCounted(t *testing.T) {
 	}
 	b.await("Client connection from 127.0.0.1 denied: max_connections exceeded")
 	_ = first.Close()
-	b.await("^Client f closed its connection")
+	b.await("^Client f \\S+ disconnected: connection closed by client")
 	mosquitto(t, small).publish("t", "m")
 	sub.await("MSG $SYS/broker/connections/refused/busy 1")
 }
@@ -62,7 +62,7 @@ func TestConnectionsBeyondTheRateAreRefused(t *testing.T) {
 		c := dial(t, port)
 		_, _ = io.WriteString(c, mqttConnect)
 	}
-	b.await(`^Client <unknown> disconnected: too many connections from its address within a second \(max_connection_rate \d+\) \(127.0.0.1\)\.$`)
+	b.await(`^Client \S+ \[127.0.0.1:\d+\] disconnected: too many connections from its address within a second \(max_connection_rate \d+\)\.$`)
 }
 
 // The broker trusts every authority whose certificate is in the folder capath. The file can have

@@ -128,7 +128,7 @@ func TestPROXYHeadersNameTheClient(t *testing.T) {
 			t.Errorf("%s: %+v", c.name, o)
 		}
 		if c.refusal != "" {
-			b.awaitFrom(mark, `^Client \S+ disconnected.*`+c.refusal)
+			b.awaitFrom(mark, `^Client \S+ \S+ disconnected.*`+c.refusal)
 			continue
 		}
 		b.awaitFrom(mark, `^New connection from `+regexp.QuoteMeta(from)+`:\d+ on port`)
@@ -178,7 +178,7 @@ func TestPROXYHeadersWithoutRequiredTLSAreRefusedAtOnce(t *testing.T) {
 		case c.want == "" && err != nil, c.want != "" && (n > 0 || !errors.Is(err, io.EOF)):
 			t.Errorf("%s: answered %x, %v", name, answer[:n], err)
 		case c.want != "":
-			b.awaitFrom(mark, `^Client <unknown> disconnected, not authorised \(/run/x\)\. Cause: .*`+c.want)
+			b.awaitFrom(mark, `^Client /run/x \[/run/x:0\] disconnected: not authorised\. Cause: .*`+c.want)
 		}
 	}
 }
@@ -220,7 +220,7 @@ func TestConnectionRateCountsEachClientBehindHAProxy(t *testing.T) {
 			t.Errorf("%d of 4 connections from %s were let in", n, from)
 		}
 	}
-	b.await(`^Client <unknown> disconnected: too many connections from its address within a second \(max_connection_rate \d+\) \(127.0.0.6\d\)\.$`)
+	b.await(`^Client \S+ \[127.0.0.6\d:\d+\] disconnected: too many connections from its address within a second \(max_connection_rate \d+\)\.$`)
 }
 
 // The broker does not log the health checks of a load balancer.

@@ -69,7 +69,7 @@ func TestOnlyConfiguredWebSocketOriginsAreAccepted(t *testing.T) {
 			t.Errorf("%v was let in", bad)
 		}
 		b.awaitFrom(mark,
-			`^Client <unknown> disconnected: the origin \[.*\] is not allowed \(127.0.0.1\)\.$`)
+			`^Client \S+ \S+ disconnected: the origin \[.*\] is not allowed\.$`)
 	}
 }
 
