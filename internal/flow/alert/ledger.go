@@ -250,17 +250,19 @@ func (l *ledger) withoutRepeats(all []problem) (kept []problem) {
 }
 
 // A group has the problems that share a limit. Clients and tenants can cause any number of
-// problems, so theirs never take the place of the operator's own.
+// problems, so theirs never take the place of the operator's own. Nor does one that is not
+// important, as those of strangers are, take the place of one that is.
 type group struct {
 	owner, kind, severity string
-	ofOthers              bool
+	ofOthers, important   bool
 }
 
 func groupOf(p *problem) group {
 	f := &p.Finding
 	tenant, _ := ownerAndName(f)
 	isOfClient := f.Client != "" || f.Cause != ""
-	return group{p.Owner, f.Kind, f.Severity, p.Owner != "" || tenant != "" || isOfClient}
+	ofOthers := p.Owner != "" || tenant != "" || isOfClient
+	return group{p.Owner, f.Kind, f.Severity, ofOthers, f.Important}
 }
 
 func (g group) limit() int {
@@ -295,9 +297,9 @@ func (l *ledger) bounded(all []problem) (kept []problem) {
 	}
 	for g, n := range rest {
 		kept = append(kept, newProblem(g.owner, api.Finding{
-			Kind: g.kind, Severity: g.severity, Cause: tooMany, Count: n,
+			Kind: g.kind, Severity: g.severity, Cause: tooMany, Count: n, Important: g.important,
 			Text: fmt.Sprintf("there are too many problems of this kind to announce each: %d more", n),
-		}, fmt.Sprint(g.ofOthers)))
+		}, fmt.Sprint(g.ofOthers, g.important)))
 	}
 	return kept
 }

@@ -291,3 +291,29 @@ func TestADenialNamesItsTopicAsItsOwnerSeesIt(t *testing.T) {
 		t.Errorf("the texts are %q", got)
 	}
 }
+
+func TestStrangersDoNotTakeThePlaceOfALockedOutDevice(t *testing.T) {
+	t.Parallel()
+	a := newAnnouncer()
+	var found []api.Finding
+	refuse := func(important bool) (announced []string) {
+		for range maxOfOthers + 2 {
+			found = append(found, api.Finding{
+				Kind: "refused", Severity: "warning", Client: fmt.Sprint(len(found)),
+				Important: important,
+			})
+		}
+		a.announced = nil
+		a.run(roundsToRaise, found...)
+		for _, e := range a.announced {
+			if e.Finding.Important {
+				announced = append(announced, e.Finding.Cause)
+			}
+		}
+		return announced
+	}
+	refuse(false)
+	if got := refuse(true); len(got) != maxOfOthers+1 || !slices.Contains(got, tooMany) {
+		t.Errorf("the important events have the causes %q", got)
+	}
+}
