@@ -679,7 +679,7 @@ func (c linkConn) answer(id uint16, codes []mqtt.ReasonCode) error {
 		return fmt.Errorf("an answer to no request: %w", mqtt.ProtocolError)
 	}
 	if copy(part, codes) > 0 {
-		pe.answers.expect()
+		pe.answers.expect(pe.present)
 	}
 	delete(pe.requests, id)
 	c.answered()

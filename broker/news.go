@@ -41,8 +41,9 @@ func (m *message) isNoNewsFor(s *topic.Subscription[*subscriber]) bool {
 const (
 	// answerPause, plus twice the time that SUBACK has taken, ends the answers.
 	answerPause = 200 * time.Millisecond
-	// maxBacklog is for how long after SUBACK other messages may put that off.
-	maxBacklog = 10 * time.Second
+	// maxTraffic is for how long after SUBACK other messages may put that off. There is no limit in
+	// a session that the other broker has kept, whose backlog may have any length.
+	maxTraffic = 10 * time.Second
 	// maxAnswers bounds the topics that are remembered meanwhile.
 	maxAnswers = 1 << 18
 )
@@ -54,10 +55,13 @@ type answers struct {
 	pause  time.Duration
 	until  time.Time
 	topics map[string]bool
+	// hasBacklog says that the other broker has kept the session.
+	hasBacklog bool
 }
 
 // expect is called for each SUBACK.
-func (a *answers) expect() {
+func (a *answers) expect(hasBacklog bool) {
+	a.hasBacklog = hasBacklog
 	if a.topics == nil {
 		a.topics = make(map[string]bool)
 	}
@@ -76,7 +80,7 @@ func (a *answers) includes(p *mqtt.Publish) bool {
 		return false
 	}
 	if !p.Retain || a.topics[string(p.Topic)] {
-		if now.Sub(a.asked) < maxBacklog {
+		if a.hasBacklog || now.Sub(a.asked) < maxTraffic {
 			a.until = now.Add(a.pause)
 		}
 		return false

@@ -92,6 +92,7 @@ type fate int
 const (
 	queueStays fate = iota
 	queueRetires
+	queueIsOrphaned // It goes on taking messages, until retireOrphans finds that no node needs it.
 	queueGoes
 )
 
@@ -110,6 +111,9 @@ func (b *bridge) end(f fate) error {
 	}
 	b.hide(b.cfg.NotificationTopic)
 	b.hide(b.cfg.NotificationTopic + "/reason")
+	if f == queueIsOrphaned {
+		return nil
+	}
 	if f == queueRetires && b.retired.Retire(b.cfg.LocalClientID, ownerOf(b.cfg.Name), false) {
 		return nil
 	}

@@ -54,12 +54,14 @@ func remember(s store.Store, id, name string, has bool) error {
 func ownerOf(name string) retired.Owner { return retired.Owner{Kind: retired.Bridge, Name: name} }
 
 // fateAmong returns what becomes of the queue of a bridge that ends. needed is as from sessions.
-func (b *settings) fateAmong(needed map[string]bool) fate {
+func (b *settings) fateAmong(needed map[string]bool, isClustered bool) fate {
 	switch isStored, isNeeded := needed[b.LocalClientID]; {
 	case isStored:
 		return queueStays
 	case isNeeded || b.reach.Confined:
 		return queueGoes
+	case isClustered:
+		return queueIsOrphaned
 	}
 	return queueRetires
 }

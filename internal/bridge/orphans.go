@@ -11,8 +11,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// The nodes of a cluster have files of their own. So a bridge that this node lacks at its start is
-// retired only when no other node has it either.
+// The nodes of a cluster have files of their own. So a bridge that this node lacks is retired only
+// when no other node has it either.
 
 const orphanPeriod = 10 * time.Second
 

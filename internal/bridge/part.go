@@ -218,7 +218,7 @@ func (s *Bridges) apply() error {
 		case reflect.DeepEqual(cfg, b.cfg):
 			b.outdated.Store(false)
 		case cfg == nil || cfg.ReloadNow || b.cfg.reach.Confined || b.status.now() != Connected:
-			errs = append(errs, b.end(b.cfg.fateAmong(needed)))
+			errs = append(errs, b.end(b.cfg.fateAmong(needed, s.clustered)))
 			delete(s.running, name)
 		default:
 			b.outdated.Store(true)

@@ -29,8 +29,8 @@ type Cluster interface {
 // that reports uses it.
 type search struct {
 	home  string
-	next  time.Time // when home is asked, and again if it does not run the bridge
-	found bool      // home runs the bridge
+	next  time.Time // when home is asked next
+	found bool      // home ran the bridge when it was last asked
 }
 
 // askAfter is how long a machine may need until it runs a bridge.
@@ -60,7 +60,7 @@ func (b *bridge) find(ctx context.Context, c Cluster, now time.Time) {
 		*f = search{home: home, next: now.Add(askAfter)}
 		b.status.place(home)
 	}
-	if b.link.Load() != nil || home == "" || f.found || now.Before(f.next) {
+	if b.link.Load() != nil || home == "" || now.Before(f.next) {
 		return
 	}
 	f.next = now.Add(askAfter)
@@ -70,7 +70,9 @@ func (b *bridge) find(ctx context.Context, c Cluster, now time.Time) {
 	if err != nil {
 		return // it is asked again
 	}
-	if f.found = runs; runs {
+	hasRun := f.found
+	f.found = runs
+	if runs || hasRun { // A bridge also stops for a moment when its settings change.
 		b.status.lack(nil)
 		return
 	}

@@ -211,6 +211,38 @@ func TestTheNodeThatTakesOverKnowsTheBirths(t *testing.T) {
 	await("c=3;")
 }
 
+func TestABridgeThatOnlyItsNodeHasLostKeepsItsMessagesAndIsAProblem(t *testing.T) {
+	t.Parallel()
+	a, b, c := three(t, "connection far", "address 127.0.0.1:1", "remote_clientid far",
+		"local_clientid near", "topic a out 1")
+	balance(a, b, c)
+	all := []*machine{a, b, c}
+	var owner *machine
+	testenv.Until(t, "a node runs the bridge", func() bool {
+		i := slices.IndexFunc(all, func(m *machine) bool {
+			session, exists := m.Broker().Session("near", "")
+			return exists && session.Internal()
+		})
+		if i >= 0 {
+			owner = all[i]
+		}
+		return i >= 0
+	})
+	owner.more = nil
+	if err := owner.Reload(owner.config()); err != nil {
+		t.Fatal(err)
+	}
+	other := all[(slices.Index(all, owner)+1)%len(all)]
+	if code := other.guest("publisher").Publish("a", "1", 1); code != mqtt.Success {
+		t.Errorf("a message for the bridge gets %v", code)
+	}
+	testenv.Until(t, "it is a problem", func() bool {
+		var problems any
+		err := other.try("GET", "/problems", nil, &problems)
+		return err == nil && strings.Contains(fmt.Sprint(problems), "has no such bridge")
+	})
+}
+
 func TestABridgeThatNoNodeHasAfterARestartIsRetired(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t, "connection far", "address 127.0.0.1:1", "remote_clientid far",

@@ -1,0 +1,26 @@
+package broker
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/uniomq/unio/mqtt"
+)
+
+func TestOnlyABacklogPutsOffTheAnswersForLong(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for _, hasBacklog := range []bool{false, true} {
+			a := answers{asked: time.Now()}
+			a.expect(hasBacklog)
+			for range 3 * maxTraffic / (answerPause / 2) {
+				<-time.After(answerPause / 2)
+				a.includes(&mqtt.Publish{Topic: []byte("queued")})
+			}
+			if a.includes(&mqtt.Publish{Topic: []byte("state"), Retain: true}) != hasBacklog {
+				t.Errorf("wrong result with hasBacklog %v", hasBacklog)
+			}
+		}
+	})
+}
