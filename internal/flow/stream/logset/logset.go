@@ -35,8 +35,9 @@ const retiredLevel = 6
 const (
 	openRetry = time.Second
 	// openPatience is how long Update waits for a log. A log has its filters long before a large
-	// one is open.
-	openPatience = time.Second
+	// one is open. Update waits longer only for those, which takes some writes on a slow disk.
+	openPatience, filtersPatience = time.Second, 30 * time.Second
+	filtersPoll                   = 100 * time.Millisecond
 	// checkPeriod is how often a node of a cluster looks for logs that it has gained and must
 	// remove, and for logs that their owners do not know.
 	checkPeriod = 10 * time.Second
@@ -189,6 +190,7 @@ func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
 	isFinished := s.sweep(nil)
 	if !s.Clustered() {
 		awaitFirstAttempts(added)
+		s.awaitFilters(added)
 	}
 	if !s.sweeping && (s.Clustered() || !isFinished) {
 		s.sweeping = true
@@ -205,6 +207,34 @@ func awaitFirstAttempts(all []*member) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// awaitFilters waits until the logs get their messages, or have an error that Err shows.
+func (s *Set) awaitFilters(all []*member) {
+	ctx, cancel := context.WithTimeout(context.Background(), filtersPatience)
+	defer cancel()
+	for _, m := range all {
+		clock.Poll(ctx, filtersPoll, func() bool {
+			select {
+			case <-m.tried:
+				return true
+			default:
+				return s.Broker.Stalled() != nil || s.hasFilters(m.Options)
+			}
+		})
+	}
+}
+
+func (s *Set) hasFilters(o broker.LogOptions) bool {
+	session, exists := s.Broker.Session(o.ID, "")
+	if !exists {
+		return false
+	}
+	has := make(map[string]bool)
+	for _, subscription := range session.Subscriptions() {
+		has[subscription.Filter] = true
+	}
+	return !slices.ContainsFunc(o.Filters, func(filter string) bool { return !has[filter] })
 }
 
 // Close closes all logs. They go on to get messages.
