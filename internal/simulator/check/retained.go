@@ -76,7 +76,22 @@ func (m *model) readBy(p *publication) time.Duration {
 	if message.Sends == 1 {
 		read = min(read, cmp.Or(m.firstSeen[message.ID], never))
 	}
-	return min(read, message.LastSent+m.transit(message))
+	read = min(read, message.LastSent+m.transit(message))
+	return min(message.Answered, read+m.clockLag(p.site, read))
+}
+
+// clockLag returns how far one node's shared clock may be behind another's, because it advances
+// with what a node hears over links that are slow.
+func (m *model) clockLag(site int, at time.Duration) (lag time.Duration) {
+	if !m.setup.IsCluster(site) {
+		return 0
+	}
+	for _, d := range m.disturbances(site, at, at) {
+		if slices.Contains(slowLinks, d.Do) {
+			lag += time.Duration(d.Amount)
+		}
+	}
+	return lag
 }
 
 func (m *model) checkRead(sub *subscription, d *history.Delivery) {
