@@ -38,7 +38,13 @@ type buffer struct {
 	unpacker kgo.Decompressor
 	client   *kgo.Client // It is set before the client fetches anything.
 
+	// unpackTurn is held while a batch is unpacked. Otherwise the responses of several servers would
+	// each find room for one.
+	unpackTurn sync.Mutex
+
 	mu sync.Mutex
+	// unassigned has the bytes that were just unpacked, until the client says where they belong.
+	unassigned int64
 	// unpacking has the cost of the batches whose response the client is still working through.
 	unpacking      map[partitionID]int64
 	unpackingTotal int64
@@ -60,15 +66,21 @@ func (b *buffer) size() int64 {
 	waiting := b.client.BufferedFetchBytes() + recordCost*b.client.BufferedFetchRecords()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return waiting + b.unpackingTotal
+	return waiting + b.unassigned + b.unpackingTotal
 }
 
 // Decompress implements kgo.Decompressor.
 func (b *buffer) Decompress(packed []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	b.unpackTurn.Lock()
+	defer b.unpackTurn.Unlock()
 	if b.size() >= b.limits.buffered {
 		return nil, errBufferFull
 	}
-	return b.unpacker.Decompress(packed, codec)
+	unpacked, err := b.unpacker.Decompress(packed, codec)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.unassigned += int64(len(unpacked))
+	return unpacked, err
 }
 
 // OnFetchBatchRead implements kgo.HookFetchBatchRead.
@@ -81,6 +93,9 @@ func (b *buffer) OnFetchBatchRead(
 	cost := int64(batch.UncompressedBytes) + recordCost*int64(batch.NumRecords)
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if batch.CompressionType != 0 {
+		b.unassigned = max(b.unassigned-int64(batch.UncompressedBytes), 0)
+	}
 	b.unpacking[partitionID{topic, number}] += cost
 	b.unpackingTotal += cost
 }
@@ -101,5 +116,5 @@ func (b *buffer) forgetDiscarded() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	clear(b.unpacking)
-	b.unpackingTotal = 0
+	b.unassigned, b.unpackingTotal = 0, 0
 }

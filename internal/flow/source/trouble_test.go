@@ -3,6 +3,8 @@ package source
 import (
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -111,4 +113,31 @@ func TestNoRecordWaitsForTheCoordinatorOfTheGroup(t *testing.T) {
 	s.start(Options{Topics: topicT, Group: "g", RequestTimeout: time.Hour})
 	s.produce("t", 0, "a")
 	s.awaitValues("a")
+}
+
+// repeater unpacks each batch to so many bytes.
+type repeater int
+
+func (r repeater) Decompress([]byte, kgo.CompressionCodecType) ([]byte, error) {
+	return make([]byte, r), nil
+}
+
+func TestSeveralServersDoNotEachFindRoomForABatch(t *testing.T) {
+	s := newSite(t)
+	b, err := newBuffer(limitsFor(testMemory))
+	s.must(err)
+	b.client, b.unpacker = s.client, repeater(b.limits.buffered)
+	var unpacked atomic.Int64
+	var servers sync.WaitGroup
+	for range 6 {
+		servers.Go(func() {
+			if _, err := b.Decompress(nil, kgo.CodecZstd); err == nil {
+				unpacked.Add(1)
+			}
+		})
+	}
+	servers.Wait()
+	if n := unpacked.Load(); n != 1 {
+		t.Errorf("%d batches were unpacked", n)
+	}
 }
