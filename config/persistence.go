@@ -4,7 +4,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -37,8 +36,11 @@ func setPersistenceSync(c *Config, text string) error {
 	case mode == "never" && rest == "":
 		c.PersistenceSync = SyncNever
 	case mode == "interval":
-		ms, err := strconv.ParseUint(strings.TrimSpace(rest), 10, 32)
-		if err != nil || ms < 1 || ms > maxSyncInterval {
+		ms, hasUnit := readAmount(rest, "milliseconds")
+		if !hasUnit {
+			ms, _ = strconv.ParseInt(rest, 10, 32) // It is out of range after an error.
+		}
+		if ms < 1 || ms > maxSyncInterval {
 			return expected("interval and a number of milliseconds from 1 to %d, not %q",
 				maxSyncInterval, rest)
 		}

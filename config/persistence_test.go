@@ -14,6 +14,9 @@ func TestPersistenceSyncAndLocationAreReadFromTheFile(t *testing.T) {
 		"":                        {},
 		"persistence_sync always": {},
 		"persistence_sync never":  {PersistenceSync: config.SyncNever},
+		"persistence_sync interval 1s": {
+			PersistenceSync: config.SyncInterval, SyncInterval: time.Second,
+		},
 		"persistence_sync interval 5": {
 			PersistenceSync: config.SyncInterval, SyncInterval: 5 * time.Millisecond,
 		},

@@ -83,14 +83,16 @@ func (o *Option) readNumber(word string) (int64, error) {
 // readAmount reads a size such as 500M or a duration such as 7d, as a whole number of an option's
 // unit. A word without a unit of its own is none, so a wrong octal number stays wrong.
 func readAmount(word, unit string) (n int64, ok bool) {
-	if last := word[len(word)-1]; '0' <= last && last <= '9' {
+	if word == "" || strings.ContainsAny(word[len(word)-1:], "0123456789") {
 		return 0, false
 	}
 	if unit == "bytes" {
 		n, err := amount.ParseSize(word)
 		return n, err == nil
 	}
-	per := map[string]time.Duration{"seconds": time.Second, "milliseconds": time.Millisecond}[unit]
+	per := map[string]time.Duration{
+		"milliseconds": time.Millisecond, "seconds": time.Second, "minutes": time.Minute,
+	}[unit]
 	d, err := amount.ParseDuration(word)
 	if err != nil || per == 0 || d%per != 0 {
 		return 0, false
