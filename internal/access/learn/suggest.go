@@ -61,7 +61,7 @@ type usage struct {
 	ids         distinct
 	// inherited says that a user gets it for a request that only an anonymous client has made.
 	inherited bool
-	widened   bool // This is Request.Widened.
+	widened   bool // This is path.forced.
 }
 
 func (u usage) plus(other usage) usage {
@@ -157,7 +157,6 @@ func grantsOf(who Identity, clients []*Client, isRequestID func(string) bool) ma
 			paths = append(paths, withPlaceholders(who, c, q))
 			usages = append(usages, usage{
 				count: q.Count, last: q.Last, ids: c.ids(), inherited: !own[grantOf(q, q.Topic)],
-				widened: q.Widened,
 			})
 			if q.Count == 1 {
 				usedOnce = append(usedOnce, paths[len(paths)-1])
@@ -169,6 +168,7 @@ func grantsOf(who Identity, clients []*Client, isRequestID func(string) bool) ma
 	grants := map[grant]usage{}
 	for i, q := range requests {
 		g := grantOf(q, paths[i].String())
+		usages[i].widened = paths[i].forced
 		grants[g] = grants[g].plus(usages[i])
 	}
 	removeCovered(grants, paths)
@@ -182,6 +182,7 @@ func grantsOf(who Identity, clients []*Client, isRequestID func(string) bool) ma
 // would widen the first level.
 func withPlaceholders(who Identity, c *Client, q *Request) *path {
 	p := pathOf(q.Topic, q.Fixed, q.Operation)
+	p.forced = q.Widened
 	firstOwnLevel := p.fixed - 1
 	if q.Spelled > 0 || strings.HasPrefix(q.Topic, broker.TenantRoot) {
 		firstOwnLevel = p.fixed // Rules must spell these levels out.

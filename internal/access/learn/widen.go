@@ -8,7 +8,8 @@ import (
 const (
 	// maxSiblings is how many values a level may have in a suggestion before it becomes "+".
 	maxSiblings = 20
-	// minVariety is how many values each of two levels must have to become "+" together.
+	// minVariety is how many values each of two levels must have to become "+" together. A full
+	// record also widens a single level that has more.
 	minVariety = 5
 )
 
@@ -73,14 +74,17 @@ func deepest(paths []*path) (levels int) {
 }
 
 // widenVaried makes a level "+" in the paths that are equal in all other levels, if they have more
-// than maxSiblings values there. It does the same for two neighbouring levels that both vary. The
-// last level, which mostly says what a message does, is never one of those two.
+// than maxSiblings values there. The topics of Home Assistant's discovery, which describe devices
+// and command none, may vary in two neighbouring levels.
 func widenVaried(paths []*path) {
 	widenSiblings(paths, maxSiblings)
-	for depth, end := 1, deepest(paths)-2; depth < end; depth++ {
-		for _, f := range familiesAt(paths, depth, 2) {
-			endsLater := len(f.members[0].levels) > depth+2
-			if endsLater && len(f.members) > maxSiblings && f.variety(f.depths...) > maxSiblings &&
+	discovery := slices.DeleteFunc(slices.Clone(paths), func(p *path) bool {
+		return p.right != retaining || p.levels[0] != "homeassistant" ||
+			p.levels[len(p.levels)-1] != "config"
+	})
+	for depth, end := 1, deepest(discovery)-2; depth < end; depth++ {
+		for _, f := range familiesAt(discovery, depth, 2) {
+			if f.variety(f.depths...) > maxSiblings &&
 				min(f.variety(depth), f.variety(depth+1)) >= minVariety {
 				f.widen(false)
 			}
@@ -127,16 +131,16 @@ func widenCrowded(paths []*path) {
 	}
 }
 
-// widenRequestIDs widens a level in which paths that are otherwise equal have had different ids of
-// requests. Those never come again, so a few are as good as many.
+// widenRequestIDs widens the last level of paths that differ only by the ids of requests there.
+// Those never come again, so a few are as good as many. They might be the names of devices, too.
 func widenRequestIDs(usedOnce []*path, isRequestID func(level string) bool) {
 	for depth, end := 1, deepest(usedOnce); depth < end; depth++ {
 		withID := slices.DeleteFunc(slices.Clone(usedOnce), func(p *path) bool {
-			return depth >= len(p.levels) || !isRequestID(p.levels[depth])
+			return depth != len(p.levels)-1 || !isRequestID(p.levels[depth])
 		})
 		for _, f := range familiesAt(withID, depth, 1) {
 			if f.variety(depth) > 1 {
-				f.widen(false)
+				f.widen(true)
 			}
 		}
 	}

@@ -39,6 +39,22 @@ func TestForecastsDoNotOpenTheDoor(t *testing.T) {
 	}
 }
 
+func TestOnlyDiscoveryVariesInTwoLevels(t *testing.T) {
+	t.Parallel()
+	var requests []broker.Access
+	for i := range 25 {
+		for _, shape := range []string{"home/%d/%d/set", "homeassistant/sensor/%d/%d/config"} {
+			q := publish(user("hub", "hub-1"), fmt.Sprintf(shape, i/5, i%5))
+			q.Retain = true
+			requests = append(requests, q)
+		}
+	}
+	_, text := judgeOf(t, requests)
+	if strings.Count(text, "+") != 2 || !strings.Contains(text, "homeassistant/sensor/+/+/config") {
+		t.Error(text)
+	}
+}
+
 func TestDevicesWithOneLoginDoNotCommandEachOther(t *testing.T) {
 	t.Parallel()
 	var requests []broker.Access
@@ -55,8 +71,7 @@ func TestDevicesWithOneLoginDoNotCommandEachOther(t *testing.T) {
 	}
 }
 
-// Each + must stand for several values that were seen there, among more than maxSiblings topics
-// that the same filter matches.
+// Each + must stand for more than maxSiblings values that were seen there.
 func TestAWildcardStandsOnlyWhereTopicsHaveVaried(t *testing.T) {
 	t.Parallel()
 	random := testenv.Random(t)
@@ -100,7 +115,7 @@ func checkVariety(t *testing.T, filter string, seen map[string]bool) {
 				matched++
 			}
 		}
-		if matched <= maxSiblings || len(values) < minVariety {
+		if len(values) <= maxSiblings {
 			t.Fatalf("%s stands for %d topics, with %d values in level %d",
 				filter, matched, len(values), depth)
 		}
@@ -153,13 +168,14 @@ func TestRandomIDsOfClientsAndRequestsWorkAgainAfterARestart(t *testing.T) {
 	judge, text := judgeOf(t, []broker.Access{
 		publish(before, "lamp/set"),
 		subscribe(before, "re/"+first), subscribe(before, "re/"+second),
-		publish(before, "door/"+first), publish(anonymous("LivingRoomTempSensor1"), "temp"),
+		publish(before, "door/"+first+"/set"), publish(before, "door/"+second+"/set"),
+		publish(anonymous("LivingRoomTempSensor1"), "temp"),
 	})
 	after, stranger := anonymous("1aaBcdEfghijK2lmnopQrs"), anonymous("1aaBcdEfghijK2lmnopQrs")
 	stranger.RemoteAddr = &net.TCPAddr{IP: net.IPv4(192, 0, 2, 2)}
 	for q, want := range map[*broker.Access]bool{
 		new(publish(after, "lamp/set")): true, new(subscribe(after, "re/other")): true,
-		new(publish(after, "door/"+second)): false, new(publish(after, "temp")): false,
+		new(publish(after, "door/x/set")): false, new(publish(after, "temp")): false,
 		new(publish(stranger, "lamp/set")): false,
 	} {
 		if judge.Authorize(*q) != want {

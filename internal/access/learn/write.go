@@ -143,8 +143,8 @@ func warningsOf(r Record, groups []*group, refused, missing []string) []string {
 			}
 		}
 	}
-	warn("The record was full, so these topics were widened, and may allow what nobody has "+
-		"done: %s.", widened)
+	warn("These topics were widened for ids of requests or because the record was full, and may "+
+		"allow what nobody has done: %s.", widened)
 	warn("The clients at these addresses make up a new id at each start, so all anonymous clients "+
 		"there get their rights. A login is safer: %s.", addresses)
 	switch {

@@ -15,7 +15,7 @@ import (
 
 type impactRequest struct {
 	Body struct {
-		Text string `json:"text" maxLength:"262144" doc:"as in a rules_file; empty: no rules"`
+		Text string `json:"text" maxLength:"786432" doc:"as in a rules_file; empty: no rules"`
 	}
 }
 

@@ -23,7 +23,7 @@ type trialAnswer struct{ Body TrialStatus }
 
 type trialRequest struct {
 	Body struct {
-		Text    string `json:"text" maxLength:"262144" doc:"as in a rules_file"`
+		Text    string `json:"text" maxLength:"786432" doc:"as in a rules_file"`
 		Seconds int64  `json:"seconds,omitempty" minimum:"1" maximum:"7776000" default:"86400" doc:"how long to try them"`
 	}
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // maxRulesText is the size in bytes of the longest text that the broker tries.
-const maxRulesText = 256 << 10
+const maxRulesText = 768 << 10
 
 // rulesTarget has the flags of "unio rules".
 type rulesTarget struct {
