@@ -140,10 +140,10 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	if o.Start != "" && f.Statement == Letter {
 		t.Wrong("start", "expected it only in an action: no stream has the failures of the past")
 	}
-	if o.MaxAge != 0 && time.Duration(o.MaxAge) < time.Millisecond { // a number would be nanoseconds
+	if a.MaxAge != 0 && a.MaxAge < time.Millisecond { // a number would be nanoseconds
 		t.Wrong("max_age", "expected a time such as '24h'")
 	}
-	if time.Duration(o.Timeout) < time.Millisecond {
+	if a.Timeout < time.Millisecond {
 		t.Wrong("timeout", "expected a time such as '30s'")
 	}
 	if o.OrderBy != "" && f.Statement != nil {

@@ -38,8 +38,8 @@ type buffer struct {
 	unpacker kgo.Decompressor
 	client   *kgo.Client // It is set before the client fetches anything.
 
-	// unpackTurn is held while a batch is unpacked. Otherwise the responses of several servers would
-	// each find room for one.
+	// unpackTurn is held while a batch is unpacked. Otherwise the responses of several servers
+	// would each find room for one.
 	unpackTurn sync.Mutex
 
 	mu sync.Mutex

@@ -39,8 +39,8 @@ const (
 type Queue interface {
 	// HasRoom reports whether the Reader should fetch more records.
 	HasRoom() bool
-	// IsShort reports whether the broker lacks memory or space. The Reader then gives up the records
-	// that it has fetched, because they may be the cause.
+	// IsShort reports whether the broker lacks memory or space. The Reader then gives up the
+	// records that it has fetched, because they may be the cause.
 	IsShort() bool
 	// Store stores the records and the checkpoint in one transaction. Any error but ErrNoRoom ends
 	// the Reader.
@@ -129,7 +129,8 @@ func (r *Reader) Run(ctx context.Context, stored []byte, queue Queue) error {
 		if damaged != nil {
 			return damaged
 		}
-		s := &session{Reader: r, queue: queue, position: position, stored: stored, fetchProblem: err}
+		s := &session{Reader: r, queue: queue, position: position, stored: stored}
+		s.fetchProblem = err
 		err = s.run(ctx)
 		stored = s.stored
 		if errors.Is(err, ErrNoRoom) { // The broker has that problem, and shows it.

@@ -60,7 +60,7 @@ func TestBridgesAndCiphersAreLoggedAsByMosquitto(t *testing.T) {
 	t.Parallel()
 	c := &broker.Client{
 		ID: "b", Bridge: true, Version: mqtt.V311, RemoteAddr: remote,
-		Transport: &broker.Transport{TLS: "TLSv1.3", Cipher: "TLS_AES_128_GCM_SHA256"},
+		Transport: &broker.Transport{TLS: "TLS 1.3", Cipher: "TLS_AES_128_GCM_SHA256"},
 	}
 	const want = "New bridge connected from 127.0.0.1:5555 as b (p4, c0, k0).\n" +
 		"Client b negotiated TLSv1.3 cipher TLS_AES_128_GCM_SHA256\n"

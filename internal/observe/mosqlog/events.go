@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -101,7 +102,7 @@ func (o *Observer) connected(c *broker.Client) {
 	o.will(c)
 	if t := c.Transport; t != nil && t.Cipher != "" && o.logsConnections() {
 		line := fmt.Sprintf("Client %s negotiated %s cipher %s",
-			nameBeforeAddress(c), t.TLS, t.Cipher)
+			nameBeforeAddress(c), strings.Replace(t.TLS, " ", "v", 1), t.Cipher)
 		o.log.LogAttrs(context.Background(), LevelNotice, line, Tenant(c.TenantName()))
 	}
 }

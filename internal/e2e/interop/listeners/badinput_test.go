@@ -138,12 +138,12 @@ func (c *badClient) play() {
 
 // about returns the lines in the log about the end of the client's connection.
 func (b *broker) about(c *badClient) []string {
-	who := `<unknown> .*\b` + regexp.QuoteMeta(c.from) + `\b`
+	who := regexp.QuoteMeta(c.from + " [" + c.from + ":")
 	if strings.Contains(c.send, upgrade) && strings.Contains(c.send, mqttConnect) &&
 		c.line == "frame" {
 		// the broker has accepted its CONNECT, so the log has its client id
 		line := b.await(`^New client connected from ` + regexp.QuoteMeta(c.from) + `:\d+ as (\S+) `)
-		who = strings.Fields(line)[6] + " "
+		who = strings.Fields(line)[6] + ` \[`
 	}
 	b.await("^Client " + who)
 	re := regexp.MustCompile("^Client " + who)

@@ -72,7 +72,7 @@ func TestClientCertificatesAreAcceptedOrRefused(t *testing.T) {
 				t.Errorf("%s, %s: status %d: %s", c.name, version, o.status, o.output)
 			}
 			if c.refusal != "" {
-				b.awaitFrom(mark, `^Client \S+ \S+ disconnected: TLS handshake: .*(`+c.refusal+
+				b.awaitFrom(mark, `^Client 127\S+ \S+ disconnected: TLS handshake: .*(`+c.refusal+
 					`).*\.$`)
 			}
 		}
@@ -100,7 +100,7 @@ func TestARevokedCertificateIsNotResumed(t *testing.T) {
 	b.awaitFrom(mark, "the new TLS files are active")
 	mark = b.Mark()
 	sClient(t, port, "", append(args, "-sess_in", session)...)
-	b.awaitFrom(mark, "Client \\S+ \\S+ disconnected: TLS handshake: .*revoked")
+	b.awaitFrom(mark, "Client 127\\S+ \\S+ disconnected: TLS handshake: .*revoked")
 }
 
 // The user name comes from the certificate, and the ACL file applies to that user.

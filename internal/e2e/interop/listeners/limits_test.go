@@ -30,8 +30,8 @@ func TestConnectionsAboveALimitAreRefusedAndCounted(t *testing.T) {
 		silent = append(silent, dial(t, at))
 	}
 	sub.await("MSG $SYS/broker/connections/refused/unaccepted 2")
-	b.await(`^Client \S+ \S+ disconnected: too many connections that have not sent CONNECT \(max_unauthenticated_connections \d+\)\.$`)
-	b.await(`^Client \S+ \S+ disconnected: too many connections that speak HTTP: .* \(max_http_connections \d+\)`)
+	b.await(`^Client 127\S+ \S+ disconnected: too many connections that have not sent CONNECT \(max_unauthenticated_connections \d+\)\.$`)
+	b.await(`^Client 127\S+ \S+ disconnected: too many connections that speak HTTP: .* \(max_http_connections \d+\)`)
 	for _, c := range silent {
 		_ = c.Close()
 	}

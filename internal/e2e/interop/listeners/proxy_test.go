@@ -245,7 +245,7 @@ func TestHealthChecksOfHAProxyAreSilent(t *testing.T) {
 		}
 	}
 	for _, line := range b.since(mark) {
-		if strings.Contains(line, "<unknown>") ||
+		if strings.Contains(line, "<unknown>") || strings.HasPrefix(line, "Client 127.") ||
 			strings.Contains(line, "New connection from") && !strings.Contains(line, "127.0.0.1:") {
 			t.Error(line)
 		}

@@ -57,7 +57,7 @@ func TestPreSharedKeysAuthenticateClients(t *testing.T) {
 		if o := mosquitto(t, port, c.args...).publish("t", "m"); o.status == 0 {
 			t.Errorf("%s: published", name)
 		}
-		line := b.awaitFrom(mark, "^Client \\S+ \\S+ disconnected: ")
+		line := b.awaitFrom(mark, "^Client 127\\S+ \\S+ disconnected: ")
 		if !strings.Contains(line, c.reason) {
 			t.Errorf("%s: %s", name, line)
 		}

@@ -53,7 +53,7 @@ func TestMosquittoClientsOverBothVersionsOfTLS(t *testing.T) {
 	if o := mosquitto(t, modern, p.trust()...).atMost("tlsv1.2").publish("t", "m"); o.status == 0 {
 		t.Error("TLS 1.2 was accepted where tls_version is tlsv1.3")
 	}
-	b.awaitFrom(mark, `^Client \S+ \S+ disconnected: TLS handshake: tls: client offered only unsupported versions: .*\.$`)
+	b.awaitFrom(mark, `^Client 127\S+ \S+ disconnected: TLS handshake: tls: client offered only unsupported versions: .*\.$`)
 }
 
 func TestClientsRefuseAServerWithAWrongCertificate(t *testing.T) {
@@ -84,7 +84,7 @@ func TestClientsRefuseAServerWithAWrongCertificate(t *testing.T) {
 			t.Errorf("%s: the message was published", name)
 		}
 		b.awaitFrom(mark,
-			"^Client \\S+ \\S+ disconnected: (.*("+c.reason+")|connection closed by client)")
+			"^Client 127\\S+ \\S+ disconnected: (.*("+c.reason+")|connection closed by client)")
 	}
 }
 
@@ -152,7 +152,7 @@ func TestCiphersAreThoseOfTheConfiguration(t *testing.T) {
 		"ECDHE-ECDSA-AES128-GCM-SHA256"); !strings.Contains(o.output, "handshake failure") {
 		t.Error(o.output)
 	}
-	b.awaitFrom(mark, "Client \\S+ \\S+ disconnected: TLS handshake: .*no cipher suite supported by both client and server")
+	b.awaitFrom(mark, "Client 127\\S+ \\S+ disconnected: TLS handshake: .*no cipher suite supported by both client and server")
 }
 
 func TestALPNChoosesTheProtocolOfTheListener(t *testing.T) {

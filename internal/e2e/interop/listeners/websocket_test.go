@@ -69,7 +69,7 @@ func TestOnlyConfiguredWebSocketOriginsAreAccepted(t *testing.T) {
 			t.Errorf("%v was let in", bad)
 		}
 		b.awaitFrom(mark,
-			`^Client \S+ \S+ disconnected: the origin \[.*\] is not allowed\.$`)
+			`^Client 127\S+ \S+ disconnected: the origin \[.*\] is not allowed\.$`)
 	}
 }
 
