@@ -230,6 +230,7 @@ func TestAClockThatIsAheadGivesNoConnectionPrecedence(t *testing.T) {
 		d := sensor{id: "device"}
 		first := d.connect(t, here)
 		defer first.Close()
+		pause(25 * time.Millisecond) // Of two CONNECTs within 20 ms, either may count as the later.
 		second := d.connect(t, there)
 		defer second.Close()
 		pause(grace)
