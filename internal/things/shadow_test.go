@@ -161,7 +161,7 @@ func TestDeletedShadowsDoNotCountForTheLimit(t *testing.T) {
 	t.Parallel()
 	s := start(t)
 	c := s.connect("lamp", "", lampShadow+"name/+/+/rejected")
-	const update, most = `{"state":{"desired":{"a":1}}}`, 2000
+	const update, most = `{"state":{"desired":{"a":1}}}`, 500
 	for i := range most + 150 {
 		c.Publish(fmt.Sprint(lampShadow, "name/", i, "/update"), update, 0)
 		if i >= most {
@@ -172,7 +172,7 @@ func TestDeletedShadowsDoNotCountForTheLimit(t *testing.T) {
 		}
 	}
 	c.Publish(lampShadow+"name/end/get", "", 0)
-	s.gets(c, "over/update/rejected ...at most 2000", "end/get/rejected")
+	s.gets(c, "over/update/rejected ...at most 500", "end/get/rejected")
 	index, _, err := s.Broker().Store().Get("things//shadows", "lamp")
 	s.check(err)
 	if n := strings.Count(string(index), ":1") - 1; n != 100 {

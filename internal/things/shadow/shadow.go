@@ -22,7 +22,7 @@ import (
 const (
 	// maxNamed is the number of named shadows of one thing. AWS has no such limit, but one record
 	// lists them all.
-	maxNamed = 2000
+	maxNamed = 500
 	// maxDeleted is the number of deleted shadows of one thing whose versions are remembered.
 	maxDeleted = 100
 	// versionRetentionSeconds is how long the version of a deleted shadow is remembered. A shadow
