@@ -13,6 +13,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/uniomq/unio/internal/lib/integrity"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
@@ -165,6 +168,33 @@ func TestSilentBackupRequestDelaysNothing(t *testing.T) {
 }
 
 // A process that was killed during a backup leaves files. They must not disturb the next backup.
+func TestBackupWorksAfterAKilledStart(t *testing.T) {
+	t.Parallel()
+	dir := made(t, sample())
+	// A start ends after it has flushed the old log, and before it has created the new one.
+	db, err := pebble.Open(dir, &pebble.Options{Logger: integrity.Silent{}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	logs, err := filepath.Glob(filepath.Join(dir, "*.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, log := range logs {
+		if err := os.Remove(log); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := serving(t, dir)
+	if got := contents(t, restored(t, asked(t, dir))); len(got) != 12 {
+		t.Errorf("got %q", got)
+	}
+	closed(t, s)
+}
+
 func TestBackupWorksAfterAKilledBackup(t *testing.T) {
 	t.Parallel()
 	dir := made(t, sample())

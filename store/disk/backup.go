@@ -72,6 +72,9 @@ func (s *Store) backup(fn func(write func(io.Writer) error) error) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.fs.RemoveAll(folder)) }()
+	if err := s.beginManifest(); err != nil {
+		return fmt.Errorf("no backup was created: %w", err)
+	}
 	// Checkpoint flushes the whole log, not only the synced part. So the backup has everything that
 	// was acknowledged before. It has the state of one moment, because the log has a batch as a
 	// whole or not at all.
@@ -97,6 +100,16 @@ func (s *Store) backup(fn func(write func(io.Writer) error) error) (err error) {
 		}
 	}
 	return fn(func(w io.Writer) error { return writeBackup(w, s.fs, folder, format, more) })
+}
+
+// beginManifest makes sure that Pebble has written a manifest in this run, because a checkpoint
+// would get an empty one otherwise. Pebble does that when it opens, unless there is no log to
+// replay. A start that was killed can leave that.
+func (s *Store) beginManifest() error {
+	if s.hasManifest.Load() {
+		return nil
+	}
+	return s.db.Flush()
 }
 
 // findDamage returns the error with which the next start would refuse the files, if there is one.

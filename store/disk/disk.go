@@ -132,6 +132,8 @@ type Store struct {
 	log  *slog.Logger
 
 	progress *integrity.Tracker
+	// hasManifest says that Pebble has begun a manifest in this run: see Store.beginManifest.
+	hasManifest atomic.Bool
 
 	machine machine                  // only the committer uses it
 	owned   [store.Shards]*ownership // with a Replicator: of the committer
@@ -243,11 +245,12 @@ func Open(dir string, o Options) (*Store, error) {
 		FS: s.fs, Lock: s.lock, Logger: (*logger)(s),
 		FormatMajorVersion: o.Sync.libraryFormat(),
 		MemTableSize:       v.memTableSize(),
-		// Without this listener Pebble ends the goroutine that reads. That goroutine gets an error
-		// too, but fail reports only the first one.
-		EventListener: &pebble.EventListener{DataCorruption: func(i pebble.DataCorruptionInfo) {
-			s.fail(damage(i))
-		}},
+		EventListener: &pebble.EventListener{
+			// Without this listener Pebble ends the goroutine that reads. That goroutine gets an
+			// error too, but fail reports only the first one.
+			DataCorruption:  func(i pebble.DataCorruptionInfo) { s.fail(damage(i)) },
+			ManifestCreated: func(pebble.ManifestCreateInfo) { s.hasManifest.Store(true) },
+		},
 	}, quota.Memory(o.MemoryLimit)
 	if o.ManyValues {
 		library.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
