@@ -153,14 +153,24 @@ func (r *routes) find(in *Named) (*catalog.Queue, error) {
 	return q, nil
 }
 
+// notRun is the problem of a queue that no node runs. In an answer to another node it marks the
+// status of a former owner, which has only counters.
+const notRun = "no node runs it at the moment"
+
 func (r *routes) statusesHere(_ context.Context, tenant string) (all []QueueStatus, _ error) {
 	for _, q := range r.allHere(r.catalog.QueuesOf(tenant)) {
+		if q.hasMoved {
+			if r.logs.UpgradedFully() != nil { // An earlier release would take it for the owner's.
+				continue
+			}
+			q.Problem = notRun
+		}
 		all = append(all, q.QueueStatus)
 	}
 	return all, nil
 }
 
-// statusOf returns the status of some queues of a tenant, from the nodes that run them.
+// statusOf returns the status of some queues of a tenant, with the counters of all nodes.
 func (r *routes) statusOf(
 	ctx context.Context, tenant string, queues []*catalog.Queue,
 ) ([]QueueStatus, error) {
@@ -175,7 +185,13 @@ func (r *routes) statusOf(
 	running := make(map[string]QueueStatus)
 	for _, answer := range answers.All {
 		for _, status := range answer.Value {
-			status.Node = answer.Node
+			other := running[status.Name]
+			if status.Problem != notRun {
+				status.Node = answer.Node
+			} else if other.Name != "" {
+				status, other = other, status
+			}
+			status.addCounters(&other)
 			running[status.Name] = status
 		}
 	}
@@ -183,7 +199,7 @@ func (r *routes) statusOf(
 		status, ok := running[q.Name]
 		if !ok {
 			status = describe(q)
-			status.Problem = "no node runs it at the moment"
+			status.Problem = notRun
 		}
 		all = append(all, status)
 	}

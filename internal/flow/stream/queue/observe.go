@@ -8,7 +8,7 @@ import (
 	"github.com/uniomq/unio/internal/metrics"
 )
 
-// Metrics returns those of the queues that this node runs.
+// Metrics returns those of the queues that this node runs, and what it has counted for others.
 func (s *Queues) Metrics() []metrics.Metric {
 	from := metrics.NewSource(func() []ownedStatus { return s.allHere(s.catalog.Queues()) })
 	metric := func(
@@ -18,7 +18,9 @@ func (s *Queues) Metrics() []metrics.Metric {
 			Name: name, Kind: kind, Unit: unit, Help: help, Labels: []string{"queue"},
 		}, func(all []ownedStatus, add metrics.Adder) {
 			for i := range all {
-				add(read(&all[i]), all[i].queue.Qualified())
+				if kind == metrics.Counter || !all[i].hasMoved {
+					add(read(&all[i]), all[i].queue.Qualified())
+				}
 			}
 		})
 	}

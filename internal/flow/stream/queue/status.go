@@ -87,6 +87,27 @@ func (d *dispatcher) takeSnapshot() {
 	d.snapshot.Store(now)
 }
 
+// counted returns a status that has only the counters.
+func (n *counts) counted() *QueueStatus {
+	return &QueueStatus{
+		Acknowledged: n.acknowledged.Load(), Unconfirmed: n.unconfirmed.Load(),
+		Redelivered: n.redelivered.Load(), Expired: n.expired.Load(), Dropped: n.dropped.Load(),
+		DroppedLetters: n.droppedLetters.Load(),
+	}
+}
+
+// addCounters adds the counters of another status, and reports whether that has counted anything.
+func (s *QueueStatus) addCounters(other *QueueStatus) bool {
+	s.Acknowledged += other.Acknowledged
+	s.Unconfirmed += other.Unconfirmed
+	s.Redelivered += other.Redelivered
+	s.Expired += other.Expired
+	s.Dropped += other.Dropped
+	s.DroppedLetters += other.DroppedLetters
+	return max(other.Acknowledged, other.Unconfirmed, other.Redelivered, other.Expired,
+		other.Dropped, other.DroppedLetters) > 0
+}
+
 // describe returns the status of a queue as far as the catalog has it.
 func describe(q *catalog.Queue) QueueStatus {
 	return QueueStatus{
@@ -94,7 +115,8 @@ func describe(q *catalog.Queue) QueueStatus {
 	}
 }
 
-// statusHere returns the status of a queue, and whether this node runs the queue or fails to.
+// statusHere returns the status of a queue without its counters, and whether this node runs the
+// queue or fails to.
 func (s *Queues) statusHere(q *catalog.Queue) (_ QueueStatus, isHere bool) {
 	status := describe(q)
 	if err := s.logs.Err(q.Log); err != nil {
@@ -115,10 +137,6 @@ func (s *Queues) statusHere(q *catalog.Queue) (_ QueueStatus, isHere bool) {
 	if letters := lookUp(s, s.deadLetters, q.Key()); letters != nil {
 		status.DeadLetters = letters.log.Size().Messages
 	}
-	status.Acknowledged = d.counts.acknowledged.Load()
-	status.Unconfirmed, status.Dropped = d.counts.unconfirmed.Load(), d.counts.dropped.Load()
-	status.Redelivered = d.counts.redelivered.Load()
-	status.Expired, status.DroppedLetters = d.counts.expired.Load(), d.counts.droppedLetters.Load()
 	switch {
 	case now.buryError != nil:
 		status.Problem = "messages cannot become dead letters: " + now.buryError.Error()
@@ -153,13 +171,18 @@ func (s *Queues) StoredByTenant() map[string]int64 {
 type ownedStatus struct {
 	QueueStatus
 	queue *catalog.Queue
+	// hasMoved says that another node runs the queue now, so the status has only counters.
+	hasMoved bool
 }
 
-// allHere returns the status of those of some queues that this node runs.
+// allHere returns the status of those of some queues that this node runs, or has counted for.
 func (s *Queues) allHere(queues []*catalog.Queue) (all []ownedStatus) {
 	for _, q := range queues {
-		if status, isHere := s.statusHere(q); isHere {
-			all = append(all, ownedStatus{status, q})
+		status, isHere := s.statusHere(q)
+		n := lookUp(s, s.counts, q.Key())
+		hasCounted := n != nil && status.addCounters(n.counted())
+		if isHere || hasCounted {
+			all = append(all, ownedStatus{status, q, !isHere})
 		}
 	}
 	return all
