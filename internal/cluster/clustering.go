@@ -396,6 +396,9 @@ type request struct {
 	About  bool              `json:"about,omitempty"`  // what the machine says of itself
 	// whether the machine runs the program with this client id
 	Program *string `json:"program,omitempty"`
+	// Subscriber is for Part.Subscribes, and Arrivals has the shard for Part.AwaitArrivals.
+	Subscriber *subscriber `json:"subscriber,omitempty"`
+	Arrivals   *byte       `json:"arrivals,omitempty"`
 	// Clients makes the connection a mux.Session, with a stream for each client.
 	Clients bool `json:"clients,omitempty"`
 	// Balance makes it give away at once what others should have.
@@ -712,6 +715,10 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 		}
 	case r.Program != nil:
 		_ = json.NewEncoder(conn).Encode(p.runs(*r.Program))
+	case r.Subscriber != nil:
+		p.serveSubscriber(r.Subscriber, conn)
+	case r.Arrivals != nil:
+		p.serveArrivals(*r.Arrivals, conn)
 	case r.Removed != 0:
 		_ = json.NewEncoder(conn).Encode(p.replica.Lacks(r.Removed))
 	case r.Recover != nil:

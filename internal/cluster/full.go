@@ -26,6 +26,8 @@ type fullness struct {
 	mu     sync.Mutex
 	shared map[string]*sharedMailbox // by id
 	heard  map[string]time.Time      // when another node has last called a mailbox full
+	// unopened has the mailboxes of RefuseUntil.
+	unopened map[*broker.MailboxOptions]struct{}
 }
 
 type sharedMailbox struct {
@@ -37,6 +39,7 @@ func newFullness() *fullness {
 	return &fullness{
 		wake:   make(chan struct{}, 1),
 		shared: make(map[string]*sharedMailbox), heard: make(map[string]time.Time),
+		unopened: make(map[*broker.MailboxOptions]struct{}),
 	}
 }
 
@@ -53,6 +56,25 @@ func (p *Part) ShareFull(o broker.MailboxOptions, full func() bool) (stop func()
 		defer f.mu.Unlock()
 		delete(f.shared, o.ID)
 	}
+}
+
+// RefuseUntil makes this node refuse the messages of a mailbox until ctx ends. It is for a mailbox
+// that is defined, but cannot be opened yet. It also works without a cluster.
+func (p *Part) RefuseUntil(ctx context.Context, o broker.MailboxOptions) {
+	if ctx.Err() != nil {
+		return
+	}
+	f := p.full
+	f.mu.Lock()
+	f.unopened[&o] = struct{}{}
+	f.mu.Unlock()
+	p.hearFull(nil)
+	context.AfterFunc(ctx, func() {
+		f.mu.Lock()
+		delete(f.unopened, &o)
+		f.mu.Unlock()
+		p.hearFull(nil)
+	})
 }
 
 // Filled says that a mailbox of ShareFull may be full now. It does not wait.
@@ -86,6 +108,9 @@ func (p *Part) hearFull(ids []string) bool {
 		} else if m != nil && m.Refuse {
 			refusing = append(refusing, m.MailboxOptions)
 		}
+	}
+	for o := range f.unopened {
+		refusing = append(refusing, *o)
 	}
 	p.b.SetFullElsewhere(refusing)
 	return len(f.heard) > 0

@@ -120,15 +120,20 @@ func (p *Part) Runs(ctx context.Context, id string) (bool, error) {
 	if home == p.id.Machine {
 		return p.runs(id), nil
 	}
-	conn, err := p.mesh.Open(ctx, home, request{Program: &id})
+	var runs bool
+	err := p.inquire(ctx, home, request{Program: &id}, &runs)
+	return runs, err
+}
+
+// inquire sends a request to another machine, and decodes its answer.
+func (p *Part) inquire(ctx context.Context, machine uint64, r request, answer any) error {
+	conn, err := p.mesh.Open(ctx, machine, r)
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	var runs bool
-	err = json.NewDecoder(conn).Decode(&runs)
-	return runs, err
+	return json.NewDecoder(conn).Decode(answer)
 }
 
 func (p *Part) runs(id string) bool {

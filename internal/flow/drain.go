@@ -75,11 +75,16 @@ func (d drain) run(ctx context.Context, unsubscribed func()) error {
 		return err
 	}
 	d.f.logDiscard(discarded)
+	endHandover, err := handover{d.f, id, d.f.runners}.begin(ctx)
+	if err != nil {
+		return err
+	}
 	left := s.unsent.take(id)
 	o := broker.MailboxOptions{
 		ID: id, Stored: true, MaxMessages: broker.None, MaxBytes: broker.None,
 	}
 	c, err := s.o.Broker.ConsumeAfter(ctx, left.c, o)
+	endHandover()
 	if err == nil {
 		left.c = c
 		unsubscribed()

@@ -58,7 +58,7 @@ type Options struct {
 	Reasons *reason.Finder
 	// Shared has the Document in a cluster; nil: the store has it.
 	Shared files.Shared
-	// Cluster is needed if the configuration has one.
+	// Cluster is needed if the configuration has one, and to refuse messages on a full disk.
 	Cluster Cluster
 	// Keys are shared with other features. The flows configure them. They may be nil.
 	Keys *keyring.Ring

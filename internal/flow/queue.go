@@ -20,44 +20,41 @@ const openRetry = time.Second
 
 // host has a mailbox open on one machine of the cluster, and calls use there with its name. After
 // an error it tells w, and begins again. If the broker is alone, messages wait in the mailbox
-// from the time that host returns. stop ends all that, and waits for it. The mailbox then stays
-// open for the next host, until closeMailbox is called: see unsent. backfills says that a new
-// mailbox is to be filled from a stream. prepare is called before the mailbox is opened, and may be
-// nil.
+// from the time that host returns, or are refused until the store lets it be opened. stop ends all
+// that, and waits for it. The mailbox then stays open for the next host, until closeMailbox is
+// called: see unsent. backfills says that a new mailbox is to be filled from a stream. prepare may
+// be nil.
 func (s *Flows) host(
-	o broker.MailboxOptions, backfills bool, prepare func(context.Context) error,
+	o broker.MailboxOptions, backfills bool, prepare preparation,
 	w watcher, use func(ctx context.Context, r *remains, name string) error,
 ) (stop func()) {
 	b, tried := s.o.Broker, make(chan struct{})
+	ctx, cancel := context.WithCancel(context.Background())
+	awaitsStore, hasStore := context.WithCancel(ctx)
 	hasTried := sync.OnceFunc(func() { close(tried) })
 	once := func(ctx context.Context) error {
-		defer hasTried()
+		defer func() {
+			if b.Stalled() == nil {
+				hasStore()
+			}
+			hasTried()
+		}()
 		if err := s.o.Retired.Revive(o); err != nil {
 			return err
 		}
 		if err := b.Stalled(); err != nil { // The start of the broker must not wait for the disk.
 			return err
 		}
-		if prepare != nil {
-			if err := prepare(ctx); err != nil {
-				return err
-			}
-		}
-		name, err := s.nameOf(o.ID, backfills)
-		if err != nil {
-			return err
-		}
 		r := s.unsent.take(o.ID)
 		defer func() { s.unsent.put(o.ID, r) }()
-		c, err := b.ConsumeAfter(ctx, r.c, o)
+		name, err := s.open(ctx, o, backfills, prepare, &r)
 		if err != nil {
 			return err
 		}
-		r.c = c
+		hasStore()
 		hasTried()
 		return use(ctx, &r, name)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
 	done.Go(func() {
 		b.RunOnOne(ctx, o.ID, func(here context.Context) {
@@ -70,11 +67,39 @@ func (s *Flows) host(
 	})
 	if !s.clustered {
 		<-tried
+		if s.o.Cluster != nil {
+			s.o.Cluster.RefuseUntil(awaitsStore, o)
+		}
 	}
 	return func() {
 		cancel()
 		done.Wait()
 	}
+}
+
+// A preparation is called before a mailbox is opened, and its result after that.
+type preparation func(context.Context) (opened func(), _ error)
+
+// open opens a mailbox in the place of the one that r may have, and returns its name.
+func (s *Flows) open(
+	ctx context.Context, o broker.MailboxOptions, backfills bool, prepare preparation, r *remains,
+) (name string, _ error) {
+	if prepare != nil {
+		opened, err := prepare(ctx)
+		if err != nil {
+			return "", err
+		}
+		defer opened()
+	}
+	name, err := s.nameOf(o.ID, backfills)
+	if err != nil {
+		return "", err
+	}
+	c, err := s.o.Broker.ConsumeAfter(ctx, r.c, o)
+	if err == nil {
+		r.c = c
+	}
+	return name, err
 }
 
 // A watcher learns what happens to a mailbox that this node should have open.

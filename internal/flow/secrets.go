@@ -24,9 +24,15 @@ type Cluster interface {
 	Upgraded() error
 	// Runs reports whether some node has opened the mailbox with an id.
 	Runs(ctx context.Context, id string) (bool, error)
+	// Subscribes reports whether all nodes know that the mailbox with an id has some filters.
+	Subscribes(ctx context.Context, id string, filters []string) (bool, error)
+	// AwaitArrivals waits until the mailbox with an id has what any node has routed to it so far.
+	AwaitArrivals(ctx context.Context, id string) error
 	// ShareFull makes all nodes know when a mailbox is full. full is asked after Filled.
 	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
 	Filled()
+	// RefuseUntil makes this node refuse the messages of a mailbox until ctx ends.
+	RefuseUntil(ctx context.Context, o broker.MailboxOptions)
 	FullElsewhere(id string) bool
 	// PurgeLogs removes earlier versions of the Document from the disk of this node.
 	PurgeLogs(ctx context.Context) error

@@ -12,11 +12,6 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// When a flow gets or loses its mode, its messages change from the actions' mailboxes to that of
-// the stage, or back. In a cluster these mailboxes are on different nodes, which get the change at
-// different times. So a mailbox gives up its filters only when the other side has them. A message
-// that arrives in between takes both ways.
-
 // modeLevel is the level of a cluster in which all nodes know flows with state.
 const modeLevel = 5
 
@@ -64,20 +59,27 @@ func awaitOpen(ctx context.Context, runners ...*runner) error {
 	for _, r := range runners {
 		for !r.isOpen(ctx) {
 			if !clock.Sleep(ctx, peerCheck) || time.Since(began) > peerPatience {
-				return fmt.Errorf("the queue of %s is not open: in a cluster, give all nodes the "+
-					"same flow_file", r.a.Name)
+				return r.errNotOpen()
 			}
 		}
 	}
 	return nil
 }
 
-// awaitStage is called before the mailbox of a runner is opened.
-func (r *runner) awaitStage(ctx context.Context) error {
+func (r *runner) errNotOpen() error {
+	return fmt.Errorf("the queue of %s is not open: in a cluster, give all nodes the same "+
+		"flow_file", r.a.Name)
+}
+
+// awaitStage is called before the mailbox of a runner is opened, and its result after that.
+func (r *runner) awaitStage(ctx context.Context) (opened func(), _ error) {
 	if !r.readsResults() || !r.f.s.clustered { // A single broker has started the stage first.
-		return nil
+		return func() {}, nil
 	}
-	return awaitOpen(ctx, r.f.stage.r)
+	if err := awaitOpen(ctx, r.f.stage.r); err != nil {
+		return nil, err
+	}
+	return handover{r.f, r.id, []*runner{r.f.stage.r}}.begin(ctx)
 }
 
 // markerID returns the id of an empty mailbox that is open while an action takes only results. It

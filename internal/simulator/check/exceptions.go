@@ -193,6 +193,11 @@ var exceptions = []predicate{
 				strings.Contains(v.text, "is not responding"))
 		},
 	},
+	// flows-state.md: a message that arrives while a mode is added or removed may take both ways,
+	// and overtake those that wait in the stage.
+	{"mode-changes", rules(duplicate, outOfOrder), func(m *model, v *violation) bool {
+		return v.object != nil && v.object.Toggles && m.hadEver(v.at, plan.Edit)
+	}},
 	// flows-state.md: the effect of a message at QoS 0 is stored within a second. flows.md: without
 	// store_qos0, its result keeps no order with the others.
 	{"changes-at-qos-0", rules(wrongResult), func(m *model, v *violation) bool {

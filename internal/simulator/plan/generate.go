@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -158,6 +159,8 @@ func (g *generator) drawObjects() {
 		if o.Mode == Webhook && g.oneIn(2) {
 			o.Batch = 5
 		}
+		// Two messages that clear a retained one have the same payload, so the second is no change.
+		o.Toggles = o.Mode == Webhook && !o.OnlyEven && !strings.HasPrefix(o.Filter, "r/")
 	})
 	draw(Flow, "state", 3, func(o *Object) {
 		o.Mode, o.Space = oneOf(g, Changes, Throttle, Window, Silence), Host

@@ -153,6 +153,8 @@ type Object struct {
 	StoreQoS0   bool `json:"store_qos0,omitempty"`
 	Batch       int  `json:"batch,omitempty"`     // The flow sends up to so many results in one request.
 	OnlyEven    bool `json:"only_even,omitempty"` // The flow's WHERE lets only even values pass.
+	// Toggles makes each Edit add or remove a mode that lets every message pass.
+	Toggles bool `json:"toggles,omitempty"`
 }
 
 // OutputPrefix returns what a flow puts before the topics that it republishes.

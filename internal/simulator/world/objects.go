@@ -79,6 +79,9 @@ func (o *object) flowDefinition() keys {
 		maps.Copy(action, keys{"topic": o.OutputPrefix() + "${topic}", "payload": "${payload}"})
 	case plan.Webhook:
 		action["body"] = "${payload}"
+		if o.Toggles && o.edits%2 == 1 {
+			d["changes"] = true
+		}
 	case plan.Changes:
 		d["changes"], fields = true, "payload.v AS v, topic"
 	case plan.Throttle:

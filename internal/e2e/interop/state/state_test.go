@@ -344,12 +344,17 @@ func TestNoMessageIsLostWhileAModeIsAddedAndRemoved(t *testing.T) {
 	token.Wait()
 	s.must(token.Error())
 	sent := 0
-	for round := range 6 {
+	for round := range 10 {
 		changed := make(chan error, 1)
 		go func() { changed <- define(flowfile.ModeKeys{Changes: round%2 == 0}) }()
-		for after := 0; after < 100; after += len(changed) {
-			c = s.publish(c, []int{sent}, func() {})
-			sent++
+		// Messages are on their way at each moment, and some changes overtake the one before.
+		for after := 0; after < 5<<(round%5); after += len(changed) {
+			var numbers []int
+			for range 20 {
+				numbers = append(numbers, sent)
+				sent++
+			}
+			c = s.publish(c, numbers, func() {})
 		}
 		s.must(<-changed)
 	}

@@ -48,6 +48,7 @@ type Cluster interface {
 	Level() int
 	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
 	Filled()
+	RefuseUntil(ctx context.Context, o broker.MailboxOptions)
 	Home(id string) string
 	Runs(ctx context.Context, id string) (bool, error)
 }
@@ -126,6 +127,8 @@ type member struct {
 	open    atomic.Pointer[broker.Log]
 	err     atomic.Pointer[error]
 	opening atomic.Bool
+	// awaitsStore ends when the log is open or stopped, or fails although the store can write.
+	awaitsStore context.Context
 	// subscribed is true once all nodes know the filters of the log, and this node has seen that.
 	subscribed atomic.Bool
 	// unopened counts the checks in a row at which the owner had not opened the log.
@@ -191,6 +194,7 @@ func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
 	if !s.Clustered() {
 		awaitFirstAttempts(added)
 		s.awaitFilters(added)
+		s.refuseUnopened(added)
 	}
 	if !s.sweeping && (s.Clustered() || !isFinished) {
 		s.sweeping = true
@@ -222,6 +226,15 @@ func (s *Set) awaitFilters(all []*member) {
 				return s.Broker.Stalled() != nil || s.hasFilters(m.Options)
 			}
 		})
+	}
+}
+
+// refuseUnopened makes the broker refuse what the logs would miss while they wait for the store.
+func (s *Set) refuseUnopened(all []*member) {
+	for _, m := range all {
+		if s.Cluster != nil && !m.Options.DropOnFullStore && !s.hasFilters(m.Options) {
+			s.Cluster.RefuseUntil(m.awaitsStore, m.Options.Mailbox())
+		}
 	}
 }
 
@@ -282,9 +295,18 @@ func (s *Set) start(m *member) {
 		})
 	}
 	ctx, cancel := context.WithCancel(context.Background())
+	awaitsStore, hasStore := context.WithCancel(ctx)
+	m.awaitsStore = awaitsStore
 	var running sync.WaitGroup
 	running.Go(func() {
-		tried := sync.OnceFunc(func() { close(m.tried) })
+		defer hasStore()
+		triedOnce := sync.OnceFunc(func() { close(m.tried) })
+		tried := func() {
+			if m.open.Load() != nil || s.Broker.Stalled() == nil {
+				hasStore()
+			}
+			triedOnce()
+		}
 		s.Broker.RunOnOne(ctx, m.Options.ID, func(owned context.Context) {
 			s.keepOpen(owned, m, tried)
 		})

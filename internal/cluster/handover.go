@@ -1,0 +1,140 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/store"
+)
+
+// A message goes to the shards whose filters its first node knows at that moment. So a mailbox that
+// leaves its filters to another one must keep them until all nodes know the successor, and until it
+// has what they have routed before. Subscribes and AwaitArrivals tell these two things. They need
+// level 6.
+
+// subscriber names a stored session, and filters that it should have.
+type subscriber struct {
+	ID      string   `json:"id"`
+	Filters []string `json:"filters"`
+}
+
+// routingTime is how long an event loop may take to pass on what it has routed.
+const routingTime = 250 * time.Millisecond
+
+// Subscribes reports whether the stored session of a client id has some filters, and whether all
+// nodes know that.
+func (p *Part) Subscribes(ctx context.Context, id string, filters []string) (bool, error) {
+	s := &subscriber{ID: id, Filters: filters}
+	home := p.home(id)
+	if home == p.id.Machine {
+		return p.subscribes(ctx, s), nil
+	}
+	var subscribes bool
+	err := p.inquire(ctx, home, request{Subscriber: s}, &subscribes)
+	return subscribes, err
+}
+
+func (p *Part) subscribes(ctx context.Context, s *subscriber) bool {
+	session, ok := p.b.Session(s.ID, "")
+	if !ok {
+		return false
+	}
+	has := session.Subscriptions()
+	for _, filter := range s.Filters {
+		isSame := func(s store.Subscription) bool { return s.Filter == filter }
+		if !slices.ContainsFunc(has, isSame) {
+			return false
+		}
+	}
+	known := make(chan struct{})
+	p.node.Announced(func() { close(known) })
+	select {
+	case <-known:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (p *Part) serveSubscriber(s *subscriber, conn net.Conn) {
+	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Agree)
+	defer cancel()
+	_ = json.NewEncoder(conn).Encode(p.subscribes(ctx, s)) // The other node notices an error.
+}
+
+// AwaitArrivals waits until the stored session of a client id has all messages that any node has
+// routed to it before the call. It fails while a shard has no owner, because its outbox may have
+// some.
+func (p *Part) AwaitArrivals(ctx context.Context, id string) error {
+	shard := store.ShardOf(id)
+	others := slices.DeleteFunc(p.linkedMembers(), func(m uint64) bool { return m == p.id.Machine })
+	type answer struct {
+		outboxes store.ShardSet
+		err      error
+	}
+	answers := make(chan answer, len(others))
+	for _, machine := range others {
+		go func() {
+			var a answer
+			a.err = p.inquire(ctx, machine, request{Arrivals: &shard}, &a.outboxes)
+			answers <- a
+		}()
+	}
+	emptied, err := p.sendRouted(ctx, shard)
+	for range others {
+		a := <-answers
+		err = errors.Join(err, a.err)
+		for outbox := range a.outboxes.All {
+			emptied.Add(outbox)
+		}
+	}
+	if err == nil && emptied != store.AllShards {
+		err = errors.New("a shard has no owner")
+	}
+	if err != nil {
+		return fmt.Errorf("messages may still be on their way: %w", err)
+	}
+	return nil
+}
+
+// sendRouted waits until a shard has what this node has routed to it so far. It returns the shards
+// whose outboxes that includes.
+func (p *Part) sendRouted(ctx context.Context, to byte) (outboxes store.ShardSet, _ error) {
+	if !clock.Sleep(ctx, routingTime) {
+		return outboxes, ctx.Err()
+	}
+	owned, version := p.b.Shards()
+	// An outbox hands out a message when it is committed, and commits keep their order.
+	err := state.Commit(p.b.Store(), func(tx *store.Tx) error {
+		for shard := range owned.All {
+			tx.Unsend(shard, 0) // No message has this number.
+		}
+		return nil
+	})
+	if err != nil {
+		return outboxes, err
+	}
+	if err := p.node.AwaitArrivals(ctx, to); err != nil {
+		return outboxes, err
+	}
+	if _, now := p.b.Shards(); now != version {
+		return outboxes, errors.New("shards are moving")
+	}
+	return owned, nil
+}
+
+func (p *Part) serveArrivals(to byte, conn net.Conn) {
+	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Agree)
+	defer cancel()
+	// The other node takes no answer for a failure.
+	if outboxes, err := p.sendRouted(ctx, to); err == nil {
+		_ = json.NewEncoder(conn).Encode(outboxes)
+	}
+}
