@@ -58,10 +58,15 @@ func (p *Part) ShareFull(o broker.MailboxOptions, full func() bool) (stop func()
 	}
 }
 
-// RefuseUntil makes this node refuse the messages of a mailbox until ctx ends. It is for a mailbox
-// that is defined, but cannot be opened yet. It also works without a cluster.
+// RefuseUntil makes this node refuse the messages of a mailbox until ctx ends, unless its session
+// gets them already. It is for a mailbox that is defined, but cannot be opened yet, and also works
+// without a cluster.
 func (p *Part) RefuseUntil(ctx context.Context, o broker.MailboxOptions) {
-	if ctx.Err() != nil {
+	filters := make([]string, len(o.Filters))
+	for i, s := range o.Filters {
+		filters[i] = s.Filter
+	}
+	if ctx.Err() != nil || p.hasFilters(o.ID, filters) {
 		return
 	}
 	f := p.full
@@ -75,6 +80,13 @@ func (p *Part) RefuseUntil(ctx context.Context, o broker.MailboxOptions) {
 		f.mu.Unlock()
 		p.hearFull(nil)
 	})
+}
+
+// AwaitsMailbox reports whether RefuseUntil is in force for any mailbox.
+func (p *Part) AwaitsMailbox() bool {
+	p.full.mu.Lock()
+	defer p.full.mu.Unlock()
+	return len(p.full.unopened) > 0
 }
 
 // Filled says that a mailbox of ShareFull may be full now. It does not wait.

@@ -41,17 +41,22 @@ func (p *Part) Subscribes(ctx context.Context, id string, filters []string) (boo
 	return subscribes, err
 }
 
-func (p *Part) subscribes(ctx context.Context, s *subscriber) bool {
-	session, ok := p.b.Session(s.ID, "")
-	if !ok {
+// hasFilters reports whether this node has a session with an id and some filters.
+func (p *Part) hasFilters(id string, filters []string) bool {
+	session, exists := p.b.Session(id, "")
+	if !exists {
 		return false
 	}
-	has := session.Subscriptions()
-	for _, filter := range s.Filters {
-		isSame := func(s store.Subscription) bool { return s.Filter == filter }
-		if !slices.ContainsFunc(has, isSame) {
-			return false
-		}
+	has := make(map[string]bool)
+	for _, s := range session.Subscriptions() {
+		has[s.Filter] = true
+	}
+	return !slices.ContainsFunc(filters, func(filter string) bool { return !has[filter] })
+}
+
+func (p *Part) subscribes(ctx context.Context, s *subscriber) bool {
+	if !p.hasFilters(s.ID, s.Filters) {
+		return false
 	}
 	known := make(chan struct{})
 	p.node.Announced(func() { close(known) })

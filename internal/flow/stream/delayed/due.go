@@ -66,7 +66,7 @@ func (s *schedule) publishBatch(w *writes, tenant string, owner heldTenant) erro
 				e, waiting = l.dueHeap[0], l.Len()
 			}
 		})
-		if e == nil || !s.m.o.Broker.HasRoom() {
+		if e == nil || !s.m.o.TakesMessages() {
 			return nil
 		}
 		stored, d, err := s.load(e.Ordinal)

@@ -116,7 +116,7 @@ func (s *schedule) sleep(ctx context.Context, after uint64) {
 	s.m.mu.Lock()
 	untilNext, isEmpty := s.table.untilNext(wait), s.table.All.Messages == 0
 	s.m.mu.Unlock()
-	if s.m.o.Broker.HasRoom() {
+	if s.m.o.TakesMessages() {
 		wait = untilNext
 	}
 	if !isEmpty {

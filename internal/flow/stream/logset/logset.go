@@ -49,6 +49,7 @@ type Cluster interface {
 	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
 	Filled()
 	RefuseUntil(ctx context.Context, o broker.MailboxOptions)
+	AwaitsMailbox() bool
 	Home(id string) string
 	Runs(ctx context.Context, id string) (bool, error)
 }
@@ -67,6 +68,11 @@ type Host struct {
 func (h Host) Clustered() bool {
 	_, version := h.Broker.Shards()
 	return version != 0
+}
+
+// TakesMessages reports whether the broker has room, and no mailbox waits for the store.
+func (h Host) TakesMessages() bool {
+	return h.Broker.HasRoom() && (h.Cluster == nil || !h.Cluster.AwaitsMailbox())
 }
 
 // Upgraded returns files.ErrOlder while a node of the cluster does not know logs.
@@ -232,7 +238,7 @@ func (s *Set) awaitFilters(all []*member) {
 // refuseUnopened makes the broker refuse what the logs would miss while they wait for the store.
 func (s *Set) refuseUnopened(all []*member) {
 	for _, m := range all {
-		if s.Cluster != nil && !m.Options.DropOnFullStore && !s.hasFilters(m.Options) {
+		if s.Cluster != nil && !m.Options.DropOnFullStore {
 			s.Cluster.RefuseUntil(m.awaitsStore, m.Options.Mailbox())
 		}
 	}
