@@ -14,7 +14,6 @@ import (
 	"github.com/uniomq/unio/internal/access/dynsec"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/engine/memlimit"
 	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/tenant"
@@ -158,8 +157,5 @@ func (s *Server) fault() error {
 	if err := quota.SpareForClient(); err != nil {
 		return fmt.Errorf("new clients are refused: %w", err)
 	}
-	if err := s.memory.Short(); err != nil {
-		return memlimit.WithUsers(err, memoryUsers(s.broker, s.features))
-	}
-	return nil
+	return s.memory.Short()
 }

@@ -292,6 +292,7 @@ func (s *Server) make() {
 		},
 	})
 	s.memory = memlimit.New(log, b, s.access.Gate.Held, func() bool { return s.OwnsProcess })
+	s.memory.Users = func() []part.MemoryUser { return memoryUsers(b, s.features) }
 	s.spans = otlp.New(log, s.version)
 	s.traces = trace.New(trace.Options{Broker: b, Why: s.access.Why, Reasons: s.reasons})
 	s.sys = &metrics.Part{Log: log, Broker: b, Version: s.version, Sources: metrics.Sources{

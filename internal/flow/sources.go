@@ -143,11 +143,11 @@ func (f *running) describeSource(to *Status) {
 	}
 }
 
-// MemoryUsers returns the records that each source has fetched and not stored yet.
+// MemoryUsers returns the records that each source has just fetched, or not stored yet.
 func (s *Flows) MemoryUsers() (all []part.MemoryUser) {
 	for name, f := range s.current.Load().flows {
 		if f.reader != nil {
-			user := part.MemoryUser{Name: "the source " + name, Bytes: f.reader.Buffered()}
+			user := part.MemoryUser{Name: "the source " + name, Bytes: f.reader.RecentlyBuffered()}
 			all = append(all, user)
 		}
 	}

@@ -75,6 +75,9 @@ const (
 
 // Watch is the part of a server that implements memory_limit.
 type Watch struct {
+	// Users, if it is set before Start, returns what holds memory.
+	Users func() []part.MemoryUser
+
 	log         *slog.Logger
 	broker      *broker.Broker
 	exempt      func() int64
@@ -159,7 +162,8 @@ func (m *Watch) watch() {
 		}
 		m.broker.SetShort(short)
 		if short {
-			m.log.Error(fmt.Sprintf("memory_limit of %d bytes is reached: new clients, and messages that would have to be stored, are refused", limit))
+			m.log.Error(m.withUsers(fmt.Errorf("memory_limit of %d bytes is reached: new clients, "+
+				"and messages that would have to be stored, are refused", limit)).Error())
 		} else {
 			m.log.Warn(fmt.Sprintf("memory_limit of %d bytes is no longer reached", limit))
 		}
@@ -174,7 +178,7 @@ func (m *Watch) setNear(near bool) {
 	switch {
 	case m.near.Swap(near) == near:
 	case near:
-		m.log.Error(nearText + "; raise the limit, or delete retained messages")
+		m.log.Error(m.withUsers(errors.New(nearText)).Error() + "; raise the limit, or free memory")
 	default:
 		m.log.Warn("memory_limit leaves room for messages again")
 	}
@@ -213,12 +217,19 @@ func collect() (next time.Time) {
 func (m *Watch) Short() error {
 	switch {
 	case m.short.Load():
-		return fmt.Errorf("memory_limit of %d bytes is reached, so new clients are refused",
-			m.limit.Load())
+		return m.withUsers(fmt.Errorf(
+			"memory_limit of %d bytes is reached, so new clients are refused", m.limit.Load()))
 	case m.near.Load():
-		return errors.New(nearText)
+		return m.withUsers(errors.New(nearText))
 	}
 	return nil
+}
+
+func (m *Watch) withUsers(short error) error {
+	if m.Users == nil {
+		return short
+	}
+	return WithUsers(short, m.Users())
 }
 
 // growthLimit returns the size of the heap up to which queues and similar data may grow. The rest

@@ -3,6 +3,7 @@ package source
 import (
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -48,6 +49,9 @@ type buffer struct {
 	// unpacking has the cost of the batches whose response the client is still working through.
 	unpacking      map[partitionID]int64
 	unpackingTotal int64
+	// peak is the largest size since peakAt.
+	peak   int64
+	peakAt time.Time
 }
 
 func newBuffer(limits bufferLimits) (*buffer, error) {
@@ -73,14 +77,32 @@ func (b *buffer) size() int64 {
 func (b *buffer) Decompress(packed []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	b.unpackTurn.Lock()
 	defer b.unpackTurn.Unlock()
-	if b.size() >= b.limits.buffered {
+	size := b.size()
+	if size >= b.limits.buffered {
 		return nil, errBufferFull
 	}
 	unpacked, err := b.unpacker.Decompress(packed, codec)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.unassigned += int64(len(unpacked))
+	if size += int64(len(unpacked)); size >= b.peak || time.Since(b.peakAt) > peakTime {
+		b.peak, b.peakAt = size, time.Now()
+	}
 	return unpacked, err
+}
+
+// peakTime is how long a peak counts. Its memory is free only after the next garbage collection.
+const peakTime = 5 * time.Second
+
+// recentSize is size, or a recent peak if that was higher.
+func (b *buffer) recentSize() int64 {
+	size := b.size()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.peakAt) > peakTime {
+		return size
+	}
+	return max(size, b.peak)
 }
 
 // OnFetchBatchRead implements kgo.HookFetchBatchRead.

@@ -109,6 +109,14 @@ func (r *Reader) Buffered() int64 {
 	return 0
 }
 
+// RecentlyBuffered is Buffered, or its peak of the last seconds.
+func (r *Reader) RecentlyBuffered() int64 {
+	if b := r.buffer.Load(); b != nil {
+		return b.recentSize()
+	}
+	return 0
+}
+
 func (r *Reader) setProblem(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
