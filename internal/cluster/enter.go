@@ -127,6 +127,12 @@ func (p *Part) join(o *mesh.Options, id *identity, seed string) error {
 	if a.Error != "" {
 		return fmt.Errorf("%s: %s", seed, a.Error)
 	}
+	// The request of a run that was killed may have been granted just now. The next one replaces
+	// it.
+	isEarlierRun := func(m replica.Member) bool { return m.ID != me.ID && m.Address == me.Address }
+	if slices.ContainsFunc(a.Members, isEarlierRun) {
+		return fmt.Errorf("%s: an earlier request from this address has been granted, too", seed)
+	}
 	id.Cluster, id.Members = a.Cluster, a.Members
 	p.handlers.TakeKeys(a.Keys) // before this node has replicas of what they decrypt
 	p.log.Info(fmt.Sprintf("cluster %s: %s admitted this node", o.Cluster, seed))

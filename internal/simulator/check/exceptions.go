@@ -198,6 +198,10 @@ var exceptions = []predicate{
 	{"mode-changes", rules(duplicate, outOfOrder), func(m *model, v *violation) bool {
 		return v.object != nil && v.object.Toggles && m.hadEver(v.at, plan.Edit)
 	}},
+	// flows-state.md: the state of a key has at most 4 KiB.
+	{"state-too-large", rules(falseDeadLetter), func(_ *model, v *violation) bool {
+		return v.object.Toggles && len(v.publication.message.Payload) > 4<<10
+	}},
 	// flows-state.md: the effect of a message at QoS 0 is stored within a second. flows.md: without
 	// store_qos0, its result keeps no order with the others.
 	{"changes-at-qos-0", rules(wrongResult), func(m *model, v *violation) bool {
