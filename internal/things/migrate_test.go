@@ -439,6 +439,12 @@ func TestAnImportTellsItsVersionAndNeverGoesBack(t *testing.T) {
 	// The shadow of the source was deleted, and has begun again.
 	imports("ajar", 7, 1, "changed")
 	s.gets(device, `"ajar"..."version":31`)
+	// A run has read the source before another one has deleted the shadow.
+	const late = `PUT /unio/import/shadows/lamp {"document":{"version":2,"timestamp":%d,` +
+		`"state":{"desired":{"door":"open"}}}} => %s`
+	s.script("iotdata DELETE /things/lamp/shadow")
+	s.script(fmt.Sprintf(late, time.Now().Unix()-5, "unchanged"))
+	s.script(fmt.Sprintf(late, time.Now().Unix(), "created"))
 }
 
 // enriching adds an mqtt5Configuration to each thing type in a response.

@@ -81,8 +81,8 @@ func (sh *Shadows) importShadow(tx *shard.Tx, in *Import) (result string, _ erro
 	thisImport, _ := source.encode(len(in.Document))
 	isSourceNew := !bytes.Equal(thisImport, lastImport)
 	exists := old.deletedAt == 0
-	if !exists && !isSourceNew && !in.Replace {
-		// The shadow was deleted here.
+	if !exists && (!isSourceNew && !in.Replace || wasReadBefore(in.Document, old.deletedAt)) {
+		// The shadow was deleted here, perhaps by a run that has read the source later.
 		return Unchanged, nil
 	}
 	if in.Replace || !exists {
@@ -116,6 +116,13 @@ func (sh *Shadows) importShadow(tx *shard.Tx, in *Import) (result string, _ erro
 // may have a lower version, but then it has newer values.
 func (d *document) isOlderThan(other *document) bool {
 	return d.version < other.version && d.state.lastUpdate() <= other.state.lastUpdate()
+}
+
+// wasReadBefore reports whether the source has made a response to GetThingShadow before a time.
+func wasReadBefore(response []byte, seconds int64) bool {
+	all, _ := parse(response)
+	readAt := intOf(all.member([]byte(`"timestamp"`)))
+	return readAt > 0 && readAt < seconds
 }
 
 // publishImport tells a device the new version, which it must name in its next update, and the
