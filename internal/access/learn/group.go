@@ -34,10 +34,11 @@ func groupsOf(byIdentity map[Identity][]*Client, isRequestID func(string) bool) 
 	for i, who := range identities {
 		needs[i] = grantsOf(who, byIdentity[who], isRequestID)
 	}
+	spellIDsOfFewUsers(identities, needs)
 	shared := takeShared(identities, needs)
 	groups := slices.Concat(shared, groupEqual(identities, needs))
 	for _, g := range groups {
-		g.spellSoleIDs()
+		g.grants = withSoleIDs(g.grants, func(grant) bool { return true })
 	}
 	return groups
 }
@@ -110,19 +111,37 @@ func groupEqual(identities []Identity, needs []map[grant]usage) (groups []*group
 	return groups
 }
 
-// spellSoleIDs replaces ownID by the id in the grants that only one client id has used. A client
-// chooses its id, so %c would let it pose as any neighbour for no gain.
-func (g *group) spellSoleIDs() {
+// spellIDsOfFewUsers keeps %c out of the grants that only a few users have, each with one id. A
+// user can choose any id, so %c is as wide as "+", and needs as many examples.
+func spellIDsOfFewUsers(identities []Identity, needs []map[grant]usage) {
+	users := map[grant]int{}
+	for i, who := range identities {
+		for g := range needs[i] {
+			if !who.Anonymous {
+				users[g]++
+			}
+		}
+	}
+	for i, who := range identities {
+		if !who.Anonymous {
+			needs[i] = withSoleIDs(needs[i], func(g grant) bool { return users[g] <= maxSiblings })
+		}
+	}
+}
+
+// withSoleIDs replaces ownID by the id in those of some grants that only one client id has used. A
+// client chooses its id, so %c would let it pose as any neighbour for no gain.
+func withSoleIDs(grants map[grant]usage, which func(grant) bool) map[grant]usage {
 	spelled := map[grant]usage{}
-	for one, used := range g.grants {
-		if !used.ids.several {
+	for one, used := range grants {
+		if !used.ids.several && which(one) {
 			// ownUser begins with ownID, and must stay.
 			spell := strings.NewReplacer(ownUser, ownUser, ownID, used.ids.name)
 			one.filter = spell.Replace(one.filter)
 		}
 		spelled[one] = spelled[one].plus(used)
 	}
-	g.grants = spelled
+	return spelled
 }
 
 func (g *group) usesClientID() bool {

@@ -91,7 +91,10 @@ func (r Record) requestIDTest() func(level string) bool {
 		names[r.Clients[i].ID], names[r.Clients[i].Name] = true, true
 	}
 	return func(level string) bool {
-		return (isRandomWord(level) || uuidText.MatchString(level)) && !names[level]
+		// The id may follow a fixed text, as in req-ID or ?$rid=ID.
+		afterFirst := level[strings.IndexAny(level, "-_=:")+1:]
+		isID := func(text string) bool { return isRandomWord(text) || uuidText.MatchString(text) }
+		return (isID(level) || isID(afterFirst)) && !names[level] && !names[afterFirst]
 	}
 }
 

@@ -95,9 +95,9 @@ func TestSuggestions(t *testing.T) {
 			"allow write user=mqtt topic=home/%c,log/b retain=no|" +
 				"allow write user=u7 topic=home/lamp/%u retain=no",
 		},
-		"the ids of a group count together": {
+		"a few users with an id each cannot choose another one": {
 			[]broker.Access{publish(user("u1", "a"), "home/a"), publish(user("u2", "b"), "home/b")},
-			"group learned-1 user=u1,u2|allow write group=learned-1 topic=home/%c retain=no",
+			"allow write user=u1 topic=home/a retain=no|allow write user=u2 topic=home/b retain=no",
 		},
 		"a generated id stands for several": {
 			[]broker.Access{publish(user("ui", "mqttjs_3fa85f64"), "re/mqttjs_3fa85f64")},

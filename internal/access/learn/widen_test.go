@@ -168,6 +168,7 @@ func TestRandomIDsOfClientsAndRequestsWorkAgainAfterARestart(t *testing.T) {
 	judge, text := judgeOf(t, []broker.Access{
 		publish(before, "lamp/set"),
 		subscribe(before, "re/"+first), subscribe(before, "re/"+second),
+		subscribe(before, "rpc/req-"+first), subscribe(before, "rpc/req-"+second),
 		publish(before, "door/"+first+"/set"), publish(before, "door/"+second+"/set"),
 		publish(anonymous("LivingRoomTempSensor1"), "temp"),
 	})
@@ -176,7 +177,7 @@ func TestRandomIDsOfClientsAndRequestsWorkAgainAfterARestart(t *testing.T) {
 	for q, want := range map[*broker.Access]bool{
 		new(publish(after, "lamp/set")): true, new(subscribe(after, "re/other")): true,
 		new(publish(after, "door/x/set")): false, new(publish(after, "temp")): false,
-		new(publish(stranger, "lamp/set")): false,
+		new(publish(stranger, "lamp/set")): false, new(subscribe(after, "rpc/req-other")): true,
 	} {
 		if judge.Authorize(*q) != want {
 			t.Errorf("%s from %v: want %v\n%s", q.Topic, q.Client.RemoteAddr, want, text)

@@ -153,7 +153,7 @@ func warningsOf(r Record, groups []*group, refused, missing []string) []string {
 			"of its own keeps others from posing as a device.")
 	case slices.ContainsFunc(groups, (*group).usesClientID):
 		all = append(all, "%c is the client's own choice, so the devices of a line with %c can "+
-			"pose as each other.")
+			"pose as each other, and as any other device whose topics fit.")
 	}
 	return all
 }
