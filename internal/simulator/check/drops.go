@@ -49,8 +49,17 @@ var drops = []predicate{
 	{"queue-full-of-retained", rules(missingRetained), func(m *model, v *violation) bool {
 		sub := v.subscription
 		return sub.qosOf(v.publication) > 0 && len(sub.session.deliveries) >= m.maxQueued() &&
-			m.spend(v, queueFull)
+			(m.wasSuperseded(v) || m.spend(v, queueFull))
 	}},
+}
+
+// wasSuperseded reports whether a newer message was routed to a subscription before the retained
+// one that it lacks. The older one is then left out, and only the drop of the newer one counts.
+func (m *model) wasSuperseded(v *violation) bool {
+	return slices.ContainsFunc(m.byTopic[v.publication.place], func(p *publication) bool {
+		return p != v.publication && p.retain && v.subscription.requested <= p.latest &&
+			p.earliest <= v.at
+	})
 }
 
 // counter is a metric of a site.

@@ -114,6 +114,8 @@ func (o *object) readDeadLetters(api *adminClient, now time.Duration) error {
 		}
 		for _, letter := range page.Items {
 			payload := slices.Concat(letter.QueuePayload, letter.FlowPayload)
+			// The result of a flow with a mode has the payload as a string.
+			payload = bytes.ReplaceAll(payload, []byte(`\"`), []byte(`"`))
 			o.DeadLetters = append(o.DeadLetters, newDelivery(letter.Topic, payload, now))
 			after = max(letter.ID, page.Last)
 		}
