@@ -2,10 +2,12 @@
 // Usage: node move.mjs UNIO PROXY_URL AWS_PORT ID SECRET UNIO_PORT ID SECRET, in a folder with ca.crt.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import fs from "node:fs";
+import http from "node:http";
 import https from "node:https";
 import net from "node:net";
+import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 
@@ -16,7 +18,7 @@ import v2 from "aws-iot-device-sdk-v2";
 
 const [binary, proxyURL, ...sides] = process.argv.slice(2);
 const [host, region, ca] = ["127.0.0.1", "eu-west-1", fs.readFileSync("ca.crt", "utf8")];
-const [fleetSize, deltasBefore, deltasAfter] = [12, 40, 25];
+const [fleetSize, deltasBefore, deltasAfter, namedShadows] = [12, 40, 25, 105];
 
 function side([port, accessKeyId, secretAccessKey]) {
   const settings = {
@@ -47,13 +49,15 @@ for (const port of [443, 8883]) {
   }).listen(port, host);
 }
 
-async function migrate(...flags) {
+const migrate = (...flags) => migrateFrom(proxyURL, ...flags);
+
+async function migrateFrom(endpoint, ...flags) {
   const { accessKeyId, secretAccessKey } = unio.settings.credentials;
   fs.writeFileSync("unio.env",
     `export AWS_ACCESS_KEY_ID=${accessKeyId}\nexport AWS_SECRET_ACCESS_KEY=${secretAccessKey}\n`);
   const env = { ...process.env, AWS_ACCESS_KEY_ID: "made-up", AWS_SECRET_ACCESS_KEY: "made-up" };
   const { stdout } = await promisify(execFile)(binary, [
-    "migrate", "--from", "aws", "--region", region, "--endpoint-url", proxyURL,
+    "migrate", "--from", "aws", "--region", region, "--endpoint-url", endpoint,
     "--to", unio.settings.endpoint, "--cafile", "ca.crt", "--key", "unio.env", ...flags,
   ], { env });
   console.log(stdout);
@@ -185,8 +189,64 @@ await migrate("--only", "shadows");
 const since = reports;
 await Promise.all(fleet.map((d) => until(`${d.name} reports`, () => d.reported?.uptime >= since)));
 
+// One run is held up after it has read a command, and a later run brings the next command first.
+const [door] = fleet;
+const command = (value) => aws.data.updateThingShadow({
+  thingName: door.name, payload: JSON.stringify({ state: { desired: { n: value } } }),
+});
+const [held, released] = [new EventEmitter(), new EventEmitter()];
+let isHolding = true;
+const source = http.createServer((request, response) => {
+  const { method, headers, url } = request;
+  request.pipe(http.request(proxyURL + url, { method, headers }, async (answer) => {
+    const body = await text(answer);
+    if (isHolding && answer.statusCode === 200 && url === `/things/${door.name}/shadow`) {
+      held.emit("done");
+      await once(released, "done");
+    }
+    // The stand-in for AWS has no settings for MQTT 5.0, so they are added here.
+    const properties = '"thingTypeProperties":{';
+    const settings = '"mqtt5Configuration":{"propagatingAttributes":[{"userPropertyKey":"a"}]},';
+    delete answer.headers["content-length"];
+    response.writeHead(answer.statusCode, answer.headers);
+    response.end(body.replaceAll(properties, properties + settings));
+  }));
+}).listen(0, host);
+await once(source, "listening");
+const sourceURL = `http://${host}:${source.address().port}`;
+await command("open");
+const earlierRun = migrateFrom(sourceURL, "--only", "shadows");
+await once(held, "done");
+await command("locked");
+await migrate("--only", "shadows");
+await until("the door is locked", () => door.seen.has("locked"));
+isHolding = false;
+released.emit("done");
+await earlierRun;
+const { payload } = await unio.data.getThingShadow({ thingName: door.name });
+assert.equal(JSON.parse(Buffer.from(payload)).state.desired.n, "locked");
+
 const first = n + 1;
 for (let i = 0; i < deltasAfter; i++) await desire(unio, ++n);
 for (let i = first; i <= n; i++) await seen(i);
+assert(!door.seen.has("open"), "the door has got the older command");
+
+// A thing type with settings for MQTT 5.0 moves with its things, and so do many named shadows.
+const thingTypeProperties = { thingTypeDescription: "a gateway" };
+await aws.iot.createThingType({ thingTypeName: "gateway", thingTypeProperties });
+await aws.iot.createThing({ thingName: "gateway-1", thingTypeName: "gateway" });
+const shadowNames = Array.from({ length: namedShadows }, (_, i) => `port-${i}`);
+for (const shadowName of shadowNames) {
+  const state = { reported: { shadowName } };
+  await aws.data.updateThingShadow({
+    thingName: "gateway-1", shadowName, payload: JSON.stringify({ state }),
+  });
+}
+await assert.rejects(migrateFrom(sourceURL), { stdout: /Left.*mqtt5Configuration of gateway/ });
+assert.equal((await unio.iot.describeThing({ thingName: "gateway-1" })).thingTypeName, "gateway");
+for (const shadowName of shadowNames) {
+  const moved = await unio.data.getThingShadow({ thingName: "gateway-1", shadowName });
+  assert.deepEqual(JSON.parse(Buffer.from(moved.payload)).state.reported, { shadowName });
+}
 console.log(`${fleetSize} devices have seen all ${deltasAfter} deltas after the switch`);
 process.exit(0);
