@@ -116,17 +116,20 @@ func (r *reporter) take() report {
 	return next
 }
 
-// send repeats a report until it has arrived. It gives up when the lease is over, because the
-// dispatcher has then taken back the loans, or has ended.
+// send repeats a report until it has arrived, or for the length of a lease. Its outcomes then wait
+// for the next report: a dispatcher that was held up by its disk has not taken the loans back.
 func (r *reporter) send(ctx context.Context, next report) {
 	ctx, cancel := context.WithTimeout(ctx, reporterLease)
 	defer cancel()
-	for {
-		_, err := askOwner(ctx, r.queues, r.queue, r.queues.asks.report, next)
-		if err == nil || !clock.Sleep(ctx, reportRetry) {
+	for ctx.Err() == nil {
+		if _, err := askOwner(ctx, r.queues, r.queue, r.queues.asks.report, next); err == nil {
 			return
 		}
+		clock.Sleep(ctx, reportRetry)
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.outcomes = append(next.Outcomes, r.outcomes...)
 }
 
 // sendLast reports that all members have left, because the node ends.
