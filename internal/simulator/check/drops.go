@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -23,7 +24,8 @@ var drops = []predicate{
 		p := v.publication
 		return p.message.Expiry > 0 &&
 			slices.ContainsFunc(v.receivers(), func(sub *subscription) bool {
-				return !m.keepsUp(sub.session, p.earliest, p.earliest+p.message.Expiry)
+				return !m.keepsUp(sub.session, p.earliest, p.earliest+p.message.Expiry) ||
+					m.backlogTime(sub.session, p) > p.message.Expiry
 			}) && m.spend(v, expired, queueFull)
 	}},
 	// concepts.md: a full queue drops a message for this one subscriber.
@@ -60,6 +62,15 @@ func (m *model) wasSuperseded(v *violation) bool {
 		return p != v.publication && p.retain && v.subscription.requested <= p.latest &&
 			p.earliest <= v.at
 	})
+}
+
+// backlogTime returns how long a session may need for the messages that are before a publication.
+func (m *model) backlogTime(s *session, p *publication) time.Duration {
+	const defaultWindow, tripsPerMessage = 20, 8
+	window := min(cmp.Or(m.setup.MaxInflight, defaultWindow),
+		cmp.Or(s.client.ReceiveMaximum, defaultWindow))
+	rounds := m.longestQueue(s, p, anyPublication) / window
+	return time.Duration(rounds*tripsPerMessage) * time.Duration(m.setup.Latency)
 }
 
 // counter is a metric of a site.
@@ -120,7 +131,12 @@ func (v *violation) receivers() []*subscription {
 }
 
 // isUnpaced reports whether the broker itself has released a message to a session that keeps up. It
-// has no excuse then if the messages that it has released with it fill the queue.
+// has no excuse then if the messages that it has released with it fill the queue. A cluster
+// paces only bursts of 50 or more, which a smaller queue cannot take.
 func (m *model) isUnpaced(s *session, p *publication) bool {
+	const leastPaced = 50
+	if m.setup.IsCluster(p.site) && m.maxQueued() < leastPaced {
+		return false
+	}
 	return p.route == byDelay && m.keepsUp(s, p.earliest-moment, p.latest)
 }

@@ -100,6 +100,9 @@ func (m *model) checkBridge() {
 				m.hasArrived(p) {
 				continue
 			}
+			if m.had(d.From, local.latest, plan.Isolate, plan.CutLink, plan.CutOneWay) {
+				continue // The bridge may not know yet that its connection has ended.
+			}
 			m.count("a message at QoS 0 for a broker that is down")
 			v := violation{rule: uncounted, at: d.To, publication: p}
 			if !m.spend(&v, bridgeDrops) {
