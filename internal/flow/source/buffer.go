@@ -85,7 +85,8 @@ func (b *buffer) Decompress(packed []byte, codec kgo.CompressionCodecType) ([]by
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.unassigned += int64(len(unpacked))
-	if size += int64(len(unpacked)); size >= b.peak || time.Since(b.peakAt) > peakTime {
+	size += int64(len(unpacked))
+	if size >= b.peak || time.Since(b.peakAt) > peakTime {
 		b.peak, b.peakAt = size, time.Now()
 	}
 	return unpacked, err

@@ -57,20 +57,20 @@ var drops = []predicate{
 
 // wasSuperseded reports whether a newer message was routed to a subscription before the retained
 // one that it lacks. The older one is then left out, and only the drop of the newer one counts.
-func (m *model) wasSuperseded(v *violation) bool {
-	return slices.ContainsFunc(m.byTopic[v.publication.place], func(p *publication) bool {
+func (a *audience) wasSuperseded(v *violation) bool {
+	return slices.ContainsFunc(a.byTopic[v.publication.place], func(p *publication) bool {
 		return p != v.publication && p.retain && v.subscription.requested <= p.latest &&
 			p.earliest <= v.at
 	})
 }
 
 // backlogTime returns how long a session may need for the messages that are before a publication.
-func (m *model) backlogTime(s *session, p *publication) time.Duration {
+func (a *audience) backlogTime(s *session, p *publication) time.Duration {
 	const defaultWindow, tripsPerMessage = 20, 8
-	window := min(cmp.Or(m.setup.MaxInflight, defaultWindow),
+	window := min(cmp.Or(a.setup.MaxInflight, defaultWindow),
 		cmp.Or(s.client.ReceiveMaximum, defaultWindow))
-	rounds := m.longestQueue(s, p, anyPublication) / window
-	return time.Duration(rounds*tripsPerMessage) * time.Duration(m.setup.Latency)
+	rounds := a.longestQueue(s, p, anyPublication) / window
+	return time.Duration(rounds*tripsPerMessage) * time.Duration(a.setup.Latency)
 }
 
 // counter is a metric of a site.
