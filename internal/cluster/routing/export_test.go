@@ -19,3 +19,6 @@ func (n *Node) Stall(d time.Duration) {
 func (n *Node) Skew(d time.Duration) {
 	n.view.clock.observe(n.view.clock.now() + uint64(d.Microseconds()))
 }
+
+// IsPulse reports whether a frame is one of those that nodes send all the time: see pulse.go.
+func IsPulse(frame []byte) bool { return frame[0] == framePing || frame[0] == framePong }

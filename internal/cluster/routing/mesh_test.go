@@ -134,7 +134,9 @@ func (w *wire) carry() {
 				w.to.replica.Receive(f.data)
 				continue
 			}
-			n.step()
+			if !routing.IsPulse(f.data) { // These are no steps of a message.
+				n.step()
+			}
 			if err := w.to.node.Receive(w.from.id, f.data); err != nil {
 				n.t.Errorf("receive: %v", err)
 			}
