@@ -54,7 +54,7 @@ type secrets struct {
 
 // TakeKeys adds the keys of another node to flow_key_file, and returns all that the file has.
 func (s *Flows) TakeKeys(keys []string) []string {
-	stored, err := s.secrets.keys.Add(keys...)
+	stored, err := s.secrets.keys.Take(keys)
 	if err != nil &&
 		slices.ContainsFunc(keys, func(k string) bool { return !slices.Contains(stored, k) }) {
 		s.secrets.look()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/uniomq/unio/internal/lib/files"
 )
@@ -22,7 +23,12 @@ type Ring struct {
 	mu    sync.Mutex
 	path  string   // empty: nothing is stored, so nothing is encrypted
 	known []string // all that were read or added, also if the file has lost them
+	// lostAt is since when Take has found that the file lacks known keys. It is zero otherwise.
+	lostAt time.Time
 }
+
+// editTime is how long a file may lack keys because somebody is writing it.
+const editTime = 3 * time.Second
 
 const minKey = 32 // characters
 
@@ -74,11 +80,36 @@ func (k *Ring) Add(more ...string) (stored []string, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	text, stored, err := readKeys(k.path)
+	return k.complete(text, stored, more, err)
+}
+
+// Take is Add for the keys that the nodes offer each other all the time. An editor or a copy first
+// empties the file, and would go on to write into one that Add has replaced. So Take waits for
+// editTime before it puts back what the file has lost.
+func (k *Ring) Take(offered []string) (stored []string, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	text, stored, err := readKeys(k.path)
+	hasLost := err == nil && len(lacking(stored, k.known)) > 0
+	if !hasLost {
+		k.lostAt = time.Time{}
+	} else if k.lostAt.IsZero() {
+		k.lostAt = time.Now()
+	}
+	if hasLost && time.Since(k.lostAt) < editTime && len(lacking(k.known, offered)) == 0 {
+		return stored, nil
+	}
+	return k.complete(text, stored, offered, err)
+}
+
+// complete writes the known keys and some more into the file, given the results of readKeys.
+func (k *Ring) complete(text string, stored, more []string, err error) ([]string, error) {
 	k.known = append(k.known, lacking(k.known, slices.Concat(stored, more))...)
 	if more = lacking(stored, k.known); err == nil && len(more) > 0 && k.path != "" {
 		text = strings.TrimSpace(text) + "\n" + strings.Join(more, "\n") + "\n"
 		if err = files.Replace(k.path, []byte(strings.TrimPrefix(text, "\n"))); err == nil {
 			stored = append(stored, more...)
+			k.lostAt = time.Time{}
 		}
 	}
 	if err != nil {
