@@ -10,6 +10,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -439,12 +440,68 @@ func TestAnImportTellsItsVersionAndNeverGoesBack(t *testing.T) {
 	// The shadow of the source was deleted, and has begun again.
 	imports("ajar", 7, 1, "changed")
 	s.gets(device, `"ajar"..."version":31`)
-	// A run has read the source before another one has deleted the shadow.
-	const late = `PUT /unio/import/shadows/lamp {"document":{"version":2,"timestamp":%d,` +
-		`"state":{"desired":{"door":"open"}}}} => %s`
-	s.script("iotdata DELETE /things/lamp/shadow")
-	s.script(fmt.Sprintf(late, time.Now().Unix()-5, "unchanged"))
-	s.script(fmt.Sprintf(late, time.Now().Unix(), "created"))
+}
+
+// stalling calls meanwhile once, after AWS has made its first answer about the shadow of lamp.
+type stalling struct {
+	http.RoundTripper
+	meanwhile func()
+	hasCalled atomic.Bool
+}
+
+func (s *stalling) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := s.RoundTripper.RoundTrip(r)
+	if r.URL.Path == "/things/lamp/shadow" && s.hasCalled.CompareAndSwap(false, true) {
+		s.meanwhile()
+	}
+	return response, err
+}
+
+// overlap runs a migration with --delete. After it has read the shadow of lamp, a script changes
+// that in AWS, and a whole second migration runs.
+func (m *move) overlap(script string) {
+	m.Helper()
+	deleting := func(o *awsiot.Options) { o.Delete, o.Only = true, []string{"shadows"} }
+	hasRead, mayGoOn, done := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	slow := &stalling{RoundTripper: m.proxy, meanwhile: func() {
+		close(hasRead)
+		<-mayGoOn
+	}}
+	folder := m.TempDir()
+	go func() {
+		_, err := m.try(m.Context(), func(o *awsiot.Options) {
+			deleting(o)
+			o.Folder, o.From.HTTP = folder, &http.Client{Transport: slow}
+		})
+		done <- err
+	}()
+	<-hasRead
+	m.aws.script(script)
+	m.run(deleting)
+	close(mayGoOn)
+	m.unio.check(<-done)
+}
+
+func TestOverlappingRunsKeepTheOrderOfAShadowAndItsDeletion(t *testing.T) {
+	t.Parallel()
+	const (
+		set    = `iotdata POST /things/lamp/shadow {"state":{"desired":{"door":%q}}}`
+		get    = "iotdata GET /things/lamp/shadow => "
+		remove = "iotdata DELETE /things/lamp/shadow"
+	)
+	m := newMove(t)
+	m.aws.script("POST /things/lamp\n" + fmt.Sprintf(set, "locked"))
+	m.run(nil)
+	m.aws.script(fmt.Sprintf(set, "open"))
+	m.overlap(remove)
+	m.unio.script(get + "404")
+
+	m.aws.script(fmt.Sprintf(set, "ajar"))
+	m.run(nil)
+	m.unio.script(get + `"ajar"`)
+	m.aws.script(remove)
+	m.overlap(fmt.Sprintf(set, "locked"))
+	m.unio.script(get + `"locked"`)
 }
 
 // enriching adds an mqtt5Configuration to each thing type in a response.

@@ -26,18 +26,55 @@ func (m *migration) copyShadows(ctx context.Context, thing string, _ object) err
 	names[""] = nil
 	var result parts
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		label := thing
+		s := &shadowCopy{thing: thing, name: name, label: thing}
 		if name != "" {
-			label += "/" + name
+			s.label += "/" + name
 		}
-		result.add(m.leaveIfRefused(kindShadows, label, m.copyShadow(ctx, thing, name, label)))
+		result.add(m.leaveIfRefused(kindShadows, s.label, m.copyShadow(ctx, s)))
 	}
 	return result.err
 }
 
-// copyShadow copies one shadow, which may exist on neither side. label names it in the report.
-func (m *migration) copyShadow(ctx context.Context, thing, name, label string) error {
-	get := getShadow.request(thing).with("name", name)
+// mostShadowTries is how often a shadow is read if it keeps changing in Unio meanwhile.
+const mostShadowTries = 10
+
+// errOutdated says that Unio wants a shadow to be read again, before it deletes or revives it.
+var errOutdated = errors.New("the shadow has changed in Unio since it was read")
+
+// shadowCopy is one shadow, which may exist on neither side.
+type shadowCopy struct {
+	thing, name string
+	label       string // It names the shadow in the report.
+	seen        string // It is the mark that Unio has given the shadow before the source was read.
+}
+
+// copyShadow copies one shadow.
+func (m *migration) copyShadow(ctx context.Context, s *shadowCopy) error {
+	for range mostShadowTries {
+		if err := m.tryShadow(ctx, s); !errors.Is(err, errOutdated) {
+			return err
+		}
+	}
+	return uncopyable("it keeps changing in Unio; run the command again")
+}
+
+// sendShadow imports what the source has said about a shadow, and returns the result.
+func (m *migration) sendShadow(ctx context.Context, s *shadowCopy, body object) (string, error) {
+	maps.Copy(body, object{"name": s.name, "seen": s.seen, "dryRun": m.DryRun})
+	response, err := m.target.get(ctx, importShadow.request(s.thing).withJSON(body))
+	if err != nil {
+		return "", err
+	}
+	if response.text("result") == "outdated" {
+		s.seen = response.text("mark")
+		return "", errOutdated
+	}
+	return response.text("result"), nil
+}
+
+// tryShadow reads a shadow in the source once, and imports it.
+func (m *migration) tryShadow(ctx context.Context, s *shadowCopy) error {
+	get := getShadow.request(s.thing).with("name", s.name)
 	// The document stays text, so that its numbers keep all their digits.
 	document, err := m.source.call(ctx, get)
 	if isMissing(err) {
@@ -45,8 +82,10 @@ func (m *migration) copyShadow(ctx context.Context, thing, name, label string) e
 		if own == nil {
 			return err
 		}
-		return m.handleExtra(kindShadows, label,
-			func() error { return m.write(ctx, deleteShadow.request(thing).with("name", name)) })
+		return m.handleExtra(kindShadows, s.label, func() error {
+			_, err := m.sendShadow(ctx, s, object{"absent": true})
+			return err
+		})
 	}
 	if err != nil {
 		return err
@@ -54,14 +93,12 @@ func (m *migration) copyShadow(ctx context.Context, thing, name, label string) e
 	if !json.Valid(document) {
 		return fmt.Errorf("%s answers %s with %.60q: expected JSON", AWS, get.name, document)
 	}
-	response, err := m.target.get(ctx, importShadow.request(thing).withJSON(object{
-		"name": name, "document": json.RawMessage(document),
-		"replace": m.Replace, "dryRun": m.DryRun,
-	}))
+	result, err := m.sendShadow(ctx, s,
+		object{"document": json.RawMessage(document), "replace": m.Replace})
 	if err != nil {
 		return err
 	}
-	switch response.text("result") {
+	switch result {
 	case "created":
 		m.report.count(kindShadows, created)
 	case "unchanged":
@@ -69,7 +106,7 @@ func (m *migration) copyShadow(ctx context.Context, thing, name, label string) e
 	case "merged":
 		m.report.count(kindShadows, changed)
 		m.report.say("Merged (%s): %s has a value that both sides have changed",
-			kindShadows, label)
+			kindShadows, s.label)
 	default:
 		m.report.count(kindShadows, changed)
 	}

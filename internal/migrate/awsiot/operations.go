@@ -130,6 +130,5 @@ var (
 	untagResource = control("UntagResource", "POST /untag")
 
 	importShadow = control("ImportThingShadow", "PUT /unio/import/shadows/{}")
-	deleteShadow = data("DeleteThingShadow", "DELETE /things/{}/shadow")
 	publish      = data("Publish", "POST /topics/{}")
 )

@@ -3,7 +3,9 @@ package shadow
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -27,6 +29,10 @@ const (
 	Merged = "merged"
 	// Unchanged means that the source had nothing new.
 	Unchanged = "unchanged"
+	// Deleted means that the shadow was deleted, because the source has none.
+	Deleted = "deleted"
+	// Outdated means that the caller must read the source again: see Import.Seen.
+	Outdated = "outdated"
 )
 
 // Import has the parameters of the API call ImportThingShadow. It travels between nodes as JSON, so
@@ -42,6 +48,13 @@ type Import struct {
 	Replace bool `json:"replace"`
 	// DryRun returns the result, and changes nothing.
 	DryRun bool `json:"dryRun"`
+	// Absent says that the source has no such shadow. It takes the place of Document.
+	Absent bool `json:"absent,omitempty"`
+	// Seen is the mark that the last result Outdated had, or empty at the first try. The source's
+	// versions put its states in order, but its answer that there is no shadow has none. So a
+	// shadow is deleted, or created again, only if the source was read after its last change here.
+	// If Seen is nil, that is not checked.
+	Seen *string `json:"seen,omitempty"`
 }
 
 // ImportThingShadow copies a shadow from another service, with its version and its timestamps. It
@@ -54,12 +67,58 @@ func (sh *Shadows) ImportThingShadow(c iot.Call, in *Import) (iot.Object, error)
 	if err := (&Request{Thing: in.Thing, Name: in.Name}).check(); err != nil {
 		return nil, err
 	}
-	result, err := sh.importOp.Do(c, in.Thing, in)
+	if !sh.shards.AtLevel6() { // The owner of the thing may know neither Absent nor Seen.
+		in.Seen = nil
+		if in.Absent && in.DryRun {
+			return iot.Object{"result": Deleted}, nil
+		}
+		if in.Absent {
+			_, err := sh.Do(c, Request{Thing: in.Thing, Name: in.Name, Operation: Delete})
+			return iot.Object{"result": Deleted}, err
+		}
+	}
+	answer, err := sh.importOp.Do(c, in.Thing, in)
+	result, mark, isOutdated := strings.Cut(answer, " ")
+	if isOutdated {
+		return iot.Object{"result": result, "mark": mark}, err
+	}
 	return iot.Object{"result": result}, err
+}
+
+// outdated returns the answer of importOp if the caller has not seen the shadow as it is now, and
+// otherwise "".
+func (in *Import) outdated(own *document) string {
+	mark := fmt.Sprintf("%d-%d", own.version, own.deletedAt)
+	if in.Seen == nil || *in.Seen == mark {
+		return ""
+	}
+	return Outdated + " " + mark
+}
+
+// importAbsence deletes a shadow that the source does not have.
+func (sh *Shadows) importAbsence(tx *shard.Tx, in *Import) (result string, _ error) {
+	own, err := decode(documents.Of(in.Name).Load(tx))
+	if err != nil || own.deletedAt != 0 {
+		return Unchanged, err
+	}
+	if answer := in.outdated(&own); answer != "" {
+		return answer, nil
+	}
+	if in.DryRun {
+		return Deleted, nil
+	}
+	// Whatever the source has later is new, also if it equals the last import.
+	imports.Of(in.Name).Store(tx, nil)
+	deletion := &Request{Thing: in.Thing, Name: in.Name, Operation: Delete}
+	_, err = sh.run(tx, deletion, &requestPayload{})
+	return Deleted, err
 }
 
 // importShadow is the function of the Op importOp.
 func (sh *Shadows) importShadow(tx *shard.Tx, in *Import) (result string, _ error) {
+	if in.Absent {
+		return sh.importAbsence(tx, in)
+	}
 	source, err := parseExported(in.Document)
 	if err != nil {
 		return "", err
@@ -81,9 +140,12 @@ func (sh *Shadows) importShadow(tx *shard.Tx, in *Import) (result string, _ erro
 	thisImport, _ := source.encode(len(in.Document))
 	isSourceNew := !bytes.Equal(thisImport, lastImport)
 	exists := old.deletedAt == 0
-	if !exists && (!isSourceNew && !in.Replace || wasReadBefore(in.Document, old.deletedAt)) {
-		// The shadow was deleted here, perhaps by a run that has read the source later.
+	if !exists && !isSourceNew && !in.Replace {
+		// The shadow was deleted here.
 		return Unchanged, nil
+	}
+	if answer := in.outdated(&old); answer != "" && !exists && stored != nil {
+		return answer, nil
 	}
 	if in.Replace || !exists {
 		base = old
@@ -116,13 +178,6 @@ func (sh *Shadows) importShadow(tx *shard.Tx, in *Import) (result string, _ erro
 // may have a lower version, but then it has newer values.
 func (d *document) isOlderThan(other *document) bool {
 	return d.version < other.version && d.state.lastUpdate() <= other.state.lastUpdate()
-}
-
-// wasReadBefore reports whether the source has made a response to GetThingShadow before a time.
-func wasReadBefore(response []byte, seconds int64) bool {
-	all, _ := parse(response)
-	readAt := intOf(all.member([]byte(`"timestamp"`)))
-	return readAt > 0 && readAt < seconds
 }
 
 // publishImport tells a device the new version, which it must name in its next update, and the

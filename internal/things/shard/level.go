@@ -5,6 +5,9 @@ import "github.com/uniomq/unio/internal/things/iot"
 // level5 is the first cluster level after release 0.3.0, which introduced things.
 const level5 = 5
 
+// level6 is the first one after release 0.4.0.
+const level6 = 6
+
 // SetClusterLevel sets the function that returns the cluster's level, or 0 without a cluster. Call
 // it before Start.
 func (s *Service) SetClusterLevel(level func() int) { s.clusterLevel = level }
@@ -14,6 +17,12 @@ func (s *Service) SetClusterLevel(level func() int) { s.clusterLevel = level }
 func (s *Service) AtLevel5() bool {
 	level := s.clusterLevel()
 	return level == 0 || level >= level5
+}
+
+// AtLevel6 is AtLevel5 for what release 0.4.0 lacks.
+func (s *Service) AtLevel6() bool {
+	level := s.clusterLevel()
+	return level == 0 || level >= level6
 }
 
 // RequireLevel5 refuses a feature while a node of the cluster would ignore or lose its data.
