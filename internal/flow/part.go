@@ -39,6 +39,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/sink"
+	kafkasource "github.com/uniomq/unio/internal/flow/source"
 	"github.com/uniomq/unio/internal/flow/stream"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
@@ -110,6 +111,8 @@ type Flows struct {
 
 	crashes  crashReports
 	compiled compiledFlows
+
+	sourceTurn kafkasource.Turn
 
 	// The keys of these are tenants. A change takes tenantChanges, then tenantEdit, and then mu.
 	tenantChanges turns.Slots // one for each tenant, held while its flows are compiled and saved

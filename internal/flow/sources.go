@@ -51,6 +51,7 @@ func (f *running) newReader() *kafkasource.Reader {
 		Connector: f.Source.Connector, Topics: f.Source.Topics, Earliest: f.Source.Earliest,
 		Group:  f.Source.Group,
 		Memory: func() int64 { return f.s.current.Load().memory },
+		Turn:   &f.s.sourceTurn,
 		Warn:   func(text string) { f.s.o.Log.Warn("Source " + f.name + ": " + text) },
 	})
 }

@@ -3,6 +3,7 @@ package source
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,9 +40,9 @@ type buffer struct {
 	unpacker kgo.Decompressor
 	client   *kgo.Client // It is set before the client fetches anything.
 
-	// unpackTurn is held while a batch is unpacked. Otherwise the responses of several servers
-	// would each find room for one.
-	unpackTurn sync.Mutex
+	turn *Turn
+	// hadLarge says that the last batch needed the turn.
+	hadLarge atomic.Bool
 
 	mu sync.Mutex
 	// unassigned has the bytes that were just unpacked, until the client says where they belong.
@@ -54,7 +55,7 @@ type buffer struct {
 	peakAt time.Time
 }
 
-func newBuffer(limits bufferLimits) (*buffer, error) {
+func newBuffer(limits bufferLimits, turn *Turn) (*buffer, error) {
 	// Only a client can make a decompressor with a limit. This one never connects.
 	maker, err := kgo.NewClient(kgo.MaxDecompressBatchBytes(int(limits.batch)))
 	if err != nil {
@@ -62,7 +63,9 @@ func newBuffer(limits bufferLimits) (*buffer, error) {
 	}
 	defer maker.Close()
 	unpacker := maker.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
-	return &buffer{limits: limits, unpacker: unpacker, unpacking: make(map[partitionID]int64)}, nil
+	return &buffer{
+		limits: limits, unpacker: unpacker, turn: turn, unpacking: make(map[partitionID]int64),
+	}, nil
 }
 
 // size returns about how many bytes the records in the client take.
@@ -73,15 +76,27 @@ func (b *buffer) size() int64 {
 	return waiting + b.unassigned + b.unpackingTotal
 }
 
+func (b *buffer) isFull() bool { return b.size() >= b.limits.buffered }
+
 // Decompress implements kgo.Decompressor.
 func (b *buffer) Decompress(packed []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	b.unpackTurn.Lock()
-	defer b.unpackTurn.Unlock()
+	b.turn.unpacking.Lock()
+	defer b.turn.unpacking.Unlock()
 	size := b.size()
 	if size >= b.limits.buffered {
 		return nil, errBufferFull
 	}
+	// Only unpacking tells the size of a batch. After a large one, the next is likely large, too.
+	hasTurn := b.hadLarge.Load()
+	if hasTurn && !b.turn.take(b) {
+		return nil, errNotOurTurn
+	}
 	unpacked, err := b.unpacker.Decompress(packed, codec)
+	isLarge := int64(len(unpacked)) > b.limits.buffered
+	b.hadLarge.Store(isLarge)
+	if isLarge && !hasTurn && !b.turn.take(b) {
+		return nil, errNotOurTurn
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.unassigned += int64(len(unpacked))

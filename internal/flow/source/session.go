@@ -59,10 +59,11 @@ func (s *session) run(ctx context.Context) error {
 }
 
 func (s *session) connect() (err error) {
-	s.held, err = newBuffer(limitsFor(s.o.Memory()))
+	s.held, err = newBuffer(limitsFor(s.o.Memory()), s.o.Turn)
 	if err != nil {
 		return err
 	}
+	s.held.hadLarge.Store(s.endedWithLarge)
 	s.client, err = kafka.NewClient(s.o.Connector,
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(), // The offsets must pass the markers of transactions.
@@ -80,6 +81,8 @@ func (s *session) connect() (err error) {
 
 func (s *session) close() {
 	s.client.Close()
+	s.o.Turn.release(s.held)
+	s.endedWithLarge = s.held.hadLarge.Load()
 	s.group.wait()
 	s.buffer.Store(nil)
 }
@@ -150,6 +153,9 @@ func (s *session) readFor(ctx context.Context, period time.Duration) error {
 				return err
 			}
 		}
+		if fetches.NumRecords() == 0 && slices.ContainsFunc(failures, awaitsTurn) {
+			clock.Sleep(polling, turnRetry)
+		}
 	}
 	if s.isInTheWay() {
 		return ErrNoRoom
@@ -157,11 +163,13 @@ func (s *session) readFor(ctx context.Context, period time.Duration) error {
 	return ctx.Err()
 }
 
+func awaitsTurn(failed kgo.FetchError) bool { return errors.Is(failed.Err, errNotOurTurn) }
+
 // judge returns the error of a partition, unless the client can go on with the others.
 func (s *session) judge(failed kgo.FetchError) error {
 	err := fmt.Errorf("partition %d of %s: %w", failed.Partition, failed.Topic, failed.Err)
 	switch {
-	case errors.Is(err, errBufferFull):
+	case errors.Is(err, errBufferFull), awaitsTurn(failed):
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		s.fetchProblem = err // The client retries.
 	case errors.Is(err, kgo.ErrMaxDecompress):
@@ -193,8 +201,11 @@ func (s *session) awaitRoom(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// isInTheWay reports whether the client has records while the broker is short of room.
-func (s *session) isInTheWay() bool { return s.queue.IsShort() && s.held.size() > 0 }
+// isInTheWay reports whether the client has records while the broker is short of room, or keeps
+// another Reader waiting.
+func (s *session) isInTheWay() bool {
+	return s.queue.IsShort() && s.held.size() > 0 || s.o.Turn.isOverdue(s.held, s.o.CheckPeriod)
+}
 
 // storeRecords stores records in batches of a limited size.
 func (s *session) storeRecords(records []*kgo.Record) error {

@@ -62,6 +62,8 @@ type Options struct {
 	Warn func(text string)
 	// Memory returns how many bytes the whole process may use.
 	Memory func() int64
+	// Turn is shared by the Readers of a broker. If it is nil, the Reader has its own.
+	Turn *Turn
 	// These replace the defaults of five and ten seconds, unless they are zero.
 	CheckPeriod, RequestTimeout time.Duration
 }
@@ -72,6 +74,8 @@ type Reader struct {
 	lag     atomic.Int64
 	skipped atomic.Int64
 	buffer  atomic.Pointer[buffer] // It is nil between two sessions.
+	// endedWithLarge carries buffer.hadLarge from one session to the next. Only Run uses it.
+	endedWithLarge bool
 
 	mu      sync.Mutex
 	problem error // mu guards it.
@@ -81,6 +85,7 @@ type Reader struct {
 func NewReader(o Options) *Reader {
 	o.CheckPeriod = cmp.Or(o.CheckPeriod, checkPeriod)
 	o.RequestTimeout = cmp.Or(o.RequestTimeout, requestTimeout)
+	o.Turn = cmp.Or(o.Turn, new(Turn))
 	return &Reader{o: o}
 }
 

@@ -41,6 +41,10 @@ type site struct {
 
 func newSite(t *testing.T) *site {
 	t.Parallel()
+	return anotherSite(t)
+}
+
+func anotherSite(t *testing.T) *site {
 	s := &site{T: t}
 	var err error
 	s.server, err = kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "t"))

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -124,7 +125,7 @@ func (r repeater) Decompress([]byte, kgo.CompressionCodecType) ([]byte, error) {
 
 func TestSeveralServersDoNotEachFindRoomForABatch(t *testing.T) {
 	s := newSite(t)
-	b, err := newBuffer(limitsFor(testMemory))
+	b, err := newBuffer(limitsFor(testMemory), new(Turn))
 	s.must(err)
 	b.client, b.unpacker = s.client, repeater(b.limits.buffered)
 	var unpacked atomic.Int64
@@ -140,4 +141,46 @@ func TestSeveralServersDoNotEachFindRoomForABatch(t *testing.T) {
 	if n := unpacked.Load(); n != 1 {
 		t.Errorf("%d batches were unpacked", n)
 	}
+}
+
+func TestOneSourceAtATimeHoldsALargeBatch(t *testing.T) {
+	s, turn := newSite(t), new(Turn)
+	withBatchesOf := func(size int64) *buffer {
+		b, err := newBuffer(limitsFor(testMemory), turn)
+		s.must(err)
+		b.client, b.unpacker = s.client, repeater(size)
+		return b
+	}
+	unpacks := func(b *buffer, want error) {
+		t.Helper()
+		if _, err := b.Decompress(nil, kgo.CodecZstd); !errors.Is(err, want) {
+			t.Fatalf("got %v, want %v", err, want)
+		}
+	}
+	large := limitsFor(testMemory).batch
+	first, second, small := withBatchesOf(large), withBatchesOf(large), withBatchesOf(1)
+	unpacks(first, nil)
+	unpacks(small, nil)
+	unpacks(second, errNotOurTurn)
+	first.forgetDiscarded()
+	unpacks(second, nil)
+	unpacks(first, errNotOurTurn)
+}
+
+func TestASourceThatIsStuckWithALargeBatchLetsAnotherOneRead(t *testing.T) {
+	const records = 3 * batchRecords
+	stuck, other, turn := newSite(t), anotherSite(t), new(Turn)
+	for _, s := range []*site{stuck, other} {
+		s.produceBatches(2, records, 3000)
+	}
+	stuck.afterStore = func() { stuck.full.Store(len(stuck.values) > 0) }
+	r, _ := stuck.start(Options{Topics: topicT, Earliest: true, Turn: turn})
+	stuck.await("a full queue", func() bool { return stuck.full.Load() && r.Buffered() > 0 })
+	other.start(Options{Topics: topicT, Earliest: true, Turn: turn})
+	other.awaitNumbers(2 * records)
+	stuck.mu.Lock()
+	stuck.afterStore = nil
+	stuck.mu.Unlock()
+	stuck.full.Store(false)
+	stuck.awaitNumbers(2 * records)
 }
