@@ -10,13 +10,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/uniomq/unio/internal/flow/sink/kafka"
 )
 
 // groupCommitter tells Kafka the offsets, for programs that monitor the lag of a consumer group.
 // The source never reads them back, so no record waits for a commit.
 type groupCommitter struct {
+	// client is its own, because a commit that hangs holds up all requests on its connection.
 	client  *kgo.Client
-	name    string // It is empty if there is no group.
+	name    string // It is empty if there is no group, and then client is nil.
 	timeout time.Duration
 
 	isBusy  atomic.Bool
@@ -24,12 +27,20 @@ type groupCommitter struct {
 	err     atomic.Pointer[error]
 }
 
+func newGroupCommitter(o Options) (_ *groupCommitter, err error) {
+	g := &groupCommitter{name: o.Group, timeout: o.RequestTimeout}
+	if g.name != "" {
+		g.client, err = kafka.NewClient(o.Connector)
+	}
+	return g, err
+}
+
 // commit begins to commit the offsets, unless the last commit has not ended.
-func (g *groupCommitter) commit(ctx context.Context, position *checkpoint, kafka *cluster) {
+func (g *groupCommitter) commit(ctx context.Context, position *checkpoint, known *cluster) {
 	if g.name == "" {
 		return
 	}
-	request := g.request(position, kafka)
+	request := g.request(position, known)
 	if len(request.Topics) == 0 || g.isBusy.Swap(true) {
 		return
 	}
@@ -42,15 +53,15 @@ func (g *groupCommitter) commit(ctx context.Context, position *checkpoint, kafka
 	})
 }
 
-func (g *groupCommitter) request(position *checkpoint, kafka *cluster) *kmsg.OffsetCommitRequest {
+func (g *groupCommitter) request(position *checkpoint, known *cluster) *kmsg.OffsetCommitRequest {
 	request := kmsg.NewPtrOffsetCommitRequest()
 	request.Group = g.name
 	for name, offsets := range position.Topics {
-		if kafka.topics[name].err != nil {
+		if known.topics[name].err != nil {
 			continue
 		}
 		t := kmsg.NewOffsetCommitRequestTopic()
-		t.Topic, t.TopicID = name, kafka.topics[name].rawID
+		t.Topic, t.TopicID = name, known.topics[name].rawID
 		for number, next := range offsets.Next {
 			p := kmsg.NewOffsetCommitRequestTopicPartition()
 			p.Partition, p.Offset = number, next
@@ -71,8 +82,13 @@ func (g *groupCommitter) problem() error {
 		"other members: %w", g.name, *err)
 }
 
-// wait returns when no commit runs. Closing the client ends one.
-func (g *groupCommitter) wait() { g.running.Wait() }
+// close ends a commit that runs, and waits for that.
+func (g *groupCommitter) close() {
+	if g.client != nil {
+		g.client.Close()
+	}
+	g.running.Wait()
+}
 
 // commitError returns the first error of a commit.
 func commitError(response *kmsg.OffsetCommitResponse, err error) error {

@@ -73,9 +73,13 @@ func (s *session) connect() (err error) {
 	if err != nil {
 		return err
 	}
+	s.group, err = newGroupCommitter(s.o)
+	if err != nil {
+		s.client.Close()
+		return err
+	}
 	s.held.client = s.client
 	s.buffer.Store(s.held)
-	s.group = &groupCommitter{client: s.client, name: s.o.Group, timeout: s.o.RequestTimeout}
 	return nil
 }
 
@@ -83,7 +87,7 @@ func (s *session) close() {
 	s.client.Close()
 	s.o.Turn.release(s.held)
 	s.endedWithLarge = s.held.hadLarge.Load()
-	s.group.wait()
+	s.group.close()
 	s.buffer.Store(nil)
 }
 

@@ -106,14 +106,24 @@ func TestRecordsThatHaveReplacedALostEndAreRead(t *testing.T) {
 
 func TestNoRecordWaitsForTheCoordinatorOfTheGroup(t *testing.T) {
 	s := newSite(t)
+	s.must(s.server.MoveTopicPartition("t", 0, s.server.CoordinatorFor("g")))
+	var isCommitting atomic.Bool
 	s.server.ControlKey(kmsg.OffsetCommit.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		s.server.KeepControl()
+		isCommitting.Store(true)
 		s.server.SleepControl(func() { <-t.Context().Done() })
 		return nil, nil, false
 	})
 	s.start(Options{Topics: topicT, Group: "g", RequestTimeout: time.Hour})
-	s.produce("t", 0, "a")
-	s.awaitValues("a")
+	s.await("a commit", isCommitting.Load)
+	// These arrive over several checks, each of which asks the coordinator's server for offsets.
+	var values []string
+	for n := range 4 {
+		values = append(values, fmt.Sprint(n))
+		s.produce("t", 0, values[n])
+		s.awaitValues(values...)
+		time.Sleep(100 * time.Millisecond)
+	}
 }
 
 // repeater unpacks each batch to so many bytes.
