@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/uniomq/unio/internal/flow/pace"
 )
 
 // The counters of drops, as history.Site has them.
@@ -132,10 +134,9 @@ func (v *violation) receivers() []*subscription {
 
 // isUnpaced reports whether the broker itself has released a message to a session that keeps up. It
 // has no excuse then if the messages that it has released with it fill the queue. A cluster
-// paces only bursts of 50 or more, which a smaller queue cannot take.
+// paces only bursts of a pace.Batch or more, which a smaller queue cannot take.
 func (m *model) isUnpaced(s *session, p *publication) bool {
-	const leastPaced = 50
-	if m.setup.IsCluster(p.site) && m.maxQueued() < leastPaced {
+	if m.setup.IsCluster(p.site) && m.maxQueued() < pace.Batch {
 		return false
 	}
 	return p.route == byDelay && m.keepsUp(s, p.earliest-moment, p.latest)

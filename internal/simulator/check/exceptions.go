@@ -63,6 +63,11 @@ var exceptions = []predicate{
 		func(m *model, v *violation) bool { return hasDeadline(v) && m.wrongClocks() > 1 },
 	},
 
+	// MQTT: CONNECTs that have no answer yet have no order. A starting broker reads all at once.
+	{"connects-read-together", rules(evicted), func(m *model, v *violation) bool {
+		conn := v.connection
+		return m.had(conn.Sent, conn.Sent, processEnds...) && waitedBesideAnother(conn)
+	}},
 	// MQTT: a publisher at QoS 1 sends a message again. bridges.md: so does a bridge.
 	{"sent-again", rules(duplicate, outOfOrder), func(m *model, v *violation) bool {
 		if v.rule == outOfOrder {
@@ -196,7 +201,7 @@ var exceptions = []predicate{
 	// flows-state.md: a message that arrives while a mode is added or removed may take both ways,
 	// and overtake those that wait in the stage.
 	{"mode-changes", rules(duplicate, outOfOrder), func(m *model, v *violation) bool {
-		return v.object != nil && v.object.Toggles && m.hadEver(v.at, plan.Edit)
+		return v.object != nil && v.object.Toggles && m.cameDuringEdit(v)
 	}},
 	// flows-state.md: the state of a key has at most 4 KiB.
 	{"state-too-large", rules(falseDeadLetter), func(_ *model, v *violation) bool {
@@ -245,6 +250,17 @@ var exceptions = []predicate{
 		return v.connection != nil && m.setup.IsCluster(v.site) &&
 			m.hadUnheardCleanStart(v.connection)
 	}},
+}
+
+// cameDuringEdit reports whether a message of a violation was on its way while its flow was edited.
+// An edit may take until the cluster is calm again.
+func (m *model) cameDuringEdit(v *violation) bool {
+	return slices.ContainsFunc(m.Disturbances, func(d *history.Disturbance) bool {
+		if d.Do != plan.Edit || d.Object != v.object.Name || d.From > v.at {
+			return false
+		}
+		return v.publication.earliest <= m.calmAfter(v.object.Site, d.From)+while
+	})
 }
 
 // wasClonedWhileAway reports whether a copy of a node has started while no other node could reach

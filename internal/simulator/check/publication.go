@@ -188,11 +188,23 @@ func following(conn *history.Connection) *history.Connection {
 // isSimultaneous reports whether a client has sent a CONNECT so soon after one to another node that
 // the nodes cannot tell their order.
 func isSimultaneous(conn *history.Connection) bool {
-	const precision = 25 * time.Millisecond // It includes the way to the node.
 	return slices.ContainsFunc(conn.Client.Connections, func(other *history.Connection) bool {
-		gap := conn.Sent - other.Sent
-		return other.Node != conn.Node && !other.Accepted() && gap > 0 && gap < precision
+		return other.Node != conn.Node && followsClosely(conn, other)
 	})
+}
+
+// waitedBesideAnother is like isSimultaneous, for two CONNECTs to one node.
+func waitedBesideAnother(conn *history.Connection) bool {
+	return slices.ContainsFunc(conn.Client.Connections, func(other *history.Connection) bool {
+		return other.Node == conn.Node && followsClosely(conn, other)
+	})
+}
+
+// followsClosely reports whether a CONNECT was sent just after one that was never accepted.
+func followsClosely(conn, earlier *history.Connection) bool {
+	const precision = 25 * time.Millisecond // It includes the way to the node.
+	gap := conn.Sent - earlier.Sent
+	return !earlier.Accepted() && gap > 0 && gap < precision
 }
 
 func (f *fanOut) addDelayed(p *publication) {
@@ -268,7 +280,7 @@ func mustTake(o *history.Object, p *publication) bool {
 func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
 	if name, isQueue := strings.CutPrefix(line.Pattern, "$queue/"); isQueue {
 		i := slices.IndexFunc(f.Objects, func(o *history.Object) bool { return o.Name == name })
-		if i >= 0 && mayTake(f.Objects[i], p) && p.came(byBridge) == nil {
+		if i >= 0 && mayTake(f.Objects[i], p) && p.route != byBridge {
 			job := f.derive(p, byBridge, 0, f.localTopic(p.topic))
 			// Another worker may get it.
 			job.qos, job.certain, job.repeatable = line.QoS, false, true
