@@ -104,6 +104,12 @@ func (p *publisher) play(w *world) error {
 		if err != nil {
 			return err
 		}
+		// Without a quorum, a node gives up a message after 20 seconds, with the later ones of its
+		// publisher. It refuses the CONNECT of a publisher with a stored session before that.
+		d, isEnd := packet.(*mqtt.Disconnect)
+		if isEnd && w.cluster && p.clean && d.Reason == mqtt.ServerBusy {
+			return d.Reason
+		}
 		ack, ok := packet.(*mqtt.Ack)
 		if !ok {
 			w.r.fault("publisher %s: got %+v", p.name, packet)
