@@ -35,7 +35,7 @@ type QueueStatus struct {
 	MemberCount int           `json:"member_count"`
 	Members     []QueueMember `json:"members" nullable:"false" doc:"the first 100 by client id"`
 
-	Acknowledged   int64 `json:"acknowledged" doc:"this and the next five count since the start of the node"`
+	Acknowledged   int64 `json:"acknowledged" doc:"this and the next five add up what each node has counted since its start"`
 	Unconfirmed    int64 `json:"unconfirmed" doc:"sent to members at QoS 0, which may not have got them"`
 	Dropped        int64 `json:"dropped" doc:"not queued, because the queue or the disk was full and the publisher could not be refused"`
 	Redelivered    int64 `json:"redelivered"`
