@@ -4310,7 +4310,7 @@ export interface components {
         QueueStatus: {
             /**
              * Format: int64
-             * @description this and the next five count since the start of the node
+             * @description this and the next five add up what each node has counted since its start
              */
             acknowledged: number;
             /** Format: int64 */
