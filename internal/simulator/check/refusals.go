@@ -42,7 +42,7 @@ func (m *model) hasTrueCause(p *publication) bool {
 			m.mayBeFull(o, p)
 	}
 	return c.Space == plan.NoisyTenant || m.couldNotStore(message.Sent, message.Answered) ||
-		m.wasPausedWithFullDisk(message.Sent, message.Answered) ||
+		m.wasPausedWhileRefusing(message.Sent, message.Answered) ||
 		slices.ContainsFunc(m.Objects, isOwnAndFull)
 }
 
@@ -60,12 +60,12 @@ func (tl *timeline) couldNotStore(from, to time.Duration) bool {
 	return tl.had(from, to, fullDisks...) || slices.ContainsFunc(tl.Disturbances, hasHung)
 }
 
-// wasPausedWithFullDisk reports whether a server may not have seen yet that its disk has room
-// again, because it has stood still since then.
-func (tl *timeline) wasPausedWithFullDisk(from, to time.Duration) bool {
+// wasPausedWhileRefusing reports whether a server may not have seen yet that its disk has room
+// or responds again, because it has stood still since then.
+func (tl *timeline) wasPausedWhileRefusing(from, to time.Duration) bool {
 	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
 		return d.Do == plan.Pause && d.Overlaps(from-moment, to) &&
-			tl.had(d.From, d.From, fullDisks...)
+			tl.couldNotStore(d.From, d.From)
 	})
 }
 
