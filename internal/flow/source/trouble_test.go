@@ -116,14 +116,15 @@ func TestNoRecordWaitsForTheCoordinatorOfTheGroup(t *testing.T) {
 	})
 	s.start(Options{Topics: topicT, Group: "g", RequestTimeout: time.Hour})
 	s.await("a commit", isCommitting.Load)
-	// These arrive over several checks, each of which asks the coordinator's server for offsets.
-	var values []string
-	for n := range 4 {
-		values = append(values, fmt.Sprint(n))
-		s.produce("t", 0, values[n])
-		s.awaitValues(values...)
-		time.Sleep(100 * time.Millisecond)
-	}
+	// Each check asks the coordinator's server for offsets, and no record is read meanwhile.
+	var checks atomic.Int64
+	s.server.ControlKey(kmsg.ListOffsets.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		checks.Add(1)
+		return nil, nil, false
+	})
+	s.await("further checks", func() bool { return checks.Load() > 4 })
+	s.produce("t", 0, "a")
+	s.awaitValues("a")
 }
 
 // repeater unpacks each batch to so many bytes.

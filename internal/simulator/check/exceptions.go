@@ -254,12 +254,12 @@ var exceptions = []predicate{
 
 // cameDuringEdit reports whether a message of a violation was on its way while its flow was edited.
 // An edit may take until the cluster is calm again.
-func (m *model) cameDuringEdit(v *violation) bool {
-	return slices.ContainsFunc(m.Disturbances, func(d *history.Disturbance) bool {
+func (tl *timeline) cameDuringEdit(v *violation) bool {
+	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
 		if d.Do != plan.Edit || d.Object != v.object.Name || d.From > v.at {
 			return false
 		}
-		return v.publication.earliest <= m.calmAfter(v.object.Site, d.From)+while
+		return v.publication.earliest <= tl.calmAfter(v.object.Site, d.From)+while
 	})
 }
 
