@@ -240,9 +240,9 @@ var exceptions = []predicate{
 		return sub != nil && sub.session.client.Persistent && sub.qosOf(v.publication) == 0 &&
 			m.setup.IsCluster(v.site) && !m.calm(v.site, -never, v.at)
 	}},
-	// Exception 3: a message at QoS 2 may reach a second member during a failover.
+	// Exception 3: a message at QoS 2 may arrive a second time during a failover.
 	{"cluster-3-shared", rules(duplicate), func(m *model, v *violation) bool {
-		return v.group != nil && m.setup.IsCluster(v.site) &&
+		return (v.group != nil || m.mayHaveInherited(v)) && m.setup.IsCluster(v.site) &&
 			!m.calm(v.site, v.publication.earliest, v.at)
 	}},
 	// Exception 4: a clean start that cannot reach the owner of a persistent session keeps that.
@@ -260,6 +260,23 @@ func (tl *timeline) cameDuringEdit(v *violation) bool {
 			return false
 		}
 		return v.publication.earliest <= tl.calmAfter(v.object.Site, d.From)+while
+	})
+}
+
+// mayHaveInherited reports whether another member of the receiver's shared subscription has left
+// while a message was on its way. Its copy and the retry may then both go to the receiver.
+func (a *audience) mayHaveInherited(v *violation) bool {
+	own := v.subscription
+	if own == nil || own.source != shared {
+		return false
+	}
+	hasLeft := func(sub *subscription) bool {
+		isOtherMember := sub.source == shared && sub.filter == own.filter &&
+			sub.session != own.session
+		return isOtherMember && sub.ending <= v.at && v.publication.earliest <= sub.ended
+	}
+	return slices.ContainsFunc(a.sessions, func(s *session) bool {
+		return slices.ContainsFunc(s.subscriptions, hasLeft)
 	})
 }
 
