@@ -148,7 +148,8 @@ func (m *model) hasCrossed(o *history.Object, p *publication) bool {
 				return true
 			}
 			isWatched = isWatched || s.client.Site == 0 && s.survives && sub.source == live &&
-				sub.covers(&job) && sub.qosOf(&job) > 0 && sub.mayGet(&job, never, false)
+				sub.covers(&job) && sub.qosOf(&job) > 0 && sub.mayGet(&job, never, false) &&
+				!m.mayOverflow(s, &job, anyPublication)
 		}
 	}
 	return !isWatched
