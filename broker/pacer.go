@@ -2,6 +2,7 @@ package broker
 
 import (
 	"maps"
+	"math"
 	"time"
 
 	"github.com/uniomq/unio/store"
@@ -45,6 +46,28 @@ func (p *Pacer) MustWait(m *store.Message) (wait bool) {
 		}
 	})
 	return wait
+}
+
+// Capacity returns how many messages of the size of m fit into the smallest queue that m may reach.
+// The configured limits always count, because a cluster has subscribers on other brokers, too.
+func (p *Pacer) Capacity(m *store.Message) int {
+	o := p.broker.options.Load()
+	least := capacity(o.queueLimit(), m)
+	eachSubscriber(p.broker, m, func(s *subscriber, _ bool) {
+		least = min(least, capacity(s.queueLimit(o), m))
+	})
+	return least
+}
+
+func capacity(limit store.Limit, m *store.Message) int {
+	messages := math.MaxInt
+	if limit.Messages > 0 {
+		messages = limit.Messages
+	}
+	if limit.Bytes > 0 {
+		messages = int(min(int64(messages), limit.Bytes/max(m.Size(), 1)))
+	}
+	return messages
 }
 
 // note records that a subscriber has no room, and returns for how long that has been so.

@@ -30,21 +30,35 @@ func (w *worker) inBacklog(j *job) bool {
 
 // due returns how many messages the next attempt may have.
 func (w *worker) due() int {
-	if len(w.todo) > pace.Batch && w.inBacklog(w.todo[0]) {
-		return pace.Batch
+	if len(w.todo) > pace.MaxBatch && w.inBacklog(w.todo[0]) {
+		return pace.MaxBatch
 	}
 	return len(w.todo)
 }
 
-// awaitSubscribers waits until they have room for the results of some messages.
-func (w *worker) awaitSubscribers(all []*job) {
-	if len(all) == 0 || !w.inBacklog(all[0]) {
-		return
+// batchSize returns for how many of some messages the results may be published at once.
+func (w *worker) batchSize(all []*job) int {
+	size := len(all)
+	if !w.inBacklog(all[0]) {
+		return size
 	}
-	w.awaitCommits()
 	if w.pacer == nil {
 		w.pacer = broker.NewPacer(w.r.f.s.o.Broker, pace.Patience)
 	}
+	for _, j := range all {
+		for _, r := range j.records {
+			size = min(size, pace.Batch(w.pacer, r.(*store.Message), w.r.a.Workers))
+		}
+	}
+	return size
+}
+
+// awaitSubscribers waits until they have room for the results of some messages.
+func (w *worker) awaitSubscribers(all []*job) {
+	if w.pacer == nil || !w.inBacklog(all[0]) {
+		return
+	}
+	w.awaitCommits()
 	for _, j := range all {
 		for _, r := range j.records {
 			for w.inBacklog(j) && w.pacer.MustWait(r.(*store.Message)) {

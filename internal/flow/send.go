@@ -45,12 +45,7 @@ func (w *worker) try(a *flowfile.Action, all []*job) (sent []*job) {
 	}
 	defer func() { w.r.f.countResults(sent) }()
 	if _, ok := a.Action.(*publisher); ok {
-		w.awaitSubscribers(all)
-		most := len(all)
-		if w.r.f.tenant != "" { // none waits for the rate of those after it
-			most = 1
-		}
-		for i, err := range inParts(all, most, sink.IsPermanent, w.publish) {
+		for i, err := range inParts(all, w.batchSize(all), sink.IsPermanent, w.publishBatch) {
 			all[i].err = err
 		}
 		return slices.DeleteFunc(slices.Clone(all), func(j *job) bool { return !j.done })
@@ -61,6 +56,16 @@ func (w *worker) try(a *flowfile.Action, all []*job) (sent []*job) {
 		return nil
 	}
 	return sent
+}
+
+// publishBatch is publish, once the subscribers have room. It returns the result for each message.
+func (w *worker) publishBatch(batch []*job) error {
+	w.awaitSubscribers(batch)
+	most := len(batch)
+	if w.r.f.tenant != "" { // No message waits for the rate of those after it.
+		most = 1
+	}
+	return sink.Results(inParts(batch, most, sink.IsPermanent, w.publish))
 }
 
 // publish publishes the results of some messages, and settles these in the same unit.

@@ -1,14 +1,18 @@
 // Package pace has the one rule by which the broker releases a backlog: the queue of a flow, a
-// burst of delayed messages, or a replay. The program publishes a Batch, waits until that is
+// burst of delayed messages, or a replay. The program publishes a batch, waits until that is
 // committed, and goes on when a broker.Pacer sees room at the subscribers.
 package pace
 
-import "time"
+import (
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/store"
+)
 
 const (
-	// Batch is how many messages may be on their way, and so not yet count in any queue. The
-	// batches of all workers of a flow fit into half of a default queue.
-	Batch = 50
+	// MaxBatch is the most that Batch returns.
+	MaxBatch = 50
 	// Poll is how often the program asks the Pacer while it waits.
 	Poll = 5 * time.Millisecond
 	// Patience is how long a subscriber may take to make room, before it is passed over.
@@ -19,3 +23,9 @@ const (
 	// than Patience.
 	UnpacedTime = time.Minute
 )
+
+// Batch returns how many messages like m each of some workers may have on their way. Those do not
+// count in any queue yet, so together they may take only a quarter of the smallest one.
+func Batch(p *broker.Pacer, m *store.Message, workers int) int {
+	return min(max(p.Capacity(m)/4/workers, 1), MaxBatch)
+}

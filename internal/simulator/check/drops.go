@@ -134,9 +134,10 @@ func (v *violation) receivers() []*subscription {
 
 // isUnpaced reports whether the broker itself has released a message to a session that keeps up. It
 // has no excuse then if the messages that it has released with it fill the queue. A cluster
-// paces only bursts of a pace.Batch or more, which a smaller queue cannot take.
+// does not ask other nodes before the first batch of a burst, and a tiny queue is often too full
+// for that batch.
 func (m *model) isUnpaced(s *session, p *publication) bool {
-	if m.setup.IsCluster(p.site) && m.maxQueued() < pace.Batch {
+	if m.setup.IsCluster(p.site) && m.maxQueued() < pace.MaxBatch {
 		return false
 	}
 	return p.route == byDelay && m.keepsUp(s, p.earliest-moment, p.latest)

@@ -58,7 +58,8 @@ func (s *schedule) pause(tenant string, d time.Duration) {
 
 // publishBatch publishes the first messages of a tenant's line, while their subscribers have room.
 func (s *schedule) publishBatch(w *writes, tenant string, owner heldTenant) error {
-	for i := range pace.Batch {
+	batch := pace.MaxBatch
+	for i := 0; i < batch; i++ {
 		var e *entry
 		waiting := 0
 		s.withTable(func(t *table) {
@@ -74,6 +75,12 @@ func (s *schedule) publishBatch(w *writes, tenant string, owner heldTenant) erro
 			return err
 		}
 		isPaced := s.isPaced(e)
+		if isPaced {
+			batch = min(batch, pace.Batch(s.pacer, &d.Message, 1))
+		}
+		if i >= batch {
+			return nil
+		}
 		if isPaced && s.pacer.MustWait(&d.Message) {
 			s.pause(tenant, pace.Poll)
 			return nil
@@ -84,7 +91,7 @@ func (s *schedule) publishBatch(w *writes, tenant string, owner heldTenant) erro
 		s.withTable(func(t *table) { t.remove(e) })
 		unit := broker.Unit{
 			Settle: []store.Delivery{stored},
-			Backlog: isPaced && i+waiting >= pace.Batch &&
+			Backlog: isPaced && i+waiting >= batch &&
 				time.Since(s.gaveUpOnNodes) > pace.UnpacedTime,
 		}
 		if err := s.publish(w, unit, d, e.tenant, owner); err != nil {

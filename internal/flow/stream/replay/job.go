@@ -93,7 +93,8 @@ func (j *job) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { j.out.Close(true) }()
-	j.results, j.pacer = make(chan error, pace.Batch), broker.NewPacer(o.Broker, pace.Patience)
+	j.results = make(chan error, pace.MaxBatch)
+	j.pacer = broker.NewPacer(o.Broker, pace.Patience)
 	for end := false; !end; {
 		end, err = j.replayPage(ctx)
 		if err != nil {
@@ -197,7 +198,7 @@ func (j *job) replayEntry(ctx context.Context, e *stream.Entry) error {
 
 // awaitSubscribers waits until they have room for a message.
 func (j *job) awaitSubscribers(ctx context.Context, m *store.Message) error {
-	if j.open == pace.Batch {
+	if j.open >= pace.Batch(j.pacer, m, 1) {
 		if err := j.awaitStore(ctx); err != nil {
 			return err
 		}

@@ -284,10 +284,18 @@ func TestAClientWithoutAConnectionIsJudgedByTheTopic(t *testing.T) {
 }
 
 func TestMessagesThatFallDueTogetherWaitForTheirSubscriber(t *testing.T) {
-	s := start(t, open("max_queued_messages 200"))
+	for limit, messages := range map[string]int{
+		"max_queued_messages 200": 2000, "max_queued_messages 10": 200, "max_queued_bytes 2000": 400,
+	} {
+		t.Run(limit, func(t *testing.T) { getsBurst(t, start(t, open(limit)), messages) })
+	}
+}
+
+// getsBurst expects a subscriber to get so many messages that fall due together.
+func getsBurst(t *testing.T, s *site, messages int) {
 	sub, pub := s.subscriber(), s.connect(0, hello("publisher"))
 	name := fmt.Sprintf("$delayed/%d/a", time.Now().Unix()+2)
-	want := make([]string, 2000)
+	want := make([]string, messages)
 	for n := range want {
 		want[n] = fmt.Sprint("a=", n)
 		pub.Send(&mqtt.Publish{
