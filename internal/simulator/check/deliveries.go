@@ -156,7 +156,8 @@ func (m *model) checkOrder(order orderCheck, v violation) {
 		return // It has changed its lane on the way.
 	}
 	isLive := v.subscription != nil && v.subscription.source == live
-	isWebhook := v.object != nil && v.object.Mode == plan.Webhook
+	// flows-state.md: a flow that has a mode keeps the order only for each key, which is the topic.
+	isWebhook := v.object != nil && v.object.Mode == plan.Webhook && !v.object.Toggles
 	switch {
 	case key.qos0:
 	case p.route == direct && (isLive || isWebhook):

@@ -233,6 +233,11 @@ var exceptions = []predicate{
 		return will.IsWill && m.setup.IsCluster(v.publication.publisher().Site) &&
 			!will.Connection.Accepted() && later != nil && isSimultaneous(later)
 	}},
+	// cluster-reference.md: a node that has started during a partition numbers CONNECTs by its own
+	// clock. If that is ahead, an older CONNECT there counts as the later one.
+	{"clock-of-lone-node", rules(evicted), func(m *model, v *violation) bool {
+		return m.setup.IsCluster(v.site) && m.followsWronglyDated(v.connection)
+	}},
 	// Exception 2: a persistent session at QoS 0 misses messages while it moves, and may get one
 	// twice after a failover. Sessions move back gradually after any disturbance.
 	{"cluster-2-qos-0", rules(lost, duplicate, outOfOrder), func(m *model, v *violation) bool {

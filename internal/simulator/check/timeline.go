@@ -71,6 +71,22 @@ func (tl *timeline) hasUncertainDate(at time.Duration) bool {
 		tl.hadEver(at, plan.KillAll, plan.Blackout) || tl.nodesWith(processEnds...) > 2)
 }
 
+// followsWronglyDated reports whether an earlier CONNECT of a client was never accepted, and went to
+// a node that was starting with a wrong clock while another node was down.
+func (tl *timeline) followsWronglyDated(conn *history.Connection) bool {
+	return slices.ContainsFunc(conn.Client.Connections, func(earlier *history.Connection) bool {
+		hasWrongClock, isAlone := false, false
+		for _, d := range tl.Disturbances {
+			if !aftermath(d).Overlaps(earlier.Sent, earlier.Sent) {
+				continue
+			}
+			hasWrongClock = hasWrongClock || d.Node == earlier.Node && d.Do == plan.WrongClock
+			isAlone = isAlone || d.Node != earlier.Node && slices.Contains(processEnds, d.Do)
+		}
+		return earlier.Sent < conn.Sent && !earlier.Accepted() && hasWrongClock && isAlone
+	})
+}
+
 // wrongClocks returns how many nodes have ever had a wrong clock.
 func (tl *timeline) wrongClocks() int { return tl.nodesWith(plan.WrongClock) }
 
