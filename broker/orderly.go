@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -65,7 +66,8 @@ func (c *conn) usesOutbox(bt *batch, p *mqtt.Publish) bool {
 		c.outboxed = c.sub.ref() != 0
 	case c.outboxed && len(bt.acks) == 0:
 		c.Lock()
-		c.outboxed = c.pending() > 0
+		// A connection that is closing has forgotten its commits, but may still handle its input.
+		c.outboxed = c.pending() > 0 || c.phase >= session.Closing
 		c.Unlock()
 	}
 	return c.outboxed
