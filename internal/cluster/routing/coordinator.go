@@ -114,9 +114,9 @@ func (c *coordinator) linkUp(to uint64) {
 	v.links[to] = true
 	v.pause.rounds = -1
 	if v.peers[to] == nil {
-		v.peers[to] = new(peer)
-		c.gaps.report(to)
+		v.peers[to] = c.gaps.newPeer(to)
 	}
+	c.gaps.report(to)
 	v.peers[to].downSince = time.Time{}
 	c.inbound.linkUp(to)
 	if to != v.id {
@@ -141,6 +141,9 @@ func (c *coordinator) linkDown(to uint64) {
 	v.graceEnds = v.linksNoticed
 	c.wills.linkDown(to, now)
 	c.calls.linkDown(to)
+	if c.pulse.hasAnswered(to) {
+		v.peers[to].mayMissGap = false
+	}
 	c.pulse.linkDown(to)
 	c.claims.linkDown(to)
 	c.feeds.linkDown(to)
@@ -167,7 +170,7 @@ func (c *coordinator) forgetLostNodes(now time.Time) {
 			continue
 		}
 		c.routes.removeNode(id)
-		c.gaps.noteForgotten(id, p.downSince, c.outbound.hasTransfersTo(id))
+		c.gaps.noteForgotten(id, p.downSince, c.outbound.hasTransfersTo(id) || p.mayMissGap)
 		c.gaps.unconfirmed += c.outbound.removeNode(id)
 		delete(c.view.peers, id)
 	}

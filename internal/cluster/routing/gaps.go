@@ -159,13 +159,20 @@ func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
 	g.forgotten[node] = now
 }
 
-// report tells a node that this one did not know that a message may have left it out.
+// newPeer returns the peer for a node that this one did not know, or has forgotten.
+func (g *gaps) newPeer(node uint64) *peer {
+	omitted := !g.lastOmission.IsZero() && !g.lastOmission.Before(g.forgotten[node])
+	delete(g.forgotten, node)
+	return &peer{mayMissGap: omitted && g.view.level >= gapsLevel}
+}
+
+// report tells a node that a message may have left it out. A link may end before it has carried
+// anything, so each new one repeats the report, until one has brought an answer.
 func (g *gaps) report(to uint64) {
-	omitted := !g.lastOmission.IsZero() && !g.lastOmission.Before(g.forgotten[to])
-	if omitted && g.view.level >= gapsLevel {
+	if p := g.view.peers[to]; p.mayMissGap {
 		g.view.send(to, []byte{frameGap})
+		p.mayMissGap = g.view.level >= numbersLevel // Before that level nothing answers.
 	}
-	delete(g.forgotten, to)
 }
 
 // disconnectSubscribers disconnects the clients here that may have missed messages.

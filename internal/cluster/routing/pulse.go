@@ -102,6 +102,12 @@ func (p *Pulse) linkUp(to uint64) {
 
 func (p *Pulse) linkDown(to uint64) { delete(p.links, to) }
 
+// hasAnswered reports whether a node has got what was sent when its present link came up.
+func (p *Pulse) hasAnswered(node uint64) bool {
+	l := p.links[node]
+	return l != nil && len(l.trips) > 0
+}
+
 func (p *Pulse) ping(to uint64) {
 	if l := p.links[to]; p.view.level >= numbersLevel && len(l.unanswered) < maxUnanswered {
 		l.unanswered = append(l.unanswered, time.Now())

@@ -53,6 +53,8 @@ type peer struct {
 	fed       bool      // Its current link has brought the filters of its clean sessions.
 	downSince time.Time // It is zero while there is a link.
 	listeners []broker.Door
+	// mayMissGap says that the node may not have got the report that messages have left it out.
+	mayMissGap bool
 }
 
 // shardState is what this node knows of the owner of a shard.
