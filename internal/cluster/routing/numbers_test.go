@@ -68,6 +68,27 @@ func TestNoNodeDeliversAWillAfterALaterConnection(t *testing.T) {
 	}
 }
 
+func TestAWillIsStillOutdatedAfterItHasWaitedLong(t *testing.T) {
+	n := linkedNode(wire.Newest(), 3, Options{})
+	receive(t, n, 3, replacedFrame(6, "dev"))
+	n.wills.do(func() {
+		n.view.fed = store.AllShards
+		for hours := range time.Duration(4) {
+			n.wills.recent.expire(n.view, time.Now().Add(hours*time.Hour))
+		}
+	})
+	if n.wills.recent.of(digest("dev")) != 0 {
+		t.Fatal("the client is still recent")
+	}
+	will := &broker.Parcel{
+		Message: &store.Message{Origin: store.OriginWill},
+		Birth:   n.BirthOf(store.OriginWill, "dev", 5),
+	}
+	if !n.wills.isOvertaken(will) {
+		t.Error("the will is delivered after a later connection")
+	}
+}
+
 func TestTheLaterMessagesOfAPublisherFailWithTheFirst(t *testing.T) {
 	n, failed := linkedNode(wire.Newest(), 2, Options{Timeout: time.Hour}), ""
 	send := func(client string) {

@@ -69,6 +69,7 @@ type stream struct {
 	firstFrame uint64    // This frame has begun the series. If it is 0, the next one does.
 	refused    bool      // The stream waits for the next owner, or for the next retry.
 	pacedUntil time.Time // Until then the transfers are a backlog: see pace.go.
+	progress   progress
 }
 
 // inflightFrame is a frame with a message that has no reply yet.
@@ -383,6 +384,7 @@ func (o *outbound) delivered(t *transfer, s *stream) {
 	}
 	if s.isPaced() {
 		o.lastDrained = time.Now()
+		s.progress.messages += t.messages()
 	}
 	o.countDown(t)
 }

@@ -17,23 +17,52 @@ const (
 	// After paceTime the rest is sent, because a slow subscriber holds up the others of its
 	// destination.
 	paceTime = time.Minute
+	// So is it if, in a pacePeriod, fewer than minPaced messages have arrived, and more than those
+	// are left. That is longer than a client may take to reconnect, and shorter than a SUBACK waits
+	// for retained messages.
+	pacePeriod = 4 * time.Second
+	minPaced   = 500
 )
 
+// progress counts the messages of a backlog that have arrived in one pacePeriod.
+type progress struct {
+	since    time.Time
+	messages int
+}
+
 // pace makes the transfers of a stream a backlog.
-func (s *stream) pace() { s.pacedUntil = time.Now().Add(paceTime) }
+func (s *stream) pace() {
+	now := time.Now()
+	s.pacedUntil, s.progress = now.Add(paceTime), progress{since: now}
+}
+
+// endPacingIfSlow keeps a subscriber that cannot take the backlog from delaying everyone else.
+func (s *stream) endPacingIfSlow(now time.Time) {
+	if now.Sub(s.progress.since) < pacePeriod {
+		return
+	}
+	if arrived := s.progress.messages; arrived < minPaced && arrived < len(s.transfers) {
+		s.pacedUntil = s.progress.since
+	}
+	s.progress = progress{since: now}
+}
 
 func (s *stream) isPaced() bool { return !s.pacedUntil.IsZero() }
 
 // resume sends as much of a backlog as its window has room for.
 func (o *outbound) resume(s *stream) {
 	node := o.view.nodeOf(s.destination)
-	if !s.isPaced() || s.refused || !o.view.links[node] {
+	if !s.isPaced() {
 		return
 	}
-	if s.isShard() && !o.view.fed.Has(s.shard) {
-		return // The feed restarts the stream.
+	now := time.Now()
+	awaitsFeed := s.isShard() && !o.view.fed.Has(s.shard) // The feed restarts the stream.
+	if s.refused || !o.view.links[node] || awaitsFeed {
+		s.progress = progress{since: now}
+		return
 	}
-	over := time.Now().After(s.pacedUntil)
+	s.endPacingIfSlow(now)
+	over := now.After(s.pacedUntil)
 	messages := 0
 	for _, t := range s.transfers[:min(s.sent, paceWindow)] {
 		messages += t.messages()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -336,6 +337,33 @@ func TestABacklogComesAsFastAsQueuesTakeIt(t *testing.T) {
 		pause(20 * time.Second)
 		if got := d.messages(); !slices.Equal(got, upTo(count)) {
 			t.Errorf("%d of %d messages have come", len(got), count)
+		}
+	})
+}
+
+func TestASlowSubscriberDoesNotHoldUpABacklogForLong(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		const count, limit = 1000, 200
+		here, there := w.nodes[0].p, w.nodes[1].p
+		there.b.Reconfigure(broker.Options{Limits: broker.Limits{MaxQueuedMessages: limit}})
+		slow := w.device(there, "slow", true).subscribe("t", 1)
+		slow.slow = 100 * time.Millisecond
+		w.net.cut(here.port, there.port)
+		shards := store.ShardSet{}
+		shards.Add(store.ShardOf(slow.ClientID()))
+		var arrived atomic.Int32
+		for range count {
+			here.node.Send(&broker.Parcel{
+				Message: &store.Message{Topic: "t", QoS: 1}, Shards: shards,
+			}, func(error) { arrived.Add(1) })
+		}
+		w.net.link(here.port, there.port)
+		pause(6 * time.Second)
+		if n := arrived.Load(); n != count {
+			t.Errorf("only %d of %d publishers have their answer", n, count)
+		}
+		if there.b.Stats().Dropped[broker.DropQueueFull] == 0 {
+			t.Error("the drops of the slow subscriber are not counted")
 		}
 	})
 }

@@ -13,12 +13,17 @@ import (
 // published any more. So a node sends them to each new link. From numbersLevel on, it also has the
 // connections to other nodes of which this one has heard. The lock of wills guards it.
 type recent struct {
-	// These have the claim of each client, by digest. A full map replaces the older one.
-	newer, older map[uint64]uint64
-	since        time.Time // This is when the maps were last rotated, or a link was missing.
+	latestClaims
+	since time.Time // This is when the maps were last rotated, or a link was missing.
+	// past has the clients that have expired here, from numbersLevel on. They are not sent, but a
+	// will may wait in a backlog for any time, and must then still be recognized as outdated.
+	past latestClaims
 }
 
-// maxRecent is how many clients one map of recent has.
+// latestClaims has the claim of each client, by digest. A full map replaces the older one.
+type latestClaims struct{ newer, older map[uint64]uint64 }
+
+// maxRecent is how many clients one map of latestClaims has.
 const maxRecent = 1 << 15
 
 // digest stands for the key of a session.
@@ -28,9 +33,12 @@ func digest[S string | []byte](key S) uint64 {
 }
 
 // of returns the latest claim of a client's digest, or 0.
-func (r *recent) of(client uint64) uint64 { return max(r.newer[client], r.older[client]) }
+func (r *latestClaims) of(client uint64) uint64 { return max(r.newer[client], r.older[client]) }
 
-func (r *recent) note(client, claim uint64) {
+// known is like of, but includes the past.
+func (r *recent) known(client uint64) uint64 { return max(r.of(client), r.past.of(client)) }
+
+func (r *latestClaims) note(client, claim uint64) {
 	if claim <= r.of(client) {
 		return
 	}
@@ -48,6 +56,11 @@ func (r *recent) expire(v *view, now time.Time) {
 	if v.lacksLinks() || v.fed != store.AllShards {
 		r.since = now
 	} else if now.Sub(r.since) > v.timeouts.lost {
+		if v.level >= numbersLevel {
+			for client, claim := range r.older {
+				r.past.note(client, claim)
+			}
+		}
 		r.newer, r.older, r.since = nil, r.newer, now
 	}
 }

@@ -291,7 +291,7 @@ func (ws *wills) mayLackWills() bool {
 // The caller holds no lock.
 func (ws *wills) isOvertaken(p *broker.Parcel) (overtaken bool) {
 	if b := p.Birth; b != nil && b.Connection != 0 && p.Message.Origin == store.OriginWill {
-		ws.do(func() { overtaken = ws.recent.of(b.Client) > b.Connection })
+		ws.do(func() { overtaken = ws.recent.known(b.Client) > b.Connection })
 	}
 	return overtaken
 }
