@@ -72,6 +72,9 @@ type Keeper struct {
 
 	// changing is held while a mailbox is retired, revived or deleted. No client waits for it.
 	changing sync.Mutex
+	// returning has the ids of the mailboxes that are defined again, while the store cannot yet
+	// forget their records. Nothing deletes them.
+	returning sync.Map
 }
 
 // New returns the Keeper of a server.
@@ -110,6 +113,7 @@ func (k *Keeper) Retire(id string, o Owner, evenEmpty bool) (taken bool) {
 	}
 	k.changing.Lock()
 	defer k.changing.Unlock()
+	k.returning.Delete(id)
 	session, exists := k.broker.Session(id, "")
 	if !exists || !session.Stored() {
 		return false
@@ -210,6 +214,7 @@ func (k *Keeper) Revive(o broker.MailboxOptions) error {
 		return err
 	}
 	if session, exists := k.broker.Session(o.ID, ""); exists && o.Stored && !m.isReplacedBy(o) {
+		k.returning.Store(o.ID, true)
 		_ = session.Resubscribe(o) // Opening the mailbox reports the same errors.
 	}
 	if err := k.broker.Stalled(); err != nil {
@@ -235,7 +240,13 @@ func (k *Keeper) endRetirement(o broker.MailboxOptions) error {
 	return k.forget(o.ID)
 }
 
+func (k *Keeper) isReturning(id string) bool {
+	_, is := k.returning.Load(id)
+	return is
+}
+
 func (k *Keeper) forget(id string) error {
+	defer k.returning.Delete(id)
 	return state.Commit(k.broker.Store(), func(tx *store.Tx) error {
 		tx.Delete(format.RetiredTable, id)
 		return nil
@@ -245,7 +256,9 @@ func (k *Keeper) forget(id string) error {
 // List returns the retired mailboxes that this node owns.
 func (k *Keeper) List() ([]Mailbox, error) {
 	all, err := k.records()
-	return slices.DeleteFunc(all, func(m Mailbox) bool { return !k.exists(m.ID) }), err
+	return slices.DeleteFunc(all, func(m Mailbox) bool {
+		return !k.exists(m.ID) || k.isReturning(m.ID)
+	}), err
 }
 
 func (k *Keeper) exists(id string) bool {
@@ -299,6 +312,7 @@ func (k *Keeper) sweep() {
 		switch {
 		case !k.exists(m.ID): // An operator has removed its session.
 			err = k.remove(m)
+		case k.isReturning(m.ID):
 		case part.NeedsRoom(k.broker):
 			err = k.discard(m, noRoom)
 		case clock.Now().After(k.Until(m)):
