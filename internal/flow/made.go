@@ -141,7 +141,7 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 	if err := s.checkModeLevel(); err != nil && d.HasMode() {
 		return err
 	}
-	return s.set(name, d, func(m *made, file *source, t *broker.Tenant) error {
+	err := s.set(name, d, func(m *made, file *source, t *broker.Tenant) error {
 		if _, isRule := m.TopicRules[name]; isRule {
 			return errIsTopicRule
 		}
@@ -149,6 +149,11 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 		_, err := s.checkSaved(m, name, file, t)
 		return err
 	})
+	// While the flow was being stored, a reload may have removed what it needs.
+	if f := s.current.Load().flows[name]; err == nil && f != nil && f.problem != nil {
+		return Mistake{fmt.Errorf("the flow is saved, but is not running: %w", f.problem)}
+	}
+	return err
 }
 
 // checkSaved compiles a flow that was put into m, and checks the rights of its user. It returns the
