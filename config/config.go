@@ -90,6 +90,8 @@ type Config struct {
 	PersistenceSync Sync
 	// SyncInterval is the time between two such moments, if PersistenceSync is SyncInterval.
 	SyncInterval time.Duration
+	// PersistenceLazySync is for how many seconds data that nobody waits for may stay unsynced.
+	PersistenceLazySync int
 	// PersistenceReserve is the number of bytes that must stay free on the volume of StorePath. 0:
 	// the store decides.
 	PersistenceReserve int64

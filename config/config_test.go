@@ -106,7 +106,7 @@ func TestDefaultIsLoopbackWithAnonymousClients(t *testing.T) {
 		},
 		Delayed:         config.Delayed{MaxMessages: 100_000, MaxBytes: 256_000_000},
 		PersistenceFile: "mosquitto.db", User: "mosquitto", SysInterval: 10 * time.Second,
-		OTLP: config.OTLP{SampleRatio: 1}, ACLRefresh: 300,
+		OTLP: config.OTLP{SampleRatio: 1}, ACLRefresh: 300, PersistenceLazySync: 15,
 		Cluster: config.Cluster{
 			Data: true, ShareAccess: true, CopyRate: 100_000_000, RetainedCache: 64_000_000,
 			FailureTimeout: time.Second,

@@ -253,6 +253,12 @@ var globalOptions = []Option{
 			return nil
 		},
 	},
+	brokerNumber("persistence_lazy_sync", 1, 3600, "seconds", "15",
+		"How long stored data that nobody was promised may stay without a sync, such as a "+
+			"retained message at QoS 0, or the note that a message was delivered. A power cut "+
+			"can lose that much of it, and kill -9 one second. A lower value wears an SD card "+
+			"faster.",
+		func(c *Config) *int { return &c.PersistenceLazySync }).fixed(),
 	brokerText("persistence_location", "The data directory. Default: the working directory. The "+
 		"environment variable MOSQUITTO_PERSISTENCE_LOCATION overrides it. Only one broker at a "+
 		"time can use the directory.",

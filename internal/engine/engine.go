@@ -78,6 +78,9 @@ func (e *Engine) Prepare(cfg *config.Config) (part.Prepared, error) {
 	if cfg.PersistenceSync != e.first.PersistenceSync || cfg.SyncInterval != e.first.SyncInterval {
 		p.Restart = append(p.Restart, "persistence_sync has changed")
 	}
+	if cfg.PersistenceLazySync != e.first.PersistenceLazySync {
+		p.Restart = append(p.Restart, "persistence_lazy_sync has changed")
+	}
 	if cfg.PersistenceReserve != e.first.PersistenceReserve {
 		p.Restart = append(p.Restart, "persistence_reserve has changed")
 	}

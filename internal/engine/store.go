@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+	"time"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/format"
@@ -34,7 +35,8 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 	}
 	st, err := disk.Open(path, disk.Options{
 		Sync: StoreSync(cfg), Interval: cfg.SyncInterval, Log: e.o.Log, Failed: e.o.Failed,
-		Reserve: uint64(cfg.PersistenceReserve), Answers: e.o.Answers,
+		LazySync: time.Duration(cfg.PersistenceLazySync) * time.Second,
+		Reserve:  uint64(cfg.PersistenceReserve), Answers: e.o.Answers,
 		Replicator: e.replicator, MountPoints: MountPoints(cfg),
 		Progress: e.o.Progress, MemoryLimit: cfg.MemoryLimit, Tables: format.Tables(),
 		ManyValues: cfg.Things, FS: e.o.Machine.FS,

@@ -57,6 +57,15 @@ func (m *machine) dropBody(b *pebble.Batch, id store.Ref, n int) error {
 	return b.SingleDelete(refKey(m.scratch[0], kindBody, id), nil)
 }
 
+// dropEndedBody is dropBody for entries that were never sent, so that nobody has counted the size.
+func (m *machine) dropEndedBody(b *pebble.Batch, id store.Ref, n int) error {
+	if !m.bodies.drop(id, n) {
+		return nil
+	}
+	key := refKey(m.scratch[0], kindBody, id)
+	return errors.Join(m.noteDeletion(key), b.SingleDelete(key, nil))
+}
+
 // countBodies counts the references to the bodies that are older than then, the state at the start
 // or after an import. all says which keys it reads; nil: those of all shards.
 func (s *Store) countBodies(then *pebble.Snapshot, all *pebble.IterOptions) {
@@ -79,7 +88,8 @@ func (s *Store) countBodies(then *pebble.Snapshot, all *pebble.IterOptions) {
 				continue
 			}
 			delete(m.bodies.count, id)
-			if err := g.batch.SingleDelete(refKey(m.scratch[0], kindBody, id), nil); err != nil {
+			key := refKey(m.scratch[0], kindBody, id)
+			if err := errors.Join(m.noteDeletion(key), g.batch.SingleDelete(key, nil)); err != nil {
 				return err
 			}
 		}

@@ -199,7 +199,7 @@ func (s *Store) cleanSome(kind byte, r *remains) (done bool, err error) {
 	}()
 	b := s.db.NewBatch()
 	shared := make(map[store.Ref]int)
-	more := it.First()
+	more, deleted := it.First(), 0
 	for n := 0; more && n < cleanKeys && r.bytes < windowBytes; n++ {
 		if kind != kindEntry {
 			err = b.Delete(it.Key(), nil)
@@ -209,15 +209,17 @@ func (s *Store) cleanSome(kind byte, r *remains) (done bool, err error) {
 		if err != nil {
 			return false, err
 		}
+		deleted += len(it.Key()) + len(it.Value())
 		more = it.Next()
 	}
 	if err := s.db.Apply(b, pebble.NoSync); err != nil {
 		return false, err
 	}
+	s.machine.shrunk.deleted(r.ref.Shard(), int64(deleted))
 	if len(shared) > 0 { // only now, because a body must be deleted after its last entry
 		s.work.Put(work{apply: func(g *group) error {
 			for id, n := range shared {
-				if err := s.machine.dropBody(g.batch, id, n); err != nil {
+				if err := s.machine.dropEndedBody(g.batch, id, n); err != nil {
 					return err
 				}
 			}

@@ -184,13 +184,14 @@ func (s *Store) write(g *group) error {
 		g.sync = false
 		return nil
 	case g.sync:
+		s.fs.awaited.Add(1) // The completer takes it back: see syncFS.await.
 		return s.db.ApplyNoSyncWait(g.batch, pebble.Sync)
 	}
 	err := s.db.Apply(g.batch, pebble.NoSync)
-	if g.isPatient() { // These marks follow the write, so that the sync that clears them has it.
-		s.patient.CompareAndSwap(0, 1)
+	if g.isPatient() {
+		s.lazy.hasPatient.Store(true)
 	} else {
-		s.lazy.Store(true)
+		s.lazy.hasOrdinary.Store(true)
 	}
 	return err
 }
@@ -214,12 +215,14 @@ func (s *Store) between(fn func(g *group) error) <-chan error {
 	done := make(chan error, 1)
 	w := work{done: done, apply: func(g *group) error {
 		s.machine.changeAll()
-		err := errors.Join(s.machine.writeStates(g.batch),
-			s.db.Apply(g.batch, &pebble.WriteOptions{Sync: g.sync && s.o.Replicator == nil}))
+		err := errors.Join(s.machine.writeStates(g.batch), s.db.Apply(g.batch, pebble.NoSync))
+		if err == nil && g.sync && s.o.Replicator == nil {
+			err = s.syncLog()
+		}
 		if err != nil {
 			return err
 		}
-		s.lazy.Store(true)
+		s.lazy.hasOrdinary.Store(true)
 		s.machine.cache.stored()
 		g.batch = s.db.NewBatch()
 		return fn(g)
@@ -298,6 +301,7 @@ func (s *Store) completeAll() {
 		s.watchdog.begin(completing)
 		if g.err == nil && g.sync {
 			g.err = g.batch.SyncWait()
+			s.fs.awaited.Add(-1)
 			s.watchdog.end(completing) // A disk that is full stalls the store anyway.
 			g.err = errors.Join(g.err, s.spool.Wait())
 			s.watchdog.begin(completing)

@@ -14,13 +14,13 @@
 // SetSent, Settle and ClearWill do not ask for a sync. If they are lost, a message is sent once
 // more, with DUP. They need not even wake the committer (deferred.go). The log is sequential, so
 // only commands at its end can be lost. A transaction that need not survive (store.Tx.Wait) does
-// not ask for a sync either. All of these are synced within a second, or within patientSeconds if
-// they are store.Tx.Patient.
+// not ask for a sync either. The system gets all of these within a second, unless they are
+// store.Tx.Patient, and they are synced within Options.LazySync (lazy.go).
 //
 // # What is in memory
 //
-// The store has a record of each session in memory, and the totals of each queue that has been
-// used. It also has a window of the queue of each attached session. When the owner comes near the
+// The store has a record of each session in memory, and the length of each queue.
+// It also has a window of the queue of each attached session. When the owner comes near the
 // end of the window, other goroutines read the rest from the disk. At the start, the store reads
 // the retained messages once, but does not keep them in memory. It reads a value of a table when
 // somebody asks for it.
@@ -30,7 +30,7 @@
 // See keys.go. Each delivery in a queue has one key, which is written once and deleted once. So
 // most messages for connected clients never get further than the log and the memory table. A
 // message for several sessions is stored once, as a body. The entries of the queues refer to the
-// body (body.go).
+// body (body.go). The room of deleted data is given back within seconds (reclaim.go).
 //
 // # Other uses of a store
 //
@@ -98,6 +98,9 @@ func (s Sync) libraryFormat() pebble.FormatMajorVersion {
 type Options struct {
 	Sync     Sync
 	Interval time.Duration // between two syncs with SyncInterval
+	// LazySync is how long a write may stay without a sync if nobody waits for it, in whole
+	// seconds. 0 means one second. The system gets such a write within a second anyway.
+	LazySync time.Duration
 	// Reserve is the number of bytes that must stay free on the volume. 0 means 64 MiB, or half of
 	// a volume that is smaller than 128 MiB.
 	Reserve uint64
@@ -153,24 +156,26 @@ type Store struct {
 	applied  [store.Shards]atomic.Uint64 // see Applied
 	epochs   [store.Shards]uint64        // see Epoch
 	level    atomic.Int32                // see SetLevel
-	counted  chan struct{}               // closed when the references to bodies are counted
+	counted  chan struct{}               // closed when bodies and queues are counted
 	changes  pipe.Pipe[change]           // with a Replicator
 	work     pipe.Pipe[work]             // to the committer
 	groups   chan *group                 // to the completer
 	reads    pipe.Pipe[read]             // to the readers
 	garbage  chan struct{}               // an ended session has left keys
+
+	// reclaimable wakes the reclaimer.
+	reclaimable chan struct{}
+
 	stop     chan struct{}
 	stopOnce sync.Once
 	tasks    sync.WaitGroup // committer and completer
-	helpers  sync.WaitGroup // readers, cleaner, watcher, and answers to requests for a backup
+	helpers  sync.WaitGroup // all other goroutines
 	copying  sync.Mutex     // held while a backup is made
 	// held for reading by every call that reads the disk for its caller, and for good after Close
 	inUse sync.RWMutex
 
-	spool *spool.FS   // below fs
-	lazy  atomic.Bool // something was written without a sync
-	// patient is 1 plus the seconds for which a store.Tx.Patient has waited for a sync, or 0.
-	patient atomic.Int32
+	spool   *spool.FS // below fs
+	lazy    lazyWrites
 	full    atomic.Bool
 	free    atomic.Uint64 // bytes on the volume, at the last look
 	failure atomic.Pointer[error]
@@ -210,6 +215,7 @@ func Open(dir string, o Options) (*Store, error) {
 		o: o, dir: dir, log: o.Log, wake: func([]any) {},
 		groups: make(chan *group, pipeline), garbage: make(chan struct{}, 1),
 		stop: make(chan struct{}), counted: make(chan struct{}),
+		reclaimable: make(chan struct{}, 1),
 	}
 	s.fs = &syncFS{FS: o.FS, now: o.Sync == SyncAlways}
 	if o.Sync == SyncInterval && o.Interval > 0 {
@@ -220,6 +226,7 @@ func Open(dir string, o Options) (*Store, error) {
 	} else {
 		s.machine.aheadFrom = batchLimit(quota.Memory(o.MemoryLimit))
 	}
+	s.lazy.init(o.LazySync)
 	s.windows.init()
 	s.work.Init()
 	s.reads.Init()
@@ -245,6 +252,7 @@ func Open(dir string, o Options) (*Store, error) {
 		FS: s.fs, Lock: s.lock, Logger: (*logger)(s),
 		FormatMajorVersion: o.Sync.libraryFormat(),
 		MemTableSize:       v.memTableSize(),
+		LBaseMaxBytes:      baseLevelSize(o.Reserve),
 		EventListener: &pebble.EventListener{
 			// Without this listener Pebble ends the goroutine that reads. That goroutine gets an
 			// error too, but fail reports only the first one.
@@ -320,6 +328,9 @@ func (s *Store) Start(wake func([]any), r store.Recovery) error {
 	s.helpers.Go(func() {
 		defer close(s.counted)
 		s.countBodies(then, nil)
+		for n := range store.Shards {
+			s.fail(s.readLengths(byte(n)))
+		}
 	})
 	s.checkSpace()
 	s.tasks.Add(2)
@@ -329,6 +340,7 @@ func (s *Store) Start(wake func([]any), r store.Recovery) error {
 		s.helpers.Go(s.readAll)
 	}
 	s.helpers.Go(s.clean)
+	s.helpers.Go(s.reclaimAll)
 	s.helpers.Go(s.watch)
 	s.helpers.Go(s.guard)
 	s.wakeCleaner() // for what was left before the start

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/integrity"
 	"github.com/uniomq/unio/internal/lib/spool"
 )
 
@@ -23,6 +23,10 @@ type syncFS struct {
 	syncs atomic.Int64
 	// delayed wakes Store.watch when late is no longer empty. It is nil without an interval.
 	delayed chan struct{}
+	// While isHandingOver is set, a sync only passes the writes to the system, unless awaited says
+	// that somebody relies on a sync: see Store.handOverLog.
+	isHandingOver atomic.Bool
+	awaited       atomic.Int32
 
 	mu   sync.Mutex
 	late map[*logFile]struct{} // files that were written after their last sync
@@ -60,7 +64,20 @@ type logFile struct {
 	vfs.File
 	spooled *spool.Log // the same file; nil: it is not spooled, and then no sync is delayed
 	fs      *syncFS
-	synced  bool // only one goroutine syncs
+	// Only one goroutine writes and syncs, and so uses these.
+	synced        bool   // It was synced at least once.
+	size, durable uint64 // So many bytes were written, and so many of them are surely on the disk.
+	isBehind      bool   // Pebble believes that more is on the disk.
+}
+
+// Write implements vfs.File.
+func (f *logFile) Write(p []byte) (int, error) {
+	if f.isBehind {
+		integrity.LimitSynced(p, f.durable)
+	}
+	n, err := f.File.Write(p)
+	f.size += uint64(n)
+	return n, err
 }
 
 // Sync implements vfs.File.
@@ -71,12 +88,17 @@ func (f *logFile) SyncData() error { return f.sync(f.File.SyncData) }
 
 func (f *logFile) sync(now func() error) error {
 	// After its first sync, the loss of the file can be noticed.
-	if f.fs.now || f.spooled == nil || !f.synced {
-		f.synced = true
+	onlyHandsOver := f.fs.isHandingOver.Load() && f.fs.awaited.Load() == 0
+	if f.fs.now && !onlyHandsOver || f.spooled == nil || !f.synced {
+		f.synced, f.durable, f.isBehind = true, f.size, false
 		f.fs.syncs.Add(1)
 		return now()
 	}
+	f.isBehind = true
 	f.spooled.Flush()
+	if onlyHandsOver {
+		return nil
+	}
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	if f.fs.late == nil {
@@ -96,10 +118,9 @@ func (f *logFile) sync(now func() error) error {
 // delayed.
 func (f *logFile) Close() error {
 	f.fs.mu.Lock()
-	_, late := f.fs.late[f]
 	delete(f.fs.late, f)
 	f.fs.mu.Unlock()
-	if late {
+	if f.isBehind {
 		f.fs.syncs.Add(1)
 		if err := f.File.SyncData(); err != nil {
 			return err
@@ -128,7 +149,7 @@ func (s *Store) Sync() error {
 	if err := s.failed(); err != nil {
 		return err
 	}
-	err := s.db.LogData(nil, pebble.Sync) // after everything that was written
+	err := s.syncLog()
 	if err == nil {
 		err = s.fs.syncLate()
 	}
@@ -138,20 +159,6 @@ func (s *Store) Sync() error {
 	return err
 }
 
-// patientSeconds is how long a transaction with store.Tx.Patient may wait for a sync.
-const patientSeconds = 15
-
-// takeDueSync reports whether unsynced writes must be synced now. It is called once a second.
-func (s *Store) takeDueSync() bool {
-	isDue := s.lazy.Swap(false) || s.patient.Load() >= patientSeconds
-	if isDue {
-		s.patient.Store(0)
-	} else if s.patient.Load() > 0 {
-		s.patient.Add(1)
-	}
-	return isDue
-}
-
 // watch checks the free space on the disk and does the delayed syncs, at regular times.
 func (s *Store) watch() {
 	space := time.NewTimer(clock.UntilSecond())
@@ -159,6 +166,7 @@ func (s *Store) watch() {
 	var late <-chan time.Time // nil while there is nothing to sync
 	began := time.Now()
 	var flushed uint64
+	var trigger reclaimTrigger
 	defer s.watchdog.end(watching)
 	for {
 		s.watchdog.end(watching)
@@ -168,12 +176,10 @@ func (s *Store) watch() {
 			s.watchdog.begin(watching)
 			s.touchFolder()
 			s.checkSpace()
-			flushed = s.reclaim(flushed)
+			flushed = s.flushWhileFull(flushed)
+			s.wakeReclaimer(&trigger)
 			s.syncDeferred()
-			if !s.spool.Behind() && s.takeDueSync() && s.failed() == nil {
-				// so that unsynced data also reaches the disk soon
-				s.fail(s.db.LogData(nil, pebble.Sync))
-			}
+			s.syncLazy()
 		case <-s.fs.delayed:
 			if late == nil {
 				late = time.After(s.o.Interval - time.Since(began)%s.o.Interval)

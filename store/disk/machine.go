@@ -2,6 +2,7 @@ package disk
 
 import (
 	"encoding/binary"
+	"errors"
 	"maps"
 	"math"
 	"time"
@@ -24,6 +25,8 @@ type machine struct {
 	changed  []byte // the shards whose states the group has changed
 	bodies   bodies
 	cache    cache
+	lengths  lengths              // Any goroutine may read them.
+	shrunk   shrinkage            // The cleaner and the reclaimer use it, too.
 	spread   [store.Shards]spread // of the message that is being written
 	scratch  [2][]byte
 	commands [24]store.Command // memory for those of other nodes
@@ -183,9 +186,10 @@ func (m *machine) apply(g *group, c *store.Command) error {
 func (m *machine) retain(b *pebble.Batch, msg *store.Message) error {
 	m.scratch[0] = retainedKey(m.scratch[0], msg.Topic)
 	if len(msg.Payload) == 0 {
-		return b.Delete(m.scratch[0], nil)
+		return errors.Join(m.noteDeletion(m.scratch[0]), b.Delete(m.scratch[0], nil))
 	}
 	m.scratch[1] = wire.AppendMessage(m.scratch[1][:0], msg)
+	m.shrunk.added(m.scratch[0][0], int64(len(m.scratch[0])+len(m.scratch[1])))
 	return b.Set(m.scratch[0], m.scratch[1], nil)
 }
 
@@ -193,8 +197,9 @@ func (m *machine) retain(b *pebble.Batch, msg *store.Message) error {
 func (m *machine) put(b *pebble.Batch, c *store.Command) error {
 	m.scratch[0] = valueKey(m.scratch[0], c.Shard(), c.Value.Table, c.Value.Key)
 	if c.Op == store.Delete {
-		return b.Delete(m.scratch[0], nil)
+		return errors.Join(m.noteDeletion(m.scratch[0]), b.Delete(m.scratch[0], nil))
 	}
+	m.shrunk.added(c.Shard(), int64(len(m.scratch[0])+len(c.Value.Data)))
 	return b.Set(m.scratch[0], c.Value.Data, nil)
 }
 
@@ -272,6 +277,7 @@ func (m *machine) remove(g *group, sess *session) error {
 		return err
 	}
 	m.shards[sess.ref.Shard()].remove(sess)
+	m.lengths.remove(sess.ref)
 	g.detached(sess)
 	if sess.mayHaveKeys || sess.queue == nil || len(sess.received) > 0 {
 		uncertain := sess.uncertain

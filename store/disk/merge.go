@@ -48,7 +48,8 @@ func inOrder(
 func openParts(
 	db pebble.Reader, kind byte, prefix, start []byte,
 ) (parts []*pebble.Iterator, err error) {
-	look, err := db.NewIter(nil) // finds out which shards have such keys
+	// The bounds keep look from stepping over the deleted keys of other ranges.
+	look, err := db.NewIter(nil)
 	if err != nil {
 		return nil, err
 	}
@@ -60,20 +61,25 @@ func openParts(
 		if bytes.Compare(from, lower) < 0 {
 			from = lower
 		}
-		if !look.SeekGE(from) {
-			break // no shard has more
-		}
-		if !bytes.HasPrefix(look.Key(), lower) {
+		upper := prefixEnd(lower)
+		if bytes.Compare(from, upper) >= 0 {
 			continue
 		}
-		it, err := look.Clone(pebble.CloneOptions{ // it sees the same keys, so it is not empty
-			IterOptions: &pebble.IterOptions{LowerBound: lower, UpperBound: prefixEnd(lower)},
-		})
+		look.SetBounds(from, upper)
+		if !look.First() {
+			if err := look.Error(); err != nil {
+				return parts, err
+			}
+			continue
+		}
+		it, err := look.Clone(pebble.CloneOptions{}) // It sees the same keys, so it is not empty.
 		if err != nil {
 			return parts, err
 		}
 		parts = append(parts, it)
-		it.SeekGE(from)
+		if !it.First() {
+			return parts, it.Error()
+		}
 	}
 	slices.SortFunc(parts, byRest)
 	return parts, nil

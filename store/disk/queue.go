@@ -14,6 +14,8 @@ import (
 type queue struct {
 	last progress // at the newest delivery ever
 	sent progress // at the newest one that was sent
+	// length is nil until the queue is changed.
+	length *length
 }
 
 // exceeds reports whether one more message would exceed the limit.
@@ -77,10 +79,12 @@ func (m *machine) enqueue(g *group, cs []store.Command) (n int, err error) {
 		sess.mayHaveKeys = true
 		q.last.ordinal++
 		q.last.total += size
+		m.shrunk.added(sess.ref.Shard(), int64(size))
 		c.Ordinal = q.last.ordinal
 		if c.Delivery.QoS > 0 {
 			q.last.id = q.last.id%math.MaxUint16 + 1
 		}
+		m.lengths.update(sess)
 		taken++
 		d := &c.Delivery
 		g.effects = append(g.effects, effect{
@@ -155,7 +159,10 @@ func (m *machine) setSent(b *pebble.Batch, sess *session, c *store.Command) erro
 	if err := m.touch(b, sess); err != nil || c.Ordinal <= sess.queue.sent.ordinal {
 		return err
 	}
+	// A delivery that was sent is deleted soon, and only here is its size known.
+	m.shrunk.deleted(sess.ref.Shard(), int64(c.Total-sess.queue.sent.total))
 	sess.queue.sent = progress{ordinal: c.Ordinal, total: c.Total, id: c.PacketID}
+	m.lengths.update(sess)
 	if q := m.cache.of(sess); q != nil {
 		q.sent = true
 		return nil

@@ -74,6 +74,9 @@ func (s *Store) Waiting(ref store.Ref) (store.Waiting, error) {
 		return store.Waiting{}, err
 	}
 	defer s.inUse.RUnlock()
+	if w, known := s.machine.lengths.find(ref); known {
+		return w, nil
+	}
 	sent, last, err := ends(s.db, ref)
 	s.fail(err)
 	return waiting(sent, last), err

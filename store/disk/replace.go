@@ -60,13 +60,16 @@ func (s *Store) Drop(ctx context.Context, n byte) error {
 
 // exchange is swap, and returns when the new shard is counted and on the disk.
 func (s *Store) exchange(n byte, replace func() error) error {
-	then, err := s.swap(n, replace)
+	then, err := s.swap(n, func() error { return s.fs.await(replace) })
 	if err != nil {
 		return err
 	}
 	s.countBodies(then, wholeShard(n))
+	if err := s.readLengths(n); err != nil {
+		return err
+	}
 	// after swap, so that shards that arrive together share a sync
-	if err := s.db.LogData(nil, pebble.Sync); err != nil {
+	if err := s.syncLog(); err != nil {
 		return err
 	}
 	return s.spool.Wait()
@@ -94,6 +97,7 @@ func (s *Store) swap(n byte, replace func() error) (then *pebble.Snapshot, err e
 		}
 		s.machine.shards[n] = shard{state: st}
 		s.machine.bodies.forget(n)
+		s.machine.lengths.forget(n)
 		s.machine.bodies.older[n] = st.counter
 		s.applied[n].Store(st.index)
 		return s.loadShard(n, &store.Recovery{})

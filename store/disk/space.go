@@ -29,6 +29,10 @@ func (v volume) reserve() uint64 { return v.part(2, 64<<20) }
 // memTableSize returns the size of a memory table. Up to four logs of this size exist at a time.
 func (v volume) memTableSize() uint64 { return max(v.part(16, 16<<20), 256<<10) }
 
+// baseLevelSize returns how large the level may grow that a compaction of the newest tables
+// rewrites as a whole. Its result must fit into the reserve.
+func baseLevelSize(reserve uint64) int64 { return int64(min(max(reserve/2, 1<<20), 64<<20)) }
+
 // part returns the nth part of the volume, or most if that is less or if the size is not known.
 func (v volume) part(n, most uint64) uint64 {
 	if v.size == 0 {
@@ -113,11 +117,10 @@ func (s *Store) Space() (free, reserve uint64, ok bool) {
 // enough returns the free space with which a full store has room again.
 func (s *Store) enough() uint64 { return s.o.Reserve + s.o.Reserve/4 }
 
-// reclaim frees the space of deleted messages while the store is full. Pebble does this when it has
-// written deletions to a table, which it does when the memory table is full. In a full store that
-// would take too long, because hardly anything is written. flushed is what the last call returned:
-// the size of all logs at that time.
-func (s *Store) reclaim(flushed uint64) uint64 {
+// flushWhileFull frees the room of the log, and of deleted messages that are only there. Pebble
+// does this when the memory table is full, which would take too long, because hardly anything is
+// written to a full store. flushed is what the last call returned: the size of all logs then.
+func (s *Store) flushWhileFull(flushed uint64) uint64 {
 	if !s.full.Load() || s.failed() != nil {
 		return flushed
 	}

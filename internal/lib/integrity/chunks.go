@@ -127,8 +127,13 @@ func (c *chunk) parse(p []byte, number uint32) bool {
 		c.synced = binary.LittleEndian.Uint64(p[logHeader:])
 	}
 	c.data = p[c.header:end]
-	sum := crc32.Checksum(p[6:end], castagnoli) // Pebble rotates it, and adds a constant
-	return (sum>>15|sum<<17)+0xa282ead8 == binary.LittleEndian.Uint32(p)
+	return checksum(p[:end]) == binary.LittleEndian.Uint32(p)
+}
+
+// checksum returns what the first four bytes of a chunk must be.
+func checksum(chunk []byte) uint32 {
+	sum := crc32.Checksum(chunk[6:], castagnoli)
+	return (sum>>15 | sum<<17) + 0xa282ead8 // Pebble rotates the sum, and adds a constant.
 }
 
 // parseTrailer reports whether p begins with the trailer of a log: an empty chunk without a

@@ -1,0 +1,220 @@
+package disk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/store"
+)
+
+// Pebble frees the room of deleted keys in compactions, which only new writes start. That is enough
+// while new data replaces the old. So the store counts by how much each shard has shrunk, and the
+// reclaimer compacts those where that is worth the writing. ADR 145 has the reasons.
+
+const (
+	// A compaction may rewrite so many bytes for each byte that it frees.
+	rewriteRatio     = 4
+	fullRewriteRatio = 32
+	// maxReclaimDelay is how many seconds the reclaimer waits for the end of a deletion.
+	maxReclaimDelay = 10
+	// After a compaction has failed, the reclaimer pauses for a time that doubles between these.
+	minReclaimPause = 10 * time.Second
+	maxReclaimPause = 10 * time.Minute
+)
+
+// shrinkage estimates for each shard how many bytes were deleted and not replaced by new ones.
+type shrinkage [store.Shards]atomic.Int64
+
+func (s *shrinkage) deleted(shard byte, bytes int64) { s[shard].Add(bytes) }
+
+// added notes new data. It also takes back what the reclaimer has freed.
+func (s *shrinkage) added(shard byte, bytes int64) {
+	for {
+		old := s[shard].Load()
+		if old == 0 || s[shard].CompareAndSwap(old, max(old-bytes, 0)) {
+			return
+		}
+	}
+}
+
+func (s *shrinkage) total() (bytes int64) {
+	for i := range s {
+		bytes += s[i].Load()
+	}
+	return bytes
+}
+
+// noteDeletion counts a key whose size only the database knows, before it is deleted.
+func (m *machine) noteDeletion(key []byte) error {
+	value, closer, err := m.db.Get(key)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	m.shrunk.deleted(key[0], int64(len(key)+len(value)))
+	return closer.Close()
+}
+
+// reclaimTrigger decides when the reclaimer has work. It belongs to Store.watch.
+type reclaimTrigger struct {
+	last    int64 // This was the total shrinkage a second ago.
+	waited  int   // For so many seconds it has been growing.
+	wasFull bool
+}
+
+// isDue is called once a second. It reports true when a deletion has ended or has lasted long, so
+// that the same data is not rewritten many times.
+func (t *reclaimTrigger) isDue(shrunk int64, isFull bool) bool {
+	grows, hasFilled := shrunk > t.last, isFull && !t.wasFull
+	t.last, t.wasFull = shrunk, isFull
+	if grows && t.waited < maxReclaimDelay {
+		t.waited++
+		return false
+	}
+	isDue := t.waited > 0 || hasFilled
+	t.waited = 0
+	return isDue
+}
+
+// minGain returns the least number of bytes for which a compaction is started.
+func (s *Store) minGain() int64 { return int64(min(s.o.Reserve/64, 1<<20)) }
+
+// wakeReclaimer is called once a second.
+func (s *Store) wakeReclaimer(t *reclaimTrigger) {
+	shrunk := s.machine.shrunk.total()
+	if !t.isDue(shrunk, s.full.Load()) || shrunk < s.minGain() {
+		return
+	}
+	select {
+	case s.reclaimable <- struct{}{}:
+	default:
+	}
+}
+
+// reclaimAll is the reclaimer.
+func (s *Store) reclaimAll() {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() {
+		<-s.stop
+		cancel()
+	}()
+	for {
+		select {
+		case <-s.reclaimable:
+		case <-s.stop:
+			return
+		}
+		for pause := minReclaimPause; ; pause = min(2*pause, maxReclaimPause) {
+			err := s.reclaim(ctx)
+			if err == nil || ctx.Err() != nil {
+				break
+			}
+			s.log.Warn(fmt.Sprintf("store: %s: the room of deleted data cannot be freed now: %v; "+
+				"retrying in %v", s.dir, err, pause))
+			if !clock.Sleep(ctx, pause) {
+				return
+			}
+		}
+	}
+}
+
+// reclaim compacts the shards that have shrunk enough.
+func (s *Store) reclaim(ctx context.Context) error {
+	if s.failed() != nil {
+		return nil
+	}
+	shards, err := s.measureShards()
+	if err != nil {
+		return err
+	}
+	rule := reclaimRule{ratio: rewriteRatio, minGain: s.minGain(), maxSize: int64(s.o.Reserve / 2)}
+	if s.full.Load() {
+		rule.ratio = fullRewriteRatio
+	}
+	for _, r := range rule.choose(shards) {
+		// A compaction begins with a flush, whose table would wait in memory.
+		if err := errors.Join(s.failed(), s.Stalled()); err != nil {
+			return err
+		}
+		lower, upper := wholeShard(byte(r.first)).LowerBound, wholeShard(byte(r.last)).UpperBound
+		// With parallelize Pebble works in pieces, and each frees its room before the next begins.
+		if err := s.db.Compact(ctx, lower, upper, true); err != nil {
+			return err
+		}
+		for n := r.first; n <= r.last; n++ {
+			s.machine.shrunk.added(byte(n), shards[n].gain)
+		}
+	}
+	return nil
+}
+
+// shardRange is some adjacent shards, with the bytes that they have in tables, and those of them
+// that a compaction should free.
+type shardRange struct {
+	first, last int
+	size, gain  int64
+}
+
+// measureShards returns a range for each shard.
+func (s *Store) measureShards() ([]shardRange, error) {
+	shards := make([]shardRange, store.Shards)
+	for n := range shards {
+		keys := wholeShard(byte(n))
+		size, err := s.db.EstimateDiskUsage(keys.LowerBound, keys.UpperBound)
+		if err != nil {
+			return nil, err
+		}
+		shrunk := s.machine.shrunk[n].Load()
+		gain := min(shrunk, int64(size))
+		s.machine.shrunk.added(byte(n), shrunk-gain) // That much has never reached a table.
+		shards[n] = shardRange{first: n, last: n, size: int64(size), gain: gain}
+	}
+	return shards, nil
+}
+
+// reclaimRule says which compactions are worth their writes.
+type reclaimRule struct {
+	ratio   int64
+	minGain int64
+	// maxSize bounds a range of several shards, so that its new tables fit beside the old ones.
+	maxSize int64
+}
+
+func (rule reclaimRule) pays(r shardRange) bool { return r.gain*rule.ratio >= r.size-r.gain }
+
+// choose returns the ranges to compact. It joins shards as far as it can, because each compaction
+// also rewrites the newest tables, which span all shards.
+func (rule reclaimRule) choose(shards []shardRange) (chosen []shardRange) {
+	for n := 0; n < len(shards); n++ {
+		best := shards[n]
+		if best.gain == 0 {
+			continue
+		}
+		joined := best
+		for _, next := range shards[n+1:] {
+			joined.last = next.last
+			joined.size += next.size
+			joined.gain += next.gain
+			if joined.size > rule.maxSize {
+				break
+			}
+			if next.gain > 0 && rule.pays(joined) {
+				best = joined
+			}
+		}
+		if best.gain >= rule.minGain && rule.pays(best) {
+			chosen = append(chosen, best)
+			n = best.last
+		}
+	}
+	return chosen
+}
