@@ -148,6 +148,7 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 	}
 	c.Unlock()
 	sub.conn.Store(c)
+	sub.returnToGroups(b.index)
 	c.marks.Or(markAccepted)
 	b.mode.attendance(sub)
 	b.mode.attached(c, sub)

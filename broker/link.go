@@ -532,6 +532,7 @@ func (c linkConn) takeMailbox() error {
 	c.phase.Enter(session.Live)
 	c.Unlock()
 	sub.conn.Store(c.conn)
+	sub.returnToGroups(c.b.index)
 	c.marks.Or(markAccepted)
 	c.b.mode.attendance(sub)
 	if pe.Announce != nil {

@@ -208,6 +208,7 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 		return nil, errMoved
 	}
 	m.noteFull()
+	sub.returnToGroups(b.index)
 	b.mode.attendance(sub)
 	known := m.subscribe()
 	return func() {

@@ -272,7 +272,8 @@ const manySeen = 1024
 // pick returns the member of a shared subscription that share will probably choose. share may
 // choose another one if this member cannot take the message.
 func pick(g *topic.Group[*subscriber]) (topic.Subscription[*subscriber], bool) {
-	s, ok := g.Pick(func(s topic.Subscription[*subscriber]) bool { return s.Key.target() != nil })
+	s, ok := g.PickPresent(isPresentMember,
+		func(s topic.Subscription[*subscriber]) bool { return s.Key.target() != nil })
 	if !ok {
 		s, ok = g.Pick(func(topic.Subscription[*subscriber]) bool { return true })
 	}
@@ -317,7 +318,7 @@ func (b *Broker) share(bt *batch, g *topic.Group[*subscriber]) (members bool) {
 	if lost < dropCauses {
 		drop(b, loser, lost, bt.message.topic, bt.message.clientID)
 	}
-	return members
+	return members || bt.isOnlyForPresent() && g.Len() > 0
 }
 
 // deliver delivers a copy of bt.message to one subscription, and counts a drop if that fails.

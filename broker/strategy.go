@@ -40,7 +40,11 @@ func (bt *batch) pickMember(
 	g *topic.Group[*subscriber], connected bool, takes func(topic.Subscription[*subscriber]) bool,
 ) (taken bool) {
 	key, ok := bt.shareKey(g.Shared())
-	if !ok {
+	switch {
+	case !ok && (connected || bt.isOnlyForPresent()):
+		_, taken = g.PickPresent(isPresentMember, takes)
+		return taken
+	case !ok:
 		_, taken = g.Pick(takes)
 		return taken
 	}
@@ -51,6 +55,29 @@ func (bt *batch) pickMember(
 		return rendezvous.Rank(key, rendezvous.Hash(s.key))
 	}, takes)
 	return taken
+}
+
+// isPresentMember is false for the member of a shared subscription whose client is offline.
+func isPresentMember(s topic.Subscription[*subscriber]) bool {
+	return s.Key.conn.Load() != nil || s.Key.mailbox.Load() != nil || s.Options&storesQoS0 != 0
+}
+
+// returnToGroups is called after isPresentMember has become true for a session.
+func (s *subscriber) returnToGroups(index *topic.Index[*subscriber]) {
+	if _, shared := s.filters.count(); shared == 0 {
+		return
+	}
+	for _, filter := range s.filters.all() {
+		if g := index.Group(filter); g != nil {
+			g.Return(s)
+		}
+	}
+}
+
+// isOnlyForPresent reports whether no client that is offline can get bt.message, here or elsewhere.
+func (bt *batch) isOnlyForPresent() bool {
+	isNeverStored := bt.message.qos == 0 && !bt.o.QueueQoS0 && !bt.o.UpgradeOutgoingQoS
+	return isNeverStored && bt.arrival == nil && bt.parcel == nil
 }
 
 // placeByKey returns the Parcel for the place that the group's strategy asks for, or else p.

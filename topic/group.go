@@ -1,6 +1,8 @@
 package topic
 
 import (
+	"cmp"
+	"container/list"
 	"sort"
 	"sync"
 )
@@ -17,12 +19,15 @@ type Group[K comparable] struct {
 	ring *member[K] // the member that is next; nil when the group is empty
 	n    int
 	by   table[K, *member[K]] // empty while the group has at most indexFrom members
+	// present has the members that PickPresent has not found absent, in the order of their turns.
+	present list.List
 }
 
 // A member is one element of the ring. The ring has the order in which the members joined.
 type member[K comparable] struct {
 	sub        Subscription[K]
 	prev, next *member[K]
+	inPresent  *list.Element // It is nil while the member is absent.
 }
 
 // Name returns the share name.
@@ -73,15 +78,58 @@ func (g *Group[K]) Pick(ok func(Subscription[K]) bool) (Subscription[K], bool) {
 	return Subscription[K]{}, false
 }
 
+// PickPresent is like Pick, but leaves out the members for which isPresent returns false. It does
+// not look at such a member again until [Group.Return] is called for it, so absent members cost
+// nothing. isPresent must not use the group or the index.
+func (g *Group[K]) PickPresent(
+	isPresent func(Subscription[K]) bool, ok func(Subscription[K]) bool,
+) (Subscription[K], bool) {
+	g.mu.Lock()
+	at := g.present.Front()
+	for left := g.present.Len(); left > 0 && at != nil; left-- {
+		m, next := at.Value.(*member[K]), at.Next()
+		if !isPresent(m.sub) {
+			membershipOf(g).markAbsent(m)
+			at = cmp.Or(next, g.present.Front())
+			continue
+		}
+		// As in Pick, the turn moves on before ok runs, unless another goroutine has moved it.
+		if at == g.present.Front() {
+			g.present.MoveToBack(at)
+		}
+		g.mu.Unlock()
+		if ok(m.sub) {
+			return m.sub, true
+		}
+		g.mu.Lock()
+		at = g.present.Front()
+		if m.inPresent != nil {
+			at = cmp.Or(m.inPresent.Next(), at)
+		}
+	}
+	g.mu.Unlock()
+	return Subscription[K]{}, false
+}
+
+// Return tells PickPresent that a member may be present again.
+func (g *Group[K]) Return(key K) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	m := membershipOf(g).find(key)
+	if m != nil && m.inPresent == nil {
+		m.inPresent = g.present.PushBack(m)
+	}
+}
+
 // Members returns a copy of the members. It begins with the member that is next.
 func (g *Group[K]) Members() []Subscription[K] {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	list := make([]Subscription[K], 0, g.n)
-	for m := g.ring; len(list) < g.n; m = m.next {
-		list = append(list, m.sub)
+	all := make([]Subscription[K], 0, g.n)
+	for m := g.ring; len(all) < g.n; m = m.next {
+		all = append(all, m.sub)
 	}
-	return list
+	return all
 }
 
 // PickBy is like Pick, but asks the members in descending order of their rank, and leaves out those

@@ -231,3 +231,35 @@ func TestGroupIsFoundByItsSharedSubscription(t *testing.T) {
 		}
 	}
 }
+
+func TestPickPresentLooksAtAnAbsentMemberOnlyOnce(t *testing.T) {
+	t.Parallel()
+	g, absent, looks := group(1, 2, 3, 4), map[int]bool{2: true, 4: true}, 0
+	isPresent := func(s Subscription[int]) bool {
+		looks++
+		return !absent[s.Key]
+	}
+	expect := func(want ...int) {
+		t.Helper()
+		var asked []int
+		g.PickPresent(isPresent, func(s Subscription[int]) bool {
+			asked = append(asked, s.Key)
+			return false
+		})
+		if !slices.Equal(asked, want) {
+			t.Errorf("asked %d, want %d", asked, want)
+		}
+	}
+	expect(1, 3)
+	if s, _ := g.PickPresent(isPresent, all); s.Key != 1 || looks != 5 {
+		t.Errorf("picked %d after %d looks", s.Key, looks)
+	}
+	clear(absent)
+	g.Return(2)
+	g.Return(3)
+	expect(3, 1, 2)
+	membershipOf(g).join(Subscription[int]{Key: 4})
+	membershipOf(g).join(Subscription[int]{Key: 3})
+	membershipOf(g).leave(1)
+	expect(3, 2, 4)
+}

@@ -41,6 +41,7 @@ func (g *membership[K]) join(s Subscription[K]) bool {
 		g.replace(old, m)
 		return false
 	}
+	m.inPresent = g.present.PushBack(m)
 	if g.ring == nil {
 		m.prev, m.next = m, m
 		g.ring = m
@@ -75,6 +76,20 @@ func (g *membership[K]) replace(old, m *member[K]) {
 		g.by.set(m.sub.Key, m)
 	}
 	old.prev, old.next = nil, nil
+	if old.inPresent == nil {
+		m.inPresent = g.present.PushBack(m)
+		return
+	}
+	m.inPresent = g.present.InsertAfter(m, old.inPresent)
+	g.markAbsent(old)
+}
+
+// markAbsent takes a member out of the list of those that are present.
+func (g *membership[K]) markAbsent(m *member[K]) {
+	if m.inPresent != nil {
+		g.present.Remove(m.inPresent)
+		m.inPresent = nil
+	}
 }
 
 func (g *membership[K]) leave(key K) (removed, empty bool) {
@@ -89,6 +104,7 @@ func (g *membership[K]) leave(key K) (removed, empty bool) {
 		g.ring = m.next
 	}
 	m.prev, m.next = nil, nil // tells Pick that m has left
+	g.markAbsent(m)
 	g.n--
 	if g.n == 0 {
 		g.ring = nil
