@@ -3,6 +3,7 @@ package queue
 import (
 	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -15,8 +16,10 @@ import (
 )
 
 const (
-	// tick is how often a dispatcher looks at the time.
+	// tick is how often a dispatcher that is in use looks at the time.
 	tick = 500 * time.Millisecond
+	// maxRest bounds the wait for a message to get too old, because the clock may be set meanwhile.
+	maxRest = time.Minute
 	// pullPatience is how long a pull waits for messages. It is less than fanout.Patience.
 	pullPatience = 2 * time.Second
 	// maxLoans is how many messages one member may have, and how many it may have declined.
@@ -153,9 +156,11 @@ func (d *dispatcher) run(ctx context.Context) error {
 			signal(arrived)
 		}
 	})
-	ticker := time.NewTicker(tick)
-	defer ticker.Stop()
+	timer := time.NewTimer(tick)
+	defer timer.Stop()
+	isResting := false
 	for {
+		hasTidied := false
 		select {
 		case w := <-d.pulls:
 			d.addPull(w)
@@ -166,7 +171,8 @@ func (d *dispatcher) run(ctx context.Context) error {
 				return err
 			}
 		case <-arrived:
-		case <-ticker.C:
+		case <-timer.C:
+			hasTidied = true
 			if err := d.tidy(ctx); err != nil {
 				return err
 			}
@@ -180,6 +186,30 @@ func (d *dispatcher) run(ctx context.Context) error {
 		if err := d.settle(); err != nil {
 			return err
 		}
+		if hasTidied {
+			rest := d.untilTidy()
+			isResting = rest > tick
+			timer.Reset(rest)
+		} else if isResting {
+			isResting = false
+			timer.Reset(tick)
+		}
+	}
+}
+
+// untilTidy returns how long tidy has nothing to do, unless a request or a message arrives.
+func (d *dispatcher) untilTidy() time.Duration {
+	switch {
+	case len(d.members) > 0 || len(d.reporters) > 0 || len(d.dying) > 0:
+		return tick
+	case d.log.Size().Messages == 0:
+		return math.MaxInt64
+	case d.oldest.IsZero():
+		return tick
+	case d.queue.MaxAge == 0:
+		return math.MaxInt64
+	default:
+		return min(max(d.queue.MaxAge-time.Since(d.oldest), tick), maxRest)
 	}
 }
 
