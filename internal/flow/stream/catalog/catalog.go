@@ -219,25 +219,26 @@ func (c *Catalog) Planned(cfg *config.Config) ([]*Stream, []*Queue, error) {
 // list sets the streams and queues to those of the file and of the document. If both have a name,
 // the stream or queue of the document runs, because it has the messages.
 func (now *inForce) list() {
+	before := newEarlier(now)
 	now.streams, now.queues, now.shadowed = nil, nil, nil
 	for name, d := range now.made.Streams {
-		now.streams = append(now.streams, newStream(name, d.Generation, d.StreamDefinition))
+		now.streams = append(now.streams, before.stream(name, d.Generation, d.StreamDefinition))
 	}
 	for name, d := range now.made.Queues {
-		now.queues = append(now.queues, newQueue(name, d.Generation, d.QueueDefinition))
+		now.queues = append(now.queues, before.queue(name, d.Generation, d.QueueDefinition))
 	}
 	for name, d := range now.file.Streams {
 		if _, isMade := now.made.Streams[name]; isMade {
 			now.shadowed = append(now.shadowed, name)
 		} else {
-			now.streams = append(now.streams, newStream(name, 0, d))
+			now.streams = append(now.streams, before.stream(name, 0, d))
 		}
 	}
 	for name, d := range now.file.Queues {
 		if _, isMade := now.made.Queues[name]; isMade {
 			now.shadowed = append(now.shadowed, name)
 		} else {
-			now.queues = append(now.queues, newQueue(name, 0, d))
+			now.queues = append(now.queues, before.queue(name, 0, d))
 		}
 	}
 	slices.SortFunc(now.streams, func(a, b *Stream) int { return a.compare(&b.Entry) })
