@@ -32,15 +32,16 @@ func needingRestart(first, cfg *config.Config, reported []string) []string {
 	if cfg.PIDFile != first.PIDFile {
 		changes = append(changes, "pid_file has changed")
 	}
-	firstSections := first.Sections()
+	firstSections, fixed := make(map[[2]string]config.Section), fixedOptions()
+	for _, section := range slices.Backward(first.Sections()) {
+		firstSections[[2]string{section.Begins, section.Name}] = section
+	}
 	for _, section := range cfg.Sections() {
-		i := slices.IndexFunc(firstSections, func(s config.Section) bool {
-			return s.Begins == section.Begins && s.Name == section.Name
-		})
-		if i < 0 {
+		old, existed := firstSections[[2]string{section.Begins, section.Name}]
+		if !existed {
 			continue // the parts report new listeners
 		}
-		for _, option := range changedFixedOptions(&firstSections[i], &section) {
+		for _, option := range changedOptions(fixed, &old, &section) {
 			isReported := slices.ContainsFunc(changes, func(change string) bool {
 				return strings.Contains(change, option) && strings.Contains(change, section.Name)
 			})
@@ -62,13 +63,22 @@ var appliedAnyway = []string{
 	"admin_file", "acme_cache", "acme_directory", "acme_domain", "acme_email",
 }
 
-// changedFixedOptions returns the options that a reload does not apply, and whose values differ
-// between two versions of a section.
-func changedFixedOptions(old, next *config.Section) (names []string) {
+// fixedOptions returns the names of the options that a reload does not apply.
+func fixedOptions() (names []string) {
 	for _, o := range config.Options() {
-		needsRestart := o.Fixed && !slices.Contains(appliedAnyway, o.Name)
-		if needsRestart && !slices.Equal(valuesOf(old, o.Name), valuesOf(next, o.Name)) {
+		if o.Fixed && !slices.Contains(appliedAnyway, o.Name) {
 			names = append(names, o.Name)
+		}
+	}
+	return names
+}
+
+// changedOptions returns those of some options whose values differ between two versions of a
+// section.
+func changedOptions(options []string, old, next *config.Section) (names []string) {
+	for _, name := range options {
+		if !slices.Equal(valuesOf(old, name), valuesOf(next, name)) {
+			names = append(names, name)
 		}
 	}
 	return names

@@ -109,8 +109,12 @@ func (c *Config) settingsOf(option string, listener int) []Setting {
 }
 
 // settingsIn returns the lines of a section that set an option.
-func (c *Config) settingsIn(section int, option string) (found []Setting) {
-	for _, l := range c.lines {
+func (c *Config) settingsIn(section int, option string) []Setting {
+	return settingsAmong(c.lines, section, option)
+}
+
+func settingsAmong(lines []line, section int, option string) (found []Setting) {
+	for _, l := range lines {
 		if l.option == option && l.section == section {
 			found = append(found, Setting{cmp.Or(l.word, option), l.text, l.at})
 		}
@@ -199,17 +203,26 @@ func (c *Config) Sections() []Section {
 		}
 		all = append(all, s)
 	}
+	return append(all, c.ofBridges()...)
+}
+
+// ofBridges returns the sections of all bridges.
+func (c *Config) ofBridges() (all []Section) {
+	linesOf := make(map[int][]line)
+	for _, l := range c.lines {
+		linesOf[l.section] = append(linesOf[l.section], l)
+	}
+	ofBridge := slices.DeleteFunc(Options(), func(o Option) bool {
+		return o.Scope != PerBridge || o.Name == "connection"
+	})
 	for i, section := range c.bridgeSections {
 		s := Section{Begins: "connection"}
 		if i < len(c.Bridges) { // a program may have removed some
 			s.Name = c.Bridges[i].Name
 		}
-		s.add(c.settingsIn(section, "connection")...)
-		for _, o := range Options() {
-			if o.Scope != PerBridge || o.Name == "connection" {
-				continue
-			}
-			if lines := c.settingsIn(section, o.Name); lines != nil {
+		s.add(settingsAmong(linesOf[section], section, "connection")...)
+		for _, o := range ofBridge {
+			if lines := settingsAmong(linesOf[section], section, o.Name); lines != nil {
 				s.add(lines...)
 			} else {
 				s.add(Setting{Option: o.Name, Value: o.Default})
