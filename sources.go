@@ -78,7 +78,7 @@ func (s *Server) askEndpoint(c *broker.Client, topic string, payload []byte) ([]
 }
 
 // changeUsers changes a password file, and disconnects clients whose login is not valid any more.
-func (s *Server) changeUsers(file string, change func(*auth.Editor) error) error {
+func (s *Server) changeUsers(file string, change func(auth.UserEditor) error) error {
 	if file == access.ConsoleFile {
 		return s.console.ChangeUsers(change)
 	}

@@ -56,9 +56,9 @@ type Access struct {
 	watching part.Periodic
 
 	outcomes   outcomes
-	extra      *auth.Passwords            // the users of the Console; nil: none
-	takesExtra atomic.Bool                // some listener does
-	users      map[string]*auth.Passwords // in force, by the path of the password file
+	extra      *auth.Passwords // the users of the Console; nil: none
+	takesExtra atomic.Bool     // some listener does
+	passwords  passwordFiles
 
 	mu     sync.Mutex           // guards faults
 	faults map[string]time.Time // by backend: the time of the last logged error
@@ -75,6 +75,7 @@ func New(
 		faults: map[string]time.Time{}, Imposed: guard.NewList(shared), shared: shared, Gate: gate,
 		logins: guard.New(guard.Options{}),
 	}
+	a.passwords.log = log
 	a.loaded.Store(new(loadedFiles))
 	a.maker = wiring.NewMaker(gate, func(err error) { a.fault("background", err) })
 	a.maker.KeysSkipped = func(report string) { a.log.Warn(report) }
@@ -111,6 +112,7 @@ func (a *Access) Prepare(cfg *config.Config) (part.Prepared, error) {
 	use := func() {
 		a.Gate.SetMemory(cfg.HashMemory, cfg.MemoryLimit)
 		a.use(s, build)
+		a.passwords.use(s.users, loaded, a.shared)
 		a.loaded.Store(loaded)
 	}
 	warnings := append(s.warnings, largeHashes(s.users, cfg.MemoryLimit)...)
@@ -138,6 +140,12 @@ func (a *Access) Start() error {
 // Close implements part.Part. No clients may log in any more.
 func (a *Access) Close(context.Context) error {
 	a.watching.Stop()
+	a.passwords.close()
+	for _, s := range a.Dynamic() {
+		if s != nil {
+			s.Close()
+		}
+	}
 	a.Authenticator.Close()
 	a.Operators.Close()
 	return nil
@@ -156,7 +164,6 @@ func (a *Access) use(s *security, build *wiring.Build) {
 		g.Set(s.bans)
 	}
 	a.Authenticator.Set(s.auth)
-	a.users = s.users
 	a.dynamic.use(s)
 }
 

@@ -122,7 +122,7 @@ func (o *opener) passwords(path string) (*auth.Passwords, error) {
 // opener returns an opener that keeps using the files in use.
 func (d *dynamicSecurity) opener() *opener {
 	if d.dry {
-		return &opener{dry: true, options: dynsec.Options{Shared: d.shared}}
+		return &opener{dry: true, options: dynsec.Options{Shared: d.shared, OnlyReads: true}}
 	}
 	o := &opener{
 		options: dynsec.Options{
@@ -275,7 +275,8 @@ func (a *Access) Dynamic() map[string]*dynsec.Security { return *a.dynamic.liste
 // Rules returns an Access that knows only the files of a configuration: who exists, and what
 // everybody may do. It can explain, but not let anybody in.
 func Rules(cfg *config.Config) (*Access, error) {
-	s, err := loadSecurity(cfg, nil, &opener{options: dynsec.Options{MustExist: true}})
+	options := dynsec.Options{MustExist: true, OnlyReads: true}
+	s, err := loadSecurity(cfg, nil, &opener{options: options})
 	if err != nil {
 		return nil, err
 	}

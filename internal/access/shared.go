@@ -35,11 +35,13 @@ func CheckFile(option, path string, text []byte) (err error) {
 func (a *Access) UseFile(option, path string, text []byte) error {
 	if option == passwordOption {
 		next, err := auth.ParsePasswords(path, text)
-		if old := a.users[path]; err == nil && old != nil {
-			a.Authenticator.ReplacePasswords(old, next)
-			a.users[path] = next
+		if err != nil {
+			return err
 		}
-		return err
+		if old := a.passwords.replace(path, next); old != nil {
+			a.Authenticator.ReplacePasswords(old, next)
+		}
+		return nil
 	}
 	file := ruleFile{option, path}
 	f, err := file.parse(text)
@@ -71,7 +73,7 @@ func (d *dynamicSecurity) replace(file ruleFile, next *acl.Rules) {
 // ShareUsers is ChangeUsers for all machines of a cluster. shared is false if they do not share the
 // file.
 func (a *Access) ShareUsers(
-	path string, change func(*auth.Editor) error,
+	path string, change func(auth.UserEditor) error,
 ) (shared bool, err error) {
 	return a.shared.Change(path, func(text []byte) ([]byte, error) {
 		e := auth.EditText(path, text)

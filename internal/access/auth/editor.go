@@ -23,6 +23,8 @@ const credentialsPrefix = "$scram-"
 type Editor struct {
 	path  string
 	lines []string // each with its line end; the last one may have none
+
+	hasFolded bool
 }
 
 // NewEditor returns an Editor for a file without users. Save creates or replaces the file.
@@ -49,11 +51,15 @@ func OpenOrNewEditor(path string) (*Editor, error) {
 // EditText returns an Editor for the text of a file.
 func EditText(path string, text []byte) *Editor {
 	e := NewEditor(path)
-	for line := range strings.Lines(string(text)) {
-		e.lines = append(e.lines, line)
+	e.lines = slices.Collect(strings.Lines(string(text)))
+	if bytes.Contains(text, []byte(changePrefix)) {
+		e.lines, e.hasFolded = foldChanges(e.lines), true
 	}
 	return e
 }
+
+// HasFolded reports whether the file had appended changes, which are ordinary lines here.
+func (e *Editor) HasFolded() bool { return e.hasFolded }
 
 // CheckName returns an error if a user name cannot be in a password file.
 func CheckName(name string) error {

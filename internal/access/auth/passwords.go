@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/uniomq/unio/config/mistake"
 	"github.com/uniomq/unio/internal/lib/files"
@@ -20,6 +21,11 @@ type Passwords struct {
 	users    map[string]*Hash
 	dummy    *Hash // checked for unknown users; nil if the file has no users
 	warnings []mistake.Warning
+	// hasChanges says that the file has appended changes: see amendment.go.
+	hasChanges bool
+
+	sorting sync.Once
+	names   []string
 }
 
 // LoadPasswords reads a password file. Its error is a mistake.Errors with all mistakes of the file.
@@ -57,8 +63,11 @@ func NewPasswords(users map[string]*Hash) *Passwords {
 // user of the machine may read.
 func (p *Passwords) Warnings() []mistake.Warning { return p.warnings }
 
-// Names returns the names of all users, in order.
-func (p *Passwords) Names() []string { return slices.Sorted(maps.Keys(p.users)) }
+// Names returns the names of all users, in order. The caller must not change them.
+func (p *Passwords) Names() []string {
+	p.sorting.Do(func() { p.names = slices.Clip(slices.Sorted(maps.Keys(p.users))) })
+	return p.names
+}
 
 // Len returns the number of users.
 func (p *Passwords) Len() int { return len(p.users) }
@@ -84,6 +93,7 @@ func ParsePasswords(path string, text []byte) (*Passwords, error) {
 			&mistake.Error{File: path, Line: line, Msg: fmt.Sprintf(format, args...)})
 	}
 	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	var changes []numberedChange
 	n := 0
 	for line := range strings.Lines(string(text)) {
 		if n++; mistakes.Full(path, n) {
@@ -92,6 +102,9 @@ func ParsePasswords(path string, text []byte) (*Passwords, error) {
 		user, rest, kind := splitLine(line)
 		switch kind {
 		case lineIgnored:
+			if c, ok := parseChange(line); ok {
+				changes = append(changes, numberedChange{c, n})
+			}
 			continue
 		case lineStray:
 			p.warnings = append(p.warnings,
@@ -117,6 +130,11 @@ func ParsePasswords(path string, text []byte) (*Passwords, error) {
 			continue
 		}
 		p.users[user] = h
+	}
+	for _, c := range changes {
+		if err := p.apply(c.change); err != nil {
+			wrong(c.number, "user %q: %v", c.user, err)
+		}
 	}
 	if len(mistakes) > 0 {
 		return nil, mistakes

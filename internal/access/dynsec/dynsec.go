@@ -30,6 +30,8 @@ type Options struct {
 	LookupEnv func(name string) (string, bool)
 	// MustExist makes Open fail if the file does not exist. Otherwise Open creates it.
 	MustExist bool
+	// OnlyReads keeps Open from writing the changes of a journal into the file.
+	OnlyReads bool
 	Log       *slog.Logger
 	// Gate computes hashes. If it is nil, Open creates an auth.Gate.
 	Gate Gate
@@ -65,7 +67,10 @@ type Security struct {
 	// file is written.
 	requests sync.Mutex
 	written  []byte // what was last read from the file or written to it; guarded by requests
-	unsaved  bool   // the content differs from the file; guarded by requests
+	unsaved  bool   // the content differs from the file and its journal; guarded by requests
+	// hasJournal says that the file is to be written by the rewriter. It is guarded by requests.
+	hasJournal bool
+	rewriter   files.Rewriter
 
 	mu      sync.RWMutex // guards the fields below; never held during I/O
 	content *content
@@ -96,16 +101,28 @@ func Open(o Options) (*Security, []mistake.Warning, error) {
 		data, err = s.create()
 	}
 	if err != nil {
-		return nil, nil, mistake.Errors{{File: o.Path, Msg: "dynamic security: " + err.Error()}}
+		return nil, nil, s.mistake(err)
 	}
 	c, warnings, err := load(o.Path, data)
 	if err != nil {
 		return nil, nil, err
 	}
+	if !shared {
+		if s.hasJournal, err = s.replayJournal(c); err != nil {
+			return nil, nil, s.mistake(err)
+		}
+	}
 	s.fixedRules()
 	s.use(c)
-	s.written = data
+	s.written, s.rewriter.Rewrite = data, s.rewrite
+	if !o.OnlyReads && s.rewrite() != nil {
+		s.rewriter.Plan(int64(len(data)))
+	}
 	return s, warnings, nil
+}
+
+func (s *Security) mistake(err error) error {
+	return mistake.Errors{{File: s.options.Path, Msg: "dynamic security: " + err.Error()}}
 }
 
 // create creates the first file and returns its content.
@@ -125,7 +142,8 @@ func (s *Security) create() ([]byte, error) {
 		s.options.Log.Info("Dynamic security: the first passwords are in " + path + ".")
 	}
 	data := c.file()
-	if err := files.Replace(s.options.Path, data); err != nil {
+	// A journal that is left belongs to a file that somebody has removed.
+	if err := errors.Join(s.removeJournal(), files.Replace(s.options.Path, data)); err != nil {
 		return nil, fmt.Errorf("write the first file: %w", err)
 	}
 	s.made = append(s.made, s.options.Path)
@@ -172,9 +190,7 @@ func (s *Security) Reread() (*Reread, []mistake.Warning, error) {
 	data, err := files.Read(s.options.Path, files.MaxUsers)
 	if err != nil {
 		s.requests.Unlock()
-		return nil, nil, mistake.Errors{
-			{File: s.options.Path, Msg: "dynamic security: " + err.Error()},
-		}
+		return nil, nil, s.mistake(err)
 	}
 	r := &Reread{security: s, data: data}
 	if bytes.Equal(data, s.written) { // the file has not changed; unsaved changes stay in force
@@ -184,6 +200,10 @@ func (s *Security) Reread() (*Reread, []mistake.Warning, error) {
 	if r.content, warnings, err = load(s.options.Path, data); err != nil {
 		s.requests.Unlock()
 		return nil, nil, err
+	}
+	if _, err := s.replayJournal(r.content); err != nil {
+		s.requests.Unlock()
+		return nil, nil, s.mistake(err)
 	}
 	return r, warnings, nil
 }
@@ -195,24 +215,22 @@ func (r *Reread) Use() {
 		r.security.use(r.content)
 		r.security.written, r.security.unsaved = r.data, false
 	}
+	if r.security.hasJournal {
+		r.security.rewriter.Plan(int64(len(r.data)))
+	}
 }
 
 // Discard ends the Reread without a change.
 func (r *Reread) Discard() { r.security.requests.Unlock() }
 
-// save writes the file if the content has changed. The caller holds s.requests.
-func (s *Security) save() error {
-	if !s.unsaved {
-		return nil
-	}
-	s.mu.RLock()
-	data := s.content.file()
-	s.mu.RUnlock()
+// write writes the whole file. The caller holds s.requests.
+func (s *Security) write() error {
+	data := s.Text()
 	if err := files.Replace(s.options.Path, data); err != nil {
 		return err
 	}
 	s.written, s.unsaved = data, false
-	return nil
+	return s.removeJournal()
 }
 
 // Path returns the path of the file.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -149,7 +150,7 @@ func (s *Security) Handle(c *broker.Client, payload []byte) (response []byte, th
 			break
 		}
 	}
-	r.finish()
+	r.finish(commands)
 	return encode(r.answers, ""), r.disconnect
 }
 
@@ -228,12 +229,11 @@ func (r *request) run(cmd *command, v *value) (data any, fail string) {
 // finish applies the changes and writes the file. If the file cannot be written, the changes stay
 // in force until the broker ends, and their commands are answered with an error. The next request
 // tries to write the file again.
-func (r *request) finish() {
+func (r *request) finish(commands []*value) {
 	if r.changed {
-		r.unsaved = true
 		r.enforce()
 	}
-	err := r.save()
+	err := r.save(commands)
 	if err == nil {
 		return
 	}
@@ -244,6 +244,18 @@ func (r *request) finish() {
 			a.Error, a.Data = internalError, nil
 		}
 	}
+}
+
+// save makes the changes durable, also those that an earlier request has failed to save.
+func (r *request) save(commands []*value) error {
+	if !r.changed && !r.unsaved {
+		return nil
+	}
+	if !r.unsaved && len(r.written) >= files.LargeSize && r.journal(r, commands) == nil {
+		return nil
+	}
+	r.unsaved = true
+	return r.write()
 }
 
 // enforce puts the rules of the present content in force.

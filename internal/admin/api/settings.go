@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -253,7 +254,9 @@ func (s settings) ask(ctx context.Context, request any) (*securityAnswer, error)
 }
 
 type kind struct {
-	Kind string `path:"kind" enum:"clients,groups,roles"`
+	Kind   string `path:"kind" enum:"clients,groups,roles"`
+	Limit  int    `query:"limit" minimum:"1" maximum:"10000" doc:"the number of items; without it, all"`
+	Offset int    `query:"offset" minimum:"0" doc:"how many items come before the page"`
 }
 
 func (s settings) list(ctx context.Context, in *kind) (*securityAnswer, error) {
@@ -261,6 +264,8 @@ func (s settings) list(ctx context.Context, in *kind) (*securityAnswer, error) {
 		"clients": "listClients", "groups": "listGroups", "roles": "listRoles",
 	}[in.Kind]
 	return s.ask(ctx, map[string]any{
-		"commands": []any{map[string]any{"command": command, "verbose": true}},
+		"commands": []any{map[string]any{
+			"command": command, "verbose": true, "count": cmp.Or(in.Limit, -1), "offset": in.Offset,
+		}},
 	})
 }

@@ -1,11 +1,16 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"net/http"
+	"sort"
+	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/uniomq/unio/config"
@@ -26,7 +31,22 @@ type fileUsers struct {
 		Items   []FileUser `json:"items"`
 		Files   []string   `json:"files" doc:"all password files, also those without users"`
 		Console string     `json:"console,omitempty" doc:"the file name for users that the broker stores itself, if a listener takes them"`
+		Next    string     `json:"next,omitempty" doc:"the cursor for the next page"`
 	}
+}
+
+type fileUsersQuery struct {
+	Limit  int    `query:"limit" minimum:"1" maximum:"10000" doc:"the number of users; without it, all"`
+	Cursor string `query:"cursor" doc:"the value of next from the previous page"`
+}
+
+// after returns the place of the cursor: the index of a file, and the last name that was listed.
+func (q *fileUsersQuery) after() (file int, name string, err error) {
+	number, name, _ := strings.Cut(cmp.Or(q.Cursor, "0"), ":")
+	if file, err = strconv.Atoi(number); err != nil {
+		return 0, "", admin.Invalid("query.cursor", "expected the value of next from a page")
+	}
+	return file, name, nil
 }
 
 type newFileUser struct {
@@ -57,19 +77,35 @@ func (s *Sources) mountUsers(a *admin.API) {
 		"Delete a user from a password file, and disconnect the clients"), s.deleteUser)
 }
 
-func (s *Sources) users(context.Context, *struct{}) (*fileUsers, error) {
+func (s *Sources) users(_ context.Context, q *fileUsersQuery) (*fileUsers, error) {
+	firstFile, lastName, err := q.after()
+	if err != nil {
+		return nil, err
+	}
 	out := &fileUsers{}
 	out.Body.Items, out.Body.Files = []FileUser{}, append([]string{}, s.files("password_file")...)
 	if s.Console.TakesUsers() {
 		out.Body.Console = access.ConsoleFile
 	}
-	for _, file := range append(s.files("password_file"), access.ConsoleFile) {
+	lastFile := firstFile
+	for i, file := range append(s.files("password_file"), access.ConsoleFile) {
+		if i < firstFile {
+			continue
+		}
 		p, err := s.passwords(file)
 		if err != nil {
 			return nil, userProblem(err)
 		}
-		for _, name := range p.Names() {
-			out.Body.Items = append(out.Body.Items, FileUser{name, file})
+		names := p.Names()
+		if i == firstFile {
+			names = names[sort.SearchStrings(names, lastName+"\x00"):]
+		}
+		for _, name := range names {
+			if q.Limit > 0 && len(out.Body.Items) == q.Limit {
+				out.Body.Next = fmt.Sprintf("%d:%s", lastFile, out.Body.Items[q.Limit-1].Name)
+				return out, nil
+			}
+			out.Body.Items, lastFile = append(out.Body.Items, FileUser{name, file}), i
 		}
 	}
 	return out, nil
@@ -83,7 +119,7 @@ func (s *Sources) passwords(file string) (*auth.Passwords, error) {
 	if text, shared := s.Files.Read(file); shared {
 		return auth.ParsePasswords(file, text)
 	}
-	return auth.LoadPasswords(file)
+	return s.Access.Users(file)
 }
 
 func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) error {
@@ -101,7 +137,7 @@ func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) er
 	if err != nil {
 		return err
 	}
-	return userProblem(s.ChangeUsers(b.File, func(e *auth.Editor) error {
+	return userProblem(s.ChangeUsers(b.File, func(e auth.UserEditor) error {
 		added, err := e.Set(b.Name, h)
 		admin.Note(ctx, slog.Bool("added", added))
 		return err
@@ -123,7 +159,7 @@ func (s *Sources) checkConsoleUser(name string) error {
 
 func (s *Sources) deleteUser(ctx context.Context, in *fileUserName) (*struct{}, error) {
 	admin.Note(ctx, slog.String("file", in.File), slog.String("user", in.Name))
-	return nil, userProblem(s.ChangeUsers(in.File, func(e *auth.Editor) error {
+	return nil, userProblem(s.ChangeUsers(in.File, func(e auth.UserEditor) error {
 		if !e.Delete(in.Name) {
 			return admin.NotFound("unknown_user", "the file has no such user")
 		}

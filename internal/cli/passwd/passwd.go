@@ -141,6 +141,11 @@ func (p *call) check(args []string) error {
 }
 
 func (p *call) upgradeFile(path string) error {
+	unlock, err := files.Lock(path)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	e, err := p.open(path)
 	if err != nil {
 		return err
@@ -155,6 +160,11 @@ func (p *call) upgradeFile(path string) error {
 }
 
 func (p *call) deleteUser(path, user string) error {
+	unlock, err := files.Lock(path)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	e, err := p.open(path)
 	if err != nil {
 		return err
@@ -169,10 +179,8 @@ func (p *call) deleteUser(path, user string) error {
 func (p *call) setPassword(args []string) error {
 	path, user := args[0], args[1]
 	toStdout := p.create && path == "-"
-	e := auth.NewEditor(path)
-	if !p.create {
-		var err error
-		if e, err = p.open(path); err != nil {
+	if !p.create && !p.batch { // Nobody should type a password in vain.
+		if _, err := p.open(path); err != nil {
 			return err
 		}
 	}
@@ -199,6 +207,17 @@ func (p *call) setPassword(args []string) error {
 	h, err := p.hashed(password)
 	if err != nil {
 		return err
+	}
+	unlock, err := files.Lock(path)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	e := auth.NewEditor(path)
+	if !p.create {
+		if e, err = p.open(path); err != nil {
+			return err
+		}
 	}
 	if p.hash == scramHash {
 		scram.AddSecret(e)

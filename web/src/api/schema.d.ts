@@ -3202,6 +3202,8 @@ export interface components {
             /** @description all password files, also those without users */
             files: string[];
             items: components["schemas"]["FileUser"][];
+            /** @description the cursor for the next page */
+            next?: string;
         };
         FilterPage: {
             items: components["schemas"]["SubscribedFilter"][];
@@ -7889,7 +7891,12 @@ export interface operations {
     };
     "list-dynamic-security": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description the number of items; without it, all */
+                limit?: number;
+                /** @description how many items come before the page */
+                offset?: number;
+            };
             header?: never;
             path: {
                 kind: "clients" | "groups" | "roles";
@@ -15557,7 +15564,12 @@ export interface operations {
     };
     "list-users": {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description the value of next from the previous page */
+                cursor?: string;
+                /** @description the number of users; without it, all */
+                limit?: number;
+            };
             header?: never;
             path?: never;
             cookie?: never;
@@ -15584,6 +15596,15 @@ export interface operations {
             };
             /** @description Forbidden */
             403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
                 headers: {
                     [name: string]: unknown;
                 };

@@ -2,6 +2,7 @@ package integration_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,6 +23,24 @@ func withUsers(t *testing.T) (*desk, string) {
 	return start(t, func(cfg *config.Config) {
 		cfg.Listeners[0].PasswordFile, cfg.Listeners[0].AllowAnonymous = path, false
 	}), path
+}
+
+func TestUsersAreListedInPages(t *testing.T) {
+	t.Parallel()
+	d, path := withUsers(t)
+	d.do("PUT", "/users", map[string]string{"file": path, "name": "a", "password": "x"}, nil)
+	var pages []string
+	for cursor := ""; len(pages) == 0 || cursor != ""; {
+		var page struct {
+			Items []struct{ Name string }
+			Next  string
+		}
+		d.do("GET", "/users", nil, &page, "limit", "2", "cursor", cursor)
+		pages, cursor = append(pages, fmt.Sprint(page.Items)), page.Next
+	}
+	if got := strings.Join(pages, " "); got != "[{a} {ann}] [{bob}]" {
+		t.Errorf("the pages are %s", got)
+	}
 }
 
 func TestAnOperatorChangesTheUsersOfAPasswordFile(t *testing.T) {

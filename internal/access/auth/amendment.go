@@ -1,0 +1,147 @@
+package auth
+
+import (
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"strings"
+
+	"github.com/uniomq/unio/internal/lib/files"
+)
+
+// A large password file is not rewritten for each change. The change is appended as a comment:
+//
+//	#unio-change CHECKSUM USER:HASH
+//
+// Whatever reads the file with this package applies these lines, and an Editor replaces them by
+// ordinary ones. A line that a crash has torn has the wrong checksum, and means nothing.
+
+const (
+	changePrefix = "#unio-change "
+	// deletedHash is the hash of a change that deletes its user.
+	deletedHash = "-"
+)
+
+// A UserEditor changes the users of a password file. An *Editor and an *Amendment are UserEditors.
+type UserEditor interface {
+	Set(user string, h fmt.Stringer) (added bool, err error)
+	Delete(user string) (existed bool)
+}
+
+// change is the new hash of a user, or deletedHash.
+type change struct{ user, hash string }
+
+// numberedChange is a change with the number of its line.
+type numberedChange struct {
+	change
+	number int
+}
+
+func (c change) line() string {
+	text := c.user + ":" + c.hash
+	return fmt.Sprintf("%s%08x %s\n", changePrefix, crc32.ChecksumIEEE([]byte(text)), text)
+}
+
+// parseChange reports whether a line is a whole change.
+func parseChange(line string) (c change, ok bool) {
+	rest, ok := strings.CutPrefix(line, changePrefix)
+	if !ok {
+		return c, false
+	}
+	_, rest, _ = strings.Cut(strings.TrimRight(rest, "\r\n"), " ")
+	c.user, c.hash, _ = strings.Cut(rest, ":")
+	return c, c.line() == strings.TrimRight(line, "\r\n")+"\n"
+}
+
+// apply changes users that nobody else has yet.
+func (p *Passwords) apply(c change) error {
+	p.hasChanges = true
+	if c.hash == deletedHash {
+		delete(p.users, c.user)
+		return nil
+	}
+	h, err := parseFileHash(c.hash)
+	if err == nil {
+		p.users[c.user] = h
+	}
+	return err
+}
+
+// HasAppendedChanges reports whether the file should be rewritten, for other programs.
+func (p *Passwords) HasAppendedChanges() bool { return p.hasChanges }
+
+// foldChanges returns the lines of a file with the appended changes in their places.
+func foldChanges(lines []string) []string {
+	var changed []string
+	hashes := map[string]string{}
+	for _, line := range lines {
+		if c, ok := parseChange(line); ok {
+			changed, hashes[c.user] = append(changed, c.user), c.hash
+		}
+	}
+	var folded []string
+	add := func(user string) {
+		if hashes[user] != deletedHash {
+			folded = append(folded, user+":"+hashes[user]+"\n")
+		}
+		hashes[user] = deletedHash // Each user gets one line.
+	}
+	for _, line := range lines {
+		switch user, _, kind := splitLine(line); {
+		case strings.HasPrefix(line, changePrefix):
+		case kind == lineUser && hashes[user] != "":
+			add(user)
+		case len(changed) > 0 && !strings.HasSuffix(line, "\n"):
+			folded = append(folded, line+"\n")
+		default:
+			folded = append(folded, line)
+		}
+	}
+	for _, user := range changed {
+		add(user)
+	}
+	return folded
+}
+
+// An Amendment changes a password file without reading or rewriting it.
+type Amendment struct {
+	next  *Passwords
+	lines []byte
+}
+
+// Amend begins to change the file that has these users.
+func (p *Passwords) Amend() *Amendment {
+	return &Amendment{next: &Passwords{
+		users: maps.Clone(p.users), dummy: p.dummy, warnings: p.warnings, hasChanges: p.hasChanges,
+	}}
+}
+
+// Set implements UserEditor.
+func (a *Amendment) Set(user string, h fmt.Stringer) (added bool, err error) {
+	if err := CheckName(user); err != nil {
+		return false, err
+	}
+	added = !a.next.Has(user)
+	return added, a.add(change{user, h.String()})
+}
+
+// Delete implements UserEditor.
+func (a *Amendment) Delete(user string) (existed bool) {
+	return a.next.Has(user) && a.add(change{user, deletedHash}) == nil
+}
+
+func (a *Amendment) add(c change) error {
+	if err := a.next.apply(c); err != nil {
+		return err
+	}
+	a.lines = append(a.lines, c.line()...)
+	return nil
+}
+
+// Save appends the changes to the file, and returns the users that it then has.
+func (a *Amendment) Save(path string) (*Passwords, error) {
+	if a.next.dummy == nil {
+		a.next.chooseDummy()
+	}
+	return a.next, files.AppendLines(path, a.lines)
+}

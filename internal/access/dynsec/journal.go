@@ -1,0 +1,111 @@
+package dynsec
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/files"
+)
+
+// A large file is not rewritten for each request. The request is appended to a journal beside it,
+// which is removed when the file has been written, seconds later. Whatever reads the file with this
+// package also executes the journal.
+
+// journalEntry is a line of the journal.
+type journalEntry struct {
+	// ChangeIndex is that of the content after the request. A file with it has the request already.
+	ChangeIndex int64 `json:"changeIndex"`
+	// Request is a sharedRequest with the commands that have changed something.
+	Request json.RawMessage `json:"request"`
+}
+
+func (s *Security) journalPath() string { return s.options.Path + ".journal" }
+
+// journal appends the changes of a request to the journal. The caller holds s.requests.
+func (s *Security) journal(r *request, commands []*value) error {
+	var changing []*value
+	for i, a := range r.answers.Responses {
+		if a.changed {
+			changing = append(changing, commands[i])
+		}
+	}
+	data, err := r.toShare(changing)
+	if err != nil {
+		return err
+	}
+	line, err := json.Marshal(journalEntry{ChangeIndex: s.content.changeIndex, Request: data})
+	if err != nil {
+		return err
+	}
+	s.hasJournal = true
+	if err := files.AppendLines(s.journalPath(), append(line, '\n')); err != nil {
+		return err
+	}
+	s.rewriter.Plan(int64(len(s.written)))
+	return nil
+}
+
+// replayJournal executes the journal on a content that was read from the file, and is not in force
+// yet. It reports whether there is a journal.
+func (s *Security) replayJournal(c *content) (exists bool, err error) {
+	text, err := files.Read(s.journalPath(), files.MaxUsers)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("its last changes cannot be read: %w", err)
+	}
+	scratch, inFile := &Security{options: s.options}, c.changeIndex
+	scratch.use(c)
+	for line := range bytes.Lines(text) {
+		var e journalEntry
+		if json.Unmarshal(line, &e) != nil {
+			continue // A crash has torn the line, so its request was not answered.
+		}
+		if e.ChangeIndex > inFile {
+			r := &request{Security: scratch, client: &broker.Client{}, foreign: true, old: true}
+			r.execute(e.Request)
+			c.changeIndex = max(c.changeIndex, e.ChangeIndex)
+		}
+	}
+	return true, nil
+}
+
+// removeJournal is called when the file has all changes. The caller holds s.requests.
+func (s *Security) removeJournal() error {
+	if _, err := os.Lstat(s.journalPath()); err == nil {
+		if err := files.Remove(s.journalPath()); err != nil {
+			return err
+		}
+	}
+	s.hasJournal = false
+	return nil
+}
+
+// rewrite writes the file if it lacks what the journal has.
+func (s *Security) rewrite() error {
+	s.requests.Lock()
+	defer s.requests.Unlock()
+	if !s.hasJournal {
+		return nil
+	}
+	text, err := files.Read(s.options.Path, files.MaxUsers)
+	if err == nil && !bytes.Equal(text, s.written) {
+		err = errors.New("somebody has edited it; run 'unio reload', which keeps both changes")
+	} else {
+		err = s.write()
+	}
+	if err != nil {
+		s.options.Log.Warn("Dynamic security: the file could not be written, so its last changes " +
+			"are only in " + s.journalPath() + ": " + err.Error())
+	}
+	return err
+}
+
+// Close writes the changes that are only in the journal. If that fails, the log says so.
+func (s *Security) Close() { _ = s.rewriter.Close() }

@@ -1,0 +1,46 @@
+package files
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// AppendLines appends whole lines to a file, and syncs them. If the last line of the file has no
+// end, it gets one. If the file does not exist, it is created, and only its owner may read it.
+func AppendLines(path string, lines []byte) error {
+	last, err := lastByte(path)
+	isNew := errors.Is(err, fs.ErrNotExist)
+	if err != nil && !isNew {
+		return err
+	}
+	if last != '\n' {
+		lines = append([]byte{'\n'}, lines...)
+	}
+	f, _, err := open(path, os.O_APPEND, 0o600, privileged())
+	if err != nil {
+		return err
+	}
+	if _, err = f.Write(lines); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil || !isNew {
+		return err
+	}
+	return syncFolder(filepath.Dir(path))
+}
+
+// lastByte returns the last byte of a file, or a line end if there is none.
+func lastByte(path string) (byte, error) {
+	last := []byte{'\n'}
+	f, err := os.Open(path)
+	if err != nil {
+		return last[0], err
+	}
+	info, err := f.Stat()
+	if err == nil && info.Size() > 0 {
+		_, err = f.ReadAt(last, info.Size()-1)
+	}
+	return last[0], errors.Join(err, f.Close())
+}
