@@ -247,7 +247,8 @@ var exceptions = []predicate{
 	}},
 	// Exception 3: a message at QoS 2 may arrive a second time during a failover.
 	{"cluster-3-shared", rules(duplicate), func(m *model, v *violation) bool {
-		return (v.group != nil || m.mayHaveInherited(v)) && m.setup.IsCluster(v.site) &&
+		isShared := v.group != nil || m.mayHaveInherited(v) || wasJoining(v)
+		return isShared && m.setup.IsCluster(v.site) &&
 			!m.calm(v.site, v.publication.earliest, v.at)
 	}},
 	// Exception 4: a clean start that cannot reach the owner of a persistent session keeps that.
@@ -266,6 +267,13 @@ func (tl *timeline) cameDuringEdit(v *violation) bool {
 		}
 		return v.publication.earliest <= tl.calmAfter(v.object.Site, d.From)+while
 	})
+}
+
+// wasJoining reports whether the receiver's shared subscription was not yet granted when a message
+// was published.
+func wasJoining(v *violation) bool {
+	own := v.subscription
+	return own != nil && own.source == shared && own.granted > v.publication.earliest
 }
 
 // mayHaveInherited reports whether another member of the receiver's shared subscription has left
