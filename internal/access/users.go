@@ -76,7 +76,8 @@ func (p *passwordFiles) use(
 func (p *passwordFiles) replace(path string, next *auth.Passwords) (old *auth.Passwords) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if old = p.users[path]; old != nil {
+	old = p.users[path]
+	if old != nil {
 		p.users[path] = next
 	}
 	return old
@@ -87,7 +88,8 @@ func (p *passwordFiles) change(
 ) (old, next *auth.Passwords, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if old = p.users[path]; old == nil {
+	old = p.users[path]
+	if old == nil {
 		return nil, nil, ErrNoPasswordFile
 	}
 	unlock, err := files.Lock(path)

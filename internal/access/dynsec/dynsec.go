@@ -108,7 +108,8 @@ func Open(o Options) (*Security, []mistake.Warning, error) {
 		return nil, nil, err
 	}
 	if !shared {
-		if s.hasJournal, err = s.replayJournal(c); err != nil {
+		s.hasJournal, err = s.replayJournal(c)
+		if err != nil {
 			return nil, nil, s.mistake(err)
 		}
 	}

@@ -43,7 +43,8 @@ type fileUsersQuery struct {
 // after returns the place of the cursor: the index of a file, and the last name that was listed.
 func (q *fileUsersQuery) after() (file int, name string, err error) {
 	number, name, _ := strings.Cut(cmp.Or(q.Cursor, "0"), ":")
-	if file, err = strconv.Atoi(number); err != nil {
+	file, err = strconv.Atoi(number)
+	if err != nil {
 		return 0, "", admin.Invalid("query.cursor", "expected the value of next from a page")
 	}
 	return file, name, nil

@@ -215,7 +215,8 @@ func (p *call) setPassword(args []string) error {
 	defer unlock()
 	e := auth.NewEditor(path)
 	if !p.create {
-		if e, err = p.open(path); err != nil {
+		e, err = p.open(path)
+		if err != nil {
 			return err
 		}
 	}

@@ -22,10 +22,12 @@ func AppendLines(path string, lines []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err = f.Write(lines); err == nil {
+	_, err = f.Write(lines)
+	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err != nil || !isNew {
+	err = errors.Join(err, f.Close())
+	if err != nil || !isNew {
 		return err
 	}
 	return syncFolder(filepath.Dir(path))

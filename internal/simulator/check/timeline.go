@@ -71,8 +71,8 @@ func (tl *timeline) hasUncertainDate(at time.Duration) bool {
 		tl.hadEver(at, plan.KillAll, plan.Blackout) || tl.nodesWith(processEnds...) > 2)
 }
 
-// followsWronglyDated reports whether an earlier CONNECT of a client was never accepted, and went to
-// a node that was starting with a wrong clock while another node was down.
+// followsWronglyDated reports whether an earlier CONNECT of a client was never accepted, and went
+// to a node that was starting with a wrong clock while another node was down.
 func (tl *timeline) followsWronglyDated(conn *history.Connection) bool {
 	return slices.ContainsFunc(conn.Client.Connections, func(earlier *history.Connection) bool {
 		hasWrongClock, isAlone := false, false

@@ -285,7 +285,9 @@ func TestAClientWithoutAConnectionIsJudgedByTheTopic(t *testing.T) {
 
 func TestMessagesThatFallDueTogetherWaitForTheirSubscriber(t *testing.T) {
 	for limit, messages := range map[string]int{
-		"max_queued_messages 200": 2000, "max_queued_messages 10": 200, "max_queued_bytes 2000": 400,
+		"max_queued_messages 200": 2000,
+		"max_queued_messages 10":  200,
+		"max_queued_bytes 2000":   400,
 	} {
 		t.Run(limit, func(t *testing.T) { getsBurst(t, start(t, open(limit)), messages) })
 	}
