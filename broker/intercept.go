@@ -124,6 +124,23 @@ func (bt *batch) publishFrom(from Source, m store.Message) error {
 	if err != nil || taken {
 		return err
 	}
+	return bt.publishAccepted(from)
+}
+
+// publishIfStorable is publishFrom for a caller that sends a refused message again.
+func (bt *batch) publishIfStorable(from Source, m store.Message) error {
+	taken, err := bt.accept(from, m)
+	if err != nil || taken {
+		return err
+	}
+	if !bt.b.HasRoom() && bt.b.mustStore(bt) {
+		return errNoRoomInStore
+	}
+	return bt.publishAccepted(from)
+}
+
+// publishAccepted routes bt.message, unless a mailbox or a tenant has no room for it.
+func (bt *batch) publishAccepted(from Source) error {
 	// nobody would send a will again, so a full mailbox gets it, too
 	if from.Origin != store.OriginWill && bt.b.fullMailboxes.Load() > 0 && bt.b.overflows(bt) {
 		return errNoRoomForMessage
@@ -138,7 +155,10 @@ func (bt *batch) publishFrom(from Source, m store.Message) error {
 	return nil
 }
 
-var errNoRoomForMessage = fmt.Errorf("no room for the message: %w", mqtt.QuotaExceeded)
+var (
+	errNoRoomForMessage = fmt.Errorf("no room for the message: %w", mqtt.QuotaExceeded)
+	errNoRoomInStore    = fmt.Errorf("no room for the message: %w", mqtt.ServerUnavailable)
+)
 
 // accept decides about a will, or about a message of the program that the broker is part of. It
 // asks the Interceptors, unless the message is from another node, which has asked them already. If
@@ -206,15 +226,55 @@ var ErrTooManyHops = errors.New("broker: the message has come through too many b
 // If m.Origin is zero, it counts as store.OriginEmbedder. Publish does not ask the Interceptors
 // about a message with store.OriginNode, because another node has accepted it already.
 func (b *Broker) Publish(m *store.Message) error {
+	if err := checkOfProgram(m); err != nil {
+		return err
+	}
+	bt := b.newBatch()
+	defer bt.finish(nil)
+	return bt.publishFrom(programSource(m), *m)
+}
+
+// PublishAndWait is [Broker.Publish], and returns when a client would get its PUBACK: the message
+// is durable wherever it must be stored. If the store has no room for it, the error wraps
+// mqtt.ServerUnavailable. If the store fails or ctx ends, the message may still arrive. An
+// Interceptor must not call it.
+func (b *Broker) PublishAndWait(ctx context.Context, m *store.Message) error {
+	if err := checkOfProgram(m); err != nil {
+		return err
+	}
+	bt := b.newBatch()
+	stored := bt.outcome(bt.publishIfStorable(programSource(m), *m))
+	bt.finish(nil)
+	select {
+	case err := <-stored:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// checkOfProgram returns why a message of the program is invalid, or nil.
+func checkOfProgram(m *store.Message) error {
 	if err := topic.ValidName(m.Topic); err != nil {
 		return err
 	}
 	if m.Hops > store.MaxHops {
 		return ErrTooManyHops
 	}
-	bt := b.newBatch()
-	defer bt.finish(nil)
-	return bt.publishFrom(programSource(m), *m)
+	return nil
+}
+
+// outcome returns a channel that gets one result: refusal if it is not nil, and otherwise that of
+// storing what the batch has routed.
+func (bt *batch) outcome(refusal error) <-chan error {
+	done := make(chan error, 1)
+	if refusal != nil || bt.commit == nil && len(bt.parcels) == 0 {
+		done <- refusal
+		return done
+	}
+	bt.stage()
+	bt.commit.then = func(err error) { done <- err }
+	return done
 }
 
 // programSource returns where a message comes from that the program publishes.

@@ -112,3 +112,47 @@ func TestNothingWaitsForAStalledStore(t *testing.T) {
 		t.Errorf("%d commits would wait, and %d messages are dropped; want 4 and 6", n, lost)
 	}
 }
+
+// handingStore hands its transactions to the test while it is holding.
+type handingStore struct {
+	fullStore
+	isHolding atomic.Bool
+	held      chan *store.Tx
+}
+
+func (s *handingStore) Commit(tx *store.Tx) {
+	if s.isHolding.Load() {
+		s.held <- tx
+		return
+	}
+	s.Store.Commit(tx)
+}
+
+func TestPublishAndWaitReturnsWhatTheStoreSays(t *testing.T) {
+	s := &handingStore{fullStore: fullStore{Store: memory.New()}, held: make(chan *store.Tx)}
+	b, _ := serve(t, broker.Options{Store: s})
+	m := &store.Message{Topic: "t", Payload: []byte("x"), QoS: 1, Retain: true}
+	s.full.Store(true)
+	if err := b.PublishAndWait(t.Context(), m); !errors.Is(err, mqtt.ServerUnavailable) {
+		t.Errorf("with a full store: %v", err)
+	}
+	s.full.Store(false)
+
+	s.isHolding.Store(true)
+	result := make(chan error, 1)
+	go func() { result <- b.PublishAndWait(t.Context(), m) }()
+	tx := <-s.held
+	s.isHolding.Store(false)
+	if !tx.Wait {
+		t.Error("the store need not sync the message")
+	}
+	failure := errors.New("the disk has failed")
+	tx.Done(failure)
+	if err := <-result; !errors.Is(err, failure) {
+		t.Errorf("with a failed commit: %v", err)
+	}
+
+	if err := b.PublishAndWait(t.Context(), m); err != nil || b.Stats().Retained != 1 {
+		t.Errorf("%d retained, %v", b.Stats().Retained, err)
+	}
+}

@@ -96,7 +96,7 @@ func (v Visit) size(m *store.Message) int {
 }
 
 func (v Visit) route(a *allowed, m store.Message) <-chan error {
-	bt, done := v.b.newBatch(), make(chan error, 1)
+	bt := v.b.newBatch()
 	defer bt.finish(nil)
 	if a != nil && a.caps[CapMessageExpiry] > 0 {
 		m.Expires = bt.date + 1000*a.caps[CapMessageExpiry]
@@ -107,7 +107,7 @@ func (v Visit) route(a *allowed, m store.Message) <-chan error {
 	switch {
 	case err != nil || taken:
 	case v.b.refuses(bt) || v.b.Stalled() != nil:
-		err = fmt.Errorf("no room for the message: %w", mqtt.ServerUnavailable)
+		err = errNoRoomInStore
 	default:
 		if a != nil && a.quota != nil {
 			err = a.quota.Take(bt.demand(a.quota, v.b.Retained().Get))
@@ -118,13 +118,7 @@ func (v Visit) route(a *allowed, m store.Message) <-chan error {
 			a.tell(bt.o, bt.second, ActionPublish, err)
 		}
 	}
-	if bt.commit == nil && len(bt.parcels) == 0 {
-		done <- err
-	} else {
-		bt.stage()
-		bt.commit.then = func(err error) { done <- err }
-	}
-	return done
+	return bt.outcome(err)
 }
 
 // Charge counts a message against the client's rates, for a caller that publishes it in another

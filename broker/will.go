@@ -182,13 +182,13 @@ func (bt *batch) finishWillIn(t *term, m *store.Message) {
 func (b *Broker) mayBlockOn(w *will) bool {
 	m, o := w.Message, b.options.Load()
 	return o.mayBlock(DelaysOf(b).target(o, []byte(m.Topic)), len(m.Payload)+len(m.Properties)) ||
-		b.quotaMayWait(w) || b.outlivesTenant(w)
+		b.quotaMayWait(w) || w.outlivesTenant(o)
 }
 
-// outlivesTenant reports whether the Tenant of a will's client may be out of date.
-func (b *Broker) outlivesTenant(w *will) bool {
+// outlivesTenant reports whether the Tenant of the will's client may be out of date.
+func (w *will) outlivesTenant(o *Options) bool {
 	c := w.client
-	return c.Tenant != nil && (c.Partial || w.Delay > 0) && b.options.Load().HoldTenant != nil
+	return c.Tenant != nil && (c.Partial || w.Delay > 0) && o.HoldTenant != nil
 }
 
 // acceptWill asks the hooks about a will, which may be nil. It returns the message that must be
@@ -206,7 +206,7 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 		Client: w.client, Action: ActionWill, Topic: DelaysOf(b).target(bt.o, []byte(m.Topic)),
 		QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload),
 	}
-	if b.outlivesTenant(w) {
+	if w.outlivesTenant(bt.o) {
 		if t, release := bt.o.HoldTenant(b.ctx, w.client.Tenant.Name); t != nil {
 			defer release()
 			if t != w.client.Tenant {

@@ -102,16 +102,36 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 				"the message is beyond a limit of the tenant: "+err.Error())
 		}
 	}
-	err := s.Broker.Publish(m)
-	if _, refused := errors.AsType[mqtt.ReasonCode](err); refused {
-		return nil, admin.NewProblem(http.StatusConflict, "refused", "the broker rejected it: "+
-			err.Error())
+	if p := s.route(ctx, m); p != nil {
+		return nil, p
+	}
+	t.Add(broker.UseReceived, 1)
+	t.Add(broker.UseReceivedBytes, int64(len(payload)))
+	return nil, nil
+}
+
+// route publishes a valid message, and returns why that has failed, or nil. Above QoS 0 the answer
+// is an acknowledgement, so it waits until the message is stored.
+func (s *Sources) route(ctx context.Context, m *store.Message) *admin.Problem {
+	var err error
+	if m.QoS == 0 {
+		err = s.Broker.Publish(m)
+	} else {
+		err = s.Broker.PublishAndWait(ctx, m)
 	}
 	if err == nil {
-		t.Add(broker.UseReceived, 1)
-		t.Add(broker.UseReceivedBytes, int64(len(payload)))
+		return nil
 	}
-	return nil, err
+	code, isRefused := errors.AsType[mqtt.ReasonCode](err)
+	if isRefused && code != mqtt.ServerUnavailable {
+		return admin.NewProblem(http.StatusConflict, "refused", "the broker rejected it: "+
+			err.Error())
+	}
+	detail := "the message is not known to be stored; send it again"
+	if viewOf(ctx) == "" { // The cause may name nodes and files.
+		detail += ": " + err.Error()
+	}
+	return admin.NewProblem(http.StatusServiceUnavailable, "not_stored", detail)
 }
 
 // refusePublish returns why the operator of a tenant may not publish a message, or nil.

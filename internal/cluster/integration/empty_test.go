@@ -10,7 +10,6 @@ import (
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
-	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -88,12 +87,6 @@ func TestDataKeepsANodeFromJoining(t *testing.T) {
 	} {
 		m := standaloneWithMailboxes(t, nodetest.NewMember(t).Address())
 		addData(m)
-		// POST /publish does not wait for the store, which finishes transactions in their order.
-		stored := make(chan error, 1)
-		m.Broker().Store().Commit(&store.Tx{Wait: true, Done: func(err error) { stored <- err }})
-		if err := <-stored; err != nil {
-			t.Fatal(err)
-		}
 		running := cluster.CheckJoin(m.config())
 		m.stop()
 		stopped := cluster.CheckJoin(m.config())
