@@ -179,6 +179,9 @@ func TestAnOffsetFromBeforeARestoreSkipsNothing(t *testing.T) {
 	if got := after(Offset{Ordinal: 4, Accepted: at + 60_001}); got != "z" {
 		t.Errorf("after an offset that fits: %q", got)
 	}
+	if got := after(Offset{Ordinal: 3, Accepted: at + 1}); got != "x y z" {
+		t.Errorf("after a lost message of the same millisecond as b: %q", got)
+	}
 }
 
 func TestSeekingFindsAMessageBeforeOthersThatWaited(t *testing.T) {

@@ -126,8 +126,9 @@ func (p *partition) bisect(at int64) (uint64, error) {
 }
 
 // verify returns a position as it is if it fits the log. After a restore from a backup, or a crash
-// that lost messages at QoS 0, its ordinal may belong to a later message. Then verify seeks its
-// time, so the reader may get a message twice, but skips none.
+// that lost messages at QoS 0, its ordinal may belong to a later message. What followed it in the
+// log is lost with it, so verify seeks the first message of a later time. The reader gets a message
+// twice only if that was out of order, and skips none.
 func (p *partition) verify(pos Position) (Position, error) {
 	newest := p.log.Size().Newest
 	last, found, err := p.first(store.Span{After: p.floor.Load(), To: pos.Ordinal, Reverse: true})
@@ -144,5 +145,5 @@ func (p *partition) verify(pos Position) (Position, error) {
 	if fits {
 		return pos, nil
 	}
-	return p.seekTime(p.log.Dates().Of(pos.Accepted), min(pos.Began, newest))
+	return p.seekTime(p.log.Dates().Of(pos.Accepted)+1, min(pos.Began, newest))
 }
