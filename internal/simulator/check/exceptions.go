@@ -234,7 +234,8 @@ var exceptions = []predicate{
 			!will.Connection.Accepted() && later != nil && isSimultaneous(later)
 	}},
 	// cluster-reference.md: a node that has started during a partition numbers CONNECTs by its own
-	// clock. If that is ahead, an older CONNECT there counts as the later one.
+	// clock, and so do the first nodes after all have restarted. Where that is ahead, an older
+	// CONNECT counts as the later one.
 	{"clock-of-lone-node", rules(evicted), func(m *model, v *violation) bool {
 		return m.setup.IsCluster(v.site) && m.followsWronglyDated(v.connection)
 	}},

@@ -72,15 +72,18 @@ func (tl *timeline) hasUncertainDate(at time.Duration) bool {
 }
 
 // followsWronglyDated reports whether an earlier CONNECT of a client was never accepted, and went
-// to a node that was starting with a wrong clock while another node was down.
+// to a node that was starting while another node was down. Its clock was wrong, or all nodes were
+// starting, so that the cluster's first date may have come from the wrong clock of another one.
 func (tl *timeline) followsWronglyDated(conn *history.Connection) bool {
 	return slices.ContainsFunc(conn.Client.Connections, func(earlier *history.Connection) bool {
+		isFirstDate := tl.had(earlier.Sent, earlier.Sent, plan.KillAll, plan.Blackout)
 		hasWrongClock, isAlone := false, false
 		for _, d := range tl.Disturbances {
 			if !aftermath(d).Overlaps(earlier.Sent, earlier.Sent) {
 				continue
 			}
-			hasWrongClock = hasWrongClock || d.Node == earlier.Node && d.Do == plan.WrongClock
+			isDecisive := d.Node == earlier.Node || isFirstDate
+			hasWrongClock = hasWrongClock || isDecisive && d.Do == plan.WrongClock
 			isAlone = isAlone || d.Node != earlier.Node && slices.Contains(processEnds, d.Do)
 		}
 		return earlier.Sent < conn.Sent && !earlier.Accepted() && hasWrongClock && isAlone
