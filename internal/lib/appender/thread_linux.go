@@ -31,6 +31,7 @@ type Appender struct {
 	result  Result
 	syncErr syscall.Errno
 	stat    unix.Statx_t
+	mark    byte
 }
 
 // New starts an Appender. Close must follow.
@@ -100,42 +101,16 @@ func Inode(info fs.FileInfo) uint64 {
 	return 0
 }
 
-// The runtime keeps these two for packages outside of the standard library: go.dev/issue/67401.
-
-//go:linkname enterSyscall runtime.entersyscallblock
-func enterSyscall()
-
-//go:linkname exitSyscall runtime.exitsyscall
-func exitSyscall()
-
-// serve is the thread. Between enterSyscall and exitSyscall the goroutine has no processor of the
-// scheduler. So all that it calls must not grow the stack, allocate, store a pointer or panic.
+// execute and all that it calls run on the thread: see serve.
 //
-//go:nosplit
-//go:norace
-func (a *Appender) serve() {
-	enterSyscall()
-	for {
-		if !receive(a.requests) {
-			continue // A signal has interrupted the read.
-		}
-		if a.job == nil {
-			break
-		}
-		a.execute(a.job)
-		send(a.responses)
-	}
-	exitSyscall()
-}
-
 //go:nosplit
 //go:norace
 func (a *Appender) execute(job *Job) {
 	if !a.isUnchanged(job.Log, &job.Guard) {
 		return
 	}
-	n, _, errno := syscall.RawSyscall6(unix.SYS_WRITE, job.Log,
-		uintptr(unsafe.Pointer(unsafe.SliceData(job.Data))), uintptr(len(job.Data)), 0, 0, 0)
+	n, errno := callDisk(unix.SYS_WRITE, job.Log,
+		uintptr(unsafe.Pointer(unsafe.SliceData(job.Data))), uintptr(len(job.Data)), 0, 0)
 	if errno != 0 {
 		return
 	}
@@ -143,13 +118,13 @@ func (a *Appender) execute(job *Job) {
 	if a.result.Written < len(job.Data) {
 		return
 	}
-	_, _, a.syncErr = syscall.RawSyscall6(unix.SYS_FDATASYNC, job.Log, 0, 0, 0, 0, 0)
+	_, a.syncErr = callDisk(unix.SYS_FDATASYNC, job.Log, 0, 0, 0, 0)
 	a.result.Synced = a.syncErr == 0
 	if !a.result.Synced || len(job.Note) == 0 {
 		return
 	}
-	n, _, errno = syscall.RawSyscall6(unix.SYS_PWRITE64, job.NoteFile,
-		uintptr(unsafe.Pointer(unsafe.SliceData(job.Note))), uintptr(len(job.Note)), 0, 0, 0)
+	n, errno = callDisk(unix.SYS_PWRITE64, job.NoteFile,
+		uintptr(unsafe.Pointer(unsafe.SliceData(job.Note))), uintptr(len(job.Note)), 0, 0)
 	a.result.Noted = errno == 0 && int(n) == len(job.Note)
 }
 
@@ -160,19 +135,19 @@ func (a *Appender) execute(job *Job) {
 //go:norace
 func (a *Appender) isUnchanged(log uintptr, guard *Guard) bool {
 	workingDir := unix.AT_FDCWD
-	_, _, errno := syscall.RawSyscall6(unix.SYS_STATX, uintptr(workingDir),
+	_, errno := callDisk(unix.SYS_STATX, uintptr(workingDir),
 		uintptr(unsafe.Pointer(unsafe.SliceData(guard.Path))), 0, unix.STATX_INO|unix.STATX_SIZE,
-		uintptr(unsafe.Pointer(&a.stat)), 0)
+		uintptr(unsafe.Pointer(&a.stat)))
 	if errno != 0 || a.stat.Ino != guard.Inode || int64(a.stat.Size) < guard.MinSize {
 		return false
 	}
 	if guard.Mark == 0 {
 		return true
 	}
-	var last byte
-	_, _, errno = syscall.RawSyscall6(unix.SYS_PREAD64, log, uintptr(unsafe.Pointer(&last)), 1,
-		uintptr(guard.Mark-1), 0, 0)
-	return errno == 0 && last != 0
+	a.mark = 0
+	_, errno = callDisk(unix.SYS_PREAD64, log, uintptr(unsafe.Pointer(&a.mark)), 1,
+		uintptr(guard.Mark-1), 0)
+	return errno == 0 && a.mark != 0
 }
 
 // send signals an eventfd. That never blocks or fails, because its counter stays small.
