@@ -83,6 +83,7 @@ func (c *coordinator) tick(now time.Time, healthy bool) {
 	c.broadcastTime(now)
 	c.pulse.tick(now)
 	c.outbound.retry()
+	c.gaps.announceLeftOut(now, c.pulse)
 	c.forgetLostNodes(now)
 	c.gaps.noteIsolation(now)
 	c.updateRecords()
@@ -121,6 +122,7 @@ func (c *coordinator) linkUp(to uint64) {
 	c.inbound.linkUp(to)
 	if to != v.id {
 		v.send(to, liveFrame(c.feeds.clean.list()))
+		c.gaps.sendLeftOut(to)
 		c.pulse.linkUp(to)
 		c.wills.linkUp(to)
 		c.feeds.linkUp(to)
@@ -144,6 +146,7 @@ func (c *coordinator) linkDown(to uint64) {
 	if c.pulse.hasAnswered(to) {
 		v.peers[to].mayMissGap = false
 	}
+	c.gaps.reportInPlaceOf(v.peers[to])
 	c.pulse.linkDown(to)
 	c.claims.linkDown(to)
 	c.feeds.linkDown(to)

@@ -57,6 +57,7 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 		absentFrame("$share/g/a/#", shards), liveFrame([]string{"a/#"}),
 		listenersFrame([]broker.Door{{Listener: "1883", Order: 1, Reference: "a:1883"}}),
 		pong{own: 1767323045000, agreed: 1767323046000, isBusy: true}.frame(),
+		(&gaps{leftOut: map[uint64]bool{9: true, 300: true}}).leftOutFrame(),
 		(&broker.Parcel{
 			Message: m, Birth: &broker.Birth{Stamp: 1, Client: 2, Connection: 3},
 			Served: &[]string{"$share/g/a/#"},

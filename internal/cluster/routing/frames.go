@@ -63,8 +63,9 @@ const (
 	frameReturn    = 'u' // number, its answer
 
 	// from level 6 on
-	framePing = 'i' // The receiver answers with framePong: see pulse.go.
-	framePong = 'o' // It has two dates, and whether the sender is busy.
+	framePing    = 'i' // The receiver answers with framePong: see pulse.go.
+	framePong    = 'o' // It has two dates, and whether the sender is busy.
+	frameLeftOut = 'l' // It has the nodes that the sender leaves out: see leftout.go.
 )
 
 // shardFeed is what the owner of a shard tells all others.

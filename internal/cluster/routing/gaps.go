@@ -33,6 +33,8 @@ type gaps struct {
 	lastCleared  time.Time // This is when it disconnected subscribers for lack of a quorum.
 	wasIsolated  bool      // It has done so, and does not know all shards again yet.
 	unconfirmed  int64     // It counts the messages at QoS 2 whose member was on a lost node.
+
+	leftOut map[uint64]bool // These nodes may miss messages, and know of no gap: see leftout.go.
 }
 
 // gapsLevel is the level from which on nodes know frameGap.
@@ -42,7 +44,10 @@ const gapsLevel = 2
 const remembered = time.Hour
 
 func newGaps(v *view) *gaps {
-	return &gaps{guard: guard{view: v}, forgotten: make(map[uint64]time.Time)}
+	return &gaps{
+		guard: guard{view: v}, forgotten: make(map[uint64]time.Time),
+		leftOut: make(map[uint64]bool),
+	}
 }
 
 // Gaps returns how many clients were disconnected because messages may have been lost, and how many

@@ -75,7 +75,7 @@ func (r receiver) receive(frame []byte) error {
 	case frameReply:
 		return r.receiveReply(d)
 	case frameShard, framePartition, frameLost, frameLive, frameListeners, frameOwnerless,
-		frameOwned:
+		frameOwned, frameLeftOut:
 		h = handler{r.coordinator.do, r.decodeViewChange(kind, d)}
 	case frameSubscribed, frameUnsubscribed, frameAbsent, frameRefeed, frameSize, frameRetained,
 		frameDigest, frameGap:
@@ -133,6 +133,9 @@ func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
 	case frameListeners:
 		listeners := readListeners(d)
 		return func() { r.view.peers[r.from].listeners = listeners }
+	case frameLeftOut:
+		nodes := readLeftOut(d)
+		return func() { r.view.peers[r.from].leavesOut = nodes }
 	case frameOwnerless:
 		shard, filters := d.Byte(), readFilters(d)
 		return func() {

@@ -55,6 +55,7 @@ type peer struct {
 	listeners []broker.Door
 	// mayMissGap says that the node may not have got the report that messages have left it out.
 	mayMissGap bool
+	leavesOut  []uint64 // This is its gaps.leftOut.
 }
 
 // shardState is what this node knows of the owner of a shard.

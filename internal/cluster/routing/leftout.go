@@ -1,0 +1,75 @@
+package routing
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/store/wire"
+)
+
+// A node that has left out another one may fail before it can report that gap. So from numbersLevel
+// on, it tells its linked nodes beforehand whom it leaves out, and they report it in its place once
+// their own link to it ends. All these methods are called within coordinator.do.
+
+// announceLeftOut tells the linked nodes if the nodes that this one leaves out have changed. Each
+// tick calls it.
+func (g *gaps) announceLeftOut(now time.Time, pulse *Pulse) {
+	v := g.view
+	if v.level < numbersLevel {
+		return
+	}
+	hasChanged := false
+	for id, p := range v.peers {
+		// The news gets half of the time until the node is forgotten. A node that shuts down has
+		// ended all its links before.
+		isLost := !p.downSince.IsZero() && now.Sub(p.downSince) >= v.timeouts.grace/2
+		if isLost && !g.leftOut[id] {
+			g.leftOut[id], hasChanged = true, true
+		}
+	}
+	for id := range g.leftOut {
+		hasLeftCluster := !v.links[id] && !v.lacksLinks()
+		if hasLeftCluster || pulse.hasAnswered(id) {
+			delete(g.leftOut, id)
+			hasChanged = true
+		}
+	}
+	if hasChanged {
+		v.broadcast(g.leftOutFrame())
+	}
+}
+
+// sendLeftOut tells a new link whom this node leaves out.
+func (g *gaps) sendLeftOut(to uint64) {
+	if len(g.leftOut) > 0 {
+		g.view.send(to, g.leftOutFrame())
+	}
+}
+
+func (g *gaps) leftOutFrame() []byte {
+	return appendNumbers([]byte{frameLeftOut}, slices.Sorted(maps.Keys(g.leftOut))...)
+}
+
+func readLeftOut(d *wire.Decoder) (nodes []uint64) {
+	for len(d.P) > 0 && !d.Bad {
+		nodes = append(nodes, d.Uint())
+	}
+	return nodes
+}
+
+// reportInPlaceOf reports the gaps of a node whose link has just ended.
+func (g *gaps) reportInPlaceOf(lost *peer) {
+	for _, id := range lost.leavesOut {
+		p := g.view.peers[id]
+		switch {
+		case id == g.view.id: // The link has begun with that report.
+		case p == nil:
+			g.lastOmission = time.Now()
+		default:
+			p.mayMissGap = true
+			g.report(id)
+		}
+	}
+	lost.leavesOut = nil
+}
