@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/internal/flow/pace"
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
 	"github.com/uniomq/unio/topic"
@@ -217,7 +218,10 @@ func (f *fanOut) addDelayed(p *publication) {
 		if f.wrongClocks() > 0 { // Such a node knows the date only to within a round trip.
 			p.earliest -= min(delay, moment)
 		}
-		p.latest = f.calmAfter(p.site, min(p.latest+delay+while, never))
+		// What has become due during an outage is a burst, and may wait for a slow subscriber.
+		due := min(p.latest+delay, never)
+		p.latest = f.calmAfter(p.site, min(due+while, never))
+		p.latest = min(max(p.latest, f.calmAfter(p.site, due)+pace.Patience), never)
 	}
 	f.add(p)
 }

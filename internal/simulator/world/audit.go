@@ -143,7 +143,7 @@ func (w *world) checkWorkers() {
 		}
 		now := w.now()
 		w.eachClient(func(c *client) {
-			isIdle := c.isConnected() && max(c.conn.Answered, c.lastDelivery) < now-2*quietTime
+			isIdle := c.isConnected() && max(c.conn.Answered, c.lastDelivery.At) < now-2*quietTime
 			if isIdle && slices.ContainsFunc(c.filters, worksHere) {
 				w.complain(history.Complaint{
 					Rule: history.Unfinished, Subject: "idle worker", Client: c.Client,

@@ -36,7 +36,7 @@ type client struct {
 	failingSince time.Duration
 	conn         *connection   // It is nil while the client has no socket that it uses.
 	abandoned    []*connection // They are open, and the client only notes when they close.
-	lastDelivery time.Duration
+	lastDelivery history.Delivery
 
 	session
 }

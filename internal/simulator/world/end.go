@@ -153,6 +153,14 @@ var backlogs = []string{
 	"unio_delayed_messages", "unio_inflight_messages", "unio_subscriptions_pending",
 }
 
+// isFromCrashingClient reports whether the publisher of a message may be in a crash loop. It then
+// sends the message again at each start, because it never reads the acknowledgement.
+func (w *world) isFromCrashingClient(d *history.Delivery) bool {
+	id, _, _ := strings.Cut(d.ID, ".")
+	publisher := w.clients[id]
+	return publisher != nil && publisher.Crashes && publisher.Persistent
+}
+
 // unfinished describes some work that is under way. The text is empty if there is none.
 func (w *world) unfinished() (open history.Complaint) {
 	now := w.now()
@@ -166,8 +174,10 @@ func (w *world) unfinished() (open history.Complaint) {
 		case since < now-time.Second:
 			open.Subject, open.Text = "request",
 				fmt.Sprintf("%s waits for the answer to %s", c.ID, what)
-		case c.lastDelivery > now-quietTime:
-			open.Subject, open.Text = "deliveries", c.ID+" still gets messages"
+		case c.lastDelivery.At > now-quietTime && !w.isFromCrashingClient(&c.lastDelivery):
+			last := c.lastDelivery
+			open.Subject, open.Text = "deliveries", fmt.Sprintf(
+				"%s still gets messages, such as %.80q on %s", c.ID, last.Payload, last.Topic)
 		default:
 			return
 		}

@@ -17,7 +17,7 @@ func (c *client) handlePublish(p *mqtt.Publish) {
 		c.bookmark = userProperty(&p.Properties, "offset")
 	}
 	if p.QoS < 2 || !slices.Contains(c.received, p.PacketID) {
-		conn.Deliveries, c.lastDelivery = append(conn.Deliveries, d), now
+		conn.Deliveries, c.lastDelivery = append(conn.Deliveries, d), *d
 		if p.QoS == 2 {
 			c.received = append(c.received, p.PacketID)
 		}
