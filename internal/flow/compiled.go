@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 )
@@ -24,6 +25,25 @@ func (m *made) inputsOf(flow string, hosts allowedHosts) digest {
 func (now *inForce) inputsOfOwn(flow string) digest {
 	m := now.made
 	return m.digestOf(flow, now.hosts.broker, now.base.sum[:], m.schemasIn(m.Flows[flow]))
+}
+
+// hasSettingOf reports whether the inputs of all flows are as before, apart from their own
+// definitions. Then those that are unchanged need no digest.
+func (now *inForce) hasSettingOf(old *inForce) bool {
+	setting := func(of *inForce) []any {
+		m := of.made
+		return []any{
+			of.base.sum, of.hosts.broker, of.hosts.tenants,
+			m.Connectors, m.Sealed, m.Schemas, m.TopicRules,
+		}
+	}
+	return now.file == old.file && reflect.DeepEqual(setting(now), setting(old))
+}
+
+// runsAsMade reports whether a flow runs, and has this definition of an operator.
+func (now *inForce) runsAsMade(name string, d Definition) bool {
+	f := now.flows[name]
+	return f != nil && f.problem == nil && reflect.DeepEqual(f.definition, &d)
 }
 
 // digestOf returns a digest of a flow, its connectors, and some further inputs.

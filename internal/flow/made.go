@@ -106,7 +106,7 @@ func (s *Flows) recall() (*made, error) {
 
 // Use puts another Document in force.
 func (s *Flows) Use(text []byte) error {
-	m, err := s.secrets.open(parseMade(text))
+	m, err := s.secrets.open(s.saved.Load().parse(text))
 	if err != nil {
 		return err
 	}
@@ -121,14 +121,20 @@ func (s *Flows) Use(text []byte) error {
 // edit changes the Document, and puts it in force.
 func (s *Flows) edit(change func(m *made, file *source) error) error {
 	return s.document.Change(func(text []byte) ([]byte, error) {
-		m, err := s.secrets.open(parseMade(text))
+		before := s.saved.Load()
+		m, err := s.secrets.open(before.parse(text))
 		if err == nil {
 			err = change(m, s.current.Load().base)
 		}
 		if err != nil {
 			return nil, err
 		}
-		return m.encode()
+		next, err := before.with(m)
+		if err != nil {
+			return nil, err
+		}
+		s.saved.Store(next)
+		return next.text, nil
 	})
 }
 
@@ -149,11 +155,20 @@ func (s *Flows) SetFlow(name string, d Definition) error {
 		_, err := s.checkSaved(m, name, file, t)
 		return err
 	})
-	// While the flow was being stored, a reload may have removed what it needs.
-	if f := s.current.Load().flows[name]; err == nil && f != nil && f.problem != nil {
+	if err != nil {
+		return err
+	}
+	return s.current.Load().checkRuns(name)
+}
+
+// checkRuns returns an error if a flow that was just saved is not running. While it was being
+// stored, a reload may have removed what it needs.
+func (now *inForce) checkRuns(name string) error {
+	f := now.flows[name]
+	if f != nil && f.problem != nil {
 		return Mistake{fmt.Errorf("the flow is saved, but is not running: %w", f.problem)}
 	}
-	return err
+	return nil
 }
 
 // checkSaved compiles a flow that was put into m, and checks the rights of its user. It returns the

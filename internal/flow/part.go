@@ -102,6 +102,7 @@ type Flows struct {
 	slots    *workerSlots
 	secrets  *secrets
 	document *state.Document
+	saved    atomic.Pointer[saved]
 
 	births   sync.Map // *births, by the ids of the mailboxes
 	unsent   unsent
@@ -168,6 +169,7 @@ func New(o Options) *Flows {
 	s.trials.SetLimits(0, tenantTrials)
 	local := state.Value{Store: o.Broker.Store, Table: madeTable, Key: Document}
 	s.document = state.New(o.Shared, state.Named(Document), local, s.Use)
+	s.saved.Store(new(saved))
 	o.Retired.AfterDelete(retired.Flow, s.forget)
 	s.events = newEvents(s)
 	keys := cmp.Or(o.Keys, new(keyring.Ring))
@@ -340,7 +342,7 @@ func (s *Flows) change(edit func(next *inForce)) {
 		s.current.Store(&next)
 		return
 	}
-	s.plan(&next)
+	s.plan(&next, old)
 	var all sync.WaitGroup
 	for name, f := range old.flows {
 		if after := next.flows[name]; after != f {
@@ -363,9 +365,10 @@ func (s *Flows) change(edit func(next *inForce)) {
 }
 
 // plan replaces the flows of next by those that its file and its made flows ask for.
-func (s *Flows) plan(next *inForce) {
-	before := next.flows
-	next.flows, next.runners = make(map[string]*running), make(map[string]*runner)
+func (s *Flows) plan(next, old *inForce) {
+	before := old.flows
+	next.flows = make(map[string]*running, len(before))
+	next.runners = make(map[string]*runner, len(old.runners))
 	for name := range next.file.Flows {
 		f := before[name]
 		if f == nil || f.source != next.file {
@@ -374,6 +377,7 @@ func (s *Flows) plan(next *inForce) {
 		next.flows[name] = f
 	}
 	next.tenantActions = make(map[string]int64)
+	hasSameSetting := next.hasSettingOf(old)
 	for name, d := range next.made.Flows {
 		next.tenantActions[ownerOf(name)] += d.queues()
 		if next.flows[name] != nil {
@@ -381,8 +385,12 @@ func (s *Flows) plan(next *inForce) {
 				"name.")
 			continue
 		}
-		next.flows[name] = s.planMade(next, name, before[name])
-		next.flows[name].disabled.Store(next.made.TopicRules[name].Rule.Disabled)
+		f := before[name]
+		if !hasSameSetting || !old.runsAsMade(name, d) {
+			f = s.planMade(next, name, f)
+		}
+		f.disabled.Store(next.made.TopicRules[name].Rule.Disabled)
+		next.flows[name] = f
 	}
 	for _, f := range next.flows {
 		for _, r := range f.runners {

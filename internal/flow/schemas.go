@@ -155,8 +155,8 @@ func (now *inForce) compile(m *made, file *source) (base *source, each []*source
 			each = append(each, from)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(m.Flows)) {
-		if file.Flows[name] != nil {
+	for _, name := range slices.Sorted(maps.Keys(file.Flows)) {
+		if _, isMade := m.Flows[name]; isMade {
 			broken = append(broken, unusable("flow", name, ErrInFile))
 		}
 	}

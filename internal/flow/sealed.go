@@ -85,12 +85,24 @@ func (m *made) opened(keys []string) *made {
 
 // encode returns the Document, in the earliest version that can hold it.
 func (m *made) encode() ([]byte, error) {
-	hasMode := slices.ContainsFunc(slices.Collect(maps.Values(m.Flows)), Definition.HasMode)
-	needsLatest := hasMode || len(m.TopicRules) > 0
-	if !needsLatest && len(m.Sealed)+len(m.Schemas)+len(m.Validations)+m.itemsOf(allTenants) == 0 {
-		return plainVersion.Marshal(m)
+	encoded, err := new(saved).with(m)
+	if err != nil {
+		return nil, err
+	}
+	return encoded.text, nil
+}
+
+// encodeWithoutFlows is encode with null in place of the flows.
+func (m *made) encodeWithoutFlows() ([]byte, error) {
+	needsLatest := len(m.TopicRules) > 0
+	for _, d := range m.Flows {
+		needsLatest = needsLatest || d.HasMode()
 	}
 	stored := *m
+	stored.Flows = nil
+	if !needsLatest && len(m.Sealed)+len(m.Schemas)+len(m.Validations)+m.itemsOf(allTenants) == 0 {
+		return plainVersion.Marshal(stored)
+	}
 	stored.Connectors = make(map[string]Keys)
 	for _, name := range m.plain() {
 		stored.Connectors[name] = m.Connectors[name]

@@ -185,6 +185,9 @@ func (r TopicRules) save(
 		}
 		return abort
 	})
+	if err == nil {
+		err = r.s.current.Load().checkRuns(name)
+	}
 	return asRefusal(err)
 }
 

@@ -78,6 +78,9 @@ func wantedBy(flows map[string]*running) *wanted {
 
 // eventsOf returns the events that a filter asks for.
 func eventsOf(filter string) (all eventSet) {
+	if !strings.HasPrefix(filter, "$") { // No wildcard matches the first level of an event's topic.
+		return 0
+	}
 	for k := range kinds {
 		if topic.Match(filter, eventNames[k].topic) {
 			all |= 1 << k

@@ -114,20 +114,29 @@ func (s *Streams) Close(context.Context) error {
 
 // update runs the streams that the Catalog has now.
 func (s *Streams) update() {
-	before, next := *s.running.Load(), make(map[string]*running)
-	var specs []logset.Spec
-	for _, st := range s.Catalog.Streams() {
-		r := before[st.Key()]
+	all := s.Catalog.Streams()
+	before, next := *s.running.Load(), make(map[string]*running, len(all))
+	specs := make([]logset.Spec, 0, len(all))
+	for _, st := range all {
+		key := st.Key()
+		r := before[key]
 		if r == nil {
 			r = &running{readers: make(map[*Reader]struct{})}
 		}
-		next[st.Key()] = r
+		next[key] = r
 		for number := range st.Logs {
 			specs = append(specs, s.specOf(st, number, &r.cuts))
 		}
 	}
 	s.running.Store(&next)
 	s.logs.Update(specs, s.Catalog.Obsolete())
+}
+
+// logVersion is what the log of a partition depends on. The Catalog replaces a stream only when its
+// definition changes.
+type logVersion struct {
+	stream *catalog.Stream
+	limits limits
 }
 
 // specOf describes the log of one partition.
@@ -140,7 +149,7 @@ func (s *Streams) specOf(st *catalog.Stream, number int, counted *cuts) logset.S
 			DropOnFullStore: st.Definition.StoreFull == flowfile.Drop,
 			MaxMessageSize:  limits.bytes / 2, // A larger one would displace all others.
 		},
-		Version: fmt.Sprintf("%#v %v", st.Definition, limits), Shared: !st.InFile(),
+		Version: logVersion{stream: st, limits: limits}, Shared: !st.InFile(),
 		Run: func(ctx context.Context, l *broker.Log) error {
 			p, err := openPartition(st, number, l, limits, s.skew())
 			if err != nil {

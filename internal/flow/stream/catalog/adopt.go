@@ -3,7 +3,7 @@ package catalog
 import (
 	"context"
 	"maps"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,25 +36,25 @@ func newAdopter(b *broker.Broker) *adopter {
 
 // tenantsWithNews returns the tenants that have a new definition, or one with other filters.
 func tenantsWithNews(before, now *inForce) map[string]bool {
-	known, tenants := before.filters(), make(map[string]bool)
-	for filters, tenant := range now.filters() {
-		if _, isKnown := known[filters]; !isKnown {
-			tenants[tenant] = true
+	tenants := make(map[string]bool)
+	for _, s := range now.streams {
+		old := findStream(before.streams, s.Tenant, s.Name)
+		if old == nil || !old.takesTheSame(&s.Entry) {
+			tenants[s.Tenant] = true
+		}
+	}
+	for _, q := range now.queues {
+		old := findQueue(before.queues, q.Tenant, q.Name)
+		if old == nil || !old.takesTheSame(&q.Entry) {
+			tenants[q.Tenant] = true
 		}
 	}
 	return tenants
 }
 
-// filters returns the tenant of each definition, by a text that has its first log and its filters.
-func (now *inForce) filters() map[string]string {
-	all := make(map[string]string)
-	for _, s := range now.streams {
-		all[s.Logs[0]+"\x00"+strings.Join(s.Filters, "\x00")] = s.Tenant
-	}
-	for _, q := range now.queues {
-		all[q.Log+"\x00"+q.Filters[0]] = q.Tenant
-	}
-	return all
+// takesTheSame reports whether two definitions of one name have the same logs and filters.
+func (e *Entry) takesTheSame(other *Entry) bool {
+	return e.Generation == other.Generation && slices.Equal(e.Filters, other.Filters)
 }
 
 func (a *adopter) add(tenants map[string]bool) {

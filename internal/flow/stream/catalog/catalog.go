@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -52,6 +53,7 @@ type Catalog struct {
 	Options
 	document *state.Document
 	current  atomic.Pointer[inForce]
+	saved    atomic.Pointer[saved]
 	adopter  *adopter
 	edits    turns.Slots // Tenants take turns to change the document.
 
@@ -79,6 +81,7 @@ func New(o Options) *Catalog {
 	local := state.Value{Store: o.Broker.Store, Table: format.ConsoleTable, Key: Document}
 	c.document = state.New(o.Shared, state.Named(Document), local, c.use)
 	c.current.Store(&inForce{made: new(made)})
+	c.saved.Store(new(saved))
 	c.edits.SetLimits(1, 0)
 	return c
 }
@@ -180,7 +183,7 @@ func (c *Catalog) Documents() []documents.Kind {
 
 // use puts another document in force.
 func (c *Catalog) use(text []byte) error {
-	m, err := parseMade(text)
+	m, err := c.saved.Load().parse(text)
 	if err != nil {
 		return err
 	}
@@ -219,7 +222,7 @@ func (c *Catalog) Planned(cfg *config.Config) ([]*Stream, []*Queue, error) {
 // list sets the streams and queues to those of the file and of the document. If both have a name,
 // the stream or queue of the document runs, because it has the messages.
 func (now *inForce) list() {
-	before := newEarlier(now)
+	before := earlier{streams: now.streams, queues: now.queues}
 	now.streams, now.queues, now.shadowed = nil, nil, nil
 	for name, d := range now.made.Streams {
 		now.streams = append(now.streams, before.stream(name, d.Generation, d.StreamDefinition))
@@ -290,12 +293,7 @@ func ofTenant[T any](all []T, tenant string, tenantOf func(T) string) []T {
 
 // Stream returns a stream of a tenant or of the broker, or nil if there is none with the name.
 func (c *Catalog) Stream(tenant, name string) *Stream {
-	for _, s := range c.StreamsOf(tenant) {
-		if s.Name == name {
-			return s
-		}
-	}
-	return nil
+	return findStream(c.Streams(), tenant, name)
 }
 
 // StreamWithKey is like Stream, for the result of Entry.Key.
@@ -316,12 +314,25 @@ func (c *Catalog) Has(s *Stream) bool {
 
 // Queue is like Stream.
 func (c *Catalog) Queue(tenant, name string) *Queue {
-	for _, q := range c.QueuesOf(tenant) {
-		if q.Name == name {
-			return q
-		}
+	return findQueue(c.Queues(), tenant, name)
+}
+
+// findStream returns a stream of a list that is sorted by tenant and name, or nil.
+func findStream(all []*Stream, tenant, name string) *Stream {
+	i, found := sort.Find(len(all), func(i int) int { return -all[i].compareTo(tenant, name) })
+	if !found {
+		return nil
 	}
-	return nil
+	return all[i]
+}
+
+// findQueue is like findStream.
+func findQueue(all []*Queue, tenant, name string) *Queue {
+	i, found := sort.Find(len(all), func(i int) int { return -all[i].compareTo(tenant, name) })
+	if !found {
+		return nil
+	}
+	return all[i]
 }
 
 // Obsolete reports whether a log without a definition was deleted through the API. It is for

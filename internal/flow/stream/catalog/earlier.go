@@ -6,30 +6,17 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 )
 
-// earlier has the streams and queues from before a change, by their qualified names. Those that
-// have not changed are used again, because the search for the ids of their logs is expensive.
+// earlier has the sorted streams and queues from before a change. Those that have not changed are
+// used again, so the watchers of the Catalog can tell them by their address.
 type earlier struct {
-	streams map[string]*Stream
-	queues  map[string]*Queue
-}
-
-func newEarlier(before *inForce) earlier {
-	e := earlier{
-		streams: make(map[string]*Stream, len(before.streams)),
-		queues:  make(map[string]*Queue, len(before.queues)),
-	}
-	for _, s := range before.streams {
-		e.streams[s.Qualified()] = s
-	}
-	for _, q := range before.queues {
-		e.queues[q.Qualified()] = q
-	}
-	return e
+	streams []*Stream
+	queues  []*Queue
 }
 
 // stream is like newStream.
 func (e earlier) stream(qualified string, generation uint64, d flowfile.StreamDefinition) *Stream {
-	s := e.streams[qualified]
+	tenant, name := split(qualified)
+	s := findStream(e.streams, tenant, name)
 	if s != nil && s.Generation == generation && reflect.DeepEqual(&s.Definition, &d) {
 		return s
 	}
@@ -38,7 +25,8 @@ func (e earlier) stream(qualified string, generation uint64, d flowfile.StreamDe
 
 // queue is like newQueue.
 func (e earlier) queue(qualified string, generation uint64, d flowfile.QueueDefinition) *Queue {
-	q := e.queues[qualified]
+	tenant, name := split(qualified)
+	q := findQueue(e.queues, tenant, name)
 	if q != nil && q.Generation == generation && reflect.DeepEqual(&q.Definition, &d) {
 		return q
 	}

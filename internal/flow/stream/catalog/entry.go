@@ -88,8 +88,10 @@ func (e *Entry) Takes(name string) bool {
 	})
 }
 
-func (e *Entry) compare(other *Entry) int {
-	return cmp.Or(strings.Compare(e.Tenant, other.Tenant), strings.Compare(e.Name, other.Name))
+func (e *Entry) compare(other *Entry) int { return e.compareTo(other.Tenant, other.Name) }
+
+func (e *Entry) compareTo(tenant, name string) int {
+	return cmp.Or(strings.Compare(e.Tenant, tenant), strings.Compare(e.Name, name))
 }
 
 // Stream is a stream that is in force.

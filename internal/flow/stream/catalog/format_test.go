@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/flow/flowfile"
-	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 )
@@ -20,8 +19,12 @@ func TestTheStoredDefinitionsLeadToTheSameLogs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := format.Streams.Marshal(m); err != nil || !bytes.Equal(again, text) {
-		t.Errorf("it is written as %s, %v", again, err)
+	again, err := new(saved).with(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(again.text, text) {
+		t.Errorf("it is written as %s", again.text)
 	}
 	now := inForce{made: m}
 	now.list()

@@ -309,13 +309,19 @@ func (c *Catalog) edit(
 // save changes the document, and puts it in force.
 func (c *Catalog) save(change func(m *made, file flowfile.Logs) error) error {
 	return c.document.Change(func(text []byte) ([]byte, error) {
-		m, err := parseMade(text)
+		before := c.saved.Load()
+		m, err := before.parse(text)
 		if err != nil {
 			return nil, err
 		}
 		if err := change(m, c.current.Load().file); err != nil {
 			return nil, err
 		}
-		return format.Streams.Marshal(m)
+		next, err := before.with(m)
+		if err != nil {
+			return nil, err
+		}
+		c.saved.Store(next)
+		return next.text, nil
 	})
 }

@@ -94,8 +94,8 @@ type Spec struct {
 	// Options.Filled is set by the Set.
 	Options broker.LogOptions
 	// Version must change with everything that Options and Run depend on. Then the log is opened
-	// again. It keeps its messages, and misses none meanwhile.
-	Version string
+	// again. It keeps its messages, and misses none meanwhile. It must be comparable.
+	Version any
 	// Shared says that the cluster replicates the definition, so the owner of the log has it, too.
 	Shared bool
 	// Run is called when this node has opened the log, and must return when ctx ends. After any
@@ -185,9 +185,12 @@ func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
 		}
 		next[id] = m
 	}
+	// A sweep reads the records of all logs, and finds nothing new if logs are only added.
+	needsSweep := !s.updated.Load() || len(s.Orphans()) > 0
 	for id, m := range before {
 		if next[id] != m {
 			m.stop()
+			needsSweep = true
 		}
 	}
 	for _, m := range added {
@@ -196,7 +199,7 @@ func (s *Set) Update(specs []Spec, obsolete func(id string) bool) {
 	s.members.Store(&next)
 	s.obsolete = obsolete
 	s.updated.Store(true)
-	isFinished := s.sweep(nil)
+	isFinished := !needsSweep || s.sweep(nil)
 	if !s.Clustered() {
 		awaitFirstAttempts(added)
 		s.awaitFilters(added)

@@ -9,7 +9,6 @@ package queue
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"strings"
 	"sync"
@@ -125,7 +124,7 @@ func (s *Queues) messageLog(q *catalog.Queue, n *counts) logset.Spec {
 		MaxMessages: q.Definition.MaxMessages, MaxBytes: q.MaxBytes, CountsPublishers: true,
 	}
 	return logset.Spec{
-		Options: o, Version: fmt.Sprintf("%+v", q.Definition), Shared: !q.InFile(),
+		Options: o, Version: q, Shared: !q.InFile(),
 		Run: func(ctx context.Context, l *broker.Log) error {
 			d := newDispatcher(s, q, l, n)
 			defer register(s, s.dispatchers, q.Key(), d)()
@@ -139,7 +138,7 @@ func (s *Queues) deadLog(q *catalog.Queue, n *counts) logset.Spec {
 		Options: broker.LogOptions{
 			ID: q.DeadLog, Filters: []string{deadTopic(q)}, CountsPublishers: true,
 		},
-		Version: string(q.Definition.MaxBytes), Shared: !q.InFile(),
+		Version: q.Definition.MaxBytes, Shared: !q.InFile(),
 		Run: func(ctx context.Context, l *broker.Log) error {
 			letters := newDeadLetters(q, l, n)
 			defer register(s, s.deadLetters, q.Key(), letters)()
