@@ -179,7 +179,9 @@ func (c *client) handleConnack(p *mqtt.Connack) {
 	if conn.version == mqtt.V31 { // Its CONNACK does not say.
 		conn.SessionPresent = c.exists && !conn.CleanStart
 	}
-	if !conn.SessionPresent || !c.exists {
+	// A session that the client does not know of is from a CONNECT whose answer it has missed.
+	isNew := !conn.SessionPresent || !c.exists
+	if isNew {
 		c.inFlight, c.received = nil, nil
 	}
 	c.exists, c.cleanStart, c.failingSince = conn.Persistent, false, history.Never
@@ -190,7 +192,7 @@ func (c *client) handleConnack(p *mqtt.Connack) {
 	c.resend()
 	for _, f := range c.filters {
 		f.request = nil
-		if !conn.SessionPresent || c.Resubscribes || conn.version == mqtt.V31 {
+		if isNew || c.Resubscribes || conn.version == mqtt.V31 {
 			f.confirmed = f.confirmed && f.Do == plan.Unsubscribe
 		}
 	}
