@@ -2,9 +2,9 @@ package broker
 
 import (
 	"math"
-	"runtime"
 	"slices"
 
+	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -429,4 +429,4 @@ func (c *conn) keepRest(bt *batch, left []*retainedCursor) {
 
 // searches returns how many connections may search in Room at once. The other half of the
 // processors is left for all other work.
-func searches() int { return max(runtime.GOMAXPROCS(0)/2, 1) }
+func searches() int { return max(cores.Count()/2, 1) }

@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/network"
 )
 
@@ -253,6 +254,7 @@ func (a *API) run(ctx huma.Context, operation func(huma.Context)) {
 		p.Write(w)
 		return
 	}
+	cores.Widen() // An operation may walk through all sessions.
 	waiting, cancel := context.WithTimeout(ctx.Context(), timeout)
 	defer cancel()
 	leave, p := TakeTurn(waiting)

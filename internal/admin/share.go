@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"runtime"
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/fair"
 )
 
@@ -48,7 +48,7 @@ func (a *API) open(c *Caller, r *http.Request) (release func(), _ *Problem) {
 	s := a.shares.byTenant[c.Tenant]
 	if s == nil {
 		s = &share{
-			working: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1)),
+			working: make(chan struct{}, max(cores.Count()/2, 1)),
 			lasting: make(chan struct{}, 1),
 		}
 		a.shares.byTenant[c.Tenant] = s

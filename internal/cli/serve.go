@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/quota"
 )
@@ -79,7 +80,9 @@ func serve(ctx context.Context, cmd *cobra.Command, program Program, f *flags, r
 	}
 	p.detach()
 	stopSignals, stopWatchdog := signals.handle(p), p.feedWatchdog()
+	stopFollowing := p.followLoad()
 	err = p.server.Wait(ctx)
+	stopFollowing()
 	stop() // a second signal ends the process at once
 	stopSignals()
 	stopWatchdog()
@@ -87,6 +90,15 @@ func serve(ctx context.Context, cmd *cobra.Command, program Program, f *flags, r
 	_ = notify("STOPPING=1")
 	log.Info("unio version " + version + " terminating")
 	return p.finish(err)
+}
+
+// followLoad lets a broker with a light load run on one core. A node of a cluster keeps all cores,
+// because the other nodes judge it by how soon it answers.
+func (p *process) followLoad() (stop func()) {
+	if p.cfg.Cluster.Name != "" {
+		return func() {}
+	}
+	return cores.FollowLoad()
 }
 
 // start starts the broker; when it returns nil, clients are served. All that needs root comes

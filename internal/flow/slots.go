@@ -3,11 +3,11 @@ package flow
 import (
 	"context"
 	"errors"
-	"runtime"
 	"sync/atomic"
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/turns"
 )
 
@@ -33,7 +33,7 @@ func newWorkerSlots() *workerSlots {
 // resize makes a slot for every other core, as far as the work fits into a quarter of memory_limit,
 // and that of a tenant into a sixteenth. There is at least one.
 func (s *workerSlots) resize(memoryLimit int64) {
-	long := int64(runtime.GOMAXPROCS(0) / 2)
+	long := int64(cores.Count() / 2)
 	perTenant, tenantBytes := long, int64(0)
 	if memoryLimit > 0 {
 		long = min(long, memoryLimit/4/value.MaxBytes)

@@ -2,10 +2,10 @@ package limit
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -14,7 +14,7 @@ import (
 func tenantDefaults(cfg *config.Config) string {
 	lines := []string{
 		"limit shared_subscriptions=100 name_size=8k",
-		fmt.Sprintf("limit per=tenant cpus=%d", max(runtime.GOMAXPROCS(0)/2, 1)),
+		fmt.Sprintf("limit per=tenant cpus=%d", max(cores.Count()/2, 1)),
 	}
 	if cfg.MemoryLimit > 0 {
 		share := memoryShare(cfg.MemoryLimit) / 1e6

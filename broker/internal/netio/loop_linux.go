@@ -12,6 +12,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/stack"
 )
 
@@ -27,7 +28,7 @@ type loops struct {
 
 // start starts the loops. If the system refuses one, it makes no more.
 func (e *Engine) start() {
-	for range max(cmp.Or(e.Loops, runtime.GOMAXPROCS(0)), 0) {
+	for range max(cmp.Or(e.Loops, cores.Count()), 0) {
 		l, err := newLoop()
 		if err != nil {
 			return // fewer loops are enough; without any, connections read in goroutines

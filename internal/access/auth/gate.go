@@ -5,11 +5,11 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math"
-	"runtime"
 	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/share"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -66,7 +66,7 @@ type Gate struct {
 }
 
 // NewGate returns a Gate. One Gate per process is enough.
-func NewGate() *Gate { return newGate(runtime.GOMAXPROCS(0)) }
+func NewGate() *Gate { return newGate(cores.Count()) }
 
 func newGate(processors int) *Gate {
 	g := &Gate{
@@ -144,6 +144,7 @@ func (g *Gate) NewHash(
 // compute counts a hash that needs this much memory, in KiB. The caller calls done after the hash,
 // and before the next one gets its turn.
 func (g *Gate) compute(memory uint32) (done func()) {
+	cores.Widen()
 	bytes := int64(memory) << 10
 	g.computed.Add(1)
 	g.held.Add(bytes)

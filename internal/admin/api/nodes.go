@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/lib/cores"
 )
 
 // Description is what a machine with the broker says of itself.
@@ -179,7 +180,7 @@ func (s *Sources) Describe() Description {
 	}
 	d := Description{
 		Name: name, Version: s.Version(), Started: started.UTC(),
-		System: runtime.GOOS + "/" + runtime.GOARCH, CPUs: runtime.GOMAXPROCS(0), PID: os.Getpid(),
+		System: runtime.GOOS + "/" + runtime.GOARCH, CPUs: cores.Count(), PID: os.Getpid(),
 	}
 	if err := s.Fault(); err != nil {
 		d.Problem = err.Error()

@@ -3,10 +3,10 @@ package api
 import (
 	"context"
 	"iter"
-	"runtime"
 	"sync"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -24,7 +24,7 @@ func (l *clients) parts(
 	if viewOf(ctx) != "" { // the turn of a tenant is for one processor
 		return l.Broker.SessionParts(1)
 	}
-	return l.Broker.SessionParts(min(runtime.GOMAXPROCS(0), maxParts))
+	return l.Broker.SessionParts(min(cores.Count(), maxParts))
 }
 
 // pass looks at one part of the sessions for a list.

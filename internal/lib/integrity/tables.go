@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"runtime"
 	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/uniomq/unio/internal/lib/cores"
 )
 
 // maxChecked is how many bytes of tables Open reads, so that a large database still opens soon.
@@ -30,7 +31,7 @@ func checkTables(fsys vfs.FS, dir string, db *pebble.DB, whole bool) error {
 	}
 	tables := slices.Concat(levels...)
 	errs := make([]error, len(tables))
-	slots := make(chan struct{}, runtime.GOMAXPROCS(0))
+	slots := make(chan struct{}, cores.Count())
 	var all sync.WaitGroup
 	for i, size := 0, uint64(0); i < len(tables) && (whole || size < maxChecked); i++ {
 		size += tables[i].Size

@@ -7,6 +7,8 @@ import (
 	"os"
 	"runtime"
 	"syscall"
+
+	"github.com/uniomq/unio/internal/lib/cores"
 )
 
 // Descriptors is the number of files and sockets that a process may have open.
@@ -78,7 +80,7 @@ func (d Descriptors) Connections(databases int) int {
 	shared := int(d) - d.Reserved()
 	own := countOpen(min(shared, mostCounted)) + perDatabase*databases
 	if runtime.GOOS == "linux" {
-		own += perLoop * runtime.GOMAXPROCS(0)
+		own += perLoop * cores.Count()
 	}
 	return max(shared-own-1, 0) // Spare needs one
 }

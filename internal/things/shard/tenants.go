@@ -2,9 +2,9 @@ package shard
 
 import (
 	"context"
-	"runtime"
 	"sync/atomic"
 
+	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/things/iot"
 )
@@ -50,7 +50,7 @@ func (s *Service) SetMemoryLimit(limit int64, persistent bool) {
 		return min(max(limit/bytesPerUnit, lowest), highest)
 	}
 	limits := &s.tenantLimits
-	halfOfCores := int64(max(runtime.GOMAXPROCS(0)/2, 1))
+	halfOfCores := int64(max(cores.Count()/2, 1))
 	limits.backlog.setMaxBytes(scaled(64, 512<<10, 256<<20))
 	limits.responseBytes.SetSize(limit / 16)
 	limits.handlerSlots.SetLimits(0, int(halfOfCores))

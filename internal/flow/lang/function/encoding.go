@@ -12,10 +12,10 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"io"
-	"runtime"
 	"strings"
 
 	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/cores"
 )
 
 var encodingFunctions = []Function{
@@ -190,7 +190,7 @@ func compress(
 	open func(io.Writer) compressor,
 ) func(*Env, []value.Value) (value.Value, string) {
 	// Each has a MiB. A sync.Pool may drop them at any time, which the budget would not see.
-	idle := make(chan compressor, runtime.GOMAXPROCS(0))
+	idle := make(chan compressor, cores.Count())
 	return func(e *Env, a []value.Value) (value.Value, string) {
 		e.Spend(1000) // its tables are cleared
 		var out bytes.Buffer

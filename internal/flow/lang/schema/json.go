@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/url"
 	"reflect"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
 	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/cores"
 )
 
 // jsonFormat is a JSON Schema. The library has no limits, and a call gives it no context. So
@@ -38,7 +38,7 @@ func parseJSON(text string) (*jsonFormat, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &jsonFormat{document, make(chan *checker, 4*runtime.GOMAXPROCS(0))}
+	f := &jsonFormat{document, make(chan *checker, 4*cores.Count())}
 	c, err := f.compile()
 	f.idle <- c
 	return f, err
