@@ -165,6 +165,7 @@ type Store struct {
 
 	// reclaimable wakes the reclaimer.
 	reclaimable chan struct{}
+	isSurveyed  atomic.Bool // The shrinkage includes what was deleted before the start.
 
 	stop     chan struct{}
 	stopOnce sync.Once

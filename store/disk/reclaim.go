@@ -90,7 +90,7 @@ func (s *Store) minGain() int64 { return int64(min(s.o.Reserve/64, 1<<20)) }
 // wakeReclaimer is called once a second.
 func (s *Store) wakeReclaimer(t *reclaimTrigger) {
 	shrunk := s.machine.shrunk.total()
-	if !t.isDue(shrunk, s.full.Load()) || shrunk < s.minGain() {
+	if !t.isDue(shrunk, s.full.Load()) || shrunk < s.minGain() && s.isSurveyed.Load() {
 		return
 	}
 	select {
@@ -107,8 +107,10 @@ func (s *Store) reclaimAll() {
 		<-s.stop
 		cancel()
 	}()
+	afterStart := time.After(surveyDelay)
 	for {
 		select {
+		case <-afterStart:
 		case <-s.reclaimable:
 		case <-s.stop:
 			return
@@ -131,6 +133,9 @@ func (s *Store) reclaimAll() {
 func (s *Store) reclaim(ctx context.Context) error {
 	if s.failed() != nil {
 		return nil
+	}
+	if err := s.surveyIfDue(ctx); err != nil {
+		return err
 	}
 	shards, err := s.measureShards()
 	if err != nil {

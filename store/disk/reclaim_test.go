@@ -198,3 +198,32 @@ func TestAStoreThatIsNotFullGivesRoomBackBesideDataThatStays(t *testing.T) {
 		})
 	}
 }
+
+func TestWhatIsDeletedJustBeforeAStopGivesItsRoomBack(t *testing.T) {
+	t.Parallel()
+	const count = 60
+	for kind, newFilling := range fillings {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				fs := smallFS{vfs.NewMem()}
+				o := disk.Options{FS: fs, Failed: func(err error) { t.Error(err) }}
+				s := openWith(t, "store", o)
+				startStore(t, s, store.Recovery{})
+				f := newFilling(t, s)
+				f.addUntil(t, s, func(n int) bool { return n == count })
+				committed(t, s, func(tx *store.Tx) { f.remove(tx, count) })
+				synctest.Wait() // The cleaner has deleted the keys of the sessions.
+				closed(t, s)
+
+				s = openWith(t, "store", o)
+				defer closed(t, s)
+				startStore(t, s, store.Recovery{})
+				<-time.After(30 * time.Second)
+				if left := tableBytes(t, fs); left > count*fillingSize/8 {
+					t.Errorf("the tables have %d bytes", left)
+				}
+			})
+		})
+	}
+}
