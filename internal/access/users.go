@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"os"
 	"slices"
 	"sync"
 
@@ -168,6 +169,10 @@ func (p *passwordFiles) rewrite(path string) error {
 	if before == (stamp{}) || before == p.rewritten[path][1] {
 		return nil
 	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
 	e, err := auth.OpenEditor(path)
 	if err != nil || !e.HasFolded() {
 		return err
@@ -175,7 +180,7 @@ func (p *passwordFiles) rewrite(path string) error {
 	if stampOf(path) != before {
 		return errors.New("another program is changing " + path)
 	}
-	if err := e.Save(); err != nil {
+	if err := files.ReplaceUnchanged(path, e.Text(), info); err != nil {
 		return err
 	}
 	p.rewritten[path] = [2]stamp{before, stampOf(path)}

@@ -230,6 +230,11 @@ func (s *Security) write() error {
 	if err := files.Replace(s.options.Path, data); err != nil {
 		return err
 	}
+	return s.noteWritten(data)
+}
+
+// noteWritten is called when the file has all changes. The caller holds s.requests.
+func (s *Security) noteWritten(data []byte) error {
 	s.written, s.unsaved = data, false
 	return s.removeJournal()
 }

@@ -94,17 +94,33 @@ func (s *Security) rewrite() error {
 	if !s.hasJournal {
 		return nil
 	}
-	text, err := files.Read(s.options.Path, files.MaxUsers)
-	if err == nil && !bytes.Equal(text, s.written) {
+	err := s.writeUnlessEdited()
+	if errors.Is(err, files.ErrChanged) {
 		err = errors.New("somebody has edited it; run 'unio reload', which keeps both changes")
-	} else {
-		err = s.write()
 	}
 	if err != nil {
 		s.options.Log.Warn("Dynamic security: the file could not be written, so its last changes " +
 			"are only in " + s.journalPath() + ": " + err.Error())
 	}
 	return err
+}
+
+// writeUnlessEdited is write, but returns files.ErrChanged if the file is not as it was written.
+func (s *Security) writeUnlessEdited() error {
+	path := s.options.Path
+	before, statErr := os.Stat(path)
+	text, readErr := files.Read(path, files.MaxUsers)
+	if statErr != nil || readErr != nil {
+		return s.write()
+	}
+	if !bytes.Equal(text, s.written) {
+		return files.ErrChanged
+	}
+	data := s.Text()
+	if err := files.ReplaceUnchanged(path, data, before); err != nil {
+		return err
+	}
+	return s.noteWritten(data)
 }
 
 // Close writes the changes that are only in the journal. If that fails, the log says so.

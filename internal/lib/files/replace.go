@@ -23,6 +23,43 @@ func Replace(path string, data []byte) error {
 	return systemCalls{os.Rename, (*os.File).Chown, privileged()}.replace(path, data)
 }
 
+// ErrChanged means that another program has changed a file that was about to be replaced.
+var ErrChanged = errors.New("another program has changed it")
+
+// ReplaceUnchanged is Replace for a file that people may edit meanwhile. before describes it at a
+// time before the caller read it. The last check comes after the new content is on the disk, just
+// before the rename.
+func ReplaceUnchanged(path string, data []byte, before fs.FileInfo) error {
+	calls := systemCalls{rename: os.Rename, chown: (*os.File).Chown, root: privileged()}
+	return calls.replaceUnchanged(path, data, before)
+}
+
+func (s systemCalls) replaceUnchanged(path string, data []byte, before fs.FileInfo) error {
+	if err := checkUnchanged(path, before); err != nil {
+		return err
+	}
+	rename := s.rename
+	s.rename = func(from, to string) error {
+		if err := checkUnchanged(path, before); err != nil {
+			return err
+		}
+		return rename(from, to)
+	}
+	return s.replace(path, data)
+}
+
+func checkUnchanged(path string, before fs.FileInfo) error {
+	now, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if !os.SameFile(before, now) || now.Size() != before.Size() ||
+		!now.ModTime().Equal(before.ModTime()) {
+		return fmt.Errorf("%s: %w", path, ErrChanged)
+	}
+	return nil
+}
+
 // Remove removes a file, if it exists, so that it does not come back after a crash.
 func Remove(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
