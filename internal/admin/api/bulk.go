@@ -44,6 +44,7 @@ type ClientSelection struct {
 // RetainedSelection selects retained messages.
 type RetainedSelection struct {
 	Filter string `json:"filter" minLength:"1" maxLength:"65535" doc:"a topic filter"`
+	NoUndo bool   `json:"no_undo,omitempty" doc:"keep no copy for an undo, which a full disk has no room for"`
 }
 
 // Approval begins a job after a preview.
@@ -245,14 +246,20 @@ func (b *bulkOps) retained(ctx context.Context, r RetainedSelection) (bulk.Work,
 	if err := checkFilter("body.filter", r.Filter); err != nil {
 		return nil, err
 	}
-	if owned, changes := b.Broker.Shards(); changes > 0 && owned.Empty() {
+	if owned, changes := b.Broker.Shards(); changes > 0 && owned.Empty() && !r.NoUndo {
 		return nil, admin.NewProblem(http.StatusServiceUnavailable, "no_shards",
 			"this node owns no shard in which to keep the undo; use a node that has sessions")
 	}
 	var err error
 	all := b.Broker.Retained().Reporting(&err)
-	work := b.undo.Delete(bulk.Order{What: r.Filter, By: admin.CallerOf(ctx).Name},
-		func() iter.Seq[*store.Message] { return all.Match(r.Filter, "") })
+	order := bulk.Order{What: r.Filter, By: admin.CallerOf(ctx).Name}
+	matching := func() iter.Seq[*store.Message] { return all.Match(r.Filter, "") }
+	var work bulk.Bulk[*store.Message]
+	if r.NoUndo {
+		work = bulk.Delete(b.Broker, order, matching)
+	} else {
+		work = b.undo.Delete(order, matching)
+	}
 	work.Err = func() error { return err }
 	return work, nil
 }

@@ -32,8 +32,8 @@ const partSize = 1 << 20
 // Errors of an Undo.
 var (
 	ErrNoRecord = errors.New("jobs: there is no such deletion, or not any more")
-	ErrUndoFull = errors.New(
-		"jobs: no room to keep the messages for an undo; delete fewer of them, or without an undo")
+	ErrUndoFull = errors.New("jobs: no room to keep the messages for an undo; delete fewer of " +
+		"them, or without an undo: unio retained FILTER --delete --no-undo")
 )
 
 // An Undo deletes retained messages and can restore them for a day. It first writes the messages to

@@ -110,7 +110,7 @@ func (t *target) finish(
 	_, err := fmt.Fprintf(cmd.OutOrStdout(), "%d %s%s%s.\n", j.Done-j.Skipped-j.Failed, done,
 		unlessZero(", %d changed or disappeared in the meantime", j.Skipped),
 		unlessZero(", %d failed", j.Failed))
-	if j.Undo != "" {
+	if j.Undo != "" && j.Done > j.Skipped+j.Failed {
 		fmt.Fprintf(cmd.OutOrStdout(), "To restore them within a day: unio retained --undo %s\n",
 			j.Undo)
 	}

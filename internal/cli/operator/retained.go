@@ -22,12 +22,12 @@ func (t *target) retained() *cobra.Command {
 		t: t, path: "/retained", done: "deleted",
 		question: "Delete the retained messages of these %d topics?",
 	}
-	var remove, deletions bool
+	var remove, noUndo, deletions bool
 	var undo string
 	limit := 100
 	cmd := &cobra.Command{
 		Use: "retained [FILTER] [--limit N]\n" +
-			"  unio retained FILTER --delete [--yes] [--per-second N]\n" +
+			"  unio retained FILTER --delete [--no-undo] [--yes] [--per-second N]\n" +
 			"  unio retained {--deletions | --undo ID}",
 		Short: "Show, delete and restore retained messages",
 		Long: `Retained lists the retained messages that match a topic filter, or all whose topics do
@@ -55,6 +55,9 @@ confirmation. They can be restored for a day.`,
 				return t.finish(cmd, c, j, m.path, "restored")
 			case remove:
 				m.selection = map[string]any{"filter": args[0]}
+				if noUndo { // A broker of an earlier release refuses the key.
+					m.selection["no_undo"] = true
+				}
 				return m.run(cmd, c)
 			}
 			return t.listRetained(cmd, c, append(args, "#")[0], limit)
@@ -64,6 +67,7 @@ confirmation. They can be restored for a day.`,
 	fs.SortFlags = false
 	fs.IntVar(&limit, "limit", limit, "show at most `N`")
 	fs.BoolVar(&remove, "delete", false, "delete the messages")
+	fs.BoolVar(&noUndo, "no-undo", false, "keep no copy for an undo, as a full disk requires")
 	m.addFlags(cmd)
 	fs.BoolVar(&deletions, "deletions", false, "list the deletions that can be undone")
 	fs.StringVar(&undo, "undo", "", "undo the deletion with this `ID`")

@@ -4457,6 +4457,8 @@ export interface components {
         RetainedApproval: {
             /** @description a topic filter */
             filter: string;
+            /** @description keep no copy for an undo, which a full disk has no room for */
+            no_undo?: boolean;
             /** Format: int64 */
             per_second?: number;
             /** @description from the preview of the same selection */
@@ -4494,6 +4496,8 @@ export interface components {
         RetainedSelection: {
             /** @description a topic filter */
             filter: string;
+            /** @description keep no copy for an undo, which a full disk has no room for */
+            no_undo?: boolean;
         };
         RetiredItem: {
             /** @enum {string} */

@@ -188,3 +188,21 @@ func TestTopicsAreATree(t *testing.T) {
 		t.Errorf("found %+v", page.Items)
 	}
 }
+
+func TestADeletionCanDoWithoutAnUndo(t *testing.T) {
+	t.Parallel()
+	d := start(t, nil)
+	d.do("POST", "/publish", map[string]any{"topic": "a", "text": "x", "retain": true}, nil)
+	selection := map[string]any{"filter": "a", "no_undo": true}
+	var preview struct{ Token string }
+	d.do("POST", "/retained/preview", selection, &preview)
+	selection["token"] = preview.Token
+	var j job
+	d.do("POST", "/retained/jobs", selection, &j)
+	j = d.finish(j)
+	var deletions struct{ Items []struct{ ID string } }
+	d.do("GET", "/retained/deletions", nil, &deletions)
+	if d.countRetained("a") != 0 || len(deletions.Items) != 0 {
+		t.Errorf("the job is %+v, and can be undone by %v", j, deletions.Items)
+	}
+}
