@@ -2,6 +2,7 @@ package files
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -22,7 +23,7 @@ func AppendLines(path string, lines []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(lines)
+	err = appendWhole(f, lines)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -31,6 +32,26 @@ func AppendLines(path string, lines []byte) error {
 		return err
 	}
 	return syncFolder(filepath.Dir(path))
+}
+
+// appendWhole takes back the part of a write that has fit onto a full disk. Otherwise a line that
+// somebody appends later would be joined to it.
+func appendWhole(f appendFile, lines []byte) error {
+	n, err := f.Write(lines)
+	if err == nil || n == 0 {
+		return err
+	}
+	end, undoErr := f.Seek(0, io.SeekCurrent)
+	if undoErr == nil {
+		undoErr = f.Truncate(end - int64(n))
+	}
+	return errors.Join(err, undoErr)
+}
+
+// appendFile is an *os.File. A test makes its writes fail.
+type appendFile interface {
+	io.WriteSeeker
+	Truncate(size int64) error
 }
 
 // lastByte returns the last byte of a file, or a line end if there is none.
