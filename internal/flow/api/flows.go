@@ -61,8 +61,10 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 		admin.Note(ctx, slog.String("sql", in.Body.SQL), slog.String("user", in.Body.User))
 		in.Body.ByAdmin = isAdmin(ctx)
 		err := s.Flows.SetFlow(in.Name, in.Body)
-		if err == nil {
-			awaitStart(ctx, in.Name)
+		if err == nil && !awaitStart(ctx, in.Name) {
+			admin.Note(ctx, slog.String("name", in.Name))
+			return nil, admin.NewProblem(http.StatusServiceUnavailable, "unavailable",
+				"the flow is saved, but may not take messages yet: no node has opened its queues")
 		}
 		return changed(ctx, in.Name, err)
 	})

@@ -15,6 +15,7 @@ import (
 
 const (
 	startTime  = 3 * time.Second
+	openTime   = fanout.Patience
 	startCheck = 20 * time.Millisecond
 )
 
@@ -38,29 +39,45 @@ func (s *routes) progress(_ context.Context, name string) (p progress, _ error) 
 	return p, err
 }
 
-// starter returns a function that waits until all nodes have this node's version of a flow, and its
-// queues are open. It gives up after startTime, or if a node does not answer.
-func (s *routes) starter() func(ctx context.Context, name string) {
+// starter returns a function that waits until all nodes that answer have this node's version of a
+// flow, and its queues are open. It waits for the former up to startTime, and returns false if it
+// has waited openTime for the latter.
+func (s *routes) starter() func(ctx context.Context, name string) (isOpen bool) {
 	q := fanout.Add(s.Machines, "flow-progress", s.progress)
-	return func(ctx context.Context, name string) {
-		ctx, cancel := context.WithTimeout(sharded.AsNode(ctx), startTime)
+	return func(ctx context.Context, name string) bool {
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(sharded.AsNode(ctx), openTime)
 		defer cancel()
 		for {
-			own, _ := s.progress(ctx, name) // Ask has the same error
-			found, err := q.Ask(ctx, name, "")
-			if err != nil {
-				return
+			isSame, isOpen := s.compareProgress(ctx, q, name)
+			if isOpen && (isSame || time.Since(began) >= startTime) {
+				return true
 			}
-			same := true
-			for _, node := range found.All {
-				same = same && node.Value.Digest == own.Digest
-				for i := range min(len(own.Open), len(node.Value.Open)) {
-					own.Open[i] = own.Open[i] || node.Value.Open[i]
-				}
-			}
-			if same && !slices.Contains(own.Open, false) || !clock.Sleep(ctx, startCheck) {
-				return
+			if !clock.Sleep(ctx, startCheck) {
+				return isOpen
 			}
 		}
 	}
+}
+
+// compareProgress reports whether all nodes that answer have this node's version of a flow, and
+// whether each of its queues is open on one of them.
+func (s *routes) compareProgress(
+	ctx context.Context, q *fanout.Question[string, progress], name string,
+) (isSame, isOpen bool) {
+	ctx, cancel := context.WithTimeout(ctx, startTime)
+	defer cancel()
+	own, _ := s.progress(ctx, name) // Ask has the same error
+	found, err := q.Ask(ctx, name, "")
+	if err != nil { // Nothing is known, and asking again would not help.
+		return true, ctx.Err() == nil
+	}
+	isSame = true
+	for _, node := range found.All {
+		isSame = isSame && node.Value.Digest == own.Digest
+		for i := range min(len(own.Open), len(node.Value.Open)) {
+			own.Open[i] = own.Open[i] || node.Value.Open[i]
+		}
+	}
+	return isSame, !slices.Contains(own.Open, false)
 }

@@ -12,7 +12,7 @@ import (
 type topicRules struct {
 	flow.TopicRules
 	// awaitStart is set by Feature.Routes. See routes.starter.
-	awaitStart func(ctx context.Context, name string)
+	awaitStart func(ctx context.Context, name string) (isOpen bool)
 }
 
 // TopicRules returns the store of AWS's topic rules. It can be used after Routes.

@@ -17,8 +17,8 @@ const (
 const (
 	// shortWindow is how soon a process on one core notices that it needs more.
 	shortWindow = 50 * time.Millisecond
-	// longWindow is the least time over which a load counts as light or as idle. It is a little less
-	// than the time between two samples of a process with all cores.
+	// longWindow is the least time over which a load counts as light or as idle. It is a little
+	// less than the time between two samples of a process with all cores.
 	longWindow = 900 * time.Millisecond
 	// wideTime is how long a process keeps all cores after it has needed them.
 	wideTime = 5 * time.Second
