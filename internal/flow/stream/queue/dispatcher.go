@@ -75,6 +75,8 @@ type entry struct {
 	attempts int
 	// retryAt is when a suspect may be lent again. It is zero for other messages.
 	retryAt time.Time
+	// expires is when the Message Expiry Interval ends. It is zero without one.
+	expires time.Time
 	ending  bool   // The entry is in finished or in dying.
 	cause   string // This is why it is in dying.
 }
@@ -354,6 +356,20 @@ func (d *dispatcher) giveUp(ordinal uint64, e *entry, cause string) {
 	d.dying = append(d.dying, ordinal)
 }
 
+// finishExpired removes the expired ones of the messages that a member has declined. It declines
+// one that has expired on the way to it, which must not look as if it lacked a right.
+func (d *dispatcher) finishExpired(declined map[uint64]bool, now time.Time) {
+	for ordinal := range declined {
+		e := d.entries[ordinal]
+		isWaiting := e != nil && e.holder == nil && !e.ending
+		if isWaiting && !e.expires.IsZero() && !now.Before(e.expires) {
+			delete(declined, ordinal)
+			d.counts.expired.Add(1)
+			d.finish(ordinal, e)
+		}
+	}
+}
+
 // tidy does what depends on the time.
 func (d *dispatcher) tidy(ctx context.Context) error {
 	now := time.Now()
@@ -362,6 +378,8 @@ func (d *dispatcher) tidy(ctx context.Context) error {
 			d.removeMember(id)
 		} else if now.Sub(m.declinedAt) > declineTime {
 			clear(m.declined)
+		} else {
+			d.finishExpired(m.declined, now)
 		}
 	}
 	for id, seen := range d.reporters {

@@ -120,6 +120,7 @@ func (d *dispatcher) newEntry(ordinal uint64) *entry {
 // offer lends a message, unless no member should get it.
 func (d *dispatcher) offer(p *page, stored store.Delivery, e *entry) {
 	m := original(stored.Message)
+	e.expires = d.expiryOf(m)
 	switch {
 	case d.isTooOld(stored.Message) || d.hasExpired(m):
 		d.counts.expired.Add(1)
@@ -145,7 +146,15 @@ func (d *dispatcher) isTooOld(m *store.Message) bool {
 
 // hasExpired is store.Message.Expired by the cluster's time, and across jumps of the clock.
 func (d *dispatcher) hasExpired(m *store.Message) bool {
-	return m.Expires != 0 && time.Since(d.acceptedAt(m)).Milliseconds() >= m.Expires-m.Accepted
+	return m.Expires != 0 && !time.Now().Before(d.expiryOf(m))
+}
+
+// expiryOf returns when a message expires, or zero if it never does.
+func (d *dispatcher) expiryOf(m *store.Message) time.Time {
+	if m.Expires == 0 {
+		return time.Time{}
+	}
+	return d.acceptedAt(m).Add(time.Duration(m.Expires-m.Accepted) * time.Millisecond)
 }
 
 func (d *dispatcher) acceptedAt(m *store.Message) time.Time {

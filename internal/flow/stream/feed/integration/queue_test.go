@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/flow/stream/queue"
 	"github.com/uniomq/unio/internal/testkit/servertest"
@@ -191,6 +192,22 @@ func TestAMemberWithoutRightsCannotSpoilAQueue(t *testing.T) {
 	if got := stranger.Ping(); len(got) > 0 || q.DeadLetters > 0 {
 		t.Errorf("the stranger has got %d messages, and made %d dead letters",
 			len(got), q.DeadLetters)
+	}
+}
+
+func TestAMessageThatWasNotDeliveredLeavesWhenItExpires(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, work, "acl_file DIR/acl")
+	testenv.WriteFile(t, filepath.Join(s.config.Dir, "acl"), "topic write jobs/#\n")
+	s.start()
+	s.worker(clean("stranger"), 20, "$queue/work")
+	s.do("POST /publish", object{"topic": "jobs/a", "text": "x", "qos": 1, "expiry": 1}, nil)
+	began := time.Now()
+	s.awaitQueue("work", func(q queueStatus) bool {
+		return isEmpty(q) && q.Expired == 1 && q.Problem == ""
+	})
+	if time.Since(began) > 25*time.Second { // After 30 seconds the member is offered it again.
+		t.Error("the message has stayed until its next offer")
 	}
 }
 
