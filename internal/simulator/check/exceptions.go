@@ -150,6 +150,13 @@ var exceptions = []predicate{
 		}
 		return v.isReplay() && faults > 1
 	}},
+	// bridges.md: a replay is news if it differs from the local retained message.
+	{"replay-of-other-value", rules(duplicate), func(m *model, v *violation) bool {
+		p := v.publication
+		return v.isReplay() && slices.ContainsFunc(m.byTopic[p.place], func(own *publication) bool {
+			return own.retain && own.route != byBridge && own.latest >= p.earliest
+		})
+	}},
 	// bridges.md: a bridge is blocked if the remote broker refuses its subscription to a queue.
 	{"bridged-queue-deleted", rules(history.RedAfterHeal), func(m *model, v *violation) bool {
 		return v.complaint.Subject == "bridge" &&
