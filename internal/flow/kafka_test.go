@@ -39,12 +39,18 @@ func TestKafkaGetsTheGoodRecordsOfAClientOnceAndInOrder(t *testing.T) {
 	if got := send("0", "1", strings.Repeat("x", 3000), "2", "3") + send("4"); got != "ttpttt" {
 		t.Fatal(got)
 	}
+	expectNumbers(t, k, 5)
+}
+
+// expectNumbers checks that the topic t begins with count records whose values are their offsets.
+func expectNumbers(t *testing.T, k *kfake.Cluster, count int) {
+	t.Helper()
 	c, err := kgo.NewClient(kgo.SeedBrokers(k.ListenAddrs()...), kgo.ConsumeTopics("t"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	for n := 0; n < 5; {
+	for n := 0; n < count; {
 		for _, r := range c.PollFetches(t.Context()).Records() {
 			if string(r.Value) != fmt.Sprint(n) || string(r.Key) != "c1" || r.Offset != int64(n) {
 				t.Fatalf("%d: %s with the key %s at %d", n, r.Value, r.Key, r.Offset)
@@ -52,6 +58,23 @@ func TestKafkaGetsTheGoodRecordsOfAClientOnceAndInOrder(t *testing.T) {
 			n++
 		}
 	}
+}
+
+// The client holds 10,000 records, so it is given the last ones after it has failed the others.
+func TestKafkaGetsNoRecordBeforeThoseThatFailedWithABadOne(t *testing.T) {
+	t.Parallel()
+	k, connector := kafkaServer(t,
+		kfake.BrokerConfigs(map[string]string{"message.max.bytes": "500000"}))
+	send := sender(t, connector+"compression = 'none'", "topic = 't'\nvalue = '${v}'")
+	const good = 10_050
+	values := []string{strings.Repeat("x", 600_000)}
+	for n := range good {
+		values = append(values, fmt.Sprint(n))
+	}
+	if got := send(values...); got != "p"+strings.Repeat("t", good) {
+		t.Fatalf("%.100s", got)
+	}
+	expectNumbers(t, k, good)
 }
 
 func TestKafkaTakesLargeRecordsAndNeedsItsTopics(t *testing.T) {

@@ -53,7 +53,8 @@ type connector struct {
 	client  atomic.Pointer[client]
 	reached atomic.Bool // the server has answered the last attempt
 	// The client puts the records of all workers into its batches. Who takes all turns is alone.
-	turns *semaphore.Weighted
+	turns  *semaphore.Weighted
+	runway *semaphore.Weighted // held while records are given to the client
 
 	mu     sync.Mutex // guards closed, and is held while client is replaced
 	closed bool
@@ -89,11 +90,12 @@ func New(t sink.Table) sink.Connector {
 		kgo.ProducerBatchMaxBytes(int32(o.MaxBytes)),
 		kgo.MetadataMinAge(100 * time.Millisecond), // so a missing topic is known soon
 		kgo.SeedBrokers(o.Servers...), kgo.ClientID("unio"),
-		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0),
+		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0), kgo.WithHooks(lineUp{}),
 	}
 	c := &connector{
 		dial: sink.NewDialer(t), limits: sink.LimitsOf(t), turns: semaphore.NewWeighted(allTurns),
 		seeds: seeds{all: o.Servers, turn: make(chan struct{}, 1)}, codec: codec,
+		runway: semaphore.NewWeighted(1),
 	}
 	if o.Encrypted || o.HasCertificates() {
 		c.dial = c.dial.WithTLS(o.Config(t))
@@ -269,59 +271,51 @@ func (a *action) produce(ctx context.Context, turns int64, all []sink.Record) si
 		return results
 	}
 	defer a.turns.Release(turns)
-	flights := make([]*flight, len(all))
-	for i, r := range all {
-		flights[i] = a.launch(ctx, r.(*kgo.Record))
-	}
-	for i, f := range flights {
+	for i, f := range a.launchAll(ctx, all) {
 		select {
-		case <-f.done:
+		case <-f.landed:
 		case <-ctx.Done():
 		}
-		if f.ended() {
+		if f.hasLanded() {
 			results[i] = f.err
 		}
 	}
 	return results
 }
 
-// flight is the stay of a record in the client. The Context of the record has the last one.
-type flight struct {
-	done chan struct{}
-	err  error // valid after done
-}
-
-type flightKey struct{}
-
-func (f *flight) ended() bool {
-	select {
-	case <-f.done:
-		return true
-	default:
-		return false
+// launchAll gives records to the client, with none of another worker between them: the client would
+// not consult the Context of a record that shares a batch with one before it.
+func (a *action) launchAll(ctx context.Context, all []sink.Record) []*flight {
+	if a.runway.Acquire(ctx, 1) != nil {
+		return nil
 	}
+	defer a.runway.Release(1)
+	together := &convoy{last: make(map[partition]*flight)}
+	flights := make([]*flight, len(all))
+	for i, r := range all {
+		flights[i] = a.launch(ctx, r.(*kgo.Record), together)
+	}
+	return flights
 }
 
 // launch gives a record to the client, unless that still has it from an attempt that has timed out,
 // or has delivered it since.
-func (a *action) launch(ctx context.Context, r *kgo.Record) *flight {
+func (a *action) launch(ctx context.Context, r *kgo.Record, together *convoy) *flight {
 	if r.Context != nil {
-		if f := r.Context.Value(flightKey{}).(*flight); !f.ended() || f.err == nil {
+		if f := r.Context.Value(flightKey{}).(*flight); !f.hasLanded() || f.err == nil {
 			return f
 		}
 	}
-	f, record := &flight{done: make(chan struct{})}, *r // the client writes into the copy
-	r.Context, record.Context = context.WithValue(context.Background(), flightKey{}, f), ctx
+	f := &flight{Context: ctx, convoy: together, landed: make(chan struct{})}
+	r.Context = context.WithValue(context.Background(), flightKey{}, f)
 	c := a.client.Load()
 	if err := c.footprint.addTopic(r.Topic, 0); err != nil {
-		f.err = err
-		close(f.done)
+		f.land(err)
 		return f
 	}
-	c.Produce(ctx, &record, func(_ *kgo.Record, err error) {
-		f.err = err
-		close(f.done)
-	})
+	record := *r // The client writes into the copy.
+	record.Context = f
+	c.Produce(ctx, &record, func(_ *kgo.Record, err error) { f.land(err) })
 	return f
 }
 
