@@ -119,11 +119,17 @@ type batcher interface {
 	SendAll(all []*Parcel, done func(error))
 }
 
+// isCast reports whether a message is sent at once, and gets no reply. At QoS 0 only a will and a
+// delayed message take the outbox, because the next owner of their shard would repeat them.
+func (m *message) isCast() bool {
+	return m.qos == 0 && (m.outbox == 0 || m.origin != store.OriginWill && !m.wasDelayed)
+}
+
 // collects reports whether a session gets bt.message by a Parcel. Then it adds the session's place.
 func (bt *batch) collects(sub *subscriber) bool {
 	m := &bt.message
 	switch ref := sub.ref(); {
-	case m.qos == 0 && m.origin != store.OriginWill:
+	case m.isCast():
 		return false
 	case ref != 0 && m.qos > 0:
 		bt.parcel.Shards.Add(ref.Shard())
@@ -194,7 +200,7 @@ func (b *Broker) dispatch(bt *batch, all ...*Parcel) (n int) {
 		n++
 		p.Message = bt.kept()
 		switch {
-		case m.qos == 0 && (m.outbox == 0 || m.origin != store.OriginWill):
+		case m.isCast():
 			b.cluster.Send(p, b.countUnretained(p))
 		case m.outbox != 0:
 			bt.stage().Send(m.outbox.Shard(), p.Append(nil))

@@ -213,6 +213,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 	for _, m := range accepted {
 		bt.use(m)
 		bt.message.outbox = c.mailbox.sub.ref()
+		bt.message.wasDelayed = c.mailbox.o.ID == DelayedLog
 		b.publish(bt)
 	}
 	tx = bt.stage()

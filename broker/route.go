@@ -33,7 +33,9 @@ type message struct {
 	publisher *Client // nil: the message is not from a client
 	// the stored session whose shard has the message in its outbox first: see Cluster. 0: none
 	outbox store.Ref
-	stored *store.Message // the copy that kept has made; nil: there is none yet
+	// wasDelayed says that the message leaves DelayedLog.
+	wasDelayed bool
+	stored     *store.Message // the copy that kept has made; nil: there is none yet
 }
 
 // kept returns a copy of bt.message that stays valid after the batch. It makes the copy once, and

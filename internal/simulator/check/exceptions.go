@@ -90,14 +90,9 @@ var exceptions = []predicate{
 	}},
 	// concepts.md: a feature does the same after a failover, while the subscriber stays connected.
 	{"published-again-after-failover", rules(duplicate), func(m *model, v *violation) bool {
-		first, p := v.earlier, v.publication
-		if !m.setup.IsCluster(v.site) || p.route == direct {
-			return false
-		}
-		if v.object != nil && p.route == byDelay && p.qos == 0 { // Only its due time is known.
-			return !m.calm(v.site, p.earliest, p.earliest)
-		}
-		return isUnstored(first) && !m.calm(v.site, first.At, first.At)
+		first := v.earlier
+		return isUnstored(first) && v.publication.route != direct && m.setup.IsCluster(v.site) &&
+			!m.calm(v.site, first.At, first.At)
 	}},
 	// MQTT: at QoS 1 the broker sends a message again unless it has stored the acknowledgement.
 	{"at-least-once", rules(duplicate), func(m *model, v *violation) bool {
