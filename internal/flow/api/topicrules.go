@@ -38,10 +38,14 @@ func (r *topicRules) Delete(ctx context.Context, tenant, name string) error {
 	return r.await(ctx, tenant, name, r.TopicRules.Delete(ctx, tenant, name))
 }
 
-// await waits for the other nodes unless a change has failed, and returns the change's error.
+// await waits for the other nodes unless a change has failed with err.
 func (r *topicRules) await(ctx context.Context, tenant, name string, err error) error {
-	if err == nil {
-		r.awaitStart(ctx, flow.Qualified(tenant, name))
+	if err == nil && !r.awaitStart(ctx, flow.Qualified(tenant, name)) {
+		return &topicrule.Error{
+			Reason: topicrule.ErrNotRunning,
+			Message: "the rule is saved, but may not take messages yet: " +
+				"no node has opened its queues",
+		}
 	}
 	return err
 }

@@ -57,6 +57,8 @@ var (
 	ErrExists  = errors.New("the name is in use")
 	ErrSQL     = errors.New("the statement is invalid")
 	ErrInvalid = errors.New("the rule is invalid")
+	// ErrNotRunning is the only reason with which the change is kept.
+	ErrNotRunning = errors.New("the rule does not run yet")
 )
 
 // Error says why a Store refuses a change.

@@ -96,6 +96,8 @@ func asAWSError(err error) error {
 		return iot.BadSQL.Errorf("%v", err)
 	case errors.Is(err, topicrule.ErrInvalid):
 		return iot.InvalidRequest.Errorf("%v", err)
+	case errors.Is(err, topicrule.ErrNotRunning):
+		return iot.Unavailable.Errorf("%v", err)
 	}
 	return err
 }
