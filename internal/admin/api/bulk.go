@@ -235,9 +235,9 @@ func (b *bulkOps) clients(ctx context.Context, c ClientSelection) (bulk.Work, er
 	case "disconnect":
 		return bulk.Disconnect(o, all, byOperator(ctx)), nil
 	case "remove":
-		return bulk.Remove(o, all, byOperator(ctx)), nil
+		return bulk.Remove(o, b.list.Broker, all, byOperator(ctx)), nil
 	}
-	return bulk.Clear(o, all), nil
+	return bulk.Clear(o, b.list.Broker, all), nil
 }
 
 // retained returns the work that deletes a selection of retained messages.

@@ -258,7 +258,8 @@ func (l *clients) remove(ctx context.Context, w *Which) (*struct{}, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, sessionProblem(s.Remove(ctx, byOperator(ctx)))
+	remove := func() error { return s.Remove(ctx, byOperator(ctx)) }
+	return nil, sessionProblem(part.ChangeSessions(ctx, l.Broker, remove, s))
 }
 
 // sessionProblem says what is wrong with a change of a session.
@@ -356,10 +357,12 @@ func (l *clients) clearQueue(ctx context.Context, w *Which) (*removedMessages, e
 	if err != nil {
 		return nil, err
 	}
-	n, err := s.ClearQueue()
-	admin.Note(ctx, slog.Int("messages", n))
 	out := &removedMessages{}
-	out.Body.Removed = n
+	err = part.ChangeSessions(ctx, l.Broker, func() (err error) {
+		out.Body.Removed, err = s.ClearQueue()
+		return err
+	}, s)
+	admin.Note(ctx, slog.Int("messages", out.Body.Removed))
 	return out, sessionProblem(err)
 }
 
@@ -394,7 +397,9 @@ func (l *clients) subscribe(ctx context.Context, in *subscribeRequest) (*struct{
 	if b.RetainAsPublished {
 		options |= 8
 	}
-	err = s.Subscribe(store.Subscription{Filter: b.Filter, Options: options, ID: b.ID})
+	err = part.ChangeSessions(ctx, l.Broker, func() error {
+		return s.Subscribe(store.Subscription{Filter: b.Filter, Options: options, ID: b.ID})
+	}, s)
 	if code, ok := errors.AsType[mqtt.ReasonCode](err); ok && tenant {
 		err = code // the details are about the broker's backends
 	}
@@ -412,7 +417,11 @@ func (l *clients) unsubscribe(ctx context.Context, in *unsubscribeRequest) (*str
 	if err != nil {
 		return nil, err
 	}
-	ended, err := s.Unsubscribe(in.Filter)
+	ended := false
+	err = part.ChangeSessions(ctx, l.Broker, func() (err error) {
+		ended, err = s.Unsubscribe(in.Filter)
+		return err
+	}, s)
 	if err == nil && !ended {
 		return nil, admin.NotFound("unknown_subscription", "the client has no such subscription").
 			WithField("query.filter")

@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -26,21 +27,38 @@ func Disconnect(
 
 // Remove returns work that ends sessions with everything that waits in them, as
 // broker.Session.Remove does.
-func Remove(o Order, all func() iter.Seq[broker.Session], cause error) Bulk[broker.Session] {
+func Remove(
+	o Order, b *broker.Broker, all func() iter.Seq[broker.Session], cause error,
+) Bulk[broker.Session] {
 	o.Kind = "sessions.remove"
-	return sessions(o, all, func(ctx context.Context, s broker.Session) (skipped int, err error) {
+	return durably(b, sessions(o, all, func(ctx context.Context, s broker.Session) (int, error) {
 		return gone(s.Remove(ctx, cause))
-	})
+	}))
 }
 
 // Clear returns work that removes the messages which wait in sessions, as broker.Session.ClearQueue
 // does.
-func Clear(o Order, all func() iter.Seq[broker.Session]) Bulk[broker.Session] {
+func Clear(o Order, b *broker.Broker, all func() iter.Seq[broker.Session]) Bulk[broker.Session] {
 	o.Kind = "sessions.clear"
-	return sessions(o, all, func(_ context.Context, s broker.Session) (skipped int, err error) {
-		_, err = s.ClearQueue()
+	return durably(b, sessions(o, all, func(_ context.Context, s broker.Session) (int, error) {
+		_, err := s.ClearQueue()
 		return gone(err)
-	})
+	}))
+}
+
+// durably makes work count a session as done only when its change is durable.
+func durably(b *broker.Broker, work Bulk[broker.Session]) Bulk[broker.Session] {
+	const perSync = 200
+	do := work.Do
+	work.Batch = perSync
+	work.Do = func(ctx context.Context, some []broker.Session) (skipped int, err error) {
+		err = part.ChangeSessions(ctx, b, func() (err error) {
+			skipped, err = do(ctx, some)
+			return err
+		}, some...)
+		return skipped, err
+	}
+	return work
 }
 
 // gone returns the result of an action on one session. A session that has ended is no error.
@@ -67,7 +85,12 @@ func sessions(
 			}
 		},
 		Do: func(ctx context.Context, some []broker.Session) (skipped int, err error) {
-			return do(ctx, some[0])
+			for _, s := range some {
+				n, failure := do(ctx, s)
+				skipped += n
+				err = cmp.Or(err, failure)
+			}
+			return skipped, err
 		},
 	}
 }

@@ -51,8 +51,8 @@ func testSessions(t *testing.T) {
 		connected, queued, in int
 	}{
 		{bulk.Disconnect(bulk.Order{}, all, mqtt.AdministrativeAction), 0, 3, 4},
-		{bulk.Clear(bulk.Order{}, all), 0, 0, 4},
-		{bulk.Remove(bulk.Order{}, all, mqtt.AdministrativeAction), 0, 0, 1},
+		{bulk.Clear(bulk.Order{}, b, all), 0, 0, 4},
+		{bulk.Remove(bulk.Order{}, b, all, mqtt.AdministrativeAction), 0, 0, 1},
 	} {
 		if s := state(t, r, start(t, r, c.work, 0)); s.Total != 3 {
 			t.Errorf("%s: the job is about %d sessions", s.Kind, s.Total)

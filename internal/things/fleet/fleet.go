@@ -16,6 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/lib/plainjson"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/search"
@@ -96,7 +97,8 @@ func (f *Fleet) disconnectLocally(ctx context.Context, in clientSelection) (bool
 	case !in.Clean:
 		return s.Disconnect(errDeleted), nil
 	}
-	if err := s.Remove(ctx, errDeleted); !errors.Is(err, broker.ErrNoSession) {
+	remove := func() error { return s.Remove(ctx, errDeleted) }
+	if err := part.ChangeSessions(ctx, f.broker, remove, s); !errors.Is(err, broker.ErrNoSession) {
 		return true, err
 	}
 	return true, nil

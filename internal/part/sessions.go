@@ -1,0 +1,35 @@
+package part
+
+import (
+	"context"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/store"
+)
+
+// barrierTable never has a value. Deleting one is a write that follows all earlier ones of a shard.
+const barrierTable = "barrier"
+
+// ChangeSessions calls change, which changes or removes sessions, and waits until that is durable.
+// The methods of broker.Session do not wait, so a crash could undo what an operator was told.
+func ChangeSessions(
+	ctx context.Context, b *broker.Broker, change func() error, sessions ...broker.Session,
+) error {
+	done := make(chan error, 1)
+	barrier := &store.Tx{Wait: true, Done: func(err error) { done <- err }}
+	for _, s := range sessions {
+		if s.Stored() {
+			barrier.Delete(barrierTable, store.Key(s.Key()))
+		}
+	}
+	if err := change(); err != nil || len(barrier.Commands) == 0 {
+		return err
+	}
+	b.Store().Commit(barrier)
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
