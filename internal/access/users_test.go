@@ -102,7 +102,7 @@ func TestALargePasswordFileIsCompleteAfterAStop(t *testing.T) {
 
 func TestNeitherACrashNorAReloadUndoesAChangeOfUsers(t *testing.T) {
 	withLargeFile(t, func(f *largeFile) {
-		torn := "#unio-change 00000000 bob:-"
+		torn := "#unio-change 00000000 00000000 bob:-"
 		f.check(os.WriteFile(f.path, []byte(f.text()+torn), 0o600))
 		f.reload()
 		if got := f.users[f.path].Names(); !slices.Equal(got, []string{"ann", "bob"}) {
@@ -110,5 +110,23 @@ func TestNeitherACrashNorAReloadUndoesAChangeOfUsers(t *testing.T) {
 		}
 		<-time.After(time.Millisecond)
 		f.expectLines("bob", "ann")
+	})
+}
+
+func TestALaterEditOfAUserWinsOverAnAppendedChange(t *testing.T) {
+	withLargeFile(t, func(f *largeFile) {
+		other, err := auth.NewHash(auth.PBKDF2, 101, []byte("other"))
+		f.check(err)
+		edited := strings.Replace(f.text(), "old:"+f.hash.String(), "old:"+other.String(), 1)
+		f.check(os.WriteFile(f.path, []byte(edited+"ann:"+other.String()+"\n"), 0o600))
+		f.reload()
+		if got := f.users[f.path].Names(); !slices.Equal(got, []string{"ann", "bob", "old"}) {
+			f.t.Errorf("the users are %q", got)
+		}
+		f.close()
+		want := fmt.Sprintf("old:%s\nbob:%s\nann:%[1]s\n", other, f.hash)
+		if got := strings.TrimPrefix(f.text(), f.comment); got != want {
+			f.t.Errorf("the file has\n%s\nwant\n%s", got, want)
+		}
 	})
 }

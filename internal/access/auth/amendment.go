@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/internal/lib/files"
@@ -11,10 +12,12 @@ import (
 
 // A large password file is not rewritten for each change. The change is appended as a comment:
 //
-//	#unio-change CHECKSUM USER:HASH
+//	#unio-change CHECKSUM BEFORE USER:HASH
 //
 // Whatever reads the file with this package applies these lines, and an Editor replaces them by
-// ordinary ones. A line that a crash has torn has the wrong checksum, and means nothing.
+// ordinary ones. A line that a crash has torn has the wrong checksum, and means nothing. BEFORE is
+// the checksum of the hash that the change replaces. If the user has another one, somebody has
+// edited the user's line since, and that edit wins.
 
 const (
 	changePrefix = "#unio-change "
@@ -29,7 +32,9 @@ type UserEditor interface {
 }
 
 // change is the new hash of a user, or deletedHash.
-type change struct{ user, hash string }
+type change struct{ user, hash, before string }
+
+func checksum(text string) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(text))) }
 
 // numberedChange is a change with the number of its line.
 type numberedChange struct {
@@ -38,8 +43,8 @@ type numberedChange struct {
 }
 
 func (c change) line() string {
-	text := c.user + ":" + c.hash
-	return fmt.Sprintf("%s%08x %s\n", changePrefix, crc32.ChecksumIEEE([]byte(text)), text)
+	text := c.before + " " + c.user + ":" + c.hash
+	return changePrefix + checksum(text) + " " + text + "\n"
 }
 
 // parseChange reports whether a line is a whole change.
@@ -49,35 +54,67 @@ func parseChange(line string) (c change, ok bool) {
 		return c, false
 	}
 	_, rest, _ = strings.Cut(strings.TrimRight(rest, "\r\n"), " ")
+	c.before, rest, _ = strings.Cut(rest, " ")
 	c.user, c.hash, _ = strings.Cut(rest, ":")
 	return c, c.line() == strings.TrimRight(line, "\r\n")+"\n"
 }
 
-// apply changes users that nobody else has yet.
-func (p *Passwords) apply(c change) error {
+// before returns change.before for a change that is made now.
+func (p *Passwords) before(user string) string {
+	if h := p.users[user]; h != nil {
+		return checksum(h.String())
+	}
+	return checksum(deletedHash)
+}
+
+// apply changes users that nobody else has yet. It leaves out a change that an edit has overtaken.
+func (p *Passwords) apply(c change) (isApplied bool, err error) {
 	p.hasChanges = true
+	if c.before != p.before(c.user) {
+		return false, nil
+	}
 	if c.hash == deletedHash {
 		delete(p.users, c.user)
-		return nil
+		return true, nil
 	}
 	h, err := parseFileHash(c.hash)
-	if err == nil {
-		p.users[c.user] = h
+	if err != nil {
+		return false, err
 	}
-	return err
+	p.users[c.user] = h
+	return true, nil
 }
 
 // HasAppendedChanges reports whether the file should be rewritten, for other programs.
 func (p *Passwords) HasAppendedChanges() bool { return p.hasChanges }
 
+// changesInForce returns the changes among the lines of a file that no edit has overtaken.
+func changesInForce(lines []string) []change {
+	var all []change
+	isChanged := map[string]bool{}
+	for _, line := range lines {
+		if c, ok := parseChange(line); ok {
+			all, isChanged[c.user] = append(all, c), true
+		}
+	}
+	p := &Passwords{users: map[string]*Hash{}}
+	for _, line := range lines {
+		if user, rest, kind := splitLine(line); kind == lineUser && isChanged[user] {
+			p.users[user], _ = parseLineHash(rest) // ParsePasswords reports a mistake.
+		}
+	}
+	return slices.DeleteFunc(all, func(c change) bool {
+		isApplied, err := p.apply(c)
+		return !isApplied && err == nil
+	})
+}
+
 // foldChanges returns the lines of a file with the appended changes in their places.
 func foldChanges(lines []string) []string {
 	var changed []string
 	hashes := map[string]string{}
-	for _, line := range lines {
-		if c, ok := parseChange(line); ok {
-			changed, hashes[c.user] = append(changed, c.user), c.hash
-		}
+	for _, c := range changesInForce(lines) {
+		changed, hashes[c.user] = append(changed, c.user), c.hash
 	}
 	var folded []string
 	add := func(user string) {
@@ -122,16 +159,17 @@ func (a *Amendment) Set(user string, h fmt.Stringer) (added bool, err error) {
 		return false, err
 	}
 	added = !a.next.Has(user)
-	return added, a.add(change{user, h.String()})
+	return added, a.add(user, h.String())
 }
 
 // Delete implements UserEditor.
 func (a *Amendment) Delete(user string) (existed bool) {
-	return a.next.Has(user) && a.add(change{user, deletedHash}) == nil
+	return a.next.Has(user) && a.add(user, deletedHash) == nil
 }
 
-func (a *Amendment) add(c change) error {
-	if err := a.next.apply(c); err != nil {
+func (a *Amendment) add(user, hash string) error {
+	c := change{user: user, hash: hash, before: a.next.before(user)}
+	if _, err := a.next.apply(c); err != nil {
 		return err
 	}
 	a.lines = append(a.lines, c.line()...)

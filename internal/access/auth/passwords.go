@@ -121,10 +121,7 @@ func ParsePasswords(path string, text []byte) (*Passwords, error) {
 			continue
 		}
 		lines[user] = n
-		if !colonHash.MatchString(rest) {
-			rest, _, _ = strings.Cut(rest, ":") // other programs may add more fields
-		}
-		h, err := parseFileHash(strings.TrimSpace(rest))
+		h, err := parseLineHash(rest)
 		if err != nil {
 			wrong(n, "user %q: %v", user, err)
 			continue
@@ -132,7 +129,7 @@ func ParsePasswords(path string, text []byte) (*Passwords, error) {
 		p.users[user] = h
 	}
 	for _, c := range changes {
-		if err := p.apply(c.change); err != nil {
+		if _, err := p.apply(c.change); err != nil {
 			wrong(c.number, "user %q: %v", c.user, err)
 		}
 	}
@@ -141,6 +138,14 @@ func ParsePasswords(path string, text []byte) (*Passwords, error) {
 	}
 	p.chooseDummy()
 	return p, nil
+}
+
+// parseLineHash parses what follows the user's name in a line.
+func parseLineHash(rest string) (*Hash, error) {
+	if !colonHash.MatchString(rest) {
+		rest, _, _ = strings.Cut(rest, ":") // Other programs may add more fields.
+	}
+	return parseFileHash(strings.TrimSpace(rest))
 }
 
 // lineKind is the kind of a line in a password file.

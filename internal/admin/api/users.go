@@ -185,6 +185,9 @@ func userProblem(err error) error {
 		return conflict("not_writable", "the broker may not write the file: "+err.Error()+
 			". Move it to the broker's data directory, such as /var/lib/unio, and give it to the "+
 			"broker's user. Or use 'unio passwd' and 'unio reload'")
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return conflict("not_writable", "the disk of the file is full: "+err.Error()+
+			". Free some space, and repeat the request")
 	case errors.Is(err, fs.ErrNotExist):
 		return conflict("no_file", err.Error())
 	}
