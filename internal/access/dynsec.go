@@ -272,6 +272,18 @@ func (b *dynsecBackend) Valid(c *broker.Client, proof any) bool {
 // without it.
 func (a *Access) Dynamic() map[string]*dynsec.Security { return *a.dynamic.listeners.Load() }
 
+// UnwritableFiles describes each file of dynamic security that lacks changes which are in force.
+func (a *Access) UnwritableFiles() (texts []string) {
+	for _, s := range a.Dynamic() {
+		if err := s.Unwritable(); err != nil {
+			texts = append(texts, "the last changes of dynamic security are not in "+s.Path()+": "+
+				files.Explain(err).Error())
+		}
+	}
+	slices.Sort(texts)
+	return slices.Compact(texts)
+}
+
 // Rules returns an Access that knows only the files of a configuration: who exists, and what
 // everybody may do. It can explain, but not let anybody in.
 func Rules(cfg *config.Config) (*Access, error) {

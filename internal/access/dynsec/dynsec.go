@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -71,6 +72,11 @@ type Security struct {
 	// hasJournal says that the file is to be written by the rewriter. It is guarded by requests.
 	hasJournal bool
 	rewriter   files.Rewriter
+	// writtenIndex is the changeIndex in written. It and past are guarded by requests.
+	writtenIndex int64
+	past         pastJournals
+	// unwritable is the error of the last attempt to write the file, or nil.
+	unwritable atomic.Pointer[error]
 
 	mu      sync.RWMutex // guards the fields below; never held during I/O
 	content *content
@@ -107,11 +113,14 @@ func Open(o Options) (*Security, []mistake.Warning, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	s.writtenIndex = c.changeIndex
 	if !shared {
-		s.hasJournal, err = s.replayJournal(c)
+		journal, err := s.readJournal()
 		if err != nil {
 			return nil, nil, s.mistake(err)
 		}
+		s.hasJournal = journal != nil
+		s.replay(journal, c)
 	}
 	s.fixedRules()
 	s.use(c)
@@ -180,6 +189,8 @@ type Reread struct {
 	security *Security
 	content  *content // nil if the file has not changed
 	data     []byte
+	index    int64  // the changeIndex in data
+	missing  []byte // the past journals that data lacks
 }
 
 // Reread reads the file again. The error is a mistake.Errors. After an error nothing has changed.
@@ -202,10 +213,14 @@ func (s *Security) Reread() (*Reread, []mistake.Warning, error) {
 		s.requests.Unlock()
 		return nil, nil, err
 	}
-	if _, err := s.replayJournal(r.content); err != nil {
+	journal, err := s.readJournal()
+	if err != nil {
 		s.requests.Unlock()
 		return nil, nil, s.mistake(err)
 	}
+	r.index = r.content.changeIndex
+	r.missing = s.past.missingIn(r.index, data)
+	s.replay(slices.Concat(r.missing, journal), r.content)
 	return r, warnings, nil
 }
 
@@ -214,7 +229,12 @@ func (r *Reread) Use() {
 	defer r.security.requests.Unlock()
 	if r.content != nil {
 		r.security.use(r.content)
-		r.security.written, r.security.unsaved = r.data, false
+		r.security.written, r.security.writtenIndex, r.security.unsaved = r.data, r.index, false
+		r.security.past = nil
+		r.security.unwritable.Store(nil)
+	}
+	if r.missing != nil {
+		r.security.revive(r.missing)
 	}
 	if r.security.hasJournal {
 		r.security.rewriter.Plan(int64(len(r.data)))
@@ -235,8 +255,17 @@ func (s *Security) write() error {
 
 // noteWritten is called when the file has all changes. The caller holds s.requests.
 func (s *Security) noteWritten(data []byte) error {
-	s.written, s.unsaved = data, false
+	s.written, s.writtenIndex, s.unsaved = data, s.content.changeIndex, false
+	s.unwritable.Store(nil)
 	return s.removeJournal()
+}
+
+// Unwritable returns why the file lacks changes that are in force, or nil.
+func (s *Security) Unwritable() error {
+	if err := s.unwritable.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // Path returns the path of the file.

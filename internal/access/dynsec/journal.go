@@ -50,16 +50,20 @@ func (s *Security) journal(r *request, commands []*value) error {
 	return nil
 }
 
-// replayJournal executes the journal on a content that was read from the file, and is not in force
-// yet. It reports whether there is a journal.
-func (s *Security) replayJournal(c *content) (exists bool, err error) {
+// readJournal returns the journal, or nil if there is none.
+func (s *Security) readJournal() ([]byte, error) {
 	text, err := files.Read(s.journalPath(), files.MaxUsers)
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
+		return nil, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("its last changes cannot be read: %w", err)
+		return nil, fmt.Errorf("its last changes cannot be read: %w", err)
 	}
+	return append([]byte{}, text...), nil
+}
+
+// replay executes a journal on a content that was read from the file, and is not in force yet.
+func (s *Security) replay(text []byte, c *content) {
 	scratch, inFile := &Security{options: s.options}, c.changeIndex
 	scratch.use(c)
 	for line := range bytes.Lines(text) {
@@ -73,7 +77,6 @@ func (s *Security) replayJournal(c *content) (exists bool, err error) {
 			c.changeIndex = max(c.changeIndex, e.ChangeIndex)
 		}
 	}
-	return true, nil
 }
 
 // removeJournal is called when the file has all changes. The caller holds s.requests.
@@ -99,6 +102,7 @@ func (s *Security) rewrite() error {
 		err = errors.New("somebody has edited it; run 'unio reload', which keeps both changes")
 	}
 	if err != nil {
+		s.unwritable.Store(&err)
 		s.options.Log.Warn("Dynamic security: the file could not be written, so its last changes " +
 			"are only in " + s.journalPath() + ": " + err.Error())
 	}
@@ -116,12 +120,22 @@ func (s *Security) writeUnlessEdited() error {
 	if !bytes.Equal(text, s.written) {
 		return files.ErrChanged
 	}
+	journal, err := s.readJournal()
+	if err != nil {
+		return err
+	}
 	data := s.Text()
 	if err := files.ReplaceUnchanged(path, data, before); err != nil {
 		return err
 	}
+	s.past.add(s.writtenIndex, text, journal)
 	return s.noteWritten(data)
 }
 
 // Close writes the changes that are only in the journal. If that fails, the log says so.
-func (s *Security) Close() { _ = s.rewriter.Close() }
+func (s *Security) Close() {
+	_ = s.rewriter.Close()
+	s.requests.Lock()
+	defer s.requests.Unlock()
+	s.reviveForNextStart()
+}

@@ -123,3 +123,63 @@ func TestTheJournalKeepsItsFormat(t *testing.T) {
 		t.Errorf("the password is missing in %s", text)
 	}
 }
+
+// replaceByCopy lets the file be rewritten, and then replaces it by an earlier copy with an edit.
+func (b *bench) replaceByCopy(edit string) {
+	earlier := b.read()
+	<-time.After(2 * time.Second)
+	b.expectCompleteFile()
+	b.write(strings.Replace(earlier, `"groups": []`, `"groups": [`+edit+`]`, 1))
+}
+
+func (b *bench) reread() {
+	b.t.Helper()
+	r, _, err := b.Reread()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	r.Use()
+}
+
+func TestAnEditedCopyGetsTheChangesThatItLacks(t *testing.T) {
+	for name, end := range map[string]func(*bench){
+		"reload": (*bench).reread, "stop": func(b *bench) { b.Close() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withLargeFile(t, func(t *testing.T, b *bench) {
+				b.replaceByCopy(`{"groupname": "edited"}`)
+				end(b)
+				text := b.restarted()
+				expectChanges(t, text)
+				if !strings.Contains(text, `"edited"`) {
+					t.Error("the edit is lost")
+				}
+			})
+		})
+	}
+}
+
+func TestABackupUndoesTheChangesSinceIt(t *testing.T) {
+	withLargeFile(t, func(t *testing.T, b *bench) {
+		b.replaceByCopy("")
+		b.reread()
+		if text := b.restarted(); strings.Contains(text, `"ann"`) || text != string(b.Text()) {
+			t.Errorf("the backup is not in force: %.300s", text)
+		}
+	})
+}
+
+func TestAFileThatLacksChangesIsReported(t *testing.T) {
+	withLargeFile(t, func(t *testing.T, b *bench) {
+		b.write(b.read() + "\n")
+		<-time.After(2 * time.Second)
+		if b.Unwritable() == nil {
+			t.Error("nothing says that the file lacks the changes")
+		}
+		b.reread()
+		<-time.After(time.Minute)
+		if err := b.Unwritable(); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -237,6 +237,7 @@ func (r *request) finish(commands []*value) {
 	if err == nil {
 		return
 	}
+	r.unwritable.Store(&err)
 	r.options.Log.Error("Dynamic security: the file could not be written, so the changes last " +
 		"only until the broker stops: " + err.Error())
 	for i := range r.answers.Responses {

@@ -58,6 +58,7 @@ func (o *Operations) ofSettings(a *admin.API) (all []Finding) {
 	for _, path := range o.Access.StaleFiles() {
 		texts = append(texts, path+" is newer than the last reload: run 'unio reload'")
 	}
+	texts = append(texts, o.Access.UnwritableFiles()...)
 	if a.LosesAccounts() {
 		texts = append(texts, "operators and API keys are lost at the next restart: set "+
 			"'persistence true' or admin_file")
