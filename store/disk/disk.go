@@ -212,6 +212,10 @@ func Open(dir string, o Options) (*Store, error) {
 	if o.Reserve == 0 {
 		o.Reserve = v.reserve()
 	}
+	if least := v.memTableSize(); v.size > 0 && o.Reserve < least {
+		o.Log.Warn(fmt.Sprintf("store: %s: persistence_reserve is so small that a full disk may "+
+			"not get back the room of deleted data; set it to %d or more", dir, least))
+	}
 	s := &Store{
 		o: o, dir: dir, log: o.Log, wake: func([]any) {},
 		groups: make(chan *group, pipeline), garbage: make(chan struct{}, 1),
