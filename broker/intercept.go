@@ -242,11 +242,13 @@ func (b *Broker) PublishAndWait(ctx context.Context, m *store.Message) error {
 	if err := checkOfProgram(m); err != nil {
 		return err
 	}
-	bt := b.newBatch()
-	stored := bt.outcome(bt.publishIfStorable(programSource(m), *m))
-	bt.finish(nil)
+	publish := func() <-chan error {
+		bt := b.newBatch()
+		defer bt.finish(nil)
+		return bt.outcome(bt.publishIfStorable(programSource(m), *m))
+	}
 	select {
-	case err := <-stored:
+	case err := <-publish():
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
