@@ -11,7 +11,7 @@ const (
 	// Below idleLoad there is too little to save, and frequent samples would cost more.
 	idleLoad = 0.01
 	// A process goes to one core below lightLoad, and leaves it at fullLoad.
-	lightLoad, fullLoad = 0.5, 0.9
+	lightLoad, fullLoad = 0.8, 0.95
 )
 
 const (

@@ -21,8 +21,8 @@ func TestOnlyALightLoadRunsOnOneCore(t *testing.T) {
 		{load: 0.1, length: wideTime - time.Second},
 		{load: 0.1, length: 3 * time.Second, isNarrow: true},
 		{load: 0.1, length: wideTime - time.Second, isAsked: true},
-		{load: 0.6, length: time.Minute},
-		{load: 0.4, length: 2 * time.Second, isNarrow: true},
+		{load: 0.85, length: time.Minute},
+		{load: 0.7, length: 2 * time.Second, isNarrow: true},
 		{load: 0.002, length: 2 * time.Second},
 		{load: 0.05, length: 2 * time.Second, isNarrow: true},
 	} {
