@@ -29,6 +29,7 @@ import (
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/alert"
 	flows "github.com/uniomq/unio/internal/flow/api"
+	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream"
 	streams "github.com/uniomq/unio/internal/flow/stream/api"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
@@ -152,7 +153,7 @@ var features = []func(*services) part.Part{
 	func(v *services) part.Part {
 		v.catalog = catalog.New(catalog.Options{
 			Host: v.logHost(), Shared: v.shared, Tenants: v.tenants, Alone: v.alone,
-			Limits: v.limiter.StreamLimits,
+			Limits: v.limiter.StreamLimits, ParseFile: flowfile.ParseLogs,
 		})
 		return v.catalog
 	},
@@ -160,7 +161,9 @@ var features = []func(*services) part.Part{
 		v.streams = stream.New(stream.Options{
 			Catalog: v.catalog, Machines: v.machines, Home: v.cluster.Home,
 		})
-		return streams.Feature{Streams: v.streams, Flows: v.flows, Tenants: v.tenants}
+		return streams.Feature{
+			Streams: v.streams, Compile: v.flows.CompileQuery, Tenants: v.tenants,
+		}
 	},
 	func(v *services) part.Part { return feed.Feature{Streams: v.streams} },
 	func(v *services) part.Part { return queue.New(v.catalog, v.cluster.Home) },

@@ -2,37 +2,49 @@ package flow
 
 import (
 	"context"
+	"errors"
 
 	"github.com/uniomq/unio/internal/flow/lang"
+	"github.com/uniomq/unio/internal/flow/stream"
 	"github.com/uniomq/unio/store"
 )
 
-// A Query applies a statement to stored messages, with the budget that a flow has for each. Only
-// one goroutine may use it.
-type Query struct {
+// A query applies a statement to stored messages, with the budget that a flow has for each.
+type query struct {
 	f       *running
 	decoded lang.Message
-	// Close ends the Query, which counts as one of its tenant's dry runs until then.
-	Close func()
+	release func()
 }
 
-// NewQuery compiles a statement for a tenant, or for "". The error about a statement is a Mistake.
-func (s *Flows) NewQuery(ctx context.Context, tenant, sql, profile string) (*Query, error) {
+// CompileQuery is a stream.Compiler. The statement counts as one of its tenant's dry runs until it
+// is closed.
+func (s *Flows) CompileQuery(
+	ctx context.Context, tenant, sql, profile string,
+) (stream.Statement, error) {
 	release, err := s.beginTrial(ctx, tenant)
 	if err != nil {
-		return nil, err
+		return nil, asStatementError(err)
 	}
 	f, err := s.newDryRun(ctx, tenant, sql, profile)
 	if err != nil {
 		release()
-		return nil, err
+		return nil, asStatementError(err)
 	}
-	return &Query{f: f, Close: release}, nil
+	return &query{f: f, release: release}, nil
 }
 
-// Results returns what the statement makes of a message, each as JSON. There are none if FROM or
-// WHERE does not take the message. id is the message's id in the statement.
-func (q *Query) Results(ctx context.Context, m *store.Message, id string) (all []string, _ error) {
+func asStatementError(err error) error {
+	if _, isMistake := errors.AsType[Mistake](err); isMistake {
+		return stream.StatementError{Err: err}
+	}
+	return err
+}
+
+// Close implements stream.Statement.
+func (q *query) Close() { q.release() }
+
+// Results implements stream.Statement.
+func (q *query) Results(ctx context.Context, m *store.Message, id string) (all []string, _ error) {
 	f := q.f
 	if !f.takes(m.Topic) {
 		return nil, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/store"
 )
 
@@ -19,7 +20,7 @@ type ModeTrial struct {
 	SQL, Profile string
 	Keys         flowfile.ModeKeys
 	Messages     []flowfile.TimedMessage
-	Until        flowfile.Age
+	Until        amount.Age
 }
 
 // maxTrialResults is how many results a ModeTrial may have.

@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang/function"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
+	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
@@ -107,7 +108,7 @@ type dryRun struct {
 
 		flowfile.ModeKeys
 		Messages []flowfile.TimedMessage `json:"messages,omitempty" maxItems:"1000" doc:"with a mode, use these instead of one sample. They start on 2024-01-01 at 00:00 UTC"`
-		Until    flowfile.Age            `json:"until,omitempty" doc:"how long after the start the clock stops; by default when the last message has had its effect"`
+		Until    amount.Age              `json:"until,omitempty" doc:"how long after the start the clock stops; by default when the last message has had its effect"`
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang/schema"
 	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -40,7 +41,7 @@ type Case struct {
 
 	// Messages take the place of the payload. Their times count from Time, and so does Until.
 	Messages []TimedMessage `toml:"messages"`
-	Until    Age            `toml:"until"`
+	Until    amount.Age     `toml:"until"`
 
 	Want  *Results `toml:"want"`
 	Fails string   `toml:"fails"` // a part of the message that tells why there is no result

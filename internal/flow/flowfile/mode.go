@@ -17,14 +17,14 @@ import (
 
 // ModeKeys are the keys that give a flow state, in a file and in the API.
 type ModeKeys struct {
-	Key      string  `toml:"key" json:"key,omitempty" maxLength:"4096" doc:"an expression, or the name of a selected field; each value has its own state. By default the topic"`
-	Changes  bool    `toml:"changes" json:"changes,omitempty" doc:"pass a result only if it differs from the last one that has passed"`
-	Deadband float64 `toml:"deadband" json:"deadband,omitempty" doc:"with changes, numbers must differ by more than this"`
-	Throttle Age     `toml:"throttle" json:"throttle,omitempty" doc:"pass at most one result in this period, such as 10s"`
-	Window   Age     `toml:"window" json:"window,omitempty" doc:"aggregate the results in tumbling windows of this length, such as 1m"`
-	Silence  Age     `toml:"silence" json:"silence,omitempty" doc:"report a key that has had no message for this period, such as 15m"`
-	Forget   Age     `toml:"forget" json:"forget,omitempty" doc:"with silence, how long a silent key is remembered; by default 30d"`
-	MaxKeys  int     `toml:"max_keys" json:"max_keys,omitempty" doc:"by default 100,000, and 10,000 for a tenant"`
+	Key      string     `toml:"key" json:"key,omitempty" maxLength:"4096" doc:"an expression, or the name of a selected field; each value has its own state. By default the topic"`
+	Changes  bool       `toml:"changes" json:"changes,omitempty" doc:"pass a result only if it differs from the last one that has passed"`
+	Deadband float64    `toml:"deadband" json:"deadband,omitempty" doc:"with changes, numbers must differ by more than this"`
+	Throttle amount.Age `toml:"throttle" json:"throttle,omitempty" doc:"pass at most one result in this period, such as 10s"`
+	Window   amount.Age `toml:"window" json:"window,omitempty" doc:"aggregate the results in tumbling windows of this length, such as 1m"`
+	Silence  amount.Age `toml:"silence" json:"silence,omitempty" doc:"report a key that has had no message for this period, such as 15m"`
+	Forget   amount.Age `toml:"forget" json:"forget,omitempty" doc:"with silence, how long a silent key is remembered; by default 30d"`
+	MaxKeys  int        `toml:"max_keys" json:"max_keys,omitempty" doc:"by default 100,000, and 10,000 for a tenant"`
 }
 
 // HasMode reports whether one of the four modes is set.
@@ -150,7 +150,7 @@ func (r *reader) mode(id string, keys ModeKeys, statement *lang.Statement) *Mode
 	return m
 }
 
-func (r modeReader) period(key string, text Age) time.Duration {
+func (r modeReader) period(key string, text amount.Age) time.Duration {
 	if !r.has(key) {
 		return 0
 	}

@@ -12,10 +12,10 @@ import (
 
 // A TimedMessage is one of several messages of a test case or a dry run.
 type TimedMessage struct {
-	At       Age    `toml:"at" json:"at,omitempty" doc:"how long after the start it arrives, such as 90s; by default with the message before it"`
-	Topic    string `toml:"topic" json:"topic,omitempty" doc:"by default the topic beside the list"`
-	Payload  string `toml:"payload" json:"payload,omitempty"`
-	ClientID string `toml:"clientid" json:"clientid,omitempty"`
+	At       amount.Age `toml:"at" json:"at,omitempty" doc:"how long after the start it arrives, such as 90s; by default with the message before it"`
+	Topic    string     `toml:"topic" json:"topic,omitempty" doc:"by default the topic beside the list"`
+	Payload  string     `toml:"payload" json:"payload,omitempty"`
+	ClientID string     `toml:"clientid" json:"clientid,omitempty"`
 }
 
 // SimulationStart is when a list of messages begins by default. It is the start of a day, and so of
@@ -30,7 +30,7 @@ type Timeline struct {
 
 // NewTimeline reads the times of some messages. Without until, the clock runs until the last
 // message has had its effect. m may be nil.
-func NewTimeline(all []TimedMessage, until Age, m *Mode) (t Timeline, err error) {
+func NewTimeline(all []TimedMessage, until amount.Age, m *Mode) (t Timeline, err error) {
 	for i, one := range all {
 		t.End, err = notBefore(t.End, one.At)
 		if err != nil {
@@ -51,7 +51,7 @@ func NewTimeline(all []TimedMessage, until Age, m *Mode) (t Timeline, err error)
 	return t, nil
 }
 
-func notBefore(earlier time.Duration, text Age) (time.Duration, error) {
+func notBefore(earlier time.Duration, text amount.Age) (time.Duration, error) {
 	if text == "" {
 		return earlier, nil
 	}

@@ -1,172 +1,11 @@
 package flowfile
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"strings"
-
 	"github.com/BurntSushi/toml"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config/mistake"
-	"github.com/uniomq/unio/internal/lib/lazyregexp"
-	"github.com/uniomq/unio/topic"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 )
-
-// StreamDefinition is a table [stream.NAME], or the same from the API.
-type StreamDefinition struct {
-	Filters    []string `toml:"filters" json:"filters" nullable:"false" doc:"topic filters, at most 32"`
-	MaxAge     Age      `toml:"max_age,omitempty" json:"max_age,omitempty" doc:"such as 12h or 7d; none: no limit"`
-	MaxBytes   Size     `toml:"max_bytes,omitempty" json:"max_bytes,omitempty" doc:"at least 1M; 1G by default"`
-	Keep       int      `toml:"keep,omitzero" json:"keep,omitempty" doc:"makes a history: how many messages of each topic stay, at most 10,000"`
-	MaxTopics  int      `toml:"max_topics,omitzero" json:"max_topics,omitempty" doc:"of a history; 10,000 by default"`
-	Partitions int      `toml:"partitions,omitzero" json:"partitions,omitempty" doc:"1 to 16; it cannot be changed"`
-	StoreFull  string   `toml:"store_full,omitempty" json:"store_full,omitempty" doc:"refuse (the default) or drop, which is the only choice of a tenant"`
-}
-
-// QueueDefinition is a table [queue.NAME], or the same from the API.
-type QueueDefinition struct {
-	Filter      string `toml:"filter" json:"filter"`
-	MaxAge      Age    `toml:"max_age,omitempty" json:"max_age,omitempty" doc:"such as 12h or 7d; none: no limit"`
-	MaxMessages int    `toml:"max_messages,omitzero" json:"max_messages,omitempty" doc:"1,000,000 by default"`
-	MaxBytes    Size   `toml:"max_bytes,omitempty" json:"max_bytes,omitempty" doc:"at least 1M; 1G by default"`
-	MaxAttempts int    `toml:"max_attempts,omitzero" json:"max_attempts,omitempty" doc:"deliveries before a message becomes a dead letter; 10 by default"`
-	RefuseQoS0  bool   `toml:"refuse_qos0,omitempty" json:"refuse_qos0,omitempty" doc:"refuses members at QoS 0, which cannot confirm their messages"`
-}
-
-// Refuse is a value of store_full. The other one is Drop.
-const Refuse = "refuse"
-
-// The defaults and limits of streams and queues.
-const (
-	defaultLogSize = Size("1G")
-	minLogBytes    = 1_000_000
-	maxFilters     = 32
-	maxFilterBytes = 1024
-	maxKeep        = 10_000
-	defaultTopics  = 10_000
-	maxTopics      = 1_000_000
-
-	defaultQueueMessages = 1_000_000
-	maxQueueMessages     = 100_000_000
-	defaultAttempts      = 10
-	maxAttempts          = 1000
-)
-
-// A KeyError says which key of a definition is wrong.
-type KeyError struct {
-	Key string
-	Err error
-}
-
-func (e *KeyError) Error() string { return e.Key + ": " + e.Err.Error() }
-
-func (e *KeyError) Unwrap() error { return e.Err }
-
-// keyErrors collects the mistakes of one definition.
-type keyErrors []*KeyError
-
-func (all *keyErrors) add(key string, err error) {
-	if err != nil {
-		*all = append(*all, &KeyError{key, err})
-	}
-}
-
-func (all *keyErrors) checkRange(key string, n, most int) {
-	if n < 1 || n > most {
-		all.add(key, fmt.Errorf("expected 1 to %d, not %d", most, n))
-	}
-}
-
-func (all *keyErrors) checkRetention(age Age, size Size) {
-	_, err := age.Duration()
-	all.add("max_age", err)
-	bytes, err := size.Bytes()
-	if err == nil && bytes < minLogBytes {
-		err = fmt.Errorf("expected at least \"1M\", not %q", size)
-	}
-	all.add("max_bytes", err)
-}
-
-// Complete fills in the defaults, and returns what is wrong with the definition.
-func (d *StreamDefinition) Complete() []*KeyError {
-	var wrong keyErrors
-	d.MaxBytes, d.StoreFull = cmp.Or(d.MaxBytes, defaultLogSize), cmp.Or(d.StoreFull, Refuse)
-	d.Partitions = cmp.Or(d.Partitions, 1)
-	if len(d.Filters) == 0 || len(d.Filters) > maxFilters {
-		wrong.add("filters", fmt.Errorf("expected 1 to %d topic filters, such as [\"plant/#\"]",
-			maxFilters))
-	}
-	for _, filter := range d.Filters[:min(len(d.Filters), maxFilters)] {
-		wrong.add("filters", checkLogFilter(filter))
-	}
-	wrong.checkRetention(d.MaxAge, d.MaxBytes)
-	wrong.checkRange("partitions", d.Partitions, broker.MaxPartitions)
-	if d.Keep != 0 {
-		d.MaxTopics = cmp.Or(d.MaxTopics, defaultTopics)
-		wrong.checkRange("keep", d.Keep, maxKeep)
-		wrong.checkRange("max_topics", d.MaxTopics, maxTopics)
-	} else if d.MaxTopics != 0 {
-		wrong.add("max_topics", errors.New("this applies only to a stream with keep"))
-	}
-	if d.StoreFull != Refuse && d.StoreFull != Drop {
-		wrong.add("store_full", fmt.Errorf("expected refuse or drop, not %.40q", d.StoreFull))
-	}
-	return wrong
-}
-
-// Complete fills in the defaults, and returns what is wrong with the definition.
-func (d *QueueDefinition) Complete() []*KeyError {
-	var wrong keyErrors
-	d.MaxBytes = cmp.Or(d.MaxBytes, defaultLogSize)
-	d.MaxMessages = cmp.Or(d.MaxMessages, defaultQueueMessages)
-	d.MaxAttempts = cmp.Or(d.MaxAttempts, defaultAttempts)
-	wrong.add("filter", checkLogFilter(d.Filter))
-	wrong.checkRetention(d.MaxAge, d.MaxBytes)
-	wrong.checkRange("max_messages", d.MaxMessages, maxQueueMessages)
-	wrong.checkRange("max_attempts", d.MaxAttempts, maxAttempts)
-	return wrong
-}
-
-// servedPrefixes begin filters and topics that are requests to the broker. Delayed messages and
-// dead letters travel below $CONTROL.
-var servedPrefixes = []string{
-	"$share/", "$stream/", "$s/", "$history/", "$queue/", "$delayed/", "$CONTROL/",
-}
-
-func checkLogFilter(filter string) error {
-	if filter == "" || len(filter) > maxFilterBytes {
-		return fmt.Errorf("expected a topic filter of at most %d bytes, such as \"plant/#\"",
-			maxFilterBytes)
-	}
-	for _, prefix := range servedPrefixes {
-		if strings.HasPrefix(filter, prefix) {
-			return fmt.Errorf("expected a filter without %s, not %q", prefix, filter)
-		}
-	}
-	if err := topic.ValidFilter(filter); err != nil {
-		return fmt.Errorf("%q is not a topic filter: %w", filter, err)
-	}
-	return nil
-}
-
-var logName = lazyregexp.New(`^[A-Za-z0-9_.-]{1,64}$`)
-
-// CheckLogName returns an error if a stream or a queue cannot have a name. A URL could not have a
-// name that consists of dots.
-func CheckLogName(name string) error {
-	if !logName.MatchString(name) || strings.Trim(name, ".") == "" {
-		return fmt.Errorf("expected a name of at most 64 letters, digits and _ . -, not %.80q", name)
-	}
-	return nil
-}
-
-// Logs are the streams and queues of a file, by name, with their defaults filled in.
-type Logs struct {
-	Streams map[string]StreamDefinition `toml:"stream,omitempty" json:"streams,omitempty"`
-	Queues  map[string]QueueDefinition  `toml:"queue,omitempty" json:"queues,omitempty"`
-}
 
 // logTables are the streams and queues as TOML has them.
 type logTables struct {
@@ -175,30 +14,33 @@ type logTables struct {
 }
 
 // ParseLogs reads only the streams and queues of a file. The error is a [mistake.Errors].
-func ParseLogs(name string, text []byte) (Logs, error) {
+func ParseLogs(name string, text []byte) (logspec.Logs, error) {
 	var tables logTables
 	meta, err := toml.Decode(string(text), &tables)
 	if err != nil {
-		return Logs{}, mistake.Errors{syntaxMistake(name, err)}
+		return logspec.Logs{}, mistake.Errors{syntaxMistake(name, err)}
 	}
 	r := reader{name: name, lines: findLines(string(text)), meta: &meta}
 	logs := r.logs(tables)
 	if r.mistakes != nil {
 		r.mistakes.Sort()
-		return Logs{}, r.mistakes
+		return logspec.Logs{}, r.mistakes
 	}
 	return logs, nil
 }
 
-func (r *reader) logs(tables logTables) Logs {
-	all := Logs{make(map[string]StreamDefinition), make(map[string]QueueDefinition)}
+func (r *reader) logs(tables logTables) logspec.Logs {
+	all := logspec.Logs{
+		Streams: make(map[string]logspec.StreamDefinition),
+		Queues:  make(map[string]logspec.QueueDefinition),
+	}
 	for name, options := range tables.Streams {
-		var d StreamDefinition
+		var d logspec.StreamDefinition
 		r.log("stream", name, options, &d)
 		all.Streams[name] = d
 	}
 	for name, options := range tables.Queues {
-		var d QueueDefinition
+		var d logspec.QueueDefinition
 		r.log("queue", name, options, &d)
 		all.Queues[name] = d
 	}
@@ -207,11 +49,11 @@ func (r *reader) logs(tables logTables) Logs {
 
 // log reads the table of a stream or a queue.
 func (r *reader) log(
-	kind, name string, options toml.Primitive, to interface{ Complete() []*KeyError },
+	kind, name string, options toml.Primitive, to interface{ Complete() []*logspec.KeyError },
 ) {
 	t := r.table(kind+"."+name, nil, options)
 	defer t.end()
-	if err := CheckLogName(name); err != nil {
+	if err := logspec.CheckLogName(name); err != nil {
 		t.Wrong("", "%v", err)
 	}
 	if !t.Decode(to) {

@@ -10,6 +10,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/flow/stream/logset"
 	"github.com/uniomq/unio/internal/part"
@@ -49,7 +50,7 @@ func (h *site) makeParts() {
 	log := slog.New(slog.NewTextHandler(&h.log, nil))
 	c := catalog.New(catalog.Options{
 		Host:  logset.Host{Log: log, Broker: h.b, Retired: retired.New(log, h.b)},
-		Alone: func(f func() error) error { return f() },
+		Alone: func(f func() error) error { return f() }, ParseFile: flowfile.ParseLogs,
 	})
 	h.Streams = New(Options{
 		Catalog: c, Machines: fanout.New(admin.NewPart(admin.Options{}, nil, nil).API, nil),

@@ -24,9 +24,9 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/flow/stream/logset"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -146,7 +146,7 @@ func (s *Streams) specOf(st *catalog.Stream, number int, counted *cuts) logset.S
 		Options: broker.LogOptions{
 			ID: st.Logs[number], Filters: st.Filters, OfTenant: st.Tenant != "",
 			Partition: number, Partitions: len(st.Logs),
-			DropOnFullStore: st.Definition.StoreFull == flowfile.Drop,
+			DropOnFullStore: st.Definition.StoreFull == logspec.Drop,
 			MaxMessageSize:  limits.bytes / 2, // A larger one would displace all others.
 		},
 		Version: logVersion{stream: st, limits: limits}, Shared: !st.InFile(),
@@ -156,7 +156,7 @@ func (s *Streams) specOf(st *catalog.Stream, number int, counted *cuts) logset.S
 				return err
 			}
 			p.cuts, p.revived = counted, s.logs.RevivedAt(p.id)
-			if st.Definition.StoreFull == flowfile.Drop {
+			if st.Definition.StoreFull == logspec.Drop {
 				defer p.giveWay(s.Catalog.Broker)()
 			}
 			s.owners.local.Store(p.id, p)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 )
@@ -198,7 +198,7 @@ func TestAStreamOfTheAPIIsNewAfterItsDeletion(t *testing.T) {
 	t.Parallel()
 	h := newSite(t, nil, "")
 	create := func() {
-		d := flowfile.StreamDefinition{Filters: []string{"#"}}
+		d := logspec.StreamDefinition{Filters: []string{"#"}}
 		if err := h.Catalog.SetStream(t.Context(), "", "s", d); err != nil {
 			t.Fatal(err)
 		}
@@ -262,7 +262,7 @@ func TestAReaderOfAHistoryMissesOnlyItsOwnTopics(t *testing.T) {
 func TestTheIndexOfATenantHasAShareOfTheMemory(t *testing.T) {
 	t.Parallel()
 	st := &catalog.Stream{
-		Definition: flowfile.StreamDefinition{Keep: 100, MaxTopics: 10_000}, Logs: []string{"a"},
+		Definition: logspec.StreamDefinition{Keep: 100, MaxTopics: 10_000}, Logs: []string{"a"},
 	}
 	if l := limitsOf(st, 64e6); l.topics != 10_000 || l.messages != maxHistory {
 		t.Errorf("the broker's history: %+v", l)

@@ -13,10 +13,9 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/flow"
-	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 	"github.com/uniomq/unio/internal/tenant"
 )
 
@@ -26,7 +25,7 @@ const Tag = "Streams"
 // Feature is the streams as a part of a server.
 type Feature struct {
 	*stream.Streams
-	Flows   *flow.Flows // They evaluate the statements of queries.
+	Compile stream.Compiler
 	Tenants *tenant.Tenants
 }
 
@@ -71,7 +70,7 @@ func (n *Named) Find(ctx context.Context, s *stream.Streams) (*catalog.Stream, e
 
 type newStream struct {
 	Named
-	Body flowfile.StreamDefinition
+	Body logspec.StreamDefinition
 }
 
 // Routes adds the operations on streams.

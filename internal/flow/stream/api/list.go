@@ -11,25 +11,25 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 )
 
 // Stream is a stream, as the API shows it.
 type Stream struct {
-	Name       string                    `json:"name"`
-	InFile     bool                      `json:"in_file" doc:"flow_file defines it, so the API cannot change it"`
-	Definition flowfile.StreamDefinition `json:"definition"`
-	Messages   int64                     `json:"messages" doc:"a history counts those beyond keep for up to 20 seconds"`
-	Bytes      int64                     `json:"bytes" doc:"as they count for max_bytes"`
-	Topics     int                       `json:"topics,omitempty" doc:"of a history"`
-	Oldest     time.Time                 `json:"oldest,omitzero" doc:"the time of the oldest message"`
-	Newest     time.Time                 `json:"newest,omitzero"`
-	Dropped    int64                     `json:"dropped" doc:"messages that it has missed since the start: there was no room, or they were too large"`
-	Problem    string                    `json:"problem,omitempty" doc:"why it cannot be read"`
-	Readers    []StreamReader            `json:"readers" nullable:"false" doc:"the 100 MQTT subscriptions with the most lag"`
-	AllReaders int                       `json:"all_readers"`
+	Name       string                   `json:"name"`
+	InFile     bool                     `json:"in_file" doc:"flow_file defines it, so the API cannot change it"`
+	Definition logspec.StreamDefinition `json:"definition"`
+	Messages   int64                    `json:"messages" doc:"a history counts those beyond keep for up to 20 seconds"`
+	Bytes      int64                    `json:"bytes" doc:"as they count for max_bytes"`
+	Topics     int                      `json:"topics,omitempty" doc:"of a history"`
+	Oldest     time.Time                `json:"oldest,omitzero" doc:"the time of the oldest message"`
+	Newest     time.Time                `json:"newest,omitzero"`
+	Dropped    int64                    `json:"dropped" doc:"messages that it has missed since the start: there was no room, or they were too large"`
+	Problem    string                   `json:"problem,omitempty" doc:"why it cannot be read"`
+	Readers    []StreamReader           `json:"readers" nullable:"false" doc:"the 100 MQTT subscriptions with the most lag"`
+	AllReaders int                      `json:"all_readers"`
 }
 
 // StreamReader is a subscription that reads a stream.

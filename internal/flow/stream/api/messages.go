@@ -12,7 +12,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/stream"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/topic"
@@ -137,9 +136,9 @@ type query struct {
 	deadline  time.Time
 
 	reader    *stream.Reader
-	statement *flow.Query     // It is nil without SQL.
-	seen      map[string]bool // With Selection.Distinct it has the topics of the page.
-	wanted    int             // It is like continuation.Wanted.
+	statement stream.Statement // It is nil without SQL.
+	seen      map[string]bool  // With Selection.Distinct it has the topics of the page.
+	wanted    int              // It is like continuation.Wanted.
 }
 
 func (s *routes) newQuery(ctx context.Context, in *Paging) (*query, error) {
@@ -169,8 +168,8 @@ func (s *routes) messages(ctx context.Context, in *messagesQuery) (*page, error)
 			"order=newest; with order=newest, limit gives the newest messages")
 	}
 	if in.SQL != "" {
-		q.statement, err = s.Flows.NewQuery(ctx, q.stream.Tenant, in.SQL, in.Profile)
-		if _, isWrong := errors.AsType[flow.Mistake](err); isWrong {
+		q.statement, err = s.Compile(ctx, q.stream.Tenant, in.SQL, in.Profile)
+		if _, isWrong := errors.AsType[stream.StatementError](err); isWrong {
 			return nil, admin.Invalid("query.sql", err.Error())
 		} else if err != nil {
 			return nil, err

@@ -17,8 +17,8 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/documents"
-	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream/logset"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
@@ -35,8 +35,8 @@ type Tenants interface {
 	Active(*broker.Tenant) bool
 }
 
-// Options are what a Catalog needs of a server. A caller that only calls Prepare may leave them
-// empty.
+// Options are what a Catalog needs of a server. A caller that only calls Prepare needs only
+// ParseFile.
 type Options struct {
 	logset.Host
 	Shared  files.Shared // It has the document in a cluster.
@@ -46,6 +46,8 @@ type Options struct {
 	Limits func(*broker.Tenant) (streams int, bytes int64)
 	// Alone calls a function while no reload runs.
 	Alone func(func() error) error
+	// ParseFile returns the streams and queues of a flow_file, or a mistake.Errors.
+	ParseFile func(name string, text []byte) (logspec.Logs, error)
 }
 
 // Catalog is the part of a server that has the definitions. It must start before its watchers.
@@ -63,7 +65,7 @@ type Catalog struct {
 
 // inForce has the definitions. It is replaced, and never changed.
 type inForce struct {
-	file        flowfile.Logs
+	file        logspec.Logs
 	made        *made
 	started     bool
 	persistence bool
@@ -93,7 +95,7 @@ func (c *Catalog) Prepare(cfg *config.Config) (p part.Prepared, _ error) {
 	if now.started {
 		persistence = now.persistence
 	}
-	file, err := readFile(cfg.FlowFile)
+	file, err := c.readFile(cfg.FlowFile)
 	if err == nil {
 		err = now.checkFile(file, persistence)
 	}
@@ -113,19 +115,19 @@ func (c *Catalog) Prepare(cfg *config.Config) (p part.Prepared, _ error) {
 	return p, nil
 }
 
-func readFile(name string) (flowfile.Logs, error) {
+func (c *Catalog) readFile(name string) (logspec.Logs, error) {
 	if name == "" {
-		return flowfile.Logs{}, nil
+		return logspec.Logs{}, nil
 	}
 	text, err := files.Read(name, files.MaxText)
 	if err != nil {
-		return flowfile.Logs{}, err
+		return logspec.Logs{}, err
 	}
-	return flowfile.ParseLogs(name, text)
+	return c.ParseFile(name, text)
 }
 
 // checkFile returns why the streams and queues of a flow_file cannot come into force.
-func (now *inForce) checkFile(file flowfile.Logs, persistence bool) error {
+func (now *inForce) checkFile(file logspec.Logs, persistence bool) error {
 	if !persistence && len(file.Streams)+len(file.Queues) > 0 {
 		return ErrNoPersistence
 	}
@@ -213,7 +215,7 @@ func (c *Catalog) change(edit func(next *inForce)) {
 // Planned returns the streams and queues that would be in force with another configuration.
 func (c *Catalog) Planned(cfg *config.Config) ([]*Stream, []*Queue, error) {
 	next := *c.current.Load()
-	file, err := readFile(cfg.FlowFile)
+	file, err := c.readFile(cfg.FlowFile)
 	next.file = file
 	next.list()
 	return next.streams, next.queues, err
@@ -369,9 +371,9 @@ func (c *Catalog) Warnings() (all []string) {
 
 // Export returns what the broker's operators have made as a part of a flow_file, by its name.
 func (c *Catalog) Export() (map[string]string, error) {
-	all := flowfile.Logs{
-		Streams: make(map[string]flowfile.StreamDefinition),
-		Queues:  make(map[string]flowfile.QueueDefinition),
+	all := logspec.Logs{
+		Streams: make(map[string]logspec.StreamDefinition),
+		Queues:  make(map[string]logspec.QueueDefinition),
 	}
 	for _, s := range c.StreamsOf("") {
 		if !s.InFile() {

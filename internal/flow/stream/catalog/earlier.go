@@ -3,7 +3,7 @@ package catalog
 import (
 	"reflect"
 
-	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 )
 
 // earlier has the sorted streams and queues from before a change. Those that have not changed are
@@ -14,7 +14,7 @@ type earlier struct {
 }
 
 // stream is like newStream.
-func (e earlier) stream(qualified string, generation uint64, d flowfile.StreamDefinition) *Stream {
+func (e earlier) stream(qualified string, generation uint64, d logspec.StreamDefinition) *Stream {
 	tenant, name := split(qualified)
 	s := findStream(e.streams, tenant, name)
 	if s != nil && s.Generation == generation && reflect.DeepEqual(&s.Definition, &d) {
@@ -24,7 +24,7 @@ func (e earlier) stream(qualified string, generation uint64, d flowfile.StreamDe
 }
 
 // queue is like newQueue.
-func (e earlier) queue(qualified string, generation uint64, d flowfile.QueueDefinition) *Queue {
+func (e earlier) queue(qualified string, generation uint64, d logspec.QueueDefinition) *Queue {
 	tenant, name := split(qualified)
 	q := findQueue(e.queues, tenant, name)
 	if q != nil && q.Generation == generation && reflect.DeepEqual(&q.Definition, &d) {

@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream/logset"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
+	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -57,7 +58,7 @@ type Entry struct {
 
 // newEntry returns the Entry of a definition that is complete and valid.
 func newEntry(
-	qualified string, generation uint64, filters []string, age flowfile.Age, size flowfile.Size,
+	qualified string, generation uint64, filters []string, age amount.Age, size amount.Size,
 ) Entry {
 	e := Entry{Generation: generation}
 	e.Tenant, e.Name = split(qualified)
@@ -97,14 +98,14 @@ func (e *Entry) compareTo(tenant, name string) int {
 // Stream is a stream that is in force.
 type Stream struct {
 	Entry
-	Definition flowfile.StreamDefinition // Its defaults are filled in.
-	Logs       []string                  // These are the ids of the partitions.
+	Definition logspec.StreamDefinition // Its defaults are filled in.
+	Logs       []string                 // These are the ids of the partitions.
 }
 
 // shardGroups is the number of Raft groups of a cluster. Shard n is in group n modulo shardGroups.
 const shardGroups = 64
 
-func newStream(qualified string, generation uint64, d flowfile.StreamDefinition) *Stream {
+func newStream(qualified string, generation uint64, d logspec.StreamDefinition) *Stream {
 	s := &Stream{Entry: newEntry(qualified, generation, d.Filters, d.MaxAge, d.MaxBytes)}
 	s.Definition = d
 	first := int(store.ShardOf(s.Key()))
@@ -116,7 +117,7 @@ func newStream(qualified string, generation uint64, d flowfile.StreamDefinition)
 }
 
 // With returns the stream as it would be with another definition, which must be complete.
-func (s *Stream) With(d flowfile.StreamDefinition) *Stream {
+func (s *Stream) With(d logspec.StreamDefinition) *Stream {
 	d.Partitions = s.Definition.Partitions
 	return newStream(s.Qualified(), s.Generation, d)
 }
@@ -131,13 +132,13 @@ func (s *Stream) Retention() logset.Retention {
 // Queue is a queue that is in force.
 type Queue struct {
 	Entry
-	Definition flowfile.QueueDefinition // Its defaults are filled in.
+	Definition logspec.QueueDefinition // Its defaults are filled in.
 	// Log and DeadLog are the ids of the logs of its messages and of its dead letters. Both are in
 	// the same shard, so one node has both.
 	Log, DeadLog string
 }
 
-func newQueue(qualified string, generation uint64, d flowfile.QueueDefinition) *Queue {
+func newQueue(qualified string, generation uint64, d logspec.QueueDefinition) *Queue {
 	q := &Queue{Entry: newEntry(qualified, generation, []string{d.Filter}, d.MaxAge, d.MaxBytes)}
 	q.Definition, q.Log = d, QueueIDs+q.Key()+"/messages"
 	q.DeadLog = store.KeyIn(store.ShardOf(q.Log), QueueIDs+q.Key()+"/dead/")

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 )
@@ -51,7 +51,7 @@ func TestTheStoredDefinitionsLeadToTheSameLogs(t *testing.T) {
 func TestEachPartitionIsInAnotherRaftGroup(t *testing.T) {
 	t.Parallel()
 	groups := make(map[byte]bool)
-	for _, id := range newStream("s", 0, flowfile.StreamDefinition{Partitions: 16}).Logs {
+	for _, id := range newStream("s", 0, logspec.StreamDefinition{Partitions: 16}).Logs {
 		groups[store.ShardOf(id)%shardGroups] = true
 	}
 	if len(groups) != 16 {
@@ -64,7 +64,7 @@ func TestOnlyALogThatTheDocumentKnewIsObsolete(t *testing.T) {
 	c := New(Options{})
 	c.current.Store(&inForce{made: &made{Generation: 5}})
 	for generation, want := range map[uint64]bool{0: false, 1: true, 5: true, 6: false} {
-		id := newStream("s", generation, flowfile.StreamDefinition{Partitions: 1}).Logs[0]
+		id := newStream("s", generation, logspec.StreamDefinition{Partitions: 1}).Logs[0]
 		if c.Obsolete()(id) != want {
 			t.Errorf("%s: want %v", id, want)
 		}

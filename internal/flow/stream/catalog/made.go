@@ -7,7 +7,8 @@ import (
 	"maps"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
+	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/internal/lib/format"
 )
 
@@ -19,12 +20,12 @@ type made struct {
 }
 
 type madeStream struct {
-	flowfile.StreamDefinition
+	logspec.StreamDefinition
 	Generation uint64 `json:"generation"`
 }
 
 type madeQueue struct {
-	flowfile.QueueDefinition
+	logspec.QueueDefinition
 	Generation uint64 `json:"generation"`
 }
 
@@ -36,7 +37,7 @@ func parseMade(text []byte) (*made, error) {
 	return m, format.Streams.Unmarshal(text, m)
 }
 
-// The errors of changes. A mistake in a definition is a *flowfile.KeyError.
+// The errors of changes. A mistake in a definition is a *logspec.KeyError.
 var (
 	ErrUnknown       = errors.New("there is nothing with this name")
 	ErrInFile        = errors.New("flow_file has this name: change it there")
@@ -86,10 +87,10 @@ func (c *Catalog) LimitsOf(t *broker.Tenant) (streams int, bytes int64) {
 
 // SetStream creates a stream, or changes one, which keeps its messages.
 func (c *Catalog) SetStream(
-	ctx context.Context, tenant, name string, d flowfile.StreamDefinition,
+	ctx context.Context, tenant, name string, d logspec.StreamDefinition,
 ) error {
 	if tenant != "" && d.StoreFull == "" {
-		d.StoreFull = flowfile.Drop
+		d.StoreFull = logspec.Drop
 	}
 	keepsPartitions := d.Partitions == 0
 	if wrong := d.Complete(); len(wrong) > 0 {
@@ -99,7 +100,7 @@ func (c *Catalog) SetStream(
 		return err
 	}
 	qualified := Qualified(tenant, name)
-	return c.set(ctx, tenant, name, func(m *made, file flowfile.Logs) error {
+	return c.set(ctx, tenant, name, func(m *made, file logspec.Logs) error {
 		before, exists := m.Streams[qualified]
 		_, inFile := file.Streams[qualified]
 		switch {
@@ -111,7 +112,7 @@ func (c *Catalog) SetStream(
 		case keepsPartitions:
 			d.Partitions = before.Partitions
 		case d.Partitions != before.Partitions:
-			return &flowfile.KeyError{Key: "partitions", Err: PartitionsError(before.Partitions)}
+			return &logspec.KeyError{Key: "partitions", Err: PartitionsError(before.Partitions)}
 		}
 		m.Streams[qualified] = madeStream{d, before.Generation}
 		return nil
@@ -119,16 +120,16 @@ func (c *Catalog) SetStream(
 }
 
 // checkForTenant returns what a stream asks for that only those of the broker may.
-func checkForTenant(tenant string, d *flowfile.StreamDefinition) error {
+func checkForTenant(tenant string, d *logspec.StreamDefinition) error {
 	switch {
 	case tenant == "":
 		return nil
-	case d.StoreFull != flowfile.Drop:
-		return &flowfile.KeyError{
+	case d.StoreFull != logspec.Drop:
+		return &logspec.KeyError{
 			Key: "store_full", Err: errors.New("expected drop for the stream of a tenant"),
 		}
 	case d.MaxTopics > maxTenantTopics:
-		return &flowfile.KeyError{
+		return &logspec.KeyError{
 			Key: "max_topics", Err: fmt.Errorf("expected at most %d for a tenant", maxTenantTopics),
 		}
 	}
@@ -137,7 +138,7 @@ func checkForTenant(tenant string, d *flowfile.StreamDefinition) error {
 
 // SetQueue creates a queue, or changes one, which keeps its messages.
 func (c *Catalog) SetQueue(
-	ctx context.Context, tenant, name string, d flowfile.QueueDefinition,
+	ctx context.Context, tenant, name string, d logspec.QueueDefinition,
 ) error {
 	if wrong := d.Complete(); len(wrong) > 0 {
 		return wrong[0]
@@ -146,7 +147,7 @@ func (c *Catalog) SetQueue(
 		return fmt.Errorf("refuse_qos0: %w", err)
 	}
 	qualified := Qualified(tenant, name)
-	return c.set(ctx, tenant, name, func(m *made, file flowfile.Logs) error {
+	return c.set(ctx, tenant, name, func(m *made, file logspec.Logs) error {
 		before, exists := m.Queues[qualified]
 		if _, inFile := file.Queues[qualified]; inFile && !exists {
 			return ErrInFile
@@ -162,10 +163,10 @@ func (c *Catalog) SetQueue(
 
 // set saves a definition that change adds or replaces, within the limits of its tenant.
 func (c *Catalog) set(
-	ctx context.Context, tenant, name string, change func(m *made, file flowfile.Logs) error,
+	ctx context.Context, tenant, name string, change func(m *made, file logspec.Logs) error,
 ) error {
-	if err := flowfile.CheckLogName(name); err != nil {
-		return &flowfile.KeyError{Key: "name", Err: err}
+	if err := logspec.CheckLogName(name); err != nil {
+		return &logspec.KeyError{Key: "name", Err: err}
 	}
 	var t *broker.Tenant
 	if tenant != "" {
@@ -179,7 +180,7 @@ func (c *Catalog) set(
 	if err := c.Unavailable(t); err != nil {
 		return err
 	}
-	return c.edit(ctx, tenant, func(m *made, file flowfile.Logs) error {
+	return c.edit(ctx, tenant, func(m *made, file logspec.Logs) error {
 		if t != nil && !c.Tenants.Active(t) {
 			return ErrInactive
 		}
@@ -200,7 +201,7 @@ type usage struct {
 }
 
 func (m *made) usageOf(tenant string) (u usage) {
-	add := func(qualified string, size flowfile.Size, streams, logs int) {
+	add := func(qualified string, size amount.Size, streams, logs int) {
 		owner, _ := split(qualified)
 		if (owner == "") == (tenant == "") {
 			u.logs += logs
@@ -245,20 +246,20 @@ func (c *Catalog) checkUsage(t *broker.Tenant, before, after usage) error {
 
 // DeleteStream deletes a stream with its messages.
 func (c *Catalog) DeleteStream(ctx context.Context, tenant, name string) error {
-	return c.edit(ctx, tenant, func(m *made, file flowfile.Logs) error {
+	return c.edit(ctx, tenant, func(m *made, file logspec.Logs) error {
 		return remove(m.Streams, file.Streams, tenant, name)
 	})
 }
 
 // DeleteQueue deletes a queue with its messages and dead letters.
 func (c *Catalog) DeleteQueue(ctx context.Context, tenant, name string) error {
-	return c.edit(ctx, tenant, func(m *made, file flowfile.Logs) error {
+	return c.edit(ctx, tenant, func(m *made, file logspec.Logs) error {
 		return remove(m.Queues, file.Queues, tenant, name)
 	})
 }
 
 func remove[M, F any](made map[string]M, file map[string]F, tenant, name string) error {
-	if flowfile.CheckLogName(name) != nil {
+	if logspec.CheckLogName(name) != nil {
 		return ErrUnknown
 	}
 	qualified := Qualified(tenant, name)
@@ -286,7 +287,7 @@ func (c *Catalog) RemoveTenant(ctx context.Context, tenant string) error {
 		owner, _ := split(qualified)
 		return owner == tenant
 	}
-	return c.save(func(m *made, _ flowfile.Logs) error {
+	return c.save(func(m *made, _ logspec.Logs) error {
 		maps.DeleteFunc(m.Streams, func(name string, _ madeStream) bool { return isOwn(name) })
 		maps.DeleteFunc(m.Queues, func(name string, _ madeQueue) bool { return isOwn(name) })
 		return nil
@@ -295,7 +296,7 @@ func (c *Catalog) RemoveTenant(ctx context.Context, tenant string) error {
 
 // edit is save in the turn of a tenant.
 func (c *Catalog) edit(
-	ctx context.Context, tenant string, change func(m *made, file flowfile.Logs) error,
+	ctx context.Context, tenant string, change func(m *made, file logspec.Logs) error,
 ) error {
 	if tenant != "" {
 		if err := c.edits.Acquire(ctx, tenant); err != nil {
@@ -307,7 +308,7 @@ func (c *Catalog) edit(
 }
 
 // save changes the document, and puts it in force.
-func (c *Catalog) save(change func(m *made, file flowfile.Logs) error) error {
+func (c *Catalog) save(change func(m *made, file logspec.Logs) error) error {
 	return c.document.Change(func(text []byte) ([]byte, error) {
 		before := c.saved.Load()
 		m, err := before.parse(text)

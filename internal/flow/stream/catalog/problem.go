@@ -5,13 +5,13 @@ import (
 	"net/http"
 
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 	"github.com/uniomq/unio/internal/tenant"
 )
 
 // Problem returns an error of a change as the admin API sends it. Other errors stay as they are.
 func Problem(err error) error {
-	if wrong, ok := errors.AsType[*flowfile.KeyError](err); ok {
+	if wrong, ok := errors.AsType[*logspec.KeyError](err); ok {
 		if wrong.Key == "name" {
 			return admin.Invalid("path.name", wrong.Error())
 		}

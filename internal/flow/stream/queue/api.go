@@ -14,8 +14,8 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -37,7 +37,7 @@ type Named struct {
 
 type newQueue struct {
 	Named
-	Body flowfile.QueueDefinition
+	Body logspec.QueueDefinition
 }
 
 type oneQueue struct{ Body QueueStatus }

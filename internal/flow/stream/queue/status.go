@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
@@ -21,10 +21,10 @@ type counts struct {
 //
 //nolint:revive // The name is that of its schema in the API.
 type QueueStatus struct {
-	Name       string                   `json:"name"`
-	InFile     bool                     `json:"in_file" doc:"flow_file defines it, so the API cannot change it"`
-	Definition flowfile.QueueDefinition `json:"definition"`
-	Node       string                   `json:"node,omitempty" doc:"the cluster node that runs it"`
+	Name       string                  `json:"name"`
+	InFile     bool                    `json:"in_file" doc:"flow_file defines it, so the API cannot change it"`
+	Definition logspec.QueueDefinition `json:"definition"`
+	Node       string                  `json:"node,omitempty" doc:"the cluster node that runs it"`
 
 	Messages    int64         `json:"messages" doc:"including those in flight"`
 	Bytes       int64         `json:"bytes"`

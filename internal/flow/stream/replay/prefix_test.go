@@ -3,13 +3,13 @@ package replay
 import (
 	"testing"
 
-	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/flow/stream/logspec"
 )
 
 func TestAStreamOfAllTopicsIsReplayedOnlyBelowTheDollarPrefix(t *testing.T) {
 	t.Parallel()
-	st := &catalog.Stream{Definition: flowfile.StreamDefinition{Filters: []string{"#"}}}
+	st := &catalog.Stream{Definition: logspec.StreamDefinition{Filters: []string{"#"}}}
 	for prefix, allowed := range map[string]bool{
 		"$replay/": true, "$replay/a/": true, "$replay": false, "$SYS/": false, "replay/": false,
 	} {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/stream"
+	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/part"
@@ -49,7 +49,7 @@ type Options struct {
 	Log     *slog.Logger
 	Broker  *broker.Broker
 	Streams *stream.Streams
-	Tenants flow.Tenants
+	Tenants catalog.Tenants
 	// Allowance returns the limits of a client of a tenant with an id, or nil if it has none.
 	Allowance func(t *broker.Tenant, id string) broker.Allowance
 }

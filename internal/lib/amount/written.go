@@ -1,10 +1,8 @@
-package flowfile
+package amount
 
 import (
 	"fmt"
 	"time"
-
-	"github.com/uniomq/unio/internal/lib/amount"
 )
 
 // Size is a number of bytes as people write it, such as "500M". As in the limits of a rules file,
@@ -18,7 +16,7 @@ func (s *Size) UnmarshalTOML(v any) error {
 }
 
 // Bytes returns the number of bytes.
-func (s Size) Bytes() (int64, error) { return amount.ParseSize(string(s)) }
+func (s Size) Bytes() (int64, error) { return ParseSize(string(s)) }
 
 // Age is a duration as people write it, such as "7d". Empty means that there is no limit.
 type Age string
@@ -34,7 +32,7 @@ func (a Age) Duration() (time.Duration, error) {
 	if a == "" {
 		return 0, nil
 	}
-	d, err := amount.ParseDuration(string(a))
+	d, err := ParseDuration(string(a))
 	if err != nil || d < time.Second {
 		return 0, fmt.Errorf("expected at least a second, such as \"30m\", \"12h\" or \"7d\", "+
 			"not %.40q", a)
