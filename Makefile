@@ -18,7 +18,7 @@ NEWEST_RELEASE = $(lastword $(shell tail -n 1 internal/e2e/compat/releases.txt))
 RACE_TEST = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -count=1 -race -vet=off -timeout 30m -skip /BitFlips \
 	-exec 'env CGO_ENABLED=0'
 RACE_PACKAGES = ./broker/... ./store/disk ./internal/cluster/... ./internal/things/... ./internal/tenant/... \
-	./internal/limit ./internal/flow ./internal/flow/stream ./internal/transport/...
+	./internal/limit ./internal/flow ./internal/stream ./internal/transport/...
 
 .DEFAULT_GOAL := help
 ROUNDS ?= 100

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	admin "github.com/uniomq/unio/internal/admin/client"
-	streams "github.com/uniomq/unio/internal/flow/stream/api"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/metrics"
+	streams "github.com/uniomq/unio/internal/stream/api"
 	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/client"

@@ -10,9 +10,9 @@ import (
 	"os"
 	"runtime/debug"
 
+	_ "github.com/uniomq/unio/cmd/unio/internal/firstgc" // Short commands collect no garbage.
 	"github.com/uniomq/unio/docs"
 	"github.com/uniomq/unio/internal/cli"
-	_ "github.com/uniomq/unio/internal/lib/firstgc" // Short commands collect no garbage.
 )
 
 // version is set by the linker when a release is built: -ldflags "-X main.version=1.2.3". Without

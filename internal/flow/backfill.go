@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/flow/stream"
-	"github.com/uniomq/unio/internal/flow/stream/catalog"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/stream"
+	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/store"
 )
 

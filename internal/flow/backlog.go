@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/flow/pace"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/stream/pace"
 	"github.com/uniomq/unio/store"
 )
 

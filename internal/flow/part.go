@@ -40,7 +40,6 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/sink"
 	kafkasource "github.com/uniomq/unio/internal/flow/source"
-	"github.com/uniomq/unio/internal/flow/stream"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/network"
@@ -50,6 +49,7 @@ import (
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/retired"
+	"github.com/uniomq/unio/internal/stream"
 )
 
 // Options are what flows need of a server. A caller that only calls Prepare may leave them empty.

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/uniomq/unio/internal/flow/lang"
-	"github.com/uniomq/unio/internal/flow/stream"
+	"github.com/uniomq/unio/internal/stream"
 	"github.com/uniomq/unio/store"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/flow/stream"
-	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/stream"
+	"github.com/uniomq/unio/internal/stream/catalog"
 )
 
 const (

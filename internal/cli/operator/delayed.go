@@ -9,7 +9,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/flow/stream/delayed"
+	"github.com/uniomq/unio/internal/stream/delayed"
 )
 
 // delayedCommand returns the command "unio delayed".

@@ -10,7 +10,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/flow/stream/queue"
+	"github.com/uniomq/unio/internal/stream/queue"
 )
 
 // queueCommand returns the command "unio queue".

@@ -12,8 +12,8 @@ import (
 
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/flow/stream/replay"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/stream/replay"
 )
 
 // replayPoll is how often the command asks whether its replay has ended.

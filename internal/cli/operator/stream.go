@@ -13,7 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
-	streams "github.com/uniomq/unio/internal/flow/stream/api"
+	streams "github.com/uniomq/unio/internal/stream/api"
 )
 
 // streamTarget is a broker, and the tenant whose streams, queues or delayed messages a command is

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/access/learn"
-	"github.com/uniomq/unio/internal/flow/stream/catalog"
+	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/testkit/uniotest"

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	streams "github.com/uniomq/unio/internal/flow/stream/api"
+	streams "github.com/uniomq/unio/internal/stream/api"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/flow"
-	streams "github.com/uniomq/unio/internal/flow/stream/api"
+	streams "github.com/uniomq/unio/internal/stream/api"
 )
 
 // DryRunRange is the part of a stream that a dry run reads.

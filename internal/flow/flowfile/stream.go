@@ -4,7 +4,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/uniomq/unio/config/mistake"
-	"github.com/uniomq/unio/internal/flow/stream/logspec"
+	"github.com/uniomq/unio/internal/stream/logspec"
 )
 
 // logTables are the streams and queues as TOML has them.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/internal/flow/pace"
+	"github.com/uniomq/unio/internal/stream/pace"
 )
 
 // The counters of drops, as history.Site has them.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/flow/pace"
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
+	"github.com/uniomq/unio/internal/stream/pace"
 	"github.com/uniomq/unio/topic"
 )
 

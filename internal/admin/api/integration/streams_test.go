@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config"
-	streams "github.com/uniomq/unio/internal/flow/stream/api"
+	streams "github.com/uniomq/unio/internal/stream/api"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )

@@ -1,0 +1,192 @@
+package stream
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/stream/catalog"
+	"github.com/uniomq/unio/store"
+)
+
+const (
+	// clusterSkew is how far the clocks of nodes may differ, in milliseconds. The times in a
+	// partition of a cluster are in order only within that.
+	clusterSkew = 10_000
+	// readChunk is how many messages one read of a log asks for.
+	readChunk = 256
+	// passPause is the least time between two passes of maintain.
+	passPause = 100 * time.Millisecond
+)
+
+// partition is one log of a stream, on the node that has it open.
+type partition struct {
+	id     string
+	number int
+	log    *broker.Log
+	limits limits
+	skew   int64 // It is clusterSkew or 0.
+	// epoch is another number each time that the log is opened. A crash or a restore in between may
+	// have given an ordinal to another message.
+	epoch uint64
+	// revived is when the stream has last come back from retirement, or 0.
+	revived int64
+
+	// floor is an ordinal up to which all messages are trimmed, or are about to be.
+	floor atomic.Uint64
+	// overhead estimates the bytes that the store needs for a message beyond store.Message.Size.
+	overhead atomic.Int64
+
+	cuts          *cuts
+	diskNeedsRoom atomic.Bool // It is only set with store_full = "drop".
+
+	history *history      // It is nil without keep.
+	hurry   chan struct{} // It asks maintain to bring the history up to date now.
+}
+
+func openPartition(
+	st *catalog.Stream, number int, l *broker.Log, limits limits, skew int64,
+) (*partition, error) {
+	p := &partition{
+		id: st.Logs[number], number: number, log: l, limits: limits, skew: skew,
+		epoch: rand.Uint64()>>12 | 1, hurry: make(chan struct{}, 1), cuts: new(cuts),
+	}
+	p.overhead.Store(leastOverhead)
+	err := p.raiseFloor()
+	if keep := st.Definition.Keep; keep > 0 {
+		p.history = newHistory(keep, p.limits.topics)
+		p.history.inherited, p.history.lostUpTo = l.Size().Newest, p.floor.Load()
+	}
+	return p, err
+}
+
+// raiseFloor moves the floor to just before the oldest message.
+func (p *partition) raiseFloor() error {
+	floor := p.log.Size().Newest
+	oldest, found, err := p.first(store.Span{After: p.floor.Load(), To: floor})
+	if found {
+		floor = oldest.Ordinal - 1
+	}
+	if err == nil {
+		p.floor.Store(floor)
+	}
+	return err
+}
+
+// first returns the first message of a span.
+func (p *partition) first(span store.Span) (d store.Delivery, found bool, _ error) {
+	one, err := p.log.Read(span, make([]store.Delivery, 0, 1))
+	if err != nil || len(one) == 0 {
+		return d, false, err
+	}
+	return one[0], true, nil
+}
+
+// maintain indexes and trims the partition, until ctx ends or the log fails.
+func (p *partition) maintain(ctx context.Context) error {
+	t := trimmer{p: p, settledAt: p.log.Size().Newest}
+	for ctx.Err() == nil {
+		newest := p.log.Size().Newest
+		upToDate, err := p.index(newest)
+		if err != nil {
+			return err
+		}
+		if err := t.trim(ctx); err != nil {
+			return err
+		}
+		if !upToDate {
+			continue
+		}
+		if err := p.rest(ctx, newest, t.due); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// rest waits until the log has a message after newest, or until due. It waits at least passPause,
+// so that a pass has many messages, unless somebody needs the history.
+func (p *partition) rest(ctx context.Context, newest uint64, due time.Time) error {
+	select {
+	case <-time.After(passPause):
+	case <-p.hurry:
+	case <-ctx.Done():
+	}
+	ctx, cancel := context.WithDeadline(ctx, due)
+	defer cancel()
+	if err := p.log.Await(ctx, newest); errors.Is(err, broker.ErrMailboxClosed) {
+		return err
+	}
+	return nil
+}
+
+// indexChunks is how many reads one pass of maintain makes for the history.
+const indexChunks = 256
+
+// index adds messages up to an ordinal to the history, and reports whether it has added all.
+func (p *partition) index(to uint64) (done bool, _ error) {
+	if p.history == nil {
+		return true, nil
+	}
+	buffer := make([]store.Delivery, 0, min(readChunk, to-p.history.indexedUpTo()))
+	for range indexChunks {
+		after := max(p.history.indexedUpTo(), p.floor.Load())
+		chunk, err := p.log.Read(store.Span{After: after, To: to}, buffer)
+		if err != nil {
+			return false, err
+		}
+		if len(chunk) == 0 {
+			p.history.add(nil, to)
+			return true, nil
+		}
+		p.cuts.byTopics.add(p.history.add(chunk, chunk[len(chunk)-1].Ordinal))
+	}
+	return false, nil
+}
+
+// await waits until the partition has a message after an ordinal, or is closed. It returns at once
+// if the ordinal is from another epoch.
+func (p *partition) await(ctx context.Context, after, epoch uint64) {
+	if epoch == p.epoch {
+		_ = p.log.Await(ctx, after) // The next request gets the error.
+	}
+}
+
+// storedBytes estimates the room that the messages take in the store.
+func (p *partition) storedBytes(size broker.LogSize) int64 {
+	return size.Bytes + size.Messages*p.overhead.Load()
+}
+
+// nearOrdinals is the distance up to which readAt reads two messages with one span.
+const nearOrdinals = 4
+
+// readAt calls each for the messages with some ordinals, which are sorted, until it returns false.
+// It leaves out those that are trimmed.
+func (p *partition) readAt(ordinals []uint64, each func(store.Delivery) bool) error {
+	buffer := make([]store.Delivery, 0, readChunk)
+	for len(ordinals) > 0 {
+		run := 1
+		for run < min(len(ordinals), readChunk) && ordinals[run]-ordinals[run-1] <= nearOrdinals {
+			run++
+		}
+		chunk, err := p.log.Read(store.Span{After: ordinals[0] - 1, To: ordinals[run-1]}, buffer)
+		if err != nil {
+			return err
+		}
+		if len(chunk) == 0 {
+			ordinals = ordinals[run:]
+		}
+		for _, d := range chunk {
+			for len(ordinals) > 0 && ordinals[0] <= d.Ordinal {
+				if ordinals[0] == d.Ordinal && !each(d) {
+					return nil
+				}
+				ordinals = ordinals[1:]
+			}
+		}
+	}
+	return nil
+}

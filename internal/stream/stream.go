@@ -1,0 +1,222 @@
+// Package stream runs streams: logs of the messages that match some filters, which are trimmed by
+// age and size, and can be read from any position. A history is a stream that keeps only the last
+// messages of each topic. See ADR 122.
+//
+// Each partition of a stream is a [broker.Log] on the node that owns it. There one goroutine
+// indexes and trims it (partition.go, history.go, trim.go), and any goroutine answers requests
+// (seek.go, scan.go). A [Reader] may be on any node. It asks the owners (owners.go) for one page at
+// a time, and holds nothing but its [Cursor]. So a slow reader delays nobody, and a failover loses
+// no position.
+//
+// All topics and filters are as inside the broker, with their mount point. Times are milliseconds
+// since 1970.
+package stream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/stream/catalog"
+	"github.com/uniomq/unio/internal/stream/logset"
+	"github.com/uniomq/unio/internal/stream/logspec"
+)
+
+// The errors of reading.
+var (
+	// ErrDeleted means that the stream does not exist any more.
+	ErrDeleted = errors.New("the stream was deleted")
+	// ErrUnavailable means that a partition has had no owner that responds for fanout.Patience.
+	// The Reader stays valid.
+	ErrUnavailable = errors.New("the stream cannot be read now")
+	// ErrInvalid is wrapped by the errors about an offset or a Selection.
+	ErrInvalid = errors.New("the request does not fit the stream")
+)
+
+// Options are what streams need of a server. A caller that only calls Prepare needs only Catalog.
+type Options struct {
+	Catalog  *catalog.Catalog
+	Machines *fanout.Machines
+	// Home returns the name of the node that owns the shard of a key, as cluster.Part.Home does.
+	Home func(key string) string
+}
+
+// Streams is the part of a server that runs all its streams.
+type Streams struct {
+	Catalog *catalog.Catalog
+	logs    *logset.Set
+	owners  *owners
+
+	// running has the streams that are in force by their keys. The map is replaced, never changed.
+	running atomic.Pointer[map[string]*running]
+}
+
+// running is what this node knows of a stream. It outlives changes of the stream's definition.
+type running struct {
+	dropped event // These messages did not reach the stream.
+	missed  event // These were trimmed before a reader on this node had them.
+	cuts    cuts
+
+	mu      sync.Mutex
+	readers map[*Reader]struct{} // It has those with a name.
+}
+
+// New returns the streams of a server.
+func New(o Options) *Streams {
+	s := &Streams{Catalog: o.Catalog}
+	s.logs = logset.New(o.Catalog.Host, catalog.StreamIDs, catalog.RetiredOwner)
+	s.owners = newOwners(o.Machines, o.Home)
+	s.running.Store(new(map[string]*running))
+	return s
+}
+
+// Prepare implements part.Part. The Catalog reads the definitions.
+func (*Streams) Prepare(*config.Config) (part.Prepared, error) { return part.Prepared{}, nil }
+
+// Start implements part.Part.
+func (s *Streams) Start() error {
+	if err := s.checkPartitions(); err != nil {
+		return err
+	}
+	s.Catalog.Watch(s.update)
+	return nil
+}
+
+// checkPartitions refuses a stream of flow_file whose number of partitions was changed while the
+// broker was stopped. Otherwise its logs would be retired.
+func (s *Streams) checkPartitions() error {
+	ids, err := s.logs.Stored()
+	for _, id := range ids {
+		owner, _ := catalog.OwnerOf(id)
+		st := s.Catalog.Stream(owner.Tenant, owner.Name)
+		if st != nil && st.Generation == owner.Generation && !slices.Contains(st.Logs, id) {
+			return fmt.Errorf("flow_file: stream %s: partitions: %w", st.Name,
+				catalog.PartitionsError(catalog.PartitionsOf(id)))
+		}
+	}
+	return err
+}
+
+// Close implements part.Part.
+func (s *Streams) Close(context.Context) error {
+	s.logs.Close()
+	s.owners.close()
+	return nil
+}
+
+// update runs the streams that the Catalog has now.
+func (s *Streams) update() {
+	all := s.Catalog.Streams()
+	before, next := *s.running.Load(), make(map[string]*running, len(all))
+	specs := make([]logset.Spec, 0, len(all))
+	for _, st := range all {
+		key := st.Key()
+		r := before[key]
+		if r == nil {
+			r = &running{readers: make(map[*Reader]struct{})}
+		}
+		next[key] = r
+		for number := range st.Logs {
+			specs = append(specs, s.specOf(st, number, &r.cuts))
+		}
+	}
+	s.running.Store(&next)
+	s.logs.Update(specs, s.Catalog.Obsolete())
+}
+
+// logVersion is what the log of a partition depends on. The Catalog replaces a stream only when its
+// definition changes.
+type logVersion struct {
+	stream *catalog.Stream
+	limits limits
+}
+
+// specOf describes the log of one partition.
+func (s *Streams) specOf(st *catalog.Stream, number int, counted *cuts) logset.Spec {
+	limits := limitsOf(st, s.Catalog.MemoryLimit())
+	return logset.Spec{
+		Options: broker.LogOptions{
+			ID: st.Logs[number], Filters: st.Filters, OfTenant: st.Tenant != "",
+			Partition: number, Partitions: len(st.Logs),
+			DropOnFullStore: st.Definition.StoreFull == logspec.Drop,
+			MaxMessageSize:  limits.bytes / 2, // A larger one would displace all others.
+		},
+		Version: logVersion{stream: st, limits: limits}, Shared: !st.InFile(),
+		Run: func(ctx context.Context, l *broker.Log) error {
+			p, err := openPartition(st, number, l, limits, s.skew())
+			if err != nil {
+				return err
+			}
+			p.cuts, p.revived = counted, s.logs.RevivedAt(p.id)
+			if st.Definition.StoreFull == logspec.Drop {
+				defer p.giveWay(s.Catalog.Broker)()
+			}
+			s.owners.local.Store(p.id, p)
+			defer s.owners.local.Delete(p.id)
+			return p.maintain(ctx)
+		},
+	}
+}
+
+// AddHooks lets the streams count the messages that they miss.
+func (s *Streams) AddHooks(o *broker.Options) {
+	o.Events = broker.Tee(o.Events, broker.Events{Dropped: s.dropped})
+}
+
+func (s *Streams) dropped(clientID string, _ broker.DropCause, _ string) {
+	if !strings.HasPrefix(clientID, catalog.StreamIDs) {
+		return
+	}
+	owner, _ := catalog.OwnerOf(clientID)
+	if r := s.runningOf(s.Find(owner.Tenant, owner.Name)); r != nil {
+		r.dropped.add(1)
+	}
+}
+
+// runningOf returns nil if the stream, which may be nil, is not in force.
+func (s *Streams) runningOf(st *catalog.Stream) *running {
+	if st == nil {
+		return nil
+	}
+	return (*s.running.Load())[st.Key()]
+}
+
+// skew returns how far the times in a partition may be out of order because of clocks.
+func (s *Streams) skew() int64 {
+	if s.Catalog.Clustered() {
+		return clusterSkew
+	}
+	return 0
+}
+
+// Find returns a stream of a tenant or of the broker, or nil if there is none with the name.
+func (s *Streams) Find(tenant, name string) *catalog.Stream {
+	return s.Catalog.Stream(tenant, name)
+}
+
+// Of returns the stream of a cursor. Both may be nil.
+func (s *Streams) Of(tenant string, c *Cursor) *catalog.Stream {
+	if c == nil {
+		return nil
+	}
+	return s.Catalog.StreamWithKey(tenant, c.Stream)
+}
+
+// Await waits until a stream takes each message that any node acknowledges.
+func (s *Streams) Await(ctx context.Context, st *catalog.Stream) error {
+	return s.logs.Await(ctx, st.Logs...)
+}
+
+// MayReturn reports whether a stream that this node does not define still has its messages: it is
+// retired, or another node has it.
+func (s *Streams) MayReturn(ctx context.Context, key string) bool {
+	return s.logs.Exists(ctx, catalog.StreamIDs+key+"/")
+}
