@@ -43,7 +43,7 @@ func CheckFiles(cfg *config.Config) ([]config.Warning, error) {
 		access.Check(absent), transport.New(transport.Options{Shared: absent}),
 		admin.NewPart(admin.Options{}, nil, nil), otlp.New(nil, nil),
 		engine.New(engine.Options{}),
-	}, newFeatures(new(services))) {
+	}, newFeatures(new(services)).parts()) {
 		p, err := checked.Prepare(cfg)
 		if err != nil {
 			mistakes = mistakes.Add(err, "", 0, "")

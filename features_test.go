@@ -28,11 +28,11 @@ type counter struct {
 	value    atomic.Int64
 }
 
-func newCounter(v *services) part.Part {
+func newCounter(v *services) feature {
 	c := new(counter)
 	local := state.Value{Store: v.broker.Store, Table: "counter", Key: "value"}
 	c.document = state.New(v.shared, state.Named("counter"), local, c.use)
-	return c
+	return feature{Part: c, routes: c.Routes, metrics: c.Metrics, documents: c.Documents}
 }
 
 // Prepare borrows an option of the broker.

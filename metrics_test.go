@@ -13,7 +13,7 @@ const manual = "docs/monitoring.md"
 
 // TestManualHasEveryMetric checks the tables of the manual; -update writes them.
 func TestManualHasEveryMetric(t *testing.T) {
-	features := featureMetrics(newFeatures(new(services)))
+	features := newFeatures(new(services)).metrics()
 	generated.Part(t, manual, "metrics", metricsTable(features))
 	generated.Part(t, manual, "clients", clientsTable())
 	generated.Part(t, manual, "history", historyTable(features))

@@ -9,11 +9,7 @@ import (
 
 // notInForce describes everything that the last reload has left pending, one sentence each.
 func (s *Server) notInForce() []string {
-	all := s.pendingSettings()
-	for _, f := range having[withPending](s.features) {
-		all = append(all, f.Pending()...)
-	}
-	return all
+	return append(s.pendingSettings(), s.features.pending()...)
 }
 
 // pendingSettings is notInForce without the features, which report their own problems.

@@ -87,10 +87,8 @@ func (s *Server) reload(cfg *config.Config) error {
 	s.pending.Store(&pending)
 	s.inForce.Store(cfg)
 	next.Use()
-	for _, f := range having[withPending](s.features) {
-		for _, text := range f.Pending() {
-			s.log.Warn(text)
-		}
+	for _, text := range s.features.pending() {
+		s.log.Warn(text)
 	}
 	return nil
 }

@@ -49,9 +49,7 @@ func (s *Server) documents() []documents.Kind {
 			Use:  func(_ *documents.File, text []byte, _ bool) error { return s.console.Use(text) },
 		},
 	}
-	for _, f := range having[withDocuments](s.features) {
-		all = append(all, f.Documents()...)
-	}
+	all = append(all, s.features.documents()...)
 	for i, kind := range all {
 		if kind.Use == nil {
 			continue

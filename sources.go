@@ -29,7 +29,8 @@ func (s *Server) sources() api.Sources {
 		Version:   s.version,
 		Listeners: s.listening.Listeners, CertificateEnds: s.listening.CertificateEnds,
 		Certificates: s.listening.Certificates,
-		Redact:       s.redact, Reserved: s.reserved, TenantClient: s.tenantClientOf,
+		Redact:       s.features.redact, Reserved: s.features.reserves,
+		TenantClient: s.tenantClientOf,
 		Log: func(after uint64, limit int) []logs.Line {
 			return logs.Recent(s.log, after, limit)
 		},
@@ -39,11 +40,11 @@ func (s *Server) sources() api.Sources {
 		Read: s.readConfig, Reload: s.reloadConfig,
 		Pending: s.notInForce, Incidents: s.incidents,
 		LastSeen: s.lastSeen, Unserved: &s.unserved, Problems: s.problems,
-		Console: s.console, Export: s.export, ProblemsWatched: problemsWatchedBy(s.features),
+		Console: s.console, Export: s.export, ProblemsWatched: s.features.watchesProblems,
 		EventLog: s.eventLog, TenantCreated: s.tenants.Created,
 		ImpactOfReload: s.learning.ImpactOfReload,
 		RemovalsOfReload: func(ctx context.Context, next *config.Config) ([]api.Removal, error) {
-			return removalsOfReload(ctx, s.features, next)
+			return s.features.removalsOfReload(ctx, next)
 		},
 	}
 }
@@ -158,4 +159,29 @@ func (s *Server) fault() error {
 		return fmt.Errorf("new clients are refused: %w", err)
 	}
 	return s.memory.Short()
+}
+
+func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
+	all = s.features.problems(c)
+	all = append(all, s.tenants.Problems(c)...)
+	all = append(all, api.EventLogProblems(s.eventLog)...)
+	for _, text := range s.pendingSettings() {
+		all = append(all, api.Finding{
+			Kind: "settings", Severity: api.SeverityWarning, Count: 1, Text: text, Subject: text,
+		})
+	}
+	for _, text := range append(s.access.Authenticator.SkippedKeys(), s.admin.SkippedKeys()...) {
+		all = append(all,
+			api.Finding{Kind: "settings", Severity: api.SeverityInfo, Count: 1, Text: text})
+	}
+	for _, text := range s.access.Authenticator.Faults() {
+		all = append(all, api.Finding{
+			Kind: "broker", Severity: api.SeverityError, Count: 1, Text: text, NeedsLog: true,
+		})
+	}
+	return append(all, new(s.sources()).ConsoleProblems()...)
+}
+
+func (s *Server) export() (map[string]string, error) {
+	return append(slices.Clip(s.features), feature{export: s.console.Export}).export()
 }

@@ -161,7 +161,7 @@ type Server struct {
 	traces    *trace.Traces
 	spans     *otlp.Spans
 	tenants   *tenant.Tenants
-	features  part.List
+	features  featureList
 	listening *transport.Listening
 	admin     *admin.Part
 	operators *accounts.Accounts
@@ -230,7 +230,8 @@ func (s *Server) make() {
 	s.incidents = incident.New(log)
 	s.cluster = cluster.New(log, b, cluster.Handlers{
 		Describe: func() any { return new(s.sources()).Describe() },
-		Answer:   func(c net.Conn) { s.machines.Serve(c) }, TakeKeys: s.takeKeys, Failed: s.fail,
+		Answer:   func(c net.Conn) { s.machines.Serve(c) }, Failed: s.fail,
+		TakeKeys: func(keys []string) []string { return s.features.takeKeys(keys) },
 	})
 	s.cluster.Network, s.cluster.FS = s.machine.Network, s.machine.FS
 	s.crashes = crash.New(crash.Options{
@@ -278,12 +279,10 @@ func (s *Server) make() {
 		checker:        s.learning.Trying(s.access.Judge()),
 		latestProblems: func() []api.Finding { return operations.LatestProblems() },
 	})
-	s.unserved.Served = servedBy(s.features)
-	for _, f := range having[withStored](s.features) {
-		s.tenants.CountStored(f.StoredByTenant)
-	}
+	s.unserved.Served = s.features.servesFor
+	s.features.countStored(s.tenants)
 	s.engine = engine.New(engine.Options{
-		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: featureAnswers(s.features),
+		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: s.features.answers(),
 		Cluster: s.openCluster, Opened: s.cluster.Use, Machine: s.machine,
 		Progress: func(int, int) {
 			if s.Progress != nil {
@@ -292,12 +291,14 @@ func (s *Server) make() {
 		},
 	})
 	s.memory = memlimit.New(log, b, s.access.Gate.Held, func() bool { return s.OwnsProcess })
-	s.memory.Users = func() []part.MemoryUser { return memoryUsers(b, s.features) }
+	s.memory.Users = func() []part.MemoryUser {
+		return append(memlimit.UsersOf(b.Stats()), s.features.memoryUsers()...)
+	}
 	s.spans = otlp.New(log, s.version)
 	s.traces = trace.New(trace.Options{Broker: b, Why: s.access.Why, Reasons: s.reasons})
 	s.sys = &metrics.Part{Log: log, Broker: b, Version: s.version, Sources: metrics.Sources{
 		Store:           s.engine.StoreStats,
-		Features:        append(featureMetrics(s.features), s.tenants.Metrics()...),
+		Features:        append(s.features.metrics(), s.tenants.Metrics()...),
 		CertificateEnds: s.certificateEnds,
 		Authentications: s.access.Authentications, Spans: s.spans.Counts,
 		Cluster: s.cluster.Counts, Differences: s.cluster.Differences, Health: s.cluster.Health,
@@ -317,15 +318,13 @@ func (s *Server) make() {
 	operations = api.Mount(s.admin.API, s.sources())
 	s.admin.UseTenants(tenantsOfOperators{s.tenants})
 	s.tenants.OnDelete(operations.ForgetTenant)
-	for _, f := range having[withRoutes](s.features) {
-		f.Routes(s.admin.API, s.machines)
-	}
+	s.features.routes(s.admin.API, s.machines)
 	s.parts = part.List{
 		s.eventLog, // it closes last, when all clients have left
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
 		part.Starter(s.eventLog.BeginSaving), s.lastSeen,
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.tenants,
-		s.features, s.incidents, part.Starter(s.resumeOutages), operations,
+		s.features.parts(), s.incidents, part.Starter(s.resumeOutages), operations,
 	}
 }
 
@@ -346,9 +345,7 @@ func (s *Server) version() string { return s.Version }
 func (s *Server) openCluster() (disk.Replicator, broker.Cluster, error) {
 	r, c, err := s.cluster.Open()
 	if id := s.cluster.Identity(); id != "" {
-		for _, f := range having[withIdentity](s.features) {
-			f.Joined(id)
-		}
+		s.features.joined(id)
 	}
 	return r, c, err
 }
@@ -382,18 +379,14 @@ func (s *Server) hooks(cfg *config.Config) broker.Options {
 			},
 			s.tenants.Events(), s.timeline.Observe(s.reasons, s.access.Why)),
 	}
-	for _, f := range having[withFirstHooks](s.features) {
-		f.AddFirstHooks(cfg, &o)
-	}
+	s.features.addFirstHooks(cfg, &o)
 	if cfg.ExplainToClient {
 		o.Explain = func(a broker.Access) string { return s.access.Why(a).Text }
 	}
 	for i := range s.program {
 		s.program[i].addTo(&o)
 	}
-	for _, f := range having[withHooks](s.features) {
-		f.AddHooks(&o)
-	}
+	s.features.addHooks(&o)
 	if cfg.SparkplugAware {
 		o.Interceptors = append(o.Interceptors, sparkplug.Births{Broker: s.broker})
 	}
@@ -515,4 +508,10 @@ func (s *Server) Run(ctx context.Context) error {
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), ShutdownTimeout)
 	defer cancel()
 	return errors.Join(err, s.Shutdown(last))
+}
+
+// resumeOutages lets the features continue the outages that lasted when the broker stopped.
+func (s *Server) resumeOutages() error {
+	s.features.resumeOutages(s.incidents)
+	return nil
 }
