@@ -318,14 +318,9 @@ func (s Delays) Read(m *store.Message) (*Delayed, error) {
 		fromClient: header.fromClient,
 	}
 	d.Message.Topic, d.Message.Retain = target, header.retain
-	d.Message.Listener, _, _ = withoutRights(m)
-	if header.ofTenant {
-		d.Message.Listener += tenantMark
-	}
-	if header.granted {
-		d.Message.Listener += grantedMark
-	}
-	d.Message.SetAttributes(m.Attributes())
+	from := publisherOf(m)
+	from.IsOfTenant, from.IsGranted, from.IsUncharged = header.ofTenant, header.granted, false
+	d.Message.Listener = from.Encode()
 	if header.address.IsValid() {
 		d.Message.Address = &header.address
 	}

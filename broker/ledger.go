@@ -40,7 +40,7 @@ func AccountOf(kind AccountKind, m *store.Message) (a Account, ok bool) {
 		a.Tenant = name
 		return a, name != "" && (fromClient || !strings.HasPrefix(rest, "$SYS/"))
 	case kind == ByUser:
-		_, a.Tenant, _ = listenerOf(m)
+		a.Tenant = publishingTenant(m)
 		a.User = m.Username
 		return a, fromClient
 	case m.Address == nil:

@@ -360,8 +360,7 @@ func (m *mailbox) isForeign(bt *batch) bool {
 	if msg.publisher != nil {
 		return msg.publisher.TenantName() != tenant
 	}
-	_, own, _ := listenerOf(bt.lentMessage())
-	return own != tenant
+	return publishingTenant(bt.lentMessage()) != tenant
 }
 
 func (m *mailbox) exempts(bt *batch) bool {

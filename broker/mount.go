@@ -65,10 +65,10 @@ func (b *Broker) connsOf(clientID string) []*conn {
 // sessionOf returns the key of the session that has published a message. It finds the mount point
 // by the name of the listener and the topic.
 func (b *Broker) sessionOf(m *store.Message) string {
-	listener, tenant, _ := listenerOf(m)
-	if tenant != "" {
+	if tenant := publishingTenant(m); tenant != "" {
 		return store.Key(m.ClientID, TenantPrefix(tenant))
 	}
+	listener := publisherOf(m).Listener
 	for _, mount := range b.mounts.load() {
 		if mount.listener == listener && strings.HasPrefix(m.Topic, mount.point) {
 			return store.Key(m.ClientID, mount.point)
@@ -80,8 +80,8 @@ func (b *Broker) sessionOf(m *store.Message) string {
 // hasPublished is sessionOf for a message from another broker, whose listeners may differ. A
 // delayed message has store.OriginNode, and is from no session any more.
 func (s *subscriber) hasPublished(m *store.Message) bool {
-	_, tenant, _ := listenerOf(m)
-	return s.clientID() == m.ClientID && s.tenant() == tenant && m.Origin != store.OriginNode
+	return s.clientID() == m.ClientID && s.tenant() == publishingTenant(m) &&
+		m.Origin != store.OriginNode
 }
 
 // tooLong reports whether a topic name or filter of the client becomes too long for a packet when

@@ -181,13 +181,8 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 		from: c.sub, clientID: c.client.ID, username: c.client.Username,
 		listener: c.client.Listener, publisher: c.client,
 	}
-	if p.Retain {
-		bt.message.listener = c.client.StoredListener()
-	} else if c.client.Tenant != nil && c.b.mode.sharesStore() {
-		bt.message.listener = c.listenerInCluster()
-	}
-	if bt.o.Sender != nil {
-		bt.message.listener = bt.o.withLogin(bt.message.listener, c.client)
+	if p.Retain || c.client.Tenant != nil || bt.o.Sender != nil { // Otherwise it is the bare name.
+		bt.message.listener = c.publishedListener(bt.o, p.Retain)
 	}
 	bt.load(p)
 	c.sub.allowed.Load().expire(&bt.message.hasExpiry, &bt.message.expiry)

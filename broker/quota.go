@@ -3,7 +3,6 @@ package broker
 import (
 	"bytes"
 	"slices"
-	"strings"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -264,15 +263,6 @@ func (bt *batch) quotaOf(sub *subscriber) Quota {
 	return own
 }
 
-// listenerInCluster returns store.Message.Listener for the client of a tenant. Its Quota accepts a
-// message on this broker, while another one may queue it.
-func (c *conn) listenerInCluster() string {
-	if a := c.sub.allowed.Load(); a == nil || a.quota == nil {
-		return c.client.StoredListener() + freeMark
-	}
-	return c.client.StoredListener()
-}
-
 // wasCharged reports whether bt.message has come from a broker that has acknowledged it within the
 // Quota of its tenant. That broker's counts lag, but the message must not be lost for it.
 func (bt *batch) wasCharged() bool {
@@ -282,8 +272,7 @@ func (bt *batch) wasCharged() bool {
 	case m.origin != store.OriginClient:
 		return m.isRefusable()
 	}
-	_, tenant, _ := listenerOf(bt.kept())
-	return tenant != "" && !strings.HasSuffix(bt.kept().ListenerName(), freeMark)
+	return publishingTenant(bt.kept()) != "" && !publisherOf(bt.kept()).IsUncharged
 }
 
 // refusesDelivery reports whether the Quota of a session has no room for bt.message.

@@ -168,7 +168,7 @@ func (bt *batch) mayStillPublish(m *store.Message, reader *Client) bool {
 // returns a Client with the data that the message has about it.
 func (b *Broker) source(m *store.Message) *Client {
 	c := b.connOf(b.sessionOf(m))
-	listener, _, _ := listenerOf(m)
+	listener := publisherOf(m).Listener
 	if c != nil && c.client.Username == m.Username && c.client.Listener == listener {
 		return c.client
 	}

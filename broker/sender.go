@@ -26,22 +26,13 @@ const (
 	senderUsername = "sender-username"
 )
 
-// withLogin returns a value for store.Message.Listener that also records whether the user name of
-// the publisher was verified, if subscribers are to be told.
-func (o *Options) withLogin(listener string, publisher *Client) string {
-	if o.Sender == nil || !publisher.LoggedIn || publisher.Listener == LinkListener {
-		return listener
+// recordsLogin reports whether the messages of a client say that its user name was verified. o may
+// be nil.
+func (o *SenderOptions) recordsLogin(c *Client) bool {
+	if o == nil || !c.LoggedIn || c.Listener == LinkListener {
+		return false
 	}
-	if o.Sender.MayStore != nil && !o.Sender.MayStore() {
-		return listener
-	}
-	return publisher.Listener + loginMark + strings.TrimPrefix(listener, publisher.Listener)
-}
-
-// hasLogin reports whether the publisher of a message had a verified user name.
-func hasLogin(m *store.Message) bool {
-	name, _, _ := withoutRights(m)
-	return strings.HasSuffix(name, loginMark)
+	return o.MayStore == nil || o.MayStore()
 }
 
 // nameSender replaces what bt.out says about its publisher. If m is nil, the message is bt.message.
@@ -59,7 +50,7 @@ func (bt *batch) nameSender(m *store.Message) {
 	if m.ClientID != "" {
 		properties.AddUser(senderClientID, m.ClientID)
 	}
-	if m.Username != "" && hasLogin(m) {
+	if m.Username != "" && publisherOf(m).IsLoggedIn {
 		properties.AddUser(senderUsername, m.Username)
 	}
 }

@@ -71,7 +71,7 @@ func (v Visit) Publish(ctx context.Context, m store.Message) error {
 		return err
 	}
 	m.ClientID, m.Username = c.ID, c.Username
-	m.Listener = v.b.options.Load().withLogin(c.StoredListener(), c)
+	m.Listener = v.b.options.Load().storedListener(c)
 	select {
 	case err := <-v.route(a, m):
 		return err

@@ -104,7 +104,7 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 				Topic: w.Topic, Payload: append([]byte(nil), w.Payload...),
 				Properties: p.AppendForwarded(nil),
 				ClientID:   c.client.ID, Username: c.client.Username,
-				Listener: l.withLogin(c.client.StoredListener(), c.client),
+				Listener: l.storedListener(c.client),
 				QoS:      w.QoS, Retain: w.Retain, Address: address,
 			},
 			Delay: p.WillDelay, Expiry: p.MessageExpiry, HasExpiry: p.Has(mqtt.PropMessageExpiry),
