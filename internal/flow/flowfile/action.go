@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/amount"
+	"github.com/uniomq/unio/internal/stream/logspec"
 )
 
 // Action is an action of a flow, and how messages come to it.
@@ -134,7 +135,7 @@ func (r *reader) action(f *Flow, name string, options toml.Primitive) *Action {
 	}
 	if o.StartStream != "" && o.Start != "earliest" {
 		t.Wrong("start_stream", "expected it only together with start = \"earliest\"")
-	} else if err := CheckLogName(o.StartStream); err != nil && o.StartStream != "" {
+	} else if err := logspec.CheckLogName(o.StartStream); err != nil && o.StartStream != "" {
 		t.Wrong("start_stream", "%v", err)
 	}
 	if o.Start != "" && f.Statement == Letter {
