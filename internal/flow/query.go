@@ -16,28 +16,33 @@ type query struct {
 	release func()
 }
 
-// CompileQuery is a stream.Compiler. The statement counts as one of its tenant's dry runs until it
-// is closed.
-func (s *Flows) CompileQuery(
-	ctx context.Context, tenant, sql, profile string,
-) (stream.Statement, error) {
+// newQuery compiles a statement for a tenant, or for "". The query counts as one of the tenant's
+// dry runs until it is closed. The error about a statement is a Mistake.
+func (s *Flows) newQuery(ctx context.Context, tenant, sql, profile string) (*query, error) {
 	release, err := s.beginTrial(ctx, tenant)
 	if err != nil {
-		return nil, asStatementError(err)
+		return nil, err
 	}
 	f, err := s.newDryRun(ctx, tenant, sql, profile)
 	if err != nil {
 		release()
-		return nil, asStatementError(err)
+		return nil, err
 	}
 	return &query{f: f, release: release}, nil
 }
 
-func asStatementError(err error) error {
+// CompileQuery is a stream.Compiler.
+func (s *Flows) CompileQuery(
+	ctx context.Context, tenant, sql, profile string,
+) (stream.Statement, error) {
+	q, err := s.newQuery(ctx, tenant, sql, profile)
 	if _, isMistake := errors.AsType[Mistake](err); isMistake {
-		return stream.StatementError{Err: err}
+		return nil, stream.StatementError{Err: err}
 	}
-	return err
+	if err != nil {
+		return nil, err
+	}
+	return q, nil
 }
 
 // Close implements stream.Statement.

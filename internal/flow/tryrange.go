@@ -71,7 +71,7 @@ func (f *running) selection(from, to int64) stream.Selection {
 func (s *Flows) TryRange(
 	ctx context.Context, tenant, sql, profile string, r Range,
 ) (*RangeResult, error) {
-	q, err := s.NewQuery(ctx, tenant, sql, profile)
+	q, err := s.newQuery(ctx, tenant, sql, profile)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (f *running) openRange(
 }
 
 // add counts a message, and explains it if it is one of the first with a result or an error.
-func (r *RangeResult) add(ctx context.Context, q *Query, e *stream.Entry) {
+func (r *RangeResult) add(ctx context.Context, q *query, e *stream.Entry) {
 	m, f := *e.Message, q.f
 	if !f.takes(m.Topic) {
 		return
