@@ -353,7 +353,7 @@ func (s Delays) AcceptDue(d *Delayed, tenant *Tenant) *store.Message {
 		return &m
 	}
 	source := b.source(&m)
-	defer b.containWill(source)
+	defer b.containPanic(source)
 	if source.Partial && source.Tenant != nil && tenant != nil {
 		source.Tenant = tenant // It has the tenant's rules.
 	}

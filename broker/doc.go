@@ -2,6 +2,13 @@
 // 3.1, 3.1.1 and 5.0, and it handles connections, sessions, subscriptions, retained messages and
 // wills.
 //
+// Most programs need these ten names:
+//
+//   - [New] makes a [Broker] from [Options].
+//   - [Broker.Serve] accepts the clients of a listener, and [Broker.Shutdown] ends everything.
+//   - [Broker.Publish] and [Broker.Subscribe] send and receive messages inside the process.
+//   - An [AuthenticatorFunc] checks logins, an [Authorizer] topics, and [Events] report the rest.
+//
 // This is a complete broker, which keeps everything in memory and accepts every client:
 //
 //	b, err := broker.New(broker.Options{})
@@ -19,13 +26,13 @@
 //  1. Start and stop: [New], [Broker.Serve] and [Broker.Shutdown].
 //  2. Serve a listener of your own: [Broker.ServeListener] takes any [net.Listener], with
 //     [ListenerOptions].
-//  3. Serve WebSocket: let a WebSocket library upgrade the requests, and return its connections
-//     from a net.Listener. Package unio has WebSocket built in.
+//  3. Serve WebSocket: pass a listener of package broker/mqttws to [Broker.Serve].
 //  4. Serve TLS: pass a listener of crypto/tls to [Broker.Serve].
 //  5. Check passwords: [AuthenticatorFunc]. Implement [Authenticator] only if you also need the
 //     enhanced authentication of MQTT 5.0.
 //  6. Decide who may use which topics: [Authorizer].
-//  7. Publish and subscribe inside the process: [Broker.Publish] and [Broker.Consume].
+//  7. Publish and subscribe inside the process: [Broker.Publish], and [Broker.Subscribe] or
+//     [Broker.Consume].
 //  8. React to connects and messages: [Events] report what has happened, an [Interceptor] changes
 //     or refuses incoming messages, and a [DeliveryFunc] changes or drops outgoing ones.
 //  9. Keep sessions and messages across restarts: set Options.Store to a store of package

@@ -75,6 +75,34 @@ func ExampleBroker_ServeListener() {
 	// Output: kitchen uses the listener local
 }
 
+// A function that gets the messages of a filter.
+func ExampleBroker_Subscribe() {
+	b, err := broker.New(broker.Options{})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer func() { _ = b.Shutdown(context.Background()) }()
+
+	readings := make(chan string, 1)
+	unsubscribe, err := b.Subscribe("rooms/#", func(m *store.Message) {
+		readings <- m.Topic + " " + string(m.Payload)
+	})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer unsubscribe()
+
+	err = b.Publish(&store.Message{Topic: "rooms/kitchen", Payload: []byte("21.5")})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	fmt.Println(<-readings)
+	// Output: rooms/kitchen 21.5
+}
+
 // A program that subscribes and publishes without a network connection.
 func ExampleBroker_Consume() {
 	ctx := context.Background()

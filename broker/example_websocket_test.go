@@ -12,6 +12,7 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/broker/mqttws"
 )
 
 // webSocketListener is an http.Handler that upgrades requests to WebSocket, and a net.Listener that
@@ -56,6 +57,31 @@ func (l *webSocketListener) Close() error {
 }
 
 func (l *webSocketListener) Addr() net.Addr { return l.addr }
+
+// A port that serves only MQTT over WebSocket.
+func Example_webSocketListener() {
+	b, err := broker.New(broker.Options{})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer func() { _ = b.Shutdown(context.Background()) }()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+
+	go func() { _ = b.Serve(mqttws.Listener(l)) }()
+
+	client := paho.NewClient(paho.NewClientOptions().
+		AddBroker("ws://" + l.Addr().String()).SetClientID("browser"))
+	client.Connect().Wait()
+	defer client.Disconnect(0)
+	client.Publish("greetings", 1, false, "hello").Wait()
+	fmt.Println(b.Clients()[0].ID, "is connected")
+	// Output: browser is connected
+}
 
 // A web server that serves MQTT over WebSocket at the path /mqtt.
 func Example_webSocket() {

@@ -199,7 +199,7 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 	}
 	bt := b.newBatch()
 	defer bt.finish(nil)
-	defer b.containWill(w.client)
+	defer b.containPanic(w.client)
 	m := *w.Message
 	m.Accepted = 0 // See will.setConnection.
 	a := Access{
@@ -239,7 +239,7 @@ func (bt *batch) routeWill(c *Client, from *subscriber, m *store.Message, outbox
 	if c == nil {
 		c = storedWill(&store.Will{Message: m}).client
 	}
-	defer bt.b.containWill(c)
+	defer bt.b.containPanic(c)
 	defer func() { bt.author = author{} }()
 	bt.use(m)
 	bt.message.outbox, bt.message.publisher, bt.message.from = outbox, c, from
@@ -247,9 +247,9 @@ func (bt *batch) routeWill(c *Client, from *subscriber, m *store.Message, outbox
 	bt.b.publish(bt)
 }
 
-// containWill is deferred, and reports a panic of a hook. No caller recovers from it: the
-// connection has ended, or this is the goroutine for all timers.
-func (b *Broker) containWill(c *Client) {
+// containPanic is deferred, and reports a panic of a hook. No caller recovers from it: the
+// connection has ended, or this is a goroutine of the broker itself.
+func (b *Broker) containPanic(c *Client) {
 	if v := recover(); v != nil {
 		b.panicked(c, v, nil)
 	}
