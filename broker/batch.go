@@ -112,7 +112,7 @@ func (bt *batch) finish(c *conn) {
 	delivers := bt.timed && bt.has(publishReceived, 3) && bt.has(publishSent, 3)
 	bt.b.counters.add(&bt.traffic, bt.stripe) // before a client can see the packets
 	if bt.grown > 0 {
-		bt.useRoom(c)
+		bt.useMemory(c)
 	}
 	if bt.round != nil {
 		if delivers {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/membudget"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -51,14 +52,11 @@ type Broker struct {
 	arrivals      arrivals
 	fullMailboxes atomic.Int64 // that refuse messages, also at other brokers
 	fullElsewhere atomic.Pointer[[]MailboxOptions]
-	short         atomic.Bool // the program is short of memory, see SetShort
 	draining      atomic.Bool // see Drain
 	relayed       relayed     // connections to other brokers, for clients of this one
 	directed      directed
-	room          atomic.Int64                  // bytes, see SetRoom
-	deferred      atomic.Int64                  // bytes, see mayDefer
-	mostRoom      atomic.Int64                  // the most that room has been; 0: there is no limit
-	nextRoom      atomic.Pointer[chan struct{}] // closed by the next SetRoom; nil: none was given
+	memory        membudget.Budget
+	deferred      atomic.Int64 // bytes, see mayDefer
 	mounts        mounts
 	clientSerial  atomic.Uint64 // the newest Client.Serial, if the broker is alone
 	rechecks      atomic.Uint64 // number of calls of Recheck and RecheckLogins

@@ -95,7 +95,7 @@ const commandCost = 256
 // chargeCommit counts a transaction of the reader until the store has finished it.
 func (c chargedConn) chargeCommit(bt *batch, cm *commit) {
 	if cm.tx.Deferrable {
-		bt.useRoom(c.conn) // A charge would last while the store defers, and hold up the client.
+		bt.useMemory(c.conn) // A charge would last while the store defers, and hold up the client.
 		return
 	}
 	bytes := bt.grown + commandCost*int64(len(cm.tx.Commands))
@@ -105,7 +105,7 @@ func (c chargedConn) chargeCommit(bt *batch, cm *commit) {
 		}
 	}
 	cm.charge(c.Meter, bytes)
-	bt.useRoom(c.conn)
+	bt.useMemory(c.conn)
 }
 
 // uncommitted is what a transaction counts for a Meter.

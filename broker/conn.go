@@ -196,7 +196,7 @@ func (c *conn) consumeAll(p []byte) error {
 		return err
 	}
 	c.pause(c.overloaded)
-	return c.awaitRoom()
+	return c.awaitMemory()
 }
 
 // consume handles the packets in p in one batch. p may be empty: then it handles what an earlier
@@ -338,7 +338,7 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 			deferred = bt.round != nil && len(p) > 0
 		}
 	}
-	if c.b.noRoom() {
+	if c.b.memory.IsExhausted() {
 		c.Expect(0)
 	} else if packets > 0 {
 		c.Expect((total - len(p)) / packets)

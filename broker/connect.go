@@ -433,7 +433,7 @@ const (
 // [MQTT-3.1.4-2]
 func (c *conn) accept(p *mqtt.Connect, connack *mqtt.Connack) error {
 	l := c.b.options.Load()
-	if c.b.short.Load() {
+	if c.b.memory.IsShort() {
 		return errShort
 	}
 	if c.extra != nil && c.extra.identifyErr != nil {

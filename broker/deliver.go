@@ -107,7 +107,7 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 		d.PacketID = c.sess.NextID()
 		if full || early || held || c.sess.Waiting() > 0 || !c.sess.CanSend(d.PacketID) ||
 			c.holds(bt, len(bt.message.payload)) {
-			if c.b.noRoom() {
+			if c.b.memory.IsExhausted() {
 				return DropQueueFull
 			}
 			d.Message = bt.kept()

@@ -292,7 +292,8 @@ func (f *runningFeed) lacksResources() bool {
 	if c.Meter != nil && (c.Meter.CheckBuffered() != nil || c.Meter.OutrunsStore(writeShare)) {
 		return true
 	}
-	return c.b.noRoom() || c.sub.ref() != 0 && c.b.staller != nil && c.b.staller.Stalled() != nil
+	return c.b.memory.IsExhausted() ||
+		c.sub.ref() != 0 && c.b.staller != nil && c.b.staller.Stalled() != nil
 }
 
 // room returns how many messages the feed may pull now. The caller holds the lock.

@@ -51,7 +51,7 @@ func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	if p.Dup && slices.ContainsFunc(pe.parked, func(m parked) bool { return m.id == p.PacketID }) {
 		return nil
 	}
-	if int64(pe.parkedBytes) >= mostParked(c.b.mostRoom.Load()) {
+	if int64(pe.parkedBytes) >= mostParked(c.b.memory.Largest()) {
 		return errNoRoomForMessage // the other broker sends them again on the next connection
 	}
 	m := parked{p.Append(nil, mqtt.V5), digest, p.PacketID, bt.isReplay}

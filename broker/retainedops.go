@@ -182,7 +182,7 @@ func (r Retained) Delete(messages []*store.Message) (n int, err error) {
 // not told. Restore waits for the store, and returns how many messages are retained again. If there
 // is no room for them, the error wraps mqtt.QuotaExceeded.
 func (r Retained) Restore(messages []*store.Message) (n int, err error) {
-	if r.b.full() || r.b.noRoom() {
+	if r.b.full() || r.b.memory.IsExhausted() {
 		return 0, errNoRoomForMessage
 	}
 	if !r.local && r.b.cluster.calls() {

@@ -1,9 +1,6 @@
 package broker
 
 import (
-	"math"
-	"time"
-
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/store"
 )
@@ -22,70 +19,36 @@ import (
 //
 // Clients that keep up are not affected, and new clients are accepted. Messages at QoS 0 beyond
 // MaxBufferedBytes get only the first half of the room.
-func (b *Broker) SetRoom(bytes int64) {
-	if bytes < 0 {
-		bytes = math.MaxInt64
-		b.mostRoom.Store(0)
-	} else if bytes > b.mostRoom.Load() {
-		b.mostRoom.Store(bytes)
-	}
-	b.room.Store(bytes)
-	var next *chan struct{}
-	if bytes > 0 && bytes < math.MaxInt64 {
-		next = new(make(chan struct{}))
-	}
-	if last := b.nextRoom.Swap(next); last != nil {
-		close(*last)
-	}
-}
+func (b *Broker) SetRoom(bytes int64) { b.memory.Set(bytes) }
 
-// starved reports whether c holds the beginning of a large packet while there is no room.
-func (c *conn) starved() bool { return c.Held() > largePartial && c.b.noRoom() }
+// starved reports whether c holds the beginning of a large packet while no memory is left.
+func (c *conn) starved() bool { return c.Held() > largePartial && c.b.memory.IsExhausted() }
 
-// awaitRoom stops reading from a starved client until the next call of SetRoom.
-func (c *conn) awaitRoom() error {
-	next := c.b.nextRoom.Load()
-	if !c.starved() {
-		return nil
-	}
-	if next != nil {
-		select {
-		case <-*next:
-			if c.b.nextRoom.Load() != nil {
-				return nil // others may have used the new room already
-			}
-		case <-time.After(time.Second):
-		}
-	}
-	if c.b.noRoom() {
+// awaitMemory stops reading from a starved client until the next call of SetRoom.
+func (c *conn) awaitMemory() error {
+	if c.Held() > largePartial && !c.b.memory.AwaitRefill() {
 		return errNoRoomForPacket
 	}
 	return nil
 }
 
-// noRoom reports whether the bytes from SetRoom are used up.
-func (b *Broker) noRoom() bool { return b.room.Load() <= 0 }
-
-// muchRoom reports whether more than half of the most bytes from SetRoom are left.
-func (b *Broker) muchRoom() bool { return b.room.Load() > b.mostRoom.Load()/2 }
-
-// useRoom subtracts the bytes that the batch has added to the waiting messages. c is the connection
+// useMemory subtracts the bytes that the batch has added to the waiting messages. c is the connection
 // whose packets were read, or nil. If its buffers have a limit of their own, nothing is subtracted:
 // most of these bytes are free again soon, and until the next SetRoom others would be refused.
-func (bt *batch) useRoom(c *conn) {
+func (bt *batch) useMemory(c *conn) {
 	limited := c != nil && c.Meter != nil && c.Meter.LimitsBuffers()
-	if !limited && bt.b.room.Load() != math.MaxInt64 {
-		bt.b.room.Add(-bt.grown)
+	if !limited {
+		bt.b.memory.Use(bt.grown)
 	}
 	bt.grown = 0
 }
 
 // SetShort says whether the program is short of memory. While it is, the broker refuses new
 // clients, and messages that must be stored.
-func (b *Broker) SetShort(on bool) { b.short.Store(on) }
+func (b *Broker) SetShort(on bool) { b.memory.SetShort(on) }
 
 // full reports whether the broker must not store more messages or sessions.
-func (b *Broker) full() bool { return b.store.Full() || b.short.Load() }
+func (b *Broker) full() bool { return b.store.Full() || b.memory.IsShort() }
 
 // Stalled returns why the store can write nothing for now, or nil. Meanwhile the broker refuses all
 // that would wait for the store, and serves everything else.
@@ -162,7 +125,7 @@ func (bt *batch) retains() bool {
 // maxBuffered returns how many bytes may wait for the socket of a connection before no other
 // message is added.
 func (bt *batch) maxBuffered() int {
-	if bt.b.noRoom() {
+	if bt.b.memory.IsExhausted() {
 		return min(bt.o.MaxBufferedBytes, netio.BlockSize)
 	}
 	return bt.o.MaxBufferedBytes
@@ -173,7 +136,7 @@ func (bt *batch) maxBuffered() int {
 // holds the lock of c.
 func (c *conn) takesExtra(bt *batch, d *store.Delivery) bool {
 	o := bt.o
-	return c.Extras() < o.extras && bt.b.muchRoom() && (d.Group == "" || bt.lastResort) &&
+	return c.Extras() < o.extras && bt.b.memory.IsAmple() && (d.Group == "" || bt.lastResort) &&
 		(o.MaxQueuedBytes <= 0 || int64(c.ExtraBytes()) < o.MaxQueuedBytes)
 }
 

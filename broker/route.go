@@ -194,7 +194,7 @@ func (b *Broker) spread(bt *batch, clientID string) int {
 }
 
 // HasRoom reports whether the broker accepts messages that it must store. Publish does not ask.
-func (b *Broker) HasRoom() bool { return !b.full() && !b.noRoom() }
+func (b *Broker) HasRoom() bool { return !b.full() && !b.memory.IsExhausted() }
 
 // refuses reports whether the broker has no room for bt.message: because the message would have to
 // be stored, or because a mailbox that refuses messages is full.

@@ -220,7 +220,7 @@ func (c *conn) roomForFilter(bt *batch, shared bool) error {
 		return byOption("max_subscriptions", limit, errMaxSubscriptions)
 	case shared && groupLimit > 0 && groups >= groupLimit:
 		return byOption("max_shared_subscriptions", groupLimit, errMaxSharedSubscriptions)
-	case c.b.short.Load() || c.sub.ref() != 0 && c.b.full():
+	case c.b.memory.IsShort() || c.sub.ref() != 0 && c.b.full():
 		return errNoRoom
 	}
 	return nil
