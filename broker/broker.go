@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/handshake"
 	"github.com/uniomq/unio/broker/internal/membudget"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/internal/lib/charge"
@@ -46,7 +47,7 @@ type Broker struct {
 	trims         trims
 	ledger        ledger
 	wheel         keepAliveWheel
-	handshakeRoom handshakeRoom
+	handshakes    handshake.Budget
 	engine        netio.Engine
 	counters      counters
 	arrivals      arrivals
@@ -97,6 +98,8 @@ func Make() *Broker {
 	b.setOptions(Options{})
 	b.engine.NewRound = func() netio.Round { return new(round) }
 	b.SetRoom(None)
+	b.handshakes.Limit = func() int { return b.options.Load().MaxUnacceptedBytes }
+	b.handshakes.Err = errNoHandshakeRoom
 	b.searches = make(chan struct{}, searches())
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.registry.init()

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/handshake"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
@@ -40,6 +41,9 @@ var (
 	errDisconnects = errors.New("client disconnected during authentication")
 	errVersion     = fmt.Errorf("a version that the listener does not accept: %w",
 		mqtt.UnsupportedProtocolVersion)
+	errNoHandshakeRoom = fmt.Errorf(
+		"%w: no room for what this one has sent of it (MaxUnacceptedBytes): %w", ErrUnaccepted,
+		mqtt.ServerBusy)
 	errNoTurn  = fmt.Errorf("wait for the TLS handshake: %w", mqtt.ServerBusy)
 	errNulInID = fmt.Errorf("a client id with NUL: %w", mqtt.ClientIdentifierNotValid)
 	errNoAuth  = fmt.Errorf("no authentication method is known: %w", mqtt.BadAuthenticationMethod)
@@ -64,8 +68,9 @@ func (c *conn) Begin() error {
 // that the client has sent after CONNECT and AUTH.
 func (c *conn) handshake() (rest []byte, err error) {
 	defer c.contain(&err, nil)
-	g := &handshakeShare{c: c}
-	defer g.over()
+	defer c.b.counters.unaccepted.Add(-1)
+	memory := c.b.handshakes.Join(c)
+	defer memory.Release()
 	delay := c.Delay()
 	c.holdLogin()
 	judged := c.b.rechecks.Load()
@@ -79,9 +84,9 @@ func (c *conn) handshake() (rest []byte, err error) {
 		// The client or ConnectTimeout has closed the connection, but its first bytes can be read.
 		return nil, errNoTurn
 	}
-	err = c.open(deadline, g)
+	err = c.open(deadline, memory)
 	if err == nil {
-		rest, err = c.connect(deadline, judged, g)
+		rest, err = c.connect(deadline, judged, memory)
 	}
 	if cause := c.closeCause(); err != nil && errors.Is(cause, os.ErrDeadlineExceeded) {
 		if errors.As(err, &handshakeError{}) {
@@ -102,10 +107,10 @@ func (c *conn) handshake() (rest []byte, err error) {
 // judged is the number of rechecks at the beginning of the handshake. recheckLogin needs it.
 // [MQTT-3.1.4-5, -6]
 func (c *conn) connect(
-	deadline time.Time, judged uint64, g *handshakeShare,
+	deadline time.Time, judged uint64, memory *handshake.Share,
 ) (rest []byte, err error) {
 	in := handshakeReader{
-		c: c, handshakeShare: g, limit: c.b.options.Load().MaxConnectSize, deadline: deadline,
+		c: c, memory: memory, limit: c.b.options.Load().MaxConnectSize, deadline: deadline,
 	}
 	defer in.endLogin()
 	if err := in.takeTicket(); err != nil {
@@ -279,15 +284,15 @@ func (c *conn) refuse(err error) {
 }
 
 // handshakeReader reads the packets that arrive before CONNACK. Its memory grows with the bytes
-// that arrive, up to limit, and as far as the handshakeRoom allows.
+// that arrive, up to limit, and as far as the handshake budget allows.
 type handshakeReader struct {
-	c              *conn
-	handshakeShare *handshakeShare
-	ticket         *ticket   // of a connection that has moved here, or nil
-	term           *term     // It counts this login, or is nil: see term.beginLogin.
-	limit          uint32    // how many bytes of MaxConnectSize are left
-	deadline       time.Time // of the socket
-	p              []byte    // bytes that have arrived, and that next has not returned yet
+	c        *conn
+	memory   *handshake.Share
+	ticket   *ticket   // of a connection that has moved here, or nil
+	term     *term     // It counts this login, or is nil: see term.beginLogin.
+	limit    uint32    // how many bytes of MaxConnectSize are left
+	deadline time.Time // of the socket
+	p        []byte    // bytes that have arrived, and that next has not returned yet
 	// size of the buffer that contains CONNECT; it is needed until the client is accepted
 	kept int
 	size int // size of the buffer of p; 0: p is in the buffer that contains CONNECT
@@ -322,7 +327,7 @@ func (r *handshakeReader) roomToDecode(frame []byte) error {
 		return nil
 	}
 	r.kept += n * partCost
-	return r.c.b.handshakeRoom.hold(r.handshakeShare, r.kept)
+	return r.memory.Hold(r.kept)
 }
 
 // foreignProtocol returns the name of the protocol that data with the first bytes p belongs to,
@@ -373,7 +378,7 @@ func (r *handshakeReader) read() error {
 		return r.fill()
 	}
 	size := max(min(max(firstRead, 2*len(r.p)), int(r.limit)), len(r.p)+maxHeader)
-	if err := r.c.b.handshakeRoom.hold(r.handshakeShare, r.kept+size); err != nil {
+	if err := r.memory.Hold(r.kept + size); err != nil {
 		return err
 	}
 	r.size = size
@@ -395,12 +400,11 @@ var firstReads = sync.Pool{New: func() any { return new([firstRead]byte) }}
 
 // fill waits for more bytes, and reads them into the free capacity of r.p.
 func (r *handshakeReader) fill() error {
-	handshakeRoom := &r.c.b.handshakeRoom
-	if err := handshakeRoom.owe(r.handshakeShare, true); err != nil {
+	if err := r.memory.SetReceiving(true); err != nil {
 		return err
 	}
 	n, err := r.c.Net().Read(r.p[len(r.p):cap(r.p)])
-	if err := handshakeRoom.owe(r.handshakeShare, false); err != nil {
+	if err := r.memory.SetReceiving(false); err != nil {
 		return err
 	}
 	r.p = r.p[:len(r.p)+n]

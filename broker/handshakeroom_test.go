@@ -154,7 +154,7 @@ func TestUnacceptedConnectionsShareALimitOfMemory(t *testing.T) {
 	})
 }
 
-// TestClientsThatWaitForTheBrokerKeepTheirRoom fills the handshakeRoom with clients whose CONNECT
+// TestClientsThatWaitForTheBrokerKeepTheirRoom fills the handshake budget with clients whose CONNECT
 // is complete. The broker must not close them, and must accept other clients with a CONNECT of
 // normal size.
 func TestClientsThatWaitForTheBrokerKeepTheirRoom(t *testing.T) {
@@ -248,7 +248,7 @@ func TestHandshakesOfLayersUseTheSameRoom(t *testing.T) {
 			t.Errorf("five handshakes: %+v", n)
 		}
 		for range 50 {
-			l.more <- &shaker{hoarder: hoard(4), bytes: 4 << 10} // needs no more than ownRoom
+			l.more <- &shaker{hoarder: hoard(4), bytes: 4 << 10} // needs no more than its allowance
 		}
 		for range 7 {
 			l.more <- hoard(100 << 10)

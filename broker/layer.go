@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/handshake"
 	"github.com/uniomq/unio/broker/internal/netio"
 )
 
@@ -82,12 +83,12 @@ type metered interface{ Meter(func(held int) error) }
 
 // open does everything that comes before CONNECT: it runs the handshakes of the layers, and asks
 // ListenerOptions.Identify about the client.
-func (c *conn) open(deadline time.Time, g *handshakeShare) error {
+func (c *conn) open(deadline time.Time, memory *handshake.Share) error {
 	nc := c.Net()
 	if h, ok := nc.(handshaker); ok {
 		ctx, cancel := context.WithDeadline(c.b.ctx, deadline)
 		defer cancel()
-		err := c.shake(ctx, h, g)
+		err := c.shake(ctx, h, memory)
 		c.client.RemoteAddr, c.client.LocalAddr = nc.RemoteAddr(), nc.LocalAddr()
 		if err != nil {
 			return handshakeError{err}
@@ -112,22 +113,21 @@ func (c *conn) open(deadline time.Time, g *handshakeShare) error {
 	return c.Net().SetDeadline(deadline)
 }
 
-// shake runs the handshake of a layer. The memory that the handshake holds counts in handshakeRoom
+// shake runs the handshake of a layer. The memory that the handshake holds counts in the budget
 // until it ends.
-func (c *conn) shake(ctx context.Context, h handshaker, g *handshakeShare) error {
-	handshakeRoom := &c.b.handshakeRoom
+func (c *conn) shake(ctx context.Context, h handshaker, memory *handshake.Share) error {
 	if m, ok := c.Net().(metered); ok {
-		m.Meter(func(held int) error { return handshakeRoom.hold(g, held) })
+		m.Meter(memory.Hold)
 	}
-	_ = handshakeRoom.owe(g, true) // a new connection
+	_ = memory.SetReceiving(true) // a new connection
 	err := h.HandshakeContext(ctx)
-	if gone := handshakeRoom.owe(g, false); gone != nil {
+	if gone := memory.SetReceiving(false); gone != nil {
 		return gone
 	}
 	if err != nil {
 		return err
 	}
-	return handshakeRoom.hold(g, 0)
+	return memory.Hold(0)
 }
 
 // connContext is the broker's context, with a connection for Gone. Making one allocates nothing.

@@ -393,15 +393,15 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 	if err := c.Net().SetDeadline(deadline); err != nil {
 		return nil, err
 	}
-	g := &handshakeShare{c: c.conn}
-	defer c.b.handshakeRoom.leave(g)
-	if err := c.open(deadline, g); err != nil {
+	memory := c.b.handshakes.Join(c.conn)
+	defer memory.Release()
+	if err := c.open(deadline, memory); err != nil {
 		return nil, err
 	}
 	if _, err := c.Net().Write(pe.Connect.Append(nil, c.version)); err != nil {
 		return nil, err
 	}
-	in := handshakeReader{c: c.conn, handshakeShare: g, limit: c.b.options.Load().MaxConnectSize}
+	in := handshakeReader{c: c.conn, memory: memory, limit: c.b.options.Load().MaxConnectSize}
 	frame, err := in.next()
 	if err != nil {
 		return nil, err
