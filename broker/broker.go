@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/handshake"
 	"github.com/uniomq/unio/broker/internal/membudget"
 	"github.com/uniomq/unio/broker/internal/netio"
+	"github.com/uniomq/unio/broker/internal/wheel"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
@@ -46,7 +47,7 @@ type Broker struct {
 	orphanQueue   orphanQueue
 	trims         trims
 	ledger        ledger
-	wheel         keepAliveWheel
+	wheel         *wheel.Wheel // of keep alives and connect timeouts
 	handshakes    handshake.Budget
 	engine        netio.Engine
 	counters      counters
@@ -108,7 +109,7 @@ func Make() *Broker {
 	b.sweep.init()
 	b.orphanQueue.init()
 	b.trims.kick = make(chan struct{}, 1)
-	b.wheel.init()
+	b.wheel = wheel.New()
 	return b
 }
 
@@ -156,10 +157,10 @@ func (b *Broker) Start(o Options) error {
 	}
 	b.registry.restoredAt.Store(new(time.Now()))
 	b.MeasureQueues()
-	b.wg.Add(4)
+	b.wg.Add(3)
 	go b.runOrphans()
 	go b.runTimers()
-	go b.runKeepAlive()
+	b.wg.Go(func() { b.wheel.Run(b.ctx) })
 	go b.sweepRetained()
 	b.wg.Go(b.runTrims)
 	b.deliverAll(left)

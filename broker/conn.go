@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/broker/internal/wheel"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -33,7 +34,7 @@ type conn struct {
 	extra  *extra // may be nil; it is set before other goroutines can find the connection
 
 	keepAlive time.Duration // silence after which the connection is closed; 0: never
-	slot      wheelSlot
+	timeout   wheel.Entry
 	lastSeen  atomic.Int64 // time of the last read, see seen
 
 	maxPacket uint32       // the client's Maximum Packet Size

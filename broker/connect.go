@@ -53,7 +53,7 @@ var (
 // it handles the packets that the client has sent directly after CONNECT. Begin may wait, because
 // it runs in a goroutine of its own.
 func (c *conn) Begin() error {
-	c.b.wheel.remove(c) // from here on the deadline of the socket limits the time
+	c.b.wheel.Remove(&c.timeout) // from here on the deadline of the socket limits the time
 	rest, err := c.handshake()
 	if errors.Is(err, errForwarded) {
 		return nil
@@ -188,7 +188,7 @@ func (c *conn) connect(
 		c.extra.lease = time.AfterFunc(time.Until(at), func() { c.Close(errExpired) })
 	}
 	if c.keepAlive > 0 {
-		c.b.wheel.add(c, c.keepAlive)
+		c.b.wheel.Add(&c.timeout, c, c.keepAlive)
 	}
 	if c.claim() != 0 {
 		c.keepConnect(*p)

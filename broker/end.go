@@ -80,7 +80,7 @@ func (c *conn) finish(cause error, report bool) {
 	defer c.b.wg.Done()
 	defer c.b.forget(c)
 	defer c.contain(&cause, nil) // for a panic of a hook
-	c.b.wheel.remove(c)
+	c.b.wheel.Remove(&c.timeout)
 	c.Lock()
 	if !c.Stopped() && (errors.Is(cause, errDisconnect) || lost(c.cause) && !lost(cause)) {
 		// A write has failed before the reader found the reason. DISCONNECT counts even then

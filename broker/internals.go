@@ -47,7 +47,7 @@ package broker
 //   - while its will is published, if an Interceptor may block (publishWill);
 //   - during each step of an enhanced re-authentication (conn.reauthStep).
 //
-// The broker itself has five goroutines. They check the keep alive (runKeepAlive), end sessions and
+// The broker itself has five goroutines. They check the keep alive (Wheel.Run), end sessions and
 // publish delayed wills when their time has come (runTimers), remove expired retained messages
 // (sweepRetained), trim queues (runTrims), and give the messages that an ended session leaves in
 // shared subscriptions to other members (runOrphans). The store may call the broker from its own

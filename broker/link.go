@@ -436,7 +436,7 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 	c.seen(time.Now())
 	pe.keepAlive <- seconds
 	if c.keepAlive > 0 {
-		c.b.wheel.add(c.conn, c.keepAlive)
+		c.b.wheel.Add(&c.timeout, c.conn, c.keepAlive)
 	}
 	return in.p, nil
 }

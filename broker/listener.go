@@ -77,7 +77,7 @@ func (b *Broker) accept(nc net.Conn, ln *listener) *conn {
 	c.seen(began)
 	c.keepAlive = b.options.Load().ConnectTimeout
 	// this limits the time until the first bytes arrive; then Begin sets a deadline
-	b.wheel.add(c, c.keepAlive-now.Sub(began))
+	b.wheel.Add(&c.timeout, c, c.keepAlive-now.Sub(began))
 	c.Start()
 	return c
 }

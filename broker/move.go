@@ -262,7 +262,7 @@ func (c *conn) tryMove() <-chan error {
 	if t == nil {
 		return nil
 	}
-	b.wheel.remove(c)
+	b.wheel.Remove(&c.timeout)
 	if c.extra.lease != nil {
 		c.extra.lease.Stop()
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/wheel"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -14,8 +15,8 @@ import (
 // lateListener returns connections with a layer whose handshake gets its turn only after release.
 type lateListener struct {
 	net.Listener
-	b    *Broker
-	held chan struct{}
+	b              *Broker
+	held, released chan struct{}
 }
 
 func (l lateListener) Accept() (net.Conn, error) {
@@ -26,7 +27,16 @@ func (l lateListener) Accept() (net.Conn, error) {
 	return lateLayer{nc, l}, nil
 }
 
-func (l lateListener) release() { l.b.wheel.mu.Unlock() }
+func (l lateListener) release() { close(l.released) }
+
+// TimeLeft keeps the lock of the wheel until release is called.
+func (l lateListener) TimeLeft(time.Time) time.Duration {
+	close(l.held)
+	<-l.released
+	return 0
+}
+
+func (lateListener) TimedOut() {}
 
 // lateLayer passes all bytes through.
 type lateLayer struct {
@@ -34,11 +44,11 @@ type lateLayer struct {
 	l lateListener
 }
 
-// Unread is called just before the connection waits for its first bytes. Begin needs the lock that
-// it takes.
+// Unread is called just before the connection waits for its first bytes. Begin needs the lock of
+// the wheel.
 func (c lateLayer) Unread() bool {
-	c.l.b.wheel.mu.Lock()
-	close(c.l.held)
+	c.l.b.wheel.Add(new(wheel.Entry), c.l, 0)
+	<-c.l.held
 	return true
 }
 
@@ -58,7 +68,7 @@ func dialLate(t *testing.T, o Options) (net.Conn, lateListener) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := lateListener{sockets, newBroker(t, o), make(chan struct{})}
+	l := lateListener{sockets, newBroker(t, o), make(chan struct{}), make(chan struct{})}
 	serveOn(t, l.b, l)
 	nc := testenv.Dial(t, l.Addr().String())
 	<-l.held
@@ -72,7 +82,7 @@ func dialLate(t *testing.T, o Options) (net.Conn, lateListener) {
 
 func TestTheWaitForAHandshakeIsAddedToTheConnectTimeout(t *testing.T) {
 	t.Parallel()
-	const timeout = 2 * time.Second
+	const timeout = 3 * time.Second
 	nc, l := dialLate(t, Options{Limits: Limits{ConnectTimeout: timeout}})
 	time.Sleep(timeout)
 	l.release()
