@@ -90,7 +90,7 @@ func (b *Broker) newBatch() *batch {
 	bt := batches.Get().(*batch)
 	bt.b, bt.o, bt.steps = b, b.options.Load(), searchSteps
 	bt.author = author{}
-	bt.now, bt.date = b.now()
+	bt.now, bt.date = b.calendar.Now()
 	bt.second = clock.Steady(bt.now).Unix()
 	bt.timed = bt.turn%timedBatches == 0
 	bt.turn++

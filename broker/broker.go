@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/calendar"
 	"github.com/uniomq/unio/broker/internal/handshake"
 	"github.com/uniomq/unio/broker/internal/membudget"
 	"github.com/uniomq/unio/broker/internal/netio"
@@ -42,7 +43,7 @@ type Broker struct {
 	searches      chan struct{}
 	registry      registry
 	timers        timers
-	calendar      calendar
+	calendar      calendar.Calendar
 	sweep         sweep
 	orphanQueue   orphanQueue
 	trims         trims
@@ -105,7 +106,12 @@ func Make() *Broker {
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.registry.init()
 	b.timers.init()
-	b.calendar.init()
+	b.calendar.AffectsMessages = b.isJumpOfOwnDates
+	b.calendar.Jumped = func() {
+		b.timers.wake()
+		b.sweep.expect(0)
+	}
+	b.calendar.Reset()
 	b.sweep.init()
 	b.orphanQueue.init()
 	b.trims.kick = make(chan struct{}, 1)
@@ -128,7 +134,7 @@ func (b *Broker) Start(o Options) error {
 	if l, ok := o.Limiter.(charge.Limiter); ok {
 		b.ledger.charges = l.Accounts()
 	}
-	b.calendar.init()
+	b.calendar.Reset()
 	r := store.Recovery{
 		Now: clock.Now(), Session: b.feedSession, Retained: b.feedRetained, Orphaned: b.passOnLater,
 	}
@@ -141,8 +147,8 @@ func (b *Broker) Start(o Options) error {
 		return err
 	}
 	if !b.mode.sharesStore() { // a cluster has no place in the store that belongs to one node
-		b.now()
-		pending, err := b.calendar.load(b.store)
+		b.calendar.Now()
+		pending, err := b.calendar.Load(b.store)
 		if err != nil {
 			return err
 		}

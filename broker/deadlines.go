@@ -81,7 +81,7 @@ func (b *Broker) catchUp(jumps []clock.Jump) {
 // moveDeadlines calls change for each offline session that has a deadline, and stores the result if
 // change has set unsaved. It waits for the store.
 func (b *Broker) moveDeadlines(change func(*away)) {
-	h := b.calendar.history.Load()
+	h := b.calendar.History()
 	var all []*subscriber
 	for shard := range registryShards {
 		var last <-chan error
@@ -105,7 +105,7 @@ func (b *Broker) moveDeadlines(change func(*away)) {
 			h = nil // the next start tries again
 		}
 	}
-	b.calendar.settle(h)
+	b.calendar.Settle(h)
 }
 
 // awaitStore returns the result of a transaction. It returns nil at once while the store is
@@ -158,4 +158,20 @@ func (a *away) stageDetach(bt *batch, sub *subscriber, expiry uint32) {
 		willAt = a.will.At
 	}
 	bt.stage().Detach(sub.ref(), clock.Date(since), expiry, clock.Date(willAt))
+}
+
+// isJumpOfOwnDates reports whether stored dates are from the clock that has jumped. Most dates in a
+// cluster are from other clocks, and all are until the broker gains a shard.
+func (b *Broker) isJumpOfOwnDates(by time.Duration) bool {
+	return by > 0 && b.cluster.shards.hasEverGained() || !b.mode.sharesStore()
+}
+
+// AcceptedAt returns when the broker has accepted a message, or zero if that is not known. Unlike
+// the method of the message, it gives time.Since the right age even if the clock was set meanwhile.
+func (b *Broker) AcceptedAt(m *store.Message) time.Time {
+	if m.Accepted == 0 {
+		return time.Time{}
+	}
+	_, now := b.calendar.Now()
+	return clock.Instant(time.UnixMilli(b.calendar.History().Correct(m.Accepted, now)))
 }

@@ -328,9 +328,9 @@ func (s Delays) Read(m *store.Message) (*Delayed, error) {
 		d.Due = time.Unix(header.seconds, 0)
 		return d, nil
 	}
-	_, now := s.b.now()
+	_, now := s.b.calendar.Now()
 	// A date in the future is from a wrong clock whose correction this broker has not seen.
-	accepted := min(s.b.calendar.history.Load().Correct(m.Accepted, now), now)
+	accepted := min(s.b.calendar.History().Correct(m.Accepted, now), now)
 	// Accepted is rounded down, and the message must not be early.
 	d.Due = time.UnixMilli(accepted + 1 + 1000*header.seconds)
 	return d, nil

@@ -443,7 +443,7 @@ func (c *conn) resume(bt *batch, d *store.Delivery) bool {
 func (c *conn) forward(bt *batch, d *store.Delivery) bool {
 	m := d.Message
 	// [MQTT-3.3.2-5] A message expires only before its delivery has started.
-	if d.State == store.Queued && c.b.expired(m, bt.date) {
+	if d.State == store.Queued && c.b.calendar.HasExpired(m, bt.date) {
 		c.sess.Skip(d)
 		drop(c.b, c.sub, DropExpired, m.Topic, m.ClientID)
 		return false

@@ -232,7 +232,7 @@ func (c linkConn) repeat(bt *batch) {
 		}
 		f := &pe.flights[0]
 		refused := !errors.Is(f.trouble, errNoAck)
-		if refused && c.b.expired(f.Message, bt.date) {
+		if refused && c.b.calendar.HasExpired(f.Message, bt.date) {
 			c.abandon(bt, f)
 			pe.land(0, bt.now)
 			continue

@@ -241,8 +241,8 @@ type Dates struct {
 // Dates returns a converter for the present. It is a cheaper [Broker.AcceptedAt] for many messages.
 func (l *Log) Dates() Dates {
 	b := l.consumer.mailbox.b
-	_, now := b.now()
-	return Dates{now, b.calendar.history.Load()}
+	_, now := b.calendar.Now()
+	return Dates{now, b.calendar.History()}
 }
 
 // Of returns what the present clock would have shown at a store.Message.Accepted. 0 stays 0.

@@ -109,7 +109,7 @@ func (b *Broker) passOnOne(bt *batch, ref store.Ref, d *store.Delivery) {
 			b.panicked(&Client{ID: d.Message.ClientID, Partial: true}, v, nil)
 		}
 	}()
-	if b.expired(d.Message, bt.date) {
+	if b.calendar.HasExpired(d.Message, bt.date) {
 		tenant, _ := SplitTenant(d.Message.Topic)
 		loseFrom(b, store.Key("", TenantPrefix(tenant)), DropExpired, d.Message.Topic,
 			d.Message.ClientID)

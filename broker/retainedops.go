@@ -65,9 +65,9 @@ func (r Retained) find(q lookup.Request) lookup.Page {
 	if err != nil && r.err != nil {
 		*r.err = err
 	}
-	_, now := r.b.now()
+	_, now := r.b.calendar.Now()
 	for i, e := range p.Entries {
-		if e.Message != nil && r.b.expired(e.Message, now) {
+		if e.Message != nil && r.b.calendar.HasExpired(e.Message, now) {
 			p.Entries[i].Message = nil
 		}
 	}
@@ -82,8 +82,8 @@ func (r Retained) Get(name string) *store.Message {
 		}
 		return nil
 	}
-	_, now := r.b.now()
-	if there, ok := retainedNames(r.b).Get(name); ok && !r.b.expired(there.message, now) {
+	_, now := r.b.calendar.Now()
+	if there, ok := retainedNames(r.b).Get(name); ok && !r.b.calendar.HasExpired(there.message, now) {
 		return there.message
 	}
 	return nil
@@ -191,7 +191,7 @@ func (r Retained) Restore(messages []*store.Message) (n int, err error) {
 	return r.change(func(bt *batch) (n int) {
 		for _, m := range messages {
 			valid := len(m.Payload) > 0 && topic.ValidName(m.Topic) == nil
-			if valid && !r.b.expired(m, bt.date) && r.b.restoreRetained(bt, m) {
+			if valid && !r.b.calendar.HasExpired(m, bt.date) && r.b.restoreRetained(bt, m) {
 				n++
 			}
 		}

@@ -55,7 +55,7 @@ func (b *Broker) sweepRetained() {
 			every = often
 		}
 		if every > 0 && soonest != math.MaxInt64 {
-			now, date := b.now()
+			now, date := b.calendar.Now()
 			t.Reset(max(every-now.Sub(last), time.UnixMilli(soonest).Sub(time.UnixMilli(date))))
 		}
 		select {
@@ -77,8 +77,8 @@ func (b *Broker) removeExpired() {
 	b.eachRetained(func(r *retainedMessage) {
 		switch m := r.message; {
 		case m.Expires == 0:
-		case !b.expired(m, bt.date):
-			b.sweep.expect(b.expires(m, bt.date))
+		case !b.calendar.HasExpired(m, bt.date):
+			b.sweep.expect(b.calendar.Expires(m, bt.date))
 		case version == 0 || owned.Has(store.ShardOf(m.Topic)):
 			b.dropRetained(bt, m)
 		default:

@@ -116,9 +116,8 @@ func (b *Broker) runTimers() {
 
 // watchClock follows the clock if it was set. Only one goroutine at a time calls it.
 func (b *Broker) watchClock() {
-	b.now()
-	if by := b.calendar.jumped.Swap(0); by != 0 {
-		b.followClock(time.Duration(by))
+	if by := b.calendar.TakeJump(); by != 0 {
+		b.followClock(by)
 	}
 }
 
