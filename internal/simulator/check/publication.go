@@ -221,7 +221,11 @@ func (f *fanOut) addDelayed(p *publication) {
 		// What has become due during an outage is a burst, and may wait for a slow subscriber.
 		due := min(p.latest+delay, never)
 		p.latest = f.calmAfter(p.site, min(due+while, never))
-		p.latest = min(max(p.latest, f.calmAfter(p.site, due)+pace.Patience), never)
+		wait := pace.Patience
+		if f.setup.MaxQueued > 0 && f.setup.MaxQueued < pace.MaxBatch {
+			wait = pace.BurstPatience // A burst waits for one tiny queue after the other.
+		}
+		p.latest = min(max(p.latest, f.calmAfter(p.site, due)+wait), never)
 	}
 	f.add(p)
 }

@@ -20,6 +20,9 @@ func (m *model) checkRetained() {
 			}
 			read, lastRead := make(map[string]bool), sub.granted
 			for _, d := range s.deliveries {
+				if m.wasQueuedBefore(d, sub) {
+					lastRead = max(lastRead, d.At)
+				}
 				if s.subscriptionOf(d) != sub {
 					continue
 				}
@@ -41,6 +44,14 @@ func (m *model) checkRetained() {
 			}
 		}
 	}
+}
+
+// wasQueuedBefore reports whether a delivery is of a message that the session had before a
+// subscription was granted. The retained messages of the subscription wait behind it.
+func (m *model) wasQueuedBefore(d *history.Delivery, sub *subscription) bool {
+	c := sub.session.client
+	return !d.Retain && d.At > sub.granted && slices.ContainsFunc(m.origins(d, c.Site, c.Space),
+		func(p *publication) bool { return p.latest < sub.granted })
 }
 
 // newestWrite returns the retained message that was sent last, of those that must have been stored
