@@ -114,7 +114,7 @@ func (bt *batch) number(shard byte) {
 func (cm *commit) retainApplied(all []store.Command) {
 	for i := range all {
 		if c := &all[i]; c.Op == store.Retain && !c.Void {
-			cm.b.setRetained(c.Delivery.Message)
+			cm.b.retained.Put(c.Delivery.Message)
 		}
 	}
 	cm.applied = true

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -125,7 +126,7 @@ func (c *conn) expect(
 	bl.begun++
 	*cur = retainedCursor{
 		Cursor: topic.NewCursor(rest), filter: filter, options: o, id: id,
-		serial: c.b.serial.Load(), number: bl.begun,
+		serial: c.b.retained.Serial(), number: bl.begun,
 	}
 	if c.b.mode.sharesStore() {
 		// Another broker may have routed a newer message before it knew the subscription. The
@@ -139,7 +140,7 @@ func (c *conn) expect(
 // Most subscriptions then need no backlog.
 func (bt *batch) retainsNothing(filter string) bool {
 	cursor, steps := topic.NewCursor(filter), 4
-	found, more := retainedNames(bt.b).Next(&cursor, bt.found[:0:1], &steps)
+	found, more := retained.Tree(bt.b.retained).Next(&cursor, bt.found[:0:1], &steps)
 	clear(found)
 	return len(found) == 0 && !more
 }
@@ -256,7 +257,7 @@ func (c *conn) surveys(bt *batch, bl *backlog) bool {
 		return false
 	}
 	if bl.survey == nil {
-		if len(bl.cursors) < surveyCursors || bl.spent <= surveyCost*retainedNames(c.b).Len() {
+		if len(bl.cursors) < surveyCursors || bl.spent <= surveyCost*c.b.retained.Len() {
 			return false
 		}
 		bl.survey, bl.spent = topic.NewSurvey(), 0
@@ -266,7 +267,7 @@ func (c *conn) surveys(bt *batch, bl *backlog) bool {
 			}
 		}
 	}
-	if !retainedNames(c.b).Survey(bl.survey, roomSteps) {
+	if !retained.Tree(c.b.retained).Survey(bl.survey, roomSteps) {
 		bl.survey = nil
 	}
 	c.WantRoom()
@@ -278,10 +279,10 @@ func (c *conn) surveys(bt *batch, bl *backlog) bool {
 // session. If there is no room for all of them, it moves the cursor back to the first message that
 // it could not use, and returns false. The transaction may have chunk commands at most. The caller
 // holds the lock of c.
-func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessage, chunk int) bool {
+func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retained.Entry, chunk int) bool {
 	var d store.Delivery // It escapes to the heap, so all messages share one.
 	for _, r := range found {
-		m := r.message
+		m := r.Message
 		qos, ok := c.wants(bt, cur, r)
 		if !ok || c.backlog().newer[m.Topic] >= cur.number {
 			continue
@@ -314,9 +315,9 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retainedMessag
 }
 
 // wants reports whether the subscription gets a retained message, and at which QoS.
-func (c *conn) wants(bt *batch, cur *retainedCursor, r *retainedMessage) (qos byte, ok bool) {
-	m, o := r.message, cur.options
-	if r.serial > cur.serial || o.NoLocal() && c.b.sessionOf(m) == c.sub.key ||
+func (c *conn) wants(bt *batch, cur *retainedCursor, r *retained.Entry) (qos byte, ok bool) {
+	m, o := r.Message, cur.options
+	if r.Serial > cur.serial || o.NoLocal() && c.b.sessionOf(m) == c.sub.key ||
 		hides(c.ns.MountPoint, cur.filter, m.Topic) {
 		return 0, false
 	}
@@ -414,9 +415,9 @@ func (c *conn) keepRest(bt *batch, left []*retainedCursor) {
 				switch {
 				case !ok || qos == 0:
 				case c.Meter != nil && c.Meter.OutrunsStore(1):
-					drop(c.b, c.sub, DropQueueFull, r.message.Topic, r.message.ClientID)
+					drop(c.b, c.sub, DropQueueFull, r.Message.Topic, r.Message.ClientID)
 				default:
-					bt.enqueueRetained(c.sub, cur.delivery(r.message, qos))
+					bt.enqueueRetained(c.sub, cur.delivery(r.Message, qos))
 				}
 			}
 			clear(found)

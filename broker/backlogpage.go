@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/lookup"
+	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
@@ -13,7 +14,7 @@ import (
 
 // fetchedPage has the next messages of a retainedCursor, whose Cursor stands at their beginning.
 type fetchedPage struct {
-	found []*retainedMessage
+	found []*retained.Entry
 	used  int // of found
 	more  bool
 	next  string // as in lookup.Page
@@ -28,7 +29,7 @@ const (
 // nextRetained continues the search of a cursor. ok is false if it needs a page.
 func (bt *batch) nextRetained(
 	cur *retainedCursor, steps *int,
-) (found []*retainedMessage, more, ok bool) {
+) (found []*retained.Entry, more, ok bool) {
 	if p := cur.page; p != nil && (p.used < len(p.found) || !p.more) {
 		found = bt.found[:copy(bt.found[:cap(bt.found)], p.found[p.used:])]
 		p.used += len(found)
@@ -44,7 +45,7 @@ func (bt *batch) nextRetained(
 			return nil, more, !more
 		}
 	}
-	found, more = retainedNames(bt.b).Next(&cur.Cursor, bt.found[:0], steps)
+	found, more = retained.Tree(bt.b.retained).Next(&cur.Cursor, bt.found[:0], steps)
 	return found, more, true
 }
 
@@ -53,7 +54,7 @@ func (cur *retainedCursor) dropPage() {
 	switch p := cur.page; {
 	case p == nil:
 	case p.used < len(p.found):
-		cur.Cursor.Back(p.found[p.used].message.Topic)
+		cur.Cursor.Back(p.found[p.used].Message.Topic)
 		cur.page = nil
 	case p.more:
 		cur.Cursor.Back(p.next)
@@ -67,7 +68,7 @@ func (cur *retainedCursor) dropPage() {
 func (cur *retainedCursor) Back(name string) {
 	if p := cur.page; p != nil {
 		for p.used > 0 {
-			if p.used--; p.found[p.used].message.Topic == name {
+			if p.used--; p.found[p.used].Message.Topic == name {
 				return
 			}
 		}
@@ -81,7 +82,7 @@ func (b *Broker) fetchPage(ctx context.Context, filter, from string) (*fetchedPa
 	p := &fetchedPage{more: got.More, next: got.Next}
 	for _, e := range got.Entries {
 		if e.Message != nil {
-			p.found = append(p.found, &retainedMessage{message: e.Message})
+			p.found = append(p.found, &retained.Entry{Message: e.Message})
 		}
 	}
 	return p, err

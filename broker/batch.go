@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/netio"
+	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -47,9 +48,9 @@ type batch struct {
 	matches    topic.Matches[*subscriber]
 	seen       map[*subscriber]int // index in matches.Subs, see once
 	frames     [frameKinds]frame
-	delivery   store.Delivery     // what offer passes to a target
-	deliveries []store.Delivery   // buffer for conn.pull
-	found      []*retainedMessage // buffer for searches
+	delivery   store.Delivery    // what offer passes to a target
+	deliveries []store.Delivery  // buffer for conn.pull
+	found      []*retained.Entry // buffer for searches
 	publisher  publisherCache
 	// how many more names this batch may examine in searches for retained messages
 	steps int
@@ -81,7 +82,7 @@ type batch struct {
 var batches = sync.Pool{New: func() any {
 	return &batch{
 		deliveries: make([]store.Delivery, 0, 32),
-		found:      make([]*retainedMessage, 0, retainedChunk),
+		found:      make([]*retained.Entry, 0, retainedChunk),
 		stripe:     nextStripe.Add(1),
 	}
 }}

@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/handshake"
 	"github.com/uniomq/unio/broker/internal/membudget"
 	"github.com/uniomq/unio/broker/internal/netio"
+	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/broker/internal/wheel"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -37,14 +38,12 @@ type Broker struct {
 	cluster member // empty unless it is the mode
 
 	index    *topic.Index[*subscriber]
-	retained any           // see retainedNames
-	serial   atomic.Uint64 // the number of the newest retained message
+	retained *retained.Set
 	// has one element for each conn.Room that searches retained messages
 	searches      chan struct{}
 	registry      registry
 	timers        timers
 	calendar      calendar.Calendar
-	sweep         sweep
 	orphanQueue   orphanQueue
 	trims         trims
 	ledger        ledger
@@ -94,9 +93,9 @@ func New(o Options) (*Broker, error) {
 func Make() *Broker {
 	b := &Broker{
 		index: topic.NewIndex[*subscriber](), mode: alone{},
-		retained:  new(topic.Names[*retainedMessage]),
 		listeners: make(map[net.Listener]*listener), conns: make(map[*conn]struct{}),
 	}
+	b.retained = retained.NewSet(b.retainedChanged)
 	b.setOptions(Options{})
 	b.engine.NewRound = func() netio.Round { return new(round) }
 	b.SetRoom(None)
@@ -109,10 +108,9 @@ func Make() *Broker {
 	b.calendar.AffectsMessages = b.isJumpOfOwnDates
 	b.calendar.Jumped = func() {
 		b.timers.wake()
-		b.sweep.expect(0)
+		b.retained.ExpectExpiry(0)
 	}
 	b.calendar.Reset()
-	b.sweep.init()
 	b.orphanQueue.init()
 	b.trims.kick = make(chan struct{}, 1)
 	b.wheel = wheel.New()
@@ -272,7 +270,7 @@ func (b *Broker) setOptions(o Options) {
 	o.watch()
 	b.engine.SetWriteTimeout(o.WriteTimeout)
 	b.options.Store(&o)
-	b.sweep.wake()
+	b.retained.WakeSweeper()
 }
 
 // ReconfigureListener replaces the options of a listener that Serve or ServeListener uses. They

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/topic"
 )
 
 // AccountKind says whose an Account is.
@@ -120,32 +120,32 @@ func put[K, V comparable](m *map[K]V, key K, v V) {
 
 // book counts a retained message if it is current and in a shard of this broker, and otherwise
 // stops counting it. It follows each change of that, in any order. r may be nil.
-func (b *Broker) book(r *retainedMessage) {
+func (b *Broker) book(r *retained.Entry) {
 	if r == nil {
 		return
 	}
-	l, m := &b.ledger, r.message
+	l, m := &b.ledger, r.Message
 	if l.kindsFor(m.Topic) == 0 {
 		return
 	}
 	if !l.used.Swap(true) {
-		b.sweep.wake()
+		b.retained.WakeSweeper()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.chargeRetained(r)
 	want := l.kindsFor(m.Topic)
-	if r.stale.Load() || l.foreign.Has(store.ShardOf(m.Topic)) && !isSys([]byte(m.Topic)) {
+	if r.IsStale() || l.foreign.Has(store.ShardOf(m.Topic)) && !isSys([]byte(m.Topic)) {
 		want = 0
 	}
 	for k := range AccountKinds {
-		if a, ok := AccountOf(k, m); ok && want.has(k) && !r.booked.has(k) {
+		if a, ok := AccountOf(k, m); ok && want.has(k) && !kinds(r.Booked).has(k) {
 			l.add(a, 1, m.Size())
-		} else if ok && !want.has(k) && r.booked.has(k) {
+		} else if ok && !want.has(k) && kinds(r.Booked).has(k) {
 			l.add(a, -1, -m.Size())
 		}
 	}
-	r.booked = want
+	r.Booked = uint8(want)
 }
 
 // bookShard counts the retained messages of a shard that has come or gone.
@@ -158,7 +158,7 @@ func (b *Broker) bookShard(shard byte, owned bool) {
 	l.mu.Unlock()
 	if l.used.Load() {
 		for _, name := range b.cluster.names.in(shard) {
-			r, _ := retainedNames(b).Get(name)
+			r, _ := b.retained.Get(name)
 			b.book(r)
 		}
 	}
@@ -169,29 +169,7 @@ func (b *Broker) bookShard(shard byte, owned bool) {
 // With ByAddress, new ones keep the address of their publisher.
 func (b *Broker) CountRetained(k AccountKind) {
 	if !kinds(b.ledger.everywhere.Or(1 << k)).has(k) {
-		b.eachRetained(b.book)
-	}
-}
-
-// eachRetained calls fn for the retained messages, including those whose topic begins with $.
-func (b *Broker) eachRetained(fn func(*retainedMessage)) {
-	each := func(r *retainedMessage) bool {
-		fn(r)
-		return true
-	}
-	retainedNames(b).Match("#", each)
-	const chunk = 64
-	for after := ""; ; {
-		first := make([]topic.Branch[*retainedMessage], 0, chunk)
-		first = retainedNames(b).Branches("", after, first)
-		for _, branch := range first {
-			if after = branch.Topic + "/"; strings.HasPrefix(branch.Topic, "$") {
-				retainedNames(b).Match(after+"#", each)
-			}
-		}
-		if len(first) < chunk || after >= "%" {
-			return
-		}
+		b.retained.Each(b.book)
 	}
 }
 

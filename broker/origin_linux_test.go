@@ -148,8 +148,8 @@ func TestMessagesKeepTheirOriginInMemory(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	r, ok := retainedNames(b).Get("t")
-	if !ok || r.message.Origin != store.OriginFlow || r.message.Hops != 2 {
+	r, ok := b.retained.Get("t")
+	if !ok || r.Message.Origin != store.OriginFlow || r.Message.Hops != 2 {
 		t.Errorf("got %+v", r)
 	}
 }

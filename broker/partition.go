@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker/internal/lookup"
+	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 	"github.com/uniomq/unio/topic"
@@ -80,11 +81,11 @@ func (b *Broker) findRetained(ctx context.Context, r lookup.Request) (lookup.Pag
 // retainedPage searches the tree for the messages whose topics count.
 func (b *Broker) retainedPage(r *lookup.Request, counts func(name string) bool) (p lookup.Page) {
 	if r.Op == lookup.Branches {
-		chunk := make([]topic.Branch[*retainedMessage], 0, r.Limit)
-		for _, found := range retainedNames(b).Branches(r.Name, r.From, chunk) {
+		chunk := make([]topic.Branch[*retained.Entry], 0, r.Limit)
+		for _, found := range retained.Tree(b.retained).Branches(r.Name, r.From, chunk) {
 			e := lookup.Entry{Topic: found.Topic, Below: found.Below}
 			if found.Named && counts(e.Topic) {
-				e.Serial, e.Message = found.Value.serial, found.Value.message
+				e.Serial, e.Message = found.Value.Serial, found.Value.Message
 			}
 			p.Entries = append(p.Entries, e)
 		}
@@ -94,11 +95,11 @@ func (b *Broker) retainedPage(r *lookup.Request, counts func(name string) bool) 
 	if first, _ := cursor.Position(); topic.Compare(r.From, first) > 0 {
 		cursor.Back(r.From)
 	}
-	found := make([]*retainedMessage, 0, retainedChunk)
+	found := make([]*retained.Entry, 0, retainedChunk)
 	for p.More = true; p.More && steps > 0; p.Next, p.More = cursor.Position() {
-		found, _ = retainedNames(b).Next(&cursor, found[:0], &steps)
+		found, _ = retained.Tree(b.retained).Next(&cursor, found[:0], &steps)
 		for _, there := range found {
-			m := there.message
+			m := there.Message
 			if size >= lookup.PageBytes || len(p.Entries) == lookup.PageEntries {
 				p.Next = m.Topic
 				return p
@@ -106,7 +107,7 @@ func (b *Broker) retainedPage(r *lookup.Request, counts func(name string) bool) 
 			if counts(m.Topic) {
 				size += m.Size()
 				p.Entries = append(p.Entries,
-					lookup.Entry{Topic: m.Topic, Serial: there.serial, Message: m})
+					lookup.Entry{Topic: m.Topic, Serial: there.Serial, Message: m})
 			}
 		}
 	}

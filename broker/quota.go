@@ -41,8 +41,8 @@ func (b *Broker) lacksRetained(name string) bool {
 // toRetain returns the Demand of a retained message.
 func (b *Broker) toRetain(m *store.Message) Demand {
 	d := Demand{Retained: m, Unsure: b.lacksRetained(m.Topic)}
-	if there, ok := retainedNames(b).Get(m.Topic); ok {
-		d.Old = there.message
+	if there, ok := b.retained.Get(m.Topic); ok {
+		d.Old = there.Message
 	}
 	return d
 }

@@ -1,77 +1,44 @@
 package broker
 
 import (
-	"sync/atomic"
-
+	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/topic"
 )
-
-// retainedMessage is the retained message of a topic. The broker finds it in its tree,
-// Broker.retained. The store only keeps a copy for the next start.
-type retainedMessage struct {
-	message *store.Message
-	// grows with each retained message, so that a subscription can tell which ones are newer than
-	// itself
-	serial uint64
-	stale  atomic.Bool // the message was replaced or cleared
-	booked kinds       // of the accounts that count it; the lock of the ledger guards it
-	// charged is the same for the accounts that pay for its memory.
-	charged kinds
-}
-
-// retainedNames returns Broker.retained. If the field had this type, or if this were a method, Go
-// would compile topic.Names again in each package that can reach a Broker (ADR 109).
-func retainedNames(b *Broker) *topic.Names[*retainedMessage] {
-	return b.retained.(*topic.Names[*retainedMessage])
-}
 
 // retain makes m the retained message of its topic. An empty payload clears the retained message
 // [MQTT-3.3.1-5, -6].
 // [MQTT-3.3.1-7]
 func (b *Broker) retain(bt *batch, m *message) {
 	kept := bt.kept()
-	fresh, changed := b.setRetained(kept)
+	fresh, changed := b.retained.Put(kept)
 	if changed && !isSys(m.topic) {
 		// $SYS messages describe the running broker, and are not stored for the next start
 		bt.retain(kept, fresh)
 	}
 }
 
-// setRetained is like retain, but changes only the tree. It returns the new retained message, or
-// nil if the topic has none now. changed is false if there was nothing to clear.
-func (b *Broker) setRetained(m *store.Message) (fresh *retainedMessage, changed bool) {
-	var old *retainedMessage
-	if len(m.Payload) == 0 {
-		old, changed = retainedNames(b).Delete(m.Topic)
-		if !changed {
-			return nil, false
-		}
-	} else {
-		fresh = &retainedMessage{message: m, serial: b.serial.Add(1)}
-		old, _ = retainedNames(b).Set(m.Topic, fresh)
-		b.sweep.note(m)
-	}
+// retainedChanged is the retained.Observer.
+func (b *Broker) retainedChanged(name string, old, fresh *retained.Entry) {
 	if old != nil {
-		old.stale.Store(true)
-		b.counters.countRetained(old.message, -1)
+		b.counters.countRetained(old.Message, -1)
 	}
-	b.counters.countRetained(m, 1)
-	b.mode.retained(b, m.Topic)
+	if fresh != nil {
+		b.counters.countRetained(fresh.Message, 1)
+	}
+	b.mode.retained(b, name)
 	b.book(old)
 	b.book(fresh)
-	return fresh, true
 }
 
 // retaining is a change of a retained message in a transaction.
 type retaining struct {
 	message *store.Message
-	there   *retainedMessage // the same message in the tree; nil: it was cleared
+	there   *retained.Entry // the same message in the tree; nil: it was cleared
 }
 
 // retain adds a change of a retained message to the batch's transaction. there is the message in
 // the tree, or nil if it was cleared.
-func (bt *batch) retain(m *store.Message, there *retainedMessage) {
+func (bt *batch) retain(m *store.Message, there *retained.Entry) {
 	bt.stage().Retain(m)
 	bt.commit.retained = append(bt.commit.retained, retaining{m, there})
 }
@@ -83,13 +50,13 @@ func (bt *batch) retain(m *store.Message, there *retainedMessage) {
 // committed.
 func (b *Broker) reconcile(all []retaining) {
 	for _, a := range all {
-		if a.there != nil && !a.there.stale.Load() {
+		if a.there != nil && !a.there.IsStale() {
 			continue
 		}
 		now := &store.Message{Topic: a.message.Topic}
-		there, ok := retainedNames(b).Get(a.message.Topic)
+		there, ok := b.retained.Get(a.message.Topic)
 		if ok {
-			now = there.message
+			now = there.Message
 		}
 		if len(now.Payload)+len(a.message.Payload) == 0 {
 			continue
@@ -103,46 +70,27 @@ func (b *Broker) reconcile(all []retaining) {
 // feedRetained is used as store.Recovery.Retained. It changes only the tree, because the message
 // comes from the store.
 func (b *Broker) feedRetained(m *store.Message) error {
-	b.setRetained(m)
+	b.retained.Put(m)
 	return nil
 }
 
 // dropRetained removes the retained message m from the tree and the store. It does nothing, and
 // returns false, if m is not the retained message of its topic any more.
 func (b *Broker) dropRetained(bt *batch, m *store.Message) bool {
-	ok := b.forgetRetained(m)
+	ok := b.retained.Remove(m)
 	if ok && !isSys([]byte(m.Topic)) {
 		bt.retain(&store.Message{Topic: m.Topic}, nil)
 	}
 	return ok
 }
 
-// forgetRetained is like dropRetained, but changes only the tree.
-func (b *Broker) forgetRetained(m *store.Message) bool {
-	old, ok := retainedNames(b).DeleteFunc(m.Topic, func(there *retainedMessage) bool {
-		return there.message == m
-	})
-	if !ok {
-		return false
-	}
-	old.stale.Store(true)
-	b.counters.countRetained(m, -1)
-	b.mode.retained(b, m.Topic)
-	b.book(old)
-	return true
-}
-
 // restoreRetained makes m the retained message of its topic, in the tree and the store. It does
 // nothing, and returns false, if the topic has one.
 func (b *Broker) restoreRetained(bt *batch, m *store.Message) bool {
-	fresh := &retainedMessage{message: m, serial: b.serial.Add(1)}
-	if !retainedNames(b).Add(m.Topic, fresh) {
+	fresh := b.retained.Add(m)
+	if fresh == nil {
 		return false
 	}
-	b.sweep.note(m)
-	b.counters.countRetained(m, 1)
-	b.mode.retained(b, m.Topic)
-	b.book(fresh)
 	if !isSys([]byte(m.Topic)) {
 		bt.retain(m, fresh)
 	}

@@ -83,8 +83,8 @@ func (r Retained) Get(name string) *store.Message {
 		return nil
 	}
 	_, now := r.b.calendar.Now()
-	if there, ok := retainedNames(r.b).Get(name); ok && !r.b.calendar.HasExpired(there.message, now) {
-		return there.message
+	if there, ok := r.b.retained.Get(name); ok && !r.b.calendar.HasExpired(there.Message, now) {
+		return there.Message
 	}
 	return nil
 }

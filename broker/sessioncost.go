@@ -3,6 +3,7 @@ package broker
 import (
 	"strings"
 
+	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -228,21 +229,21 @@ func (bt *batch) lacksMemory(sub *subscriber) bool {
 
 // chargeRetained charges the accounts of a retained message while this node has it in memory,
 // whoever owns its shard. mu is held.
-func (l *ledger) chargeRetained(r *retainedMessage) {
+func (l *ledger) chargeRetained(r *retained.Entry) {
 	if l.charges == nil {
 		return
 	}
-	want := l.kindsFor(r.message.Topic)
-	if r.stale.Load() {
+	want := l.kindsFor(r.Message.Topic)
+	if r.IsStale() {
 		want = 0
 	}
 	for _, kind := range [...]AccountKind{ByTenant, ByAddress} {
-		a, ok := AccountOf(kind, r.message)
-		if !ok || want.has(kind) == r.charged.has(kind) {
+		a, ok := AccountOf(kind, r.Message)
+		if !ok || want.has(kind) == kinds(r.Charged).has(kind) {
 			continue
 		}
 		key := charge.Key{Kind: charge.OfTenant, Name: a.Tenant}
-		cost := charge.MessageCost(r.message)
+		cost := charge.MessageCost(r.Message)
 		if kind == ByAddress {
 			key = charge.AddressKey(a.Network)
 		}
@@ -251,5 +252,5 @@ func (l *ledger) chargeRetained(r *retainedMessage) {
 		}
 		l.charges.AddMemory(key, cost)
 	}
-	r.charged = want
+	r.Charged = uint8(want)
 }

@@ -51,11 +51,11 @@ func (b *Broker) replaceRetained(shard byte, all []*store.Message) {
 	kept := make(map[string]bool, len(all))
 	for _, m := range all {
 		kept[m.Topic] = true
-		b.setRetained(m)
+		b.retained.Put(m)
 	}
 	for _, name := range b.cluster.names.in(shard) {
 		if !kept[name] {
-			b.setRetained(&store.Message{Topic: name})
+			b.retained.Put(&store.Message{Topic: name})
 		}
 	}
 	b.cluster.names.setRemote(shard, RetainedSize{})
@@ -68,7 +68,7 @@ func (b *Broker) PartitionRetained(shard byte, size RetainedSize) {
 	b.cluster.loading.unless(shard, func() {
 		b.cluster.remote.set(shard, true)
 		for _, name := range b.cluster.names.in(shard) {
-			b.setRetained(&store.Message{Topic: name})
+			b.retained.Put(&store.Message{Topic: name})
 		}
 		b.cluster.names.setRemote(shard, size)
 	})
@@ -119,7 +119,7 @@ func (n *namesByShard) note(b *Broker, name string) {
 	if old := (*all)[name]; old > 0 {
 		n.local.add(shard, -1, RetainedSize{1, int64(len(name)), int64(old)})
 	}
-	there, ok := retainedNames(b).Get(name)
+	there, ok := b.retained.Get(name)
 	if !ok {
 		if delete(*all, name); len(*all) == 0 {
 			*all = nil // a map does not shrink
@@ -129,7 +129,7 @@ func (n *namesByShard) note(b *Broker, name string) {
 	if *all == nil {
 		*all = make(map[string]int)
 	}
-	size := len(there.message.Payload)
+	size := len(there.Message.Payload)
 	(*all)[name] = size
 	n.local.add(shard, 1, RetainedSize{1, int64(len(name)), int64(size)})
 }
@@ -157,14 +157,14 @@ func (n *namesByShard) in(shard byte) []string {
 // SetRetained makes m the retained message of its topic; an empty payload clears it. Like
 // ReplaceRetained, it does not change the store.
 func (b *Broker) SetRetained(m *store.Message) {
-	b.cluster.loading.unless(store.ShardOf(m.Topic), func() { b.setRetained(m) })
+	b.cluster.loading.unless(store.ShardOf(m.Topic), func() { b.retained.Put(m) })
 }
 
 // RetainedIn returns the retained messages whose topics are in a shard.
 func (b *Broker) RetainedIn(shard byte) (all []*store.Message) {
 	for _, name := range b.cluster.names.in(shard) {
-		if there, ok := retainedNames(b).Get(name); ok {
-			all = append(all, there.message)
+		if there, ok := b.retained.Get(name); ok {
+			all = append(all, there.Message)
 		}
 	}
 	return all

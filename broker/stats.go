@@ -145,7 +145,7 @@ func (b *Broker) Stats() Stats {
 		Mailboxes:           n.mailboxes.Load(),
 		Subscriptions:       int64(b.index.Len()),
 		SharedSubscriptions: n.shared.Load(),
-		Retained:            int64(retainedNames(b).Len()) + b.cluster.names.elsewhere().Messages,
+		Retained:            int64(b.retained.Len()) + b.cluster.names.elsewhere().Messages,
 		RetainedBytes:       n.retainedBytes.Load() + b.cluster.names.elsewhere().Payloads,
 		RetainedSys:         n.retainedSys.Load(),
 		RetainedPending:     n.retainedPending.Load(),
