@@ -1,0 +1,106 @@
+package broker
+
+import (
+	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// addAck adds the acknowledgement of a PUBLISH to the batch. The broker sends it after the commit.
+// code is the result of admit and of routing. Before v5 an acknowledgement has no reason code, so a
+// refused message is acknowledged like any other [MQTT-3.3.5-2 in 3.1.1].
+// [MQTT-2.2.1-5, MQTT-2.3.1-6, MQTT-3.3.4-1, MQTT-4.3.2-2, -5, MQTT-4.3.3-8]
+func (c *conn) addAck(bt *batch, p *mqtt.Publish, digest uint64, code mqtt.ReasonCode) {
+	switch p.QoS {
+	case 1:
+		bt.acks = append(bt.acks,
+			ack{kind: mqtt.PUBACK, id: p.PacketID, reason: code.In(mqtt.PUBACK), why: bt.because()})
+		bt.owed++
+	case 2:
+		if code == mqtt.NoMatchingSubscribers {
+			// as in Mosquitto, which routes only after PUBREL, and does not know the subscribers
+			// yet
+			code = mqtt.Success
+		}
+		bt.acks = append(bt.acks,
+			ack{kind: mqtt.PUBREC, id: p.PacketID, reason: code.In(mqtt.PUBREC), why: bt.because()})
+		if code.Failed() && c.version == mqtt.V5 {
+			c.free(bt, p.PacketID) // [MQTT-4.3.3-9] the client may use the packet id again
+			return
+		}
+		c.sess.Receive(p.PacketID, digest)
+		if c.sub.ref() != 0 {
+			bt.stage().Receive(c.sub.ref(), p.PacketID, digest)
+		}
+	}
+}
+
+// handlePubrel handles a PUBREL, with which the client releases the packet id of a QoS 2 message.
+// [MQTT-3.7.2-1, MQTT-4.3.3-13]
+func (c *conn) handlePubrel(frame []byte, bt *batch) error {
+	a := &bt.ack
+	if err := a.Decode(c.version, frame); err != nil {
+		return err
+	}
+	c.reportReceived(a)
+	c.free(bt, a.PacketID)
+	// [MQTT-4.3.3-11] The code is Success for an unknown packet id, too, as in Mosquitto. The
+	// client sends PUBREL again if PUBCOMP was lost, and some clients take 0x92 to mean that the
+	// message was not delivered.
+	bt.acks = append(bt.acks, ack{kind: mqtt.PUBCOMP, id: a.PacketID})
+	return nil
+}
+
+// free forgets the packet id of a QoS 2 message from the client. An unknown id is ignored.
+func (c *conn) free(bt *batch, id uint16) {
+	if c.sess.Release(id) && c.sub.ref() != 0 {
+		bt.stage().Release(c.sub.ref(), id)
+	}
+}
+
+// handleAck handles the client's PUBACK, PUBREC or PUBCOMP for a message that the broker sent. Then
+// it sends messages that waited until fewer were in flight.
+// [MQTT-3.6.2-1]
+func (c *conn) handleAck(frame []byte, bt *batch) error {
+	a := &bt.ack
+	if err := a.Decode(c.version, frame); err != nil {
+		return err
+	}
+	c.reportReceived(a)
+	c.Lock()
+	defer c.Unlock()
+	if c.phase >= session.Closing {
+		return nil
+	}
+	out, err := c.sess.Acknowledge(a)
+	if err == nil {
+		c.acknowledged(bt, out)
+	}
+	return err
+}
+
+// acknowledged continues after the session has taken bt.ack. The caller holds the lock of c.
+func (c *conn) acknowledged(bt *batch, out session.Outcome) {
+	a := &bt.ack
+	if out.Done {
+		bt.count(inFlight, -1)
+		feedsOf(c).acknowledged(out.Ordinal, a.Reason)
+	}
+	if ref := c.sub.ref(); ref != 0 && out.Known {
+		if !out.Done {
+			// After PUBREL the client may forget the packet id, so the broker must never send the
+			// message again. PUBREL therefore waits until the store has noted this.
+			bt.stage().SetReleased(ref, out.Ordinal)
+			bt.acks = append(bt.acks, ack{kind: mqtt.PUBREL, id: a.PacketID})
+			return
+		}
+		bt.stage().Settle(ref, out.Ordinal)
+	}
+	if out.Pubrel {
+		bt.ack = mqtt.Ack{Kind: mqtt.PUBREL, PacketID: a.PacketID}
+		bt.packet(c, &bt.ack)
+	}
+	if out.Done {
+		c.taken()
+		c.pump(bt)
+	}
+}

@@ -1,0 +1,55 @@
+package broker
+
+import "github.com/uniomq/unio/mqtt"
+
+// throttle is called before each packet. Apart from the mode, it acts only on a QoS 1 PUBLISH
+// that exceeds the Receive Maximum. Then it first sends the PUBACKs that the broker owes the
+// client. If some of them must wait for the store, throttle waits, too. An event loop must not
+// wait: there it returns hold, and the packet is handled later.
+//
+// The broker decides how fast PUBACKs are sent. Some clients expect them at once, so the broker
+// makes such a client wait, and does not disconnect it. QoS 2 messages that the client has not
+// released also count, but only the client can release them. Waiting does not help there, so the
+// connection ends.
+func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
+	if frame[0]&^(publishDup|publishQoS) == publishRetainedQoS0 {
+		if hold, err := c.b.mode.mayRetain(c, bt, frame[0]&publishQoS == 0); hold || err != nil {
+			return hold, err
+		}
+	}
+	if mqtt.Type(frame[0]>>4) == mqtt.PUBLISH && frame[0]&publishQoS != 0 {
+		needsOutbox := frame[0]&^publishDup != publishQoS1
+		if hold, err := c.b.mode.mayRoute(c, bt, needsOutbox); hold || err != nil {
+			return hold, err
+		}
+	}
+	if frame[0]&^(publishDup|publishRetain) != publishQoS1 ||
+		!c.sess.Full(int(c.owed.Load())+bt.owed) {
+		return false, nil
+	}
+	bt.settleUp(c)
+	bt.flush()
+	if bt.round == nil {
+		c.pause(c.throttled)
+	} else if c.throttled() {
+		return true, nil
+	}
+	if c.sess.Full(0) {
+		return false, byOption("max_inflight_messages", bt.o.MaxInflight, errTooManyInFlight)
+	}
+	return false, nil
+}
+
+// throttled reports whether the client has reached its Receive Maximum and the broker still owes it
+// PUBACKs, which must be sent first.
+func (c *conn) throttled() bool { return c.owed.Load() > 0 && c.sess.Full(int(c.owed.Load())) }
+
+// Bits in the first byte of a PUBLISH.
+const (
+	publishQoS1   = byte(mqtt.PUBLISH)<<4 | 1<<1
+	publishDup    = 1 << 3
+	publishQoS    = 3 << 1
+	publishRetain = 1
+
+	publishRetainedQoS0 = byte(mqtt.PUBLISH)<<4 | publishRetain
+)
