@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,8 +113,40 @@ func (c *conn) connect(
 	}
 	packets := loginPacketPool.Get().(*loginPackets)
 	defer packets.release()
-	p, connack := &packets.connect, &packets.connack
-	frame, err := in.first()
+	p := &packets.connect
+	frame, err := c.readConnect(&in, p)
+	if err != nil {
+		return nil, err
+	}
+	if ended := c.followConnect(p); ended != nil {
+		defer func() { ended(err) }()
+	}
+	ctx := &loginContext{parent: connContext{c}, deadline: deadline}
+	defer ctx.end()
+	if err := c.admitClient(ctx, &in, packets, frame); err != nil {
+		c.refuse(err)
+		return nil, err
+	}
+	nc := c.Net()
+	if err := c.attachClient(ctx, &in, packets, &judged); err != nil {
+		c.refuse(err)
+		return nil, err
+	}
+	c.b.counters.connects.Add(1)
+	// The rules may have changed after the last check, but before Clients contained c.
+	if err := c.recheckLogin(ctx, nc, &judged); err != nil {
+		c.Close(err)
+	}
+	c.startTimeouts()
+	if c.claim() != 0 {
+		c.keepConnect(*p)
+	}
+	return in.p, nil
+}
+
+// readConnect reads and decodes CONNECT, and fills in the Client. It returns the whole packet.
+func (c *conn) readConnect(in *handshakeReader, p *mqtt.Connect) (frame []byte, err error) {
+	frame, err = in.first()
 	if err != nil {
 		return nil, err
 	}
@@ -128,68 +159,81 @@ func (c *conn) connect(
 		c.refuse(err)
 		return nil, err
 	}
-	c.client.Version, c.client.CleanStart, c.client.HasWill, c.client.Bridge =
-		p.Version, p.CleanStart, p.Will != nil, p.Bridge
-	c.client.HasExpiry = p.Properties.SessionExpiry > 0
-	c.client.ID, c.client.Username = p.ClientID, p.Username
-	// an empty user name counts as none, as in Mosquitto
-	c.client.HasUsername = p.HasUsername && p.Username != ""
+	client := c.client
+	client.Version, client.CleanStart, client.Bridge = p.Version, p.CleanStart, p.Bridge
+	client.HasWill, client.HasExpiry = p.Will != nil, p.Properties.SessionExpiry > 0
+	client.ID, client.Username = p.ClientID, p.Username
+	// An empty user name counts as none, as in Mosquitto.
+	client.HasUsername = p.HasUsername && p.Username != ""
 	c.Lock()
 	c.join()
 	c.Unlock()
 	c.reportReceived(p)
-	if f := c.b.options.Load().Follower; f != nil {
-		followed := *p // the Follower may keep it
-		if ended := f.Connect(c.client, &followed); ended != nil {
-			defer func() { ended(err) }()
-		}
+	return frame, nil
+}
+
+// followConnect tells the Follower of a CONNECT. It returns the function for the outcome, or nil.
+func (c *conn) followConnect(p *mqtt.Connect) (ended func(error)) {
+	f := c.b.options.Load().Follower
+	if f == nil {
+		return nil
 	}
-	ctx := &loginContext{parent: connContext{c}, deadline: deadline}
-	defer ctx.end()
-	if err = cmp.Or(c.accept(p, connack), c.unserved()); err == nil {
-		err = c.logIn(ctx, &in, p, frame, connack)
+	followed := *p // The Follower may keep it.
+	return f.Connect(c.client, &followed)
+}
+
+// admitClient returns why a client is refused: by a limit, by its login, by a quota, or for its
+// will. frame is its CONNECT.
+func (c *conn) admitClient(
+	ctx context.Context, in *handshakeReader, packets *loginPackets, frame []byte,
+) (err error) {
+	p, connack := &packets.connect, &packets.connack
+	if err := c.accept(p, connack); err != nil {
+		return err
 	}
-	if err == nil {
-		err = c.mayConnect()
+	if err := c.unserved(); err != nil {
+		return err
 	}
-	if err == nil && p.Will != nil {
+	if err := c.logIn(ctx, in, p, frame, connack); err != nil {
+		return err
+	}
+	if err := c.mayConnect(); err != nil {
+		return err
+	}
+	if p.Will != nil {
 		c.withExtra().will, err = c.newWill(ctx, p.Will)
 	}
+	return err
+}
+
+// attachClient gives an admitted client its session and CONNACK, unless the rules have changed to
+// its disadvantage during the login. judged is as for connect.
+func (c *conn) attachClient(
+	ctx context.Context, in *handshakeReader, packets *loginPackets, judged *uint64,
+) error {
 	if !c.client.Expires.IsZero() {
-		c.withExtra()
+		c.withExtra() // It must be set before other goroutines can find c.
 	}
 	nc := c.Net()
-	if err == nil {
-		err = c.recheckLogin(ctx, nc, &judged)
+	if err := c.recheckLogin(ctx, nc, judged); err != nil {
+		return err
 	}
-	if err == nil {
-		in.deadline = time.Time{}
-		err = nc.SetDeadline(in.deadline)
+	in.deadline = time.Time{}
+	if err := nc.SetDeadline(in.deadline); err != nil {
+		return err
 	}
-	if err == nil {
-		c.seen(time.Now())
-		err = c.b.attach(ctx, c, p.CleanStart, connack, &in)
-	}
-	if err != nil {
-		c.refuse(err)
-		return nil, err
-	}
-	c.b.counters.connects.Add(1)
-	// The rules may have changed after the last check, but before Clients contained c. So check
-	// again.
-	if err := c.recheckLogin(ctx, nc, &judged); err != nil {
-		c.Close(err)
-	}
+	c.seen(time.Now())
+	return c.b.attach(ctx, c, packets.connect.CleanStart, &packets.connack, in)
+}
+
+// startTimeouts makes the connection end with its credentials, and when its client falls silent.
+func (c *conn) startTimeouts() {
 	if at := c.client.Expires; !at.IsZero() {
 		c.extra.lease = time.AfterFunc(time.Until(at), func() { c.Close(errExpired) })
 	}
 	if c.keepAlive > 0 {
 		c.b.wheel.Add(&c.timeout, c, c.keepAlive)
 	}
-	if c.claim() != 0 {
-		c.keepConnect(*p)
-	}
-	return in.p, nil
 }
 
 // loginPackets are the packets of one login. They are large, and of no use after it.

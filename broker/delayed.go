@@ -179,28 +179,18 @@ func (s Delays) Target(name string) string {
 	return string(s.targetOrName(o, []byte(name)))
 }
 
-// admitFrom is conn.admit, and also knows delayed messages.
-func (bt *batch) admitFrom(c *conn, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
-	if bt.o.Delay != nil {
-		return delayingConn{c}.admitDelayed(bt, p)
-	}
-	return c.admit(bt, p)
-}
-
-// delayingConn is a connection of a broker with delayed messages.
-type delayingConn struct{ *conn }
-
-// admitDelayed is admit for a topic that may have the prefix. It turns p into the waiting message.
-func (c delayingConn) admitDelayed(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
+// admitDelayed is admit for a broker with delayed messages. If the topic has the prefix, the hooks
+// judge the message as if it were published now, and p then becomes the waiting message.
+func (c *conn) admitDelayed(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
 	seconds, target, err := DelaysOf(c.b).split(bt.o, p.Topic)
 	if err != nil {
 		return c.refuseDelayed(bt, p, err), false
 	}
 	if target == nil {
-		return c.admit(bt, p)
+		return c.admitNow(bt, p)
 	}
 	p.Topic = target
-	if code, taken := c.admit(bt, p); code.Failed() || taken {
+	if code, taken := c.admitNow(bt, p); code.Failed() || taken {
 		return code, taken
 	}
 	m := message{
@@ -216,7 +206,7 @@ func (c delayingConn) admitDelayed(bt *batch, p *mqtt.Publish) (code mqtt.Reason
 }
 
 // refuseDelayed counts a drop, and returns the reason code for the acknowledgement.
-func (c delayingConn) refuseDelayed(bt *batch, p *mqtt.Publish, err error) mqtt.ReasonCode {
+func (c *conn) refuseDelayed(bt *batch, p *mqtt.Publish, err error) mqtt.ReasonCode {
 	c.dismiss(DropRefused, p.Topic)
 	if p.QoS > 0 && c.version == mqtt.V5 && !c.terse {
 		bt.why = err.Error()

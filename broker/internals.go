@@ -6,7 +6,7 @@ package broker
 // # The path of a PUBLISH
 //
 //  1. conn.Received (conn.go) gets the bytes of one read, and splits them into packets.
-//  2. conn.handlePublish (publish.go) checks the packet and asks the hooks.
+//  2. conn.handlePublish (publish.go) checks the packet, and conn.admit asks the hooks.
 //  3. Broker.publish (route.go) finds the matching subscriptions.
 //  4. conn.send (deliver.go) adds the message to the output of a subscriber's connection. If the
 //     subscriber has a stored session and the message has QoS 1 or 2, batch.enqueue (batch.go) adds

@@ -91,7 +91,7 @@ func (c linkConn) handleAck(frame []byte, bt *batch) error {
 // handlePublish does not hold the other broker to limits of this one that it cannot know.
 func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 	pe, p := c.peer, &bt.publish
-	if _, err := c.decodePublish(frame, bt); err != nil { // it has no Allowance
+	if _, err := c.receivePublish(frame, bt); err != nil { // it has no Allowance
 		return err
 	}
 	if err := topic.ValidName(p.Topic); err != nil {
@@ -116,7 +116,7 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 		code = mqtt.TopicNameInvalid
 	default:
 		p.Retain = p.Retain && !c.b.options.Load().RefuseRetained
-		code, taken = bt.admitFrom(c.conn, p)
+		code, taken = c.admit(bt, p)
 	}
 	if code.Failed() || taken {
 		c.addAck(bt, p, digest, code)

@@ -18,13 +18,11 @@ var (
 	errSubscriptionID = fmt.Errorf("PUBLISH with a subscription identifier: %w", mqtt.ProtocolError)
 )
 
-// handlePublish handles a PUBLISH from the client. It checks the packet, asks the hooks (admit),
-// routes the message to its subscribers (Broker.publish in route.go), and notes the acknowledgement
-// that the client gets (addAck). batch.finish sends the acknowledgement after the store has
-// committed.
+// handlePublish handles a PUBLISH from the client. It only notes the acknowledgement: batch.finish
+// sends that when the store has committed.
 func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	p := &bt.publish
-	refused, err := c.decodePublish(frame, bt)
+	isOverLimit, err := c.receivePublish(frame, bt)
 	if err != nil {
 		return err
 	}
@@ -32,56 +30,51 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 		return err
 	}
 	p.Topic = c.mount(bt, p.Topic)
-	var digest uint64 // computed before an Interceptor can change p
+	var digest uint64 // It is computed before an Interceptor can change p.
 	if p.QoS == 2 {
 		digest = session.Digest(p)
 		if fresh, err := c.acceptOnce(bt, digest); !fresh {
 			return err
 		}
 	}
-	if refused {
+	if isOverLimit {
 		c.dismiss(DropRefused, p.Topic)
 		c.addAck(bt, p, digest, mqtt.QuotaExceeded)
 		return nil
 	}
-	if code, taken := bt.admitFrom(c, p); code.Failed() || taken {
-		if code == mqtt.ServerBusy && bt.undecided && p.QoS > 0 && c.version < mqtt.V5 {
-			return ErrUndecided
-		}
+	code, taken := c.admit(bt, p)
+	if code == mqtt.ServerBusy && bt.undecided && p.QoS > 0 && c.version < mqtt.V5 {
+		return ErrUndecided
+	}
+	if code.Failed() || taken {
 		c.addAck(bt, p, digest, code)
 		return nil
 	}
 	return c.routePublish(bt, p, digest)
 }
 
-// decodePublish decodes a packet into bt.publish, and counts it. refused is as for pace.
-func (c *conn) decodePublish(frame []byte, bt *batch) (refused bool, err error) {
+// receivePublish decodes a packet into bt.publish, and does all that may have to wait. On an event
+// loop it returns errMayWait instead, before anything is counted. isOverLimit says that the
+// client's Allowance refuses the message.
+func (c *conn) receivePublish(frame []byte, bt *batch) (isOverLimit bool, err error) {
 	p := &bt.publish
 	if err := p.Decode(c.version, frame); err != nil {
 		return false, err
 	}
 	if err := c.sess.Resolve(p); err != nil {
-		if errors.Is(err, mqtt.TopicAliasInvalid) {
-			return false, byOption("max_topic_alias", c.ns.MaxTopicAlias, err)
-		}
-		return false, err
+		return false, c.explainAlias(err)
 	}
-	asks := c.client.Granted && c.mustConsult(c.toPublish(p))
-	if bt.round != nil &&
-		(asks || bt.o.mayBlock(DelaysOf(c.b).target(bt.o, c.mount(bt, p.Topic)), len(frame))) {
+	needsBackend := c.client.Granted && c.mustConsult(c.toPublish(p))
+	isOnLoop := bt.round != nil
+	if isOnLoop && (needsBackend || c.publishMayWait(bt, len(frame))) {
 		return false, errMayWait
 	}
-	if c.Meter != nil && bt.round != nil && (chargedConn{c}).fansOut(bt, p.Topic) {
-		return false, errMayWait
-	}
-	if p.QoS > 0 && c.mustRepeat() { // or this message would overtake the refused ones
+	if p.QoS > 0 && c.mustRepeat() { // Otherwise this message would overtake the refused ones.
 		return false, errSendAgain
 	}
-	if a := c.sub.allowed.Load(); a != nil {
-		if bt.round != nil && c.mayAsk(a, bt) {
-			return false, errMayWait
-		}
-		if refused, err = c.pace(a, bt, len(frame)); err != nil {
+	if allowed := c.sub.allowed.Load(); allowed != nil {
+		isOverLimit, err = c.pace(allowed, bt, len(frame))
+		if err != nil {
 			return false, err
 		}
 	}
@@ -89,10 +82,33 @@ func (c *conn) decodePublish(frame []byte, bt *batch) (refused bool, err error) 
 	bt.count(payloadReceived, int64(len(p.Payload)))
 	c.client.Tenant.addMessage(UseReceived, len(p.Payload))
 	c.reportReceived(p)
-	if asks && !refused {
+	if needsBackend && !isOverLimit {
 		return false, c.consultIn(bt, c.toPublish(p))
 	}
-	return refused, nil
+	return isOverLimit, nil
+}
+
+// explainAlias names the option behind an error about a topic alias.
+func (c *conn) explainAlias(err error) error {
+	if errors.Is(err, mqtt.TopicAliasInvalid) {
+		return byOption("max_topic_alias", c.ns.MaxTopicAlias, err)
+	}
+	return err
+}
+
+// publishMayWait reports whether bt.publish, a packet of size bytes, is no work for an event loop:
+// an Interceptor may block, a tenant's message has many subscribers, or the quota must ask another
+// node for the retained message that it replaces.
+func (c *conn) publishMayWait(bt *batch, size int) bool {
+	name := bt.publish.Topic
+	if bt.o.mayBlock(DelaysOf(c.b).target(bt.o, c.mount(bt, name)), size) {
+		return true
+	}
+	if c.Meter != nil && (chargedConn{c}).fansOut(bt, name) {
+		return true
+	}
+	allowed := c.sub.allowed.Load()
+	return allowed != nil && c.mayAsk(allowed, bt)
 }
 
 // acceptOnce reports whether bt.publish, at QoS 2, is new. It acknowledges a duplicate.
@@ -111,7 +127,8 @@ func (c *conn) acceptOnce(bt *batch, digest uint64) (fresh bool, err error) {
 // routePublish routes a message that admit has accepted, if there is room for it.
 func (c *conn) routePublish(bt *batch, p *mqtt.Publish, digest uint64) error {
 	code := mqtt.QuotaExceeded
-	switch c.load(bt, p); {
+	c.load(bt, p)
+	switch {
 	case c.hasNoRoom(bt):
 		c.dismiss(DropStoreFull, p.Topic)
 		if c.version < mqtt.V5 {

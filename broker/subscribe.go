@@ -30,64 +30,82 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 	if c.b.options.Load().watched {
 		c.reportReceived(new(p)) // a copy, so that p stays on the stack
 	}
+	// [MQTT-3.8.3-1] One malformed filter makes the whole packet malformed, so all come first.
+	for i := range p.Subscriptions {
+		s := &p.Subscriptions[i]
+		if err := c.checkFilter(s.Filter, s.Options); err != nil {
+			return err
+		}
+	}
+	if feeds != nil {
+		defer startFeeds(c)
+	}
+	suback, err := c.subscribeAll(bt, &p, feeds)
+	if err != nil {
+		return err
+	}
+	if suback.opens {
+		c.begin(bt)
+	}
+	c.b.mode.announce(bt, false)
+	bt.acks = append(bt.acks, suback)
+	return nil
+}
+
+// subscribeAll makes the subscriptions of a packet, and returns its SUBACK. feeds has those filters
+// that read a stream or a queue.
+func (c *conn) subscribeAll(bt *batch, p *mqtt.Subscribe, feeds foundFeeds) (ack, error) {
 	var id uint32
 	if p.Properties.Has(mqtt.PropSubscriptionID) {
 		id = p.Properties.SubscriptionIDs[0]
-	}
-	for i := range p.Subscriptions {
-		// [MQTT-3.8.3-1] one malformed filter makes the whole packet malformed, so all filters are
-		// checked first
-		if err := c.checkFilter(p.Subscriptions[i].Filter, p.Subscriptions[i].Options); err != nil {
-			return err
-		}
 	}
 	out := ack{
 		kind: mqtt.SUBACK, id: p.PacketID, reasons: make([]mqtt.ReasonCode, len(p.Subscriptions)),
 	}
 	last := lastOf(p.Subscriptions)
-	if feeds != nil {
-		defer startFeeds(c)
-	}
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
 		if last != nil && last[s.Filter] != i {
 			continue
 		}
-		if c.Meter != nil && c.Stopped() { // the rules may make each filter expensive
-			return net.ErrClosed
+		if c.Meter != nil && c.Stopped() { // The rules may make each filter expensive.
+			return ack{}, net.ErrClosed
 		}
 		if !bt.accepts(s.Filter) {
 			out.reasons[i] = mqtt.TopicFilterInvalid
 			continue
 		}
-		if found, ok := feeds[s.Filter]; ok {
+		opens := true
+		if found, isFeed := feeds[s.Filter]; isFeed {
 			out.reasons[i] = found.subscribe(c, bt, *s, id)
-			out.opens = true
-			out.because(bt)
-			continue
-		}
-		var retained bool
-		out.reasons[i], retained = c.subscribe(bt, c.mountFilter(s.Filter), s.Options, id)
-		if out.reasons[i].Failed() {
-			c.forget(c.mountFilter(s.Filter))
-		}
-		out.opens = out.opens || retained
-		out.because(bt)
-	}
-	for i := range p.Subscriptions {
-		s := &p.Subscriptions[i]
-		if j := last[s.Filter]; j > i {
-			if out.reasons[i] = out.reasons[j]; !out.reasons[j].Failed() {
-				out.reasons[i] = mqtt.ReasonCode(min(s.Options.QoS(), byte(c.ns.MaxQoS)))
+		} else {
+			filter := c.mountFilter(s.Filter)
+			out.reasons[i], opens = c.subscribe(bt, filter, s.Options, id)
+			if out.reasons[i].Failed() {
+				c.forget(filter)
 			}
 		}
+		out.opens = out.opens || opens
+		out.because(bt)
 	}
-	if out.opens {
-		c.begin(bt)
+	c.answerReplaced(p.Subscriptions, last, out.reasons)
+	return out, nil
+}
+
+// answerReplaced sets the reason codes of the filters that occur again later in their packet. They
+// fail with the last one, and otherwise get their own QoS. last is the result of lastOf.
+func (c *conn) answerReplaced(
+	all []mqtt.Subscription, last map[string]int, reasons []mqtt.ReasonCode,
+) {
+	for i, s := range all {
+		switch j := last[s.Filter]; {
+		case j <= i:
+		case reasons[j].Failed():
+			reasons[i] = reasons[j]
+		default:
+			reasons[i] = mqtt.ReasonCode(min(s.Options.QoS(), byte(c.ns.MaxQoS)))
+		}
 	}
-	c.b.mode.announce(bt, false)
-	bt.acks = append(bt.acks, out)
-	return nil
 }
 
 // lastOf returns the last index of each filter in a packet. If a filter occurs more than once, only
