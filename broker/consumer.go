@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/internal/lib/fifo"
+	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -154,6 +155,9 @@ type Unit struct {
 	// other brokers have them, and their subscribers have room for more, or after a timeout.
 	// A [Pacer] tells of the subscribers of this broker.
 	Backlog bool
+	// Sync says that no crash may bring the deliveries of Settle back once done is called, nor those
+	// of earlier Units. Otherwise a Unit that only settles does not wait for the disk.
+	Sync bool
 }
 
 // Commit does the work of a Unit. It calls done with nil when all of it is durable, or with the
@@ -219,6 +223,9 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 	tx = bt.stage()
 	for _, v := range u.Delete {
 		tx.Delete(v.Table, v.Key)
+	}
+	if u.Sync {
+		tx.Delete(format.BarrierTable, c.mailbox.o.ID)
 	}
 	for i := range u.Settle {
 		if ordinal := u.Settle[i].Ordinal; ordinal != 0 {

@@ -122,7 +122,7 @@ func (l *letters) take(
 				return n, ctx.Err()
 			}
 		}
-		u := broker.Unit{Settle: l.read}
+		u := broker.Unit{Settle: l.read, Sync: true}
 		for i := range l.read {
 			u.Publish = append(u.Publish, next(l.read[i].Message)...)
 		}

@@ -4,11 +4,9 @@ import (
 	"context"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/store"
 )
-
-// barrierTable never has a value. Deleting one is a write that follows all earlier ones of a shard.
-const barrierTable = "barrier"
 
 // ChangeSessions calls change, which changes or removes sessions, and waits until that is durable.
 // The methods of broker.Session do not wait, so a crash could undo what an operator was told.
@@ -19,7 +17,7 @@ func ChangeSessions(
 	barrier := &store.Tx{Wait: true, Done: func(err error) { done <- err }}
 	for _, s := range sessions {
 		if s.Stored() {
-			barrier.Delete(barrierTable, store.Key(s.Key()))
+			barrier.Delete(format.BarrierTable, store.Key(s.Key()))
 		}
 	}
 	if err := change(); err != nil || len(barrier.Commands) == 0 {

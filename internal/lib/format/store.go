@@ -3,7 +3,11 @@ package format
 // The tables of the store that a start reads, and the versions of their values.
 const (
 	BanTable = "bans"
-	Ban      = Version(1)
+
+	// BarrierTable never has a value. Deleting one is a write that the store syncs, and with it all
+	// earlier ones of the same shard.
+	BarrierTable = "barrier"
+	Ban          = Version(1)
 
 	ClockTable = "clock"
 	Clock      = Version(1)

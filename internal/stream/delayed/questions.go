@@ -118,7 +118,8 @@ func cancel(ctx context.Context, s *schedule, r cancelRequest) (count int, _ err
 				continue
 			}
 			s.withTable(func(t *table) { t.remove(e) })
-			if err := w.commit(broker.Unit{Settle: []store.Delivery{stored}}); err != nil {
+			unit := broker.Unit{Settle: []store.Delivery{stored}, Sync: true}
+			if err := w.commit(unit); err != nil {
 				return err
 			}
 			s.m.outcomes[cancelled].Add(1)

@@ -132,7 +132,7 @@ func (d *deadLetters) take(ctx context.Context, id uint64, retry bool) (count in
 		if err != nil || len(found) == 0 {
 			return count, err
 		}
-		unit := broker.Unit{Settle: found}
+		unit := broker.Unit{Settle: found, Sync: true}
 		for i := 0; retry && i < len(found); i++ {
 			unit.Publish = append(unit.Publish, readdress(found[i].Message, retryTopic(d.queue)))
 		}

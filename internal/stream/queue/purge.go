@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/store"
 )
 
@@ -49,6 +51,9 @@ func (d *dispatcher) answerPurge(ctx context.Context, answer chan<- purged) erro
 			return err
 		}
 		result.More = len(found) > 0 && span.After < span.To
+	}
+	if err := part.CommitAndWait(d.log, broker.Unit{Sync: true}); err != nil {
+		return err
 	}
 	answer <- result
 	return nil

@@ -40,7 +40,7 @@ func (d *dispatcher) load(ordinals []uint64) ([]store.Delivery, error) {
 	return all, nil
 }
 
-// settle removes the messages that are finished, and waits until that is durable.
+// settle removes the messages that are finished, and waits for the store.
 func (d *dispatcher) settle() error {
 	slices.Sort(d.finished)
 	for len(d.finished) > 0 {
