@@ -2,9 +2,9 @@ package access
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"sync"
 
@@ -84,7 +84,21 @@ func (p *passwordFiles) replace(path string, next *auth.Passwords) (old *auth.Pa
 	return old
 }
 
+// change begins again if another program, which takes no lock, has changed the file meanwhile.
 func (p *passwordFiles) change(
+	path string, change func(auth.UserEditor) error,
+) (old, next *auth.Passwords, err error) {
+	const attempts = 5
+	for range attempts {
+		old, next, err = p.tryChange(path, change)
+		if !errors.Is(err, files.ErrChanged) {
+			break
+		}
+	}
+	return old, next, err
+}
+
+func (p *passwordFiles) tryChange(
 	path string, change func(auth.UserEditor) error,
 ) (old, next *auth.Passwords, err error) {
 	p.mu.Lock()
@@ -104,6 +118,9 @@ func (p *passwordFiles) change(
 		p.planRewrite(path, now.size)
 	} else {
 		next, err = editUsers(path, change)
+	}
+	if files.HasWriter(path) { // What was read may be a part, and an appended line may get lost.
+		err = fmt.Errorf("%s: %w", path, files.ErrChanged)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -169,18 +186,11 @@ func (p *passwordFiles) rewrite(path string) error {
 	if before == (stamp{}) || before == p.rewritten[path][1] {
 		return nil
 	}
-	info, err := os.Stat(path)
-	if err != nil {
-		return err
-	}
 	e, err := auth.OpenEditor(path)
 	if err != nil || !e.HasFolded() {
 		return err
 	}
-	if stampOf(path) != before {
-		return errors.New("another program is changing " + path)
-	}
-	if err := files.ReplaceUnchanged(path, e.Text(), info); err != nil {
+	if err := e.Save(); err != nil {
 		return err
 	}
 	p.rewritten[path] = [2]stamp{before, stampOf(path)}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"slices"
 	"strings"
 	"unicode"
@@ -25,6 +26,7 @@ type Editor struct {
 	lines []string // each with its line end; the last one may have none
 
 	hasFolded bool
+	read      fs.FileInfo // It describes the file before OpenEditor read it, and is nil otherwise.
 }
 
 // NewEditor returns an Editor for a file without users. Save creates or replaces the file.
@@ -32,11 +34,16 @@ func NewEditor(path string) *Editor { return &Editor{path: path} }
 
 // OpenEditor returns an Editor for an existing file.
 func OpenEditor(path string) (*Editor, error) {
+	before, statErr := os.Stat(path)
 	text, err := files.Read(path, files.MaxUsers)
 	if err != nil {
 		return nil, err
 	}
-	return EditText(path, text), nil
+	e := EditText(path, text)
+	if statErr == nil && before.Mode().IsRegular() {
+		e.read = before
+	}
+	return e, nil
 }
 
 // OpenOrNewEditor returns an Editor for a file that need not exist.
@@ -186,7 +193,17 @@ func (e *Editor) WriteTo(w io.Writer) (int64, error) { return e.buffer().WriteTo
 
 // Save writes the file to its path, like [files.Replace]. Only the owner can read a new file. An
 // existing file keeps its owner and its mode where possible, so that the broker can still read it.
-func (e *Editor) Save() error { return files.Replace(e.path, e.Text()) }
+// If another program has changed the file since OpenEditor, the error wraps files.ErrChanged.
+func (e *Editor) Save() error {
+	if e.read == nil {
+		return files.Replace(e.path, e.Text())
+	}
+	if err := files.ReplaceUnchanged(e.path, e.Text(), e.read); err != nil {
+		return err
+	}
+	e.read = nil
+	return nil
+}
 
 // Text returns the file as it is now.
 func (e *Editor) Text() []byte { return e.buffer().Bytes() }

@@ -18,6 +18,7 @@ import (
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // FileUser is a user of a password file. Those of dynamic security have a list of their own.
@@ -188,6 +189,8 @@ func userProblem(err error) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return conflict("not_writable", "the disk of the file is full: "+err.Error()+
 			". Free some space, and repeat the request")
+	case errors.Is(err, files.ErrChanged):
+		return conflict("not_writable", err.Error()+". Repeat the request")
 	case errors.Is(err, fs.ErrNotExist):
 		return conflict("no_file", err.Error())
 	}

@@ -14,8 +14,9 @@ const (
 )
 
 // Lock keeps others who call it from changing a file, in this process and in others. It is for the
-// time from reading the file to replacing it. If the file cannot be opened, or the system has no
-// such locks, it locks nothing: the caller's next step meets the first problem anyway.
+// time from reading the file to replacing it. It also waits while HasWriter is true. If the file
+// cannot be opened, or the system has no such locks, it locks nothing: the caller's next step meets
+// the first problem anyway.
 func Lock(path string) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), lockPatience)
 	defer cancel()

@@ -16,7 +16,8 @@ func tryLock(path string) (unlock func(), ok bool) {
 	}
 	unlock = func() { _ = f.Close() } // Nothing was written.
 	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-	if errors.Is(err, syscall.EWOULDBLOCK) || err == nil && !hasName(f, path) {
+	if errors.Is(err, syscall.EWOULDBLOCK) ||
+		err == nil && (!hasName(f, path) || HasWriter(path)) {
 		unlock()
 		return nil, false
 	}

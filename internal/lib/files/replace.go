@@ -54,7 +54,7 @@ func checkUnchanged(path string, before fs.FileInfo) error {
 		return err
 	}
 	if !os.SameFile(before, now) || now.Size() != before.Size() ||
-		!now.ModTime().Equal(before.ModTime()) {
+		!now.ModTime().Equal(before.ModTime()) || HasWriter(path) {
 		return fmt.Errorf("%s: %w", path, ErrChanged)
 	}
 	return nil
