@@ -272,12 +272,12 @@ func (b *dynsecBackend) Valid(c *broker.Client, proof any) bool {
 // without it.
 func (a *Access) Dynamic() map[string]*dynsec.Security { return *a.dynamic.listeners.Load() }
 
-// UnwritableFiles describes each file of dynamic security that lacks changes which are in force.
+// UnwritableFiles describes each file of dynamic security that could not be written.
 func (a *Access) UnwritableFiles() (texts []string) {
 	for _, s := range a.Dynamic() {
 		if err := s.Unwritable(); err != nil {
-			texts = append(texts, "the last changes of dynamic security are not in "+s.Path()+": "+
-				files.Explain(err).Error())
+			texts = append(texts, s.Path()+" cannot be written, and may lack the last changes of "+
+				"dynamic security: "+files.Explain(err).Error())
 		}
 	}
 	slices.Sort(texts)

@@ -4,30 +4,60 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io/fs"
+	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
-// A large file is not rewritten for each request. The request is appended to a journal beside it,
-// which is removed when the file has been written, seconds later. Whatever reads the file with this
-// package also executes the journal.
+// A large file is not rewritten for each request. The request is appended after the JSON:
+//
+//	//unio-change REQUEST
+//
+// REQUEST is a sharedRequest with the commands that have changed something. The file is rewritten
+// without these lines seconds later, and load executes those that it finds. So each copy of the
+// file has all changes that were answered before it was made. Mosquitto ignores what follows the
+// JSON.
+const changePrefix = "//unio-change "
 
-// journalEntry is a line of the journal.
-type journalEntry struct {
-	// ChangeIndex is that of the content after the request. A file with it has the request already.
-	ChangeIndex int64 `json:"changeIndex"`
-	// Request is a sharedRequest with the commands that have changed something.
-	Request json.RawMessage `json:"request"`
+// cutChanges splits a file into its JSON and the appended lines. No JSON has such a line.
+func cutChanges(data []byte) (document, changes []byte) {
+	end := bytes.Index(data, []byte("\n//"))
+	if end < 0 {
+		return data, nil
+	}
+	for line := range bytes.Lines(data[end+1:]) {
+		text := bytes.TrimSpace(line)
+		isTorn := bytes.HasPrefix([]byte(changePrefix), text)
+		if !isTorn && !bytes.HasPrefix(text, []byte(changePrefix)) {
+			return data, nil // The parser reports the line.
+		}
+	}
+	return data[:end+1], data[end+1:]
 }
 
-func (s *Security) journalPath() string { return s.options.Path + ".journal" }
+func hasChanges(data []byte) bool {
+	_, changes := cutChanges(data)
+	return len(changes) > 0
+}
 
-// journal appends the changes of a request to the journal. The caller holds s.requests.
-func (s *Security) journal(r *request, commands []*value) error {
+// executeChanges applies the appended lines of a file to its content, which is not in force yet.
+func executeChanges(changes []byte, c *content) {
+	scratch := &Security{options: Options{Log: slog.New(slog.DiscardHandler)}}
+	scratch.use(c)
+	for line := range bytes.Lines(changes) {
+		data := bytes.TrimPrefix(bytes.TrimSpace(line), []byte(changePrefix))
+		if json.Valid(data) { // Otherwise a crash has torn the line, and it was not answered.
+			r := &request{Security: scratch, client: &broker.Client{}, foreign: true, old: true}
+			r.execute(data)
+		}
+	}
+}
+
+// appendChanges appends the changes of a request to the file. The caller holds s.requests.
+func (s *Security) appendChanges(r *request, commands []*value) error {
 	var changing []*value
 	for i, a := range r.answers.Responses {
 		if a.changed {
@@ -38,73 +68,36 @@ func (s *Security) journal(r *request, commands []*value) error {
 	if err != nil {
 		return err
 	}
-	line, err := json.Marshal(journalEntry{ChangeIndex: s.content.changeIndex, Request: data})
-	if err != nil {
+	if _, err := os.Stat(s.options.Path); err != nil { // A line alone would be no file.
 		return err
 	}
-	s.hasJournal = true
-	if err := files.AppendLines(s.journalPath(), append(line, '\n')); err != nil {
+	line := slices.Concat([]byte(changePrefix), data, []byte("\n"))
+	if err := files.AppendLines(s.options.Path, line); err != nil {
 		return err
 	}
+	if !bytes.HasSuffix(s.written, []byte("\n")) {
+		s.written = append(s.written, '\n')
+	}
+	s.written, s.needsRewrite = append(s.written, line...), true
 	s.rewriter.Plan(int64(len(s.written)))
 	return nil
 }
 
-// readJournal returns the journal, or nil if there is none.
-func (s *Security) readJournal() ([]byte, error) {
-	text, err := files.Read(s.journalPath(), files.MaxUsers)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("its last changes cannot be read: %w", err)
-	}
-	return append([]byte{}, text...), nil
-}
-
-// replay executes a journal on a content that was read from the file, and is not in force yet.
-func (s *Security) replay(text []byte, c *content) {
-	scratch, inFile := &Security{options: s.options}, c.changeIndex
-	scratch.use(c)
-	for line := range bytes.Lines(text) {
-		var e journalEntry
-		if json.Unmarshal(line, &e) != nil {
-			continue // A crash has torn the line, so its request was not answered.
-		}
-		if e.ChangeIndex > inFile {
-			r := &request{Security: scratch, client: &broker.Client{}, foreign: true, old: true}
-			r.execute(e.Request)
-			c.changeIndex = max(c.changeIndex, e.ChangeIndex)
-		}
-	}
-}
-
-// removeJournal is called when the file has all changes. The caller holds s.requests.
-func (s *Security) removeJournal() error {
-	if _, err := os.Lstat(s.journalPath()); err == nil {
-		if err := files.Remove(s.journalPath()); err != nil {
-			return err
-		}
-	}
-	s.hasJournal = false
-	return nil
-}
-
-// rewrite writes the file if it lacks what the journal has.
+// rewrite writes the file again if it has appended changes.
 func (s *Security) rewrite() error {
 	s.requests.Lock()
 	defer s.requests.Unlock()
-	if !s.hasJournal {
+	if !s.needsRewrite {
 		return nil
 	}
 	err := s.writeUnlessEdited()
 	if errors.Is(err, files.ErrChanged) {
-		err = errors.New("somebody has edited it; run 'unio reload', which keeps both changes")
+		err = errors.New("somebody has edited it; run 'unio reload'")
 	}
 	if err != nil {
 		s.unwritable.Store(&err)
-		s.options.Log.Warn("Dynamic security: the file could not be written, so its last changes " +
-			"are only in " + s.journalPath() + ": " + err.Error())
+		s.options.Log.Warn("Dynamic security: " + s.options.Path + " could not be rewritten, so " +
+			"other programs do not see its last changes yet: " + err.Error())
 	}
 	return err
 }
@@ -120,22 +113,13 @@ func (s *Security) writeUnlessEdited() error {
 	if !bytes.Equal(text, s.written) {
 		return files.ErrChanged
 	}
-	journal, err := s.readJournal()
-	if err != nil {
-		return err
-	}
 	data := s.Text()
 	if err := files.ReplaceUnchanged(path, data, before); err != nil {
 		return err
 	}
-	s.past.add(s.writtenIndex, text, journal)
-	return s.noteWritten(data)
+	s.noteWritten(data)
+	return nil
 }
 
-// Close writes the changes that are only in the journal. If that fails, the log says so.
-func (s *Security) Close() {
-	_ = s.rewriter.Close()
-	s.requests.Lock()
-	defer s.requests.Unlock()
-	s.reviveForNextStart()
-}
+// Close rewrites a file that has appended changes. If that fails, the log says so.
+func (s *Security) Close() { _ = s.rewriter.Close() }

@@ -1,7 +1,6 @@
 package dynsec_test
 
 import (
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/uniomq/unio/internal/access/dynsec"
 	"github.com/uniomq/unio/internal/lib/files"
-	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -26,7 +24,7 @@ func withLargeFile(t *testing.T, test func(*testing.T, *bench)) {
 		b.request(`{"command": "addClientRole", "username": "ann", "rolename": "r"},
 			{"command": "createClient", "username": "ann", "password": "a secret"}`)
 		b.request(`{"command": "deleteClient", "username": "old"}`)
-		if b.read() != text {
+		if !strings.HasPrefix(b.read(), text) {
 			t.Fatal("a large file was rewritten at once")
 		}
 		test(t, b)
@@ -42,9 +40,6 @@ func expectChanges(t *testing.T, text string) {
 
 func (b *bench) expectCompleteFile() {
 	b.t.Helper()
-	if _, err := os.Stat(b.path + ".journal"); err == nil {
-		b.t.Error("the journal is still there")
-	}
 	if b.read() != string(b.Text()) {
 		b.t.Error("the file is not what is in force")
 	}
@@ -78,23 +73,24 @@ func TestALargeFileIsCompleteAfterAStop(t *testing.T) {
 
 func TestNoCrashUndoesOrRepeatsAChange(t *testing.T) {
 	withLargeFile(t, func(t *testing.T, b *bench) {
-		path := b.path + ".journal"
-		journal, want := string(testenv.ReadFile(t, path)), string(b.Text())
-		if strings.Contains(journal, "a secret") {
-			t.Error("the journal has a password")
+		text, want := b.read(), string(b.Text())
+		if strings.Contains(text, "a secret") {
+			t.Error("an appended change has a password")
 		}
-		servertest.Write(t, path, journal+`{"changeIndex": 9, "requ`)
-		if b.restarted() != want {
-			t.Error("a crash during an append changes the content")
+		for _, torn := range []string{"", "/", "//un", `//unio-change {"version": 1, "comm`} {
+			b.write(text + torn)
+			if b.restarted() != want {
+				t.Errorf("a crash after %q changes the content", torn)
+			}
 		}
-		b.write(want)
+		b.write(strings.ReplaceAll(text, "\n", "\r\n"))
 		if b.restarted() != want {
-			t.Error("a crash before the removal of the journal changes the content")
+			t.Error("other line ends change the content")
 		}
 	})
 }
 
-func TestAnEditAndTheJournalBothSurviveAReload(t *testing.T) {
+func TestAnEditAndTheAppendedChangesBothSurviveAReload(t *testing.T) {
 	withLargeFile(t, func(t *testing.T, b *bench) {
 		b.write(strings.Replace(b.read(), `"groups": []`, `"groups": [{"groupname": "edited"}]`, 1))
 		<-time.After(10 * time.Second)
@@ -112,24 +108,15 @@ func TestAnEditAndTheJournalBothSurviveAReload(t *testing.T) {
 	})
 }
 
-func TestTheJournalKeepsItsFormat(t *testing.T) {
+func TestAppendedChangesKeepTheirFormat(t *testing.T) {
 	t.Parallel()
 	b := open(t, `{"clients": [{"username": "old"}], "groups": [], "roles": []}`)
-	journal := string(testenv.ReadFile(t, "testdata/journal-1.jsonl"))
-	servertest.Write(t, b.path+".journal", journal)
+	b.write(b.read() + "\n" + string(testenv.ReadFile(t, "testdata/changes-1.txt")))
 	text := b.restarted()
 	expectChanges(t, text)
 	if !strings.Contains(text, "$7$101$") {
 		t.Errorf("the password is missing in %s", text)
 	}
-}
-
-// replaceByCopy lets the file be rewritten, and then replaces it by an earlier copy with an edit.
-func (b *bench) replaceByCopy(edit string) {
-	earlier := b.read()
-	<-time.After(2 * time.Second)
-	b.expectCompleteFile()
-	b.write(strings.Replace(earlier, `"groups": []`, `"groups": [`+edit+`]`, 1))
 }
 
 func (b *bench) reread() {
@@ -141,30 +128,14 @@ func (b *bench) reread() {
 	r.Use()
 }
 
-func TestAnEditedCopyGetsTheChangesThatItLacks(t *testing.T) {
-	for name, end := range map[string]func(*bench){
-		"reload": (*bench).reread, "stop": func(b *bench) { b.Close() },
-	} {
-		t.Run(name, func(t *testing.T) {
-			withLargeFile(t, func(t *testing.T, b *bench) {
-				b.replaceByCopy(`{"groupname": "edited"}`)
-				end(b)
-				text := b.restarted()
-				expectChanges(t, text)
-				if !strings.Contains(text, `"edited"`) {
-					t.Error("the edit is lost")
-				}
-			})
-		})
-	}
-}
-
-func TestABackupUndoesTheChangesSinceIt(t *testing.T) {
+func TestACopyHasWhatWasAnsweredBeforeItAndNothingElse(t *testing.T) {
 	withLargeFile(t, func(t *testing.T, b *bench) {
-		b.replaceByCopy("")
-		b.reread()
-		if text := b.restarted(); strings.Contains(text, `"ann"`) || text != string(b.Text()) {
-			t.Errorf("the backup is not in force: %.300s", text)
+		copied, want := b.read(), string(b.Text())
+		b.request(`{"command": "deleteClient", "username": "ann"}`)
+		b.Close()
+		b.write(copied)
+		if b.restarted() != want {
+			t.Error("the copy has another content")
 		}
 	})
 }

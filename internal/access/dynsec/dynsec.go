@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -31,7 +30,7 @@ type Options struct {
 	LookupEnv func(name string) (string, bool)
 	// MustExist makes Open fail if the file does not exist. Otherwise Open creates it.
 	MustExist bool
-	// OnlyReads keeps Open from writing the changes of a journal into the file.
+	// OnlyReads keeps Open from rewriting a file that has appended changes.
 	OnlyReads bool
 	Log       *slog.Logger
 	// Gate computes hashes. If it is nil, Open creates an auth.Gate.
@@ -68,13 +67,10 @@ type Security struct {
 	// file is written.
 	requests sync.Mutex
 	written  []byte // what was last read from the file or written to it; guarded by requests
-	unsaved  bool   // the content differs from the file and its journal; guarded by requests
-	// hasJournal says that the file is to be written by the rewriter. It is guarded by requests.
-	hasJournal bool
-	rewriter   files.Rewriter
-	// writtenIndex is the changeIndex in written. It and past are guarded by requests.
-	writtenIndex int64
-	past         pastJournals
+	unsaved  bool   // the content differs from the file; guarded by requests
+	// needsRewrite says that written has appended changes. It is guarded by requests.
+	needsRewrite bool
+	rewriter     files.Rewriter
 	// unwritable is the error of the last attempt to write the file, or nil.
 	unwritable atomic.Pointer[error]
 
@@ -113,15 +109,7 @@ func Open(o Options) (*Security, []mistake.Warning, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s.writtenIndex = c.changeIndex
-	if !shared {
-		journal, err := s.readJournal()
-		if err != nil {
-			return nil, nil, s.mistake(err)
-		}
-		s.hasJournal = journal != nil
-		s.replay(journal, c)
-	}
+	s.needsRewrite = !shared && hasChanges(data)
 	s.fixedRules()
 	s.use(c)
 	s.written, s.rewriter.Rewrite = data, s.rewrite
@@ -152,8 +140,7 @@ func (s *Security) create() ([]byte, error) {
 		s.options.Log.Info("Dynamic security: the first passwords are in " + path + ".")
 	}
 	data := c.file()
-	// A journal that is left belongs to a file that somebody has removed.
-	if err := errors.Join(s.removeJournal(), files.Replace(s.options.Path, data)); err != nil {
+	if err := files.Replace(s.options.Path, data); err != nil {
 		return nil, fmt.Errorf("write the first file: %w", err)
 	}
 	s.made = append(s.made, s.options.Path)
@@ -189,8 +176,6 @@ type Reread struct {
 	security *Security
 	content  *content // nil if the file has not changed
 	data     []byte
-	index    int64  // the changeIndex in data
-	missing  []byte // the past journals that data lacks
 }
 
 // Reread reads the file again. The error is a mistake.Errors. After an error nothing has changed.
@@ -213,14 +198,6 @@ func (s *Security) Reread() (*Reread, []mistake.Warning, error) {
 		s.requests.Unlock()
 		return nil, nil, err
 	}
-	journal, err := s.readJournal()
-	if err != nil {
-		s.requests.Unlock()
-		return nil, nil, s.mistake(err)
-	}
-	r.index = r.content.changeIndex
-	r.missing = s.past.missingIn(r.index, data)
-	s.replay(slices.Concat(r.missing, journal), r.content)
 	return r, warnings, nil
 }
 
@@ -229,14 +206,10 @@ func (r *Reread) Use() {
 	defer r.security.requests.Unlock()
 	if r.content != nil {
 		r.security.use(r.content)
-		r.security.written, r.security.writtenIndex, r.security.unsaved = r.data, r.index, false
-		r.security.past = nil
-		r.security.unwritable.Store(nil)
+		r.security.noteWritten(r.data)
+		r.security.needsRewrite = hasChanges(r.data)
 	}
-	if r.missing != nil {
-		r.security.revive(r.missing)
-	}
-	if r.security.hasJournal {
+	if r.security.needsRewrite {
 		r.security.rewriter.Plan(int64(len(r.data)))
 	}
 }
@@ -250,17 +223,17 @@ func (s *Security) write() error {
 	if err := files.Replace(s.options.Path, data); err != nil {
 		return err
 	}
-	return s.noteWritten(data)
+	s.noteWritten(data)
+	return nil
 }
 
 // noteWritten is called when the file has all changes. The caller holds s.requests.
-func (s *Security) noteWritten(data []byte) error {
-	s.written, s.writtenIndex, s.unsaved = data, s.content.changeIndex, false
+func (s *Security) noteWritten(data []byte) {
+	s.written, s.unsaved, s.needsRewrite = data, false, false
 	s.unwritable.Store(nil)
-	return s.removeJournal()
 }
 
-// Unwritable returns why the file lacks changes that are in force, or nil.
+// Unwritable returns why the last attempt to write the file has failed, or nil.
 func (s *Security) Unwritable() error {
 	if err := s.unwritable.Load(); err != nil {
 		return *err

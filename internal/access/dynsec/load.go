@@ -20,8 +20,17 @@ type loader struct {
 	encoded  bool // at least one hash has the format of Mosquitto 2.1
 }
 
-// load parses a file. The error is a mistake.Errors.
+// load parses a file with its appended changes. The error is a mistake.Errors.
 func load(path string, data []byte) (*content, []mistake.Warning, error) {
+	document, changes := cutChanges(data)
+	c, warnings, err := loadDocument(path, document)
+	if err == nil && len(changes) > 0 {
+		executeChanges(changes, c)
+	}
+	return c, warnings, err
+}
+
+func loadDocument(path string, data []byte) (*content, []mistake.Warning, error) {
 	l := &loader{path: path, content: newContent()}
 	if len(data) == 0 { // Mosquitto treats it as a file without any clients
 		return l.content, []mistake.Warning{

@@ -252,7 +252,8 @@ func (r *request) save(commands []*value) error {
 	if !r.changed && !r.unsaved {
 		return nil
 	}
-	if !r.unsaved && len(r.written) >= files.LargeSize && r.journal(r, commands) == nil {
+	isLarge := len(r.written) >= files.LargeSize
+	if isLarge && !r.unsaved && r.appendChanges(r, commands) == nil {
 		return nil
 	}
 	r.unsaved = true
