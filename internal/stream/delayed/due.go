@@ -124,6 +124,7 @@ func (s *schedule) publish(
 		return w.commit(onlySettle)
 	}
 	unit.Publish = []*store.Message{accepted}
+	unit.Sync = true // Otherwise a crash seconds later repeats it for all who do not store it.
 	switch err := w.try(unit); {
 	case err == nil:
 		m.outcomes[published].Add(1)
