@@ -84,6 +84,9 @@ var exceptions = []predicate{
 	// publisher or the feature that has published it does so again.
 	{"sent-before-crash", rules(duplicate), func(m *model, v *violation) bool {
 		p := v.publication
+		if o := v.object; o != nil && o.Mode == plan.Webhook && !o.StoreQoS0 && p.qos == 0 {
+			return p.route == byDelay && m.had(p.earliest, v.at, processEnds...)
+		}
 		return isUnstored(v.earlier) && v.earlier.Connection != v.delivery.Connection &&
 			(p.message.Sends > 1 || p.route != direct || p.message.IsWill) &&
 			m.had(v.earlier.At, v.at, processEnds...)
