@@ -78,7 +78,10 @@ test('a client is traced, and Wireshark can read the file', async () => {
   await page.goto(broker.url + '#/traces?client=traced')
   await page.getByRole('button', { name: 'Start' }).click()
   await sensor.publishAsync('home/door', 'open', { qos: 1 })
-  await page.getByRole('row', { name: /PUBLISH/ }).first().waitFor()
+  await page
+    .getByRole('row', { name: /PUBLISH/ })
+    .first()
+    .waitFor()
   const download = page.waitForEvent('download')
   await page.getByRole('link', { name: 'Wireshark' }).first().click()
   const file = await readFile(await (await download).path())

@@ -25,7 +25,9 @@ async function begin(t, options = '', files = {}) {
   const page = await openPage(browser, { bypassCSP: true })
   await login(page, broker)
   return {
-    broker, page, url: `http://127.0.0.1:${service.address().port}`,
+    broker,
+    page,
+    url: `http://127.0.0.1:${service.address().port}`,
     click: (name) => page.getByRole('button', { name, exact: true }).click(),
     field: (name) => page.getByLabel(name, { exact: true }),
     receives: (pattern) => until(`a message like ${pattern}`, () => got.some((line) => pattern.test(line)), 60_000),
@@ -33,7 +35,10 @@ async function begin(t, options = '', files = {}) {
 }
 
 test('an operator tests each service, and hears of a bridge that is down and of a silent sensor', async (t) => {
-  const { broker, page, url, click, field, receives } = await begin(t, `connection cloud\naddress 127.0.0.1:${await freePort()}\ntopic out/# out 1`)
+  const { broker, page, url, click, field, receives } = await begin(
+    t,
+    `connection cloud\naddress 127.0.0.1:${await freePort()}\ntopic out/# out 1`,
+  )
   await page.goto(broker.url + '#/problems')
   await click('Notify me')
   await field('Send to').selectOption('Slack')
@@ -90,7 +95,12 @@ test('an operator tests each service, and hears of a bridge that is down and of 
 test('the editor keeps and changes the keys of a flow with state', async (t) => {
   const { broker, page, click, field } = await begin(t)
   const saved = () => page.evaluate(() => fetch('api/v1/flows/calm').then((answer) => answer.json()))
-  const flow = { sql: "SELECT payload.temp AS temp FROM 'rooms/+'", key: 'clientid', max_keys: 50, actions: [{ topic: 'calm' }] }
+  const flow = {
+    sql: "SELECT payload.temp AS temp FROM 'rooms/+'",
+    key: 'clientid',
+    max_keys: 50,
+    actions: [{ topic: 'calm' }],
+  }
   await call(page, 'flows/calm', { ...flow, throttle: '10s', changes: true, deadband: 0.5 }, 'PUT')
   await page.goto(broker.url + '#/flows/flow?name=calm')
   assert.equal(await field('Deadband').inputValue(), '0.5')

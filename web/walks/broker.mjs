@@ -18,7 +18,7 @@ export async function freePort() {
 
 // until calls f again and again until it returns something.
 export async function until(what, f, timeout = 30_000) {
-  for (const end = Date.now() + timeout; Date.now() < end; ) {
+  for (const end = Date.now() + timeout; Date.now() < end;) {
     const found = await f()
     if (found) {
       return found
@@ -40,7 +40,9 @@ export class Broker {
     for (const [name, text] of Object.entries(files)) {
       await writeFile(join(b.folder, name), text)
     }
-    await writeFile(b.configuration, `
+    await writeFile(
+      b.configuration,
+      `
 listener ${b.port} 127.0.0.1
 allow_anonymous true
 user root
@@ -48,7 +50,8 @@ admin_listener ${b.adminPort}
 admin_listener 0 ${b.folder}/admin.sock
 admin_file ${b.folder}/admin.json
 ${options.replaceAll('FOLDER', b.folder)}
-`)
+`,
+    )
     await b.run()
     return b
   }
@@ -76,7 +79,10 @@ ${options.replaceAll('FOLDER', b.folder)}
       if (this.process.exitCode !== null) {
         throw new Error('the broker has ended: ' + this.output)
       }
-      return fetch(this.url + 'readyz').then((a) => a.ok, () => false)
+      return fetch(this.url + 'readyz').then(
+        (a) => a.ok,
+        () => false,
+      )
     })
   }
 
@@ -96,7 +102,11 @@ ${options.replaceAll('FOLDER', b.folder)}
   // connect connects a client. It reconnects by itself until the end of the walk.
   async connect(clientId, options = {}) {
     const c = await mqtt.connectAsync(`mqtt://127.0.0.1:${this.port}`, {
-      clientId, protocolVersion: 5, reconnectPeriod: 200, properties: { sessionExpiryInterval: 3600 }, ...options,
+      clientId,
+      protocolVersion: 5,
+      reconnectPeriod: 200,
+      properties: { sessionExpiryInterval: 3600 },
+      ...options,
     })
     this.clients.push(c)
     return c

@@ -10,8 +10,8 @@ const names = ['chromium', 'chromium-browser', 'google-chrome']
 
 function findBrowser() {
   const folders = (process.env.PATH ?? '').split(delimiter)
-  const found = process.env.CHROMIUM ??
-    folders.flatMap((f) => names.map((n) => join(f, n))).find((path) => existsSync(path))
+  const found =
+    process.env.CHROMIUM ?? folders.flatMap((f) => names.map((n) => join(f, n))).find((path) => existsSync(path))
   if (!found) {
     throw new Error('no Chromium: install it, or name it in CHROMIUM')
   }
@@ -52,7 +52,12 @@ export async function login(page, broker) {
  * @param {import('playwright-core').Page} page @param {string} name
  */
 export async function shoot(page, name) {
-  for (const [colorScheme, width] of process.env.SHOTS ? [['dark', 390], ['light', 1360]] : []) {
+  for (const [colorScheme, width] of process.env.SHOTS
+    ? [
+        ['dark', 390],
+        ['light', 1360],
+      ]
+    : []) {
     await page.emulateMedia({ colorScheme })
     await page.setViewportSize({ width, height: 800 })
     await page.waitForTimeout(500)
@@ -66,16 +71,21 @@ export async function shoot(page, name) {
  */
 export async function flawsOf(page, name) {
   const found = []
-  const wide = await page.evaluate(() => Math.max(
-    ...[document.documentElement, document.querySelector('main')].map((e) => e.scrollWidth - e.clientWidth),
-  ))
+  const wide = await page.evaluate(() =>
+    Math.max(...[document.documentElement, document.querySelector('main')].map((e) => e.scrollWidth - e.clientWidth)),
+  )
   if (wide > 0) {
     found.push(`${name}: ${wide} px too wide`)
   }
   await page.evaluate(axe)
   const { violations } = await page.evaluate(() => globalThis.axe.run())
   for (const v of violations.filter((v) => v.impact === 'serious' || v.impact === 'critical')) {
-    found.push(`${name}: ${v.id}: ${v.nodes.slice(0, 3).map((n) => n.html).join('\n   ')}`)
+    found.push(
+      `${name}: ${v.id}: ${v.nodes
+        .slice(0, 3)
+        .map((n) => n.html)
+        .join('\n   ')}`,
+    )
   }
   return found
 }
@@ -85,12 +95,15 @@ export async function flawsOf(page, name) {
  * @param {import('playwright-core').Page} page @param {string} path @param {object} body @param {string} method
  */
 export function call(page, path, body, method = 'POST') {
-  return page.evaluate(async ([path, body, method]) => {
-    const answer = await fetch('api/v1/' + path, { method, headers: { 'content-type': 'application/json' }, body })
-    const text = await answer.text()
-    if (!answer.ok) {
-      throw new Error(`${path}: ${text}`)
-    }
-    return text && JSON.parse(text)
-  }, [path, JSON.stringify(body), method])
+  return page.evaluate(
+    async ([path, body, method]) => {
+      const answer = await fetch('api/v1/' + path, { method, headers: { 'content-type': 'application/json' }, body })
+      const text = await answer.text()
+      if (!answer.ok) {
+        throw new Error(`${path}: ${text}`)
+      }
+      return text && JSON.parse(text)
+    },
+    [path, JSON.stringify(body), method],
+  )
 }

@@ -12,8 +12,17 @@ before(async () => {
   broker.addOperator()
   const [host, port] = ['127.0.0.1', broker.port]
   load = spawn(program, [
-    'bench', 'idle', '--connections', String(crowd), '--broker', `${host}:${port}`, '--for', '10m', '--quiet',
-    '--bind', '127.0.0.1-127.0.0.4',
+    'bench',
+    'idle',
+    '--connections',
+    String(crowd),
+    '--broker',
+    `${host}:${port}`,
+    '--for',
+    '10m',
+    '--quiet',
+    '--bind',
+    '127.0.0.1-127.0.0.4',
   ])
   browser = await launch()
 })
@@ -31,10 +40,14 @@ test('one of 10,000 clients is found, its end is explained, and it is disconnect
   const page = await openPage(browser)
   await login(page, broker)
   await page.getByRole('link', { name: 'Clients' }).first().click()
-  await until('all connections', async () => {
-    const text = await page.getByRole('button', { name: /^All/ }).innerText()
-    return /10k/.test(text)
-  }, 120_000)
+  await until(
+    'all connections',
+    async () => {
+      const text = await page.getByRole('button', { name: /^All/ }).innerText()
+      return /10k/.test(text)
+    },
+    120_000,
+  )
 
   await page.keyboard.press('/')
   await page.keyboard.type('attic')

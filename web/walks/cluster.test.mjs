@@ -9,13 +9,15 @@ let browser
 before(async () => {
   const seed = await freePort()
   for (const port of [seed, await freePort(), await freePort()]) {
-    machines.push(await Broker.start(`
+    machines.push(
+      await Broker.start(`
 persistence true
 persistence_location FOLDER/
 cluster_name walk
 cluster_listener ${port} 127.0.0.1
 ${port === seed ? '' : `cluster_seed 127.0.0.1:${seed}`}
-`))
+`),
+    )
   }
   machines[0].addOperator()
   browser = await launch()

@@ -9,7 +9,13 @@ import { launch, login, openPage } from './browser.mjs'
 
 const seconds = 10
 const rounds = Number(process.env.ROUNDS ?? 3)
-const pages = { 'no page': null, overview: '', clients: 'clients', 'topics on #': 'topics?topic=%23', 'hidden tab': 'hidden' }
+const pages = {
+  'no page': null,
+  overview: '',
+  clients: 'clients',
+  'topics on #': 'topics?topic=%23',
+  'hidden tab': 'hidden',
+}
 
 const broker = await Broker.start('max_connections -1')
 broker.addOperator()
@@ -62,7 +68,9 @@ for (let round = 0; round < rounds; round++) {
   }
 }
 for (const [name, all] of Object.entries(found)) {
-  console.log(`${name.padEnd(14)}${all.map((us) => us.toFixed(2).padStart(7)).join('')}  us of processor time per message`)
+  console.log(
+    `${name.padEnd(14)}${all.map((us) => us.toFixed(2).padStart(7)).join('')}  us of processor time per message`,
+  )
 }
 load.forEach((l) => l.kill())
 await browser.close()

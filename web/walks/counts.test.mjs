@@ -6,22 +6,29 @@ import { launch, login, openPage, shoot } from './browser.mjs'
 
 let broker, remote, browser, page
 
-const call = (path, method, body) => page.evaluate(async ([url, init]) => {
-  const answer = await fetch(url, { ...init, headers: { 'Content-Type': 'application/json' } })
-  if (!answer.ok) {
-    throw new Error(await answer.text())
-  }
-  return answer.json().catch(() => null)
-}, ['api/v1/' + path, { method, body: JSON.stringify(body) }])
+const call = (path, method, body) =>
+  page.evaluate(
+    async ([url, init]) => {
+      const answer = await fetch(url, { ...init, headers: { 'Content-Type': 'application/json' } })
+      if (!answer.ok) {
+        throw new Error(await answer.text())
+      }
+      return answer.json().catch(() => null)
+    },
+    ['api/v1/' + path, { method, body: JSON.stringify(body) }],
+  )
 
 before(async () => {
   remote = await Broker.start()
-  broker = await Broker.start(`password_file FOLDER/users\nflow_file FOLDER/flows
-connection up\naddress 127.0.0.1:${remote.port}\nnotifications false\ntopic plant/# out 1`, {
-    users: '',
-    flows: `flow.hot = {sql = "SELECT * FROM 'plant/#' WHERE payload.n > 2", action = [{topic = 'hot'}]}
+  broker = await Broker.start(
+    `password_file FOLDER/users\nflow_file FOLDER/flows
+connection up\naddress 127.0.0.1:${remote.port}\nnotifications false\ntopic plant/# out 1`,
+    {
+      users: '',
+      flows: `flow.hot = {sql = "SELECT * FROM 'plant/#' WHERE payload.n > 2", action = [{topic = 'hot'}]}
 validation.small = {sql = "SELECT * FROM 'plant/#' WHERE payload.n < 7", on_failure = 'tag'}`,
-  })
+    },
+  )
   broker.addOperator()
   browser = await launch()
   page = await openPage(browser)
@@ -47,14 +54,20 @@ after(async () => {
 })
 
 // These return functions that read a number: from the page, or from the API.
-const number = (selector, pattern = /(\d+)/) => async () => Number(pattern.exec((await page.locator(selector).allInnerTexts()).join(' '))?.[1])
+const number =
+  (selector, pattern = /(\d+)/) =>
+  async () =>
+    Number(pattern.exec((await page.locator(selector).allInnerTexts()).join(' '))?.[1])
 const link = (name) => number(`nav a:has-text("${name}")`)
 const tile = (name) => number(`.tile:has-text("${name}") b`)
 const chip = (name) => number(`.chip:has-text("${name}") .num`)
 const fact = (name) => number(`dt:text-is("${name}") + dd`)
 const cell = (table, column) => number(`[aria-label="${table}"] td:nth-child(${column})`)
 const rows = () => page.locator('main tbody tr, main [role=row]:has([role=gridcell])').count()
-const api = (path, pick = (a) => a.items.length) => async () => pick(await call(path))
+const api =
+  (path, pick = (a) => a.items.length) =>
+  async () =>
+    pick(await call(path))
 const first = (path, pick) => api(path, (a) => pick(a.items[0]))
 const clients = (query) => api('clients?' + query, (a) => a.total)
 const sum = (path, key) => api(path, (a) => a.items.reduce((n, item) => n + item[key], 0))
@@ -90,10 +103,16 @@ const pages = {
     rows: [5, rows, api('clients')],
   },
   'clients/client?id=ann': { queued: [7, fact('Queued'), api('client/queue?id=ann')] },
-  'clients/client?id=sensor': { received: [7, fact('From client'), api('client?id=sensor', (c) => c.traffic.received)] },
+  'clients/client?id=sensor': {
+    received: [7, fact('From client'), api('client?id=sensor', (c) => c.traffic.received)],
+  },
   'clients/client?id=reader': {
     sent: [7, fact('To client'), api('client?id=reader', (c) => c.traffic.sent)],
-    hints: [1, () => page.getByText('no match yet').count(), api('client?id=reader', (c) => c.unmatched_filters.length)],
+    hints: [
+      1,
+      () => page.getByText('no match yet').count(),
+      api('client?id=reader', (c) => c.unmatched_filters.length),
+    ],
   },
   retained: {
     shown: [4, number('main', /(\d+) shown/), api('retained')],
@@ -101,7 +120,11 @@ const pages = {
   },
   subscriptions: {
     filters: [7, rows, api('subscriptions')],
-    clients: [3, number('main', /plant\/\+\D+(\d+)/), api('subscriptions', (a) => a.items.find((f) => f.filter === 'plant/+').subscribers)],
+    clients: [
+      3,
+      number('main', /plant\/\+\D+(\d+)/),
+      api('subscriptions', (a) => a.items.find((f) => f.filter === 'plant/+').subscribers),
+    ],
   },
   problems: { rows: [2, rows, api('problems')] },
   flows: {
@@ -116,7 +139,9 @@ const pages = {
     queued: [0, fact('Queued'), sum('bridges', 'queue')],
     connections: [1, fact('Connections'), sum('bridges', 'connections')],
   },
-  listeners: { clients: [3, cell('Listeners', 5), first('listeners', (l) => Object.values(l.clients).reduce((a, b) => a + b))] },
+  listeners: {
+    clients: [3, cell('Listeners', 5), first('listeners', (l) => Object.values(l.clients).reduce((a, b) => a + b))],
+  },
   nodes: { clients: [3, cell('Nodes', 3), sum('nodes', 'clients')] },
   access: { users: [2, rows, api('users')] },
   'access?part=bans': { bans: [2, rows, api('bans')] },
@@ -129,13 +154,17 @@ for (const [address, counts] of Object.entries(pages)) {
     await page.reload()
     await page.locator('main h1').waitFor()
     const [got, want] = [{}, {}]
-    await until('equal counts', async () => {
-      for (const [name, [truth, shown, answered]] of Object.entries(counts)) {
-        got[name] = { page: await shown(), api: await answered() }
-        want[name] = { page: truth, api: truth }
-      }
-      return isDeepStrictEqual(got, want)
-    }, 15_000).finally(() => assert.deepEqual(got, want))
+    await until(
+      'equal counts',
+      async () => {
+        for (const [name, [truth, shown, answered]] of Object.entries(counts)) {
+          got[name] = { page: await shown(), api: await answered() }
+          want[name] = { page: truth, api: truth }
+        }
+        return isDeepStrictEqual(got, want)
+      },
+      15_000,
+    ).finally(() => assert.deepEqual(got, want))
     if (counts.hints) {
       await page.getByText('no match yet').scrollIntoViewIfNeeded()
       await shoot(page, 'unmatched')

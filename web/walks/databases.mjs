@@ -42,7 +42,8 @@ export async function startPostgres(t, password, certs) {
   }
   const postgres = `postgres://mqtt@127.0.0.1:${port}/postgres`
   /** @param {string} q */
-  const sql = (q) => spawnSync(bin + 'psql', [postgres, '-Atc', q], { encoding: 'utf8', env: { PGPASSWORD: password } }).stdout.trim()
+  const sql = (q) =>
+    spawnSync(bin + 'psql', [postgres, '-Atc', q], { encoding: 'utf8', env: { PGPASSWORD: password } }).stdout.trim()
   const resume = async () => {
     start(bin + 'postgres', ['-D', 'pg', '-k', cwd, '-h', '127.0.0.1', '-p', port, '-F', ...(certs ? ['-l'] : [])])
     await until('the start of PostgreSQL', () => sql('SELECT 1'), 120_000)
@@ -55,17 +56,21 @@ export async function startPostgres(t, password, certs) {
 export async function startDatabases(t, password) {
   const { cwd, start } = await server(t)
   const port = await freePort()
-  await writeFile(join(cwd, 'influx.conf'), `reporting-enabled = false
+  await writeFile(
+    join(cwd, 'influx.conf'),
+    `reporting-enabled = false
 reporting-disabled = true
 bind-address = "127.0.0.1:${await freePort()}"
 meta = { dir = "meta" }
 data = { dir = "data", wal-dir = "wal" }
-http = { bind-address = "127.0.0.1:${port}" }`)
+http = { bind-address = "127.0.0.1:${port}" }`,
+  )
   start('influxd', ['-config', 'influx.conf'])
   const { postgres, sql } = await startPostgres(t, password)
   const influx = `http://127.0.0.1:${port}`
   /** @param {string} q */
-  const influxQL = async (q) => (await fetch(`${influx}/query?${new URLSearchParams({ db: 'plant', q })}`, { method: 'POST' })).text()
+  const influxQL = async (q) =>
+    (await fetch(`${influx}/query?${new URLSearchParams({ db: 'plant', q })}`, { method: 'POST' })).text()
   await until('the start of InfluxDB', () => influxQL('CREATE DATABASE plant').catch(() => false), 120_000)
   return { postgres, influx, sql, influxQL }
 }

@@ -8,7 +8,8 @@ import { startDatabases } from './databases.mjs'
 const messages = {
   "plant/ann's oven": '{"Temp": 21.5, "order": {"no.": "a b"}, "open": false, "id": [7]}',
   'spBv1.0/plant/NDATA/line1': Buffer.from(
-    '12090a0372706d2003502a' + '12080a026f6e200b7001' + '120d0a046d6f6465200c7a03612022', 'hex', // rpm is 42, on is true, and mode is a text
+    '12090a0372706d2003502a' + '12080a026f6e200b7001' + '120d0a046d6f6465200c7a03612022',
+    'hex', // rpm is 42, on is true, and mode is a text
   ),
 }
 
@@ -19,7 +20,8 @@ test('JSON and Sparkplug get into PostgreSQL and InfluxDB by the console alone',
   t.after(() => browser.close().then(() => broker.stop()))
   broker.addOperator()
   const device = await broker.connect('plc')
-  const publish = () => Promise.all(Object.entries(messages).map((m) => device.publishAsync(...m, { qos: 1, retain: true })))
+  const publish = () =>
+    Promise.all(Object.entries(messages).map((m) => device.publishAsync(...m, { qos: 1, retain: true })))
   await publish()
   const commands = []
   device.on('message', (topic) => commands.push(topic))
@@ -77,11 +79,20 @@ test('JSON and Sparkplug get into PostgreSQL and InfluxDB by the console alone',
   assert.equal(db.sql('SELECT count(*) FROM sparkplug_metrics'), '0')
   await expect('Resume', 'running')
   await page.request.post(broker.url + 'api/v1/flows/flow0/resume')
-  await until('the rows', () => db.sql('SELECT temp, order_no_, open, id_ FROM plant_ann_s_oven') === '21.5|a b|f|[7]' &&
-    db.sql('SELECT name, value, bool_value, text_value FROM sparkplug_metrics ORDER BY name') === 'mode|||a "\non||t|\nrpm|42||')
+  await until(
+    'the rows',
+    () =>
+      db.sql('SELECT temp, order_no_, open, id_ FROM plant_ann_s_oven') === '21.5|a b|f|[7]' &&
+      db.sql('SELECT name, value, bool_value, text_value FROM sparkplug_metrics ORDER BY name') ===
+        'mode|||a "\non||t|\nrpm|42||',
+  )
   await until('the points', async () => {
-    const found = await db.influxQL('SELECT temp, order_no_, "open", "name", value, bool_value, text_value FROM readings')
-    return ['21.5,"a b",false', '"rpm",42', '"on",null,true', '"mode",null,null,"a \\""'].every((point) => found.includes(point))
+    const found = await db.influxQL(
+      'SELECT temp, order_no_, "open", "name", value, bool_value, text_value FROM readings',
+    )
+    return ['21.5,"a b",false', '"rpm",42', '"on",null,true', '"mode",null,null,"a \\""'].every((point) =>
+      found.includes(point),
+    )
   })
 
   // A payload of another shape is kept, and a row that violates another constraint than the id's is a dead letter.
@@ -89,8 +100,12 @@ test('JSON and Sparkplug get into PostgreSQL and InfluxDB by the console alone',
   for (const payload of ['[1,2]', '42', '{"other":1}']) {
     await device.publishAsync(oven, payload, { qos: 1 })
   }
-  await until('the unmatched payloads', () =>
-    db.sql(`SELECT string_agg(unmatched_payload, ' ' ORDER BY length(unmatched_payload)) FROM plant_ann_s_oven`) === '42 [1,2] {"other":1}')
+  await until(
+    'the unmatched payloads',
+    () =>
+      db.sql(`SELECT string_agg(unmatched_payload, ' ' ORDER BY length(unmatched_payload)) FROM plant_ann_s_oven`) ===
+      '42 [1,2] {"other":1}',
+  )
   db.sql('CREATE UNIQUE INDEX ON plant_ann_s_oven (temp)')
   await device.publishAsync(oven, messages[oven], { qos: 1 })
   await until('the dead letter', async () => {

@@ -16,10 +16,25 @@ let broker, browser
 
 before(async () => {
   broker = await Broker.blank()
-  execFileSync(program, [
-    'init', '--dir', broker.folder, '--user', own.username, '--lan=false', '--tenants',
-    '--port', broker.port, '--tls-port', await freePort(), '--console-port', broker.adminPort,
-  ], { input: own.password })
+  execFileSync(
+    program,
+    [
+      'init',
+      '--dir',
+      broker.folder,
+      '--user',
+      own.username,
+      '--lan=false',
+      '--tenants',
+      '--port',
+      broker.port,
+      '--tls-port',
+      await freePort(),
+      '--console-port',
+      broker.adminPort,
+    ],
+    { input: own.password },
+  )
   await broker.run()
   broker.addOperator()
   for (const tenant of ['acme', 'zebra']) {
@@ -96,11 +111,19 @@ test('after a shutdown and a crash, the console and the commands say why each de
   assert.match(broker.command(['clients', 'doorbell']), /why it left +the broker was shut down/)
 
   const page = await logInAs(broker.name)
-  await page.getByRole('grid').getByRole('row', { name: /door .*broker shutdown/ }).waitFor()
-  await page.getByRole('grid').getByRole('row', { name: /boiler .*broker crash/ }).waitFor()
+  await page
+    .getByRole('grid')
+    .getByRole('row', { name: /door .*broker shutdown/ })
+    .waitFor()
+  await page
+    .getByRole('grid')
+    .getByRole('row', { name: /boiler .*broker crash/ })
+    .waitFor()
   await departed(page, /doorbell .*the broker was shut down/).waitFor()
   await inspect(page, 'departed')
-  await departed(page, /thermostat .*the broker crashed/).getByRole('link').click()
+  await departed(page, /thermostat .*the broker crashed/)
+    .getByRole('link')
+    .click()
   await page.getByRole('listitem').filter({ hasText: 'the broker crashed' }).waitFor()
   await page.getByRole('listitem').filter({ hasText: 'connected' }).waitFor()
   await inspect(page, 'departed-client')
@@ -120,7 +143,7 @@ test('the admin of a tenant sees how its devices log in, and why they were refus
   await page.keyboard.press('Control+k')
   await page.getByRole('combobox', { name: 'Search' }).fill('pump')
   await page.getByRole('option', { name: /pump.*refused/ }).click()
-  await page.getByText('Check the client\'s user name and password').waitFor()
+  await page.getByText("Check the client's user name and password").waitFor()
   assert.doesNotMatch(await page.content(), /zebra/)
 
   const key = broker.command(['admin', 'key', 'add', 'laptop', '--tenant', 'acme']).trim()

@@ -44,7 +44,7 @@ test('the keyboard leads from the search to a client, which says why it left, an
   await page.goto(broker.url + '#/clients')
   await page.getByRole('button', { name: 'closed without DISCONNECT' }).click()
   const row = page.getByRole('row', { name: /old-tablet/ })
-  await until('only one row', async () => await page.getByRole('grid').getByRole('row').count() === 2)
+  await until('only one row', async () => (await page.getByRole('grid').getByRole('row').count()) === 2)
   await page.keyboard.press('/')
   await page.keyboard.press('ArrowDown')
   await page.keyboard.press('Enter')
@@ -76,12 +76,21 @@ test('over a slow network, a page keeps what it has', async () => {
   const network = await page.context().newCDPSession(page)
   await network.send('Network.enable')
   await network.send('Network.emulateNetworkConditions', {
-    offline: false, latency: 1500, downloadThroughput: 20_000, uploadThroughput: 20_000,
+    offline: false,
+    latency: 1500,
+    downloadThroughput: 20_000,
+    uploadThroughput: 20_000,
   })
   await page.getByLabel('Search clients').fill('garage')
-  await page.locator('.grid-scroll.old').getByRole('row', { name: /bath-light/ }).waitFor()
+  await page
+    .locator('.grid-scroll.old')
+    .getByRole('row', { name: /bath-light/ })
+    .waitFor()
   await page.getByRole('row', { name: /bath-light/ }).waitFor({ state: 'detached' })
-  await page.locator('.grid-scroll:not(.old)').getByRole('row', { name: /garage-light/ }).waitFor()
+  await page
+    .locator('.grid-scroll:not(.old)')
+    .getByRole('row', { name: /garage-light/ })
+    .waitFor()
   assert.deepEqual(page.troubles, [])
   await page.context().close()
 })

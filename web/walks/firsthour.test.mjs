@@ -14,10 +14,24 @@ let broker, browser, page, tlsPort
 before(async () => {
   broker = await Broker.blank()
   tlsPort = await freePort()
-  execFileSync(program, [
-    'init', '--dir', broker.folder, '--user', user.username, '--lan=false',
-    '--port', broker.port, '--tls-port', tlsPort, '--console-port', broker.adminPort,
-  ], { input: user.password })
+  execFileSync(
+    program,
+    [
+      'init',
+      '--dir',
+      broker.folder,
+      '--user',
+      user.username,
+      '--lan=false',
+      '--port',
+      broker.port,
+      '--tls-port',
+      tlsPort,
+      '--console-port',
+      broker.adminPort,
+    ],
+    { input: user.password },
+  )
   await broker.run()
   browser = await launch()
   page = await openPage(browser)
@@ -36,7 +50,12 @@ test('from two commands to a device with a password and TLS', async () => {
   await page.getByText('Healthy', { exact: true }).waitFor()
   await shoot(page, 'empty')
   const ca = await readFile(join(broker.folder, 'certs/ca.crt'))
-  const device = await mqtt.connectAsync(`mqtts://127.0.0.1:${tlsPort}`, { ...user, ca, clientId: 'boiler', clean: false })
+  const device = await mqtt.connectAsync(`mqtts://127.0.0.1:${tlsPort}`, {
+    ...user,
+    ca,
+    clientId: 'boiler',
+    clean: false,
+  })
   broker.clients.push(device)
   await page.getByRole('link', { name: 'boiler' }).click()
   await page.getByText(/TLS.1\.3/).waitFor()
@@ -66,7 +85,9 @@ test('a refused device is found after a restart, and let in', async () => {
 test('Sparkplug is decoded', async () => {
   const topic = 'spBv1.0/plant/NDATA/line1'
   // one metric: the name rpm, the type Int32, and 42
-  await broker.clients.at(-1).publishAsync(topic, Buffer.from('12090a0372706d2003502a', 'hex'), { retain: true, qos: 1 })
+  await broker.clients
+    .at(-1)
+    .publishAsync(topic, Buffer.from('12090a0372706d2003502a', 'hex'), { retain: true, qos: 1 })
   await page.goto(broker.url + '#/topics?topic=' + topic)
   await page.getByText('"name": "rpm"').waitFor()
   await shoot(page, 'sparkplug')

@@ -118,7 +118,10 @@ test('one button turns on a history, whose messages are charted after a restart'
   await button('Open home').click()
   await page.getByRole('row', { name: /kitchen.*"n":150/ }).click()
   await page.getByText('150 from the history').waitFor()
-  assert.deepEqual(await listed(), Array.from({ length: 150 }, (_, i) => reading(150 - i)))
+  assert.deepEqual(
+    await listed(),
+    Array.from({ length: 150 }, (_, i) => reading(150 - i)),
+  )
   const chart = page.getByRole('figure', { name: 'Values of n' })
   assert.match(await chart.innerText(), /n 150/)
   await chart.locator('.u-over').hover({ position: { x: 1, y: 20 } })
@@ -144,7 +147,10 @@ test('live messages join the stored ones without a gap or a repeat', async () =>
   await page.getByRole('button', { name: 'Live', exact: true }).click()
   await page.getByRole('button', { name: 'Paused', exact: true }).click()
   await page.getByText(`${sent} from the history`).waitFor()
-  assert.deepEqual(await listed(), Array.from({ length: sent }, (_, i) => reading(sent - i)))
+  assert.deepEqual(
+    await listed(),
+    Array.from({ length: sent }, (_, i) => reading(sent - i)),
+  )
 })
 
 test('rewind shows the tree as it was, beside the connects and disconnects', async () => {
@@ -189,8 +195,12 @@ test('the page of a client lists what it has published', async () => {
 test('a stream is created, searched, exported in full and changed', async () => {
   await page.getByRole('link', { name: 'Streams', exact: true }).click()
   await button('New stream').click()
-  await submit({ 'Name': 'plant', 'Topic filters': 'plant/#\n', 'Maximum size': '5' })
-  await page.getByRole('dialog').getByRole('alert').getByText(/max_bytes/).waitFor()
+  await submit({ Name: 'plant', 'Topic filters': 'plant/#\n', 'Maximum size': '5' })
+  await page
+    .getByRole('dialog')
+    .getByRole('alert')
+    .getByText(/max_bytes/)
+    .waitFor()
   await inspect('dialog')
   await submit({ 'Maximum size': '50M' })
   await page.getByRole('link', { name: 'plant' }).waitFor()
@@ -198,7 +208,9 @@ test('a stream is created, searched, exported in full and changed', async () => 
   const press = await broker.connect('press')
   const total = 12_000 // more than a page of the export
   for (let n = 0; n < total; n += 500) {
-    await Promise.all(Array.from({ length: 500 }, (_, i) => press.publishAsync(`plant/${i % 2}`, `{"n":${n + i}}`, { qos: 1 })))
+    await Promise.all(
+      Array.from({ length: 500 }, (_, i) => press.publishAsync(`plant/${i % 2}`, `{"n":${n + i}}`, { qos: 1 })),
+    )
   }
   await press.publishAsync('plant/note', '=1+1', { qos: 1 })
   await page.getByRole('row', { name: /plant.*12,001/ }).waitFor()
@@ -209,7 +221,10 @@ test('a stream is created, searched, exported in full and changed', async () => 
   await button('Show more').click()
   await page.getByText('200 messages shown').waitFor()
   const lines = await download('Export JSON lines')
-  assert.deepEqual(lines.slice(0, total).map((line) => JSON.parse(JSON.parse(line).payload).n), [...Array(total).keys()])
+  assert.deepEqual(
+    lines.slice(0, total).map((line) => JSON.parse(JSON.parse(line).payload).n),
+    [...Array(total).keys()],
+  )
   const rows = await download('Export CSV')
   assert.equal(rows.length, total + 2)
   assert.match(rows[0], /topic/)
@@ -218,7 +233,10 @@ test('a stream is created, searched, exported in full and changed', async () => 
   await field('Topic filter').fill('plant/1')
   await field('SQL').fill('SELECT nonsense(')
   await button('Search').click()
-  await page.getByRole('alert').getByText(/line 1/).waitFor()
+  await page
+    .getByRole('alert')
+    .getByText(/line 1/)
+    .waitFor()
   await field('SQL').fill('SELECT payload.n * 2 AS twice FROM "plant/#" WHERE payload.n > 11994')
   await button('Search').click()
   await page.getByText('3 results shown').waitFor()
@@ -242,13 +260,19 @@ test('a replay publishes a range again, and another one is cancelled', async () 
   await open('streams/stream?name=history-home&filter=home/cellar')
   await button('Replay').click()
   await submit({ Prefix: 'home/again' }, 'Start')
-  await page.getByRole('dialog').getByText(/lead back into the stream/).waitFor()
+  await page
+    .getByRole('dialog')
+    .getByText(/lead back into the stream/)
+    .waitFor()
   await inspect('replay-dialog')
   await field('Speed').selectOption('As fast as possible')
   await submit({ Prefix: 'again' }, 'Start')
   await page.getByRole('row', { name: /finished again\/home\/cellar 150 / }).waitFor()
   await until('the replayed messages', () => came.length >= 150)
-  assert.deepEqual(came, Array.from({ length: 150 }, (_, i) => `again/home/cellar ${reading(i + 1)}`))
+  assert.deepEqual(
+    came,
+    Array.from({ length: 150 }, (_, i) => `again/home/cellar ${reading(i + 1)}`),
+  )
 
   await call(page, 'streams/history-home/replay', { prefix: 'slowly', speed: 0.0001 }) // This would take over 15 minutes.
   await button('Cancel').waitFor()
@@ -272,7 +296,10 @@ test('a dry run tells how often a flow would have fired', async () => {
   await page.getByText('This flow would not have fired in this range.').waitFor()
   await statement.fill('SELECT * FROM "elsewhere/#"')
   await button('Test with earlier messages').click()
-  await page.getByRole('alert').getByText(/no stream has/).waitFor()
+  await page
+    .getByRole('alert')
+    .getByText(/no stream has/)
+    .waitFor()
   await field('Name').fill('hot')
   await field('Topic').fill('alarms')
   await button('Save').click() // Otherwise the page would ask before it is left.
@@ -291,7 +318,7 @@ test('a queue shows its length, its members and its dead letters', async () => {
   await open('streams?part=queues')
   await button('New queue').click()
   await inspect('queue-dialog')
-  await submit({ 'Name': 'work', 'Topic filter': 'jobs/#' })
+  await submit({ Name: 'work', 'Topic filter': 'jobs/#' })
   await page.getByRole('link', { name: 'work' }).waitFor()
   const boss = await broker.connect('boss')
   for (const job of ['good', markup, 'fine']) {
@@ -327,7 +354,10 @@ test('a delayed message is listed and cancelled', async () => {
   await open('streams?part=delayed')
   await page.getByText('No delayed messages').waitFor()
   const timer = await broker.connect('timer')
-  await timer.publishAsync('$delayed/7200/light/hall', 'off', { qos: 1, properties: { userProperties: { 'delay-key': 'motion' } } })
+  await timer.publishAsync('$delayed/7200/light/hall', 'off', {
+    qos: 1,
+    properties: { userProperties: { 'delay-key': 'motion' } },
+  })
   await timer.publishAsync('$delayed/3600/light/porch', markup, { qos: 1 })
   await page.getByText(/^2 messages/).waitFor()
   assert.deepEqual(await page.locator('td.mono').allInnerTexts(), [`light/porch\n${markup}`, 'light/hall\noff'])
@@ -352,7 +382,10 @@ test('a tenant learns why it has no history, and then sees only its own', async 
   broker.command(['admin', 'user', 'add', 'ann', '--role', 'admin', '--tenant', 'acme'], broker.password + '\n')
   const ann = await openTopicsAs('ann')
   await button('Keep history of all topics', ann).click()
-  await ann.getByRole('dialog').getByText(/stream_bytes/).waitFor()
+  await ann
+    .getByRole('dialog')
+    .getByText(/stream_bytes/)
+    .waitFor()
   await button('Close', ann).click()
 
   await call(page, 'tenants/acme', { limits: 'limit per=tenant stream_bytes=1G' }, 'PATCH')
@@ -361,9 +394,13 @@ test('a tenant learns why it has no history, and then sees only its own', async 
   const device = await broker.connect('sensor', { port: tenantPort, username: 'dev@acme', password: 'secret' })
   await device.publishAsync('home/kitchen', 'of acme', { qos: 1 })
   for (const [address, text] of Object.entries({
-    'topics?topic=home/kitchen': '1 from the history', 'topics?topic=home/kitchen&at=2100-01-01T00:00:00Z': '1 topic with a stored message',
-    'clients/client?id=sensor': 'of acme', 'streams': 'Oldest', 'streams?part=queues': 'No queues',
-    'streams?part=delayed': 'No delayed messages', 'streams/stream?name=history': 'of acme',
+    'topics?topic=home/kitchen': '1 from the history',
+    'topics?topic=home/kitchen&at=2100-01-01T00:00:00Z': '1 topic with a stored message',
+    'clients/client?id=sensor': 'of acme',
+    streams: 'Oldest',
+    'streams?part=queues': 'No queues',
+    'streams?part=delayed': 'No delayed messages',
+    'streams/stream?name=history': 'of acme',
   })) {
     await ann.goto(broker.url + '#/' + address)
     await ann.getByRole('main').getByText(text).first().waitFor()
@@ -384,11 +421,21 @@ test('a viewer sees the streams, but not their messages', async () => {
   broker.addOperator('vic', 'viewer')
   const vic = await openTopicsAs('vic')
   await button('Keep history of all topics', vic).click()
-  await vic.getByRole('dialog').getByText(/flows:write/).waitFor()
+  await vic
+    .getByRole('dialog')
+    .getByText(/flows:write/)
+    .waitFor()
   await button('Close', vic).click()
-  for (const address of ['topics?topic=home/kitchen', 'topics?at=2100-01-01T00:00:00Z', 'streams/stream?name=history-home']) {
+  for (const address of [
+    'topics?topic=home/kitchen',
+    'topics?at=2100-01-01T00:00:00Z',
+    'streams/stream?name=history-home',
+  ]) {
     await vic.goto(broker.url + '#/' + address)
-    await vic.getByText(/requires the operator role/).first().waitFor()
+    await vic
+      .getByText(/requires the operator role/)
+      .first()
+      .waitFor()
   }
   await vic.getByText('Oldest message').waitFor()
   assert.deepEqual(vic.troubles, [])
@@ -403,7 +450,10 @@ test('without persistence, the button says what is missing', async (t) => {
   await login(other, volatile)
   await other.goto(volatile.url + '#/topics')
   await button('Keep history of all topics', other).click()
-  await other.getByRole('dialog').getByText(/persistence/).waitFor()
+  await other
+    .getByRole('dialog')
+    .getByText(/persistence/)
+    .waitFor()
   assert.deepEqual(other.troubles, [])
   await other.context().close()
 })

@@ -22,8 +22,15 @@ const mosquitto = createSocketServer((socket) => socket.destroy())
 const supervisor = createServer(async (asked, answer) => {
   if (asked.url.startsWith(ingress)) {
     const headers = { ...asked.headers, 'x-remote-user-name': viewer }
-    const onward = request(broker.url + asked.url.slice(ingress.length), { method: asked.method, headers, localAddress: proxyAddress })
-    asked.pipe(onward).on('response', (got) => got.pipe(answer.writeHead(got.statusCode, got.headers))).on('error', () => answer.destroy())
+    const onward = request(broker.url + asked.url.slice(ingress.length), {
+      method: asked.method,
+      headers,
+      localAddress: proxyAddress,
+    })
+    asked
+      .pipe(onward)
+      .on('response', (got) => got.pipe(answer.writeHead(got.statusCode, got.headers)))
+      .on('error', () => answer.destroy())
   } else if (asked.method === 'GET' && asked.url !== '/services/mqtt') {
     answer.setHeader('Content-Type', 'text/html').end(`<iframe src="${ingress}" width="1200" height="700"></iframe>`)
   } else if (asked.headers['x-supervisor-token'] !== 'token' || asked.headers['content-type'] !== 'application/json') {
@@ -66,12 +73,30 @@ before(async () => {
   await writeFile(join(share, 'acl.conf'), `acl_file ${share}/acl\n`)
   await writeFile(join(share, 'acl'), 'pattern readwrite %u/#\n')
   args = [
-    'home-assistant', '--root', broker.folder, '--supervisor', url, '--ingress', proxyAddress, '--address', '127.0.0.1',
-    '--ports', [broker.port, await freePort(), await freePort(), await freePort(), broker.adminPort].join(),
+    'home-assistant',
+    '--root',
+    broker.folder,
+    '--supervisor',
+    url,
+    '--ingress',
+    proxyAddress,
+    '--address',
+    '127.0.0.1',
+    '--ports',
+    [broker.port, await freePort(), await freePort(), await freePort(), broker.adminPort].join(),
   ]
   const salt = 'sixteen bytes...'
-  const hash = ['PBKDF2', 'sha512', 1000, btoa(salt), pbkdf2Sync('old', salt, 1000, 64, 'sha512').toString('base64')].join('$')
-  await start([{ username: 'lamp', password: 'plain' }, { username: 'plug', password: hash, password_pre_hashed: true }])
+  const hash = [
+    'PBKDF2',
+    'sha512',
+    1000,
+    btoa(salt),
+    pbkdf2Sync('old', salt, 1000, 64, 'sha512').toString('base64'),
+  ].join('$')
+  await start([
+    { username: 'lamp', password: 'plain' },
+    { username: 'plug', password: hash, password_pre_hashed: true },
+  ])
   browser = await launch()
 })
 after(async () => {
@@ -87,7 +112,19 @@ test('the broker is announced once Mosquitto has stopped', async () => {
   mosquitto.close()
   const discovery = await until('the discovery', () => announced['/discovery'])
   for (const { port, username, password } of [announced['/services/mqtt'], discovery.config]) {
-    const done = spawnSync('mosquitto_sub', ['-h', '127.0.0.1', '-p', port, '-u', username, '-P', password, '-t', username, '-E'])
+    const done = spawnSync('mosquitto_sub', [
+      '-h',
+      '127.0.0.1',
+      '-p',
+      port,
+      '-u',
+      username,
+      '-P',
+      password,
+      '-t',
+      username,
+      '-E',
+    ])
     assert.equal(done.status, 0)
   }
 })

@@ -20,7 +20,7 @@ after(async () => {
 const ids = Array.from({ length: 50 }, (_, i) => `device-${i}`)
 const loginOf = (id) => ({ username: id, password: `secret of ${id}` })
 const anonymous = ids.slice(48)
-const firstLoginOf = (id) => anonymous.includes(id) ? {} : id === ids[0] ? loginOf(id) : loginOf('home')
+const firstLoginOf = (id) => (anonymous.includes(id) ? {} : id === ids[0] ? loginOf(id) : loginOf('home'))
 
 async function connectDevice(id, credentials) {
   const will = { topic: `home/${id}/status`, payload: 'offline', retain: true, qos: 1 }
@@ -37,13 +37,16 @@ async function live(devices, dashboard) {
   for (const c of [dashboard, ...devices.values()]) {
     c.on('message', (topic, payload) => String(payload) === value && arrived.add(`${c.options.clientId} ${topic}`))
   }
-  await Promise.all([...devices].map(async ([id, device]) => {
-    await device.publishAsync(`home/${id}/status`, 'online', { qos: 1, retain: true })
-    await device.publishAsync(`home/${id}/temperature`, value, { qos: 1 })
-    await dashboard.publishAsync(`home/${id}/set`, value, { qos: 1 })
-  }))
+  await Promise.all(
+    [...devices].map(async ([id, device]) => {
+      await device.publishAsync(`home/${id}/status`, 'online', { qos: 1, retain: true })
+      await device.publishAsync(`home/${id}/temperature`, value, { qos: 1 })
+      await dashboard.publishAsync(`home/${id}/set`, value, { qos: 1 })
+    }),
+  )
   await until('all messages arrive', () =>
-    ids.every((id) => arrived.has(`${id} home/${id}/set`) && arrived.has(`dashboard home/${id}/temperature`)))
+    ids.every((id) => arrived.has(`${id} home/${id}/set`) && arrived.has(`dashboard home/${id}/temperature`)),
+  )
 }
 
 async function eventsOf(page, ...kinds) {
@@ -53,7 +56,8 @@ async function eventsOf(page, ...kinds) {
 
 test('an open broker gets passwords and rules, and only an impostor is denied', async () => {
   const devices = new Map()
-  for (const id of ids.slice(0, 25)) { // These have their wills and subscriptions before learning begins.
+  for (const id of ids.slice(0, 25)) {
+    // These have their wills and subscriptions before learning begins.
     devices.set(id, await connectDevice(id, firstLoginOf(id)))
   }
   const page = await openPage(browser)
@@ -141,7 +145,9 @@ test('an open broker gets passwords and rules, and only an impostor is denied', 
   assert.deepEqual(await eventsOf(page, 'denied', 'refused'), [])
 
   for (const id of [ids[0], ids[3]]) {
-    await assert.rejects(devices.get(id).publishAsync(`home/${ids[1]}/temperature`, '99', { qos: 1 }), { code: notAuthorized })
+    await assert.rejects(devices.get(id).publishAsync(`home/${ids[1]}/temperature`, '99', { qos: 1 }), {
+      code: notAuthorized,
+    })
   }
   await assert.rejects(broker.connect(ids[49], { reconnectPeriod: 0 }), { code: notAuthorized })
   await assert.rejects(broker.connect(ids[1], { reconnectPeriod: 0, username: 'home', password: 'a guess' }))

@@ -31,11 +31,18 @@ test('a page of the console leads to its manual, whose search finds an option', 
   await page.context().close()
 })
 
-for (const [device, colorScheme, width] of [['desk', 'light', 1360], ['phone', 'dark', 390]]) {
+for (const [device, colorScheme, width] of [
+  ['desk', 'light', 1360],
+  ['phone', 'dark', 390],
+]) {
   test(`the manual needs no login and no other host: ${device}`, async () => {
     const page = await openPage(browser, { colorScheme, viewport: { width, height: 800 }, bypassCSP: true })
     page.on('request', (request) => assert.ok(request.url().startsWith(broker.url), request.url()))
-    for (const [name, path] of Object.entries({ concepts: 'concepts.md', search: 'search?q=dead+letter', guide: 'guides/backup.md' })) {
+    for (const [name, path] of Object.entries({
+      concepts: 'concepts.md',
+      search: 'search?q=dead+letter',
+      guide: 'guides/backup.md',
+    })) {
       await page.goto(`${broker.url}manual/${path}`)
       assert.ok(await page.locator('img').evaluateAll((all) => all.every((image) => image.naturalWidth > 0)))
       assert.deepEqual(await flawsOf(page, name), [])

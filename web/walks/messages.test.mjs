@@ -19,8 +19,11 @@ after(async () => {
 // retain publishes retained messages, some hundreds at a time.
 async function retain(prefix, count) {
   for (let i = 0; i < count; i += 500) {
-    await Promise.all(Array.from({ length: Math.min(500, count - i) }, (_, k) =>
-      device.publishAsync(`${prefix}/${i + k}`, String(i + k), { qos: 1, retain: true })))
+    await Promise.all(
+      Array.from({ length: Math.min(500, count - i) }, (_, k) =>
+        device.publishAsync(`${prefix}/${i + k}`, String(i + k), { qos: 1, retain: true }),
+      ),
+    )
   }
 }
 
@@ -71,7 +74,9 @@ test('a topic is watched at 1,000 messages a second', async () => {
 
 test('a message is published from the page', async () => {
   await device.subscribeAsync('lamp/set')
-  const came = new Promise((done) => device.on('message', (topic, payload) => topic === 'lamp/set' && done(String(payload))))
+  const came = new Promise((done) =>
+    device.on('message', (topic, payload) => topic === 'lamp/set' && done(String(payload))),
+  )
   const page = await openPage(browser)
   await login(page, broker)
   await page.goto(broker.url + '#/topics?topic=lamp/set')
@@ -86,8 +91,12 @@ test('names and payloads of any kind are only shown', async () => {
   await broker.connect(markup)
   const long = 'x'.repeat(65_000)
   const payloads = {
-    [`bad/${markup}`]: markup, [long]: 'long', 'bad/big': Buffer.alloc(1 << 20, 'a'), 'bad/binary': Buffer.from([0, 255, 1, 254]),
-    'bad/json': '{"a": [1, 2', 'bad/empty': '',
+    [`bad/${markup}`]: markup,
+    [long]: 'long',
+    'bad/big': Buffer.alloc(1 << 20, 'a'),
+    'bad/binary': Buffer.from([0, 255, 1, 254]),
+    'bad/json': '{"a": [1, 2',
+    'bad/empty': '',
   }
   for (const [topic, payload] of Object.entries(payloads)) {
     await device.publishAsync(topic, payload, { qos: 1, retain: payload !== '' })
@@ -104,7 +113,10 @@ test('names and payloads of any kind are only shown', async () => {
   await page.goto(broker.url + '#/topics?topic=bad/binary')
   await page.getByText('00 ff 01 fe').first().waitFor()
   await page.goto(broker.url + '#/retained?filter=%2B')
-  await page.getByRole('row', { name: /x{100}/ }).first().waitFor()
+  await page
+    .getByRole('row', { name: /x{100}/ })
+    .first()
+    .waitFor()
   assert.deepEqual(page.troubles, [])
   await page.context().close()
 })
@@ -112,11 +124,18 @@ test('names and payloads of any kind are only shown', async () => {
 test('answers with errors are told, and the page goes on', async () => {
   const page = await openPage(browser)
   await login(page, broker)
-  for (const [status, body] of [[500, '{"title":"Internal Server Error","status":500,"code":"internal","detail":"the broker is confused"}'], [502, '<html>Bad gateway</html>'], [429, '{}']]) {
+  for (const [status, body] of [
+    [500, '{"title":"Internal Server Error","status":500,"code":"internal","detail":"the broker is confused"}'],
+    [502, '<html>Bad gateway</html>'],
+    [429, '{}'],
+  ]) {
     await page.route('**/api/v1/listeners', (route) => route.fulfill({ status, body }))
     await page.goto(broker.url + '#/problems')
     await page.goto(broker.url + '#/listeners')
-    await page.getByText(status === 500 ? 'the broker is confused' : `status ${status}`).first().waitFor()
+    await page
+      .getByText(status === 500 ? 'the broker is confused' : `status ${status}`)
+      .first()
+      .waitFor()
     await page.unroute('**/api/v1/listeners')
     await page.getByText(`127.0.0.1:${broker.port}`).waitFor()
   }

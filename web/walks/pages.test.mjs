@@ -11,15 +11,40 @@ import { furnish } from './home.mjs'
 // kept there.
 
 const pages = {
-  overview: '', clients: 'clients', client: 'clients/client?id=old-tablet', topics: 'topics?topic=home/kitchen/temp',
-  retained: 'retained', subscriptions: 'subscriptions', problems: 'problems', events: 'problems?part=events',
+  overview: '',
+  clients: 'clients',
+  client: 'clients/client?id=old-tablet',
+  topics: 'topics?topic=home/kitchen/temp',
+  retained: 'retained',
+  subscriptions: 'subscriptions',
+  problems: 'problems',
+  events: 'problems?part=events',
   history: 'problems?part=history',
-  traces: 'traces', logs: 'logs', audit: 'audit', users: 'access', clientsOfSecurity: 'access?part=clients',
-  groups: 'access?part=groups', roles: 'access?part=roles', rules: 'access?part=rules',
-  simulate: 'access?part=simulate&action=publish&topic=secret/plans&client=curious', bans: 'access?part=bans',
-  operators: 'access?part=operators', keys: 'access?part=keys', listeners: 'listeners', bridges: 'bridges', nodes: 'nodes',
-  streams: 'streams', queues: 'streams?part=queues', delayed: 'streams?part=delayed',
-  things: 'things', tenants: 'tenants', settings: 'settings', mqtt: 'mqtt', flows: 'flows', flow: 'flows/flow?name=warm', newFlow: 'flows/flow',
+  traces: 'traces',
+  logs: 'logs',
+  audit: 'audit',
+  users: 'access',
+  clientsOfSecurity: 'access?part=clients',
+  groups: 'access?part=groups',
+  roles: 'access?part=roles',
+  rules: 'access?part=rules',
+  simulate: 'access?part=simulate&action=publish&topic=secret/plans&client=curious',
+  bans: 'access?part=bans',
+  operators: 'access?part=operators',
+  keys: 'access?part=keys',
+  listeners: 'listeners',
+  bridges: 'bridges',
+  nodes: 'nodes',
+  streams: 'streams',
+  queues: 'streams?part=queues',
+  delayed: 'streams?part=delayed',
+  things: 'things',
+  tenants: 'tenants',
+  settings: 'settings',
+  mqtt: 'mqtt',
+  flows: 'flows',
+  flow: 'flows/flow?name=warm',
+  newFlow: 'flows/flow',
 }
 
 const shots = process.env.SHOTS
@@ -46,7 +71,10 @@ after(async () => {
 })
 
 for (const colorScheme of ['dark', 'light']) {
-  for (const [device, viewport] of [['desk', { width: 1360, height: 800 }], ['phone', { width: 390, height: 800 }]]) {
+  for (const [device, viewport] of [
+    ['desk', { width: 1360, height: 800 }],
+    ['phone', { width: 390, height: 800 }],
+  ]) {
     test(`all pages are in order: ${colorScheme}, ${device}`, async () => {
       // the policy of the pages forbids the script of axe, too
       const page = await openPage(browser, { colorScheme, viewport, bypassCSP: true })
@@ -60,7 +88,7 @@ for (const colorScheme of ['dark', 'light']) {
           await page.waitForTimeout(1500) // so that charts have something to draw
           await page.screenshot({ path: join(shots, `${name}-${colorScheme}-${device}.png`) })
         }
-        found.push(...await flawsOf(page, name))
+        found.push(...(await flawsOf(page, name)))
       }
       assert.deepEqual(found, [])
       assert.deepEqual(page.troubles, [])
@@ -88,18 +116,25 @@ test('the console works below any path', async () => {
       return
     }
     const path = '/' + from.url.slice(below.length)
-    const asked = request({ port: broker.adminPort, host: '127.0.0.1', path, method: from.method, headers: from.headers },
+    const asked = request(
+      { port: broker.adminPort, host: '127.0.0.1', path, method: from.method, headers: from.headers },
       (answer) => {
         to.writeHead(answer.statusCode, answer.headers)
         answer.pipe(to)
-      })
+      },
+    )
     asked.on('error', () => to.destroy())
     to.on('close', () => asked.destroy())
     from.pipe(asked)
   })
   await new Promise((done) => proxy.listen(0, '127.0.0.1', done))
   const page = await openPage(browser)
-  await login(page, { ...broker, name: broker.name, password: broker.password, url: `http://127.0.0.1:${proxy.address().port}${below}` })
+  await login(page, {
+    ...broker,
+    name: broker.name,
+    password: broker.password,
+    url: `http://127.0.0.1:${proxy.address().port}${below}`,
+  })
   await page.getByRole('button', { name: 'Live', exact: true }).waitFor()
   assert.deepEqual(page.troubles, [])
   await page.context().close()

@@ -15,15 +15,35 @@ const user = { username: 'device', password: 'secret' }
 // The birth declares the Int32 temperature with the alias 1, and the Boolean running with the alias 2.
 const birth = Buffer.from('12110a0b74656d706572617475726510012003' + '120d0a0772756e6e696e671002200b', 'hex')
 const data = Buffer.from('1208100150fbffffff0f' + '120410027000', 'hex') // -5 and false
-const rebirth = Buffer.concat([Buffer.from('0a14', 'hex'), Buffer.from('Node Control/Rebirth'), Buffer.from('200b7001', 'hex')])
+const rebirth = Buffer.concat([
+  Buffer.from('0a14', 'hex'),
+  Buffer.from('Node Control/Rebirth'),
+  Buffer.from('200b7001', 'hex'),
+])
 const topic = 'spBv1.0/plant/NDATA/press'
 
 test('a generated flow brings each Sparkplug message into PostgreSQL once', async (t) => {
   const broker = await Broker.blank()
-  execFileSync(program, [
-    'init', '--dir', broker.folder, '--user', user.username, '--lan=false', '--flow-allow-hosts', '127.0.0.1',
-    '--port', broker.port, '--tls-port', await freePort(), '--console-port', broker.adminPort,
-  ], { input: user.password })
+  execFileSync(
+    program,
+    [
+      'init',
+      '--dir',
+      broker.folder,
+      '--user',
+      user.username,
+      '--lan=false',
+      '--flow-allow-hosts',
+      '127.0.0.1',
+      '--port',
+      broker.port,
+      '--tls-port',
+      await freePort(),
+      '--console-port',
+      broker.adminPort,
+    ],
+    { input: user.password },
+  )
   const db = await startPostgres(t, 'sesame', join(broker.folder, 'certs'))
   await broker.run()
   const browser = await launch()
@@ -31,7 +51,10 @@ test('a generated flow brings each Sparkplug message into PostgreSQL once', asyn
 
   // askBroker uses the socket of the admin API, which needs no login.
   const askBroker = async (path) => {
-    const [answer] = await once(get({ socketPath: join(broker.folder, 'admin.sock'), path: '/api/v1/' + path, agent: false }), 'response')
+    const [answer] = await once(
+      get({ socketPath: join(broker.folder, 'admin.sock'), path: '/api/v1/' + path, agent: false }),
+      'response',
+    )
     return json(answer)
   }
   const edge = await broker.connect('press', user)
@@ -55,7 +78,8 @@ test('a generated flow brings each Sparkplug message into PostgreSQL once', asyn
   const field = (name) => page.getByLabel(name, { exact: true }).last()
   const expect = (button, text) => click(button).then(() => page.getByText(text).first().waitFor())
   const panel = (title) => page.locator('.panel', { has: page.getByRole('heading', { name: title, exact: true }) })
-  const picture = (name, part) => process.env.SHOTS && part.screenshot({ path: join(process.env.SHOTS, `postgresql-${name}.png`) })
+  const picture = (name, part) =>
+    process.env.SHOTS && part.screenshot({ path: join(process.env.SHOTS, `postgresql-${name}.png`) })
   await page.goto(broker.command(['console']).trim())
   await page.getByLabel('Password').fill(broker.password)
   await click('Create and log in')
@@ -103,14 +127,22 @@ test('a generated flow brings each Sparkplug message into PostgreSQL once', asyn
   await expect('Save', 'Live trace')
   assert.match((await askBroker('flows/press')).actions[0].statement, /DO NOTHING -- edited/)
 
-  const rows = () => db.sql(`SELECT name, value, bool_value, count(*) FROM sparkplug_metrics
+  const rows = () =>
+    db.sql(`SELECT name, value, bool_value, count(*) FROM sparkplug_metrics
     WHERE time > now() - interval '1 hour' GROUP BY 1, 2, 3 ORDER BY 1`)
   const rowsOf = (messages) => `running||f|${messages}\ntemperature|-5||${messages}`
-  const hasSent = (messages) => until(`${messages} sent messages`, async () => {
-    const { items: [flow] } = await askBroker('flows')
-    assert.equal(flow.dead_letters, 0)
-    return flow.actions[0].sent === messages && flow.actions[0].queue === 0
-  }, 90_000)
+  const hasSent = (messages) =>
+    until(
+      `${messages} sent messages`,
+      async () => {
+        const {
+          items: [flow],
+        } = await askBroker('flows')
+        assert.equal(flow.dead_letters, 0)
+        return flow.actions[0].sent === messages && flow.actions[0].queue === 0
+      },
+      90_000,
+    )
   await send(1)
   await hasSent(1)
   assert.equal(rows(), rowsOf(1))

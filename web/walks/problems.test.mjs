@@ -15,7 +15,8 @@ let broker, remote, browser, page, tlsPort
 const open = (path) => page.goto(`${broker.url}#/${path}`)
 const get = async (path) => (await page.request.get(`${broker.url}api/v1/${path}`)).json()
 const row = (text) => page.getByRole('row').filter({ hasText: text })
-const status = (...args) => spawnSync(program, ['status', ...args, '--socket', join(broker.folder, 'admin.sock')], { encoding: 'utf8' }).stdout
+const status = (...args) =>
+  spawnSync(program, ['status', ...args, '--socket', join(broker.folder, 'admin.sock')], { encoding: 'utf8' }).stdout
 
 async function configure(lines) {
   await appendFile(broker.configuration, lines + '\n')
@@ -45,10 +46,24 @@ before(async () => {
   remote = await Broker.start('persistence true\npersistence_location FOLDER')
   broker = await Broker.blank()
   tlsPort = await freePort()
-  execFileSync(program, [
-    'init', '--dir', broker.folder, '--user', user.username, '--lan=false',
-    '--port', broker.port, '--tls-port', tlsPort, '--console-port', broker.adminPort,
-  ], { input: user.password })
+  execFileSync(
+    program,
+    [
+      'init',
+      '--dir',
+      broker.folder,
+      '--user',
+      user.username,
+      '--lan=false',
+      '--port',
+      broker.port,
+      '--tls-port',
+      tlsPort,
+      '--console-port',
+      broker.adminPort,
+    ],
+    { input: user.password },
+  )
   await broker.run()
   browser = await launch()
   page = await openPage(browser, { bypassCSP: true })
@@ -66,7 +81,11 @@ after(async () => {
 test('the broker of unio init accepts the command that the console suggests', async () => {
   await open('clients')
   const suggested = await page.getByText(`unio sub -p ${broker.port}`).textContent()
-  const words = suggested.replace('NAME', user.username).replace('PASSWORD', user.password).replaceAll('\'', '').split(' ')
+  const words = suggested
+    .replace('NAME', user.username)
+    .replace('PASSWORD', user.password)
+    .replaceAll("'", '')
+    .split(' ')
   execFileSync(program, [...words.slice(1), '-E'])
 })
 
@@ -121,7 +140,9 @@ test('an outage of a bridge keeps its beginning over a restart, and stays in the
   await until('the queued messages', () => arrived.size === 3)
   await page.getByText('No problems').waitFor()
   await page.getByRole('link', { name: 'History' }).click()
-  await row('cloud').getByText(/^after \d+/).waitFor()
+  await row('cloud')
+    .getByText(/^after \d+/)
+    .waitFor()
   await pictureForGuide('history', 400)
   assert.match(status('--history'), /\d+s +1 +error +bridge +cloud/)
 })
@@ -130,7 +151,10 @@ test('what a reload leaves pending is named until it is in force', async () => {
   await configure(`connection plant\naddress 127.0.0.1:${remote.port}\ntopic plant/# out 1`)
   const plant = async () => (await get('bridges')).items.find((b) => b.name === 'plant')
   await until('the connection', async () => (await plant()).state === 'connected')
-  assert.match(await configure('topic alarms/# out 1'), /bridge plant keeps its old settings.*\nReloaded\. 1 change is not in force yet\./)
+  assert.match(
+    await configure('topic alarms/# out 1'),
+    /bridge plant keeps its old settings.*\nReloaded\. 1 change is not in force yet\./,
+  )
   await until('the line in the log', () => broker.output.includes('bridge plant keeps its old settings'))
   await open('settings')
   await page.getByRole('button', { name: 'Reload' }).click()
@@ -148,14 +172,22 @@ test('what a reload leaves pending is named until it is in force', async () => {
 
 test('problems of clients and flows say who and since when, and lead to a remedy', async () => {
   const flows = join(broker.folder, 'flows.toml')
-  await writeFile(flows, `connector.db = {type = 'sql', url = 'postgres://mqtt@localhost:${await freePort()}/plant'}
-flow.readings = {sql = "SELECT * FROM 'jobs'", action = [{connector = 'db', statement = 'INSERT INTO readings VALUES (1)'}]}`)
+  await writeFile(
+    flows,
+    `connector.db = {type = 'sql', url = 'postgres://mqtt@localhost:${await freePort()}/plant'}
+flow.readings = {sql = "SELECT * FROM 'jobs'", action = [{connector = 'db', statement = 'INSERT INTO readings VALUES (1)'}]}`,
+  )
   await configure(`max_queued_messages 5\nflow_file ${flows}`)
   const distrustful = mqtt.connect(`mqtts://127.0.0.1:${tlsPort}`, { reconnectPeriod: 0 })
   await once(distrustful, 'error')
   distrustful.end(true)
   const ca = await readFile(join(broker.folder, 'certs/ca.crt'))
-  const worker = await mqtt.connectAsync(`mqtts://127.0.0.1:${tlsPort}`, { ...user, ca, clientId: 'worker', clean: false })
+  const worker = await mqtt.connectAsync(`mqtts://127.0.0.1:${tlsPort}`, {
+    ...user,
+    ca,
+    clientId: 'worker',
+    clean: false,
+  })
   await worker.subscribeAsync('jobs', { qos: 1 })
   await worker.endAsync()
   const boss = await broker.connect('boss', user)
@@ -165,11 +197,16 @@ flow.readings = {sql = "SELECT * FROM 'jobs'", action = [{connector = 'db', stat
   await row('Refused').getByText('127.0.0.1', { exact: true }).waitFor()
   await row('Refused').getByText('may not trust the broker').waitFor()
   await row('Slow consumer').getByText('user sensor').waitFor()
-  await row('readings').getByText(/is failing: \S+ refuses the connection/).waitFor()
+  await row('readings')
+    .getByText(/is failing: \S+ refuses the connection/)
+    .waitFor()
   await review('problems-current')
   for (const link of await page.getByRole('link', { name: 'What to do' }).all()) {
     const target = new URL(await link.getAttribute('href'), broker.url)
-    assert.ok((await (await page.request.get(target.href)).text()).includes(`id="${target.hash.slice(1)}"`), target.href)
+    assert.ok(
+      (await (await page.request.get(target.href)).text()).includes(`id="${target.hash.slice(1)}"`),
+      target.href,
+    )
   }
   await row('readings').getByRole('link', { name: 'readings' }).click()
   await page.getByText(/^\S+ refuses the connection/).waitFor()
@@ -181,7 +218,10 @@ flow.readings = {sql = "SELECT * FROM 'jobs'", action = [{connector = 'db', stat
   await row('readings').getByText('not yet').waitFor()
   await review('problems-history')
   await open('settings?show=all&q=tenant')
-  await row('tenant_').getByRole('link', { name: /^tenant_/ }).first().waitFor()
+  await row('tenant_')
+    .getByRole('link', { name: /^tenant_/ })
+    .first()
+    .waitFor()
   assert.doesNotMatch(await page.locator('main').textContent(), /`|]\(/)
   await review('problems-settings')
 })

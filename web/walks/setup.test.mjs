@@ -82,7 +82,7 @@ test('the lines for a setting and a listener work as pasted', async () => {
   /** @param {string} picture */
   const paste = async (picture) => {
     await click('Show lines')
-    await appendFile(broker.configuration, await page.getByRole('group', { name: 'the line' }).textContent() + '\n')
+    await appendFile(broker.configuration, (await page.getByRole('group', { name: 'the line' }).textContent()) + '\n')
     await shoot(page, picture)
     await click('Cancel')
   }

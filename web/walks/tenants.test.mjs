@@ -66,17 +66,36 @@ test('an admin creates tenants, and the admin of one finds nothing of the other'
   page.on('response', (a) => a.status() >= 400 && page.troubles.push(`${a.status()} ${a.url()}`))
   await page.getByRole('button', { name: 'Log in' }).click()
   await page.getByRole('heading', { name: 'Clients' }).waitFor()
-  assert.deepEqual(
-    await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').allInnerTexts(),
-    ['Clients', 'Things', 'Topics', 'Retained', 'Streams', 'Subscriptions', 'Live trace', 'Tenant', 'Flows'],
-  )
+  assert.deepEqual(await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').allInnerTexts(), [
+    'Clients',
+    'Things',
+    'Topics',
+    'Retained',
+    'Streams',
+    'Subscriptions',
+    'Live trace',
+    'Tenant',
+    'Flows',
+  ])
   for (const [address, text] of Object.entries({
-    'clients?q=sensor': 'acme-user', 'clients/client?id=sensor': 'acme-filter', 'topics?topic=acme-topic': 'Retained since',
-    'retained': 'acme-topic', 'subscriptions': 'acme-filter', 'streams': 'No streams', 'traces': 'No traces', 'flows': 'No flows',
-    'flows/flow': 'New flow', 'tenant': 'acme-user', 'tenant?part=rules': 'As in a rules file',
-    'tenant?part=usage': 'Messages in', 'tenant?part=operators': 'admin of acme', 'tenant?part=keys': 'No API keys',
-    'things?tenant=other': 'acme-thing', 'things/thing?id=sensor': 'acme-shadow', 'things?part=jobs': 'No jobs',
-    'tenants': 'Top talkers',
+    'clients?q=sensor': 'acme-user',
+    'clients/client?id=sensor': 'acme-filter',
+    'topics?topic=acme-topic': 'Retained since',
+    retained: 'acme-topic',
+    subscriptions: 'acme-filter',
+    streams: 'No streams',
+    traces: 'No traces',
+    flows: 'No flows',
+    'flows/flow': 'New flow',
+    tenant: 'acme-user',
+    'tenant?part=rules': 'As in a rules file',
+    'tenant?part=usage': 'Messages in',
+    'tenant?part=operators': 'admin of acme',
+    'tenant?part=keys': 'No API keys',
+    'things?tenant=other': 'acme-thing',
+    'things/thing?id=sensor': 'acme-shadow',
+    'things?part=jobs': 'No jobs',
+    tenants: 'Top talkers',
   })) {
     await page.goto(broker.url + '#/' + address)
     await page.getByRole('main').getByText(text).first().waitFor()
@@ -87,7 +106,11 @@ test('an admin creates tenants, and the admin of one finds nothing of the other'
 
   await root.goto(broker.url + '#/tenants')
   const row = root.getByRole('row', { name: 'zebra' })
-  for (const [act, state] of [['Suspend', 'suspended'], ['Resume', 'active'], ['Delete', '']]) {
+  for (const [act, state] of [
+    ['Suspend', 'suspended'],
+    ['Resume', 'active'],
+    ['Delete', ''],
+  ]) {
     await row.getByRole('button', { name: act }).click()
     await root.getByRole('alertdialog').getByRole('button', { name: act }).click()
     await (state ? row.getByText(state).waitFor() : row.waitFor({ state: 'detached' }))

@@ -22,9 +22,18 @@ async function aws(method, path, input = {}, more = {}) {
   const headers = { 'x-amz-date': date, ...more }
   const signed = Object.entries({ host: url.host, ...headers })
   const names = signed.map(([name]) => name).join(';')
-  const request = [method, url.pathname, url.search.slice(1), ...signed.map((h) => h.join(':')), '', names, hash(body)].join('\n')
+  const request = [
+    method,
+    url.pathname,
+    url.search.slice(1),
+    ...signed.map((h) => h.join(':')),
+    '',
+    names,
+    hash(body),
+  ].join('\n')
   const signature = [...scope, ['AWS4-HMAC-SHA256', date, scope.join('/'), hash(request)].join('\n')]
-    .reduce((secret, text) => createHmac('sha256', secret).update(text).digest(), 'AWS4' + key.secret).toString('hex')
+    .reduce((secret, text) => createHmac('sha256', secret).update(text).digest(), 'AWS4' + key.secret)
+    .toString('hex')
   const authorization = `AWS4-HMAC-SHA256 Credential=${key.id}/${scope.join('/')}, SignedHeaders=${names}, Signature=${signature}`
   const answer = await fetch(url, { method, body, headers: { ...headers, authorization } })
   const text = await answer.text()
@@ -44,7 +53,9 @@ const link = (name) => page.getByRole('main').getByRole('link', { name, exact: t
 /** shows waits until a locator finds exactly these texts. @param {import('playwright-core').Locator} all @param {string[]} texts */
 async function shows(all, texts) {
   let found
-  await until('the texts', async () => String(found = await all.allTextContents()) === String(texts)).catch(() => undefined)
+  await until('the texts', async () => String((found = await all.allTextContents())) === String(texts)).catch(
+    () => undefined,
+  )
   assert.deepEqual(found, texts)
 }
 
@@ -71,11 +82,16 @@ before(async () => {
   await aws('PUT', '/target-policies/lamps', { target: certificate.certificateArn })
   await aws('PUT', '/things/lamp/principals', {}, { 'x-amzn-principal': certificate.certificateArn })
   await aws('PUT', '/jobs/firmware', {
-    targets: ['lamp', 'fan', 'pump'].map((name) => `${arn}thing/${name}`), document: '{"install":"2.1"}', description: markup,
+    targets: ['lamp', 'fan', 'pump'].map((name) => `${arn}thing/${name}`),
+    document: '{"install":"2.1"}',
+    description: markup,
   })
   lamp = await broker.connect('lamp')
-  await report('shadow/update', `{"state":{"desired":{"led":{"level":80},"on":true,"old":1,"serial":${serial}},
-    "reported":{"led":{"level":20},"on":true,"note":"${markup}"}}}`)
+  await report(
+    'shadow/update',
+    `{"state":{"desired":{"led":{"level":80},"on":true,"old":1,"serial":${serial}},
+    "reported":{"led":{"level":20},"on":true,"note":"${markup}"}}}`,
+  )
   await report('shadow/name/network/update', '{"state":{"reported":{"channel":6}}}')
 })
 after(async () => {
@@ -181,7 +197,10 @@ test('a job shows its progress, and its things by status', async () => {
 })
 
 const addresses = {
-  'things': 'room=kitchen', 'things?part=jobs': 'ended', 'things/thing?id=lamp': 'firmware', 'things/job?id=firmware': 'pump',
+  things: 'room=kitchen',
+  'things?part=jobs': 'ended',
+  'things/thing?id=lamp': 'firmware',
+  'things/job?id=firmware': 'pump',
   'things/job?id=firmware&part=details': 'thing/pump',
 }
 
@@ -205,7 +224,11 @@ test('a viewer gets no errors, and nothing that needs another scope', async () =
   for (const [address, text] of Object.entries(addresses)) {
     await viewer.goto(broker.url + '#/' + address)
     await viewer.getByRole('main').getByText(text).waitFor()
-    assert.doesNotMatch(await viewer.getByRole('main').innerText(), /led\.level|Edit desired|Certificates|no space|install/, address)
+    assert.doesNotMatch(
+      await viewer.getByRole('main').innerText(),
+      /led\.level|Edit desired|Certificates|no space|install/,
+      address,
+    )
     assert.equal(await button('Out of sync', viewer).count(), 0)
   }
   assert.deepEqual(viewer.troubles, [])

@@ -45,11 +45,13 @@ export function useHistory(names: readonly string[], seconds: number): Curves {
     queryFn: async () => {
       const to = new Date()
       const from = new Date(to.getTime() - seconds * 1000)
-      const chart = await body(api.GET('/api/v1/history', {
-        params: {
-          query: { series: [...names], from: from.toISOString(), to: to.toISOString(), points: 900 },
-        },
-      }))
+      const chart = await body(
+        api.GET('/api/v1/history', {
+          params: {
+            query: { series: [...names], from: from.toISOString(), to: to.toISOString(), points: 900 },
+          },
+        }),
+      )
       return curvesOf(chart)
     },
     placeholderData: keepPreviousData,
@@ -74,9 +76,7 @@ export type Now = Record<string, number | undefined>
 // newest returns the last known number of each series.
 export function newest(chart: Schemas['Chart']): Now {
   return Object.fromEntries(
-    Object.entries(chart.series).map(([name, values]) => [
-      name, values.findLast((v) => v !== null) ?? undefined,
-    ]),
+    Object.entries(chart.series).map(([name, values]) => [name, values.findLast((v) => v !== null) ?? undefined]),
   )
 }
 

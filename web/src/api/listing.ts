@@ -36,7 +36,9 @@ export function useListing<Row>({ name, load, fresh, keyOf }: Options<Row>) {
   const old = !sameName || shown.turn !== turn
   const begin = sameName ? from : 0
   const next = useQuery({
-    queryKey: [...name, turn, begin], queryFn: () => load(begin * size, size), staleTime: Infinity,
+    queryKey: [...name, turn, begin],
+    queryFn: () => load(begin * size, size),
+    staleTime: Infinity,
   })
   if (old && next.data) {
     setShown({ name, turn, load })
@@ -63,7 +65,9 @@ export function useListing<Row>({ name, load, fresh, keyOf }: Options<Row>) {
   const total = newest.data?.total ?? head?.data?.total
   const order = head?.data?.items.map(keyOf).join('\n')
   const changed =
-    newest.data !== undefined && !old && newest.dataUpdatedAt > (head?.dataUpdatedAt ?? 0) &&
+    newest.data !== undefined &&
+    !old &&
+    newest.dataUpdatedAt > (head?.dataUpdatedAt ?? 0) &&
     newest.data.items.map(keyOf).join('\n') !== order
   const reorder = useCallback(() => setTurn((t) => t + 1), [])
   if (changed && order === '') {
@@ -86,10 +90,7 @@ export function useListing<Row>({ name, load, fresh, keyOf }: Options<Row>) {
     refetchInterval: often,
     placeholderData: keepPreviousData,
   })
-  const newer = useMemo(
-    () => new Map(refreshed.data?.map((row) => [keyOf(row), row])),
-    [refreshed.data, keyOf],
-  )
+  const newer = useMemo(() => new Map(refreshed.data?.map((row) => [keyOf(row), row])), [refreshed.data, keyOf])
   return {
     total,
     count: Math.min(total ?? 0, deepest, head?.data?.total ?? deepest),

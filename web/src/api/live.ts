@@ -122,7 +122,8 @@ export class Live {
     }
     for (const event of events) {
       source.addEventListener(event, (e: Event) => {
-        if (e instanceof MessageEvent) { // an error of the connection is none
+        if (e instanceof MessageEvent) {
+          // an error of the connection is none
           this.tell(event, JSON.parse(String(e.data)))
         }
       })
@@ -149,10 +150,7 @@ export function useLive<E extends LiveEvent>(topic: string, event: E, hear: (dat
   useEffect(() => {
     last.current = hear
   })
-  useEffect(
-    () => (topic ? live.listen(topic, event, (data) => last.current(data)) : undefined),
-    [topic, event],
-  )
+  useEffect(() => (topic ? live.listen(topic, event, (data) => last.current(data)) : undefined), [topic, event])
 }
 
 export function useLiveState(): LiveState {

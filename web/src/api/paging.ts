@@ -16,7 +16,7 @@ const ahead = 30 // rows to load beyond the visible ones
 const often = 3000 // ms between two looks at the visible rows
 
 async function read<Row>(load: Options<Row>['load'], after: string) {
-  return { ...await load(after || undefined), after, at: Date.now() }
+  return { ...(await load(after || undefined)), after, at: Date.now() }
 }
 
 export function usePaging<Row>({ name, load, keyOf }: Options<Row>) {
@@ -31,7 +31,8 @@ export function usePaging<Row>({ name, load, keyOf }: Options<Row>) {
     placeholderData: keepPreviousData,
     refetchOnWindowFocus: false,
     // nobody's hand is on an empty list
-    refetchInterval: ({ state }) => moving && state.data?.pages.length === 1 && !state.data.pages[0]?.items.length && often,
+    refetchInterval: ({ state }) =>
+      moving && state.data?.pages.length === 1 && !state.data.pages[0]?.items.length && often,
   })
   const { hasNextPage, isFetching, isPlaceholderData: old, error, fetchNextPage } = found
   const pages = found.data?.pages ?? []
@@ -47,8 +48,12 @@ export function usePaging<Row>({ name, load, keyOf }: Options<Row>) {
   const visible = pages.filter((p) => p.items.some((row) => inView.has(row)))
   const fresh = useQueries({
     queries: visible.map((p) => ({
-      queryKey: [...name, p.after, p.at], queryFn: () => read(load, p.after), initialData: p, initialDataUpdatedAt: p.at,
-      enabled: moving, refetchInterval: often,
+      queryKey: [...name, p.after, p.at],
+      queryFn: () => read(load, p.after),
+      initialData: p,
+      initialDataUpdatedAt: p.at,
+      enabled: moving,
+      refetchInterval: often,
     })),
   })
   const newer = new Map(fresh.flatMap((f) => f.data.items).map((row) => [keyOf(row), row]))

@@ -27,7 +27,10 @@ export type PacketRecord = {
 }
 
 const clock = new Intl.DateTimeFormat('en-GB', {
-  hour: '2-digit', minute: '2-digit', second: '2-digit', fractionalSecondDigits: 3,
+  hour: '2-digit',
+  minute: '2-digit',
+  second: '2-digit',
+  fractionalSecondDigits: 3,
 })
 
 export const clockOf = (time: string) => clock.format(new Date(time))
@@ -49,5 +52,7 @@ export function about(r: PacketRecord): string {
     r.packet_id !== undefined && r.packet_id > 0 && `#${r.packet_id}`,
     r.reasons?.join(', ') ?? r.reason,
     r.payload && r.payload.replace(/\s+/g, ' ').slice(0, 200),
-  ].filter(Boolean).join('  ')
+  ]
+    .filter(Boolean)
+    .join('  ')
 }

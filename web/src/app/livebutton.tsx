@@ -2,7 +2,10 @@ import { useLiveState, live } from '../api/live'
 import { useTenant } from './session'
 
 const states = {
-  live: 'Live', connecting: 'Connecting', paused: 'Paused', lost: 'No connection',
+  live: 'Live',
+  connecting: 'Connecting',
+  paused: 'Paused',
+  lost: 'No connection',
 } as const
 
 export function LiveButton() {
@@ -11,8 +14,11 @@ export function LiveButton() {
   const state = useTenant() && stream === 'connecting' ? 'live' : stream
   return (
     <button
-      type="button" className={`pill ${state}`} aria-pressed={state === 'paused'}
-      title="Pause or resume live updates" onClick={() => live.pause(state !== 'paused')}
+      type="button"
+      className={`pill ${state}`}
+      aria-pressed={state === 'paused'}
+      title="Pause or resume live updates"
+      onClick={() => live.pause(state !== 'paused')}
     >
       {states[state]}
     </button>

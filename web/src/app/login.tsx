@@ -29,21 +29,25 @@ export function Login() {
         }}
       >
         <Field label="Name">
-          <input
-            autoComplete="username" required autoFocus value={name}
-            onChange={(e) => setName(e.target.value)}
-          />
+          <input autoComplete="username" required autoFocus value={name} onChange={(e) => setName(e.target.value)} />
         </Field>
         <Field label="Password" error={login.error ? told(login.error) : undefined}>
           <input
-            type="password" autoComplete="current-password" required value={password}
+            type="password"
+            autoComplete="current-password"
+            required
+            value={password}
             onChange={(e) => setPassword(e.target.value)}
           />
         </Field>
-        <Button kind="main" type="submit" busy={login.isPending}>Log in</Button>
+        <Button kind="main" type="submit" busy={login.isPending}>
+          Log in
+        </Button>
       </form>
       {ways.data?.items.map((way) => (
-        <a className="button" key={way.path} href={'.' + way.path}>{way.label}</a>
+        <a className="button" key={way.path} href={'.' + way.path}>
+          {way.label}
+        </a>
       ))}
       <p className="muted">
         No password? Run <code>unio console</code> on the broker's host for a login link.

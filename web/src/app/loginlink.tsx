@@ -20,8 +20,14 @@ export function LoginLink() {
   })
   return (
     <Door title="Log in to Unio">
-      <Button kind="main" autoFocus busy={login.isPending} onClick={() => login.mutate()}>Open the console</Button>
-      {login.error && <p className="bad" role="alert">{told(login.error)}</p>}
+      <Button kind="main" autoFocus busy={login.isPending} onClick={() => login.mutate()}>
+        Open the console
+      </Button>
+      {login.error && (
+        <p className="bad" role="alert">
+          {told(login.error)}
+        </p>
+      )}
       <Link to="/">Use a password instead</Link>
     </Door>
   )

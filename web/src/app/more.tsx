@@ -9,7 +9,9 @@ export function More({ of }: { of: readonly PageGroup[] }) {
   const here = of.flatMap((g) => g.pages).find((p) => pathname.startsWith(p.to))
   return (
     <Menu.Root>
-      <Menu.Trigger className="more" aria-current={here ? 'page' : undefined}>{here?.name ?? 'More'}</Menu.Trigger>
+      <Menu.Trigger className="more" aria-current={here ? 'page' : undefined}>
+        {here?.name ?? 'More'}
+      </Menu.Trigger>
       <Menu.Portal>
         <Menu.Positioner className="over" side="top" align="end" sideOffset={8}>
           <Menu.Popup className="menu pages">

@@ -37,7 +37,9 @@ export function Navigation({ now }: { now: Now }) {
       {(phone ? without(all, (p) => !p.quick) : all).map((g) => (
         <section key={g.name}>
           {g.name && <h2>{g.name}</h2>}
-          {g.pages.map((p) => <PageLink key={p.to} page={p} count={count(p)} failing={failing} />)}
+          {g.pages.map((p) => (
+            <PageLink key={p.to} page={p} count={count(p)} failing={failing} />
+          ))}
         </section>
       ))}
       {phone && <More of={without(all, (p) => p.quick === true)} />}

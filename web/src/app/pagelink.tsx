@@ -7,7 +7,9 @@ export function PageLink({ page, count, failing }: { page: PageInfo; count?: num
     <Go to={page.to} exact={page.to === '/'}>
       {page.name}
       {count ? (
-        <span className={page.to === '/problems' ? `mono ${failing ? 'bad' : 'warn'}` : 'mono'}>{count < 100000 ? exact(count) : short(count)}</span>
+        <span className={page.to === '/problems' ? `mono ${failing ? 'bad' : 'warn'}` : 'mono'}>
+          {count < 100000 ? exact(count) : short(count)}
+        </span>
       ) : null}
     </Go>
   )

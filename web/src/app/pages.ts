@@ -19,42 +19,99 @@ export const groups: readonly PageGroup[] = [
   {
     name: 'Monitor',
     pages: [
-      { name: 'Clients', to: '/clients', manual: 'guides/clients.md', about: 'connections, sessions and disconnect reasons', quick: true },
+      {
+        name: 'Clients',
+        to: '/clients',
+        manual: 'guides/clients.md',
+        about: 'connections, sessions and disconnect reasons',
+        quick: true,
+      },
       { name: 'Things', to: '/things', manual: 'things.md', about: 'registered devices, their shadows and jobs' },
       { name: 'Topics', to: '/topics', manual: 'console.md', about: 'live messages by topic', quick: true },
-      { name: 'Retained', to: '/retained', manual: 'console.md', about: 'the last retained message of each topic', count: 'retained_user_messages' },
+      {
+        name: 'Retained',
+        to: '/retained',
+        manual: 'console.md',
+        about: 'the last retained message of each topic',
+        count: 'retained_user_messages',
+      },
       { name: 'Streams', to: '/streams', manual: 'streams.md', about: 'message history, queues and delayed messages' },
-      { name: 'Subscriptions', to: '/subscriptions', manual: 'console.md', about: 'topic filters and their subscribers', count: 'subscriptions' },
+      {
+        name: 'Subscriptions',
+        to: '/subscriptions',
+        manual: 'console.md',
+        about: 'topic filters and their subscribers',
+        count: 'subscriptions',
+      },
       { name: 'Problems', to: '/problems', manual: 'guides/refused.md', about: 'what needs attention', quick: true },
     ],
   },
   {
     name: 'Diagnose',
     pages: [
-      { name: 'Live trace', to: '/traces', manual: 'tracing.md', about: 'a client\'s packets', needs: 'trace' },
-      { name: 'Logs', to: '/logs', manual: 'reasons.md', about: 'the broker\'s log', needs: 'audit:read' },
+      { name: 'Live trace', to: '/traces', manual: 'tracing.md', about: "a client's packets", needs: 'trace' },
+      { name: 'Logs', to: '/logs', manual: 'reasons.md', about: "the broker's log", needs: 'audit:read' },
       { name: 'Audit', to: '/audit', manual: 'admin.md', about: 'who changed what', needs: 'audit:read' },
     ],
   },
   {
     name: 'Configure',
     pages: [
-      { name: 'Access', to: '/access', manual: 'guides/access-methods.md', about: 'authentication and authorization', needs: 'access:read' },
-      { name: 'Tenants', to: '/tenants', manual: 'tenants.md', about: 'separate users, topics and limits', needs: 'access:read' },
+      {
+        name: 'Access',
+        to: '/access',
+        manual: 'guides/access-methods.md',
+        about: 'authentication and authorization',
+        needs: 'access:read',
+      },
+      {
+        name: 'Tenants',
+        to: '/tenants',
+        manual: 'tenants.md',
+        about: 'separate users, topics and limits',
+        needs: 'access:read',
+      },
       { name: 'Tenant', to: '/tenant', manual: 'tenants.md', about: 'users, rules and usage' },
       { name: 'Listeners', to: '/listeners', manual: 'listeners.md', about: 'ports and certificates' },
       { name: 'Bridges', to: '/bridges', manual: 'bridges.md', about: 'links to other brokers' },
-      { name: 'Flows', to: '/flows', manual: 'flows.md', about: 'process messages with SQL and send them to other systems' },
+      {
+        name: 'Flows',
+        to: '/flows',
+        manual: 'flows.md',
+        about: 'process messages with SQL and send them to other systems',
+      },
       { name: 'Nodes', to: '/nodes', manual: 'cluster.md', about: 'cluster members and their status' },
-      { name: 'Settings', to: '/settings', manual: 'unio.conf.md', about: 'the active configuration and its sources', needs: 'config:read' },
-      { name: 'MQTT client', to: '/mqtt', manual: 'console.md', about: 'publish and subscribe from the browser', needs: 'publish' },
+      {
+        name: 'Settings',
+        to: '/settings',
+        manual: 'unio.conf.md',
+        about: 'the active configuration and its sources',
+        needs: 'config:read',
+      },
+      {
+        name: 'MQTT client',
+        to: '/mqtt',
+        manual: 'console.md',
+        about: 'publish and subscribe from the browser',
+        needs: 'publish',
+      },
     ],
   },
 ]
 
 export const pages = groups.flatMap((g) => g.pages)
 
-const forTenants = ['/clients', '/things', '/topics', '/retained', '/streams', '/subscriptions', '/traces', '/flows', '/tenant']
+const forTenants = [
+  '/clients',
+  '/things',
+  '/topics',
+  '/retained',
+  '/streams',
+  '/subscriptions',
+  '/traces',
+  '/flows',
+  '/tenant',
+]
 
 // isFor reports whether a page works for an operator.
 export const isFor = (me: Schemas['Me'], p: PageInfo): boolean =>

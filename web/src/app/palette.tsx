@@ -26,15 +26,22 @@ async function find(text: string): Promise<Item[]> {
   ])
   return [
     ...clients.items.map((c) => ({
-      id: `client ${c.mount_point ?? ''} ${c.id}`, label: c.id, note: ['client', c.tenant, c.state].filter(Boolean).join(', '),
+      id: `client ${c.mount_point ?? ''} ${c.id}`,
+      label: c.id,
+      note: ['client', c.tenant, c.state].filter(Boolean).join(', '),
       go: { to: '/clients/client', search: { id: c.id, mount: c.mount_point } },
     })),
     ...gone.items.map((e, i) => ({
-      id: `gone ${i}`, label: e.client || (e.user ?? e.address ?? ''), note: `client, ${e.event}`,
+      id: `gone ${i}`,
+      label: e.client || (e.user ?? e.address ?? ''),
+      note: `client, ${e.event}`,
       go: { to: '/clients', search: { q: e.client || text } },
     })),
     ...topics.items.map((t) => ({
-      id: 'topic ' + t.topic, label: t.topic, note: 'topic', go: { to: '/topics', search: { topic: t.topic } },
+      id: 'topic ' + t.topic,
+      label: t.topic,
+      note: 'topic',
+      go: { to: '/topics', search: { topic: t.topic } },
     })),
   ]
 }
@@ -44,14 +51,19 @@ export function Palette({ close }: { close: () => void }) {
   const navigate = useNavigate()
   const [text, setText] = useState('')
   const found = useQuery({
-    queryKey: ['palette', text], queryFn: () => find(text), placeholderData: keepPreviousData,
+    queryKey: ['palette', text],
+    queryFn: () => find(text),
+    placeholderData: keepPreviousData,
   })
   const fixed: Item[] = [
     ...pages
       .filter((p) => isFor(me, p))
       .map((p) => ({ id: 'page ' + p.name, label: p.name, note: 'page', go: { to: p.to } })),
     ...(['light', 'dark'] as const).map((t) => ({
-      id: t, label: `Use ${t} theme`, note: 'action', act: () => setTheme(t),
+      id: t,
+      label: `Use ${t} theme`,
+      note: 'action',
+      act: () => setTheme(t),
     })),
   ]
   const low = text.toLowerCase()
@@ -69,8 +81,14 @@ export function Palette({ close }: { close: () => void }) {
         <Dialog.Backdrop className="backdrop" />
         <Dialog.Popup className="dialog palette" aria-label="Search">
           <Autocomplete.Root
-            open inline items={items} filter={null} autoHighlight="always" keepHighlight
-            itemToStringValue={(item: Item) => item.label} value={text}
+            open
+            inline
+            items={items}
+            filter={null}
+            autoHighlight="always"
+            keepHighlight
+            itemToStringValue={(item: Item) => item.label}
+            value={text}
             onValueChange={(value, details) => details.reason !== 'item-press' && setText(value)}
           >
             <Autocomplete.Input className="input" placeholder="Search clients, topics and pages" aria-label="Search" />

@@ -1,5 +1,10 @@
 import {
-  createHashHistory, createRootRoute, createRoute, createRouter, lazyRouteComponent, Outlet,
+  createHashHistory,
+  createRootRoute,
+  createRoute,
+  createRouter,
+  lazyRouteComponent,
+  Outlet,
   type RouteComponent,
 } from '@tanstack/react-router'
 import { Access } from '../pages/access/access'
@@ -40,14 +45,22 @@ import { parseSearch, stringifySearch, type Search } from './where'
 const root = createRootRoute({
   component: Outlet,
   validateSearch: (search: Record<string, unknown>): Search => search as Search,
-  notFoundComponent: () => <Empty title="Page not found"><a href="#/">Go to the overview</a></Empty>,
+  notFoundComponent: () => (
+    <Empty title="Page not found">
+      <a href="#/">Go to the overview</a>
+    </Empty>
+  ),
   errorComponent: ({ error, reset }) => <Failed error={error} again={reset} />,
 })
 
 const shell = createRoute({
   getParentRoute: () => root,
   id: 'shell',
-  component: () => <Session><Shell /></Session>,
+  component: () => (
+    <Session>
+      <Shell />
+    </Session>
+  ),
 })
 
 const page = <Path extends string>(path: Path, component: RouteComponent) =>
@@ -92,7 +105,10 @@ const tree = root.addChildren([
 ])
 
 export const router = createRouter({
-  routeTree: tree, history: createHashHistory(), parseSearch, stringifySearch,
+  routeTree: tree,
+  history: createHashHistory(),
+  parseSearch,
+  stringifySearch,
   defaultStructuralSharing: true,
 })
 

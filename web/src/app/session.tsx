@@ -7,8 +7,19 @@ import { meKey } from './me'
 
 type Me = Schemas['Me']
 export type Scope =
-  | 'clients:read' | 'clients:act' | 'payloads:read' | 'retained:write' | 'publish' | 'trace'
-  | 'access:read' | 'access:write' | 'config:read' | 'config:write' | 'flows:write' | 'audit:read' | 'accounts'
+  | 'clients:read'
+  | 'clients:act'
+  | 'payloads:read'
+  | 'retained:write'
+  | 'publish'
+  | 'trace'
+  | 'access:read'
+  | 'access:write'
+  | 'config:read'
+  | 'config:write'
+  | 'flows:write'
+  | 'audit:read'
+  | 'accounts'
 
 const MeContext = createContext<Me | undefined>(undefined)
 

@@ -35,20 +35,31 @@ export function Setup() {
       >
         <Field label="Name">
           <input
-            autoComplete="username" required maxLength={1000} value={name}
+            autoComplete="username"
+            required
+            maxLength={1000}
+            value={name}
             onChange={(e) => setName(e.target.value)}
           />
         </Field>
         <Field
-          label="Password" help={`At least ${shortest} characters`}
+          label="Password"
+          help={`At least ${shortest} characters`}
           error={setup.error ? told(setup.error) : undefined}
         >
           <input
-            type="password" autoComplete="new-password" required minLength={shortest} autoFocus
-            value={password} onChange={(e) => setPassword(e.target.value)}
+            type="password"
+            autoComplete="new-password"
+            required
+            minLength={shortest}
+            autoFocus
+            value={password}
+            onChange={(e) => setPassword(e.target.value)}
           />
         </Field>
-        <Button kind="main" type="submit" busy={setup.isPending}>Create and log in</Button>
+        <Button kind="main" type="submit" busy={setup.isPending}>
+          Create and log in
+        </Button>
       </form>
     </Door>
   )

@@ -17,11 +17,12 @@ const pageAt = (path: string) => pages.find((p) => p.to !== '/' && path.startsWi
 function onKey(e: KeyboardEvent) {
   const at = e.target instanceof HTMLElement ? e.target : document.body
   const typing = /^(INPUT|TEXTAREA|SELECT)$/.test(at.tagName)
-  const to = e.key === '/' && !typing
-    ? document.querySelector<HTMLElement>('input.search')
-    : e.key === 'ArrowDown' && at.matches('body, main, input.search')
-      ? document.querySelector<HTMLElement>('main [role=grid]')
-      : undefined
+  const to =
+    e.key === '/' && !typing
+      ? document.querySelector<HTMLElement>('input.search')
+      : e.key === 'ArrowDown' && at.matches('body, main, input.search')
+        ? document.querySelector<HTMLElement>('main [role=grid]')
+        : undefined
   if (to) {
     e.preventDefault()
     to.focus()

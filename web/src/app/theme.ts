@@ -43,5 +43,4 @@ const watch = (changed: () => void) => {
 export const useTheme = () => useSyncExternalStore(watch, () => theme)
 
 // useDark tells what the viewer sees, for what CSS cannot colour: charts.
-export const useDark = () =>
-  useSyncExternalStore(watch, () => theme === 'dark' || (theme === 'auto' && system.matches))
+export const useDark = () => useSyncExternalStore(watch, () => theme === 'dark' || (theme === 'auto' && system.matches))

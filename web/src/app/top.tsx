@@ -21,7 +21,10 @@ export function Top({ now, page, search }: { now: Now; page: PageInfo; search: (
   const tenant = useTenant()
   const { missing } = useCluster()
   const nodes = useQuery({
-    queryKey: ['nodes'], queryFn: () => body(api.GET('/api/v1/nodes')), staleTime: Infinity, enabled: !tenant,
+    queryKey: ['nodes'],
+    queryFn: () => body(api.GET('/api/v1/nodes')),
+    staleTime: Infinity,
+    enabled: !tenant,
   })
   const node = tenant ?? nodes.data?.items.find((n) => n.here)?.name ?? ''
   useEffect(() => {
@@ -29,23 +32,45 @@ export function Top({ now, page, search }: { now: Now; page: PageInfo; search: (
   }, [within, page, node])
   return (
     <header className="top">
-      <Link to="/" className="brand"><Logo /> Unio</Link>
+      <Link to="/" className="brand">
+        <Logo /> Unio
+      </Link>
       <span className="crumb">
-        {node} / {within === undefined
-          ? <b>{page.name}</b>
-          : <><Go to={page.to} search={{ tenant: chosen }}>{page.name}</Go> / <b className="mono">{within || '(empty)'}</b></>}
+        {node} /{' '}
+        {within === undefined ? (
+          <b>{page.name}</b>
+        ) : (
+          <>
+            <Go to={page.to} search={{ tenant: chosen }}>
+              {page.name}
+            </Go>{' '}
+            / <b className="mono">{within || '(empty)'}</b>
+          </>
+        )}
       </span>
       {missing.length > 0 && (
-        <Link to="/nodes" className="warn" role="status">Not responding: {missing.join(', ')}</Link>
+        <Link to="/nodes" className="warn" role="status">
+          Not responding: {missing.join(', ')}
+        </Link>
       )}
       <span className="pulse mono" title="Messages per second">
-        {!tenant && <span><b className="in">{rate(now.messages_received ?? 0)}</b> in</span>}
-        {!tenant && <span><b className="out">{rate(now.messages_sent ?? 0)}</b> out</span>}
+        {!tenant && (
+          <span>
+            <b className="in">{rate(now.messages_received ?? 0)}</b> in
+          </span>
+        )}
+        {!tenant && (
+          <span>
+            <b className="out">{rate(now.messages_sent ?? 0)}</b> out
+          </span>
+        )}
       </span>
       <button type="button" className="pill find" onClick={search}>
         Search <kbd>Ctrl K</kbd>
       </button>
-      <ManualLink className="pill help" page={page.manual} aria-label="Manual" title="Open the manual for this page">?</ManualLink>
+      <ManualLink className="pill help" page={page.manual} aria-label="Manual" title="Open the manual for this page">
+        ?
+      </ManualLink>
       <LiveButton />
       <OperatorMenu />
     </header>

@@ -30,26 +30,45 @@ function said(e: Event): string {
 export function EventLine({ e, client }: { e: Event; client: boolean }) {
   return (
     <li className="event">
-      <time className="faint" dateTime={e.time} title={dateAndTime(e.time)}>{timeOfDay(e.time)}</time>
-      {client && (
-        e.client
-          ? <Link to="/clients/client" search={{ id: e.client, mount: mountOf(e.tenant) }}><Id of={e.client} /></Link>
-          : <span className="faint">{e.address ?? ''}</span>
-      )}
+      <time className="faint" dateTime={e.time} title={dateAndTime(e.time)}>
+        {timeOfDay(e.time)}
+      </time>
+      {client &&
+        (e.client ? (
+          <Link to="/clients/client" search={{ id: e.client, mount: mountOf(e.tenant) }}>
+            <Id of={e.client} />
+          </Link>
+        ) : (
+          <span className="faint">{e.address ?? ''}</span>
+        ))}
       <span className={`break ${bad.has(e.event) ? 'bad' : ''}`}>
         {said(e)}
         {e.event !== 'dropped' && e.count > 1 && <span className="faint"> {exact(e.count)} times</span>}
-        {e.several ? <span className="faint"> several topics</span> : e.topic && <span className="mono muted"> {e.topic}</span>}
+        {e.several ? (
+          <span className="faint"> several topics</span>
+        ) : (
+          e.topic && <span className="mono muted"> {e.topic}</span>
+        )}
         {e.tenant && <span className="faint"> in {e.tenant}</span>}
         {e.node && <span className="faint"> on {e.node}</span>}
-        {e.option && <span className="faint"> {e.option}{e.limit && ` ${e.limit}`}</span>}
+        {e.option && (
+          <span className="faint">
+            {' '}
+            {e.option}
+            {e.limit && ` ${e.limit}`}
+          </span>
+        )}
         {e.event === 'denied' && !e.tenant && ask[e.cause ?? ''] && (
           <>
             {' '}
             <Link
               to="/access"
               search={{
-                part: 'simulate', action: ask[e.cause ?? ''], client: e.client, user: e.user, topic: e.topic,
+                part: 'simulate',
+                action: ask[e.cause ?? ''],
+                client: e.client,
+                user: e.user,
+                topic: e.topic,
                 listener: e.listener,
               }}
             >

@@ -20,8 +20,11 @@ const mostLive = 500 // events that a page keeps when new ones come
 const toldBefore = (e: Event) => e.event === 'dropped' && e.cause === 'not_authorized'
 
 function matches(e: Event, f: EventFilter): boolean {
-  return (!f.client || (e.client === f.client && e.tenant === f.tenant)) && (!f.cause || e.cause === f.cause) &&
+  return (
+    (!f.client || (e.client === f.client && e.tenant === f.tenant)) &&
+    (!f.cause || e.cause === f.cause) &&
     (!f.event?.length || f.event.includes(e.event))
+  )
 }
 
 // keyOf names an event. Each machine of a cluster has numbers of its own.
@@ -53,38 +56,46 @@ export function Events({ filter, empty = 'No events yet', short }: Props) {
     initialPageParam: '',
     getNextPageParam: (last) => last.next,
   })
-  useLive(
-    filter.client && !filter.tenant ? `timeline:${filter.client}` : 'timeline', 'timeline',
-    ({ events }) => {
-      const add = (events ?? []).filter((e) => matches(e, filter))
-      if (add.length > 0) {
-        client.setQueryData<InfiniteData<Schemas['TimelinePage'], string>>(key, (old) => old && {
-          ...old, pages: old.pages.map((p, i) => (i === 0 ? { ...p, items: newer(p.items, add) } : p)),
-        })
-      }
-    },
-  )
+  useLive(filter.client && !filter.tenant ? `timeline:${filter.client}` : 'timeline', 'timeline', ({ events }) => {
+    const add = (events ?? []).filter((e) => matches(e, filter))
+    if (add.length > 0) {
+      client.setQueryData<InfiniteData<Schemas['TimelinePage'], string>>(
+        key,
+        (old) =>
+          old && {
+            ...old,
+            pages: old.pages.map((p, i) => (i === 0 ? { ...p, items: newer(p.items, add) } : p)),
+          },
+      )
+    }
+  })
   return (
     <Loaded of={{ ...found, data: found.data?.pages.flatMap((p) => p.items) }}>
-      {(all) => all.length === 0
-        ? <Empty title={empty} />
-        : (
-            <>
-              <ol className={short ? 'events short' : 'events'} tabIndex={short ? 0 : undefined}>
-                {all.filter((e) => filter.cause || !toldBefore(e)).map((e, i, shown) => (
+      {(all) =>
+        all.length === 0 ? (
+          <Empty title={empty} />
+        ) : (
+          <>
+            <ol className={short ? 'events short' : 'events'} tabIndex={short ? 0 : undefined}>
+              {all
+                .filter((e) => filter.cause || !toldBefore(e))
+                .map((e, i, shown) => (
                   <Fragment key={keyOf(e)}>
                     {beginsDay(e, shown[i - 1]) && <li className="event muted">{dayOf(e.time)}</li>}
                     <EventLine e={e} client={!filter.client} />
                   </Fragment>
                 ))}
-              </ol>
-              {found.hasNextPage && !short && (
-                <div className="panel-body">
-                  <Button busy={found.isFetchingNextPage} onClick={() => void found.fetchNextPage()}>Show older events</Button>
-                </div>
-              )}
-            </>
-          )}
+            </ol>
+            {found.hasNextPage && !short && (
+              <div className="panel-body">
+                <Button busy={found.isFetchingNextPage} onClick={() => void found.fetchNextPage()}>
+                  Show older events
+                </Button>
+              </div>
+            )}
+          </>
+        )
+      }
     </Loaded>
   )
 } // events that a page keeps when new ones come

@@ -6,5 +6,7 @@ test('each reason of the manual has its words', () => {
   const manual = readFileSync('../docs/reasons.md', 'utf8')
   const names = [...manual.matchAll(/^### disconnected: (\w+)$/gm)].map(([, name = '']) => name)
   expect(names.length).toBeGreaterThan(10)
-  expect(names.filter((name) => causeWords(name) === name.replaceAll('_', ' ') && name !== 'protocol_error')).toEqual([])
+  expect(names.filter((name) => causeWords(name) === name.replaceAll('_', ' ') && name !== 'protocol_error')).toEqual(
+    [],
+  )
 })

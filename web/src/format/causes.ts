@@ -7,7 +7,7 @@ const causes: Record<string, readonly [words: string, advice?: string]> = {
     'The client exited, or something in between closed the connection. If this always happens after the same ' +
       'interval, a firewall is closing idle connections: give the client a shorter keep alive.',
   ],
-  failed: ['network error', 'Check the client\'s network.'],
+  failed: ['network error', "Check the client's network."],
   keep_alive: [
     'keep alive timeout',
     'The client lost its network or power, or it hangs. If it is healthy, give it a longer keep alive.',
@@ -19,15 +19,16 @@ const causes: Record<string, readonly [words: string, advice?: string]> = {
   ],
   protocol_error: ['protocol error', 'Fix the client, or change the option named in the reason.'],
   not_authorized: [
-    'no longer authorized', 'Its user, its certificate or the access rules changed. Check what the last reload changed.',
+    'no longer authorized',
+    'Its user, its certificate or the access rules changed. Check what the last reload changed.',
   ],
   expired: ['credentials expired', 'The client needs a new token to reconnect.'],
   administrative_action: ['disconnected by an operator', 'The Audit page shows who did it.'],
   shutdown: ['broker shutdown'],
   crash: [
     'broker crash',
-    'The client was connected when the broker ended without a shutdown. The time is the broker\'s last sign of life. ' +
-      'Check the host\'s power supply, its memory and its system log.',
+    "The client was connected when the broker ended without a shutdown. The time is the broker's last sign of life. " +
+      "Check the host's power supply, its memory and its system log.",
   ],
   busy: ['broker overloaded', 'The memory limit was reached, or the disk is full.'],
   fault: ['internal error', 'The log has the details. Please report it.'],
@@ -39,4 +40,5 @@ export const causeWords = (cause: string) => causes[cause]?.[0] ?? cause.replace
 const aboutTheBroker = new Set(['not_authorized', 'administrative_action', 'crash', 'busy', 'fault'])
 
 // causeAdvice returns what an operator can do. tenant is the operator's own, if there is one.
-export const causeAdvice = (cause: string, tenant?: string) => (tenant && aboutTheBroker.has(cause) ? undefined : causes[cause]?.[1])
+export const causeAdvice = (cause: string, tenant?: string) =>
+  tenant && aboutTheBroker.has(cause) ? undefined : causes[cause]?.[1]

@@ -27,7 +27,10 @@ test('bytes are shown with their places and characters', () => {
 
 test('numbers are found for charts', () => {
   expect([...numbersOf('21.5')]).toEqual([['', 21.5]])
-  expect([...numbersOf('{"a": {"b": 1}, "on": true, "text": "x"}')]).toEqual([['a.b', 1], ['on', 1]])
+  expect([...numbersOf('{"a": {"b": 1}, "on": true, "text": "x"}')]).toEqual([
+    ['a.b', 1],
+    ['on', 1],
+  ])
   expect(numbersOf('on').size).toBe(0)
 })
 

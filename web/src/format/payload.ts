@@ -40,9 +40,7 @@ export function imageType(data: Uint8Array): string {
 export function textOf(data: Uint8Array): string | undefined {
   for (let cut = 0; cut < 4 && cut <= data.length; cut++) {
     try {
-      const text = new TextDecoder('utf-8', { fatal: true }).decode(
-        data.subarray(0, data.length - cut),
-      )
+      const text = new TextDecoder('utf-8', { fatal: true }).decode(data.subarray(0, data.length - cut))
       // control characters, apart from tabs and ends of lines, say that it is no text
       // eslint-disable-next-line no-control-regex
       return /[\x00-\x08\x0e-\x1f]/.test(text) ? undefined : text
@@ -61,7 +59,7 @@ export function pretty(text: string): string | undefined {
   try {
     JSON.parse(text) // only to check it: parsing rounds large numbers
     let depth = 0
-    const line = (by: number): string => `\n${'  '.repeat(Math.min(depth += by, 40))}`
+    const line = (by: number): string => `\n${'  '.repeat(Math.min((depth += by), 40))}`
     return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[[{]\s*[\]}]|[[\]{},:\s]/g, (token) => {
       if (token === '{' || token === '[') return token + line(1)
       if (token === '}' || token === ']') return line(-1) + token
@@ -107,7 +105,12 @@ export function preview(data: Uint8Array): string {
     return text.replace(/\s+/g, ' ').trim()
   }
   const type = imageType(data)
-  return type || hexOf(data.subarray(0, perLine)).slice(8, 8 + 3 * perLine).trim()
+  return (
+    type ||
+    hexOf(data.subarray(0, perLine))
+      .slice(8, 8 + 3 * perLine)
+      .trim()
+  )
 }
 
 // numbersOf returns the numbers in a payload: the payload itself, or those of a JSON object, by

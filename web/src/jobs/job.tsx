@@ -5,7 +5,9 @@ import './job.css'
 export function Examples({ of, count }: { of: readonly string[]; count: number }) {
   return (
     <ul className="examples mono">
-      {of.map((name) => <li key={name}>{name || '(empty)'}</li>)}
+      {of.map((name) => (
+        <li key={name}>{name || '(empty)'}</li>
+      ))}
       {count > of.length && <li className="faint">and {exact(count - of.length)} more</li>}
     </ul>
   )

@@ -37,15 +37,27 @@ export function Progress({ of: begun, cancel, onEnd }: ProgressProps) {
       <div className="tools">
         <span>
           {job.ended ? 'Done' : 'In progress'}: {exact(job.done)} of {exact(job.total)}
-          {left > 0 && <span className="muted">, {exact(job.skipped)} skipped, {exact(job.failed)} failed</span>}
+          {left > 0 && (
+            <span className="muted">
+              , {exact(job.skipped)} skipped, {exact(job.failed)} failed
+            </span>
+          )}
         </span>
-        {!job.ended && <Button className="right" busy={stop.isPending} onClick={() => stop.mutate()}>Cancel</Button>}
+        {!job.ended && (
+          <Button className="right" busy={stop.isPending} onClick={() => stop.mutate()}>
+            Cancel
+          </Button>
+        )}
       </div>
       <Bar part={job.total > 0 ? job.done / job.total : 1} />
       {job.error && <p className="bad">{job.error}</p>}
       {job.errors.length > 0 && (
         <ul className="muted">
-          {job.errors.slice(0, 5).map((e) => <li key={e.name} className="break">{e.name}: {e.error}</li>)}
+          {job.errors.slice(0, 5).map((e) => (
+            <li key={e.name} className="break">
+              {e.name}: {e.error}
+            </li>
+          ))}
         </ul>
       )}
     </div>

@@ -12,7 +12,9 @@ export function MachineChoice({ chosen = '', choose, all }: Props) {
   return (
     <select className="input choice" aria-label="Node" value={chosen} onChange={(e) => choose(e.target.value)}>
       <option value="">{all}</option>
-      {names.map((name) => <option key={name}>{name}</option>)}
+      {names.map((name) => (
+        <option key={name}>{name}</option>
+      ))}
     </select>
   )
 }

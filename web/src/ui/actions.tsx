@@ -12,13 +12,17 @@ export type Action = {
 export function Actions({ label, of }: { label: string; of: () => readonly Action[] }) {
   return (
     <Menu.Root>
-      <Menu.Trigger className="kebab" aria-label={label} onClick={(e) => e.stopPropagation()}>⋯</Menu.Trigger>
+      <Menu.Trigger className="kebab" aria-label={label} onClick={(e) => e.stopPropagation()}>
+        ⋯
+      </Menu.Trigger>
       <Menu.Portal>
         <Menu.Positioner className="over" align="end" sideOffset={4}>
           <Menu.Popup className="menu">
             {of().map((a) => (
               <Menu.Item
-                key={a.label} className={a.bad ? 'bad' : ''} disabled={a.disabled}
+                key={a.label}
+                className={a.bad ? 'bad' : ''}
+                disabled={a.disabled}
                 onClick={(e) => {
                   e.stopPropagation()
                   a.act()

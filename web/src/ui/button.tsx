@@ -9,8 +9,11 @@ export type Props = ButtonHTMLAttributes<HTMLButtonElement> & {
 export function Button({ kind = 'plain', busy = false, disabled, className = '', ...rest }: Props) {
   return (
     <button
-      type="button" className={`button ${kind} ${className}`} disabled={disabled ?? busy}
-      aria-busy={busy || undefined} {...rest}
+      type="button"
+      className={`button ${kind} ${className}`}
+      disabled={disabled ?? busy}
+      aria-busy={busy || undefined}
+      {...rest}
     />
   )
 }

@@ -64,19 +64,34 @@ function options(p: Props, width: number, onHover: (index: number | undefined) =
     },
     axes: [
       {
-        stroke: text, font, grid: { show: false }, ticks: { show: false }, size: 28, gap: 6, space: 80,
+        stroke: text,
+        font,
+        grid: { show: false },
+        ticks: { show: false },
+        size: 28,
+        gap: 6,
+        space: 80,
         incrs: [1, 5, 10, 30, 60, 300, 900, 3600, 10_800, 21_600, 86_400, 5 * 86_400],
         values: (_, splits, _axis, _space, apart) => splits.map((s) => labelOf(s, apart)),
       },
       {
-        stroke: text, font, grid, ticks: { show: false }, size: 52, gap: 6, space: 44,
+        stroke: text,
+        font,
+        grid,
+        ticks: { show: false },
+        size: 52,
+        gap: 6,
+        space: 44,
         values: (_, splits) => splits.map(p.format).map((label, i, all) => (label === all[i - 1] ? '' : label)),
       },
     ],
     series: [
       {},
       ...p.lines.map((l) => ({
-        stroke: resolved(l.colour), width: 1.5, points: { show: false }, spanGaps: false,
+        stroke: resolved(l.colour),
+        width: 1.5,
+        points: { show: false },
+        spanGaps: false,
       })),
     ],
     hooks: { setCursor: [(u) => onHover(u.cursor.idx ?? undefined)] },
@@ -129,7 +144,9 @@ export function Chart(p: Props) {
           )
         })}
         <span className="when">
-          {time === undefined || (hovered === undefined && !p.dated) ? 'now' : recentTime(new Date(time * 1000).toISOString())}
+          {time === undefined || (hovered === undefined && !p.dated)
+            ? 'now'
+            : recentTime(new Date(time * 1000).toISOString())}
         </span>
       </figcaption>
       <div ref={place} className="plot" aria-hidden />

@@ -6,9 +6,7 @@ type CheckProps = { label: ReactNode; checked: boolean; onChange: (on: boolean) 
 export function Check({ label, checked, onChange, disabled }: CheckProps) {
   return (
     <label className="check">
-      <input
-        type="checkbox" checked={checked} disabled={disabled}
-        onChange={(e) => onChange(e.target.checked)} />
+      <input type="checkbox" checked={checked} disabled={disabled} onChange={(e) => onChange(e.target.checked)} />
       {label}
     </label>
   )

@@ -24,10 +24,16 @@ export function Confirm(p: ConfirmProps) {
         <AlertDialog.Popup className="dialog">
           <AlertDialog.Title>{p.title}</AlertDialog.Title>
           <AlertDialog.Description render={<div />}>{p.children}</AlertDialog.Description>
-          {Boolean(p.error) && <p className="bad" role="alert">{told(p.error)}</p>}
+          {Boolean(p.error) && (
+            <p className="bad" role="alert">
+              {told(p.error)}
+            </p>
+          )}
           <div className="dialog-actions">
             <AlertDialog.Close render={<Button />}>Cancel</AlertDialog.Close>
-            <Button kind="bad" busy={p.busy} disabled={p.disabled} onClick={p.onConfirm}>{p.action}</Button>
+            <Button kind="bad" busy={p.busy} disabled={p.disabled} onClick={p.onConfirm}>
+              {p.action}
+            </Button>
           </div>
         </AlertDialog.Popup>
       </AlertDialog.Portal>

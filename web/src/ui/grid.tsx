@@ -51,8 +51,7 @@ function next(sort: string | undefined, column: { id: string; number?: boolean }
 
 // leastOf returns how wide the columns of a template are at least, in px. All rows have this width,
 // so that their columns stand below each other.
-const leastOf = (template: string) =>
-  (template.match(/\d+(?=px)/g) ?? []).reduce((sum, px) => sum + Number(px), 0)
+const leastOf = (template: string) => (template.match(/\d+(?=px)/g) ?? []).reduce((sum, px) => sum + Number(px), 0)
 
 export function Grid<Row>(p: Props<Row>) {
   const phone = useNarrow()
@@ -67,7 +66,10 @@ export function Grid<Row>(p: Props<Row>) {
   }
   const height = phone ? heightNarrow : (p.tall ?? heightWide)
   const virtual = useVirtualizer({
-    count: p.count, getScrollElement: () => box.current, estimateSize: () => height, overscan: 10,
+    count: p.count,
+    getScrollElement: () => box.current,
+    estimateSize: () => height,
+    overscan: 10,
     initialOffset: before.top,
   })
   useEffect(() => virtual.measure(), [virtual, height])
@@ -126,7 +128,12 @@ export function Grid<Row>(p: Props<Row>) {
     const at = marked
     const page = Math.max(1, Math.floor((box.current?.clientHeight ?? 0) / height) - 2)
     const moves: Record<string, number> = {
-      ArrowDown: at + 1, ArrowUp: at - 1, PageDown: at + page, PageUp: at - page, Home: 0, End: p.count - 1,
+      ArrowDown: at + 1,
+      ArrowUp: at - 1,
+      PageDown: at + page,
+      PageUp: at - page,
+      Home: 0,
+      End: p.count - 1,
     }
     const row = at >= 0 ? p.row(at) : undefined
     const move = moves[e.key]
@@ -149,8 +156,13 @@ export function Grid<Row>(p: Props<Row>) {
   return (
     <div className="panel grid">
       <div
-        ref={box} className={p.old ? 'grid-scroll old' : 'grid-scroll'} role="grid" tabIndex={0}
-        aria-label={p.label} aria-rowcount={p.count + 1} onKeyDown={onKeyDown}
+        ref={box}
+        className={p.old ? 'grid-scroll old' : 'grid-scroll'}
+        role="grid"
+        tabIndex={0}
+        aria-label={p.label}
+        aria-rowcount={p.count + 1}
+        onKeyDown={onKeyDown}
         onFocus={(e) => {
           if (marked < 0 && e.target.matches('[role=grid]:focus-visible')) {
             goTo(first)
@@ -161,20 +173,33 @@ export function Grid<Row>(p: Props<Row>) {
       >
         {!phone && (
           <div className="grid-row grid-head" role="row" style={{ gridTemplateColumns: template, minWidth: least }}>
-            {p.onSelect && <span role="columnheader"><span className="hidden">Selected</span></span>}
+            {p.onSelect && (
+              <span role="columnheader">
+                <span className="hidden">Selected</span>
+              </span>
+            )}
             {columns.map((c) => (
               <span
-                key={c.id} role="columnheader" className={c.number ? 'num' : ''}
+                key={c.id}
+                role="columnheader"
+                className={c.number ? 'num' : ''}
                 aria-sort={p.sort === c.id ? 'ascending' : p.sort === '-' + c.id ? 'descending' : undefined}
               >
-                {c.sorts
-                  ? <button type="button" onClick={() => p.onSort?.(next(p.sort, c))}>
-                      {c.title}{p.sort === c.id ? ' ↑' : p.sort === '-' + c.id ? ' ↓' : ''}
-                    </button>
-                  : c.title}
+                {c.sorts ? (
+                  <button type="button" onClick={() => p.onSort?.(next(p.sort, c))}>
+                    {c.title}
+                    {p.sort === c.id ? ' ↑' : p.sort === '-' + c.id ? ' ↓' : ''}
+                  </button>
+                ) : (
+                  c.title
+                )}
               </span>
             ))}
-            {p.actions && <span role="columnheader"><span className="hidden">Actions</span></span>}
+            {p.actions && (
+              <span role="columnheader">
+                <span className="hidden">Actions</span>
+              </span>
+            )}
           </div>
         )}
         <div role="rowgroup" className="grid-body" style={{ height: virtual.getTotalSize(), minWidth: least }}>
@@ -184,7 +209,9 @@ export function Grid<Row>(p: Props<Row>) {
             if (!row) {
               return (
                 <div key={item.index} className="grid-row" role="row" aria-busy="true" style={place}>
-                  <span role="gridcell"><i className="bone" /></span>
+                  <span role="gridcell">
+                    <i className="bone" />
+                  </span>
                 </div>
               )
             }
@@ -197,15 +224,24 @@ export function Grid<Row>(p: Props<Row>) {
             }
             return (
               <div
-                key={key} id={`${id}-${item.index}`} className="grid-row" role="row" style={place} onClick={click}
-                aria-rowindex={item.index + 2} data-active={key === active || undefined}
+                key={key}
+                id={`${id}-${item.index}`}
+                className="grid-row"
+                role="row"
+                style={place}
+                onClick={click}
+                aria-rowindex={item.index + 2}
+                data-active={key === active || undefined}
                 aria-selected={p.selected ? p.selected.has(key) : undefined}
               >
                 {p.onSelect && !phone && (
                   <span role="gridcell">
                     <input
-                      type="checkbox" tabIndex={-1} aria-label={`Select ${key}`}
-                      checked={p.selected?.has(key) ?? false} onChange={() => toggle(key)}
+                      type="checkbox"
+                      tabIndex={-1}
+                      aria-label={`Select ${key}`}
+                      checked={p.selected?.has(key) ?? false}
+                      onChange={() => toggle(key)}
                     />
                   </span>
                 )}

@@ -5,7 +5,9 @@ import './lines.css'
 export function Lines({ text, what }: { text: string; what: string }) {
   return (
     <div className="lines">
-      <pre tabIndex={0} role="group" aria-label={what}>{text}</pre>
+      <pre tabIndex={0} role="group" aria-label={what}>
+        {text}
+      </pre>
       <Copy text={text} what={what} />
     </div>
   )

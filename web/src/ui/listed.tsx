@@ -27,7 +27,11 @@ type Props<Row> = {
 // Listed shows a Listing in a Grid, with its states.
 export function Listed<Row>({ of, unit, empty, keys, ...grid }: Props<Row>) {
   if (of.loading) {
-    return <div className="panel grid"><Loading lines={8} /></div>
+    return (
+      <div className="panel grid">
+        <Loading lines={8} />
+      </div>
+    )
   }
   if (of.error && of.total === undefined) {
     return <Failed error={of.error} again={of.again} />
@@ -39,12 +43,23 @@ export function Listed<Row>({ of, unit, empty, keys, ...grid }: Props<Row>) {
     <>
       {Boolean(of.error) && <Stale error={of.error} />}
       <Grid
-        {...grid} count={of.count} row={of.row} onSeen={of.onSeen} old={of.old} list={of.name}
+        {...grid}
+        count={of.count}
+        row={of.row}
+        onSeen={of.onSeen}
+        old={of.old}
+        list={of.name}
         foot={
           <>
-            <span>{exact(of.total ?? 0)} {unit}</span>
+            <span>
+              {exact(of.total ?? 0)} {unit}
+            </span>
             {of.cut && <span>Showing the first {exact(of.count)}. Search or sort to see others.</span>}
-            {of.changed && <Button kind="quiet" onClick={of.reorder}>The order has changed. Refresh</Button>}
+            {of.changed && (
+              <Button kind="quiet" onClick={of.reorder}>
+                The order has changed. Refresh
+              </Button>
+            )}
             {keys && <span className="keys">{keys}</span>}
           </>
         }

@@ -34,7 +34,9 @@ export function Modal(p: ModalProps) {
             {Boolean(p.error) && <RequestError error={p.error} />}
             <div className="dialog-actions">
               {!p.closes && <Dialog.Close render={<Button />}>Cancel</Dialog.Close>}
-              <Button kind="main" type="submit" busy={p.busy}>{p.action}</Button>
+              <Button kind="main" type="submit" busy={p.busy}>
+                {p.action}
+              </Button>
             </div>
           </form>
         </Dialog.Popup>

@@ -9,8 +9,12 @@ export function Name({ value, fixed, taken, onChange }: Props) {
   return (
     <Field label="Name" error={error}>
       <input
-        ref={(input) => input?.setCustomValidity(error ?? '')} required maxLength={64} readOnly={fixed}
-        value={value} onChange={(e) => onChange(e.target.value)}
+        ref={(input) => input?.setCustomValidity(error ?? '')}
+        required
+        maxLength={64}
+        readOnly={fixed}
+        value={value}
+        onChange={(e) => onChange(e.target.value)}
       />
     </Field>
   )

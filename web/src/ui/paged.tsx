@@ -21,19 +21,38 @@ export function Paged<Row>({ of, empty, ...grid }: Props<Row>) {
     if (of.error) {
       return <Failed error={of.error} again={of.again} />
     }
-    return of.loading ? <div className="panel grid"><Loading lines={8} /></div> : <div className="panel">{empty}</div>
+    return of.loading ? (
+      <div className="panel grid">
+        <Loading lines={8} />
+      </div>
+    ) : (
+      <div className="panel">{empty}</div>
+    )
   }
   return (
     <>
       {of.error && <Stale error={of.error} />}
       <Grid
-        {...grid} count={of.rows.length} row={(i) => of.rows[i]} rowKey={of.keyOf} onSeen={of.onSeen} old={of.old} list={of.name}
-        foot={(
+        {...grid}
+        count={of.rows.length}
+        row={(i) => of.rows[i]}
+        rowKey={of.keyOf}
+        onSeen={of.onSeen}
+        old={of.old}
+        list={of.name}
+        foot={
           <>
-            <span>{exact(of.rows.length)}{of.more && ' and more'} shown</span>
-            {of.changed && <Button kind="quiet" onClick={of.again}>The list has changed. Refresh</Button>}
+            <span>
+              {exact(of.rows.length)}
+              {of.more && ' and more'} shown
+            </span>
+            {of.changed && (
+              <Button kind="quiet" onClick={of.again}>
+                The list has changed. Refresh
+              </Button>
+            )}
           </>
-        )}
+        }
       />
     </>
   )

@@ -26,19 +26,30 @@ export function Payload({ data, size = data.length }: Props) {
   return (
     <div className="payload">
       <div className="tools">
-        {possible.length > 1 && possible.map((f) => (
-          <Button key={f} kind="quiet" aria-pressed={f === form} onClick={() => setChosen(f)}>
-            {f === 'json' ? 'JSON' : f}
-          </Button>
-        ))}
+        {possible.length > 1 &&
+          possible.map((f) => (
+            <Button key={f} kind="quiet" aria-pressed={f === form} onClick={() => setChosen(f)}>
+              {f === 'json' ? 'JSON' : f}
+            </Button>
+          ))}
         <span className="faint">{bytes(size)}</span>
         {form !== 'image' && <Copy text={text} what="the payload" />}
       </div>
-      {size === 0
-        ? <p className="faint">The payload is empty.</p>
-        : form === 'image' ? <Picture data={data} /> : <pre className={form} tabIndex={0}>{text}</pre>}
+      {size === 0 ? (
+        <p className="faint">The payload is empty.</p>
+      ) : form === 'image' ? (
+        <Picture data={data} />
+      ) : (
+        <pre className={form} tabIndex={0}>
+          {text}
+        </pre>
+      )}
       {part.length < data.length && <Button onClick={() => setWhole(true)}>Show all</Button>}
-      {data.length < size && <p className="faint">The first {bytes(data.length)} of {bytes(size)}</p>}
+      {data.length < size && (
+        <p className="faint">
+          The first {bytes(data.length)} of {bytes(size)}
+        </p>
+      )}
     </div>
   )
 } // bytes

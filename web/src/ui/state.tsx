@@ -5,5 +5,9 @@ type StateProps = { kind: 'on' | 'off' | 'waits' | 'bad'; children: React.ReactN
 // State shows a state by shape and colour: filled is connected, a ring is away, half is away with
 // messages that wait.
 export function State({ kind, children, title }: StateProps) {
-  return <span className={`state ${kind}`} title={title}>{children}</span>
+  return (
+    <span className={`state ${kind}`} title={title}>
+      {children}
+    </span>
+  )
 }

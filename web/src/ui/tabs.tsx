@@ -14,7 +14,11 @@ export function Tabs({ label, of }: { label: string; of: readonly Tab[] }) {
   return (
     <nav className="tabs" aria-label={label} ref={list}>
       {of.map((t) => (
-        <a key={t.name} href={'#' + t.to + stringifySearch(t.search ?? {})} aria-current={t.current ? 'page' : undefined}>
+        <a
+          key={t.name}
+          href={'#' + t.to + stringifySearch(t.search ?? {})}
+          aria-current={t.current ? 'page' : undefined}
+        >
           {t.name}
         </a>
       ))}

@@ -12,7 +12,11 @@ export function TimeField({ label, value, help, onChange }: Props) {
   return (
     <Field label={label} help={help}>
       <input
-        type="datetime-local" step={1} max="9999-12-31T23:59:59" value={typed ?? toLocalTime(value)} onBlur={() => setTyped(undefined)}
+        type="datetime-local"
+        step={1}
+        max="9999-12-31T23:59:59"
+        value={typed ?? toLocalTime(value)}
+        onBlur={() => setTyped(undefined)}
         onChange={(e) => {
           setTyped(e.target.value)
           onChange(fromLocalTime(e.target.value))

@@ -9,7 +9,9 @@ export function ToastList() {
         <Toast.Title render={<p className="break" />} />
       </div>
       <Toast.Action className="button" />
-      <Toast.Close className="kebab" aria-label="Close">×</Toast.Close>
+      <Toast.Close className="kebab" aria-label="Close">
+        ×
+      </Toast.Close>
     </Toast.Root>
   ))
 }

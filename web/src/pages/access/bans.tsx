@@ -25,21 +25,38 @@ export function Bans() {
   return (
     <Panel title="Bans" aside={may && <Button onClick={() => setMaking(true)}>New ban</Button>}>
       <Loaded of={found}>
-        {({ items }) => items.length === 0
-          ? <Empty title="No bans"><p>Repeated failed logins lead to an automatic ban: see <code>auth_ban_attempts</code>.</p></Empty>
-          : (
-              <Table label="Bans" head={['Target', 'Reason', 'By', 'Until', '']}>
-                {items.map((b) => (
-                  <tr key={b.id}>
-                    <td className="mono break">{b.client ?? b.user ?? b.address}<div className="faint">{b.client ? 'client' : b.user ? 'user' : 'address'}</div></td>
-                    <td className="break">{b.why ?? (b.attempts ? `${b.attempts} failed logins${b.admin ? ' at the console' : ''}` : '')}</td>
-                    <td>{b.by ?? <span className="muted">the broker</span>}</td>
-                    <td className="muted">{b.until ? dateAndTime(b.until) : 'lifted'}</td>
-                    <td className="acts">{may && <Button kind="quiet" onClick={() => lift.mutate(b.id)}>Lift</Button>}</td>
-                  </tr>
-                ))}
-              </Table>
-            )}
+        {({ items }) =>
+          items.length === 0 ? (
+            <Empty title="No bans">
+              <p>
+                Repeated failed logins lead to an automatic ban: see <code>auth_ban_attempts</code>.
+              </p>
+            </Empty>
+          ) : (
+            <Table label="Bans" head={['Target', 'Reason', 'By', 'Until', '']}>
+              {items.map((b) => (
+                <tr key={b.id}>
+                  <td className="mono break">
+                    {b.client ?? b.user ?? b.address}
+                    <div className="faint">{b.client ? 'client' : b.user ? 'user' : 'address'}</div>
+                  </td>
+                  <td className="break">
+                    {b.why ?? (b.attempts ? `${b.attempts} failed logins${b.admin ? ' at the console' : ''}` : '')}
+                  </td>
+                  <td>{b.by ?? <span className="muted">the broker</span>}</td>
+                  <td className="muted">{b.until ? dateAndTime(b.until) : 'lifted'}</td>
+                  <td className="acts">
+                    {may && (
+                      <Button kind="quiet" onClick={() => lift.mutate(b.id)}>
+                        Lift
+                      </Button>
+                    )}
+                  </td>
+                </tr>
+              ))}
+            </Table>
+          )
+        }
       </Loaded>
       {making && <NewBan close={() => setMaking(false)} />}
     </Panel>

@@ -23,39 +23,53 @@ export function Groups() {
   return (
     <Panel title="Groups" aside={may && <Button onClick={() => setMaking(true)}>New group</Button>}>
       <Loaded of={found}>
-        {(all) => all.length === 0
-          ? <Empty title="No groups">A group grants its roles to all its clients.</Empty>
-          : (
-              <Table label="Groups" head={['Group', 'Roles', 'Clients', '']}>
-                {all.map(({ groupname, ...g }) => (
-                  <tr key={groupname}>
-                    <td className="break">{groupname}</td>
-                    <td>
-                      <Members
-                        what="role" may={may} have={(g.roles ?? []).map((r) => r.rolename)}
-                        others={(roles.data ?? []).map((r) => r.rolename)}
-                        add={(rolename) => run({ command: 'addGroupRole', groupname, rolename })}
-                        remove={(rolename) => run({ command: 'removeGroupRole', groupname, rolename })}
-                      />
-                    </td>
-                    <td>
-                      <Members
-                        what="client" may={may} have={(g.clients ?? []).map((c) => c.username)}
-                        others={(clients.data ?? []).map((c) => c.username)}
-                        add={(username) => run({ command: 'addGroupClient', groupname, username })}
-                        remove={(username) => run({ command: 'removeGroupClient', groupname, username })}
-                      />
-                    </td>
-                    <td className="acts">
-                      {may && <Button kind="quiet" onClick={() => run({ command: 'deleteGroup', groupname })}>Delete</Button>}
-                    </td>
-                  </tr>
-                ))}
-              </Table>
-            )}
+        {(all) =>
+          all.length === 0 ? (
+            <Empty title="No groups">A group grants its roles to all its clients.</Empty>
+          ) : (
+            <Table label="Groups" head={['Group', 'Roles', 'Clients', '']}>
+              {all.map(({ groupname, ...g }) => (
+                <tr key={groupname}>
+                  <td className="break">{groupname}</td>
+                  <td>
+                    <Members
+                      what="role"
+                      may={may}
+                      have={(g.roles ?? []).map((r) => r.rolename)}
+                      others={(roles.data ?? []).map((r) => r.rolename)}
+                      add={(rolename) => run({ command: 'addGroupRole', groupname, rolename })}
+                      remove={(rolename) => run({ command: 'removeGroupRole', groupname, rolename })}
+                    />
+                  </td>
+                  <td>
+                    <Members
+                      what="client"
+                      may={may}
+                      have={(g.clients ?? []).map((c) => c.username)}
+                      others={(clients.data ?? []).map((c) => c.username)}
+                      add={(username) => run({ command: 'addGroupClient', groupname, username })}
+                      remove={(username) => run({ command: 'removeGroupClient', groupname, username })}
+                    />
+                  </td>
+                  <td className="acts">
+                    {may && (
+                      <Button kind="quiet" onClick={() => run({ command: 'deleteGroup', groupname })}>
+                        Delete
+                      </Button>
+                    )}
+                  </td>
+                </tr>
+              ))}
+            </Table>
+          )
+        }
       </Loaded>
       {making && (
-        <Named title="New group" make={(groupname) => ({ command: 'createGroup', groupname })} close={() => setMaking(false)} />
+        <Named
+          title="New group"
+          make={(groupname) => ({ command: 'createGroup', groupname })}
+          close={() => setMaking(false)}
+        />
       )}
     </Panel>
   )

@@ -22,19 +22,32 @@ export function Keys() {
   })
   const row = (k: Schemas['Key']) => (
     <tr key={k.id}>
-      <td className="break">{k.name}{k.tenant && <span className="muted"> of {k.tenant}</span>}</td>
+      <td className="break">
+        {k.name}
+        {k.tenant && <span className="muted"> of {k.tenant}</span>}
+      </td>
       <td>{k.owner}</td>
       <td className="mono break">{k.scopes.join(' ')}</td>
       <td className="muted">{k.expires ? dayOf(k.expires) : 'never'}</td>
-      <td className="acts"><Button kind="quiet" onClick={() => remove.mutate(k.id)}>Delete</Button></td>
+      <td className="acts">
+        <Button kind="quiet" onClick={() => remove.mutate(k.id)}>
+          Delete
+        </Button>
+      </td>
     </tr>
   )
   return (
     <Panel title="API keys" aside={<Button onClick={() => setMaking(true)}>New key</Button>}>
       <Loaded of={found}>
-        {({ items }) => items.length === 0
-          ? <Empty title="No API keys">Programs such as Prometheus authenticate with an API key.</Empty>
-          : <Table label="API keys" head={['Name', 'Created by', 'Scopes', 'Expires', '']}>{items.map(row)}</Table>}
+        {({ items }) =>
+          items.length === 0 ? (
+            <Empty title="No API keys">Programs such as Prometheus authenticate with an API key.</Empty>
+          ) : (
+            <Table label="API keys" head={['Name', 'Created by', 'Scopes', 'Expires', '']}>
+              {items.map(row)}
+            </Table>
+          )
+        }
       </Loaded>
       {making && <NewKey close={() => setMaking(false)} />}
     </Panel>

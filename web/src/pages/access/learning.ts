@@ -10,10 +10,16 @@ function whileRunning({ state: { data } }: { state: { data?: { state: string; re
 }
 
 // All keys begin with 'learned', so that one change refreshes everything that depends on the record.
-export const useLearning = () => useQuery({
-  queryKey: ['learned', 'status'], queryFn: () => body(api.GET('/api/v1/rules/learning')), refetchInterval: whileRunning,
-})
+export const useLearning = () =>
+  useQuery({
+    queryKey: ['learned', 'status'],
+    queryFn: () => body(api.GET('/api/v1/rules/learning')),
+    refetchInterval: whileRunning,
+  })
 
-export const useTrial = () => useQuery({
-  queryKey: ['learned', 'trial'], queryFn: () => body(api.GET('/api/v1/rules/trial')), refetchInterval: whileRunning,
-})
+export const useTrial = () =>
+  useQuery({
+    queryKey: ['learned', 'trial'],
+    queryFn: () => body(api.GET('/api/v1/rules/trial')),
+    refetchInterval: whileRunning,
+  })

@@ -15,24 +15,40 @@ export function Members({ what, have, others, may, add, remove }: Props) {
   const left = others.filter((o) => !have.includes(o))
   return (
     <div className="chips">
-      {have.map((name) => (may
-        ? <button key={name} type="button" title={`Remove the ${what} ${name}`} onClick={() => remove(name)}>{name} ×</button>
-        : <span key={name}>{name}</span>))}
-      {may && left.length > 0 && (adding
-        ? (
-            <select
-              autoFocus aria-label={`Add a ${what}`} defaultValue=""
-              onBlur={() => setAdding(false)}
-              onChange={(e) => {
-                add(e.target.value)
-                setAdding(false)
-              }}
-            >
-              <option value="" disabled>Choose</option>
-              {left.map((name) => <option key={name}>{name}</option>)}
-            </select>
-          )
-        : <button type="button" aria-label={`Add a ${what}`} onClick={() => setAdding(true)}>+</button>)}
+      {have.map((name) =>
+        may ? (
+          <button key={name} type="button" title={`Remove the ${what} ${name}`} onClick={() => remove(name)}>
+            {name} ×
+          </button>
+        ) : (
+          <span key={name}>{name}</span>
+        ),
+      )}
+      {may &&
+        left.length > 0 &&
+        (adding ? (
+          <select
+            autoFocus
+            aria-label={`Add a ${what}`}
+            defaultValue=""
+            onBlur={() => setAdding(false)}
+            onChange={(e) => {
+              add(e.target.value)
+              setAdding(false)
+            }}
+          >
+            <option value="" disabled>
+              Choose
+            </option>
+            {left.map((name) => (
+              <option key={name}>{name}</option>
+            ))}
+          </select>
+        ) : (
+          <button type="button" aria-label={`Add a ${what}`} onClick={() => setAdding(true)}>
+            +
+          </button>
+        ))}
     </div>
   )
 }

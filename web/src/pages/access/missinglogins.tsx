@@ -37,44 +37,66 @@ export function MissingLogins({ of: learning }: { of: Learning }) {
         {unchecked.length > 0 && (
           <>
             <p>
-              Devices send {plural(unchecked.length, 'username')} that nobody checks. Enter the passwords that they already use, and
-              you need not touch these devices.
+              Devices send {plural(unchecked.length, 'username')} that nobody checks. Enter the passwords that they
+              already use, and you need not touch these devices.
             </p>
             {may && users?.console && (
-              <div className="tools"><Button onClick={() => setSettingPasswords(true)}>Enter their passwords</Button></div>
+              <div className="tools">
+                <Button onClick={() => setSettingPasswords(true)}>Enter their passwords</Button>
+              </div>
             )}
           </>
         )}
         {anonymous > 0 && (
           <p>
-            {plural(anonymous, 'client connects', 'clients connect')} without a username. Create a login for each, and then enter it
-            in the device. It leaves this list when it has logged in with the same client id. If a device makes up a new id each
-            time, dismiss its old ids once they are no longer seen.
-            {passwordsFirst && ' Enter the passwords above first, because the first user makes the broker refuse all unknown usernames.'}
+            {plural(anonymous, 'client connects', 'clients connect')} without a username. Create a login for each, and
+            then enter it in the device. It leaves this list when it has logged in with the same client id. If a device
+            makes up a new id each time, dismiss its old ids once they are no longer seen.
+            {passwordsFirst &&
+              ' Enter the passwords above first, because the first user makes the broker refuse all unknown usernames.'}
           </p>
         )}
-        {missing.length > 0 && learning.state !== 'running' && <p className="warn">This list changes only while the broker learns.</p>}
+        {missing.length > 0 && learning.state !== 'running' && (
+          <p className="warn">This list changes only while the broker learns.</p>
+        )}
       </div>
       {missing.length > 0 && (
         <Table label="Clients without a login" head={['Name', 'State', 'Address', 'Last seen', '']}>
           {(showAll ? missing : missing.slice(0, shownAtFirst)).map((m) => (
             <tr key={`${m.anonymous} ${m.name}`}>
-              <td className="break">{m.name}{m.clients > 1 && <span className="faint"> {exact(m.clients)} clients</span>}</td>
+              <td className="break">
+                {m.name}
+                {m.clients > 1 && <span className="faint"> {exact(m.clients)} clients</span>}
+              </td>
               <td>{stateOf(m.anonymous, exists(m.name))}</td>
               <td className="mono muted">{m.address}</td>
               <td className="muted">{span(secondsSince(m.last))} ago</td>
               <td className="acts">
                 {mayCreate && m.anonymous && !exists(m.name) && (
-                  <Button kind="quiet" disabled={passwordsFirst} onClick={() => setNewUser(m.name.replace(/[-_]?\*$/, ''))}>Create login</Button>
+                  <Button
+                    kind="quiet"
+                    disabled={passwordsFirst}
+                    onClick={() => setNewUser(m.name.replace(/[-_]?\*$/, ''))}
+                  >
+                    Create login
+                  </Button>
                 )}
-                {may && <Button kind="quiet" onClick={() => setDismissing(m.name)}>Dismiss</Button>}
+                {may && (
+                  <Button kind="quiet" onClick={() => setDismissing(m.name)}>
+                    Dismiss
+                  </Button>
+                )}
               </td>
             </tr>
           ))}
         </Table>
       )}
       {!showAll && missing.length > shownAtFirst && (
-        <div className="panel-body"><Button kind="quiet" onClick={() => setShowAll(true)}>Show more of the {exact(learning.without_login)}</Button></div>
+        <div className="panel-body">
+          <Button kind="quiet" onClick={() => setShowAll(true)}>
+            Show more of the {exact(learning.without_login)}
+          </Button>
+        </div>
       )}
       {dismissing !== undefined && <Dismiss name={dismissing} close={() => setDismissing(undefined)} />}
       {settingPasswords && <PasswordsDialog names={unchecked} close={() => setSettingPasswords(false)} />}
@@ -87,11 +109,21 @@ function Dismiss({ name, close }: { name: string; close: () => void }) {
   const client = useQueryClient()
   const dismiss = useMutation({
     mutationFn: () => api.DELETE('/api/v1/rules/logins/missing', { params: { query: { name } } }),
-    onSuccess: () => client.invalidateQueries({ queryKey: ['learned'] }).then(close), onError: sayError,
+    onSuccess: () => client.invalidateQueries({ queryKey: ['learned'] }).then(close),
+    onError: sayError,
   })
   return (
-    <Confirm title={`Dismiss ${name}?`} action="Dismiss" busy={dismiss.isPending} onConfirm={() => dismiss.mutate()} onClose={close}>
-      <p>Its requests leave the record, so the suggested rules no longer allow them. If it is still in use, it returns with its next request.</p>
+    <Confirm
+      title={`Dismiss ${name}?`}
+      action="Dismiss"
+      busy={dismiss.isPending}
+      onConfirm={() => dismiss.mutate()}
+      onClose={close}
+    >
+      <p>
+        Its requests leave the record, so the suggested rules no longer allow them. If it is still in use, it returns
+        with its next request.
+      </p>
     </Confirm>
   )
 }
@@ -108,7 +140,16 @@ function AllLoggedIn({ of: learning }: { of: Learning }) {
     return <p className="muted">No client has connected yet.</p>
   }
   if (learning.missing.length > 0 || learning.missed > 0 || learning.gaps.length > 0) {
-    return <p className="warn">All recorded clients log in, but the record is incomplete. Try the rules before you refuse anonymous clients.</p>
+    return (
+      <p className="warn">
+        All recorded clients log in, but the record is incomplete. Try the rules before you refuse anonymous clients.
+      </p>
+    )
   }
-  return <p>All recorded clients log in. If every device has connected since learning began, it is safe to refuse anonymous clients.</p>
+  return (
+    <p>
+      All recorded clients log in. If every device has connected since learning began, it is safe to refuse anonymous
+      clients.
+    </p>
+  )
 }

@@ -8,8 +8,17 @@ export function Named({ title, make, close }: { title: string; make: (name: stri
   const [name, setName] = useState('')
   const command = useCommand(close)
   return (
-    <Modal title={title} action="Create" busy={command.isPending} error={command.error} onClose={close} onSubmit={() => command.mutate([make(name)])}>
-      <Field label="Name"><input required value={name} onChange={(e) => setName(e.target.value)} /></Field>
+    <Modal
+      title={title}
+      action="Create"
+      busy={command.isPending}
+      error={command.error}
+      onClose={close}
+      onSubmit={() => command.mutate([make(name)])}
+    >
+      <Field label="Name">
+        <input required value={name} onChange={(e) => setName(e.target.value)} />
+      </Field>
     </Modal>
   )
 }

@@ -13,19 +13,28 @@ export function NewBan({ close }: { close: () => void }) {
   const [why, setWhy] = useState('')
   const [hours, setHours] = useState('1')
   const ban = useMutation({
-    mutationFn: () => api.POST('/api/v1/bans', {
-      body: {
-        [kind]: name, why: why || undefined,
-        until: hours ? new Date(Date.now() + 3600000 * Number(hours)).toISOString() : undefined,
-      },
-    }),
+    mutationFn: () =>
+      api.POST('/api/v1/bans', {
+        body: {
+          [kind]: name,
+          why: why || undefined,
+          until: hours ? new Date(Date.now() + 3600000 * Number(hours)).toISOString() : undefined,
+        },
+      }),
     onSuccess: () => {
       void client.invalidateQueries({ queryKey: ['bans'] })
       close()
     },
   })
   return (
-    <Modal title="New ban" action="Ban" busy={ban.isPending} error={ban.error} onClose={close} onSubmit={() => ban.mutate()}>
+    <Modal
+      title="New ban"
+      action="Ban"
+      busy={ban.isPending}
+      error={ban.error}
+      onClose={close}
+      onSubmit={() => ban.mutate()}
+    >
       <div className="form">
         <Field label="Ban by">
           <select value={kind} onChange={(e) => setKind(e.target.value as Kind)}>
@@ -34,7 +43,14 @@ export function NewBan({ close }: { close: () => void }) {
             <option value="address">Address or network</option>
           </select>
         </Field>
-        <Field label="Value"><input required value={name} placeholder={kind === 'address' ? '10.1.0.0/16' : ''} onChange={(e) => setName(e.target.value)} /></Field>
+        <Field label="Value">
+          <input
+            required
+            value={name}
+            placeholder={kind === 'address' ? '10.1.0.0/16' : ''}
+            onChange={(e) => setName(e.target.value)}
+          />
+        </Field>
         <Field label="Duration">
           <select value={hours} onChange={(e) => setHours(e.target.value)}>
             <option value="1">1 hour</option>
@@ -42,7 +58,9 @@ export function NewBan({ close }: { close: () => void }) {
             <option value="">Until lifted</option>
           </select>
         </Field>
-        <Field label="Reason"><input value={why} onChange={(e) => setWhy(e.target.value)} /></Field>
+        <Field label="Reason">
+          <input value={why} onChange={(e) => setWhy(e.target.value)} />
+        </Field>
       </div>
     </Modal>
   )

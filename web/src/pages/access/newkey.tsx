@@ -17,12 +17,17 @@ export function NewKey({ close }: { close: () => void }) {
   const [days, setDays] = useState('90')
   const [scopes, setScopes] = useState<readonly string[]>(['clients:read'])
   const create = useMutation({
-    mutationFn: () => body(api.POST('/api/v1/keys', {
-      body: {
-        name, scopes: [...scopes], tenant: tenant || undefined,
-        expires: days ? new Date(Date.now() + 86400000 * Number(days)).toISOString() : undefined,
-      },
-    })),
+    mutationFn: () =>
+      body(
+        api.POST('/api/v1/keys', {
+          body: {
+            name,
+            scopes: [...scopes],
+            tenant: tenant || undefined,
+            expires: days ? new Date(Date.now() + 86400000 * Number(days)).toISOString() : undefined,
+          },
+        }),
+      ),
     onSuccess: () => client.invalidateQueries({ queryKey: ['keys'] }),
   })
   if (create.data) {
@@ -30,19 +35,37 @@ export function NewKey({ close }: { close: () => void }) {
     return (
       <Modal title={`API key ${name}`} action="Done" closes onSubmit={close} onClose={close}>
         <p>Copy the key now. It cannot be shown again.</p>
-        <div className="payload"><pre tabIndex={0}>{secret}</pre></div>
-        <div><Copy text={secret} what="the key" /></div>
+        <div className="payload">
+          <pre tabIndex={0}>{secret}</pre>
+        </div>
+        <div>
+          <Copy text={secret} what="the key" />
+        </div>
       </Modal>
     )
   }
   return (
-    <Modal title="New key" action="Create" busy={create.isPending} error={create.error} onClose={close} onSubmit={() => create.mutate()}>
-      <Field label="Name" help="What the key is for"><input required value={name} placeholder="prometheus" onChange={(e) => setName(e.target.value)} /></Field>
+    <Modal
+      title="New key"
+      action="Create"
+      busy={create.isPending}
+      error={create.error}
+      onClose={close}
+      onSubmit={() => create.mutate()}
+    >
+      <Field label="Name" help="What the key is for">
+        <input required value={name} placeholder="prometheus" onChange={(e) => setName(e.target.value)} />
+      </Field>
       <TenantField value={tenant} onChange={setTenant} />
       <fieldset className="form">
         <legend className="muted">Scopes</legend>
         {possible.map((s) => (
-          <Check key={s} label={s} checked={scopes.includes(s)} onChange={(on) => setScopes(on ? [...scopes, s] : scopes.filter((o) => o !== s))} />
+          <Check
+            key={s}
+            label={s}
+            checked={scopes.includes(s)}
+            onChange={(on) => setScopes(on ? [...scopes, s] : scopes.filter((o) => o !== s))}
+          />
         ))}
       </fieldset>
       <Field label="Expires after">

@@ -13,7 +13,9 @@ export function Off() {
           Dynamic security lets you manage clients, groups and roles here, with immediate effect. Once enabled, it alone
           decides who may connect. To enable it, add these lines to unio.conf:
         </p>
-        <pre className="mono" tabIndex={0}>{lines}</pre>
+        <pre className="mono" tabIndex={0}>
+          {lines}
+        </pre>
       </Empty>
     </Panel>
   )

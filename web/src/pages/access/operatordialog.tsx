@@ -22,9 +22,13 @@ export function OperatorDialog({ of: old, close }: { of?: Schemas['Account']; cl
   const own = useTenant()
   const [tenant, setTenant] = useState('')
   const save = useMutation({
-    mutationFn: () => (old
-      ? api.PATCH('/api/v1/accounts', { params: { query: { name } }, body: { role, password: password || undefined } })
-      : api.POST('/api/v1/accounts', { body: { name, password, role, tenant: tenant || undefined } })),
+    mutationFn: () =>
+      old
+        ? api.PATCH('/api/v1/accounts', {
+            params: { query: { name } },
+            body: { role, password: password || undefined },
+          })
+        : api.POST('/api/v1/accounts', { body: { name, password, role, tenant: tenant || undefined } }),
     onSuccess: () => {
       void client.invalidateQueries({ queryKey: ['accounts'] })
       close()
@@ -32,8 +36,12 @@ export function OperatorDialog({ of: old, close }: { of?: Schemas['Account']; cl
   })
   return (
     <Modal
-      title={old ? `Edit ${old.name}` : 'New operator'} action={old ? 'Save' : 'Create'} busy={save.isPending}
-      error={save.error} onClose={close} onSubmit={() => save.mutate()}
+      title={old ? `Edit ${old.name}` : 'New operator'}
+      action={old ? 'Save' : 'Create'}
+      busy={save.isPending}
+      error={save.error}
+      onClose={close}
+      onSubmit={() => save.mutate()}
     >
       {!old && (
         <Field label="Name" help={own && `It must end with @${own}.`}>
@@ -43,13 +51,22 @@ export function OperatorDialog({ of: old, close }: { of?: Schemas['Account']; cl
       {!old && <TenantField value={tenant} onChange={setTenant} />}
       <Field label="Role">
         <select value={role} onChange={(e) => setRole(e.target.value as Role)}>
-          {Object.entries(roles).map(([r, text]) => <option key={r} value={r}>{text}</option>)}
+          {Object.entries(roles).map(([r, text]) => (
+            <option key={r} value={r}>
+              {text}
+            </option>
+          ))}
         </select>
       </Field>
       <Field label="Password" help={old ? 'Leave empty to keep the current password.' : 'At least 8 characters'}>
         <input
-          type="password" autoComplete="new-password" required={!old} minLength={8} value={password}
-          onChange={(e) => setPassword(e.target.value)} />
+          type="password"
+          autoComplete="new-password"
+          required={!old}
+          minLength={8}
+          value={password}
+          onChange={(e) => setPassword(e.target.value)}
+        />
       </Field>
     </Modal>
   )

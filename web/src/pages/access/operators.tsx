@@ -31,12 +31,22 @@ export function Operators() {
           <Table label="Operators" head={['Name', 'Role', 'Created', '']}>
             {items.map((a) => (
               <tr key={a.name}>
-                <td className="break">{a.name}{a.name === me.name && <span className="faint"> you</span>}</td>
-                <td>{a.role}{a.tenant && <span className="muted"> of {a.tenant}</span>}</td>
+                <td className="break">
+                  {a.name}
+                  {a.name === me.name && <span className="faint"> you</span>}
+                </td>
+                <td>
+                  {a.role}
+                  {a.tenant && <span className="muted"> of {a.tenant}</span>}
+                </td>
                 <td className="muted">{dayOf(a.created)}</td>
                 <td className="acts">
-                  <Button kind="quiet" onClick={() => setEditing(a)}>Edit</Button>
-                  <Button kind="quiet" disabled={a.name === me.name} onClick={() => setDeleting(a.name)}>Delete</Button>
+                  <Button kind="quiet" onClick={() => setEditing(a)}>
+                    Edit
+                  </Button>
+                  <Button kind="quiet" disabled={a.name === me.name} onClick={() => setDeleting(a.name)}>
+                    Delete
+                  </Button>
                 </td>
               </tr>
             ))}
@@ -46,8 +56,12 @@ export function Operators() {
       {editing && <OperatorDialog of={editing === 'new' ? undefined : editing} close={() => setEditing(undefined)} />}
       {deleting !== undefined && (
         <Confirm
-          title={`Delete ${deleting}?`} action="Delete" busy={remove.isPending} error={remove.error}
-          onClose={() => setDeleting(undefined)} onConfirm={() => remove.mutate(deleting)}
+          title={`Delete ${deleting}?`}
+          action="Delete"
+          busy={remove.isPending}
+          error={remove.error}
+          onClose={() => setDeleting(undefined)}
+          onConfirm={() => remove.mutate(deleting)}
         >
           <p>This also ends the operator's sessions and revokes their API keys.</p>
         </Confirm>

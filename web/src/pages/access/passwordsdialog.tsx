@@ -30,29 +30,40 @@ export function PasswordsDialog({ names: current, close }: { names: string[]; cl
   const create = useMutation({
     mutationFn: async () => {
       const users = names.map((name) => ({ name, password: passwords.get(name) ?? '' })).filter((u) => u.password)
-      const checks = users.length > 0 ? (await body(api.POST('/api/v1/rules/logins/check', { body: { users } }))).items : []
+      const checks =
+        users.length > 0 ? (await body(api.POST('/api/v1/rules/logins/check', { body: { users } }))).items : []
       const found = new Map(names.map((name) => [name, doubtOf(checks.find((c) => c.name === name))]))
       setDoubts(found)
       if (users.length > 0 && (force || ![...found.values()].some(Boolean))) {
         await api.POST('/api/v1/rules/logins', { body: { users, force } })
-        await Promise.all([client.invalidateQueries({ queryKey: ['users'] }), client.invalidateQueries({ queryKey: ['learned'] })])
+        await Promise.all([
+          client.invalidateQueries({ queryKey: ['users'] }),
+          client.invalidateQueries({ queryKey: ['learned'] }),
+        ])
         close()
       }
     },
   })
   return (
     <Modal
-      title="Passwords that devices already send" action="Create users" busy={create.isPending} error={create.error}
-      onClose={close} onSubmit={() => create.mutate()}
+      title="Passwords that devices already send"
+      action="Create users"
+      busy={create.isPending}
+      error={create.error}
+      onClose={close}
+      onSubmit={() => create.mutate()}
     >
       <p>
-        Each password is compared with the one that the devices sent when they last connected. Then all users are created at once, and
-        their devices are disconnected once, to log in. From then on, unknown usernames are refused. Anonymous clients stay.
+        Each password is compared with the one that the devices sent when they last connected. Then all users are
+        created at once, and their devices are disconnected once, to log in. From then on, unknown usernames are
+        refused. Anonymous clients stay.
       </p>
       {names.map((name) => (
         <Field key={name} label={`Password of ${name}`} error={doubts.get(name)}>
           <input
-            type="password" autoComplete="off" value={passwords.get(name) ?? ''}
+            type="password"
+            autoComplete="off"
+            value={passwords.get(name) ?? ''}
             onChange={(e) => setPasswords(new Map(passwords).set(name, e.target.value))}
           />
         </Field>

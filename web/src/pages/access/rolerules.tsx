@@ -7,8 +7,12 @@ import { NewRule } from './newrule'
 import type { SecurityRole, Command } from './security'
 
 export const types: Record<string, string> = {
-  publishClientSend: 'publish', publishClientReceive: 'receive', subscribePattern: 'subscribe',
-  subscribeLiteral: 'subscribe to exactly', unsubscribePattern: 'unsubscribe', unsubscribeLiteral: 'unsubscribe from exactly',
+  publishClientSend: 'publish',
+  publishClientReceive: 'receive',
+  subscribePattern: 'subscribe',
+  subscribeLiteral: 'subscribe to exactly',
+  unsubscribePattern: 'unsubscribe',
+  unsubscribeLiteral: 'unsubscribe from exactly',
 }
 
 export function RoleRules({ of: r, may, run }: { of: SecurityRole; may: boolean; run: (c: Command) => void }) {
@@ -17,12 +21,18 @@ export function RoleRules({ of: r, may, run }: { of: SecurityRole; may: boolean;
   return (
     <Panel
       title={r.rolename}
-      aside={may && (
-        <span>
-          <Button kind="quiet" onClick={() => setAdding(true)}>New rule</Button>
-          <Button kind="quiet" onClick={() => setDeleting(true)}>Delete</Button>
-        </span>
-      )}
+      aside={
+        may && (
+          <span>
+            <Button kind="quiet" onClick={() => setAdding(true)}>
+              New rule
+            </Button>
+            <Button kind="quiet" onClick={() => setDeleting(true)}>
+              Delete
+            </Button>
+          </span>
+        )
+      }
     >
       {(r.acls ?? []).length > 0 && (
         <Table label={`Rules of ${r.rolename}`} head={['', 'Action', 'Topic filter', 'Priority', '']}>
@@ -34,7 +44,12 @@ export function RoleRules({ of: r, may, run }: { of: SecurityRole; may: boolean;
               <td className="muted">{a.priority ?? 0}</td>
               <td className="acts">
                 {may && (
-                  <Button kind="quiet" onClick={() => run({ command: 'removeRoleACL', rolename: r.rolename, acltype: a.acltype, topic: a.topic })}>
+                  <Button
+                    kind="quiet"
+                    onClick={() =>
+                      run({ command: 'removeRoleACL', rolename: r.rolename, acltype: a.acltype, topic: a.topic })
+                    }
+                  >
                     Remove
                   </Button>
                 )}
@@ -46,7 +61,9 @@ export function RoleRules({ of: r, may, run }: { of: SecurityRole; may: boolean;
       {adding && <NewRule role={r.rolename} close={() => setAdding(false)} />}
       {deleting && (
         <Confirm
-          title={`Delete the role ${r.rolename}?`} action="Delete" onClose={() => setDeleting(false)}
+          title={`Delete the role ${r.rolename}?`}
+          action="Delete"
+          onClose={() => setDeleting(false)}
           onConfirm={() => {
             run({ command: 'deleteRole', rolename: r.rolename })
             setDeleting(false)

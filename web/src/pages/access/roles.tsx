@@ -21,16 +21,34 @@ export function Roles() {
     <>
       <div className="tools">
         <span className="muted">
-          A role is a list of rules. <Link to="/access" search={{ part: 'simulate' }}>Simulate</Link> shows which rule decides.
+          A role is a list of rules.{' '}
+          <Link to="/access" search={{ part: 'simulate' }}>
+            Simulate
+          </Link>{' '}
+          shows which rule decides.
         </span>
-        {may && <Button className="right" onClick={() => setMaking(true)}>New role</Button>}
+        {may && (
+          <Button className="right" onClick={() => setMaking(true)}>
+            New role
+          </Button>
+        )}
       </div>
       <Loaded of={found}>
-        {(all) => all.length === 0
-          ? <Empty title="No roles" />
-          : all.map((r) => <RoleRules key={r.rolename} of={r} may={may} run={run} />)}
+        {(all) =>
+          all.length === 0 ? (
+            <Empty title="No roles" />
+          ) : (
+            all.map((r) => <RoleRules key={r.rolename} of={r} may={may} run={run} />)
+          )
+        }
       </Loaded>
-      {making && <Named title="New role" make={(rolename) => ({ command: 'createRole', rolename })} close={() => setMaking(false)} />}
+      {making && (
+        <Named
+          title="New role"
+          make={(rolename) => ({ command: 'createRole', rolename })}
+          close={() => setMaking(false)}
+        />
+      )}
     </>
   )
 }

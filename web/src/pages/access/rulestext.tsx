@@ -6,11 +6,18 @@ export function RulesText({ file, text, wrap }: { file: string; text: string; wr
   return (
     <div className="panel-body rules">
       <pre tabIndex={0} className={wrap ? 'wrap' : undefined}>
-        {text.replace(/\n$/, '').split('\n').map((line, i) => (
-          <span key={i} data-line={i + 1} className={search.file === file && search.line === String(i + 1) ? 'decides' : undefined}>
-            {line || ' '}
-          </span>
-        ))}
+        {text
+          .replace(/\n$/, '')
+          .split('\n')
+          .map((line, i) => (
+            <span
+              key={i}
+              data-line={i + 1}
+              className={search.file === file && search.line === String(i + 1) ? 'decides' : undefined}
+            >
+              {line || ' '}
+            </span>
+          ))}
       </pre>
     </div>
   )

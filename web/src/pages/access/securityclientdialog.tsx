@@ -10,13 +10,26 @@ export function SecurityClientDialog({ name, close }: { name?: string; close: ()
   const command = useCommand(close)
   return (
     <Modal
-      title={name ? `New password for ${name}` : 'New client'} action={name ? 'Save' : 'Create'} busy={command.isPending}
-      error={command.error} onClose={close}
+      title={name ? `New password for ${name}` : 'New client'}
+      action={name ? 'Save' : 'Create'}
+      busy={command.isPending}
+      error={command.error}
+      onClose={close}
       onSubmit={() => command.mutate([{ command: name ? 'setClientPassword' : 'createClient', username, password }])}
     >
-      {!name && <Field label="Username"><input required value={username} onChange={(e) => setUsername(e.target.value)} /></Field>}
+      {!name && (
+        <Field label="Username">
+          <input required value={username} onChange={(e) => setUsername(e.target.value)} />
+        </Field>
+      )}
       <Field label="Password">
-        <input type="password" autoComplete="new-password" required value={password} onChange={(e) => setPassword(e.target.value)} />
+        <input
+          type="password"
+          autoComplete="new-password"
+          required
+          value={password}
+          onChange={(e) => setPassword(e.target.value)}
+        />
       </Field>
     </Modal>
   )

@@ -27,49 +27,69 @@ export function SecurityClients() {
   return (
     <Panel title="Dynamic clients" aside={may && <Button onClick={() => setEditing('')}>New client</Button>}>
       <Loaded of={found}>
-        {(all) => all.length === 0
-          ? <Empty title="No clients" />
-          : (
-              <Table label="Dynamic clients" head={['Username', 'Roles', 'Groups', '']}>
-                {all.map(({ username, disabled, ...c }) => (
-                  <tr key={username}>
-                    <td className="break"><State kind={disabled ? 'off' : 'on'}>{username}{disabled && ' (disabled)'}</State></td>
-                    <td>
-                      <Members
-                        what="role" may={may} have={(c.roles ?? []).map((r) => r.rolename)}
-                        others={(roles.data ?? []).map((r) => r.rolename)}
-                        add={(rolename) => run({ command: 'addClientRole', username, rolename })}
-                        remove={(rolename) => run({ command: 'removeClientRole', username, rolename })}
-                      />
-                    </td>
-                    <td>
-                      <Members
-                        what="group" may={may} have={(c.groups ?? []).map((g) => g.groupname)}
-                        others={(groups.data ?? []).map((g) => g.groupname)}
-                        add={(groupname) => run({ command: 'addGroupClient', username, groupname })}
-                        remove={(groupname) => run({ command: 'removeGroupClient', username, groupname })}
-                      />
-                    </td>
-                    <td className="acts">
-                      {may && (
-                        <>
-                          <Button kind="quiet" onClick={() => setEditing(username)}>Password</Button>
-                          <Button kind="quiet" onClick={() => run({ command: disabled ? 'enableClient' : 'disableClient', username })}>
-                            {disabled ? 'Enable' : 'Disable'}
-                          </Button>
-                          <Button kind="quiet" onClick={() => setDeleting(username)}>Delete</Button>
-                        </>
-                      )}
-                    </td>
-                  </tr>
-                ))}
-              </Table>
-            )}
+        {(all) =>
+          all.length === 0 ? (
+            <Empty title="No clients" />
+          ) : (
+            <Table label="Dynamic clients" head={['Username', 'Roles', 'Groups', '']}>
+              {all.map(({ username, disabled, ...c }) => (
+                <tr key={username}>
+                  <td className="break">
+                    <State kind={disabled ? 'off' : 'on'}>
+                      {username}
+                      {disabled && ' (disabled)'}
+                    </State>
+                  </td>
+                  <td>
+                    <Members
+                      what="role"
+                      may={may}
+                      have={(c.roles ?? []).map((r) => r.rolename)}
+                      others={(roles.data ?? []).map((r) => r.rolename)}
+                      add={(rolename) => run({ command: 'addClientRole', username, rolename })}
+                      remove={(rolename) => run({ command: 'removeClientRole', username, rolename })}
+                    />
+                  </td>
+                  <td>
+                    <Members
+                      what="group"
+                      may={may}
+                      have={(c.groups ?? []).map((g) => g.groupname)}
+                      others={(groups.data ?? []).map((g) => g.groupname)}
+                      add={(groupname) => run({ command: 'addGroupClient', username, groupname })}
+                      remove={(groupname) => run({ command: 'removeGroupClient', username, groupname })}
+                    />
+                  </td>
+                  <td className="acts">
+                    {may && (
+                      <>
+                        <Button kind="quiet" onClick={() => setEditing(username)}>
+                          Password
+                        </Button>
+                        <Button
+                          kind="quiet"
+                          onClick={() => run({ command: disabled ? 'enableClient' : 'disableClient', username })}
+                        >
+                          {disabled ? 'Enable' : 'Disable'}
+                        </Button>
+                        <Button kind="quiet" onClick={() => setDeleting(username)}>
+                          Delete
+                        </Button>
+                      </>
+                    )}
+                  </td>
+                </tr>
+              ))}
+            </Table>
+          )
+        }
       </Loaded>
       {editing !== undefined && <SecurityClientDialog name={editing} close={() => setEditing(undefined)} />}
       {deleting !== undefined && (
         <Confirm
-          title={`Delete ${deleting}?`} action="Delete" onClose={() => setDeleting(undefined)}
+          title={`Delete ${deleting}?`}
+          action="Delete"
+          onClose={() => setDeleting(undefined)}
           onConfirm={() => {
             run({ command: 'deleteClient', username: deleting })
             setDeleting(undefined)

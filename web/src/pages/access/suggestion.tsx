@@ -17,16 +17,28 @@ export function Suggestion({ of: learning, edit }: { of: Learning; edit: (text: 
   const may = useMay('access:write')
   const client = useQueryClient()
   const [chosen, setChosen] = useState<boolean>()
-  const allLogIn = learning.clients > 0 && learning.without_login + learning.missed + learning.missing.length + learning.gaps.length === 0
+  const allLogIn =
+    learning.clients > 0 &&
+    learning.without_login + learning.missed + learning.missing.length + learning.gaps.length === 0
   const refuse = chosen ?? allLogIn
   const found = useQuery({
-    queryKey: ['learned', 'suggestion', refuse, learning.requests, learning.clients, learning.without_login, learning.gaps],
-    queryFn: () => body(api.GET('/api/v1/rules/suggestion', { params: { query: { inherit: true, refuse_anonymous: refuse } } })),
+    queryKey: [
+      'learned',
+      'suggestion',
+      refuse,
+      learning.requests,
+      learning.clients,
+      learning.without_login,
+      learning.gaps,
+    ],
+    queryFn: () =>
+      body(api.GET('/api/v1/rules/suggestion', { params: { query: { inherit: true, refuse_anonymous: refuse } } })),
     placeholderData: keepPreviousData,
   })
   const start = useMutation({
     mutationFn: (text: string) => api.POST('/api/v1/rules/trial', { body: { text, seconds: 86_400 } }),
-    onSuccess: () => client.invalidateQueries({ queryKey: ['learned', 'trial'] }), onError: sayError,
+    onSuccess: () => client.invalidateQueries({ queryKey: ['learned', 'trial'] }),
+    onError: sayError,
   })
   const anonymous = learning.missing_logins.filter((m) => m.anonymous).length
   const stale = found.isPlaceholderData
@@ -38,16 +50,29 @@ export function Suggestion({ of: learning, edit }: { of: Learning; edit: (text: 
             <RulesText file="(suggestion)" text={text} wrap />
             <div className="panel-body learned">
               <Check label="Refuse anonymous clients" checked={refuse} onChange={setChosen} />
-              {refuse && anonymous > 0 && <p className="bad">That locks out {plural(anonymous, 'client')} without a login.</p>}
+              {refuse && anonymous > 0 && (
+                <p className="bad">That locks out {plural(anonymous, 'client')} without a login.</p>
+              )}
               {!refuse && anonymous > 0 && (
                 <p className="muted">
-                  These rules know an anonymous device by its client id. If you give it a login later, apply a new suggestion then.
+                  These rules know an anonymous device by its client id. If you give it a login later, apply a new
+                  suggestion then.
                 </p>
               )}
               <div className="tools">
-                {may && <Button kind="main" disabled={stale || start.isPending} onClick={() => start.mutate(text)}>Try for a day</Button>}
-                {may && <Button disabled={stale} onClick={() => edit(text)}>Edit and apply</Button>}
-                <Button kind="quiet" onClick={() => save('rules', new Blob([text]))}>Download</Button>
+                {may && (
+                  <Button kind="main" disabled={stale || start.isPending} onClick={() => start.mutate(text)}>
+                    Try for a day
+                  </Button>
+                )}
+                {may && (
+                  <Button disabled={stale} onClick={() => edit(text)}>
+                    Edit and apply
+                  </Button>
+                )}
+                <Button kind="quiet" onClick={() => save('rules', new Blob([text]))}>
+                  Download
+                </Button>
               </div>
             </div>
           </>

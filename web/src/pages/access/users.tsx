@@ -29,38 +29,55 @@ export function Users() {
   })
   const places = placesOf(found.data)
   return (
-    <Panel title="Users" aside={may && places.length > 0 && <Button onClick={() => setEditing('new')}>New user</Button>}>
+    <Panel
+      title="Users"
+      aside={may && places.length > 0 && <Button onClick={() => setEditing('new')}>New user</Button>}
+    >
       <Loaded of={found}>
-        {({ items }) => items.length === 0
-          ? (
-              <Empty title="No users">
-                {places.length === 0 && <p>The listeners use other authentication. To have users here, set <code>password_file</code>.</p>}
-              </Empty>
-            )
-          : (
-              <Table label="Users" head={['User', 'File', '']}>
-                {items.map((u) => (
-                  <tr key={u.file + u.name}>
-                    <td className="break">{u.name}</td>
-                    <td className="mono muted break">{u.file}</td>
-                    <td className="acts">
-                      {may && (
-                        <>
-                          <Button kind="quiet" onClick={() => setEditing(u)}>Password</Button>
-                          <Button kind="quiet" onClick={() => setDeleting(u)}>Delete</Button>
-                        </>
-                      )}
-                    </td>
-                  </tr>
-                ))}
-              </Table>
-            )}
+        {({ items }) =>
+          items.length === 0 ? (
+            <Empty title="No users">
+              {places.length === 0 && (
+                <p>
+                  The listeners use other authentication. To have users here, set <code>password_file</code>.
+                </p>
+              )}
+            </Empty>
+          ) : (
+            <Table label="Users" head={['User', 'File', '']}>
+              {items.map((u) => (
+                <tr key={u.file + u.name}>
+                  <td className="break">{u.name}</td>
+                  <td className="mono muted break">{u.file}</td>
+                  <td className="acts">
+                    {may && (
+                      <>
+                        <Button kind="quiet" onClick={() => setEditing(u)}>
+                          Password
+                        </Button>
+                        <Button kind="quiet" onClick={() => setDeleting(u)}>
+                          Delete
+                        </Button>
+                      </>
+                    )}
+                  </td>
+                </tr>
+              ))}
+            </Table>
+          )
+        }
       </Loaded>
-      {editing && <UserDialog of={editing === 'new' ? undefined : editing} all={found.data} close={() => setEditing(undefined)} />}
+      {editing && (
+        <UserDialog of={editing === 'new' ? undefined : editing} all={found.data} close={() => setEditing(undefined)} />
+      )}
       {deleting && (
         <Confirm
-          title={`Delete ${deleting.name}?`} action="Delete" busy={remove.isPending} error={remove.error}
-          onClose={() => setDeleting(undefined)} onConfirm={() => remove.mutate(deleting)}
+          title={`Delete ${deleting.name}?`}
+          action="Delete"
+          busy={remove.isPending}
+          error={remove.error}
+          onClose={() => setDeleting(undefined)}
+          onConfirm={() => remove.mutate(deleting)}
         >
           <p>The user's clients are disconnected and can no longer connect.</p>
         </Confirm>

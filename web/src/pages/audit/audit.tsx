@@ -24,34 +24,53 @@ export function Audit() {
     <Page title="Audit" note="who changed what">
       <div className="tools">
         <input
-          className="input search" type="search" value={search.q ?? ''} aria-label="Search the audit log" placeholder="Operator or operation"
+          className="input search"
+          type="search"
+          value={search.q ?? ''}
+          aria-label="Search the audit log"
+          placeholder="Operator or operation"
           onChange={(e) => setSearch({ q: e.target.value })}
         />
       </div>
       <Panel>
         <Loaded of={{ ...found, data: shown }}>
-          {(all) => all.length === 0
-            ? <Empty title="No audit records"><p>Every operator action is recorded here. Set <code>audit_log</code> to keep the records in a file.</p></Empty>
-            : (
-                <Table label="Audit" head={['Time', 'Operator', 'Operation', 'Details', 'Result']}>
-                  {all.map((r, i) => (
-                    <tr key={i}>
-                      <td className="muted">{dateAndTime(r.time)}</td>
-                      <td>
-                        {r.operator.startsWith('(') ? <span className="muted">{r.details?.user}</span> : r.operator}
-                        <div className="faint">{r.via === 'socket' ? 'terminal' : r.address}{r.node && ` on ${r.node}`}</div>
-                      </td>
-                      <td>{r.operation.replaceAll('-', ' ')}</td>
-                      <td className="mono break">
-                        {Object.entries(r.details ?? {}).filter(([, v]) => v !== '').map(([name, value]) => (
-                          <div key={name}><span className="faint">{name}</span> {value}</div>
+          {(all) =>
+            all.length === 0 ? (
+              <Empty title="No audit records">
+                <p>
+                  Every operator action is recorded here. Set <code>audit_log</code> to keep the records in a file.
+                </p>
+              </Empty>
+            ) : (
+              <Table label="Audit" head={['Time', 'Operator', 'Operation', 'Details', 'Result']}>
+                {all.map((r, i) => (
+                  <tr key={i}>
+                    <td className="muted">{dateAndTime(r.time)}</td>
+                    <td>
+                      {r.operator.startsWith('(') ? <span className="muted">{r.details?.user}</span> : r.operator}
+                      <div className="faint">
+                        {r.via === 'socket' ? 'terminal' : r.address}
+                        {r.node && ` on ${r.node}`}
+                      </div>
+                    </td>
+                    <td>{r.operation.replaceAll('-', ' ')}</td>
+                    <td className="mono break">
+                      {Object.entries(r.details ?? {})
+                        .filter(([, v]) => v !== '')
+                        .map(([name, value]) => (
+                          <div key={name}>
+                            <span className="faint">{name}</span> {value}
+                          </div>
                         ))}
-                      </td>
-                      <td className={r.status < 400 ? 'muted' : 'bad'}>{r.status < 400 ? 'done' : `refused, ${r.status}`}</td>
-                    </tr>
-                  ))}
-                </Table>
-              )}
+                    </td>
+                    <td className={r.status < 400 ? 'muted' : 'bad'}>
+                      {r.status < 400 ? 'done' : `refused, ${r.status}`}
+                    </td>
+                  </tr>
+                ))}
+              </Table>
+            )
+          }
         </Loaded>
       </Panel>
     </Page>

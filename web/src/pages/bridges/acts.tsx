@@ -16,15 +16,26 @@ export function Acts({ name, made }: { name: string; made?: Schemas['BridgeDefin
     test.reset()
     setEditing(true)
   }
-  const remove = () => api.DELETE('/api/v1/bridges/{id}', named(name)).then(() => client.invalidateQueries({ queryKey: ['bridges'] }))
+  const remove = () =>
+    api.DELETE('/api/v1/bridges/{id}', named(name)).then(() => client.invalidateQueries({ queryKey: ['bridges'] }))
   return (
     <div className="panel-body">
       <div className="tools">
-        <Button busy={test.isPending} onClick={() => test.mutate()}>Test</Button>
+        <Button busy={test.isPending} onClick={() => test.mutate()}>
+          Test
+        </Button>
         {made ? <Button onClick={edit}>Edit</Button> : <span className="muted">defined in the configuration file</span>}
-        {made && <Remove label="Delete" title={`Delete ${name}?`} remove={remove}>Its queued messages are deleted, too.</Remove>}
+        {made && (
+          <Remove label="Delete" title={`Delete ${name}?`} remove={remove}>
+            Its queued messages are deleted, too.
+          </Remove>
+        )}
       </div>
-      {test.error && <p className="bad" role="alert">{told(test.error)}</p>}
+      {test.error && (
+        <p className="bad" role="alert">
+          {told(test.error)}
+        </p>
+      )}
       {test.data && <Report of={test.data} />}
       {editing && <BridgeDialog name={name} old={made} close={() => setEditing(false)} />}
     </div>

@@ -31,77 +31,128 @@ function stateOf(b: Schemas['BridgeStatus']): string {
 
 export function Bridges() {
   const found = useQuery({
-    queryKey: ['bridges'], queryFn: () => body(api.GET('/api/v1/bridges')), refetchInterval: 2000,
+    queryKey: ['bridges'],
+    queryFn: () => body(api.GET('/api/v1/bridges')),
+    refetchInterval: 2000,
   })
   const may = useMay('config:write')
   const [adding, setAdding] = useState(false)
   const made = useQuery({
-    queryKey: ['bridges', 'definitions'], queryFn: () => body(api.GET('/api/v1/bridge-definitions')), enabled: may,
-    refetchInterval: 2000, select: (all) => new Map(Object.entries(all)),
+    queryKey: ['bridges', 'definitions'],
+    queryFn: () => body(api.GET('/api/v1/bridge-definitions')),
+    enabled: may,
+    refetchInterval: 2000,
+    select: (all) => new Map(Object.entries(all)),
   }).data
   const names = found.data?.items.map((b) => b.name)
   return (
-    <Page title="Bridges" note="links to other brokers" actions={may && <Button kind="main" onClick={() => setAdding(true)}>New bridge</Button>}>
+    <Page
+      title="Bridges"
+      note="links to other brokers"
+      actions={
+        may && (
+          <Button kind="main" onClick={() => setAdding(true)}>
+            New bridge
+          </Button>
+        )
+      }
+    >
       <Loaded of={found}>
-        {({ items }) => items.length === 0
-          ? (
-              <Panel>
-                <Empty title="No bridges">
-                  <p>A bridge forwards messages between two brokers. It queues them while the other one is down.</p>
-                  <ManualLink page="guides/bridge.md">Read the guide</ManualLink>
-                </Empty>
-              </Panel>
-            )
-          : items.map((b) => {
+        {({ items }) =>
+          items.length === 0 ? (
+            <Panel>
+              <Empty title="No bridges">
+                <p>A bridge forwards messages between two brokers. It queues them while the other one is down.</p>
+                <ManualLink page="guides/bridge.md">Read the guide</ManualLink>
+              </Empty>
+            </Panel>
+          ) : (
+            items.map((b) => {
               const elsewhere = b.state === 'elsewhere'
               const dropped = Object.entries(b.dropped ?? {}).filter(([, n]) => n > 0)
               return (
                 <Panel
                   key={b.name}
                   title={<State kind={kindOf(b)}>{b.name}</State>}
-                  aside={(
+                  aside={
                     <span className="muted">
                       {stateOf(b)} for {span(secondsSince(b.down_since ?? b.since))}
                     </span>
-                  )}
+                  }
                 >
-                  {b.cause && <div className="panel-body"><ErrorText sentence={b.summary} original={b.cause} /></div>}
+                  {b.cause && (
+                    <div className="panel-body">
+                      <ErrorText sentence={b.summary} original={b.cause} />
+                    </div>
+                  )}
                   {b.pending && (
                     <p className="panel-body warn">
-                      A reload has changed this bridge, but it keeps its old settings until its connection ends. To apply the new ones now,
-                      add <code>bridge_reload_type immediate</code> to it, and reload.
+                      A reload has changed this bridge, but it keeps its old settings until its connection ends. To
+                      apply the new ones now, add <code>bridge_reload_type immediate</code> to it, and reload.
                     </p>
                   )}
-                  {b.fallback && <p className="panel-body warn">The remote broker refuses MQTT 5.0, so this connection uses 3.1.1.</p>}
+                  {b.fallback && (
+                    <p className="panel-body warn">
+                      The remote broker refuses MQTT 5.0, so this connection uses 3.1.1.
+                    </p>
+                  )}
                   {b.oldest && <Oldest bridge={b.name} of={b.oldest} />}
                   <Facts
                     of={[
-                      ['Address', b.address && <span key="a" className="mono">{b.address}</span>],
+                      [
+                        'Address',
+                        b.address && (
+                          <span key="a" className="mono">
+                            {b.address}
+                          </span>
+                        ),
+                      ],
                       ['Node', !elsewhere && b.node],
                       ['Received', `${exact(b.messages_in)}, ${bytes(b.bytes_in)}`],
                       ['Sent', `${exact(b.messages_out)}, ${bytes(b.bytes_out)}`],
-                      ['Queued', <span key="q" className={b.queue > 0 ? 'warn' : ''}>{exact(b.queue)}</span>],
+                      [
+                        'Queued',
+                        <span key="q" className={b.queue > 0 ? 'warn' : ''}>
+                          {exact(b.queue)}
+                        </span>,
+                      ],
                       ['Oldest queued', b.age > 1 && span(b.age)],
                       ['Connections', exact(b.connections)],
                       ['Failed attempts', b.failures > 0 && exact(b.failures)],
                       ['Rejected by remote', b.rejected > 0 && exact(b.rejected)],
-                      ['Dropped', dropped.length > 0 && dropped.map(([c, n]) => `${exact(n)} ${c.replaceAll('_', ' ')}`).join(', ')],
+                      [
+                        'Dropped',
+                        dropped.length > 0 &&
+                          dropped.map(([c, n]) => `${exact(n)} ${c.replaceAll('_', ' ')}`).join(', '),
+                      ],
                       ['Matched no topic line', b.ignored > 0 && exact(b.ignored)],
                       ['Retried (rejected or unacknowledged)', !!b.retried && exact(b.retried)],
-                      ['Resent after session loss', b.resent_after_session_loss > 0 && exact(b.resent_after_session_loss)],
-                      ['Session', <Link key="s" to="/clients/client" search={{ id: b.session ?? b.name }}>Queue and timeline</Link>],
+                      [
+                        'Resent after session loss',
+                        b.resent_after_session_loss > 0 && exact(b.resent_after_session_loss),
+                      ],
+                      [
+                        'Session',
+                        <Link key="s" to="/clients/client" search={{ id: b.session ?? b.name }}>
+                          Queue and timeline
+                        </Link>,
+                      ],
                     ]}
                   />
                   {made && <Acts name={b.name} made={made.get(b.name)} />}
                 </Panel>
               )
-            })}
+            })
+          )
+        }
       </Loaded>
-      {[...made ?? []].filter(([name]) => names?.includes(name) === false).map(([name, d]) => (
-        <Panel key={name} title={<State kind="bad">{name}</State>} aside={<Link to="/problems">not active</Link>}>
-          <Acts name={name} made={d} />
-        </Panel>
-      ))}
+      {[...(made ?? [])]
+        .filter(([name]) => names?.includes(name) === false)
+        .map(([name, d]) => (
+          <Panel key={name} title={<State kind="bad">{name}</State>} aside={<Link to="/problems">not active</Link>}>
+            <Acts name={name} made={d} />
+          </Panel>
+        ))}
       {adding && <BridgeDialog taken={names} close={() => setAdding(false)} />}
     </Page>
   )

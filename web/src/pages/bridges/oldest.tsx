@@ -16,7 +16,9 @@ export function Oldest({ bridge, of: m }: Props) {
   }
   return (
     <div className="panel-body tools">
-      <span className="muted break">Next in the queue: <span className="mono">{m.topic}</span>, {bytes(m.bytes)}</span>
+      <span className="muted break">
+        Next in the queue: <span className="mono">{m.topic}</span>, {bytes(m.bytes)}
+      </span>
       {mayAct && (
         <Remove key={m.id} label="Drop this message" title="Drop the oldest message?" remove={drop}>
           {`The message on ${m.topic} is lost. The other messages stay in the queue.`}

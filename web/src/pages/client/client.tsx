@@ -51,10 +51,16 @@ export function ClientPage() {
       <Page title={id} actions={<ThingOfClient id={id} mount={mount} />}>
         <LastSeen client={id} tenant={tenant} />
         <Panel>
-          <Empty title="No session">The client is not connected, and the broker keeps no subscriptions or messages for it.</Empty>
+          <Empty title="No session">
+            The client is not connected, and the broker keeps no subscriptions or messages for it.
+          </Empty>
         </Panel>
         <Published id={id} mount={mount} />
-        {!own && <Panel title="Timeline"><Events filter={{ client: id, tenant }} /></Panel>}
+        {!own && (
+          <Panel title="Timeline">
+            <Events filter={{ client: id, tenant }} />
+          </Panel>
+        )}
       </Page>
     )
   }
@@ -63,7 +69,9 @@ export function ClientPage() {
       <Page title={id}>
         <Panel>
           <Empty title="Not a client">
-            <p>This is the queue of a <Link to="/bridges">bridge</Link> or a <Link to="/flows">flow</Link>.</p>
+            <p>
+              This is the queue of a <Link to="/bridges">bridge</Link> or a <Link to="/flows">flow</Link>.
+            </p>
           </Empty>
         </Panel>
         <Queue of={found.data} />
@@ -72,25 +80,35 @@ export function ClientPage() {
   }
   return (
     <Page
-      title={<span className="mono">{id || '(empty)'}</span>} note={found.data && <ClientState of={found.data} />}
-      actions={found.data && (
-        <>
-          <ThingOfClient id={id} mount={mount} />
-          <Link className="button" to="/traces" search={{ client: id }}>Trace</Link>
-          {!found.data.tenant && (
-            <Link
-              className="button" to="/access"
-              search={{ part: 'simulate', client: id, user: found.data.user, listener: found.data.listener }}
-            >
-              Check access
+      title={<span className="mono">{id || '(empty)'}</span>}
+      note={found.data && <ClientState of={found.data} />}
+      actions={
+        found.data && (
+          <>
+            <ThingOfClient id={id} mount={mount} />
+            <Link className="button" to="/traces" search={{ client: id }}>
+              Trace
             </Link>
-          )}
-          {actions(found.data).slice(0, shownActs).map((a) => (
-            <Button key={a.label} disabled={a.disabled} onClick={a.act}>{a.label}</Button>
-          ))}
-          <Actions label="More actions" of={() => actions(found.data).slice(shownActs)} />
-        </>
-      )}
+            {!found.data.tenant && (
+              <Link
+                className="button"
+                to="/access"
+                search={{ part: 'simulate', client: id, user: found.data.user, listener: found.data.listener }}
+              >
+                Check access
+              </Link>
+            )}
+            {actions(found.data)
+              .slice(0, shownActs)
+              .map((a) => (
+                <Button key={a.label} disabled={a.disabled} onClick={a.act}>
+                  {a.label}
+                </Button>
+              ))}
+            <Actions label="More actions" of={() => actions(found.data).slice(shownActs)} />
+          </>
+        )
+      }
     >
       <Loaded of={found}>
         {(c) => (
@@ -108,7 +126,11 @@ export function ClientPage() {
                 {!own && (
                   <Panel
                     title="Timeline"
-                    aside={<Link to="/problems" search={{ part: 'events', client: id, tenant }}>All</Link>}
+                    aside={
+                      <Link to="/problems" search={{ part: 'events', client: id, tenant }}>
+                        All
+                      </Link>
+                    }
                   >
                     <Events filter={{ client: id, tenant }} short />
                   </Panel>

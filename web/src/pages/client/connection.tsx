@@ -36,7 +36,8 @@ export function Connection({ of: c }: { of: Detail }) {
           ['Certificate', t?.subject],
           ['PSK identity', t?.psk_identity],
           ...Object.entries(c.attributes ?? {}).map(([name, values]) => [name, values.join(', ')] as const),
-        ]} />
+        ]}
+      />
     </Panel>
   )
 }

@@ -12,7 +12,13 @@ export function Left({ of: c }: { of: Schemas['ClientDetail'] }) {
   }
   const advice = causeAdvice(c.cause, own)
   return (
-    <Panel title={<span className="break">Disconnected {span(secondsSince(c.since))} ago: {c.reason ?? causeWords(c.cause)}</span>}>
+    <Panel
+      title={
+        <span className="break">
+          Disconnected {span(secondsSince(c.since))} ago: {c.reason ?? causeWords(c.cause)}
+        </span>
+      }
+    >
       {advice && <p className="panel-body muted">{advice}</p>}
     </Panel>
   )

@@ -13,10 +13,21 @@ export function Messages({ of: c }: { of: Detail }) {
           ['To client', `${exact(t.sent)}, ${bytes(t.sent_bytes)}`],
           ['Queued', `${exact(c.queued)}, ${bytes(c.queued_bytes)}`],
           ['In flight', exact(c.in_flight)],
-          ['Dropped since broker start', <span key="d" className={t.dropped ? 'bad' : ''}>{exact(t.dropped)}</span>],
-          ['Rejected', <span key="r" className={t.refused ? 'bad' : ''}>{exact(t.refused)}</span>],
+          [
+            'Dropped since broker start',
+            <span key="d" className={t.dropped ? 'bad' : ''}>
+              {exact(t.dropped)}
+            </span>,
+          ],
+          [
+            'Rejected',
+            <span key="r" className={t.refused ? 'bad' : ''}>
+              {exact(t.refused)}
+            </span>,
+          ],
           ['Write buffer', c.buffered_bytes > 0 && bytes(c.buffered_bytes)],
-        ]} />
+        ]}
+      />
     </Panel>
   )
 }

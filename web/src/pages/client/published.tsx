@@ -37,15 +37,36 @@ function PublishedMessages({ streams, client, filter }: { streams: string[]; cli
   const found = usePublished(streams, client, filter)
   const [chosen, setChosen] = useState<Came>()
   return (
-    <Panel title="Published" aside={<Button kind="quiet" busy={found.isFetching} onClick={() => void found.refetch()}>Refresh</Button>}>
+    <Panel
+      title="Published"
+      aside={
+        <Button kind="quiet" busy={found.isFetching} onClick={() => void found.refetch()}>
+          Refresh
+        </Button>
+      }
+    >
       <p className="panel-body history-note muted break">
-        {found.data?.length === 0 ? 'No recent message of this client was found.' : 'The newest messages in the history.'} Search and export:
-        {streams.map((name) => <span key={name}> <Link to="/streams/stream" search={{ name, client, filter }}>{name}</Link></span>)}
+        {found.data?.length === 0
+          ? 'No recent message of this client was found.'
+          : 'The newest messages in the history.'}{' '}
+        Search and export:
+        {streams.map((name) => (
+          <span key={name}>
+            {' '}
+            <Link to="/streams/stream" search={{ name, client, filter }}>
+              {name}
+            </Link>
+          </span>
+        ))}
       </p>
-      <Loaded of={found}>{(messages) => <MessageList all={messages} chosen={chosen} withTopics choose={setChosen} />}</Loaded>
+      <Loaded of={found}>
+        {(messages) => <MessageList all={messages} chosen={chosen} withTopics choose={setChosen} />}
+      </Loaded>
       {chosen && (
         <div className="panel-body">
-          <Link className="mono break" to="/topics" search={{ topic: chosen.topic }}>{chosen.topic}</Link>
+          <Link className="mono break" to="/topics" search={{ topic: chosen.topic }}>
+            {chosen.topic}
+          </Link>
           <StoredMessage of={chosen} />
         </div>
       )}

@@ -15,9 +15,12 @@ export function Queue({ of: c }: { of: Schemas['ClientDetail'] }) {
   const waits = c.queued + c.in_flight > 0
   const found = useQuery({
     queryKey: ['client', c.id, 'queue', c.mount_point],
-    queryFn: () => body(api.GET('/api/v1/client/queue', {
-      params: { query: { id: c.id, mount_point: c.mount_point, limit: most } },
-    })),
+    queryFn: () =>
+      body(
+        api.GET('/api/v1/client/queue', {
+          params: { query: { id: c.id, mount_point: c.mount_point, limit: most } },
+        }),
+      ),
     enabled: waits && c.stored,
     refetchInterval: 3000,
   })
@@ -30,7 +33,14 @@ export function Queue({ of: c }: { of: Schemas['ClientDetail'] }) {
     )
   }
   return (
-    <Panel title="Queue" aside={<span className="muted">{plural(c.queued, 'message')}, {bytes(c.queued_bytes)}</span>}>
+    <Panel
+      title="Queue"
+      aside={
+        <span className="muted">
+          {plural(c.queued, 'message')}, {bytes(c.queued_bytes)}
+        </span>
+      }
+    >
       <QueueRemedy of={c} />
       <Loaded of={found}>
         {({ items }) => (

@@ -27,7 +27,10 @@ export function Traffic({ id, mount, on }: { id: string; mount?: string; on: boo
   return (
     <Panel>
       <Chart
-        label="Messages per second for this client" times={points.map((p) => p.time)} format={rate} height={110}
+        label="Messages per second for this client"
+        times={points.map((p) => p.time)}
+        format={rate}
+        height={110}
         lines={[
           { name: 'from client, messages/s', colour: 'accent', values: points.map((p) => p.in) },
           { name: 'to client', colour: 'out', values: points.map((p) => p.out) },

@@ -26,17 +26,25 @@ async function act(kind: Kind, c: Client, banFor: string, address: boolean) {
     case 'ban': {
       const until = banFor ? new Date(Date.now() + Number(banFor) * 60_000).toISOString() : undefined
       const host = address ? c.address?.replace(/:\d+$/, '').replace(/^\[|\]$/g, '') : undefined
-      return api.POST('/api/v1/bans', { body: host ? { address: host, until } : { client: c.tenant ? `${c.id}@${c.tenant}` : c.id, until } })
+      return api.POST('/api/v1/bans', {
+        body: host ? { address: host, until } : { client: c.tenant ? `${c.id}@${c.tenant}` : c.id, until },
+      })
     }
   }
 }
 
 const titles: Record<Kind, string> = {
-  disconnect: 'Disconnect', ban: 'Ban', clear: 'Clear the queue of', remove: 'Delete the session of',
+  disconnect: 'Disconnect',
+  ban: 'Ban',
+  clear: 'Clear the queue of',
+  remove: 'Delete the session of',
 }
 
 const done: Record<Kind, string> = {
-  disconnect: 'was disconnected', ban: 'was banned', clear: 'now has an empty queue', remove: 'no longer has a session',
+  disconnect: 'was disconnected',
+  ban: 'was banned',
+  clear: 'now has an empty queue',
+  remove: 'no longer has a session',
 }
 
 // useClientActs returns what an operator can do with one client, and the dialog that asks first.
@@ -74,7 +82,15 @@ export function useClientActs(): { actions: (c: Client) => readonly Action[]; di
   const text: Record<Kind, ReactNode> = {
     disconnect: (
       <p>
-        The client is disconnected with reason code 0x98 (administrative action). {of.stored ? <>Its session{waits} stay{waits ? '' : 's'}; it</> : 'It'} can reconnect immediately. To keep it out, {own ? 'delete its user' : 'ban it'}.
+        The client is disconnected with reason code 0x98 (administrative action).{' '}
+        {of.stored ? (
+          <>
+            Its session{waits} stay{waits ? '' : 's'}; it
+          </>
+        ) : (
+          'It'
+        )}{' '}
+        can reconnect immediately. To keep it out, {own ? 'delete its user' : 'ban it'}.
       </p>
     ),
     ban: (
@@ -83,7 +99,9 @@ export function useClientActs(): { actions: (c: Client) => readonly Action[]; di
         <Field label="Duration">
           <select value={banFor} onChange={(e) => setBanFor(e.target.value)}>
             {minutes.map((m) => (
-              <option key={m} value={m}>{{ 10: '10 minutes', 60: '1 hour', 1440: '1 day', '': 'Until lifted' }[m]}</option>
+              <option key={m} value={m}>
+                {{ 10: '10 minutes', 60: '1 hour', 1440: '1 day', '': 'Until lifted' }[m]}
+              </option>
             ))}
           </select>
         </Field>
@@ -93,7 +111,8 @@ export function useClientActs(): { actions: (c: Client) => readonly Action[]; di
     clear: <p>{plural(of.queued, 'queued message')} will be discarded. In-flight messages are kept.</p>,
     remove: (
       <p>
-        Its subscriptions{waits} are deleted. {of.state === 'connected' && 'The client is disconnected and can reconnect with a new session.'}
+        Its subscriptions{waits} are deleted.{' '}
+        {of.state === 'connected' && 'The client is disconnected and can reconnect with a new session.'}
       </p>
     ),
   }
@@ -101,8 +120,12 @@ export function useClientActs(): { actions: (c: Client) => readonly Action[]; di
     actions,
     dialog: (
       <Confirm
-        title={`${titles[kind]} ${of.id}?`} action={titles[kind].split(' ')[0] ?? ''} busy={run.isPending}
-        error={run.error} onClose={() => setAsked(undefined)} onConfirm={() => run.mutate(asked)}
+        title={`${titles[kind]} ${of.id}?`}
+        action={titles[kind].split(' ')[0] ?? ''}
+        busy={run.isPending}
+        error={run.error}
+        onClose={() => setAsked(undefined)}
+        onConfirm={() => run.mutate(asked)}
       >
         {text[kind]}
       </Confirm>

@@ -33,34 +33,60 @@ export function BulkDialog({ selection, close }: { selection: Selection; close: 
     staleTime: Infinity,
   })
   const start = useMutation({
-    mutationFn: () => body(api.POST('/api/v1/clients/jobs', {
-      body: { ...chosen, token: preview.data?.token ?? '', per_second: pace },
-    })),
+    mutationFn: () =>
+      body(
+        api.POST('/api/v1/clients/jobs', {
+          body: { ...chosen, token: preview.data?.token ?? '', per_second: pace },
+        }),
+      ),
   })
   const job = useJob(start.data)
   if (start.data) {
     const id = start.data.id
     return (
-      <Modal title="Bulk action" action="Close" closes onSubmit={() => close(true)} onClose={() => close(true)} busy={!job.data?.ended}>
-        <Progress of={start.data} cancel={() => api.DELETE('/api/v1/clients/jobs/{id}', { params: { path: { id } } })} />
+      <Modal
+        title="Bulk action"
+        action="Close"
+        closes
+        onSubmit={() => close(true)}
+        onClose={() => close(true)}
+        busy={!job.data?.ended}
+      >
+        <Progress
+          of={start.data}
+          cancel={() => api.DELETE('/api/v1/clients/jobs/{id}', { params: { path: { id } } })}
+        />
       </Modal>
     )
   }
   const count = preview.data?.count ?? 0
   return (
     <Confirm
-      title="Bulk action" action={`${actions[action].button} ${plural(count, 'client')}`} busy={start.isPending}
-      disabled={count === 0} error={start.error} onConfirm={() => start.mutate()} onClose={() => close(false)}
+      title="Bulk action"
+      action={`${actions[action].button} ${plural(count, 'client')}`}
+      busy={start.isPending}
+      disabled={count === 0}
+      error={start.error}
+      onConfirm={() => start.mutate()}
+      onClose={() => close(false)}
     >
       <div className="form">
         <Field label="Action">
           <select value={action} onChange={(e) => setAction(e.target.value as ActionName)}>
-            {Object.entries(actions).map(([name, a]) => <option key={name} value={name}>{a.label}</option>)}
+            {Object.entries(actions).map(([name, a]) => (
+              <option key={name} value={name}>
+                {a.label}
+              </option>
+            ))}
           </select>
         </Field>
         <Field label="Rate" help="Keeps the clients from all reconnecting at once">
           <select value={pace} onChange={(e) => setPace(Number(e.target.value))}>
-            {paces.map((p) => <option key={p} value={p}>{p ? `${p} per second` : 'No limit'}</option>)}
+            {paces.map((p) => (
+              <option key={p} value={p}>
+                {p ? `${p} per second` : 'No limit'}
+              </option>
+            ))}
           </select>
         </Field>
         <div className="wide">

@@ -50,7 +50,10 @@ export function Clients() {
   const { state, cause, node } = search
   const filter = useMemo(
     () => ({
-      ...parseFilter(text), ...(state && parseFilter('state:' + state)), ...(cause && { cause }), ...(node && { node }),
+      ...parseFilter(text),
+      ...(state && parseFilter('state:' + state)),
+      ...(cause && { cause }),
+      ...(node && { node }),
     }),
     [text, state, cause, node],
   )
@@ -63,18 +66,22 @@ export function Clients() {
   const list = useListing<Client>({
     name: ['clients', filter, sort],
     keyOf,
-    load: (offset, limit) => body(api.GET('/api/v1/clients', { params: { query: { ...filter, sort, offset, limit } } })),
+    load: (offset, limit) =>
+      body(api.GET('/api/v1/clients', { params: { query: { ...filter, sort, offset, limit } } })),
     fresh: async (rows) => {
       const tenants = [...new Set(rows.map((c) => c.tenant))].slice(0, mostTenants)
-      const pages = await Promise.all(tenants.map((tenant) => {
-        const id = rows.filter((c) => c.tenant === tenant).map((c) => c.id)
-        return body(api.GET('/api/v1/clients', { params: { query: { id, tenant, limit: 500 } } }))
-      }))
+      const pages = await Promise.all(
+        tenants.map((tenant) => {
+          const id = rows.filter((c) => c.tenant === tenant).map((c) => c.id)
+          return body(api.GET('/api/v1/clients', { params: { query: { id, tenant, limit: 500 } } }))
+        }),
+      )
       return pages.flatMap((p) => p.items)
     },
   })
   const open = useCallback(
-    (c: Client) => void navigate({ to: '/clients/client', search: { id: c.id, mount: c.mount_point } }), [navigate],
+    (c: Client) => void navigate({ to: '/clients/client', search: { id: c.id, mount: c.mount_point } }),
+    [navigate],
   )
   const limit = useQueueLimit()
   const inCluster = useMachineNames().length > 1
@@ -92,19 +99,34 @@ export function Clients() {
       {!phone && !own && <Traffic />}
       <div className="tools">
         <input
-          className="input search" type="search" value={text} aria-label="Search clients"
+          className="input search"
+          type="search"
+          value={text}
+          aria-label="Search clients"
           placeholder="Client id, user, or state:offline queued:>100"
           onChange={(e) => setSearch({ q: e.target.value })}
         />
-        <Chip on={!state && !cause} count={count(facets?.all)} onClick={show('')}>All</Chip>
-        <Chip on={state === 'connected'} count={count(facets?.connected)} onClick={show('connected')}>Connected</Chip>
-        <Chip on={state === 'offline'} count={count(facets?.offline)} onClick={show('offline')}>Offline</Chip>
-        <Chip on={sort === '-rate_in'} onClick={by('-rate_in')}>Top talkers</Chip>
-        <Chip on={sort === '-queued'} onClick={by('-queued')}>Slow consumers</Chip>
+        <Chip on={!state && !cause} count={count(facets?.all)} onClick={show('')}>
+          All
+        </Chip>
+        <Chip on={state === 'connected'} count={count(facets?.connected)} onClick={show('connected')}>
+          Connected
+        </Chip>
+        <Chip on={state === 'offline'} count={count(facets?.offline)} onClick={show('offline')}>
+          Offline
+        </Chip>
+        <Chip on={sort === '-rate_in'} onClick={by('-rate_in')}>
+          Top talkers
+        </Chip>
+        <Chip on={sort === '-queued'} onClick={by('-queued')}>
+          Slow consumers
+        </Chip>
         <MachineChoice chosen={node} choose={(name) => setSearch({ node: name })} all="All nodes" />
         {mayAct && (selected.size > 0 || filtered) && (
           <Button
-            className="right" disabled={tenants.length > 1} onClick={() => setBulk(true)}
+            className="right"
+            disabled={tenants.length > 1}
+            onClick={() => setBulk(true)}
             title={tenants.length > 1 ? 'Select the clients of one tenant at a time' : undefined}
           >
             {selected.size > 0 ? `Act on ${selected.size} selected` : `Act on all ${short(list.total ?? 0)}`}
@@ -116,18 +138,34 @@ export function Clients() {
       )}
       {filter.q && departed}
       <Listed
-        label="Clients" unit="sessions" of={list} columns={columns} rowKey={keyOf} open={open} actions={actions}
-        sort={sort} onSort={(order) => setSearch({ sort: order })}
-        selected={selected} onSelect={mayAct ? setSelected : undefined}
-        keys={<><kbd>/</kbd> search <kbd>↑</kbd> <kbd>↓</kbd> move <kbd>↵</kbd> open <kbd>x</kbd> disconnect</>}
-        empty={filtered
-          ? <Empty title="No matching clients"><Button onClick={() => setSearch({ q: '', state: '', cause: '', node: '' })}>Show all</Button></Empty>
-          : (
-              <Empty title="No client is connected">
-                <p>Try it from a terminal on the broker's host:</p>
-                <Suggestion command="sub" rest="-t '#' -v" />
-              </Empty>
-            )}
+        label="Clients"
+        unit="sessions"
+        of={list}
+        columns={columns}
+        rowKey={keyOf}
+        open={open}
+        actions={actions}
+        sort={sort}
+        onSort={(order) => setSearch({ sort: order })}
+        selected={selected}
+        onSelect={mayAct ? setSelected : undefined}
+        keys={
+          <>
+            <kbd>/</kbd> search <kbd>↑</kbd> <kbd>↓</kbd> move <kbd>↵</kbd> open <kbd>x</kbd> disconnect
+          </>
+        }
+        empty={
+          filtered ? (
+            <Empty title="No matching clients">
+              <Button onClick={() => setSearch({ q: '', state: '', cause: '', node: '' })}>Show all</Button>
+            </Empty>
+          ) : (
+            <Empty title="No client is connected">
+              <p>Try it from a terminal on the broker's host:</p>
+              <Suggestion command="sub" rest="-t '#' -v" />
+            </Empty>
+          )
+        }
       />
       {!filter.q && departed}
       {dialog}

@@ -22,7 +22,11 @@ export function ClientState({ of: c }: { of: Client }) {
   const time = c.since ? span(secondsSince(c.since)) : ''
   const title = c.since && `${c.state === 'connected' ? 'Connected since' : 'Offline since'} ${dateAndTime(c.since)}`
   if (c.state === 'connected') {
-    return <State kind="on" title={title}>{time}</State>
+    return (
+      <State kind="on" title={title}>
+        {time}
+      </State>
+    )
   }
   return (
     <State kind={c.queued > 0 ? 'waits' : 'off'} title={[c.reason, title].filter(Boolean).join('. ')}>
@@ -34,11 +38,21 @@ export function ClientState({ of: c }: { of: Client }) {
 const queueShown = 1000 // messages that fill the bar, if there is no limit
 
 const machine: Column<Client> = {
-  id: 'node', title: 'Node', width: 'minmax(90px, 0.6fr)', cell: (c) => <span className="muted">{c.node}</span>,
+  id: 'node',
+  title: 'Node',
+  width: 'minmax(90px, 0.6fr)',
+  cell: (c) => <span className="muted">{c.node}</span>,
 }
 
 const tenant: Column<Client> = {
-  id: 'tenant', title: 'Tenant', width: 'minmax(66px, 0.6fr)', cell: (c) => <span className="muted" title={c.tenant}>{c.tenant}</span>,
+  id: 'tenant',
+  title: 'Tenant',
+  width: 'minmax(66px, 0.6fr)',
+  cell: (c) => (
+    <span className="muted" title={c.tenant}>
+      {c.tenant}
+    </span>
+  ),
 }
 
 // clientColumns returns the columns of a list. Only in a cluster there is one for the machine.
@@ -46,22 +60,54 @@ export function clientColumns(queueLimit: number, inCluster: boolean, withTenant
   const full = queueLimit || queueShown
   const state = inCluster || withTenants ? 'minmax(200px, 1.6fr)' : 'minmax(266px, 1.6fr)' // all columns fit into 1360 pixels
   return [
-    { id: 'id', title: 'Client', width: 'minmax(170px, 1.2fr)', sorts: true, phone: 'title', cell: (c) => <Id of={c.id} /> },
+    {
+      id: 'id',
+      title: 'Client',
+      width: 'minmax(170px, 1.2fr)',
+      sorts: true,
+      phone: 'title',
+      cell: (c) => <Id of={c.id} />,
+    },
     ...(withTenants ? [tenant] : []),
     { id: 'since', title: 'State', width: state, sorts: true, phone: 'note', cell: (c) => <ClientState of={c} /> },
     ...(inCluster ? [machine] : []),
-    { id: 'user', title: 'User', width: 'minmax(80px, 0.6fr)', sorts: true, cell: (c) => <span className="muted">{c.user}</span> },
-    { id: 'address', title: 'Address', width: 'minmax(150px, 0.9fr)', sorts: true, cell: (c) => <span className="mono muted">{c.address}</span> },
     {
-      id: 'rate_in', title: 'In /s', width: '72px', sorts: true, number: true, phone: 'value',
+      id: 'user',
+      title: 'User',
+      width: 'minmax(80px, 0.6fr)',
+      sorts: true,
+      cell: (c) => <span className="muted">{c.user}</span>,
+    },
+    {
+      id: 'address',
+      title: 'Address',
+      width: 'minmax(150px, 0.9fr)',
+      sorts: true,
+      cell: (c) => <span className="mono muted">{c.address}</span>,
+    },
+    {
+      id: 'rate_in',
+      title: 'In /s',
+      width: '72px',
+      sorts: true,
+      number: true,
+      phone: 'value',
       cell: (c) => <Count of={c.traffic.received_rate} text={rate(c.traffic.received_rate)} />,
     },
     {
-      id: 'rate_out', title: 'Out /s', width: '72px', sorts: true, number: true,
+      id: 'rate_out',
+      title: 'Out /s',
+      width: '72px',
+      sorts: true,
+      number: true,
       cell: (c) => <Count of={c.traffic.sent_rate} text={rate(c.traffic.sent_rate)} />,
     },
     {
-      id: 'queued', title: 'Queued', width: '124px', sorts: true, number: true,
+      id: 'queued',
+      title: 'Queued',
+      width: '124px',
+      sorts: true,
+      number: true,
       cell: (c) => (
         <span className="with-bar">
           <Bar part={c.queued / full} warn={c.queued > 0.8 * full} />
@@ -70,7 +116,12 @@ export function clientColumns(queueLimit: number, inCluster: boolean, withTenant
       ),
     },
     {
-      id: 'dropped', title: 'Dropped since start', width: '150px', sorts: true, number: true, phone: 'extra',
+      id: 'dropped',
+      title: 'Dropped since start',
+      width: '150px',
+      sorts: true,
+      number: true,
+      phone: 'extra',
       cell: (c) => <Count of={c.traffic.dropped} text={short(c.traffic.dropped)} loss />,
     },
   ]

@@ -3,7 +3,11 @@ import { parseFilter, selectsDeparted } from './filter'
 
 test('a filter is names with values, and words', () => {
   expect(parseFilter('plc state:offline queued:>100 since:<10m address:10.1.0.0/16')).toEqual({
-    q: 'plc', state: 'offline', queued_gt: 100, since_lt: 600, address: '10.1.0.0/16',
+    q: 'plc',
+    state: 'offline',
+    queued_gt: 100,
+    since_lt: 600,
+    address: '10.1.0.0/16',
   })
   expect(parseFilter('node:node3')).toEqual({ node: 'node3' })
   expect(parseFilter('machine:node3')).toEqual({ node: 'node3' })

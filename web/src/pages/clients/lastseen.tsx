@@ -35,34 +35,56 @@ export function LastSeen({ text, client, tenant, cause }: Props) {
     refetchInterval: 5000,
     placeholderData: keepPreviousData,
   })
-  const isWanted = (e: Schemas['LastSeen']) => client === undefined || (e.client === client && e.tenant === (own ?? tenant))
+  const isWanted = (e: Schemas['LastSeen']) =>
+    client === undefined || (e.client === client && e.tenant === (own ?? tenant))
   const items = found.data?.items.filter(isWanted) ?? []
-  const aside = items.length === firstRows && limit === firstRows
-    ? <Button kind="quiet" onClick={() => setLimit(mostRows)}>Show more than {firstRows}</Button>
-    : items.length > 1 && <span className="muted">{items.length === mostRows && 'the latest '}{items.length} clients</span>
-  return items.length > 0 && (
-    <Panel title="Refused or gone" className="last-seen" aside={aside}>
-      <Table label="Refused or gone" head={['Client', 'When', 'User', 'Address', 'Reason', '']}>
-        {items.map((e, i) => (
-          <tr key={e.client ? `${e.tenant ?? ''} ${e.client}` : i}>
-            <td className="break">
-              {e.client && (
-                <Link className="mono" to="/clients/client" search={{ id: e.client, mount: own ? undefined : mountOf(e.tenant) }}>
-                  {e.client}
-                </Link>
-              )}
-            </td>
-            <td className="muted num" title={dateAndTime(e.time)}>{span(secondsSince(e.time))} ago</td>
-            <td className="break">{e.user}{e.tenant && !own && <span className="faint"> of {e.tenant}</span>}</td>
-            <td className="mono break">{e.address}</td>
-            <td className="break">
-              {e.event === 'refused' ? <span className="bad">refused: {e.reason}</span> : e.reason}
-              {searching && <div className="muted">{e.advice ?? causeAdvice(e.cause ?? '', own)}</div>}
-            </td>
-            <td className="acts">{e.cause === 'credentials' && e.user && !e.tenant && <LetIn name={e.user} />}</td>
-          </tr>
-        ))}
-      </Table>
-    </Panel>
+  const aside =
+    items.length === firstRows && limit === firstRows ? (
+      <Button kind="quiet" onClick={() => setLimit(mostRows)}>
+        Show more than {firstRows}
+      </Button>
+    ) : (
+      items.length > 1 && (
+        <span className="muted">
+          {items.length === mostRows && 'the latest '}
+          {items.length} clients
+        </span>
+      )
+    )
+  return (
+    items.length > 0 && (
+      <Panel title="Refused or gone" className="last-seen" aside={aside}>
+        <Table label="Refused or gone" head={['Client', 'When', 'User', 'Address', 'Reason', '']}>
+          {items.map((e, i) => (
+            <tr key={e.client ? `${e.tenant ?? ''} ${e.client}` : i}>
+              <td className="break">
+                {e.client && (
+                  <Link
+                    className="mono"
+                    to="/clients/client"
+                    search={{ id: e.client, mount: own ? undefined : mountOf(e.tenant) }}
+                  >
+                    {e.client}
+                  </Link>
+                )}
+              </td>
+              <td className="muted num" title={dateAndTime(e.time)}>
+                {span(secondsSince(e.time))} ago
+              </td>
+              <td className="break">
+                {e.user}
+                {e.tenant && !own && <span className="faint"> of {e.tenant}</span>}
+              </td>
+              <td className="mono break">{e.address}</td>
+              <td className="break">
+                {e.event === 'refused' ? <span className="bad">refused: {e.reason}</span> : e.reason}
+                {searching && <div className="muted">{e.advice ?? causeAdvice(e.cause ?? '', own)}</div>}
+              </td>
+              <td className="acts">{e.cause === 'credentials' && e.user && !e.tenant && <LetIn name={e.user} />}</td>
+            </tr>
+          ))}
+        </Table>
+      </Panel>
+    )
   )
 }

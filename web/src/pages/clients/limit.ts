@@ -6,8 +6,10 @@ import { useMayEverywhere } from '../../app/session'
 // is no limit.
 export function useQueueLimit(): number {
   const options = useQuery({
-    queryKey: ['config', 'options'], queryFn: () => body(api.GET('/api/v1/config/options')),
-    enabled: useMayEverywhere('config:read'), staleTime: 60_000,
+    queryKey: ['config', 'options'],
+    queryFn: () => body(api.GET('/api/v1/config/options')),
+    enabled: useMayEverywhere('config:read'),
+    staleTime: 60_000,
   })
   return Number(options.data?.items.find((o) => o.name === 'max_queued_messages')?.value ?? 0)
 }

@@ -10,11 +10,15 @@ export function Traffic() {
   return (
     <Panel>
       <Chart
-        label="Messages per second" times={times} format={rate} height={120}
+        label="Messages per second"
+        times={times}
+        format={rate}
+        height={120}
         lines={[
           { name: 'in, messages/s', colour: 'accent', values: series.messages_received ?? [] },
           { name: 'out', colour: 'out', values: series.messages_sent ?? [] },
-        ]} />
+        ]}
+      />
     </Panel>
   )
 }

@@ -14,7 +14,11 @@ export function ActionFields({ label, keys, table, onChange }: Props) {
   const all = useConnectors().data?.items ?? []
   const connector = typeof keys.connector === 'string' ? keys.connector : ''
   const products = useProducts()
-  const product = (name: string) => productOf(products, all.find((c) => c.name === name))
+  const product = (name: string) =>
+    productOf(
+      products,
+      all.find((c) => c.name === name),
+    )
   const [generatedFor, setGeneratedFor] = useState<Table>() // the table at the time when the target was chosen
   const choose = (name: string) => {
     const queue = Object.fromEntries(queueing.map(({ key }) => [key, keys[key]]))
@@ -26,14 +30,26 @@ export function ActionFields({ label, keys, table, onChange }: Props) {
   const needed = generatedFor ?? (keys.statement === actionOf(table, target).statement ? table : undefined)
   return (
     <fieldset className="form">
-      <legend><b>{label}</b> <Button kind="quiet" onClick={() => onChange()}>Remove</Button></legend>
+      <legend>
+        <b>{label}</b>{' '}
+        <Button kind="quiet" onClick={() => onChange()}>
+          Remove
+        </Button>
+      </legend>
       <Field label="Target">
         <select value={connector} onChange={(e) => choose(e.target.value)}>
           <option value="">Republish on this broker</option>
-          {all.map((c) => <option key={c.name}>{c.name}</option>)}
+          {all.map((c) => (
+            <option key={c.name}>{c.name}</option>
+          ))}
         </select>
       </Field>
-      <KeyFields key={connector} form={connector ? target?.action ?? [] : publishing} keys={keys} onChange={onChange} />
+      <KeyFields
+        key={connector}
+        form={connector ? (target?.action ?? []) : publishing}
+        keys={keys}
+        onChange={onChange}
+      />
       {needed && target?.type === 'sql' && (
         <details className="wide" open={generatedFor !== undefined || undefined}>
           <summary className="muted">Table</summary>
@@ -42,7 +58,9 @@ export function ActionFields({ label, keys, table, onChange }: Props) {
       )}
       <details className="wide">
         <summary className="muted">Queue and ordering</summary>
-        <div className="form"><KeyFields key={connector} form={queueing} keys={keys} onChange={onChange} /></div>
+        <div className="form">
+          <KeyFields key={connector} form={queueing} keys={keys} onChange={onChange} />
+        </div>
       </details>
     </fieldset>
   )

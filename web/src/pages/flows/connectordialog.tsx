@@ -22,7 +22,9 @@ export function ConnectorDialog({ old, close }: { old: Edited; close: () => void
   const send = useMutation({
     mutationFn: async (save: boolean) => {
       const connector = { ...keys, type: product?.type, format: product?.format }
-      const tested = await body(api.POST('/api/v1/connector-test', { params: { query: { offline: save } }, body: connector }))
+      const tested = await body(
+        api.POST('/api/v1/connector-test', { params: { query: { offline: save } }, body: connector }),
+      )
       if (save) {
         await api.PUT('/api/v1/connectors/{id}', { ...named(name), body: connector })
         await all.refetch().then(close)
@@ -37,12 +39,23 @@ export function ConnectorDialog({ old, close }: { old: Edited; close: () => void
   const again = chosen.withheld?.filter((key) => keys[key] === undefined) ?? []
   return (
     <Modal
-      wide title="Connector" action={replaces ? 'Replace' : 'Add'} busy={send.isPending} onClose={close} onSubmit={() => send.mutate(true)}
+      wide
+      title="Connector"
+      action={replaces ? 'Replace' : 'Add'}
+      busy={send.isPending}
+      onClose={close}
+      onSubmit={() => send.mutate(true)}
       error={!form.some((k) => mistakeOf(send.error, k.key)) && send.error}
     >
       <div className="form">
         <Field label="Name">
-          <input required pattern="[\w\-]+" title="Letters, digits, _ and -" value={name} onChange={(e) => setName(e.target.value)} />
+          <input
+            required
+            pattern="[\w\-]+"
+            title="Letters, digits, _ and -"
+            value={name}
+            onChange={(e) => setName(e.target.value)}
+          />
         </Field>
         <Field label="Product">
           <select
@@ -52,15 +65,26 @@ export function ConnectorDialog({ old, close }: { old: Edited; close: () => void
               change({})
             }}
           >
-            {products.map((p) => <option key={p.name}>{p.name}</option>)}
+            {products.map((p) => (
+              <option key={p.name}>{p.name}</option>
+            ))}
           </select>
         </Field>
         <KeyFields key={product?.name} form={form} keys={keys} error={send.error} onChange={change} />
       </div>
-      {again.length > 0 && <p className="warn">These cannot be read back, and are removed unless you enter them again: {again.join(', ')}.</p>}
+      {again.length > 0 && (
+        <p className="warn">
+          These cannot be read back, and are removed unless you enter them again: {again.join(', ')}.
+        </p>
+      )}
       <div className="tools">
-        <Button busy={send.isPending} onClick={() => send.mutate(false)}>Test</Button>
-        <span role="status">{send.data && (send.data.logged_in ? 'Connected and logged in.' : 'Connected. The credentials were not tried.')}</span>
+        <Button busy={send.isPending} onClick={() => send.mutate(false)}>
+          Test
+        </Button>
+        <span role="status">
+          {send.data &&
+            (send.data.logged_in ? 'Connected and logged in.' : 'Connected. The credentials were not tried.')}
+        </span>
       </div>
     </Modal>
   )

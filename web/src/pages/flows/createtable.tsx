@@ -21,12 +21,16 @@ export function CreateTable({ connector, suggested }: { connector: string; sugge
     <div className="stack">
       <DatabaseStatement label="CREATE TABLE statement" text={statement} onChange={change} />
       <div className="tools">
-        <Button busy={create.isPending} onClick={() => create.mutate()}>Create table</Button>
+        <Button busy={create.isPending} onClick={() => create.mutate()}>
+          Create table
+        </Button>
         <Copy text={statement} what="the CREATE TABLE statement" />
         <span role="status">{create.isSuccess && 'The table was created.'}</span>
       </div>
       {create.error && <RequestError error={create.error} />}
-      <p className="faint">The primary key makes a retry harmless. If you change the fields of the flow, change these two statements too.</p>
+      <p className="faint">
+        The primary key makes a retry harmless. If you change the fields of the flow, change these two statements too.
+      </p>
     </div>
   )
 }

@@ -29,17 +29,28 @@ export const quoted = (text: string, mark: string): string => mark + text.replac
 
 // identifier makes a name that begins with a letter, and is short enough for each database.
 export const identifier = (text: string): string =>
-  text.toLowerCase().replace(/\W/g, '_').replace(/^(?![a-z])/, 'value').slice(0, 30)
+  text
+    .toLowerCase()
+    .replace(/\W/g, '_')
+    .replace(/^(?![a-z])/, 'value')
+    .slice(0, 30)
 
 // isSparkplug reports whether a topic has the metrics of an edge node or a device.
 export const isSparkplug = (topic: string): boolean => /(^|\/)spBv1\.0\/[^/]+\/[ND](DATA|BIRTH)\//.test(topic)
 
 function kindOf(value: unknown): Kind {
   const type = typeof value
-  return Array.isArray(value) ? 'json' : type === 'number' || type === 'boolean' ? type : type === 'string' ? 'text' : 'unknown'
+  return Array.isArray(value)
+    ? 'json'
+    : type === 'number' || type === 'boolean'
+      ? type
+      : type === 'string'
+        ? 'text'
+        : 'unknown'
 }
 
-const isObject = (value: unknown): value is object => value !== null && typeof value === 'object' && !Array.isArray(value)
+const isObject = (value: unknown): value is object =>
+  value !== null && typeof value === 'object' && !Array.isArray(value)
 
 // fieldsOf returns a column for each field of an object, and for those of the objects in it.
 function fieldsOf(object: object, path: string[] = []): Column[] {
@@ -69,7 +80,11 @@ function columnsOf(text?: string): Column[] {
     return fields
   }
   const kind = kindOf(value)
-  return [kind === 'text' || kind === 'unknown' ? { name: 'value', from: 'payload', kind: 'text' } : { name: 'value', from: 'json_decode(payload)', kind }]
+  return [
+    kind === 'text' || kind === 'unknown'
+      ? { name: 'value', from: 'payload', kind: 'text' }
+      : { name: 'value', from: 'json_decode(payload)', kind },
+  ]
 }
 
 // unmatchedColumn keeps a payload that has none of the fields. Such a message would otherwise leave an empty row.
@@ -98,12 +113,17 @@ export const metricValues: Column[] = [
 ]
 
 const metricColumns: Column[] = [
-  { name: 'measured', from: "CASE WHEN is_num(m.timestamp) THEN unix_ts_to_rfc3339(m.timestamp, 'millisecond') END", kind: 'time' },
+  {
+    name: 'measured',
+    from: "CASE WHEN is_num(m.timestamp) THEN unix_ts_to_rfc3339(m.timestamp, 'millisecond') END",
+    kind: 'time',
+  },
   { name: 'name', from: 'm.name', kind: 'tag' },
   ...metricValues,
 ]
 
-const listOf = (columns: Column[]) => columns.map((c) => (c.name === c.from ? c.name : `${c.from} AS \`${c.name}\``)).join(',\n  ')
+const listOf = (columns: Column[]) =>
+  columns.map((c) => (c.name === c.from ? c.name : `${c.from} AS \`${c.name}\``)).join(',\n  ')
 
 export function draftOf(topic: string, data: Uint8Array): Draft {
   const text = isSparkplug(topic) ? undefined : textOf(data)
@@ -119,15 +139,27 @@ export function draftOf(topic: string, data: Uint8Array): Draft {
   const selected = fields.slice(0, maxFields)
   const selectsParts = selected.some((c) => c.from.startsWith('payload.'))
   const columns = withDistinctNames([...common, ...selected, ...(selectsParts ? [unmatchedColumn(selected)] : [])])
-  return { ...sample, columns, omitted: Math.max(fields.length - maxFields, 0), sql: `SELECT ${listOf(columns)}\n${from}` }
+  return {
+    ...sample,
+    columns,
+    omitted: Math.max(fields.length - maxFields, 0),
+    sql: `SELECT ${listOf(columns)}\n${from}`,
+  }
 }
 
 const exampleColumns: Column[] = [
-  idColumn, timeColumn, { name: 'clientid', from: 'clientid', kind: 'tag' }, { name: 'temp', from: 'payload.temp', kind: 'number' },
+  idColumn,
+  timeColumn,
+  { name: 'clientid', from: 'clientid', kind: 'tag' },
+  { name: 'temp', from: 'payload.temp', kind: 'number' },
 ]
 
 // example is what a new flow starts from if no message was chosen.
 export const example: Draft = {
-  topic: 'plant/1', payload: '{"temp": 31.5}', binary: false, columns: exampleColumns, omitted: 0,
+  topic: 'plant/1',
+  payload: '{"temp": 31.5}',
+  binary: false,
+  columns: exampleColumns,
+  omitted: 0,
   sql: `SELECT ${listOf(exampleColumns)}\nFROM "plant/#"\nWHERE temp > 30`,
 }

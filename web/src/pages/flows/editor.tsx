@@ -37,7 +37,12 @@ export function Editor({ old, saved, fixed, draft }: Props) {
   const flows = useFlows().data?.items
   const taken = flows?.some((f) => !old && f.name === name)
   const kept = actions.map((a) => [a.name, a.connector, 'publish'].find(Boolean))
-  const lost = flows?.find((f) => f.name === old)?.actions.filter((a) => (a.queue > 0 || a.state !== 'running') && !kept.includes(a.name) && a.name !== '$state') ?? []
+  const lost =
+    flows
+      ?.find((f) => f.name === old)
+      ?.actions.filter(
+        (a) => (a.queue > 0 || a.state !== 'running') && !kept.includes(a.name) && a.name !== '$state',
+      ) ?? []
   const [asking, setAsking] = useState(false)
   const passesResults = !['window', 'silence'].includes(modeOf(flow)) // The other modes make results of their own.
   const table = profile === 'emqx' && passesResults ? tableOf(flow.sql, draft) : undefined
@@ -80,41 +85,92 @@ export function Editor({ old, saved, fixed, draft }: Props) {
             </Field>
             {!fixed && (
               <Field label="Run as user">
-                <input value={flow.user ?? ''} placeholder="anonymous" onChange={(e) => change({ user: e.target.value })} />
+                <input
+                  value={flow.user ?? ''}
+                  placeholder="anonymous"
+                  onChange={(e) => change({ user: e.target.value })}
+                />
               </Field>
             )}
           </div>
           <Statement text={flow.sql} profile={profile} onChange={(sql) => change({ sql })} />
-          {!old && draft.omitted > 0 && <p className="warn">The payload has {draft.omitted} more fields, which the statement leaves out.</p>}
+          {!old && draft.omitted > 0 && (
+            <p className="warn">The payload has {draft.omitted} more fields, which the statement leaves out.</p>
+          )}
           {(!fixed || modeOf(flow) !== 'each') && <StateFields keys={flow} error={save.error} onChange={change} />}
           {!fixed && (
             <>
               {actions.map((keys, i) => (
                 <ActionFields
-                  key={`${i} of ${actions.length}`} label={`Action ${i + 1}`} keys={keys} table={table}
-                  onChange={(to) => change({ actions: actions.map((a, j) => (j === i ? to : a)).filter((a) => a !== undefined) })}
+                  key={`${i} of ${actions.length}`}
+                  label={`Action ${i + 1}`}
+                  keys={keys}
+                  table={table}
+                  onChange={(to) =>
+                    change({ actions: actions.map((a, j) => (j === i ? to : a)).filter((a) => a !== undefined) })
+                  }
                 />
               ))}
-              {flow.error_action && <ActionFields label="Error action" keys={flow.error_action} onChange={(to) => change({ error_action: to })} />}
-              {old && <p className="faint">An action's queue is tied to its name, or to its connector if it has no name. Changing that deletes the queued messages.</p>}
-              {offersRebirth && <Check label="Request a rebirth from the edge node after saving" checked={rebirth} onChange={setRebirth} />}
-              {save.error && <p className="bad" role="alert">{told(save.error)}</p>}
+              {flow.error_action && (
+                <ActionFields
+                  label="Error action"
+                  keys={flow.error_action}
+                  onChange={(to) => change({ error_action: to })}
+                />
+              )}
+              {old && (
+                <p className="faint">
+                  An action's queue is tied to its name, or to its connector if it has no name. Changing that deletes
+                  the queued messages.
+                </p>
+              )}
+              {offersRebirth && (
+                <Check
+                  label="Request a rebirth from the edge node after saving"
+                  checked={rebirth}
+                  onChange={setRebirth}
+                />
+              )}
+              {save.error && (
+                <p className="bad" role="alert">
+                  {told(save.error)}
+                </p>
+              )}
               <div className="tools">
                 <Button onClick={() => change({ actions: [...actions, newAction] })}>Add an action</Button>
-                {!flow.error_action && <Button onClick={() => change({ error_action: {} })}>Add an error action</Button>}
-                <Button className="right" kind="main" type="submit" disabled={taken === true || save.isPending}>Save</Button>
+                {!flow.error_action && (
+                  <Button onClick={() => change({ error_action: {} })}>Add an error action</Button>
+                )}
+                <Button className="right" kind="main" type="submit" disabled={taken === true || save.isPending}>
+                  Save
+                </Button>
               </div>
             </>
           )}
         </form>
       </Panel>
       <div className="stack">
-        <DryRun sql={flow.sql} profile={profile} draft={draft} summarize={passesResults ? undefined : { key: flow.key, window: flow.window, silence: flow.silence }} />
+        <DryRun
+          sql={flow.sql}
+          profile={profile}
+          draft={draft}
+          summarize={passesResults ? undefined : { key: flow.key, window: flow.window, silence: flow.silence }}
+        />
         <RangeRun sql={flow.sql} profile={profile} />
       </div>
       {asking && (
-        <Confirm title="Delete queued messages?" action="Save and delete" busy={save.isPending} onConfirm={() => save.mutate()} onClose={() => setAsking(false)}>
-          {lost.map((a) => <p key={a.name}>The action {a.name} is removed, along with its queue of {a.queue}.</p>)}
+        <Confirm
+          title="Delete queued messages?"
+          action="Save and delete"
+          busy={save.isPending}
+          onConfirm={() => save.mutate()}
+          onClose={() => setAsking(false)}
+        >
+          {lost.map((a) => (
+            <p key={a.name}>
+              The action {a.name} is removed, along with its queue of {a.queue}.
+            </p>
+          ))}
           <p>To keep a queue, give the new action the old name, under Queue and ordering.</p>
         </Confirm>
       )}

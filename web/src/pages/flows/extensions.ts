@@ -7,7 +7,10 @@ import { tokens } from './sql'
 
 const theme = EditorView.theme({
   '&.cm-focused': { outline: 'none' },
-  '.cm-scroller, .cm-tooltip.cm-tooltip-autocomplete > ul': { font: '13px/20px var(--mono)', fontVariantLigatures: 'none' },
+  '.cm-scroller, .cm-tooltip.cm-tooltip-autocomplete > ul': {
+    font: '13px/20px var(--mono)',
+    fontVariantLigatures: 'none',
+  },
   '.cm-content': { minHeight: '120px', padding: '10px 6px', caretColor: 'var(--text)' },
   '.cm-tooltip': { border: '1px solid var(--line-strong)', background: 'var(--raised)' },
   '.cm-tooltip-autocomplete ul li[aria-selected]': { background: 'var(--accent-soft)', color: 'inherit' },
@@ -20,9 +23,13 @@ const theme = EditorView.theme({
   '.mistake': { textDecoration: 'underline wavy var(--bad)' },
 })
 
-const colours = EditorView.decorations.compute(['doc'], ({ doc }) => Decoration.set(
-  tokens(doc.toString()).filter((t) => t.kind).map((t) => Decoration.mark({ class: t.kind }).range(t.from, t.to)),
-))
+const colours = EditorView.decorations.compute(['doc'], ({ doc }) =>
+  Decoration.set(
+    tokens(doc.toString())
+      .filter((t) => t.kind)
+      .map((t) => Decoration.mark({ class: t.kind }).range(t.from, t.to)),
+  ),
+)
 
 // If Chromium replaces a selection itself, it keeps the colour with an inline style, against the policy.
 const typeOver = EditorView.domEventHandlers({
@@ -36,20 +43,31 @@ const typeOver = EditorView.domEventHandlers({
 })
 
 export const basics = (label: string): Extension => [
-  theme, colours, typeOver, history(), bracketMatching(), EditorView.lineWrapping,
+  theme,
+  colours,
+  typeOver,
+  history(),
+  bracketMatching(),
+  EditorView.lineWrapping,
   keymap.of([{ key: 'Tab', run: acceptCompletion }, ...standardKeymap, ...historyKeymap]),
   EditorView.contentAttributes.of({ 'aria-label': label, tabindex: '0' }),
 ]
 
 // completion offers words outside of literals and comments.
-export const completion = (all: readonly Completion[]): Extension => autocompletion({
-  icons: false, interactionDelay: 0,
-  override: [({ state, pos }) => {
-    const begun = tokens(state.sliceDoc(0, pos)).at(-1)?.text.toLowerCase() ?? ''
-    const options = all.filter((w) => w.label.toLowerCase().startsWith(begun))
-    return begun.length < 2 || options[0]?.label.length === begun.length ? null : { from: pos - begun.length, options, filter: false }
-  }],
-})
+export const completion = (all: readonly Completion[]): Extension =>
+  autocompletion({
+    icons: false,
+    interactionDelay: 0,
+    override: [
+      ({ state, pos }) => {
+        const begun = tokens(state.sliceDoc(0, pos)).at(-1)?.text.toLowerCase() ?? ''
+        const options = all.filter((w) => w.label.toLowerCase().startsWith(begun))
+        return begun.length < 2 || options[0]?.label.length === begun.length
+          ? null
+          : { from: pos - begun.length, options, filter: false }
+      },
+    ],
+  })
 
 // underline marks the token at the line and column that an error names.
 export function underline(error: string): Extension {

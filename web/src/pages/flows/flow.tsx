@@ -27,20 +27,29 @@ export function FlowPage() {
   const fixed = !useMay('flows:write') || flow?.in_file === true
   const mayReadKeys = useMay('payloads:read')
   const found = useQuery({
-    queryKey: ['flow', name], gcTime: 0,
-    queryFn: async () => (name ? body(api.GET('/api/v1/flows/{id}', named(name))) : { sql: draft.sql, actions: [newAction] }),
+    queryKey: ['flow', name],
+    gcTime: 0,
+    queryFn: async () =>
+      name ? body(api.GET('/api/v1/flows/{id}', named(name))) : { sql: draft.sql, actions: [newAction] },
   })
   return (
     <Page
-      title={name || 'New flow'} note={flow?.source ? 'a Kafka source, defined in flow_file' : flow?.in_file && 'defined in flow_file'}
-      actions={flow && !fixed && (
-        <Remove
-          label="Delete flow" title={`Delete ${name}?`}
-          remove={() => api.DELETE('/api/v1/flows/{id}', named(name)).then(() => navigate({ to: '/flows', ignoreBlocker: true }))}
-        >
-          Its queued messages and dead letters are also deleted.
-        </Remove>
-      )}
+      title={name || 'New flow'}
+      note={flow?.source ? 'a Kafka source, defined in flow_file' : flow?.in_file && 'defined in flow_file'}
+      actions={
+        flow &&
+        !fixed && (
+          <Remove
+            label="Delete flow"
+            title={`Delete ${name}?`}
+            remove={() =>
+              api.DELETE('/api/v1/flows/{id}', named(name)).then(() => navigate({ to: '/flows', ignoreBlocker: true }))
+            }
+          >
+            Its queued messages and dead letters are also deleted.
+          </Remove>
+        )
+      }
     >
       {flow && <Health flow={flow} title="Status" />}
       {mayReadKeys && flow?.keys && flow.keys.silent > 0 && <SilentKeys name={name} count={flow.keys.silent} />}

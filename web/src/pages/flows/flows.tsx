@@ -17,21 +17,45 @@ export function Flows() {
   const own = useTenant()
   return (
     <Page
-      title="Flows" note="process messages with SQL and send them to other systems"
-      actions={writes && <Link className="button main" to="/flows/flow">New flow</Link>}
+      title="Flows"
+      note="process messages with SQL and send them to other systems"
+      actions={
+        writes && (
+          <Link className="button main" to="/flows/flow">
+            New flow
+          </Link>
+        )
+      }
     >
       <Loaded of={found}>
-        {({ items }) => items.length === 0
-          ? (
-              <Panel>
-                <Empty title="No flows">
-                  <p>A flow selects and transforms messages, and sends the results to a database, a message queue or a webhook.</p>
-                </Empty>
-              </Panel>
-            )
-          : items.map((f) => (
-              <Health key={f.name} flow={f} title={reads ? <Link to="/flows/flow" search={{ name: f.name }}>{f.name}</Link> : f.name} />
-            ))}
+        {({ items }) =>
+          items.length === 0 ? (
+            <Panel>
+              <Empty title="No flows">
+                <p>
+                  A flow selects and transforms messages, and sends the results to a database, a message queue or a
+                  webhook.
+                </p>
+              </Empty>
+            </Panel>
+          ) : (
+            items.map((f) => (
+              <Health
+                key={f.name}
+                flow={f}
+                title={
+                  reads ? (
+                    <Link to="/flows/flow" search={{ name: f.name }}>
+                      {f.name}
+                    </Link>
+                  ) : (
+                    f.name
+                  )
+                }
+              />
+            ))
+          )
+        }
       </Loaded>
       {reads && <Connectors />}
       {reads && !own && <SchemaList />}

@@ -12,12 +12,20 @@ const states = { running: 'running', failing: 'retrying', paused: 'paused', else
 
 function byCause(all: Record<string, number>) {
   const some = Object.entries(all).filter(([, n]) => n > 0)
-  return some.length === 0 ? '0' : some.map(([c, n]) => <div key={c} className="bad">{exact(n)} {c.replaceAll('_', ' ')}</div>)
+  return some.length === 0
+    ? '0'
+    : some.map(([c, n]) => (
+        <div key={c} className="bad">
+          {exact(n)} {c.replaceAll('_', ' ')}
+        </div>
+      ))
 }
 
 // Unlike matched, total includes retried dead letters, and what was queued before the counters began.
 const total = (a: Schemas['FlowStatus']['actions'][number]) =>
-  [a.filtered, a.without_result, a.sent, a.queue, ...Object.values(a.failed), ...Object.values(a.dropped)].reduce((x, y) => x + y)
+  [a.filtered, a.without_result, a.sent, a.queue, ...Object.values(a.failed), ...Object.values(a.dropped)].reduce(
+    (x, y) => x + y,
+  )
 
 function ActionState({ flow, state }: { flow: Schemas['FlowStatus']; state: keyof typeof states }) {
   if (flow.paused) return <State kind="waits">paused</State>
@@ -31,22 +39,36 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
   return (
     <Panel
       title={title}
-      aside={(
+      aside={
         <span className="tools">
           {flow.dead_letters > 0 && <span className="bad">Dead letters: {exact(flow.dead_letters)}</span>}
-          {flow.keys && <span className="muted">Keys: {exact(flow.keys.count)}{flow.keys.silent > 0 && <span className="warn">, silent: {exact(flow.keys.silent)}</span>}</span>}
+          {flow.keys && (
+            <span className="muted">
+              Keys: {exact(flow.keys.count)}
+              {flow.keys.silent > 0 && <span className="warn">, silent: {exact(flow.keys.silent)}</span>}
+            </span>
+          )}
           {flow.source && <span className="muted">Kafka lag: {exact(flow.source.lag)}</span>}
-          <span className="mono muted break">{flow.source && 'from Kafka: '}{(flow.source ?? flow).topics.join(', ')}</span>
+          <span className="mono muted break">
+            {flow.source && 'from Kafka: '}
+            {(flow.source ?? flow).topics.join(', ')}
+          </span>
           <Pause flow={flow} />
         </span>
-      )}
+      }
     >
       {flow.problem && <p className="panel-body bad">{flow.problem}</p>}
       {flow.hint && <p className="panel-body warn">{flow.hint}</p>}
-      <Table label={`Actions of ${flow.name}`} head={['Action', 'State', 'Total', 'Filtered', 'Sent', 'Queued', 'Failed', 'Dropped', 'Latency']}>
+      <Table
+        label={`Actions of ${flow.name}`}
+        head={['Action', 'State', 'Total', 'Filtered', 'Sent', 'Queued', 'Failed', 'Dropped', 'Latency']}
+      >
         {flow.actions.map((a) => (
           <tr key={a.name}>
-            <td>{a.name}<div className="faint">{a.node}</div></td>
+            <td>
+              {a.name}
+              <div className="faint">{a.node}</div>
+            </td>
             <td>
               <ActionState flow={flow} state={a.state} />
               {a.state === 'failing' && <span className="muted"> for {span(secondsSince(a.since))}</span>}
@@ -55,7 +77,10 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
             <td>{exact(total(a))}</td>
             <td>{exact(a.filtered + a.without_result)}</td>
             <td>{exact(a.sent)}</td>
-            <td>{exact(a.queue)}{a.lag > 2 && <div className="warn">lag {span(a.lag)}</div>}</td>
+            <td>
+              {exact(a.queue)}
+              {a.lag > 2 && <div className="warn">lag {span(a.lag)}</div>}
+            </td>
             <td title={a.last_failure}>{byCause(a.failed)}</td>
             <td>{byCause(a.dropped)}</td>
             <td className="muted">{a.latency > 0 && `${(a.latency * 1000).toFixed(1)} ms`}</td>

@@ -27,5 +27,8 @@ export const queueing: Key[] = [
 
 // mistakeOf finds the part of the broker's error that is about a key.
 export function mistakeOf(error: Error | null | undefined, key: string): string | undefined {
-  return error?.message.split(/; (?=\w+: )/).find((part) => part.startsWith(key + ': '))?.slice(key.length + 2)
+  return error?.message
+    .split(/; (?=\w+: )/)
+    .find((part) => part.startsWith(key + ': '))
+    ?.slice(key.length + 2)
 }

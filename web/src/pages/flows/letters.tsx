@@ -22,11 +22,14 @@ function beginningOf(base64: string) {
 export function Letters({ name }: { name: string }) {
   const [after, setAfter] = useState(0)
   const found = useQuery({
-    queryKey: ['letters', name, after], refetchInterval: 5000,
-    queryFn: () => body(api.GET('/api/v1/flows/{id}/dead-letters', { params: { path: { id: name }, query: { after } } })),
+    queryKey: ['letters', name, after],
+    refetchInterval: 5000,
+    queryFn: () =>
+      body(api.GET('/api/v1/flows/{id}/dead-letters', { params: { path: { id: name }, query: { after } } })),
   })
   const causes = useQuery({
-    queryKey: ['letter-causes', name], refetchInterval: 15_000,
+    queryKey: ['letter-causes', name],
+    refetchInterval: 15_000,
     queryFn: () => body(api.GET('/api/v1/flows/{id}/dead-letters/causes', named(name))),
   })
   const retry = useMutation({
@@ -37,20 +40,38 @@ export function Letters({ name }: { name: string }) {
   return (
     <Panel
       title="Dead letters"
-      aside={(
+      aside={
         <div className="tools">
-          {after > 0 && <Button kind="quiet" onClick={() => setAfter(0)}>Oldest</Button>}
-          {found.data?.items.length === pageSize && <Button kind="quiet" onClick={() => setAfter(found.data?.last ?? 0)}>Newer</Button>}
-          <Remove label="Delete all" title="Delete all dead letters?" remove={() => api.DELETE('/api/v1/flows/{id}/dead-letters', named(name))}>
+          {after > 0 && (
+            <Button kind="quiet" onClick={() => setAfter(0)}>
+              Oldest
+            </Button>
+          )}
+          {found.data?.items.length === pageSize && (
+            <Button kind="quiet" onClick={() => setAfter(found.data?.last ?? 0)}>
+              Newer
+            </Button>
+          )}
+          <Remove
+            label="Delete all"
+            title="Delete all dead letters?"
+            remove={() => api.DELETE('/api/v1/flows/{id}/dead-letters', named(name))}
+          >
             Their messages will never reach the target.
           </Remove>
-          <Button busy={retry.isPending} onClick={() => retry.mutate()}>Retry all</Button>
+          <Button busy={retry.isPending} onClick={() => retry.mutate()}>
+            Retry all
+          </Button>
         </div>
-      )}
+      }
     >
       <Table label="Causes" head={['Cause, among the oldest 1,000', 'Action', 'Count']}>
         {causes.data?.items.slice(0, pageSize).map((c, i) => (
-          <tr key={i}><td className="break">{c.example}</td><td>{c.action}</td><td>{exact(c.count)}</td></tr>
+          <tr key={i}>
+            <td className="break">{c.example}</td>
+            <td>{c.action}</td>
+            <td>{exact(c.count)}</td>
+          </tr>
         ))}
       </Table>
       <Loaded of={found}>
@@ -59,7 +80,10 @@ export function Letters({ name }: { name: string }) {
             {items.map((l, i) => (
               <tr key={i}>
                 <td className="muted">{l.failures[0] && dateAndTime(l.failures[0].time)}</td>
-                <td className="mono break"><div className="faint">{originOf(l.topic)}</div>{beginningOf(l.base64OriginalPayload)}</td>
+                <td className="mono break">
+                  <div className="faint">{originOf(l.topic)}</div>
+                  {beginningOf(l.base64OriginalPayload)}
+                </td>
                 <td>{l.actionName}</td>
                 <td className="break">{l.failures[0]?.errorMessage}</td>
               </tr>

@@ -10,11 +10,15 @@ export const modes = {
 }
 export type Mode = keyof typeof modes
 
-export const modeOf = (keys: Keys): Mode => (['silence', 'window', 'throttle', 'changes'] as const).find((mode) => keys[mode]) ?? 'each'
+export const modeOf = (keys: Keys): Mode =>
+  (['silence', 'window', 'throttle', 'changes'] as const).find((mode) => keys[mode]) ?? 'each'
 
 const deadband: Key = { key: 'deadband', label: 'Deadband', example: 0.5 }
 const forget: Key = { key: 'forget', label: 'Forget a key after', example: '30d' }
-const ofEachMode: Key[] = [{ key: 'key', label: 'Key', example: 'topic' }, { key: 'max_keys', label: 'Maximum keys', example: 100000 }]
+const ofEachMode: Key[] = [
+  { key: 'key', label: 'Key', example: 'topic' },
+  { key: 'max_keys', label: 'Maximum keys', example: 100000 },
+]
 
 export function formOf(mode: Mode, keys: Keys): Key[] {
   const period = (label: string, example: string): Key => ({ key: mode, label, example, required: true })
@@ -30,6 +34,18 @@ export function formOf(mode: Mode, keys: Keys): Key[] {
 
 // withMode returns the keys of a flow without those of other modes.
 export function withMode(keys: Keys, mode: Mode): Keys {
-  const removed = ['changes', 'deadband', 'throttle', 'window', 'silence', 'forget', ...(mode === 'each' ? ['key', 'max_keys'] : [])]
-  return { ...keys, ...Object.fromEntries(removed.map((key) => [key, undefined])), changes: mode === 'changes' || undefined }
+  const removed = [
+    'changes',
+    'deadband',
+    'throttle',
+    'window',
+    'silence',
+    'forget',
+    ...(mode === 'each' ? ['key', 'max_keys'] : []),
+  ]
+  return {
+    ...keys,
+    ...Object.fromEntries(removed.map((key) => [key, undefined])),
+    changes: mode === 'changes' || undefined,
+  }
 }

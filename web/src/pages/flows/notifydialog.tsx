@@ -61,7 +61,12 @@ export function NotifyDialog({ title, flowName, flowFor, children, onClose }: Pr
   const optional = form.filter((k) => !k.required)
   return (
     <Modal
-      wide title={title} action="Save" busy={save.isPending} onClose={onClose} onSubmit={() => save.mutate()}
+      wide
+      title={title}
+      action="Save"
+      busy={save.isPending}
+      onClose={onClose}
+      onSubmit={() => save.mutate()}
       error={!form.some((k) => k.required && mistakeOf(error, k.key)) && error}
     >
       <div className="form">
@@ -73,8 +78,14 @@ export function NotifyDialog({ title, flowName, flowFor, children, onClose }: Pr
               change({})
             }}
           >
-            {notifiers.map((name) => <option key={name}>{name}</option>)}
-            {saved.map((c) => <option key={c.name} value={savedPrefix + c.name}>The connector {c.name}</option>)}
+            {notifiers.map((name) => (
+              <option key={name}>{name}</option>
+            ))}
+            {saved.map((c) => (
+              <option key={c.name} value={savedPrefix + c.name}>
+                The connector {c.name}
+              </option>
+            ))}
           </select>
         </Field>
         {children}
@@ -83,7 +94,10 @@ export function NotifyDialog({ title, flowName, flowFor, children, onClose }: Pr
           <summary className="muted">More</summary>
           <div className="form">
             <KeyFields key={target} form={optional} keys={keys} onChange={change} />
-            <Field label="Run as user" help="An admin of the broker needs none. Otherwise the rules must let this user read what the flow selects.">
+            <Field
+              label="Run as user"
+              help="An admin of the broker needs none. Otherwise the rules must let this user read what the flow selects."
+            >
               <input value={user} placeholder="anonymous" onChange={(e) => setUser(e.target.value)} />
             </Field>
           </div>
@@ -102,7 +116,9 @@ export function NotifyDialog({ title, flowName, flowFor, children, onClose }: Pr
           </Button>
         )}
         <span role="status">{test.isSuccess && 'The test message was accepted. Check that it has reached you.'}</span>
-        <ManualLink className="right" page="guides/alerts.md">Guide</ManualLink>
+        <ManualLink className="right" page="guides/alerts.md">
+          Guide
+        </ManualLink>
       </div>
     </Modal>
   )

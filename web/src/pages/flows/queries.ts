@@ -11,8 +11,11 @@ export const useConnectors = () =>
 export const named = (id: string) => ({ params: { path: { id } } })
 
 export const useProducts = (): Schemas['Product'][] =>
-  useQuery({ queryKey: ['products'], queryFn: () => body(api.GET('/api/v1/connector-products')), staleTime: Infinity }).data?.items ?? []
+  useQuery({ queryKey: ['products'], queryFn: () => body(api.GET('/api/v1/connector-products')), staleTime: Infinity })
+    .data?.items ?? []
 
 // productOf goes by the type if the broker knows no more, as for a connector of flow_file.
-export const productOf = (all: Schemas['Product'][], c?: Partial<Schemas['FlowConnector']>): Schemas['Product'] | undefined =>
-  all.find((p) => (c?.product ? p.name === c.product : p.type === c?.type))
+export const productOf = (
+  all: Schemas['Product'][],
+  c?: Partial<Schemas['FlowConnector']>,
+): Schemas['Product'] | undefined => all.find((p) => (c?.product ? p.name === c.product : p.type === c?.type))

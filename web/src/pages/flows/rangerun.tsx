@@ -17,7 +17,11 @@ type Statement = { sql: string; profile: 'emqx' | 'aws' }
 type Range = Schemas['DryRunRange']
 
 const periods = {
-  '-1h': 'the last hour', '-1d': 'the last day', '-7d': 'the last week', '-30d': 'the last 30 days', 'chosen': 'a range of your choice',
+  '-1h': 'the last hour',
+  '-1d': 'the last day',
+  '-7d': 'the last week',
+  '-30d': 'the last 30 days',
+  chosen: 'a range of your choice',
 }
 type Period = keyof typeof periods
 type Request = { statement: Statement; range: Range; period: Period }
@@ -55,9 +59,19 @@ export function RangeRun({ sql, profile }: Statement) {
   const [range, setRange] = useState<Range>({})
   const { run, tally, stop } = useRangeRun()
   const change = (key: keyof Range, value: string) => setRange({ ...range, [key]: value || undefined })
-  const start = () => run.mutate({ statement: { sql, profile }, period, range: period === 'chosen' ? range : { stream: range.stream, from: period } })
+  const start = () =>
+    run.mutate({
+      statement: { sql, profile },
+      period,
+      range: period === 'chosen' ? range : { stream: range.stream, from: period },
+    })
   if (streams.length === 0) {
-    return <p className="muted">With a <ManualLink page="guides/history.md">history</ManualLink>, you can also test a flow with earlier messages.</p>
+    return (
+      <p className="muted">
+        With a <ManualLink page="guides/history.md">history</ManualLink>, you can also test a flow with earlier
+        messages.
+      </p>
+    )
   }
   const tried = run.variables
   return (
@@ -67,23 +81,45 @@ export function RangeRun({ sql, profile }: Statement) {
           <Field label="Stream">
             <select value={range.stream ?? ''} onChange={(e) => change('stream', e.target.value)}>
               <option value="">one that covers FROM</option>
-              {streams.map((s) => <option key={s.name}>{s.name}</option>)}
+              {streams.map((s) => (
+                <option key={s.name}>{s.name}</option>
+              ))}
             </select>
           </Field>
           <Field label="Period">
             <select value={period} onChange={(e) => setPeriod(e.target.value as Period)}>
-              {Object.entries(periods).map(([value, text]) => <option key={value} value={value}>{text}</option>)}
+              {Object.entries(periods).map(([value, text]) => (
+                <option key={value} value={value}>
+                  {text}
+                </option>
+              ))}
             </select>
           </Field>
-          {period === 'chosen' && <TimeField label="From" value={range.from ?? ''} onChange={(time) => change('from', time)} />}
-          {period === 'chosen' && <TimeField label="To" value={range.to ?? ''} onChange={(time) => change('to', time)} />}
+          {period === 'chosen' && (
+            <TimeField label="From" value={range.from ?? ''} onChange={(time) => change('from', time)} />
+          )}
+          {period === 'chosen' && (
+            <TimeField label="To" value={range.to ?? ''} onChange={(time) => change('to', time)} />
+          )}
         </div>
         <div className="tools">
-          <Button busy={run.isPending} onClick={start}>Test with earlier messages</Button>
-          {run.isPending && <Button kind="quiet" onClick={stop}>Stop</Button>}
+          <Button busy={run.isPending} onClick={start}>
+            Test with earlier messages
+          </Button>
+          {run.isPending && (
+            <Button kind="quiet" onClick={stop}>
+              Stop
+            </Button>
+          )}
         </div>
         {run.error && <RequestError error={run.error} />}
-        {tally && tried && <Verdict of={tally} period={tried.period} outdated={tried.statement.sql !== sql || tried.statement.profile !== profile} />}
+        {tally && tried && (
+          <Verdict
+            of={tally}
+            period={tried.period}
+            outdated={tried.statement.sql !== sql || tried.statement.profile !== profile}
+          />
+        )}
       </div>
       {tally && tally.steps.length > 0 && <Steps label="Results for earlier messages" all={tally.steps} error={null} />}
     </Panel>
@@ -93,10 +129,14 @@ export function RangeRun({ sql, profile }: Statement) {
 function Verdict({ of: t, period, outdated }: { of: Tally; period: Period; outdated: boolean }) {
   return (
     <div role="status">
-      <p><b>{verdictOf(t, period === 'chosen' ? 'in this range' : `in ${periods[period]}`)}</b> <span className="bad">{failuresOf(t)}</span></p>
+      <p>
+        <b>{verdictOf(t, period === 'chosen' ? 'in this range' : `in ${periods[period]}`)}</b>{' '}
+        <span className="bad">{failuresOf(t)}</span>
+      </p>
       {t.first && t.last && (
         <p className="muted break">
-          It has read {plural(t.read, 'message')} of the stream {t.stream}, from {dateAndTime(t.first)} to {dateAndTime(t.last)}.
+          It has read {plural(t.read, 'message')} of the stream {t.stream}, from {dateAndTime(t.first)} to{' '}
+          {dateAndTime(t.last)}.
           {t.passed + t.failed > t.steps.length && ` These are the first ${t.steps.length} with a result or an error.`}
         </p>
       )}

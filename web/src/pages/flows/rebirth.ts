@@ -4,7 +4,7 @@ import { api } from '../../api/client'
 function rebirthPayload(): string {
   const time: number[] = []
   for (let rest = Date.now(); rest > 0; rest = Math.floor(rest / 128)) {
-    time.push(rest % 128 + (rest >= 128 ? 128 : 0))
+    time.push((rest % 128) + (rest >= 128 ? 128 : 0))
   }
   const name = new TextEncoder().encode('Node Control/Rebirth')
   const metric = [0x0a, name.length, ...name, 0x20, 11, 0x70, 1] // the name, the datatype Boolean, and the value

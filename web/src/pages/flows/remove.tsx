@@ -11,9 +11,18 @@ export function Remove({ label, title, children, remove }: Props) {
   const act = useMutation({ mutationFn: remove, onSuccess: () => setAsking(false) })
   return (
     <>
-      <Button kind="quiet" onClick={() => setAsking(true)}>{label}</Button>
+      <Button kind="quiet" onClick={() => setAsking(true)}>
+        {label}
+      </Button>
       {asking && (
-        <Confirm title={title} action="Delete" busy={act.isPending} error={act.error} onConfirm={() => act.mutate()} onClose={() => setAsking(false)}>
+        <Confirm
+          title={title}
+          action="Delete"
+          busy={act.isPending}
+          error={act.error}
+          onConfirm={() => act.mutate()}
+          onClose={() => setAsking(false)}
+        >
           <p>{children}</p>
         </Confirm>
       )}

@@ -21,10 +21,24 @@ export function SchemaDialog({ name: first, old, taken, close }: Props) {
   const refresh = useRefresh()
   const [name, setName] = useState(first)
   const [d, set] = useState<Definition>(old ?? { type: 'json', text: '' })
-  const save = useMutation({ mutationFn: () => api.PUT('/api/v1/schemas/{id}', { ...named(name), body: d }).then(close).then(refresh) })
+  const save = useMutation({
+    mutationFn: () =>
+      api
+        .PUT('/api/v1/schemas/{id}', { ...named(name), body: d })
+        .then(close)
+        .then(refresh),
+  })
   const wrong = mistakeOf(save.error, 'text')
   return (
-    <Modal wide title="Schema" action="Save" busy={save.isPending} error={!wrong && save.error} onClose={close} onSubmit={() => save.mutate()}>
+    <Modal
+      wide
+      title="Schema"
+      action="Save"
+      busy={save.isPending}
+      error={!wrong && save.error}
+      onClose={close}
+      onSubmit={() => save.mutate()}
+    >
       <div className="form">
         <Name value={name} fixed={!!old} taken={taken.includes(name)} onChange={setName} />
         <Field label="Type">
@@ -36,13 +50,21 @@ export function SchemaDialog({ name: first, old, taken, close }: Props) {
         </Field>
         {d.type === 'protobuf' && (
           <Field label="Message">
-            <input placeholder="the first one" value={d.message ?? ''} onChange={(e) => set({ ...d, message: e.target.value })} />
+            <input
+              placeholder="the first one"
+              value={d.message ?? ''}
+              onChange={(e) => set({ ...d, message: e.target.value })}
+            />
           </Field>
         )}
       </div>
       <Field label="Definition" error={wrong}>
         <textarea
-          rows={10} required spellCheck={false} placeholder={examples[d.type]} value={d.text}
+          rows={10}
+          required
+          spellCheck={false}
+          placeholder={examples[d.type]}
+          value={d.text}
           onChange={(e) => set({ ...d, text: e.target.value })}
         />
       </Field>

@@ -19,8 +19,14 @@ export function SilentKeys({ name, count }: { name: string; count: number }) {
   const [cursor, setCursor] = useState<string>()
   const mayForget = useMay('clients:act')
   const found = useQuery({
-    queryKey: ['silent-keys', name, cursor], refetchInterval: 5000,
-    queryFn: () => body(api.GET('/api/v1/flows/{id}/keys', { params: { path: { id: name }, query: { state: 'silent', limit: pageSize, cursor } } })),
+    queryKey: ['silent-keys', name, cursor],
+    refetchInterval: 5000,
+    queryFn: () =>
+      body(
+        api.GET('/api/v1/flows/{id}/keys', {
+          params: { path: { id: name }, query: { state: 'silent', limit: pageSize, cursor } },
+        }),
+      ),
   })
   const forget = useMutation({
     mutationFn: (key: string) => api.DELETE('/api/v1/flows/{id}/keys/{key}', { params: { path: { id: name, key } } }),
@@ -33,12 +39,20 @@ export function SilentKeys({ name, count }: { name: string; count: number }) {
   return (
     <Panel
       title={`Silent keys: ${exact(count)}`}
-      aside={(
+      aside={
         <div className="tools">
-          {cursor && <Button kind="quiet" onClick={() => setCursor(undefined)}>First</Button>}
-          {found.data?.next && <Button kind="quiet" onClick={() => setCursor(found.data.next)}>Next</Button>}
+          {cursor && (
+            <Button kind="quiet" onClick={() => setCursor(undefined)}>
+              First
+            </Button>
+          )}
+          {found.data?.next && (
+            <Button kind="quiet" onClick={() => setCursor(found.data.next)}>
+              Next
+            </Button>
+          )}
         </div>
-      )}
+      }
     >
       <Loaded of={found}>
         {({ items }) => (
@@ -48,7 +62,18 @@ export function SilentKeys({ name, count }: { name: string; count: number }) {
                 <td className="mono break">{k.key}</td>
                 <td className="muted">{k.last_seen ? dateAndTime(k.last_seen) : 'none yet'}</td>
                 <td>{k.last_seen && span(secondsSince(k.last_seen))}</td>
-                <td>{mayForget && fitsInPath(k.key) && <Button kind="quiet" aria-label={`Forget ${k.key}`} busy={forget.isPending} onClick={() => forget.mutate(k.key)}>Forget</Button>}</td>
+                <td>
+                  {mayForget && fitsInPath(k.key) && (
+                    <Button
+                      kind="quiet"
+                      aria-label={`Forget ${k.key}`}
+                      busy={forget.isPending}
+                      onClick={() => forget.mutate(k.key)}
+                    >
+                      Forget
+                    </Button>
+                  )}
+                </td>
               </tr>
             ))}
           </Table>

@@ -5,11 +5,16 @@ const coloured = new Set([...keywords, ...databaseKeywords])
 
 // tokens cuts a statement into pieces, each with the class that colours it.
 export function tokens(sql: string): { text: string; kind: string; from: number; to: number }[] {
-  return [...sql.matchAll(/(--.*)|('[^']*'?|"[^"]*"?|\d[\d.]*)|(\w+(?=\())|\.?\w+|[^]/gu)].map(({ 0: text, 1: comment, 2: literal, 3: call, index }) => ({
-    text, from: index, to: index + text.length,
-    kind: comment ? 'faint' : literal ? 'literal' : coloured.has(text.toUpperCase()) ? 'keyword' : call ? 'call' : '',
-  }))
+  return [...sql.matchAll(/(--.*)|('[^']*'?|"[^"]*"?|\d[\d.]*)|(\w+(?=\())|\.?\w+|[^]/gu)].map(
+    ({ 0: text, 1: comment, 2: literal, 3: call, index }) => ({
+      text,
+      from: index,
+      to: index + text.length,
+      kind: comment ? 'faint' : literal ? 'literal' : coloured.has(text.toUpperCase()) ? 'keyword' : call ? 'call' : '',
+    }),
+  )
 }
 
 // wordsOf returns the keywords, and the fields of a message.
-export const wordsOf = (profile: string) => [...keywords, ...(profile === 'emqx' ? attributes : [])].map((label) => ({ label }))
+export const wordsOf = (profile: string) =>
+  [...keywords, ...(profile === 'emqx' ? attributes : [])].map((label) => ({ label }))

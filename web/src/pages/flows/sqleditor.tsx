@@ -16,11 +16,13 @@ const mistakes = new Compartment()
 function useMistake(sql: string, profile: Props['profile']) {
   const { mutate, variables, error } = useMutation({
     mutationFn: (of: { sql: string; profile: Props['profile'] }) =>
-      api.POST('/api/v1/flow-sql/try', { body: { ...of, topic: 'example', payload: '', clientid: 'example', live: 0 } }),
+      api.POST('/api/v1/flow-sql/try', {
+        body: { ...of, topic: 'example', payload: '', clientid: 'example', live: 0 },
+      }),
   })
   const checked = variables?.sql === sql && variables.profile === profile
   return {
-    mistake: checked ? /line \d+, column .*/.exec(told(error))?.[0] ?? '' : '',
+    mistake: checked ? (/line \d+, column .*/.exec(told(error))?.[0] ?? '') : '',
     check: () => checked || mutate({ sql, profile }),
   }
 }
@@ -38,7 +40,12 @@ function useCodeMirror({ label, text, onChange }: DatabaseProps) {
         changed(u.state.doc.toString())
       }
     })
-    const v = new EditorView({ root, parent: root, doc: current(), extensions: [basics(label), words.of([]), mistakes.of([]), listener] })
+    const v = new EditorView({
+      root,
+      parent: root,
+      doc: current(),
+      extensions: [basics(label), words.of([]), mistakes.of([]), listener],
+    })
     view.current = v
     return () => v.destroy()
   }, [label])
@@ -62,7 +69,8 @@ export function SqlEditor({ text, profile, onChange }: Props) {
   const { host, view } = useCodeMirror({ label: 'Statement', text, onChange })
   const { mistake, check } = useMistake(text, profile)
   const functions = useQuery({
-    queryKey: ['functions', profile], staleTime: Infinity,
+    queryKey: ['functions', profile],
+    staleTime: Infinity,
     queryFn: () => body(api.GET('/api/v1/flow-sql/functions', { params: { query: { profile } } })),
   }).data?.items
   useEffect(() => {
@@ -73,7 +81,9 @@ export function SqlEditor({ text, profile, onChange }: Props) {
   return (
     <div>
       <div ref={host} className="statement" onBlur={check} />
-      <p className="bad break" aria-live="polite">{mistake || '\u00a0'}</p>
+      <p className="bad break" aria-live="polite">
+        {mistake || '\u00a0'}
+      </p>
     </div>
   )
 }

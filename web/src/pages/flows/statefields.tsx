@@ -17,16 +17,29 @@ export function StateFields({ keys, error, onChange }: Props) {
   return (
     <div className="form">
       <div className="wide">
-        <Field label="Pass on" help={mode !== 'each' && 'A change of the statement, the key or this choice discards what the flow remembers.'}>
+        <Field
+          label="Pass on"
+          help={
+            mode !== 'each' && 'A change of the statement, the key or this choice discards what the flow remembers.'
+          }
+        >
           <select value={mode} onChange={(e) => choose(e.target.value as Mode)}>
-            {Object.entries(modes).map(([value, label]) => <option key={value} value={value}>{label}</option>)}
+            {Object.entries(modes).map(([value, label]) => (
+              <option key={value} value={value}>
+                {label}
+              </option>
+            ))}
           </select>
         </Field>
       </div>
       <KeyFields key={mode} form={formOf(mode, keys)} keys={keys} error={error} onChange={onChange} />
       {mode === 'throttle' && (
         <div className="wide">
-          <Check label="Only changes" checked={keys.changes === true} onChange={(on) => onChange({ ...keys, changes: on || undefined, deadband: undefined })} />
+          <Check
+            label="Only changes"
+            checked={keys.changes === true}
+            onChange={(on) => onChange({ ...keys, changes: on || undefined, deadband: undefined })}
+          />
         </div>
       )}
     </div>

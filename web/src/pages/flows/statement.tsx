@@ -9,15 +9,23 @@ const SqlEditor = lazy(() => import('./sqleditor').then((m) => ({ default: m.Sql
 
 // Statement edits SQL. The editor is loaded when it is first shown.
 export function Statement(props: Props) {
-  return <Suspense fallback={<div className="statement" aria-busy />}><SqlEditor {...props} /></Suspense>
+  return (
+    <Suspense fallback={<div className="statement" aria-busy />}>
+      <SqlEditor {...props} />
+    </Suspense>
+  )
 }
 
 // DatabaseStatement edits a statement in the SQL of a database.
 export function DatabaseStatement(props: DatabaseProps) {
   return (
     <div className="field">
-      <span className="statement-label" aria-hidden>{props.label}</span>
-      <Suspense fallback={<div className="statement" aria-busy />}><DatabaseEditor {...props} /></Suspense>
+      <span className="statement-label" aria-hidden>
+        {props.label}
+      </span>
+      <Suspense fallback={<div className="statement" aria-busy />}>
+        <DatabaseEditor {...props} />
+      </Suspense>
     </div>
   )
 }

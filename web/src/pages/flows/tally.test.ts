@@ -1,7 +1,14 @@
 import { expect, test } from 'vitest'
 import { addAnswer, failuresOf, verdictOf } from './tally'
 
-const part = (read: number, passed: number, more = {}) => ({ stream: 's', read, passed, results: passed, failed: 0, ...more })
+const part = (read: number, passed: number, more = {}) => ({
+  stream: 's',
+  read,
+  passed,
+  results: passed,
+  failed: 0,
+  ...more,
+})
 
 test('the parts of a range add up, and a part is not taken for the whole', () => {
   const begun = addAnswer(undefined, part(10, 1, { first: 'a', last: 'b', next: 'cursor', failed: 1 }), [])

@@ -7,14 +7,24 @@ export type Tally = Schemas['FlowRangeResult'] & { steps: Schemas['FlowStep'][] 
 const shownSteps = 20
 
 // addAnswer adds the next part of a range to the tally of the earlier parts.
-export function addAnswer(old: Tally | undefined, part: Schemas['FlowRangeResult'], steps: Schemas['FlowStep'][]): Tally {
+export function addAnswer(
+  old: Tally | undefined,
+  part: Schemas['FlowRangeResult'],
+  steps: Schemas['FlowStep'][],
+): Tally {
   if (!old) {
     return { ...part, steps }
   }
   return {
     ...old,
-    stream: part.stream, next: part.next, first: old.first ?? part.first, last: part.last ?? old.last,
-    read: old.read + part.read, passed: old.passed + part.passed, results: old.results + part.results, failed: old.failed + part.failed,
+    stream: part.stream,
+    next: part.next,
+    first: old.first ?? part.first,
+    last: part.last ?? old.last,
+    read: old.read + part.read,
+    passed: old.passed + part.passed,
+    results: old.results + part.results,
+    failed: old.failed + part.failed,
     steps: [...old.steps, ...steps].slice(0, shownSteps),
   }
 }
@@ -32,4 +42,5 @@ export function verdictOf({ read, passed, next }: Tally, period: string): string
 }
 
 // failuresOf says for how many messages the statement has failed, or returns ''.
-export const failuresOf = ({ failed }: Tally): string => (failed > 0 ? `The statement failed for ${plural(failed, 'message')}.` : '')
+export const failuresOf = ({ failed }: Tally): string =>
+  failed > 0 ? `The statement failed for ${plural(failed, 'message')}.` : ''

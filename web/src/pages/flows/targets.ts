@@ -1,6 +1,16 @@
 // What the console writes for an action: its keys, and the table that a database needs for them.
 import type { Schemas } from '../../api/client'
-import { identifier, idColumn, isSparkplug, metricValues, quoted, timeColumn, type Column, type Draft, type Kind } from './draft'
+import {
+  identifier,
+  idColumn,
+  isSparkplug,
+  metricValues,
+  quoted,
+  timeColumn,
+  type Column,
+  type Draft,
+  type Kind,
+} from './draft'
 import type { Keys } from './kinds'
 
 type Product = Schemas['Product']
@@ -23,7 +33,14 @@ function outline(sql: string): { names: string[]; filter: string } {
     const keyword = depth === 0 && all[i - 1] !== '.' ? piece.toUpperCase() : ''
     depth += Number('([{'.includes(piece)) - Number(')]}'.includes(piece))
     if (keyword === 'FROM') {
-      return { names: fields.flatMap(nameOf), filter: all.slice(i + 1).join('').split(/,|(?<=['"])WHERE/i)[0] ?? '' }
+      return {
+        names: fields.flatMap(nameOf),
+        filter:
+          all
+            .slice(i + 1)
+            .join('')
+            .split(/,|(?<=['"])WHERE/i)[0] ?? '',
+      }
     } else if (keyword === 'SELECT' || keyword === 'DO' || (keyword === ',' && selecting)) {
       selecting = true
       fields.push([])
@@ -52,7 +69,8 @@ export function tableOf(sql: string, draft: Draft): Table | undefined {
   const selected = [...new Set(names)].map((name): Column => {
     const drafted = draft.columns.find((c) => c.name === name)
     // A field that is only called id or time may be a device's own, which is not unique or no date.
-    const edited = (drafted?.kind === 'id' || drafted?.kind === 'time') && !sql.includes(`${drafted.from} AS \`${name}\``)
+    const edited =
+      (drafted?.kind === 'id' || drafted?.kind === 'time') && !sql.includes(`${drafted.from} AS \`${name}\``)
     return { name, from: name, kind: drafted && !edited ? drafted.kind : 'unknown' }
   })
   const added = [idColumn, timeColumn]
@@ -64,12 +82,24 @@ export function tableOf(sql: string, draft: Draft): Table | undefined {
 }
 
 // The onRetry clause of a Dialect ignores a repeated id. A row that violates any other constraint must fail.
-type Dialect = { mark: string; types: Record<Kind, string>; time: (placeholder: string) => string; onRetry: (id: string) => string }
+type Dialect = {
+  mark: string
+  types: Record<Kind, string>
+  time: (placeholder: string) => string
+  onRetry: (id: string) => string
+}
 
 const postgres: Dialect = {
   mark: '"',
   types: {
-    id: 'text PRIMARY KEY', time: 'timestamptz', tag: 'text', text: 'text', number: 'numeric', boolean: 'boolean', json: 'jsonb', unknown: 'text',
+    id: 'text PRIMARY KEY',
+    time: 'timestamptz',
+    tag: 'text',
+    text: 'text',
+    number: 'numeric',
+    boolean: 'boolean',
+    json: 'jsonb',
+    unknown: 'text',
     unmatched: 'text',
   },
   time: (placeholder) => placeholder,
@@ -79,8 +109,15 @@ const postgres: Dialect = {
 const mysql: Dialect = {
   mark: '`',
   types: {
-    id: 'VARBINARY(64) PRIMARY KEY', time: 'DATETIME(3)', tag: 'TEXT', text: 'LONGTEXT', number: 'DOUBLE', boolean: 'BOOLEAN', json: 'JSON',
-    unknown: 'LONGTEXT', unmatched: 'LONGTEXT',
+    id: 'VARBINARY(64) PRIMARY KEY',
+    time: 'DATETIME(3)',
+    tag: 'TEXT',
+    text: 'LONGTEXT',
+    number: 'DOUBLE',
+    boolean: 'BOOLEAN',
+    json: 'JSON',
+    unknown: 'LONGTEXT',
+    unmatched: 'LONGTEXT',
   },
   time: (placeholder) => `REPLACE(${placeholder}, 'Z', '')`, // DATETIME has no time zone, so it holds UTC
   // MySQL runs this clause for a duplicate in any unique key. If the id is another one, the NULL makes the statement fail.
@@ -107,13 +144,19 @@ function insertOf(table: Table, { mark, time, onRetry }: Dialect): string {
 // point a timestamp that is the same on a retry.
 function lineOf({ columns, ofMetrics }: Table): string {
   const tags = columns.filter((c) => c.kind === 'tag').map((c) => `,${c.name}=${placeholder(c.from)}`)
-  const fields = columns.filter((c) => !['tag', 'id', 'time', 'unmatched'].includes(c.kind)).map(({ name, from, kind }) => {
-    const value = placeholder(kind === 'unknown' ? `json_encode(get_or_default(\`${from}\`, ''))` : from)
-    return kind === 'text' || kind === 'json' ? `${name}="${value}"` : `${name}=${value}`
-  })
+  const fields = columns
+    .filter((c) => !['tag', 'id', 'time', 'unmatched'].includes(c.kind))
+    .map(({ name, from, kind }) => {
+      const value = placeholder(kind === 'unknown' ? `json_encode(get_or_default(\`${from}\`, ''))` : from)
+      return kind === 'text' || kind === 'json' ? `${name}="${value}"` : `${name}=${value}`
+    })
   // A field of InfluxDB has one type, so a metric goes to the field for its type.
-  const metric = placeholder("CASE WHEN is_bool(bool_value) THEN 'bool_value' WHEN is_str(text_value) THEN 'text_value' ELSE 'value' END") +
-    '=' + placeholder('json_encode(coalesce(`value`, bool_value, text_value))')
+  const metric =
+    placeholder(
+      "CASE WHEN is_bool(bool_value) THEN 'bool_value' WHEN is_str(text_value) THEN 'text_value' ELSE 'value' END",
+    ) +
+    '=' +
+    placeholder('json_encode(coalesce(`value`, bool_value, text_value))')
   return `readings${tags.join('')} ${ofMetrics ? metric : fields.join()}`
 }
 

@@ -8,7 +8,14 @@ import { Steps } from './steps'
 export function Trace({ name }: { name: string }) {
   const run = useMutation({ mutationFn: () => body(api.GET('/api/v1/flows/{id}/trace', named(name))) })
   return (
-    <Panel title="Live trace" aside={<Button busy={run.isPending} onClick={() => run.mutate()}>Trace actions</Button>}>
+    <Panel
+      title="Live trace"
+      aside={
+        <Button busy={run.isPending} onClick={() => run.mutate()}>
+          Trace actions
+        </Button>
+      }
+    >
       <Steps label="Action results" all={run.data?.items} error={run.error} />
     </Panel>
   )

@@ -15,7 +15,10 @@ import { CertificateEnd } from './certificateend'
 import { ListenerDialog } from './listenerdialog'
 
 const protocols: Record<Schemas['Listener']['protocol'], string> = {
-  mqtt: 'MQTT', websockets: 'MQTT over WebSocket', http_api: 'HTTP API', aws_api: 'AWS IoT API',
+  mqtt: 'MQTT',
+  websockets: 'MQTT over WebSocket',
+  http_api: 'HTTP API',
+  aws_api: 'AWS IoT API',
 }
 
 export function Listeners() {
@@ -24,20 +27,24 @@ export function Listeners() {
   const [adding, setAdding] = useState(false)
   const params = { query: { node } }
   const listeners = useQuery({
-    queryKey: ['listeners', node], queryFn: () => body(api.GET('/api/v1/listeners', { params })), refetchInterval: 5000,
+    queryKey: ['listeners', node],
+    queryFn: () => body(api.GET('/api/v1/listeners', { params })),
+    refetchInterval: 5000,
   })
   const certificates = useQuery({
-    queryKey: ['certificates', node], queryFn: () => body(api.GET('/api/v1/certificates', { params })),
+    queryKey: ['certificates', node],
+    queryFn: () => body(api.GET('/api/v1/certificates', { params })),
   })
   return (
     <Page
-      title="Listeners" note="ports and certificates"
-      actions={(
+      title="Listeners"
+      note="ports and certificates"
+      actions={
         <>
           <MachineChoice chosen={node} choose={(name) => setSearch({ node: name })} all="This node" />
           {may && <Button onClick={() => setAdding(true)}>New listener</Button>}
         </>
-      )}
+      }
     >
       <Panel>
         <Loaded of={listeners}>
@@ -50,10 +57,20 @@ export function Listeners() {
                     <td className="mono break">{l.name}</td>
                     <td>{protocols[l.protocol]}</td>
                     <td>{l.tls ? 'TLS' : <span className="muted">none</span>}</td>
-                    <td>{l.allow_anonymous ? <span className="warn">allowed</span> : <span className="muted">refused</span>}</td>
+                    <td>
+                      {l.allow_anonymous ? (
+                        <span className="warn">allowed</span>
+                      ) : (
+                        <span className="muted">refused</span>
+                      )}
+                    </td>
                     <td>
                       {clients.length === 0 && <span className="faint">none</span>}
-                      {clients.map(([version, n]) => <div key={version}>{exact(n)} <span className="muted">with {version}</span></div>)}
+                      {clients.map(([version, n]) => (
+                        <div key={version}>
+                          {exact(n)} <span className="muted">with {version}</span>
+                        </div>
+                      ))}
                     </td>
                   </tr>
                 )
@@ -64,21 +81,29 @@ export function Listeners() {
       </Panel>
       <Panel title="Certificates">
         <Loaded of={certificates}>
-          {({ items }) => items.length === 0
-            ? <Empty title="No listener uses TLS"><p><code>unio cert --help</code> shows how to create certificates to get started.</p></Empty>
-            : (
-                <Table label="Certificates" head={['Subject', 'Use', 'Listener', 'Expires', 'File']}>
-                  {items.map((c, i) => (
-                    <tr key={i}>
-                      <td className="break">{c.subject}</td>
-                      <td>{c.use}</td>
-                      <td className="mono break">{c.listener}</td>
-                      <td><CertificateEnd of={c.not_after} /></td>
-                      <td className="mono break muted">{c.file}</td>
-                    </tr>
-                  ))}
-                </Table>
-              )}
+          {({ items }) =>
+            items.length === 0 ? (
+              <Empty title="No listener uses TLS">
+                <p>
+                  <code>unio cert --help</code> shows how to create certificates to get started.
+                </p>
+              </Empty>
+            ) : (
+              <Table label="Certificates" head={['Subject', 'Use', 'Listener', 'Expires', 'File']}>
+                {items.map((c, i) => (
+                  <tr key={i}>
+                    <td className="break">{c.subject}</td>
+                    <td>{c.use}</td>
+                    <td className="mono break">{c.listener}</td>
+                    <td>
+                      <CertificateEnd of={c.not_after} />
+                    </td>
+                    <td className="mono break muted">{c.file}</td>
+                  </tr>
+                ))}
+              </Table>
+            )
+          }
         </Loaded>
       </Panel>
       {adding && <ListenerDialog close={() => setAdding(false)} />}

@@ -17,7 +17,11 @@ type Line = Schemas['LogLine']
 
 const levels = ['error', 'warning', 'notice', 'information', 'debug'] as const
 const names: Record<Line['level'], string> = {
-  error: 'Errors', warning: 'and warnings', notice: 'and notices', information: 'and information', debug: 'All',
+  error: 'Errors',
+  warning: 'and warnings',
+  notice: 'and notices',
+  information: 'and information',
+  debug: 'All',
 }
 
 const stamp = /^\d{10}: / // the time in front of a line, which stands beside it already
@@ -59,11 +63,19 @@ export function Logs() {
     <Page title="Logs" note="the broker's log" fill>
       <div className="tools">
         <input
-          className="input search" type="search" value={search.q ?? ''} aria-label="Search the log" placeholder="Filter lines"
+          className="input search"
+          type="search"
+          value={search.q ?? ''}
+          aria-label="Search the log"
+          placeholder="Filter lines"
           onChange={(e) => setSearch({ q: e.target.value })}
         />
         {levels.map((l) => (
-          <Chip key={l} on={(search.level ?? 'debug') === l} onClick={() => setSearch({ level: l === 'debug' ? '' : l })}>
+          <Chip
+            key={l}
+            on={(search.level ?? 'debug') === l}
+            onClick={() => setSearch({ level: l === 'debug' ? '' : l })}
+          >
             {names[l]}
           </Chip>
         ))}
@@ -72,19 +84,21 @@ export function Logs() {
       </div>
       <Panel className="grid">
         <Loaded of={{ ...found, data: shown }}>
-          {(lines) => lines.length === 0
-            ? <Empty title="No matching lines" />
-            : (
-                <div className="log mono" tabIndex={0} role="log" aria-label="Log" aria-live="off">
-                  {lines.map((l) => (
-                    <div key={l.seq} className={l.level}>
-                      <time title={dateAndTime(l.time)}>{timeOfDay(l.time)}</time>
-                      <span>{l.text.replace(stamp, '')}</span>
-                    </div>
-                  ))}
-                  <div ref={end} />
-                </div>
-              )}
+          {(lines) =>
+            lines.length === 0 ? (
+              <Empty title="No matching lines" />
+            ) : (
+              <div className="log mono" tabIndex={0} role="log" aria-label="Log" aria-live="off">
+                {lines.map((l) => (
+                  <div key={l.seq} className={l.level}>
+                    <time title={dateAndTime(l.time)}>{timeOfDay(l.time)}</time>
+                    <span>{l.text.replace(stamp, '')}</span>
+                  </div>
+                ))}
+                <div ref={end} />
+              </div>
+            )
+          }
         </Loaded>
       </Panel>
     </Page>

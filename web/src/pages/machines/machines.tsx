@@ -24,16 +24,21 @@ const drainTime = 60
 // stepsOf returns what an operator can do with a machine of a cluster.
 function stepsOf(m: Machine): Step[] {
   switch (m.state) {
-    case 'running': return ['drain']
-    case 'lost': return ['remove']
-    case 'drained': return ['resume', 'remove']
-    default: return ['resume']
+    case 'running':
+      return ['drain']
+    case 'lost':
+      return ['remove']
+    case 'drained':
+      return ['resume', 'remove']
+    default:
+      return ['resume']
   }
 }
 
 const names = { drain: 'Drain', resume: 'Resume', remove: 'Remove' }
 const effects = {
-  drain: 'Its sessions and replicas move to other nodes. Its clients are disconnected within a minute and reconnect to other nodes.',
+  drain:
+    'Its sessions and replicas move to other nodes. Its clients are disconnected within a minute and reconnect to other nodes.',
   resume: 'The node accepts clients again and takes back its share of the data.',
   remove: 'The node is removed from the cluster. Delete its data directory before it joins again.',
 }
@@ -44,9 +49,15 @@ function Health({ of }: { of: Schemas['ClusterHealth'] }) {
   return (
     <Panel title="Cluster">
       <div className="panel-body">
-        {of.problems?.map((problem) => <div key={problem} className="break"><State kind="bad">{problem}</State></div>)}
+        {of.problems?.map((problem) => (
+          <div key={problem} className="break">
+            <State kind="bad">{problem}</State>
+          </div>
+        ))}
         {of.shards_without_quorum === 0 && (
-          <State kind={of.tolerates > 0 ? 'on' : 'waits'}>{spare} can fail without loss of quorum. Replicas per shard: {of.replicas}</State>
+          <State kind={of.tolerates > 0 ? 'on' : 'waits'}>
+            {spare} can fail without loss of quorum. Replicas per shard: {of.replicas}
+          </State>
         )}
         {of.zones?.map((zone) => (
           <div key={zone.name} className="break">
@@ -77,15 +88,20 @@ export function Machines() {
   const may = useMay('config:write')
   const [asked, ask] = useState<{ machine: Machine; step: Step }>()
   const found = useQuery({
-    queryKey: ['nodes'], queryFn: () => body(api.GET('/api/v1/nodes')), refetchInterval: 2000,
+    queryKey: ['nodes'],
+    queryFn: () => body(api.GET('/api/v1/nodes')),
+    refetchInterval: 2000,
   })
   const act = useMutation({
     mutationFn: ({ machine, step }: { machine: Machine; step: Step }) => {
       const params = { path: { id: machine.id ?? '' } }
       switch (step) {
-        case 'drain': return api.POST('/api/v1/nodes/{id}/drain', { params, body: { seconds: drainTime } })
-        case 'resume': return api.POST('/api/v1/nodes/{id}/resume', { params })
-        default: return api.DELETE('/api/v1/nodes/{id}', { params })
+        case 'drain':
+          return api.POST('/api/v1/nodes/{id}/drain', { params, body: { seconds: drainTime } })
+        case 'resume':
+          return api.POST('/api/v1/nodes/{id}/resume', { params })
+        default:
+          return api.DELETE('/api/v1/nodes/{id}', { params })
       }
     },
     onSuccess: async () => {
@@ -104,7 +120,8 @@ export function Machines() {
               {items.map((m) => (
                 <tr key={m.id ?? m.name}>
                   <td>
-                    {m.name}{m.here && items.length > 1 && <span className="muted"> (this node)</span>}
+                    {m.name}
+                    {m.here && items.length > 1 && <span className="muted"> (this node)</span>}
                     {m.address && <div className="mono muted">{m.address}</div>}
                     {m.zone && <div className="muted break">zone {m.zone}</div>}
                   </td>
@@ -112,17 +129,30 @@ export function Machines() {
                     <NodeState of={m} />
                     {m.problem && <div className="muted break">{m.problem}</div>}
                   </td>
-                  <td><Link to="/clients" search={items.length > 1 ? { node: m.name } : {}}>{exact(m.clients)}</Link></td>
+                  <td>
+                    <Link to="/clients" search={items.length > 1 ? { node: m.name } : {}}>
+                      {exact(m.clients)}
+                    </Link>
+                  </td>
                   <td>{m.sessions} %</td>
                   <td>{m.copies} %</td>
                   <td>{m.version}</td>
                   <td>{m.started ? span(secondsSince(m.started)) : ''}</td>
                   <td className="acts">
-                    {may && items.length > 1 && stepsOf(m).map((step) => (
-                      <Button key={step} kind="quiet" onClick={() => { act.reset(); ask({ machine: m, step }) }}>
-                        {names[step]}
-                      </Button>
-                    ))}
+                    {may &&
+                      items.length > 1 &&
+                      stepsOf(m).map((step) => (
+                        <Button
+                          key={step}
+                          kind="quiet"
+                          onClick={() => {
+                            act.reset()
+                            ask({ machine: m, step })
+                          }}
+                        >
+                          {names[step]}
+                        </Button>
+                      ))}
                   </td>
                 </tr>
               ))}
@@ -132,11 +162,17 @@ export function Machines() {
       </Panel>
       {asked && (
         <Confirm
-          title={`${names[asked.step]} ${asked.machine.address ?? asked.machine.name}?`} action={names[asked.step]}
-          busy={act.isPending} error={act.error} onConfirm={() => act.mutate(asked)} onClose={() => ask(undefined)}
+          title={`${names[asked.step]} ${asked.machine.address ?? asked.machine.name}?`}
+          action={names[asked.step]}
+          busy={act.isPending}
+          error={act.error}
+          onConfirm={() => act.mutate(asked)}
+          onClose={() => ask(undefined)}
         >
           {effects[asked.step]}
-          {asked.step === 'drain' && asked.machine.drain_risk && <b className="warn"> Warning: {asked.machine.drain_risk}.</b>}
+          {asked.step === 'drain' && asked.machine.drain_risk && (
+            <b className="warn"> Warning: {asked.machine.drain_risk}.</b>
+          )}
         </Confirm>
       )}
       {may && found.data && <AddNode inCluster={health !== undefined} />}

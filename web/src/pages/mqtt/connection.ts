@@ -47,9 +47,12 @@ export function useConnection() {
     const whole = { ...line, number: ++number.current, time: new Date().toISOString() }
     setLines((old) => [whole, ...old].slice(0, kept))
   }, [])
-  const note = useCallback((topic: string, text: string, bad = false) => {
-    add({ topic, qos: 0, payload: new Uint8Array(), note: text, bad })
-  }, [add])
+  const note = useCallback(
+    (topic: string, text: string, bad = false) => {
+      add({ topic, qos: 0, payload: new Uint8Array(), note: text, bad })
+    },
+    [add],
+  )
   const disconnect = useCallback(() => {
     client.current?.end(true)
     client.current = undefined
@@ -64,8 +67,13 @@ export function useConnection() {
     setLines([])
     setState('connecting')
     const c = mqtt.connect(doorOf(l.listener), {
-      clientId: l.clientId, username: l.username || undefined, password: l.password || undefined,
-      protocolVersion: l.version, clean: l.clean || l.clientId === '', reconnectPeriod: 0, connectTimeout: 10_000,
+      clientId: l.clientId,
+      username: l.username || undefined,
+      password: l.password || undefined,
+      protocolVersion: l.version,
+      clean: l.clean || l.clientId === '',
+      reconnectPeriod: 0,
+      connectTimeout: 10_000,
       timerVariant: 'native', // the other one needs a script that the policy of the page forbids
     })
     client.current = c
@@ -115,6 +123,16 @@ export function useConnection() {
     })
   }
   return {
-    state, name, error, filters, lines, connect, disconnect, subscribe, unsubscribe, publish, clear: () => setLines([]),
+    state,
+    name,
+    error,
+    filters,
+    lines,
+    connect,
+    disconnect,
+    subscribe,
+    unsubscribe,
+    publish,
+    clear: () => setLines([]),
   }
 }

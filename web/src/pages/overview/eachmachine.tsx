@@ -18,13 +18,32 @@ export function EachMachine() {
         {names.map((name) => {
           const n = numbers[name] ?? {}
           if (missing.includes(name)) {
-            return <tr key={name}><td><State kind="bad">{name}</State></td><td colSpan={7} className="muted">not responding</td></tr>
+            return (
+              <tr key={name}>
+                <td>
+                  <State kind="bad">{name}</State>
+                </td>
+                <td colSpan={7} className="muted">
+                  not responding
+                </td>
+              </tr>
+            )
           }
           return (
             <tr key={name}>
-              <td><State kind="on">{name}</State></td>
-              <td><Link to="/clients" search={{ node: name, state: 'connected' }}>{exact(n.connections ?? 0)}</Link></td>
-              <td><Link to="/clients" search={{ node: name, state: 'offline' }}>{exact(n.offline_clients ?? n.offline_sessions ?? 0)}</Link></td>
+              <td>
+                <State kind="on">{name}</State>
+              </td>
+              <td>
+                <Link to="/clients" search={{ node: name, state: 'connected' }}>
+                  {exact(n.connections ?? 0)}
+                </Link>
+              </td>
+              <td>
+                <Link to="/clients" search={{ node: name, state: 'offline' }}>
+                  {exact(n.offline_clients ?? n.offline_sessions ?? 0)}
+                </Link>
+              </td>
               <td>{rate(n.messages_received ?? 0)}</td>
               <td>{rate(n.messages_sent ?? 0)}</td>
               <td>{short(n.queue_messages ?? 0)}</td>

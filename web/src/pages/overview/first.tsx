@@ -13,7 +13,9 @@ const isLocal = (name: string): boolean => !portOf(name) || /^(127\.|\[::1]|loca
 export function FirstSteps({ now }: { now: Now }) {
   const fresh = now.connections === 0 && !now.offline_clients
   const listeners = useQuery({
-    queryKey: ['listeners'], queryFn: () => body(api.GET('/api/v1/listeners')), enabled: fresh,
+    queryKey: ['listeners'],
+    queryFn: () => body(api.GET('/api/v1/listeners')),
+    enabled: fresh,
   })
   if (!fresh || !listeners.data) {
     return null
@@ -25,9 +27,16 @@ export function FirstSteps({ now }: { now: Now }) {
       <h2>No devices connected</h2>
       <ol>
         <li>
-          {remote
-            ? <>Point a device at this host, port <b>{portOf(remote.name)}</b>. It appears here as soon as it connects.</>
-            : <>Only programs on this host can connect. To accept devices from the network, add a listener, or start anew with <code>unio init --lan --force</code>.</>}
+          {remote ? (
+            <>
+              Point a device at this host, port <b>{portOf(remote.name)}</b>. It appears here as soon as it connects.
+            </>
+          ) : (
+            <>
+              Only programs on this host can connect. To accept devices from the network, add a listener, or start anew
+              with <code>unio init --lan --force</code>.
+            </>
+          )}
         </li>
         <li>
           Or publish a message from a terminal on this host, and see it in <Link to="/topics">Topics</Link>:

@@ -18,9 +18,7 @@ export function lossesOf(stats: Schemas['Stat'][]): Loss[] {
   for (const [name, event, label] of counters) {
     for (const v of stats.find((s) => s.name === name)?.values ?? []) {
       // what the rules deny is counted as denied, and need not be there twice
-      const wanted = event === 'denied'
-        ? v.labels?.outcome === 'denied'
-        : v.labels?.[label] !== 'not_authorized'
+      const wanted = event === 'denied' ? v.labels?.outcome === 'denied' : v.labels?.[label] !== 'not_authorized'
       if (wanted && v.value > 0) {
         found.push({ event, cause: v.labels?.[label] ?? '', count: v.value })
       }
@@ -34,22 +32,23 @@ const words: Record<string, string> = { dropped: 'messages dropped', denied: 'de
 // Losses is one line with what was dropped, denied and refused. Each leads to the clients.
 export function Losses() {
   const stats = useQuery({
-    queryKey: ['stats'], queryFn: () => body(api.GET('/api/v1/stats')), refetchInterval: 5000,
+    queryKey: ['stats'],
+    queryFn: () => body(api.GET('/api/v1/stats')),
+    refetchInterval: 5000,
   })
   const found = stats.data ? lossesOf(stats.data.items) : []
   return (
     <Panel>
       <div className="losses">
-        {found.length === 0
-          ? <span className="muted">Nothing dropped, denied or refused since startup.</span>
-          : found.map((l) => (
-              <Link
-                key={l.event + l.cause} to="/problems"
-                search={{ part: 'events', event: l.event, cause: l.cause }}
-              >
-                <b>{short(l.count)}</b> {words[l.event]}: {l.cause.replaceAll('_', ' ')}
-              </Link>
-            ))}
+        {found.length === 0 ? (
+          <span className="muted">Nothing dropped, denied or refused since startup.</span>
+        ) : (
+          found.map((l) => (
+            <Link key={l.event + l.cause} to="/problems" search={{ part: 'events', event: l.event, cause: l.cause }}>
+              <b>{short(l.count)}</b> {words[l.event]}: {l.cause.replaceAll('_', ' ')}
+            </Link>
+          ))
+        )}
       </div>
     </Panel>
   )

@@ -29,16 +29,21 @@ export function Overview() {
   const { times: at, series } = useHistory(drawn, seconds)
   return (
     <Page
-      title="Overview" note="broker status"
+      title="Overview"
+      note="broker status"
       actions={times.map(([name, length]) => (
-        <Chip key={name} on={length === seconds} onClick={() => setSeconds(length)}>{name}</Chip>
+        <Chip key={name} on={length === seconds} onClick={() => setSeconds(length)}>
+          {name}
+        </Chip>
       ))}
     >
       <Verdict />
       <FirstSteps now={now} />
       <Panel>
         <Chart
-          label="Messages per second" times={at} format={rate}
+          label="Messages per second"
+          times={at}
+          format={rate}
           lines={[
             { name: 'in, messages/s', colour: 'accent', values: series.messages_received ?? [] },
             { name: 'out', colour: 'out', values: series.messages_sent ?? [] },
@@ -51,18 +56,31 @@ export function Overview() {
       <div className="columns">
         <Panel>
           <Chart
-            label="Connected clients" times={at} format={short} height={110}
+            label="Connected clients"
+            times={at}
+            format={short}
+            height={110}
             lines={[{ name: 'connected', colour: 'accent', values: series.connections ?? [] }]}
           />
         </Panel>
         <Panel>
           <Chart
-            label="Delivery latency" times={at} format={brief} height={110}
+            label="Delivery latency"
+            times={at}
+            format={brief}
+            height={110}
             lines={[{ name: 'latency, p99', colour: 'out', values: series.delivery_p99 ?? [] }]}
           />
         </Panel>
       </div>
-      <Panel title="Recent events" aside={<Link to="/problems" search={{ part: 'events' }}>All</Link>}>
+      <Panel
+        title="Recent events"
+        aside={
+          <Link to="/problems" search={{ part: 'events' }}>
+            All
+          </Link>
+        }
+      >
         <Events filter={{}} short empty="No client events yet" />
       </Panel>
     </Page>

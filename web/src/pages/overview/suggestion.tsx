@@ -28,7 +28,12 @@ export function commandFor(listeners: readonly Schemas['Listener'][], command: '
 }
 
 // tenantCommandFor is commandFor for a client of a tenant, which must also name its tenant.
-export function tenantCommandFor(logins: readonly Schemas['TenantLogin'][], tenant: string, command: 'pub' | 'sub', rest: string): string {
+export function tenantCommandFor(
+  logins: readonly Schemas['TenantLogin'][],
+  tenant: string,
+  command: 'pub' | 'sub',
+  rest: string,
+): string {
   const mqtt = logins.filter((l) => l.protocol === 'mqtt' && l.port)
   const way = mqtt.find((l) => !l.tls) ?? mqtt[0]
   if (!way) {
@@ -48,11 +53,19 @@ export function tenantCommandFor(logins: readonly Schemas['TenantLogin'][], tena
 // listeners, but can see how the tenant's clients log in.
 export function Suggestion({ command, rest }: { command: 'pub' | 'sub'; rest: string }) {
   const tenant = useTenant()
-  const listeners = useQuery({ queryKey: ['listeners'], queryFn: () => body(api.GET('/api/v1/listeners')), enabled: !tenant })
-  const logins = useQuery({
-    queryKey: ['tenant-logins', tenant], enabled: Boolean(tenant),
-    queryFn: () => body(api.GET('/api/v1/tenants/{name}', { params: { path: { name: tenant ?? '' } } })).then((t) => t.logins ?? []),
+  const listeners = useQuery({
+    queryKey: ['listeners'],
+    queryFn: () => body(api.GET('/api/v1/listeners')),
+    enabled: !tenant,
   })
-  const line = tenant ? tenantCommandFor(logins.data ?? [], tenant, command, rest) : commandFor(listeners.data?.items ?? [], command, rest)
+  const logins = useQuery({
+    queryKey: ['tenant-logins', tenant],
+    enabled: Boolean(tenant),
+    queryFn: () =>
+      body(api.GET('/api/v1/tenants/{name}', { params: { path: { name: tenant ?? '' } } })).then((t) => t.logins ?? []),
+  })
+  const line = tenant
+    ? tenantCommandFor(logins.data ?? [], tenant, command, rest)
+    : commandFor(listeners.data?.items ?? [], command, rest)
   return <code>{line}</code>
 }

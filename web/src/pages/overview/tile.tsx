@@ -12,5 +12,11 @@ export function Tile({ name, value, note, to, search }: TileProps) {
       <span className="faint">{note}</span>
     </>
   )
-  return to ? <Go className="tile" to={to} search={search}>{inside}</Go> : <div className="tile">{inside}</div>
+  return to ? (
+    <Go className="tile" to={to} search={search}>
+      {inside}
+    </Go>
+  ) : (
+    <div className="tile">{inside}</div>
+  )
 }

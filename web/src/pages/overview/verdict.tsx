@@ -11,7 +11,9 @@ const shown = 3
 export function Verdict() {
   const { data, error } = useProblems()
   if (error || !data) {
-    return <Panel title={<State kind="off">{error ? `Status unknown: ${told(error)}` : 'Checking'}</State>}>{null}</Panel>
+    return (
+      <Panel title={<State kind="off">{error ? `Status unknown: ${told(error)}` : 'Checking'}</State>}>{null}</Panel>
+    )
   }
   const problems = data.items.filter((p) => p.severity !== 'info')
   const [worst] = problems

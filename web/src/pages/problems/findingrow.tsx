@@ -20,20 +20,33 @@ function amountOf({ count, unit, kind }: Finding): string {
 export function FindingRow({ of: p }: { of: Finding }) {
   return (
     <tr>
-      <td><State kind={marks[p.severity]}>{titleOf(p)}</State></td>
-      <td className="break who"><Who of={p} /></td>
+      <td>
+        <State kind={marks[p.severity]}>{titleOf(p)}</State>
+      </td>
+      <td className="break who">
+        <Who of={p} />
+      </td>
       <td className="break">
         <ErrorText sentence={p.summary ?? p.text} original={p.detail} />
       </td>
       <td className="unbroken">
-        {p.since && <time dateTime={p.since} title={dateAndTime(p.since)}>{span(secondsSince(p.since))} ago</time>}
-        {p.last && p.count > 1 && p.kind !== 'certificate' && <div className="muted">last {span(secondsSince(p.last))} ago</div>}
+        {p.since && (
+          <time dateTime={p.since} title={dateAndTime(p.since)}>
+            {span(secondsSince(p.since))} ago
+          </time>
+        )}
+        {p.last && p.count > 1 && p.kind !== 'certificate' && (
+          <div className="muted">last {span(secondsSince(p.last))} ago</div>
+        )}
       </td>
       <td className="unbroken">{amountOf(p)}</td>
       <td className="acts">
         {withEvents.has(p.kind) && (
           <>
-            <Link to="/problems" search={{ part: 'events', event: p.kind === 'flapping' ? undefined : p.kind, client: p.client }}>
+            <Link
+              to="/problems"
+              search={{ part: 'events', event: p.kind === 'flapping' ? undefined : p.kind, client: p.client }}
+            >
               Events
             </Link>
             {' · '}

@@ -17,12 +17,22 @@ const limit = 200
 function IncidentRow({ of: i }: { of: Schemas['Incident'] }) {
   return (
     <tr>
-      <td><State kind={i.resolved ? 'off' : marks[i.severity]}>{titleOf(i)}</State></td>
-      <td className="break who"><Who of={i} /></td>
-      <td className="break"><ErrorText sentence={i.summary} original={i.detail} /></td>
+      <td>
+        <State kind={i.resolved ? 'off' : marks[i.severity]}>{titleOf(i)}</State>
+      </td>
+      <td className="break who">
+        <Who of={i} />
+      </td>
+      <td className="break">
+        <ErrorText sentence={i.summary} original={i.detail} />
+      </td>
       <td className="unbroken">{dateAndTime(i.since)}</td>
       <td className="unbroken">
-        {i.resolved ? `after ${span(secondsSince(i.since, Date.parse(i.resolved)))}` : <span className="warn">not yet</span>}
+        {i.resolved ? (
+          `after ${span(secondsSince(i.since, Date.parse(i.resolved)))}`
+        ) : (
+          <span className="warn">not yet</span>
+        )}
         {i.times > 1 && <div className="muted">occurred {i.times} times</div>}
       </td>
     </tr>
@@ -40,21 +50,35 @@ export function History() {
   return (
     <>
       <div className="tools">
-        <Chip on={!kind} onClick={() => setSearch({ kind: '' })}>All</Chip>
-        {Object.entries(kinds).map(([key, title]) => <Chip key={key} on={kind === key} onClick={() => setSearch({ kind: key })}>{title}</Chip>)}
+        <Chip on={!kind} onClick={() => setSearch({ kind: '' })}>
+          All
+        </Chip>
+        {Object.entries(kinds).map(([key, title]) => (
+          <Chip key={key} on={kind === key} onClick={() => setSearch({ kind: key })}>
+            {title}
+          </Chip>
+        ))}
       </div>
       <Loaded of={found}>
         {({ items, missing }) => (
           <Panel>
-            {missing && <p className="panel-head warn">The history of {missing.join(' and ')} is missing: no response.</p>}
-            {items.length === 0
-              ? <Empty title="No problems were recorded">Each problem is listed here until 30 days after it was resolved.</Empty>
-              : (
-                  <Table label="History" head={['Problem', 'Who', 'Details', 'Raised', 'Resolved']}>
-                    {items.map((i) => <IncidentRow key={`${i.node} ${i.key} ${i.since}`} of={i} />)}
-                  </Table>
-                )}
-            {items.length === limit && <p className="panel-head muted">These are the newest {limit}. Choose a kind to see older ones.</p>}
+            {missing && (
+              <p className="panel-head warn">The history of {missing.join(' and ')} is missing: no response.</p>
+            )}
+            {items.length === 0 ? (
+              <Empty title="No problems were recorded">
+                Each problem is listed here until 30 days after it was resolved.
+              </Empty>
+            ) : (
+              <Table label="History" head={['Problem', 'Who', 'Details', 'Raised', 'Resolved']}>
+                {items.map((i) => (
+                  <IncidentRow key={`${i.node} ${i.key} ${i.since}`} of={i} />
+                ))}
+              </Table>
+            )}
+            {items.length === limit && (
+              <p className="panel-head muted">These are the newest {limit}. Choose a kind to see older ones.</p>
+            )}
           </Panel>
         )}
       </Loaded>

@@ -13,10 +13,19 @@ export function NotifyMe() {
   const notifying = useFlows().data?.items.filter(selectsProblems) ?? []
   return (
     <>
-      {notifying.slice(0, 3).map((f) => <Link key={f.name} className="button quiet" to="/flows/flow" search={{ name: f.name }}>{f.name}</Link>)}
+      {notifying.slice(0, 3).map((f) => (
+        <Link key={f.name} className="button quiet" to="/flows/flow" search={{ name: f.name }}>
+          {f.name}
+        </Link>
+      ))}
       <Button onClick={() => setOpen(true)}>Notify me</Button>
       {open && (
-        <NotifyDialog title="Notify me of problems" flowName="notify-problems" flowFor={(to) => problemFlow(to, withWarnings)} onClose={() => setOpen(false)}>
+        <NotifyDialog
+          title="Notify me of problems"
+          flowName="notify-problems"
+          flowFor={(to) => problemFlow(to, withWarnings)}
+          onClose={() => setOpen(false)}
+        >
           <Field label="About">
             <select value={String(withWarnings)} onChange={(e) => setWithWarnings(e.target.value === 'true')}>
               <option value="false">Errors and important warnings</option>

@@ -17,8 +17,21 @@ export function OpenListener({ name }: { name: string }) {
   })
   return (
     <>
-      {mayDismiss && <><Button busy={dismiss.isPending} onClick={() => dismiss.mutate()}>Dismiss</Button>{' '}</>}
-      {mayReadRules && <><Link to="/access" search={{ part: 'rules' }}>Learn rules</Link>{' · '}</>}
+      {mayDismiss && (
+        <>
+          <Button busy={dismiss.isPending} onClick={() => dismiss.mutate()}>
+            Dismiss
+          </Button>{' '}
+        </>
+      )}
+      {mayReadRules && (
+        <>
+          <Link to="/access" search={{ part: 'rules' }}>
+            Learn rules
+          </Link>
+          {' · '}
+        </>
+      )}
     </>
   )
 }

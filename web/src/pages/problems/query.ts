@@ -8,12 +8,30 @@ export type Finding = Schemas['Finding']
 export type Subject = Pick<Finding, 'kind' | 'name' | 'client' | 'tenant' | 'user' | 'address' | 'cause' | 'node'>
 
 export const kinds: Record<Finding['kind'], string> = {
-  machine: 'Cluster', store: 'Disk', broker: 'Broker', bridge: 'Bridge', flow: 'Flow', certificate: 'Certificate expiry',
-  settings: 'Settings', slow: 'Slow consumer', flapping: 'Flapping client', denied: 'Denied', dropped: 'Dropped messages',
-  refused: 'Refused', limited: 'Limit reached', unsupported: 'Unsupported topic', stream: 'Stream', queue: 'Queue',
+  machine: 'Cluster',
+  store: 'Disk',
+  broker: 'Broker',
+  bridge: 'Bridge',
+  flow: 'Flow',
+  certificate: 'Certificate expiry',
+  settings: 'Settings',
+  slow: 'Slow consumer',
+  flapping: 'Flapping client',
+  denied: 'Denied',
+  dropped: 'Dropped messages',
+  refused: 'Refused',
+  limited: 'Limit reached',
+  unsupported: 'Unsupported topic',
+  stream: 'Stream',
+  queue: 'Queue',
 }
 
-const causes = new Map([['taken_over', 'Duplicate client id'], ['crash', 'Crash'], ['anonymous', 'Open listener'], ['silent', 'Silence']])
+const causes = new Map([
+  ['taken_over', 'Duplicate client id'],
+  ['crash', 'Crash'],
+  ['anonymous', 'Open listener'],
+  ['silent', 'Silence'],
+])
 
 export const titleOf = (p: Subject): string => causes.get(p.cause ?? '') ?? kinds[p.kind]
 

@@ -6,11 +6,22 @@ import './problems.css'
 
 // The place in the manual that explains each kind of problem.
 const pages: Record<Subject['kind'], string> = {
-  machine: 'cluster.md#status', store: 'resources.md', broker: 'console.md#problems',
-  bridge: 'guides/bridge.md#when-the-bridge-breaks', flow: 'flows.md#retries-and-dead-letters',
-  certificate: 'listeners.md#certificate-reload', settings: 'unio.conf.md', slow: 'unio.conf.md#max_queued_messages',
-  flapping: 'guides/clients.md', denied: 'reasons.md#denied', dropped: 'reasons.md#dropped', refused: 'reasons.md#refused',
-  limited: 'reasons.md#limited', unsupported: 'console.md#problems', stream: 'streams.md', queue: 'queues.md',
+  machine: 'cluster.md#status',
+  store: 'resources.md',
+  broker: 'console.md#problems',
+  bridge: 'guides/bridge.md#when-the-bridge-breaks',
+  flow: 'flows.md#retries-and-dead-letters',
+  certificate: 'listeners.md#certificate-reload',
+  settings: 'unio.conf.md',
+  slow: 'unio.conf.md#max_queued_messages',
+  flapping: 'guides/clients.md',
+  denied: 'reasons.md#denied',
+  dropped: 'reasons.md#dropped',
+  refused: 'reasons.md#refused',
+  limited: 'reasons.md#limited',
+  unsupported: 'console.md#problems',
+  stream: 'streams.md',
+  queue: 'queues.md',
 }
 
 // remedyPage returns the place in the manual that says what to do about a problem.
@@ -25,7 +36,11 @@ export function remedyPage({ kind, cause }: Subject): string {
 
 const nearlyFull = 0.8 // of a limit, as for the problem "Slow consumer"
 
-const option = (name: string) => <ManualLink page={`unio.conf.md#${name}`}><code>{name}</code></ManualLink>
+const option = (name: string) => (
+  <ManualLink page={`unio.conf.md#${name}`}>
+    <code>{name}</code>
+  </ManualLink>
+)
 
 // QueueRemedy says what to do about a client's queue that is full, or nearly so.
 export function QueueRemedy({ of: c }: { of: Schemas['ClientDetail'] }) {
@@ -37,14 +52,15 @@ export function QueueRemedy({ of: c }: { of: Schemas['ClientDetail'] }) {
   return (
     <p className="panel-body remedy">
       <b className="warn">
-        This queue holds at most {manyMessages ? `${exact(c.queue_limit ?? 0)} messages` : `${exact(c.queue_limit_bytes ?? 0)} bytes`}, and
-        drops messages beyond that.
+        This queue holds at most{' '}
+        {manyMessages ? `${exact(c.queue_limit ?? 0)} messages` : `${exact(c.queue_limit_bytes ?? 0)} bytes`}, and drops
+        messages beyond that.
       </b>{' '}
       {c.state === 'connected'
         ? 'The client reads more slowly than messages arrive: give it fewer topics, or spread them over several clients with a shared subscription.'
         : 'The client is offline: reconnect it, or delete its session if it is gone for good.'}{' '}
-      To keep more messages, raise {option(manyMessages ? 'max_queued_messages' : 'max_queued_bytes')}. To keep the newest ones,
-      set {option('queue_full')} to <code>oldest</code>.
+      To keep more messages, raise {option(manyMessages ? 'max_queued_messages' : 'max_queued_bytes')}. To keep the
+      newest ones, set {option('queue_full')} to <code>oldest</code>.
     </p>
   )
 }

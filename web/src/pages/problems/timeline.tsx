@@ -11,17 +11,35 @@ export function Timeline() {
   return (
     <>
       <div className="tools">
-        <Chip on={!search.event} onClick={() => setSearch({ event: '', cause: '' })}>All</Chip>
+        <Chip on={!search.event} onClick={() => setSearch({ event: '', cause: '' })}>
+          All
+        </Chip>
         {events.map((e) => (
-          <Chip key={e} on={search.event === e} onClick={() => setSearch({ event: e, cause: '' })}>{e}</Chip>
+          <Chip key={e} on={search.event === e} onClick={() => setSearch({ event: e, cause: '' })}>
+            {e}
+          </Chip>
         ))}
-        {search.cause && <Chip on onClick={() => setSearch({ cause: '' })}>{search.cause.replaceAll('_', ' ')} ×</Chip>}
-        {search.client && <Chip on onClick={() => setSearch({ client: '', tenant: '' })}>{search.client} ×</Chip>}
+        {search.cause && (
+          <Chip on onClick={() => setSearch({ cause: '' })}>
+            {search.cause.replaceAll('_', ' ')} ×
+          </Chip>
+        )}
+        {search.client && (
+          <Chip on onClick={() => setSearch({ client: '', tenant: '' })}>
+            {search.client} ×
+          </Chip>
+        )}
       </div>
       <Panel>
         <Events
-          filter={{ client: search.client, tenant: search.tenant, cause: search.cause, event: search.event ? [search.event] : undefined }}
-          empty="No matching events" />
+          filter={{
+            client: search.client,
+            tenant: search.tenant,
+            cause: search.cause,
+            event: search.event ? [search.event] : undefined,
+          }}
+          empty="No matching events"
+        />
       </Panel>
     </>
   )

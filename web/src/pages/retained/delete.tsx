@@ -28,8 +28,18 @@ export function DeleteDialog({ filter, close }: { filter: string; close: () => v
   if (start.data) {
     const id = start.data.id
     return (
-      <Modal title="Delete retained messages" action="Close" closes onSubmit={end} onClose={end} busy={!job.data?.ended}>
-        <Progress of={start.data} cancel={() => api.DELETE('/api/v1/retained/jobs/{id}', { params: { path: { id } } })} />
+      <Modal
+        title="Delete retained messages"
+        action="Close"
+        closes
+        onSubmit={end}
+        onClose={end}
+        busy={!job.data?.ended}
+      >
+        <Progress
+          of={start.data}
+          cancel={() => api.DELETE('/api/v1/retained/jobs/{id}', { params: { path: { id } } })}
+        />
         <p className="muted">You can undo this on this page for 24 hours.</p>
       </Modal>
     )
@@ -37,8 +47,13 @@ export function DeleteDialog({ filter, close }: { filter: string; close: () => v
   const count = preview.data?.count ?? 0
   return (
     <Confirm
-      title={`Delete ${preview.data ? plural(count, 'retained message') : 'retained messages'}?`} action="Delete"
-      disabled={count === 0} busy={start.isPending} error={start.error} onClose={close} onConfirm={() => start.mutate()}
+      title={`Delete ${preview.data ? plural(count, 'retained message') : 'retained messages'}?`}
+      action="Delete"
+      disabled={count === 0}
+      busy={start.isPending}
+      error={start.error}
+      onClose={close}
+      onConfirm={() => start.mutate()}
     >
       <p>Subscribers are not notified. You can undo this for 24 hours.</p>
       <Loaded of={preview}>{(p) => <Examples of={p.examples} count={p.count} />}</Loaded>

@@ -13,7 +13,9 @@ export function Deletions() {
   const may = useMay('retained:write')
   const client = useQueryClient()
   const found = useQuery({
-    queryKey: ['deletions'], queryFn: () => body(api.GET('/api/v1/retained/deletions')), enabled: may,
+    queryKey: ['deletions'],
+    queryFn: () => body(api.GET('/api/v1/retained/deletions')),
+    enabled: may,
   })
   const undo = useMutation({
     mutationFn: (id: string) => body(api.POST('/api/v1/retained/deletions/{id}/undo', { params: { path: { id } } })),
@@ -28,7 +30,11 @@ export function Deletions() {
     return (
       <Panel>
         <div className="panel-body">
-          <Progress of={undo.data} onEnd={again} cancel={() => api.DELETE('/api/v1/retained/jobs/{id}', { params: { path: { id } } })} />
+          <Progress
+            of={undo.data}
+            onEnd={again}
+            cancel={() => api.DELETE('/api/v1/retained/jobs/{id}', { params: { path: { id } } })}
+          />
         </div>
       </Panel>
     )
@@ -40,9 +46,12 @@ export function Deletions() {
   return (
     <Panel className="panel-head">
       <span>
-        {plural(newest.messages, 'message')} matching <span className="mono break">{newest.filter}</span> deleted by {newest.by}{' '} {span(secondsSince(newest.at))} ago
+        {plural(newest.messages, 'message')} matching <span className="mono break">{newest.filter}</span> deleted by{' '}
+        {newest.by} {span(secondsSince(newest.at))} ago
       </span>
-      <Button busy={undo.isPending} onClick={() => undo.mutate(newest.id)}>Undo</Button>
+      <Button busy={undo.isPending} onClick={() => undo.mutate(newest.id)}>
+        Undo
+      </Button>
     </Panel>
   )
 }

@@ -24,25 +24,48 @@ const page = 200
 
 const columns: readonly Column<Retained>[] = [
   {
-    id: 'topic', title: 'Topic', width: 'minmax(200px, 1.5fr)', phone: 'title',
-    cell: (m) => <Link to="/topics" search={{ topic: m.topic }}><span className="mono" title={m.topic}>{m.topic}</span></Link>,
+    id: 'topic',
+    title: 'Topic',
+    width: 'minmax(200px, 1.5fr)',
+    phone: 'title',
+    cell: (m) => (
+      <Link to="/topics" search={{ topic: m.topic }}>
+        <span className="mono" title={m.topic}>
+          {m.topic}
+        </span>
+      </Link>
+    ),
   },
   {
-    id: 'payload', title: 'Payload', width: 'minmax(120px, 1.2fr)', phone: 'note',
+    id: 'payload',
+    title: 'Payload',
+    width: 'minmax(120px, 1.2fr)',
+    phone: 'note',
     cell: (m) => <span className="mono muted">{m.payload ? preview(fromBase64(m.payload)) : ''}</span>,
   },
   { id: 'size', title: 'Size', width: '80px', number: true, phone: 'value', cell: (m) => bytes(m.size) },
   {
-    id: 'age', title: 'Age', width: '80px', number: true, phone: 'extra',
+    id: 'age',
+    title: 'Age',
+    width: '80px',
+    number: true,
+    phone: 'extra',
     cell: (m) => m.published && <span title={dateAndTime(m.published)}>{span(secondsSince(m.published))}</span>,
   },
   {
-    id: 'client', title: 'Publisher', width: 'minmax(110px, 0.8fr)',
-    cell: (m) => m.client && (
-      <span className={m.source_gone ? 'warn' : 'muted'} title={m.source_gone ? 'This client no longer has a session' : undefined}>
-        {m.client}{m.source_gone && ', gone'}
-      </span>
-    ),
+    id: 'client',
+    title: 'Publisher',
+    width: 'minmax(110px, 0.8fr)',
+    cell: (m) =>
+      m.client && (
+        <span
+          className={m.source_gone ? 'warn' : 'muted'}
+          title={m.source_gone ? 'This client no longer has a session' : undefined}
+        >
+          {m.client}
+          {m.source_gone && ', gone'}
+        </span>
+      ),
   },
 ]
 
@@ -79,8 +102,12 @@ export function RetainedPage() {
     <Page title="Retained" note="the last retained message of each topic" fill>
       <div className="tools">
         <input
-          key={filter} className="input search mono" type="search" defaultValue={filter === '#' ? '' : filter}
-          aria-label="Topic filter" placeholder="A topic filter, such as home/+/light"
+          key={filter}
+          className="input search mono"
+          type="search"
+          defaultValue={filter === '#' ? '' : filter}
+          aria-label="Topic filter"
+          placeholder="A topic filter, such as home/+/light"
           onKeyDown={(e) => e.key === 'Enter' && setSearch({ filter: e.currentTarget.value })}
         />
         {mayWrite && rows.length > 0 && (
@@ -90,32 +117,47 @@ export function RetainedPage() {
         )}
       </div>
       {!own && <Deletions />}
-      {found.isPending
-        ? <Loading lines={8} />
-        : found.error && rows.length === 0
-          ? <Failed error={found.error} again={() => void found.refetch()} />
-          : rows.length === 0
-            ? (
-                <Panel>
-                  <Empty title={filter === '#' ? 'No retained messages' : 'No matching retained messages'}>
-                    <p>The broker keeps the last message published to a topic with the retain flag:</p>
-                    <Suggestion command="pub" rest="-r -t home/door -m closed" />
-                  </Empty>
-                </Panel>
-              )
-            : (
-                <Grid
-                  label="Retained messages" columns={columns} count={rows.length} row={(i) => rows[i]}
-                  rowKey={(m) => m.topic} onSeen={onSeen} list={filter} old={found.isPlaceholderData}
-                  actions={mayWrite ? (m) => [{ label: 'Delete', key: 'Delete', bad: true, act: () => setDeleting(m.topic) }] : undefined}
-                  foot={(
-                    <>
-                      <span>{exact(rows.length)}{hasNextPage && ' and more'} shown</span>
-                      {now.retained_user_messages !== undefined && <span>{exact(now.retained_user_messages)} in total, {bytes(now.retained_bytes ?? 0)} with $SYS</span>}
-                    </>
-                  )}
-                />
+      {found.isPending ? (
+        <Loading lines={8} />
+      ) : found.error && rows.length === 0 ? (
+        <Failed error={found.error} again={() => void found.refetch()} />
+      ) : rows.length === 0 ? (
+        <Panel>
+          <Empty title={filter === '#' ? 'No retained messages' : 'No matching retained messages'}>
+            <p>The broker keeps the last message published to a topic with the retain flag:</p>
+            <Suggestion command="pub" rest="-r -t home/door -m closed" />
+          </Empty>
+        </Panel>
+      ) : (
+        <Grid
+          label="Retained messages"
+          columns={columns}
+          count={rows.length}
+          row={(i) => rows[i]}
+          rowKey={(m) => m.topic}
+          onSeen={onSeen}
+          list={filter}
+          old={found.isPlaceholderData}
+          actions={
+            mayWrite
+              ? (m) => [{ label: 'Delete', key: 'Delete', bad: true, act: () => setDeleting(m.topic) }]
+              : undefined
+          }
+          foot={
+            <>
+              <span>
+                {exact(rows.length)}
+                {hasNextPage && ' and more'} shown
+              </span>
+              {now.retained_user_messages !== undefined && (
+                <span>
+                  {exact(now.retained_user_messages)} in total, {bytes(now.retained_bytes ?? 0)} with $SYS
+                </span>
               )}
+            </>
+          }
+        />
+      )}
       {deleting !== undefined && <DeleteDialog filter={deleting} close={() => setDeleting(undefined)} />}
     </Page>
   )

@@ -11,7 +11,9 @@ export function ChangeDialog({ of: o, all, close }: { of: Option; all: Option[];
   const [value, setValue] = useState(o.value)
   const section = all.filter((p) => p.section === o.section && p.of === o.of)
   const head = o.section === 'broker' ? undefined : section[0]
-  const others = section.filter((p) => p.name !== o.name && (p === head || p.origin === 'file') && p.name !== 'include_dir')
+  const others = section.filter(
+    (p) => p.name !== o.name && (p === head || p.origin === 'file') && p.name !== 'include_dir',
+  )
   const line = `${o.name} ${value.trim()}`
   const { mistakes, modal } = usePaste([line], o === head ? [] : others.map((p) => `${p.name} ${p.value}`))
   const added = head && o !== head ? `Add it to unio.conf, below "${head.name} ${head.value}"` : 'Add it to unio.conf'
@@ -24,8 +26,10 @@ export function ChangeDialog({ of: o, all, close }: { of: Option; all: Option[];
         <>
           <Lines text={line} what="the line" />
           <p className="break">
-            {o.origin === 'file' ? `Replace line ${o.line} of ${o.file}` : added}. Then {o.restart ? 'restart the broker' : 'choose Reload'}.
-            {(o.origin === 'command_line' || o.origin === 'environment') && ` Also remove it from the ${o.origin.replace('_', ' ')}.`}
+            {o.origin === 'file' ? `Replace line ${o.line} of ${o.file}` : added}. Then{' '}
+            {o.restart ? 'restart the broker' : 'choose Reload'}.
+            {(o.origin === 'command_line' || o.origin === 'environment') &&
+              ` Also remove it from the ${o.origin.replace('_', ' ')}.`}
           </p>
         </>
       )}

@@ -23,13 +23,22 @@ export function CheckText() {
           check.mutate()
         }}
       >
-        <Field label="Contents of a unio.conf or mosquitto.conf" help="Nothing is applied. Files it refers to are checked on the broker's host.">
+        <Field
+          label="Contents of a unio.conf or mosquitto.conf"
+          help="Nothing is applied. Files it refers to are checked on the broker's host."
+        >
           <textarea rows={14} required spellCheck={false} value={text} onChange={(e) => setText(e.target.value)} />
         </Field>
         <div className="tools">
-          <Button kind="main" type="submit" disabled={!may} busy={check.isPending}>Check</Button>
+          <Button kind="main" type="submit" disabled={!may} busy={check.isPending}>
+            Check
+          </Button>
           {!may && <span className="muted">This requires the admin role.</span>}
-          {check.error && <span className="bad" role="alert">{told(check.error)}</span>}
+          {check.error && (
+            <span className="bad" role="alert">
+              {told(check.error)}
+            </span>
+          )}
         </div>
         {check.data && <Mistakes of={check.data} />}
       </form>

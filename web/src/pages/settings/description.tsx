@@ -7,7 +7,11 @@ const markup = /(`[^`]+`|\[[^\]]+]\([^)\s]+\))/
 function partOf(text: string, key: number) {
   const [, label, target] = /^\[([^\]]+)]\(([^)\s]+)\)$/.exec(text) ?? []
   if (label && target) {
-    return <ManualLink key={key} page={target.startsWith('#') ? `unio.conf.md${target}` : target}>{label.replaceAll('`', '')}</ManualLink>
+    return (
+      <ManualLink key={key} page={target.startsWith('#') ? `unio.conf.md${target}` : target}>
+        {label.replaceAll('`', '')}
+      </ManualLink>
+    )
   }
   return /^`[^`]+`$/.test(text) ? <code key={key}>{text.slice(1, -1)}</code> : text
 }

@@ -9,10 +9,15 @@ export function Mistakes({ of: c }: { of: Schemas['ConfigCheck'] }) {
       <ul>
         {c.mistakes.map((m, i) => (
           <li key={i} className="break">
-            <span className="mono">{[m.file, m.line].filter(Boolean).join(':')}</span> {m.option && <code>{m.option}</code>} {m.text}
+            <span className="mono">{[m.file, m.line].filter(Boolean).join(':')}</span>{' '}
+            {m.option && <code>{m.option}</code>} {m.text}
           </li>
         ))}
-        {c.warnings.map((w, i) => <li key={i} className="warn break">{w}</li>)}
+        {c.warnings.map((w, i) => (
+          <li key={i} className="warn break">
+            {w}
+          </li>
+        ))}
       </ul>
     </div>
   )

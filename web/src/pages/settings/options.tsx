@@ -17,7 +17,10 @@ import { Origin } from './origin'
 export type Option = Schemas['ConfigOption']
 
 const sections: Record<Option['section'], string> = {
-  broker: 'Broker', listener: 'Listener', admin_listener: 'Admin listener', bridge: 'Bridge',
+  broker: 'Broker',
+  listener: 'Listener',
+  admin_listener: 'Admin listener',
+  bridge: 'Bridge',
 }
 
 // Options lists the options in force, with their origins. Those that nobody has set are hidden at first.
@@ -28,37 +31,65 @@ export function Options() {
   const [changing, setChanging] = useState<Option>()
   const all = search.show === 'all'
   const text = (search.q ?? '').toLowerCase()
-  const shown = found.data?.items.filter((o) =>
-    (all || o.origin !== 'default') && `${o.name} ${o.value} ${o.summary}`.toLowerCase().includes(text))
+  const shown = found.data?.items.filter(
+    (o) => (all || o.origin !== 'default') && `${o.name} ${o.value} ${o.summary}`.toLowerCase().includes(text),
+  )
   const groups = Map.groupBy(shown ?? [], (o) => [sections[o.section], o.of].filter(Boolean).join(' '))
   return (
     <>
       <div className="tools">
         <input
-          className="input search" type="search" value={search.q ?? ''} aria-label="Search options"
-          placeholder="Option, value or description" onChange={(e) => setSearch({ q: e.target.value })}
+          className="input search"
+          type="search"
+          value={search.q ?? ''}
+          aria-label="Search options"
+          placeholder="Option, value or description"
+          onChange={(e) => setSearch({ q: e.target.value })}
         />
-        <Chip on={!all} onClick={() => setSearch({ show: '' })}>Set explicitly</Chip>
-        <Chip on={all} onClick={() => setSearch({ show: 'all' })}>All</Chip>
+        <Chip on={!all} onClick={() => setSearch({ show: '' })}>
+          Set explicitly
+        </Chip>
+        <Chip on={all} onClick={() => setSearch({ show: 'all' })}>
+          All
+        </Chip>
       </div>
       <Loaded of={{ ...found, data: shown }}>
-        {(some) => some.length === 0
-          ? <Panel><Empty title={text ? 'No matching options' : 'All options have their default values'} /></Panel>
-          : [...groups].map(([name, options]) => (
+        {(some) =>
+          some.length === 0 ? (
+            <Panel>
+              <Empty title={text ? 'No matching options' : 'All options have their default values'} />
+            </Panel>
+          ) : (
+            [...groups].map(([name, options]) => (
               <Panel key={name} title={<span className="break">{name}</span>}>
                 <Table label={name} head={['Option', 'Value', 'Source', 'Description', '']}>
                   {options.map((o, i) => (
                     <tr key={o.name + String(i)}>
-                      <td className="mono"><ManualLink page={`unio.conf.md#${o.anchor}`}>{o.name}</ManualLink></td>
+                      <td className="mono">
+                        <ManualLink page={`unio.conf.md#${o.anchor}`}>{o.name}</ManualLink>
+                      </td>
                       <td className="mono break">{o.value}</td>
-                      <td className="muted break"><Origin of={o} /></td>
-                      <td className="muted"><Description text={o.summary} />{o.restart && ' Changing it requires a restart.'}</td>
-                      <td className="acts">{may && <Button kind="quiet" onClick={() => setChanging(o)}>Change</Button>}</td>
+                      <td className="muted break">
+                        <Origin of={o} />
+                      </td>
+                      <td className="muted">
+                        <Description text={o.summary} />
+                        {o.restart && ' Changing it requires a restart.'}
+                      </td>
+                      <td className="acts">
+                        {may && (
+                          <Button kind="quiet" onClick={() => setChanging(o)}>
+                            Change
+                          </Button>
+                        )}
+                      </td>
                     </tr>
                   ))}
                 </Table>
               </Panel>
-            ))}
+            ))
+          )
+        }
       </Loaded>
       {changing && <ChangeDialog of={changing} all={found.data?.items ?? []} close={() => setChanging(undefined)} />}
     </>

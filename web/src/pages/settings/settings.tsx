@@ -19,20 +19,27 @@ export function Settings() {
   const stores = useNow().store_size_bytes !== undefined
   return (
     <Page
-      title="Settings" note="the active configuration and its sources"
-      actions={may && (
-        <>
-          {stores && <a className="button" href="./api/v1/backup" download>Download backup</a>}
-          <Button onClick={() => setReloading(true)}>Reload</Button>
-        </>
-      )}
+      title="Settings"
+      note="the active configuration and its sources"
+      actions={
+        may && (
+          <>
+            {stores && (
+              <a className="button" href="./api/v1/backup" download>
+                Download backup
+              </a>
+            )}
+            <Button onClick={() => setReloading(true)}>Reload</Button>
+          </>
+        )
+      }
     >
       <Tabs
         label="Parts of this page"
         of={[
           { name: 'Active', to: '/settings', current: part !== 'check' && part !== 'export' },
           { name: 'Check a configuration', to: '/settings', search: { part: 'check' }, current: part === 'check' },
-          ...may ? [{ name: 'Export', to: '/settings', search: { part: 'export' }, current: part === 'export' }] : [],
+          ...(may ? [{ name: 'Export', to: '/settings', search: { part: 'export' }, current: part === 'export' }] : []),
         ]}
       />
       {part === 'check' ? <CheckText /> : part === 'export' ? <Export /> : <Options />}

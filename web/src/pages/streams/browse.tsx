@@ -27,9 +27,17 @@ export function Browse({ name, tenant }: { name: string; tenant?: string }) {
   const [{ filter, client, from, to, sql, order }, setSearch] = useAddress()
   const selection = { tenant, filter, client, from, to, sql }
   const found = useInfiniteQuery({
-    queryKey: ['stream messages', name, selection, order], gcTime: 0, refetchOnWindowFocus: false, initialPageParam: '',
+    queryKey: ['stream messages', name, selection, order],
+    gcTime: 0,
+    refetchOnWindowFocus: false,
+    initialPageParam: '',
     queryFn: async ({ pageParam, signal }) => {
-      const query = { ...selection, order: order === 'oldest' ? order : 'newest', limit: pageSize, cursor: pageParam } as const
+      const query = {
+        ...selection,
+        order: order === 'oldest' ? order : 'newest',
+        limit: pageSize,
+        cursor: pageParam,
+      } as const
       const { text, cursor, cutBefore } = await fetchMessages(name, query, signal)
       return { entries: sql ? resultsOf(text) : entriesOf(text), cursor, cutBefore }
     },
@@ -47,15 +55,25 @@ export function Browse({ name, tenant }: { name: string; tenant?: string }) {
   return (
     <Panel title="Messages" aside={<Export name={name} selection={selection} />}>
       <SearchForm key={JSON.stringify([selection, order])} applied={{ ...selection, order }} search={search} />
-      {found.error && <div className="panel-body"><RequestError error={found.error} /></div>}
+      {found.error && (
+        <div className="panel-body">
+          <RequestError error={found.error} />
+        </div>
+      )}
       {cutBefore && <p className="panel-body warn">{cutWarning(cutBefore)}</p>}
       {found.isPending && <Loading />}
       {entries.length > 0 && (sql ? <Results all={entries} /> : <Entries name={name} tenant={tenant} all={entries} />)}
-      {found.isSuccess && entries.length === 0 && <Empty title={found.hasNextPage ? 'No matching message so far' : 'No matching messages'} />}
+      {found.isSuccess && entries.length === 0 && (
+        <Empty title={found.hasNextPage ? 'No matching message so far' : 'No matching messages'} />
+      )}
       {found.data && (entries.length > 0 || found.hasNextPage) && (
         <div className="panel-head muted">
           {plural(entries.length, sql ? 'result' : 'message')} shown
-          {found.hasNextPage && <Button busy={found.isFetching} onClick={() => void found.fetchNextPage()}>Show more</Button>}
+          {found.hasNextPage && (
+            <Button busy={found.isFetching} onClick={() => void found.fetchNextPage()}>
+              Show more
+            </Button>
+          )}
         </div>
       )}
     </Panel>
@@ -77,10 +95,19 @@ function SearchForm({ applied, search }: { applied: Search; search: (wanted: Sea
     >
       <div className="form with-times">
         <Field label="Topic filter">
-          <input className="mono" placeholder="all topics" value={wanted.filter ?? ''} onChange={(e) => change('filter', e.target.value)} />
+          <input
+            className="mono"
+            placeholder="all topics"
+            value={wanted.filter ?? ''}
+            onChange={(e) => change('filter', e.target.value)}
+          />
         </Field>
         <Field label="Publisher">
-          <input placeholder="any client id" value={wanted.client ?? ''} onChange={(e) => change('client', e.target.value)} />
+          <input
+            placeholder="any client id"
+            value={wanted.client ?? ''}
+            onChange={(e) => change('client', e.target.value)}
+          />
         </Field>
         <TimeField label="From" value={wanted.from ?? ''} onChange={(time) => change('from', time)} />
         <TimeField label="To" value={wanted.to ?? ''} onChange={(time) => change('to', time)} />
@@ -91,13 +118,27 @@ function SearchForm({ applied, search }: { applied: Search; search: (wanted: Sea
           </select>
         </Field>
       </div>
-      <Field label="SQL" help={<>Optional: a statement in the <ManualLink page="flows.md">SQL of flows</ManualLink></>}>
+      <Field
+        label="SQL"
+        help={
+          <>
+            Optional: a statement in the <ManualLink page="flows.md">SQL of flows</ManualLink>
+          </>
+        }
+      >
         <textarea
-          rows={2} spellCheck={false} placeholder={'SELECT payload.temp AS temp FROM "#" WHERE temp > 30'}
-          value={wanted.sql ?? ''} onChange={(e) => change('sql', e.target.value)}
+          rows={2}
+          spellCheck={false}
+          placeholder={'SELECT payload.temp AS temp FROM "#" WHERE temp > 30'}
+          value={wanted.sql ?? ''}
+          onChange={(e) => change('sql', e.target.value)}
         />
       </Field>
-      <div className="tools"><Button kind="main" type="submit">Search</Button></div>
+      <div className="tools">
+        <Button kind="main" type="submit">
+          Search
+        </Button>
+      </div>
     </form>
   )
 }
@@ -109,7 +150,11 @@ function Results({ all }: { all: readonly Entry[] }) {
         <tr key={i}>
           <td className="unbroken">{dateAndTime(e.time)}</td>
           <td className="mono break">{e.topic}</td>
-          {e.error ? <td className="bad break">{e.error}</td> : <td className="mono break">{JSON.stringify(e.result)}</td>}
+          {e.error ? (
+            <td className="bad break">{e.error}</td>
+          ) : (
+            <td className="mono break">{JSON.stringify(e.result)}</td>
+          )}
           <td className="break">{e.client}</td>
         </tr>
       ))}
@@ -126,7 +171,11 @@ function Entries({ name, tenant, all }: { name: string; tenant?: string; all: re
       <Table label="Messages" head={['Time', 'Topic', 'Payload', 'Publisher', 'Size']}>
         {messages.map((m, i) => (
           <tr key={i}>
-            <td className="unbroken"><button type="button" className="entry-time" onClick={() => setChosen(m)}>{dateAndTime(m.time)}</button></td>
+            <td className="unbroken">
+              <button type="button" className="entry-time" onClick={() => setChosen(m)}>
+                {dateAndTime(m.time)}
+              </button>
+            </td>
             <td className="mono break">{m.topic}</td>
             <td className="mono break">{previewOf(m.payload)}</td>
             <td className="break">{m.client}</td>

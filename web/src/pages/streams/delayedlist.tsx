@@ -24,7 +24,9 @@ export function DelayedList({ tenant }: { tenant?: string }) {
   const [cursor, setCursor] = useState<string>()
   const [cancelling, setCancelling] = useState<Delayed>()
   const found = useQuery({
-    queryKey: ['delayed', tenant, cursor], refetchInterval: useInterval(), placeholderData: keepPreviousData,
+    queryKey: ['delayed', tenant, cursor],
+    refetchInterval: useInterval(),
+    placeholderData: keepPreviousData,
     queryFn: () => body(api.GET('/api/v1/delayed', { params: { query: { tenant, cursor } } })),
   })
   return (
@@ -32,21 +34,35 @@ export function DelayedList({ tenant }: { tenant?: string }) {
       {(page) => (
         <Panel
           title="Delayed messages"
-          aside={page.total > 0 && (
-            <div className="tools">
-              <span className="muted">{plural(page.total, 'message')}, {bytes(page.bytes)}</span>
-              {cursor && <Button kind="quiet" onClick={() => setCursor(undefined)}>Soonest</Button>}
-              {page.next && <Button kind="quiet" onClick={() => setCursor(page.next)}>Later</Button>}
-            </div>
-          )}
+          aside={
+            page.total > 0 && (
+              <div className="tools">
+                <span className="muted">
+                  {plural(page.total, 'message')}, {bytes(page.bytes)}
+                </span>
+                {cursor && (
+                  <Button kind="quiet" onClick={() => setCursor(undefined)}>
+                    Soonest
+                  </Button>
+                )}
+                {page.next && (
+                  <Button kind="quiet" onClick={() => setCursor(page.next)}>
+                    Later
+                  </Button>
+                )}
+              </div>
+            )
+          }
         >
-          {page.total === 0
-            ? <NoneWaiting enabled={page.enabled} />
-            : (
-                <Table label="Delayed messages" head={['Due', 'Message', 'Size', 'Key', 'Publisher', '']}>
-                  {page.items.map((m) => <DelayedRow key={m.id} of={m} cancel={() => setCancelling(m)} />)}
-                </Table>
-              )}
+          {page.total === 0 ? (
+            <NoneWaiting enabled={page.enabled} />
+          ) : (
+            <Table label="Delayed messages" head={['Due', 'Message', 'Size', 'Key', 'Publisher', '']}>
+              {page.items.map((m) => (
+                <DelayedRow key={m.id} of={m} cancel={() => setCancelling(m)} />
+              ))}
+            </Table>
+          )}
           {cancelling && <CancelDialog of={cancelling} close={() => setCancelling(undefined)} />}
         </Panel>
       )}
@@ -59,15 +75,17 @@ function NoneWaiting({ enabled }: { enabled: boolean }) {
     return (
       <Empty title="Delayed messages are off">
         <p>
-          With <code>delayed_messages true</code> in the broker's configuration, a client can have
-          a message <ManualLink page="delayed.md">published later</ManualLink>.
+          With <code>delayed_messages true</code> in the broker's configuration, a client can have a message{' '}
+          <ManualLink page="delayed.md">published later</ManualLink>.
         </p>
       </Empty>
     )
   }
   return (
     <Empty title="No delayed messages">
-      <p>This <ManualLink page="delayed.md">delayed message</ManualLink> is published after five minutes:</p>
+      <p>
+        This <ManualLink page="delayed.md">delayed message</ManualLink> is published after five minutes:
+      </p>
       <Suggestion command="pub" rest="-q 1 -t '$delayed/300/home/light' -m off" />
     </Empty>
   )
@@ -85,8 +103,20 @@ function DelayedRow({ of: m, cancel }: { of: Delayed; cancel: () => void }) {
       </td>
       <td className="unbroken">{bytes(m.size)}</td>
       <td className="break">{m.key}</td>
-      <td className="break">{m.client && <Link to="/clients/client" search={{ id: m.client, mount }}>{m.client}</Link>}</td>
-      <td className="acts">{mayCancel && <Button kind="quiet" onClick={cancel}>Cancel</Button>}</td>
+      <td className="break">
+        {m.client && (
+          <Link to="/clients/client" search={{ id: m.client, mount }}>
+            {m.client}
+          </Link>
+        )}
+      </td>
+      <td className="acts">
+        {mayCancel && (
+          <Button kind="quiet" onClick={cancel}>
+            Cancel
+          </Button>
+        )}
+      </td>
     </tr>
   )
 }
@@ -100,10 +130,17 @@ function CancelDialog({ of: m, close }: { of: Delayed; close: () => void }) {
   })
   return (
     <Confirm
-      title="Delete this delayed message?" action="Delete" busy={cancel.isPending} error={cancel.error}
-      onConfirm={() => cancel.mutate()} onClose={close}
+      title="Delete this delayed message?"
+      action="Delete"
+      busy={cancel.isPending}
+      error={cancel.error}
+      onConfirm={() => cancel.mutate()}
+      onClose={close}
     >
-      <p className="break">The message to <span className="mono">{m.topic}</span>, which is due on {dateAndTime(m.due)}, will not be published.</p>
+      <p className="break">
+        The message to <span className="mono">{m.topic}</span>, which is due on {dateAndTime(m.due)}, will not be
+        published.
+      </p>
     </Confirm>
   )
 }

@@ -25,17 +25,25 @@ type Query = Selection & { order?: 'oldest' | 'newest'; limit?: number; cursor?:
 // A TextPage is a response as it came. It has a cursor if more may follow, and may be empty even then.
 export type TextPage = { text: string; cursor?: string; cutBefore?: string }
 
-const withoutEmpty = <T extends object>(query: T) => Object.fromEntries(Object.entries(query).filter(([, value]) => value)) as T
+const withoutEmpty = <T extends object>(query: T) =>
+  Object.fromEntries(Object.entries(query).filter(([, value]) => value)) as T
 
-const textPageOf = ({ data, response }: { data?: string; response: Response }): TextPage =>
-  ({ text: data ?? '', cursor: response.headers.get('Unio-Cursor') ?? undefined, cutBefore: response.headers.get('Unio-Cut-Before') ?? undefined })
+const textPageOf = ({ data, response }: { data?: string; response: Response }): TextPage => ({
+  text: data ?? '',
+  cursor: response.headers.get('Unio-Cursor') ?? undefined,
+  cutBefore: response.headers.get('Unio-Cut-Before') ?? undefined,
+})
 
 export async function fetchMessages(name: string, query: Query, signal?: AbortSignal): Promise<TextPage> {
   const params = { path: { name }, query: withoutEmpty(query) }
   return textPageOf(await api.GET('/api/v1/streams/{name}/messages', { params, parseAs: 'text', signal }))
 }
 
-export async function fetchState(name: string, query: { at?: string; limit?: number; cursor?: string }, signal?: AbortSignal): Promise<TextPage> {
+export async function fetchState(
+  name: string,
+  query: { at?: string; limit?: number; cursor?: string },
+  signal?: AbortSignal,
+): Promise<TextPage> {
   const params = { path: { name }, query: withoutEmpty(query) }
   return textPageOf(await api.GET('/api/v1/streams/{name}/state', { params, parseAs: 'text', signal }))
 }
@@ -48,18 +56,25 @@ export const entriesOf = (text: string): Entry[] => linesOf(text).map((line) => 
 const rawJSON = (JSON as { rawJSON?: (text: string) => unknown }).rawJSON
 
 const keepDigits = (_key: string, value: unknown, context?: { source?: string }) =>
-  (typeof value === 'number' && context?.source && rawJSON ? rawJSON(context.source) : value)
+  typeof value === 'number' && context?.source && rawJSON ? rawJSON(context.source) : value
 
 // resultsOf is entriesOf for the results of a statement, whose long integers must not be rounded.
 export const resultsOf = (text: string): Entry[] => linesOf(text).map((line) => JSON.parse(line, keepDigits) as Entry)
 
 // messageOf returns an entry of a stream in the form of a live message.
 export function messageOf(stream: string, e: Entry): Came {
-  const payload = e.encoding === 'base64' ? e.payload ?? '' : toBase64(new TextEncoder().encode(e.payload))
+  const payload = e.encoding === 'base64' ? (e.payload ?? '') : toBase64(new TextEncoder().encode(e.payload))
   const padding = payload.endsWith('==') ? 2 : Number(payload.endsWith('='))
   return {
-    key: `${stream} ${e.offset}`, topic: e.topic, time: e.time, qos: e.qos ?? 0, retain: e.retain, client: e.client,
-    payload, size: (payload.length / 4) * 3 - padding, messages: 1,
+    key: `${stream} ${e.offset}`,
+    topic: e.topic,
+    time: e.time,
+    qos: e.qos ?? 0,
+    retain: e.retain,
+    client: e.client,
+    payload,
+    size: (payload.length / 4) * 3 - padding,
+    messages: 1,
   }
 }
 
@@ -68,12 +83,17 @@ export type Budget = { pages: number; characters: number; entries?: number }
 
 // readPages follows the cursors of a request until the end, or until the budget is used up.
 export async function readPages(
-  fetchPage: (cursor: string | undefined) => Promise<TextPage>, budget: Budget,
+  fetchPage: (cursor: string | undefined) => Promise<TextPage>,
+  budget: Budget,
 ): Promise<{ entries: Entry[]; incomplete: boolean }> {
   let entries: Entry[] = []
   let characters = 0
   let cursor: string | undefined
-  for (let pages = 0; pages < budget.pages && characters < budget.characters && entries.length < (budget.entries ?? Infinity); pages++) {
+  for (
+    let pages = 0;
+    pages < budget.pages && characters < budget.characters && entries.length < (budget.entries ?? Infinity);
+    pages++
+  ) {
     const page = await fetchPage(cursor)
     entries = entries.concat(entriesOf(page.text))
     characters += page.text.length

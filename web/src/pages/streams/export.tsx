@@ -19,7 +19,8 @@ export function Export({ name, selection }: { name: string; selection: Selection
       running.current = new AbortController()
       const { signal } = running.current
       setSize(0)
-      const fetchPage = (cursor?: string) => fetchMessages(name, { ...selection, format, limit: pageSize, cursor }, signal)
+      const fetchPage = (cursor?: string) =>
+        fetchMessages(name, { ...selection, format, limit: pageSize, cursor }, signal)
       save(`${name}.${format}`, await exportFile(fetchPage, format, setSize))
     },
     onError: (error) => error.name === 'AbortError' || sayError(error),
@@ -27,7 +28,9 @@ export function Export({ name, selection }: { name: string; selection: Selection
   if (download.isPending) {
     return (
       <div className="tools">
-        <span className="muted" role="status">Exporting: {bytes(size)}</span>
+        <span className="muted" role="status">
+          Exporting: {bytes(size)}
+        </span>
         <Button onClick={() => running.current?.abort()}>Cancel</Button>
       </div>
     )

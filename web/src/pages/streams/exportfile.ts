@@ -6,7 +6,9 @@ const mediaTypes = { jsonl: 'application/x-ndjson', csv: 'text/csv' }
 
 // exportFile joins all pages of a request. After each page it reports the size so far, in bytes.
 export async function exportFile(
-  fetchPage: (cursor: string | undefined) => Promise<TextPage>, format: Format, progress: (size: number) => void,
+  fetchPage: (cursor: string | undefined) => Promise<TextPage>,
+  format: Format,
+  progress: (size: number) => void,
 ): Promise<Blob> {
   const parts: Blob[] = [] // The browser may move these to disk, which it cannot do with texts.
   let size = 0

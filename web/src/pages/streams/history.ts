@@ -3,7 +3,12 @@ import type { Stream } from './queries'
 // historyDefinition returns the stream that the button "Keep history" creates. It never makes the
 // broker refuse a message, and it is small enough for an SD card.
 export const historyDefinition = (filter: string) => ({
-  filters: [filter], keep: 1000, max_topics: 5000, max_age: '7d', max_bytes: '256M', store_full: 'drop' as const,
+  filters: [filter],
+  keep: 1000,
+  max_topics: 5000,
+  max_age: '7d',
+  max_bytes: '256M',
+  store_full: 'drop' as const,
 })
 
 // historyName returns a name for the history of a filter that none of the streams has.

@@ -1,8 +1,14 @@
 import { expect, test } from 'vitest'
 import { joinMessages } from './join'
 
-const message = (text: string, ms: number, topic = 'a') =>
-  ({ topic, payload: btoa(text), size: text.length, qos: 0, messages: 1, time: new Date(ms).toISOString() })
+const message = (text: string, ms: number, topic = 'a') => ({
+  topic,
+  payload: btoa(text),
+  size: text.length,
+  qos: 0,
+  messages: 1,
+  time: new Date(ms).toISOString(),
+})
 const texts = (all: { payload: string }[]) => all.map((m) => atob(m.payload))
 
 test('a message that is live and stored is listed once, and a gap is filled', () => {

@@ -30,5 +30,8 @@ export function joinMessages<M extends TappedMessage>(first: readonly M[], secon
       times.splice(copy, 1)
     }
   }
-  return joined.map((m) => ({ m, time: Date.parse(m.time) })).sort((a, b) => b.time - a.time).map(({ m }) => m)
+  return joined
+    .map((m) => ({ m, time: Date.parse(m.time) }))
+    .sort((a, b) => b.time - a.time)
+    .map(({ m }) => m)
 }

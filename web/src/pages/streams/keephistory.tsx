@@ -35,15 +35,22 @@ export function KeepHistory({ filter, children }: { filter: string; children: Re
     },
     onError: setRefusal,
   })
-  const click = () => (mayWrite ? create.mutate() : setRefusal(new Error('Turning on a history needs the scope flows:write. Ask an admin.')))
+  const click = () =>
+    mayWrite
+      ? create.mutate()
+      : setRefusal(new Error('Turning on a history needs the scope flows:write. Ask an admin.'))
   const close = () => setRefusal(undefined)
   return (
     <>
-      <Button busy={create.isPending} onClick={click}>{children}</Button>
+      <Button busy={create.isPending} onClick={click}>
+        {children}
+      </Button>
       {refusal && (
         <Modal title="The history cannot be turned on" action="Close" closes onSubmit={close} onClose={close}>
           <RequestError error={refusal} />
-          <p><ManualLink page="guides/history.md">What a history needs</ManualLink></p>
+          <p>
+            <ManualLink page="guides/history.md">What a history needs</ManualLink>
+          </p>
         </Modal>
       )}
     </>

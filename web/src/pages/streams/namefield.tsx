@@ -13,8 +13,11 @@ export function NameField({ value, taken, onChange }: Props) {
   return (
     <Field label="Name" error={error}>
       <input
-        ref={(input) => input?.setCustomValidity(error ?? '')} required maxLength={64}
-        value={value} onChange={(e) => onChange(e.target.value)}
+        ref={(input) => input?.setCustomValidity(error ?? '')}
+        required
+        maxLength={64}
+        value={value}
+        onChange={(e) => onChange(e.target.value)}
       />
     </Field>
   )

@@ -19,7 +19,10 @@ async function readNewest(streams: readonly string[], selection: Selection, limi
       (cursor) => fetchMessages(name, { ...selection, order: 'newest', limit, cursor }, signal),
       { pages: 3, characters: 4 * megabyte, entries: limit },
     )
-    messages = joinMessages(messages, entries.map((e) => messageOf(name, e)))
+    messages = joinMessages(
+      messages,
+      entries.map((e) => messageOf(name, e)),
+    )
   }
   return messages.slice(0, limit)
 }
@@ -35,7 +38,10 @@ export function usePast(filter: string): Past {
   const streams = overlapping(useReadableStreams(), filter).map((s) => s.name)
   const enabled = streams.length > 0
   const { data, isPending, error, refetch } = useQuery({
-    queryKey: ['past', filter, streams], enabled, gcTime: 0, refetchOnWindowFocus: false,
+    queryKey: ['past', filter, streams],
+    enabled,
+    gcTime: 0,
+    refetchOnWindowFocus: false,
     queryFn: ({ signal }) => readNewest(streams, { filter }, kept, signal),
   })
   const due = useLiveState() === 'live' && enabled && !isPending
@@ -58,21 +64,31 @@ export const usePublished = (streams: readonly string[], client: string, filter:
 
 // readState returns the last message of each topic at a time. effort multiplies the budget.
 async function readState(streams: readonly string[], at: string | undefined, effort: number, signal: AbortSignal) {
-  const parts = await Promise.all(streams.map(async (name) => {
-    const budget = { pages: 5 * effort, characters: 8 * megabyte * effort }
-    const { entries, incomplete } = await readPages((cursor) => fetchState(name, { at, limit: 10_000, cursor }, signal), budget)
-    return { messages: entries.map((e) => messageOf(name, e)), incomplete }
-  }))
+  const parts = await Promise.all(
+    streams.map(async (name) => {
+      const budget = { pages: 5 * effort, characters: 8 * megabyte * effort }
+      const { entries, incomplete } = await readPages(
+        (cursor) => fetchState(name, { at, limit: 10_000, cursor }, signal),
+        budget,
+      )
+      return { messages: entries.map((e) => messageOf(name, e)), incomplete }
+    }),
+  )
   return { messages: lastOfEachTopic(parts.flatMap((p) => p.messages)), incomplete: parts.some((p) => p.incomplete) }
 }
 
 // useLastValues returns the last message of each topic in the histories, that is, in the streams with keep.
 export function useLastValues(): readonly Came[] {
-  const histories = useReadableStreams().filter((s) => s.definition.keep).map((s) => s.name)
-  return useQuery({
-    queryKey: ['last values', histories], staleTime: 60_000,
-    queryFn: ({ signal }) => readState(histories, undefined, 1, signal),
-  }).data?.messages ?? none
+  const histories = useReadableStreams()
+    .filter((s) => s.definition.keep)
+    .map((s) => s.name)
+  return (
+    useQuery({
+      queryKey: ['last values', histories],
+      staleTime: 60_000,
+      queryFn: ({ signal }) => readState(histories, undefined, 1, signal),
+    }).data?.messages ?? none
+  )
 }
 
 // useStateAt returns the last message of each topic at a time.
@@ -80,7 +96,9 @@ export function useStateAt(streams: readonly Stream[], at: string) {
   const names = streams.map((s) => s.name)
   const [effort, setEffort] = useState(1)
   const found = useQuery({
-    queryKey: ['state', names, at, effort], placeholderData: keepPreviousData, gcTime: 0,
+    queryKey: ['state', names, at, effort],
+    placeholderData: keepPreviousData,
+    gcTime: 0,
     queryFn: ({ signal }) => readState(names, at, effort, signal),
   })
   return { ...found, searchFurther: () => setEffort(4 * effort) }

@@ -11,13 +11,17 @@ export const named = (name: string, tenant?: string) => ({ params: { path: { nam
 // useStreams returns the streams of the operator, or else of a tenant. It asks for them again at an
 // interval in milliseconds.
 export const useStreams = (tenant?: string, refetchInterval: number | false = 30_000) =>
-  useQuery({ queryKey: ['streams', tenant], queryFn: () => body(api.GET('/api/v1/streams', { params: { query: { tenant } } })), refetchInterval })
+  useQuery({
+    queryKey: ['streams', tenant],
+    queryFn: () => body(api.GET('/api/v1/streams', { params: { query: { tenant } } })),
+    refetchInterval,
+  })
 
 // useReadableStreams returns the streams if the operator may read their messages.
 export function useReadableStreams(): Stream[] {
   const mayRead = useMay('payloads:read')
   const streams = useStreams().data?.items
-  return mayRead ? streams ?? [] : []
+  return mayRead ? (streams ?? []) : []
 }
 
 // useRefresh returns a function that loads a list again after a change.

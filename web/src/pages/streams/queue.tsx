@@ -31,24 +31,36 @@ export function QueuePage() {
   const mayRead = useMay('payloads:read')
   return (
     <Page
-      title={name || 'Queue'} note={tenant ? `of the tenant ${tenant}` : queue?.in_file && 'defined in flow_file'}
-      actions={queue && mayWrite && (
-        <>
-          {queue.messages > 0 && <Purge of={queue} tenant={tenant} />}
-          {!queue.in_file && <QueueActions of={queue} tenant={tenant} />}
-        </>
-      )}
+      title={name || 'Queue'}
+      note={tenant ? `of the tenant ${tenant}` : queue?.in_file && 'defined in flow_file'}
+      actions={
+        queue &&
+        mayWrite && (
+          <>
+            {queue.messages > 0 && <Purge of={queue} tenant={tenant} />}
+            {!queue.in_file && <QueueActions of={queue} tenant={tenant} />}
+          </>
+        )
+      }
     >
       <Loaded of={found}>
-        {() => queue
-          ? (
-              <>
-                <Status of={queue} />
-                <Members of={queue} tenant={tenant} />
-                {mayRead && queue.dead_letters > 0 && <QueueLetters key={name} name={name} tenant={tenant} />}
-              </>
-            )
-          : <Panel><Empty title="No such queue"><Link to="/streams" search={{ part: 'queues', tenant }}>All queues</Link></Empty></Panel>}
+        {() =>
+          queue ? (
+            <>
+              <Status of={queue} />
+              <Members of={queue} tenant={tenant} />
+              {mayRead && queue.dead_letters > 0 && <QueueLetters key={name} name={name} tenant={tenant} />}
+            </>
+          ) : (
+            <Panel>
+              <Empty title="No such queue">
+                <Link to="/streams" search={{ part: 'queues', tenant }}>
+                  All queues
+                </Link>
+              </Empty>
+            </Panel>
+          )
+        }
       </Loaded>
     </Page>
   )
@@ -98,10 +110,19 @@ function Status({ of: q }: Props) {
   return (
     <Panel title="Status">
       {q.problem && <p className="panel-body bad break">{q.problem}</p>}
-      {q.full && <p className="panel-body bad">The queue is full, so publishers are refused. Add members, or raise its limits.</p>}
+      {q.full && (
+        <p className="panel-body bad">
+          The queue is full, so publishers are refused. Add members, or raise its limits.
+        </p>
+      )}
       <Facts
         of={[
-          ['Filter', <span key="filter" className="mono">{filter}</span>],
+          [
+            'Filter',
+            <span key="filter" className="mono">
+              {filter}
+            </span>,
+          ],
           ['Length', `${exact(q.messages)}, ${bytes(q.bytes)}`],
           ['In flight', exact(q.in_flight)],
           ['Oldest message', q.oldest && dateAndTime(q.oldest)],
@@ -122,23 +143,36 @@ function Status({ of: q }: Props) {
 
 function Members({ of: q, tenant }: Props) {
   return (
-    <Panel title="Members" aside={q.member_count > q.members.length && <span className="muted">the first of {exact(q.member_count)}</span>}>
-      {q.members.length === 0
-        ? <p className="panel-body muted break">No member is connected. A worker joins by subscribing to <code>$share/{q.name}/{q.definition.filter}</code> at QoS 1.</p>
-        : (
-            <Table label="Members" head={['Client', 'In flight', '']}>
-              {q.members.map((m, i) => (
-                <tr key={i}>
-                  <td className="break">
-                    <Link to="/clients/client" search={{ id: m.client, mount: mountOf(tenant) }}>{m.client}</Link>
-                    {m.node && <span className="faint"> on {m.node}</span>}
-                  </td>
-                  <td>{exact(m.in_flight)}</td>
-                  <td className="warn">{m.undelivered ? `${plural(m.undelivered, 'message')} denied to it, or too large for it` : ''}</td>
-                </tr>
-              ))}
-            </Table>
-          )}
+    <Panel
+      title="Members"
+      aside={q.member_count > q.members.length && <span className="muted">the first of {exact(q.member_count)}</span>}
+    >
+      {q.members.length === 0 ? (
+        <p className="panel-body muted break">
+          No member is connected. A worker joins by subscribing to{' '}
+          <code>
+            $share/{q.name}/{q.definition.filter}
+          </code>{' '}
+          at QoS 1.
+        </p>
+      ) : (
+        <Table label="Members" head={['Client', 'In flight', '']}>
+          {q.members.map((m, i) => (
+            <tr key={i}>
+              <td className="break">
+                <Link to="/clients/client" search={{ id: m.client, mount: mountOf(tenant) }}>
+                  {m.client}
+                </Link>
+                {m.node && <span className="faint"> on {m.node}</span>}
+              </td>
+              <td>{exact(m.in_flight)}</td>
+              <td className="warn">
+                {m.undelivered ? `${plural(m.undelivered, 'message')} denied to it, or too large for it` : ''}
+              </td>
+            </tr>
+          ))}
+        </Table>
+      )}
     </Panel>
   )
 }

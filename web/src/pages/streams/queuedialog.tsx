@@ -32,29 +32,47 @@ export function QueueDialog({ tenant, old, taken = [], close }: Props) {
   })
   return (
     <Modal
-      title={old ? `Change ${old.name}` : 'New queue'} action="Save" busy={save.isPending} error={save.error}
-      onSubmit={() => save.mutate()} onClose={close}
+      title={old ? `Change ${old.name}` : 'New queue'}
+      action="Save"
+      busy={save.isPending}
+      error={save.error}
+      onSubmit={() => save.mutate()}
+      onClose={close}
     >
       {!old && <NameField value={name} taken={taken} onChange={setName} />}
       <Field label="Topic filter" help="Such as jobs/#">
-        <input className="mono" required value={definition.filter} onChange={(e) => change({ filter: e.target.value })} />
+        <input
+          className="mono"
+          required
+          value={definition.filter}
+          onChange={(e) => change({ filter: e.target.value })}
+        />
       </Field>
       <div className="form">
         <RetentionFields of={definition} change={change} />
         <CountField
-          label="Maximum length" help="A full queue refuses publishers" placeholder="1000000"
-          value={definition.max_messages} onChange={(max_messages) => change({ max_messages })}
+          label="Maximum length"
+          help="A full queue refuses publishers"
+          placeholder="1000000"
+          value={definition.max_messages}
+          onChange={(max_messages) => change({ max_messages })}
         />
         <CountField
-          label="Attempts" help="Then a message is a dead letter" placeholder="10"
-          value={definition.max_attempts} onChange={(max_attempts) => change({ max_attempts })}
+          label="Attempts"
+          help="Then a message is a dead letter"
+          placeholder="10"
+          value={definition.max_attempts}
+          onChange={(max_attempts) => change({ max_attempts })}
         />
       </div>
       <Check
-        label="Refuse members at QoS 0, which cannot confirm their messages" checked={definition.refuse_qos0 ?? false}
+        label="Refuse members at QoS 0, which cannot confirm their messages"
+        checked={definition.refuse_qos0 ?? false}
         onChange={(refuse_qos0) => change({ refuse_qos0 })}
       />
-      {old && <Removes about={['queue', request]} preview={() => body(api.POST('/api/v1/queues/{name}/preview', request))} />}
+      {old && (
+        <Removes about={['queue', request]} preview={() => body(api.POST('/api/v1/queues/{name}/preview', request))} />
+      )}
     </Modal>
   )
 }

@@ -22,11 +22,13 @@ export function QueueLetters({ name, tenant }: { name: string; tenant?: string }
   const [after, setAfter] = useState(0)
   const path = { name }
   const found = useQuery({
-    queryKey: ['queues', tenant, name, 'dead letters', after], refetchInterval: useInterval(),
+    queryKey: ['queues', tenant, name, 'dead letters', after],
+    refetchInterval: useInterval(),
     queryFn: () => body(api.GET('/api/v1/queues/{name}/dead-letters', { params: { path, query: { tenant, after } } })),
   })
   const retry = useMutation({
-    mutationFn: (id?: number) => body(api.POST('/api/v1/queues/{name}/dead-letters/retry', { params: { path, query: { tenant, id } } })),
+    mutationFn: (id?: number) =>
+      body(api.POST('/api/v1/queues/{name}/dead-letters/retry', { params: { path, query: { tenant, id } } })),
     onSuccess: ({ count }) => say(`Retried: ${exact(count)}`),
     onError: sayError,
     onSettled: refresh,
@@ -39,14 +41,30 @@ export function QueueLetters({ name, tenant }: { name: string; tenant?: string }
   return (
     <Panel
       title="Dead letters"
-      aside={(
+      aside={
         <div className="tools">
-          {after > 0 && <Button kind="quiet" onClick={() => setAfter(0)}>Oldest</Button>}
-          {found.data?.items.length === pageSize && <Button kind="quiet" onClick={() => setAfter(found.data?.last ?? 0)}>Newer</Button>}
-          {mayAct && <Remove label="Delete all" title="Delete all dead letters?" remove={removeAll}>No member will get their messages.</Remove>}
-          {mayAct && <Button busy={retry.isPending} onClick={() => retry.mutate(undefined)}>Retry all</Button>}
+          {after > 0 && (
+            <Button kind="quiet" onClick={() => setAfter(0)}>
+              Oldest
+            </Button>
+          )}
+          {found.data?.items.length === pageSize && (
+            <Button kind="quiet" onClick={() => setAfter(found.data?.last ?? 0)}>
+              Newer
+            </Button>
+          )}
+          {mayAct && (
+            <Remove label="Delete all" title="Delete all dead letters?" remove={removeAll}>
+              No member will get their messages.
+            </Remove>
+          )}
+          {mayAct && (
+            <Button busy={retry.isPending} onClick={() => retry.mutate(undefined)}>
+              Retry all
+            </Button>
+          )}
         </div>
-      )}
+      }
     >
       <Loaded of={found}>
         {({ items }) => (
@@ -54,10 +72,19 @@ export function QueueLetters({ name, tenant }: { name: string; tenant?: string }
             {items.map((l) => (
               <tr key={l.id}>
                 <td className="muted unbroken">{dateAndTime(l.failed)}</td>
-                <td className="mono break"><div className="faint">{l.topic}</div>{previewOf(l.payload_base64)}</td>
+                <td className="mono break">
+                  <div className="faint">{l.topic}</div>
+                  {previewOf(l.payload_base64)}
+                </td>
                 <td>{exact(l.attempts)}</td>
                 <td className="break">{l.cause}</td>
-                <td className="acts">{mayAct && <Button kind="quiet" busy={retry.isPending} onClick={() => retry.mutate(l.id)}>Retry</Button>}</td>
+                <td className="acts">
+                  {mayAct && (
+                    <Button kind="quiet" busy={retry.isPending} onClick={() => retry.mutate(l.id)}>
+                      Retry
+                    </Button>
+                  )}
+                </td>
               </tr>
             ))}
           </Table>

@@ -7,6 +7,7 @@ export type Queue = Schemas['QueueStatus']
 // useQueues returns the queues of the operator, or else of a tenant.
 export const useQueues = (tenant?: string) =>
   useQuery({
-    queryKey: ['queues', tenant], refetchInterval: useInterval(),
+    queryKey: ['queues', tenant],
+    refetchInterval: useInterval(),
     queryFn: () => body(api.GET('/api/v1/queues', { params: { query: { tenant } } })),
   })

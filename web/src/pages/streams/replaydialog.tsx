@@ -24,21 +24,46 @@ export function ReplayDialog({ name, tenant, close }: { name: string; tenant?: s
     },
   })
   return (
-    <Modal title={`Replay ${name}`} action="Start" wide busy={start.isPending} error={start.error} onSubmit={() => start.mutate()} onClose={close}>
-      <p>A <ManualLink page="streams-replay.md#replay">replay</ManualLink> publishes the messages again, with a prefix in front of each topic.</p>
+    <Modal
+      title={`Replay ${name}`}
+      action="Start"
+      wide
+      busy={start.isPending}
+      error={start.error}
+      onSubmit={() => start.mutate()}
+      onClose={close}
+    >
+      <p>
+        A <ManualLink page="streams-replay.md#replay">replay</ManualLink> publishes the messages again, with a prefix in
+        front of each topic.
+      </p>
       <div className="form with-times">
         <Field label="Prefix">
-          <input className="mono" required value={request.prefix} onChange={(e) => change({ prefix: e.target.value })} />
+          <input
+            className="mono"
+            required
+            value={request.prefix}
+            onChange={(e) => change({ prefix: e.target.value })}
+          />
         </Field>
         <Field label="Topic filter">
-          <input className="mono" placeholder="all topics" value={request.filter ?? ''} onChange={(e) => change({ filter: e.target.value || undefined })} />
+          <input
+            className="mono"
+            placeholder="all topics"
+            value={request.filter ?? ''}
+            onChange={(e) => change({ filter: e.target.value || undefined })}
+          />
         </Field>
         <TimeField label="From" value={request.from ?? ''} onChange={(time) => change({ from: time || undefined })} />
         <TimeField label="To" value={request.to ?? ''} onChange={(time) => change({ to: time || undefined })} />
         <Field label="Speed" help="A subscriber that cannot follow loses messages">
           <select value={request.speed} onChange={(e) => change({ speed: Number(e.target.value) })}>
             <option value={1}>The original pace</option>
-            {[10, 60, 1000].map((factor) => <option key={factor} value={factor}>{factor} times as fast</option>)}
+            {[10, 60, 1000].map((factor) => (
+              <option key={factor} value={factor}>
+                {factor} times as fast
+              </option>
+            ))}
             <option value={0}>As fast as possible</option>
           </select>
         </Field>

@@ -27,16 +27,25 @@ function ReplayRow({ of: r, tenant }: { of: Schemas['Replay']; tenant?: string }
         <State kind={marks[r.state]}>{r.state}</State>
         {r.error && r.state !== 'cancelled' && <p className="bad">{r.error}</p>}
       </td>
-      <td className="mono break">{r.prefix}{r.filter ?? '#'}</td>
+      <td className="mono break">
+        {r.prefix}
+        {r.filter ?? '#'}
+      </td>
       <td>
         {exact(r.published)}
         {r.refused > 0 && <span className="bad">, {exact(r.refused)} refused</span>}
         {r.missed > 0 && <span className="bad">, {exact(r.missed)} missed</span>}
       </td>
       <td className="unbroken">{r.position && dateAndTime(r.position)}</td>
-      <td className="break">{dateAndTime(r.began)} by {r.by}</td>
+      <td className="break">
+        {dateAndTime(r.began)} by {r.by}
+      </td>
       <td className="acts">
-        {mayCancel && r.state === 'running' && <Button kind="quiet" busy={cancel.isPending} onClick={() => cancel.mutate()}>Cancel</Button>}
+        {mayCancel && r.state === 'running' && (
+          <Button kind="quiet" busy={cancel.isPending} onClick={() => cancel.mutate()}>
+            Cancel
+          </Button>
+        )}
       </td>
     </tr>
   )
@@ -45,16 +54,22 @@ function ReplayRow({ of: r, tenant }: { of: Schemas['Replay']; tenant?: string }
 // Replays shows the progress of a stream's running replays, and how the last ones have ended.
 export function Replays({ name, tenant }: { name: string; tenant?: string }) {
   const found = useQuery({
-    queryKey: ['replays', tenant], refetchInterval: useInterval(),
+    queryKey: ['replays', tenant],
+    refetchInterval: useInterval(),
     queryFn: () => body(api.GET('/api/v1/replays', { params: { query: { tenant } } })),
   })
-  const shown = found.data?.items.filter((r) => r.stream === name).filter((r, i) => r.state === 'running' || i < shownEnded) ?? []
-  return shown.length > 0 && (
-    <Panel title="Replays">
-      {found.error && <Stale error={found.error} />}
-      <Table label="Replays" head={['State', 'Topics', 'Published', 'Up to', 'Started', '']}>
-        {shown.map((r) => <ReplayRow key={r.id} of={r} tenant={tenant} />)}
-      </Table>
-    </Panel>
+  const shown =
+    found.data?.items.filter((r) => r.stream === name).filter((r, i) => r.state === 'running' || i < shownEnded) ?? []
+  return (
+    shown.length > 0 && (
+      <Panel title="Replays">
+        {found.error && <Stale error={found.error} />}
+        <Table label="Replays" head={['State', 'Topics', 'Published', 'Up to', 'Started', '']}>
+          {shown.map((r) => (
+            <ReplayRow key={r.id} of={r} tenant={tenant} />
+          ))}
+        </Table>
+      </Panel>
+    )
   )
 }

@@ -14,8 +14,16 @@ export function StoredMessage({ of: m, tenant }: { of: TappedMessage; tenant?: s
   return (
     <div>
       <p className="muted break">
-        {dateAndTime(m.time)}, QoS {m.qos}{m.retain && ', retained'}
-        {m.client && <>, from <Link to="/clients/client" search={{ id: m.client, mount }}>{m.client}</Link></>}
+        {dateAndTime(m.time)}, QoS {m.qos}
+        {m.retain && ', retained'}
+        {m.client && (
+          <>
+            , from{' '}
+            <Link to="/clients/client" search={{ id: m.client, mount }}>
+              {m.client}
+            </Link>
+          </>
+        )}
       </p>
       <Payload data={data} size={m.size} />
     </div>

@@ -32,27 +32,42 @@ export function StreamPage() {
   const [replaying, setReplaying] = useState(false)
   return (
     <Page
-      title={name || 'Stream'} note={tenant ? `of the tenant ${tenant}` : stream?.in_file && 'defined in flow_file'}
-      actions={stream && (
-        <>
-          {mayRead && mayPublish && <Button onClick={() => setReplaying(true)}>Replay</Button>}
-          {mayWrite && !stream.in_file && <StreamActions of={stream} tenant={tenant} />}
-        </>
-      )}
+      title={name || 'Stream'}
+      note={tenant ? `of the tenant ${tenant}` : stream?.in_file && 'defined in flow_file'}
+      actions={
+        stream && (
+          <>
+            {mayRead && mayPublish && <Button onClick={() => setReplaying(true)}>Replay</Button>}
+            {mayWrite && !stream.in_file && <StreamActions of={stream} tenant={tenant} />}
+          </>
+        )
+      }
     >
       <Loaded of={found}>
-        {() => stream
-          ? (
-              <>
-                <Status of={stream} />
-                {stream.readers.length > 0 && <Readers of={stream} tenant={tenant} />}
-                <Replays name={name} tenant={tenant} />
-                {mayRead
-                  ? <Browse key={name} name={name} tenant={tenant} />
-                  : <Panel><Empty title="Viewing messages requires the operator role" /></Panel>}
-              </>
-            )
-          : <Panel><Empty title="No such stream"><Link to="/streams" search={{ tenant }}>All streams</Link></Empty></Panel>}
+        {() =>
+          stream ? (
+            <>
+              <Status of={stream} />
+              {stream.readers.length > 0 && <Readers of={stream} tenant={tenant} />}
+              <Replays name={name} tenant={tenant} />
+              {mayRead ? (
+                <Browse key={name} name={name} tenant={tenant} />
+              ) : (
+                <Panel>
+                  <Empty title="Viewing messages requires the operator role" />
+                </Panel>
+              )}
+            </>
+          ) : (
+            <Panel>
+              <Empty title="No such stream">
+                <Link to="/streams" search={{ tenant }}>
+                  All streams
+                </Link>
+              </Empty>
+            </Panel>
+          )
+        }
       </Loaded>
       {replaying && <ReplayDialog name={name} tenant={tenant} close={() => setReplaying(false)} />}
     </Page>
@@ -87,13 +102,25 @@ function Status({ of: s }: { of: Stream }) {
       {s.problem && <p className="panel-body bad break">{s.problem}</p>}
       <Facts
         of={[
-          ['Filters', <span key="filters" className="mono">{filters.join(', ')}</span>],
+          [
+            'Filters',
+            <span key="filters" className="mono">
+              {filters.join(', ')}
+            </span>,
+          ],
           ['Messages', `${exact(s.messages)}, ${bytes(s.bytes)}`],
           ['Topics', Boolean(keep) && exact(s.topics ?? 0)],
           ['Oldest message', s.oldest && dateAndTime(s.oldest)],
           ['Newest message', s.newest && dateAndTime(s.newest)],
           ['Limits', limits],
-          ['Dropped', s.dropped > 0 && <span key="dropped" className="bad">{exact(s.dropped)}</span>],
+          [
+            'Dropped',
+            s.dropped > 0 && (
+              <span key="dropped" className="bad">
+                {exact(s.dropped)}
+              </span>
+            ),
+          ],
         ]}
       />
     </Panel>
@@ -102,11 +129,18 @@ function Status({ of: s }: { of: Stream }) {
 
 function Readers({ of: s, tenant }: { of: Stream; tenant?: string }) {
   return (
-    <Panel title="Readers" aside={s.all_readers > s.readers.length && <span className="muted">the slowest of {exact(s.all_readers)}</span>}>
+    <Panel
+      title="Readers"
+      aside={s.all_readers > s.readers.length && <span className="muted">the slowest of {exact(s.all_readers)}</span>}
+    >
       <Table label="Readers" head={['Client', 'Filter', 'Lag', 'Missed']}>
         {s.readers.map((r, i) => (
           <tr key={i}>
-            <td className="break"><Link to="/clients/client" search={{ id: r.client, mount: mountOf(tenant) }}>{r.client}</Link></td>
+            <td className="break">
+              <Link to="/clients/client" search={{ id: r.client, mount: mountOf(tenant) }}>
+                {r.client}
+              </Link>
+            </td>
             <td className="mono break">{r.filter}</td>
             <td>{plural(r.lag, 'message')}</td>
             <td className={r.missed > 0 ? 'bad' : ''}>{exact(r.missed)}</td>

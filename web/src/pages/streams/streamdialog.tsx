@@ -19,10 +19,15 @@ export function StreamDialog({ tenant, old, taken = [], close }: Props) {
   const own = useTenant()
   const refresh = useRefresh('streams')
   const [name, setName] = useState(old?.name ?? '')
-  const [definition, setDefinition] = useState<Definition>(old?.definition ?? { filters: [], max_age: '7d', store_full: 'drop' })
+  const [definition, setDefinition] = useState<Definition>(
+    old?.definition ?? { filters: [], max_age: '7d', store_full: 'drop' },
+  )
   const change = (to: Partial<Definition>) => setDefinition({ ...definition, ...to })
   const filters = definition.filters.filter(Boolean)
-  const request = { ...named(name, tenant), body: { ...definition, filters, max_topics: definition.keep ? definition.max_topics : undefined } }
+  const request = {
+    ...named(name, tenant),
+    body: { ...definition, filters, max_topics: definition.keep ? definition.max_topics : undefined },
+  }
   const save = useMutation({
     mutationFn: () => api.PUT('/api/v1/streams/{name}', request),
     onSuccess: async () => {
@@ -33,26 +38,47 @@ export function StreamDialog({ tenant, old, taken = [], close }: Props) {
   })
   return (
     <Modal
-      title={old ? `Change ${old.name}` : 'New stream'} action="Save" wide busy={save.isPending} error={save.error}
-      onSubmit={() => save.mutate()} onClose={close}
+      title={old ? `Change ${old.name}` : 'New stream'}
+      action="Save"
+      wide
+      busy={save.isPending}
+      error={save.error}
+      onSubmit={() => save.mutate()}
+      onClose={close}
     >
       {!old && <NameField value={name} taken={taken} onChange={setName} />}
       <Field label="Topic filters" help="One on each line, such as plant/#">
-        <textarea required rows={2} value={definition.filters.join('\n')} onChange={(e) => change({ filters: e.target.value.split('\n') })} />
+        <textarea
+          required
+          rows={2}
+          value={definition.filters.join('\n')}
+          onChange={(e) => change({ filters: e.target.value.split('\n') })}
+        />
       </Field>
       <div className="form">
         <RetentionFields of={definition} change={change} />
         <CountField
-          label="Messages per topic" help="This makes it a history" placeholder="no limit"
-          value={definition.keep} onChange={(keep) => change({ keep })}
+          label="Messages per topic"
+          help="This makes it a history"
+          placeholder="no limit"
+          value={definition.keep}
+          onChange={(keep) => change({ keep })}
         />
         <CountField
-          label="Maximum topics" help="Only for a history" placeholder="10000" disabled={!definition.keep}
-          value={definition.max_topics} onChange={(max_topics) => change({ max_topics })}
+          label="Maximum topics"
+          help="Only for a history"
+          placeholder="10000"
+          disabled={!definition.keep}
+          value={definition.max_topics}
+          onChange={(max_topics) => change({ max_topics })}
         />
         <CountField
-          label="Partitions" help="Cannot be changed later" placeholder="1" disabled={old !== undefined}
-          value={definition.partitions} onChange={(partitions) => change({ partitions })}
+          label="Partitions"
+          help="Cannot be changed later"
+          placeholder="1"
+          disabled={old !== undefined}
+          value={definition.partitions}
+          onChange={(partitions) => change({ partitions })}
         />
         {!own && !tenant && (
           <Field label="When the disk is full">
@@ -63,7 +89,12 @@ export function StreamDialog({ tenant, old, taken = [], close }: Props) {
           </Field>
         )}
       </div>
-      {old && <Removes about={['stream', request]} preview={() => body(api.POST('/api/v1/streams/{name}/preview', request))} />}
+      {old && (
+        <Removes
+          about={['stream', request]}
+          preview={() => body(api.POST('/api/v1/streams/{name}/preview', request))}
+        />
+      )}
     </Modal>
   )
 }

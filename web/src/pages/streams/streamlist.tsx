@@ -19,13 +19,20 @@ function StreamRow({ of: s, tenant }: { of: Stream; tenant?: string }) {
   return (
     <tr>
       <td className="break">
-        <Link to="/streams/stream" search={{ name: s.name, tenant }}>{s.name}</Link>
+        <Link to="/streams/stream" search={{ name: s.name, tenant }}>
+          {s.name}
+        </Link>
         {s.problem && <p className="bad">{s.problem}</p>}
       </td>
       <td className="mono break">{s.definition.filters.join(', ')}</td>
-      <td>{exact(s.messages)}{s.dropped > 0 && <span className="bad">, {exact(s.dropped)} dropped</span>}</td>
+      <td>
+        {exact(s.messages)}
+        {s.dropped > 0 && <span className="bad">, {exact(s.dropped)} dropped</span>}
+      </td>
       <td>{bytes(s.bytes)}</td>
-      <td><Age of={s.oldest} /></td>
+      <td>
+        <Age of={s.oldest} />
+      </td>
       <td>{s.readers.length > 0 && `${exact(s.all_readers)}, up to ${plural(lag, 'message')} behind`}</td>
     </tr>
   )
@@ -38,24 +45,36 @@ export function StreamList({ tenant }: { tenant?: string }) {
   return (
     <Loaded of={found}>
       {({ items, unavailable }) => (
-        <Panel title="Streams" aside={mayWrite && !unavailable && <Button kind="main" onClick={() => setCreating(true)}>New stream</Button>}>
+        <Panel
+          title="Streams"
+          aside={
+            mayWrite &&
+            !unavailable && (
+              <Button kind="main" onClick={() => setCreating(true)}>
+                New stream
+              </Button>
+            )
+          }
+        >
           {unavailable && <p className="panel-body warn">No stream can be created: {unavailable}</p>}
-          {items.length === 0
-            ? (
-                <Empty title="No streams">
-                  <p>
-                    A <ManualLink page="streams.md">stream</ManualLink> stores the messages of some topics, so that you can read them later.
-                    A history is a stream that keeps the last messages of each topic.
-                  </p>
-                  {mayWrite && !unavailable && !tenant && <KeepHistory filter="#">Keep history of all topics</KeepHistory>}
-                </Empty>
-              )
-            : (
-                <Table label="Streams" head={['Name', 'Filters', 'Messages', 'Size', 'Oldest', 'Readers']}>
-                  {items.map((s) => <StreamRow key={s.name} of={s} tenant={tenant} />)}
-                </Table>
-              )}
-          {creating && <StreamDialog tenant={tenant} taken={items.map((s) => s.name)} close={() => setCreating(false)} />}
+          {items.length === 0 ? (
+            <Empty title="No streams">
+              <p>
+                A <ManualLink page="streams.md">stream</ManualLink> stores the messages of some topics, so that you can
+                read them later. A history is a stream that keeps the last messages of each topic.
+              </p>
+              {mayWrite && !unavailable && !tenant && <KeepHistory filter="#">Keep history of all topics</KeepHistory>}
+            </Empty>
+          ) : (
+            <Table label="Streams" head={['Name', 'Filters', 'Messages', 'Size', 'Oldest', 'Readers']}>
+              {items.map((s) => (
+                <StreamRow key={s.name} of={s} tenant={tenant} />
+              ))}
+            </Table>
+          )}
+          {creating && (
+            <StreamDialog tenant={tenant} taken={items.map((s) => s.name)} close={() => setCreating(false)} />
+          )}
         </Panel>
       )}
     </Loaded>

@@ -19,7 +19,15 @@ export function Streams() {
   const current = parts.find((p) => p.part === search.part) ?? parts[0]
   return (
     <Page title="Streams" note={tenant ? `of the tenant ${tenant}` : 'message history, queues and delayed messages'}>
-      <Tabs label="Parts" of={parts.map((p) => ({ name: p.name, to: '/streams', search: { part: p.part, tenant }, current: p === current }))} />
+      <Tabs
+        label="Parts"
+        of={parts.map((p) => ({
+          name: p.name,
+          to: '/streams',
+          search: { part: p.part, tenant },
+          current: p === current,
+        }))}
+      />
       <current.Content tenant={tenant} />
     </Page>
   )

@@ -19,7 +19,14 @@ export function Subscribers({ filter, close }: { filter: string; close: () => vo
     refetchInterval: 3000,
   })
   return (
-    <Panel title={<span className="mono break">{filter}</span>} aside={<Button kind="quiet" onClick={close}>Close</Button>}>
+    <Panel
+      title={<span className="mono break">{filter}</span>}
+      aside={
+        <Button kind="quiet" onClick={close}>
+          Close
+        </Button>
+      }
+    >
       <Loaded of={found}>
         {({ items }) => (
           <Table label="Subscribers" head={['Client', 'QoS', 'Queued']}>
@@ -27,11 +34,15 @@ export function Subscribers({ filter, close }: { filter: string; close: () => vo
               <tr key={s.client + (s.mount_point ?? '') + (s.node ?? '')}>
                 <td>
                   <Link to="/clients/client" search={{ id: s.client, mount: s.mount_point }}>
-                    <State kind={s.connected ? 'on' : s.queued > 0 ? 'waits' : 'off'}><span className="mono">{s.client}</span></State>
+                    <State kind={s.connected ? 'on' : s.queued > 0 ? 'waits' : 'off'}>
+                      <span className="mono">{s.client}</span>
+                    </State>
                   </Link>
                 </td>
                 <td>{s.qos}</td>
-                <td><Count of={s.queued} text={short(s.queued)} /></td>
+                <td>
+                  <Count of={s.queued} text={short(s.queued)} />
+                </td>
               </tr>
             ))}
           </Table>

@@ -17,11 +17,31 @@ const keyOf = (f: Filter) => f.filter
 
 const columns: readonly Column<Filter>[] = [
   {
-    id: 'filter', title: 'Topic filter', width: 'minmax(220px, 3fr)', phone: 'title',
-    cell: (f) => <span className="mono" title={f.filter}>{f.filter}</span>,
+    id: 'filter',
+    title: 'Topic filter',
+    width: 'minmax(220px, 3fr)',
+    phone: 'title',
+    cell: (f) => (
+      <span className="mono" title={f.filter}>
+        {f.filter}
+      </span>
+    ),
   },
-  { id: 'kind', title: 'Type', width: '110px', phone: 'note', cell: (f) => <span className="muted">{f.shared ? 'shared subscription' : ''}</span> },
-  { id: 'subscribers', title: 'Subscribers', width: '110px', number: true, phone: 'value', cell: (f) => <Count of={f.subscribers} text={exact(f.subscribers)} /> },
+  {
+    id: 'kind',
+    title: 'Type',
+    width: '110px',
+    phone: 'note',
+    cell: (f) => <span className="muted">{f.shared ? 'shared subscription' : ''}</span>,
+  },
+  {
+    id: 'subscribers',
+    title: 'Subscribers',
+    width: '110px',
+    number: true,
+    phone: 'value',
+    cell: (f) => <Count of={f.subscribers} text={exact(f.subscribers)} />,
+  },
 ]
 
 // Subscriptions lists all topic filters. For a topic it shows who would get a message.
@@ -38,26 +58,40 @@ export function Subscriptions() {
     <Page title="Subscriptions" note="topic filters and their subscribers" fill>
       <div className="tools">
         <input
-          className="input search" type="search" value={search.q ?? ''} aria-label="Search filters" placeholder="Search filters"
+          className="input search"
+          type="search"
+          value={search.q ?? ''}
+          aria-label="Search filters"
+          placeholder="Search filters"
           onChange={(e) => setSearch({ q: e.target.value, topic: '' })}
         />
         <input
-          key={search.topic} className="input search" type="search" defaultValue={search.topic ?? ''}
-          aria-label="Find subscribers of a topic" placeholder="Subscribers of topic…"
+          key={search.topic}
+          className="input search"
+          type="search"
+          defaultValue={search.topic ?? ''}
+          aria-label="Find subscribers of a topic"
+          placeholder="Subscribers of topic…"
           onKeyDown={(e) => e.key === 'Enter' && setSearch({ topic: e.currentTarget.value, q: '' })}
         />
       </div>
       {chosen && <Subscribers filter={chosen} close={() => setSearch({ filter: '' })} />}
       <Listed
-        label="Subscriptions" unit="filters" of={list} columns={columns} rowKey={keyOf}
+        label="Subscriptions"
+        unit="filters"
+        of={list}
+        columns={columns}
+        rowKey={keyOf}
         open={(f) => setSearch({ filter: f.filter })}
-        empty={search.topic
-          ? <Empty title="No subscribers for this topic" />
-          : (
-              <Empty title={search.q ? 'No matching filters' : 'No subscriptions yet'}>
-                <Suggestion command="sub" rest="-t 'home/#' -v" />
-              </Empty>
-            )}
+        empty={
+          search.topic ? (
+            <Empty title="No subscribers for this topic" />
+          ) : (
+            <Empty title={search.q ? 'No matching filters' : 'No subscriptions yet'}>
+              <Suggestion command="sub" rest="-t 'home/#' -v" />
+            </Empty>
+          )
+        }
       />
     </Page>
   )

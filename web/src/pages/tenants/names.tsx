@@ -35,20 +35,32 @@ export function Names<Row>({ name, label, head, load, row, changing, add, help }
     <>
       <div className="tools">
         <input
-          className="input search" type="search" value={prefix} aria-label={`Search ${unit}`}
-          placeholder="The beginning of a name" onChange={(e) => setPrefix(e.target.value)}
+          className="input search"
+          type="search"
+          value={prefix}
+          aria-label={`Search ${unit}`}
+          placeholder="The beginning of a name"
+          onChange={(e) => setPrefix(e.target.value)}
         />
         {add}
       </div>
       <Panel>
         <Loaded of={{ ...found, data: found.data?.pages.flatMap((p) => p.items) }}>
-          {(all) => all.length > 0
-            ? <Table label={label} head={head}>{all.map(row)}</Table>
-            : <Empty title={prefix ? `No matching ${unit}` : `No ${unit}`}>{!prefix && help}</Empty>}
+          {(all) =>
+            all.length > 0 ? (
+              <Table label={label} head={head}>
+                {all.map(row)}
+              </Table>
+            ) : (
+              <Empty title={prefix ? `No matching ${unit}` : `No ${unit}`}>{!prefix && help}</Empty>
+            )
+          }
         </Loaded>
         {found.hasNextPage && (
           <div className="panel-body">
-            <Button busy={found.isFetchingNextPage} onClick={() => void found.fetchNextPage()}>Show more</Button>
+            <Button busy={found.isFetchingNextPage} onClick={() => void found.fetchNextPage()}>
+              Show more
+            </Button>
           </div>
         )}
       </Panel>

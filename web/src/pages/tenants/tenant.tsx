@@ -13,7 +13,14 @@ import { TenantText } from './text'
 import { Usage } from './usage'
 import { TenantUsers } from './users'
 
-const titles = { users: 'Users', rules: 'Rules', limits: 'Limits', usage: 'Usage', operators: 'Operators', keys: 'API keys' }
+const titles = {
+  users: 'Users',
+  rules: 'Rules',
+  limits: 'Limits',
+  usage: 'Usage',
+  operators: 'Operators',
+  keys: 'API keys',
+}
 
 type Part = keyof typeof titles
 
@@ -29,37 +36,55 @@ export function TenantPage({ name }: { name: string }) {
   const reads = useMay('access:read')
   const manages = useMay('accounts') && own
   const parts: Part[] = [
-    ...(reads ? ['users', 'rules', 'limits'] as const : []), 'usage', ...(manages ? ['operators', 'keys'] as const : []),
+    ...(reads ? (['users', 'rules', 'limits'] as const) : []),
+    'usage',
+    ...(manages ? (['operators', 'keys'] as const) : []),
   ]
   const part = parts.find((p) => p === search.part) ?? parts[0]
   const found = useQuery({
-    queryKey: ['tenants', 'one', name], enabled: reads,
+    queryKey: ['tenants', 'one', name],
+    enabled: reads,
     queryFn: () => body(api.GET('/api/v1/tenants/{name}', { params: { path: { name } } })),
   })
   const firstUser = useQuery({
-    queryKey: ['tenants', 'users', name, { limit: 1 }], enabled: part === 'users',
+    queryKey: ['tenants', 'users', name, { limit: 1 }],
+    enabled: part === 'users',
     queryFn: () => body(api.GET('/api/v1/tenants/{name}/users', { params: { path: { name }, query: { limit: 1 } } })),
   })
   return (
     <Page
-      title={name} note={found.data?.state}
-      actions={!own && (
-        <>
-          <Link className="button" to="/clients" search={{ q: 'tenant:' + name }}>Clients</Link>
-          <Link className="button" to="/things" search={{ tenant: name }}>Things</Link>
-          <Link className="button" to="/streams" search={{ tenant: name }}>Streams</Link>
-        </>
-      )}
+      title={name}
+      note={found.data?.state}
+      actions={
+        !own && (
+          <>
+            <Link className="button" to="/clients" search={{ q: 'tenant:' + name }}>
+              Clients
+            </Link>
+            <Link className="button" to="/things" search={{ tenant: name }}>
+              Things
+            </Link>
+            <Link className="button" to="/streams" search={{ tenant: name }}>
+              Streams
+            </Link>
+          </>
+        )
+      }
     >
       <Tabs
         label="Parts of this page"
         of={parts.map((p) => ({
-          name: titles[p], to: own ? '/tenant' : '/tenants', search: { id: own ? '' : name, part: p }, current: p === part,
+          name: titles[p],
+          to: own ? '/tenant' : '/tenants',
+          search: { id: own ? '' : name, part: p },
+          current: p === part,
         }))}
       />
       {part === 'users' && found.data && <Logins of={found.data} user={firstUser.data?.items[0]?.name} />}
       {part === 'users' && <TenantUsers name={name} />}
-      {(part === 'rules' || part === 'limits') && <Loaded of={found}>{(t) => <TenantText key={part} of={t} part={part} />}</Loaded>}
+      {(part === 'rules' || part === 'limits') && (
+        <Loaded of={found}>{(t) => <TenantText key={part} of={t} part={part} />}</Loaded>
+      )}
       {part === 'usage' && <Usage tenant={name} />}
       {part === 'operators' && <Operators />}
       {part === 'keys' && <Keys />}

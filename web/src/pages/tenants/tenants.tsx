@@ -40,7 +40,10 @@ export function Tenants() {
     setName(undefined)
     return client.invalidateQueries({ queryKey: ['tenants'] })
   }
-  const create = useMutation({ mutationFn: () => api.POST('/api/v1/tenants', { body: { name: name ?? '' } }), onSuccess: done })
+  const create = useMutation({
+    mutationFn: () => api.POST('/api/v1/tenants', { body: { name: name ?? '' } }),
+    onSuccess: done,
+  })
   const change = useMutation({
     mutationFn: async (a: Asked) => {
       const params = { path: { name: a.name } }
@@ -58,14 +61,31 @@ export function Tenants() {
       change.reset()
       setAsked({ act, name: t.name })
     }
-    return may && t.state !== 'deleting' && <Button kind="quiet" onClick={ask}>{act}</Button>
+    return (
+      may &&
+      t.state !== 'deleting' && (
+        <Button kind="quiet" onClick={ask}>
+          {act}
+        </Button>
+      )
+    )
   }
   const row = (t: Tenant) => (
     <tr key={t.name}>
-      <td className="break"><Link to="/tenants" search={{ id: t.name }}>{t.name}</Link>{t.room && <span className="faint"> room</span>}</td>
-      <td><State kind={marks[t.state]}>{t.state}</State></td>
+      <td className="break">
+        <Link to="/tenants" search={{ id: t.name }}>
+          {t.name}
+        </Link>
+        {t.room && <span className="faint"> room</span>}
+      </td>
+      <td>
+        <State kind={marks[t.state]}>{t.state}</State>
+      </td>
       <td className="muted">{dayOf(t.created)}</td>
-      <td className="acts">{button(t.state === 'active' ? 'Suspend' : 'Resume', t)}{button('Delete', t)}</td>
+      <td className="acts">
+        {button(t.state === 'active' ? 'Suspend' : 'Resume', t)}
+        {button('Delete', t)}
+      </td>
     </tr>
   )
   const begin = () => {
@@ -81,21 +101,34 @@ export function Tenants() {
           { name: 'Usage', to: '/tenants', search: { part: 'usage' }, current: part === 'usage' },
         ]}
       />
-      {part === 'usage'
-        ? <Usage />
-        : (
-            <Names
-              name={['tenants', 'list']} label="Tenants" head={['Name', 'State', 'Created', '']} row={row}
-              load={(query) => body(api.GET('/api/v1/tenants', { params: { query } }))}
-              changing={(t) => t.state === 'deleting'}
-              add={may && <Button kind="main" className="right" onClick={begin}>New tenant</Button>}
-              help="A tenant has its own users, topics and client ids. Its clients use a listener with tenant_from."
-            />
-          )}
+      {part === 'usage' ? (
+        <Usage />
+      ) : (
+        <Names
+          name={['tenants', 'list']}
+          label="Tenants"
+          head={['Name', 'State', 'Created', '']}
+          row={row}
+          load={(query) => body(api.GET('/api/v1/tenants', { params: { query } }))}
+          changing={(t) => t.state === 'deleting'}
+          add={
+            may && (
+              <Button kind="main" className="right" onClick={begin}>
+                New tenant
+              </Button>
+            )
+          }
+          help="A tenant has its own users, topics and client ids. Its clients use a listener with tenant_from."
+        />
+      )}
       {name !== undefined && (
         <Modal
-          title="New tenant" action="Create" busy={create.isPending} error={create.error}
-          onSubmit={() => create.mutate()} onClose={() => setName(undefined)}
+          title="New tenant"
+          action="Create"
+          busy={create.isPending}
+          error={create.error}
+          onSubmit={() => create.mutate()}
+          onClose={() => setName(undefined)}
         >
           <Field label="Name" help="Up to 63 of a-z, 0-9 and -">
             <input required maxLength={63} value={name} onChange={(e) => setName(e.target.value)} />
@@ -104,8 +137,12 @@ export function Tenants() {
       )}
       {asked && (
         <Confirm
-          title={`${asked.act} ${asked.name}?`} action={asked.act} busy={change.isPending} error={change.error}
-          onConfirm={() => change.mutate(asked)} onClose={() => setAsked(undefined)}
+          title={`${asked.act} ${asked.name}?`}
+          action={asked.act}
+          busy={change.isPending}
+          error={change.error}
+          onConfirm={() => change.mutate(asked)}
+          onClose={() => setAsked(undefined)}
         >
           <p>{acts[asked.act]}</p>
         </Confirm>

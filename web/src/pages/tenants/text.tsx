@@ -11,7 +11,7 @@ import { Unsaved } from '../../ui/unsaved'
 const parts = {
   rules: {
     label: 'Rules',
-    help: 'As in a rules file, with topics as the clients see them. The broker\'s rules must allow it, too. What they deny ends at once.',
+    help: "As in a rules file, with topics as the clients see them. The broker's rules must allow it, too. What they deny ends at once.",
   },
   limits: {
     label: 'Limits',
@@ -28,9 +28,10 @@ export function TenantText({ of: tenant, part }: { of: Schemas['Tenant']; part: 
   const text = draft ?? tenant[part]
   const params = { path: { name: tenant.name } }
   const save = useMutation({
-    mutationFn: () => (part === 'rules'
-      ? body(api.PUT('/api/v1/tenants/{name}/rules', { params, body: { rules: text } }))
-      : body(api.PATCH('/api/v1/tenants/{name}', { params, body: { limits: text } }))),
+    mutationFn: () =>
+      part === 'rules'
+        ? body(api.PUT('/api/v1/tenants/{name}/rules', { params, body: { rules: text } }))
+        : body(api.PATCH('/api/v1/tenants/{name}', { params, body: { limits: text } })),
     onSuccess: (saved) => {
       client.setQueryData(['tenants', 'one', tenant.name], saved)
       setDraft(undefined)
@@ -41,12 +42,24 @@ export function TenantText({ of: tenant, part }: { of: Schemas['Tenant']; part: 
     <Panel>
       <div className="panel-body payload">
         <Field {...parts[part]} error={save.error?.message}>
-          <textarea rows={10} spellCheck={false} readOnly={!may} value={text} onChange={(e) => setDraft(e.target.value)} />
+          <textarea
+            rows={10}
+            spellCheck={false}
+            readOnly={!may}
+            value={text}
+            onChange={(e) => setDraft(e.target.value)}
+          />
         </Field>
-        {save.data?.warnings?.map((w) => <p key={w} className="warn">{w}</p>)}
+        {save.data?.warnings?.map((w) => (
+          <p key={w} className="warn">
+            {w}
+          </p>
+        ))}
         {may && (
           <div className="tools">
-            <Button kind="main" busy={save.isPending} onClick={() => save.mutate()}>Save</Button>
+            <Button kind="main" busy={save.isPending} onClick={() => save.mutate()}>
+              Save
+            </Button>
           </div>
         )}
       </div>

@@ -22,7 +22,10 @@ const figures = [
 ] as const
 
 // The description of the API has no schema for this answer, because it may be CSV.
-type Report = { items: ({ tenant: string; time: string } & Record<(typeof figures)[number][0], number>)[]; missing?: string[] }
+type Report = {
+  items: ({ tenant: string; time: string } & Record<(typeof figures)[number][0], number>)[]
+  missing?: string[]
+}
 
 // length is how much of a time in RFC 3339 names the period.
 const periods = {
@@ -42,34 +45,47 @@ export function Usage({ tenant }: { tenant?: string }) {
   const start = new Date(now - periods[by].days * 86_400_000).toISOString()
   const query = { tenant, by, from: by === 'month' ? start.slice(0, 8) + '01' : start.slice(0, 10) }
   const found = useQuery({
-    queryKey: ['usage', query], placeholderData: keepPreviousData,
-    queryFn: async () => await body(api.GET('/api/v1/usage', { params: { query } })) as Report,
+    queryKey: ['usage', query],
+    placeholderData: keepPreviousData,
+    queryFn: async () => (await body(api.GET('/api/v1/usage', { params: { query } }))) as Report,
   })
   return (
     <>
       <div className="tools">
-        {(Object.keys(periods) as Period[]).map((p) => <Chip key={p} on={p === by} onClick={() => setBy(p)}>{periods[p].label}</Chip>)}
-        <a className="button right" href={'./api/v1/usage' + stringifySearch({ ...query, format: 'csv' })} download>Download CSV</a>
+        {(Object.keys(periods) as Period[]).map((p) => (
+          <Chip key={p} on={p === by} onClick={() => setBy(p)}>
+            {periods[p].label}
+          </Chip>
+        ))}
+        <a className="button right" href={'./api/v1/usage' + stringifySearch({ ...query, format: 'csv' })} download>
+          Download CSV
+        </a>
       </div>
       <Panel>
         <Loaded of={found}>
           {({ items, missing }) => (
             <>
               {missing && <p className="panel-body warn">The last minute of {missing.join(', ')} may be missing.</p>}
-              {items.length === 0
-                ? <Empty title={`No usage since ${query.from}`} />
-                : (
-                    <Table label="Usage" head={[...(tenant ? [] : ['Tenant']), 'Time (UTC)', ...figures.map((f) => f[1])]}>
-                      {items.slice(0, most).map((u) => (
-                        <tr key={u.tenant + u.time}>
-                          {!tenant && <td className="break">{u.tenant}</td>}
-                          <td className="muted">{u.time.slice(0, periods[by].length).replace('T', ' ')}</td>
-                          {figures.map(([name, , format]) => <td key={name}>{format(u[name])}</td>)}
-                        </tr>
+              {items.length === 0 ? (
+                <Empty title={`No usage since ${query.from}`} />
+              ) : (
+                <Table label="Usage" head={[...(tenant ? [] : ['Tenant']), 'Time (UTC)', ...figures.map((f) => f[1])]}>
+                  {items.slice(0, most).map((u) => (
+                    <tr key={u.tenant + u.time}>
+                      {!tenant && <td className="break">{u.tenant}</td>}
+                      <td className="muted">{u.time.slice(0, periods[by].length).replace('T', ' ')}</td>
+                      {figures.map(([name, , format]) => (
+                        <td key={name}>{format(u[name])}</td>
                       ))}
-                    </Table>
-                  )}
-              {items.length > most && <p className="panel-body muted">Showing {most} of {exact(items.length)} rows. The CSV has all.</p>}
+                    </tr>
+                  ))}
+                </Table>
+              )}
+              {items.length > most && (
+                <p className="panel-body muted">
+                  Showing {most} of {exact(items.length)} rows. The CSV has all.
+                </p>
+              )}
             </>
           )}
         </Loaded>

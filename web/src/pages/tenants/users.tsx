@@ -34,8 +34,16 @@ export function TenantUsers({ name }: { name: string }) {
     <tr key={u.name}>
       <td className="break">{u.name}</td>
       <td className="acts">
-        {may && <Button kind="quiet" onClick={open('change', u.name)}>Set password</Button>}
-        {may && <Button kind="quiet" onClick={open('delete', u.name)}>Delete</Button>}
+        {may && (
+          <Button kind="quiet" onClick={open('change', u.name)}>
+            Set password
+          </Button>
+        )}
+        {may && (
+          <Button kind="quiet" onClick={open('delete', u.name)}>
+            Delete
+          </Button>
+        )}
       </td>
     </tr>
   )
@@ -43,9 +51,19 @@ export function TenantUsers({ name }: { name: string }) {
   return (
     <>
       <Names
-        name={key} label="Users" head={['Name', '']} row={row} help="The tenant's MQTT clients log in with these users."
+        name={key}
+        label="Users"
+        head={['Name', '']}
+        row={row}
+        help="The tenant's MQTT clients log in with these users."
         load={(query) => body(api.GET('/api/v1/tenants/{name}/users', { params: { path: { name }, query } }))}
-        add={may && <Button kind="main" className="right" onClick={open('add', '')}>New user</Button>}
+        add={
+          may && (
+            <Button kind="main" className="right" onClick={open('add', '')}>
+              New user
+            </Button>
+          )
+        }
       />
       {form?.act === 'delete' && (
         <Confirm title={`Delete ${form.user}?`} action="Delete" onConfirm={() => run.mutate(form)} {...state}>
@@ -54,8 +72,10 @@ export function TenantUsers({ name }: { name: string }) {
       )}
       {form && form.act !== 'delete' && (
         <Modal
-          title={form.act === 'add' ? 'New user' : `Set the password of ${form.user}`} action="Save"
-          onSubmit={() => run.mutate(form)} {...state}
+          title={form.act === 'add' ? 'New user' : `Set the password of ${form.user}`}
+          action="Save"
+          onSubmit={() => run.mutate(form)}
+          {...state}
         >
           {form.act === 'add' && (
             <Field label="Name" help="Without the tenant. A user who has this name gets the new password.">
@@ -64,7 +84,10 @@ export function TenantUsers({ name }: { name: string }) {
           )}
           <Field label="Password">
             <input
-              type="password" autoComplete="new-password" required value={form.password}
+              type="password"
+              autoComplete="new-password"
+              required
+              value={form.password}
               onChange={(e) => setForm({ ...form, password: e.target.value })}
             />
           </Field>

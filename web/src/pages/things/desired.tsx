@@ -22,7 +22,8 @@ export function DesiredDialog({ thing, shadow, desired, close }: Props) {
       if (patch.size > 0) {
         await api.POST('/api/v1/things/{name}/shadow', {
           params: { path: { name: thing }, query: { tenant, shadow: before.shadow } },
-          body: `{"state":{"desired":${textOf(patch)}}}`, bodySerializer: String,
+          body: `{"state":{"desired":${textOf(patch)}}}`,
+          bodySerializer: String,
         })
       }
     },
@@ -33,8 +34,13 @@ export function DesiredDialog({ thing, shadow, desired, close }: Props) {
   })
   return (
     <Modal
-      title={before.shadow ? `Edit the shadow ${before.shadow}` : 'Edit the classic shadow'} action="Save" wide
-      busy={save.isPending} error={save.error} onClose={close} onSubmit={() => save.mutate()}
+      title={before.shadow ? `Edit the shadow ${before.shadow}` : 'Edit the classic shadow'}
+      action="Save"
+      wide
+      busy={save.isPending}
+      error={save.error}
+      onClose={close}
+      onSubmit={() => save.mutate()}
     >
       <Field label="Desired state" help="A JSON object. The device gets what differs from its reported state.">
         <textarea rows={14} spellCheck={false} value={text} onChange={(e) => setText(e.target.value)} />

@@ -19,10 +19,13 @@ test('a patch has only the changes, and null for what is removed', () => {
 })
 
 test('fields are compared by path, and differ if they are in the delta', () => {
-  expect(compare(
-    parse('{"led":{"r":1,"g":2},"mode":{"a":1},"n":1.0}'), parse('{"led":{"r":1},"mode":"off","n":1,"up":{}}'),
-    parse('{"led":{"g":2},"mode":{"a":1}}'),
-  )).toEqual([
+  expect(
+    compare(
+      parse('{"led":{"r":1,"g":2},"mode":{"a":1},"n":1.0}'),
+      parse('{"led":{"r":1},"mode":"off","n":1,"up":{}}'),
+      parse('{"led":{"g":2},"mode":{"a":1}}'),
+    ),
+  ).toEqual([
     { path: ['led', 'g'], desired: '2', differs: true },
     { path: ['led', 'r'], desired: '1', reported: '1', differs: false },
     { path: ['mode'], desired: '{"a":1}', reported: '"off"', differs: true },

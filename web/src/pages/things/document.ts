@@ -10,12 +10,12 @@ export function textOf(v: Value): string {
 // parse throws unless the text is a JSON object.
 export function parse(text: string): Members {
   JSON.parse(text) // only to check it
-  const quoted = text.replace(
-    /"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|[^\s[\]{},:"]+/g,
-    (token, isName?: string) => (isName ? token : JSON.stringify(token)),
+  const quoted = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"(\s*:)?|[^\s[\]{},:"]+/g, (token, isName?: string) =>
+    isName ? token : JSON.stringify(token),
   )
   const found: unknown = JSON.parse(quoted, (_, v: string | Value[] | Record<string, Value>): Value =>
-    typeof v === 'string' ? v : Array.isArray(v) ? `[${v.map(textOf).join(',')}]` : new Map(Object.entries(v)))
+    typeof v === 'string' ? v : Array.isArray(v) ? `[${v.map(textOf).join(',')}]` : new Map(Object.entries(v)),
+  )
   if (!(found instanceof Map)) {
     throw new Error('Expected a JSON object, such as {"on": true}.')
   }
@@ -45,7 +45,14 @@ export function compare(desired?: Value, reported?: Value, delta?: Value, path: 
   const [d, r] = [membersOf(desired), membersOf(reported)]
   const names = [...new Set([...d.keys(), ...r.keys()])].sort()
   if (path.length > 0 && (names.length === 0 || typeof desired === 'string' || typeof reported === 'string')) {
-    return [{ path, desired: desired && textOf(desired), reported: reported && textOf(reported), differs: delta !== undefined }]
+    return [
+      {
+        path,
+        desired: desired && textOf(desired),
+        reported: reported && textOf(reported),
+        differs: delta !== undefined,
+      },
+    ]
   }
   return names.flatMap((name) => compare(d.get(name), r.get(name), membersOf(delta).get(name), [...path, name]))
 }

@@ -21,14 +21,20 @@ function Details({ of: job }: { of: Schemas['ThingJob'] }) {
       <Panel title="Job">
         <Facts
           of={[
-            ['Description', job.description], ['Targets', job.targets.join(', ')], ['Selection', wordsOf(job.selection)],
-            ['Created', dateAndTime(job.created)], ['Updated', dateAndTime(job.updated)], ['Comment', job.comment],
+            ['Description', job.description],
+            ['Targets', job.targets.join(', ')],
+            ['Selection', wordsOf(job.selection)],
+            ['Created', dateAndTime(job.created)],
+            ['Updated', dateAndTime(job.updated)],
+            ['Comment', job.comment],
           ]}
         />
       </Panel>
       {job.document && (
         <Panel title="Document">
-          <div className="panel-body"><Lines text={pretty(job.document) ?? job.document} what="the job document" /></div>
+          <div className="panel-body">
+            <Lines text={pretty(job.document) ?? job.document} what="the job document" />
+          </div>
         </Panel>
       )}
     </>
@@ -45,10 +51,20 @@ export function JobPage() {
     refetchInterval: useInterval(),
   })
   if (Problem.is(found.error, 'resource_not_found')) {
-    return <Page title={id}><Panel><Empty title="No such job" /></Panel></Page>
+    return (
+      <Page title={id}>
+        <Panel>
+          <Empty title="No such job" />
+        </Panel>
+      </Page>
+    )
   }
   return (
-    <Page title={<span className="mono">{id}</span>} note={found.data && <Status of={found.data.status} />} fill={!details}>
+    <Page
+      title={<span className="mono">{id}</span>}
+      note={found.data && <Status of={found.data.status} />}
+      fill={!details}
+    >
       <UnlessOff error={found.error}>
         <Tabs
           label="Parts of this page"

@@ -14,14 +14,33 @@ import { Ago, Status } from './states'
 type Job = Schemas['ThingJob']
 
 const columns: readonly Column<Job>[] = [
-  { id: 'id', title: 'Job', width: 'minmax(140px, 1fr)', phone: 'title', cell: (j) => <IdLink to="/things/job" id={j.id} /> },
+  {
+    id: 'id',
+    title: 'Job',
+    width: 'minmax(140px, 1fr)',
+    phone: 'title',
+    cell: (j) => <IdLink to="/things/job" id={j.id} />,
+  },
   { id: 'status', title: 'Status', width: '160px', phone: 'note', cell: (j) => <Status of={j.status} /> },
   { id: 'progress', title: 'Progress', width: 'minmax(200px, 1fr)', phone: 'value', cell: (j) => <Progress of={j} /> },
   { id: 'failures', title: 'Failures', width: '80px', number: true, cell: (j) => <Count of={failuresOf(j)} loss /> },
-  { id: 'created', title: 'Created', width: '110px', number: true, phone: 'extra', cell: (j) => <Ago of={j.created} /> },
   {
-    id: 'description', title: 'Description', width: 'minmax(100px, 1.2fr)',
-    cell: (j) => <span className="muted" title={j.description}>{j.description}</span>,
+    id: 'created',
+    title: 'Created',
+    width: '110px',
+    number: true,
+    phone: 'extra',
+    cell: (j) => <Ago of={j.created} />,
+  },
+  {
+    id: 'description',
+    title: 'Description',
+    width: 'minmax(100px, 1.2fr)',
+    cell: (j) => (
+      <span className="muted" title={j.description}>
+        {j.description}
+      </span>
+    ),
   },
 ]
 
@@ -36,12 +55,17 @@ export function JobList() {
   return (
     <UnlessOff error={list.error}>
       <Paged
-        label="Jobs" of={list} columns={columns} open={(j) => void navigate({ to: '/things/job', search: { id: j.id, tenant } })}
-        empty={(
+        label="Jobs"
+        of={list}
+        columns={columns}
+        open={(j) => void navigate({ to: '/things/job', search: { id: j.id, tenant } })}
+        empty={
           <Empty title="No jobs">
-            <p>A job sends a task, such as a firmware update, to things. Create one with <code>aws iot create-job</code>.</p>
+            <p>
+              A job sends a task, such as a firmware update, to things. Create one with <code>aws iot create-job</code>.
+            </p>
           </Empty>
-        )}
+        }
       />
     </UnlessOff>
   )

@@ -15,7 +15,11 @@ export function useInterval(): number | false {
   return useLiveState() !== 'paused' && 2000
 }
 
-export function useThing(name: string, tenant: string | undefined, options: { enabled?: boolean; refetchInterval?: number | false }) {
+export function useThing(
+  name: string,
+  tenant: string | undefined,
+  options: { enabled?: boolean; refetchInterval?: number | false },
+) {
   return useQuery({
     queryKey: ['thing', tenant, name],
     queryFn: () => body(api.GET('/api/v1/things/{name}', { params: { path: { name }, query: { tenant } } })),

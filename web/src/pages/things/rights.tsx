@@ -12,12 +12,16 @@ export function Rights({ of: { principals, policies } }: { of: Schemas['ThingDet
   return (
     <>
       <Panel title="Certificates and other principals">
-        {principals.length === 0 ? <p className="panel-body faint">None is attached.</p> : (
+        {principals.length === 0 ? (
+          <p className="panel-body faint">None is attached.</p>
+        ) : (
           <Table label="Principals" head={['Principal', 'Status', 'Subject', 'Expires', 'Policies']}>
             {principals.map((p) => (
               <tr key={p.id}>
                 <td className="mono break">{p.id}</td>
-                <td><Status of={p.status} /></td>
+                <td>
+                  <Status of={p.status} />
+                </td>
                 <td className="break">{p.subject}</td>
                 <td>{p.expires && <CertificateEnd of={p.expires} />}</td>
                 <td className="break">{p.policies?.join(', ')}</td>

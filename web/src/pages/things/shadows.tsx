@@ -50,31 +50,55 @@ export function Shadows({ of: { name, shadows } }: { of: Schemas['ThingDetails']
   const params = { path: { name }, query: { tenant, shadow } }
   const found = useQuery({
     queryKey: ['thing', tenant, name, 'shadow', existing],
-    queryFn: () => (existing === undefined ? '{}' : body(api.GET('/api/v1/things/{name}/shadow', { params, parseAs: 'text' }))),
+    queryFn: () =>
+      existing === undefined ? '{}' : body(api.GET('/api/v1/things/{name}/shadow', { params, parseAs: 'text' })),
     select: shadowOf,
     refetchInterval: useInterval(),
   })
   const differing = found.data?.fields.filter((f) => f.differs).length
   return (
     <Panel
-      title="Shadows" className="shadow"
-      aside={mayEdit && <Button disabled={!found.data} onClick={() => setEditing(true)}>Edit desired</Button>}
+      title="Shadows"
+      className="shadow"
+      aside={
+        mayEdit && (
+          <Button disabled={!found.data} onClick={() => setEditing(true)}>
+            Edit desired
+          </Button>
+        )
+      }
     >
       {existing !== undefined && (
         <div className="tools">
-          {shadows.map((s) => <Chip key={s} on={s === shadow} onClick={() => setSearch({ shadow: s })}>{s || 'Classic shadow'}</Chip>)}
+          {shadows.map((s) => (
+            <Chip key={s} on={s === shadow} onClick={() => setSearch({ shadow: s })}>
+              {s || 'Classic shadow'}
+            </Chip>
+          ))}
           {found.data && (
             <span className="right muted">
-              {differing ? <span className="warn">{plural(differing, 'difference')}</span> : 'In sync'} · version {found.data.version}
+              {differing ? <span className="warn">{plural(differing, 'difference')}</span> : 'In sync'} · version{' '}
+              {found.data.version}
             </span>
           )}
         </div>
       )}
       <Loaded of={found}>
-        {({ fields }) => (fields.length > 0 ? <Fields of={fields} /> : <p className="panel-body faint">Nothing is desired or reported.</p>)}
+        {({ fields }) =>
+          fields.length > 0 ? (
+            <Fields of={fields} />
+          ) : (
+            <p className="panel-body faint">Nothing is desired or reported.</p>
+          )
+        }
       </Loaded>
       {editing && (
-        <DesiredDialog thing={name} shadow={shadow} desired={membersOf(found.data?.desired)} close={() => setEditing(false)} />
+        <DesiredDialog
+          thing={name}
+          shadow={shadow}
+          desired={membersOf(found.data?.desired)}
+          close={() => setEditing(false)}
+        />
       )}
     </Panel>
   )

@@ -3,8 +3,15 @@ import { dateAndTime, secondsSince, span } from '../../format/number'
 import { State } from '../../ui/state'
 
 const kinds: Record<string, 'on' | 'waits' | 'bad' | undefined> = {
-  ACTIVE: 'on', COMPLETED: 'on', SUCCEEDED: 'on', IN_PROGRESS: 'waits', PENDING_ACTIVATION: 'waits',
-  FAILED: 'bad', REJECTED: 'bad', TIMED_OUT: 'bad', REVOKED: 'bad',
+  ACTIVE: 'on',
+  COMPLETED: 'on',
+  SUCCEEDED: 'on',
+  IN_PROGRESS: 'waits',
+  PENDING_ACTIVATION: 'waits',
+  FAILED: 'bad',
+  REJECTED: 'bad',
+  TIMED_OUT: 'bad',
+  REVOKED: 'bad',
 }
 
 // wordsOf turns IN_PROGRESS into "In progress".
@@ -12,7 +19,9 @@ export const wordsOf = (status: string): string => status.charAt(0) + status.sli
 
 // pairsOf returns attributes or details in one line.
 export const pairsOf = (all: Record<string, string> = {}): string =>
-  Object.entries(all).map(([name, value]) => `${name}=${value}`).join(', ')
+  Object.entries(all)
+    .map(([name, value]) => `${name}=${value}`)
+    .join(', ')
 
 // Status is that of a job, an execution or a certificate.
 export function Status({ of }: { of: string }) {
@@ -20,11 +29,19 @@ export function Status({ of }: { of: string }) {
 }
 
 export function Connectivity({ of: { since } }: { of: Schemas['Thing'] }) {
-  return since
-    ? <State kind="on" title={`Since ${dateAndTime(since)}`}>Connected · {span(secondsSince(since))}</State>
-    : <State kind="off">Offline</State>
+  return since ? (
+    <State kind="on" title={`Since ${dateAndTime(since)}`}>
+      Connected · {span(secondsSince(since))}
+    </State>
+  ) : (
+    <State kind="off">Offline</State>
+  )
 }
 
 export function Ago({ of }: { of: string }) {
-  return <span className="muted" title={dateAndTime(of)}>{span(secondsSince(of))} ago</span>
+  return (
+    <span className="muted" title={dateAndTime(of)}>
+      {span(secondsSince(of))} ago
+    </span>
+  )
 }

@@ -16,12 +16,28 @@ import { Connectivity, pairsOf } from './states'
 
 type Thing = Schemas['Thing']
 
-const muted = (text?: string) => <span className="muted" title={text}>{text}</span>
+const muted = (text?: string) => (
+  <span className="muted" title={text}>
+    {text}
+  </span>
+)
 
 const columns: readonly Column<Thing>[] = [
-  { id: 'name', title: 'Name', width: 'minmax(160px, 1.2fr)', phone: 'title', cell: (t) => <IdLink to="/things/thing" id={t.name} /> },
+  {
+    id: 'name',
+    title: 'Name',
+    width: 'minmax(160px, 1.2fr)',
+    phone: 'title',
+    cell: (t) => <IdLink to="/things/thing" id={t.name} />,
+  },
   { id: 'state', title: 'Connection', width: '170px', phone: 'note', cell: (t) => <Connectivity of={t} /> },
-  { id: 'shadow', title: 'Shadow', width: '100px', phone: 'value', cell: (t) => t.has_delta && <span className="warn">Out of sync</span> },
+  {
+    id: 'shadow',
+    title: 'Shadow',
+    width: '100px',
+    phone: 'value',
+    cell: (t) => t.has_delta && <span className="warn">Out of sync</span>,
+  },
   { id: 'type', title: 'Type', width: 'minmax(80px, 0.6fr)', phone: 'extra', cell: (t) => muted(t.type) },
   { id: 'groups', title: 'Groups', width: 'minmax(80px, 0.8fr)', cell: (t) => muted(t.groups?.join(', ')) },
   { id: 'attributes', title: 'Attributes', width: 'minmax(120px, 1.4fr)', cell: (t) => muted(pairsOf(t.attributes)) },
@@ -56,24 +72,40 @@ export function ThingList() {
     <UnlessOff error={list.error}>
       <div className="tools">
         <input
-          ref={field} className="input search" type="search" aria-label="Search things"
+          ref={field}
+          className="input search"
+          type="search"
+          aria-label="Search things"
           placeholder="Part of a name, or attributes.room:kitchen"
           onKeyDown={(e) => e.key === 'Enter' && setSearch({ q: e.currentTarget.value.trim() })}
           onChange={(e) => e.target.value === '' && setSearch({ q: '' })}
         />
-        <Chip on={!chosen} onClick={() => setSearch({ state: '' })}>All</Chip>
-        {offered.map((s) => <Chip key={s.id} on={s === chosen} onClick={() => setSearch({ state: s.id })}>{s.title}</Chip>)}
+        <Chip on={!chosen} onClick={() => setSearch({ state: '' })}>
+          All
+        </Chip>
+        {offered.map((s) => (
+          <Chip key={s.id} on={s === chosen} onClick={() => setSearch({ state: s.id })}>
+            {s.title}
+          </Chip>
+        ))}
       </div>
       <Paged
-        label="Things" of={list} columns={columns} open={(t) => void navigate({ to: '/things/thing', search: { id: t.name, tenant } })}
-        empty={query
-          ? <Empty title="No matching things"><Button onClick={() => setSearch({ q: '', state: '' })}>Show all</Button></Empty>
-          : (
-              <Empty title="No things">
-                <p>Register one through a listener with the protocol aws_api:</p>
-                <code>aws iot create-thing --thing-name lamp --endpoint-url URL</code>
-              </Empty>
-            )}
+        label="Things"
+        of={list}
+        columns={columns}
+        open={(t) => void navigate({ to: '/things/thing', search: { id: t.name, tenant } })}
+        empty={
+          query ? (
+            <Empty title="No matching things">
+              <Button onClick={() => setSearch({ q: '', state: '' })}>Show all</Button>
+            </Empty>
+          ) : (
+            <Empty title="No things">
+              <p>Register one through a listener with the protocol aws_api:</p>
+              <code>aws iot create-thing --thing-name lamp --endpoint-url URL</code>
+            </Empty>
+          )
+        }
       />
     </UnlessOff>
   )

@@ -11,12 +11,16 @@ export function useBirth(filter: string, seen: readonly Came[], topic: string, t
   const tapped = useMessages(birthTopic(filter)).all
   const certificate = '$sparkplug/certificates/' + name
   const kept = useQuery({
-    queryKey: ['retained', 'message', certificate], enabled: name !== '', gcTime: 0, refetchInterval: 5000,
+    queryKey: ['retained', 'message', certificate],
+    enabled: name !== '',
+    gcTime: 0,
+    refetchInterval: 5000,
     queryFn: () => body(api.GET('/api/v1/retained/message', { params: { query: { topic: certificate } } })),
   }).data
   const age = (at = '') => Date.parse(time) - Date.parse(at)
   const births = [{ topic: name, time: kept?.published, payload: kept?.payload }, ...tapped, ...seen]
-    .filter((m) => m.topic === name && age(m.time) >= 0).sort((a, b) => age(a.time) - age(b.time))
+    .filter((m) => m.topic === name && age(m.time) >= 0)
+    .sort((a, b) => age(a.time) - age(b.time))
   const last = fromBase64(births[0]?.payload)
   const whole = fromBase64(kept?.payload) // the stream has only the start of a long payload
   return last.length > 0 && last.every((byte, i) => byte === whole[i]) ? whole : last

@@ -17,7 +17,10 @@ export function Decoded({ topic, birth, data, size }: Props) {
   const payload = schema && toBase64(named.data)
   const whole = data.length === size
   const decoded = useQuery({
-    queryKey: ['decoded', schema, payload], enabled: schema !== '' && whole, placeholderData: keepPreviousData, gcTime: 0,
+    queryKey: ['decoded', schema, payload],
+    enabled: schema !== '' && whole,
+    placeholderData: keepPreviousData,
+    gcTime: 0,
     queryFn: () => body(api.POST('/api/v1/schemas/decode', { body: { schema, payload } })),
   })
   if (!isSparkplug && names.length < 2) {
@@ -29,12 +32,15 @@ export function Decoded({ topic, birth, data, size }: Props) {
       <Field label="Decode with" error={schema && error ? error : undefined}>
         <select value={schema} onChange={(e) => setChosen(e.target.value)}>
           <option value="">No schema</option>
-          {names.map((name) => <option key={name}>{name}</option>)}
+          {names.map((name) => (
+            <option key={name}>{name}</option>
+          ))}
         </select>
       </Field>
       {named.unknown > 0 && (
         <p className="warn">
-          No birth is known for some aliases. Their names appear after the next birth. The plugin mosquitto_sparkplug_aware keeps births.
+          No birth is known for some aliases. Their names appear after the next birth. The plugin
+          mosquitto_sparkplug_aware keeps births.
         </p>
       )}
       {schema && !error && <pre tabIndex={0}>{decoded.data?.json}</pre>}

@@ -18,9 +18,15 @@ export function Diff({ old, now }: { old: string; now: string }) {
     <details>
       <summary className="muted">Changes since the previous message</summary>
       <pre className="diff" tabIndex={0}>
-        {parts.map((p, i) => (
-          p.added ? <ins key={i}>{p.value}</ins> : p.removed ? <del key={i}>{p.value}</del> : <span key={i}>{p.value}</span>
-        ))}
+        {parts.map((p, i) =>
+          p.added ? (
+            <ins key={i}>{p.value}</ins>
+          ) : p.removed ? (
+            <del key={i}>{p.value}</del>
+          ) : (
+            <span key={i}>{p.value}</span>
+          ),
+        )}
       </pre>
     </details>
   )

@@ -10,7 +10,9 @@ export function HistoryActions() {
   const readable = useReadableStreams()
   return (
     <>
-      {streams && covering(streams, '#').length === 0 && <KeepHistory filter="#">Keep history of all topics</KeepHistory>}
+      {streams && covering(streams, '#').length === 0 && (
+        <KeepHistory filter="#">Keep history of all topics</KeepHistory>
+      )}
       {readable.length > 0 && <Button onClick={() => setSearch({ at: new Date().toISOString() })}>Rewind</Button>}
     </>
   )

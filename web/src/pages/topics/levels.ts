@@ -77,5 +77,8 @@ export const flatNode = (t: Topic): Node => ({ ...t, name: t.topic, depth: 0, op
 // searchStored returns the topics whose names contain a text, in any case.
 export function searchStored(messages: readonly TappedMessage[], text: string): Topic[] {
   const wanted = text.toLowerCase()
-  return messages.filter((m) => m.topic.toLowerCase().includes(wanted)).map(storedTopic).sort(byTopic)
+  return messages
+    .filter((m) => m.topic.toLowerCase().includes(wanted))
+    .map(storedTopic)
+    .sort(byTopic)
 }

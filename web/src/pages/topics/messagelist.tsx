@@ -31,7 +31,9 @@ type Props = { all: readonly Came[]; chosen?: Came; withTopics: boolean; choose:
 export function MessageList({ all, chosen, withTopics, choose }: Props) {
   return (
     <div className="came-list">
-      {all.map((m) => <MessageRow key={m.key} m={m} chosen={m.key === chosen?.key} withTopic={withTopics} choose={choose} />)}
+      {all.map((m) => (
+        <MessageRow key={m.key} m={m} chosen={m.key === chosen?.key} withTopic={withTopics} choose={choose} />
+      ))}
     </div>
   )
 }

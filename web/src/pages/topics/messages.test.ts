@@ -6,7 +6,11 @@ const came = (topic: string, time = 't') => ({ topic, size: 1, qos: 0, time, mes
 test('the newest message comes first, and what is lost is counted', () => {
   const one = added({ all: [], count: 0, lost: 0 }, [came('a'), came('b')], 0)
   const two = added(one, [came('c')], 5)
-  expect(two.all.map((m) => [m.topic, m.key])).toEqual([['c', 3], ['b', 2], ['a', 1]])
+  expect(two.all.map((m) => [m.topic, m.key])).toEqual([
+    ['c', 3],
+    ['b', 2],
+    ['a', 1],
+  ])
   expect(two.lost).toBe(5)
 })
 

@@ -14,7 +14,9 @@ const pause = 300 // ms between two changes of the page, because nobody reads fa
 export function added(old: Flow, some: readonly TappedMessage[], lost: number): Flow {
   const fresh = some.map((m, i) => ({ ...m, key: old.count + i + 1 })).reverse()
   return {
-    all: [...fresh, ...old.all].slice(0, kept), count: old.count + some.length, lost: old.lost + lost,
+    all: [...fresh, ...old.all].slice(0, kept),
+    count: old.count + some.length,
+    lost: old.lost + lost,
   }
 }
 
@@ -54,6 +56,8 @@ const isFormula = (text: string) =>
 // a quotation mark in front.
 export function csvOf(all: readonly Came[], textOf: (m: Came) => string): string {
   const safe = (text: string) => quote(isFormula(text) ? `'${text}` : text)
-  const rows = all.toReversed().map((m) => [m.time, safe(m.topic), m.qos, m.retain ? 1 : 0, safe(m.client ?? ''), safe(textOf(m))].join())
+  const rows = all
+    .toReversed()
+    .map((m) => [m.time, safe(m.topic), m.qos, m.retain ? 1 : 0, safe(m.client ?? ''), safe(textOf(m))].join())
   return ['time,topic,qos,retain,client,payload', ...rows].join('\r\n') + '\r\n'
 }

@@ -14,20 +14,28 @@ export function Minute({ time }: { time: number }) {
   const start = 60 * Math.floor(time / 60)
   const query = { from: timeAt(start), to: timeAt(start + 60), event: ['connected', 'disconnected'], limit }
   const found = useQuery({
-    queryKey: ['timeline of a minute', start], placeholderData: keepPreviousData,
+    queryKey: ['timeline of a minute', start],
+    placeholderData: keepPreviousData,
     queryFn: () => body(api.GET('/api/v1/timeline', { params: { query } })),
   })
   return (
-    <Panel title="Connects and disconnects" aside={<span className="muted">in the minute from {recentTime(query.from)}</span>}>
+    <Panel
+      title="Connects and disconnects"
+      aside={<span className="muted">in the minute from {recentTime(query.from)}</span>}
+    >
       <Loaded of={found}>
-        {({ items }) => items.length === 0
-          ? <p className="panel-body muted">The timeline has none in this minute.</p>
-          : (
-              <ol className="events">
-                {items.map((e) => <EventLine key={keyOf(e)} e={e} client />)}
-                {items.length === limit && <li className="event muted">These are the last {limit} of this minute.</li>}
-              </ol>
-            )}
+        {({ items }) =>
+          items.length === 0 ? (
+            <p className="panel-body muted">The timeline has none in this minute.</p>
+          ) : (
+            <ol className="events">
+              {items.map((e) => (
+                <EventLine key={keyOf(e)} e={e} client />
+              ))}
+              {items.length === limit && <li className="event muted">These are the last {limit} of this minute.</li>}
+            </ol>
+          )
+        }
       </Loaded>
     </Panel>
   )

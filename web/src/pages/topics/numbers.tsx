@@ -11,7 +11,7 @@ export function Numbers({ all }: { all: readonly Came[] }) {
   const [chosen, setChosen] = useState<string>()
   const points = useMemo(
     () => all.toReversed().map((m) => ({ time: Date.parse(m.time) / 1000, numbers: numbersOf(textIn(m)) })),
-    [all]
+    [all],
   )
   const names = [...new Set(points.flatMap((p) => [...p.numbers.keys()]))]
   const name = chosen !== undefined && names.includes(chosen) ? chosen : names[0]
@@ -22,12 +22,21 @@ export function Numbers({ all }: { all: readonly Came[] }) {
   return (
     <Panel>
       <Chart
-        label={`Values of ${name || 'the payload'}`} times={used.map((p) => p.time)} height={110}
-        free dated format={(n) => String(Math.round(n * 1000) / 1000)}
-        lines={[{ name: name || 'value', colour: 'accent', values: used.map((p) => p.numbers.get(name) ?? null) }]} />
+        label={`Values of ${name || 'the payload'}`}
+        times={used.map((p) => p.time)}
+        height={110}
+        free
+        dated
+        format={(n) => String(Math.round(n * 1000) / 1000)}
+        lines={[{ name: name || 'value', colour: 'accent', values: used.map((p) => p.numbers.get(name) ?? null) }]}
+      />
       {names.length > 1 && (
         <div className="panel-body tools">
-          {names.map((n) => <Button key={n} kind="quiet" aria-pressed={n === name} onClick={() => setChosen(n)}>{n}</Button>)}
+          {names.map((n) => (
+            <Button key={n} kind="quiet" aria-pressed={n === name} onClick={() => setChosen(n)}>
+              {n}
+            </Button>
+          ))}
         </div>
       )}
     </Panel>

@@ -36,16 +36,23 @@ export function Publish({ topic }: { topic: string }) {
         </Field>
         <Field label="QoS">
           <select value={qos} onChange={(e) => setQoS(Number(e.target.value))}>
-            {[0, 1, 2].map((q) => <option key={q}>{q}</option>)}
+            {[0, 1, 2].map((q) => (
+              <option key={q}>{q}</option>
+            ))}
           </select>
         </Field>
         <div className="wide">
-          <Field label="Payload" help={retain && text === '' ? 'An empty payload removes the retained message.' : undefined}>
+          <Field
+            label="Payload"
+            help={retain && text === '' ? 'An empty payload removes the retained message.' : undefined}
+          >
             <textarea rows={3} value={text} onChange={(e) => setText(e.target.value)} />
           </Field>
         </div>
         <Check label="Retain" checked={retain} onChange={setRetain} />
-        <Button type="submit" kind="main" busy={publish.isPending}>Publish</Button>
+        <Button type="submit" kind="main" busy={publish.isPending}>
+          Publish
+        </Button>
       </form>
     </Panel>
   )

@@ -28,14 +28,29 @@ export function Rewind({ at }: { at: string }) {
   const mayRead = useMay('payloads:read')
   const streams = useStreams()
   return (
-    <Page title="Topics" note="as they were" actions={<Button onClick={() => setSearch({ at: '' })}>Back to live</Button>} fill>
+    <Page
+      title="Topics"
+      note="as they were"
+      actions={<Button onClick={() => setSearch({ at: '' })}>Back to live</Button>}
+      fill
+    >
       <Loaded of={streams}>
         {({ items }) => {
           if (!mayRead) {
-            return <Panel><Empty title="Viewing the history requires the operator role" /></Panel>
+            return (
+              <Panel>
+                <Empty title="Viewing the history requires the operator role" />
+              </Panel>
+            )
           }
           if (items.length === 0) {
-            return <Panel><Empty title="No history"><KeepHistory filter="#">Keep history of all topics</KeepHistory></Empty></Panel>
+            return (
+              <Panel>
+                <Empty title="No history">
+                  <KeepHistory filter="#">Keep history of all topics</KeepHistory>
+                </Empty>
+              </Panel>
+            )
           }
           return <Rewound at={at} streams={items} />
         }}
@@ -56,17 +71,26 @@ function Rewound({ at, streams }: { at: string; streams: readonly Stream[] }) {
   return (
     <>
       <TimeSlider
-        time={time} earliest={Math.min(opened, ...ends)} latest={Math.max(opened, ...ends)}
+        time={time}
+        earliest={Math.min(opened, ...ends)}
+        latest={Math.max(opened, ...ends)}
         onChange={(to) => setSearch({ at: timeAt(to) })}
       />
       <div className="tools">
         <input
-          className="input search" type="search" value={search.q ?? ''} aria-label="Topic or filter"
-          placeholder="Part of a topic, or a filter such as home/+/light" onChange={(e) => setSearch({ q: e.target.value })}
+          className="input search"
+          type="search"
+          value={search.q ?? ''}
+          aria-label="Topic or filter"
+          placeholder="Part of a topic, or a filter such as home/+/light"
+          onChange={(e) => setSearch({ q: e.target.value })}
         />
         {state.data?.incomplete && (
           <span className="warn">
-            Topics may be missing. <Button kind="quiet" busy={state.isFetching} onClick={state.searchFurther}>Search further back</Button>
+            Topics may be missing.{' '}
+            <Button kind="quiet" busy={state.isFetching} onClick={state.searchFurther}>
+              Search further back
+            </Button>
           </span>
         )}
       </div>
@@ -77,7 +101,9 @@ function Rewound({ at, streams }: { at: string; streams: readonly Stream[] }) {
         <div className="watched" tabIndex={0} role="group" aria-label="Details">
           {chosen && (
             <Panel title={<span className="mono break">{chosen.topic}</span>}>
-              <div className="panel-body"><StoredMessage of={chosen} /></div>
+              <div className="panel-body">
+                <StoredMessage of={chosen} />
+              </div>
             </Panel>
           )}
           {!own && <Minute time={time} />}
@@ -95,15 +121,38 @@ function RewoundTree({ messages, old }: { messages: readonly Came[]; old: boolea
       return nodesOf((prefix) => ({ items: storedLevel(messages, prefix) }), open)
     }
     const isFilter = /[+#]/.test(q)
-    return (isFilter ? searchStored(messages.filter((m) => covers(q, m.topic)), '') : searchStored(messages, q)).map(flatNode)
+    return (
+      isFilter
+        ? searchStored(
+            messages.filter((m) => covers(q, m.topic)),
+            '',
+          )
+        : searchStored(messages, q)
+    ).map(flatNode)
   }, [messages, open, q])
   const columns: readonly Column<Node>[] = [
-    { id: 'topic', title: 'Topic', width: 'minmax(160px, 1.4fr)', phone: 'title', cell: (n) => <TopicName of={n} toggle={toggle} /> },
     {
-      id: 'value', title: 'Value', width: 'minmax(80px, 1fr)', phone: 'note',
+      id: 'topic',
+      title: 'Topic',
+      width: 'minmax(160px, 1.4fr)',
+      phone: 'title',
+      cell: (n) => <TopicName of={n} toggle={toggle} />,
+    },
+    {
+      id: 'value',
+      title: 'Value',
+      width: 'minmax(80px, 1fr)',
+      phone: 'note',
       cell: (n) => <span className="mono muted">{previewOf(n.last?.payload)}</span>,
     },
-    { id: 'time', title: 'Published', width: '130px', number: true, phone: 'value', cell: (n) => n.last?.time && recentTime(n.last.time) },
+    {
+      id: 'time',
+      title: 'Published',
+      width: '130px',
+      number: true,
+      phone: 'value',
+      cell: (n) => n.last?.time && recentTime(n.last.time),
+    },
   ]
   if (nodes.length === 0) {
     return (
@@ -116,8 +165,14 @@ function RewoundTree({ messages, old }: { messages: readonly Came[]; old: boolea
   }
   return (
     <Grid
-      label="Topics" columns={columns} count={nodes.length} row={(i) => nodes[i]} rowKey={(n) => n.topic} old={old}
-      current={topic || undefined} open={(n) => (n.last ? setSearch({ topic: n.topic }) : toggle(n.topic + '/'))}
+      label="Topics"
+      columns={columns}
+      count={nodes.length}
+      row={(i) => nodes[i]}
+      rowKey={(n) => n.topic}
+      old={old}
+      current={topic || undefined}
+      open={(n) => (n.last ? setSearch({ topic: n.topic }) : toggle(n.topic + '/'))}
       actions={(n) => [
         { label: 'Open', key: 'ArrowRight', disabled: n.open || n.below === 0, act: () => toggle(n.topic + '/') },
         { label: 'Close', key: 'ArrowLeft', disabled: !n.open, act: () => toggle(n.topic + '/') },

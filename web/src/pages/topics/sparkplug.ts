@@ -29,8 +29,8 @@ function fields(data: Uint8Array): Field[] {
   return all
 }
 
-const varint = (n: number): number[] => (n < 128 ? [n] : [n & 127 | 128, ...varint(n >> 7)])
-const encode = (id: number, content: number[]) => [id << 3 | 2, ...varint(content.length), ...content]
+const varint = (n: number): number[] => (n < 128 ? [n] : [(n & 127) | 128, ...varint(n >> 7)])
+const encode = (id: number, content: number[]) => [(id << 3) | 2, ...varint(content.length), ...content]
 const find = (all: Field[] | undefined, id: number) => all?.find((f) => f.id === id)
 
 // birthTopic returns the topic of the birth that declares the aliases of a topic, or ''.
@@ -42,7 +42,12 @@ export function birthTopic(topic: string): string {
 // resolve gives metrics that have only an alias the name and datatype from a birth. The others are
 // named after their alias, and counted as unknown.
 export function resolve(data: Uint8Array, birth: Uint8Array): { data: Uint8Array; unknown: number } {
-  const declared = new Map(fields(birth).filter((f) => f.id === metrics).map((f) => fields(f.content)).map((m) => [find(m, alias)?.integer, m]))
+  const declared = new Map(
+    fields(birth)
+      .filter((f) => f.id === metrics)
+      .map((f) => fields(f.content))
+      .map((m) => [find(m, alias)?.integer, m]),
+  )
   let [unknown, read] = [0, 0]
   const named = fields(data).flatMap((f) => {
     read += f.whole.length
@@ -53,9 +58,11 @@ export function resolve(data: Uint8Array, birth: Uint8Array): { data: Uint8Array
     }
     const known = find(declared.get(key), name)?.content
     unknown += known ? 0 : 1
-    return encode(metrics, [ // of a repeated field, the last one counts
-      ...find(declared.get(key), datatype)?.whole ?? [], ...f.content,
-      ...encode(name, [...known ?? new TextEncoder().encode(`alias ${key.toString()}`)]),
+    return encode(metrics, [
+      // of a repeated field, the last one counts
+      ...(find(declared.get(key), datatype)?.whole ?? []),
+      ...f.content,
+      ...encode(name, [...(known ?? new TextEncoder().encode(`alias ${key.toString()}`))]),
     ])
   })
   return { data: Uint8Array.from([...named, ...data.subarray(read)]), unknown }

@@ -39,7 +39,10 @@ export function TellSilence({ filter, messages }: { filter: string; messages: re
         return
       }
       const name = freeName(flowPrefix + filter, target.flows)
-      await api.PUT('/api/v1/flows/{id}', { ...named(name), body: { ...silenceFlow(target.connector, filter, period()), user: target.user } })
+      await api.PUT('/api/v1/flows/{id}', {
+        ...named(name),
+        body: { ...silenceFlow(target.connector, filter, period()), user: target.user },
+      })
       await flows.refetch()
       say(`${target.connector} is told after ${silenceAfter(messages)} minutes of silence`, () => {
         api.DELETE('/api/v1/flows/{id}', named(name)).catch(sayError)
@@ -53,12 +56,20 @@ export function TellSilence({ filter, messages }: { filter: string; messages: re
   const watching = flows.data?.items.find((f) => f.name.startsWith(flowPrefix) && f.topics.includes(filter))
   return (
     <>
-      {watching
-        ? <Link className="button quiet" to="/flows/flow" search={{ name: watching.name }}>Watched for silence</Link>
-        : <Button kind="quiet" busy={create.isPending} onClick={() => create.mutate()}>Tell me when this topic is silent</Button>}
+      {watching ? (
+        <Link className="button quiet" to="/flows/flow" search={{ name: watching.name }}>
+          Watched for silence
+        </Link>
+      ) : (
+        <Button kind="quiet" busy={create.isPending} onClick={() => create.mutate()}>
+          Tell me when this topic is silent
+        </Button>
+      )}
       {askedPeriod !== undefined && (
         <NotifyDialog
-          title="Tell me when this topic is silent" flowName={flowPrefix + filter} flowFor={(to) => silenceFlow(to, filter, askedPeriod)}
+          title="Tell me when this topic is silent"
+          flowName={flowPrefix + filter}
+          flowFor={(to) => silenceFlow(to, filter, askedPeriod)}
           onClose={() => setAskedPeriod(undefined)}
         >
           <Field label="Silent after">

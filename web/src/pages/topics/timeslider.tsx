@@ -41,8 +41,14 @@ export function TimeSlider({ time, earliest, latest, onChange }: Props) {
         <span>{dateAndTime(timeAt(earliest))}</span>
         <span>{dateAndTime(timeAt(latest))}</span>
         <input
-          type="range" aria-label="Rewind to" aria-valuetext={dateAndTime(timeAt(shown))} min={earliest} max={latest} value={shown}
-          onChange={(e) => setMoved(e.target.valueAsNumber)} onKeyDown={moveByMinute}
+          type="range"
+          aria-label="Rewind to"
+          aria-valuetext={dateAndTime(timeAt(shown))}
+          min={earliest}
+          max={latest}
+          value={shown}
+          onChange={(e) => setMoved(e.target.valueAsNumber)}
+          onKeyDown={moveByMinute}
         />
       </div>
     </div>

@@ -39,45 +39,80 @@ function LiveTopics() {
   const text = search.q ?? ''
   const found = useFound(wild.test(text) ? '' : text, stored)
   const nodes = found ?? tree
-  const columns = useMemo<readonly Column<Node>[]>(() => [
-    { id: 'topic', title: 'Topic', width: 'minmax(160px, 1.4fr)', phone: 'title', cell: (n) => <TopicName of={n} toggle={toggle} /> },
-    {
-      id: 'value', title: 'Latest value', width: 'minmax(80px, 1fr)', phone: 'note',
-      cell: (n) => <span className="mono muted">{n.last?.payload ? preview(fromBase64(n.last.payload)) : ''}</span>,
-    },
-    { id: 'rate', title: '/s', width: '58px', number: true, phone: 'value', cell: (n) => <Count of={n.rate} text={rate(n.rate)} /> },
-    { id: 'messages', title: 'Messages', width: '84px', number: true, cell: (n) => <Count of={n.messages} /> },
-  ], [toggle])
+  const columns = useMemo<readonly Column<Node>[]>(
+    () => [
+      {
+        id: 'topic',
+        title: 'Topic',
+        width: 'minmax(160px, 1.4fr)',
+        phone: 'title',
+        cell: (n) => <TopicName of={n} toggle={toggle} />,
+      },
+      {
+        id: 'value',
+        title: 'Latest value',
+        width: 'minmax(80px, 1fr)',
+        phone: 'note',
+        cell: (n) => <span className="mono muted">{n.last?.payload ? preview(fromBase64(n.last.payload)) : ''}</span>,
+      },
+      {
+        id: 'rate',
+        title: '/s',
+        width: '58px',
+        number: true,
+        phone: 'value',
+        cell: (n) => <Count of={n.rate} text={rate(n.rate)} />,
+      },
+      { id: 'messages', title: 'Messages', width: '84px', number: true, cell: (n) => <Count of={n.messages} /> },
+    ],
+    [toggle],
+  )
   const choose = (topic: string) => setSearch({ topic, q: '' })
   return (
     <Page title="Topics" note="live messages by topic" actions={<HistoryActions />} fill>
       <div className="tools">
         <input
-          className="input search" type="search" value={text} aria-label="Topic or filter"
+          className="input search"
+          type="search"
+          value={text}
+          aria-label="Topic or filter"
           placeholder="Part of a topic, or a filter such as home/+/light"
-          onChange={(e) => setSearch({ q: e.target.value })} onKeyDown={(e) => e.key === 'Enter' && choose(text)}
+          onChange={(e) => setSearch({ q: e.target.value })}
+          onKeyDown={(e) => e.key === 'Enter' && choose(text)}
         />
-        {wild.test(text) && text !== chosen && <Button onClick={() => choose(text)}>Watch <kbd>↵</kbd></Button>}
+        {wild.test(text) && text !== chosen && (
+          <Button onClick={() => choose(text)}>
+            Watch <kbd>↵</kbd>
+          </Button>
+        )}
       </div>
       <div className={`split ${chosen && 'chosen'} ${found ? 'found' : ''}`}>
-        {error
-          ? <Failed error={error} />
-          : loading
-            ? <Loading lines={8} />
-            : nodes.length === 0
-              ? <Panel>{found ? <Empty title="No matching topics" /> : <Silence />}</Panel>
-              : (
-                  <Grid
-                    label="Topics" columns={columns} count={nodes.length} row={(i) => nodes[i]} rowKey={(n) => n.topic}
-                    current={chosen || undefined} open={(n) => choose(n.topic)}
-                    actions={(n) => [
-                      { label: 'Watch subtree', act: () => choose(n.topic + '/#') },
-                      { label: 'Open', key: 'ArrowRight', disabled: n.open || n.below === 0, act: () => toggle(n.topic + '/') },
-                      { label: 'Close', key: 'ArrowLeft', disabled: !n.open, act: () => toggle(n.topic + '/') },
-                    ]}
-                    foot={nodes.some((n) => n.more) && 'Some levels have more than 500 topics. Use the search field to find the rest.'}
-                  />
-                )}
+        {error ? (
+          <Failed error={error} />
+        ) : loading ? (
+          <Loading lines={8} />
+        ) : nodes.length === 0 ? (
+          <Panel>{found ? <Empty title="No matching topics" /> : <Silence />}</Panel>
+        ) : (
+          <Grid
+            label="Topics"
+            columns={columns}
+            count={nodes.length}
+            row={(i) => nodes[i]}
+            rowKey={(n) => n.topic}
+            current={chosen || undefined}
+            open={(n) => choose(n.topic)}
+            actions={(n) => [
+              { label: 'Watch subtree', act: () => choose(n.topic + '/#') },
+              { label: 'Open', key: 'ArrowRight', disabled: n.open || n.below === 0, act: () => toggle(n.topic + '/') },
+              { label: 'Close', key: 'ArrowLeft', disabled: !n.open, act: () => toggle(n.topic + '/') },
+            ]}
+            foot={
+              nodes.some((n) => n.more) &&
+              'Some levels have more than 500 topics. Use the search field to find the rest.'
+            }
+          />
+        )}
         {chosen && <Watched key={chosen} filter={chosen} close={() => setSearch({ topic: '' })} />}
       </div>
     </Page>

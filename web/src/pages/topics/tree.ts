@@ -21,7 +21,10 @@ export function joined(old: readonly Topic[], add: readonly Topic[]): Topic[] {
 
 // useTree returns the levels that are open, one below the other, and follows them. stored has the
 // last message of each topic in the histories.
-export function useTree(open: ReadonlySet<string>, stored: readonly TappedMessage[]): { nodes: Node[]; loading: boolean; error: unknown } {
+export function useTree(
+  open: ReadonlySet<string>,
+  stored: readonly TappedMessage[],
+): { nodes: Node[]; loading: boolean; error: unknown } {
   const client = useQueryClient()
   const prefixes = useMemo(() => ['', ...[...open].sort()], [open])
   const levels = useQueries({
@@ -36,9 +39,14 @@ export function useTree(open: ReadonlySet<string>, stored: readonly TappedMessag
     const ends = prefixes.slice(0, mostLive).map((prefix) =>
       live.listen(`tree:${prefix}`, 'tree', (event) => {
         if (event.prefix === prefix) {
-          client.setQueryData<Schemas['TopicPage']>(['topics', prefix], (old) => old && {
-            ...old, items: joined(old.items, event.items),
-          })
+          client.setQueryData<Schemas['TopicPage']>(
+            ['topics', prefix],
+            (old) =>
+              old && {
+                ...old,
+                items: joined(old.items, event.items),
+              },
+          )
         }
       }),
     )
@@ -46,7 +54,10 @@ export function useTree(open: ReadonlySet<string>, stored: readonly TappedMessag
   }, [prefixes, client])
 
   const byPrefix = new Map(prefixes.map((prefix, i) => [prefix, levels[i]?.data]))
-  const storedLevels = useMemo(() => new Map(prefixes.map((prefix) => [prefix, storedLevel(stored, prefix)])), [prefixes, stored])
+  const storedLevels = useMemo(
+    () => new Map(prefixes.map((prefix) => [prefix, storedLevel(stored, prefix)])),
+    [prefixes, stored],
+  )
   const nodes = nodesOf((prefix) => {
     const level = byPrefix.get(prefix)
     return { items: withStored(level?.items ?? [], storedLevels.get(prefix) ?? []), more: level?.more }

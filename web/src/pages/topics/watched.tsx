@@ -54,52 +54,86 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
   const shown = chosen ?? (wild ? undefined : all[0]) // those of many topics would only flicker
   const position = all.findIndex((m) => m.key === shown?.key)
   const before = position < 0 ? undefined : all.find((m, i) => i > position && m.topic === shown?.topic)
-  const birth = useBirth(filter, all, mayRead ? shown?.topic ?? filter : '', shown?.time ?? retained?.published)
-  const data = useMemo(
-    () => fromBase64(shown ? shown.payload : retained?.payload), [shown, retained],
-  )
+  const birth = useBirth(filter, all, mayRead ? (shown?.topic ?? filter) : '', shown?.time ?? retained?.published)
+  const data = useMemo(() => fromBase64(shown ? shown.payload : retained?.payload), [shown, retained])
   return (
     <div className="watched">
       <Panel
         title={<span className="mono break">{shown?.topic ?? filter}</span>}
-        aside={(
+        aside={
           <span>
             <CreateFlow topic={shown?.topic ?? filter} data={data} />
             {mayWriteFlows && <TellSilence filter={filter} messages={all} />}
-            <Link className="button quiet" to="/retained" search={{ filter: wild ? filter : filter + '/#' }}>Retained</Link>
-            <Button kind="quiet" onClick={close}>Close</Button>
+            <Link className="button quiet" to="/retained" search={{ filter: wild ? filter : filter + '/#' }}>
+              Retained
+            </Link>
+            <Button kind="quiet" onClick={close}>
+              Close
+            </Button>
           </span>
-        )}
+        }
       >
         <div className="panel-body">
-          {shown || retained
-            ? (
-                <>
-                  <p className="muted">
-                    {shown
-                      ? <>{dateAndTime(shown.time)}, QoS {shown.qos}{shown.client && <>, from <Link to="/clients/client" search={{ id: shown.client, mount: own ? undefined : mountOf(tenantAt(shown.topic)) }}>{shown.client}</Link></>}</>
-                      : <>Retained{retained?.published && ` since ${dateAndTime(retained.published)}`}</>}
-                    {chosen && <Button kind="quiet" onClick={() => setChosen(undefined)}>Show latest</Button>}
-                  </p>
-                  {mayRead && !own && <Decoded topic={shown?.topic ?? filter} birth={birth} data={data} size={shown?.size ?? retained?.size ?? 0} />}
-                  {mayRead
-                    ? <Payload data={data} size={shown?.size ?? retained?.size ?? 0} />
-                    : <p className="muted">{bytes(shown?.size ?? 0)}. Viewing payloads requires the operator role.</p>}
-                  {before && mayRead && <Diff old={shownText(before)} now={shownText(shown)} />}
-                </>
-              )
-            : <p className="muted">{all.length > 0 ? 'Select a message to see it in full.' : 'Waiting for a message.'}</p>}
+          {shown || retained ? (
+            <>
+              <p className="muted">
+                {shown ? (
+                  <>
+                    {dateAndTime(shown.time)}, QoS {shown.qos}
+                    {shown.client && (
+                      <>
+                        , from{' '}
+                        <Link
+                          to="/clients/client"
+                          search={{ id: shown.client, mount: own ? undefined : mountOf(tenantAt(shown.topic)) }}
+                        >
+                          {shown.client}
+                        </Link>
+                      </>
+                    )}
+                  </>
+                ) : (
+                  <>Retained{retained?.published && ` since ${dateAndTime(retained.published)}`}</>
+                )}
+                {chosen && (
+                  <Button kind="quiet" onClick={() => setChosen(undefined)}>
+                    Show latest
+                  </Button>
+                )}
+              </p>
+              {mayRead && !own && (
+                <Decoded
+                  topic={shown?.topic ?? filter}
+                  birth={birth}
+                  data={data}
+                  size={shown?.size ?? retained?.size ?? 0}
+                />
+              )}
+              {mayRead ? (
+                <Payload data={data} size={shown?.size ?? retained?.size ?? 0} />
+              ) : (
+                <p className="muted">{bytes(shown?.size ?? 0)}. Viewing payloads requires the operator role.</p>
+              )}
+              {before && mayRead && <Diff old={shownText(before)} now={shownText(shown)} />}
+            </>
+          ) : (
+            <p className="muted">{all.length > 0 ? 'Select a message to see it in full.' : 'Waiting for a message.'}</p>
+          )}
         </div>
       </Panel>
       {!wild && <Numbers all={all} />}
       <Panel
         title="Messages"
-        aside={(
+        aside={
           <span className="muted">
             {exact(count)} since this page was opened{lost > 0 && <span className="warn">, {exact(lost)} skipped</span>}
-            {all.length > 0 && <Button kind="quiet" onClick={() => saveCSV(all)}>CSV</Button>}
+            {all.length > 0 && (
+              <Button kind="quiet" onClick={() => saveCSV(all)}>
+                CSV
+              </Button>
+            )}
           </span>
-        )}
+        }
       >
         <HistoryNote filter={filter} past={past} />
         <MessageList all={all} chosen={chosen} withTopics={wild} choose={setChosen} />

@@ -14,15 +14,22 @@ export function BeginTrace({ begun }: { begun: (id: number) => void }) {
   const mayRead = useMay('payloads:read')
   const client = useQueryClient()
   const [form, setForm] = useState({
-    client: search.client ?? '', user: '', address: '', topic: '', minutes: '10', payload: '0',
+    client: search.client ?? '',
+    user: '',
+    address: '',
+    topic: '',
+    minutes: '10',
+    payload: '0',
   })
   const begin = useMutation({
     mutationFn: () => {
       const { minutes, payload, ...who } = form
       const chosen = Object.fromEntries(Object.entries(who).filter(([, v]) => v !== ''))
-      return body(api.POST('/api/v1/traces', {
-        body: { ...chosen, max_seconds: 60 * Number(minutes), payload: Number(payload) },
-      }))
+      return body(
+        api.POST('/api/v1/traces', {
+          body: { ...chosen, max_seconds: 60 * Number(minutes), payload: Number(payload) },
+        }),
+      )
     },
     onSuccess: (t) => {
       void client.invalidateQueries({ queryKey: ['traces'] })
@@ -49,19 +56,36 @@ export function BeginTrace({ begun }: { begun: (id: number) => void }) {
         {text('topic', 'Topic filter', 'any')}
         <Field label="Duration">
           <select value={form.minutes} onChange={(e) => setForm({ ...form, minutes: e.target.value })}>
-            {[1, 10, 60].map((m) => <option key={m} value={m}>{m} min</option>)}
+            {[1, 10, 60].map((m) => (
+              <option key={m} value={m}>
+                {m} min
+              </option>
+            ))}
           </select>
         </Field>
-        <Field label="Payloads" help={mayRead ? 'Passwords are never recorded.' : 'Recording payloads requires the operator role.'}>
-          <select disabled={!mayRead} value={form.payload} onChange={(e) => setForm({ ...form, payload: e.target.value })}>
+        <Field
+          label="Payloads"
+          help={mayRead ? 'Passwords are never recorded.' : 'Recording payloads requires the operator role.'}
+        >
+          <select
+            disabled={!mayRead}
+            value={form.payload}
+            onChange={(e) => setForm({ ...form, payload: e.target.value })}
+          >
             <option value="0">Not recorded</option>
             <option value="64">First 64 bytes</option>
             <option value={whole}>Full</option>
           </select>
         </Field>
         <div className="wide tools">
-          <Button kind="main" type="submit" busy={begin.isPending}>Start</Button>
-          {begin.error && <span className="bad" role="alert">{told(begin.error)}</span>}
+          <Button kind="main" type="submit" busy={begin.isPending}>
+            Start
+          </Button>
+          {begin.error && (
+            <span className="bad" role="alert">
+              {told(begin.error)}
+            </span>
+          )}
         </div>
       </form>
     </Panel>

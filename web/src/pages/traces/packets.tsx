@@ -14,10 +14,24 @@ const kept = 5000 // records
 const arrows = { in: '→', out: '←' }
 
 const columns: readonly Column<PacketRecord>[] = [
-  { id: 'time', title: 'Time', width: '108px', phone: 'note', cell: (r) => <span className="mono faint">{clockOf(r.time)}</span> },
-  { id: 'client', title: 'Client', width: 'minmax(100px, 0.7fr)', cell: (r) => <span className="mono muted">{r.client}</span> },
   {
-    id: 'packet', title: 'Packet', width: '130px', phone: 'title',
+    id: 'time',
+    title: 'Time',
+    width: '108px',
+    phone: 'note',
+    cell: (r) => <span className="mono faint">{clockOf(r.time)}</span>,
+  },
+  {
+    id: 'client',
+    title: 'Client',
+    width: 'minmax(100px, 0.7fr)',
+    cell: (r) => <span className="mono muted">{r.client}</span>,
+  },
+  {
+    id: 'packet',
+    title: 'Packet',
+    width: '130px',
+    phone: 'title',
     cell: (r) => (
       <span className={r.direction === 'out' ? 'out' : r.direction === 'in' ? 'in' : 'muted'}>
         {r.direction && arrows[r.direction]} {r.packet ?? r.event}
@@ -25,7 +39,14 @@ const columns: readonly Column<PacketRecord>[] = [
     ),
   },
   { id: 'what', title: 'Details', width: 'minmax(220px, 3fr)', cell: (r) => <span className="mono">{about(r)}</span> },
-  { id: 'size', title: 'Bytes', width: '70px', number: true, phone: 'value', cell: (r) => (r.size ? exact(r.size) : '') },
+  {
+    id: 'size',
+    title: 'Bytes',
+    width: '70px',
+    number: true,
+    phone: 'value',
+    cell: (r) => (r.size ? exact(r.size) : ''),
+  },
 ]
 
 type Props = { of: Schemas['TraceInfo']; title: string; close: () => void; stop: () => void }
@@ -47,27 +68,40 @@ export function Packets({ of: t, title, close, stop }: Props) {
   return (
     <Panel
       title={<span className="mono break">{title}</span>}
-      aside={(
+      aside={
         <span className="tools">
           <TraceFiles id={t.id} />
           {!t.ended && <Button onClick={stop}>Stop</Button>}
-          <Button kind="quiet" onClick={close}>Close</Button>
+          <Button kind="quiet" onClick={close}>
+            Close
+          </Button>
         </span>
-      )}
+      }
     >
-      {records.length === 0
-        ? <Empty title={t.ended ? 'No packets recorded' : 'Waiting for a packet'} />
-        : (
-            <Grid
-              label="Packets" columns={columns} count={records.length} row={(i) => records[i]} rowKey={(r) => String(r.n)}
-              open={setChosen} foot={lost > 0 && <span className="warn">{exact(lost)} records are not shown here. The downloads include them.</span>}
-            />
-          )}
+      {records.length === 0 ? (
+        <Empty title={t.ended ? 'No packets recorded' : 'Waiting for a packet'} />
+      ) : (
+        <Grid
+          label="Packets"
+          columns={columns}
+          count={records.length}
+          row={(i) => records[i]}
+          rowKey={(r) => String(r.n)}
+          open={setChosen}
+          foot={
+            lost > 0 && (
+              <span className="warn">{exact(lost)} records are not shown here. The downloads include them.</span>
+            )
+          }
+        />
+      )}
       {chosen && (
         <div className="panel-body payload">
           <div className="tools">
             <h3>Record {chosen.n}</h3>
-            <Button kind="quiet" onClick={() => setChosen(undefined)}>Close</Button>
+            <Button kind="quiet" onClick={() => setChosen(undefined)}>
+              Close
+            </Button>
           </div>
           <pre tabIndex={0}>{JSON.stringify(chosen, null, 2)}</pre>
         </div>
