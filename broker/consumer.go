@@ -155,8 +155,8 @@ type Unit struct {
 	// other brokers have them, and their subscribers have room for more, or after a timeout.
 	// A [Pacer] tells of the subscribers of this broker.
 	Backlog bool
-	// Sync says that no crash may bring the deliveries of Settle back once done is called, nor those
-	// of earlier Units. Otherwise a Unit that only settles does not wait for the disk.
+	// Sync says that no crash may bring the deliveries of Settle back once done is called, nor
+	// those of earlier Units. Otherwise a Unit that only settles does not wait for the disk.
 	Sync bool
 }
 

@@ -154,9 +154,9 @@ func TestUnacceptedConnectionsShareALimitOfMemory(t *testing.T) {
 	})
 }
 
-// TestClientsThatWaitForTheBrokerKeepTheirRoom fills the handshake budget with clients whose CONNECT
-// is complete. The broker must not close them, and must accept other clients with a CONNECT of
-// normal size.
+// TestClientsThatWaitForTheBrokerKeepTheirRoom fills the handshake budget with clients whose
+// CONNECT is complete. The broker must not close them, and must accept other clients with a CONNECT
+// of normal size.
 func TestClientsThatWaitForTheBrokerKeepTheirRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := &held{answer: make(chan struct{})}

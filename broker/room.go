@@ -32,9 +32,10 @@ func (c *conn) awaitMemory() error {
 	return nil
 }
 
-// useMemory subtracts the bytes that the batch has added to the waiting messages. c is the connection
-// whose packets were read, or nil. If its buffers have a limit of their own, nothing is subtracted:
-// most of these bytes are free again soon, and until the next SetRoom others would be refused.
+// useMemory subtracts the bytes that the batch has added to the waiting messages. c is the
+// connection whose packets were read, or nil. If its buffers have a limit of their own, nothing is
+// subtracted: most of these bytes are free again soon, and until the next SetRoom others would be
+// refused.
 func (bt *batch) useMemory(c *conn) {
 	limited := c != nil && c.Meter != nil && c.Meter.LimitsBuffers()
 	if !limited {
