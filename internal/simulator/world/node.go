@@ -207,6 +207,8 @@ func (n *node) endProcess(powerCut time.Duration) {
 	if r == nil {
 		return
 	}
+	// A drop is counted after its transaction's sync, which may have waited for the one before.
+	n.loseCounters(n.world.now() - 2*time.Duration(n.world.plan.Setup.SyncTime))
 	if powerCut > 0 {
 		r.stack.CutPower(powerCut)
 	} else {
