@@ -68,7 +68,8 @@ func (cur *retainedCursor) dropPage() {
 func (cur *retainedCursor) Back(name string) {
 	if p := cur.page; p != nil {
 		for p.used > 0 {
-			if p.used--; p.found[p.used].Message.Topic == name {
+			p.used--
+			if p.found[p.used].Message.Topic == name {
 				return
 			}
 		}

@@ -2,7 +2,6 @@ package access
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -112,32 +111,41 @@ func (p *passwordFiles) tryChange(
 		return nil, nil, err
 	}
 	defer unlock()
-	now := stampOf(path)
+	now, isEdited := stampOf(path), false
 	if now.size >= files.LargeSize && now == *p.loaded[path].loaded.Load() {
-		next, err = amendUsers(path, old, change)
+		next, isEdited, err = amendUsers(path, old, change)
 		p.planRewrite(path, now.size)
 	} else {
 		next, err = editUsers(path, change)
-	}
-	if files.HasWriter(path) { // What was read may be a part, and an appended line may get lost.
-		err = fmt.Errorf("%s: %w", path, files.ErrChanged)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	p.users[path] = next
-	p.loaded[path].use(stampOf(path))
+	if !isEdited {
+		p.loaded[path].use(stampOf(path))
+	}
 	return old, next, nil
 }
 
+// amendUsers appends a change. isEdited says that another program has changed the file meanwhile.
 func amendUsers(
 	path string, old *auth.Passwords, change func(auth.UserEditor) error,
-) (*auth.Passwords, error) {
+) (next *auth.Passwords, isEdited bool, err error) {
 	a := old.Amend()
 	if err := change(a); err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	return a.Save(path)
+	next, err = a.Save(path)
+	if err != nil || !files.HasWriter(path) {
+		return next, false, err
+	}
+	// That program may write back what it has read before. A change that stands twice acts once.
+	if err := files.AwaitWriters(path); err != nil {
+		return nil, true, err
+	}
+	next, err = a.Save(path)
+	return next, true, err
 }
 
 func editUsers(path string, change func(auth.UserEditor) error) (*auth.Passwords, error) {

@@ -30,3 +30,27 @@ func TestAChangeWaitsForAProgramThatRewritesTheFileInPlace(t *testing.T) {
 		f.expectLines("bob", "ann", "eve")
 	})
 }
+
+func TestAnAppendedChangeOutlastsAProgramThatHasReadTheFileBefore(t *testing.T) {
+	withLargeFile(t, func(f *largeFile) {
+		text := f.text()
+		var other *os.File
+		changed := make(chan error)
+		go func() {
+			_, _, err := f.change(f.path, func(e auth.UserEditor) (err error) {
+				e.Delete("bob")
+				other, err = os.OpenFile(f.path, os.O_RDWR, 0)
+				return err
+			})
+			changed <- err
+		}()
+		synctest.Wait()
+		f.check(other.Truncate(0))
+		_, err := other.WriteString(text)
+		f.check(err)
+		f.check(other.Close())
+		f.check(<-changed)
+		f.close()
+		f.expectLines("ann")
+	})
+}
