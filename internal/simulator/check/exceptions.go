@@ -336,8 +336,9 @@ func hasDeadline(v *violation) bool {
 // arrivesAtFirstTry reports whether the first copy of a publication cannot have been dropped or
 // refused on its way. A bridge also sends old retained messages when it connects.
 func (a *audience) arrivesAtFirstTry(p *publication) bool {
-	if p.route == direct {
-		return true
+	if m := p.message; p.route == direct {
+		// With MQTT 5.0 later messages pass a refused one, and the refusal may not have arrived.
+		return m.Sends == 1 || p.publisher().Version < 5 || !a.couldNotStore(m.Sent, m.LastSent)
 	}
 	return p.certain && !p.retain && !a.mayBeDroppedOnTheWay(p) && !a.hasSmallQueue() &&
 		!a.couldNotStore(0, never)
