@@ -6,6 +6,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/uniomq/unio/mqtt"
 )
@@ -92,6 +93,9 @@ func (s *subscriber) play(w *world) error {
 		switch p := p.(type) {
 		case *mqtt.Publish:
 			s.deliver(w, l, p)
+			if drain && l.silence == 0 { // Nothing is lost while a long queue is still arriving.
+				_ = l.nc.SetDeadline(time.Now().Add(patience)) // The next read has the same error.
+			}
 		case *mqtt.Ack: // PUBREL
 			delete(s.received, p.PacketID)
 			l.send(&mqtt.Ack{Kind: mqtt.PUBCOMP, PacketID: p.PacketID})
