@@ -154,23 +154,42 @@ func (s *FS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	if tables := s.copies(name); tables != nil {
 		return tables.Open(s.PathBase(name))
 	}
-	for told := false; ; told = true {
-		f, err := s.FS.Open(name, o...)
-		if err == nil && isLog(name) {
-			return s.upToNow(name, f), nil
-		}
-		if !quota.Exhausted(err) || !s.started() {
-			return f, err
-		}
-		if !told {
-			s.log.Warn(s.name + ": reading waits until " + remedy(err) + ": " + err.Error())
-		}
+	f, err := s.FS.Open(name, o...)
+	if quota.Exhausted(err) && s.started() {
+		f, err = s.awaitDescriptor(err, func() (vfs.File, error) { return s.FS.Open(name, o...) })
+	}
+	if err == nil && isLog(name) {
+		return s.upToNow(name, f), nil
+	}
+	return f, err
+}
+
+// awaitDescriptor repeats open, which has failed with cause, until there is a descriptor. The FS is
+// stalled meanwhile, because writes may wait behind the read.
+func (s *FS) awaitDescriptor(cause error, open func() (vfs.File, error)) (vfs.File, error) {
+	s.countWaitingRead(1, cause)
+	defer s.countWaitingRead(-1, cause)
+	for {
 		select {
 		case <-time.After(pause):
 		case <-s.stop:
-			return nil, err
+			return nil, cause
+		}
+		if f, err := open(); !quota.Exhausted(err) {
+			return f, err
 		}
 	}
+}
+
+func (s *FS) countWaitingRead(change int, cause error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waitingReads += change
+	s.unreadable = nil
+	if s.waitingReads > 0 {
+		s.unreadable = cause
+	}
+	s.update()
 }
 
 func (s *FS) started() bool {

@@ -52,6 +52,10 @@ type FS struct {
 	failed  func(error)
 	newest  *file // the log that is written
 
+	// unreadable is why waitingReads reads wait for a descriptor, or nil if none does.
+	unreadable   error
+	waitingReads int
+
 	compactions compactions
 	census      census
 }
@@ -248,7 +252,7 @@ func (s *FS) end(err error) {
 
 // update sets what Stalled returns, and logs a change. The caller holds the lock.
 func (s *FS) update() {
-	err := cmp.Or(s.cause, s.low, s.compactions.stall())
+	err := cmp.Or(s.cause, s.low, s.unreadable, s.compactions.stall())
 	switch was := s.stalled.Load() != nil; {
 	case err != nil:
 		s.stalled.Store(&err)

@@ -188,6 +188,29 @@ func TestWritesAndReadsWaitForDescriptors(t *testing.T) {
 	})
 }
 
+func TestAReadThatWaitsForADescriptorStallsTheStore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disk := spooltest.New()
+		d := open(t, disk)
+		defer d.close()
+		disk.FailOpens(syscall.EMFILE)
+		ended := make(chan error)
+		go func() {
+			_, err := d.fs.Open("missing.sst")
+			ended <- err
+		}()
+		synctest.Wait()
+		if err := d.fs.Stalled(); !errors.Is(err, syscall.EMFILE) {
+			t.Errorf("while the read waits: stalled by %v", err)
+		}
+		disk.FailOpens(nil)
+		if err := <-ended; errors.Is(err, syscall.EMFILE) || d.fs.Stalled() != nil {
+			t.Errorf("the read has ended with %v, and the stall with %v", err, d.fs.Stalled())
+		}
+	})
+}
+
 // noCompactions is a disk that has room for all but the output of compactions.
 type noCompactions struct {
 	*spooltest.Disk
