@@ -125,7 +125,7 @@ func (c *cramped) crash(w *world) error {
 // the broker in between, and starts it again on the full volume.
 func (p *process) runFull(w *world, end func() error) error {
 	mark := p.life.Mark()
-	if err := errors.Join(p.hog(), p.logs(mark, stalls), p.servesWithoutDisk()); err != nil {
+	if err := errors.Join(p.hogUntilStalled(mark), p.servesWithoutDisk()); err != nil {
 		return err
 	}
 	if end != nil {
@@ -180,12 +180,23 @@ func (p *process) hog() error {
 	return fmt.Errorf("%s is not on a small volume of its own", p.data())
 }
 
+// hogUntilStalled also takes the room that the broker gives back before it notices the full disk.
+func (p *process) hogUntilStalled(mark int) (err error) {
+	holdsWithin(patience, func() bool {
+		err = p.hog()
+		return err != nil || p.hasLogged(mark, stalls)
+	})
+	return errors.Join(err, p.logs(mark, stalls))
+}
+
+func (p *process) hasLogged(mark int, text string) bool {
+	return slices.ContainsFunc(p.life.Since(mark),
+		func(line string) bool { return strings.Contains(line, text) })
+}
+
 // logs waits until the broker has logged a text after a mark.
 func (p *process) logs(mark int, text string) error {
-	if !holdsWithin(patience, func() bool {
-		return slices.ContainsFunc(p.life.Since(mark),
-			func(line string) bool { return strings.Contains(line, text) })
-	}) {
+	if !holdsWithin(patience, func() bool { return p.hasLogged(mark, text) }) {
 		return fmt.Errorf("the broker does not log %q", text)
 	}
 	return nil

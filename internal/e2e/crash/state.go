@@ -263,7 +263,9 @@ func (q *quitter) play(w *world) error {
 		w.r.count(&w.r.checks)
 		// If its connection was cut, an earlier CONNECT may still be on its way in the broker.
 		outOfReach := w.apart() || w.diskFails.Load() && time.Since(q.owned) >= ownerlessTime
-		q.stored, q.unknown = !q.clean, q.clean && (outOfReach || w.cut.Load())
+		// With -scarce, connections are closed while the broker goes on running.
+		wasCut := w.cut.Load() || w.scarce && q.unknown
+		q.stored, q.unknown = !q.clean, q.clean && (outOfReach || wasCut)
 		if !q.clean {
 			q.owned = began
 		}
