@@ -336,7 +336,8 @@ func hasDeadline(v *violation) bool {
 // arrivesAtFirstTry reports whether the first copy of a publication cannot have been dropped or
 // refused on its way. A bridge also sends old retained messages when it connects.
 func (a *audience) arrivesAtFirstTry(p *publication) bool {
-	if m := p.message; p.route == direct {
+	if p.route == direct {
+		m := p.message
 		// With MQTT 5.0 later messages pass a refused one, and the refusal may not have arrived.
 		return m.Sends == 1 || p.publisher().Version < 5 || !a.couldNotStore(m.Sent, m.LastSent)
 	}
