@@ -138,7 +138,10 @@ func (a *audience) addRequest(s *session, r *history.Request) {
 		a.parseFilter(open)
 		s.subscriptions = append(s.subscriptions, open)
 	}
-	if !r.Code.Failed() {
+	// A client that has missed the beginning of a new session still has the packet ids of the old
+	// one, and so may take a message at QoS 2 for a duplicate.
+	mayDiscard := s.mayBeRenewed && r.QoS == 2
+	if !r.Code.Failed() && !mayDiscard {
 		open.granted = min(open.granted, r.Answered)
 	}
 }
