@@ -417,6 +417,10 @@ func (s *stream) remove(t *transfer) bool {
 // complete ends a transfer that has arrived everywhere.
 func (o *outbound) complete(t *transfer) {
 	o.endRetaining(t)
+	if t.inOutbox && t.isWill() {
+		o.removeWill(t)
+		return
+	}
 	if t.inOutbox {
 		o.removeFromOutbox(t, nil)
 	}

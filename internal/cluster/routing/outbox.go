@@ -75,6 +75,25 @@ func (o *outbound) removeFromOutbox(t *transfer, replacement *broker.Parcel) {
 	o.view.broker.Store().Commit(tx)
 }
 
+func (t *transfer) isWill() bool { return t.parcel.Message.Origin == store.OriginWill }
+
+// removeWill ends the transfer of a will only when the outbox no longer has it. Until then the next
+// owner would send it again, so the next CONNACK of its client must wait. If the transaction fails,
+// the loss of the shard or the deadline ends the wait.
+func (o *outbound) removeWill(t *transfer) {
+	id := parcelID{t.outboxShard, t.number}
+	tx := &store.Tx{Done: func(err error) {
+		o.do(func() {
+			if err == nil && o.outbox[id] == t {
+				delete(o.outbox, id)
+				o.notify(t, nil)
+			}
+		})
+	}}
+	tx.Unsend(id.shard, id.number)
+	o.afterUnlock(func() { o.view.broker.Store().Commit(tx) })
+}
+
 // dropOutbox forgets what the outbox of a shard has. Its next owner continues.
 func (o *outbound) dropOutbox(shard byte) {
 	o.lastRelayed[shard] = 0
@@ -96,7 +115,7 @@ func (o *outbound) dropOutbox(shard byte) {
 // shard, and its result when the will has arrived.
 func (o *outbound) awaitInheritedWills(shard byte, begin func(clientID string) (done func())) {
 	for id, t := range o.outbox {
-		if id.shard == shard && t.done == nil && t.parcel.Message.Origin == store.OriginWill {
+		if id.shard == shard && t.done == nil && t.isWill() {
 			done := begin(t.parcel.Message.ClientID)
 			o.await(t, func(error) { done() })
 		}

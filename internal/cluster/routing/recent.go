@@ -16,8 +16,7 @@ type recent struct {
 	latestClaims
 	since time.Time // This is when the maps were last rotated, or a link was missing.
 	// past has the clients that have expired here, from numbersLevel on. They are not sent, but a
-	// will may wait in a backlog for any time, and must then still be recognized as outdated. It
-	// also has the publishers of retained messages.
+	// will may wait in a backlog for any time, and must then still be recognized as outdated.
 	past latestClaims
 }
 

@@ -287,21 +287,12 @@ func (ws *wills) mayLackWills() bool {
 	return ws.view.lacksLinks() || time.Since(ws.lastUnlinked) < ws.view.timeouts.lost
 }
 
-// isOvertaken reports whether a Parcel has a will whose client is known to have connected again. A
-// retained message of that connection is one way to know it: the next owner of a shard may repeat a
-// will for a node that had been left out, and has heard of nothing else. The caller holds no lock.
+// isOvertaken reports whether a Parcel has a will whose client is known to have connected again.
+// The caller holds no lock.
 func (ws *wills) isOvertaken(p *broker.Parcel) (overtaken bool) {
-	b := p.Birth
-	if b == nil || b.Connection == 0 {
-		return false
+	if b := p.Birth; b != nil && b.Connection != 0 && p.Message.Origin == store.OriginWill {
+		ws.do(func() { overtaken = ws.recent.known(b.Client) > b.Connection })
 	}
-	ws.do(func() {
-		if p.Message.Origin == store.OriginWill {
-			overtaken = ws.recent.known(b.Client) > b.Connection
-		} else {
-			ws.recent.past.note(b.Client, b.Connection)
-		}
-	})
 	return overtaken
 }
 
