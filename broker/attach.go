@@ -436,7 +436,7 @@ func (a *away) next() time.Time {
 // MQTT-4.8.2-5]
 func (b *Broker) endSession(sub *subscriber) {
 	b.timers.set(sub, time.Time{})
-	for _, filter := range sub.filters.clear() {
+	for _, filter := range sub.filters.Clear() {
 		b.unsubscribe(sub, filter)
 	}
 	b.registry.remove(sub)

@@ -20,7 +20,7 @@ func (c *conn) autoSubscribe(bt *batch) error {
 	added := false
 	for _, s := range c.automatic() {
 		filter := c.mountFilter(s.Filter)
-		if !bt.accepts(s.Filter) || c.sub.filters.has(filter) {
+		if !bt.accepts(s.Filter) || c.sub.filters.Has(filter) {
 			continue
 		}
 		if found := lookUpFeed(c, s, nil); !found.isOrdinary() {

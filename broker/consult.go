@@ -112,7 +112,7 @@ func (c *conn) consultSession(ctx context.Context, sub *subscriber) error {
 
 // forget tells the Consultant of a filter that was refused or has ended.
 func (c *conn) forget(filter string) {
-	if by := c.consultant(); by != nil && !c.sub.filters.has(filter) && !standsFor(c, filter) {
+	if by := c.consultant(); by != nil && !c.sub.filters.Has(filter) && !standsFor(c, filter) {
 		a := c.toSubscribe(filter, 0)
 		by.Forget(a.Share, string(a.Topic))
 	}

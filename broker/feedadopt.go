@@ -26,7 +26,7 @@ func adoptFeeds(c *conn) {
 		return
 	}
 	var early []earlySubscription
-	for _, filter := range c.sub.filters.all() {
+	for _, filter := range c.sub.filters.All() {
 		if e, ok := findEarly(c, filter); ok {
 			early = append(early, e)
 		}

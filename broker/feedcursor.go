@@ -127,7 +127,7 @@ func restoreFeeds(ctx context.Context, c *conn, sub *subscriber, at store.Attach
 	}
 	s := withFeeds(c)
 	var restored []*runningFeed
-	for _, filter := range sub.filters.all() {
+	for _, filter := range sub.filters.All() {
 		has, ok := c.b.index.Get(filter, sub)
 		if !ok || !isFeedSubscription(has.Options) {
 			continue

@@ -305,7 +305,7 @@ func unsubscribeFeed(c *conn, bt *batch, asked string) (code mqtt.ReasonCode, ha
 		return 0, false
 	}
 	filter := c.mountFilter(asked)
-	if !c.sub.filters.has(filter) {
+	if !c.sub.filters.Has(filter) {
 		found := lookUpFeed(c, mqtt.Subscription{Filter: asked, Options: 1}, nil)
 		if found.feed == nil {
 			return mqtt.NoSubscriptionExisted, found.refusal != nil
@@ -334,7 +334,7 @@ func hasFeed(b *Broker, sub *subscriber, filter string) bool {
 }
 
 func hasAnyFeed(b *Broker, sub *subscriber) bool {
-	return slices.ContainsFunc(sub.filters.all(), func(filter string) bool {
+	return slices.ContainsFunc(sub.filters.All(), func(filter string) bool {
 		return hasFeed(b, sub, filter)
 	})
 }

@@ -62,7 +62,7 @@ package broker
 //     which have locks of their own. The opposite order is forbidden.
 //   - All other locks of this package are innermost: a goroutine that holds one of them takes no
 //     other lock of the package. Examples are Broker.mu and the locks of the registry, the timers,
-//     the keep alive wheel, the handshake budget and a filterSet. Only Broker.tracing and
+//     the keep alive wheel, the handshake budget and a filterset.Set. Only Broker.tracing and
 //     ledger.measuring are taken before all others.
 //   - To hold a subscriber (see registry) is not a lock in this sense. The holder may wait, and may
 //     take locks. A goroutine that has a lock must not begin to hold a subscriber.

@@ -249,7 +249,7 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 	for _, s := range m.o.Filters {
 		wanted[s.Filter] = true
 	}
-	for _, filter := range m.sub.filters.all() {
+	for _, filter := range m.sub.filters.All() {
 		if !wanted[filter] {
 			bt.unsubscribe(m.sub, filter)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/uniomq/unio/broker/internal/filterset"
 	"github.com/uniomq/unio/broker/internal/lookup"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -226,9 +227,9 @@ func (m *member) unsubscribed(sub *subscriber, filter string) {
 }
 
 func (m *member) attendance(sub *subscriber) {
-	if _, shared := sub.filters.count(); shared > 0 {
-		for _, filter := range sub.filters.all() {
-			if sharedCount(filter) > 0 {
+	if _, shared := sub.filters.Count(); shared > 0 {
+		for _, filter := range sub.filters.All() {
+			if filterset.IsShared(filter) {
 				m.Attendance(filter)
 			}
 		}

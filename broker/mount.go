@@ -188,7 +188,7 @@ func (b *Broker) match(bt *batch) {
 		return again[s.Key]
 	})
 	for sub := range again {
-		for _, filter := range sub.filters.all() {
+		for _, filter := range sub.filters.All() {
 			_, _, shared := topic.SplitShare(filter)
 			if shared || hides(sub.mountPoint(), filter, name) || !topic.Match(filter, name) {
 				continue

@@ -248,7 +248,7 @@ func promised(filter string, o mqtt.SubscribeOptions) bool {
 // this one.
 func (b *Broker) EndGaps() int {
 	return b.endClean(errGap, func(c *conn) bool {
-		return slices.ContainsFunc(c.sub.filters.all(), func(filter string) bool {
+		return slices.ContainsFunc(c.sub.filters.All(), func(filter string) bool {
 			s, ok := b.index.Get(filter, c.sub)
 			return ok && promised(filter, mqtt.SubscribeOptions(s.Options))
 		})

@@ -167,8 +167,8 @@ func (a *allowed) maySubscribe(bt *batch, sub *subscriber, filter string) error 
 	if a == nil {
 		return nil
 	}
-	if !sub.filters.has(filter) {
-		if n, _ := sub.filters.count(); a.exceeds(CapSubscriptions, int64(n)+1) {
+	if !sub.filters.Has(filter) {
+		if n, _ := sub.filters.Count(); a.exceeds(CapSubscriptions, int64(n)+1) {
 			return a.Exceeded(CapSubscriptions)
 		}
 		if err := a.checkCost(sub, filter); err != nil {

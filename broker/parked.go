@@ -19,7 +19,7 @@ func (s Session) Park() error {
 	defer s.b.registry.release(s.sub)
 	bt := s.b.newBatch()
 	defer bt.finish(nil)
-	for _, filter := range s.sub.filters.all() {
+	for _, filter := range s.sub.filters.All() {
 		bt.unsubscribe(s.sub, filter)
 	}
 	bt.subscribe(s.sub, parkedMark)
@@ -43,7 +43,7 @@ func (s Session) Resubscribe(o MailboxOptions) error {
 	bt := s.b.newBatch()
 	defer bt.finish(nil)
 	for _, subscription := range o.subscriptions() {
-		if !s.sub.filters.has(subscription.Filter) {
+		if !s.sub.filters.Has(subscription.Filter) {
 			bt.subscribe(s.sub, subscription)
 		}
 	}
@@ -54,7 +54,7 @@ func (s Session) Resubscribe(o MailboxOptions) error {
 func (s Session) Parked() bool { return isParked(s.b, s.sub) }
 
 func isParked(b *Broker, sub *subscriber) bool {
-	if sub.ref() == 0 || !sub.filters.has(parkedMark.Filter) {
+	if sub.ref() == 0 || !sub.filters.Has(parkedMark.Filter) {
 		return false
 	}
 	has, ok := b.index.Get(parkedMark.Filter, sub)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/uniomq/unio/broker/internal/filterset"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
@@ -63,7 +64,7 @@ func (c *conn) recheck(bt *batch) (ended int) {
 	if bt.o.Authorizer == nil || !c.ns.hasClients() { // each message of a Link is checked
 		return 0
 	}
-	for _, filter := range c.sub.filters.all() {
+	for _, filter := range c.sub.filters.All() {
 		s, ok := c.b.index.Get(filter, c.sub)
 		if !ok {
 			continue
@@ -103,10 +104,10 @@ func (c *conn) revoke(bt *batch, filter string) bool {
 // session, maybe until the client connects again. isRevoked finds them.
 func (s *subscriber) revoke(filter string) {
 	if s.revoked.Load() == nil {
-		s.revoked.CompareAndSwap(nil, new(filterSet))
+		s.revoked.CompareAndSwap(nil, new(filterset.Set))
 	}
-	if revoked := s.revoked.Load(); !revoked.has(filter) {
-		revoked.add(filter)
+	if revoked := s.revoked.Load(); !revoked.Has(filter) {
+		revoked.Add(filter)
 		s.Meter().Grow(charge.Session, filterCost(filter))
 	}
 }
@@ -115,8 +116,8 @@ func (s *subscriber) revoke(filter string) {
 func (s *subscriber) isRevoked(name string) bool {
 	revoked := s.revoked.Load()
 	return revoked != nil &&
-		revoked.any(func(filter string) bool { return topic.Match(filter, name) }) &&
-		!s.filters.any(func(filter string) bool {
+		revoked.Any(func(filter string) bool { return topic.Match(filter, name) }) &&
+		!s.filters.Any(func(filter string) bool {
 			_, rest, _ := topic.SplitShare(filter)
 			return topic.Match(rest, name)
 		})

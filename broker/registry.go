@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/filterset"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/mqtt"
@@ -32,10 +33,10 @@ type subscriber struct {
 	placed bool // the session counts for MaxSessions; only the holder of the session may use it
 	// nil: the client is connected. Only the holder of the session changes it
 	away    atomic.Pointer[away]
-	filters filterSet // the filters of its subscriptions; any goroutine may use it
+	filters filterset.Set // the filters of its subscriptions; any goroutine may use it
 	// revoked holds the filters that the Authorizer has denied in a Recheck, without $share and the
 	// group. nil: none. They are not stored, so a restart forgets them.
-	revoked atomic.Pointer[filterSet]
+	revoked atomic.Pointer[filterset.Set]
 	allowed atomic.Pointer[allowed] // nil: no limits; only the holder of the session changes it
 	// meter is charged for the memory of the session. It is nil if nothing limits that.
 	meter atomic.Pointer[charge.Meter]

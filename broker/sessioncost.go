@@ -3,6 +3,7 @@ package broker
 import (
 	"strings"
 
+	"github.com/uniomq/unio/broker/internal/filterset"
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/mqtt"
@@ -125,11 +126,11 @@ func (s *subscriber) useMeter(m *charge.Meter) {
 	if m == nil {
 		return
 	}
-	for _, filter := range s.filters.all() {
+	for _, filter := range s.filters.All() {
 		m.Grow(charge.Session, filterCost(filter))
 	}
 	if revoked := s.revoked.Load(); revoked != nil {
-		for _, filter := range revoked.all() {
+		for _, filter := range revoked.All() {
 			m.Grow(charge.Session, filterCost(filter))
 		}
 	}
@@ -167,7 +168,7 @@ func (l *ledger) subscription(sub *subscriber, filter string, n int64) {
 
 // checkCost returns an error if the limits of a session leave no room for a new subscription.
 func (a *allowed) checkCost(sub *subscriber, filter string) error {
-	if _, shared := sub.filters.count(); a.charged != nil && sharedCount(filter) > 0 {
+	if _, shared := sub.filters.Count(); a.charged != nil && filterset.IsShared(filter) {
 		if err := a.charged.CheckShared(shared + 1); err != nil {
 			return err
 		}
@@ -191,7 +192,7 @@ func (a *allowed) checkCost(sub *subscriber, filter string) error {
 // tenant. The caller holds the session. It may wait for the limits of the tenant.
 func (s Session) checkTenantLimits(filter string) error {
 	a, hold := s.sub.allowed.Load(), s.b.options.Load().HoldTenant
-	if s.Tenant() == "" || s.sub.filters.has(filter) {
+	if s.Tenant() == "" || s.sub.filters.Has(filter) {
 		return nil
 	}
 	if a == nil && hold != nil { // the client has not connected since the session was restored

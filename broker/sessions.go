@@ -168,7 +168,7 @@ func (s Session) Absence() (a Absence, ok bool) {
 // Subscriptions returns the subscriptions of the session, in no order. The filters are those inside
 // the broker, with the mount point.
 func (s Session) Subscriptions() []store.Subscription {
-	filters := s.sub.filters.all()
+	filters := s.sub.filters.All()
 	all := make([]store.Subscription, 0, len(filters))
 	for _, filter := range filters {
 		if has, ok := s.b.index.Get(filter, s.sub); ok {
@@ -180,7 +180,7 @@ func (s Session) Subscriptions() []store.Subscription {
 }
 
 // CountSubscriptions returns how many subscriptions the session has, and how many are shared.
-func (s Session) CountSubscriptions() (all, shared int) { return s.sub.filters.count() }
+func (s Session) CountSubscriptions() (all, shared int) { return s.sub.filters.Count() }
 
 // Traffic counts the messages of a session since the broker has started. If the session is not
 // stored, it counts them since the client has connected.

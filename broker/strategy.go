@@ -64,10 +64,10 @@ func isPresentMember(s topic.Subscription[*subscriber]) bool {
 
 // returnToGroups is called after isPresentMember has become true for a session.
 func (s *subscriber) returnToGroups(index *topic.Index[*subscriber]) {
-	if _, shared := s.filters.count(); shared == 0 {
+	if _, shared := s.filters.Count(); shared == 0 {
 		return
 	}
-	for _, filter := range s.filters.all() {
+	for _, filter := range s.filters.All() {
 		if g := index.Group(filter); g != nil {
 			g.Return(s)
 		}

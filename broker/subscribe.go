@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/uniomq/unio/broker/internal/filterset"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -225,14 +226,14 @@ var (
 // mayAdd returns an error if the session may not have one more subscription. A client may always
 // replace a subscription that it has, because many clients subscribe again after each connect.
 func (c *conn) mayAdd(bt *batch, filter string, shared bool) error {
-	if err := c.roomForFilter(bt, shared); err != nil && !c.sub.filters.has(filter) {
+	if err := c.roomForFilter(bt, shared); err != nil && !c.sub.filters.Has(filter) {
 		return err
 	}
 	return c.sub.allowed.Load().maySubscribe(bt, c.sub, filter)
 }
 
 func (c *conn) roomForFilter(bt *batch, shared bool) error {
-	all, groups := c.sub.filters.count()
+	all, groups := c.sub.filters.Count()
 	switch limit, groupLimit := bt.o.MaxSubscriptions, bt.o.MaxSharedSubscriptions; {
 	case limit > 0 && all >= limit:
 		return byOption("max_subscriptions", limit, errMaxSubscriptions)
@@ -261,8 +262,10 @@ func (b *Broker) subscribe(sub *subscriber, s store.Subscription) (added bool) {
 	added = b.index.Subscribe(s.Filter,
 		topic.Subscription[*subscriber]{Key: sub, ID: s.ID, Options: s.Options})
 	if added {
-		sub.filters.add(s.Filter)
-		b.counters.shared.Add(int64(sharedCount(s.Filter)))
+		sub.filters.Add(s.Filter)
+		if filterset.IsShared(s.Filter) {
+			b.counters.shared.Add(1)
+		}
 		b.ledger.subscription(sub, s.Filter, 1)
 		b.mode.subscribed(sub, s.Filter)
 	}
@@ -285,7 +288,7 @@ func (c *conn) bridge(bt *batch) {
 	if !c.client.Bridge {
 		return
 	}
-	for _, filter := range c.sub.filters.all() {
+	for _, filter := range c.sub.filters.All() {
 		s, ok := c.b.index.Get(filter, c.sub)
 		if o := mqtt.SubscribeOptions(s.Options); ok && o.Bridged() != o {
 			kept := store.Subscription{Filter: filter, Options: byte(o.Bridged()), ID: s.ID}
@@ -300,18 +303,12 @@ func (b *Broker) unsubscribe(sub *subscriber, filter string) bool {
 	if !b.index.Unsubscribe(filter, sub) {
 		return false
 	}
-	b.counters.shared.Add(-int64(sharedCount(filter)))
+	if filterset.IsShared(filter) {
+		b.counters.shared.Add(-1)
+	}
 	b.ledger.subscription(sub, filter, -1)
 	b.mode.unsubscribed(sub, filter)
 	return true
-}
-
-// sharedCount returns 1 for the filter of a shared subscription, otherwise 0.
-func sharedCount(filter string) int {
-	if _, _, shared := topic.SplitShare(filter); shared {
-		return 1
-	}
-	return 0
 }
 
 // handleUnsubscribe handles an UNSUBSCRIBE [MQTT-3.10.4].
@@ -369,7 +366,7 @@ func (bt *batch) unsubscribe(sub *subscriber, filter string) bool {
 	if !bt.b.unsubscribe(sub, filter) {
 		return false
 	}
-	sub.filters.remove(filter)
+	sub.filters.Remove(filter)
 	if isFeed {
 		endFeed(bt, sub, filter)
 	} else if c := sub.conn.Load(); c != nil {

@@ -46,7 +46,7 @@ func (b *Broker) MatchingFilters(name string) []string {
 	// The matches have no filters, but say how many there are. Mostly the first subscribers have
 	// all of them.
 	for i := 0; i < len(m.Subs) && len(all) < m.Filters; i++ {
-		for _, filter := range m.Subs[i].Key.filters.all() {
+		for _, filter := range m.Subs[i].Key.filters.All() {
 			_, _, shared := topic.SplitShare(filter)
 			if !shared && !seen[filter] && topic.Match(filter, name) {
 				seen[filter] = true

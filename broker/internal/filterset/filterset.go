@@ -1,14 +1,17 @@
-package broker
+// Package filterset keeps the topic filters of one session.
+package filterset
 
 import (
 	"slices"
 	"sync"
+
+	"github.com/uniomq/unio/topic"
 )
 
-// filterSet is a set of filters of one session. They are in a slice, which needs less memory and
+// Set is a set of filters of one session. They are in a slice, which needs less memory and
 // time than a map. They move to a map when more than fewFilters would have to be searched, which
 // most sessions never need. No other lock is taken while mu is held.
-type filterSet struct {
+type Set struct {
 	mu     sync.Mutex
 	listed []string
 	mapped map[string]struct{} // If it is not nil, listed is empty.
@@ -22,9 +25,9 @@ const (
 	maxListed = 1 << 14
 )
 
-// add adds a filter that the index has found to be new. The set can still have it, while another
+// Add adds a filter that the index has found to be new. The set can still have it, while another
 // goroutine is about to remove it. It may then be listed twice until that has happened.
-func (f *filterSet) add(filter string) {
+func (f *Set) Add(filter string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mapIfMoreThan(maxListed)
@@ -37,7 +40,7 @@ func (f *filterSet) add(filter string) {
 }
 
 // addMapped adds a filter to the map, unless that has it already. mu is held.
-func (f *filterSet) addMapped(filter string) {
+func (f *Set) addMapped(filter string) {
 	before := len(f.mapped)
 	f.mapped[filter] = struct{}{}
 	if len(f.mapped) > before {
@@ -46,7 +49,7 @@ func (f *filterSet) addMapped(filter string) {
 }
 
 // mapIfMoreThan moves the filters to a map if more than limit are listed. mu is held.
-func (f *filterSet) mapIfMoreThan(limit int) {
+func (f *Set) mapIfMoreThan(limit int) {
 	if len(f.listed) <= limit {
 		return
 	}
@@ -57,7 +60,8 @@ func (f *filterSet) mapIfMoreThan(limit int) {
 	f.listed = nil
 }
 
-func (f *filterSet) has(filter string) bool {
+// Has reports whether the set has a filter.
+func (f *Set) Has(filter string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mapIfMoreThan(fewFilters)
@@ -65,15 +69,15 @@ func (f *filterSet) has(filter string) bool {
 	return ok || slices.Contains(f.listed, filter)
 }
 
-// count returns the number of filters, and how many of them are of shared subscriptions.
-func (f *filterSet) count() (all, shared int) {
+// Count returns the number of filters, and how many of them are of shared subscriptions.
+func (f *Set) Count() (all, shared int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.listed) + len(f.mapped), f.shared
 }
 
-// remove removes a filter, which must be in the set.
-func (f *filterSet) remove(filter string) {
+// Remove removes a filter, which must be in the set.
+func (f *Set) Remove(filter string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mapIfMoreThan(fewFilters)
@@ -89,8 +93,8 @@ func (f *filterSet) remove(filter string) {
 	}
 }
 
-// clear removes all filters, and returns them.
-func (f *filterSet) clear() []string {
+// Clear removes all filters, and returns them.
+func (f *Set) Clear() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all := f.list()
@@ -98,15 +102,15 @@ func (f *filterSet) clear() []string {
 	return all
 }
 
-// all returns every filter.
-func (f *filterSet) all() []string {
+// All returns every filter.
+func (f *Set) All() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.list()
 }
 
-// any reports whether match returns true for one of the filters. match must not wait.
-func (f *filterSet) any(match func(filter string) bool) bool {
+// Any reports whether match returns true for one of the filters. match must not wait.
+func (f *Set) Any(match func(filter string) bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if slices.ContainsFunc(f.listed, match) {
@@ -121,11 +125,25 @@ func (f *filterSet) any(match func(filter string) bool) bool {
 }
 
 // list returns every filter. mu is held.
-func (f *filterSet) list() []string {
+func (f *Set) list() []string {
 	all := make([]string, 0, len(f.listed)+len(f.mapped))
 	all = append(all, f.listed...)
 	for s := range f.mapped {
 		all = append(all, s)
 	}
 	return all
+}
+
+// IsShared reports whether a filter is that of a shared subscription.
+func IsShared(filter string) bool {
+	_, _, shared := topic.SplitShare(filter)
+	return shared
+}
+
+// sharedCount returns 1 for the filter of a shared subscription, otherwise 0.
+func sharedCount(filter string) int {
+	if IsShared(filter) {
+		return 1
+	}
+	return 0
 }

@@ -1,4 +1,4 @@
-package broker
+package filterset
 
 import (
 	"fmt"
@@ -10,28 +10,28 @@ import (
 )
 
 // checkFilters compares the results of all methods of a set with the filters that must be in it.
-func checkFilters(t *testing.T, f *filterSet, want map[string]bool) {
+func checkFilters(t *testing.T, f *Set, want map[string]bool) {
 	t.Helper()
 	shared := 0
 	for filter := range want {
-		if !f.has(filter) {
+		if !f.Has(filter) {
 			t.Fatalf("%s is not in", filter)
 		}
-		if !f.any(func(s string) bool { return s == filter }) {
+		if !f.Any(func(s string) bool { return s == filter }) {
 			t.Fatalf("any does not look at %s", filter)
 		}
 		if strings.HasPrefix(filter, "$share/") {
 			shared++
 		}
 	}
-	if n, s := f.count(); n != len(want) || s != shared {
+	if n, s := f.Count(); n != len(want) || s != shared {
 		t.Fatalf("%d filters, %d shared; want %d and %d", n, s, len(want), shared)
 	}
-	got := slices.Sorted(slices.Values(f.all()))
+	got := slices.Sorted(slices.Values(f.All()))
 	if !slices.Equal(got, slices.Sorted(maps.Keys(want))) {
 		t.Fatalf("%q, want %q", got, slices.Sorted(maps.Keys(want)))
 	}
-	if f.has("never") || f.any(func(s string) bool { return !want[s] }) {
+	if f.Has("never") || f.Any(func(s string) bool { return !want[s] }) {
 		t.Fatal("a filter is in that was not put in")
 	}
 }
@@ -41,7 +41,7 @@ func TestFilterSetReportsItsFilters(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 5 {
-		var f filterSet
+		var f Set
 		want := map[string]bool{}
 		checkFilters(t, &f, want)
 		for range 200 {
@@ -51,15 +51,15 @@ func TestFilterSetReportsItsFilters(t *testing.T) {
 			}
 			switch {
 			case !want[filter]:
-				f.add(filter)
+				f.Add(filter)
 				want[filter] = true
 			default:
-				f.remove(filter)
+				f.Remove(filter)
 				delete(want, filter)
 			}
 			checkFilters(t, &f, want)
 		}
-		got := slices.Sorted(slices.Values(f.clear()))
+		got := slices.Sorted(slices.Values(f.Clear()))
 		if !slices.Equal(got, slices.Sorted(maps.Keys(want))) {
 			t.Fatalf("clear: %q, want %q", got, slices.Sorted(maps.Keys(want)))
 		}
@@ -70,18 +70,18 @@ func TestFilterSetReportsItsFilters(t *testing.T) {
 func TestFilterSetBecomesAMapOnlyWhenItMust(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, fewFilters, fewFilters + 1, maxListed, maxListed + 2} {
-		var f filterSet
+		var f Set
 		for i := range n {
-			f.add(fmt.Sprintf("$share/g/%d", i))
+			f.Add(fmt.Sprintf("$share/g/%d", i))
 		}
 		if mapped := f.mapped != nil; mapped != (n > maxListed) {
 			t.Errorf("%d filters: in a map is %v", n, mapped)
 		}
-		f.remove("$share/g/0")
+		f.Remove("$share/g/0")
 		if mapped := f.mapped != nil; mapped != (n > fewFilters) {
 			t.Errorf("%d filters, after a search: in a map is %v", n, mapped)
 		}
-		if all, shared := f.count(); all != n-1 || shared != n-1 || f.has("$share/g/0") {
+		if all, shared := f.Count(); all != n-1 || shared != n-1 || f.Has("$share/g/0") {
 			t.Errorf("%d filters and %d shared ones are left of %d", all, shared, n)
 		}
 	}
@@ -91,14 +91,14 @@ func TestFilterSetBecomesAMapOnlyWhenItMust(t *testing.T) {
 func TestFilterSetCountsAFilterThatIsAddedBeforeItsRemoval(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, fewFilters, fewFilters + 1, 3 * fewFilters} {
-		var f filterSet
+		var f Set
 		for i := range n {
-			f.add(fmt.Sprintf("$share/g/%d", i))
+			f.Add(fmt.Sprintf("$share/g/%d", i))
 		}
-		f.add("$share/g/0")
-		f.remove("$share/g/0")
+		f.Add("$share/g/0")
+		f.Remove("$share/g/0")
 		want := map[string]bool{}
-		for _, filter := range f.all() {
+		for _, filter := range f.All() {
 			want[filter] = true
 		}
 		checkFilters(t, &f, want)
