@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -34,10 +35,10 @@ func (bt *batch) findAudience() string {
 	if isWaiting(bt.message.topic) {
 		return DelayedLog
 	}
-	if isBelow(queueLetterTopics, bt.message.topic) {
+	if systopic.IsBelow(queueLetterTopics, bt.message.topic) {
 		return queueLogs
 	}
-	if isBelow(flowResultTopics, bt.message.topic) {
+	if systopic.IsBelow(flowResultTopics, bt.message.topic) {
 		return flowMailboxes
 	}
 	if bt.o.Audience == nil {

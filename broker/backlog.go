@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/mqtt"
@@ -318,7 +319,7 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retained.Entry
 func (c *conn) wants(bt *batch, cur *retainedCursor, r *retained.Entry) (qos byte, ok bool) {
 	m, o := r.Message, cur.options
 	if r.Serial > cur.serial || o.NoLocal() && c.b.sessionOf(m) == c.sub.key ||
-		hides(c.ns.MountPoint, cur.filter, m.Topic) {
+		mount.Hides(c.ns.MountPoint, cur.filter, m.Topic) {
 		return 0, false
 	}
 	if qos, ok = c.ns.role.wants(m, bt.o.deliveryQoS(m.QoS, o)); !ok || cur.unqueued && qos > 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/calendar"
 	"github.com/uniomq/unio/broker/internal/handshake"
 	"github.com/uniomq/unio/broker/internal/membudget"
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/broker/internal/wheel"
@@ -59,7 +60,7 @@ type Broker struct {
 	directed      directed
 	memory        membudget.Budget
 	deferred      atomic.Int64 // bytes, see mayDefer
-	mounts        mounts
+	mounts        mount.Table
 	clientSerial  atomic.Uint64 // the newest Client.Serial, if the broker is alone
 	rechecks      atomic.Uint64 // number of calls of Recheck and RecheckLogins
 
@@ -244,7 +245,7 @@ func (b *Broker) addListener(l net.Listener, ln *listener) bool {
 		return false
 	}
 	b.listeners[l] = ln
-	b.mounts.note(ln)
+	b.mounts.Add(ln.namespace.Load().mountEntry())
 	return true
 }
 
@@ -280,7 +281,7 @@ func (b *Broker) ReconfigureListener(l net.Listener, o ListenerOptions) {
 	defer b.mu.Unlock()
 	if ln := b.listeners[l]; ln != nil {
 		ln.set(o)
-		b.mounts.note(ln)
+		b.mounts.Add(ln.namespace.Load().mountEntry())
 	}
 }
 

@@ -148,7 +148,7 @@ func (c chargedConn) fansOut(bt *batch, name []byte) bool {
 		return false
 	}
 	bt.matches.Reset()
-	c.b.index.Match(c.mount(bt, name), &bt.matches)
+	c.b.index.Match(c.mountTopic(bt, name), &bt.matches)
 	checks := 1 + len(bt.matches.Subs) + len(bt.matches.Groups)
 	return checks*a.ruleCost > loopDeliveries
 }

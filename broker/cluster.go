@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -148,7 +149,7 @@ func (b *Broker) routeParcels(bt *batch) int {
 	b.cluster.allowForDoubt(bt)
 	_, version := b.cluster.shards.get()
 	if bt.retains() {
-		if isSys(m.topic) {
+		if systopic.IsSys(m.topic) {
 			b.retain(bt, m)
 		} else {
 			p.Retain = true
@@ -157,7 +158,7 @@ func (b *Broker) routeParcels(bt *batch) int {
 		}
 	}
 	others := p
-	if staysOnNode(m.topic) {
+	if systopic.StaysOnNode(m.topic) {
 		others = new(Parcel)
 		if m.outbox == 0 {
 			// A Parcel would follow a shard to its next owner, and overwrite what that one says.
@@ -182,11 +183,6 @@ func (b *Broker) routeParcels(bt *batch) int {
 	}
 	bt.parcel = nil
 	return n + b.dispatch(bt, all...)
-}
-
-// staysOnNode reports whether each broker publishes a topic for its own sessions.
-func staysOnNode(topic []byte) bool {
-	return isSys(topic) && !isBridgeState(topic) && !isBelow(nodeEvents, inTenant(topic))
 }
 
 // dispatch sends bt.message to the places of some Parcels, or puts it into the outbox. It returns

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -102,7 +103,7 @@ func (s Delays) delayedAt(o *DelayOptions, name []byte) int {
 	if bytes.IndexByte(name, '$') < 0 {
 		return -1
 	}
-	if own := inTenant(name); bytes.HasPrefix(own, []byte(delayedPrefix)) {
+	if own := mount.WithoutTenant(name); bytes.HasPrefix(own, []byte(delayedPrefix)) {
 		return len(name) - len(own)
 	}
 	follows := func(point string) bool {
@@ -114,9 +115,9 @@ func (s Delays) delayedAt(o *DelayOptions, name []byte) int {
 			return len(point)
 		}
 	}
-	for _, m := range s.b.mounts.load() {
-		if follows(m.point) {
-			return len(m.point)
+	for _, m := range s.b.mounts.All() {
+		if follows(m.Point) {
+			return len(m.Point)
 		}
 	}
 	return -1
@@ -145,7 +146,7 @@ func (s Delays) split(o *Options, name []byte) (seconds int64, target []byte, _ 
 	target = append(name[:at:at], rest...)
 	own := rest
 	if at == 0 {
-		own = inTenant(rest)
+		own = mount.WithoutTenant(rest)
 	}
 	// Topics that begin with $ are requests, answers and events, which are checked in many places.
 	if len(own) == 0 || own[0] == '$' || s.delayedAt(o.Delay, target) >= 0 {

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/topic"
 )
 
 const (
@@ -343,7 +343,7 @@ func (f *runningFeed) hold(page FeedPage) heldPage {
 	}
 	for i, m := range page.Messages {
 		isOwn := options.NoLocal() && c.b.sessionOf(m) == c.sub.key
-		if isOwn || !visibleBelow(c.ns.MountPoint, filters, m.Topic) {
+		if isOwn || !mount.IsVisible(c.ns.MountPoint, filters, m.Topic) {
 			page.Messages[i] = nil
 			held.done(i, ErrNotDelivered)
 			continue
@@ -351,16 +351,6 @@ func (f *runningFeed) hold(page FeedPage) heldPage {
 		held.cost += charge.MessageCost(m)
 	}
 	return held
-}
-
-// visibleBelow reports whether the clients of a mount point get a topic for one of the filters.
-func visibleBelow(point string, filters []string, name string) bool {
-	if !strings.HasPrefix(name, point) || isBlank(point, name) {
-		return false
-	}
-	return !seesDollar(point, name) || slices.ContainsFunc(filters, func(filter string) bool {
-		return topic.Match(filter, name) && !hides(point, filter, name)
-	})
 }
 
 func (p *heldPage) done(index int, outcome error) {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/broker/internal/retained"
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/store"
 )
@@ -135,7 +136,7 @@ func (b *Broker) book(r *retained.Entry) {
 	defer l.mu.Unlock()
 	l.chargeRetained(r)
 	want := l.kindsFor(m.Topic)
-	if r.IsStale() || l.foreign.Has(store.ShardOf(m.Topic)) && !isSys([]byte(m.Topic)) {
+	if r.IsStale() || l.foreign.Has(store.ShardOf(m.Topic)) && !systopic.IsSys([]byte(m.Topic)) {
 		want = 0
 	}
 	for k := range AccountKinds {

@@ -4,6 +4,7 @@ import (
 	"hash/crc32"
 	"strings"
 
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -66,7 +67,7 @@ func (bt *batch) logNeedsRoom(s *topic.Subscription[*subscriber]) bool {
 
 // isRefusable reports whether a log without room may make the broker refuse bt.message. Nobody
 // would send a message at QoS 0 again, and a log must not keep $SYS from its subscribers.
-func (bt *batch) isRefusable() bool { return bt.message.qos > 0 && !isSys(bt.message.topic) }
+func (bt *batch) isRefusable() bool { return bt.message.qos > 0 && !systopic.IsSys(bt.message.topic) }
 
 // appendToLog is the end of Broker.offer for the subscription of a Log.
 func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/filterset"
 	"github.com/uniomq/unio/broker/internal/lookup"
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -237,7 +238,7 @@ func (m *member) attendance(sub *subscriber) {
 }
 
 func (m *member) retained(b *Broker, name string) {
-	if !isSys([]byte(name)) {
+	if !systopic.IsSys([]byte(name)) {
 		m.names.note(b, name)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -240,7 +241,7 @@ var errGap = fmt.Errorf("this node was cut off from its cluster, so the session 
 
 // promised reports whether a subscription must get the messages that other brokers acknowledge.
 func promised(filter string, o mqtt.SubscribeOptions) bool {
-	return o.QoS() > 0 && !isSys([]byte(filter)) && !isFeedSubscription(byte(o))
+	return o.QoS() > 0 && !systopic.IsSys([]byte(filter)) && !isFeedSubscription(byte(o))
 }
 
 // EndGaps disconnects the clients that have subscribed at QoS 1 or 2 without a stored session, and

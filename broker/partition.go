@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/lookup"
 	"github.com/uniomq/unio/broker/internal/retained"
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 	"github.com/uniomq/unio/topic"
@@ -51,7 +52,7 @@ func (r *remoteShards) set(shard byte, remote bool) {
 // of returns those that a filter needs. The caller holds the lock.
 func (r *remoteShards) of(filter string) (needed store.ShardSet) {
 	switch {
-	case r.shards.Empty() || isSys([]byte(filter)):
+	case r.shards.Empty() || systopic.IsSys([]byte(filter)):
 	case strings.ContainsAny(filter, "+#"):
 		return r.shards
 	case r.shards.Has(store.ShardOf(filter)):
@@ -69,7 +70,7 @@ func (b *Broker) findRetained(ctx context.Context, r lookup.Request) (lookup.Pag
 	remote.RLock()
 	r.Shards = remote.of(filter)
 	local := b.retainedPage(&r, func(name string) bool {
-		return !r.Shards.Has(store.ShardOf(name)) || isSys([]byte(name))
+		return !r.Shards.Has(store.ShardOf(name)) || systopic.IsSys([]byte(name))
 	})
 	remote.RUnlock()
 	if r.Shards.Empty() {
@@ -129,7 +130,7 @@ func (b *Broker) ServeCall(request []byte, answer func([]byte)) {
 	remote := &b.cluster.remote
 	remote.RLock()
 	p := b.retainedPage(&r, func(name string) bool {
-		return r.Shards.Has(store.ShardOf(name)) && !isSys([]byte(name))
+		return r.Shards.Has(store.ShardOf(name)) && !systopic.IsSys([]byte(name))
 	})
 	lacks := remote.shards
 	remote.RUnlock()
@@ -160,7 +161,7 @@ func (b *Broker) discount(r *lookup.Request, branches []lookup.Entry) {
 	byTopic := make(map[string]*lookup.Entry, len(branches))
 	for i := range branches {
 		e := &branches[i]
-		if byTopic[e.Topic] = e; isSys([]byte(e.Topic + "/")) {
+		if byTopic[e.Topic] = e; systopic.IsSys([]byte(e.Topic + "/")) {
 			e.Below = 0
 		}
 	}

@@ -29,7 +29,7 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	if err := c.checkPublish(p); err != nil {
 		return err
 	}
-	p.Topic = c.mount(bt, p.Topic)
+	p.Topic = c.mountTopic(bt, p.Topic)
 	var digest uint64 // It is computed before an Interceptor can change p.
 	if p.QoS == 2 {
 		digest = session.Digest(p)
@@ -101,7 +101,7 @@ func (c *conn) explainAlias(err error) error {
 // node for the retained message that it replaces.
 func (c *conn) publishMayWait(bt *batch, size int) bool {
 	name := bt.publish.Topic
-	if bt.o.mayBlock(DelaysOf(c.b).target(bt.o, c.mount(bt, name)), size) {
+	if bt.o.mayBlock(DelaysOf(c.b).target(bt.o, c.mountTopic(bt, name)), size) {
 		return true
 	}
 	if c.Meter != nil && (chargedConn{c}).fansOut(bt, name) {

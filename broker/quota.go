@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -35,7 +36,7 @@ func (b *Broker) lacksRetained(name string) bool {
 	}
 	b.cluster.remote.RLock()
 	defer b.cluster.remote.RUnlock()
-	return b.cluster.remote.shards.Has(store.ShardOf(name)) && !isSys([]byte(name))
+	return b.cluster.remote.shards.Has(store.ShardOf(name)) && !systopic.IsSys([]byte(name))
 }
 
 // toRetain returns the Demand of a retained message.
@@ -133,7 +134,7 @@ func (c *conn) overQuota(bt *batch) bool {
 func (c *conn) mayAsk(a *allowed, bt *batch) bool {
 	p := &bt.publish
 	return a.quota != nil && p.Retain && c.b.mode.sharesStore() &&
-		c.b.lacksRetained(string(c.mount(bt, p.Topic)))
+		c.b.lacksRetained(string(c.mountTopic(bt, p.Topic)))
 }
 
 // stillRefuses reports whether the first message that got no acknowledgement for the Quota would be

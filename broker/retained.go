@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/uniomq/unio/broker/internal/retained"
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/store"
 )
 
@@ -11,7 +12,7 @@ import (
 func (b *Broker) retain(bt *batch, m *message) {
 	kept := bt.kept()
 	fresh, changed := b.retained.Put(kept)
-	if changed && !isSys(m.topic) {
+	if changed && !systopic.IsSys(m.topic) {
 		// $SYS messages describe the running broker, and are not stored for the next start
 		bt.retain(kept, fresh)
 	}
@@ -78,7 +79,7 @@ func (b *Broker) feedRetained(m *store.Message) error {
 // returns false, if m is not the retained message of its topic any more.
 func (b *Broker) dropRetained(bt *batch, m *store.Message) bool {
 	ok := b.retained.Remove(m)
-	if ok && !isSys([]byte(m.Topic)) {
+	if ok && !systopic.IsSys([]byte(m.Topic)) {
 		bt.retain(&store.Message{Topic: m.Topic}, nil)
 	}
 	return ok
@@ -91,7 +92,7 @@ func (b *Broker) restoreRetained(bt *batch, m *store.Message) bool {
 	if fresh == nil {
 		return false
 	}
-	if !isSys([]byte(m.Topic)) {
+	if !systopic.IsSys([]byte(m.Topic)) {
 		bt.retain(m, fresh)
 	}
 	return true

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker/internal/lookup"
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -223,7 +224,7 @@ func (r Retained) atOwners(
 	op lookup.Op, messages []*store.Message, here func([]*store.Message) (int, error),
 ) (n int, err error) {
 	change := func(m *store.Message) (int, error) {
-		if isSys([]byte(m.Topic)) {
+		if systopic.IsSys([]byte(m.Topic)) {
 			return here([]*store.Message{m})
 		}
 		q := lookup.Request{Op: op, Message: m}

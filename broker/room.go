@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/uniomq/unio/broker/internal/netio"
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/store"
 )
 
@@ -102,7 +103,7 @@ func (b *Broker) mayDefer(bt *batch) bool {
 		return true
 	}
 	size := int64(len(bt.message.topic)+len(bt.message.payload)) + deferredCost
-	clears := bt.message.retain && !isSys(bt.message.topic)
+	clears := bt.message.retain && !systopic.IsSys(bt.message.topic)
 	return (clears || b.mustStore(bt)) && b.deferred.Add(size) <= maxDeferred
 }
 
@@ -116,7 +117,7 @@ func (bt *batch) retains() bool {
 	if !m.retain || bt.o.RefuseRetained {
 		return false
 	}
-	if m.unstored && !isSys(m.topic) && (len(m.payload) > 0 || bt.b.Stalled() != nil) {
+	if m.unstored && !systopic.IsSys(m.topic) && (len(m.payload) > 0 || bt.b.Stalled() != nil) {
 		lose(bt.b, bt.b.sessionOf(bt.kept()), DropStoreFull, m.topic)
 		return false
 	}

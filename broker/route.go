@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/uniomq/unio/broker/internal/mount"
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -207,7 +209,7 @@ func (b *Broker) refuses(bt *batch) bool {
 // expensive as publishing, so the caller only asks when no room is left.
 func (b *Broker) mustStore(bt *batch) bool {
 	m := &bt.message
-	if m.retain && len(m.payload) > 0 && !isSys(m.topic) {
+	if m.retain && len(m.payload) > 0 && !systopic.IsSys(m.topic) {
 		return true
 	}
 	id, _ := bt.o.request(m.topic)
@@ -342,7 +344,7 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if m.mayBeNoNews() && m.isNoNewsFor(s) {
 		return skipped
 	}
-	if isFeedSubscription(s.Options) || group != "" && hides(sub.mountPoint(), group, m.topic) {
+	if isFeedSubscription(s.Options) || group != "" && mount.Hides(sub.mountPoint(), group, m.topic) {
 		return skipped
 	}
 	switch {

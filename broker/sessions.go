@@ -11,6 +11,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
@@ -409,7 +410,7 @@ func (s Session) Subscribe(o store.Subscription) error {
 		return fmt.Errorf("only the client itself can subscribe to %q: %w", o.Filter,
 			mqtt.TopicFilterInvalid)
 	}
-	o.Filter, o.Options = mountFilter(s.MountPoint(), o.Filter), shownOptions(o.Options)
+	o.Filter, o.Options = mount.Filter(s.MountPoint(), o.Filter), shownOptions(o.Options)
 	if len(o.Filter) > topic.MaxBytes {
 		return mqtt.TopicFilterInvalid
 	}
@@ -446,7 +447,7 @@ func (s Session) Unsubscribe(filter string) (bool, error) {
 		return false, err
 	}
 	defer s.b.registry.release(s.sub)
-	filter = mountFilter(s.MountPoint(), filter)
+	filter = mount.Filter(s.MountPoint(), filter)
 	bt := s.b.newBatch()
 	defer bt.finish(nil)
 	if !bt.unsubscribe(s.sub, filter) {

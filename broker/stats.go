@@ -3,6 +3,7 @@ package broker
 import (
 	"sync/atomic"
 
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -120,7 +121,7 @@ type counters struct {
 // countRetained counts a retained message that comes (1) or goes (-1).
 func (n *counters) countRetained(m *store.Message, sign int64) {
 	n.retainedBytes.Add(sign * int64(len(m.Payload)))
-	if len(m.Payload) > 0 && isSys([]byte(m.Topic)) {
+	if len(m.Payload) > 0 && systopic.IsSys([]byte(m.Topic)) {
 		n.retainedSys.Add(sign)
 	}
 }

@@ -1,42 +1,11 @@
 package broker
 
-import "bytes"
+import "github.com/uniomq/unio/broker/internal/systopic"
 
 var (
-	sysTopic         = []byte("$SYS")
-	shareTopic       = []byte("$share")
-	controlTopic     = []byte("$CONTROL")
-	bridgeConnection = []byte("$SYS/broker/connection/")
-	bridgeState      = []byte("/state")
-	nodeEvents       = []byte("$SYS/brokers") // they name their node, and reach all nodes
+	shareTopic   = []byte("$share")
+	controlTopic = []byte("$CONTROL")
 )
-
-// isBelow reports whether a topic is equal to root, or below it.
-func isBelow(root, topic []byte) bool {
-	rest, ok := bytes.CutPrefix(topic, root)
-	return ok && (len(rest) == 0 || rest[0] == '/')
-}
-
-// isSys reports whether a topic is $SYS or below it. There the broker publishes its own state.
-// Each tenant has a $SYS, too.
-func isSys(topic []byte) bool { return isBelow(sysTopic, inTenant(topic)) }
-
-// inTenant returns a topic without the prefix of its tenant, if it has one.
-func inTenant(topic []byte) []byte {
-	_, rest := SplitTenant(topic)
-	return rest
-}
-
-// isBridgeState reports whether a topic has the form $SYS/broker/connection/ID/state. There the
-// bridge of another broker publishes its state. A tenant has no such topics.
-func isBridgeState(topic []byte) bool {
-	id, ok := bytes.CutPrefix(topic, bridgeConnection)
-	if !ok {
-		return false
-	}
-	id, ok = bytes.CutSuffix(id, bridgeState)
-	return ok && len(id) > 0 && bytes.IndexByte(id, '/') < 0
-}
 
 // Reserved reports whether no client may publish to a topic. This is so for three trees:
 //
@@ -47,22 +16,22 @@ func isBridgeState(topic []byte) bool {
 //   - $flow/results and all topics below it: flows with state pass on their results there.
 func Reserved(topic []byte) bool {
 	return len(topic) > 0 && topic[0] == '$' &&
-		(isSys(topic) && !isBridgeState(topic) || isBelow(shareTopic, topic) ||
-			isBelow(flowResultTopics, topic))
+		(systopic.IsSys(topic) && !systopic.IsBridgeState(topic) || systopic.IsBelow(shareTopic, topic) ||
+			systopic.IsBelow(flowResultTopics, topic))
 }
 
 // IsControl reports whether messages to a topic are requests to the broker. This is so for $CONTROL
 // and all topics below it. If no [Interceptor] takes such a message, the broker refuses it. A will
 // cannot have such a topic, as in Mosquitto: it would be published when its client has gone and
 // cannot get the answer. Clients that subscribe there would also take the will for an answer.
-func IsControl(topic []byte) bool { return isBelow(controlTopic, topic) }
+func IsControl(topic []byte) bool { return systopic.IsBelow(controlTopic, topic) }
 
 // WithoutRules reports whether a client may do something if no access rule decides about it. A
 // Broker without an Authorizer uses it for every decision. A client may do everything, with one
 // exception: only a bridge, or a client that has logged in, may publish the state of a bridge.
 // Messages that were accepted earlier stay accepted.
 func WithoutRules(a Access) bool {
-	if a.Action != ActionPublish && a.Action != ActionWill || !isBridgeState(a.Topic) {
+	if a.Action != ActionPublish && a.Action != ActionWill || !systopic.IsBridgeState(a.Topic) {
 		return true
 	}
 	return a.Client.Bridge || a.Client.LoggedIn || a.Client.Partial || a.Source

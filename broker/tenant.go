@@ -5,13 +5,14 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
 // TenantRoot begins the topics of all tenants: $tenant/NAME/TOPIC. Wildcards at the first level do
 // not match it. The Authorizer decides whether a client without a tenant may use such topics.
-const TenantRoot = "$tenant/"
+const TenantRoot = mount.TenantRoot
 
 // A Tenant is a mount point that a client gets at its login. Its clients on one broker should share
 // one Tenant, which counts what they use.
@@ -86,19 +87,6 @@ func TenantPrefix(name string) string {
 	return TenantRoot + name + "/"
 }
 
-// SplitTenant splits a topic name, a filter without $share, or a mount point into the name of its
-// tenant and the rest. Outside of all tenants the name is empty.
-func SplitTenant[S string | []byte](topic S) (name, rest S) {
-	if len(topic) > len(TenantRoot) && string(topic[:len(TenantRoot)]) == TenantRoot {
-		for i := len(TenantRoot); i < len(topic); i++ {
-			if topic[i] == '/' {
-				return topic[len(TenantRoot):i], topic[i+1:]
-			}
-		}
-	}
-	return topic[:0], topic
-}
-
 // Tenant returns the name of the session's tenant, or "" if it has none.
 func (s Session) Tenant() string {
 	name, _ := SplitTenant(s.MountPoint())
@@ -142,3 +130,7 @@ func (c *conn) enterTenant(unplaced bool) error {
 	}
 	return nil
 }
+
+// SplitTenant splits a topic name, a filter without $share, or a mount point into the name of its
+// tenant and the rest. Outside of all tenants the name is empty.
+func SplitTenant[S string | []byte](topic S) (name, rest S) { return mount.SplitTenant(topic) }

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/uniomq/unio/mqtt"
@@ -196,13 +195,7 @@ func (v Visit) unmount(name []byte) []byte {
 	if t := v.client.Tenant; t != nil {
 		return bytes.TrimPrefix(name, []byte(TenantPrefix(t.Name)))
 	}
-	for _, m := range slices.Backward(v.b.mounts.load()) {
-		rest, ok := bytes.CutPrefix(name, []byte(m.point))
-		if ok && m.listener == v.client.Listener {
-			return rest
-		}
-	}
-	return name
+	return v.b.mounts.Unmount(v.client.Listener, name)
 }
 
 // may is Authorize within the rates of a, which may be nil.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -73,13 +74,13 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 	}
 	var denial error
 	switch {
-	case c.forges(a.Topic) && isBridgeState(c.unmount(a.Topic)): // as below
+	case c.forges(a.Topic) && systopic.IsBridgeState(c.unmount(a.Topic)): // as below
 		return nil, nil
 	case Reserved(a.Topic) || IsControl(a.Topic) || c.forges(a.Topic) ||
 		onlyForReading(c.b.options.Load(), c, a.Topic):
 		denial = errWillReserved
 	case c.b.counters.judged(a.Action, l.may(&a)):
-	case isBridgeState(a.Topic): // the client is a bridge, and is accepted without this will
+	case systopic.IsBridgeState(a.Topic): // the client is a bridge, and is accepted without this will
 		return nil, nil
 	default:
 		denial = l.denial(a)
