@@ -208,9 +208,9 @@ func (b *Broker) RecheckLimits() { b.RecheckLimitsOf(nil) }
 func (b *Broker) RecheckLimitsOf(which func(Session) bool) {
 	b.rechecks.Add(1)
 	for s := range b.Sessions() {
-		if (which == nil || which(s)) && b.registry.hold(s.sub) {
+		if (which == nil || which(s)) && b.sessions.Hold(s.sub) {
 			b.recheckLimits(s.sub)
-			b.registry.release(s.sub)
+			b.sessions.Release(s.sub)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (f *Flusher) Flush() { f.dirty = flushAll(f.dirty) }
 func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, taken bool) {
 	bt := b.newBatch()
 	defer bt.finish(nil)
-	owned, version := b.cluster.shards.get()
+	owned, version := b.cluster.shards.Get()
 	a.Shards.All(func(shard byte) bool {
 		if !owned.Has(shard) {
 			a.Shards.Remove(shard)
@@ -75,15 +75,15 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	}
 	taken = true
 	if a.Group == "" {
-		b.spread(bt, "")
+		b.router.spread(bt, "")
 		for _, m := range a.more() {
 			bt.use(m)
-			b.spread(bt, "")
+			b.router.spread(bt, "")
 		}
 	} else {
 		bt.resetRouting()
-		g := b.index.Group(a.Group)
-		taken = g != nil && b.share(bt, g)
+		g := b.router.group(a.Group)
+		taken = g != nil && b.router.share(bt, g)
 	}
 	bt.stage()
 	if bt.commit.arrival = done; done == nil {
@@ -93,7 +93,7 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 		f.dirty = append(f.dirty, bt.dirty...)
 		bt.dirty = slices.Delete(bt.dirty, 0, len(bt.dirty))
 	}
-	if _, now := b.cluster.shards.get(); now != version {
+	if _, now := b.cluster.shards.Get(); now != version {
 		// sessions may have gone while the message was matched
 		missing = a.Shards
 	}
@@ -138,7 +138,7 @@ func (cm *commit) repeats(c *store.Command) bool {
 
 // excludes reports whether the Arrival of the batch is not for a session.
 func (bt *batch) excludes(sub *subscriber) bool {
-	a, ref := bt.arrival, sub.ref()
+	a, ref := bt.arrival, sub.Ref()
 	if ref != 0 && bt.message.qos > 0 {
 		return !a.Shards.Has(ref.Shard())
 	}

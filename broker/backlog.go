@@ -289,7 +289,7 @@ func (c *conn) sendFound(bt *batch, cur *retainedCursor, found []*retained.Entry
 			continue
 		}
 		d = cur.delivery(m, qos)
-		if c.sub.ref() != 0 && qos > 0 {
+		if c.sub.Ref() != 0 && qos > 0 {
 			if bt.commands() == chunk || c.Meter != nil && (chargedConn{c}).awaitsStore() {
 				cur.Back(m.Topic)
 				return false
@@ -326,7 +326,7 @@ func (c *conn) wants(bt *batch, cur *retainedCursor, r *retained.Entry) (qos byt
 		return 0, false
 	}
 	if !bt.mayStillPublish(m, c.client) {
-		drop(c.b, c.sub, DropUnauthorized, m.Topic, m.ClientID)
+		c.b.drop(c.sub, DropUnauthorized, m.Topic, m.ClientID)
 		return 0, false
 	}
 	return qos, true
@@ -416,7 +416,7 @@ func (c *conn) keepRest(bt *batch, left []*retainedCursor) {
 				switch {
 				case !ok || qos == 0:
 				case c.Meter != nil && c.Meter.OutrunsStore(1):
-					drop(c.b, c.sub, DropQueueFull, r.Message.Topic, r.Message.ClientID)
+					c.b.drop(c.sub, DropQueueFull, r.Message.Topic, r.Message.ClientID)
 				default:
 					bt.enqueueRetained(c.sub, cur.delivery(r.Message, qos))
 				}

@@ -145,7 +145,7 @@ func (c *conn) fetchRest(cur *retainedCursor, until time.Time) bool {
 	from, _ := cur.Position()
 	var err error
 	if cur.page, err = c.b.fetchPage(ctx, cur.filter, from); err != nil {
-		drop(c.b, c.sub, DropStoreFull, cur.filter, "")
+		c.b.drop(c.sub, DropStoreFull, cur.filter, "")
 	}
 	return err == nil
 }

@@ -317,8 +317,8 @@ func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
 // enqueueWithin adds a delivery to the transaction, which the store drops if the queue has reached
 // a limit.
 func (bt *batch) enqueueWithin(sub *subscriber, d store.Delivery, limit store.Limit) {
-	bt.number(sub.ref().Shard())
-	bt.stage().Enqueue(sub.ref(), d, limit)
+	bt.number(sub.Ref().Shard())
+	bt.stage().Enqueue(sub.Ref(), d, limit)
 	if d.Message.Topic[0] == TenantRoot[0] {
 		bt.commit.books = true
 		bt.b.ledger.queue(sub, d.Message, 1, 1)

@@ -78,7 +78,7 @@ func (m *member) numberSuffices(f *forwardedConn) bool {
 // serialOf returns Client.Serial for a connection that is being accepted, or 0 without a cluster. A
 // connection that has followed its session keeps its claim, but counts as a new one here.
 func (m *member) serialOf(c *conn) uint64 {
-	if m.numberer != nil && c.sub.ref() != 0 && c.claim() != 0 {
+	if m.numberer != nil && c.sub.Ref() != 0 && c.claim() != 0 {
 		return m.numberer.NextNumber()
 	}
 	return c.claim()

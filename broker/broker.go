@@ -4,19 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/uniomq/unio/broker/internal/calendar"
 	"github.com/uniomq/unio/broker/internal/handshake"
-	"github.com/uniomq/unio/broker/internal/membudget"
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/retained"
+	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/broker/internal/wheel"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -31,51 +28,35 @@ var ErrClosed = errors.New("broker: closed")
 
 // Broker routes messages between the connections of its listeners.
 type Broker struct {
-	options atomic.Pointer[Options] // replaced by Reconfigure; never changed
-	store   store.Store
-	staller store.Staller // the store, if it is one
+	environment
 
-	mode    mode
-	cluster member // empty unless it is the mode
+	// Each part owns its state, and Make gives it the other parts that it needs.
+	connections connections
+	sessions    sessionTable
+	router      router
+	capacity    capacity
+	retained    *retained.Set
+	ledger      ledger
+	orphans     orphanQueue
+	trimmer     trimmer
+	cluster     member // It has no Cluster unless it is the mode.
+	mounts      mount.Table
 
-	index    *topic.Index[*subscriber]
-	retained *retained.Set
-	// has one element for each conn.Room that searches retained messages
-	searches      chan struct{}
-	registry      registry
-	timers        timers
-	calendar      calendar.Calendar
-	orphanQueue   orphanQueue
-	trims         trims
-	ledger        ledger
-	wheel         *wheel.Wheel // of keep alives and connect timeouts
-	handshakes    handshake.Budget
-	engine        netio.Engine
-	counters      counters
-	arrivals      arrivals
-	fullMailboxes atomic.Int64 // that refuse messages, also at other brokers
-	fullElsewhere atomic.Pointer[[]MailboxOptions]
-	draining      atomic.Bool // see Drain
-	relayed       relayed     // connections to other brokers, for clients of this one
-	directed      directed
-	memory        membudget.Budget
-	deferred      atomic.Int64 // bytes, see mayDefer
-	mounts        mount.Table
-	clientSerial  atomic.Uint64 // the newest Client.Serial, if the broker is alone
-	rechecks      atomic.Uint64 // number of calls of Recheck and RecheckLogins
+	engine     netio.Engine
+	wheel      *wheel.Wheel // It has the keep alives and the connect timeouts.
+	handshakes handshake.Budget
+	arrivals   arrivals
+	searches   chan struct{}
+	relayed    relayed
+	directed   directed
 
-	tracing sync.Mutex // held while options is replaced, and while a trace begins or ends
+	draining     atomic.Bool   // See Drain.
+	clientSerial atomic.Uint64 // This is the newest Client.Serial, if the broker is alone.
+	rechecks     atomic.Uint64 // This is the number of calls of Recheck and RecheckLogins.
 
-	ctx    context.Context // ends with Shutdown
-	cancel context.CancelFunc
-	wg     sync.WaitGroup // connections and the broker's own goroutines
-
-	mu        sync.Mutex // guards the fields below
-	closed    bool
-	listeners map[net.Listener]*listener
-	conns     map[*conn]struct{} // from accept until their end
-
-	matched topic.Marks // the filters that messages have matched; needs no lock
+	// tracing is held while the options are replaced, and while a trace begins or ends.
+	tracing sync.Mutex
+	cancel  context.CancelFunc // It ends ctx.
 }
 
 // New returns a broker that has recovered the contents of its store. The broker does not listen
@@ -92,10 +73,10 @@ func New(o Options) (*Broker, error) {
 // pass them to Start. Until Start the broker has no clients: Clients and Disconnect find none. Do
 // not call Serve, Publish or Shutdown before Start.
 func Make() *Broker {
-	b := &Broker{
-		index: topic.NewIndex[*subscriber](), mode: alone{},
-		listeners: make(map[net.Listener]*listener), conns: make(map[*conn]struct{}),
-	}
+	b := &Broker{wheel: wheel.New()}
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	b.mode = alone{new(sessiontable.Removals)}
+	b.connectParts()
 	b.retained = retained.NewSet(b.retainedChanged)
 	b.setOptions(Options{})
 	b.engine.NewRound = func() netio.Round { return new(round) }
@@ -103,19 +84,34 @@ func Make() *Broker {
 	b.handshakes.Limit = func() int { return b.options.Load().MaxUnacceptedBytes }
 	b.handshakes.Err = errNoHandshakeRoom
 	b.searches = make(chan struct{}, searches())
-	b.ctx, b.cancel = context.WithCancel(context.Background())
-	b.registry.init()
-	b.timers.init()
 	b.calendar.AffectsMessages = b.isJumpOfOwnDates
 	b.calendar.Jumped = func() {
-		b.timers.wake()
+		b.sessions.timers.Wake()
 		b.retained.ExpectExpiry(0)
 	}
 	b.calendar.Reset()
-	b.orphanQueue.init()
-	b.trims.kick = make(chan struct{}, 1)
-	b.wheel = wheel.New()
 	return b
+}
+
+// connectParts gives each part what it needs of the others.
+func (b *Broker) connectParts() {
+	env := &b.environment
+	env.newBatch = b.newBatch
+	b.connections.running = &b.wg
+	b.router = router{
+		environment: env, mounts: &b.mounts, ledger: &b.ledger, findSession: b.sessions.Find,
+		index: topic.NewIndex[*subscriber](),
+	}
+	b.capacity = capacity{environment: env, router: &b.router}
+	b.orphans = orphanQueue{environment: env, added: make(chan struct{}, 1)}
+	b.sessions = sessionTable{
+		environment: env, router: &b.router, ledger: &b.ledger, orphans: &b.orphans,
+		publishWill: b.publishWill, timers: sessiontable.NewTimers(),
+	}
+	b.sessions.Init(func(key string) *subscriber { return &subscriber{key: key} })
+	b.trimmer = trimmer{
+		environment: env, sessions: &b.sessions, ledger: &b.ledger, added: make(chan struct{}, 1),
+	}
 }
 
 // Start sets the options, recovers the contents of the store, and starts the goroutines of the
@@ -129,13 +125,13 @@ func (b *Broker) Start(o Options) error {
 	}
 	b.staller, _ = b.store.(store.Staller)
 	_, inMemory := b.store.(*memory.Store)
-	b.ledger.hasDisk = !inMemory
+	b.hasDisk = !inMemory
 	if l, ok := o.Limiter.(charge.Limiter); ok {
 		b.ledger.charges = l.Accounts()
 	}
 	b.calendar.Reset()
 	r := store.Recovery{
-		Now: clock.Now(), Session: b.feedSession, Retained: b.feedRetained, Orphaned: b.passOnLater,
+		Now: clock.Now(), Session: b.sessions.feedSession, Retained: b.feedRetained, Orphaned: b.orphans.add,
 	}
 	left := new(undelivered)
 	r.Parcel = left.add
@@ -152,7 +148,7 @@ func (b *Broker) Start(o Options) error {
 			return err
 		}
 		if len(pending) > 0 {
-			b.catchUp(pending)
+			b.sessions.catchUp(pending)
 		}
 		if o.Restored != nil {
 			if err := o.Restored(); err != nil {
@@ -160,14 +156,14 @@ func (b *Broker) Start(o Options) error {
 			}
 		}
 	}
-	b.registry.restoredAt.Store(new(time.Now()))
+	b.sessions.restoredAt.Store(new(time.Now()))
 	b.MeasureQueues()
-	b.wg.Add(3)
-	go b.runOrphans()
-	go b.runTimers()
+	b.wg.Add(1)
+	b.wg.Go(b.orphans.run)
+	b.wg.Go(b.sessions.runTimers)
 	b.wg.Go(func() { b.wheel.Run(b.ctx) })
 	go b.sweepRetained()
-	b.wg.Go(b.runTrims)
+	b.wg.Go(b.trimmer.run)
 	b.deliverAll(left)
 	return nil
 }
@@ -180,15 +176,16 @@ func (b *Broker) Serve(l net.Listener) error { return b.ServeListener(l, Listene
 func (b *Broker) ServeListener(l net.Listener, o ListenerOptions) error {
 	ln := new(listener)
 	ln.set(o)
-	if !b.addListener(l, ln) {
+	b.mounts.Add(o.Name, o.MountPoint)
+	if !b.connections.addListener(l, ln) {
 		_ = l.Close()
 		return ErrClosed
 	}
-	defer b.removeListener(l)
+	defer b.connections.removeListener(l)
 	for {
 		nc, err := l.Accept()
 		if err != nil {
-			if b.isClosed() {
+			if b.connections.isClosed() {
 				return ErrClosed
 			}
 			if wait(b.ctx.Done(), err) {
@@ -205,9 +202,7 @@ func (b *Broker) ServeListener(l net.Listener, o ListenerOptions) error {
 // closes nc at the end. end ends the connection, with a cause as for Disconnect. It may be called
 // at any time.
 func (b *Broker) ServeConn(l net.Listener, nc net.Conn) (end func(cause error)) {
-	b.mu.Lock()
-	ln := b.listeners[l]
-	b.mu.Unlock()
+	ln := b.connections.listenerOf(l)
 	if ln == nil {
 		_ = nc.Close()
 		return func(error) {}
@@ -238,23 +233,6 @@ func wait(stop <-chan struct{}, err error) bool {
 	}
 }
 
-func (b *Broker) addListener(l net.Listener, ln *listener) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.closed {
-		return false
-	}
-	b.listeners[l] = ln
-	b.mounts.Add(ln.namespace.Load().mountEntry())
-	return true
-}
-
-func (b *Broker) removeListener(l net.Listener) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.listeners, l)
-}
-
 // Reconfigure replaces the limits, the hooks and the events. The new ones apply to everything that
 // happens after the call. What the broker has agreed on with a connected client at CONNECT does not
 // change. The Store and the Cluster do not change either.
@@ -277,20 +255,17 @@ func (b *Broker) setOptions(o Options) {
 // ReconfigureListener replaces the options of a listener that Serve or ServeListener uses. They
 // apply to connections that are accepted after the call.
 func (b *Broker) ReconfigureListener(l net.Listener, o ListenerOptions) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if ln := b.listeners[l]; ln != nil {
+	if ln := b.connections.listenerOf(l); ln != nil {
+		b.mounts.Add(o.Name, o.MountPoint)
 		ln.set(o)
-		b.mounts.Add(ln.namespace.Load().mountEntry())
 	}
 }
 
 // Clients returns the clients that are connected.
 func (b *Broker) Clients() []*Client {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	clients := make([]*Client, 0, len(b.conns))
-	for c := range b.conns {
+	all := b.connections.list()
+	clients := make([]*Client, 0, len(all))
+	for _, c := range all {
 		if c.accepted() && c.ns.hasClients() {
 			clients = append(clients, c.client)
 		}
@@ -305,16 +280,10 @@ func (b *Broker) Store() store.Store { return b.store }
 // WalkSubscriptions calls fn for each subscription of each session, until fn returns false. The
 // order is undefined.
 func (b *Broker) WalkSubscriptions(fn func(clientID string, s store.Subscription) bool) {
-	b.index.Walk(func(filter string, s topic.Subscription[*subscriber]) bool {
+	b.router.index.Walk(func(filter string, s topic.Subscription[*subscriber]) bool {
 		return fn(s.Key.clientID(),
 			store.Subscription{Filter: filter, Options: shownOptions(s.Options), ID: s.ID})
 	})
-}
-
-func (b *Broker) isClosed() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.closed
 }
 
 // Shutdown stops the broker. It closes the listeners, sends DISCONNECT with ServerShuttingDown to
@@ -325,17 +294,10 @@ func (b *Broker) isClosed() bool {
 // Shutdown waits until the clients have taken the data that is still to be written to them. When
 // ctx ends, it closes the remaining connections at once.
 func (b *Broker) Shutdown(ctx context.Context) error {
-	b.mu.Lock()
-	if b.closed {
-		b.mu.Unlock()
+	if !b.connections.close() {
 		return ErrClosed
 	}
-	b.closed = true
-	for l := range b.listeners {
-		_ = l.Close()
-	}
-	conns := slices.Collect(maps.Keys(b.conns))
-	b.mu.Unlock()
+	conns := b.connections.list()
 
 	if b.staller != nil {
 		b.staller.StopWaiting()
@@ -359,8 +321,8 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 		}
 		<-done
 	}
-	b.watchClock()
-	b.passOnAll() // what the sessions that have just ended leave in shared subscriptions
+	b.sessions.watchClock()
+	b.orphans.passOnAll() // what the sessions that have just ended leave in shared subscriptions
 	b.engine.Close()
 	return b.store.Close()
 }
@@ -419,7 +381,7 @@ func administrative(cause error) error {
 
 // connOf returns the connection of the session with this store.Key, or nil if the session has none.
 func (b *Broker) connOf(key string) *conn {
-	if sub := b.registry.find(key); sub != nil {
+	if sub := b.sessions.Find(key); sub != nil {
 		return sub.conn.Load()
 	}
 	return nil

@@ -148,7 +148,7 @@ func (c chargedConn) fansOut(bt *batch, name []byte) bool {
 		return false
 	}
 	bt.matches.Reset()
-	c.b.index.Match(c.mountTopic(bt, name), &bt.matches)
+	c.b.router.index.Match(c.mountTopic(bt, name), &bt.matches)
 	checks := 1 + len(bt.matches.Subs) + len(bt.matches.Groups)
 	return checks*a.ruleCost > loopDeliveries
 }
@@ -216,7 +216,7 @@ func (c chargedConn) release() {
 	c.sess.StopCharging()
 	c.Meter.Set(charge.Connection, 0)
 	c.Meter.Set(charge.Input, 0)
-	if !c.b.ledger.hasDisk {
+	if !c.b.hasDisk {
 		c.Meter.Grow(charge.Session, c.sess.Inbound.Size()) // the store keeps the packet ids
 	}
 }

@@ -3,11 +3,11 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -129,7 +129,7 @@ func (m *message) isCast() bool {
 // collects reports whether a session gets bt.message by a Parcel. Then it adds the session's place.
 func (bt *batch) collects(sub *subscriber) bool {
 	m := &bt.message
-	switch ref := sub.ref(); {
+	switch ref := sub.Ref(); {
 	case m.isCast():
 		return false
 	case ref != 0 && m.qos > 0:
@@ -147,7 +147,7 @@ func (b *Broker) routeParcels(bt *batch) int {
 	m, p := &bt.message, new(Parcel)
 	bt.parcel = p
 	b.cluster.allowForDoubt(bt)
-	_, version := b.cluster.shards.get()
+	_, version := b.cluster.shards.Get()
 	if bt.retains() {
 		if systopic.IsSys(m.topic) {
 			b.retain(bt, m)
@@ -168,7 +168,7 @@ func (b *Broker) routeParcels(bt *batch) int {
 	if p.Retain || m.origin == store.OriginWill {
 		p.Birth = b.cluster.birthOf(bt)
 	}
-	n := b.spread(bt, "")
+	n := b.router.spread(bt, "")
 	all := b.cluster.Route(m.topic, m.qos, others)
 	if (len(all) > 0 || p.Served != nil) && bt.audience() != "" {
 		all, p.Served = nil, nil // No shared subscription belongs to an audience.
@@ -178,7 +178,7 @@ func (b *Broker) routeParcels(bt *batch) int {
 		all[i].Birth = p.Birth
 	}
 	all = append(all, p)
-	if _, now := b.cluster.shards.get(); now != version && bt.parcel != nil {
+	if _, now := b.cluster.shards.Get(); now != version && bt.parcel != nil {
 		p.Shards = store.AllShards // sessions may have come or gone while the message was matched
 	}
 	bt.parcel = nil
@@ -216,7 +216,7 @@ func (b *Broker) countUnretained(p *Parcel) func(error) {
 	m := p.Message
 	return func(err error) {
 		if err != nil {
-			lose(b, b.sessionOf(m), DropStoreFull, m.Topic)
+			b.lose(b.sessionOf(m), DropStoreFull, m.Topic)
 		}
 	}
 }
@@ -239,7 +239,7 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 		if m := p.Message; sentOnce(p) {
 			done = func(err error) {
 				if err != nil {
-					lose(cm.b, cm.b.sessionOf(m), DropStoreFull, m.Topic)
+					cm.b.lose(cm.b.sessionOf(m), DropStoreFull, m.Topic)
 				}
 				ready(err)
 			}
@@ -253,7 +253,7 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 		bt.announces, bt.promises = false, false
 		cm.endRetaining() // the announcement would wait for it
 		cm.events.Add(1)
-		if o := bt.b.cluster.orderly; o != nil && c != nil && (promises || c.sub.ref() != 0) {
+		if o := bt.b.cluster.orderly; o != nil && c != nil && (promises || c.sub.Ref() != 0) {
 			o.AnnouncedToMost(cm.heard)
 		} else {
 			bt.b.cluster.Announced(cm.event)
@@ -271,13 +271,13 @@ func (cm *commit) heard(err error) {
 
 // Absent returns the shards with members of a shared subscription of which none is connected.
 func (b *Broker) Absent(group string) (absent store.ShardSet) {
-	g := b.index.Group(group)
+	g := b.router.group(group)
 	if g == nil {
 		return absent
 	}
 	var attended store.ShardSet
 	for _, s := range g.Members() {
-		switch ref := s.Key.ref(); {
+		switch ref := s.Key.Ref(); {
 		case ref == 0:
 		case s.Key.target() != nil:
 			attended.Add(ref.Shard())
@@ -292,30 +292,20 @@ func (b *Broker) Absent(group string) (absent store.ShardSet) {
 // gainShard is the function Gained of store.Recovery. It waits for no session, because who holds
 // one may wait for the store.
 func (b *Broker) gainShard(shard byte, epoch uint64) {
-	b.cluster.shards.gain(shard)
+	b.cluster.shards.Gain(shard)
 	b.bookShard(shard, true)
-	b.registry.restoredAt.Store(new(time.Now()))
+	b.sessions.restoredAt.Store(new(time.Now()))
 	b.cluster.Gained(shard, epoch)
 	b.cluster.loading.end(shard)
-	if left := b.cluster.obsolete.take(); len(left) > 0 {
+	if left := b.cluster.obsolete; len(left) > 0 {
+		b.cluster.obsolete = nil
 		bt := b.newBatch()
 		for _, ref := range left {
 			bt.stage().Remove(ref)
 		}
 		bt.finish(nil)
 	}
-	b.timers.gain(shard)
-}
-
-// refs are sessions. One goroutine uses them.
-type refs []store.Ref
-
-func (r *refs) add(ref store.Ref) { *r = append(*r, ref) }
-
-func (r *refs) take() []store.Ref {
-	all := *r
-	*r = nil
-	return all
+	b.sessions.timers.Gain(shard)
 }
 
 // feedParcel is the function Parcel of store.Recovery.
@@ -327,15 +317,11 @@ func (b *Broker) feedParcel(shard byte, number uint64, data []byte) error {
 	return err
 }
 
-// errMoved ends the connections of sessions that another broker has now.
-var errMoved = fmt.Errorf("another node owns the session now: %w",
-	mqtt.UseAnotherServer)
-
-// moved returns errMoved for the store's error with the same meaning, and all other errors as they
+// moved returns ownership.ErrMoved for the store's error with the same meaning, and all other errors as they
 // are.
 func moved(err error) error {
 	if errors.Is(err, store.ErrNotOwner) {
-		return errMoved
+		return ownership.ErrMoved
 	}
 	return err
 }
@@ -344,16 +330,16 @@ func moved(err error) error {
 // stored session there, that of this broker ends, too. key is the store.Key of the client. Evict
 // waits until that is durable.
 func (b *Broker) Evict(key string, stored bool) error {
-	if !b.endEvicted(b.registry.find(key)) || stored {
+	if !b.endEvicted(b.sessions.Find(key)) || stored {
 		return nil
 	}
 	var ended store.Ref
-	if sub := b.registry.holdKey(key); sub != nil { // An earlier CONNECT may be storing it.
-		defer b.registry.release(sub)
+	if sub := b.sessions.HoldKey(key); sub != nil { // An earlier CONNECT may be storing it.
+		defer b.sessions.Release(sub)
 		ended = endEvictedSession(b, sub)
 	}
 	if ended == 0 {
-		ended = b.mode.removals(b, key).find(key)
+		ended = b.mode.removals(key).Find(key)
 	}
 	if ended == 0 {
 		return nil
@@ -367,16 +353,16 @@ func (b *Broker) Evict(key string, stored bool) error {
 // endEvictedSession ends a stored session in memory, and returns its Ref. It returns 0 if the
 // session stays, or is not stored. The caller holds sub.
 func endEvictedSession(b *Broker, sub *subscriber) store.Ref {
-	if sub.ref() == 0 || !b.endEvicted(sub) {
+	if sub.Ref() == 0 || !b.endEvicted(sub) {
 		return 0
 	}
 	if c := sub.conn.Load(); c != nil {
-		b.leave(sub, c)
+		b.sessions.leave(sub, c)
 	}
-	if !sub.dead {
-		beginRemoval(b, sub)
+	if !sub.state.HasEnded() {
+		b.sessions.beginRemoval(sub)
 	}
-	return sub.ref()
+	return sub.Ref()
 }
 
 // endEvicted closes the connection of a session, which may be nil. It returns false if the session
@@ -386,7 +372,7 @@ func (b *Broker) endEvicted(sub *subscriber) bool {
 		return true
 	}
 	c := sub.conn.Load()
-	if sub.mailbox.Load() != nil || isParked(b, sub) || c != nil && c.holdsClaim() {
+	if sub.mailbox.Load() != nil || b.router.isParked(sub) || c != nil && c.holdsClaim() {
 		return false
 	}
 	if c != nil {
@@ -413,36 +399,18 @@ func (b *Broker) loseShard(shard byte) {
 	b.cluster.loading.end(shard)
 	// Sessions may be forgotten once the shard is not here, and the Cluster needs their filters.
 	b.cluster.Lost(shard)
-	b.cluster.shards.lose(shard)
+	b.cluster.shards.Lose(shard)
 	b.bookShard(shard, false)
-	for _, sub := range b.registry.part(nil, int(shard), registryShards) {
-		if sub.ref() == 0 {
+	for _, sub := range b.sessions.Part(nil, int(shard), store.Shards) {
+		if sub.Ref() == 0 {
 			continue
 		}
 		if c := sub.conn.Load(); c != nil { // its end may let go of the session
-			c.Close(errMoved)
+			c.Close(ownership.ErrMoved)
 		}
-		if b.registry.hold(sub) {
-			b.forgetSession(sub)
-			b.registry.release(sub)
+		if b.sessions.Hold(sub) {
+			b.sessions.forgetSession(sub)
+			b.sessions.Release(sub)
 		}
 	}
-}
-
-// forgetSession removes a session from this broker alone. The caller holds sub.
-func (b *Broker) forgetSession(sub *subscriber) {
-	if box := sub.mailbox.Load(); box != nil {
-		box.release()
-	}
-	if c := sub.conn.Load(); c != nil {
-		sub.conn.Store(nil)
-		c.b.mode.release(c)
-		c.leavePlace()
-		c.takeBacklog()
-		c.Close(errMoved)
-	}
-	if away := sub.away.Load(); away != nil {
-		away.will = nil // the new owner publishes it
-	}
-	b.endSession(sub)
 }

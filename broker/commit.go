@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -28,8 +29,8 @@ type ack struct {
 type commit struct {
 	b         *Broker
 	tx        store.Tx
-	term      *term // in which tx must take effect; nil: in any
-	c         *conn // gets the acks; nil: there are no acks
+	term      *ownership.Term // in which tx must take effect; nil: in any
+	c         *conn           // gets the acks; nil: there are no acks
 	acks      []ack
 	owed      int              // number of PUBACKs in acks
 	mailboxes bool             // some of these sessions have a mailbox
@@ -133,7 +134,7 @@ func (bt *batch) settleUp(c *conn) {
 		cm.asked = time.Time{}
 		cm.durable(nil)
 	} else {
-		cm.term.commit(cm.b.store, &cm.tx)
+		cm.term.Commit(cm.b.store, &cm.tx)
 	}
 	if cm.events.Add(-1) == 0 {
 		cm.release(bt)
@@ -244,7 +245,7 @@ func (cm *commit) release(bt *batch) {
 	}
 	cm.reportDrops()
 	for _, sub := range cm.trims {
-		cm.b.trims.add(sub)
+		cm.b.trimmer.add(sub)
 	}
 	if cm.err == nil {
 		cm.b.reconcile(cm.retained)
@@ -313,10 +314,10 @@ func (cm *commit) reportDrops() {
 		switch {
 		case cmd.Dropped:
 			m := cmd.Delivery.Message
-			sub.overflowed(cm.b)
-			drop(cm.b, sub, DropQueueFull, m.Topic, m.ClientID)
+			sub.overflowed(cm.b.options.Load())
+			cm.b.drop(sub, DropQueueFull, m.Topic, m.ClientID)
 		case cmd.Void && isShared(&cmd.Delivery) && !cm.repeats(cmd):
-			cm.b.passOnLater(0, []store.Delivery{cmd.Delivery}, func() {})
+			cm.b.orphans.add(0, []store.Delivery{cmd.Delivery}, func() {})
 		case cm.mailboxes && (cm.err == nil || cmd.Ordinal != 0): // another shard may have failed
 			if box := sub.mailbox.Load(); box != nil {
 				box.arrived(cmd.Ordinal, cmd.Delivery.Message)

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"runtime/debug"
 	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/netio"
+	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/broker/internal/wheel"
 	"github.com/uniomq/unio/mqtt"
@@ -65,10 +65,10 @@ type conn struct {
 
 // extra has the fields that only few connections need.
 type extra struct {
-	claim       uint64 // see Cluster.Claim
-	born        uint64 // It is the number of the connection in a cluster: see birth.go.
-	term        *term  // in which it has got its stored session in a cluster; nil: none
-	identifyErr error  // error of ListenerOptions.Identify; it refuses the CONNECT that follows
+	claim       uint64          // see Cluster.Claim
+	born        uint64          // It is the number of the connection in a cluster: see birth.go.
+	term        *ownership.Term // in which it has got its stored session in a cluster; nil: none
+	identifyErr error           // error of ListenerOptions.Identify; it refuses the CONNECT that follows
 	will        *will
 	proxy       *proxy
 	move        *movable
@@ -413,12 +413,4 @@ func (c *conn) contain(err *error, handling *[]byte) {
 	}
 	c.b.panicked(c.client, v, packet)
 	*err = fmt.Errorf("panic: %v: %w", v, mqtt.ImplementationSpecificError)
-}
-
-// panicked counts and reports a panic that was contained.
-func (b *Broker) panicked(c *Client, v any, packet []byte) {
-	b.counters.panics.Add(1)
-	if event := b.options.Load().Events.Panicked; event != nil {
-		event(c, v, packet, debug.Stack())
-	}
 }

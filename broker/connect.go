@@ -107,7 +107,7 @@ func (c *conn) connect(
 	in := handshakeReader{
 		c: c, memory: memory, limit: c.b.options.Load().MaxConnectSize, deadline: deadline,
 	}
-	defer in.endLogin()
+	defer func() { in.term.EndLogin() }()
 	if err := in.takeTicket(); err != nil {
 		return nil, err
 	}

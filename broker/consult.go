@@ -99,7 +99,7 @@ func (c *conn) consultSession(ctx context.Context, sub *subscriber) error {
 		all = append(all, store.Subscription{Filter: s.Filter, Options: byte(s.Options)})
 	}
 	for _, s := range all {
-		if hasFeed(c.b, sub, s.Filter) {
+		if c.b.router.hasFeed(sub, s.Filter) {
 			continue // restoreFeeds asks about the filters that it stands for.
 		}
 		a := c.toSubscribe(s.Filter, mqtt.SubscribeOptions(s.Options))

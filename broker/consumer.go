@@ -89,9 +89,9 @@ func (c *Consumer) Ready() <-chan struct{} { return c.ready }
 // the extended slice. It does not wait. Only one goroutine may call it. Messages must not be
 // changed, but may be kept.
 func (c *Consumer) Next(dst []store.Delivery) []store.Delivery {
-	if m := &c.mailbox; m.sub.ref() != 0 {
+	if m := &c.mailbox; m.sub.Ref() != 0 {
 		n := len(dst)
-		dst = m.b.store.Next(m.sub.ref(), c.cursor.Load(), dst)
+		dst = m.b.store.Next(m.sub.Ref(), c.cursor.Load(), dst)
 		if len(dst) > n {
 			c.unsettled.Add(int64(len(dst) - n))
 			c.cursor.Store(dst[len(dst)-1].Ordinal)
@@ -133,7 +133,7 @@ func (c *Consumer) Abandon(read []store.Delivery) (n int) {
 	c.mu.Unlock()
 	for i := range read {
 		if m := read[i].Message; read[i].Ordinal == 0 {
-			loseFrom(c.mailbox.b, c.mailbox.o.ID, DropQueueFull, m.Topic, m.ClientID)
+			c.mailbox.b.loseFrom(c.mailbox.o.ID, DropQueueFull, m.Topic, m.ClientID)
 			n++
 		}
 	}
@@ -189,7 +189,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 		if err != nil {
 			return err
 		}
-		if !taken && b.refuses(bt) {
+		if !taken && b.capacity.refuses(bt) {
 			return errNoRoomForMessage
 		}
 		if !taken {
@@ -211,14 +211,14 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 			return err
 		}
 	}
-	if u.Backlog && c.mailbox.sub.ref() != 0 {
-		bt.commit.paceOutbox(c.mailbox.sub.ref().Shard())
+	if u.Backlog && c.mailbox.sub.Ref() != 0 {
+		bt.commit.paceOutbox(c.mailbox.sub.Ref().Shard())
 	}
 	for _, m := range accepted {
 		bt.use(m)
-		bt.message.outbox = c.mailbox.sub.ref()
+		bt.message.outbox = c.mailbox.sub.Ref()
 		bt.message.wasDelayed = c.mailbox.o.ID == DelayedLog
-		b.publish(bt)
+		b.router.publish(bt)
 	}
 	tx = bt.stage()
 	for _, v := range u.Delete {
@@ -229,7 +229,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 	}
 	for i := range u.Settle {
 		if ordinal := u.Settle[i].Ordinal; ordinal != 0 {
-			tx.Settle(c.mailbox.sub.ref(), ordinal)
+			tx.Settle(c.mailbox.sub.Ref(), ordinal)
 			c.mailbox.left(ordinal)
 			c.unsettled.Add(-1)
 		}

@@ -41,11 +41,11 @@ func (a *away) resumeWill(date time.Time) {
 }
 
 // followClock gives the store the deadlines of all sessions again, after the clock was set.
-func (b *Broker) followClock(by time.Duration) {
-	if event := b.options.Load().Events.ClockSet; event != nil {
+func (st *sessionTable) followClock(by time.Duration) {
+	if event := st.options.Load().Events.ClockSet; event != nil {
 		event(by)
 	}
-	b.moveDeadlines(func(a *away) {
+	st.moveDeadlines(func(a *away) {
 		interval, date := a.due.Sub(a.since), time.Unix(0, a.recorded)
 		// The store's date is from another run, and this clock may be the first that fits it: the
 		// one before was behind it, or ahead.
@@ -60,8 +60,8 @@ func (b *Broker) followClock(by time.Duration) {
 
 // catchUp moves the deadlines for jumps that the last process had no time to follow. A session that
 // it has moved already may get more time.
-func (b *Broker) catchUp(jumps []clock.Jump) {
-	b.moveDeadlines(func(a *away) {
+func (st *sessionTable) catchUp(jumps []clock.Jump) {
+	st.moveDeadlines(func(a *away) {
 		for _, j := range jumps {
 			by, from := time.Duration(j.By)*time.Millisecond, clock.Instant(time.UnixMilli(j.From))
 			moves := func(left time.Time) bool {
@@ -80,45 +80,32 @@ func (b *Broker) catchUp(jumps []clock.Jump) {
 
 // moveDeadlines calls change for each offline session that has a deadline, and stores the result if
 // change has set unsaved. It waits for the store.
-func (b *Broker) moveDeadlines(change func(*away)) {
-	h := b.calendar.History()
+func (st *sessionTable) moveDeadlines(change func(*away)) {
+	h := st.calendar.History()
 	var all []*subscriber
-	for shard := range registryShards {
+	for shard := range store.Shards {
 		var last <-chan error
-		all = b.registry.part(all, shard, registryShards)
+		all = st.Part(all, shard, store.Shards)
 		for _, sub := range all {
-			if sub.away.Load() == nil || !b.registry.hold(sub) {
+			if sub.away.Load() == nil || !st.Hold(sub) {
 				continue
 			}
-			if old := sub.away.Load(); old != nil && !old.next().IsZero() && b.mode.owns(sub) {
+			if old := sub.away.Load(); old != nil && !old.next().IsZero() && st.mode.owns(sub) {
 				a := old.clone() // operators may read the old one
 				change(a)
-				b.timers.set(sub, time.Time{})
+				st.setTimer(sub, time.Time{})
 				if sub.away.Store(a); a.unsaved {
-					last = b.saveDeadlines(sub, a)
+					last = st.saveDeadlines(sub, a)
 				}
-				b.timers.set(sub, a.next())
+				st.setTimer(sub, a.next())
 			}
-			b.registry.release(sub)
+			st.Release(sub)
 		}
-		if last != nil && b.awaitStore(last) != nil {
+		if last != nil && st.awaitStore(last) != nil {
 			h = nil // the next start tries again
 		}
 	}
-	b.calendar.Settle(h)
-}
-
-// awaitStore returns the result of a transaction. It returns nil at once while the store is
-// stalled: then later transactions wait behind this one, or fail with it.
-func (b *Broker) awaitStore(result <-chan error) error {
-	for b.Stalled() == nil {
-		select {
-		case err := <-result:
-			return err
-		case <-time.After(time.Second):
-		}
-	}
-	return nil
+	st.calendar.Settle(h)
 }
 
 // clone returns a copy that is not in the timers.
@@ -134,13 +121,13 @@ func (a *away) clone() *away {
 
 // saveDeadlines gives the store the deadlines of an offline session, as dates by the present clock.
 // The channel gets the result. The caller holds sub.
-func (b *Broker) saveDeadlines(sub *subscriber, a *away) <-chan error {
+func (st *sessionTable) saveDeadlines(sub *subscriber, a *away) <-chan error {
 	a.unsaved, a.recorded = false, 0
 	expiry := uint32(store.ExpiryNever)
 	if !a.due.IsZero() {
 		expiry = min(uint32(a.due.Sub(a.since).Round(time.Second)/time.Second), expiry-1)
 	}
-	bt := b.newBatch()
+	bt := st.newBatch()
 	defer bt.finish(nil)
 	a.stageDetach(bt, sub, expiry)
 	done := make(chan error, 1)
@@ -157,13 +144,13 @@ func (a *away) stageDetach(bt *batch, sub *subscriber, expiry uint32) {
 	if a.will != nil {
 		willAt = a.will.At
 	}
-	bt.stage().Detach(sub.ref(), clock.Date(since), expiry, clock.Date(willAt))
+	bt.stage().Detach(sub.Ref(), clock.Date(since), expiry, clock.Date(willAt))
 }
 
 // isJumpOfOwnDates reports whether stored dates are from the clock that has jumped. Most dates in a
 // cluster are from other clocks, and all are until the broker gains a shard.
 func (b *Broker) isJumpOfOwnDates(by time.Duration) bool {
-	return by > 0 && b.cluster.shards.hasEverGained() || !b.mode.sharesStore()
+	return by > 0 && b.cluster.shards.HasEverGained() || !b.mode.sharesStore()
 }
 
 // AcceptedAt returns when the broker has accepted a message, or zero if that is not known. Unlike

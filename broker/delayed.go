@@ -247,7 +247,7 @@ func (bt *batch) refuseDelayed(from Source, name string, err error) error {
 	if from.Client != nil {
 		key = from.Client.tenantKey()
 	}
-	lose(bt.b, key, DropRefused, name)
+	bt.b.lose(key, DropRefused, name)
 	if from.Origin == store.OriginFlow {
 		// QuotaExceeded would make the flow retry, and hold up the messages that cancel others.
 		return errors.New(err.Error())
@@ -367,5 +367,5 @@ func (s Delays) Drop(d *Delayed, cause DropCause) {
 	if tenant, _ := SplitTenant(d.Message.Topic); !d.fromClient && tenant != "" {
 		key = store.Key(d.Message.ClientID, TenantPrefix(tenant))
 	}
-	lose(s.b, key, cause, d.Message.Topic)
+	s.b.lose(key, cause, d.Message.Topic)
 }

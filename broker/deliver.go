@@ -163,7 +163,7 @@ func (c *conn) countSent(bt *batch, qos byte, size int) {
 func (c *conn) sent(bt *batch, d *store.Delivery, size int) {
 	c.sess.Sent(d, size, store.Sent)
 	bt.count(inFlight, 1)
-	if !isShared(d) || d.QoS != 1 || c.sub.ref() != 0 {
+	if !isShared(d) || d.QoS != 1 || c.sub.Ref() != 0 {
 		return
 	}
 	if d.Message == nil {
@@ -301,11 +301,11 @@ func (c *conn) pump(bt *batch) {
 	if !c.ns.role.pumps(c, bt) {
 		return
 	}
-	if bl := c.backlog(); c.sub.ref() != 0 && (bl == nil || bl.opening == 0) {
+	if bl := c.backlog(); c.sub.Ref() != 0 && (bl == nil || bl.opening == 0) {
 		c.pull(bt)
 		if c.Meter != nil {
 			// To ask for nothing lets the store give up what it has read ahead.
-			c.b.store.Next(c.sub.ref(), c.cursor, nil)
+			c.b.store.Next(c.sub.Ref(), c.cursor, nil)
 		}
 	}
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
@@ -376,7 +376,7 @@ func (c *conn) full(bt *batch) bool {
 // pull sends the messages that wait in the store for a stored session. The caller holds the lock of
 // c.
 func (c *conn) pull(bt *batch) {
-	ref := c.sub.ref()
+	ref := c.sub.Ref()
 	for {
 		room := min(c.sess.Room(), cap(bt.deliveries))
 		if room == 0 || c.full(bt) || c.Meter != nil && (chargedConn{c}).postpones(bt) {
@@ -432,7 +432,7 @@ func (c *conn) resume(bt *batch, d *store.Delivery) bool {
 		feedsOf(c).finished(d.Ordinal, ErrNotDelivered)
 	}
 	if !sent || d.QoS == 0 {
-		bt.stage().Settle(c.sub.ref(), d.Ordinal)
+		bt.stage().Settle(c.sub.Ref(), d.Ordinal)
 	}
 	return sent && d.State == store.Queued && d.QoS > 0
 }
@@ -445,18 +445,18 @@ func (c *conn) forward(bt *batch, d *store.Delivery) bool {
 	// [MQTT-3.3.2-5] A message expires only before its delivery has started.
 	if d.State == store.Queued && c.b.calendar.HasExpired(m, bt.date) {
 		c.sess.Skip(d)
-		drop(c.b, c.sub, DropExpired, m.Topic, m.ClientID)
+		c.b.drop(c.sub, DropExpired, m.Topic, m.ClientID)
 		return false
 	}
 	bt.scratch = append(bt.scratch[:0], m.Topic...)
 	if !c.mayReceive(bt, bt.scratch, len(m.Payload), d) ||
 		c.sub.isRevoked(m.Topic) && !feedsOf(c).covers(m.Topic) {
-		drop(c.b, c.sub, DropUnauthorized, m.Topic, m.ClientID)
+		c.b.drop(c.sub, DropUnauthorized, m.Topic, m.ClientID)
 		return false
 	}
 	bt.prepareKept(d)
 	if fate := c.transmit(bt, d); fate != delivered { // the delivery then counts as finished
-		drop(c.b, c.sub, fate, m.Topic, m.ClientID)
+		c.b.drop(c.sub, fate, m.Topic, m.ClientID)
 		return false
 	}
 	return true

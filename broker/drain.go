@@ -39,11 +39,11 @@ func (b *Broker) Drain(ctx context.Context, over time.Duration) {
 func (b *Broker) shed(ctx context.Context, over time.Duration, stored bool) {
 	var ends []func()
 	moves := b.cluster.calls()
-	b.eachConn(func(c *conn) {
+	b.connections.each(func(c *conn) {
 		if m := c.movable(); moves && m != nil && m.forwarded {
 			return // it follows its session
 		}
-		if c.proxy() != nil || c.accepted() && c.ns.hasClients() && (stored || c.sub.ref() == 0) {
+		if c.proxy() != nil || c.accepted() && c.ns.hasClients() && (stored || c.sub.Ref() == 0) {
 			ends = append(ends, func() { c.Close(b.drained(c.ns.door())) })
 		}
 	})

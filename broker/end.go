@@ -77,8 +77,8 @@ func (c *conn) Gone(cause error) {
 
 // finish is Gone. report says that the end or the refusal is counted, and passed to the events.
 func (c *conn) finish(cause error, report bool) {
-	defer c.b.wg.Done()
-	defer c.b.forget(c)
+	defer c.b.connections.remove(c)
+	defer c.leavePlace()
 	defer c.contain(&cause, nil) // for a panic of a hook
 	c.b.wheel.Remove(&c.timeout)
 	c.Lock()
@@ -113,7 +113,7 @@ func (c *conn) finish(cause error, report bool) {
 	if c.extra != nil && c.extra.lease != nil {
 		c.extra.lease.Stop()
 	}
-	c.b.detach(c)
+	c.b.sessions.detach(c)
 }
 
 // lost reports whether err says only that the connection does not exist any more.
@@ -158,14 +158,6 @@ func (c *conn) refused(cause error) {
 		return
 	}
 	c.b.refused(c.client, cause)
-}
-
-// forget removes c from the connections of the broker.
-func (b *Broker) forget(c *conn) {
-	c.leavePlace()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.conns, c)
 }
 
 // awaitGone waits until nothing is read from c any more. If ctx ends first, it returns the error of

@@ -23,9 +23,7 @@ func TestRoundWritesOnceForSeveralPublishers(t *testing.T) {
 	connect := func(id string) (net.Conn, *conn) {
 		nc := dial()
 		exchange(t, nc, &mqtt.Connect{ClientID: id, CleanStart: true})
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		for c := range b.conns {
+		for _, c := range b.connections.list() {
 			if c.client.RemoteAddr.String() == nc.LocalAddr().String() {
 				return nc, c
 			}

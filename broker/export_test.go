@@ -43,7 +43,7 @@ func serveOn(t testing.TB, b *Broker, l net.Listener) (shutdown func()) {
 	go func() { served <- b.Serve(l) }()
 	shutdown = sync.OnceFunc(func() {
 		var want error
-		if b.isClosed() { // by the test itself
+		if b.connections.isClosed() { // by the test itself
 			want = ErrClosed
 		}
 		if err := b.Shutdown(context.Background()); err != want {

@@ -57,7 +57,7 @@ func findEarly(c *conn, filter string) (e earlySubscription, ok bool) {
 	if !strings.HasPrefix(asked, "$") {
 		return e, false
 	}
-	has, ok := c.b.index.Get(filter, c.sub)
+	has, ok := c.b.router.find(c.sub, filter)
 	if !ok || isFeedSubscription(has.Options) {
 		return e, false
 	}
@@ -96,7 +96,7 @@ func (s *feedSet) adopt(e earlySubscription) error {
 		return err
 	}
 	isOrdinary := func() bool {
-		has, ok := c.b.index.Get(e.Filter, c.sub)
+		has, ok := c.b.router.find(c.sub, e.Filter)
 		return ok && !isFeedSubscription(has.Options)
 	}
 	if err := s.open(e.feed, subscription, isOrdinary); err != nil {

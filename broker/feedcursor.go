@@ -73,7 +73,7 @@ func decodeCursors(data []byte, ref store.Ref) (map[filterDigest][]byte, error) 
 // stageCursors stages the current cursors of all feeds. The caller has the turn.
 func (s *feedSet) stageCursors(bt *batch) {
 	sub := s.c.sub
-	data, count := beginCursors(sub.ref()), 0
+	data, count := beginCursors(sub.Ref()), 0
 	s.c.Lock()
 	for _, f := range s.running {
 		if f.cursor != nil {
@@ -97,15 +97,15 @@ func (s *feedSet) saveCursors() {
 	s.c.Lock()
 	unsaved := s.unsaved
 	s.c.Unlock()
-	if unsaved && !s.failed && s.c.sub.ref() != 0 {
+	if unsaved && !s.failed && s.c.sub.Ref() != 0 {
 		_, _ = s.commit(s.stageCursors) // It handles a failure.
 	}
 }
 
 // deleteCursors deletes the cursors of a session that is about to end. The caller holds sub.
-func deleteCursors(b *Broker, sub *subscriber) {
-	if sub.ref() != 0 && hasAnyFeed(b, sub) {
-		bt := b.newBatch()
+func (st *sessionTable) deleteCursors(sub *subscriber) {
+	if sub.Ref() != 0 && st.router.hasAnyFeed(sub) {
+		bt := st.newBatch()
 		defer bt.finish(nil)
 		stageNoCursors(bt, sub)
 	}
@@ -114,13 +114,13 @@ func deleteCursors(b *Broker, sub *subscriber) {
 // restoreFeeds gives c the feeds of the session that it resumes. They run after startFeeds. The
 // caller holds sub.
 func restoreFeeds(ctx context.Context, c *conn, sub *subscriber, at store.Attached) error {
-	if !hasAnyFeed(c.b, sub) {
+	if !c.b.router.hasAnyFeed(sub) {
 		return nil
 	}
 	var cursors map[filterDigest][]byte
 	data, found, err := c.b.store.Get(feedCursorTable, sub.key)
 	if found {
-		cursors, err = decodeCursors(data, sub.ref())
+		cursors, err = decodeCursors(data, sub.Ref())
 	}
 	if err != nil {
 		return fmt.Errorf("the positions of its streams: %w: %w", err, mqtt.ServerUnavailable)
@@ -128,7 +128,7 @@ func restoreFeeds(ctx context.Context, c *conn, sub *subscriber, at store.Attach
 	s := withFeeds(c)
 	var restored []*runningFeed
 	for _, filter := range sub.filters.All() {
-		has, ok := c.b.index.Get(filter, sub)
+		has, ok := c.b.router.find(sub, filter)
 		if !ok || !isFeedSubscription(has.Options) {
 			continue
 		}

@@ -133,7 +133,7 @@ func (f *runningFeed) step() error {
 		meter.Add(charge.Buffered, held.cost)
 		defer meter.Add(charge.Buffered, -held.cost)
 	}
-	if f.set.c.sub.ref() != 0 && held.delivery.QoS > 0 && len(held.Messages) > 0 {
+	if f.set.c.sub.Ref() != 0 && held.delivery.QoS > 0 && len(held.Messages) > 0 {
 		return f.enqueue(held)
 	}
 	return f.send(held)
@@ -278,7 +278,7 @@ func (s *feedSet) noteEmptiedQueue() {
 	if !isWaiting {
 		return
 	}
-	waiting, err := c.b.store.Waiting(c.sub.ref())
+	waiting, err := c.b.store.Waiting(c.sub.Ref())
 	c.Lock()
 	defer c.Unlock()
 	if err == nil && waiting.Messages == 0 && s.queuedUntil == until {
@@ -293,7 +293,7 @@ func (f *runningFeed) lacksResources() bool {
 		return true
 	}
 	return c.b.memory.IsExhausted() ||
-		c.sub.ref() != 0 && c.b.staller != nil && c.b.staller.Stalled() != nil
+		c.sub.Ref() != 0 && c.b.staller != nil && c.b.staller.Stalled() != nil
 }
 
 // room returns how many messages the feed may pull now. The caller holds the lock.
@@ -309,7 +309,7 @@ func (f *runningFeed) room(bt *batch) int {
 	}
 	limit, queued := feedPageMessages, 0
 	qos := mqtt.SubscribeOptions(f.subscription.Options).QoS()
-	if c.sub.ref() != 0 && qos > 0 {
+	if c.sub.Ref() != 0 && qos > 0 {
 		queued = int(max(s.queuedUntil, c.cursor) - c.cursor)
 		if most := c.sub.queueLimit(bt.o).Messages; most > 0 {
 			limit = min(limit, max(most/4, 1)) // The rest is left for other subscriptions.
@@ -334,7 +334,7 @@ func (f *runningFeed) hold(page FeedPage) heldPage {
 	if page.Missed > 0 { // The events get one drop for all of them.
 		c.b.counters.dropped[DropExpired].Add(page.Missed - 1)
 		c.sess.Count().Out.Dropped.Add(uint32(page.Missed - 1))
-		drop(c.b, c.sub, DropExpired, s.Filter, "")
+		c.b.drop(c.sub, DropExpired, s.Filter, "")
 	}
 	options := mqtt.SubscribeOptions(s.Options)
 	held := heldPage{
@@ -375,7 +375,7 @@ func (f *runningFeed) send(page heldPage) error {
 		page.giveBack()
 		return net.ErrClosed
 	}
-	if c.sub.ref() != 0 && time.Since(f.lastSaved) >= cursorInterval && s.takeTurn(f.ctx) {
+	if c.sub.Ref() != 0 && time.Since(f.lastSaved) >= cursorInterval && s.takeTurn(f.ctx) {
 		s.saveCursors()
 		s.endTurn()
 		f.lastSaved = time.Now()

@@ -83,7 +83,7 @@ func lookUpFeedAs(c *conn, s mqtt.Subscription, request FeedRequest) foundFeed {
 	request.Client, request.MountPoint, request.Filter = c.client, c.ns.MountPoint, s.Filter
 	request.QoS = min(s.Options.QoS(), byte(c.ns.MaxQoS))
 	feed, err := o.findFeed(request)
-	if feed == nil && s.Filter[0] == '$' && hasFeed(c.b, c.sub, c.mountFilter(s.Filter)) {
+	if feed == nil && s.Filter[0] == '$' && c.b.router.hasFeed(c.sub, c.mountFilter(s.Filter)) {
 		// The source takes no new readers now, but this one keeps its feed and its cursor.
 		request.Resumed = true
 		feed, err = o.findFeed(request)
@@ -287,12 +287,12 @@ func (s *feedSet) open(feed *Feed, subscription store.Subscription, isDue func()
 	s.remove(subscription.Filter)
 	s.running = append(s.running, f)
 	c.Unlock()
-	c.b.subscribe(c.sub, subscription)
-	if c.sub.ref() == 0 {
+	c.b.router.subscribe(c.sub, subscription)
+	if c.sub.Ref() == 0 {
 		return nil
 	}
 	_, err = s.commit(func(bt *batch) {
-		bt.stage().Subscribe(c.sub.ref(), subscription)
+		bt.stage().Subscribe(c.sub.Ref(), subscription)
 		s.stageCursors(bt)
 	})
 	return err
@@ -311,7 +311,7 @@ func unsubscribeFeed(c *conn, bt *batch, asked string) (code mqtt.ReasonCode, ha
 			return mqtt.NoSubscriptionExisted, found.refusal != nil
 		}
 		filter = c.mountFilter(found.feed.Filter)
-	} else if !hasFeed(c.b, c.sub, filter) {
+	} else if !c.b.router.hasFeed(c.sub, filter) {
 		return 0, false
 	}
 	feed := feedOf(c, filter)
@@ -322,21 +322,6 @@ func unsubscribeFeed(c *conn, bt *batch, asked string) (code mqtt.ReasonCode, ha
 		return mqtt.NoSubscriptionExisted, true
 	}
 	return mqtt.Success, true
-}
-
-// hasFeed reports whether the session has a subscription with this filter that is for a feed.
-func hasFeed(b *Broker, sub *subscriber, filter string) bool {
-	if !strings.HasPrefix(strings.TrimPrefix(filter, sub.mountPoint()), "$") {
-		return false
-	}
-	s, ok := b.index.Get(filter, sub)
-	return ok && isFeedSubscription(s.Options)
-}
-
-func hasAnyFeed(b *Broker, sub *subscriber) bool {
-	return slices.ContainsFunc(sub.filters.All(), func(filter string) bool {
-		return hasFeed(b, sub, filter)
-	})
 }
 
 // feedOf returns the feed of a subscription. It is nil while its source cannot find it.
@@ -351,7 +336,7 @@ func feedOf(c *conn, filter string) *Feed {
 
 // endFeed stops the feed of a subscription that was just removed.
 func endFeed(bt *batch, sub *subscriber, filter string) {
-	if sub.ref() != 0 && !hasAnyFeed(bt.b, sub) {
+	if sub.Ref() != 0 && !bt.b.router.hasAnyFeed(sub) {
 		stageNoCursors(bt, sub)
 	}
 	c := sub.conn.Load()

@@ -58,7 +58,7 @@ type journey struct {
 }
 
 // follow is publish for a broker with a Follower.
-func (b *Broker) follow(bt *batch) int {
+func (r *router) follow(bt *batch) int {
 	m, p := &bt.message, &bt.passage
 	*p = Passage{
 		ClientID: m.clientID, Origin: m.origin, Topic: m.topic, Properties: m.forwarded,
@@ -73,10 +73,10 @@ func (b *Broker) follow(bt *batch) int {
 	}
 	*p = Passage{} // it refers to the read buffer
 	if j == nil {
-		return b.route(bt)
+		return r.route(bt)
 	}
 	staged := bt.commands()
-	n := b.route(bt)
+	n := r.route(bt)
 	j.Routed(n)
 	bt.journeys = append(bt.journeys, journey{j, bt.commands() > staged})
 	return n

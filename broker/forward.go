@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/ownership"
+	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -84,7 +86,7 @@ func (c *conn) delegate(
 	node, err := c.home(ctx, stored)
 	if _, again := nc.(*forwardedConn); again && err == nil {
 		if node != c.b.cluster.Node() {
-			err = errMoved // the session has moved while the client was on its way
+			err = ownership.ErrMoved // the session has moved while the client was on its way
 		}
 		return err
 	}
@@ -138,7 +140,7 @@ func (c *conn) home(ctx context.Context, stored bool) (node uint64, err error) {
 	err = c.b.cluster.admission.awaitResumption(ctx)
 	if err == nil {
 		shard := store.ShardOf(c.sessionKey())
-		c.b.cluster.shards.term(shard).awaitMove(ctx)
+		c.b.cluster.shards.Term(shard).AwaitMove(ctx)
 		node, err = c.b.cluster.Home(ctx, shard)
 	}
 	if err != nil && c.b.Stalled() != nil {
@@ -220,7 +222,7 @@ func (b *Broker) Proxied() int {
 // session from the client's next connection.
 func (c *conn) remains(ctx context.Context) error {
 	if c.claim() != 0 && !c.holdsClaim() {
-		return errSuperseded
+		return sessiontable.ErrSuperseded
 	}
 	f, ok := c.Net().(*forwardedConn)
 	if !ok || c.b.cluster.numberSuffices(f) {
@@ -289,23 +291,7 @@ func (b *Broker) acceptForwarded(f *Forwarded, nc net.Conn, closed func()) {
 			c.lacks = name
 		}
 	}
-	if at := b.sameListener(f); at == nil || b.accept(c, at) == nil {
+	if at := b.connections.sameListener(f); at == nil || b.accept(c, at) == nil {
 		_ = c.Close()
 	}
-}
-
-// sameListener returns the listener that a client would have come to if it had connected to this
-// broker.
-func (b *Broker) sameListener(f *Forwarded) (same *listener) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, ln := range b.listeners {
-		switch o := ln.namespace.Load(); {
-		case o.Name == f.Listener:
-			return ln
-		case o.Order == f.Order && f.Order > 0:
-			same = ln
-		}
-	}
-	return same
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/handshake"
+	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -18,11 +19,11 @@ import (
 type handshakeReader struct {
 	c        *conn
 	memory   *handshake.Share
-	ticket   *ticket   // of a connection that has moved here, or nil
-	term     *term     // It counts this login, or is nil: see term.beginLogin.
-	limit    uint32    // how many bytes of MaxConnectSize are left
-	deadline time.Time // of the socket
-	p        []byte    // bytes that have arrived, and that next has not returned yet
+	ticket   *ticket         // of a connection that has moved here, or nil
+	term     *ownership.Term // It counts this login, or is nil: see term.beginLogin.
+	limit    uint32          // how many bytes of MaxConnectSize are left
+	deadline time.Time       // of the socket
+	p        []byte          // bytes that have arrived, and that next has not returned yet
 	// size of the buffer that contains CONNECT; it is needed until the client is accepted
 	kept int
 	size int // size of the buffer of p; 0: p is in the buffer that contains CONNECT

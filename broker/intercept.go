@@ -71,9 +71,9 @@ func (bt *batch) intercept(
 			case c != nil:
 				c.dismiss(DropRefused, p.Topic)
 			case from.Client != nil:
-				lose(bt.b, from.Client.tenantKey(), DropRefused, p.Topic)
+				bt.b.lose(from.Client.tenantKey(), DropRefused, string(p.Topic))
 			default:
-				lose(bt.b, "", DropRefused, p.Topic)
+				bt.b.lose("", DropRefused, string(p.Topic))
 			}
 			bt.undecided = errors.Is(err, ErrUndecided)
 			return reason(err, mqtt.NotAuthorized), false
@@ -133,7 +133,7 @@ func (bt *batch) publishIfStorable(from Source, m store.Message) error {
 	if err != nil || taken {
 		return err
 	}
-	if !bt.b.HasRoom() && bt.b.mustStore(bt) {
+	if !bt.b.HasRoom() && bt.b.capacity.mustStore(bt) {
 		return errNoRoomInStore
 	}
 	return bt.publishAccepted(from)
@@ -142,7 +142,7 @@ func (bt *batch) publishIfStorable(from Source, m store.Message) error {
 // publishAccepted routes bt.message, unless a mailbox or a tenant has no room for it.
 func (bt *batch) publishAccepted(from Source) error {
 	// nobody would send a will again, so a full mailbox gets it, too
-	if from.Origin != store.OriginWill && bt.b.fullMailboxes.Load() > 0 && bt.b.overflows(bt) {
+	if from.Origin != store.OriginWill && bt.b.capacity.fullMailboxes.Load() > 0 && bt.b.capacity.overflows(bt) {
 		return errNoRoomForMessage
 	}
 	if from.Origin != store.OriginWill && from.Origin != store.OriginNode {
@@ -150,8 +150,8 @@ func (bt *batch) publishAccepted(from Source) error {
 			return err
 		}
 	}
-	bt.message.unstored = !bt.b.mayDefer(bt)
-	bt.b.publish(bt)
+	bt.message.unstored = !bt.b.capacity.mayDefer(bt)
+	bt.b.router.publish(bt)
 	return nil
 }
 
@@ -298,5 +298,5 @@ func (b *Broker) PublishTo(clientID string, m *store.Message) (bool, error) {
 	bt := b.newBatch()
 	defer bt.finish(nil)
 	bt.use(m)
-	return clientID != "" && b.spread(bt, clientID) > 0, nil
+	return clientID != "" && b.router.spread(bt, clientID) > 0, nil
 }

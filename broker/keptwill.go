@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -48,7 +49,7 @@ var errStopping = fmt.Errorf("the node is stopping: %w", mqtt.ServerUnavailable)
 func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) error {
 	switch w := c.will(); {
 	case m.keeper == nil:
-	case w != nil && sub.ref() == 0:
+	case w != nil && sub.Ref() == 0:
 		m.keeper.Accept(ctx, sub.key, c.claim(), &w.Will, func(err error) { c.Close(err) })
 		if m.stopping.Load() { // the last wills may have been published without this one
 			_, err := m.keeper.EndWill(sub.key, c.claim(), nil)
@@ -62,7 +63,7 @@ func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) error {
 
 func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 	b := c.b
-	if m.keeper == nil || sub.ref() != 0 || c.will() == nil {
+	if m.keeper == nil || sub.Ref() != 0 || c.will() == nil {
 		b.publishWill(w, sub)
 		return
 	}
@@ -71,7 +72,7 @@ func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 		kept, err := b.cluster.keeper.EndWill(c.sessionKey(), c.claim(), m)
 		switch {
 		case err != nil:
-			lose(b, b.sessionOf(m), DropStoreFull, m.Topic)
+			b.lose(b.sessionOf(m), DropStoreFull, m.Topic)
 		case !kept && m != nil:
 			bt := b.newBatch()
 			bt.routeWill(w.client, nil, m, 0)
@@ -128,7 +129,7 @@ func PublishKeptWills(b *Broker, wills []KeptWill, v store.Value, done func(erro
 		}
 	}
 	if len(arrived) > 0 {
-		bt.afterOutbox(b.cluster.shards.term(shard), arrived...)
+		bt.afterOutbox(b.cluster.shards.Term(shard), arrived...)
 	}
 }
 
@@ -137,7 +138,7 @@ func PublishKeptWills(b *Broker, wills []KeptWill, v store.Value, done func(erro
 //
 // A commit that fails because the shard has left may still take effect at the next owner. The
 // functions then wait until the Cluster knows of the loss, so that it grants no claim meanwhile.
-func (bt *batch) afterOutbox(t *term, all ...func()) {
+func (bt *batch) afterOutbox(t *ownership.Term, all ...func()) {
 	bt.stage()
 	cm, before := bt.commit, bt.commit.then
 	var left atomic.Int32
@@ -153,9 +154,9 @@ func (bt *batch) afterOutbox(t *term, all ...func()) {
 		switch {
 		case err == nil:
 			cm.awaitOutbox(&left, arrived)
-		case errors.Is(err, errMoved):
+		case errors.Is(err, ownership.ErrMoved):
 			left.Add(1)
-			t.afterEnd(func() { arrived(err) })
+			t.AfterEnd(func() { arrived(err) })
 		}
 		arrived(nil)
 		if before != nil {

@@ -71,7 +71,7 @@ func TestShutdownWaitsForAWrite(t *testing.T) {
 	exchange(t, nc, &mqtt.Connect{ClientID: "c", CleanStart: true})
 	exchange(t, nc, &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t"}}})
 	testenv.Until(t, "the writer of SUBACK has ended", func() bool {
-		return !b.registry.find("c").conn.Load().Writing()
+		return !b.sessions.Find("c").conn.Load().Writing()
 	})
 	layer.stick.Store(true)
 	written := make(chan error, 1)
@@ -128,7 +128,7 @@ func TestNothingIsAcknowledgedToAClosedConnection(t *testing.T) {
 			b, connect := d.open(t, o)
 			nc := connect()
 			exchange(t, nc, &mqtt.Connect{ClientID: "c", CleanStart: true})
-			c := b.registry.find("c").conn.Load()
+			c := b.sessions.Find("c").conn.Load()
 			s.hold.Store(true)
 			if _, err := nc.Write((&mqtt.Publish{
 				QoS: 1, PacketID: 1, Retain: true, Topic: []byte("t"), Payload: []byte("x"),

@@ -74,7 +74,6 @@ type ledger struct {
 
 	// Start sets these two. charges is nil if the Limiter does not limit memory.
 	charges *charge.Accounts
-	hasDisk bool // the store does not keep its queues in memory
 
 	mu       sync.Mutex
 	foreign  store.ShardSet // that other brokers own
@@ -206,8 +205,8 @@ type queued struct {
 	staged int64 // the part of bytes that is not committed yet
 }
 
-// tenant returns the name of the session's tenant, or "".
-func (s *subscriber) tenant() string {
+// Tenant returns the name of the session's tenant, or "".
+func (s *subscriber) Tenant() string {
 	name, _ := SplitTenant(s.mountPoint())
 	return name
 }
@@ -215,7 +214,7 @@ func (s *subscriber) tenant() string {
 // queue notes that a message comes into a stored queue (bytes is 1) or leaves it (-1), and that its
 // transaction begins (staged is 1) or ends (-1).
 func (l *ledger) queue(sub *subscriber, m *store.Message, bytes, staged int64) {
-	if m.Topic[0] != TenantRoot[0] || sub.tenant() == "" {
+	if m.Topic[0] != TenantRoot[0] || sub.Tenant() == "" {
 		return
 	}
 	l.mu.Lock()
@@ -231,14 +230,14 @@ func (l *ledger) queue(sub *subscriber, m *store.Message, bytes, staged int64) {
 func (l *ledger) setQueue(sub *subscriber, q queued) {
 	q = queued{max(q.bytes, 0), max(q.staged, 0)}
 	if more := q.bytes - l.queues[sub].bytes; more != 0 {
-		l.add(Account{Tenant: sub.tenant()}, 0, more)
+		l.add(Account{Tenant: sub.Tenant()}, 0, more)
 	}
 	put(&l.queues, sub, q)
 }
 
 // doubt makes MeasureQueues look at a queue.
 func (l *ledger) doubt(sub *subscriber) {
-	if sub.ref() != 0 && sub.tenant() != "" {
+	if sub.Ref() != 0 && sub.Tenant() != "" {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		put(&l.due, sub, true)
@@ -247,7 +246,7 @@ func (l *ledger) doubt(sub *subscriber) {
 
 // forget notes that a session has left this broker.
 func (l *ledger) forget(sub *subscriber) {
-	if sub.ref() != 0 && sub.tenant() != "" {
+	if sub.Ref() != 0 && sub.Tenant() != "" {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.setQueue(sub, queued{})
@@ -277,7 +276,7 @@ func (b *Broker) measureQueue(sub *subscriber) {
 	l.mu.Lock()
 	before := l.queues[sub]
 	l.mu.Unlock()
-	w, err := b.store.Waiting(sub.ref())
+	w, err := b.store.Waiting(sub.Ref())
 	l.mu.Lock()
 	q := l.queues[sub]
 	wrong := w.Bytes + before.staged - before.bytes
@@ -291,7 +290,7 @@ func (b *Broker) measureQueue(sub *subscriber) {
 		put(&l.due, sub, true)
 	}
 	l.mu.Unlock()
-	if b.registry.find(sub.key) != sub {
+	if b.sessions.Find(sub.key) != sub {
 		l.forget(sub)
 	}
 }

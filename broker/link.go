@@ -46,9 +46,9 @@ func (b *Broker) OpenLink(ctx context.Context, o MailboxOptions) (*Link, error) 
 		return nil, err
 	}
 	defer release()
-	if l.mailbox.sub.ref() != 0 {
-		l.unanswered.Store(int64(b.countUnanswered(l.mailbox.sub.ref(), false)))
-		b.rest(l.mailbox.sub)
+	if l.mailbox.sub.Ref() != 0 {
+		l.unanswered.Store(int64(b.countUnanswered(l.mailbox.sub.Ref(), false)))
+		b.sessions.rest(l.mailbox.sub)
 	}
 	return l, nil
 }
@@ -77,11 +77,11 @@ func (l *Link) Waiting() int {
 func (l *Link) Age() time.Duration {
 	m := &l.mailbox
 	newest, n := m.newest.Load(), uint64(l.Waiting())
-	if n == 0 || m.sub.ref() == 0 {
+	if n == 0 || m.sub.Ref() == 0 {
 		return 0
 	}
 	// the number is only for operators
-	first, _ := m.b.store.Peek(m.sub.ref(), newest-min(n, newest), make([]store.Delivery, 0, 1))
+	first, _ := m.b.store.Peek(m.sub.Ref(), newest-min(n, newest), make([]store.Delivery, 0, 1))
 	if len(first) == 0 || first[0].Message == nil || first[0].Message.Accepted == 0 {
 		return 0
 	}
@@ -93,9 +93,9 @@ func (l *Link) Age() time.Duration {
 func (l *Link) Oldest() (d store.Delivery, found bool) {
 	m := &l.mailbox
 	buffer := make([]store.Delivery, 0, 1)
-	for m.sub.ref() != 0 {
+	for m.sub.Ref() != 0 {
 		// A store reports its own failure.
-		next, _ := m.b.store.Peek(m.sub.ref(), d.Ordinal, buffer)
+		next, _ := m.b.store.Peek(m.sub.Ref(), d.Ordinal, buffer)
 		if len(next) == 0 {
 			break
 		}
@@ -114,10 +114,10 @@ var errDroppedByOperator = errors.New("an operator has dropped the oldest messag
 func (l *Link) DropOldest(ctx context.Context, ordinal uint64) (bool, error) {
 	m := &l.mailbox
 	b, sub := m.b, m.sub
-	if !b.registry.hold(sub) {
+	if !b.sessions.Hold(sub) {
 		return false, ErrLinkClosed
 	}
-	defer b.registry.release(sub)
+	defer b.sessions.Release(sub)
 	if !m.isOpen() {
 		return false, ErrLinkClosed
 	}
@@ -129,7 +129,7 @@ func (l *Link) DropOldest(ctx context.Context, ordinal uint64) (bool, error) {
 		if err := c.awaitGone(ctx); err != nil {
 			return false, err
 		}
-		b.leave(sub, c)
+		b.sessions.leave(sub, c)
 	}
 	d, found := l.Oldest()
 	if !found || d.Ordinal != ordinal { // The other broker has accepted it at the last moment.
@@ -138,8 +138,8 @@ func (l *Link) DropOldest(ctx context.Context, ordinal uint64) (bool, error) {
 	if err := m.settleAndWait(ordinal); err != nil {
 		return false, err
 	}
-	drop(b, sub, DropRefused, d.Message.Topic, d.Message.ClientID)
-	l.unanswered.Store(int64(b.countUnanswered(sub.ref(), false)))
+	b.drop(sub, DropRefused, d.Message.Topic, d.Message.ClientID)
+	l.unanswered.Store(int64(b.countUnanswered(sub.Ref(), false)))
 	return true, nil
 }
 
@@ -273,15 +273,9 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 		o.Username != ""
 	c.client.Bridge, c.client.LoggedIn, c.client.Trusted = true, true, o.Username == ""
 	c.version = o.Connect.Version
-	b.mu.Lock()
-	if b.closed {
-		b.mu.Unlock()
+	if !b.connections.add(c.conn, func() { c.Init(&b.engine, nc, c) }) {
 		return errors.Join(ErrClosed, nc.Close())
 	}
-	c.Init(&b.engine, nc, c)
-	b.conns[c.conn] = struct{}{}
-	b.wg.Add(1)
-	b.mu.Unlock()
 	c.seen(time.Now())
 	c.Start()
 	defer context.AfterFunc(ctx, func() { c.Close(context.Cause(ctx)) })()
@@ -475,30 +469,30 @@ func (c linkConn) takeMailbox() error {
 	b, pe := c.b, c.peer
 	box := &pe.link.mailbox
 	sub := box.sub
-	if !b.registry.hold(sub) {
+	if !b.sessions.Hold(sub) {
 		return ErrLinkClosed
 	}
-	defer b.registry.release(sub)
+	defer b.sessions.Release(sub)
 	if sub.mailbox.Load() != box || sub.conn.Load() != nil {
 		return ErrLinkClosed
 	}
-	if sub.ref() != 0 {
+	if sub.Ref() != 0 {
 		c.expiry = store.ExpiryNever
 	}
-	at, err := b.attachStore(c.conn, sub, false, false)
-	if err == nil && at.Ref != sub.ref() {
+	at, err := b.sessions.attachStore(c.conn, sub, false, false)
+	if err == nil && at.Ref != sub.Ref() {
 		err = errSessionLost
 	}
 	if err != nil {
 		return err
 	}
-	if !pe.present && sub.ref() != 0 {
-		b.forgetStates(sub.ref(), at.Received)
+	if !pe.present && sub.Ref() != 0 {
+		b.forgetStates(sub.Ref(), at.Received)
 		at.Received = nil
 	}
 	pe.link.lost.Store(false)
-	if sub.ref() != 0 {
-		pe.earlier = b.countUnanswered(sub.ref(), !pe.present)
+	if sub.Ref() != 0 {
+		pe.earlier = b.countUnanswered(sub.Ref(), !pe.present)
 	}
 	if pe.noteUnanswered(); pe.link.careful.Load() {
 		pe.careful = time.Now().Add(carefulTime)
@@ -506,7 +500,7 @@ func (c linkConn) takeMailbox() error {
 	cfg, p := c.sessionConfig(at), &pe.Connect.Properties
 	// Mosquitto 2.0 exceeds the Receive Maximum of CONNECT, so it is not enforced.
 	cfg.ReceiveMaximum, cfg.AliasMaximum = 65535, 0
-	if sub.ref() == 0 {
+	if sub.Ref() == 0 {
 		cfg.Queue = box.limit(b.options.Load())
 	}
 	if p.Has(mqtt.PropTopicAliasMaximum) {
@@ -532,7 +526,7 @@ func (c linkConn) takeMailbox() error {
 	c.phase.Enter(session.Live)
 	c.Unlock()
 	sub.conn.Store(c.conn)
-	sub.returnToGroups(c.b.index)
+	c.b.router.returnToGroups(sub)
 	c.marks.Or(markAccepted)
 	c.b.mode.attendance(sub)
 	if pe.Announce != nil {
@@ -594,11 +588,11 @@ func (c linkConn) expectRetained() {
 // freeID returns a packet id that no message in flight has, and that none gets soon. Ids below it
 // are free, too. waiting reports whether the queue in the store has messages.
 func (c linkConn) freeID() (id uint16, waiting bool) {
-	if c.sub.ref() == 0 {
+	if c.sub.Ref() == 0 {
 		return 65535, false // the ids of messages begin at 1
 	}
 	var buffer [1]store.Delivery
-	first := c.b.store.Next(c.sub.ref(), 0, buffer[:0])
+	first := c.b.store.Next(c.sub.Ref(), 0, buffer[:0])
 	if len(first) == 0 || first[0].PacketID == 0 {
 		return 65535, len(first) > 0
 	}

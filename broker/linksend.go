@@ -262,10 +262,10 @@ func (c linkConn) abandon(bt *batch, f *flight) {
 	if out, _ := c.sess.Acknowledge(&a); out.Done {
 		bt.count(inFlight, -1)
 	}
-	if ref := c.sub.ref(); ref != 0 {
+	if ref := c.sub.Ref(); ref != 0 {
 		bt.stage().Settle(ref, f.Ordinal)
 	}
-	drop(c.b, c.sub, DropExpired, f.Message.Topic, f.Message.ClientID)
+	c.b.drop(c.sub, DropExpired, f.Message.Topic, f.Message.ClientID)
 }
 
 // findMissing finds the messages whose answers will not come. The error ends the connection.
@@ -310,13 +310,13 @@ func (c linkConn) review() error {
 	defer c.Unlock()
 	pe, l := c.peer, c.peer.link
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
-		drop(c.b, c.sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
+		c.b.drop(c.sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 		c.sess.Pop()
 	}
-	if c.sub.ref() == 0 {
+	if c.sub.Ref() == 0 {
 		for i := range pe.flights {
 			if f := &pe.flights[i]; f.trouble != nil {
-				drop(c.b, c.sub, DropRefused, f.Message.Topic, f.Message.ClientID)
+				c.b.drop(c.sub, DropRefused, f.Message.Topic, f.Message.ClientID)
 			}
 		}
 		l.unanswered.Store(0)

@@ -54,17 +54,11 @@ func (b *Broker) accept(nc net.Conn, ln *listener) *conn {
 	}
 	c := newConn(b, nc, ns)
 	c.client.LocalAddr = ln.localAddr(c.client.LocalAddr)
-	b.mu.Lock()
-	if b.closed {
-		b.mu.Unlock()
+	if !b.connections.add(c, func() { c.Init(&b.engine, nc, c) }) {
 		b.counters.unaccepted.Add(-1)
 		_ = nc.Close()
 		return nil
 	}
-	c.Init(&b.engine, nc, c)
-	b.conns[c] = struct{}{}
-	b.wg.Add(1)
-	b.mu.Unlock()
 	b.counters.accepted.Add(1)
 	if !ns.Proxied {
 		c.opened()

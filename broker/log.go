@@ -128,7 +128,7 @@ func OpenLog(ctx context.Context, b *Broker, o LogOptions) (*Log, error) {
 	}
 	settledUpTo := box.taken.Load()
 	err = l.countWaiting(settledUpTo)
-	b.rest(box.sub) // The store then keeps no messages of the log in memory.
+	b.sessions.rest(box.sub) // The store then keeps no messages of the log in memory.
 	release()
 	if err == nil {
 		err = l.countInherited(ctx, settledUpTo)
@@ -147,7 +147,7 @@ func (l *Log) countWaiting(settledUpTo uint64) error {
 	box := &l.consumer.mailbox
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	waiting, err := box.b.store.Waiting(box.sub.ref())
+	waiting, err := box.b.store.Waiting(box.sub.Ref())
 	l.counted = settledUpTo + uint64(waiting.Messages)
 	l.size = LogSize{Messages: int64(waiting.Messages), Bytes: waiting.Bytes, Newest: l.counted}
 	return err
@@ -296,7 +296,7 @@ func (l *Log) Read(span store.Span, dst []store.Delivery) ([]store.Delivery, err
 	if inTail {
 		return dst, nil
 	}
-	dst, err := l.reader.ReadSpan(box.sub.ref(), span, dst)
+	dst, err := l.reader.ReadSpan(box.sub.Ref(), span, dst)
 	if err == nil && !box.isOpen() { // The store may have removed the messages meanwhile.
 		err = ErrMailboxClosed
 	}
@@ -350,7 +350,7 @@ func (l *Log) Trim(ordinals []uint64, bytes int64, done func(error)) error {
 	tx, newest := bt.stage(), uint64(0)
 	tx.Commands = slices.Grow(tx.Commands, len(ordinals))
 	for _, ordinal := range ordinals {
-		tx.Settle(box.sub.ref(), ordinal)
+		tx.Settle(box.sub.Ref(), ordinal)
 		newest = max(newest, ordinal)
 	}
 	bt.commit.forLogs, bt.commit.term = len(ordinals), box.term

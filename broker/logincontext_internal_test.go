@@ -9,7 +9,7 @@ import (
 )
 
 func newLoginContext(parent context.Context) *loginContext {
-	c := &conn{b: &Broker{ctx: parent}}
+	c := &conn{b: &Broker{environment: environment{ctx: parent}}}
 	return &loginContext{parent: connContext{c}, deadline: time.Now().Add(time.Minute)}
 }
 

@@ -118,7 +118,7 @@ func (bt *batch) isStagedFor(sub *subscriber) bool {
 		case c.Op != store.Enqueue:
 		case c.Delivery.Message != bt.message.stored:
 			return false
-		case c.Ref == sub.ref():
+		case c.Ref == sub.Ref():
 			return true
 		}
 	}

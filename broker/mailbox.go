@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -27,7 +28,7 @@ type mailbox struct {
 	consumer *Consumer
 	log      *Log // It is nil unless the mailbox is that of a Log.
 	// term is that in which the mailbox was opened. It is nil if no other broker can get it.
-	term *term
+	term *ownership.Term
 
 	// ordinals: of the newest delivery in the queue, and of the last one that has left it
 	newest, taken atomic.Uint64
@@ -155,18 +156,18 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	if err := m.o.check(); err != nil {
 		return nil, err
 	}
-	sub, fresh, err := b.registry.acquire(ctx, m.o.ID)
+	sub, fresh, err := b.sessions.Acquire(ctx, m.o.ID)
 	if err != nil {
 		return nil, err
 	}
 	before := sub.mailbox.Load()
 	if before != nil && !m.follows(before) || sub.conn.Load() != nil {
-		b.registry.release(sub)
+		b.sessions.Release(sub)
 		return nil, fmt.Errorf("%w: %s", ErrMailboxInUse, m.o.ID)
 	}
 	if !fresh && !m.o.Stored {
-		b.removeSession(sub, nil)
-		sub, fresh = b.registry.renew(sub), true
+		b.sessions.removeSession(sub, nil)
+		sub, fresh = b.sessions.Renew(sub), true
 	}
 	if fresh {
 		b.counters.sessions.Add(1)
@@ -177,15 +178,15 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 		at, err := b.askStore(store.Attach{
 			ClientID: m.o.ID, Keep: true, Expiry: store.ExpiryNever, Now: clock.Now(), Owner: sub,
 		})
-		if err == nil && !fresh && at.Ref != sub.ref() {
+		if err == nil && !fresh && at.Ref != sub.Ref() {
 			err = errSessionLost
 		}
 		if err != nil {
 			if fresh {
-				b.registry.remove(sub)
-				sub.leavePlace(b)
+				b.sessions.Remove(sub)
+				b.sessions.releaseSlot(sub)
 			}
-			b.registry.release(sub)
+			b.sessions.Release(sub)
 			return nil, err
 		}
 		sub.setRef(at.Ref)
@@ -193,26 +194,26 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 		m.newest.Store(at.Newest)
 		m.taken.Store(at.Sent)
 	}
-	b.timers.set(sub, time.Time{})
+	b.sessions.setTimer(sub, time.Time{})
 	sub.away.Store(nil)
 	sub.old.Store(m.o.Once || m.consumer == nil) // a Link always gets one copy
 	if sub.mailbox.Swap(m) == nil {
 		b.counters.mailboxes.Add(1)
 	}
 	if before != nil && before.full.CompareAndSwap(true, false) {
-		b.fullMailboxes.Add(-1)
+		b.capacity.fullMailboxes.Add(-1)
 	}
 	if m.o.Stored && !b.mode.owns(sub) {
-		b.forgetSession(sub) // loseShard may not have seen that it is stored
-		b.registry.release(sub)
-		return nil, errMoved
+		b.sessions.forgetSession(sub) // loseShard may not have seen that it is stored
+		b.sessions.Release(sub)
+		return nil, ownership.ErrMoved
 	}
 	m.noteFull()
-	sub.returnToGroups(b.index)
+	b.router.returnToGroups(sub)
 	b.mode.attendance(sub)
 	known := m.subscribe()
 	return func() {
-		b.registry.release(sub)
+		b.sessions.Release(sub)
 		select {
 		case <-known:
 		case <-ctx.Done():
@@ -226,25 +227,13 @@ func (m *mailbox) follows(before *mailbox) bool {
 		m.consumer.unstored == before.consumer.unstored
 }
 
-// askStore asks the store for a session, and waits for the answer.
-func (b *Broker) askStore(a store.Attach) (store.Attached, error) {
-	type answer struct {
-		at  store.Attached
-		err error
-	}
-	ch := make(chan answer, 1)
-	b.store.Attach(b.ctx, a, func(at store.Attached, err error) { ch <- answer{at, err} })
-	ans := <-ch
-	return ans.at, moved(ans.err)
-}
-
 // subscribe gives the session the subscriptions of the options, and no others. It returns a channel
 // that is closed when all brokers of the cluster know them, or when the session is lost.
 func (m *mailbox) subscribe() (known chan struct{}) {
 	known = make(chan struct{})
 	bt := m.b.newBatch()
 	defer bt.finish(nil)
-	wasParked := isParked(m.b, m.sub)
+	wasParked := m.b.router.isParked(m.sub)
 	wanted := make(map[string]bool, len(m.o.Filters))
 	for _, s := range m.o.Filters {
 		wanted[s.Filter] = true
@@ -255,7 +244,7 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 		}
 	}
 	for _, s := range m.o.subscriptions() {
-		has, ok := m.b.index.Get(s.Filter, m.sub)
+		has, ok := m.b.router.find(m.sub, s.Filter)
 		if (!ok || wasParked) && m.consumer == nil {
 			if m.fresh == nil {
 				m.fresh = make(map[string]bool)
@@ -278,17 +267,17 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 // close ends the use of the session. If it is stored, it stays in the store, and goes on to get
 // messages, unless end is true. It does nothing if the mailbox is closed.
 func (m *mailbox) close(end bool) {
-	if !m.b.registry.hold(m.sub) {
+	if !m.b.sessions.Hold(m.sub) {
 		return
 	}
-	defer m.b.registry.release(m.sub)
+	defer m.b.sessions.Release(m.sub)
 	if !m.release() {
 		return // it is closed already, and another mailbox may have the session now
 	}
-	if end || m.sub.ref() == 0 {
-		m.b.removeSession(m.sub, nil)
+	if end || m.sub.Ref() == 0 {
+		m.b.sessions.removeSession(m.sub, nil)
 	} else if m.sub.away.Load() == nil {
-		m.b.rest(m.sub)
+		m.b.sessions.rest(m.sub)
 	}
 }
 
@@ -304,7 +293,7 @@ func (m *mailbox) release() bool {
 		close(m.log.closed)
 	}
 	if m.full.CompareAndSwap(true, false) {
-		m.b.fullMailboxes.Add(-1)
+		m.b.capacity.fullMailboxes.Add(-1)
 	}
 	return true
 }
@@ -313,24 +302,24 @@ func (m *mailbox) release() bool {
 func (m *mailbox) isOpen() bool { return m.sub.mailbox.Load() == m }
 
 // rest makes the store keep the session without an owner, for ever. The caller holds sub.
-func (b *Broker) rest(sub *subscriber) {
-	bt := b.newBatch()
+func (st *sessionTable) rest(sub *subscriber) {
+	bt := st.newBatch()
 	defer bt.finish(nil)
 	sub.away.Store(&away{since: bt.now})
-	bt.stage().Detach(sub.ref(), clock.Date(bt.now), store.ExpiryNever, time.Time{})
+	bt.stage().Detach(sub.Ref(), clock.Date(bt.now), store.ExpiryNever, time.Time{})
 }
 
 // RemoveSession ends the session with a client id, and everything that waits in it. It does nothing
 // if a client or a mailbox uses the session. It is for the mailboxes of an earlier time that the
 // program does not need any more.
 func (b *Broker) RemoveSession(id string) {
-	sub := b.registry.find(id)
-	if sub == nil || !b.registry.hold(sub) {
+	sub := b.sessions.Find(id)
+	if sub == nil || !b.sessions.Hold(sub) {
 		return
 	}
-	defer b.registry.release(sub)
+	defer b.sessions.Release(sub)
 	if sub.conn.Load() == nil && sub.mailbox.Load() == nil {
-		b.removeSession(sub, nil)
+		b.sessions.removeSession(sub, nil)
 	}
 }
 
@@ -411,7 +400,7 @@ func (m *mailbox) noteFull() {
 		return
 	}
 	if m.full.CompareAndSwap(false, true) {
-		m.b.fullMailboxes.Add(1)
+		m.b.capacity.fullMailboxes.Add(1)
 	}
 	if m.o.Filled != nil {
 		m.o.Filled()
@@ -429,7 +418,7 @@ func (m *mailbox) left(ordinal uint64) {
 func (m *mailbox) settleAndWait(ordinal uint64) error {
 	done := make(chan error, 1)
 	bt := m.b.newBatch()
-	bt.stage().Settle(m.sub.ref(), ordinal)
+	bt.stage().Settle(m.sub.Ref(), ordinal)
 	bt.commit.term, bt.commit.then = m.term, func(err error) { done <- err }
 	bt.finish(nil)
 	if err := <-done; err != nil {
@@ -442,7 +431,7 @@ func (m *mailbox) settleAndWait(ordinal uint64) error {
 // noteRoom ends the effect of noteFull if the mailbox has room again.
 func (m *mailbox) noteRoom() {
 	if m.full.Load() && !m.isFull(m.b.options.Load()) && m.full.CompareAndSwap(true, false) {
-		m.b.fullMailboxes.Add(-1)
+		m.b.capacity.fullMailboxes.Add(-1)
 		m.noteFull() // a message may have arrived in between
 	}
 }
@@ -466,34 +455,4 @@ func (m *mailbox) isFull(o *Options) bool {
 func raise(n *atomic.Uint64, to uint64) {
 	for old := n.Load(); to > old && !n.CompareAndSwap(old, to); old = n.Load() {
 	}
-}
-
-// overflows reports whether bt.message would go to a full mailbox that refuses messages. The check
-// is as expensive as publishing, so the caller only asks while there are full mailboxes.
-func (b *Broker) overflows(bt *batch) bool {
-	id, _ := bt.o.request(bt.message.topic)
-	if b.overflowsElsewhere(bt) || id != "" && bt.message.qos > 0 && b.isRefusing(id) {
-		return true
-	}
-	bt.matches.Reset()
-	b.index.Match(bt.message.topic, &bt.matches)
-	refuses := func(s topic.Subscription[*subscriber]) bool {
-		m := s.Key.mailbox.Load()
-		if m == nil || !m.full.Load() || bt.message.qos == 0 ||
-			mqtt.SubscribeOptions(s.Options).QoS() == 0 || !m.refuses(bt) {
-			return false
-		}
-		if m.isFull(bt.o) {
-			return true
-		}
-		if m.full.CompareAndSwap(true, false) {
-			b.fullMailboxes.Add(-1)
-		}
-		return false
-	}
-	return slices.ContainsFunc(bt.matches.Subs, refuses) ||
-		slices.ContainsFunc(bt.matches.Groups, func(g *topic.Group[*subscriber]) bool {
-			_, ok := g.Pick(func(s topic.Subscription[*subscriber]) bool { return !refuses(s) })
-			return !ok
-		})
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/filterset"
 	"github.com/uniomq/unio/broker/internal/lookup"
+	"github.com/uniomq/unio/broker/internal/ownership"
+	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -42,9 +44,14 @@ type sessionMode interface {
 	// owns reports whether this broker may change a stored session.
 	owns(sub *subscriber) bool
 	// termOf returns the term in which this broker has a session; nil: it cannot lose the session.
-	termOf(sub *subscriber) *term
+	termOf(sub *subscriber) *ownership.Term
 	// removals returns the set that has the pending removal of the session with a key, if any.
-	removals(b *Broker, key string) *pendingRemovals
+	removals(key string) *sessiontable.Removals
+	// voidTicket makes sure that no earlier connection of a session can still move here.
+	voidTicket(sub *subscriber)
+	// discardStored ends a stored session that has come from another broker after its client has
+	// begun a new one here.
+	discardStored(ref store.Ref)
 	// awake returns when this broker knows what has changed while it did not run.
 	awake(ctx context.Context)
 	// reference returns where a client of a drained broker should go; empty: nowhere.
@@ -78,7 +85,13 @@ type routingMode interface {
 }
 
 // alone is the mode of a broker without a cluster.
-type alone struct{}
+type alone struct {
+	pendingRemovals *sessiontable.Removals
+}
+
+func (a alone) removals(string) *sessiontable.Removals { return a.pendingRemovals }
+func (alone) voidTicket(*subscriber)                   {}
+func (alone) discardStored(store.Ref)                  {}
 
 func (alone) delegate(context.Context, *conn, *mqtt.Connect, []byte, *handshakeReader) error {
 	return nil
@@ -88,7 +101,7 @@ func (alone) accept(context.Context, *conn, *subscriber) error     { return nil 
 func (alone) attached(*conn, *subscriber)                          {}
 func (alone) release(*conn)                                        {}
 func (alone) owns(*subscriber) bool                                { return true }
-func (alone) termOf(*subscriber) *term                             { return nil }
+func (alone) termOf(*subscriber) *ownership.Term                   { return nil }
 func (alone) awake(context.Context)                                {}
 func (alone) reference(Door) string                                { return "" }
 func (alone) subscribed(*subscriber, string)                       {}
@@ -118,11 +131,11 @@ type member struct {
 	numberer numberer
 	lookup   *lookup.Client
 
-	shards   shardsHere
+	shards   ownership.Shards
 	names    namesByShard
 	loading  loading
 	remote   remoteShards
-	obsolete refs        // sessions in a shard that is being gained, which must end
+	obsolete []store.Ref // sessions in a shard that is being gained, which must end
 	stopping atomic.Bool // see HandOver
 
 	admission admission
@@ -133,7 +146,7 @@ type member struct {
 func (b *Broker) join(c Cluster, r *store.Recovery) {
 	m := &b.cluster
 	b.mode, m.Cluster = m, c
-	m.shards.join()
+	m.shards.Join()
 	b.ledger.foreign = store.AllShards
 	m.orderly, _ = c.(orderly)
 	m.batcher, _ = c.(batcher)
@@ -176,9 +189,11 @@ func (m *member) claim(ctx context.Context, c *conn, in *handshakeReader) error 
 	}
 	x, key, stored := c.withExtra(), c.sessionKey(), c.expiry > 0
 	if stored {
-		if err := m.shards.term(store.ShardOf(key)).beginLogin(ctx, in); err != nil {
+		term := m.shards.Term(store.ShardOf(key))
+		if err := term.BeginLogin(ctx); err != nil {
 			return err
 		}
+		in.term = term
 	}
 	if m.numberer == nil {
 		x.claim = m.Claim(ctx, key, stored, in.stays)
@@ -186,7 +201,7 @@ func (m *member) claim(ctx context.Context, c *conn, in *handshakeReader) error 
 		x.claim = m.numberer.ClaimAs(ctx, key, x.born, stored, in.stays)
 	}
 	if !c.holdsClaim() {
-		return errSuperseded
+		return sessiontable.ErrSuperseded
 	}
 	if x.will != nil && m.comparesNumbers() {
 		x.will.setConnection(x.claim)
@@ -198,8 +213,8 @@ func (m *member) attached(c *conn, sub *subscriber) {
 	switch {
 	case !c.holdsClaim():
 		c.Close(mqtt.SessionTakenOver)
-	case sub.ref() != 0 && !m.owns(sub):
-		c.b.forgetSession(sub) // loseShard may not have seen that it is stored
+	case sub.Ref() != 0 && !m.owns(sub):
+		c.b.sessions.forgetSession(sub) // loseShard may not have seen that it is stored
 	}
 }
 
@@ -215,16 +230,16 @@ func (*member) announce(bt *batch, promises bool) bool {
 }
 
 func (*member) sharesStore() bool            { return true }
-func (m *member) owns(sub *subscriber) bool  { return m.shards.has(sub.ref().Shard()) }
+func (m *member) owns(sub *subscriber) bool  { return m.shards.Has(sub.Ref().Shard()) }
 func (m *member) awake(ctx context.Context)  { m.Awake(ctx) }
 func (m *member) reference(from Door) string { return m.Reference(0, from) }
 
 func (m *member) subscribed(sub *subscriber, filter string) {
-	m.Subscribed(filter, sub.ref() != 0, sub.ref().Shard())
+	m.Subscribed(filter, sub.Ref() != 0, sub.Ref().Shard())
 }
 
 func (m *member) unsubscribed(sub *subscriber, filter string) {
-	m.Unsubscribed(filter, sub.ref() != 0, sub.ref().Shard())
+	m.Unsubscribed(filter, sub.Ref() != 0, sub.Ref().Shard())
 }
 
 func (m *member) attendance(sub *subscriber) {
@@ -252,3 +267,11 @@ func (m *member) passOn(bt *batch, ref store.Ref, d *store.Delivery) {
 		bt.b.dispatch(bt, bt.placeByKey(p))
 	}
 }
+
+func (m *member) removals(key string) *sessiontable.Removals {
+	return &m.shards.Term(store.ShardOf(key)).Removals
+}
+
+func (m *member) voidTicket(sub *subscriber) { m.moves.delete(sub) }
+
+func (m *member) discardStored(ref store.Ref) { m.obsolete = append(m.obsolete, ref) }

@@ -45,7 +45,7 @@ func (b *Broker) sessionOf(m *store.Message) string {
 // hasPublished is sessionOf for a message from another broker, whose listeners may differ. A
 // delayed message has store.OriginNode, and is from no session any more.
 func (s *subscriber) hasPublished(m *store.Message) bool {
-	return s.clientID() == m.ClientID && s.tenant() == publishingTenant(m) &&
+	return s.clientID() == m.ClientID && s.Tenant() == publishingTenant(m) &&
 		m.Origin != store.OriginNode
 }
 
@@ -88,38 +88,4 @@ func (c *conn) forges(name []byte) bool {
 func (s *subscriber) mountPoint() string {
 	_, point := store.SplitKey(s.key)
 	return point
-}
-
-// match sets bt.matches to the subscriptions that match bt.message.
-func (b *Broker) match(bt *batch) {
-	name := bt.message.topic
-	bt.matches.Marks = &b.matched
-	b.index.Match(name, &bt.matches)
-	if ids := bt.audience(); ids != "" {
-		bt.keepAudience(ids)
-		return
-	}
-	if b.mounts.IsUnused(name) || !b.mounts.MayHide(name) {
-		return
-	}
-	// A match does not tell its filter, so those of the sessions in question are found again.
-	again := make(map[*subscriber]bool)
-	subs := slices.DeleteFunc(bt.matches.Subs, func(s topic.Subscription[*subscriber]) bool {
-		if point := s.Key.mountPoint(); mount.SeesDollar(point, name) || mount.IsBlank(point, name) {
-			again[s.Key] = true
-		}
-		return again[s.Key]
-	})
-	for sub := range again {
-		for _, filter := range sub.filters.All() {
-			_, _, shared := topic.SplitShare(filter)
-			if shared || mount.Hides(sub.mountPoint(), filter, name) || !topic.Match(filter, name) {
-				continue
-			}
-			if s, ok := b.index.Get(filter, sub); ok {
-				subs = append(subs, s)
-			}
-		}
-	}
-	bt.matches.Subs = subs
 }

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/netio"
+	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // A connection follows its stored session to the next owner of the shard: see ADR 97. The old owner
@@ -23,9 +25,6 @@ const (
 	// quiesceTime is how long a move waits for connections to have nothing pending.
 	quiesceTime = time.Second
 	quiescePoll = 2 * time.Millisecond
-	// handOverTime is how long after the last step of HandOver a shard is expected to leave. It is
-	// below transferTime, so that a new connection comes before a ticket that returns.
-	handOverTime = 2 * time.Second
 	// moveGrace is how many seconds a moving session and its will wait for the connection.
 	moveGrace = 10
 )
@@ -135,12 +134,14 @@ func (b *Broker) HandOver(shards []byte, stopping bool) {
 	if !b.cluster.calls() {
 		return
 	}
-	awaitLogins(b.ctx, b.cluster.shards.expectLoss(shards))
-	b.cluster.shards.expectLoss(shards)
-	defer b.cluster.shards.expectLoss(shards)
+	logins, cancel := context.WithTimeout(b.ctx, quiesceTime)
+	defer cancel()
+	ownership.AwaitLogins(logins, b.cluster.shards.ExpectLoss(shards))
+	b.cluster.shards.ExpectLoss(shards)
+	defer b.cluster.shards.ExpectLoss(shards)
 	var moving []*conn
 	for _, shard := range shards {
-		for _, sub := range b.registry.part(nil, int(shard), registryShards) {
+		for _, sub := range b.sessions.Part(nil, int(shard), store.Shards) {
 			if c := sub.conn.Load(); c != nil && c.beginMove(stopping) {
 				moving = append(moving, c)
 			}
@@ -159,71 +160,13 @@ func (b *Broker) HandOver(shards []byte, stopping bool) {
 		})
 	}
 	for _, c := range moving {
-		c.Close(errMoved)
+		c.Close(ownership.ErrMoved)
 	}
 	late := time.After(quiesceTime)
 	for _, done := range stored { // or the next owner would publish the wills
 		select {
 		case <-done: //nolint:errcheck // the next owner refuses a ticket whose will was published
 		case <-late:
-			return
-		}
-	}
-}
-
-// expectLoss makes new clients of some shards wait for handOverTime. It returns their terms.
-func (h *shardsHere) expectLoss(shards []byte) []*term {
-	terms := make([]*term, len(shards))
-	for i, shard := range shards {
-		terms[i] = h.term(shard)
-		terms[i].leavesBy.Store(new(time.Now().Add(handOverTime)))
-	}
-	return terms
-}
-
-// awaitLogins gives the clients that are getting their sessions the time to finish.
-func awaitLogins(ctx context.Context, terms []*term) {
-	ctx, cancel := context.WithTimeout(ctx, quiesceTime)
-	defer cancel()
-	hasLogins := func(t *term) bool { return t.logins.Load() > 0 }
-	for slices.ContainsFunc(terms, hasLogins) {
-		if !clock.Sleep(ctx, quiescePoll) {
-			return
-		}
-	}
-}
-
-// beginLogin makes a move wait for a client, unless the move has begun. Then the client waits.
-func (t *term) beginLogin(ctx context.Context, in *handshakeReader) error {
-	t.awaitMove(ctx)
-	if t.ctx == nil || t.ctx.Err() != nil {
-		return errMoved
-	}
-	t.logins.Add(1)
-	in.term = t
-	return nil
-}
-
-// endLogin undoes term.beginLogin, if that was called.
-func (r *handshakeReader) endLogin() {
-	if r.term != nil {
-		r.term.logins.Add(-1)
-	}
-}
-
-// awaitMove waits while the shard is being handed over. A client that was accepted now would be too
-// late to follow its session, and so be disconnected with its will.
-func (t *term) awaitMove(ctx context.Context) {
-	for t.ctx != nil {
-		deadline := t.leavesBy.Load()
-		if deadline == nil || !time.Now().Before(*deadline) {
-			return
-		}
-		select {
-		case <-time.After(time.Until(*deadline)): // HandOver may have extended it.
-		case <-t.ctx.Done():
-			return
-		case <-ctx.Done():
 			return
 		}
 	}
@@ -254,10 +197,10 @@ func (c *conn) beginMove(stopping bool) bool {
 // store knows that. It is nil if the connection is not ready.
 func (c *conn) tryMove() <-chan error {
 	m, b := c.extra.move, c.b
-	if !m.frozen.Load() || m.reading.Load() || !b.registry.hold(c.sub) {
+	if !m.frozen.Load() || m.reading.Load() || !b.sessions.Hold(c.sub) {
 		return nil
 	}
-	defer b.registry.release(c.sub)
+	defer b.sessions.Release(c.sub)
 	t := c.issueTicket()
 	if t == nil {
 		return nil
@@ -268,14 +211,14 @@ func (c *conn) tryMove() <-chan error {
 	}
 	c.takeBacklog() // the ticket has it
 	b.cluster.moves.write(c)
-	b.leave(c.sub, c)
+	b.sessions.leave(c.sub, c)
 	if m.forwarded {
 		c.Close(ErrHandedOver)
 	} else {
 		c.reportEnd()
 		b.wg.Go(func() { c.proxy().resume(t) })
 	}
-	return b.saveDeadlines(c.sub, c.sub.away.Load().clone())
+	return b.sessions.saveDeadlines(c.sub, c.sub.away.Load().clone())
 }
 
 // issueTicket returns nil if the connection is not ready.
@@ -293,7 +236,7 @@ func (c *conn) issueTicket() []byte {
 	c.phase.Enter(session.Moved)
 	m.moved.Store(true)
 	c.b.counters.count(inFlight, -int64(c.sess.InFlight()))
-	t := ticket{ref: c.sub.ref(), cursor: c.cursor, connect: m.connect, state: c.sess.Export(nil)}
+	t := ticket{ref: c.sub.Ref(), cursor: c.cursor, connect: m.connect, state: c.sess.Export(nil)}
 	if proof := c.extra.proof.Load(); proof != nil {
 		t.proof = *proof
 	}

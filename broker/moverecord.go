@@ -64,7 +64,7 @@ func (r *moveRecords) admits(c *conn) bool {
 // a ticket, or was at an earlier owner. The caller holds sub.
 func (r *moveRecords) delete(sub *subscriber) {
 	away := sub.away.Load()
-	if r.b == nil || away == nil || sub.ref() == 0 {
+	if r.b == nil || away == nil || sub.Ref() == 0 {
 		return
 	}
 	if away.since.IsZero() || errors.Is(away.cause, ErrHandedOver) {

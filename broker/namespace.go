@@ -51,5 +51,3 @@ func (ns *namespace) mountedAt(point string) *namespace {
 
 // hasClients is false for the namespace of a Link, which the hooks for clients do not concern.
 func (ns *namespace) hasClients() bool { return ns.listener != nil }
-
-func (ns *namespace) mountEntry() (listener, point string) { return ns.Name, ns.MountPoint }

@@ -9,7 +9,7 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// With DropOldest, a stored queue accepts messages beyond its limit, and runTrims settles the
+// With DropOldest, a stored queue accepts messages beyond its limit, and the trimmer settles the
 // oldest ones soon after. So a replica need not read a queue to apply a command: see ADR 103.
 
 const (
@@ -19,24 +19,28 @@ const (
 	slackMessages, slackBytes = 100_000, 64 << 20
 )
 
-// trims are the sessions whose queues have grown.
-type trims struct {
+// trimmer cuts stored queues back to their limits.
+type trimmer struct {
+	*environment
+	sessions *sessionTable
+	ledger   *ledger
+
 	mu    sync.Mutex
 	grown map[*subscriber]bool
-	kick  chan struct{}
+	added chan struct{}
 }
 
-func (t *trims) add(sub *subscriber) {
+func (t *trimmer) add(sub *subscriber) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.grown == nil {
 		t.grown = make(map[*subscriber]bool)
-		t.kick <- struct{}{} // it has room: take follows a receive
+		t.added <- struct{}{} // it has room: take follows a receive
 	}
 	t.grown[sub] = true
 }
 
-func (t *trims) take() map[*subscriber]bool {
+func (t *trimmer) take() map[*subscriber]bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	all := t.grown
@@ -64,34 +68,34 @@ func (c *conn) push(bt *batch, d *store.Delivery) bool {
 		}
 		m := c.sess.Front().Message
 		c.sess.Pop()
-		drop(c.b, c.sub, DropQueueFull, m.Topic, m.ClientID)
+		c.b.drop(c.sub, DropQueueFull, m.Topic, m.ClientID)
 	}
 	return true
 }
 
-func (b *Broker) runTrims() {
+func (t *trimmer) run() {
 	for {
 		select {
-		case <-b.ctx.Done():
+		case <-t.ctx.Done():
 			return
-		case <-b.trims.kick:
+		case <-t.added:
 		}
 		var committed sync.WaitGroup
-		for sub := range b.trims.take() {
-			if b.ctx.Err() == nil && b.excess(sub) != (store.Waiting{}) && b.registry.hold(sub) {
-				b.trim(sub, &committed)
-				b.registry.release(sub)
+		for sub := range t.take() {
+			if t.ctx.Err() == nil && t.excess(sub) != (store.Waiting{}) && t.sessions.Hold(sub) {
+				t.trim(sub, &committed)
+				t.sessions.Release(sub)
 			}
 		}
 		committed.Wait() // or the next round would count the same messages
-		clock.Sleep(b.ctx, trimPause)
+		clock.Sleep(t.ctx, trimPause)
 	}
 }
 
 // excess returns by how much a stored queue exceeds its limit.
-func (b *Broker) excess(sub *subscriber) (over store.Waiting) {
-	w, _ := b.store.Waiting(sub.ref()) // a store reports its own failure
-	l := sub.queueLimit(b.options.Load())
+func (t *trimmer) excess(sub *subscriber) (over store.Waiting) {
+	w, _ := t.store.Waiting(sub.Ref()) // a store reports its own failure
+	l := sub.queueLimit(t.options.Load())
 	if l.Messages > 0 {
 		over.Messages = max(w.Messages-l.Messages, 0)
 	}
@@ -102,19 +106,19 @@ func (b *Broker) excess(sub *subscriber) (over store.Waiting) {
 }
 
 // trim drops the excess of a session that the caller holds.
-func (b *Broker) trim(sub *subscriber, committed *sync.WaitGroup) {
+func (t *trimmer) trim(sub *subscriber, committed *sync.WaitGroup) {
 	var over *store.Waiting
 	page := make([]store.Delivery, 0, trimChunk)
 	for after, more := uint64(0), sub.mailbox.Load() == nil; more; {
-		page, _ = b.store.Peek(sub.ref(), after, page[:0]) // as above
+		page, _ = t.store.Peek(sub.Ref(), after, page[:0]) // as above
 		more = len(page) == trimChunk
 		n := 0
 		for ; n < len(page)-1; n++ { // the newest message always stays
 			d := &page[n]
 			if over == nil && d.State == store.Queued {
-				over = new(b.excess(sub)) // after Peek: what is sent meanwhile can only lower it
+				over = new(t.excess(sub)) // after Peek: what is sent meanwhile can only lower it
 			} else if over != nil && d.Ordinal != after+1 { // the client has overtaken us
-				b.trims.add(sub)
+				t.add(sub)
 				*over = store.Waiting{}
 			}
 			if after = d.Ordinal; over == nil {
@@ -128,19 +132,19 @@ func (b *Broker) trim(sub *subscriber, committed *sync.WaitGroup) {
 				over.Messages, over.Bytes = over.Messages-1, over.Bytes-d.Message.Size()
 			}
 		}
-		more = b.dropUnsent(sub, page[:n], committed) && more
+		more = t.dropUnsent(sub, page[:n], committed) && more
 	}
 }
 
 // dropUnsent settles those deliveries that were not sent, except those of feeds, whose cursors have
 // passed them. The store then counts these as sent, so they no longer use up the limit. It returns
 // false if a connected client has yet to get one that stays.
-func (b *Broker) dropUnsent(sub *subscriber, all []store.Delivery, committed *sync.WaitGroup) bool {
-	bt := b.newBatch()
+func (t *trimmer) dropUnsent(sub *subscriber, all []store.Delivery, committed *sync.WaitGroup) bool {
+	bt := t.newBatch()
 	defer bt.finish(nil)
 	defer func() { // an event may panic
 		if v := recover(); v != nil {
-			b.panicked(&Client{ID: sub.clientID(), Partial: true}, v, nil)
+			t.panicked(&Client{ID: sub.clientID(), Partial: true}, v, nil)
 		}
 	}()
 	c := sub.conn.Load()
@@ -160,13 +164,13 @@ func (b *Broker) dropUnsent(sub *subscriber, all []store.Delivery, committed *sy
 		case c != nil:
 			c.cursor = d.Ordinal
 		}
-		if bt.stage().Settle(sub.ref(), d.Ordinal); bt.commit.then == nil {
+		if bt.stage().Settle(sub.Ref(), d.Ordinal); bt.commit.then == nil {
 			committed.Add(1)
 			bt.commit.then = func(error) { committed.Done() }
 		}
-		sub.overflowed(b)
-		b.ledger.queue(sub, d.Message, -1, 0)
-		drop(b, sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
+		sub.overflowed(t.options.Load())
+		t.ledger.queue(sub, d.Message, -1, 0)
+		t.drop(sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 	}
 	return true
 }

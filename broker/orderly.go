@@ -47,7 +47,7 @@ func (*member) order(c *conn, bt *batch, p *mqtt.Publish) {
 	if p.QoS == 0 {
 		c.marks.Or(markRetains)
 	} else if c.usesOutbox(bt, p) {
-		bt.message.outbox = c.sub.ref()
+		bt.message.outbox = c.sub.Ref()
 	}
 }
 
@@ -64,7 +64,7 @@ func (c *conn) usesOutbox(bt *batch, p *mqtt.Publish) bool {
 	c.retaining = c.retaining || p.Retain
 	switch {
 	case p.QoS == 2 || p.Retain:
-		c.outboxed = c.sub.ref() != 0
+		c.outboxed = c.sub.Ref() != 0
 	case c.outboxed && len(bt.acks) == 0:
 		c.Lock()
 		// A connection that is closing has forgotten its commits, but may still handle its input.
@@ -78,7 +78,7 @@ func (c *conn) usesOutbox(bt *batch, p *mqtt.Publish) bool {
 // messages are acknowledged. These take the direct way, and may fail while the outbox goes on.
 // Their retries would then come after it. It returns as throttle does.
 func awaitDirect(c *conn, bt *batch) (hold bool, err error) {
-	if c.outboxed || c.sub.ref() == 0 || int(c.owed.Load())+bt.owed == 0 {
+	if c.outboxed || c.sub.Ref() == 0 || int(c.owed.Load())+bt.owed == 0 {
 		return false, nil
 	}
 	if !bt.readyToWait(c) {
@@ -169,9 +169,9 @@ func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 	bt.arrival = a
 	defer func() { bt.arrival = nil }()
 	bt.resetRouting()
-	b.match(bt)
+	b.router.match(bt)
 	subs := bt.matches.Subs
-	if g := b.index.Group(a.Group); g != nil {
+	if g := b.router.group(a.Group); g != nil {
 		subs = g.Members()
 	}
 	return slices.ContainsFunc(subs, func(s topic.Subscription[*subscriber]) bool {
@@ -190,11 +190,11 @@ func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 // fillsWhileAway reports whether the queue of a stored session is half full but not full, and its
 // client may be about to connect again.
 func (s *subscriber) fillsWhileAway(bt *batch) bool {
-	if s.ref() == 0 || !bt.b.expects(s, bt.now) {
+	if s.Ref() == 0 || !bt.b.sessions.expects(s, bt.now) {
 		return false
 	}
 	limit := s.queueLimit(bt.o)
-	w, _ := bt.b.store.Waiting(s.ref()) // an error holds up nothing
+	w, _ := bt.b.store.Waiting(s.Ref()) // an error holds up nothing
 	return exceeds(w, limit, 2) && !exceeds(w, limit, 1)
 }
 
@@ -210,8 +210,8 @@ func (b *Broker) Congested(m *store.Message) (congested bool) {
 const reconnectTime = 3 * time.Second
 
 // expects reports whether the client of a session may be about to connect again.
-func (b *Broker) expects(sub *subscriber, now time.Time) bool {
-	left := b.registry.restoredAt.Load()
+func (st *sessionTable) expects(sub *subscriber, now time.Time) bool {
+	left := st.restoredAt.Load()
 	if a := sub.away.Load(); a != nil && !a.since.IsZero() {
 		left = &a.since
 	}
@@ -220,7 +220,7 @@ func (b *Broker) expects(sub *subscriber, now time.Time) bool {
 
 // waiting returns what the client has yet to take.
 func (c *conn) waiting() store.Waiting {
-	if ref := c.sub.ref(); ref != 0 {
+	if ref := c.sub.Ref(); ref != 0 {
 		w, _ := c.b.store.Waiting(ref) // after an error the connection ends
 		return w
 	}
@@ -250,7 +250,7 @@ func promised(filter string, o mqtt.SubscribeOptions) bool {
 func (b *Broker) EndGaps() int {
 	return b.endClean(errGap, func(c *conn) bool {
 		return slices.ContainsFunc(c.sub.filters.All(), func(filter string) bool {
-			s, ok := b.index.Get(filter, c.sub)
+			s, ok := b.router.find(c.sub, filter)
 			return ok && promised(filter, mqtt.SubscribeOptions(s.Options))
 		})
 	})
@@ -269,8 +269,8 @@ func (b *Broker) EndUnretained() int {
 // endClean disconnects some of the clients without a stored session. It counts each one once, also
 // if a second call comes before the connection has ended.
 func (b *Broker) endClean(why error, which func(*conn) bool) (n int) {
-	for _, sub := range b.registry.part(nil, 0, 1) {
-		if c := sub.conn.Load(); c != nil && sub.ref() == 0 && which(c) {
+	for _, sub := range b.sessions.Part(nil, 0, 1) {
+		if c := sub.conn.Load(); c != nil && sub.Ref() == 0 && which(c) {
 			if c.Close(why); c.marks.Or(markEnded)&markEnded == 0 {
 				n++
 			}

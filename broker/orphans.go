@@ -17,9 +17,11 @@ import (
 
 // orphanQueue holds the orphans that wait to be passed on.
 type orphanQueue struct {
+	*environment
+
 	mu        sync.Mutex
 	leftovers []leftover
-	kick      chan struct{} // wakes runOrphans when leftovers has grown
+	added     chan struct{} // wakes run when leftovers has grown
 }
 
 // leftover holds the deliveries that one session had when it ended.
@@ -29,43 +31,39 @@ type leftover struct {
 	done       func()           // called after all deliveries were handled
 }
 
-func (h *orphanQueue) init() { h.kick = make(chan struct{}, 1) }
-
-func (h *orphanQueue) take() (e leftover, ok bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.leftovers) == 0 {
+func (q *orphanQueue) take() (e leftover, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.leftovers) == 0 {
 		return e, false
 	}
-	e, h.leftovers[0] = h.leftovers[0], leftover{}
-	h.leftovers = h.leftovers[1:]
+	e, q.leftovers[0] = q.leftovers[0], leftover{}
+	q.leftovers = q.leftovers[1:]
 	return e, true
 }
 
-// passOnLater makes runOrphans pass on the deliveries, and call done afterwards. It does not wait.
+// add makes run pass on the deliveries, and call done afterwards. It does not wait.
 // If there are no deliveries, it calls done at once.
-func (b *Broker) passOnLater(ref store.Ref, ds []store.Delivery, done func()) {
+func (q *orphanQueue) add(ref store.Ref, ds []store.Delivery, done func()) {
 	if len(ds) == 0 {
 		done()
 		return
 	}
-	h := &b.orphanQueue
-	h.mu.Lock()
-	h.leftovers = append(h.leftovers, leftover{ref, ds, done})
-	h.mu.Unlock()
+	q.mu.Lock()
+	q.leftovers = append(q.leftovers, leftover{ref, ds, done})
+	q.mu.Unlock()
 	select {
-	case h.kick <- struct{}{}:
+	case q.added <- struct{}{}:
 	default:
 	}
 }
 
-func (b *Broker) runOrphans() {
-	defer b.wg.Done()
+func (q *orphanQueue) run() {
 	for {
 		select {
-		case <-b.orphanQueue.kick:
-			b.passOnAll()
-		case <-b.ctx.Done():
+		case <-q.added:
+			q.passOnAll()
+		case <-q.ctx.Done():
 			return
 		}
 	}
@@ -75,10 +73,10 @@ func (b *Broker) runOrphans() {
 const passedAtOnce = 64
 
 // passOnAll passes on everything in the queue.
-func (b *Broker) passOnAll() {
-	for e, ok := b.orphanQueue.take(); ok; e, ok = b.orphanQueue.take() {
+func (q *orphanQueue) passOnAll() {
+	for e, ok := q.take(); ok; e, ok = q.take() {
 		for part := range slices.Chunk(e.deliveries, passedAtOnce) {
-			b.passOn(e.ref, part)
+			q.passOn(e.ref, part)
 		}
 		e.done()
 	}
@@ -86,11 +84,11 @@ func (b *Broker) passOnAll() {
 
 // passOn passes on deliveries of a session that has ended. In the same transaction it removes them
 // from that session.
-func (b *Broker) passOn(ref store.Ref, ds []store.Delivery) {
-	bt := b.newBatch()
+func (q *orphanQueue) passOn(ref store.Ref, ds []store.Delivery) {
+	bt := q.newBatch()
 	defer bt.finish(nil)
 	for i := range ds {
-		b.passOnOne(bt, ref, &ds[i])
+		q.passOnOne(bt, ref, &ds[i])
 		if ref != 0 {
 			bt.stage().Forget(ref, ds[i].Ordinal)
 		}
@@ -99,34 +97,34 @@ func (b *Broker) passOn(ref store.Ref, ds []store.Delivery) {
 
 // passOnOne passes on one delivery to another member of its group, if the rules above allow that.
 // [MQTT-4.8.2-5]
-func (b *Broker) passOnOne(bt *batch, ref store.Ref, d *store.Delivery) {
+func (q *orphanQueue) passOnOne(bt *batch, ref store.Ref, d *store.Delivery) {
 	unsent := d.State == store.Queued && !d.Uncertain
 	if !isShared(d) || d.QoS == 0 || d.QoS == 2 && !unsent {
 		return
 	}
 	defer func() { // a hook may panic
 		if v := recover(); v != nil {
-			b.panicked(&Client{ID: d.Message.ClientID, Partial: true}, v, nil)
+			q.panicked(&Client{ID: d.Message.ClientID, Partial: true}, v, nil)
 		}
 	}()
-	if b.calendar.HasExpired(d.Message, bt.date) {
+	if q.calendar.HasExpired(d.Message, bt.date) {
 		tenant, _ := SplitTenant(d.Message.Topic)
-		loseFrom(b, store.Key("", TenantPrefix(tenant)), DropExpired, d.Message.Topic,
+		q.loseFrom(store.Key("", TenantPrefix(tenant)), DropExpired, d.Message.Topic,
 			d.Message.ClientID)
 		return
 	}
-	b.mode.passOn(bt, ref, d)
+	q.mode.passOn(bt, ref, d)
 }
 
 func (alone) passOn(bt *batch, _ store.Ref, d *store.Delivery) {
 	b := bt.b
-	g := b.index.Group(d.Group)
+	g := b.router.group(d.Group)
 	if g == nil {
 		return
 	}
 	bt.resetRouting()
 	bt.use(d.Message)
-	b.share(bt, g)
+	b.router.share(bt, g)
 }
 
 // orphans returns the messages from shared subscriptions that are left on a connection that has

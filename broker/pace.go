@@ -41,8 +41,8 @@ func (a *allowed) tell(o *Options, second int64, action Action, cause error) {
 }
 
 // overflowed reports that the queue of the session is full, if that is because of its cap.
-func (s *subscriber) overflowed(b *Broker) {
-	if a, o := s.allowed.Load(), b.options.Load(); a != nil && s.queueLimit(o) != o.queueLimit() {
+func (s *subscriber) overflowed(o *Options) {
+	if a := s.allowed.Load(); a != nil && s.queueLimit(o) != o.queueLimit() {
 		a.tell(o, clock.Steady(time.Now()).Unix(), ActionReceive, a.Exceeded(CapQueue))
 	}
 }

@@ -52,14 +52,14 @@ func (p *Pacer) MustWait(m *store.Message) (wait bool) {
 // The configured limits always count, because a cluster has subscribers on other brokers, too.
 func (p *Pacer) Capacity(m *store.Message) int {
 	o := p.broker.options.Load()
-	least := capacity(o.queueLimit(), m)
+	least := messagesThatFit(o.queueLimit(), m)
 	eachSubscriber(p.broker, m, func(s *subscriber, _ bool) {
-		least = min(least, capacity(s.queueLimit(o), m))
+		least = min(least, messagesThatFit(s.queueLimit(o), m))
 	})
 	return least
 }
 
-func capacity(limit store.Limit, m *store.Message) int {
+func messagesThatFit(limit store.Limit, m *store.Message) int {
 	messages := math.MaxInt
 	if limit.Messages > 0 {
 		messages = limit.Messages
@@ -91,7 +91,7 @@ func eachSubscriber(b *Broker, m *store.Message, fn func(s *subscriber, isConges
 	defer bt.finish(nil)
 	bt.use(m)
 	bt.resetRouting()
-	b.match(bt)
+	b.router.match(bt)
 	for _, s := range bt.matches.Subs {
 		fn(s.Key, s.Key.isCongested(bt))
 	}

@@ -16,7 +16,7 @@ func (s Session) Park() error {
 	if err := s.holdClosed(); err != nil {
 		return err
 	}
-	defer s.b.registry.release(s.sub)
+	defer s.b.sessions.Release(s.sub)
 	bt := s.b.newBatch()
 	defer bt.finish(nil)
 	for _, filter := range s.sub.filters.All() {
@@ -36,7 +36,7 @@ func (s Session) Resubscribe(o MailboxOptions) error {
 	if err := s.holdClosed(); err != nil {
 		return err
 	}
-	defer s.b.registry.release(s.sub)
+	defer s.b.sessions.Release(s.sub)
 	if !s.Parked() {
 		return nil
 	}
@@ -51,12 +51,4 @@ func (s Session) Resubscribe(o MailboxOptions) error {
 }
 
 // Parked reports whether the session is a mailbox that [Session.Park] keeps.
-func (s Session) Parked() bool { return isParked(s.b, s.sub) }
-
-func isParked(b *Broker, sub *subscriber) bool {
-	if sub.ref() == 0 || !sub.filters.Has(parkedMark.Filter) {
-		return false
-	}
-	has, ok := b.index.Get(parkedMark.Filter, sub)
-	return ok && has.Options == parkedMark.Options
-}
+func (s Session) Parked() bool { return s.b.router.isParked(s.sub) }

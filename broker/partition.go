@@ -147,7 +147,7 @@ func (b *Broker) ServeCall(request []byte, answer func([]byte)) {
 }
 
 func (b *Broker) ownsAll(shards *store.ShardSet) bool {
-	owned, _ := b.cluster.shards.get()
+	owned, _ := b.cluster.shards.Get()
 	for shard := range shards.All {
 		if !owned.Has(shard) {
 			return false

@@ -1,13 +1,10 @@
 package broker
 
 import (
-	"fmt"
 	"sync/atomic"
 
 	"github.com/uniomq/unio/mqtt"
 )
-
-var errMaxSessions = fmt.Errorf("too many sessions: %w", mqtt.ServerBusy)
 
 // countUp adds one to n, and reports false if n has reached the limit already. A limit of 0 or less
 // means no limit.
@@ -87,23 +84,5 @@ func (c *conn) leavePlace() {
 		c.countVersion(-1)
 		c.ns.count.Add(-1)
 		c.b.counters.connections.Add(-1)
-	}
-}
-
-// takePlace counts a new session for MaxSessions, and returns an error if there are too many. The
-// caller holds the session.
-func (s *subscriber) takePlace(b *Broker) error {
-	if !countUp(&b.counters.sessions, b.options.Load().MaxSessions) {
-		return byOption("global_max_clients", b.options.Load().MaxSessions, errMaxSessions)
-	}
-	s.placed = true
-	return nil
-}
-
-// leavePlace ends what takePlace began.
-func (s *subscriber) leavePlace(b *Broker) {
-	if s.placed {
-		s.placed = false
-		b.counters.sessions.Add(-1)
 	}
 }

@@ -72,7 +72,7 @@ func proxied(t *testing.T, owner *sized) []byte {
 	}
 	defer func() { _ = b.Shutdown(t.Context()) }()
 	owner.Conn, _ = net.Pipe()
-	b.mode = proxying{there: owner}
+	b.mode = proxying{alone: b.mode.(alone), there: owner}
 	l := testenv.Listen(t)
 	go func() { _ = b.Serve(l) }()
 	nc := testenv.Dial(t, l.Addr().String())

@@ -28,8 +28,8 @@ func (c *conn) addAck(bt *batch, p *mqtt.Publish, digest uint64, code mqtt.Reaso
 			return
 		}
 		c.sess.Receive(p.PacketID, digest)
-		if c.sub.ref() != 0 {
-			bt.stage().Receive(c.sub.ref(), p.PacketID, digest)
+		if c.sub.Ref() != 0 {
+			bt.stage().Receive(c.sub.Ref(), p.PacketID, digest)
 		}
 	}
 }
@@ -52,8 +52,8 @@ func (c *conn) handlePubrel(frame []byte, bt *batch) error {
 
 // free forgets the packet id of a QoS 2 message from the client. An unknown id is ignored.
 func (c *conn) free(bt *batch, id uint16) {
-	if c.sess.Release(id) && c.sub.ref() != 0 {
-		bt.stage().Release(c.sub.ref(), id)
+	if c.sess.Release(id) && c.sub.Ref() != 0 {
+		bt.stage().Release(c.sub.Ref(), id)
 	}
 }
 
@@ -85,7 +85,7 @@ func (c *conn) acknowledged(bt *batch, out session.Outcome) {
 		bt.count(inFlight, -1)
 		feedsOf(c).acknowledged(out.Ordinal, a.Reason)
 	}
-	if ref := c.sub.ref(); ref != 0 && out.Known {
+	if ref := c.sub.Ref(); ref != 0 && out.Known {
 		if !out.Done {
 			// After PUBREL the client may forget the packet id, so the broker must never send the
 			// message again. PUBREL therefore waits until the store has noted this.

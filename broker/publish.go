@@ -174,7 +174,7 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 
 // route routes bt.message, and returns the reason code for its acknowledgement.
 func (c *conn) route(bt *batch) mqtt.ReasonCode {
-	if c.b.publish(bt) > 0 {
+	if c.b.router.publish(bt) > 0 {
 		return mqtt.Success
 	}
 	if bt.audience() != "" { // its sessions do not exist yet
@@ -227,6 +227,6 @@ var errSendAgain = fmt.Errorf("there is room again for the messages that were re
 
 // mustRepeat reports whether there is room again for messages that got no acknowledgement.
 func (c *conn) mustRepeat() bool {
-	return c.unanswered && c.b.HasRoom() && c.b.fullMailboxes.Load() == 0 &&
+	return c.unanswered && c.b.HasRoom() && c.b.capacity.fullMailboxes.Load() == 0 &&
 		!c.sub.allowed.Load().stillRefuses()
 }

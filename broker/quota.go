@@ -74,7 +74,7 @@ func (bt *batch) demand(q Quota, ask func(name string) *store.Message) (d Demand
 // other brokers it knows only that they match.
 func (bt *batch) isQueued() bool {
 	b := bt.b
-	if b.hasStoredMatch(bt, func(s *subscriber) bool { return s.tenant() != "" }) {
+	if b.router.hasStoredMatch(bt, func(s *subscriber) bool { return s.Tenant() != "" }) {
 		return true
 	}
 	if !b.mode.sharesStore() {
@@ -82,7 +82,7 @@ func (bt *batch) isQueued() bool {
 	}
 	all := []*Parcel{new(Parcel)}
 	all = append(all, b.cluster.Route(bt.message.topic, bt.message.qos, all[0])...)
-	owned, _ := b.cluster.shards.get()
+	owned, _ := b.cluster.shards.Get()
 	return slices.ContainsFunc(all, func(p *Parcel) bool {
 		for shard := range p.Shards.All {
 			if !owned.Has(shard) {
@@ -158,7 +158,7 @@ func (bt *batch) limitWill(c *Client) {
 	}
 	if err := q.Take(d); err != nil {
 		m.Retain = false
-		lose(b, c.tenantKey(), DropRefused, m.Topic)
+		b.lose(c.tenantKey(), DropRefused, m.Topic)
 		if event := bt.o.Events.Throttled; event != nil {
 			event(c, ActionPublish, err)
 		}
@@ -247,7 +247,7 @@ func (m *message) isRefusable() bool {
 
 // quotaOf returns the Quota for the queue of a session, or nil.
 func (bt *batch) quotaOf(sub *subscriber) Quota {
-	tenant := sub.tenant()
+	tenant := sub.Tenant()
 	if tenant == "" || bt.o.Limiter == nil || sub.mailbox.Load() != nil {
 		return nil
 	}

@@ -131,7 +131,7 @@ func TestTakeoverFirstHandlesWhatTheOldConnectionSent(t *testing.T) {
 			old := connect()
 			exchange(t, old,
 				&mqtt.Connect{ClientID: "c", CleanStart: true, Will: &mqtt.Will{Topic: "will"}})
-			sub := b.registry.find("c")
+			sub := b.sessions.Find("c")
 			was := sub.conn.Load()
 			out := (&mqtt.Publish{Topic: []byte("hold")}).Append(nil, mqtt.V5)
 			if _, err := old.Write(out); err != nil {

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"net"
+	"slices"
 
 	"github.com/uniomq/unio/broker/internal/filterset"
 	"github.com/uniomq/unio/internal/lib/charge"
@@ -22,14 +23,9 @@ import (
 // delivers nothing. The questions of a Recheck have Access.Existing set.
 func (b *Broker) Recheck(which func(*Client) bool) (ended int) {
 	b.rechecks.Add(1)
-	b.mu.Lock()
-	conns := make([]*conn, 0, len(b.conns))
-	for c := range b.conns {
-		if c.accepted() && (which == nil || which(c.client)) {
-			conns = append(conns, c)
-		}
-	}
-	b.mu.Unlock()
+	conns := slices.DeleteFunc(b.connections.list(), func(c *conn) bool {
+		return !c.accepted() || which != nil && !which(c.client)
+	})
 	for _, c := range conns {
 		if c.sub.conn.Load() == c {
 			ended += b.recheckOne(c)
@@ -65,7 +61,7 @@ func (c *conn) recheck(bt *batch) (ended int) {
 		return 0
 	}
 	for _, filter := range c.sub.filters.All() {
-		s, ok := c.b.index.Get(filter, c.sub)
+		s, ok := c.b.router.find(c.sub, filter)
 		if !ok {
 			continue
 		}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -40,10 +41,9 @@ func (b *Broker) Doors() []Door {
 	if b.draining.Load() {
 		return nil
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	all := make([]Door, 0, len(b.listeners))
-	for _, ln := range b.listeners {
+	listeners := b.connections.allListeners()
+	all := make([]Door, 0, len(listeners))
+	for _, ln := range listeners {
 		all = append(all, ln.namespace.Load().door())
 	}
 	slices.SortFunc(all, func(x, y Door) int {
@@ -82,7 +82,7 @@ func (c *conn) redirect(node uint64) error {
 	if to == "" || !c.b.directed.add(c.sessionKey(), time.Now()) {
 		return nil
 	}
-	return &redirection{errMoved, to}
+	return &redirection{ownership.ErrMoved, to}
 }
 
 // drained returns errDrained, or errLeaves with the address of another broker if there is one.

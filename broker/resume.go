@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
@@ -44,7 +45,7 @@ func (p *proxy) pauseIfAble() {
 func (p *proxy) follow(first []byte) {
 	t, err := readTicket(io.MultiReader(bytes.NewReader(first), p.there))
 	if _ = p.there.Close(); err != nil {
-		p.c.Close(errMoved)
+		p.c.Close(ownership.ErrMoved)
 		return
 	}
 	p.resume(t)
@@ -65,7 +66,7 @@ func (p *proxy) resume(ticket []byte) {
 		again = !errors.Is(err, errTicketRefused) &&
 			clock.Sleep(ctx, resumeRetry+time.Since(began)/8)
 	}
-	c.Close(errMoved)
+	c.Close(ownership.ErrMoved)
 }
 
 var errTicketRefused = errors.New("the next owner has refused the client")

@@ -96,7 +96,7 @@ func (r Retained) Source(m *store.Message) (s Session, ok bool) {
 	if m.ClientID == "" {
 		return s, false
 	}
-	sub := r.b.registry.find(r.b.sessionOf(m))
+	sub := r.b.sessions.Find(r.b.sessionOf(m))
 	return Session{r.b, sub}, sub != nil
 }
 

@@ -49,17 +49,9 @@ func (bt *batch) useMemory(c *conn) {
 // clients, and messages that must be stored.
 func (b *Broker) SetShort(on bool) { b.memory.SetShort(on) }
 
-// full reports whether the broker must not store more messages or sessions.
-func (b *Broker) full() bool { return b.store.Full() || b.memory.IsShort() }
-
 // Stalled returns why the store can write nothing for now, or nil. Meanwhile the broker refuses all
 // that would wait for the store, and serves everything else.
-func (b *Broker) Stalled() error {
-	if b.staller == nil {
-		return nil
-	}
-	return b.staller.Stalled()
-}
+func (b *Broker) Stalled() error { return b.stalled() }
 
 // needsStalledStore reports whether the session of c cannot begin before the store writes again.
 func (c *conn) needsStalledStore() bool {
@@ -67,9 +59,9 @@ func (c *conn) needsStalledStore() bool {
 		return false
 	}
 	key := c.sessionKey()
-	old := c.b.registry.find(key)
-	ended := c.b.mode.removals(c.b, key).find(key)
-	return c.expiry > 0 || old != nil && old.ref() != 0 || ended != 0
+	old := c.b.sessions.Find(key)
+	ended := c.b.mode.removals(key).Find(key)
+	return c.expiry > 0 || old != nil && old.Ref() != 0 || ended != 0
 }
 
 // hasNoRoom reports whether the broker refuses bt.message, which the client of c has published. A
@@ -82,33 +74,13 @@ func (c *conn) hasNoRoom(bt *batch) bool {
 		stalled := b.Stalled() != nil
 		switch {
 		case m.qos == 0:
-			m.unstored = stalled || b.mustStore(bt)
-		case stalled && (m.retain || m.qos == 2 && c.sub.ref() != 0), b.mustStore(bt):
+			m.unstored = stalled || b.capacity.mustStore(bt)
+		case stalled && (m.retain || m.qos == 2 && c.sub.Ref() != 0), b.capacity.mustStore(bt):
 			return true
 		}
 	}
-	return b.fullMailboxes.Load() > 0 && b.overflows(bt)
+	return b.capacity.fullMailboxes.Load() > 0 && b.capacity.overflows(bt)
 }
-
-// maxDeferred is how many bytes of messages that cannot be refused may wait for a stalled store.
-const maxDeferred = 4 << 20
-
-// mayDefer reports whether a will, or a message of the program, may wait until the store writes
-// again. Otherwise only those who are connected get it.
-func (b *Broker) mayDefer(bt *batch) bool {
-	if b.Stalled() == nil {
-		if b.deferred.Load() != 0 {
-			b.deferred.Store(0)
-		}
-		return true
-	}
-	size := int64(len(bt.message.topic)+len(bt.message.payload)) + deferredCost
-	clears := bt.message.retain && !systopic.IsSys(bt.message.topic)
-	return (clears || b.mustStore(bt)) && b.deferred.Add(size) <= maxDeferred
-}
-
-// deferredCost is about how many bytes a transaction needs, without its message.
-const deferredCost = 1 << 10
 
 // retains reports whether bt.message becomes the retained message of its topic. It counts a drop if
 // there is no room for that.
@@ -118,7 +90,7 @@ func (bt *batch) retains() bool {
 		return false
 	}
 	if m.unstored && !systopic.IsSys(m.topic) && (len(m.payload) > 0 || bt.b.Stalled() != nil) {
-		lose(bt.b, bt.b.sessionOf(bt.kept()), DropStoreFull, m.topic)
+		bt.b.lose(bt.b.sessionOf(bt.kept()), DropStoreFull, string(m.topic))
 		return false
 	}
 	return true
@@ -153,3 +125,7 @@ func (c *conn) countExtra(before int) {
 // waitingCost is about how many bytes one message needs in a queue, without the data that all
 // queues share.
 const waitingCost = 64
+
+// SetFullElsewhere says which mailboxes with Refuse are full at other brokers of the cluster, until
+// the next call. This broker then refuses the messages that they would get, too.
+func (b *Broker) SetFullElsewhere(all []MailboxOptions) { b.capacity.setFullElsewhere(all) }

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/broker/internal/mount"
-	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -135,25 +134,25 @@ func (bt *batch) remaining(m *store.Message) uint32 {
 }
 
 // publish routes bt.message, and returns how many subscriptions matched.
-func (b *Broker) publish(bt *batch) int {
+func (r *router) publish(bt *batch) int {
 	if bt.o.Routing != nil {
 		bt.o.Routing(bt.message.topic, len(bt.message.payload), bt.date)
 	}
 	if bt.o.Follower != nil {
-		return b.follow(bt)
+		return r.follow(bt)
 	}
-	return b.route(bt)
+	return r.route(bt)
 }
 
 // route routes bt.message. If RETAIN is set, it first makes the message the retained message of its
 // topic. Then it delivers a copy to each matching subscription, and to one member of each matching
 // shared subscription. It returns how many subscriptions matched; a shared subscription counts
 // once. [MQTT-3.3.2-3]
-func (b *Broker) route(bt *batch) int {
+func (r *router) route(bt *batch) int {
 	if len(bt.o.taps) > 0 {
 		bt.tap()
 	}
-	return b.mode.route(bt)
+	return r.mode.route(bt)
 }
 
 func (alone) route(bt *batch) int {
@@ -163,9 +162,9 @@ func (alone) route(bt *batch) int {
 		// misses it
 		b.retain(bt, m)
 	}
-	n := b.spread(bt, "")
+	n := b.router.spread(bt, "")
 	for _, g := range bt.matches.Groups {
-		if b.share(bt, g) {
+		if b.router.share(bt, g) {
 			n++
 		}
 	}
@@ -175,9 +174,9 @@ func (alone) route(bt *batch) int {
 // spread finds the subscriptions that match bt.message, and delivers a copy to each one that is not
 // shared. It returns how many of these there were. The shared ones stay in bt.matches.Groups for
 // the caller. If clientID is not empty, spread delivers only to subscriptions of that client.
-func (b *Broker) spread(bt *batch, clientID string) int {
+func (r *router) spread(bt *batch, clientID string) int {
 	bt.resetRouting()
-	b.match(bt)
+	r.match(bt)
 	if clientID != "" {
 		bt.matches.Subs = slices.DeleteFunc(bt.matches.Subs,
 			func(s topic.Subscription[*subscriber]) bool { return s.Key.clientID() != clientID })
@@ -187,45 +186,27 @@ func (b *Broker) spread(bt *batch, clientID string) int {
 		bt.once()
 	}
 	for i := range bt.matches.Subs {
-		b.deliver(bt, &bt.matches.Subs[i])
+		r.deliver(bt, &bt.matches.Subs[i])
 	}
-	if len(bt.o.Services) > 0 && clientID == "" && b.serve(bt) {
+	if len(bt.o.Services) > 0 && clientID == "" && r.serve(bt) {
 		return len(bt.matches.Subs) + 1
 	}
 	return len(bt.matches.Subs)
 }
 
 // HasRoom reports whether the broker accepts messages that it must store. Publish does not ask.
-func (b *Broker) HasRoom() bool { return !b.full() && !b.memory.IsExhausted() }
-
-// refuses reports whether the broker has no room for bt.message: because the message would have to
-// be stored, or because a mailbox that refuses messages is full.
-func (b *Broker) refuses(bt *batch) bool {
-	return !b.HasRoom() && b.mustStore(bt) ||
-		b.fullMailboxes.Load() > 0 && b.overflows(bt)
-}
-
-// mustStore reports whether publishing bt.message would need room in the store. The check is as
-// expensive as publishing, so the caller only asks when no room is left.
-func (b *Broker) mustStore(bt *batch) bool {
-	m := &bt.message
-	if m.retain && len(m.payload) > 0 && !systopic.IsSys(m.topic) {
-		return true
-	}
-	id, _ := bt.o.request(m.topic)
-	return id != "" || b.hasStoredMatch(bt, func(*subscriber) bool { return true })
-}
+func (b *Broker) HasRoom() bool { return b.hasRoom() }
 
 // hasStoredMatch reports whether bt.message would be queued for a stored session that counts.
-func (b *Broker) hasStoredMatch(bt *batch, counts func(*subscriber) bool) bool {
+func (r *router) hasStoredMatch(bt *batch, counts func(*subscriber) bool) bool {
 	m := &bt.message
 	bt.matches.Reset()
-	b.match(bt)
+	r.match(bt)
 	stored := func(s topic.Subscription[*subscriber]) bool {
 		if isLog(&s) {
 			return bt.logNeedsRoom(&s) && counts(s.Key)
 		}
-		return s.Key.ref() != 0 && (min(m.qos, mqtt.SubscribeOptions(s.Options).QoS()) > 0 ||
+		return s.Key.Ref() != 0 && (min(m.qos, mqtt.SubscribeOptions(s.Options).QoS()) > 0 ||
 			s.Key.target() == nil && bt.o.QueueQoS0 || bt.o.UpgradeOutgoingQoS) && counts(s.Key)
 	}
 	for _, g := range bt.matches.Groups {
@@ -295,7 +276,7 @@ const (
 // whether the subscription has members. It prefers the next connected member that can take the
 // message. If there is none, it chooses the next offline member whose session can store it, and
 // then one that takes an extra message. If no member can take the message, it counts as one drop.
-func (b *Broker) share(bt *batch, g *topic.Group[*subscriber]) (members bool) {
+func (r *router) share(bt *batch, g *topic.Group[*subscriber]) (members bool) {
 	lost, loser := skipped, (*subscriber)(nil)
 	for pass, connected := range [...]bool{true, false, true} {
 		if bt.lastResort = pass == 2; bt.lastResort && lost != DropBufferFull {
@@ -309,7 +290,7 @@ func (b *Broker) share(bt *batch, g *topic.Group[*subscriber]) (members bool) {
 			if s.Key.target() != nil != connected {
 				return false
 			}
-			fate := b.offer(bt, &s, g.Shared())
+			fate := r.offer(bt, &s, g.Shared())
 			if fate < dropCauses {
 				lost, loser = fate, s.Key
 			}
@@ -320,15 +301,15 @@ func (b *Broker) share(bt *batch, g *topic.Group[*subscriber]) (members bool) {
 		}
 	}
 	if lost < dropCauses {
-		drop(b, loser, lost, bt.message.topic, bt.message.clientID)
+		r.drop(loser, lost, string(bt.message.topic), bt.message.clientID)
 	}
 	return members || bt.isOnlyForPresent() && g.Len() > 0
 }
 
 // deliver delivers a copy of bt.message to one subscription, and counts a drop if that fails.
-func (b *Broker) deliver(bt *batch, s *topic.Subscription[*subscriber]) {
-	if fate := b.offer(bt, s, ""); fate < dropCauses {
-		drop(b, s.Key, fate, bt.message.topic, bt.message.clientID)
+func (r *router) deliver(bt *batch, s *topic.Subscription[*subscriber]) {
+	if fate := r.offer(bt, s, ""); fate < dropCauses {
+		r.drop(s.Key, fate, string(bt.message.topic), bt.message.clientID)
 	}
 }
 
@@ -336,7 +317,7 @@ func (b *Broker) deliver(bt *batch, s *topic.Subscription[*subscriber]) {
 // DropCause. group names the shared subscription that s belongs to, or is empty. Another member of
 // the group can take the message instead, so for a group offer refuses at once what would be
 // dropped later. [MQTT-3.1.2-5, MQTT-4.5.0-1, MQTT-4.6.0-5, -6, MQTT-4.8.2-3]
-func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group string) DropCause {
+func (r *router) offer(bt *batch, s *topic.Subscription[*subscriber], group string) DropCause {
 	m, sub, o := &bt.message, s.Key, mqtt.SubscribeOptions(s.Options)
 	if o.NoLocal() && sub == m.from {
 		return skipped // [MQTT-3.8.3-3]
@@ -358,7 +339,7 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if box := sub.mailbox.Load(); box != nil && !box.wants(bt) {
 		return skipped
 	}
-	if m.retain && b.mode.sharesStore() && group == "" && b.counters.retainedPending.Load() > 0 {
+	if m.retain && r.mode.sharesStore() && group == "" && r.counters.retainedPending.Load() > 0 {
 		if c := sub.conn.Load(); c != nil {
 			c.supersede(m.topic)
 		}
@@ -375,7 +356,7 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	*d = store.Delivery{Group: group, QoS: qos, SubscriptionID: s.ID, Retain: m.retain &&
 		o.RetainAsPublished()}
 	t := sub.target()
-	stored := sub.ref() != 0 && (qos > 0 || t == nil && bt.o.QueueQoS0)
+	stored := sub.Ref() != 0 && (qos > 0 || t == nil && bt.o.QueueQoS0)
 	if stored && m.unstored {
 		if t == nil || sub.mailbox.Load() != nil {
 			return DropStoreFull
@@ -398,7 +379,7 @@ func (b *Broker) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	}
 	d.Message = bt.kept()
 	bt.enqueue(sub, *d, s.Options)
-	if meter := sub.Meter(); meter != nil && bt.source == nil && sub.tenant() != "" {
+	if meter := sub.Meter(); meter != nil && bt.source == nil && sub.Tenant() != "" {
 		bt.commit.charge(meter, m.size()) // no connection pays for a will, a flow or the API
 	}
 	if bt.o.DropOldest && sub.mailbox.Load() == nil && s.Options&ownLimit == 0 {

@@ -61,7 +61,7 @@ func (b *Broker) IsRequest(topic string, shard byte) bool {
 }
 
 // serve passes bt.message to its Service, and reports whether it has one.
-func (b *Broker) serve(bt *batch) bool {
+func (r *router) serve(bt *batch) bool {
 	m := &bt.message
 	id, shard := bt.o.request(m.topic)
 	switch {
@@ -71,25 +71,15 @@ func (b *Broker) serve(bt *batch) bool {
 		bt.parcel.Shards.Add(shard)
 		return true
 	}
-	switch sub := b.registry.find(id); {
+	switch sub := r.findSession(id); {
 	case m.unstored:
-		loseFrom(b, id, DropStoreFull, m.topic, m.clientID)
-	case sub == nil || sub.ref() == 0 || m.qos == 0 && b.isRefusing(id):
-		loseFrom(b, id, DropQueueFull, m.topic, m.clientID)
+		r.loseFrom(id, DropStoreFull, string(m.topic), m.clientID)
+	case sub == nil || sub.Ref() == 0 || m.qos == 0 && sub.isRefusing():
+		r.loseFrom(id, DropQueueFull, string(m.topic), m.clientID)
 	default:
 		bt.enqueue(sub, store.Delivery{Message: bt.kept(), QoS: 1}, ownLimit)
 	}
 	return true
-}
-
-// isRefusing reports whether this broker has a mailbox that is full and refuses messages.
-func (b *Broker) isRefusing(id string) bool {
-	sub := b.registry.find(id)
-	if sub == nil {
-		return false
-	}
-	box := sub.mailbox.Load()
-	return box != nil && box.full.Load()
 }
 
 // postponeRequests moves the shards of an Arrival to missing whose mailbox does not exist yet.
@@ -99,7 +89,7 @@ func (b *Broker) postponeRequests(o *Options, a *Arrival, missing *store.ShardSe
 		if id == "" || m.QoS == 0 || !a.Shards.Has(shard) {
 			continue
 		}
-		if sub := b.registry.find(id); sub == nil || sub.ref() == 0 {
+		if sub := b.sessions.Find(id); sub == nil || sub.Ref() == 0 {
 			a.Shards.Remove(shard)
 			missing.Add(shard)
 		}
@@ -137,6 +127,6 @@ func (b *Broker) Answer(to *Client, topic string, payload []byte) bool {
 		c.reportSent(&p)
 		return true
 	}
-	drop(b, c.sub, cause, topic, "")
+	b.drop(c.sub, cause, topic, "")
 	return false
 }

@@ -139,7 +139,7 @@ func (s *subscriber) useMeter(m *charge.Meter) {
 // restoreMeter gives a tenant's session from the store a Meter. It has no limits until the client
 // is back, so the session opens whole.
 func (l *ledger) restoreMeter(sub *subscriber, s *store.Session) {
-	tenant := sub.tenant()
+	tenant := sub.Tenant()
 	if tenant == "" || l.charges == nil {
 		return
 	}
@@ -156,10 +156,10 @@ func (l *ledger) subscription(sub *subscriber, filter string, n int64) {
 	if m := sub.Meter(); m != nil {
 		m.Grow(charge.Session, n*filterCost(filter))
 	}
-	if sub.ref() == 0 {
+	if sub.Ref() == 0 {
 		return
 	}
-	if tenant := sub.tenant(); tenant != "" {
+	if tenant := sub.Tenant(); tenant != "" {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.add(Account{Tenant: tenant}, 0, n*int64(len(filter)))
@@ -182,7 +182,7 @@ func (a *allowed) checkCost(sub *subscriber, filter string) error {
 			return err
 		}
 	}
-	if a.quota != nil && sub.ref() != 0 && a.client.Tenant != nil {
+	if a.quota != nil && sub.Ref() != 0 && a.client.Tenant != nil {
 		return a.quota.Take(Demand{Queued: int64(len(filter))})
 	}
 	return nil
@@ -218,7 +218,7 @@ func (s Session) checkTenantLimits(filter string) error {
 // lacksMemory reports whether a store without a disk must not queue bt.message for a session.
 func (bt *batch) lacksMemory(sub *subscriber) bool {
 	m := sub.Meter()
-	if m == nil || bt.b.ledger.hasDisk {
+	if m == nil || bt.b.hasDisk {
 		return false
 	}
 	err := m.CheckMemory(charge.ForMessage, bt.message.size())

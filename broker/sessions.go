@@ -42,7 +42,7 @@ func (b *Broker) SessionParts(n int) []iter.Seq[Session] {
 		parts[part] = func(yield func(Session) bool) {
 			l := sessionLists.Get().(*sessionList)
 			defer l.free()
-			l.all = b.registry.part(l.all, part, n)
+			l.all = b.sessions.Part(l.all, part, n)
 			for _, sub := range l.byPlace() {
 				if !yield(Session{b, sub}) {
 					return
@@ -102,7 +102,7 @@ func (l *sessionList) byPlace() []*subscriber {
 // Session returns the session of a client id. The mount point is that of the client's listener, and
 // mostly empty.
 func (b *Broker) Session(clientID, mountPoint string) (Session, bool) {
-	sub := b.registry.find(store.Key(clientID, mountPoint))
+	sub := b.sessions.Find(store.Key(clientID, mountPoint))
 	return Session{b, sub}, sub != nil
 }
 
@@ -122,7 +122,7 @@ func (s Session) MountPoint() string {
 func (s Session) Internal() bool { return s.sub.mailbox.Load() != nil }
 
 // Stored reports whether the session outlives its connection.
-func (s Session) Stored() bool { return s.sub.ref() != 0 }
+func (s Session) Stored() bool { return s.sub.Ref() != 0 }
 
 // Client returns the client that is connected, or nil if none is.
 func (s Session) Client() *Client {
@@ -172,7 +172,7 @@ func (s Session) Subscriptions() []store.Subscription {
 	filters := s.sub.filters.All()
 	all := make([]store.Subscription, 0, len(filters))
 	for _, filter := range filters {
-		if has, ok := s.b.index.Get(filter, s.sub); ok {
+		if has, ok := s.b.router.find(s.sub, filter); ok {
 			options := shownOptions(has.Options)
 			all = append(all, store.Subscription{Filter: filter, Options: options, ID: has.ID})
 		}
@@ -259,8 +259,8 @@ func (s Session) Queue() (q Queue, err error) {
 		q.Messages, q.Bytes = c.sess.Waiting(), c.sess.WaitingBytes()
 		c.Unlock()
 	}
-	if s.sub.ref() != 0 {
-		q.Waiting, err = s.b.store.Waiting(s.sub.ref())
+	if s.sub.Ref() != 0 {
+		q.Waiting, err = s.b.store.Waiting(s.sub.Ref())
 	}
 	return q, err
 }
@@ -290,10 +290,10 @@ func (s Session) CountStored() (n int, _ error) {
 // those with an ordinal above after. The first ones may be in flight. Peek may wait for a disk. A
 // session that is not stored shows nothing.
 func (s Session) Peek(after uint64, dst []store.Delivery) ([]store.Delivery, error) {
-	if s.sub.ref() == 0 {
+	if s.sub.Ref() == 0 {
 		return dst, nil
 	}
-	return s.b.store.Peek(s.sub.ref(), after, dst)
+	return s.b.store.Peek(s.sub.Ref(), after, dst)
 }
 
 // hold holds the session, so that no connection begins to use it or ends.
@@ -302,7 +302,7 @@ func (s Session) hold() error {
 		return err
 	}
 	if s.Parked() {
-		s.b.registry.release(s.sub)
+		s.b.sessions.Release(s.sub)
 		return fmt.Errorf("%w: %s", ErrMailboxInUse, s.ID())
 	}
 	return nil
@@ -310,11 +310,11 @@ func (s Session) hold() error {
 
 // holdClosed is like hold, but it also holds a mailbox that is parked.
 func (s Session) holdClosed() error {
-	if !s.b.registry.hold(s.sub) {
+	if !s.b.sessions.Hold(s.sub) {
 		return ErrNoSession
 	}
 	if s.Internal() {
-		s.b.registry.release(s.sub)
+		s.b.sessions.Release(s.sub)
 		return fmt.Errorf("%w: %s", ErrMailboxInUse, s.ID())
 	}
 	return nil
@@ -336,16 +336,16 @@ func (s Session) Remove(ctx context.Context, cause error) error {
 	if err := s.hold(); err != nil {
 		return err
 	}
-	defer s.b.registry.release(s.sub)
+	defer s.b.sessions.Release(s.sub)
 	if c := s.sub.conn.Load(); c != nil {
 		c.Close(administrative(cause))
 		if err := c.awaitGone(ctx); err != nil {
 			return err
 		}
-		s.b.leave(s.sub, c)
+		s.b.sessions.leave(s.sub, c)
 	}
-	if !s.sub.dead {
-		s.b.removeSession(s.sub, nil)
+	if !s.sub.state.HasEnded() {
+		s.b.sessions.removeSession(s.sub, nil)
 	}
 	return nil
 }
@@ -359,8 +359,8 @@ func (s Session) ClearQueue() (n int, err error) {
 	if err := s.hold(); err != nil {
 		return 0, err
 	}
-	defer s.b.registry.release(s.sub)
-	if s.sub.ref() == 0 {
+	defer s.b.sessions.Release(s.sub)
+	if s.sub.Ref() == 0 {
 		if c := s.sub.conn.Load(); c != nil {
 			c.Lock()
 			defer c.Unlock()
@@ -370,7 +370,7 @@ func (s Session) ClearQueue() (n int, err error) {
 	}
 	some := make([]store.Delivery, 0, clearChunk)
 	for after := uint64(0); ; {
-		some, err = s.b.store.Peek(s.sub.ref(), after, some[:0])
+		some, err = s.b.store.Peek(s.sub.Ref(), after, some[:0])
 		if err != nil || len(some) == 0 {
 			return n, err
 		}
@@ -385,7 +385,7 @@ func (b *Broker) settleQueued(sub *subscriber, some []store.Delivery) (n int) {
 	defer bt.finish(nil)
 	for i := range some {
 		if some[i].State == store.Queued {
-			bt.stage().Settle(sub.ref(), some[i].Ordinal)
+			bt.stage().Settle(sub.Ref(), some[i].Ordinal)
 			b.ledger.queue(sub, some[i].Message, -1, 0)
 			n++
 		}
@@ -404,7 +404,7 @@ func (s Session) Subscribe(o store.Subscription) error {
 	if err := s.hold(); err != nil {
 		return err
 	}
-	defer s.b.registry.release(s.sub)
+	defer s.b.sessions.Release(s.sub)
 	_, unshared, _ := topic.SplitShare(o.Filter)
 	if s.b.options.Load().reservedByFeed(s.Tenant(), unshared) {
 		return fmt.Errorf("only the client itself can subscribe to %q: %w", o.Filter,
@@ -446,7 +446,7 @@ func (s Session) Unsubscribe(filter string) (bool, error) {
 	if err := s.hold(); err != nil {
 		return false, err
 	}
-	defer s.b.registry.release(s.sub)
+	defer s.b.sessions.Release(s.sub)
 	filter = mount.Filter(s.MountPoint(), filter)
 	bt := s.b.newBatch()
 	defer bt.finish(nil)

@@ -109,7 +109,7 @@ type counters struct {
 	accepted, connects, refused, probes               atomic.Int64
 	expired, panics, tapLost                          atomic.Int64
 	retainedSys                                       atomic.Int64
-	shared, retainedBytes, retainedPending            atomic.Int64
+	retainedBytes, retainedPending                    atomic.Int64
 	dropped                                           [dropCauses]atomic.Int64
 	refusedBy                                         [refuseCauses]atomic.Int64
 	endedBy                                           [endCauses]atomic.Int64
@@ -144,8 +144,8 @@ func (b *Broker) Stats() Stats {
 		Connections:         n.connections.Load(),
 		Sessions:            n.sessions.Load(),
 		Mailboxes:           n.mailboxes.Load(),
-		Subscriptions:       int64(b.index.Len()),
-		SharedSubscriptions: n.shared.Load(),
+		Subscriptions:       int64(b.router.index.Len()),
+		SharedSubscriptions: b.router.shared.Load(),
 		Retained:            int64(b.retained.Len()) + b.cluster.names.elsewhere().Messages,
 		RetainedBytes:       n.retainedBytes.Load() + b.cluster.names.elsewhere().Payloads,
 		RetainedSys:         n.retainedSys.Load(),
@@ -190,10 +190,9 @@ var Versions = [...]mqtt.Version{mqtt.V31, mqtt.V311, mqtt.V5}
 
 // ListenerStats returns the clients of each listener that Serve or ServeListener uses, in no order.
 func (b *Broker) ListenerStats() []ListenerStats {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	all := make([]ListenerStats, 0, len(b.listeners))
-	for _, ln := range b.listeners {
+	listeners := b.connections.allListeners()
+	all := make([]ListenerStats, 0, len(listeners))
+	for _, ln := range listeners {
 		s := ListenerStats{Name: ln.namespace.Load().Name}
 		for i, v := range Versions {
 			s.Clients[i] = ln.versions[v-mqtt.V31].Load()
@@ -231,42 +230,8 @@ func (n *counters) readTraffic(s *Stats) {
 	s.Unrouted, s.InFlight = t[unrouted], max(t[inFlight], 0)
 }
 
-// lose counts and reports a message that the client with a store.Key will not get, or that the
-// broker has refused from it.
-func lose[T string | []byte](b *Broker, key string, cause DropCause, topic T) {
-	id, _ := store.SplitKey(key)
-	loseFrom(b, key, cause, topic, id)
-}
-
-// loseFrom is lose for a message of another client, whose id is from.
-func loseFrom[T string | []byte](b *Broker, key string, cause DropCause, topic T, from string) {
-	id, _ := store.SplitKey(key)
-	b.counters.dropped[cause].Add(1)
-	o := b.options.Load()
-	if o.Dropping != nil {
-		o.Dropping(key, cause, string(topic), from)
-	}
-	if event := o.Events.Dropped; event != nil {
-		event(id, cause, string(topic))
-	}
-	if len(o.tracers) > 0 {
-		o.traceDropped(id, cause, string(topic))
-	}
-}
-
-// drop is loseFrom for a message to the client of a session.
-func drop[T string | []byte](b *Broker, to *subscriber, cause DropCause, topic T, from string) {
-	if t := to.tally(); t != nil {
-		t.Out.Dropped.Add(1)
-	}
-	if cause == DropQueueFull && to.ref() == 0 { // a stored queue may also be over its Quota
-		to.overflowed(b)
-	}
-	loseFrom(b, to.key, cause, topic, from)
-}
-
 // dismiss is lose for a message from the client of c.
 func (c *conn) dismiss(cause DropCause, topic []byte) {
 	c.sess.Count().In.Dropped.Add(1)
-	lose(c.b, c.sessionKey(), cause, topic)
+	c.b.lose(c.sessionKey(), cause, string(topic))
 }

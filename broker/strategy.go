@@ -62,18 +62,6 @@ func isPresentMember(s topic.Subscription[*subscriber]) bool {
 	return s.Key.conn.Load() != nil || s.Key.mailbox.Load() != nil || s.Options&storesQoS0 != 0
 }
 
-// returnToGroups is called after isPresentMember has become true for a session.
-func (s *subscriber) returnToGroups(index *topic.Index[*subscriber]) {
-	if _, shared := s.filters.Count(); shared == 0 {
-		return
-	}
-	for _, filter := range s.filters.All() {
-		if g := index.Group(filter); g != nil {
-			g.Return(s)
-		}
-	}
-}
-
 // isOnlyForPresent reports whether no client that is offline can get bt.message, here or elsewhere.
 func (bt *batch) isOnlyForPresent() bool {
 	isNeverStored := bt.message.qos == 0 && !bt.o.QueueQoS0 && !bt.o.UpgradeOutgoingQoS

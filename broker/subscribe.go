@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/uniomq/unio/broker/internal/filterset"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -130,7 +129,7 @@ func (c *conn) begin(bt *batch) {
 	c.Lock()
 	defer c.Unlock()
 	c.withBacklog().opening++
-	if c.sub.ref() != 0 && c.phase < session.Closing {
+	if c.sub.Ref() != 0 && c.phase < session.Closing {
 		c.sendRetained(bt)
 	}
 }
@@ -188,14 +187,14 @@ func (c *conn) subscribe(
 		o = o.Bridged()
 	}
 	s := store.Subscription{Filter: filter, Options: byte(o), ID: id}
-	added := b.subscribe(c.sub, s)
+	added := b.router.subscribe(c.sub, s)
 	if b.rechecks.Load() != rules && !c.mayChange(bt, a) {
 		// Recheck was called meanwhile, and may not have seen this subscription
 		c.revoke(bt, filter)
 		return mqtt.NotAuthorized, false
 	}
-	if c.sub.ref() != 0 {
-		bt.stage().Subscribe(c.sub.ref(), s)
+	if c.sub.Ref() != 0 {
+		bt.stage().Subscribe(c.sub.Ref(), s)
 		bt.grown += int64(len(filter))
 	}
 	b.mode.announce(bt, promised(filter, o))
@@ -208,7 +207,7 @@ func (c *conn) subscribe(
 	}
 	c.Lock()
 	defer c.Unlock()
-	if c.backlog() == nil && c.sub.ref() == 0 && !b.mode.sharesStore() && bt.retainsNothing(rest) {
+	if c.backlog() == nil && c.sub.Ref() == 0 && !b.mode.sharesStore() && bt.retainsNothing(rest) {
 		return mqtt.ReasonCode(qos), false
 	}
 	c.expect(filter, rest, o, id)
@@ -239,7 +238,7 @@ func (c *conn) roomForFilter(bt *batch, shared bool) error {
 		return byOption("max_subscriptions", limit, errMaxSubscriptions)
 	case shared && groupLimit > 0 && groups >= groupLimit:
 		return byOption("max_shared_subscriptions", groupLimit, errMaxSharedSubscriptions)
-	case c.b.memory.IsShort() || c.sub.ref() != 0 && c.b.full():
+	case c.b.memory.IsShort() || c.sub.Ref() != 0 && c.b.full():
 		return errNoRoom
 	}
 	return nil
@@ -256,27 +255,11 @@ func (c *conn) reportLimit(bt *batch, filter string, err error) {
 	}
 }
 
-// subscribe adds a subscription to the index, and reports whether it is new. It replaces a
-// subscription of the session to the same filter [MQTT-3.8.4-3].
-func (b *Broker) subscribe(sub *subscriber, s store.Subscription) (added bool) {
-	added = b.index.Subscribe(s.Filter,
-		topic.Subscription[*subscriber]{Key: sub, ID: s.ID, Options: s.Options})
-	if added {
-		sub.filters.Add(s.Filter)
-		if filterset.IsShared(s.Filter) {
-			b.counters.shared.Add(1)
-		}
-		b.ledger.subscription(sub, s.Filter, 1)
-		b.mode.subscribed(sub, s.Filter)
-	}
-	return added
-}
-
 // subscribe adds a subscription to the index and, if the session is stored, to the store.
 func (bt *batch) subscribe(sub *subscriber, s store.Subscription) {
-	bt.b.subscribe(sub, s)
-	if sub.ref() != 0 {
-		bt.stage().Subscribe(sub.ref(), s)
+	bt.b.router.subscribe(sub, s)
+	if sub.Ref() != 0 {
+		bt.stage().Subscribe(sub.Ref(), s)
 	}
 }
 
@@ -289,26 +272,12 @@ func (c *conn) bridge(bt *batch) {
 		return
 	}
 	for _, filter := range c.sub.filters.All() {
-		s, ok := c.b.index.Get(filter, c.sub)
+		s, ok := c.b.router.find(c.sub, filter)
 		if o := mqtt.SubscribeOptions(s.Options); ok && o.Bridged() != o {
 			kept := store.Subscription{Filter: filter, Options: byte(o.Bridged()), ID: s.ID}
 			bt.subscribe(c.sub, kept)
 		}
 	}
-}
-
-// unsubscribe removes a subscription from the index, and reports whether there was one.
-// [MQTT-3.10.4-2, -3]
-func (b *Broker) unsubscribe(sub *subscriber, filter string) bool {
-	if !b.index.Unsubscribe(filter, sub) {
-		return false
-	}
-	if filterset.IsShared(filter) {
-		b.counters.shared.Add(-1)
-	}
-	b.ledger.subscription(sub, filter, -1)
-	b.mode.unsubscribed(sub, filter)
-	return true
 }
 
 // handleUnsubscribe handles an UNSUBSCRIBE [MQTT-3.10.4].
@@ -362,8 +331,8 @@ func (c *conn) handleUnsubscribe(frame []byte, bt *batch) error {
 // unsubscribe removes a subscription of a session from the index and the store, and reports whether
 // there was one.
 func (bt *batch) unsubscribe(sub *subscriber, filter string) bool {
-	isFeed := hasFeed(bt.b, sub, filter)
-	if !bt.b.unsubscribe(sub, filter) {
+	isFeed := bt.b.router.hasFeed(sub, filter)
+	if !bt.b.router.unsubscribe(sub, filter) {
 		return false
 	}
 	sub.filters.Remove(filter)
@@ -372,8 +341,8 @@ func (bt *batch) unsubscribe(sub *subscriber, filter string) bool {
 	} else if c := sub.conn.Load(); c != nil {
 		c.forget(filter)
 	}
-	if sub.ref() != 0 {
-		bt.stage().Unsubscribe(sub.ref(), filter)
+	if sub.Ref() != 0 {
+		bt.stage().Unsubscribe(sub.Ref(), filter)
 	}
 	return true
 }

@@ -20,13 +20,9 @@ func (b *Broker) Subscribe(
 	filter string, handle func(*store.Message),
 ) (unsubscribe func(), err error) {
 	const anyQoS = 2
-	b.mu.Lock()
-	if b.closed {
-		b.mu.Unlock()
+	if !b.connections.begin() {
 		return nil, ErrClosed
 	}
-	b.wg.Add(1)
-	b.mu.Unlock()
 	consumer, err := b.Consume(b.ctx, MailboxOptions{
 		ID:      "$service/subscription/" + rand.Text(),
 		Filters: []store.Subscription{{Filter: filter, Options: anyQoS}},

@@ -45,9 +45,9 @@ func (a *admission) suspend(cause error, stalled bool) {
 		return
 	}
 	var stored []*conn
-	a.b.eachConn(func(c *conn) {
+	a.b.connections.each(func(c *conn) {
 		proxied := c.proxy() != nil && c.expiry > 0
-		if proxied || c.accepted() && c.ns.hasClients() && c.sub.ref() != 0 {
+		if proxied || c.accepted() && c.ns.hasClients() && c.sub.Ref() != 0 {
 			stored = append(stored, c)
 		}
 	})

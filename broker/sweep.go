@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/retained"
+	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/store"
 )
 
@@ -12,7 +13,7 @@ import (
 // messages, it runs as often as a twentieth of a processor allows, up to once a second.
 func (b *Broker) sweepRetained() {
 	defer b.wg.Done()
-	t := time.NewTimer(never)
+	t := time.NewTimer(sessiontable.Never)
 	defer t.Stop()
 	var took time.Duration
 	for last := time.Now(); ; {

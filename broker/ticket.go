@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
@@ -134,14 +135,14 @@ func (t *ticket) check(c *conn) error {
 	if !c.b.mode.sharesStore() {
 		return nil
 	}
-	switch sub := c.b.registry.find(c.sessionKey()); {
+	switch sub := c.b.sessions.Find(c.sessionKey()); {
 	case t == nil:
 		if away := sub.awaitedMove(); away != nil {
 			away.moving.Store(false)
 		}
-	case !c.b.cluster.shards.has(t.ref.Shard()):
-		return errMoved
-	case sub.awaitedMove() == nil || sub.ref() != t.ref:
+	case !c.b.cluster.shards.Has(t.ref.Shard()):
+		return ownership.ErrMoved
+	case sub.awaitedMove() == nil || sub.Ref() != t.ref:
 		return errStaleTicket
 	}
 	return nil
@@ -159,10 +160,10 @@ func (s *subscriber) awaitedMove() *away {
 
 // publishHeld publishes a will that only a move has delayed: a new connection must not discard it.
 // The caller holds sub.
-func (b *Broker) publishHeld(sub *subscriber) {
+func (st *sessionTable) publishHeld(sub *subscriber) {
 	if away := sub.away.Load(); away != nil && away.will != nil && away.will.Delay == 0 {
 		away.will.At = time.Time{}
-		b.publishDue(sub)
+		st.publishDue(sub)
 	}
 }
 
@@ -170,7 +171,7 @@ func (b *Broker) publishHeld(sub *subscriber) {
 // that it has been away.
 func (t *ticket) fits(c *conn, sub *subscriber) bool {
 	away := sub.awaitedMove()
-	return away != nil && sub.ref() == t.ref && (c.will() == nil || away.will != nil) &&
+	return away != nil && sub.Ref() == t.ref && (c.will() == nil || away.will != nil) &&
 		c.b.cluster.moves.admits(c)
 }
 
@@ -180,7 +181,7 @@ func (t *ticket) redeem(c *conn, bt *batch) error {
 	bt.count(inFlight, int64(c.sess.InFlight()))
 	c.cursor = t.cursor
 	for _, s := range t.searches {
-		if has, ok := c.b.index.Get(s.filter, c.sub); ok {
+		if has, ok := c.b.router.find(c.sub, s.filter); ok {
 			cur := c.expect(s.filter, s.filter, mqtt.SubscribeOptions(has.Options), has.ID)
 			cur.Back(s.from)
 			cur.number = s.number

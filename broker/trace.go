@@ -2,7 +2,6 @@ package broker
 
 import (
 	"errors"
-	"maps"
 	"math"
 	"slices"
 
@@ -79,7 +78,7 @@ func (b *Broker) Trace(t *Tracer) (stop func(), err error) {
 		}
 	}
 	b.setTracer(slot, t)
-	b.eachConn(func(c *conn) {
+	b.connections.each(func(c *conn) {
 		if c.phase == session.Live && t.selects(c.client) {
 			c.marks.Or(markTraced << slot)
 		}
@@ -95,7 +94,7 @@ func (b *Broker) endTrace(slot int, t *Tracer) {
 	}
 	b.setTracer(slot, nil)
 	// another trace may use the slot next
-	b.eachConn(func(c *conn) { c.marks.And(^uint32(markTraced << slot)) })
+	b.connections.each(func(c *conn) { c.marks.And(^uint32(markTraced << slot)) })
 }
 
 // setTracer replaces one Tracer in the options. The caller holds b.tracing.
@@ -111,18 +110,6 @@ func (b *Broker) setTracer(slot int, t *Tracer) {
 	}
 	o.watch()
 	b.options.Store(&o)
-}
-
-// eachConn calls fn for each connection, with its lock held.
-func (b *Broker) eachConn(fn func(c *conn)) {
-	b.mu.Lock()
-	conns := slices.Collect(maps.Keys(b.conns))
-	b.mu.Unlock()
-	for _, c := range conns {
-		c.Lock()
-		fn(c)
-		c.Unlock()
-	}
 }
 
 // watch sets o.watched. While it is false, a packet costs no more than this one check.

@@ -39,7 +39,7 @@ func (b *Broker) deliverAll(u *undelivered) {
 		return
 	}
 	for shard := range store.Shards {
-		b.cluster.shards.gain(byte(shard))
+		b.cluster.shards.Gain(byte(shard))
 	}
 	for _, p := range u.all {
 		a := &Arrival{

@@ -105,14 +105,14 @@ func (v Visit) route(a *allowed, m store.Message) <-chan error {
 	taken, err := bt.accept(Source{Client: v.client}, m)
 	switch {
 	case err != nil || taken:
-	case v.b.refuses(bt) || v.b.Stalled() != nil:
+	case v.b.capacity.refuses(bt) || v.b.Stalled() != nil:
 		err = errNoRoomInStore
 	default:
 		if a != nil && a.quota != nil {
 			err = a.quota.Take(bt.demand(a.quota, v.b.Retained().Get))
 		}
 		if err == nil {
-			v.b.publish(bt)
+			v.b.router.publish(bt)
 		} else {
 			a.tell(bt.o, bt.second, ActionPublish, err)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -86,7 +87,7 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 		denial = l.denial(a)
 	}
 	if denial != nil && c.ns.DropDeniedWill {
-		lose(c.b, c.client.tenantKey(), DropUnauthorized, w.Topic)
+		c.b.lose(c.client.tenantKey(), DropUnauthorized, w.Topic)
 		return nil, nil
 	}
 	if denial != nil {
@@ -129,10 +130,10 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 	if w == nil {
 		return
 	}
-	ref := sub.ref()
+	ref := sub.Ref()
 	arrived, anyQoS := b.mode.beginWill(w.client.ID)
 	// clearedIn is the term in which an earlier transaction has cleared the will, or nil.
-	publish := func(bt *batch, clearedIn *term) {
+	publish := func(bt *batch, clearedIn *ownership.Term) {
 		bt.author = author{sub.key, w.connection()}
 		switch m := b.acceptWill(w); {
 		case m == nil:
@@ -166,7 +167,7 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 // finishWillIn ties a will that the batch has routed to the term in which it was cleared. After
 // that term, the next owner may have published it, or may not have it any more. So it is counted as
 // dropped, and not published.
-func (bt *batch) finishWillIn(t *term, m *store.Message) {
+func (bt *batch) finishWillIn(t *ownership.Term, m *store.Message) {
 	b, cm := bt.b, bt.commit
 	if cm == nil { // nobody has subscribed
 		return
@@ -174,7 +175,7 @@ func (bt *batch) finishWillIn(t *term, m *store.Message) {
 	cm.term = t
 	cm.then = func(err error) {
 		if err != nil {
-			lose(b, b.sessionOf(m), DropStoreFull, m.Topic)
+			b.lose(b.sessionOf(m), DropStoreFull, m.Topic)
 		}
 	}
 }
@@ -219,7 +220,7 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 	if Reserved(a.Topic) || IsControl(a.Topic) ||
 		!bt.judged(a.Action, bt.o.may(&a)) {
 		// checked again, because the rules or the broker may have changed since CONNECT
-		lose(b, w.client.tenantKey(), DropUnauthorized, m.Topic)
+		b.lose(w.client.tenantKey(), DropUnauthorized, m.Topic)
 		return nil
 	}
 	if w.HasExpiry { // [MQTT-3.1.3.2] the interval counts from the publication
@@ -244,14 +245,6 @@ func (bt *batch) routeWill(c *Client, from *subscriber, m *store.Message, outbox
 	defer func() { bt.author = author{} }()
 	bt.use(m)
 	bt.message.outbox, bt.message.publisher, bt.message.from = outbox, c, from
-	bt.message.unstored = !bt.b.mayDefer(bt)
-	bt.b.publish(bt)
-}
-
-// containPanic is deferred, and reports a panic of a hook. No caller recovers from it: the
-// connection has ended, or this is a goroutine of the broker itself.
-func (b *Broker) containPanic(c *Client) {
-	if v := recover(); v != nil {
-		b.panicked(c, v, nil)
-	}
+	bt.message.unstored = !bt.b.capacity.mayDefer(bt)
+	bt.b.router.publish(bt)
 }

@@ -1,4 +1,4 @@
-package broker
+package sessiontable
 
 import (
 	"context"
@@ -9,17 +9,27 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// inRegistry runs a test with an empty registry, in virtual time. At the end it checks that no
+type session struct {
+	key   string
+	state State
+}
+
+func (s *session) Key() string   { return s.key }
+func (s *session) State() *State { return &s.state }
+
+type table struct{ Table[*session] }
+
+// inTable runs a test with an empty table, in virtual time. At the end it checks that no
 // goroutine waits any more.
-func inRegistry(t *testing.T, test func(t *testing.T, r *registry)) {
+func inTable(t *testing.T, test func(t *testing.T, r *table)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		var r registry
-		r.init()
+		var r table
+		r.Init(func(key string) *session { return &session{key: key} })
 		test(t, &r)
 		synctest.Wait()
 		for i := range r.shards {
-			if n := len(r.shards[i].wait); n > 0 {
+			if n := len(r.shards[i].waiting); n > 0 {
 				t.Errorf("%d sessions are still waited for", n)
 			}
 		}
@@ -28,14 +38,14 @@ func inRegistry(t *testing.T, test func(t *testing.T, r *registry)) {
 
 // acquisition is what acquire has returned, once done.
 type acquisition struct {
-	sub   *subscriber
+	sub   *session
 	fresh bool
 	err   error
 	done  bool
 }
 
 // mustAcquire acquires a session that no goroutine holds.
-func (r *registry) mustAcquire(t *testing.T, key string, wantFresh bool) *subscriber {
+func (r *table) mustAcquire(t *testing.T, key string, wantFresh bool) *session {
 	t.Helper()
 	got := r.acquiring(t.Context(), key)
 	if !got.done || got.err != nil || got.fresh != wantFresh {
@@ -45,10 +55,10 @@ func (r *registry) mustAcquire(t *testing.T, key string, wantFresh bool) *subscr
 }
 
 // acquiring begins to acquire a session, and returns when it is acquired or waited for.
-func (r *registry) acquiring(ctx context.Context, key string) *acquisition {
+func (r *table) acquiring(ctx context.Context, key string) *acquisition {
 	got := new(acquisition)
 	go func() {
-		got.sub, got.fresh, got.err = r.acquire(ctx, key)
+		got.sub, got.fresh, got.err = r.Acquire(ctx, key)
 		got.done = true
 	}()
 	synctest.Wait()
@@ -57,10 +67,10 @@ func (r *registry) acquiring(ctx context.Context, key string) *acquisition {
 
 // holding begins to hold a session; what it returns is 0 while that waits, 1 when it is held, and
 // -1 when the session has ended.
-func (r *registry) holding(sub *subscriber) *int {
+func (r *table) holding(sub *session) *int {
 	got := new(int)
 	go func() {
-		if r.hold(sub) {
+		if r.Hold(sub) {
 			*got = 1
 			return
 		}
@@ -70,18 +80,18 @@ func (r *registry) holding(sub *subscriber) *int {
 	return got
 }
 
-func (r *registry) releaseAndWait(sub *subscriber) {
-	r.release(sub)
+func (r *table) releaseAndWait(sub *session) {
+	r.Release(sub)
 	synctest.Wait()
 }
 
-func TestRegistryLetsOneGoroutineHoldASession(t *testing.T) {
+func TestTheTableLetsOneGoroutineHoldASession(t *testing.T) {
 	t.Parallel()
-	inRegistry(t, func(t *testing.T, r *registry) {
+	inTable(t, func(t *testing.T, r *table) {
 		sub := r.mustAcquire(t, "a", true)
 		other := r.mustAcquire(t, "b", true)
-		if sub.key != "a" || other.key != "b" || r.find("a") != sub || r.find("b") != other ||
-			r.find("c") != nil {
+		if sub.key != "a" || other.key != "b" || r.Find("a") != sub || r.Find("b") != other ||
+			r.Find("c") != nil {
 			t.Error("a session is not found by its key")
 		}
 		next := r.acquiring(t.Context(), "a")
@@ -92,7 +102,7 @@ func TestRegistryLetsOneGoroutineHoldASession(t *testing.T) {
 		if !next.done || next.sub != sub || next.fresh || next.err != nil {
 			t.Errorf("%+v; want the session, which is not fresh", next)
 		}
-		r.release(sub)
+		r.Release(sub)
 		r.mustAcquire(t, "a", false)
 		first, second := r.holding(sub), r.holding(sub)
 		for i, want := range [][2]int{{0, 0}, {1, 0}, {1, 1}} {
@@ -116,11 +126,11 @@ func TestRegistryLetsOneGoroutineHoldASession(t *testing.T) {
 
 func TestOnlyTheNewestConnectionWaitsForASession(t *testing.T) {
 	t.Parallel()
-	inRegistry(t, func(t *testing.T, r *registry) {
+	inTable(t, func(t *testing.T, r *table) {
 		sub := r.mustAcquire(t, "a", true)
 		older := r.acquiring(t.Context(), "a")
 		newer := r.acquiring(t.Context(), "a")
-		if !older.done || !errors.Is(older.err, errSuperseded) ||
+		if !older.done || !errors.Is(older.err, ErrSuperseded) ||
 			!errors.Is(older.err, mqtt.ServerBusy) || older.sub != nil {
 			t.Errorf("%+v; want errSuperseded", older)
 		}
@@ -134,9 +144,9 @@ func TestOnlyTheNewestConnectionWaitsForASession(t *testing.T) {
 	})
 }
 
-func TestRegistryServesBriefHoldersInOrderAndBeforeAConnection(t *testing.T) {
+func TestTheTableServesBriefHoldersInOrderAndBeforeAConnection(t *testing.T) {
 	t.Parallel()
-	inRegistry(t, func(t *testing.T, r *registry) {
+	inTable(t, func(t *testing.T, r *table) {
 		sub := r.mustAcquire(t, "a", true)
 		connection := r.acquiring(t.Context(), "a")
 		first, second := r.holding(sub), r.holding(sub)
@@ -153,21 +163,21 @@ func TestRegistryServesBriefHoldersInOrderAndBeforeAConnection(t *testing.T) {
 					i, *first, *second, connection.done, want)
 			}
 		}
-		r.release(sub)
+		r.Release(sub)
 		if got := r.holding(sub); *got != 1 {
 			t.Error("a session that nobody holds cannot be held")
 		}
 	})
 }
 
-func TestRegistryGivesAFreshSessionAfterAnEnd(t *testing.T) {
+func TestTheTableGivesAFreshSessionAfterAnEnd(t *testing.T) {
 	t.Parallel()
-	inRegistry(t, func(t *testing.T, r *registry) {
+	inTable(t, func(t *testing.T, r *table) {
 		sub := r.mustAcquire(t, "a", true)
 		brief, connection := r.holding(sub), r.acquiring(t.Context(), "a")
-		r.remove(sub)
+		r.Remove(sub)
 		synctest.Wait()
-		if r.find("a") != nil {
+		if r.Find("a") != nil {
 			t.Error("an ended session is found")
 		}
 		if *brief != 0 || connection.done {
@@ -178,7 +188,7 @@ func TestRegistryGivesAFreshSessionAfterAnEnd(t *testing.T) {
 			t.Errorf("who waited for the ended session got %d, want -1", *brief)
 		}
 		if !connection.done || connection.sub == sub || !connection.fresh ||
-			r.find("a") != connection.sub {
+			r.Find("a") != connection.sub {
 			t.Fatalf("%+v; want a fresh session", connection)
 		}
 		if got := r.holding(sub); *got != -1 {
@@ -188,20 +198,20 @@ func TestRegistryGivesAFreshSessionAfterAnEnd(t *testing.T) {
 			t.Error("the fresh session is not held by its connection")
 		}
 		r.releaseAndWait(connection.sub)
-		r.release(connection.sub)
+		r.Release(connection.sub)
 	})
 }
 
-func TestRegistryRenewsASessionForItsHolder(t *testing.T) {
+func TestTheTableRenewsASessionForItsHolder(t *testing.T) {
 	t.Parallel()
-	inRegistry(t, func(t *testing.T, r *registry) {
+	inTable(t, func(t *testing.T, r *table) {
 		sub := r.mustAcquire(t, "a", true)
 		brief, connection := r.holding(sub), r.acquiring(t.Context(), "a")
-		r.remove(sub)
-		fresh := r.renew(sub)
+		r.Remove(sub)
+		fresh := r.Renew(sub)
 		synctest.Wait()
 		again := r.holding(fresh)
-		if fresh == sub || r.find("a") != fresh {
+		if fresh == sub || r.Find("a") != fresh {
 			t.Error("the renewed session is not found")
 		}
 		if *brief != -1 || connection.done {
@@ -219,9 +229,9 @@ func TestRegistryRenewsASessionForItsHolder(t *testing.T) {
 	})
 }
 
-func TestRegistryWaitsNoLongerThanTheContext(t *testing.T) {
+func TestTheTableWaitsNoLongerThanTheContext(t *testing.T) {
 	t.Parallel()
-	inRegistry(t, func(t *testing.T, r *registry) {
+	inTable(t, func(t *testing.T, r *table) {
 		sub := r.mustAcquire(t, "a", true)
 		ctx, cancel := context.WithCancel(t.Context())
 		gone := r.acquiring(ctx, "a")
@@ -230,40 +240,40 @@ func TestRegistryWaitsNoLongerThanTheContext(t *testing.T) {
 		if !gone.done || !errors.Is(gone.err, context.Canceled) {
 			t.Fatalf("%+v; want the end of the context", gone)
 		}
-		r.release(sub)
+		r.Release(sub)
 		r.mustAcquire(t, "a", false)
 	})
 }
 
 // If a turn comes at the same time as the end of the context, acquire takes the turn. Otherwise no
 // goroutine would release the session.
-func TestRegistryLosesNoTurnAtTheEndOfTheContext(t *testing.T) {
+func TestTheTableLosesNoTurnAtTheEndOfTheContext(t *testing.T) {
 	t.Parallel()
-	inRegistry(t, func(t *testing.T, r *registry) {
+	inTable(t, func(t *testing.T, r *table) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		sub := r.mustAcquire(t, "a", true)
 		for range 32 { // select takes any of two that are ready
-			sh := r.shard("a")
-			ch := sh.queue("a").supersede()
-			r.release(sub)
-			if got, _, err := sh.await(ctx, "a", ch); got != sub || err != nil {
+			sh := r.shardOf("a")
+			ch := sh.waitersOf("a").supersede()
+			r.Release(sub)
+			if got, err := sh.await(ctx, "a", ch); got.session != sub || err != nil {
 				t.Fatalf("%v, %v; want the session", got, err)
 			}
 		}
 	})
 }
 
-func TestRegistryKeepsNothingOfEndedSessions(t *testing.T) {
+func TestTheTableKeepsNothingOfEndedSessions(t *testing.T) {
 	t.Parallel()
-	inRegistry(t, func(t *testing.T, r *registry) {
+	inTable(t, func(t *testing.T, r *table) {
 		sub := r.mustAcquire(t, "a", true)
-		r.remove(sub)
-		r.release(sub)
-		if n := len(r.shard("a").byKey); n != 0 {
+		r.Remove(sub)
+		r.Release(sub)
+		if n := len(r.shardOf("a").byKey); n != 0 {
 			t.Errorf("%d sessions after the end of the only one", n)
 		}
-		r.release(r.mustAcquire(t, "a", true))
+		r.Release(r.mustAcquire(t, "a", true))
 		r.mustAcquire(t, "a", false)
 	})
 }

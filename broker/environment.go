@@ -1,0 +1,122 @@
+package broker
+
+import (
+	"context"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/broker/internal/calendar"
+	"github.com/uniomq/unio/broker/internal/membudget"
+	"github.com/uniomq/unio/store"
+)
+
+// environment is what all parts of a broker share. It refers to none of them.
+type environment struct {
+	options atomic.Pointer[Options] // Reconfigure replaces them, and nothing changes them.
+	mode    mode
+	// newBatch is Broker.newBatch, with which a part routes messages and changes the store.
+	newBatch func() *batch
+
+	// Start sets these three.
+	store   store.Store
+	staller store.Staller // It is the store, if that can stall.
+	hasDisk bool          // The store does not keep its queues in memory.
+
+	calendar calendar.Calendar
+	counters counters
+	memory   membudget.Budget
+
+	ctx context.Context // It ends with Shutdown.
+	wg  sync.WaitGroup  // It counts the connections and the broker's own goroutines.
+}
+
+// stalled is Broker.Stalled.
+func (e *environment) stalled() error {
+	if e.staller == nil {
+		return nil
+	}
+	return e.staller.Stalled()
+}
+
+// hasRoom is Broker.HasRoom.
+func (e *environment) hasRoom() bool { return !e.full() && !e.memory.IsExhausted() }
+
+// lose counts and reports a message that the client with a store.Key will not get, or that the
+// broker has refused from it.
+func (e *environment) lose(key string, cause DropCause, topic string) {
+	id, _ := store.SplitKey(key)
+	e.loseFrom(key, cause, topic, id)
+}
+
+// loseFrom is lose for a message of another client, whose id is from.
+func (e *environment) loseFrom(key string, cause DropCause, topic, from string) {
+	id, _ := store.SplitKey(key)
+	e.counters.dropped[cause].Add(1)
+	o := e.options.Load()
+	if o.Dropping != nil {
+		o.Dropping(key, cause, topic, from)
+	}
+	if event := o.Events.Dropped; event != nil {
+		event(id, cause, topic)
+	}
+	if len(o.tracers) > 0 {
+		o.traceDropped(id, cause, topic)
+	}
+}
+
+// drop is loseFrom for a message to the client of a session.
+func (e *environment) drop(to *subscriber, cause DropCause, topic, from string) {
+	if t := to.tally(); t != nil {
+		t.Out.Dropped.Add(1)
+	}
+	if cause == DropQueueFull && to.Ref() == 0 { // a stored queue may also be over its Quota
+		to.overflowed(e.options.Load())
+	}
+	e.loseFrom(to.key, cause, topic, from)
+}
+
+// panicked counts and reports a panic that was contained.
+func (e *environment) panicked(c *Client, v any, packet []byte) {
+	e.counters.panics.Add(1)
+	if event := e.options.Load().Events.Panicked; event != nil {
+		event(c, v, packet, debug.Stack())
+	}
+}
+
+// containPanic is deferred, and reports a panic of a hook. No caller recovers from it: the
+// connection has ended, or this is a goroutine of the broker itself.
+func (e *environment) containPanic(c *Client) {
+	if v := recover(); v != nil {
+		e.panicked(c, v, nil)
+	}
+}
+
+// full reports whether the broker must not store more messages or sessions.
+func (e *environment) full() bool { return e.store.Full() || e.memory.IsShort() }
+
+// askStore asks the store for a session, and waits for the answer.
+func (e *environment) askStore(a store.Attach) (store.Attached, error) {
+	type answer struct {
+		at  store.Attached
+		err error
+	}
+	ch := make(chan answer, 1)
+	e.store.Attach(e.ctx, a, func(at store.Attached, err error) { ch <- answer{at, err} })
+	ans := <-ch
+	return ans.at, moved(ans.err)
+}
+
+// awaitStore returns the result of a transaction. It returns nil at once while the store is
+// stalled: then later transactions wait behind this one, or fail with it.
+func (e *environment) awaitStore(result <-chan error) error {
+	for e.stalled() == nil {
+		select {
+		case err := <-result:
+			return err
+		case <-time.After(time.Second):
+		}
+	}
+	return nil
+}

@@ -1,0 +1,368 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/broker/internal/ownership"
+	"github.com/uniomq/unio/broker/internal/sessiontable"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// sessionTable has the sessions of a broker, and their life cycle: a connection gets its session
+// and leaves it, and the session ends or waits for the next one. timers.go and deadlines.go have
+// what happens while it waits.
+type sessionTable struct {
+	*environment
+	router  *router
+	ledger  *ledger
+	orphans *orphanQueue
+	// publishWill is Broker.publishWill, which asks the hooks.
+	publishWill func(w *will, sub *subscriber)
+
+	sessiontable.Table[*subscriber]
+	timers *sessiontable.Timers
+	// restoredAt is when sessions last came from the store: at the start, or with a shard.
+	restoredAt atomic.Pointer[time.Time]
+}
+
+// takeSlot counts a new session for MaxSessions, and returns an error if there are too many. The
+// caller holds the session.
+func (st *sessionTable) takeSlot(sub *subscriber) error {
+	if !countUp(&st.counters.sessions, st.options.Load().MaxSessions) {
+		return byOption("global_max_clients", st.options.Load().MaxSessions, errMaxSessions)
+	}
+	sub.placed = true
+	return nil
+}
+
+// releaseSlot ends what takeSlot began.
+func (st *sessionTable) releaseSlot(sub *subscriber) {
+	if sub.placed {
+		sub.placed = false
+		st.counters.sessions.Add(-1)
+	}
+}
+
+var errMaxSessions = fmt.Errorf("too many sessions: %w", mqtt.ServerBusy)
+
+// ownSession returns the session that c must use. The caller then holds the session (see registry),
+// and c counts for MaxConnections. If an older connection had the session, it has ended.
+//
+// fresh reports that the session is new. replaced reports that the store still has an old session
+// that the new one replaces. [MQTT-3.1.2-5, -6, MQTT-3.1.4-2, -4]
+func (st *sessionTable) ownSession(
+	ctx context.Context, c *conn, clean bool, enter func(*subscriber, Entry) error,
+) (sub *subscriber, fresh, replaced bool, err error) {
+	sub, fresh, err = st.Acquire(ctx, c.sessionKey())
+	if err != nil {
+		return nil, false, false, err
+	}
+	if sub.mailbox.Load() != nil || st.router.isParked(sub) {
+		st.Release(sub)
+		return nil, false, false, errReservedID
+	}
+	if err = c.remains(ctx); err != nil { // the wait for the session may have been long
+		if fresh {
+			st.Remove(sub)
+		}
+		st.Release(sub)
+		return nil, false, false, err
+	}
+	old, entry := sub.conn.Load(), ExistingSession
+	if fresh {
+		entry = NewSession
+	}
+	if err = enter(sub, entry); err == nil {
+		err = c.takePlace(old)
+	}
+	switch {
+	case err != nil:
+	case fresh:
+		err = st.takeSlot(sub)
+	case old != nil:
+		old.readRest(ctx)
+		old.Close(mqtt.SessionTakenOver) // [MQTT-3.1.4-3]
+		err = old.awaitGone(ctx)
+	}
+	if err != nil {
+		st.giveBackSession(c, sub, fresh)
+		st.Release(sub)
+		return nil, false, false, err
+	}
+	if !fresh {
+		sub, fresh, replaced = st.replaceSession(sub, old, clean)
+	}
+	return sub, fresh, replaced, nil
+}
+
+// replaceSession ends the use of the session by old, which may be nil. After that old stages
+// nothing more, so all later commands reach the store after those of old.
+//
+// If the session ends with old, has expired, or must not be used because of Clean Start,
+// replaceSession returns a new session, which takes over the place in MaxSessions.
+func (st *sessionTable) replaceSession(
+	sub *subscriber, old *conn, clean bool,
+) (_ *subscriber, fresh, replaced bool) {
+	sub.placed = false // keeps the place in MaxSessions for the session that is returned
+	if old != nil {
+		st.leave(sub, old)
+	}
+	if !sub.state.HasEnded() {
+		st.publishDue(sub) // the session has just been recovered, and the timer has not ended yet
+	}
+	if !sub.state.HasEnded() && (clean || sub.expired(time.Now())) {
+		// The Attach that follows ends the session in the store. So CONNACK is sent only after
+		// that.
+		replaced = sub.Ref() != 0
+		st.beginRemoval(sub) // [MQTT-3.1.2-4]
+	}
+	if fresh = sub.state.HasEnded(); fresh {
+		sub = st.Renew(sub)
+	}
+	sub.placed = true
+	return sub, fresh, replaced
+}
+
+// giveBackSession undoes ownSession for a connection that is refused.
+func (st *sessionTable) giveBackSession(c *conn, sub *subscriber, fresh bool) {
+	if fresh {
+		st.Remove(sub)
+		st.releaseSlot(sub)
+		sub.useMeter(nil)
+	}
+	c.leavePlace()
+}
+
+// attachStore asks the store for the session, if the session is stored or must be stored, or if the
+// store may still have an earlier one. ConnectTimeout does not limit this call, because the client
+// cannot influence how long a store takes. [MQTT-3.1.2-7]
+func (st *sessionTable) attachStore(
+	c *conn, sub *subscriber, fresh, replaced bool,
+) (store.Attached, error) {
+	pending := st.mode.removals(sub.key)
+	ended := pending.Find(sub.key)
+	if c.expiry == 0 && sub.Ref() == 0 && !replaced && ended == 0 {
+		return store.Attached{}, nil
+	}
+	if sub.Ref() == 0 && c.expiry > 0 && st.full() {
+		return store.Attached{}, errStoreFull
+	}
+	a := store.Attach{
+		ClientID: c.client.ID, MountPoint: c.ns.MountPoint, Clean: fresh, Keep: c.expiry > 0,
+		Expiry: c.expiry, Now: clock.Now(), Owner: sub,
+	}
+	if away := sub.away.Load(); away != nil && !away.due.IsZero() {
+		a.Now = time.Time{} // it has not expired, even if the store has a date from before a jump
+	}
+	if w := c.will(); w != nil {
+		a.Will = &w.Will
+	}
+	at, err := st.askStore(a)
+	if err == nil {
+		pending.Confirm(sub.key, ended)
+	}
+	return at, err
+}
+
+// detach releases the session after the connection has ended. If another connection has taken over
+// the session, that one has already done this.
+func (st *sessionTable) detach(c *conn) {
+	if sub := c.sub; st.Hold(sub) {
+		defer st.Release(sub)
+		if sub.conn.Load() != c {
+			return
+		}
+		if c.Meter != nil && c.will() != nil {
+			defer chargedConn{c}.awaitWillTurn().End()
+		}
+		st.leave(sub, c)
+	}
+}
+
+// leave updates a session when its connection ends. It publishes the will or sets the time for it,
+// and it ends the session or sets its expiry time. The caller holds sub. [MQTT-3.1.2-23,
+// MQTT-4.1.0-1, -2]
+func (st *sessionTable) leave(sub *subscriber, c *conn) {
+	sub.conn.Store(nil)
+	st.mode.attendance(sub)
+	st.mode.release(c)
+	c.leavePlace()
+	if a := sub.allowed.Load(); a != nil {
+		a.Leave()
+	}
+	retained := c.takeBacklog()
+	leaveFeeds(c)
+	var grace uint32
+	if c.handedOver() {
+		grace = moveGrace
+	}
+	w, expiry := c.will(), max(c.expiry, grace)
+	if errors.Is(c.closeCause(), errDisconnect) {
+		w = nil // [MQTT-3.1.2-10]
+	}
+	sub.allowed.Load().chargeWill(c, w)
+	now := time.Now()
+	if sub.Ref() == 0 || c.expiry == 0 {
+		st.mode.endWill(c, sub, w)
+		st.removeSession(sub, c)
+		st.orphans.add(0, c.orphans(), func() {})
+		return
+	}
+	if w != nil && max(w.Delay, grace) == 0 {
+		st.publishWill(w, sub)
+		w = nil
+	}
+	left := &away{since: now, cause: c.endCause(), username: c.client.Username}
+	left.moving.Store(c.handedOver())
+	if t := c.sess.Tally(); t != nil {
+		left.tally.Store(t)
+		c.Lock()
+		left.counted = countedOf(t)
+		c.Unlock()
+	}
+	if expiry != store.ExpiryNever {
+		left.due = now.Add(seconds(expiry))
+	}
+	if w != nil {
+		w = &will{client: w.client, Will: w.Will} // a copy: the store has the original
+		w.At = now.Add(seconds(max(w.Delay, grace)))
+		left.will = w
+	}
+	sub.away.Store(left)
+	bt := st.newBatch()
+	defer bt.finish(nil)
+	c.keepRest(bt, retained)
+	c.markSent(bt)
+	left.stageDetach(bt, sub, expiry)
+	st.setTimer(sub, left.next())
+}
+
+// endSession removes a session and its subscriptions from the broker, but not from the store. A
+// will that is still delayed is published now [MQTT-3.1.3-9]. The caller holds sub. [MQTT-3.1.2-7,
+// MQTT-4.8.2-5]
+func (st *sessionTable) endSession(sub *subscriber) {
+	st.setTimer(sub, time.Time{})
+	for _, filter := range sub.filters.Clear() {
+		st.router.unsubscribe(sub, filter)
+	}
+	st.Remove(sub)
+	st.releaseSlot(sub)
+	sub.allow(nil)
+	sub.useMeter(nil)
+	st.ledger.forget(sub)
+	if away := sub.away.Load(); away != nil {
+		w := away.will
+		away.will = nil
+		st.publishWill(w, sub)
+	}
+}
+
+// removeSession removes a session from the broker and from the store. c is the connection whose end
+// also ends the session, or nil. The caller holds sub.
+func (st *sessionTable) removeSession(sub *subscriber, c *conn) {
+	st.beginRemoval(sub)
+	if sub.Ref() != 0 {
+		bt := st.newBatch()
+		defer bt.finish(nil)
+		if c != nil {
+			c.markSent(bt)
+		}
+		bt.stageRemoval(sub.key, sub.Ref())
+	}
+}
+
+// beginRemoval ends a session in memory. The caller holds sub, and has the store remove it next.
+func (st *sessionTable) beginRemoval(sub *subscriber) {
+	if sub.Ref() != 0 {
+		st.mode.removals(sub.key).Add(sub.key, sub.Ref())
+	}
+	st.mode.voidTicket(sub)
+	st.deleteCursors(sub)
+	st.endSession(sub)
+}
+
+// forgetSession removes a session from this broker alone. The caller holds sub.
+func (st *sessionTable) forgetSession(sub *subscriber) {
+	if box := sub.mailbox.Load(); box != nil {
+		box.release()
+	}
+	if c := sub.conn.Load(); c != nil {
+		sub.conn.Store(nil)
+		st.mode.release(c)
+		c.leavePlace()
+		c.takeBacklog()
+		c.Close(ownership.ErrMoved)
+	}
+	if away := sub.away.Load(); away != nil {
+		away.will = nil // the new owner publishes it
+	}
+	st.endSession(sub)
+}
+
+// feedSession is the function Session of store.Recovery. It adds a session that the store has kept.
+func (st *sessionTable) feedSession(s store.Session) error {
+	sub, fresh, err := st.Acquire(st.ctx, store.Key(s.ClientID, s.MountPoint))
+	for errors.Is(err, sessiontable.ErrSuperseded) { // the client has connected meanwhile, and is refused
+		sub, fresh, err = st.Acquire(st.ctx, store.Key(s.ClientID, s.MountPoint))
+	}
+	switch {
+	case st.ctx.Err() != nil:
+		return nil // the broker needs no sessions any more
+	case err != nil:
+		return err
+	}
+	defer func() { st.Release(sub) }()
+	switch {
+	case fresh:
+	case !st.mode.sharesStore():
+		return fmt.Errorf("the session of client %q is there already", s.ClientID)
+	case sub.Ref() == 0: // the client has begun a new session, and no broker had this one then
+		st.mode.discardStored(s.Ref)
+		return nil
+	default:
+		st.forgetSession(sub)
+		sub = st.Renew(sub)
+	}
+	st.counters.sessions.Add(1)
+	sub.placed = true
+	left := &away{restored: true}
+	left.moving.Store(st.mode.sharesStore())
+	left.resumeExpiry(s.ExpiresAt, seconds(s.Expiry))
+	sub.setRef(s.Ref)
+	st.ledger.doubt(sub)
+	st.ledger.restoreMeter(sub, &s)
+	for _, f := range s.Subscriptions {
+		st.router.subscribe(sub, f)
+	}
+	if s.Will != nil {
+		left.will = storedWill(s.Will)
+		left.will.client.ID = s.ClientID
+		left.resumeWill(s.Will.At)
+	}
+	sub.away.Store(left)
+	if !st.mode.sharesStore() { // otherwise gainShard does it
+		st.setTimer(sub, left.next())
+	}
+	return nil
+}
+
+// stageRemoval has the store remove a session after beginRemoval. The channel gets the result of
+// the commit, and need not be read.
+func (bt *batch) stageRemoval(key string, ref store.Ref) <-chan error {
+	pending := bt.b.mode.removals(key)
+	done := make(chan error, 1)
+	bt.stage().Remove(ref)
+	bt.commit.then = func(err error) {
+		if err == nil {
+			pending.Confirm(key, ref)
+		}
+		done <- err
+	}
+	return done
+}

@@ -1,0 +1,82 @@
+package broker
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/broker/internal/filterset"
+	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/broker/internal/sessiontable"
+	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/store"
+)
+
+// subscriber stands for a session in the rest of the broker. The registry finds it by its key, and
+// the index by the filters of its subscriptions. It exists as long as the session, whether the
+// client is connected or not. If the client gets a new session, that is a new subscriber.
+type subscriber struct {
+	key    string               // store.Key
+	stored atomic.Uint64        // see ref
+	conn   atomic.Pointer[conn] // nil: the client is not connected
+
+	// nil: the session belongs to a client, not to the program
+	mailbox atomic.Pointer[mailbox]
+
+	old    atomic.Bool // the client last used a version before 5.0
+	state  sessiontable.State
+	placed bool // the session counts for MaxSessions; only the holder of the session may use it
+	// nil: the client is connected. Only the holder of the session changes it
+	away    atomic.Pointer[away]
+	filters filterset.Set // the filters of its subscriptions; any goroutine may use it
+	// revoked holds the filters that the Authorizer has denied in a Recheck, without $share and the
+	// group. nil: none. They are not stored, so a restart forgets them.
+	revoked atomic.Pointer[filterset.Set]
+	allowed atomic.Pointer[allowed] // nil: no limits; only the holder of the session changes it
+	// meter is charged for the memory of the session. It is nil if nothing limits that.
+	meter atomic.Pointer[charge.Meter]
+}
+
+// Key implements sessiontable.Session.
+func (s *subscriber) Key() string { return s.key }
+
+// State implements sessiontable.Session.
+func (s *subscriber) State() *sessiontable.State { return &s.state }
+
+// Ref returns the number of the session in the store. Zero: the session is not stored, and ends
+// with its connection. The holder sets it before the first subscription, but operators may look at
+// the session earlier.
+func (s *subscriber) Ref() store.Ref { return store.Ref(s.stored.Load()) }
+
+func (s *subscriber) setRef(ref store.Ref) { s.stored.Store(uint64(ref)) }
+
+// away is the state of a session that exists only while its client is not connected. Only the
+// holder of the session may use will, unsaved and recorded. The next fields do not change. Times
+// are instants, see package clock.
+type away struct {
+	will     *will // the delayed will; nil: none
+	unsaved  bool  // the store must get the deadlines again
+	restored bool  // see Absence.Restored
+	// the last connection may come with a ticket; any goroutine may clear it
+	moving atomic.Bool
+	// due in the store, in nanoseconds since 1970, if it is from another run or broker; otherwise 0
+	recorded int64
+
+	due      time.Time // when the session expires; zero: never
+	since    time.Time // when the connection ended; zero: before the start of the broker
+	cause    error     // why the connection ended; nil after DISCONNECT
+	username string
+
+	// what the session has counted; nil: nothing
+	tally atomic.Pointer[session.Tally]
+	// counted is what tally had when the client left, or nil. Its next connection writes to tally,
+	// perhaps while an operator still looks at it.
+	counted *counted
+	timer   sessiontable.Timer
+}
+
+// counted are the numbers of a session.Tally that the lock of a connection guards.
+type counted struct{ received, receivedBytes, sent, sentBytes uint64 }
+
+func countedOf(t *session.Tally) *counted {
+	return &counted{t.In.Messages, t.In.Bytes, t.Out.Messages, t.Out.Bytes}
+}
