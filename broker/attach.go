@@ -25,7 +25,7 @@ func (b *Broker) attach(
 		return err
 	}
 	rules, a := b.rechecks.Load(), b.allowance(c.client, c.ns.MountPoint)
-	meter, adopted := b.ledger.meterFor(c.client, a), false
+	meter, adopted := newMeter(b.ledger.Memory, c.client, a), false
 	if a != nil {
 		defer func() {
 			if c.sub == nil { // it is refused
@@ -93,7 +93,7 @@ func (b *Broker) attach(
 	connack.SessionPresent = at.Present // [MQTT-3.2.2-2, -3]
 	sub.old.Store(c.version < mqtt.V5)
 	sub.allow(a)
-	b.ledger.doubt(sub)
+	b.ledger.MarkUncertain(sub)
 	cfg := c.sessionConfig(at)
 	cfg.Queue, cfg.Meter = sub.queueLimit(b.options.Load()), meter
 	c.take(sub, session.New(cfg)) // [MQTT-3.1.3-9] also discards a delayed will

@@ -32,8 +32,8 @@ func (c *conn) autoSubscribe(bt *batch) error {
 		added, bt.why = added || !code.Failed(), "" // there is no SUBACK for it
 		if retained {
 			c.Lock()
-			if bl := c.backlog(); bl != nil && bl.byFilter[filter] != nil {
-				bl.byFilter[filter].serial = math.MaxUint64 // it gets none live before CONNACK
+			if cursor := c.backlog().Find(filter); cursor != nil {
+				cursor.Serial = math.MaxUint64 // it gets none live before CONNACK
 			}
 			c.Unlock()
 		}

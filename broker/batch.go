@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -48,12 +49,12 @@ type batch struct {
 	matches    topic.Matches[*subscriber]
 	seen       map[*subscriber]int // index in matches.Subs, see once
 	frames     [frameKinds]frame
-	delivery   store.Delivery    // what offer passes to a target
-	deliveries []store.Delivery  // buffer for conn.pull
-	found      []*retained.Entry // buffer for searches
+	delivery   store.Delivery   // what offer passes to a target
+	deliveries []store.Delivery // buffer for conn.pull
 	publisher  publisherCache
-	// how many more names this batch may examine in searches for retained messages
-	steps int
+	// These are for the searches for retained messages.
+	search         backlog.Work
+	retainedOutput retainedOutput
 	// no member of a shared subscription has room in its output, see conn.takesExtra
 	lastResort bool
 
@@ -82,14 +83,14 @@ type batch struct {
 var batches = sync.Pool{New: func() any {
 	return &batch{
 		deliveries: make([]store.Delivery, 0, 32),
-		found:      make([]*retained.Entry, 0, retainedChunk),
+		search:     backlog.Work{Buffer: make([]*retained.Entry, 0, retainedChunk)},
 		stripe:     nextStripe.Add(1),
 	}
 }}
 
 func (b *Broker) newBatch() *batch {
 	bt := batches.Get().(*batch)
-	bt.b, bt.o, bt.steps = b, b.options.Load(), searchSteps
+	bt.b, bt.o, bt.search.Steps = b, b.options.Load(), searchSteps
 	bt.author = author{}
 	bt.now, bt.date = b.calendar.Now()
 	bt.second = clock.Steady(bt.now).Unix()
@@ -321,7 +322,7 @@ func (bt *batch) enqueueWithin(sub *subscriber, d store.Delivery, limit store.Li
 	bt.stage().Enqueue(sub.Ref(), d, limit)
 	if d.Message.Topic[0] == TenantRoot[0] {
 		bt.commit.books = true
-		bt.b.ledger.queue(sub, d.Message, 1, 1)
+		bt.b.ledger.Staged(sub, d.Message)
 	}
 	bt.commit.queued = append(bt.commit.queued, sub)
 }

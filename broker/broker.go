@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/handshake"
+	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/netio"
+	"github.com/uniomq/unio/broker/internal/partition"
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/broker/internal/wheel"
@@ -35,8 +37,8 @@ type Broker struct {
 	sessions    sessionTable
 	router      router
 	capacity    capacity
-	retained    *retained.Set
-	ledger      ledger
+	retained    retainedMessages
+	ledger      ledger.Ledger
 	orphans     orphanQueue
 	trimmer     trimmer
 	cluster     member // It has no Cluster unless it is the mode.
@@ -46,7 +48,6 @@ type Broker struct {
 	wheel      *wheel.Wheel // It has the keep alives and the connect timeouts.
 	handshakes handshake.Budget
 	arrivals   arrivals
-	searches   chan struct{}
 	relayed    relayed
 	directed   directed
 
@@ -77,13 +78,11 @@ func Make() *Broker {
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.mode = alone{new(sessiontable.Removals)}
 	b.connectParts()
-	b.retained = retained.NewSet(b.retainedChanged)
 	b.setOptions(Options{})
 	b.engine.NewRound = func() netio.Round { return new(round) }
 	b.SetRoom(None)
 	b.handshakes.Limit = func() int { return b.options.Load().MaxUnacceptedBytes }
 	b.handshakes.Err = errNoHandshakeRoom
-	b.searches = make(chan struct{}, searches())
 	b.calendar.AffectsMessages = b.isJumpOfOwnDates
 	b.calendar.Jumped = func() {
 		b.sessions.timers.Wake()
@@ -101,6 +100,11 @@ func (b *Broker) connectParts() {
 	b.router = router{
 		environment: env, mounts: &b.mounts, ledger: &b.ledger, findSession: b.sessions.Find,
 		index: topic.NewIndex[*subscriber](),
+	}
+	set := retained.NewSet(b.retained.changed)
+	b.retained = retainedMessages{
+		environment: env, ledger: &b.ledger, ownership: &b.cluster.shards,
+		Set: set, shards: partition.NewIndex(set), searches: make(chan struct{}, maxSearches()),
 	}
 	b.capacity = capacity{environment: env, router: &b.router}
 	b.orphans = orphanQueue{environment: env, added: make(chan struct{}, 1)}
@@ -127,11 +131,11 @@ func (b *Broker) Start(o Options) error {
 	_, inMemory := b.store.(*memory.Store)
 	b.hasDisk = !inMemory
 	if l, ok := o.Limiter.(charge.Limiter); ok {
-		b.ledger.charges = l.Accounts()
+		b.ledger.Memory = l.Accounts()
 	}
 	b.calendar.Reset()
 	r := store.Recovery{
-		Now: clock.Now(), Session: b.sessions.feedSession, Retained: b.feedRetained, Orphaned: b.orphans.add,
+		Now: clock.Now(), Session: b.sessions.feedSession, Retained: b.retained.restoreStored, Orphaned: b.orphans.add,
 	}
 	left := new(undelivered)
 	r.Parcel = left.add
@@ -158,11 +162,10 @@ func (b *Broker) Start(o Options) error {
 	}
 	b.sessions.restoredAt.Store(new(time.Now()))
 	b.MeasureQueues()
-	b.wg.Add(1)
 	b.wg.Go(b.orphans.run)
 	b.wg.Go(b.sessions.runTimers)
 	b.wg.Go(func() { b.wheel.Run(b.ctx) })
-	go b.sweepRetained()
+	b.wg.Go(b.retained.sweep)
 	b.wg.Go(b.trimmer.run)
 	b.deliverAll(left)
 	return nil

@@ -150,7 +150,7 @@ func (b *Broker) routeParcels(bt *batch) int {
 	_, version := b.cluster.shards.Get()
 	if bt.retains() {
 		if systopic.IsSys(m.topic) {
-			b.retain(bt, m)
+			b.retained.retain(bt, m)
 		} else {
 			p.Retain = true
 			p.Shards.Add(store.ShardOf(string(m.topic)))
@@ -293,10 +293,10 @@ func (b *Broker) Absent(group string) (absent store.ShardSet) {
 // one may wait for the store.
 func (b *Broker) gainShard(shard byte, epoch uint64) {
 	b.cluster.shards.Gain(shard)
-	b.bookShard(shard, true)
+	b.retained.bookShard(shard, true)
 	b.sessions.restoredAt.Store(new(time.Now()))
 	b.cluster.Gained(shard, epoch)
-	b.cluster.loading.end(shard)
+	b.retained.shards.EndLoading(shard)
 	if left := b.cluster.obsolete; len(left) > 0 {
 		b.cluster.obsolete = nil
 		bt := b.newBatch()
@@ -396,11 +396,11 @@ func (c *conn) holdsClaim() bool { return c.b.cluster.Holds(c.sessionKey(), c.cl
 // loseShard is the function Lost of store.Recovery. It forgets the sessions of a shard, and changes
 // nothing in the store: another broker continues with them.
 func (b *Broker) loseShard(shard byte) {
-	b.cluster.loading.end(shard)
+	b.retained.shards.EndLoading(shard)
 	// Sessions may be forgotten once the shard is not here, and the Cluster needs their filters.
 	b.cluster.Lost(shard)
 	b.cluster.shards.Lose(shard)
-	b.bookShard(shard, false)
+	b.retained.bookShard(shard, false)
 	for _, sub := range b.sessions.Part(nil, int(shard), store.Shards) {
 		if sub.Ref() == 0 {
 			continue

@@ -240,7 +240,7 @@ func (cm *commit) release(bt *batch) {
 	if cm.err == nil && len(cm.staged) > 0 {
 		staged := cm.staged
 		cm.staged = nil
-		afterCommit(staged, &cm.tx)
+		noteCommitted(staged, &cm.tx)
 		defer pumpStaged(bt, staged)
 	}
 	cm.reportDrops()
@@ -248,7 +248,7 @@ func (cm *commit) release(bt *batch) {
 		cm.b.trimmer.add(sub)
 	}
 	if cm.err == nil {
-		cm.b.reconcile(cm.retained)
+		cm.b.retained.reconcile(cm.retained)
 	}
 	if cm.arrival != nil {
 		cm.arrived()
@@ -368,15 +368,15 @@ func (c *conn) acknowledge(bt *batch, acks []ack) {
 			p := mqtt.Suback{PacketID: a.id, Reasons: a.reasons}
 			c.explain(&p.Properties, a)
 			bt.packet(c, &p)
-			if bl := c.backlog(); a.opens && bl != nil {
-				bl.opening--
+			if a.opens {
+				c.backlog().SubackSent()
 			}
 			c.pump(bt)
 		case mqtt.UNSUBACK:
 			p := mqtt.Unsuback{PacketID: a.id, Reasons: a.reasons}
 			c.explain(&p.Properties, a)
 			bt.packet(c, &p)
-			c.unexpect(a.ends...)
+			c.backlog().End(a.ends...)
 		case mqtt.PINGRESP:
 			bt.packet(c, &mqtt.Pingresp{})
 		default:

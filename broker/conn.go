@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/session"
@@ -99,11 +100,11 @@ func (c *conn) will() *will {
 // waits has the fields that a connection needs only when something has to wait. The lock of the
 // connection guards them.
 type waits struct {
-	pending []*commit     // commits whose acknowledgements are not sent yet, in order
-	backlog *backlog      // retained messages that are still to be sent; nil: none
-	feeds   *feedSet      // nil: the connection has never had a feed
-	resumed chan struct{} // closed when a paused reader may continue; nil: the reader is not paused
-	gone    chan struct{} // closed when nothing is read any more; nil: no goroutine waits for that
+	pending []*commit        // commits whose acknowledgements are not sent yet, in order
+	backlog *backlog.Backlog // retained messages that are still to be sent; nil: none
+	feeds   *feedSet         // nil: the connection has never had a feed
+	resumed chan struct{}    // closed when a paused reader may continue; nil: the reader is not paused
+	gone    chan struct{}    // closed when nothing is read any more; nil: no goroutine waits for that
 }
 
 // withWaits returns c.waits, and makes it first if necessary. The caller holds the lock.

@@ -301,7 +301,7 @@ func (c *conn) pump(bt *batch) {
 	if !c.ns.role.pumps(c, bt) {
 		return
 	}
-	if bl := c.backlog(); c.sub.Ref() != 0 && (bl == nil || bl.opening == 0) {
+	if c.sub.Ref() != 0 && !c.backlog().AwaitsSuback() {
 		c.pull(bt)
 		if c.Meter != nil {
 			// To ask for nothing lets the store give up what it has read ahead.
@@ -332,10 +332,13 @@ func (c *conn) Room() {
 	meter := c.Meter
 	c.Unlock()
 	defer meter.AwaitTurn().End()
-	if c.searching() {
-		c.b.searches <- struct{}{} // limits how many processors searches use
+	c.Lock()
+	isSearching := c.backlog().IsLong()
+	c.Unlock()
+	if isSearching {
+		c.b.retained.searches <- struct{}{} // limits how many processors searches use
 		defer func() {
-			<-c.b.searches
+			<-c.b.retained.searches
 			runtime.Gosched()
 		}()
 	}
@@ -348,19 +351,13 @@ func (c *conn) Room() {
 		return
 	}
 	c.Roomy()
-	if bl := c.backlog(); bl != nil && (!bl.search || !c.surveys(bt, bl)) {
-		bl.search, bt.steps = false, roomSteps
-		defer func() { bl.spent += roomSteps - bt.steps }()
-	}
-	c.pump(bt)
-}
-
-// searching reports whether Room has to continue a search for retained messages.
-func (c *conn) searching() bool {
-	c.Lock()
-	defer c.Unlock()
 	bl := c.backlog()
-	return bl != nil && bl.search
+	if bl == nil {
+		c.pump(bt)
+	} else if isSurveying := bl.Continue(&bt.search, func() { c.pump(bt) }); isSurveying {
+		c.WantRoom()
+		bt.mark(c)
+	}
 }
 
 // full reports whether the output of c is full. If it is, full also asks for a call of Room,
@@ -398,7 +395,7 @@ func (c *conn) pull(bt *batch) {
 			*d = store.Delivery{}
 		}
 		if len(ds) > 0 {
-			c.taken()
+			c.backlog().NoteTaken()
 			c.ns.role.pulled(c.cursor)
 		}
 		if sent > 0 {
@@ -425,7 +422,7 @@ func (c *conn) resume(bt *batch, d *store.Delivery) bool {
 		return false
 	}
 	if c.client.Tenant != nil && d.State == store.Queued {
-		c.b.ledger.queue(c.sub, d.Message, -1, 0)
+		c.b.ledger.Dequeued(c.sub, d.Message)
 	}
 	sent := c.forward(bt, d)
 	if !sent {

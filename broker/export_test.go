@@ -9,20 +9,20 @@ import (
 
 // HoldSearches lets no long search for retained messages take a step until release is called.
 func (b *Broker) HoldSearches() (release func()) {
-	for range cap(b.searches) {
-		b.searches <- struct{}{}
+	for range cap(b.retained.searches) {
+		b.retained.searches <- struct{}{}
 	}
 	return func() {
-		for range cap(b.searches) {
-			<-b.searches
+		for range cap(b.retained.searches) {
+			<-b.retained.searches
 		}
 	}
 }
 
 // StepSearch lets a search that HoldSearches holds take one step.
 func (b *Broker) StepSearch() {
-	<-b.searches
-	b.searches <- struct{}{}
+	<-b.retained.searches
+	b.retained.searches <- struct{}{}
 }
 
 // The tests of package broker_test use these, too.

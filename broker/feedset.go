@@ -196,7 +196,7 @@ func (s *feedSet) pump(bt *batch) {
 	if s == nil {
 		return
 	}
-	if bl := s.c.backlog(); bl != nil && bl.opening > 0 {
+	if s.c.backlog().AwaitsSuback() {
 		return // The messages follow SUBACK.
 	}
 	for _, f := range s.running {

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/broker/internal/lookup"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/testkit/golden"
@@ -23,7 +24,10 @@ func TestTicketsAndLookupsKeepTheirLevel(t *testing.T) {
 	}
 	moved := ticket{
 		ref: 7, cursor: 8, connect: []byte("connect"), proof: [32]byte{9}, state: s.Export(nil),
-		searches: []search{{"a/#", "a/b", 1}}, newer: map[string]int{"a/c": 2}, begun: 3,
+		backlog: backlog.State{
+			Searches: []backlog.Search{{Filter: "a/#", From: "a/b", Number: 1}},
+			Newer:    map[string]int{"a/c": 2}, Begun: 3,
+		},
 	}
 	if got, err := decodeTicket(moved.encode()); err != nil || !reflect.DeepEqual(*got, moved) {
 		t.Errorf("got %v, %v", got, err)

@@ -578,8 +578,8 @@ func (c linkConn) expectRetained() {
 	defer c.Unlock()
 	for _, s := range box.o.Filters {
 		if o := mqtt.SubscribeOptions(s.Options); o.RetainHandling() == 0 {
-			cur := c.expect(s.Filter, s.Filter, o, s.ID)
-			cur.unqueued = pe.present && !box.fresh[s.Filter]
+			cur := c.searchRetained(s.Filter, o, s.ID)
+			cur.OnlyQoS0 = pe.present && !box.fresh[s.Filter]
 		}
 	}
 	box.fresh = nil

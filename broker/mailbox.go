@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
@@ -349,7 +350,7 @@ func (m *mailbox) isForeign(bt *batch) bool {
 	if msg.publisher != nil {
 		return msg.publisher.TenantName() != tenant
 	}
-	return publishingTenant(bt.lentMessage()) != tenant
+	return mount.PublishingTenant(bt.lentMessage()) != tenant
 }
 
 func (m *mailbox) exempts(bt *batch) bool {

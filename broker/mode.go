@@ -8,7 +8,6 @@ import (
 	"github.com/uniomq/unio/broker/internal/lookup"
 	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
-	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -64,8 +63,6 @@ type routingMode interface {
 	unsubscribed(sub *subscriber, filter string)
 	// attendance says that the owner of a session has come or gone.
 	attendance(sub *subscriber)
-	// retained says that the retained message of a topic has changed.
-	retained(b *Broker, name string)
 	// announce makes acknowledgements wait until the batch's subscriptions are known everywhere.
 	// It reports whether that takes time. promises is as in memberBatch.
 	announce(bt *batch, promises bool) bool
@@ -107,7 +104,6 @@ func (alone) reference(Door) string                                { return "" }
 func (alone) subscribed(*subscriber, string)                       {}
 func (alone) unsubscribed(*subscriber, string)                     {}
 func (alone) attendance(*subscriber)                               {}
-func (alone) retained(*Broker, string)                             {}
 func (alone) sharesStore() bool                                    { return false }
 func (alone) endWill(c *conn, sub *subscriber, w *will)            { c.b.publishWill(w, sub) }
 func (alone) beginWill(string) (func(), bool)                      { return nil, false }
@@ -129,12 +125,8 @@ type member struct {
 	caller  caller      // the same
 	// numberer is nil if the Cluster lacks these methods.
 	numberer numberer
-	lookup   *lookup.Client
 
 	shards   ownership.Shards
-	names    namesByShard
-	loading  loading
-	remote   remoteShards
 	obsolete []store.Ref // sessions in a shard that is being gained, which must end
 	stopping atomic.Bool // see HandOver
 
@@ -147,12 +139,14 @@ func (b *Broker) join(c Cluster, r *store.Recovery) {
 	m := &b.cluster
 	b.mode, m.Cluster = m, c
 	m.shards.Join()
-	b.ledger.foreign = store.AllShards
+	for shard := range store.AllShards.All {
+		b.ledger.SetOwned(shard, false)
+	}
 	m.orderly, _ = c.(orderly)
 	m.batcher, _ = c.(batcher)
 	m.keyed, _ = c.(keyedRouter)
 	m.caller, _ = c.(caller)
-	m.lookup = lookup.New(m.caller)
+	b.retained.owners = lookup.New(m.caller)
 	m.numberer, _ = c.(numberer)
 	m.keeper, _ = c.(willKeeper)
 	m.moves.b = b
@@ -249,12 +243,6 @@ func (m *member) attendance(sub *subscriber) {
 				m.Attendance(filter)
 			}
 		}
-	}
-}
-
-func (m *member) retained(b *Broker, name string) {
-	if !systopic.IsSys([]byte(name)) {
-		m.names.note(b, name)
 	}
 }
 

@@ -36,7 +36,7 @@ func (b *Broker) connsOf(clientID string) []*conn {
 // sessionOf returns the key of the session that has published a message. It finds the mount point
 // by the name of the listener and the topic.
 func (b *Broker) sessionOf(m *store.Message) string {
-	if tenant := publishingTenant(m); tenant != "" {
+	if tenant := mount.PublishingTenant(m); tenant != "" {
 		return store.Key(m.ClientID, TenantPrefix(tenant))
 	}
 	return store.Key(m.ClientID, b.mounts.PointOf(publisherOf(m).Listener, m.Topic))
@@ -45,7 +45,7 @@ func (b *Broker) sessionOf(m *store.Message) string {
 // hasPublished is sessionOf for a message from another broker, whose listeners may differ. A
 // delayed message has store.OriginNode, and is from no session any more.
 func (s *subscriber) hasPublished(m *store.Message) bool {
-	return s.clientID() == m.ClientID && s.Tenant() == publishingTenant(m) &&
+	return s.clientID() == m.ClientID && s.Tenant() == mount.PublishingTenant(m) &&
 		m.Origin != store.OriginNode
 }
 

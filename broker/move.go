@@ -228,8 +228,7 @@ func (c *conn) issueTicket() []byte {
 	if c.phase != session.Live || c.pending() > 0 || c.unanswered {
 		return nil
 	}
-	bl := c.backlog()
-	if bl != nil && bl.staged || feedsOf(c).hasUnsent() {
+	if c.backlog().IsStaged() || feedsOf(c).hasUnsent() {
 		return nil
 	}
 	m := c.extra.move
@@ -240,9 +239,8 @@ func (c *conn) issueTicket() []byte {
 	if proof := c.extra.proof.Load(); proof != nil {
 		t.proof = *proof
 	}
-	if m.connect = nil; bl != nil {
-		t.searches, t.newer, t.begun = bl.positions(), bl.newer, bl.begun
-	}
+	t.backlog = c.backlog().Export()
+	m.connect = nil
 	data := t.encode()
 	if m.forwarded {
 		c.Output().Add(append([]byte{moveMarker}, data...))

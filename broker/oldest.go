@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
@@ -23,7 +24,7 @@ const (
 type trimmer struct {
 	*environment
 	sessions *sessionTable
-	ledger   *ledger
+	ledger   *ledger.Ledger
 
 	mu    sync.Mutex
 	grown map[*subscriber]bool
@@ -169,7 +170,7 @@ func (t *trimmer) dropUnsent(sub *subscriber, all []store.Delivery, committed *s
 			bt.commit.then = func(error) { committed.Done() }
 		}
 		sub.overflowed(t.options.Load())
-		t.ledger.queue(sub, d.Message, -1, 0)
+		t.ledger.Dequeued(sub, d.Message)
 		t.drop(sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 	}
 	return true

@@ -133,27 +133,6 @@ func (cm *commit) endRetaining() {
 	}
 }
 
-// maxNewer is how many topics backlog.newer has. Earlier ones are retained by then.
-const maxNewer = 1024
-
-// supersede notes that a client gets a message that is to be retained: see backlog.newer.
-func (c *conn) supersede(name []byte) {
-	c.Lock()
-	defer c.Unlock()
-	bl := c.backlog()
-	if bl == nil {
-		return
-	}
-	// A page that is on its way has more time, or a flood could outdate each one.
-	if n := len(bl.newer); n >= maxNewer && (!bl.fetching || n >= 16*maxNewer) {
-		bl.forgetNewer()
-	}
-	if bl.newer == nil {
-		bl.newer = make(map[string]int)
-	}
-	bl.newer[string(name)] = bl.begun
-}
-
 // Crowded reports whether a client that an Arrival is for takes its messages, or is about to, and
 // still has half of its queue to take. A Cluster then holds back the rest of a backlog.
 func (b *Broker) Crowded(a *Arrival) bool {

@@ -100,7 +100,7 @@ func (c *conn) acknowledged(bt *batch, out session.Outcome) {
 		bt.packet(c, &bt.ack)
 	}
 	if out.Done {
-		c.taken()
+		c.backlog().NoteTaken()
 		c.pump(bt)
 	}
 }

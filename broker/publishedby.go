@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/internal/lib/publisher"
 	"github.com/uniomq/unio/store"
 )
@@ -41,14 +42,6 @@ func (c *conn) publishedListener(o *Options, isRetained bool) string {
 // publisherOf returns what a message records about its publisher.
 func publisherOf(m *store.Message) publisher.Publisher { return publisher.Decode(m.Listener) }
 
-// publishingTenant returns the tenant whose client has published a message, or "".
-func publishingTenant(m *store.Message) (tenant string) {
-	if publisherOf(m).IsOfTenant {
-		tenant, _ = SplitTenant(m.Topic)
-	}
-	return tenant
-}
-
 // partialClient returns the Client that has published a message, as far as the message records it.
 func partialClient(m *store.Message) *Client {
 	p := publisherOf(m)
@@ -56,7 +49,7 @@ func partialClient(m *store.Message) *Client {
 		ID: m.ClientID, Username: m.Username, HasUsername: m.Username != "", Partial: true,
 		Listener: p.Listener, Granted: p.IsGranted,
 	}
-	if tenant := publishingTenant(m); tenant != "" {
+	if tenant := mount.PublishingTenant(m); tenant != "" {
 		c.Tenant = &Tenant{Name: tenant}
 	}
 	return c

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/uniomq/unio/broker/internal/systopic"
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -29,20 +29,10 @@ type Demand struct {
 // size is store.Message.Size.
 func (m *message) size() int64 { return int64(len(m.topic) + len(m.payload) + len(m.forwarded)) }
 
-// lacksRetained reports whether only another broker has the retained message of a topic.
-func (b *Broker) lacksRetained(name string) bool {
-	if !b.mode.sharesStore() {
-		return false
-	}
-	b.cluster.remote.RLock()
-	defer b.cluster.remote.RUnlock()
-	return b.cluster.remote.shards.Has(store.ShardOf(name)) && !systopic.IsSys([]byte(name))
-}
-
-// toRetain returns the Demand of a retained message.
-func (b *Broker) toRetain(m *store.Message) Demand {
-	d := Demand{Retained: m, Unsure: b.lacksRetained(m.Topic)}
-	if there, ok := b.retained.Get(m.Topic); ok {
+// demandOf returns the Demand of a retained message.
+func (rm *retainedMessages) demandOf(m *store.Message) Demand {
+	d := Demand{Retained: m, Unsure: rm.shards.Lacks(m.Topic)}
+	if there, ok := rm.Get(m.Topic); ok {
 		d.Old = there.Message
 	}
 	return d
@@ -53,7 +43,7 @@ func (b *Broker) toRetain(m *store.Message) Demand {
 func (bt *batch) demand(q Quota, ask func(name string) *store.Message) (d Demand) {
 	m := &bt.message
 	if m.retain {
-		d = bt.b.toRetain(bt.kept())
+		d = bt.b.retained.demandOf(bt.kept())
 	}
 	if m.qos > 0 && (!m.retain || len(m.payload) > 0) {
 		d.Queued = m.size()
@@ -134,7 +124,7 @@ func (c *conn) overQuota(bt *batch) bool {
 func (c *conn) mayAsk(a *allowed, bt *batch) bool {
 	p := &bt.publish
 	return a.quota != nil && p.Retain && c.b.mode.sharesStore() &&
-		c.b.lacksRetained(string(c.mountTopic(bt, p.Topic)))
+		c.b.retained.shards.Lacks(string(c.mountTopic(bt, p.Topic)))
 }
 
 // stillRefuses reports whether the first message that got no acknowledgement for the Quota would be
@@ -146,10 +136,10 @@ func (a *allowed) stillRefuses() bool {
 // limitWill makes bt.message, a will, an ordinary message if there is no room to retain it.
 func (bt *batch) limitWill(c *Client) {
 	m, b := bt.kept(), bt.b
-	if !m.Retain || bt.o.Limiter == nil || b.ledger.kindsFor(m.Topic) == 0 {
+	if !m.Retain || bt.o.Limiter == nil || b.ledger.KindsFor(m.Topic) == 0 {
 		return
 	}
-	q, d := bt.o.Limiter.Quota(b.ctx, c), b.toRetain(m)
+	q, d := bt.o.Limiter.Quota(b.ctx, c), b.retained.demandOf(m)
 	if q == nil {
 		return
 	}
@@ -168,8 +158,8 @@ func (bt *batch) limitWill(c *Client) {
 // quotaMayWait reports whether limitWill may have to wait.
 func (b *Broker) quotaMayWait(w *will) bool {
 	m := w.Message
-	return m.Retain && b.options.Load().Limiter != nil && b.ledger.kindsFor(m.Topic) != 0 &&
-		(w.client.Partial && w.client.Tenant != nil || b.lacksRetained(m.Topic))
+	return m.Retain && b.options.Load().Limiter != nil && b.ledger.KindsFor(m.Topic) != 0 &&
+		(w.client.Partial && w.client.Tenant != nil || b.retained.shards.Lacks(m.Topic))
 }
 
 // limitProgram charges the tenant for bt.message, which the program publishes in its topics.
@@ -186,7 +176,7 @@ func (bt *batch) limitProgram(unrouted unitDemands) error {
 	}
 	var d Demand
 	if m.retain {
-		d = bt.b.toRetain(bt.kept())
+		d = bt.b.retained.demandOf(bt.kept())
 	}
 	if m.isRefusable() && d.queues(m) && bt.isQueued() {
 		unit.queued += m.size()
@@ -273,7 +263,7 @@ func (bt *batch) wasCharged() bool {
 	case m.origin != store.OriginClient:
 		return m.isRefusable()
 	}
-	return publishingTenant(bt.kept()) != "" && !publisherOf(bt.kept()).IsUncharged
+	return mount.PublishingTenant(bt.kept()) != "" && !publisherOf(bt.kept()).IsUncharged
 }
 
 // refusesDelivery reports whether the Quota of a session has no room for bt.message.
@@ -306,11 +296,8 @@ func (cm *commit) bookQueues() {
 	queued := cm.queued
 	for i := range cm.tx.Commands {
 		if cmd := &cm.tx.Commands[i]; cmd.Op == store.Enqueue {
-			var bytes int64
-			if cmd.Dropped || cmd.Void || cmd.Ordinal == 0 {
-				bytes = -1
-			}
-			cm.b.ledger.queue(queued[0], cmd.Delivery.Message, bytes, -1)
+			isQueued := !cmd.Dropped && !cmd.Void && cmd.Ordinal != 0
+			cm.b.ledger.Committed(queued[0], cmd.Delivery.Message, isQueued)
 			queued = queued[1:]
 		}
 	}

@@ -88,11 +88,7 @@ func (c *conn) recheck(bt *batch) (ended int) {
 func (c *conn) revoke(bt *batch, filter string) bool {
 	_, rest, _ := topic.SplitShare(filter)
 	c.sub.revoke(rest)
-	if c.ending(filter) {
-		c.Lock()
-		c.unexpect(filter)
-		c.Unlock()
-	}
+	c.endSearch(filter)
 	return c.unsubscribe(bt, filter)
 }
 

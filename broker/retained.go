@@ -1,34 +1,57 @@
 package broker
 
 import (
+	"context"
+
+	"github.com/uniomq/unio/broker/internal/ledger"
+	"github.com/uniomq/unio/broker/internal/lookup"
+	"github.com/uniomq/unio/broker/internal/ownership"
+	"github.com/uniomq/unio/broker/internal/partition"
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/store"
 )
 
+// retainedMessages has the retained messages of a broker in memory, and keeps the store and the
+// ledger in step with them.
+type retainedMessages struct {
+	*environment
+	ledger    *ledger.Ledger
+	ownership *ownership.Shards
+
+	*retained.Set
+	shards *partition.Index
+	// owners answers for the shards that this broker lacks. It is nil without a cluster.
+	owners *lookup.Client
+	// searches has one element for each conn.Room that continues a long search.
+	searches chan struct{}
+}
+
 // retain makes m the retained message of its topic. An empty payload clears the retained message
 // [MQTT-3.3.1-5, -6].
 // [MQTT-3.3.1-7]
-func (b *Broker) retain(bt *batch, m *message) {
+func (rm *retainedMessages) retain(bt *batch, m *message) {
 	kept := bt.kept()
-	fresh, changed := b.retained.Put(kept)
+	fresh, changed := rm.Put(kept)
 	if changed && !systopic.IsSys(m.topic) {
 		// $SYS messages describe the running broker, and are not stored for the next start
 		bt.retain(kept, fresh)
 	}
 }
 
-// retainedChanged is the retained.Observer.
-func (b *Broker) retainedChanged(name string, old, fresh *retained.Entry) {
+// changed is the retained.Observer.
+func (rm *retainedMessages) changed(name string, old, fresh *retained.Entry) {
 	if old != nil {
-		b.counters.countRetained(old.Message, -1)
+		rm.counters.countRetained(old.Message, -1)
 	}
 	if fresh != nil {
-		b.counters.countRetained(fresh.Message, 1)
+		rm.counters.countRetained(fresh.Message, 1)
 	}
-	b.mode.retained(b, name)
-	b.book(old)
-	b.book(fresh)
+	if rm.mode.sharesStore() {
+		rm.shards.Note(name)
+	}
+	rm.book(old)
+	rm.book(fresh)
 }
 
 // retaining is a change of a retained message in a transaction.
@@ -49,46 +72,46 @@ func (bt *batch) retain(m *store.Message, there *retained.Entry) {
 // order, and keep different ones. Then reconcile stores the message of the tree again. It
 // recognizes this by stale: a message is marked stale before the message that replaces it is
 // committed.
-func (b *Broker) reconcile(all []retaining) {
-	for _, a := range all {
-		if a.there != nil && !a.there.IsStale() {
+func (rm *retainedMessages) reconcile(all []retaining) {
+	for _, change := range all {
+		if change.there != nil && !change.there.IsStale() {
 			continue
 		}
-		now := &store.Message{Topic: a.message.Topic}
-		there, ok := b.retained.Get(a.message.Topic)
+		now := &store.Message{Topic: change.message.Topic}
+		there, ok := rm.Get(change.message.Topic)
 		if ok {
 			now = there.Message
 		}
-		if len(now.Payload)+len(a.message.Payload) == 0 {
+		if len(now.Payload)+len(change.message.Payload) == 0 {
 			continue
 		}
-		bt := b.newBatch()
+		bt := rm.newBatch()
 		bt.retain(now, there)
 		bt.finish(nil)
 	}
 }
 
-// feedRetained is used as store.Recovery.Retained. It changes only the tree, because the message
+// restoreStored is used as store.Recovery.Retained. It changes only the tree, because the message
 // comes from the store.
-func (b *Broker) feedRetained(m *store.Message) error {
-	b.retained.Put(m)
+func (rm *retainedMessages) restoreStored(m *store.Message) error {
+	rm.Put(m)
 	return nil
 }
 
-// dropRetained removes the retained message m from the tree and the store. It does nothing, and
+// remove removes the retained message m from the tree and the store. It does nothing, and
 // returns false, if m is not the retained message of its topic any more.
-func (b *Broker) dropRetained(bt *batch, m *store.Message) bool {
-	ok := b.retained.Remove(m)
+func (rm *retainedMessages) remove(bt *batch, m *store.Message) bool {
+	ok := rm.Remove(m)
 	if ok && !systopic.IsSys([]byte(m.Topic)) {
 		bt.retain(&store.Message{Topic: m.Topic}, nil)
 	}
 	return ok
 }
 
-// restoreRetained makes m the retained message of its topic, in the tree and the store. It does
+// addIfAbsent makes m the retained message of its topic, in the tree and the store. It does
 // nothing, and returns false, if the topic has one.
-func (b *Broker) restoreRetained(bt *batch, m *store.Message) bool {
-	fresh := b.retained.Add(m)
+func (rm *retainedMessages) addIfAbsent(bt *batch, m *store.Message) bool {
+	fresh := rm.Add(m)
 	if fresh == nil {
 		return false
 	}
@@ -98,31 +121,29 @@ func (b *Broker) restoreRetained(bt *batch, m *store.Message) bool {
 	return true
 }
 
-// mayStillPublish reports whether the client that published a retained message may still publish it
-// now. It returns true for messages that no client has published, and if CheckRetainSource is off.
-// reader is the client that would get it.
-func (bt *batch) mayStillPublish(m *store.Message, reader *Client) bool {
-	if bt.o.Authorizer == nil || !bt.o.CheckRetainSource || m.ClientID == "" {
-		return true
+// book brings the ledger up to date for a message, which may be nil.
+func (rm *retainedMessages) book(entry *retained.Entry) {
+	if isFirst := rm.ledger.Book(entry); isFirst {
+		rm.WakeSweeper()
 	}
-	source := bt.publisher.find(bt.b, m, reader)
-	bt.scratch = append(bt.scratch[:0], m.Topic...)
-	return bt.judged(ActionPublish, bt.o.may(&Access{
-		Client: source, Action: ActionPublish, Topic: bt.scratch,
-		QoS: m.QoS, Retain: true, Size: len(m.Payload), Source: true,
-	}))
 }
 
-// source returns the client that has published a message. If that client is not connected, it
-// returns a Client with the data that the message has about it.
-func (b *Broker) source(m *store.Message) *Client {
-	c := b.connOf(b.sessionOf(m))
-	listener := publisherOf(m).Listener
-	if c != nil && c.client.Username == m.Username && c.client.Listener == listener {
-		return c.client
+// bookShard counts the messages of a shard that has come, or stops counting those of one that has
+// gone.
+func (rm *retainedMessages) bookShard(shard byte, isOwned bool) {
+	rm.ledger.SetOwned(shard, isOwned)
+	if rm.ledger.IsUsed() {
+		for _, entry := range rm.shards.Entries(shard) {
+			rm.book(entry)
+		}
 	}
-	partial := partialClient(m)
-	byBridge := m.Origin == store.OriginBridge || m.Origin == store.OriginReplay
-	partial.Trusted = byBridge && m.Username == ""
-	return partial
+}
+
+// find answers a request for Match or Branches, from all brokers that it needs.
+func (rm *retainedMessages) find(ctx context.Context, r lookup.Request) (lookup.Page, error) {
+	local := rm.shards.Search(&r)
+	if r.Shards.Empty() {
+		return local, nil
+	}
+	return rm.owners.Ask(ctx, r, local)
 }

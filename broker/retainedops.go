@@ -61,7 +61,7 @@ func (r Retained) patiently(try func(context.Context) (lookup.Page, error)) (loo
 // find returns a page, without the messages that have expired.
 func (r Retained) find(q lookup.Request) lookup.Page {
 	p, err := r.patiently(func(ctx context.Context) (lookup.Page, error) {
-		return r.b.findRetained(ctx, q)
+		return r.b.retained.find(ctx, q)
 	})
 	if err != nil && r.err != nil {
 		*r.err = err
@@ -169,7 +169,7 @@ func (r Retained) Delete(messages []*store.Message) (n int, err error) {
 	}
 	return r.change(func(bt *batch) (n int) {
 		for _, m := range messages {
-			if r.b.dropRetained(bt, m) {
+			if r.b.retained.remove(bt, m) {
 				n++
 			}
 		}
@@ -192,7 +192,7 @@ func (r Retained) Restore(messages []*store.Message) (n int, err error) {
 	return r.change(func(bt *batch) (n int) {
 		for _, m := range messages {
 			valid := len(m.Payload) > 0 && topic.ValidName(m.Topic) == nil
-			if valid && !r.b.calendar.HasExpired(m, bt.date) && r.b.restoreRetained(bt, m) {
+			if valid && !r.b.calendar.HasExpired(m, bt.date) && r.b.retained.addIfAbsent(bt, m) {
 				n++
 			}
 		}
@@ -230,7 +230,7 @@ func (r Retained) atOwners(
 		q := lookup.Request{Op: op, Message: m}
 		q.Shards.Add(store.ShardOf(m.Topic))
 		p, err := r.patiently(func(ctx context.Context) (lookup.Page, error) {
-			return r.b.cluster.lookup.Ask(ctx, q, lookup.Page{})
+			return r.b.retained.owners.Ask(ctx, q, lookup.Page{})
 		})
 		return len(p.Entries), err
 	}

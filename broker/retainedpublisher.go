@@ -42,3 +42,32 @@ func (p *publisherCache) find(b *Broker, m *store.Message, reader *Client) *Clie
 	p.key, p.client = key, client
 	return client
 }
+
+// mayStillPublish reports whether the client that published a retained message may still publish it
+// now. It returns true for messages that no client has published, and if CheckRetainSource is off.
+// reader is the client that would get it.
+func (bt *batch) mayStillPublish(m *store.Message, reader *Client) bool {
+	if bt.o.Authorizer == nil || !bt.o.CheckRetainSource || m.ClientID == "" {
+		return true
+	}
+	source := bt.publisher.find(bt.b, m, reader)
+	bt.scratch = append(bt.scratch[:0], m.Topic...)
+	return bt.judged(ActionPublish, bt.o.may(&Access{
+		Client: source, Action: ActionPublish, Topic: bt.scratch,
+		QoS: m.QoS, Retain: true, Size: len(m.Payload), Source: true,
+	}))
+}
+
+// source returns the client that has published a message. If that client is not connected, it
+// returns a Client with the data that the message has about it.
+func (b *Broker) source(m *store.Message) *Client {
+	c := b.connOf(b.sessionOf(m))
+	listener := publisherOf(m).Listener
+	if c != nil && c.client.Username == m.Username && c.client.Listener == listener {
+		return c.client
+	}
+	partial := partialClient(m)
+	byBridge := m.Origin == store.OriginBridge || m.Origin == store.OriginReplay
+	partial.Trusted = byBridge && m.Username == ""
+	return partial
+}

@@ -160,7 +160,7 @@ func (alone) route(bt *batch) int {
 	if bt.retains() {
 		// before matching: a client that subscribes in between may get the message twice, but never
 		// misses it
-		b.retain(bt, m)
+		b.retained.retain(bt, m)
 	}
 	n := b.router.spread(bt, "")
 	for _, g := range bt.matches.Groups {
@@ -341,7 +341,9 @@ func (r *router) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	}
 	if m.retain && r.mode.sharesStore() && group == "" && r.counters.retainedPending.Load() > 0 {
 		if c := sub.conn.Load(); c != nil {
-			c.supersede(m.topic)
+			c.Lock()
+			c.backlog().Supersede(m.topic)
+			c.Unlock()
 		}
 	}
 	qos := bt.o.deliveryQoS(m.qos, o)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/broker/internal/filterset"
+	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -16,7 +17,7 @@ import (
 type router struct {
 	*environment
 	mounts *mount.Table
-	ledger *ledger
+	ledger *ledger.Ledger
 	// findSession returns the session with a key, or nil. Requests to a Service need no
 	// subscription, and find their mailbox this way.
 	findSession func(key string) *subscriber
@@ -44,7 +45,8 @@ func (r *router) subscribe(sub *subscriber, s store.Subscription) (added bool) {
 		if filterset.IsShared(s.Filter) {
 			r.shared.Add(1)
 		}
-		r.ledger.subscription(sub, s.Filter, 1)
+		r.ledger.AddFilterBytes(sub, len(s.Filter))
+		sub.chargeFilter(s.Filter, 1)
 		r.mode.subscribed(sub, s.Filter)
 	}
 	return added
@@ -59,7 +61,8 @@ func (r *router) unsubscribe(sub *subscriber, filter string) bool {
 	if filterset.IsShared(filter) {
 		r.shared.Add(-1)
 	}
-	r.ledger.subscription(sub, filter, -1)
+	r.ledger.AddFilterBytes(sub, -len(filter))
+	sub.chargeFilter(filter, -1)
 	r.mode.unsubscribed(sub, filter)
 	return true
 }

@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/broker/internal/filterset"
-	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -63,24 +62,6 @@ func loginCost(c *conn) int64 {
 	return int64(cost)
 }
 
-// meterFor returns the Meter for a client, or nil if no limit needs one. a may be nil.
-func (l *ledger) meterFor(c *Client, a *allowed) *charge.Meter {
-	limits := a.limits()
-	if len(limits) == 0 || l.charges == nil {
-		return nil
-	}
-	var keys []charge.Key
-	for _, limit := range limits {
-		keys = append(keys, limit.Key)
-	}
-	if t := c.Tenant; t != nil {
-		keys = append(keys, charge.Key{Kind: charge.OfTenant, Name: t.Name})
-	}
-	m := l.charges.NewMeter(keys...)
-	m.SetLimits(limits)
-	return m
-}
-
 // chargeLogin charges m for the login of c to the session sub, which the caller holds. It returns
 // an error if that does not fit. m may be nil.
 func chargeLogin(m *charge.Meter, c *conn, sub *subscriber, e Entry) error {
@@ -133,36 +114,6 @@ func (s *subscriber) useMeter(m *charge.Meter) {
 		for _, filter := range revoked.All() {
 			m.Grow(charge.Session, filterCost(filter))
 		}
-	}
-}
-
-// restoreMeter gives a tenant's session from the store a Meter. It has no limits until the client
-// is back, so the session opens whole.
-func (l *ledger) restoreMeter(sub *subscriber, s *store.Session) {
-	tenant := sub.Tenant()
-	if tenant == "" || l.charges == nil {
-		return
-	}
-	m := l.charges.NewMeter(charge.Key{Kind: charge.OfTenant, Name: tenant})
-	m.Set(charge.Session, int64(sessionCost+2*len(s.ClientID)))
-	if s.Will != nil {
-		m.Grow(charge.Session, charge.MessageCost(s.Will.Message))
-	}
-	sub.useMeter(m)
-}
-
-// subscription counts a subscription that begins (n is 1) or ends (n is -1).
-func (l *ledger) subscription(sub *subscriber, filter string, n int64) {
-	if m := sub.Meter(); m != nil {
-		m.Grow(charge.Session, n*filterCost(filter))
-	}
-	if sub.Ref() == 0 {
-		return
-	}
-	if tenant := sub.Tenant(); tenant != "" {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.add(Account{Tenant: tenant}, 0, n*int64(len(filter)))
 	}
 }
 
@@ -228,30 +179,42 @@ func (bt *batch) lacksMemory(sub *subscriber) bool {
 	return err != nil
 }
 
-// chargeRetained charges the accounts of a retained message while this node has it in memory,
-// whoever owns its shard. mu is held.
-func (l *ledger) chargeRetained(r *retained.Entry) {
-	if l.charges == nil {
+// newMeter returns the Meter for a client, or nil if no limit needs one. accounts and a may be nil.
+func newMeter(accounts *charge.Accounts, c *Client, a *allowed) *charge.Meter {
+	limits := a.limits()
+	if len(limits) == 0 || accounts == nil {
+		return nil
+	}
+	var keys []charge.Key
+	for _, limit := range limits {
+		keys = append(keys, limit.Key)
+	}
+	if t := c.Tenant; t != nil {
+		keys = append(keys, charge.Key{Kind: charge.OfTenant, Name: t.Name})
+	}
+	m := accounts.NewMeter(keys...)
+	m.SetLimits(limits)
+	return m
+}
+
+// restoreMeter gives a tenant's session from the store a Meter. It has no limits until the client
+// is back, so the session opens whole. accounts may be nil.
+func (s *subscriber) restoreMeter(accounts *charge.Accounts, stored *store.Session) {
+	tenant := s.Tenant()
+	if tenant == "" || accounts == nil {
 		return
 	}
-	want := l.kindsFor(r.Message.Topic)
-	if r.IsStale() {
-		want = 0
+	m := accounts.NewMeter(charge.Key{Kind: charge.OfTenant, Name: tenant})
+	m.Set(charge.Session, int64(sessionCost+2*len(stored.ClientID)))
+	if stored.Will != nil {
+		m.Grow(charge.Session, charge.MessageCost(stored.Will.Message))
 	}
-	for _, kind := range [...]AccountKind{ByTenant, ByAddress} {
-		a, ok := AccountOf(kind, r.Message)
-		if !ok || want.has(kind) == kinds(r.Charged).has(kind) {
-			continue
-		}
-		key := charge.Key{Kind: charge.OfTenant, Name: a.Tenant}
-		cost := charge.MessageCost(r.Message)
-		if kind == ByAddress {
-			key = charge.AddressKey(a.Network)
-		}
-		if !want.has(kind) {
-			cost = -cost
-		}
-		l.charges.AddMemory(key, cost)
+	s.useMeter(m)
+}
+
+// chargeFilter charges for a subscription that begins (sign is 1) or ends (sign is -1).
+func (s *subscriber) chargeFilter(filter string, sign int64) {
+	if m := s.Meter(); m != nil {
+		m.Grow(charge.Session, sign*filterCost(filter))
 	}
-	r.Charged = uint8(want)
 }

@@ -386,7 +386,7 @@ func (b *Broker) settleQueued(sub *subscriber, some []store.Delivery) (n int) {
 	for i := range some {
 		if some[i].State == store.Queued {
 			bt.stage().Settle(sub.Ref(), some[i].Ordinal)
-			b.ledger.queue(sub, some[i].Message, -1, 0)
+			b.ledger.Dequeued(sub, some[i].Message)
 			n++
 		}
 	}
@@ -427,14 +427,14 @@ func (s Session) Subscribe(o store.Subscription) error {
 	bt := s.b.newBatch()
 	defer bt.finish(nil)
 	bt.subscribe(s.sub, o)
-	_, rest, shared := topic.SplitShare(o.Filter)
+	_, _, shared := topic.SplitShare(o.Filter)
 	if c == nil || shared || mqtt.SubscribeOptions(o.Options).RetainHandling() == 2 {
 		return nil
 	}
 	c.Lock()
 	defer c.Unlock()
 	if c.phase == session.Live {
-		c.expect(o.Filter, rest, mqtt.SubscribeOptions(o.Options), o.ID)
+		c.searchRetained(o.Filter, mqtt.SubscribeOptions(o.Options), o.ID)
 		c.pump(bt)
 	}
 	return nil
@@ -453,10 +453,8 @@ func (s Session) Unsubscribe(filter string) (bool, error) {
 	if !bt.unsubscribe(s.sub, filter) {
 		return false, nil
 	}
-	if c := s.sub.conn.Load(); c != nil && c.ending(filter) {
-		c.Lock()
-		defer c.Unlock()
-		c.unexpect(filter)
+	if c := s.sub.conn.Load(); c != nil {
+		c.endSearch(filter)
 	}
 	return true, nil
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -20,7 +21,7 @@ import (
 type sessionTable struct {
 	*environment
 	router  *router
-	ledger  *ledger
+	ledger  *ledger.Ledger
 	orphans *orphanQueue
 	// publishWill is Broker.publishWill, which asks the hooks.
 	publishWill func(w *will, sub *subscriber)
@@ -237,7 +238,7 @@ func (st *sessionTable) leave(sub *subscriber, c *conn) {
 	sub.away.Store(left)
 	bt := st.newBatch()
 	defer bt.finish(nil)
-	c.keepRest(bt, retained)
+	c.queueRest(bt, retained)
 	c.markSent(bt)
 	left.stageDetach(bt, sub, expiry)
 	st.setTimer(sub, left.next())
@@ -255,7 +256,7 @@ func (st *sessionTable) endSession(sub *subscriber) {
 	st.releaseSlot(sub)
 	sub.allow(nil)
 	sub.useMeter(nil)
-	st.ledger.forget(sub)
+	st.ledger.Forget(sub)
 	if away := sub.away.Load(); away != nil {
 		w := away.will
 		away.will = nil
@@ -335,8 +336,8 @@ func (st *sessionTable) feedSession(s store.Session) error {
 	left.moving.Store(st.mode.sharesStore())
 	left.resumeExpiry(s.ExpiresAt, seconds(s.Expiry))
 	sub.setRef(s.Ref)
-	st.ledger.doubt(sub)
-	st.ledger.restoreMeter(sub, &s)
+	st.ledger.MarkUncertain(sub)
+	sub.restoreMeter(st.ledger.Memory, &s)
 	for _, f := range s.Subscriptions {
 		st.router.subscribe(sub, f)
 	}

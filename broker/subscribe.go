@@ -128,7 +128,7 @@ func lastOf(all []mqtt.Subscription) map[string]int {
 func (c *conn) begin(bt *batch) {
 	c.Lock()
 	defer c.Unlock()
-	c.withBacklog().opening++
+	c.withBacklog().HoldForSuback()
 	if c.sub.Ref() != 0 && c.phase < session.Closing {
 		c.sendRetained(bt)
 	}
@@ -210,7 +210,7 @@ func (c *conn) subscribe(
 	if c.backlog() == nil && c.sub.Ref() == 0 && !b.mode.sharesStore() && bt.retainsNothing(rest) {
 		return mqtt.ReasonCode(qos), false
 	}
-	c.expect(filter, rest, o, id)
+	c.searchRetained(filter, o, id)
 	return mqtt.ReasonCode(qos), true
 }
 
@@ -320,9 +320,13 @@ func (c *conn) handleUnsubscribe(frame []byte, bt *batch) error {
 		}
 		if !c.unsubscribe(bt, filter) {
 			out.reasons[i] = mqtt.NoSubscriptionExisted
-		} else if c.ending(filter) {
+			continue
+		}
+		c.Lock()
+		if c.backlog().MarkEnding(filter) {
 			out.ends = append(out.ends, filter)
 		}
+		c.Unlock()
 	}
 	bt.acks = append(bt.acks, out)
 	return nil

@@ -80,3 +80,9 @@ type counted struct{ received, receivedBytes, sent, sentBytes uint64 }
 func countedOf(t *session.Tally) *counted {
 	return &counted{t.In.Messages, t.In.Bytes, t.Out.Messages, t.Out.Bytes}
 }
+
+// Tenant returns the name of the session's tenant, or "".
+func (s *subscriber) Tenant() string {
+	name, _ := SplitTenant(s.mountPoint())
+	return name
+}

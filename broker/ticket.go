@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -17,33 +18,25 @@ import (
 
 // A ticket has what the next owner of a session needs to continue its connection.
 type ticket struct {
-	ref      store.Ref
-	cursor   uint64 // as in conn
-	connect  []byte
-	proof    [32]byte // see Prove
-	searches []search
-	newer    map[string]int // as in backlog
-	begun    int            // as in backlog
-	state    []byte         // see session.Session.Export
-}
-
-// search is the position of a subscription in its retained messages.
-type search struct {
-	filter, from string
-	number       int // as in retainedCursor
+	ref     store.Ref
+	cursor  uint64 // as in conn
+	connect []byte
+	proof   [32]byte // see Prove
+	backlog backlog.State
+	state   []byte // see session.Session.Export
 }
 
 // encode returns the ticket after its length.
 func (t *ticket) encode() []byte {
 	b := binary.AppendUvarint(binary.AppendUvarint(make([]byte, 4), uint64(t.ref)), t.cursor)
 	b = append(wire.AppendText(b, t.connect), t.proof[:]...)
-	b = binary.AppendUvarint(b, uint64(len(t.searches)))
-	for _, s := range t.searches {
-		b = wire.AppendText(wire.AppendText(b, s.filter), s.from)
-		b = binary.AppendUvarint(b, uint64(s.number))
+	b = binary.AppendUvarint(b, uint64(len(t.backlog.Searches)))
+	for _, s := range t.backlog.Searches {
+		b = wire.AppendText(wire.AppendText(b, s.Filter), s.From)
+		b = binary.AppendUvarint(b, uint64(s.Number))
 	}
-	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(t.begun)), uint64(len(t.newer)))
-	for name, begun := range t.newer {
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(t.backlog.Begun)), uint64(len(t.backlog.Newer)))
+	for name, begun := range t.backlog.Newer {
 		b = binary.AppendUvarint(wire.AppendText(b, name), uint64(begun))
 	}
 	b = append(b, t.state...)
@@ -66,25 +59,16 @@ func decodeTicket(p []byte) (*ticket, error) {
 	t := &ticket{ref: store.Ref(d.Uint()), cursor: d.Uint(), connect: d.Bytes(d.Uint())}
 	copy(t.proof[:], d.Bytes(uint64(len(t.proof))))
 	for n := d.Uint(); n > 0 && !d.Bad; n-- {
-		t.searches = append(t.searches, search{d.Text(), d.Text(), int(d.Uint())})
+		s := backlog.Search{Filter: d.Text(), From: d.Text(), Number: int(d.Uint())}
+		t.backlog.Searches = append(t.backlog.Searches, s)
 	}
-	t.begun, t.newer = int(d.Uint()), make(map[string]int)
+	t.backlog.Begun, t.backlog.Newer = int(d.Uint()), make(map[string]int)
 	for n := d.Uint(); n > 0 && !d.Bad; n-- {
 		name := d.Text()
-		t.newer[name] = int(d.Uint())
+		t.backlog.Newer[name] = int(d.Uint())
 	}
 	t.state = d.P
 	return t, d.Err()
-}
-
-func (bl *backlog) positions() (all []search) {
-	for _, cur := range bl.cursors {
-		cur.dropPage()
-		if from, more := cur.Position(); more && cur.page == nil {
-			all = append(all, search{cur.filter, from, cur.number})
-		}
-	}
-	return all
 }
 
 // takeTicket reads the ticket of a connection that has moved here. Its CONNECT becomes the input.
@@ -180,15 +164,11 @@ func (t *ticket) redeem(c *conn, bt *batch) error {
 	err := c.sess.Import(t.state)
 	bt.count(inFlight, int64(c.sess.InFlight()))
 	c.cursor = t.cursor
-	for _, s := range t.searches {
-		if has, ok := c.b.router.find(c.sub, s.filter); ok {
-			cur := c.expect(s.filter, s.filter, mqtt.SubscribeOptions(has.Options), has.ID)
-			cur.Back(s.from)
-			cur.number = s.number
+	for _, s := range t.backlog.Searches {
+		if has, ok := c.b.router.find(c.sub, s.Filter); ok {
+			c.searchRetained(s.Filter, mqtt.SubscribeOptions(has.Options), has.ID)
 		}
 	}
-	if bl := c.backlog(); bl != nil {
-		bl.newer, bl.begun = t.newer, max(bl.begun, t.begun)
-	}
+	c.backlog().Import(t.backlog)
 	return err
 }

@@ -136,7 +136,7 @@ func (v Visit) Charge(m *store.Message) error {
 	if a.exceeds(CapPacketSize, m.Size()) {
 		return a.Exceeded(CapPacketSize)
 	}
-	if meter := v.b.ledger.meterFor(v.client, a); meter != nil {
+	if meter := newMeter(v.b.ledger.Memory, v.client, a); meter != nil {
 		defer meter.Close()
 		if err := meter.CheckWrites(); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
@@ -96,7 +97,7 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 	p := &w.Properties
 	var address *netip.Addr
 	ip := c.client.IP()
-	if w.Retain && ip.IsValid() && c.b.ledger.kindsFor(w.Topic).has(ByAddress) {
+	if w.Retain && ip.IsValid() && c.b.ledger.KindsFor(w.Topic).Has(ledger.ByAddress) {
 		address = new(ip)
 	}
 	return &will{

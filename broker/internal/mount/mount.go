@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/uniomq/unio/internal/lib/publisher"
+	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -75,4 +77,12 @@ func IsVisible(point string, filters []string, name string) bool {
 	return !SeesDollar(point, name) || slices.ContainsFunc(filters, func(filter string) bool {
 		return topic.Match(filter, name) && !Hides(point, filter, name)
 	})
+}
+
+// PublishingTenant returns the tenant whose client has published a message, or "".
+func PublishingTenant(m *store.Message) (tenant string) {
+	if publisher.Decode(m.Listener).IsOfTenant {
+		tenant, _ = SplitTenant(m.Topic)
+	}
+	return tenant
 }

@@ -190,3 +190,14 @@ func (s *Shards) RunWhileOwned(ctx context.Context, shard byte, run func(context
 		leave(nil)
 	}
 }
+
+// HasAll reports whether the broker owns each of some shards.
+func (s *Shards) HasAll(shards *store.ShardSet) bool {
+	owned, _ := s.Get()
+	for shard := range shards.All {
+		if !owned.Has(shard) {
+			return false
+		}
+	}
+	return true
+}
