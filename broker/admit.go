@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"github.com/uniomq/unio/broker/internal/delay"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )
@@ -9,14 +10,14 @@ import (
 // code that refuses the message. taken says that an Interceptor has taken the message, so the
 // broker must not route it.
 func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
-	if bt.o.Delay != nil {
-		return c.admitDelayed(bt, p)
+	seconds := int64(delay.None)
+	if bt.o.delays != nil { // The hooks judge a delayed message as if it were published now.
+		var err error
+		p.Topic, seconds, err = bt.o.delays.Split(p.Topic)
+		if err != nil {
+			return c.refuseDelayed(bt, p, err), false
+		}
 	}
-	return c.admitNow(bt, p)
-}
-
-// admitNow checks the limits, asks the Authorizer, and then the Interceptors.
-func (c *conn) admitNow(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bool) {
 	o := c.b.options.Load()
 	if code := c.checkMessage(bt, o, p); code.Failed() {
 		return code, false
@@ -32,13 +33,17 @@ func (c *conn) admitNow(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken
 		}
 		return mqtt.NotAuthorized, false
 	}
-	from := Source{Client: c.client, Origin: c.ns.origin}
-	code, taken = bt.intercept(c, from, p, len(bt.handling))
-	if !taken && !code.Failed() && IsControl(p.Topic) { // Commands never reach subscribers.
+	code, taken = bt.intercept(c, Source{Client: c.client, Origin: c.ns.origin}, p, len(bt.handling))
+	switch {
+	case taken || code.Failed():
+		return code, taken
+	case IsControl(p.Topic): // Commands never reach subscribers.
 		c.dismiss(DropUnauthorized, p.Topic)
 		return mqtt.NotAuthorized, false
+	case seconds != delay.None:
+		return c.postpone(bt, p, seconds), false
 	}
-	return code, taken
+	return mqtt.Success, false
 }
 
 // checkMessage counts a drop, and returns its code, if no right could allow the topic or the size
@@ -70,7 +75,7 @@ func (c *conn) checkMessage(bt *batch, o *Options, p *mqtt.Publish) mqtt.ReasonC
 	}
 	if n := o.MaxMessageSize; n > 0 && len(p.Payload) > int(n) {
 		c.dismiss(DropOversize, p.Topic)
-		if p.QoS > 0 && c.version == mqtt.V5 && !c.terse {
+		if p.QoS > 0 && c.wantsReasons() {
 			bt.why = DropOversize.String() // the code alone means "try again later" to a bridge
 		}
 		return mqtt.QuotaExceeded

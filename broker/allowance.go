@@ -1,14 +1,11 @@
 package broker
 
 import (
-	"cmp"
 	"context"
-	"math"
 	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/charge"
-	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
@@ -168,35 +165,6 @@ func (s *subscriber) queueLimit(o *Options) store.Limit {
 		}
 	}
 	return l
-}
-
-// applyCaps lowers what CONNECT has asked for, and tells the client.
-func (c *conn) applyCaps(a *allowed, connack *mqtt.Connack) error {
-	out := &connack.Properties
-	if c.version < mqtt.V5 {
-		out = new(mqtt.Properties)
-	}
-	if a.exceeds(CapKeepAlive, cmp.Or(int64(c.client.KeepAlive), math.MaxUint16)) {
-		if c.version < mqtt.V5 {
-			return a.Exceeded(CapKeepAlive)
-		}
-		c.useKeepAlive(uint16(a.caps[CapKeepAlive]))
-		out.SetServerKeepAlive(c.client.KeepAlive)
-	}
-	if n := a.lower(CapSessionExpiry, c.expiry); n != c.expiry {
-		c.Lock() // for Traced.Connect
-		c.expiry = n
-		c.Unlock()
-		out.SetSessionExpiry(n)
-	}
-	out.SetMaximumPacketSize(a.lower(CapPacketSize, out.MaximumPacketSize))
-	if w := c.will(); w != nil {
-		if a.exceeds(CapPacketSize, int64(len(w.Message.Payload)+len(w.Message.Properties))) {
-			return a.Exceeded(CapPacketSize)
-		}
-		a.expire(&w.HasExpiry, &w.Expiry)
-	}
-	return nil
 }
 
 // RecheckLimits asks the Limiter again about all sessions whose client is known. Call it after the

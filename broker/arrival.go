@@ -48,9 +48,14 @@ func (f *Flusher) Flush() { f.dirty = flushAll(f.dirty) }
 // the message to their owners. taken says that a member of the Group has got the message, or that
 // the broker has counted it as dropped. It is always true without a Group.
 func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, taken bool) {
-	bt := b.newBatch()
+	return b.cluster.deliver(a, done)
+}
+
+// deliver is Broker.Deliver.
+func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, taken bool) {
+	bt := m.newBatch()
 	defer bt.finish(nil)
-	owned, version := b.cluster.shards.Get()
+	owned, version := m.shards.Get()
 	a.Shards.All(func(shard byte) bool {
 		if !owned.Has(shard) {
 			a.Shards.Remove(shard)
@@ -59,7 +64,7 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 		return true
 	})
 	if len(bt.o.Services) > 0 {
-		b.postponeRequests(bt.o, a, &missing)
+		m.postponeRequests(bt.o, a, &missing)
 	}
 	bt.use(a.Message)
 	bt.arrival, bt.numbered = a, store.ShardSet{}
@@ -75,15 +80,15 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	}
 	taken = true
 	if a.Group == "" {
-		b.router.spread(bt, "")
-		for _, m := range a.more() {
-			bt.use(m)
-			b.router.spread(bt, "")
+		m.router.spread(bt, "")
+		for _, msg := range a.more() {
+			bt.use(msg)
+			m.router.spread(bt, "")
 		}
 	} else {
 		bt.resetRouting()
-		g := b.router.group(a.Group)
-		taken = g != nil && b.router.share(bt, g)
+		g := m.router.group(a.Group)
+		taken = g != nil && m.router.share(bt, g)
 	}
 	bt.stage()
 	if bt.commit.arrival = done; done == nil {
@@ -93,7 +98,7 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 		f.dirty = append(f.dirty, bt.dirty...)
 		bt.dirty = slices.Delete(bt.dirty, 0, len(bt.dirty))
 	}
-	if _, now := b.cluster.shards.Get(); now != version {
+	if _, now := m.shards.Get(); now != version {
 		// sessions may have gone while the message was matched
 		missing = a.Shards
 	}

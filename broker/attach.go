@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/session"
-	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -15,90 +14,82 @@ import (
 // attach gives c the session of its client id, and adds CONNACK to the output. If an older
 // connection has the session, c takes it over. When attach returns, messages may already follow
 // CONNACK. [MQTT-3.1.4-4, -5, MQTT-3.2.0-2]
-func (b *Broker) attach(
-	ctx context.Context, c *conn, clean bool, connack *mqtt.Connack, in *handshakeReader,
-) error {
+func (c *conn) attach(ctx context.Context, in *login) error {
 	if c.needsStalledStore() {
 		return errStoreFull
 	}
 	if err := in.ticket.check(c); err != nil {
 		return err
 	}
-	rules, a := b.rechecks.Load(), b.allowance(c.client, c.ns.MountPoint)
-	meter, adopted := newMeter(b.ledger.Memory, c.client, a), false
-	if a != nil {
-		defer func() {
-			if c.sub == nil { // it is refused
-				a.End()
-				refundLogin(meter, adopted)
-			}
-		}()
-		if err := c.applyCaps(a, connack); err != nil {
-			return err
+	rechecks := c.b.rechecks.Load()
+	charges, err := c.openCharges(in)
+	defer func() {
+		if c.sub == nil {
+			charges.refund()
 		}
-	}
-	if err := b.mode.claim(ctx, c, in); err != nil {
+	}()
+	if err != nil {
 		return err
 	}
-	sub, fresh, replaced, err := b.sessions.ownSession(ctx, c, clean,
-		func(sub *subscriber, e Entry) error {
-			if in.ticket != nil {
-				e = AcceptedBefore
-			} else if isOvertakenBy(c, sub.conn.Load()) {
-				return sessiontable.ErrSuperseded
-			}
-			if err := a.enter(sub, e); err != nil {
-				return err
-			}
-			return chargeLogin(meter, c, sub, e)
-		})
+	if err := c.b.mode.claim(ctx, c, in); err != nil {
+		return err
+	}
+	held, err := c.b.sessions.ownSession(ctx, c, in, &charges)
 	if err != nil {
 		c.b.mode.release(c)
 		return err
 	}
-	defer b.sessions.Release(sub)
-	sub.useMeter(meter)
-	adopted = true
-	at, err := store.Attached{}, errStaleTicket
-	if in.ticket == nil {
-		b.sessions.publishHeld(sub)
-	}
-	if in.ticket == nil || in.ticket.fits(c, sub) {
-		err = c.consultSession(ctx, sub)
-	}
-	if err == nil {
-		b.mode.voidTicket(sub)
-		at, err = b.sessions.attachStore(c, sub, fresh, replaced)
-	}
-	if err == nil && !fresh && at.Ref != sub.Ref() {
-		err = errSessionLost
-	}
-	if err == nil && !fresh {
-		err = restoreFeeds(ctx, c, sub, at)
-	}
+	defer c.b.sessions.Release(held.sub)
+	charges.moveTo(held.sub)
+	stored, err := c.openSession(ctx, in.ticket, held)
 	if err != nil {
 		c.b.mode.release(c)
-		b.sessions.giveBackSession(c, sub, fresh)
+		c.b.sessions.giveBackSession(c, held)
 		return err
 	}
-	if fresh {
-		sub.setRef(at.Ref)
-	}
-	b.sessions.setTimer(sub, time.Time{})
-	if err := b.mode.accept(ctx, c, sub); err != nil {
-		b.mode.release(c)
-		b.sessions.giveBackSession(c, sub, fresh)
-		return err
-	}
-	connack.SessionPresent = at.Present // [MQTT-3.2.2-2, -3]
-	sub.old.Store(c.version < mqtt.V5)
-	sub.allow(a)
-	b.ledger.MarkUncertain(sub)
-	cfg := c.sessionConfig(at)
-	cfg.Queue, cfg.Meter = sub.queueLimit(b.options.Load()), meter
-	c.take(sub, session.New(cfg)) // [MQTT-3.1.3-9] also discards a delayed will
-	c.goLive(connack, in.ticket, fresh, rules)
+	in.connack.SessionPresent = stored.Present // [MQTT-3.2.2-2, -3]
+	c.useSession(held.sub, stored, charges.limits)
+	c.goLive(&in.connack, in.ticket, held.isNew, rechecks)
 	return nil
+}
+
+// openSession resumes or creates a session in the store and in the cluster. It is the last step at
+// which the client can be refused. t is nil unless the connection has moved here.
+func (c *conn) openSession(
+	ctx context.Context, t *ticket, held heldSession,
+) (stored store.Attached, err error) {
+	sessions, sub := &c.b.sessions, held.sub
+	if t == nil {
+		sessions.publishHeld(sub)
+	} else if !t.fits(c, sub) {
+		return stored, errStaleTicket
+	}
+	if err := c.consultSession(ctx, sub); err != nil {
+		return stored, err
+	}
+	c.b.mode.voidTicket(sub)
+	stored, err = sessions.attachStore(c, held)
+	if err != nil {
+		return stored, err
+	}
+	if held.isNew {
+		sub.setRef(stored.Ref)
+	} else if err := restoreFeeds(ctx, c, sub, stored); err != nil {
+		return stored, err
+	}
+	sessions.setTimer(sub, time.Time{})
+	return stored, c.b.mode.accept(ctx, c, sub)
+}
+
+// useSession gives an open session the limits and the protocol state of c. limits may be nil.
+func (c *conn) useSession(sub *subscriber, stored store.Attached, limits *allowed) {
+	o := c.b.options.Load()
+	sub.old.Store(c.version < mqtt.V5)
+	sub.allow(limits)
+	c.b.ledger.MarkUncertain(sub)
+	config := c.sessionConfig(o, c.ns, stored)
+	config.Queue, config.Meter = sub.queueLimit(o), sub.Meter()
+	c.take(sub, session.New(config)) // [MQTT-3.1.3-9] This also discards a delayed will.
 }
 
 // arrivalPrecision is the longest tick by which a kernel measures when bytes have arrived.
@@ -196,20 +187,6 @@ func (c *conn) take(sub *subscriber, state *session.Session) {
 
 // errSessionLost is the error if the store no longer has a session that the broker has not ended.
 var errSessionLost = fmt.Errorf("the store has lost the session: %w", mqtt.UnspecifiedError)
-
-// sessionConfig returns the limits for the protocol state of c, from the options and from CONNECT.
-func (c *conn) sessionConfig(at store.Attached) session.Config {
-	l := c.b.options.Load()
-	cfg := session.Config{Received: at.Received, Queue: l.queueLimit(), ReceiveMaximum: 65535}
-	cfg.Window, cfg.WindowBytes = l.MaxInflight, l.MaxInflightBytes
-	if c.version == mqtt.V5 {
-		cfg.ReceiveMaximum = l.MaxInflight
-		cfg.AliasMaximum = uint16(c.ns.MaxTopicAlias)
-		cfg.Window = min(cfg.Window, int(c.receiveMaximum))
-		cfg.SendAliasMaximum = min(c.aliasMaximum, uint16(c.ns.MaxTopicAliasBroker))
-	}
-	return cfg
-}
 
 // markSent tells the store up to which delivery the queue was sent to the client. Batches of other
 // goroutines may have staged the same, but may commit it too late.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/uniomq/unio/broker/internal/delay"
 	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/topic"
 )
@@ -32,7 +33,7 @@ func (bt *batch) audience() string {
 }
 
 func (bt *batch) findAudience() string {
-	if isWaiting(bt.message.topic) {
+	if delay.IsWaiting(bt.message.topic) {
 		return DelayedLog
 	}
 	if systopic.IsBelow(queueLetterTopics, bt.message.topic) {

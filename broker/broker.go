@@ -9,11 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/delay"
 	"github.com/uniomq/unio/broker/internal/handshake"
 	"github.com/uniomq/unio/broker/internal/ledger"
-	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/partition"
+	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/broker/internal/wheel"
@@ -42,14 +43,11 @@ type Broker struct {
 	orphans     orphanQueue
 	trimmer     trimmer
 	cluster     member // It has no Cluster unless it is the mode.
-	mounts      mount.Table
 
 	engine     netio.Engine
 	wheel      *wheel.Wheel // It has the keep alives and the connect timeouts.
 	handshakes handshake.Budget
-	arrivals   arrivals
-	relayed    relayed
-	directed   directed
+	arrivals   handshake.Rate
 
 	draining     atomic.Bool   // See Drain.
 	clientSerial atomic.Uint64 // This is the newest Client.Serial, if the broker is alone.
@@ -98,7 +96,7 @@ func (b *Broker) connectParts() {
 	env.newBatch = b.newBatch
 	b.connections.running = &b.wg
 	b.router = router{
-		environment: env, mounts: &b.mounts, ledger: &b.ledger, findSession: b.sessions.Find,
+		environment: env, ledger: &b.ledger, findSession: b.sessions.Find,
 		index: topic.NewIndex[*subscriber](),
 	}
 	set := retained.NewSet(b.retained.changed)
@@ -113,6 +111,10 @@ func (b *Broker) connectParts() {
 		publishWill: b.publishWill, timers: sessiontable.NewTimers(),
 	}
 	b.sessions.Init(func(key string) *subscriber { return &subscriber{key: key} })
+	b.cluster = member{
+		environment: env, router: &b.router, sessions: &b.sessions, retained: &b.retained,
+		admission: admission{connections: &b.connections}, proxies: relay.Table{Context: b.ctx},
+	}
 	b.trimmer = trimmer{
 		environment: env, sessions: &b.sessions, ledger: &b.ledger, added: make(chan struct{}, 1),
 	}
@@ -140,7 +142,7 @@ func (b *Broker) Start(o Options) error {
 	left := new(undelivered)
 	r.Parcel = left.add
 	if o.Cluster != nil {
-		b.join(o.Cluster, &r)
+		b.cluster.join(o.Cluster, &r)
 	}
 	if err := b.store.Start(b.wake, r); err != nil {
 		return err
@@ -243,6 +245,10 @@ func (b *Broker) Reconfigure(o Options) { b.setOptions(o) }
 
 func (b *Broker) setOptions(o Options) {
 	o.setDefaults()
+	o.delays = nil
+	if o.Delay != nil {
+		o.delays = &delay.Parser{Configured: o.Delay.MountPoints, Served: &b.mounts}
+	}
 	b.tracing.Lock()
 	defer b.tracing.Unlock()
 	o.tracers, o.taps = nil, nil

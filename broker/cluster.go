@@ -142,34 +142,35 @@ func (bt *batch) collects(sub *subscriber) bool {
 	return true
 }
 
-// routeParcels is route for a broker in a cluster.
-func (b *Broker) routeParcels(bt *batch) int {
-	m, p := &bt.message, new(Parcel)
+// route routes bt.message here, and makes the Parcels for the sessions of other brokers and of the
+// store. It returns how many subscriptions here and Parcels there are.
+func (m *member) route(bt *batch) int {
+	msg, p := &bt.message, new(Parcel)
 	bt.parcel = p
-	b.cluster.allowForDoubt(bt)
-	_, version := b.cluster.shards.Get()
+	m.allowForDoubt(bt)
+	_, version := m.shards.Get()
 	if bt.retains() {
-		if systopic.IsSys(m.topic) {
-			b.retained.retain(bt, m)
+		if systopic.IsSys(msg.topic) {
+			m.retained.retain(bt, msg)
 		} else {
 			p.Retain = true
-			p.Shards.Add(store.ShardOf(string(m.topic)))
+			p.Shards.Add(store.ShardOf(string(msg.topic)))
 			bt.beginRetaining()
 		}
 	}
 	others := p
-	if systopic.StaysOnNode(m.topic) {
+	if systopic.StaysOnNode(msg.topic) {
 		others = new(Parcel)
-		if m.outbox == 0 {
+		if msg.outbox == 0 {
 			// A Parcel would follow a shard to its next owner, and overwrite what that one says.
 			bt.parcel = nil
 		}
 	}
-	if p.Retain || m.origin == store.OriginWill {
-		p.Birth = b.cluster.birthOf(bt)
+	if p.Retain || msg.origin == store.OriginWill {
+		p.Birth = m.birthOf(bt)
 	}
-	n := b.router.spread(bt, "")
-	all := b.cluster.Route(m.topic, m.qos, others)
+	n := m.router.spread(bt, "")
+	all := m.Route(msg.topic, msg.qos, others)
 	if (len(all) > 0 || p.Served != nil) && bt.audience() != "" {
 		all, p.Served = nil, nil // No shared subscription belongs to an audience.
 	}
@@ -178,17 +179,17 @@ func (b *Broker) routeParcels(bt *batch) int {
 		all[i].Birth = p.Birth
 	}
 	all = append(all, p)
-	if _, now := b.cluster.shards.Get(); now != version && bt.parcel != nil {
+	if _, now := m.shards.Get(); now != version && bt.parcel != nil {
 		p.Shards = store.AllShards // sessions may have come or gone while the message was matched
 	}
 	bt.parcel = nil
-	return n + b.dispatch(bt, all...)
+	return n + m.dispatch(bt, all...)
 }
 
 // dispatch sends bt.message to the places of some Parcels, or puts it into the outbox. It returns
 // how many Parcels have a place.
-func (b *Broker) dispatch(bt *batch, all ...*Parcel) (n int) {
-	m := &bt.message
+func (m *member) dispatch(bt *batch, all ...*Parcel) (n int) {
+	msg := &bt.message
 	for _, p := range all {
 		if p.Empty() {
 			continue
@@ -196,10 +197,10 @@ func (b *Broker) dispatch(bt *batch, all ...*Parcel) (n int) {
 		n++
 		p.Message = bt.kept()
 		switch {
-		case m.isCast():
-			b.cluster.Send(p, b.countUnretained(p))
-		case m.outbox != 0:
-			bt.stage().Send(m.outbox.Shard(), p.Append(nil))
+		case msg.isCast():
+			m.Send(p, m.countUnretained(p))
+		case msg.outbox != 0:
+			bt.stage().Send(msg.outbox.Shard(), p.Append(nil))
 		default:
 			bt.parcels = append(bt.parcels, p)
 		}
@@ -209,14 +210,14 @@ func (b *Broker) dispatch(bt *batch, all ...*Parcel) (n int) {
 
 // countUnretained returns the function done for a Parcel at QoS 0. It counts a retained message
 // that the Cluster has given up.
-func (b *Broker) countUnretained(p *Parcel) func(error) {
+func (m *member) countUnretained(p *Parcel) func(error) {
 	if !p.Retain {
 		return nil
 	}
-	m := p.Message
+	msg := p.Message
 	return func(err error) {
 		if err != nil {
-			b.lose(b.sessionOf(m), DropStoreFull, m.Topic)
+			m.lose(m.sessionOf(msg), DropStoreFull, msg.Topic)
 		}
 	}
 }
@@ -291,28 +292,28 @@ func (b *Broker) Absent(group string) (absent store.ShardSet) {
 
 // gainShard is the function Gained of store.Recovery. It waits for no session, because who holds
 // one may wait for the store.
-func (b *Broker) gainShard(shard byte, epoch uint64) {
-	b.cluster.shards.Gain(shard)
-	b.retained.bookShard(shard, true)
-	b.sessions.restoredAt.Store(new(time.Now()))
-	b.cluster.Gained(shard, epoch)
-	b.retained.shards.EndLoading(shard)
-	if left := b.cluster.obsolete; len(left) > 0 {
-		b.cluster.obsolete = nil
-		bt := b.newBatch()
+func (m *member) gainShard(shard byte, epoch uint64) {
+	m.shards.Gain(shard)
+	m.retained.bookShard(shard, true)
+	m.sessions.restoredAt.Store(new(time.Now()))
+	m.Gained(shard, epoch)
+	m.retained.shards.EndLoading(shard)
+	if left := m.obsolete; len(left) > 0 {
+		m.obsolete = nil
+		bt := m.newBatch()
 		for _, ref := range left {
 			bt.stage().Remove(ref)
 		}
 		bt.finish(nil)
 	}
-	b.sessions.timers.Gain(shard)
+	m.sessions.timers.Gain(shard)
 }
 
 // feedParcel is the function Parcel of store.Recovery.
-func (b *Broker) feedParcel(shard byte, number uint64, data []byte) error {
+func (m *member) feedParcel(shard byte, number uint64, data []byte) error {
 	p, err := DecodeParcel(data)
 	if err == nil {
-		b.cluster.Relay(shard, number, p)
+		m.Relay(shard, number, p)
 	}
 	return err
 }
@@ -330,21 +331,26 @@ func moved(err error) error {
 // stored session there, that of this broker ends, too. key is the store.Key of the client. Evict
 // waits until that is durable.
 func (b *Broker) Evict(key string, stored bool) error {
-	if !b.endEvicted(b.sessions.Find(key)) || stored {
+	return b.cluster.evict(key, stored)
+}
+
+// evict is Broker.Evict.
+func (m *member) evict(key string, stored bool) error {
+	if !m.endEvicted(m.sessions.Find(key)) || stored {
 		return nil
 	}
 	var ended store.Ref
-	if sub := b.sessions.HoldKey(key); sub != nil { // An earlier CONNECT may be storing it.
-		defer b.sessions.Release(sub)
-		ended = endEvictedSession(b, sub)
+	if sub := m.sessions.HoldKey(key); sub != nil { // An earlier CONNECT may be storing it.
+		defer m.sessions.Release(sub)
+		ended = m.endEvictedSession(sub)
 	}
 	if ended == 0 {
-		ended = b.mode.removals(key).Find(key)
+		ended = m.removals(key).Find(key)
 	}
 	if ended == 0 {
 		return nil
 	}
-	bt := b.newBatch()
+	bt := m.newBatch()
 	done := bt.stageRemoval(key, ended)
 	bt.finish(nil)
 	return <-done
@@ -352,31 +358,31 @@ func (b *Broker) Evict(key string, stored bool) error {
 
 // endEvictedSession ends a stored session in memory, and returns its Ref. It returns 0 if the
 // session stays, or is not stored. The caller holds sub.
-func endEvictedSession(b *Broker, sub *subscriber) store.Ref {
-	if sub.Ref() == 0 || !b.endEvicted(sub) {
+func (m *member) endEvictedSession(sub *subscriber) store.Ref {
+	if sub.Ref() == 0 || !m.endEvicted(sub) {
 		return 0
 	}
 	if c := sub.conn.Load(); c != nil {
-		b.sessions.leave(sub, c)
+		m.sessions.leave(sub, c)
 	}
 	if !sub.state.HasEnded() {
-		b.sessions.beginRemoval(sub)
+		m.sessions.beginRemoval(sub)
 	}
 	return sub.Ref()
 }
 
 // endEvicted closes the connection of a session, which may be nil. It returns false if the session
 // stays: it is that of a mailbox, or its client has come back meanwhile.
-func (b *Broker) endEvicted(sub *subscriber) bool {
+func (m *member) endEvicted(sub *subscriber) bool {
 	if sub == nil {
 		return true
 	}
 	c := sub.conn.Load()
-	if sub.mailbox.Load() != nil || b.router.isParked(sub) || c != nil && c.holdsClaim() {
+	if sub.mailbox.Load() != nil || m.router.isParked(sub) || c != nil && c.holdsClaim() {
 		return false
 	}
 	if c != nil {
-		c.readRest(b.ctx) // it may have DISCONNECT
+		c.readRest(m.ctx) // it may have DISCONNECT
 		c.Close(mqtt.SessionTakenOver)
 	}
 	return true
@@ -395,22 +401,22 @@ func (c *conn) holdsClaim() bool { return c.b.cluster.Holds(c.sessionKey(), c.cl
 
 // loseShard is the function Lost of store.Recovery. It forgets the sessions of a shard, and changes
 // nothing in the store: another broker continues with them.
-func (b *Broker) loseShard(shard byte) {
-	b.retained.shards.EndLoading(shard)
+func (m *member) loseShard(shard byte) {
+	m.retained.shards.EndLoading(shard)
 	// Sessions may be forgotten once the shard is not here, and the Cluster needs their filters.
-	b.cluster.Lost(shard)
-	b.cluster.shards.Lose(shard)
-	b.retained.bookShard(shard, false)
-	for _, sub := range b.sessions.Part(nil, int(shard), store.Shards) {
+	m.Lost(shard)
+	m.shards.Lose(shard)
+	m.retained.bookShard(shard, false)
+	for _, sub := range m.sessions.Part(nil, int(shard), store.Shards) {
 		if sub.Ref() == 0 {
 			continue
 		}
 		if c := sub.conn.Load(); c != nil { // its end may let go of the session
 			c.Close(ownership.ErrMoved)
 		}
-		if b.sessions.Hold(sub) {
-			b.sessions.forgetSession(sub)
-			b.sessions.Release(sub)
+		if m.sessions.Hold(sub) {
+			m.sessions.forgetSession(sub)
+			m.sessions.Release(sub)
 		}
 	}
 }

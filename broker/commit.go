@@ -109,7 +109,8 @@ func (bt *batch) settleUp(c *conn) {
 	cm.tx.Patient = cm.forLogs == len(cm.tx.Commands)
 	cm.tx.Deferrable = !cm.tx.Wait && !routes && cm.onlySettles()
 	if c != nil && c.Meter != nil {
-		chargedConn{c}.chargeCommit(bt, cm)
+		c.charges().chargeCommit(cm, bt.grown)
+		bt.useMemory(c)
 	}
 	if len(bt.acks) > 0 {
 		cm.c, cm.owed = c, bt.owed
@@ -283,7 +284,7 @@ func (cm *commit) release(bt *batch) {
 	}
 	if n > 0 {
 		w.pending = append(w.pending[:0], w.pending[n:]...)
-		c.unpause()
+		c.Unpause()
 	}
 }
 

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -11,6 +10,8 @@ import (
 	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/ownership"
+	"github.com/uniomq/unio/broker/internal/packetsize"
+	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/broker/internal/wheel"
 	"github.com/uniomq/unio/mqtt"
@@ -34,28 +35,21 @@ type conn struct {
 	sess   *session.Session
 	extra  *extra // may be nil; it is set before other goroutines can find the connection
 
+	terms
+
 	keepAlive time.Duration // silence after which the connection is closed; 0: never
 	timeout   wheel.Entry
 	lastSeen  atomic.Int64 // time of the last read, see seen
 
-	maxPacket uint32       // the client's Maximum Packet Size
-	expiry    uint32       // Session Expiry Interval, seconds
-	owed      atomic.Int32 // number of PUBACKs that wait for a commit
+	owed atomic.Int32 // number of PUBACKs that wait for a commit
 	// bits: whether CONNACK was sent with success, and the traces that the connection belongs to
-	marks          atomic.Uint32
-	hooked         atomic.Bool // the reader waits for a hook, see beginWait
-	receiveMaximum uint16      // the client's Receive Maximum
-	aliasMaximum   uint16      // the client's Topic Alias Maximum
-	version        mqtt.Version
-	terse          bool // the client wants no reason strings [MQTT-3.1.2-29]
+	marks  atomic.Uint32
+	hooked atomic.Bool // the reader waits for a hook, see beginWait
+
 	// the connection counts for MaxConnections, in ln.count and counters.connections
 	placed bool
 	// a message got no acknowledgement for lack of room; only the reader uses it
 	unanswered bool
-	// a message has gone into the outbox, and may still be there; only the reader uses it
-	outboxed bool
-	// a retained message may still be on its way in a cluster; only the reader uses it
-	retaining bool
 
 	// The lock of the connection guards the fields below, and the Outbound half of sess.
 	phase  session.Phase
@@ -64,21 +58,22 @@ type conn struct {
 	waits  *waits // may be nil, see withWaits
 }
 
-// extra has the fields that only few connections need.
+// extra has the fields that only few connections need. In a cluster each connection has them.
 type extra struct {
 	claim       uint64          // see Cluster.Claim
 	born        uint64          // It is the number of the connection in a cluster: see birth.go.
 	term        *ownership.Term // in which it has got its stored session in a cluster; nil: none
 	identifyErr error           // error of ListenerOptions.Identify; it refuses the CONNECT that follows
 	will        *will
-	proxy       *proxy
+	proxy       *relay.Proxy
 	move        *movable
 	proof       atomic.Pointer[[32]byte] // see Prove
 	lease       *time.Timer              // ends the connection at client.Expires; nil: never
+	auth        *enhancedAuth            // nil: CONNECT has named no method
 
-	authMethod string
-	stepping   atomic.Bool // a step of the re-authentication runs; only that step uses reauth
-	reauth     Exchange    // the enhanced re-authentication that has begun; nil: none
+	// Only the reader uses these, in a cluster.
+	usesOutbox  bool // A message has gone into the outbox, and may still be there.
+	isRetaining bool // A retained message may still be on its way.
 }
 
 // withExtra returns c.extra, and makes it first if necessary.
@@ -125,7 +120,7 @@ func (c *conn) pending() int {
 }
 
 func newConn(b *Broker, nc net.Conn, ns *namespace) *conn {
-	c := &conn{b: b, ns: ns, maxPacket: mqtt.MaxPacketSize}
+	c := &conn{b: b, ns: ns, terms: terms{maxPacket: mqtt.MaxPacketSize}}
 	if known, ok := netio.Accepted(nc).(*newcomer); ok {
 		c.client = (*Client)(known)
 	} else {
@@ -149,7 +144,7 @@ func (c *conn) Addrs() (local, remote net.Addr) { return c.client.LocalAddr, c.c
 // returns catchUp, which netio.Conn runs in a goroutine. Without a round, Received itself may wait.
 func (c *conn) Received(p []byte, r netio.Round) (work func() error, err error) {
 	if proxy := c.proxy(); proxy != nil {
-		return proxy.toOwner(p, r)
+		return relayInput(proxy, p, r)
 	}
 	if m := c.movable(); m != nil {
 		return m.received(c, p, r)
@@ -167,7 +162,9 @@ func (c *conn) handleInput(p []byte, r netio.Round) (work func() error, err erro
 	if c.Meter == nil {
 		deferred, err = c.consume(p, shared)
 	} else {
-		deferred, err = chargedConn{c}.consumeInLoop(p, shared)
+		began, unflushed := time.Now(), len(shared.dirty)
+		deferred, err = c.consume(p, shared)
+		c.charges().chargeLoop(began, len(shared.dirty)-unflushed)
 	}
 	switch {
 	case err != nil:
@@ -210,7 +207,9 @@ func (c *conn) consumeAll(p []byte) error {
 // that must wait for its turn.
 func (c *conn) consume(p []byte, r *round) (deferred bool, err error) {
 	if r == nil && c.Meter != nil {
-		chargedConn{c}.awaitReaderTurn()
+		c.beginWait()
+		c.Meter.AwaitReaderTurn()
+		c.endWait()
 		defer c.Meter.EndReaderTurn()
 	}
 	defer c.contain(&err, nil) // for a panic in finish
@@ -233,7 +232,7 @@ const maxPending = 1024
 // lock.
 func (c *conn) overloaded() bool {
 	return c.pending() > maxPending || c.Load() > 2*c.b.options.Load().MaxBufferedBytes ||
-		c.Meter != nil && chargedConn{c}.isOverdrawn()
+		c.Meter != nil && c.charges().isOverdrawn(c.Buffered())
 }
 
 func (c *conn) isOverloaded() bool {
@@ -248,10 +247,11 @@ func (c *conn) isOverloaded() bool {
 func (c *conn) pause(while func() bool) {
 	c.Lock()
 	defer c.Unlock()
-	c.pauseLocked(while)
+	c.PauseWhile(while)
 }
 
-func (c *conn) pauseLocked(while func() bool) {
+// PauseWhile is pause for a caller that holds the lock.
+func (c *conn) PauseWhile(while func() bool) {
 	for c.phase < session.Closing && while() {
 		if c.withWaits().resumed == nil { // both directions of a proxy may wait
 			c.waits.resumed = make(chan struct{})
@@ -267,8 +267,8 @@ func (c *conn) pauseLocked(while func() bool) {
 	}
 }
 
-// unpause lets a paused reader check its condition again. The caller holds the lock.
-func (c *conn) unpause() {
+// Unpause lets a paused reader check its condition again. The caller holds the lock.
+func (c *conn) Unpause() {
 	if w := c.waits; w != nil && w.resumed != nil {
 		close(w.resumed)
 		w.resumed = nil
@@ -285,7 +285,7 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 	a := c.sub.allowed.Load()
 	maxSize := a.lower(CapPacketSize, bt.o.MaxPacketSize)
 	for len(p) > 0 && !deferred {
-		if p[0] == moveMarker && c.proxyPaused() {
+		if p[0] == relay.Marker && c.proxyPaused() {
 			p = nil
 			break
 		}
@@ -309,10 +309,10 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 			return false, net.ErrClosed
 		}
 		if c.Meter != nil {
-			if err := c.Meter.CheckBacklog(decodedCost(c.version, frame)); err != nil {
+			deferred, err = c.charges().admitPacket(bt, c.version, frame, packets)
+			if err != nil {
 				return false, err
 			}
-			deferred = chargedConn{c}.yields(bt, frame, packets)
 			if deferred {
 				break
 			}
@@ -340,18 +340,28 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 			deferred = bt.round != nil && len(p) > 0
 		}
 	}
+	return deferred, c.keepInput(bt, p, total-len(p), packets)
+}
+
+// keepInput keeps the rest of a read for the next one, and charges for it. The packets before it
+// had so many bytes together, which tells how large the next read should be.
+func (c *conn) keepInput(bt *batch, rest []byte, bytes, packets int) error {
 	if c.b.memory.IsExhausted() {
 		c.Expect(0)
 	} else if packets > 0 {
-		c.Expect((total - len(p)) / packets)
+		c.Expect(bytes / packets)
 	}
-	if grown := c.Keep(p, announcedSize(p)); c.Held() > largePartial {
+	if grown := c.Keep(rest, packetsize.Announced(rest)); c.Held() > largePartial {
 		bt.grown += int64(grown)
 	}
-	if c.Meter != nil {
-		return deferred, chargedConn{c}.chargeInput()
+	if c.Meter == nil {
+		return nil
 	}
-	return deferred, nil
+	err := c.charges().chargeInput(int64(c.Held()) + c.sess.Inbound.Size())
+	if err != nil {
+		c.dismissInput()
+	}
+	return err
 }
 
 // countReceived adds the messages that bt has received to those of the client.
@@ -387,18 +397,6 @@ func mayWait(frame []byte) bool {
 
 // roundPackets is how many packets of a large read an event loop handles itself.
 const roundPackets = 256
-
-// announcedSize returns the size of the packet with which p begins, or 0 if p is too short.
-func announcedSize(p []byte) int {
-	if len(p) < 2 {
-		return 0
-	}
-	rest, n := binary.Uvarint(p[1:min(len(p), maxHeader)]) // the remaining length has this format
-	if n <= 0 {
-		return 0
-	}
-	return 1 + n + int(rest)
-}
 
 // contain turns a panic into an error, so that the panic closes only this connection. Call it with
 // defer. handling points to the packet that is being handled. It is nil during the handshake:

@@ -5,17 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/handshake"
+	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )
 
 var (
-	errNoConnect = errors.New("the first packet is not CONNECT")
 	errStoreFull = fmt.Errorf("no room to store a session: %w", mqtt.QuotaExceeded)
 	errShort     = error(&OptionError{
 		"memory_limit", "", fmt.Errorf("short of memory: %w", mqtt.QuotaExceeded),
@@ -50,7 +49,7 @@ var (
 func (c *conn) Begin() error {
 	c.b.wheel.Remove(&c.timeout) // from here on the deadline of the socket limits the time
 	rest, err := c.handshake()
-	if errors.Is(err, errForwarded) {
+	if errors.Is(err, relay.ErrForwarded) {
 		return nil
 	}
 	if err == nil && len(rest) > 0 {
@@ -68,7 +67,7 @@ func (c *conn) handshake() (rest []byte, err error) {
 	defer memory.Release()
 	delay := c.Delay()
 	c.holdLogin()
-	judged := c.b.rechecks.Load()
+	rechecks := c.b.rechecks.Load()
 	timeout := c.b.options.Load().ConnectTimeout
 	// A handshake that ran out of time because its turn came late would be computed in vain.
 	deadline := c.seenAt().Add(timeout + delay)
@@ -81,7 +80,7 @@ func (c *conn) handshake() (rest []byte, err error) {
 	}
 	err = c.open(deadline, memory)
 	if err == nil {
-		rest, err = c.connect(deadline, judged, memory)
+		rest, err = c.connect(deadline, rechecks, memory)
 	}
 	if cause := c.closeCause(); err != nil && errors.Is(cause, os.ErrDeadlineExceeded) {
 		if errors.As(err, &handshakeError{}) {
@@ -99,64 +98,63 @@ func (c *conn) handshake() (rest []byte, err error) {
 // for the client until the deadline, which is also set on the socket. If it returns an error, the
 // client has already received the answer that the specification demands.
 //
-// judged is the number of rechecks at the beginning of the handshake. recheckLogin needs it.
+// rechecks is the number of rechecks at the beginning of the handshake. recheckLogin needs it.
 // [MQTT-3.1.4-5, -6]
 func (c *conn) connect(
-	deadline time.Time, judged uint64, memory *handshake.Share,
+	deadline time.Time, rechecks uint64, memory *handshake.Share,
 ) (rest []byte, err error) {
-	in := handshakeReader{
-		c: c, memory: memory, limit: c.b.options.Load().MaxConnectSize, deadline: deadline,
+	in := &login{
+		Reader:   handshake.NewReader(c, memory, c.b.options.Load().MaxConnectSize),
+		deadline: deadline, rechecks: rechecks, loginPackets: loginPacketPool.Get().(*loginPackets),
 	}
-	defer func() { in.term.EndLogin() }()
-	if err := in.takeTicket(); err != nil {
+	defer in.release()
+	if err := c.takeTicket(in); err != nil {
 		return nil, err
 	}
-	packets := loginPacketPool.Get().(*loginPackets)
-	defer packets.release()
-	p := &packets.connect
-	frame, err := c.readConnect(&in, p)
+	frame, err := c.readConnect(in)
 	if err != nil {
 		return nil, err
 	}
-	if ended := c.followConnect(p); ended != nil {
+	if ended := c.followConnect(&in.connect); ended != nil {
 		defer func() { ended(err) }()
 	}
-	ctx := &loginContext{parent: connContext{c}, deadline: deadline}
-	defer ctx.end()
-	if err := c.admitClient(ctx, &in, packets, frame); err != nil {
-		c.refuse(err)
+	ctx := handshake.NewContext(connContext{c}, deadline)
+	defer ctx.End()
+	if err := c.admitClient(ctx, in, frame); err != nil {
+		c.Refuse(err)
 		return nil, err
 	}
 	nc := c.Net()
-	if err := c.attachClient(ctx, &in, packets, &judged); err != nil {
-		c.refuse(err)
+	if err := c.attachClient(ctx, in); err != nil {
+		c.Refuse(err)
 		return nil, err
 	}
 	c.b.counters.connects.Add(1)
 	// The rules may have changed after the last check, but before Clients contained c.
-	if err := c.recheckLogin(ctx, nc, &judged); err != nil {
+	if err := c.recheckLogin(ctx, nc, in); err != nil {
 		c.Close(err)
 	}
 	c.startTimeouts()
 	if c.claim() != 0 {
-		c.keepConnect(*p)
+		c.keepConnect(in.connect)
 	}
-	return in.p, nil
+	return in.Unread(), nil
 }
 
 // readConnect reads and decodes CONNECT, and fills in the Client. It returns the whole packet.
-func (c *conn) readConnect(in *handshakeReader, p *mqtt.Connect) (frame []byte, err error) {
-	frame, err = in.first()
-	if err != nil {
+func (c *conn) readConnect(in *login) (frame []byte, err error) {
+	p := &in.connect
+	frame, err = in.First()
+	if err := c.b.countPacket(&in.Reader, frame, err); err != nil {
 		return nil, err
 	}
-	if err := in.roomToDecode(frame); err != nil {
+	if err := in.ReserveToDecode(frame); err != nil {
 		return nil, err
 	}
 	err = p.Decode(0, frame)
 	c.setVersion(p.Version, err)
 	if err != nil {
-		c.refuse(err)
+		c.Refuse(err)
 		return nil, err
 	}
 	client := c.client
@@ -184,38 +182,33 @@ func (c *conn) followConnect(p *mqtt.Connect) (ended func(error)) {
 
 // admitClient returns why a client is refused: by a limit, by its login, by a quota, or for its
 // will. frame is its CONNECT.
-func (c *conn) admitClient(
-	ctx context.Context, in *handshakeReader, packets *loginPackets, frame []byte,
-) (err error) {
-	p, connack := &packets.connect, &packets.connack
-	if err := c.accept(p, connack); err != nil {
+func (c *conn) admitClient(ctx context.Context, in *login, frame []byte) (err error) {
+	if err := c.negotiate(in); err != nil {
 		return err
 	}
 	if err := c.unserved(); err != nil {
 		return err
 	}
-	if err := c.logIn(ctx, in, p, frame, connack); err != nil {
+	if err := c.logIn(ctx, in, frame); err != nil {
 		return err
 	}
 	if err := c.mayConnect(); err != nil {
 		return err
 	}
-	if p.Will != nil {
-		c.withExtra().will, err = c.newWill(ctx, p.Will)
+	if w := in.connect.Will; w != nil {
+		c.withExtra().will, err = c.newWill(ctx, w)
 	}
 	return err
 }
 
 // attachClient gives an admitted client its session and CONNACK, unless the rules have changed to
-// its disadvantage during the login. judged is as for connect.
-func (c *conn) attachClient(
-	ctx context.Context, in *handshakeReader, packets *loginPackets, judged *uint64,
-) error {
+// its disadvantage during the login.
+func (c *conn) attachClient(ctx context.Context, in *login) error {
 	if !c.client.Expires.IsZero() {
 		c.withExtra() // It must be set before other goroutines can find c.
 	}
 	nc := c.Net()
-	if err := c.recheckLogin(ctx, nc, judged); err != nil {
+	if err := c.recheckLogin(ctx, nc, in); err != nil {
 		return err
 	}
 	in.deadline = time.Time{}
@@ -223,7 +216,7 @@ func (c *conn) attachClient(
 		return err
 	}
 	c.seen(time.Now())
-	return c.b.attach(ctx, c, packets.connect.CleanStart, &packets.connack, in)
+	return c.attach(ctx, in)
 }
 
 // startTimeouts makes the connection end with its credentials, and when its client falls silent.
@@ -231,36 +224,23 @@ func (c *conn) startTimeouts() {
 	if at := c.client.Expires; !at.IsZero() {
 		c.extra.lease = time.AfterFunc(time.Until(at), func() { c.Close(errExpired) })
 	}
+	c.keepAlive = silenceLimit(c.client.KeepAlive)
 	if c.keepAlive > 0 {
 		c.b.wheel.Add(&c.timeout, c, c.keepAlive)
 	}
 }
 
-// loginPackets are the packets of one login. They are large, and of no use after it.
-type loginPackets struct {
-	connect mqtt.Connect
-	connack mqtt.Connack
-}
-
-var loginPacketPool = sync.Pool{New: func() any { return new(loginPackets) }}
-
-func (l *loginPackets) release() {
-	*l = loginPackets{}
-	loginPacketPool.Put(l)
-}
-
 // logIn authenticates the client, and passes it on if another broker has its session. That comes
 // first, unless only the login tells the key of the session.
-func (c *conn) logIn(
-	ctx context.Context, in *handshakeReader, p *mqtt.Connect, frame []byte, connack *mqtt.Connack,
-) error {
+func (c *conn) logIn(ctx context.Context, in *login, frame []byte) error {
+	p := &in.connect
 	late := c.ns.TenantFromLogin && !p.Properties.Has(mqtt.PropAuthMethod)
 	if !late {
 		if err := c.b.mode.delegate(ctx, c, p, frame, in); err != nil {
 			return err
 		}
 	}
-	if err := c.authenticateConnect(ctx, in, p, connack); err != nil {
+	if err := c.authenticateConnect(ctx, in); err != nil {
 		return err
 	}
 	if err := c.enterTenant(late); err != nil || !late {
@@ -292,9 +272,9 @@ func (c *conn) setVersion(v mqtt.Version, err error) {
 	c.phase.Enter(session.Authenticating)
 }
 
-// refuse answers CONNECT with the reason code of err. If err has no reason code, for example
+// Refuse answers CONNECT with the reason code of err. If err has no reason code, for example
 // because the connection is broken, refuse sends nothing. [MQTT-3.2.2-5, -7]
-func (c *conn) refuse(err error) {
+func (c *conn) Refuse(err error) {
 	var code mqtt.ReasonCode
 	if !errors.As(err, &code) {
 		return
@@ -324,9 +304,8 @@ func (c *conn) refuse(err error) {
 }
 
 // authenticateConnect asks the Authenticator, if there is one, whether the client may connect.
-func (c *conn) authenticateConnect(
-	ctx context.Context, in *handshakeReader, p *mqtt.Connect, connack *mqtt.Connack,
-) error {
+func (c *conn) authenticateConnect(ctx context.Context, in *login) error {
+	p := &in.connect
 	extended := p.Properties.Has(mqtt.PropAuthMethod)
 	auth := c.b.options.Load().Authenticator
 	if auth == nil {
@@ -340,7 +319,7 @@ func (c *conn) authenticateConnect(
 	}
 	began, err := time.Now(), error(nil)
 	if extended {
-		err = c.exchange(ctx, auth, in, p, connack)
+		err = c.exchange(ctx, auth, in)
 	} else {
 		err = authError(auth.Authenticate(ctx, c.client, p.Password))
 	}

@@ -59,7 +59,7 @@ func (c *conn) consultIn(bt *batch, a Access) error {
 func (c *conn) toPublish(p *mqtt.Publish) Access {
 	return Access{
 		Client: c.client, Action: ActionPublish, QoS: p.QoS, Retain: p.Retain,
-		Topic: DelaysOf(c.b).target(c.b.options.Load(), p.Topic),
+		Topic: c.b.options.Load().delays.Target(p.Topic),
 	}
 }
 

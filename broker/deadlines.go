@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
@@ -31,7 +32,7 @@ func (a *away) resumeWill(date time.Time) {
 	w.At = clock.Instant(date)
 	longest := w.Delay
 	if a.moving.Load() {
-		longest = max(longest, moveGrace)
+		longest = max(longest, relay.GraceSeconds)
 	}
 	if w.Delay > 0 && now.Sub(w.At) > unbelievable {
 		w.At, a.unsaved = now.Add(seconds(w.Delay)), true

@@ -83,7 +83,8 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 		return c.sub.fateWhileAway()
 	}
 	if c.Meter != nil {
-		if fate := (chargedConn{c}).refuses(bt, d.QoS); fate != delivered {
+		waiting := int64(c.Buffered()) + c.sess.Outbound.Size()
+		if fate := c.charges().admitDelivery(bt, waiting, d.QoS); fate != delivered {
 			return fate
 		}
 	}
@@ -324,8 +325,11 @@ func (c *conn) pump(bt *batch) {
 // Room implements netio.Owner. It runs in a goroutine of its own when the output has room again. It
 // sends what waited for that, and continues a long search for retained messages.
 func (c *conn) Room() {
-	if p := c.proxy(); p != nil {
-		p.room()
+	if c.proxy() != nil {
+		c.Lock()
+		defer c.Unlock()
+		c.Roomy()
+		c.Unpause()
 		return
 	}
 	c.Lock()
@@ -346,7 +350,7 @@ func (c *conn) Room() {
 	defer bt.finish(nil)
 	c.Lock()
 	defer c.Unlock()
-	c.unpause()
+	c.Unpause()
 	if c.Load() > bt.o.MaxBufferedBytes/2 {
 		return
 	}
@@ -376,7 +380,7 @@ func (c *conn) pull(bt *batch) {
 	ref := c.sub.Ref()
 	for {
 		room := min(c.sess.Room(), cap(bt.deliveries))
-		if room == 0 || c.full(bt) || c.Meter != nil && (chargedConn{c}).postpones(bt) {
+		if room == 0 || c.full(bt) || c.Meter != nil && c.charges().postpones(bt, c) {
 			return
 		}
 		ds := c.b.store.Next(ref, c.cursor, bt.deliveries[:0:room])

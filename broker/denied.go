@@ -47,15 +47,6 @@ func (c *conn) mayChange(bt *batch, a Access) bool {
 	return false
 }
 
-// why returns the reason string for a denial, which an acknowledgement tells the client. It is
-// empty if there is no reason, or if the client does not want one.
-func (c *conn) why(o *Options, a Access) string {
-	if o.Explain == nil || c.version < mqtt.V5 || c.terse {
-		return ""
-	}
-	return reasonString(o.Explain(a))
-}
-
 // errDenied has the errors for what is denied in CONNECT.
 var errDenied = [actions]error{
 	ActionConnect: fmt.Errorf("the rules do not let it connect: %w", mqtt.NotAuthorized),
@@ -122,14 +113,6 @@ func (a *ack) because(bt *batch) {
 // reasonRoom is a size in bytes. It is enough for everything in such a packet except the reason
 // string and the reason codes.
 const reasonRoom = 32
-
-// explain sets the reason string of an acknowledgement, unless that would make the packet too large
-// for the client. [MQTT-3.4.2-2, MQTT-3.5.2-2, MQTT-3.9.2-1, MQTT-3.11.2-1]
-func (c *conn) explain(p *mqtt.Properties, a *ack) {
-	if a.why != "" && len(a.why)+len(a.reasons)+reasonRoom <= int(c.maxPacket) {
-		p.SetReasonString(a.why)
-	}
-}
 
 // setReason sets the reason string of CONNACK or DISCONNECT to that of err, if err has one (see
 // WithReason) and if the packet is then not too large for the client. It does the same with the

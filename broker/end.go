@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/netio"
+	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -23,10 +24,8 @@ import (
 // [MQTT-3.14.0-1, MQTT-3.14.2-2, MQTT-4.8.0-1, MQTT-4.13.1-1, MQTT-4.13.2-1]
 func (c *conn) Closing(cause error) {
 	was := c.enterClosing(cause)
-	if p := c.proxy(); p != nil {
-		if p.closing(); p.sent.open() {
-			was = session.Live
-		}
+	if p := c.proxy(); p != nil && p.Closing() {
+		was = session.Live
 	}
 	cause = c.cause
 	var code mqtt.ReasonCode
@@ -56,7 +55,7 @@ func (c *conn) enterClosing(cause error) (was session.Phase) {
 	c.cause = cause
 	c.dropPending()
 	feedsOf(c).stop()
-	c.unpause()
+	c.Unpause()
 	return was
 }
 
@@ -66,7 +65,7 @@ func (c *conn) enterClosing(cause error) (was session.Phase) {
 // [MQTT-3.14.4-2]
 func (c *conn) Gone(cause error) {
 	if p := c.proxy(); p != nil {
-		p.gone()
+		c.endProxy(p)
 		return
 	}
 	if c.Meter != nil {
@@ -95,7 +94,7 @@ func (c *conn) finish(cause error, report bool) {
 	c.Lock()
 	c.phase.Enter(session.Gone)
 	if c.Meter != nil {
-		chargedConn{c}.release()
+		c.charges().release(c.sess, !c.b.hasDisk)
 	}
 	if c.waits != nil && c.waits.gone != nil {
 		close(c.waits.gone)
@@ -150,7 +149,7 @@ func (c *conn) endCause() error {
 
 // refused counts and reports a connection that got no session.
 func (c *conn) refused(cause error) {
-	if errors.Is(cause, errForwarded) || errors.Is(c.closeCause(), errForwarded) {
+	if errors.Is(cause, relay.ErrForwarded) || errors.Is(c.closeCause(), relay.ErrForwarded) {
 		return // another broker has counted it
 	}
 	if c.ns.Harmless != nil && errors.As(cause, &handshakeError{}) && c.ns.Harmless(cause) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/calendar"
 	"github.com/uniomq/unio/broker/internal/membudget"
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/store"
 )
 
@@ -24,6 +25,7 @@ type environment struct {
 	staller store.Staller // It is the store, if that can stall.
 	hasDisk bool          // The store does not keep its queues in memory.
 
+	mounts   mount.Table
 	calendar calendar.Calendar
 	counters counters
 	memory   membudget.Budget

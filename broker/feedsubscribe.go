@@ -175,7 +175,7 @@ func addFeed(c *conn, bt *batch, feed *Feed, s store.Subscription) mqtt.ReasonCo
 
 // refuseFeed returns the reason code of an error, and makes its text the reason string.
 func refuseFeed(c *conn, bt *batch, err error) mqtt.ReasonCode {
-	if c.version == mqtt.V5 && !c.terse {
+	if c.wantsReasons() {
 		bt.why = reasonString(textWithoutCode(err))
 	}
 	return reason(err, mqtt.UnspecifiedError).In(mqtt.SUBACK)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/broker/internal/lookup"
+	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/mqtt"
@@ -32,7 +33,7 @@ func TestTicketsAndLookupsKeepTheirLevel(t *testing.T) {
 	if got, err := decodeTicket(moved.encode()); err != nil || !reflect.DeepEqual(*got, moved) {
 		t.Errorf("got %v, %v", got, err)
 	}
-	lines := []string{fmt.Sprintf("ticket %x %x", moveMarker, moved.encode())}
+	lines := []string{fmt.Sprintf("ticket %x %x", relay.Marker, moved.encode())}
 	m := &store.Message{Topic: "a/b", Payload: []byte("payload"), QoS: 1}
 	page := lookup.Page{
 		More: true, Next: "c",

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/ownership"
+	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -69,81 +69,81 @@ func (e Endpoint) addr() net.Addr {
 	return e
 }
 
-// errForwarded ends a connection that another broker has served.
-var errForwarded = errors.New("another node has served the client")
-
 // homeTime is how long a client waits for its session while no broker has it.
 const homeTime = 5 * time.Second
 
 // delegate passes on a client whose session another broker has. frame is CONNECT, and in has what
 // the client has sent after it. It returns nil at once if this broker serves the client, and
-// errForwarded if c has become a proxy.
-func (c *conn) delegate(
-	ctx context.Context, p *mqtt.Connect, frame []byte, in *handshakeReader,
+// relay.ErrForwarded if c has become a proxy.
+func (m *member) delegate(
+	ctx context.Context, c *conn, p *mqtt.Connect, frame []byte, in *login,
 ) error {
-	nc, began := c.Net(), time.Now()
-	stored := c.expiry > 0 || !p.CleanStart
-	node, err := c.home(ctx, stored)
-	if _, again := nc.(*forwardedConn); again && err == nil {
-		if node != c.b.cluster.Node() {
-			err = ownership.ErrMoved // the session has moved while the client was on its way
+	m.number(c)
+	began, isStored := time.Now(), c.expiry > 0 || !p.CleanStart
+	node, err := m.findHome(ctx, c, isStored)
+	_, isForwarded := c.Net().(*forwardedConn)
+	switch {
+	case err != nil:
+		return err
+	case node == m.Node() && !isForwarded && time.Since(began) > longWait:
+		return c.checkPresence(ctx, in)
+	case node == m.Node():
+		return nil
+	case isForwarded:
+		return ownership.ErrMoved // The session has moved while the client was on its way.
+	}
+	if isStored {
+		if err := m.redirect(c, node); err != nil {
+			return err
 		}
+	}
+	return m.relayTo(ctx, c, node, frame, in)
+}
+
+// relayTo sends CONNECT to another broker, whose limits apply from then on, and makes c a proxy.
+// It returns relay.ErrForwarded, or why it could not.
+func (m *member) relayTo(ctx context.Context, c *conn, node uint64, frame []byte, in *login) error {
+	proxy := m.proxies.New(c, c.version)
+	owner, err := m.dial(ctx, c, node, proxy.Number(), false)
+	if err != nil {
 		return err
 	}
-	var there net.Conn
-	var number uint64
-	if err == nil && node != c.b.cluster.Node() {
-		if stored {
-			if err := c.redirect(node); err != nil {
-				return err
-			}
-		}
-		number = c.b.relayed.number()
-		defer func() {
-			if c.proxy() == nil {
-				c.b.relayed.remove(number)
-			}
-		}()
-		if there, err = c.reach(ctx, node, number, false); err == nil {
-			c.b.relayed.add(number)
-		}
+	m.proxies.Add(proxy)
+	err = c.checkPresence(ctx, in)
+	proxy.Connect(owner, node, in.Unread())
+	if err == nil {
+		_, err = owner.Write(slices.Concat(frame, in.Unread()))
 	}
-	if err == nil && (there != nil || time.Since(began) > longWait) {
-		err = in.stays(ctx)
-	}
-	if there == nil {
-		return err
+	if err == nil {
+		err = c.Net().SetDeadline(time.Time{})
 	}
 	if err != nil {
-		return errors.Join(err, there.Close())
+		proxy.Close()
+		return err
 	}
-	_, err = there.Write(slices.Concat(frame, in.p))
-	if err := cmp.Or(err, nc.SetDeadline(time.Time{})); err != nil {
-		return errors.Join(err, there.Close())
-	}
-	c.startProxy(there, node, number, in.p) // from now on the limits of the other broker apply
-	return errForwarded
+	c.startProxy(proxy)
+	return relay.ErrForwarded
 }
 
 // longWait is the time after which the broker looks whether a client is still there. One that has
 // gone must not take the session from its next connection.
 const longWait = 100 * time.Millisecond
 
-// home returns the broker that serves the client.
-func (c *conn) home(ctx context.Context, stored bool) (node uint64, err error) {
+// findHome returns the broker that serves the client.
+func (m *member) findHome(ctx context.Context, c *conn, stored bool) (node uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, homeTime)
 	defer cancel()
-	c.b.cluster.Awake(ctx)
+	m.Awake(ctx)
 	if !stored {
-		return c.b.cluster.admission.cleanHome(ctx, c), nil
+		return m.cleanHome(ctx, c), nil
 	}
-	err = c.b.cluster.admission.awaitResumption(ctx)
+	err = m.admission.awaitResumption(ctx)
 	if err == nil {
 		shard := store.ShardOf(c.sessionKey())
-		c.b.cluster.shards.Term(shard).AwaitMove(ctx)
-		node, err = c.b.cluster.Home(ctx, shard)
+		m.shards.Term(shard).AwaitMove(ctx)
+		node, err = m.Home(ctx, shard)
 	}
-	if err != nil && c.b.Stalled() != nil {
+	if err != nil && m.stalled() != nil {
 		err = errStoreFull
 	} else if err != nil {
 		err = fmt.Errorf("no node owns the session now: %w: %w", err, mqtt.ServerUnavailable)
@@ -151,21 +151,23 @@ func (c *conn) home(ctx context.Context, stored bool) (node uint64, err error) {
 	return node, err
 }
 
-// reach connects to the broker that has the session.
-func (c *conn) reach(ctx context.Context, node, number uint64, moved bool) (net.Conn, error) {
+// dial connects to the broker that has the session.
+func (m *member) dial(
+	ctx context.Context, c *conn, node, number uint64, moved bool,
+) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, homeTime)
 	defer cancel()
-	there, err := c.b.cluster.Forward(ctx, node, &Forwarded{
+	there, err := m.Forward(ctx, node, &Forwarded{
 		Listener:  c.ns.Name,
 		Order:     c.ns.Order,
-		Node:      c.b.cluster.Node(),
+		Node:      m.Node(),
 		Number:    number,
 		Remote:    endpoint(c.client.RemoteAddr),
 		Local:     endpoint(c.client.LocalAddr),
 		Transport: c.client.Transport,
 		Moved:     moved,
 		Born:      c.extra.born,
-		Services:  strings.Join(c.b.options.Load().serviceNames(), "\n"),
+		Services:  strings.Join(m.options.Load().serviceNames(), "\n"),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the node that owns the session: %w: "+
@@ -174,47 +176,14 @@ func (c *conn) reach(ctx context.Context, node, number uint64, moved bool) (net.
 	return there, nil
 }
 
-// relayed are the clients that this broker passes on, by their number.
-type relayed struct {
-	mu    sync.Mutex
-	last  uint64
-	conns map[uint64]bool
-}
-
-func (r *relayed) number() uint64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.last++
-	return r.last
-}
-
-func (r *relayed) add(number uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.conns == nil {
-		r.conns = make(map[uint64]bool)
-	}
-	r.conns[number] = true
-}
-
-func (r *relayed) remove(number uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.conns, number)
-}
-
 // Waits reports whether a client that this broker has passed on has not left yet.
 func (b *Broker) Waits(number uint64) bool {
-	b.relayed.mu.Lock()
-	defer b.relayed.mu.Unlock()
-	return b.relayed.conns[number]
+	return b.cluster.proxies.Has(number)
 }
 
 // Proxied returns how many clients this broker passes on.
 func (b *Broker) Proxied() int {
-	b.relayed.mu.Lock()
-	defer b.relayed.mu.Unlock()
-	return len(b.relayed.conns)
+	return b.cluster.proxies.Len()
 }
 
 // remains returns an error if a later connection has the client id, or if another broker has passed

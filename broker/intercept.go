@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/uniomq/unio/broker/internal/delay"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -162,13 +163,33 @@ var (
 
 // accept decides about a will, or about a message of the program that the broker is part of. It
 // asks the Interceptors, unless the message is from another node, which has asked them already. If
-// the broker accepts the message, it becomes bt.message. taken says that an Interceptor has taken
-// it, so the broker must not route it.
+// the broker accepts the message, it becomes bt.message, which is the waiting one if it has a
+// delay. taken says that an Interceptor has taken it, so the broker must not route it.
 func (bt *batch) accept(from Source, m store.Message) (taken bool, err error) {
-	if bt.o.Delay != nil && from.Origin != store.OriginNode {
-		return bt.acceptDelayed(from, m)
+	if bt.o.delays == nil || from.Origin == store.OriginNode {
+		return bt.acceptNow(from, m)
 	}
-	return bt.acceptNow(from, m)
+	target, seconds, err := bt.o.delays.Split([]byte(m.Topic))
+	if delay.IsWaiting(m.Topic) {
+		err = delay.ErrWaiting
+	}
+	if err != nil {
+		return false, bt.refuseDelayed(from, m.Topic, err)
+	}
+	if seconds == delay.None {
+		return bt.acceptNow(from, m)
+	}
+	m.Topic = string(target)
+	if taken, err := bt.acceptNow(from, m); taken || err != nil {
+		return taken, err
+	}
+	waiting, err := bt.admitWaiting(&bt.message, seconds)
+	if err != nil {
+		return false, bt.refuseDelayed(from, m.Topic, err)
+	}
+	// The new copy has the present date, from which the delay counts.
+	bt.message.topic, bt.message.retain, bt.message.stored = waiting, false, nil
+	return false, nil
 }
 
 // acceptNow is accept for a topic in which $delayed/ has no meaning.

@@ -49,3 +49,8 @@ func (c *conn) TimedOut() {
 		c.Close(os.ErrDeadlineExceeded)
 	}
 }
+
+// silenceLimit returns for how long the other side may be silent with a keep alive in seconds.
+func silenceLimit(keepAlive uint16) time.Duration {
+	return time.Duration(keepAlive) * time.Second * 3 / 2
+}

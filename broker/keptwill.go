@@ -51,7 +51,7 @@ func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) error {
 	case m.keeper == nil:
 	case w != nil && sub.Ref() == 0:
 		m.keeper.Accept(ctx, sub.key, c.claim(), &w.Will, func(err error) { c.Close(err) })
-		if m.stopping.Load() { // the last wills may have been published without this one
+		if m.proxies.IsStopping() { // the last wills may have been published without this one
 			_, err := m.keeper.EndWill(sub.key, c.claim(), nil)
 			return cmp.Or(err, errStopping)
 		}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/handshake"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
@@ -273,6 +274,9 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 		o.Username != ""
 	c.client.Bridge, c.client.LoggedIn, c.client.Trusted = true, true, o.Username == ""
 	c.version = o.Connect.Version
+	if b.mode.sharesStore() {
+		c.withExtra()
+	}
 	if !b.connections.add(c.conn, func() { c.Init(&b.engine, nc, c) }) {
 		return errors.Join(ErrClosed, nc.Close())
 	}
@@ -310,9 +314,9 @@ func (c linkConn) attend() {
 		case <-due:
 			c.ping()
 		case <-pe.retry.C:
-			c.goOn()
+			c.sendWaiting()
 		case <-pe.pace.C:
-			c.goOn()
+			c.sendWaiting()
 		case <-second.C:
 			if cause := c.examine(); fmt.Sprint(cause) != told && pe.Blocked != nil {
 				told = fmt.Sprint(cause)
@@ -340,7 +344,7 @@ func (c linkConn) examine() error {
 		c.Close(end)
 	}
 	if due {
-		c.goOn()
+		c.sendWaiting()
 	}
 	if ask {
 		c.ping()
@@ -356,13 +360,6 @@ func (c linkConn) ping() {
 	c.peer.pings++
 	c.Unlock()
 	c.request(&mqtt.Pingreq{})
-}
-
-// goOn sends the messages that may leave now.
-func (c linkConn) goOn() {
-	bt := c.b.newBatch()
-	defer bt.finish(nil)
-	c.fetch(bt)
 }
 
 // request sends a packet to the other broker.
@@ -395,9 +392,9 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 	if _, err := c.Net().Write(pe.Connect.Append(nil, c.version)); err != nil {
 		return nil, err
 	}
-	in := handshakeReader{c: c.conn, memory: memory, limit: c.b.options.Load().MaxConnectSize}
-	frame, err := in.next()
-	if err != nil {
+	in := handshake.NewReader(c.conn, memory, c.b.options.Load().MaxConnectSize)
+	frame, err := in.Next()
+	if err := c.b.countPacket(&in, frame, err); err != nil {
 		return nil, err
 	}
 	var ack mqtt.Connack
@@ -432,7 +429,7 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 	if c.keepAlive > 0 {
 		c.b.wheel.Add(&c.timeout, c.conn, c.keepAlive)
 	}
-	return in.p, nil
+	return in.Unread(), nil
 }
 
 // agree applies the limits of the other broker. It returns the keep alive.
@@ -443,19 +440,10 @@ func (c linkConn) agree(ack *mqtt.Connack) (seconds uint16) {
 	if p.Has(mqtt.PropServerKeepAlive) {
 		seconds = p.ServerKeepAlive // [MQTT-3.2.2-21]
 	}
-	c.keepAlive = time.Duration(seconds) * time.Second * 3 / 2
-	c.maxPacket, c.receiveMaximum = mqtt.MaxPacketSize, 65535
-	if p.Has(mqtt.PropMaximumPacketSize) {
-		c.maxPacket = p.MaximumPacketSize
-	}
+	c.keepAlive = silenceLimit(seconds)
+	c.takeLimits(p)
 	if pe.MaxPacketSize > 0 {
 		c.maxPacket = min(c.maxPacket, pe.MaxPacketSize)
-	}
-	if p.Has(mqtt.PropReceiveMaximum) {
-		c.receiveMaximum = p.ReceiveMaximum
-	}
-	if p.Has(mqtt.PropTopicAliasMaximum) {
-		c.aliasMaximum = p.TopicAliasMaximum
 	}
 	if p.Has(mqtt.PropMaximumQoS) {
 		pe.maxQoS = p.MaximumQoS
@@ -479,10 +467,7 @@ func (c linkConn) takeMailbox() error {
 	if sub.Ref() != 0 {
 		c.expiry = store.ExpiryNever
 	}
-	at, err := b.sessions.attachStore(c.conn, sub, false, false)
-	if err == nil && at.Ref != sub.Ref() {
-		err = errSessionLost
-	}
+	at, err := b.sessions.attachStore(c.conn, heldSession{sub: sub})
 	if err != nil {
 		return err
 	}
@@ -497,7 +482,7 @@ func (c linkConn) takeMailbox() error {
 	if pe.noteUnanswered(); pe.link.careful.Load() {
 		pe.careful = time.Now().Add(carefulTime)
 	}
-	cfg, p := c.sessionConfig(at), &pe.Connect.Properties
+	cfg, p := c.sessionConfig(b.options.Load(), c.ns, at), &pe.Connect.Properties
 	// Mosquitto 2.0 exceeds the Receive Maximum of CONNECT, so it is not enforced.
 	cfg.ReceiveMaximum, cfg.AliasMaximum = 65535, 0
 	if sub.Ref() == 0 {
@@ -536,7 +521,7 @@ func (c linkConn) takeMailbox() error {
 	c.Lock()
 	pe.ready = true
 	c.Unlock()
-	c.goOn()
+	c.sendWaiting()
 	c.answered()
 	return nil
 }

@@ -35,11 +35,11 @@ func (b *Broker) connsOf(clientID string) []*conn {
 
 // sessionOf returns the key of the session that has published a message. It finds the mount point
 // by the name of the listener and the topic.
-func (b *Broker) sessionOf(m *store.Message) string {
+func (e *environment) sessionOf(m *store.Message) string {
 	if tenant := mount.PublishingTenant(m); tenant != "" {
 		return store.Key(m.ClientID, TenantPrefix(tenant))
 	}
-	return store.Key(m.ClientID, b.mounts.PointOf(publisherOf(m).Listener, m.Topic))
+	return store.Key(m.ClientID, e.mounts.PointOf(publisherOf(m).Listener, m.Topic))
 }
 
 // hasPublished is sessionOf for a message from another broker, whose listeners may differ. A

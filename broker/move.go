@@ -3,7 +3,6 @@ package broker
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/ownership"
+	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
@@ -25,18 +25,11 @@ const (
 	// quiesceTime is how long a move waits for connections to have nothing pending.
 	quiesceTime = time.Second
 	quiescePoll = 2 * time.Millisecond
-	// moveGrace is how many seconds a moving session and its will wait for the connection.
-	moveGrace = 10
 )
-
-// moveMarker is a byte with which no packet begins. Between packets, an owner sends it to make the
-// proxy pause, the proxy sends it after its last packet, and the owner sends it before the ticket.
-const moveMarker = 0
 
 // ErrHandedOver is the cause in Events.Disconnected if the client stays connected: the next owner
 // of its session reports it again.
-var ErrHandedOver = fmt.Errorf("the session moves to another node, and the connection follows: %w",
-	mqtt.UseAnotherServer)
+var ErrHandedOver = relay.ErrHandedOver
 
 // movable is what a connection needs to move.
 type movable struct {
@@ -55,7 +48,7 @@ type movable struct {
 func (c *conn) keepConnect(p mqtt.Connect) {
 	f, forwarded := c.Net().(*forwardedConn)
 	redirects := c.version == mqtt.V5 && c.ns.Reference != "" && !forwarded
-	if c.expiry == 0 || c.extra.authMethod != "" || redirects {
+	if c.expiry == 0 || c.authMethod() != "" || redirects {
 		return
 	}
 	p.ClientID, p.CleanStart = c.client.ID, false
@@ -89,7 +82,7 @@ func (m *movable) received(c *conn, p []byte, r netio.Round) (func() error, erro
 			if c.pause(func() bool { return c.proxy() == nil }); c.proxy() == nil {
 				return net.ErrClosed
 			}
-			_, err := c.proxy().toOwner(later, nil)
+			_, err := relayInput(c.proxy(), later, nil)
 			return err
 		})
 	}
@@ -117,7 +110,7 @@ func outsideLoop(r netio.Round, work func() error) (func() error, error) {
 	return work, nil
 }
 
-// proxyPaused reports whether a moveMarker is expected, and notes it.
+// proxyPaused reports whether a relay.Marker is expected, and notes it.
 func (c *conn) proxyPaused() bool {
 	m := c.movable()
 	return m != nil && m.forwarded && m.asked.Load() && !m.frozen.Swap(true)
@@ -128,26 +121,31 @@ func (c *conn) proxyPaused() bool {
 // the broker is stopping, only the clients of other brokers follow, and clean sessions with a will
 // are refused from then on. HandOver waits for up to three seconds. It is for a Cluster.
 func (b *Broker) HandOver(shards []byte, stopping bool) {
+	b.cluster.handOver(shards, stopping)
+}
+
+// handOver is Broker.HandOver.
+func (m *member) handOver(shards []byte, stopping bool) {
 	if stopping {
-		b.cluster.stopping.Store(true)
+		m.proxies.SetStopping()
 	}
-	if !b.cluster.calls() {
+	if !m.calls() {
 		return
 	}
-	logins, cancel := context.WithTimeout(b.ctx, quiesceTime)
+	logins, cancel := context.WithTimeout(m.ctx, quiesceTime)
 	defer cancel()
-	ownership.AwaitLogins(logins, b.cluster.shards.ExpectLoss(shards))
-	b.cluster.shards.ExpectLoss(shards)
-	defer b.cluster.shards.ExpectLoss(shards)
+	ownership.AwaitLogins(logins, m.shards.ExpectLoss(shards))
+	m.shards.ExpectLoss(shards)
+	defer m.shards.ExpectLoss(shards)
 	var moving []*conn
 	for _, shard := range shards {
-		for _, sub := range b.sessions.Part(nil, int(shard), store.Shards) {
+		for _, sub := range m.sessions.Part(nil, int(shard), store.Shards) {
 			if c := sub.conn.Load(); c != nil && c.beginMove(stopping) {
 				moving = append(moving, c)
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(b.ctx, quiesceTime)
+	ctx, cancel := context.WithTimeout(m.ctx, quiesceTime)
 	defer cancel()
 	var stored []<-chan error
 	for len(moving) > 0 && clock.Sleep(ctx, quiescePoll) {
@@ -186,7 +184,7 @@ func (c *conn) beginMove(stopping bool) bool {
 		return false
 	}
 	if m.forwarded {
-		c.Output().Add([]byte{moveMarker})
+		c.Output().Add([]byte{relay.Marker})
 	} else {
 		m.frozen.Store(true)
 	}
@@ -216,7 +214,7 @@ func (c *conn) tryMove() <-chan error {
 		c.Close(ErrHandedOver)
 	} else {
 		c.reportEnd()
-		b.wg.Go(func() { c.proxy().resume(t) })
+		b.wg.Go(func() { c.proxy().Resume(t) })
 	}
 	return b.sessions.saveDeadlines(c.sub, c.sub.away.Load().clone())
 }
@@ -243,15 +241,16 @@ func (c *conn) issueTicket() []byte {
 	m.connect = nil
 	data := t.encode()
 	if m.forwarded {
-		c.Output().Add(append([]byte{moveMarker}, data...))
+		c.Output().Add(append([]byte{relay.Marker}, data...))
 		return data
 	}
-	p := &proxy{c: c, node: c.b.cluster.Node(), state: paused, answered: true}
-	p.sent.connack, p.number = true, c.b.relayed.number()
-	c.b.relayed.add(p.number)
+	proxies := &c.b.cluster.proxies
+	p := proxies.New(c, c.version)
+	p.PauseAt(c.b.cluster.Node())
+	proxies.Add(p)
 	c.extra.proxy = p
 	c.marks.Or(markProxy)
 	c.marks.And(markProxy | markMovable) // it is no client of this broker any more
-	c.unpause()
+	c.Unpause()
 	return data
 }

@@ -12,7 +12,8 @@ import (
 // that one. What the earlier connection has left unread must not be handled then. So a record names
 // the moving connection until the session gets its next one (ADR 115).
 type moveRecords struct {
-	b       *Broker       // It is nil without a cluster.
+	*environment
+	node    interface{ Node() uint64 }
 	cluster ticketChecker // It is nil if the Cluster lacks that method.
 }
 
@@ -39,12 +40,12 @@ func (r *moveRecords) recordOf(c *conn) []byte {
 	if f, forwarded := c.Net().(*forwardedConn); forwarded {
 		return moveRecord(f.node, f.number)
 	}
-	return moveRecord(r.b.cluster.Node(), c.proxy().number)
+	return moveRecord(r.node.Node(), c.proxy().Number())
 }
 
 // write stores that a connection has got a ticket. The caller holds its session.
 func (r *moveRecords) write(c *conn) {
-	bt := r.b.newBatch()
+	bt := r.newBatch()
 	defer bt.finish(nil)
 	// Without the record, the ticket is refused and the client reconnects.
 	_ = bt.stage().Put(moveTable, c.sub.key, r.recordOf(c))
@@ -56,7 +57,7 @@ func (r *moveRecords) admits(c *conn) bool {
 	if r.cluster == nil || !r.cluster.RecordsMoves() {
 		return true
 	}
-	record, _, err := r.b.store.Get(moveTable, c.sessionKey())
+	record, _, err := r.store.Get(moveTable, c.sessionKey())
 	return err == nil && bytes.Equal(record, r.recordOf(c))
 }
 
@@ -64,11 +65,11 @@ func (r *moveRecords) admits(c *conn) bool {
 // a ticket, or was at an earlier owner. The caller holds sub.
 func (r *moveRecords) delete(sub *subscriber) {
 	away := sub.away.Load()
-	if r.b == nil || away == nil || sub.Ref() == 0 {
+	if away == nil || sub.Ref() == 0 {
 		return
 	}
 	if away.since.IsZero() || errors.Is(away.cause, ErrHandedOver) {
-		bt := r.b.newBatch()
+		bt := r.newBatch()
 		defer bt.finish(nil)
 		bt.stage().Delete(moveTable, sub.key)
 	}

@@ -1,19 +1,19 @@
 package broker
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/uniomq/unio/mqtt"
 )
 
-// accept checks the requests of CONNECT against the limits, and sets the properties of CONNACK.
+// negotiate checks the requests of CONNECT against the limits, and sets the properties of CONNACK.
 // [MQTT-3.1.4-2]
-func (c *conn) accept(p *mqtt.Connect, connack *mqtt.Connack) error {
-	l := c.b.options.Load()
+func (c *conn) negotiate(in *login) error {
 	if c.b.memory.IsShort() {
 		return errShort
 	}
@@ -21,68 +21,75 @@ func (c *conn) accept(p *mqtt.Connect, connack *mqtt.Connack) error {
 		return authError(c.extra.identifyErr)
 	}
 	if t := c.client.Transport; t != nil && t.Username != "" {
-		p.Username, p.HasUsername = t.Username, true
+		in.connect.Username, in.connect.HasUsername = t.Username, true
 		c.client.Username, c.client.HasUsername = t.Username, true
 	}
 	c.nameTenant()
-	if c.ns.RefuseAnonymous && !c.client.HasUsername && !p.Properties.Has(mqtt.PropAuthMethod) {
-		return byOption("allow_anonymous", false, errAnonymous)
-	}
-	if err := c.identify(p, connack); err != nil {
+	n := c.negotiation(in)
+	if err := n.identify(); err != nil {
 		return err
 	}
 	if err := c.atCapacity(); err != nil {
 		return err
 	}
-	c.maxPacket, c.receiveMaximum = mqtt.MaxPacketSize, 65535
-	if p.Properties.Has(mqtt.PropMaximumPacketSize) {
-		c.maxPacket = p.Properties.MaximumPacketSize
-	}
-	if _, forwarded := c.Net().(*forwardedConn); c.b.draining.Load() && !forwarded {
+	c.takeLimits(&in.connect.Properties)
+	if _, isForwarded := c.Net().(*forwardedConn); c.b.draining.Load() && !isForwarded {
 		return c.b.drained(c.ns.door())
 	}
-	if p.Version < mqtt.V5 {
-		if !p.CleanStart {
-			c.expiry = l.maxSessionExpiry()
-		}
-		return c.setKeepAlive(p, connack)
+	return n.agree()
+}
+
+// negotiation turns the requests of a CONNECT into terms, a Client and a CONNACK. It knows nothing
+// of sockets and sessions.
+type negotiation struct {
+	options *Options
+	ns      *namespace
+	*loginPackets
+	client *Client
+	*terms
+}
+
+func (c *conn) negotiation(in *login) negotiation {
+	return negotiation{c.b.options.Load(), c.ns, in.loginPackets, c.client, &c.terms}
+}
+
+// agree determines the session expiry and the keep alive, and what else CONNACK announces.
+func (n *negotiation) agree() error {
+	p := &n.connect
+	if p.Version == mqtt.V5 {
+		n.terse = p.Properties.Has(mqtt.PropRequestProblemInfo) && p.Properties.RequestProblemInfo == 0
+		n.describe()
+	} else if !p.CleanStart {
+		n.expiry = n.options.maxSessionExpiry()
 	}
-	props := &p.Properties
-	c.terse = props.Has(mqtt.PropRequestProblemInfo) && props.RequestProblemInfo == 0
-	if props.Has(mqtt.PropReceiveMaximum) {
-		c.receiveMaximum = props.ReceiveMaximum
-	}
-	if props.Has(mqtt.PropTopicAliasMaximum) {
-		c.aliasMaximum = props.TopicAliasMaximum
-	}
-	c.describe(props, connack)
-	return c.setKeepAlive(p, connack)
+	return n.setKeepAlive()
 }
 
 // describe sets the properties of a v5 CONNACK that tell the client the limits and features of the
 // broker. [MQTT-3.2.2-9]
-func (c *conn) describe(props *mqtt.Properties, connack *mqtt.Connack) {
-	l, out := c.b.options.Load(), &connack.Properties
-	if n := c.ns.MaxTopicAlias; n > 0 {
-		out.SetTopicAliasMaximum(uint16(n))
+func (n *negotiation) describe() {
+	l, out := n.options, &n.connack.Properties
+	if aliases := n.ns.MaxTopicAlias; aliases > 0 {
+		out.SetTopicAliasMaximum(uint16(aliases))
 	}
 	if l.RefuseRetained {
 		out.SetRetainAvailable(false)
 	}
-	if n := c.ns.MaxQoS; n < 2 {
-		out.SetMaximumQoS(byte(n))
+	if qos := n.ns.MaxQoS; qos < 2 {
+		out.SetMaximumQoS(byte(qos))
 	}
 	out.SetMaximumPacketSize(l.MaxPacketSize)
 	out.SetReceiveMaximum(uint16(l.MaxInflight))
-	if props.Has(mqtt.PropSessionExpiry) {
-		c.expiry = min(props.SessionExpiry, l.maxSessionExpiry())
-		if c.expiry != props.SessionExpiry {
-			out.SetSessionExpiry(c.expiry)
+	if n.connect.Properties.Has(mqtt.PropSessionExpiry) {
+		n.expiry = min(n.connect.Properties.SessionExpiry, l.maxSessionExpiry())
+		if n.expiry != n.connect.Properties.SessionExpiry {
+			out.SetSessionExpiry(n.expiry)
 		}
 	}
-	if props.Has(mqtt.PropRequestResponseInfo) && props.RequestResponseInfo == 1 &&
+	p := &n.connect.Properties
+	if p.Has(mqtt.PropRequestResponseInfo) && p.RequestResponseInfo == 1 &&
 		l.ResponseInformation != nil {
-		if info := l.ResponseInformation(c.client); info != "" {
+		if info := l.ResponseInformation(n.client); info != "" {
 			// [MQTT-3.1.2-28] only if the client asks for it
 			out.SetResponseInfo(info)
 		}
@@ -90,35 +97,39 @@ func (c *conn) describe(props *mqtt.Properties, connack *mqtt.Connack) {
 }
 
 // identify determines the client id, and checks it. [MQTT-3.1.3-5]
-func (c *conn) identify(p *mqtt.Connect, connack *mqtt.Connack) error {
-	if len(c.ns.Versions) > 0 && !slices.Contains(c.ns.Versions, p.Version) {
-		return byOption("accept_protocol_versions", versions(c.ns.Versions), errVersion)
+func (n *negotiation) identify() error {
+	isAnonymous := !n.client.HasUsername && !n.connect.Properties.Has(mqtt.PropAuthMethod)
+	if n.ns.RefuseAnonymous && isAnonymous {
+		return byOption("allow_anonymous", false, errAnonymous)
 	}
-	if c.ns.UsernameAsClientID {
-		if c.client.Username == "" {
+	if len(n.ns.Versions) > 0 && !slices.Contains(n.ns.Versions, n.connect.Version) {
+		return byOption("accept_protocol_versions", versions(n.ns.Versions), errVersion)
+	}
+	if n.ns.UsernameAsClientID {
+		if n.client.Username == "" {
 			return byOption("use_username_as_clientid", true, errAnonymous)
 		}
-		c.client.ID = c.client.Username
+		n.client.ID = n.client.Username
 	}
-	if c.client.ID == "" {
-		if err := c.assignID(p, connack); err != nil {
+	if n.client.ID == "" {
+		if err := n.assignID(); err != nil {
 			return err
 		}
 	}
-	if strings.ContainsRune(c.client.ID, 0) {
+	if strings.ContainsRune(n.client.ID, 0) {
 		// possible if it is a user name; store.Key does not allow it
 		return errNulInID
 	}
-	if isReservedID(c.client.ID) {
+	if isReservedID(n.client.ID) {
 		return errReservedID
 	}
-	for _, prefix := range c.ns.ClientIDPrefixes {
-		if strings.HasPrefix(c.client.ID, prefix) {
+	for _, prefix := range n.ns.ClientIDPrefixes {
+		if strings.HasPrefix(n.client.ID, prefix) {
 			return nil
 		}
 	}
-	if len(c.ns.ClientIDPrefixes) > 0 {
-		return byOption("clientid_prefixes", strings.Join(c.ns.ClientIDPrefixes, " "), errIDPrefix)
+	if len(n.ns.ClientIDPrefixes) > 0 {
+		return byOption("clientid_prefixes", strings.Join(n.ns.ClientIDPrefixes, " "), errIDPrefix)
 	}
 	return nil
 }
@@ -126,18 +137,63 @@ func (c *conn) identify(p *mqtt.Connect, connack *mqtt.Connack) error {
 // assignID gives an id to a client that has sent none [MQTT-3.1.3-6]. With 3.1.1 the client must
 // ask for a clean session [MQTT-3.1.3-8]. With 3.1 an empty client id is always an error.
 // [MQTT-3.2.2-16]
-func (c *conn) assignID(p *mqtt.Connect, connack *mqtt.Connack) error {
+func (n *negotiation) assignID() error {
 	switch {
-	case p.Version == mqtt.V31:
+	case n.connect.Version == mqtt.V31:
 		return errEmptyID
-	case c.ns.RefuseEmptyClientID:
+	case n.ns.RefuseEmptyClientID:
 		return byOption("allow_zero_length_clientid", false, errEmptyID)
-	case p.Version == mqtt.V311 && !p.CleanStart:
+	case n.connect.Version == mqtt.V311 && !n.connect.CleanStart:
 		return errEmptyStoredID
 	}
-	c.client.ID = c.ns.AutoIDPrefix + uuid()
-	if p.Version == mqtt.V5 {
-		connack.Properties.SetAssignedClientID(c.client.ID) // [MQTT-3.1.3-7]
+	n.client.ID = n.ns.AutoIDPrefix + uuid()
+	if n.connect.Version == mqtt.V5 {
+		n.connack.Properties.SetAssignedClientID(n.client.ID) // [MQTT-3.1.3-7]
+	}
+	return nil
+}
+
+// setKeepAlive determines the keep alive. If a v5 client asks for more than the maximum, CONNACK
+// tells it to use the maximum [MQTT-3.1.2-21]. Older clients cannot be told, so they are refused. A
+// client that turns the keep alive off asks for more than any maximum below 65,535 seconds.
+// [MQTT-3.2.2-22]
+func (n *negotiation) setKeepAlive() error {
+	limit, seconds := n.options.MaxKeepAlive, n.connect.KeepAlive
+	if seconds > limit || seconds == 0 && limit < 65535 {
+		if n.connect.Version < mqtt.V5 {
+			return byOption("max_keepalive", limit, errKeepAlive)
+		}
+		seconds = limit
+		n.connack.Properties.SetServerKeepAlive(seconds)
+	}
+	n.client.KeepAlive = seconds
+	return nil
+}
+
+// applyCaps lowers what CONNECT has asked for, and tells the client.
+// w is its will, or nil.
+func (n *negotiation) applyCaps(a *allowed, w *will) error {
+	out := &n.connack.Properties
+	if n.version < mqtt.V5 {
+		out = new(mqtt.Properties)
+	}
+	if a.exceeds(CapKeepAlive, cmp.Or(int64(n.client.KeepAlive), math.MaxUint16)) {
+		if n.version < mqtt.V5 {
+			return a.Exceeded(CapKeepAlive)
+		}
+		n.client.KeepAlive = uint16(a.caps[CapKeepAlive])
+		out.SetServerKeepAlive(n.client.KeepAlive)
+	}
+	if lower := a.lower(CapSessionExpiry, n.expiry); lower != n.expiry {
+		n.expiry = lower
+		out.SetSessionExpiry(lower)
+	}
+	out.SetMaximumPacketSize(a.lower(CapPacketSize, out.MaximumPacketSize))
+	if w != nil {
+		if a.exceeds(CapPacketSize, int64(len(w.Message.Payload)+len(w.Message.Properties))) {
+			return a.Exceeded(CapPacketSize)
+		}
+		a.expire(&w.HasExpiry, &w.Expiry)
 	}
 	return nil
 }
@@ -157,26 +213,4 @@ func uuid() string {
 	_, _ = rand.Read(p[:]) // rand.Read never fails
 	p[6], p[8] = p[6]&0x0F|0x40, p[8]&0x3F|0x80
 	return fmt.Sprintf("%X-%X-%X-%X-%X", p[:4], p[4:6], p[6:8], p[8:10], p[10:])
-}
-
-// setKeepAlive determines the keep alive. If a v5 client asks for more than the maximum, CONNACK
-// tells it to use the maximum [MQTT-3.1.2-21]. Older clients cannot be told, so they are refused. A
-// client that turns the keep alive off asks for more than any maximum below 65,535 seconds.
-// [MQTT-3.2.2-22]
-func (c *conn) setKeepAlive(p *mqtt.Connect, connack *mqtt.Connack) error {
-	limit, ask := c.b.options.Load().MaxKeepAlive, p.KeepAlive
-	if ask > limit || ask == 0 && limit < 65535 {
-		if p.Version < mqtt.V5 {
-			return byOption("max_keepalive", limit, errKeepAlive)
-		}
-		ask = limit
-		connack.Properties.SetServerKeepAlive(ask)
-	}
-	c.useKeepAlive(ask)
-	return nil
-}
-
-func (c *conn) useKeepAlive(seconds uint16) {
-	c.client.KeepAlive = seconds
-	c.keepAlive = time.Duration(seconds) * time.Second * 3 / 2
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/delay"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -85,10 +86,11 @@ type Options struct {
 	// send, and removes it from those that they get. One below TenantRoot is refused in any case.
 	TenantResponseTopics bool
 
-	tracers []*Tracer // see Broker.Trace; never changed; nil elements are free
-	extras  int       // messages at QoS 0 that may wait beyond MaxBufferedBytes
-	watched bool      // somebody observes packets
-	taps    []*Tap    // see Broker.Tap; never changed
+	tracers []*Tracer     // see Broker.Trace; never changed; nil elements are free
+	extras  int           // messages at QoS 0 that may wait beyond MaxBufferedBytes
+	watched bool          // somebody observes packets
+	taps    []*Tap        // see Broker.Tap; never changed
+	delays  *delay.Parser // nil: Delay is nil
 }
 
 // None means "none" in a field of Limits or ListenerOptions: no limit, or no topic aliases. Zero

@@ -61,24 +61,24 @@ func (m *member) committed(cm *commit) {
 // QoS 2 must arrive once, and a retained one must be the last in the end. Others follow them while
 // they are not acknowledged, so that they do not overtake [MQTT-4.6.0-6].
 func (c *conn) usesOutbox(bt *batch, p *mqtt.Publish) bool {
-	c.retaining = c.retaining || p.Retain
+	c.extra.isRetaining = c.extra.isRetaining || p.Retain
 	switch {
 	case p.QoS == 2 || p.Retain:
-		c.outboxed = c.sub.Ref() != 0
-	case c.outboxed && len(bt.acks) == 0:
+		c.extra.usesOutbox = c.sub.Ref() != 0
+	case c.extra.usesOutbox && len(bt.acks) == 0:
 		c.Lock()
 		// A connection that is closing has forgotten its commits, but may still handle its input.
-		c.outboxed = c.pending() > 0 || c.phase >= session.Closing
+		c.extra.usesOutbox = c.pending() > 0 || c.phase >= session.Closing
 		c.Unlock()
 	}
-	return c.outboxed
+	return c.extra.usesOutbox
 }
 
 // awaitDirect makes the first message for the outbox of a session wait until the client's earlier
 // messages are acknowledged. These take the direct way, and may fail while the outbox goes on.
 // Their retries would then come after it. It returns as throttle does.
 func awaitDirect(c *conn, bt *batch) (hold bool, err error) {
-	if c.outboxed || c.sub.Ref() == 0 || int(c.owed.Load())+bt.owed == 0 {
+	if c.extra.usesOutbox || c.sub.Ref() == 0 || int(c.owed.Load())+bt.owed == 0 {
 		return false, nil
 	}
 	if !bt.readyToWait(c) {
@@ -101,7 +101,7 @@ func (c *conn) awaitRetained(bt *batch) (hold bool) {
 		return true
 	}
 	c.pause(func() bool { return c.pending() > 0 })
-	c.retaining = false
+	c.extra.isRetaining = false
 	return false
 }
 

@@ -74,7 +74,7 @@ func (c *conn) awaitTurn() bool {
 			c.Lock()
 			defer c.Unlock()
 			due = true
-			c.unpause()
+			c.Unpause()
 		}).Stop()
 	}
 	c.pause(func() bool { return !due || c.overloaded() })
@@ -112,27 +112,25 @@ func (c *conn) holds(bt *batch, size int) bool {
 	return a != nil && a.holds(c, bt, size)
 }
 
-func (a *allowed) holds(c *conn, bt *batch, size int) bool {
+func (a *allowed) holds(out chargedOutput, bt *batch, size int) bool {
 	if a.caps[CapDeliveries] == 0 {
 		return false
 	}
 	wait, _ := a.take(bt, ActionReceive, size, MustWait) // which has reported it
 	if wait > 0 {
-		a.fetchAfter(c, wait)
+		a.fetchAfter(out, wait)
 	}
 	return wait > 0
 }
 
-// fetchAfter sends what waits for c after some time, unless a timer is going to do that.
-func (a *allowed) fetchAfter(c *conn, wait time.Duration) {
+// fetchAfter sends what waits for an output after some time, unless a timer is going to do that.
+func (a *allowed) fetchAfter(out chargedOutput, wait time.Duration) {
 	if a.wakes.Swap(true) {
 		return
 	}
 	time.AfterFunc(wait, func() {
 		a.wakes.Store(false)
-		bt := c.b.newBatch()
-		defer bt.finish(nil)
-		c.fetch(bt)
+		out.sendWaiting()
 	})
 }
 

@@ -44,7 +44,7 @@ func (m *member) mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error)
 			return false, err
 		}
 	}
-	return c.retaining && qos0 && c.awaitRetained(bt), nil
+	return c.extra.isRetaining && qos0 && c.awaitRetained(bt), nil
 }
 
 // readyToWait sends what the batch has. It reports false on an event loop, where nothing may wait.

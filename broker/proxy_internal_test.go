@@ -5,11 +5,11 @@ import (
 	"context"
 	"io"
 	"net"
-	"slices"
 	"syscall"
 	"testing"
 	"testing/iotest"
 
+	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -36,7 +36,7 @@ func TestARelayWaitsWithASmallBuffer(t *testing.T) {
 		t.Errorf("got %d bytes, want the %d that were sent", len(got), len(data))
 	}
 	s := from.sizes
-	if len(s) != 3 || s[0] != waitingRelay || s[1] < 4<<10 || s[2] != waitingRelay {
+	if len(s) != 3 || s[0] != relay.IdleBuffer || s[1] < 4<<10 || s[2] != relay.IdleBuffer {
 		t.Errorf("the buffers have the sizes %v", s)
 	}
 }
@@ -57,10 +57,12 @@ type proxying struct {
 }
 
 func (m proxying) delegate(
-	_ context.Context, c *conn, _ *mqtt.Connect, _ []byte, _ *handshakeReader,
+	_ context.Context, c *conn, _ *mqtt.Connect, _ []byte, _ *login,
 ) error {
-	c.startProxy(m.there, 1, 1, nil)
-	return errForwarded
+	p := c.b.cluster.proxies.New(c, c.version)
+	p.Connect(m.there, 1, nil)
+	c.startProxy(p)
+	return relay.ErrForwarded
 }
 
 // proxied returns all that a client gets from the owner of its session.
@@ -82,34 +84,4 @@ func proxied(t *testing.T, owner *sized) []byte {
 		t.Fatal(err)
 	}
 	return got
-}
-
-func TestAProxyAddsDisconnectOnlyBetweenPackets(t *testing.T) {
-	t.Parallel()
-	all, ends := new(mqtt.Auth).Append(nil, mqtt.V5), make(map[int]bool)
-	for _, p := range []mqtt.Packet{
-		new(mqtt.Connack), new(mqtt.Pingresp),
-		&mqtt.Publish{Topic: []byte("t"), Payload: make([]byte, 300)}, new(mqtt.Pingresp),
-	} {
-		all = p.Append(all, mqtt.V5)
-		ends[len(all)] = true
-	}
-	all = new(mqtt.Disconnect).Append(all, mqtt.V5)
-	for size := range len(all) {
-		f, at := framing{}, 0
-		for part := range slices.Chunk(all, size+1) {
-			at += len(part)
-			if f.advance(part); f.open() != ends[at] {
-				t.Fatalf("in parts of %d, after %d bytes: open is %v", size+1, at, f.open())
-			}
-		}
-	}
-}
-
-func TestAProxyAddsNoDisconnectToARefusal(t *testing.T) {
-	t.Parallel()
-	var f framing
-	if f.advance((&mqtt.Connack{Reason: mqtt.NotAuthorized}).Append(nil, mqtt.V5)); f.open() {
-		t.Error("DISCONNECT may follow")
-	}
 }

@@ -101,10 +101,11 @@ func (c *conn) explainAlias(err error) error {
 // node for the retained message that it replaces.
 func (c *conn) publishMayWait(bt *batch, size int) bool {
 	name := bt.publish.Topic
-	if bt.o.mayBlock(DelaysOf(c.b).target(bt.o, c.mountTopic(bt, name)), size) {
+	if bt.o.mayBlock(bt.o.delays.Target(c.mountTopic(bt, name)), size) {
 		return true
 	}
-	if c.Meter != nil && (chargedConn{c}).fansOut(bt, name) {
+	if c.Meter != nil && c.charges().limitsFanOut() &&
+		c.charges().fansOut(c.b.router.countMatches(bt, c.mountTopic(bt, name))) {
 		return true
 	}
 	allowed := c.sub.allowed.Load()

@@ -111,7 +111,7 @@ func (c *conn) overQuota(bt *batch) bool {
 		m.retain, m.stored = false, nil
 		return false
 	}
-	if c.version == mqtt.V5 && !c.terse {
+	if c.wantsReasons() {
 		bt.why = err.Error()
 	}
 	if c.version < mqtt.V5 && a.refused == nil {

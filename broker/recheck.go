@@ -124,14 +124,13 @@ func (s *subscriber) isRevoked(name string) bool {
 // again. Recheck includes RecheckLogins.
 func (b *Broker) RecheckLogins() { b.rechecks.Add(1) }
 
-// recheckLogin checks a login again if RecheckLogins was called since the last check. judged holds
-// the value of Broker.rechecks at the last check. recheckLogin may wait.
-func (c *conn) recheckLogin(ctx context.Context, nc net.Conn, judged *uint64) error {
+// recheckLogin checks a login again if RecheckLogins was called since the last check. It may wait.
+func (c *conn) recheckLogin(ctx context.Context, nc net.Conn, in *login) error {
 	now := c.b.rechecks.Load()
-	if now == *judged {
+	if now == in.rechecks {
 		return nil
 	}
-	*judged = now
+	in.rechecks = now
 	if verify := c.ns.current().Verify; verify != nil {
 		if err := verify(nc); err != nil {
 			return authError(err)

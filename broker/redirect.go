@@ -3,9 +3,7 @@ package broker
 import (
 	"cmp"
 	"errors"
-	"hash/maphash"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/ownership"
@@ -74,12 +72,12 @@ func setReference(p *mqtt.Properties, err error, maxPacket uint32) {
 // redirect returns an error that sends the client to the broker with its session. It returns nil if
 // this broker must pass on the client: before MQTT 5.0, if that broker has no address for clients,
 // and if the client has come back. So one that does not follow is served at its next attempt.
-func (c *conn) redirect(node uint64) error {
+func (m *member) redirect(c *conn, node uint64) error {
 	if c.version != mqtt.V5 {
 		return nil
 	}
-	to := c.b.cluster.Reference(node, c.ns.door())
-	if to == "" || !c.b.directed.add(c.sessionKey(), time.Now()) {
+	to := m.Reference(node, c.ns.door())
+	if to == "" || !m.redirects.Add(c.sessionKey(), time.Now()) {
 		return nil
 	}
 	return &redirection{ownership.ErrMoved, to}
@@ -91,37 +89,4 @@ func (b *Broker) drained(from Door) error {
 		return &redirection{errLeaves, to}
 	}
 	return errDrained
-}
-
-// directed are the clients that were sent to another broker lately. Strangers can fill it, so it
-// has hashes of client ids, and forgets them early if there are many.
-type directed struct {
-	mu       sync.Mutex
-	seed     maphash.Seed
-	now, old map[uint64]struct{}
-	since    time.Time // of now
-}
-
-const (
-	directedTime = 30 * time.Second // for which a client is remembered, or for up to twice as long
-	directedMost = 1 << 14          // clients in each map
-)
-
-// add notes that a client is sent away. It returns false if that has happened lately.
-func (d *directed) add(key string, at time.Time) (news bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	switch age := at.Sub(d.since); {
-	case d.now == nil:
-		d.seed, d.since, d.now = maphash.MakeSeed(), at, make(map[uint64]struct{})
-	case age >= 2*directedTime:
-		d.since, d.now, d.old = at, make(map[uint64]struct{}), nil
-	case age >= directedTime || len(d.now) >= directedMost:
-		d.since, d.now, d.old = at, make(map[uint64]struct{}), d.now
-	}
-	hash := maphash.String(d.seed, key)
-	_, now := d.now[hash]
-	_, old := d.old[hash]
-	d.now[hash] = struct{}{}
-	return !now && !old
 }

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
-	"sync"
 	"syscall"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/handshake"
+	"github.com/uniomq/unio/broker/internal/packetsize"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -89,7 +89,7 @@ func RefuseCauseOf(err error) RefuseCause {
 		return RefuseTimeout
 	case errors.As(err, &handshakeError{}):
 		return RefuseHandshake
-	case errors.Is(err, errNoConnect):
+	case errors.Is(err, handshake.ErrNoConnect):
 		return RefuseProtocol
 	case errors.As(err, &code):
 		switch code {
@@ -107,47 +107,6 @@ func RefuseCauseOf(err error) RefuseCause {
 		return RefuseTimeout
 	}
 	return RefuseClosed
-}
-
-// arrivals counts connections by their address within the current second.
-type arrivals struct {
-	mu     sync.Mutex
-	second int64
-	seen   map[netip.Addr]int
-}
-
-// enter counts one more connection from an address, and reports whether the number is within the
-// limit. It needs memory only for the addresses of one second.
-func (a *arrivals) enter(from net.Addr, limit int, now time.Time) bool {
-	addr, ok := addressOf(from)
-	if !ok {
-		return true // a Unix socket: file permissions control the access to it
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if s := now.Unix(); s != a.second || a.seen == nil {
-		a.second, a.seen = s, make(map[netip.Addr]int)
-	}
-	a.seen[addr]++
-	return a.seen[addr] <= limit
-}
-
-// addressOf returns the address under which a client is counted. This is the IPv4 address, or the
-// first 64 bits of the IPv6 address, because one host usually has a whole /64 network.
-func addressOf(a net.Addr) (netip.Addr, bool) {
-	t, ok := a.(*net.TCPAddr)
-	if !ok {
-		return netip.Addr{}, false
-	}
-	addr, ok := netip.AddrFromSlice(t.IP)
-	if !ok {
-		return netip.Addr{}, false
-	}
-	if addr = addr.Unmap(); addr.Is4() {
-		return addr, true
-	}
-	p, err := addr.Prefix(64)
-	return p.Addr(), err == nil
 }
 
 // admit counts a new connection for MaxUnaccepted, and checks its address. If it returns false, it
@@ -176,7 +135,7 @@ func (b *Broker) admit(nc net.Conn, lo *ListenerOptions) bool {
 // refusal.
 func (b *Broker) AdmitAddress(client net.Addr) error {
 	o := b.options.Load()
-	if o.MaxConnectionRate > 0 && !b.arrivals.enter(client, o.MaxConnectionRate, time.Now()) {
+	if o.MaxConnectionRate > 0 && !b.arrivals.Allow(client, o.MaxConnectionRate, time.Now()) {
 		return byOption("max_connection_rate", o.MaxConnectionRate, ErrConnectionRate)
 	}
 	return nil
@@ -210,7 +169,7 @@ func explainSize(err error, p []byte, limit, most uint32) error {
 	if !errors.Is(err, mqtt.PacketTooLarge) {
 		return err
 	}
-	size := announcedSize(p)
+	size := packetsize.Announced(p)
 	if limit == most {
 		return byOption("max_packet_size", most,
 			fmt.Errorf("a packet of %d bytes: %w", size, mqtt.PacketTooLarge))

@@ -121,7 +121,7 @@ func (o *retainedOutput) Take(cursor *backlog.Cursor, e *retained.Entry) bool {
 
 // enqueue puts o.delivery into the stored queue, or returns false if it must wait.
 func (o *retainedOutput) enqueue() bool {
-	if o.IsTransactionFull() || o.c.Meter != nil && (chargedConn{o.c}).awaitsStore() {
+	if o.IsTransactionFull() || o.c.Meter != nil && o.c.charges().awaitsStore(o.c) {
 		return false
 	}
 	o.bt.enqueueRetained(o.c.sub, o.delivery)
@@ -142,7 +142,7 @@ func (o *retainedOutput) send() bool {
 	case c.backlog().AwaitsSuback(),
 		d.QoS > 0 && !c.sess.CanSend(d.PacketID),
 		c.ns.role.holds(bt, d.QoS),
-		c.Meter != nil && (chargedConn{c}).postpones(bt),
+		c.Meter != nil && c.charges().postpones(bt, c),
 		c.holds(bt, len(d.Message.Payload)):
 		return false
 	}

@@ -16,7 +16,6 @@ import (
 // the message to each of them: see route.go.
 type router struct {
 	*environment
-	mounts *mount.Table
 	ledger *ledger.Ledger
 	// findSession returns the session with a key, or nil. Requests to a Service need no
 	// subscription, and find their mailbox this way.
@@ -157,4 +156,12 @@ func (r *router) matchingFilters(name string) []string {
 		all = append(all, g.Shared())
 	}
 	return all
+}
+
+// countMatches returns how many subscriptions match a topic name. A shared one counts once. It
+// overwrites bt.matches.
+func (r *router) countMatches(bt *batch, name []byte) int {
+	bt.matches.Reset()
+	r.index.Match(name, &bt.matches)
+	return len(bt.matches.Subs) + len(bt.matches.Groups)
 }

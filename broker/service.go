@@ -83,13 +83,13 @@ func (r *router) serve(bt *batch) bool {
 }
 
 // postponeRequests moves the shards of an Arrival to missing whose mailbox does not exist yet.
-func (b *Broker) postponeRequests(o *Options, a *Arrival, missing *store.ShardSet) {
-	for _, m := range slices.Concat([]*store.Message{a.Message}, a.more()) {
-		id, shard := o.request([]byte(m.Topic))
-		if id == "" || m.QoS == 0 || !a.Shards.Has(shard) {
+func (m *member) postponeRequests(o *Options, a *Arrival, missing *store.ShardSet) {
+	for _, msg := range slices.Concat([]*store.Message{a.Message}, a.more()) {
+		id, shard := o.request([]byte(msg.Topic))
+		if id == "" || msg.QoS == 0 || !a.Shards.Has(shard) {
 			continue
 		}
-		if sub := b.sessions.Find(id); sub == nil || sub.Ref() == 0 {
+		if sub := m.sessions.Find(id); sub == nil || sub.Ref() == 0 {
 			a.Shards.Remove(shard)
 			missing.Add(shard)
 		}

@@ -62,44 +62,6 @@ func loginCost(c *conn) int64 {
 	return int64(cost)
 }
 
-// chargeLogin charges m for the login of c to the session sub, which the caller holds. It returns
-// an error if that does not fit. m may be nil.
-func chargeLogin(m *charge.Meter, c *conn, sub *subscriber, e Entry) error {
-	if m == nil {
-		return nil
-	}
-	login, connection := loginCost(c), int64(connectionCost)
-	if t := c.client.Transport; t != nil && t.TLS != "" {
-		connection += tlsCost
-	}
-	need, purpose := login+connection, charge.ForLogin
-	if c.expiry > 0 && (e == NewSession || login > ordinaryLogin) {
-		purpose = charge.ForStoredSession
-	}
-	if old := sub.conn.Load(); old != nil {
-		need = login - loginCost(old)
-	}
-	if need > 0 && e != AcceptedBefore {
-		if err := m.CheckMemory(purpose, need); err != nil {
-			return err
-		}
-	}
-	m.Ephemeral = c.expiry == 0
-	m.Set(charge.Session, login)
-	m.Set(charge.Connection, connection)
-	return nil
-}
-
-// refundLogin undoes chargeLogin for a login that is refused. If the session has adopted m already,
-// it keeps it. m may be nil.
-func refundLogin(m *charge.Meter, adopted bool) {
-	if m != nil && adopted {
-		m.Set(charge.Connection, 0)
-		return
-	}
-	m.Close()
-}
-
 // useMeter makes m the Meter of the session, and charges it for the subscriptions. m may be nil.
 // The caller holds s.
 func (s *subscriber) useMeter(m *charge.Meter) {
@@ -217,4 +179,76 @@ func (s *subscriber) chargeFilter(filter string, sign int64) {
 	if m := s.Meter(); m != nil {
 		m.Grow(charge.Session, sign*filterCost(filter))
 	}
+}
+
+// loginCharges are the limits of a client from its login until its session has them.
+type loginCharges struct {
+	limits    *allowed      // It is nil if the client has none.
+	meter     *charge.Meter // It is nil if no limit needs one.
+	isAdopted bool          // The session has the meter.
+}
+
+// openCharges asks the Limiter about the client, and lowers its terms to the answer. If the client
+// is refused, here or later, the caller must call refund.
+func (c *conn) openCharges(in *login) (loginCharges, error) {
+	limits := c.b.allowance(c.client, c.ns.MountPoint)
+	if limits == nil {
+		return loginCharges{}, nil
+	}
+	charges := loginCharges{limits: limits, meter: newMeter(c.b.ledger.Memory, c.client, limits)}
+	n := c.negotiation(in)
+	c.Lock() // Traced.Connect reads the terms.
+	defer c.Unlock()
+	return charges, n.applyCaps(limits, c.will())
+}
+
+// moveTo makes the meter that of a session, which the caller holds.
+func (l *loginCharges) moveTo(sub *subscriber) {
+	sub.useMeter(l.meter)
+	l.isAdopted = true
+}
+
+// refund undoes the charges. A session that has the meter already keeps it.
+func (l *loginCharges) refund() {
+	if l.limits == nil {
+		return
+	}
+	l.limits.End()
+	if l.meter != nil && l.isAdopted {
+		l.meter.Set(charge.Connection, 0)
+	} else {
+		l.meter.Close()
+	}
+}
+
+// enter counts and charges the login of c to a session, which the caller holds. It returns an
+// error if that does not fit.
+func (l *loginCharges) enter(c *conn, sub *subscriber, e Entry) error {
+	if err := l.limits.enter(sub, e); err != nil {
+		return err
+	}
+	m := l.meter
+	if m == nil {
+		return nil
+	}
+	login, connection := loginCost(c), int64(connectionCost)
+	if t := c.client.Transport; t != nil && t.TLS != "" {
+		connection += tlsCost
+	}
+	need, purpose := login+connection, charge.ForLogin
+	if c.expiry > 0 && (e == NewSession || login > ordinaryLogin) {
+		purpose = charge.ForStoredSession
+	}
+	if old := sub.conn.Load(); old != nil {
+		need = login - loginCost(old)
+	}
+	if need > 0 && e != AcceptedBefore {
+		if err := m.CheckMemory(purpose, need); err != nil {
+			return err
+		}
+	}
+	m.Ephemeral = c.expiry == 0
+	m.Set(charge.Session, login)
+	m.Set(charge.Connection, connection)
+	return nil
 }

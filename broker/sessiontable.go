@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/broker/internal/ownership"
+	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
@@ -52,54 +53,69 @@ func (st *sessionTable) releaseSlot(sub *subscriber) {
 
 var errMaxSessions = fmt.Errorf("too many sessions: %w", mqtt.ServerBusy)
 
-// ownSession returns the session that c must use. The caller then holds the session (see registry),
-// and c counts for MaxConnections. If an older connection had the session, it has ended.
-//
-// fresh reports that the session is new. replaced reports that the store still has an old session
-// that the new one replaces. [MQTT-3.1.2-5, -6, MQTT-3.1.4-2, -4]
+// heldSession is a session that a connection has got, and holds.
+type heldSession struct {
+	sub   *subscriber
+	isNew bool
+	// replacesStored says that the store still has an old session that the new one replaces.
+	replacesStored bool
+}
+
+// ownSession returns the session that c must use. The caller then holds the session, and c counts
+// for MaxConnections. If an older connection had the session, it has ended.
+// [MQTT-3.1.2-5, -6, MQTT-3.1.4-2, -4]
 func (st *sessionTable) ownSession(
-	ctx context.Context, c *conn, clean bool, enter func(*subscriber, Entry) error,
-) (sub *subscriber, fresh, replaced bool, err error) {
-	sub, fresh, err = st.Acquire(ctx, c.sessionKey())
+	ctx context.Context, c *conn, in *login, charges *loginCharges,
+) (heldSession, error) {
+	sub, isNew, err := st.Acquire(ctx, c.sessionKey())
 	if err != nil {
-		return nil, false, false, err
+		return heldSession{}, err
 	}
-	if sub.mailbox.Load() != nil || st.router.isParked(sub) {
-		st.Release(sub)
-		return nil, false, false, errReservedID
-	}
-	if err = c.remains(ctx); err != nil { // the wait for the session may have been long
-		if fresh {
-			st.Remove(sub)
-		}
-		st.Release(sub)
-		return nil, false, false, err
-	}
-	old, entry := sub.conn.Load(), ExistingSession
-	if fresh {
-		entry = NewSession
-	}
-	if err = enter(sub, entry); err == nil {
-		err = c.takePlace(old)
-	}
-	switch {
-	case err != nil:
-	case fresh:
-		err = st.takeSlot(sub)
-	case old != nil:
+	held, old := heldSession{sub: sub, isNew: isNew}, sub.conn.Load()
+	err = st.admit(ctx, c, in, held, charges)
+	if err == nil && old != nil {
 		old.readRest(ctx)
 		old.Close(mqtt.SessionTakenOver) // [MQTT-3.1.4-3]
 		err = old.awaitGone(ctx)
 	}
 	if err != nil {
-		st.giveBackSession(c, sub, fresh)
+		st.giveBackSession(c, held)
 		st.Release(sub)
-		return nil, false, false, err
+		return heldSession{}, err
 	}
-	if !fresh {
-		sub, fresh, replaced = st.replaceSession(sub, old, clean)
+	if isNew {
+		return held, nil
 	}
-	return sub, fresh, replaced, nil
+	return st.replaceSession(sub, old, in.connect.CleanStart), nil
+}
+
+// admit returns why c may not have a session. Otherwise it counts both against the limits.
+func (st *sessionTable) admit(
+	ctx context.Context, c *conn, in *login, held heldSession, charges *loginCharges,
+) error {
+	sub, old := held.sub, held.sub.conn.Load()
+	if sub.mailbox.Load() != nil || st.router.isParked(sub) {
+		return errReservedID
+	}
+	if err := c.remains(ctx); err != nil { // The wait for the session may have been long.
+		return err
+	}
+	entry := ExistingSession
+	switch {
+	case in.ticket != nil:
+		entry = AcceptedBefore
+	case isOvertakenBy(c, old):
+		return sessiontable.ErrSuperseded
+	case held.isNew:
+		entry = NewSession
+	}
+	if err := charges.enter(c, sub, entry); err != nil {
+		return err
+	}
+	if err := c.takePlace(old); err != nil || !held.isNew {
+		return err
+	}
+	return st.takeSlot(sub)
 }
 
 // replaceSession ends the use of the session by old, which may be nil. After that old stages
@@ -107,9 +123,8 @@ func (st *sessionTable) ownSession(
 //
 // If the session ends with old, has expired, or must not be used because of Clean Start,
 // replaceSession returns a new session, which takes over the place in MaxSessions.
-func (st *sessionTable) replaceSession(
-	sub *subscriber, old *conn, clean bool,
-) (_ *subscriber, fresh, replaced bool) {
+func (st *sessionTable) replaceSession(sub *subscriber, old *conn, clean bool) heldSession {
+	var held heldSession
 	sub.placed = false // keeps the place in MaxSessions for the session that is returned
 	if old != nil {
 		st.leave(sub, old)
@@ -120,19 +135,21 @@ func (st *sessionTable) replaceSession(
 	if !sub.state.HasEnded() && (clean || sub.expired(time.Now())) {
 		// The Attach that follows ends the session in the store. So CONNACK is sent only after
 		// that.
-		replaced = sub.Ref() != 0
+		held.replacesStored = sub.Ref() != 0
 		st.beginRemoval(sub) // [MQTT-3.1.2-4]
 	}
-	if fresh = sub.state.HasEnded(); fresh {
+	held.isNew = sub.state.HasEnded()
+	if held.isNew {
 		sub = st.Renew(sub)
 	}
 	sub.placed = true
-	return sub, fresh, replaced
+	held.sub = sub
+	return held
 }
 
 // giveBackSession undoes ownSession for a connection that is refused.
-func (st *sessionTable) giveBackSession(c *conn, sub *subscriber, fresh bool) {
-	if fresh {
+func (st *sessionTable) giveBackSession(c *conn, held heldSession) {
+	if sub := held.sub; held.isNew {
 		st.Remove(sub)
 		st.releaseSlot(sub)
 		sub.useMeter(nil)
@@ -143,19 +160,18 @@ func (st *sessionTable) giveBackSession(c *conn, sub *subscriber, fresh bool) {
 // attachStore asks the store for the session, if the session is stored or must be stored, or if the
 // store may still have an earlier one. ConnectTimeout does not limit this call, because the client
 // cannot influence how long a store takes. [MQTT-3.1.2-7]
-func (st *sessionTable) attachStore(
-	c *conn, sub *subscriber, fresh, replaced bool,
-) (store.Attached, error) {
+func (st *sessionTable) attachStore(c *conn, held heldSession) (store.Attached, error) {
+	sub := held.sub
 	pending := st.mode.removals(sub.key)
 	ended := pending.Find(sub.key)
-	if c.expiry == 0 && sub.Ref() == 0 && !replaced && ended == 0 {
+	if c.expiry == 0 && sub.Ref() == 0 && !held.replacesStored && ended == 0 {
 		return store.Attached{}, nil
 	}
 	if sub.Ref() == 0 && c.expiry > 0 && st.full() {
 		return store.Attached{}, errStoreFull
 	}
 	a := store.Attach{
-		ClientID: c.client.ID, MountPoint: c.ns.MountPoint, Clean: fresh, Keep: c.expiry > 0,
+		ClientID: c.client.ID, MountPoint: c.ns.MountPoint, Clean: held.isNew, Keep: c.expiry > 0,
 		Expiry: c.expiry, Now: clock.Now(), Owner: sub,
 	}
 	if away := sub.away.Load(); away != nil && !away.due.IsZero() {
@@ -165,10 +181,14 @@ func (st *sessionTable) attachStore(
 		a.Will = &w.Will
 	}
 	at, err := st.askStore(a)
-	if err == nil {
-		pending.Confirm(sub.key, ended)
+	if err != nil {
+		return at, err
 	}
-	return at, err
+	pending.Confirm(sub.key, ended)
+	if !held.isNew && at.Ref != sub.Ref() {
+		return at, errSessionLost
+	}
+	return at, nil
 }
 
 // detach releases the session after the connection has ended. If another connection has taken over
@@ -180,7 +200,7 @@ func (st *sessionTable) detach(c *conn) {
 			return
 		}
 		if c.Meter != nil && c.will() != nil {
-			defer chargedConn{c}.awaitWillTurn().End()
+			defer c.charges().awaitWillTurn(st.ctx).End()
 		}
 		st.leave(sub, c)
 	}
@@ -201,7 +221,7 @@ func (st *sessionTable) leave(sub *subscriber, c *conn) {
 	leaveFeeds(c)
 	var grace uint32
 	if c.handedOver() {
-		grace = moveGrace
+		grace = relay.GraceSeconds
 	}
 	w, expiry := c.will(), max(c.expiry, grace)
 	if errors.Is(c.closeCause(), errDisconnect) {

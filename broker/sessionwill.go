@@ -16,6 +16,6 @@ func (s Session) Will() (request Access, ok bool) {
 	m := w.Message
 	return Access{
 		Client: c.client, Action: ActionWill, QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload),
-		Topic: DelaysOf(s.b).target(s.b.options.Load(), []byte(m.Topic)),
+		Topic: s.b.options.Load().delays.Target([]byte(m.Topic)),
 	}, true
 }

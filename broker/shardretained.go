@@ -12,11 +12,11 @@ func (b *Broker) ReplaceRetained(shard byte, all []*store.Message) {
 }
 
 // loadRetained is the function RetainedOf of store.Recovery.
-func (b *Broker) loadRetained(shard byte, all []*store.Message) {
-	if n := b.cluster.numberer; n != nil {
+func (m *member) loadRetained(shard byte, all []*store.Message) {
+	if n := m.numberer; n != nil {
 		n.Gaining(shard)
 	}
-	b.retained.shards.Load(shard, all)
+	m.retained.shards.Load(shard, all)
 }
 
 // PartitionRetained says that only the owner of a shard has its retained messages, until

@@ -15,7 +15,7 @@ func TestTheLastOwnerDoesNotUndoTheRetainedMessagesOfAGainedShard(t *testing.T) 
 	t.Parallel()
 	b, shard := Make(), store.ShardOf("state")
 	var r store.Recovery
-	b.join(silentCluster{}, &r)
+	b.cluster.join(silentCluster{}, &r)
 	value := func(text string) []*store.Message {
 		return []*store.Message{{Topic: "state", Payload: []byte(text)}}
 	}

@@ -250,7 +250,7 @@ func (c *conn) reportLimit(bt *batch, filter string, err error) {
 	if event := bt.o.Events.Limited; event != nil {
 		event(c.client, filter, err)
 	}
-	if c.version == mqtt.V5 && !c.terse {
+	if c.wantsReasons() {
 		bt.why = err.Error()
 	}
 }

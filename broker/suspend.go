@@ -17,8 +17,8 @@ type suspendable interface {
 
 // admission decides which sessions a node of a cluster serves while it is impaired.
 type admission struct {
-	b       *Broker
-	current atomic.Pointer[suspension] // It is nil while the node may serve stored sessions.
+	connections *connections
+	current     atomic.Pointer[suspension] // It is nil while the node may serve stored sessions.
 }
 
 // suspension is a time in which the node serves no stored sessions.
@@ -45,7 +45,7 @@ func (a *admission) suspend(cause error, stalled bool) {
 		return
 	}
 	var stored []*conn
-	a.b.connections.each(func(c *conn) {
+	a.connections.each(func(c *conn) {
 		proxied := c.proxy() != nil && c.expiry > 0
 		if proxied || c.accepted() && c.ns.hasClients() && c.sub.Ref() != 0 {
 			stored = append(stored, c)
@@ -79,17 +79,17 @@ func (a *admission) awaitResumption(ctx context.Context) error {
 // cleanHome returns the node that serves a clean session. That is this one, unless it is stalled
 // while another one owns the client's shard. A broker with a full disk has rules of its own for
 // clean sessions (see Broker.Stalled), and keeps them.
-func (a *admission) cleanHome(ctx context.Context, c *conn) uint64 {
-	s := a.current.Load()
+func (m *member) cleanHome(ctx context.Context, c *conn) uint64 {
+	s := m.admission.current.Load()
 	_, forwarded := c.Net().(*forwardedConn)
-	if s == nil || !s.stalled || forwarded || c.b.Stalled() != nil {
-		return c.b.cluster.Node()
+	if s == nil || !s.stalled || forwarded || m.stalled() != nil {
+		return m.Node()
 	}
 	ctx, cancel := context.WithTimeout(ctx, longWait)
 	defer cancel()
-	node, err := c.b.cluster.Home(ctx, store.ShardOf(c.sessionKey()))
+	node, err := m.Home(ctx, store.ShardOf(c.sessionKey()))
 	if err != nil {
-		return c.b.cluster.Node()
+		return m.Node()
 	}
 	return node
 }

@@ -49,3 +49,10 @@ func (c *conn) fetch(bt *batch) {
 	defer c.Unlock()
 	c.pump(bt)
 }
+
+// sendWaiting sends the messages that may leave now.
+func (c *conn) sendWaiting() {
+	bt := c.b.newBatch()
+	defer bt.finish(nil)
+	c.fetch(bt)
+}

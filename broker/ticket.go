@@ -1,16 +1,14 @@
 package broker
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
-	"io"
-	"slices"
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/broker/internal/ownership"
+	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
@@ -44,16 +42,6 @@ func (t *ticket) encode() []byte {
 	return b
 }
 
-// readTicket reads an encoded ticket, and nothing after it.
-func readTicket(r io.Reader) ([]byte, error) {
-	var b bytes.Buffer
-	_, err := io.CopyN(&b, r, 4)
-	if err == nil {
-		_, err = io.CopyN(&b, r, int64(binary.BigEndian.Uint32(b.Bytes())))
-	}
-	return b.Bytes(), err
-}
-
 func decodeTicket(p []byte) (*ticket, error) {
 	d := wire.Decoder{P: p[4:]}
 	t := &ticket{ref: store.Ref(d.Uint()), cursor: d.Uint(), connect: d.Bytes(d.Uint())}
@@ -72,22 +60,24 @@ func decodeTicket(p []byte) (*ticket, error) {
 }
 
 // takeTicket reads the ticket of a connection that has moved here. Its CONNECT becomes the input.
-func (r *handshakeReader) takeTicket() error {
-	if r.c.b.mode.sharesStore() {
-		r.c.withExtra() // for Prove
+func (c *conn) takeTicket(in *login) error {
+	if c.b.mode.sharesStore() {
+		c.withExtra() // for Prove
 	}
-	if f, ok := r.c.Net().(*forwardedConn); !ok || !f.moved {
+	if f, ok := c.Net().(*forwardedConn); !ok || !f.moved {
 		return nil
 	}
-	data, err := readTicket(r.c.Net())
-	if err == nil {
-		r.ticket, err = decodeTicket(data)
+	data, err := relay.ReadTicket(c.Net())
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		r.p = slices.Clip(r.ticket.connect)
-		r.c.extra.proof.Store(new(r.ticket.proof))
+	in.ticket, err = decodeTicket(data)
+	if err != nil {
+		return err
 	}
-	return err
+	in.Inject(in.ticket.connect)
+	c.extra.proof.Store(new(in.ticket.proof))
+	return nil
 }
 
 // Prove records that an expensive check of a login has succeeded. digest must cover all that the

@@ -248,8 +248,8 @@ func (t *Traced) Connect() (p *mqtt.Connect, sent bool) {
 	if c.terse {
 		props.SetRequestProblemInfo(false)
 	}
-	if c.extra != nil && c.extra.authMethod != "" {
-		props.SetAuthMethod(c.extra.authMethod)
+	if c.authMethod() != "" {
+		props.SetAuthMethod(c.authMethod())
 	}
 	return p, false
 }

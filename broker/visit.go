@@ -30,13 +30,10 @@ func (v Visit) MaxPayload() int64 {
 // Publish returns when the message is durable. It uses the topic, payload, properties, QoS and
 // retain flag of m.
 func (v Visit) Publish(ctx context.Context, m store.Message) error {
-	c, name := v.client, []byte(m.Topic)
-	_, target, err := DelaysOf(v.b).split(v.b.options.Load(), name)
+	c := v.client
+	name, _, err := v.b.options.Load().delays.Split([]byte(m.Topic))
 	if err != nil {
 		return err
-	}
-	if target != nil {
-		name = target
 	}
 	a := v.b.allowance(c, "")
 	if a != nil {

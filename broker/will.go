@@ -56,11 +56,11 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 	if tooLong(c, w.Topic) {
 		return nil, errMountedTooLong
 	}
-	if _, _, err := DelaysOf(c.b).split(l, []byte(c.ns.MountPoint+w.Topic)); err != nil {
+	if _, _, err := l.delays.Split([]byte(c.ns.MountPoint + w.Topic)); err != nil {
 		return nil, WithReason(fmt.Errorf("will: %w", err), err.Error())
 	}
 	if err := c.consult(ctx, Access{
-		Client: c.client, Action: ActionWill, Topic: DelaysOf(c.b).target(l, []byte(w.Topic)),
+		Client: c.client, Action: ActionWill, Topic: l.delays.Target([]byte(w.Topic)),
 		QoS: w.QoS, Retain: w.Retain,
 	}); err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
 		return nil, fmt.Errorf("will: %w", err)
 	}
 	a := Access{
-		Client: c.client, Action: ActionWill, Topic: DelaysOf(c.b).target(l, []byte(w.Topic)),
+		Client: c.client, Action: ActionWill, Topic: l.delays.Target([]byte(w.Topic)),
 		QoS: w.QoS, Retain: w.Retain, Size: len(w.Payload),
 	}
 	var denial error
@@ -184,7 +184,7 @@ func (bt *batch) finishWillIn(t *ownership.Term, m *store.Message) {
 // mayBlockOn reports whether a hook may wait when it is asked about a will.
 func (b *Broker) mayBlockOn(w *will) bool {
 	m, o := w.Message, b.options.Load()
-	return o.mayBlock(DelaysOf(b).target(o, []byte(m.Topic)), len(m.Payload)+len(m.Properties)) ||
+	return o.mayBlock(o.delays.Target([]byte(m.Topic)), len(m.Payload)+len(m.Properties)) ||
 		b.quotaMayWait(w) || w.outlivesTenant(o)
 }
 
@@ -206,7 +206,7 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 	m := *w.Message
 	m.Accepted = 0 // See will.setConnection.
 	a := Access{
-		Client: w.client, Action: ActionWill, Topic: DelaysOf(b).target(bt.o, []byte(m.Topic)),
+		Client: w.client, Action: ActionWill, Topic: bt.o.delays.Target([]byte(m.Topic)),
 		QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload),
 	}
 	if w.outlivesTenant(bt.o) {

@@ -1,5 +1,7 @@
-// Package handshake limits the memory of connections that are not accepted yet. The bytes that they
-// use beyond a small allowance each must not exceed a total.
+// Package handshake has what a connection needs until it is accepted: a Reader for its packets, a
+// Context, and the limits for such connections.
+//
+// The bytes that they use beyond a small allowance each must not exceed the total of a Budget.
 //
 // If a connection needs more than is left, another one is closed: the oldest that still has to send
 // the rest of a packet. A normal client sends a packet without a long pause, and one that sends

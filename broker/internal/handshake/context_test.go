@@ -1,4 +1,4 @@
-package broker
+package handshake
 
 import (
 	"context"
@@ -8,22 +8,23 @@ import (
 	"time"
 )
 
-func newLoginContext(parent context.Context) *loginContext {
-	c := &conn{b: &Broker{environment: environment{ctx: parent}}}
-	return &loginContext{parent: connContext{c}, deadline: time.Now().Add(time.Minute)}
+type connKey struct{}
+
+func newLoginContext(parent context.Context) *Context {
+	return NewContext(context.WithValue(parent, connKey{}, "conn"), time.Now().Add(time.Minute))
 }
 
 func TestALoginContextEndsLikeOneWithADeadline(t *testing.T) {
 	t.Parallel()
-	awaitDeadline := func(*loginContext, func()) { <-time.After(time.Hour) }
+	awaitDeadline := func(*Context, func()) { <-time.After(time.Hour) }
 	endings := []struct {
 		name string
-		end  func(x *loginContext, shutDown func())
+		end  func(x *Context, shutDown func())
 		want error
 	}{
 		{"deadline", awaitDeadline, context.DeadlineExceeded},
-		{"shutdown", func(_ *loginContext, shutDown func()) { shutDown() }, context.Canceled},
-		{"end", func(x *loginContext, _ func()) { x.end() }, context.Canceled},
+		{"shutdown", func(_ *Context, shutDown func()) { shutDown() }, context.Canceled},
+		{"end", func(x *Context, _ func()) { x.End() }, context.Canceled},
 	}
 	for _, ending := range endings {
 		synctest.Test(t, func(t *testing.T) {
@@ -34,7 +35,7 @@ func TestALoginContextEndsLikeOneWithADeadline(t *testing.T) {
 				if waitedFor {
 					ctx, cancel = context.WithCancel(x)
 				}
-				if ctx.Err() != nil || ctx.Value(connKey{}) != x.parent.c {
+				if ctx.Err() != nil || ctx.Value(connKey{}) != "conn" {
 					t.Errorf("%s: the context has ended early, or lacks its connection", ending.name)
 				}
 				ending.end(x, shutDown)
@@ -54,7 +55,7 @@ func TestALoginThatDoesNotWaitStartsNoTimer(t *testing.T) {
 	x := newLoginContext(t.Context())
 	_, _ = x.Deadline()
 	_, _ = x.Err(), x.Value(connKey{})
-	x.end()
+	x.End()
 	if x.timed != nil {
 		t.Error("the context has a timer")
 	}

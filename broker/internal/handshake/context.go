@@ -1,4 +1,4 @@
-package broker
+package handshake
 
 import (
 	"context"
@@ -6,28 +6,36 @@ import (
 	"time"
 )
 
-// loginContext is the context of a login. It behaves like one from context.WithDeadline, but it
+// Context is the context of a login. It behaves like one from context.WithDeadline, but it
 // starts a timer and registers with the broker's context only when somebody asks for Done. Most
 // logins never wait, and need neither.
-type loginContext struct {
-	parent   connContext
+type Context struct {
+	parent   context.Context
 	deadline time.Time
 
 	mu     sync.Mutex      // guards the fields below
 	timed  context.Context // nil until it is needed
 	cancel context.CancelFunc
-	ended  bool // end was called
+	ended  bool // End was called.
 }
 
-func (x *loginContext) Deadline() (time.Time, bool) { return x.deadline, true }
+// NewContext returns a Context that ends with parent, or at the deadline. The caller must call End.
+func NewContext(parent context.Context, deadline time.Time) *Context {
+	return &Context{parent: parent, deadline: deadline}
+}
 
-func (x *loginContext) Done() <-chan struct{} {
+// Deadline implements context.Context.
+func (x *Context) Deadline() (time.Time, bool) { return x.deadline, true }
+
+// Done implements context.Context.
+func (x *Context) Done() <-chan struct{} {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.withTimer().Done()
 }
 
-func (x *loginContext) Err() error {
+// Err implements context.Context.
+func (x *Context) Err() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.timed == nil && !x.ended && x.parent.Err() == nil && time.Until(x.deadline) > 0 {
@@ -36,7 +44,8 @@ func (x *loginContext) Err() error {
 	return x.withTimer().Err()
 }
 
-func (x *loginContext) Value(key any) any {
+// Value implements context.Context.
+func (x *Context) Value(key any) any {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.timed != nil {
@@ -46,7 +55,7 @@ func (x *loginContext) Value(key any) any {
 }
 
 // withTimer returns timed, and makes it first if necessary. mu is held.
-func (x *loginContext) withTimer() context.Context {
+func (x *Context) withTimer() context.Context {
 	if x.timed == nil {
 		x.timed, x.cancel = context.WithDeadline(x.parent, x.deadline)
 		if x.ended {
@@ -56,8 +65,8 @@ func (x *loginContext) withTimer() context.Context {
 	return x.timed
 }
 
-// end cancels the context.
-func (x *loginContext) end() {
+// End cancels the context.
+func (x *Context) End() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.ended = true

@@ -1,20 +1,23 @@
-package broker
+package relay
 
-import "github.com/uniomq/unio/mqtt"
+import (
+	"github.com/uniomq/unio/broker/internal/packetsize"
+	"github.com/uniomq/unio/mqtt"
+)
 
 // framing follows the packets in a stream of bytes.
 type framing struct {
 	left    int // bytes of the packet after its head
-	head    [maxHeader]byte
+	head    [packetsize.MaxHeader]byte
 	have    uint8 // bytes of head
 	toCode  uint8 // bytes up to and with the reason code of CONNACK
 	connack bool  // with success
 	ended   bool  // by DISCONNECT
 }
 
-// advance returns how many bytes of p come before a moveMarker.
+// advance returns how many bytes of p come before a Marker.
 func (f *framing) advance(p []byte) int {
-	for i := 0; i < len(p) && f.have < maxHeader; i++ {
+	for i := 0; i < len(p) && f.have < packetsize.MaxHeader; i++ {
 		switch {
 		case f.left > 0 && f.toCode > 0:
 			f.left, f.toCode = f.left-1, f.toCode-1
@@ -22,7 +25,7 @@ func (f *framing) advance(p []byte) int {
 		case f.left > 0:
 			n := min(f.left, len(p)-i)
 			f.left, i = f.left-n, i+n-1
-		case f.have == 0 && p[i] == moveMarker:
+		case f.have == 0 && p[i] == Marker:
 			return i
 		default:
 			f.addHead(p[i])
@@ -34,9 +37,10 @@ func (f *framing) advance(p []byte) int {
 func (f *framing) addHead(b byte) {
 	f.head[f.have] = b
 	f.have++
-	if size := announcedSize(f.head[:f.have]); size > 0 {
+	if size := packetsize.Announced(f.head[:f.have]); size > 0 {
 		kind := mqtt.Type(f.head[0] >> 4)
-		if f.ended = kind == mqtt.DISCONNECT; kind == mqtt.CONNACK {
+		f.ended = kind == mqtt.DISCONNECT
+		if kind == mqtt.CONNACK {
 			f.toCode = 2
 		}
 		f.left, f.have = size-int(f.have), 0

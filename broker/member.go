@@ -1,0 +1,161 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/uniomq/unio/broker/internal/filterset"
+	"github.com/uniomq/unio/broker/internal/lookup"
+	"github.com/uniomq/unio/broker/internal/ownership"
+	"github.com/uniomq/unio/broker/internal/relay"
+	"github.com/uniomq/unio/broker/internal/sessiontable"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// member is the mode of a broker in a cluster, with the state that only such a broker has.
+type member struct {
+	*environment
+	router   *router
+	sessions *sessionTable
+	retained *retainedMessages
+
+	Cluster
+	orderly orderly     // the Cluster, if it has these methods
+	keeper  willKeeper  // the same
+	batcher batcher     // the same
+	keyed   keyedRouter // the same
+	caller  caller      // the same
+	// numberer is nil if the Cluster lacks these methods.
+	numberer numberer
+
+	shards    ownership.Shards
+	obsolete  []store.Ref // sessions in a shard that is being gained, which must end
+	proxies   relay.Table
+	redirects relay.Redirects
+
+	admission admission
+	moves     moveRecords
+}
+
+// join makes the broker a member of a cluster, and r tell it of its shards.
+func (m *member) join(c Cluster, r *store.Recovery) {
+	m.mode, m.Cluster = m, c
+	m.shards.Join()
+	for shard := range store.AllShards.All {
+		m.retained.ledger.SetOwned(shard, false)
+	}
+	m.orderly, _ = c.(orderly)
+	m.batcher, _ = c.(batcher)
+	m.keyed, _ = c.(keyedRouter)
+	m.caller, _ = c.(caller)
+	m.retained.owners = lookup.New(m.caller)
+	m.numberer, _ = c.(numberer)
+	m.keeper, _ = c.(willKeeper)
+	m.moves.environment, m.moves.node = m.environment, c
+	m.moves.cluster, _ = c.(ticketChecker)
+	if s, ok := c.(suspendable); ok {
+		s.OnSuspend(m.admission.suspend)
+	}
+	r.RetainedOf, r.Parcel = m.loadRetained, m.feedParcel
+	r.Gained, r.Lost = m.gainShard, m.loseShard
+}
+
+// memberBatch is what a batch needs in a cluster.
+type memberBatch struct {
+	arrival   *Arrival       // what Deliver delivers; nil: the message was accepted here
+	numbered  store.ShardSet // for which the number of the arrival is staged
+	author    author         // It is that of bt.message, if that is a will or from a client.
+	parcel    *Parcel        // collects where bt.message must go; nil: nowhere else
+	parcels   []*Parcel      // that must have arrived before the acknowledgements are sent
+	announces bool           // others must know new subscriptions before that
+	promises  bool           // one of them is at QoS 1 or 2, so most others must know it
+}
+
+func (m *member) claim(ctx context.Context, c *conn, in *login) error {
+	if err := c.remains(ctx); err != nil {
+		return err
+	}
+	x, key, stored := c.withExtra(), c.sessionKey(), c.expiry > 0
+	if stored {
+		term := m.shards.Term(store.ShardOf(key))
+		if err := term.BeginLogin(ctx); err != nil {
+			return err
+		}
+		in.term = term
+	}
+	isPresent := func(ctx context.Context) error { return c.checkPresence(ctx, in) }
+	if m.numberer == nil {
+		x.claim = m.Claim(ctx, key, stored, isPresent)
+	} else {
+		x.claim = m.numberer.ClaimAs(ctx, key, x.born, stored, isPresent)
+	}
+	if !c.holdsClaim() {
+		return sessiontable.ErrSuperseded
+	}
+	if x.will != nil && m.comparesNumbers() {
+		x.will.setConnection(x.claim)
+	}
+	return nil
+}
+
+func (m *member) attached(c *conn, sub *subscriber) {
+	switch {
+	case !c.holdsClaim():
+		c.Close(mqtt.SessionTakenOver)
+	case sub.Ref() != 0 && !m.owns(sub):
+		m.sessions.forgetSession(sub) // loseShard may not have seen that it is stored
+	}
+}
+
+func (m *member) release(c *conn) {
+	if c.claim() != 0 {
+		m.Release(c.sessionKey(), c.claim())
+	}
+}
+
+func (*member) announce(bt *batch, promises bool) bool {
+	bt.announces, bt.promises = true, bt.promises || promises
+	return true
+}
+
+func (*member) sharesStore() bool { return true }
+
+func (m *member) owns(sub *subscriber) bool { return m.shards.Has(sub.Ref().Shard()) }
+
+func (m *member) awake(ctx context.Context) { m.Awake(ctx) }
+
+func (m *member) reference(from Door) string { return m.Reference(0, from) }
+
+func (m *member) subscribed(sub *subscriber, filter string) {
+	m.Subscribed(filter, sub.Ref() != 0, sub.Ref().Shard())
+}
+
+func (m *member) unsubscribed(sub *subscriber, filter string) {
+	m.Unsubscribed(filter, sub.Ref() != 0, sub.Ref().Shard())
+}
+
+func (m *member) attendance(sub *subscriber) {
+	if _, shared := sub.filters.Count(); shared > 0 {
+		for _, filter := range sub.filters.All() {
+			if filterset.IsShared(filter) {
+				m.Attendance(filter)
+			}
+		}
+	}
+}
+
+func (m *member) passOn(bt *batch, ref store.Ref, d *store.Delivery) {
+	if p := m.Member(d.Group); p != nil {
+		bt.use(d.Message)
+		bt.message.outbox = ref
+		m.dispatch(bt, bt.placeByKey(p))
+	}
+}
+
+func (m *member) removals(key string) *sessiontable.Removals {
+	return &m.shards.Term(store.ShardOf(key)).Removals
+}
+
+func (m *member) voidTicket(sub *subscriber) { m.moves.delete(sub) }
+
+func (m *member) discardStored(ref store.Ref) { m.obsolete = append(m.obsolete, ref) }
