@@ -53,7 +53,7 @@ func (c *conn) checkMessage(bt *batch, o *Options, p *mqtt.Publish) mqtt.ReasonC
 		c.dismiss(DropRefused, p.Topic)
 		return mqtt.TopicNameInvalid
 	}
-	if onlyForReading(o, c, p.Topic) {
+	if c.isOnlyForReading(o, p.Topic) {
 		c.dismiss(DropRefused, p.Topic)
 		if p.QoS > 0 && !c.terse {
 			bt.why = whyOnlyForReading

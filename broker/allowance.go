@@ -100,8 +100,8 @@ func (a *allowed) limits() []charge.Limit {
 }
 
 // allowance may return nil.
-func (b *Broker) allowance(c *Client, mountPoint string) *allowed {
-	l := b.options.Load().Limiter
+func (e *environment) allowance(c *Client, mountPoint string) *allowed {
+	l := e.options.Load().Limiter
 	if l == nil {
 		return nil
 	}
@@ -109,7 +109,7 @@ func (b *Broker) allowance(c *Client, mountPoint string) *allowed {
 	if found == nil {
 		return nil
 	}
-	a := &allowed{Allowance: found, client: c, quota: l.Quota(b.ctx, c)}
+	a := &allowed{Allowance: found, client: c, quota: l.Quota(e.ctx, c)}
 	for k := range caps {
 		a.caps[k] = a.Cap(k)
 	}

@@ -7,9 +7,9 @@ import (
 )
 
 // automatic returns what Options.AutoSubscribe has for the client.
-func (c *conn) automatic() []mqtt.Subscription {
-	if of := c.b.options.Load().AutoSubscribe; of != nil {
-		return of(c.client)
+func (who *identity) automatic(o *Options) []mqtt.Subscription {
+	if of := o.AutoSubscribe; of != nil {
+		return of(who.client)
 	}
 	return nil
 }
@@ -18,7 +18,7 @@ func (c *conn) automatic() []mqtt.Subscription {
 // stored and known to all brokers, so CONNACK promises as much as a SUBACK.
 func (c *conn) autoSubscribe(bt *batch) error {
 	added := false
-	for _, s := range c.automatic() {
+	for _, s := range c.automatic(c.b.options.Load()) {
 		filter := c.mountFilter(s.Filter)
 		if !bt.accepts(s.Filter) || c.sub.filters.Has(filter) {
 			continue

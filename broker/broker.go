@@ -40,6 +40,7 @@ type Broker struct {
 	capacity    capacity
 	retained    retainedMessages
 	ledger      ledger.Ledger
+	wills       willPublisher
 	orphans     orphanQueue
 	trimmer     trimmer
 	cluster     member // It has no Cluster unless it is the mode.
@@ -104,11 +105,12 @@ func (b *Broker) connectParts() {
 		environment: env, ledger: &b.ledger, ownership: &b.cluster.shards,
 		Set: set, shards: partition.NewIndex(set), searches: make(chan struct{}, maxSearches()),
 	}
+	b.wills = willPublisher{environment: env, ledger: &b.ledger, retained: b.retained.shards}
 	b.capacity = capacity{environment: env, router: &b.router}
 	b.orphans = orphanQueue{environment: env, added: make(chan struct{}, 1)}
 	b.sessions = sessionTable{
 		environment: env, router: &b.router, ledger: &b.ledger, orphans: &b.orphans,
-		publishWill: b.publishWill, timers: sessiontable.NewTimers(),
+		wills: &b.wills, timers: sessiontable.NewTimers(),
 	}
 	b.sessions.Init(func(key string) *subscriber { return &subscriber{key: key} })
 	b.cluster = member{
@@ -340,25 +342,11 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 // Unlike Disconnect, it does not close a later connection that has the same client id. The cause is
 // as for Disconnect.
 func (b *Broker) DisconnectClient(client *Client, cause error) bool {
-	c := b.connOfClient(client)
+	c := b.sessions.connOfClient(client)
 	if c != nil {
 		c.Close(administrative(cause))
 	}
 	return c != nil
-}
-
-// connOfClient returns nil if the client is not connected any more.
-func (b *Broker) connOfClient(client *Client) *conn {
-	conns := b.connsOf(client.ID)
-	if t := client.Tenant; t != nil {
-		conns = []*conn{b.connOf(store.Key(client.ID, TenantPrefix(t.Name)))}
-	}
-	for _, c := range conns {
-		if c != nil && c.client == client {
-			return c
-		}
-	}
-	return nil
 }
 
 // Disconnect closes the connection with this client id, and reports whether there was one. If
@@ -369,7 +357,7 @@ func (b *Broker) connOfClient(client *Client) *conn {
 // mqtt.AdministrativeAction. The event Disconnected gets the cause, so it can name an operator. The
 // client does not see its text. [WithReason] adds a reason string for the client.
 func (b *Broker) Disconnect(clientID string, cause error) bool {
-	conns := b.connsOf(clientID)
+	conns := b.sessions.connsOf(clientID)
 	for _, c := range conns {
 		c.Close(administrative(cause))
 	}
@@ -386,12 +374,4 @@ func administrative(cause error) error {
 		return cause
 	}
 	return fmt.Errorf("%w: %w", cause, mqtt.AdministrativeAction)
-}
-
-// connOf returns the connection of the session with this store.Key, or nil if the session has none.
-func (b *Broker) connOf(key string) *conn {
-	if sub := b.sessions.Find(key); sub != nil {
-		return sub.conn.Load()
-	}
-	return nil
 }

@@ -345,7 +345,7 @@ func (m *member) evict(key string, stored bool) error {
 		ended = m.endEvictedSession(sub)
 	}
 	if ended == 0 {
-		ended = m.removals(key).Find(key)
+		ended = m.mode.removals(key).Find(key)
 	}
 	if ended == 0 {
 		return nil

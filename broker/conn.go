@@ -28,12 +28,11 @@ import (
 // Inbound half of sess.
 type conn struct {
 	netio.Conn
-	b      *Broker
-	ns     *namespace
-	client *Client // for hooks and events; it is complete when sub is set
-	sub    *subscriber
-	sess   *session.Session
-	extra  *extra // may be nil; it is set before other goroutines can find the connection
+	b *Broker
+	identity
+	sub   *subscriber
+	sess  *session.Session
+	extra *extra // may be nil; it is set before other goroutines can find the connection
 
 	terms
 
@@ -120,7 +119,7 @@ func (c *conn) pending() int {
 }
 
 func newConn(b *Broker, nc net.Conn, ns *namespace) *conn {
-	c := &conn{b: b, ns: ns, terms: terms{maxPacket: mqtt.MaxPacketSize}}
+	c := &conn{b: b, identity: identity{ns: ns}, terms: terms{maxPacket: mqtt.MaxPacketSize}}
 	if known, ok := netio.Accepted(nc).(*newcomer); ok {
 		c.client = (*Client)(known)
 	} else {

@@ -192,11 +192,11 @@ func (c *conn) admitClient(ctx context.Context, in *login, frame []byte) (err er
 	if err := c.logIn(ctx, in, frame); err != nil {
 		return err
 	}
-	if err := c.mayConnect(); err != nil {
+	if err := c.mayConnect(&c.b.environment); err != nil {
 		return err
 	}
 	if w := in.connect.Will; w != nil {
-		c.withExtra().will, err = c.newWill(ctx, w)
+		c.withExtra().will, err = c.newWill(ctx, &c.b.wills, w)
 	}
 	return err
 }
@@ -337,11 +337,11 @@ func authError(err error) error {
 }
 
 // checkTopic returns an error if a client must not use the topic name.
-func (b *Broker) checkTopic(name []byte) error {
+func (o *Options) checkTopic(name []byte) error {
 	if err := topic.ValidName(name); err != nil {
 		return fmt.Errorf("%w: %w", err, mqtt.TopicNameInvalid)
 	}
-	return b.options.Load().checkLevels(name)
+	return o.checkLevels(name)
 }
 
 // checkLevels is checkTopic for a name that mqtt.Publish.Decode has already found valid.

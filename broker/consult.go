@@ -21,24 +21,24 @@ type Consultant interface {
 }
 
 // consultant may return nil.
-func (c *conn) consultant() Consultant {
-	if !c.client.Granted {
+func (who *identity) consultant() Consultant {
+	if !who.client.Granted {
 		return nil
 	}
-	by, _ := c.client.Auth.(Consultant)
+	by, _ := who.client.Auth.(Consultant)
 	return by
 }
 
-func (c *conn) mustConsult(a Access) bool {
-	by := c.consultant()
+func (who *identity) mustConsult(a Access) bool {
+	by := who.consultant()
 	return by != nil && !by.Knows(a)
 }
 
-func (c *conn) consult(ctx context.Context, a Access) error {
-	if !c.mustConsult(a) {
+func (who *identity) consult(ctx context.Context, a Access) error {
+	if !who.mustConsult(a) {
 		return nil
 	}
-	return c.consultant().Consult(ctx, a)
+	return who.consultant().Consult(ctx, a)
 }
 
 // consultIn is consult for the packet that a batch handles.
@@ -56,18 +56,18 @@ func (c *conn) consultIn(bt *batch, a Access) error {
 	return c.consult(c.b.ctx, a)
 }
 
-func (c *conn) toPublish(p *mqtt.Publish) Access {
+func (who *identity) toPublish(o *Options, p *mqtt.Publish) Access {
 	return Access{
-		Client: c.client, Action: ActionPublish, QoS: p.QoS, Retain: p.Retain,
-		Topic: c.b.options.Load().delays.Target(p.Topic),
+		Client: who.client, Action: ActionPublish, QoS: p.QoS, Retain: p.Retain,
+		Topic: o.delays.Target(p.Topic),
 	}
 }
 
 // toSubscribe takes a filter with the mount point.
-func (c *conn) toSubscribe(filter string, o mqtt.SubscribeOptions) Access {
+func (who *identity) toSubscribe(filter string, o mqtt.SubscribeOptions) Access {
 	group, rest, _ := topic.SplitShare(filter)
 	return Access{
-		Client: c.client, Action: ActionSubscribe, Topic: c.unmount([]byte(rest)), Share: group,
+		Client: who.client, Action: ActionSubscribe, Topic: who.unmount([]byte(rest)), Share: group,
 		QoS: o.QoS(),
 	}
 }
@@ -91,7 +91,7 @@ func (c *conn) consultSession(ctx context.Context, sub *subscriber) error {
 		return nil
 	}
 	all := Session{c.b, sub}.Subscriptions()
-	for _, s := range c.automatic() {
+	for _, s := range c.automatic(c.b.options.Load()) {
 		if !lookUpFeed(c, s, nil).isOrdinary() {
 			continue
 		}

@@ -190,7 +190,7 @@ func (s Delays) AcceptDue(d *Delayed, tenant *Tenant) *store.Message {
 	if !d.fromClient {
 		return &m
 	}
-	source := b.source(&m)
+	source := b.sessions.source(&m)
 	defer b.containPanic(source)
 	if source.Partial && source.Tenant != nil && tenant != nil {
 		source.Tenant = tenant // It has the tenant's rules.

@@ -28,10 +28,10 @@ func (o *Options) may(a *Access) bool {
 }
 
 // mayConnect asks the Authorizer whether an authenticated client may connect.
-func (c *conn) mayConnect() error {
-	o := c.b.options.Load()
-	a := Access{Client: c.client, Action: ActionConnect}
-	if !c.b.counters.judged(a.Action, o.may(&a)) {
+func (who *identity) mayConnect(e *environment) error {
+	o := e.options.Load()
+	a := Access{Client: who.client, Action: ActionConnect}
+	if !e.counters.judged(a.Action, o.may(&a)) {
 		return o.denial(a)
 	}
 	return nil

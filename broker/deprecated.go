@@ -32,6 +32,6 @@ func (b *Broker) AddWaiting(n int64) { b.counters.waiting.Add(n) }
 
 // crowded reports whether the connections that are not accepted, with those of AddWaiting, have
 // reached a limit.
-func (b *Broker) crowded(limit int) bool {
-	return limit > 0 && b.counters.unaccepted.Load()+b.counters.waiting.Load() >= int64(limit)
+func (e *environment) crowded(limit int) bool {
+	return limit > 0 && e.counters.unaccepted.Load()+e.counters.waiting.Load() >= int64(limit)
 }

@@ -149,12 +149,12 @@ func (o *Options) reservedByFeed(tenant, name string) bool {
 	return false
 }
 
-// onlyForReading reports whether c must not publish to a topic, because it is below the prefix of a
+// isOnlyForReading reports whether the client must not publish to a topic, because it is below the prefix of a
 // feed. The name has the mount point.
-func onlyForReading(o *Options, c *conn, name []byte) bool {
-	own := len(c.ns.MountPoint)
+func (who *identity) isOnlyForReading(o *Options, name []byte) bool {
+	own := len(who.ns.MountPoint)
 	return len(name) > own && name[own] == '$' && len(o.Feeds) > 0 &&
-		o.reservedByFeed(c.client.TenantName(), string(name[own:]))
+		o.reservedByFeed(who.client.TenantName(), string(name[own:]))
 }
 
 const whyOnlyForReading = "topics with this prefix are only for subscribing: " +

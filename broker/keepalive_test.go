@@ -23,7 +23,7 @@ func TestSilentConnectionIsClosed(t *testing.T) {
 		b.wg.Go(func() { b.wheel.Run(b.ctx) })
 		nc, peer := net.Pipe()
 		defer peer.Close()
-		c := &conn{b: &b, ns: new(namespace), keepAlive: 3 * time.Second}
+		c := &conn{b: &b, identity: identity{ns: new(namespace)}, keepAlive: 3 * time.Second}
 		c.Init(&b.engine, nc, c)
 		began := time.Now()
 		c.lastSeen.Store(began.UnixNano())

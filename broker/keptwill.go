@@ -64,11 +64,11 @@ func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) error {
 func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 	b := c.b
 	if m.keeper == nil || sub.Ref() != 0 || c.will() == nil {
-		b.publishWill(w, sub)
+		b.wills.publishWill(w, sub)
 		return
 	}
 	end := func() {
-		m := b.acceptWill(w)
+		m := b.wills.acceptWill(w)
 		kept, err := b.cluster.keeper.EndWill(c.sessionKey(), c.claim(), m)
 		switch {
 		case err != nil:
@@ -79,7 +79,7 @@ func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 			bt.finish(nil)
 		}
 	}
-	if w != nil && b.mayBlockOn(w) {
+	if w != nil && b.wills.mayBlockOn(w) {
 		b.wg.Go(end)
 	} else {
 		end()
@@ -89,7 +89,7 @@ func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 // AcceptWill asks the Authorizer and the Interceptors about the will of a client whose broker is
 // lost. It returns the message for [Broker.PublishWills], or nil if there is none. It may wait for
 // a [Blocking] Interceptor and for Options.HoldTenant. It is for a Cluster.
-func (b *Broker) AcceptWill(w *store.Will) *store.Message { return b.acceptWill(storedWill(w)) }
+func (b *Broker) AcceptWill(w *store.Will) *store.Message { return b.wills.acceptWill(storedWill(w)) }
 
 // PublishWills puts wills into the outbox of a shard of this broker, in one transaction with a
 // value of this shard. It calls done when that is durable, or with the error of the store. It is

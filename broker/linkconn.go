@@ -111,7 +111,7 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 			c.dismiss(DropRefused, p.Topic)
 			code = mqtt.TopicNameInvalid
 		}
-	case c.b.checkTopic(p.Topic) != nil:
+	case c.b.options.Load().checkTopic(p.Topic) != nil:
 		c.dismiss(DropRefused, p.Topic)
 		code = mqtt.TopicNameInvalid
 	default:

@@ -102,7 +102,7 @@ func (alone) subscribed(*subscriber, string)                   {}
 func (alone) unsubscribed(*subscriber, string)                 {}
 func (alone) attendance(*subscriber)                           {}
 func (alone) sharesStore() bool                                { return false }
-func (alone) endWill(c *conn, sub *subscriber, w *will)        { c.b.publishWill(w, sub) }
+func (alone) endWill(c *conn, sub *subscriber, w *will)        { c.b.wills.publishWill(w, sub) }
 func (alone) beginWill(string) (func(), bool)                  { return nil, false }
 func (alone) announce(*batch, bool) bool                       { return false }
 func (alone) mayRoute(*conn, *batch, bool) (bool, error)       { return false, nil }

@@ -227,7 +227,7 @@ func promised(filter string, o mqtt.SubscribeOptions) bool {
 // returns their number. A Cluster calls it if other brokers may have acknowledged messages without
 // this one.
 func (b *Broker) EndGaps() int {
-	return b.endClean(errGap, func(c *conn) bool {
+	return b.sessions.endClean(errGap, func(c *conn) bool {
 		return slices.ContainsFunc(c.sub.filters.All(), func(filter string) bool {
 			s, ok := b.router.find(c.sub, filter)
 			return ok && promised(filter, mqtt.SubscribeOptions(s.Options))
@@ -242,13 +242,13 @@ var errUnretained = fmt.Errorf("this node was cut off from its cluster, so the c
 // QoS 0, and returns their number. A Cluster calls it when this broker is no longer cut off.
 // Devices then publish their state again.
 func (b *Broker) EndUnretained() int {
-	return b.endClean(errUnretained, func(c *conn) bool { return c.marks.Load()&markRetains != 0 })
+	return b.sessions.endClean(errUnretained, func(c *conn) bool { return c.marks.Load()&markRetains != 0 })
 }
 
 // endClean disconnects some of the clients without a stored session. It counts each one once, also
 // if a second call comes before the connection has ended.
-func (b *Broker) endClean(why error, which func(*conn) bool) (n int) {
-	for _, sub := range b.sessions.Part(nil, 0, 1) {
+func (st *sessionTable) endClean(why error, which func(*conn) bool) (n int) {
+	for _, sub := range st.Part(nil, 0, 1) {
 		if c := sub.conn.Load(); c != nil && sub.Ref() == 0 && which(c) {
 			if c.Close(why); c.marks.Or(markEnded)&markEnded == 0 {
 				n++

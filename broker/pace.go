@@ -49,9 +49,9 @@ func (s *subscriber) overflowed(o *Options) {
 
 // pace charges for bt.publish. The packet may have to wait, end the connection, or be refused.
 // Before v5 a refusal would look like an acknowledgement, so the packet waits instead.
-func (c *conn) pace(a *allowed, bt *batch, size int) (refused bool, err error) {
+func (a *allowed) pace(bt *batch, v mqtt.Version, size int) (refused bool, err error) {
 	p := MayWait
-	if c.version < mqtt.V5 && bt.publish.QoS > 0 {
+	if v < mqtt.V5 && bt.publish.QoS > 0 {
 		p = MustWait
 	}
 	a.wait, err = a.take(bt, ActionPublish, size, p)

@@ -32,14 +32,14 @@ func (c *conn) atCapacity() error {
 	} else if n := c.ns.MaxConnections; n > 0 && c.ns.count.Load() >= int64(n) {
 		err = c.fullListener()
 	}
-	if err != nil && !c.ns.TenantFromLogin && c.b.connOf(c.sessionKey()) == nil {
+	if err != nil && !c.ns.TenantFromLogin && c.b.sessions.connOf(c.sessionKey()) == nil {
 		return err
 	}
 	return nil
 }
 
-func (b *Broker) fullBroker() error {
-	return byOption("global_max_connections", b.options.Load().MaxConnections, ErrMaxConnections)
+func (e *environment) fullBroker() error {
+	return byOption("global_max_connections", e.options.Load().MaxConnections, ErrMaxConnections)
 }
 
 func (c *conn) fullListener() error {

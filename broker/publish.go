@@ -64,7 +64,7 @@ func (c *conn) receivePublish(frame []byte, bt *batch) (isOverLimit bool, err er
 	if err := c.sess.Resolve(p); err != nil {
 		return false, c.explainAlias(err)
 	}
-	needsBackend := c.client.Granted && c.mustConsult(c.toPublish(p))
+	needsBackend := c.client.Granted && c.mustConsult(c.toPublish(bt.o, p))
 	isOnLoop := bt.round != nil
 	if isOnLoop && (needsBackend || c.publishMayWait(bt, len(frame))) {
 		return false, errMayWait
@@ -73,7 +73,7 @@ func (c *conn) receivePublish(frame []byte, bt *batch) (isOverLimit bool, err er
 		return false, errSendAgain
 	}
 	if allowed := c.sub.allowed.Load(); allowed != nil {
-		isOverLimit, err = c.pace(allowed, bt, len(frame))
+		isOverLimit, err = allowed.pace(bt, c.version, len(frame))
 		if err != nil {
 			return false, err
 		}
@@ -83,7 +83,7 @@ func (c *conn) receivePublish(frame []byte, bt *batch) (isOverLimit bool, err er
 	c.client.Tenant.addMessage(UseReceived, len(p.Payload))
 	c.reportReceived(p)
 	if needsBackend && !isOverLimit {
-		return false, c.consultIn(bt, c.toPublish(p))
+		return false, c.consultIn(bt, c.toPublish(bt.o, p))
 	}
 	return isOverLimit, nil
 }
@@ -197,7 +197,7 @@ func (c *conn) checkPublish(p *mqtt.Publish) error {
 		return byOption("retain_available", false, errRetain) // [MQTT-3.2.2-14]
 	case len(p.Properties.SubscriptionIDs) > 0:
 		return errSubscriptionID // [MQTT-3.3.4-6]
-	case c.version < mqtt.V5 && tooLong(c, p.Topic):
+	case c.version < mqtt.V5 && tooLong(c.ns, p.Topic):
 		return errMountedTooLong
 	default:
 		return l.checkLevels(p.Topic)

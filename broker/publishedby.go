@@ -54,3 +54,12 @@ func partialClient(m *store.Message) *Client {
 	}
 	return c
 }
+
+// sessionOf returns the key of the session that has published a message. It finds the mount point
+// by the name of the listener and the topic.
+func (e *environment) sessionOf(m *store.Message) string {
+	if tenant := mount.PublishingTenant(m); tenant != "" {
+		return store.Key(m.ClientID, TenantPrefix(tenant))
+	}
+	return store.Key(m.ClientID, e.mounts.PointOf(publisherOf(m).Listener, m.Topic))
+}

@@ -155,13 +155,6 @@ func (bt *batch) limitWill(c *Client) {
 	}
 }
 
-// quotaMayWait reports whether limitWill may have to wait.
-func (b *Broker) quotaMayWait(w *will) bool {
-	m := w.Message
-	return m.Retain && b.options.Load().Limiter != nil && b.ledger.KindsFor(m.Topic) != 0 &&
-		(w.client.Partial && w.client.Tenant != nil || b.retained.shards.Lacks(m.Topic))
-}
-
 // limitProgram charges the tenant for bt.message, which the program publishes in its topics.
 // unrouted has what earlier messages of the same Unit will store. It may be nil.
 func (bt *batch) limitProgram(unrouted unitDemands) error {

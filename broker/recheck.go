@@ -37,7 +37,7 @@ func (b *Broker) Recheck(which func(*Client) bool) (ended int) {
 // RecheckClient is Recheck for one client. It does not look at the others.
 func (b *Broker) RecheckClient(client *Client) (ended int) {
 	b.rechecks.Add(1)
-	if c := b.connOfClient(client); c != nil && c.accepted() && c.sub.conn.Load() == c {
+	if c := b.sessions.connOfClient(client); c != nil && c.accepted() && c.sub.conn.Load() == c {
 		return b.recheckOne(c)
 	}
 	return 0
@@ -141,5 +141,5 @@ func (c *conn) recheckLogin(ctx context.Context, nc net.Conn, in *login) error {
 			return authError(err)
 		}
 	}
-	return c.mayConnect()
+	return c.mayConnect(&c.b.environment)
 }

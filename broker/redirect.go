@@ -84,8 +84,8 @@ func (m *member) redirect(c *conn, node uint64) error {
 }
 
 // drained returns errDrained, or errLeaves with the address of another broker if there is one.
-func (b *Broker) drained(from Door) error {
-	if to := b.mode.reference(from); to != "" {
+func (e *environment) drained(from Door) error {
+	if to := e.mode.reference(from); to != "" {
 		return &redirection{errLeaves, to}
 	}
 	return errDrained

@@ -154,10 +154,10 @@ func (b *Broker) Refuse(remote, local net.Addr, cause error) {
 }
 
 // refused counts and reports a connection that got no session.
-func (b *Broker) refused(c *Client, err error) {
-	b.counters.refused.Add(1)
-	b.counters.refusedBy[RefuseCauseOf(err)].Add(1)
-	if event := b.options.Load().Events.Refused; event != nil {
+func (e *environment) refused(c *Client, err error) {
+	e.counters.refused.Add(1)
+	e.counters.refusedBy[RefuseCauseOf(err)].Add(1)
+	if event := e.options.Load().Events.Refused; event != nil {
 		event(c, err)
 	}
 }

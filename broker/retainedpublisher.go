@@ -9,7 +9,7 @@ func (r Retained) Publisher(m *store.Message) *Client {
 	if m.ClientID == "" {
 		return nil
 	}
-	return r.b.source(m)
+	return r.b.sessions.source(m)
 }
 
 // publisherCache has the publisher of the last retained message that a batch has checked.
@@ -35,7 +35,7 @@ func (p *publisherCache) find(b *Broker, m *store.Message, reader *Client) *Clie
 	if key == p.key {
 		return p.client
 	}
-	client := b.source(m)
+	client := b.sessions.source(m)
 	if client.Partial && client.TenantName() == reader.TenantName() {
 		client.Tenant = reader.Tenant // It has the tenant's rules.
 	}
@@ -60,8 +60,8 @@ func (bt *batch) mayStillPublish(m *store.Message, reader *Client) bool {
 
 // source returns the client that has published a message. If that client is not connected, it
 // returns a Client with the data that the message has about it.
-func (b *Broker) source(m *store.Message) *Client {
-	c := b.connOf(b.sessionOf(m))
+func (st *sessionTable) source(m *store.Message) *Client {
+	c := st.connOf(st.sessionOf(m))
 	listener := publisherOf(m).Listener
 	if c != nil && c.client.Username == m.Username && c.client.Listener == listener {
 		return c.client

@@ -401,9 +401,9 @@ func (s *subscriber) fateWhileAway() DropCause {
 
 // mayReceive asks the Authorizer whether the client may get a message with this topic name and
 // payload size.
-func (c *conn) mayReceive(bt *batch, name []byte, size int, d *store.Delivery) bool {
+func (who *identity) mayReceive(bt *batch, name []byte, size int, d *store.Delivery) bool {
 	return bt.judged(ActionReceive, bt.o.may(&Access{
-		Client: c.client, Action: ActionReceive, Topic: name, QoS: d.QoS, Retain: d.Retain,
+		Client: who.client, Action: ActionReceive, Topic: name, QoS: d.QoS, Retain: d.Retain,
 		Size: size,
 	}))
 }

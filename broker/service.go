@@ -100,7 +100,7 @@ func (m *member) postponeRequests(o *Options, a *Arrival, missing *store.ShardSe
 // The topic has the mount point. The Authorizer decides, but no other hook and no trace gets the
 // payload, so it may be a secret. Answer reports whether it has sent the message.
 func (b *Broker) Answer(to *Client, topic string, payload []byte) bool {
-	c := b.connOfClient(to)
+	c := b.sessions.connOfClient(to)
 	if c == nil {
 		return false
 	}

@@ -375,18 +375,18 @@ func (s Session) ClearQueue() (n int, err error) {
 			return n, err
 		}
 		after = some[len(some)-1].Ordinal
-		n += s.b.settleQueued(s.sub, some)
+		n += s.b.sessions.settleQueued(s.sub, some)
 	}
 }
 
 // settleQueued removes those of the deliveries that were not sent. It returns how many.
-func (b *Broker) settleQueued(sub *subscriber, some []store.Delivery) (n int) {
-	bt := b.newBatch()
+func (st *sessionTable) settleQueued(sub *subscriber, some []store.Delivery) (n int) {
+	bt := st.newBatch()
 	defer bt.finish(nil)
 	for i := range some {
 		if some[i].State == store.Queued {
 			bt.stage().Settle(sub.Ref(), some[i].Ordinal)
-			b.ledger.Dequeued(sub, some[i].Message)
+			st.ledger.Dequeued(sub, some[i].Message)
 			n++
 		}
 	}

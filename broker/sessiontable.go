@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -24,8 +25,7 @@ type sessionTable struct {
 	router  *router
 	ledger  *ledger.Ledger
 	orphans *orphanQueue
-	// publishWill is Broker.publishWill, which asks the hooks.
-	publishWill func(w *will, sub *subscriber)
+	wills   *willPublisher
 
 	sessiontable.Table[*subscriber]
 	timers *sessiontable.Timers
@@ -236,7 +236,7 @@ func (st *sessionTable) leave(sub *subscriber, c *conn) {
 		return
 	}
 	if w != nil && max(w.Delay, grace) == 0 {
-		st.publishWill(w, sub)
+		st.wills.publishWill(w, sub)
 		w = nil
 	}
 	left := &away{since: now, cause: c.endCause(), username: c.client.Username}
@@ -280,7 +280,7 @@ func (st *sessionTable) endSession(sub *subscriber) {
 	if away := sub.away.Load(); away != nil {
 		w := away.will
 		away.will = nil
-		st.publishWill(w, sub)
+		st.wills.publishWill(w, sub)
 	}
 }
 
@@ -386,4 +386,41 @@ func (bt *batch) stageRemoval(key string, ref store.Ref) <-chan error {
 		done <- err
 	}
 	return done
+}
+
+// connOf returns the connection of the session with this store.Key, or nil if the session has none.
+func (st *sessionTable) connOf(key string) *conn {
+	if sub := st.Find(key); sub != nil {
+		return sub.conn.Load()
+	}
+	return nil
+}
+
+// connOfClient returns nil if the client is not connected any more.
+func (st *sessionTable) connOfClient(client *Client) *conn {
+	conns := st.connsOf(client.ID)
+	if t := client.Tenant; t != nil {
+		conns = []*conn{st.connOf(store.Key(client.ID, TenantPrefix(t.Name)))}
+	}
+	for _, c := range conns {
+		if c != nil && c.client == client {
+			return c
+		}
+	}
+	return nil
+}
+
+// connsOf returns the connections with a client id. There is at most one for each mount point.
+func (st *sessionTable) connsOf(clientID string) []*conn {
+	var conns []*conn
+	add := func(point string) {
+		if c := st.connOf(store.Key(clientID, point)); c != nil && !slices.Contains(conns, c) {
+			conns = append(conns, c)
+		}
+	}
+	add("")
+	for _, m := range st.mounts.All() {
+		add(m.Point)
+	}
+	return conns
 }

@@ -153,7 +153,7 @@ func (c *conn) checkFilter(filter string, o mqtt.SubscribeOptions) error {
 	if _, _, shared := topic.SplitShare(filter); shared && o.NoLocal() {
 		return errSharedNoLocal // [MQTT-3.8.3-4]
 	}
-	if c.version < mqtt.V5 && tooLong(c, filter) {
+	if c.version < mqtt.V5 && tooLong(c.ns, filter) {
 		return errMountedTooLong
 	}
 	return nil

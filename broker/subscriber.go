@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/filterset"
+	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/internal/lib/charge"
@@ -85,4 +86,23 @@ func countedOf(t *session.Tally) *counted {
 func (s *subscriber) Tenant() string {
 	name, _ := SplitTenant(s.mountPoint())
 	return name
+}
+
+// clientID returns the client id of the session's client.
+func (s *subscriber) clientID() string {
+	id, _ := store.SplitKey(s.key)
+	return id
+}
+
+// mountPoint returns the mount point of the session's client.
+func (s *subscriber) mountPoint() string {
+	_, point := store.SplitKey(s.key)
+	return point
+}
+
+// hasPublished is sessionOf for a message from another broker, whose listeners may differ. A
+// delayed message has store.OriginNode, and is from no session any more.
+func (s *subscriber) hasPublished(m *store.Message) bool {
+	return s.clientID() == m.ClientID && s.Tenant() == mount.PublishingTenant(m) &&
+		m.Origin != store.OriginNode
 }

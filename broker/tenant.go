@@ -1,12 +1,10 @@
 package broker
 
 import (
-	"fmt"
 	"strings"
 	"sync/atomic"
 
 	"github.com/uniomq/unio/broker/internal/mount"
-	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
@@ -97,38 +95,6 @@ func (s Session) Tenant() string {
 func (b *Broker) DisconnectIn(tenant, clientID string, cause error) bool {
 	s, ok := b.Session(clientID, TenantPrefix(tenant))
 	return ok && s.Disconnect(cause)
-}
-
-var (
-	errTenantName = fmt.Errorf("an invalid name of a tenant: %w", mqtt.NotAuthorized)
-	errLateTenant = fmt.Errorf("the tenant is only known after an enhanced authentication: %w",
-		mqtt.NotAuthorized)
-)
-
-// nameTenant gives the client the tenant that it asks for.
-func (c *conn) nameTenant() {
-	if of := c.ns.TenantOf; of != nil {
-		if c.client.Tenant = of(c.client); c.client.Tenant != nil {
-			c.ns = c.ns.mountedAt(TenantPrefix(c.client.Tenant.Name))
-		}
-	}
-}
-
-// enterTenant mounts a client that has logged in at its tenant. unplaced says that no broker has
-// been chosen for its session yet.
-func (c *conn) enterTenant(unplaced bool) error {
-	t := c.client.Tenant
-	switch {
-	case t == nil:
-	case !ValidTenant(t.Name):
-		return errTenantName
-	case c.ns.MountPoint == TenantPrefix(t.Name):
-	case !unplaced:
-		return errLateTenant
-	default:
-		c.ns = c.ns.mountedAt(TenantPrefix(t.Name))
-	}
-	return nil
 }
 
 // SplitTenant splits a topic name, a filter without $share, or a mount point into the name of its

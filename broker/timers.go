@@ -87,7 +87,7 @@ func (st *sessionTable) publishDue(sub *subscriber) {
 	if away != nil && away.will != nil && !time.Now().Before(away.will.At) {
 		w := away.will
 		away.will = nil
-		st.publishWill(w, sub)
+		st.wills.publishWill(w, sub)
 	}
 }
 

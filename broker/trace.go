@@ -177,11 +177,11 @@ func (c *conn) trace(o *Options, p mqtt.Packet, sent bool) {
 }
 
 // mounted is mount without a batch, for what happens seldom.
-func (c *conn) mounted(name []byte) []byte {
-	if c.ns.MountPoint == "" {
+func (who *identity) mounted(name []byte) []byte {
+	if who.ns.MountPoint == "" {
 		return name
 	}
-	return append([]byte(c.ns.MountPoint), name...)
+	return append([]byte(who.ns.MountPoint), name...)
 }
 
 // traceEnd reports the end of c to the traces that it belongs to.

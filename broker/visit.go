@@ -39,7 +39,7 @@ func (v Visit) Publish(ctx context.Context, m store.Message) error {
 	if a != nil {
 		defer a.End()
 	}
-	switch err := v.b.checkTopic(name); {
+	switch err := v.b.options.Load().checkTopic(name); {
 	case err != nil:
 		return err
 	case Reserved(name) || IsControl(name) || v.forges(name):
@@ -146,7 +146,7 @@ func (v Visit) Charge(m *store.Message) error {
 // Retained returns what a subscription to a topic would get, or nil.
 func (v Visit) Retained(ctx context.Context, name string) (m *store.Message, err error) {
 	q := Access{Action: ActionSubscribe, Topic: []byte(name)}
-	if err := v.b.checkTopic(q.Topic); err != nil {
+	if err := v.b.options.Load().checkTopic(q.Topic); err != nil {
 		return nil, err
 	}
 	a := v.b.allowance(v.client, "")

@@ -3,10 +3,10 @@ package broker
 import (
 	"context"
 	"fmt"
-	"net/netip"
 
 	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/broker/internal/ownership"
+	"github.com/uniomq/unio/broker/internal/partition"
 	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -40,79 +40,88 @@ func WillTopic(ctx context.Context) string {
 
 // newWill checks the will of a CONNECT. It returns nil without an error if the client is accepted
 // without its will.
-func (c *conn) newWill(ctx context.Context, w *mqtt.Will) (*will, error) {
-	l := c.b.options.Load()
-	if err := c.b.checkTopic([]byte(w.Topic)); err != nil {
-		return nil, fmt.Errorf("will: %w", err)
-	}
-	switch {
-	case l.MaxMessageSize > 0 && len(w.Payload) > int(l.MaxMessageSize):
-		return nil, byOption("message_size_limit", l.MaxMessageSize, errWillTooLarge)
-	case w.QoS > byte(c.ns.MaxQoS):
-		return nil, byOption("max_qos", c.ns.MaxQoS, errWillQoS) // [MQTT-3.2.2-12]
-	case w.Retain && l.RefuseRetained:
-		return nil, byOption("retain_available", false, errWillRetain) // [MQTT-3.2.2-13]
-	}
-	if tooLong(c, w.Topic) {
-		return nil, errMountedTooLong
-	}
-	if _, _, err := l.delays.Split([]byte(c.ns.MountPoint + w.Topic)); err != nil {
-		return nil, WithReason(fmt.Errorf("will: %w", err), err.Error())
-	}
-	if err := c.consult(ctx, Access{
-		Client: c.client, Action: ActionWill, Topic: l.delays.Target([]byte(w.Topic)),
-		QoS: w.QoS, Retain: w.Retain,
-	}); err != nil {
+func (who *identity) newWill(ctx context.Context, ws *willPublisher, sent *mqtt.Will) (*will, error) {
+	o := ws.options.Load()
+	if err := who.checkWill(o, sent); err != nil {
 		return nil, err
 	}
-	w = new(*w) // a move repeats the CONNECT as it was sent
-	w.Topic = c.ns.MountPoint + w.Topic
-	if err := l.mountResponse(c.client, &w.Properties); err != nil {
+	a := Access{
+		Client: who.client, Action: ActionWill, Topic: o.delays.Target([]byte(sent.Topic)),
+		QoS: sent.QoS, Retain: sent.Retain,
+	}
+	if err := who.consult(ctx, a); err != nil {
+		return nil, err
+	}
+	w := *sent // A move repeats the CONNECT as it was sent.
+	w.Topic = who.ns.MountPoint + w.Topic
+	if err := o.mountResponse(who.client, &w.Properties); err != nil {
 		return nil, fmt.Errorf("will: %w", err)
 	}
-	a := Access{
-		Client: c.client, Action: ActionWill, Topic: l.delays.Target([]byte(w.Topic)),
-		QoS: w.QoS, Retain: w.Retain, Size: len(w.Payload),
+	a.Topic, a.Size = o.delays.Target([]byte(w.Topic)), len(w.Payload)
+	isAllowed, err := who.authorizeWill(ws.environment, a)
+	if err != nil && who.ns.DropDeniedWill {
+		ws.lose(who.client.tenantKey(), DropUnauthorized, w.Topic)
+		return nil, nil
 	}
-	var denial error
+	if !isAllowed {
+		return nil, err
+	}
+	return ws.keep(who.client, &w), nil
+}
+
+// checkWill returns an error for a will that the protocol or a limit forbids.
+func (who *identity) checkWill(o *Options, w *mqtt.Will) error {
+	if err := o.checkTopic([]byte(w.Topic)); err != nil {
+		return fmt.Errorf("will: %w", err)
+	}
 	switch {
-	case c.forges(a.Topic) && systopic.IsBridgeState(c.unmount(a.Topic)): // as below
-		return nil, nil
-	case Reserved(a.Topic) || IsControl(a.Topic) || c.forges(a.Topic) ||
-		onlyForReading(c.b.options.Load(), c, a.Topic):
-		denial = errWillReserved
-	case c.b.counters.judged(a.Action, l.may(&a)):
-	case systopic.IsBridgeState(a.Topic): // the client is a bridge, and is accepted without this will
-		return nil, nil
-	default:
-		denial = l.denial(a)
+	case o.MaxMessageSize > 0 && len(w.Payload) > int(o.MaxMessageSize):
+		return byOption("message_size_limit", o.MaxMessageSize, errWillTooLarge)
+	case w.QoS > byte(who.ns.MaxQoS):
+		return byOption("max_qos", who.ns.MaxQoS, errWillQoS) // [MQTT-3.2.2-12]
+	case w.Retain && o.RefuseRetained:
+		return byOption("retain_available", false, errWillRetain) // [MQTT-3.2.2-13]
+	case tooLong(who.ns, w.Topic):
+		return errMountedTooLong
 	}
-	if denial != nil && c.ns.DropDeniedWill {
-		c.b.lose(c.client.tenantKey(), DropUnauthorized, w.Topic)
-		return nil, nil
+	if _, _, err := o.delays.Split([]byte(who.ns.MountPoint + w.Topic)); err != nil {
+		return WithReason(fmt.Errorf("will: %w", err), err.Error())
 	}
-	if denial != nil {
-		return nil, denial
+	return nil
+}
+
+// authorizeWill decides about the topic of a will. An error refuses the client. A bridge that may
+// not publish its state gets none, and is accepted without its will.
+func (who *identity) authorizeWill(e *environment, a Access) (isAllowed bool, _ error) {
+	o := e.options.Load()
+	switch {
+	case who.forges(a.Topic) && systopic.IsBridgeState(who.unmount(a.Topic)):
+		return false, nil
+	case Reserved(a.Topic) || IsControl(a.Topic) || who.forges(a.Topic) ||
+		who.isOnlyForReading(o, a.Topic):
+		return false, errWillReserved
+	case e.counters.judged(a.Action, o.may(&a)):
+		return true, nil
+	case systopic.IsBridgeState(a.Topic):
+		return false, nil
 	}
+	return false, o.denial(a)
+}
+
+// keep returns a copy of an accepted will in the form in which it is stored.
+func (ws *willPublisher) keep(of *Client, w *mqtt.Will) *will {
 	p := &w.Properties
-	var address *netip.Addr
-	ip := c.client.IP()
-	if w.Retain && ip.IsValid() && c.b.ledger.KindsFor(w.Topic).Has(ledger.ByAddress) {
-		address = new(ip)
+	m := &store.Message{
+		Topic: w.Topic, Payload: append([]byte(nil), w.Payload...), Properties: p.AppendForwarded(nil),
+		ClientID: of.ID, Username: of.Username, Listener: ws.options.Load().storedListener(of),
+		QoS: w.QoS, Retain: w.Retain,
 	}
-	return &will{
-		client: c.client,
-		Will: store.Will{
-			Message: &store.Message{
-				Topic: w.Topic, Payload: append([]byte(nil), w.Payload...),
-				Properties: p.AppendForwarded(nil),
-				ClientID:   c.client.ID, Username: c.client.Username,
-				Listener: l.storedListener(c.client),
-				QoS:      w.QoS, Retain: w.Retain, Address: address,
-			},
-			Delay: p.WillDelay, Expiry: p.MessageExpiry, HasExpiry: p.Has(mqtt.PropMessageExpiry),
-		},
-	}, nil
+	if ip := of.IP(); w.Retain && ip.IsValid() && ws.ledger.KindsFor(w.Topic).Has(ledger.ByAddress) {
+		m.Address = new(ip)
+	}
+	return &will{client: of, Will: store.Will{
+		Message: m, Delay: p.WillDelay, Expiry: p.MessageExpiry, HasExpiry: p.Has(mqtt.PropMessageExpiry),
+	}}
 }
 
 // storedWill returns the will of a client that this broker has not seen.
@@ -122,21 +131,28 @@ func storedWill(w *store.Will) *will {
 	return &will{client: c, Will: *w}
 }
 
+// willPublisher asks the hooks about wills whose connections have ended, and routes them.
+type willPublisher struct {
+	*environment
+	ledger   *ledger.Ledger
+	retained *partition.Index
+}
+
 // publishWill publishes a will [MQTT-3.1.2-8]. w may be nil. publishWill does not wait: if an
 // Interceptor may have to wait, a goroutine publishes the will. [MQTT-3.1.2-14, -15, -16, -17]
 //
 // sub is the session of the client. If it is stored, the transaction with the will also says that
 // the will is no longer pending. So it is published exactly once, even if the broker ends.
-func (b *Broker) publishWill(w *will, sub *subscriber) {
+func (ws *willPublisher) publishWill(w *will, sub *subscriber) {
 	if w == nil {
 		return
 	}
 	ref := sub.Ref()
-	arrived, anyQoS := b.mode.beginWill(w.client.ID)
+	arrived, anyQoS := ws.mode.beginWill(w.client.ID)
 	// clearedIn is the term in which an earlier transaction has cleared the will, or nil.
 	publish := func(bt *batch, clearedIn *ownership.Term) {
 		bt.author = author{sub.key, w.connection()}
-		switch m := b.acceptWill(w); {
+		switch m := ws.acceptWill(w); {
 		case m == nil:
 		case m.QoS > 0 || anyQoS:
 			bt.routeWill(w.client, sub, m, ref)
@@ -147,19 +163,19 @@ func (b *Broker) publishWill(w *will, sub *subscriber) {
 			bt.routeWill(w.client, sub, m, 0)
 		}
 		if arrived != nil {
-			bt.afterOutbox(b.mode.termOf(sub), arrived)
+			bt.afterOutbox(ws.mode.termOf(sub), arrived)
 		}
 		bt.finish(nil)
 	}
-	bt := b.newBatch()
+	bt := ws.newBatch()
 	if ref != 0 {
 		bt.stage().ClearWill(ref)
 	}
-	if b.mayBlockOn(w) {
+	if ws.mayBlockOn(w) {
 		// the session may have another will when this one is published, so it is cleared now
 		bt.finish(nil)
-		clearedIn := b.mode.termOf(sub)
-		b.wg.Go(func() { publish(b.newBatch(), clearedIn) })
+		clearedIn := ws.mode.termOf(sub)
+		ws.wg.Go(func() { publish(ws.newBatch(), clearedIn) })
 		return
 	}
 	publish(bt, nil)
@@ -182,10 +198,10 @@ func (bt *batch) finishWillIn(t *ownership.Term, m *store.Message) {
 }
 
 // mayBlockOn reports whether a hook may wait when it is asked about a will.
-func (b *Broker) mayBlockOn(w *will) bool {
-	m, o := w.Message, b.options.Load()
+func (ws *willPublisher) mayBlockOn(w *will) bool {
+	m, o := w.Message, ws.options.Load()
 	return o.mayBlock(o.delays.Target([]byte(m.Topic)), len(m.Payload)+len(m.Properties)) ||
-		b.quotaMayWait(w) || w.outlivesTenant(o)
+		ws.quotaMayWait(w) || w.outlivesTenant(o)
 }
 
 // outlivesTenant reports whether the Tenant of the will's client may be out of date.
@@ -196,13 +212,13 @@ func (w *will) outlivesTenant(o *Options) bool {
 
 // acceptWill asks the hooks about a will, which may be nil. It returns the message that must be
 // routed, or nil.
-func (b *Broker) acceptWill(w *will) *store.Message {
+func (ws *willPublisher) acceptWill(w *will) *store.Message {
 	if w == nil {
 		return nil
 	}
-	bt := b.newBatch()
+	bt := ws.newBatch()
 	defer bt.finish(nil)
-	defer b.containPanic(w.client)
+	defer ws.containPanic(w.client)
 	m := *w.Message
 	m.Accepted = 0 // See will.setConnection.
 	a := Access{
@@ -210,7 +226,7 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 		QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload),
 	}
 	if w.outlivesTenant(bt.o) {
-		if t, release := bt.o.HoldTenant(b.ctx, w.client.Tenant.Name); t != nil {
+		if t, release := bt.o.HoldTenant(ws.ctx, w.client.Tenant.Name); t != nil {
 			defer release()
 			if t != w.client.Tenant {
 				a.Client = storedWill(&w.Will).client
@@ -221,7 +237,7 @@ func (b *Broker) acceptWill(w *will) *store.Message {
 	if Reserved(a.Topic) || IsControl(a.Topic) ||
 		!bt.judged(a.Action, bt.o.may(&a)) {
 		// checked again, because the rules or the broker may have changed since CONNECT
-		b.lose(w.client.tenantKey(), DropUnauthorized, m.Topic)
+		ws.lose(w.client.tenantKey(), DropUnauthorized, m.Topic)
 		return nil
 	}
 	if w.HasExpiry { // [MQTT-3.1.3.2] the interval counts from the publication
@@ -248,4 +264,11 @@ func (bt *batch) routeWill(c *Client, from *subscriber, m *store.Message, outbox
 	bt.message.outbox, bt.message.publisher, bt.message.from = outbox, c, from
 	bt.message.unstored = !bt.b.capacity.mayDefer(bt)
 	bt.b.router.publish(bt)
+}
+
+// quotaMayWait reports whether limitWill may have to wait.
+func (ws *willPublisher) quotaMayWait(w *will) bool {
+	m := w.Message
+	return m.Retain && ws.options.Load().Limiter != nil && ws.ledger.KindsFor(m.Topic) != 0 &&
+		(w.client.Partial && w.client.Tenant != nil || ws.retained.Lacks(m.Topic))
 }
