@@ -27,9 +27,9 @@ func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bo
 		Dup: p.Dup, Size: len(p.Payload),
 	}
 	if !bt.judged(a.Action, o.may(&a)) {
-		c.dismiss(DropUnauthorized, p.Topic)
+		c.dropIncoming(DropUnauthorized, p.Topic)
 		if p.QoS > 0 {
-			bt.why = c.why(o, a)
+			bt.reasonString = c.denialReason(o, a)
 		}
 		return mqtt.NotAuthorized, false
 	}
@@ -38,7 +38,7 @@ func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bo
 	case taken || code.Failed():
 		return code, taken
 	case IsControl(p.Topic): // Commands never reach subscribers.
-		c.dismiss(DropUnauthorized, p.Topic)
+		c.dropIncoming(DropUnauthorized, p.Topic)
 		return mqtt.NotAuthorized, false
 	case seconds != delay.None:
 		return c.postpone(bt, p, seconds), false
@@ -50,33 +50,33 @@ func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bo
 // of a message. It mounts the Response Topic of a tenant's client.
 func (c *conn) checkMessage(bt *batch, o *Options, p *mqtt.Publish) mqtt.ReasonCode {
 	if len(p.Topic) > topic.MaxBytes { // the topic includes the mount point
-		c.dismiss(DropRefused, p.Topic)
+		c.dropIncoming(DropRefused, p.Topic)
 		return mqtt.TopicNameInvalid
 	}
 	if c.isOnlyForReading(o, p.Topic) {
-		c.dismiss(DropRefused, p.Topic)
+		c.dropIncoming(DropRefused, p.Topic)
 		if p.QoS > 0 && !c.terse {
-			bt.why = whyOnlyForReading
+			bt.reasonString = whyOnlyForReading
 		}
 		return mqtt.TopicNameInvalid
 	}
 	if Reserved(p.Topic) || c.forges(p.Topic) {
-		c.dismiss(DropUnauthorized, p.Topic)
+		c.dropIncoming(DropUnauthorized, p.Topic)
 		return mqtt.NotAuthorized
 	}
 	if c.client.Tenant != nil {
 		if err := o.mountResponse(c.client, &p.Properties); err != nil {
-			c.dismiss(DropUnauthorized, p.Topic)
+			c.dropIncoming(DropUnauthorized, p.Topic)
 			if p.QoS > 0 && !c.terse {
-				bt.why = err.Error()
+				bt.reasonString = err.Error()
 			}
 			return reason(err, mqtt.NotAuthorized)
 		}
 	}
 	if n := o.MaxMessageSize; n > 0 && len(p.Payload) > int(n) {
-		c.dismiss(DropOversize, p.Topic)
+		c.dropIncoming(DropOversize, p.Topic)
 		if p.QoS > 0 && c.wantsReasons() {
-			bt.why = DropOversize.String() // the code alone means "try again later" to a bridge
+			bt.reasonString = DropOversize.String() // the code alone means "try again later" to a bridge
 		}
 		return mqtt.QuotaExceeded
 	}

@@ -76,23 +76,23 @@ const (
 	caps
 )
 
-// allowed is the Allowance of a session.
-type allowed struct {
+// sessionLimits is the Allowance of a session.
+type sessionLimits struct {
 	Allowance
-	client  *Client
-	quota   Quota   // may be nil
-	refused *Demand // see stillRefuses; only the reader uses it
-	caps    [caps]int64
-	told    [actions]atomic.Int64 // batch.second before which Events.Throttled is not called again
-	wakes   atomic.Bool           // a timer will send what waits
-	wait    time.Duration         // until the next PUBLISH may be handled; only the reader uses it
+	client     *Client
+	quota      Quota   // may be nil
+	refused    *Demand // see stillRefuses; only the reader uses it
+	caps       [caps]int64
+	nextReport [actions]atomic.Int64 // batch.second before which Events.Throttled is not called again
+	isRetryDue atomic.Bool           // a timer will send what waits
+	wait       time.Duration         // until the next PUBLISH may be handled; only the reader uses it
 
 	charged  charge.Allowance // the same Allowance, if it is one
 	ruleCost int              // see charge.Allowance
 }
 
-// limits returns the limits for the Meter of the session. a may be nil.
-func (a *allowed) limits() []charge.Limit {
+// meterLimits returns the limits for the Meter of the session. a may be nil.
+func (a *sessionLimits) meterLimits() []charge.Limit {
 	if a == nil || a.charged == nil {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (a *allowed) limits() []charge.Limit {
 }
 
 // allowance may return nil.
-func (e *environment) allowance(c *Client, mountPoint string) *allowed {
+func (e *environment) allowance(c *Client, mountPoint string) *sessionLimits {
 	l := e.options.Load().Limiter
 	if l == nil {
 		return nil
@@ -109,7 +109,7 @@ func (e *environment) allowance(c *Client, mountPoint string) *allowed {
 	if found == nil {
 		return nil
 	}
-	a := &allowed{Allowance: found, client: c, quota: l.Quota(e.ctx, c)}
+	a := &sessionLimits{Allowance: found, client: c, quota: l.Quota(e.ctx, c)}
 	for k := range caps {
 		a.caps[k] = a.Cap(k)
 	}
@@ -120,10 +120,12 @@ func (e *environment) allowance(c *Client, mountPoint string) *allowed {
 }
 
 // exceeds reports whether n is beyond a cap. a may be nil.
-func (a *allowed) exceeds(k Cap, n int64) bool { return a != nil && a.caps[k] > 0 && n > a.caps[k] }
+func (a *sessionLimits) exceeds(k Cap, n int64) bool {
+	return a != nil && a.caps[k] > 0 && n > a.caps[k]
+}
 
 // lower returns n, or its cap. a may be nil.
-func (a *allowed) lower(k Cap, n uint32) uint32 {
+func (a *sessionLimits) lower(k Cap, n uint32) uint32 {
 	if a.exceeds(k, int64(n)) {
 		return uint32(a.caps[k])
 	}
@@ -131,7 +133,7 @@ func (a *allowed) lower(k Cap, n uint32) uint32 {
 }
 
 // expire lowers a Message Expiry Interval. a may be nil.
-func (a *allowed) expire(has *bool, expiry *uint32) {
+func (a *sessionLimits) expire(has *bool, expiry *uint32) {
 	if a != nil && a.caps[CapMessageExpiry] > 0 &&
 		(!*has || int64(*expiry) > a.caps[CapMessageExpiry]) {
 		*has, *expiry = true, uint32(a.caps[CapMessageExpiry])
@@ -139,19 +141,19 @@ func (a *allowed) expire(has *bool, expiry *uint32) {
 }
 
 // enter is Enter in place of the session's Allowance. a may be nil. The caller holds sub.
-func (a *allowed) enter(sub *subscriber, e Entry) error {
+func (a *sessionLimits) enter(sub *subscriber, e Entry) error {
 	if a == nil {
 		return nil
 	}
-	if old := sub.allowed.Load(); old != nil {
+	if old := sub.limits.Load(); old != nil {
 		return a.Enter(old.Allowance, e)
 	}
 	return a.Enter(nil, e)
 }
 
-// allow replaces the Allowance of the session by a, which may be nil. The caller holds s.
-func (s *subscriber) allow(a *allowed) {
-	if old := s.allowed.Swap(a); old != nil {
+// setLimits replaces the Allowance of the session by a, which may be nil. The caller holds s.
+func (s *subscriber) setLimits(a *sessionLimits) {
+	if old := s.limits.Swap(a); old != nil {
 		old.End()
 	}
 }
@@ -159,7 +161,7 @@ func (s *subscriber) allow(a *allowed) {
 // queueLimit returns the limit for the queue of a client's session.
 func (s *subscriber) queueLimit(o *Options) store.Limit {
 	l := o.queueLimit()
-	if a := s.allowed.Load(); a != nil {
+	if a := s.limits.Load(); a != nil {
 		if n := int(a.caps[CapQueue]); n > 0 && (l.Messages <= 0 || n < l.Messages) {
 			l.Messages = n
 		}
@@ -185,15 +187,16 @@ func (b *Broker) RecheckLimitsOf(which func(Session) bool) {
 
 // recheckLimits replaces the Allowance of a session that the caller holds.
 func (b *Broker) recheckLimits(sub *subscriber) {
-	var a *allowed
-	c, old := sub.conn.Load(), sub.allowed.Load()
+	var a *sessionLimits
+	c, old := sub.conn.Load(), sub.limits.Load()
 	if old != nil {
 		a = b.allowance(old.client, sub.mountPoint())
 	} else if c != nil && c.ns.hasClients() {
 		a = b.allowance(c.client, sub.mountPoint())
 	}
 	if a != nil {
-		if a.caps[CapPacketSize] = 0; old != nil {
+		a.caps[CapPacketSize] = 0
+		if old != nil {
 			a.caps[CapPacketSize] = old.caps[CapPacketSize]
 		}
 		_ = a.enter(sub, AcceptedBefore) // which refuses nothing
@@ -201,8 +204,8 @@ func (b *Broker) recheckLimits(sub *subscriber) {
 			a.Leave()
 		}
 	}
-	sub.allow(a)
+	sub.setLimits(a)
 	if m := sub.Meter(); m != nil {
-		m.SetLimits(a.limits())
+		m.SetLimits(a.meterLimits())
 	}
 }

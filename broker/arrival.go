@@ -66,11 +66,12 @@ func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	if len(bt.o.Services) > 0 {
 		m.postponeRequests(bt.o, a, &missing)
 	}
-	bt.use(a.Message)
+	bt.loadStored(a.Message)
 	bt.arrival, bt.numbered = a, store.ShardSet{}
 	defer func() { bt.arrival = nil }()
 	if shard := store.ShardOf(a.Message.Topic); a.Retain && a.Shards.Has(shard) {
-		if bt.number(shard); !a.Superseded { // the number is durable only after the newer one
+		bt.stageArrivalNumber(shard)
+		if !a.Superseded { // the number is durable only after the newer one
 			bt.stage().Retain(a.Message)
 			if v := a.Record; v != nil {
 				_ = bt.stage().Put(v.Table, v.Key, v.Data) // Only a bad key fails.
@@ -80,18 +81,19 @@ func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	}
 	taken = true
 	if a.Group == "" {
-		m.router.spread(bt, "")
+		m.router.offerToAll(bt, "")
 		for _, msg := range a.more() {
-			bt.use(msg)
-			m.router.spread(bt, "")
+			bt.loadStored(msg)
+			m.router.offerToAll(bt, "")
 		}
 	} else {
 		bt.resetRouting()
 		g := m.router.group(a.Group)
-		taken = g != nil && m.router.share(bt, g)
+		taken = g != nil && m.router.offerToGroup(bt, g)
 	}
 	bt.stage()
-	if bt.commit.arrival = done; done == nil {
+	bt.commit.arrival = done
+	if done == nil {
 		bt.commit.arrival = func(error) {}
 	}
 	if f := a.Flusher; f != nil {
@@ -105,8 +107,8 @@ func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	return missing, taken
 }
 
-// number stages the number of the Arrival, once for each of its shards that gets something.
-func (bt *batch) number(shard byte) {
+// stageArrivalNumber stages the number of the Arrival, once for each of its shards that gets something.
+func (bt *batch) stageArrivalNumber(shard byte) {
 	a := bt.arrival
 	if a != nil && a.Source != 0 && a.Shards.Has(shard) && !bt.numbered.Has(shard) {
 		bt.numbered.Add(shard)

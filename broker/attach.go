@@ -82,14 +82,14 @@ func (c *conn) openSession(
 }
 
 // useSession gives an open session the limits and the protocol state of c. limits may be nil.
-func (c *conn) useSession(sub *subscriber, stored store.Attached, limits *allowed) {
+func (c *conn) useSession(sub *subscriber, stored store.Attached, limits *sessionLimits) {
 	o := c.b.options.Load()
-	sub.old.Store(c.version < mqtt.V5)
-	sub.allow(limits)
+	sub.isBeforeV5.Store(c.version < mqtt.V5)
+	sub.setLimits(limits)
 	c.b.ledger.MarkUncertain(sub)
 	config := c.sessionConfig(o, c.ns, stored)
 	config.Queue, config.Meter = sub.queueLimit(o), sub.Meter()
-	c.take(sub, session.New(config)) // [MQTT-3.1.3-9] This also discards a delayed will.
+	c.bindSession(sub, session.New(config)) // [MQTT-3.1.3-9] This also discards a delayed will.
 }
 
 // arrivalPrecision is the longest tick by which a kernel measures when bytes have arrived.
@@ -130,7 +130,7 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 		}
 	}
 	c.Lock()
-	c.join()
+	c.joinTraces()
 	if t != nil && t.redeem(c, bt) != nil {
 		bt.closeAfter(c, mqtt.ImplementationSpecificError)
 	} else if c.phase == session.Authenticating && bt.packet(c, connack) {
@@ -159,11 +159,11 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 func resumeSubscriptions(c *conn, bt *batch) {
 	defer c.Meter.AwaitTurn().End()
 	c.recheck(bt)
-	c.bridge(bt)
+	c.applyBridgeBit(bt)
 }
 
-// take makes c the connection of the session. What the session has counted goes on.
-func (c *conn) take(sub *subscriber, state *session.Session) {
+// bindSession makes c the connection of the session. What the session has counted goes on.
+func (c *conn) bindSession(sub *subscriber, state *session.Session) {
 	if away := sub.away.Swap(nil); away != nil {
 		state.Resume(away.tally.Load())
 	}

@@ -133,7 +133,7 @@ func (c *conn) reauthenticate(a *mqtt.Auth) error {
 
 // reauthStep runs one step of a re-authentication, and sends the answer.
 func (c *conn) reauthStep(by Authenticator, data []byte) (err error) {
-	defer c.contain(&err, nil)
+	defer c.containPanic(&err, nil)
 	ctx, cancel := context.WithTimeout(c.b.ctx, c.b.options.Load().ConnectTimeout)
 	defer cancel()
 	answer, err := c.extra.auth.step(ctx, by, c.client, data)

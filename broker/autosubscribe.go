@@ -20,16 +20,16 @@ func (c *conn) autoSubscribe(bt *batch) error {
 	added := false
 	for _, s := range c.automatic(c.b.options.Load()) {
 		filter := c.mountFilter(s.Filter)
-		if !bt.accepts(s.Filter) || c.sub.filters.Has(filter) {
+		if !bt.acceptsFilter(s.Filter) || c.sub.filters.Has(filter) {
 			continue
 		}
 		if found := lookUpFeed(c, s, nil); !found.isOrdinary() {
 			_ = found.subscribe(c, bt, s, 0) // There is no SUBACK for it.
-			bt.why = ""
+			bt.reasonString = ""
 			continue
 		}
 		code, retained := c.subscribe(bt, filter, s.Options, 0)
-		added, bt.why = added || !code.Failed(), "" // there is no SUBACK for it
+		added, bt.reasonString = added || !code.Failed(), "" // there is no SUBACK for it
 		if retained {
 			c.Lock()
 			if cursor := c.backlog().Find(filter); cursor != nil {
@@ -44,7 +44,7 @@ func (c *conn) autoSubscribe(bt *batch) error {
 	done := make(chan error, 1)
 	bt.stage()
 	bt.commit.then = func(err error) { done <- err }
-	bt.settleUp(nil)
+	bt.commitNow(nil)
 	bt.flush()
 	select {
 	case err := <-done:

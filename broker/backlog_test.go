@@ -123,7 +123,8 @@ func TestManyFiltersDoNotEachSearchAllRetainedMessages(t *testing.T) {
 				}))
 				steps := 0
 				for synctest.Wait(); b.Stats().RetainedPending > 0; synctest.Wait() {
-					if steps++; steps > 50 { // a search for each filter takes a thousand
+					steps++
+					if steps > 50 { // a search for each filter takes a thousand
 						t.Fatalf("%d subscriptions still wait", b.Stats().RetainedPending)
 					}
 					b.StepSearch()
@@ -363,7 +364,8 @@ func TestSearchContinuesIfTheQueueIsEmptiedBeforeTheStoreReportsThatItWasFull(t 
 		}
 		for _, want := range []string{"r/1/x", "live", "live", "live", "r/2/x"} {
 			sub.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: waits.PacketID})
-			if waits = sub.message(); string(waits.Topic) != want {
+			waits = sub.message()
+			if string(waits.Topic) != want {
 				t.Fatalf("got %s, want %s", waits.Topic, want)
 			}
 		}
@@ -373,7 +375,8 @@ func TestSearchContinuesIfTheQueueIsEmptiedBeforeTheStoreReportsThatItWasFull(t 
 		synctest.Wait()
 		sub.send(&mqtt.Pingreq{}) // without a message, the answer to this would come first
 		for _, want := range []string{"r/3/x", "r/4/x"} {
-			if waits = sub.message(); string(waits.Topic) != want {
+			waits = sub.message()
+			if string(waits.Topic) != want {
 				t.Errorf("got %s, want %s", waits.Topic, want)
 			}
 			if want == "r/3/x" {

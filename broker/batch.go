@@ -50,7 +50,7 @@ type batch struct {
 	seen       map[*subscriber]int // index in matches.Subs, see once
 	frames     [frameKinds]frame
 	delivery   store.Delivery   // what offer passes to a target
-	deliveries []store.Delivery // buffer for conn.pull
+	deliveries []store.Delivery // buffer for conn.pullStored
 	publisher  publisherCache
 	// These are for the searches for retained messages.
 	search         backlog.Work
@@ -61,16 +61,16 @@ type batch struct {
 	source  *conn           // whose input is being handled; may be nil
 	buffers []*netio.Buffer // see shared
 
-	handling  []byte       // the packet that is being handled
-	publish   mqtt.Publish // the last PUBLISH that was decoded
-	ack       mqtt.Ack     // the last acknowledgement that was decoded, or one to encode
-	out       mqtt.Publish // the PUBLISH to encode
-	forwarded []byte       // buffer for message.forwarded
-	changed   []byte       // buffer for what a DeliveryFunc has made of it
-	scratch   []byte       // buffer for a topic
-	mounted   []byte       // buffer for a topic with its mount point
-	why       string       // reason string of the last denial; empty: none; see because
-	undecided bool         // the last refusal by an Interceptor was ErrUndecided
+	handling     []byte       // the packet that is being handled
+	publish      mqtt.Publish // the last PUBLISH that was decoded
+	ack          mqtt.Ack     // the last acknowledgement that was decoded, or one to encode
+	out          mqtt.Publish // the PUBLISH to encode
+	forwarded    []byte       // buffer for message.forwarded
+	changed      []byte       // buffer for what a DeliveryFunc has made of it
+	scratch      []byte       // buffer for a topic
+	mounted      []byte       // buffer for a topic with its mount point
+	reasonString string       // reason string of the last denial; empty: none; see because
+	undecided    bool         // the last refusal by an Interceptor was ErrUndecided
 
 	memberBatch
 
@@ -104,9 +104,9 @@ func (b *Broker) newBatch() *batch {
 // commit.release. c is the connection whose packets were read, or nil. The batch must not be used
 // after finish.
 func (bt *batch) finish(c *conn) {
-	for bt.settleUp(c); bt.commit != nil; {
+	for bt.commitNow(c); bt.commit != nil; {
 		// acknowledgements can make room for more messages, which stage more
-		bt.settleUp(nil)
+		bt.commitNow(nil)
 	}
 	if bt.has(publishReceived, 3) {
 		c.countReceived(bt)
@@ -127,7 +127,7 @@ func (bt *batch) finish(c *conn) {
 			bt.b.counters.observe(DeliveryLatency, bt.now)
 		}
 	}
-	bt.message, bt.delivery, bt.handling, bt.why = message{}, store.Delivery{}, nil, ""
+	bt.message, bt.delivery, bt.handling, bt.reasonString = message{}, store.Delivery{}, nil, ""
 	bt.publisher = publisherCache{}
 	bt.matches.Reset()
 	bt.releaseBuffers()
@@ -215,17 +215,17 @@ func (bt *batch) append(c *conn, frame []byte) {
 	if out.Size() > netio.BlockSize {
 		bt.grown += int64(len(frame))
 	}
-	bt.touch(c, mqtt.PUBLISH, len(frame))
+	bt.countOutput(c, mqtt.PUBLISH, len(frame))
 }
 
-// share adds a PUBLISH to the output of c: a copy of its head, and the payload itself, see
+// appendShared adds a PUBLISH to the output of c: a copy of its head, and the payload itself, see
 // refer. The caller holds the lock of c.
-func (bt *batch) share(c *conn, head, payload []byte) {
+func (bt *batch) appendShared(c *conn, head, payload []byte) {
 	out := c.Output()
 	out.Add(head)
-	bt.refer(out, payload)
+	bt.addShared(out, payload)
 	bt.grown += waitingCost
-	bt.touch(c, mqtt.PUBLISH, len(head)+len(payload))
+	bt.countOutput(c, mqtt.PUBLISH, len(head)+len(payload))
 }
 
 // packet encodes p into the output of c. If p is larger than the client accepts, packet adds
@@ -233,7 +233,7 @@ func (bt *batch) share(c *conn, head, payload []byte) {
 // holds the lock of c. [MQTT-3.1.2-24]
 func (bt *batch) packet(c *conn, p mqtt.Packet) bool {
 	out := c.Output()
-	dst := out.Begin(packetRoom)
+	dst := out.Begin(smallPacket)
 	n := len(dst)
 	dst = p.Append(dst, c.version)
 	size := len(dst) - n
@@ -243,13 +243,13 @@ func (bt *batch) packet(c *conn, p mqtt.Packet) bool {
 		return false
 	}
 	out.End(dst)
-	bt.touch(c, p.Type(), size)
+	bt.countOutput(c, p.Type(), size)
 	c.reportSent(p)
 	return true
 }
 
-// packetRoom is a size in bytes. Few packets except PUBLISH are larger.
-const packetRoom = 64
+// smallPacket is a size in bytes. Few packets except PUBLISH are larger.
+const smallPacket = 64
 
 // toClose is a connection to close, with the reason code for its client.
 type toClose struct {
@@ -262,25 +262,25 @@ func (bt *batch) closeAfter(c *conn, why mqtt.ReasonCode) {
 	bt.toClose = append(bt.toClose, toClose{c, why})
 }
 
-// end is closeAfter for a caller that does not hold the lock of c.
-func (bt *batch) end(c *conn, why mqtt.ReasonCode) {
+// lockAndCloseAfter is closeAfter for a caller that does not hold the lock of c.
+func (bt *batch) lockAndCloseAfter(c *conn, why mqtt.ReasonCode) {
 	c.Lock()
 	defer c.Unlock()
 	bt.closeAfter(c, why)
 }
 
-// touch records that a packet of n bytes was added to the output of c. The caller holds the lock of
+// countOutput records that a packet of n bytes was added to the output of c. The caller holds the lock of
 // c.
-func (bt *batch) touch(c *conn, kind mqtt.Type, n int) {
+func (bt *batch) countOutput(c *conn, kind mqtt.Type, n int) {
 	c.Output().Ended()
 	bt.count(bytesSent, int64(n))
 	bt.count(packetsSent+metric(kind), 1)
-	bt.mark(c)
+	bt.markDirty(c)
 }
 
-// mark makes the batch flush c, unless another goroutine is going to do that. The caller holds the
+// markDirty makes the batch flush c, unless another goroutine is going to do that. The caller holds the
 // lock of c.
-func (bt *batch) mark(c *conn) {
+func (bt *batch) markDirty(c *conn) {
 	if c.Mark() {
 		bt.dirty = append(bt.dirty, c)
 	}
@@ -318,10 +318,10 @@ func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
 // enqueueWithin adds a delivery to the transaction, which the store drops if the queue has reached
 // a limit.
 func (bt *batch) enqueueWithin(sub *subscriber, d store.Delivery, limit store.Limit) {
-	bt.number(sub.Ref().Shard())
+	bt.stageArrivalNumber(sub.Ref().Shard())
 	bt.stage().Enqueue(sub.Ref(), d, limit)
 	if d.Message.Topic[0] == TenantRoot[0] {
-		bt.commit.books = true
+		bt.commit.changesLedger = true
 		bt.b.ledger.Staged(sub, d.Message)
 	}
 	bt.commit.queued = append(bt.commit.queued, sub)

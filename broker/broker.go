@@ -139,7 +139,7 @@ func (b *Broker) Start(o Options) error {
 	}
 	b.calendar.Reset()
 	r := store.Recovery{
-		Now: clock.Now(), Session: b.sessions.feedSession, Retained: b.retained.restoreStored, Orphaned: b.orphans.add,
+		Now: clock.Now(), Session: b.sessions.restore, Retained: b.retained.restoreStored, Orphaned: b.orphans.add,
 	}
 	left := new(undelivered)
 	r.Parcel = left.add

@@ -26,7 +26,7 @@ type capacity struct {
 // refuses reports whether the broker has no room for bt.message: because the message would have to
 // be stored, or because a mailbox that refuses messages is full.
 func (cp *capacity) refuses(bt *batch) bool {
-	return !cp.hasRoom() && cp.mustStore(bt) ||
+	return !cp.hasCapacity() && cp.mustStore(bt) ||
 		cp.fullMailboxes.Load() > 0 && cp.overflows(bt)
 }
 

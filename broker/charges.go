@@ -17,11 +17,11 @@ import (
 // for its session.
 type charges struct {
 	meter  *charge.Meter
-	limits *allowed // It is nil if a reload has removed them.
+	limits *sessionLimits // It is nil if a reload has removed them.
 }
 
 // charges may be called only if c.Meter is not nil.
-func (c *conn) charges() charges { return charges{c.Meter, c.sub.allowed.Load()} }
+func (c *conn) charges() charges { return charges{c.Meter, c.sub.limits.Load()} }
 
 // A chargedOutput is the output of a connection, whose lock is held.
 type chargedOutput interface {
@@ -117,7 +117,7 @@ func (ch charges) admitDelivery(bt *batch, waiting int64, qos byte) DropCause {
 		return delivered
 	}
 	if ch.limits != nil {
-		ch.limits.tell(bt.o, bt.second, ActionReceive, err)
+		ch.limits.reportThrottled(bt.o, bt.second, ActionReceive, err)
 	}
 	if qos == 0 {
 		return DropBufferFull
@@ -146,7 +146,7 @@ func (ch charges) postpones(bt *batch, out chargedOutput) bool {
 	if ch.limits == nil || err == nil {
 		return false
 	}
-	ch.limits.tell(bt.o, bt.second, ActionReceive, err)
+	ch.limits.reportThrottled(bt.o, bt.second, ActionReceive, err)
 	ch.limits.fetchAfter(out, bufferPoll)
 	return true
 }

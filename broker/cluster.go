@@ -126,8 +126,8 @@ func (m *message) isCast() bool {
 	return m.qos == 0 && (m.outbox == 0 || m.origin != store.OriginWill && !m.wasDelayed)
 }
 
-// collects reports whether a session gets bt.message by a Parcel. Then it adds the session's place.
-func (bt *batch) collects(sub *subscriber) bool {
+// addsToParcel reports whether a session gets bt.message by a Parcel. Then it adds the session's place.
+func (bt *batch) addsToParcel(sub *subscriber) bool {
 	m := &bt.message
 	switch ref := sub.Ref(); {
 	case m.isCast():
@@ -169,7 +169,7 @@ func (m *member) route(bt *batch) int {
 	if p.Retain || msg.origin == store.OriginWill {
 		p.Birth = m.birthOf(bt)
 	}
-	n := m.router.spread(bt, "")
+	n := m.router.offerToAll(bt, "")
 	all := m.Route(msg.topic, msg.qos, others)
 	if (len(all) > 0 || p.Served != nil) && bt.audience() != "" {
 		all, p.Served = nil, nil // No shared subscription belongs to an audience.
@@ -225,7 +225,7 @@ func (m *member) countUnretained(p *Parcel) func(error) {
 // sendParcels makes a commit wait until others have what they must know before its acknowledgements
 // are sent. c is as for finish.
 func (bt *batch) sendParcels(cm *commit, c *conn) {
-	ready := cm.heard
+	ready := cm.clusterAnswered
 	cm.events.Add(int32(len(bt.parcels)))
 	// A client or a caller that learns of a failure sends the message again. Otherwise it is lost.
 	unattended := c == nil && cm.then == nil
@@ -255,19 +255,19 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 		cm.endRetaining() // the announcement would wait for it
 		cm.events.Add(1)
 		if o := bt.b.cluster.orderly; o != nil && c != nil && (promises || c.sub.Ref() != 0) {
-			o.AnnouncedToMost(cm.heard)
+			o.AnnouncedToMost(cm.clusterAnswered)
 		} else {
-			bt.b.cluster.Announced(cm.event)
+			bt.b.cluster.Announced(cm.countDown)
 		}
 	}
 }
 
-// heard notes an answer of the Cluster that the commit waits for.
-func (cm *commit) heard(err error) {
+// clusterAnswered notes an answer of the Cluster that the commit waits for.
+func (cm *commit) clusterAnswered(err error) {
 	if err != nil {
 		cm.failed.CompareAndSwap(nil, &err)
 	}
-	cm.event()
+	cm.countDown()
 }
 
 // Absent returns the shards with members of a shared subscription of which none is connected.
@@ -309,8 +309,8 @@ func (m *member) gainShard(shard byte, epoch uint64) {
 	m.sessions.timers.Gain(shard)
 }
 
-// feedParcel is the function Parcel of store.Recovery.
-func (m *member) feedParcel(shard byte, number uint64, data []byte) error {
+// restoreParcel is the function Parcel of store.Recovery.
+func (m *member) restoreParcel(shard byte, number uint64, data []byte) error {
 	p, err := DecodeParcel(data)
 	if err == nil {
 		m.Relay(shard, number, p)

@@ -15,35 +15,35 @@ import (
 // ack is a packet that the broker must send to a client as an answer: PUBACK, PUBREC, PUBREL,
 // PUBCOMP, SUBACK, UNSUBACK or PINGRESP.
 type ack struct {
-	kind    mqtt.Type
-	reason  mqtt.ReasonCode
-	id      uint16
-	why     string            // reason string; empty: none
-	reasons []mqtt.ReasonCode // for SUBACK and UNSUBACK
-	opens   bool              // for SUBACK: retained messages may follow it
-	ends    []string          // for UNSUBACK: filters whose retained messages are not sent after it
+	kind         mqtt.Type
+	reason       mqtt.ReasonCode
+	id           uint16
+	reasonString string            // reason string; empty: none
+	reasons      []mqtt.ReasonCode // for SUBACK and UNSUBACK
+	opens        bool              // for SUBACK: retained messages may follow it
+	ends         []string          // for UNSUBACK: filters whose retained messages are not sent after it
 }
 
 // commit is one store transaction, together with the acknowledgements that may be sent only when
 // the transaction is durable.
 type commit struct {
-	b         *Broker
-	tx        store.Tx
-	term      *ownership.Term // in which tx must take effect; nil: in any
-	c         *conn           // gets the acks; nil: there are no acks
-	acks      []ack
-	owed      int              // number of PUBACKs in acks
-	mailboxes bool             // some of these sessions have a mailbox
-	books     bool             // the ledger may count some of their messages
-	forLogs   int              // This many of the commands append to a Log, or trim one.
-	trims     []*subscriber    // those that get a message with slack: see addSlack
-	then      func(error)      // called with err at the end; may be nil
-	arrival   func(error)      // the same for Broker.Deliver
-	paced     bool             // then waits until other brokers have room: see Unit.Backlog
-	applied   bool             // the store has called tx.Applied
-	queued    []*subscriber    // the session of each Enqueue in tx, in the same order
-	retained  []retaining      // the retained messages that tx sets or clears
-	staged    []stagedRetained // the retained messages that tx puts into queues
+	b             *Broker
+	tx            store.Tx
+	term          *ownership.Term // in which tx must take effect; nil: in any
+	c             *conn           // gets the acks; nil: there are no acks
+	acks          []ack
+	owed          int              // number of PUBACKs in acks
+	mailboxes     bool             // some of these sessions have a mailbox
+	changesLedger bool             // the ledger may count some of their messages
+	forLogs       int              // This many of the commands append to a Log, or trim one.
+	trims         []*subscriber    // those that get a message with slack: see addSlack
+	then          func(error)      // called with err at the end; may be nil
+	arrival       func(error)      // the same for Broker.Deliver
+	paced         bool             // then waits until other brokers have room: see Unit.Backlog
+	applied       bool             // the store has called tx.Applied
+	queued        []*subscriber    // the session of each Enqueue in tx, in the same order
+	retained      []retaining      // the retained messages that tx sets or clears
+	staged        []stagedRetained // the retained messages that tx puts into queues
 	// the acks may be sent after those of earlier commits; the lock of c guards this
 	done bool
 	// ends what orderly.Retaining has begun; nil: nothing
@@ -51,7 +51,7 @@ type commit struct {
 	// messages that somebody follows
 	journeys []journey
 	// when the packets came that acks are for, and when the store got tx; zero: nobody measures
-	received, asked time.Time
+	received, committedAt time.Time
 
 	charges []uncommitted // that end when the store has finished
 
@@ -75,10 +75,10 @@ func (b *Broker) newCommit() *commit {
 	return cm
 }
 
-// settleUp commits the transaction of the batch. If the transaction is durable when Commit returns,
-// settleUp also sends the acknowledgements. Otherwise the store calls durable later, which sends
+// commitNow commits the transaction of the batch. If the transaction is durable when Commit returns,
+// commitNow also sends the acknowledgements. Otherwise the store calls durable later, which sends
 // them. c is as for finish.
-func (bt *batch) settleUp(c *conn) {
+func (bt *batch) commitNow(c *conn) {
 	routes := len(bt.parcels) > 0 || bt.announces
 	if routes {
 		bt.stage()
@@ -87,7 +87,7 @@ func (bt *batch) settleUp(c *conn) {
 	cm := bt.commit
 	if cm == nil {
 		if len(bt.acks) > 0 {
-			bt.release(c)
+			bt.acknowledgeAtOnce(c)
 			if bt.timesAcks() {
 				bt.b.counters.observe(AckLatency, bt.now)
 			}
@@ -102,7 +102,7 @@ func (bt *batch) settleUp(c *conn) {
 		cm.term = c.extra.term
 	}
 	if len(bt.journeys) > 0 {
-		bt.storing(cm)
+		bt.moveJourneys(cm)
 	}
 	// If no client caused the transaction (c is nil), no client would repeat it after a crash.
 	cm.tx.Wait = len(bt.acks) > 0 || c == nil && !cm.onlyNotes(store.SetSent)
@@ -129,10 +129,10 @@ func (bt *batch) settleUp(c *conn) {
 		cm.tx.Wait = true
 	}
 	if bt.timed && !holds {
-		cm.asked = time.Now()
+		cm.committedAt = time.Now()
 	}
 	if len(cm.tx.Commands) == 0 && (routes || cm.arrival != nil) {
-		cm.asked = time.Time{}
+		cm.committedAt = time.Time{}
 		cm.durable(nil)
 	} else {
 		cm.term.Commit(cm.b.store, &cm.tx)
@@ -165,9 +165,9 @@ func (cm *commit) onlySettles() bool {
 	return cm.onlyNotes(store.SetSent, store.Settle) && len(cm.journeys) == 0
 }
 
-// release sends acknowledgements that do not depend on a transaction. They still wait for the
+// acknowledgeAtOnce sends acknowledgements that do not depend on a transaction. They still wait for the
 // acknowledgements of earlier packets [MQTT-4.6.0-2].
-func (bt *batch) release(c *conn) {
+func (bt *batch) acknowledgeAtOnce(c *conn) {
 	c.Lock()
 	defer c.Unlock()
 	if c.pending() > 0 {
@@ -198,19 +198,19 @@ func (bt *batch) clearAcks() {
 // with the error that prevents that.
 func (cm *commit) durable(err error) {
 	cm.err = err
-	if !cm.asked.IsZero() {
-		cm.b.counters.observe(CommitLatency, cm.asked)
+	if !cm.committedAt.IsZero() {
+		cm.b.counters.observe(CommitLatency, cm.committedAt)
 	}
 	if err == nil && cm.c != nil {
 		cm.b.mode.committed(cm)
 	} else if err == nil && cm.paced { // The outbox has the messages, so a timeout is no failure.
-		cm.awaitOutbox(&cm.events, func(error) { cm.event() })
+		cm.awaitOutbox(&cm.events, func(error) { cm.countDown() })
 	}
-	cm.event()
+	cm.countDown()
 }
 
-// event notes one of the events that release must wait for.
-func (cm *commit) event() {
+// countDown notes one of the events that release must wait for.
+func (cm *commit) countDown() {
 	if cm.events.Add(-1) == 0 {
 		// Commit has returned already, so this is not the goroutine of the batch
 		bt := cm.b.newBatch()
@@ -235,8 +235,8 @@ func (cm *commit) release(bt *batch) {
 		cm.err = moved(cm.err)
 	}
 	cm.journeys = endJourneys(cm.journeys, cm.err)
-	if cm.books {
-		cm.bookQueues()
+	if cm.changesLedger {
+		cm.updateLedger()
 	}
 	if cm.err == nil && len(cm.staged) > 0 {
 		staged := cm.staged
@@ -301,7 +301,7 @@ func (cm *commit) reportDrops() {
 			if cm.c != nil {
 				client = cm.c.client
 			}
-			cm.b.panicked(client, v, nil)
+			cm.b.reportPanic(client, v, nil)
 		}
 	}()
 	queued := cm.queued
@@ -343,9 +343,9 @@ func (cm *commit) free() {
 	cm.queued = cm.queued[:0]
 	clear(cm.retained)
 	cm.retained = cm.retained[:0]
-	cm.staged, cm.arrival, cm.trims, cm.books = nil, nil, nil, false
+	cm.staged, cm.arrival, cm.trims, cm.changesLedger = nil, nil, nil, false
 	cm.b, cm.c, cm.owed, cm.done, cm.err = nil, nil, 0, false, nil
-	cm.mailboxes, cm.then, cm.received, cm.asked = false, nil, time.Time{}, time.Time{}
+	cm.mailboxes, cm.then, cm.received, cm.committedAt = false, nil, time.Time{}, time.Time{}
 	cm.term, cm.forLogs, cm.paced = nil, 0, false
 	cm.failed.Store(nil)
 	commits.Put(cm)

@@ -42,13 +42,13 @@ type conn struct {
 
 	owed atomic.Int32 // number of PUBACKs that wait for a commit
 	// bits: whether CONNACK was sent with success, and the traces that the connection belongs to
-	marks  atomic.Uint32
-	hooked atomic.Bool // the reader waits for a hook, see beginWait
+	marks    atomic.Uint32
+	isInHook atomic.Bool // the reader waits for a hook, see beginWait
 
 	// the connection counts for MaxConnections, in ln.count and counters.connections
-	placed bool
+	hasSlot bool
 	// a message got no acknowledgement for lack of room; only the reader uses it
-	unanswered bool
+	hasUnacknowledged bool
 
 	// The lock of the connection guards the fields below, and the Outbound half of sess.
 	phase  session.Phase
@@ -168,7 +168,7 @@ func (c *conn) handleInput(p []byte, r netio.Round) (work func() error, err erro
 	switch {
 	case err != nil:
 		return nil, err
-	case deferred || c.starved() || c.isOverloaded():
+	case deferred || c.isStarved() || c.isOverloaded():
 		return c.catchUp, nil
 	}
 	return nil, nil
@@ -211,14 +211,15 @@ func (c *conn) consume(p []byte, r *round) (deferred bool, err error) {
 		c.endWait()
 		defer c.Meter.EndReaderTurn()
 	}
-	defer c.contain(&err, nil) // for a panic in finish
+	defer c.containPanic(&err, nil) // for a panic in finish
 	bt := c.b.newBatch()
-	if bt.round = r; r != nil {
+	bt.round = r
+	if r != nil {
 		r.bytes += len(p)
 	}
 	// also after a panic: other connections wait until this batch writes their output
 	defer bt.finish(c)
-	defer c.contain(&err, &bt.handling)
+	defer c.containPanic(&err, &bt.handling)
 	return c.handlePackets(p, bt)
 }
 
@@ -277,11 +278,11 @@ func (c *conn) Unpause() {
 // handlePackets splits the bytes that earlier reads have left, followed by p, into packets and
 // handles them. In an event loop it stops at a packet that may have to wait, and returns deferred.
 func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
-	c.seen(bt.now)
+	c.markSeen(bt.now)
 	bt.count(bytesReceived, int64(len(p)))
 	p, bt.source = c.Join(p), c
 	total, packets := len(p), 0
-	a := c.sub.allowed.Load()
+	a := c.sub.limits.Load()
 	maxSize := a.lower(CapPacketSize, bt.o.MaxPacketSize)
 	for len(p) > 0 && !deferred {
 		if p[0] == relay.Marker && c.proxyPaused() {
@@ -293,7 +294,8 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 			if maxSize < bt.o.MaxPacketSize && errors.Is(err, mqtt.PacketTooLarge) {
 				return false, a.Exceeded(CapPacketSize)
 			}
-			if rest, err = c.ns.role.unframed(c, bt, p, err); err != nil {
+			rest, err = c.ns.role.unframed(c, bt, p, err)
+			if err != nil {
 				return false, explainSize(err, p, bt.o.MaxPacketSize, bt.o.MaxPacketSize)
 			}
 			if len(rest) < len(p) {
@@ -316,10 +318,12 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 				break
 			}
 		}
-		if deferred, err = c.throttle(frame, bt); err != nil {
+		deferred, err = c.throttle(frame, bt)
+		if err != nil {
 			return false, err
 		}
-		if deferred = deferred || bt.round != nil && mayWait(frame); deferred {
+		deferred = deferred || bt.round != nil && mayWait(frame)
+		if deferred {
 			break
 		}
 		kind := packetsReceived + packetType(frame)
@@ -335,7 +339,8 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 		}
 		p = rest
 		// a read was large because large packets were expected
-		if packets++; packets >= roundPackets && total-len(p) > 2*netio.ReadSize {
+		packets++
+		if packets >= roundPackets && total-len(p) > 2*netio.ReadSize {
 			deferred = bt.round != nil && len(p) > 0
 		}
 	}
@@ -358,7 +363,7 @@ func (c *conn) keepInput(bt *batch, rest []byte, bytes, packets int) error {
 	}
 	err := c.charges().chargeInput(int64(c.Held()) + c.sess.Inbound.Size())
 	if err != nil {
-		c.dismissInput()
+		c.dropInput()
 	}
 	return err
 }
@@ -397,10 +402,10 @@ func mayWait(frame []byte) bool {
 // roundPackets is how many packets of a large read an event loop handles itself.
 const roundPackets = 256
 
-// contain turns a panic into an error, so that the panic closes only this connection. Call it with
+// containPanic turns a panic into an error, so that the panic closes only this connection. Call it with
 // defer. handling points to the packet that is being handled. It is nil during the handshake:
 // CONNECT and AUTH contain secrets, which must not be reported.
-func (c *conn) contain(err *error, handling *[]byte) {
+func (c *conn) containPanic(err *error, handling *[]byte) {
 	v := recover()
 	if v == nil {
 		return
@@ -409,6 +414,6 @@ func (c *conn) contain(err *error, handling *[]byte) {
 	if handling != nil && len(*handling) > 0 && mqtt.Type((*handling)[0]>>4) != mqtt.AUTH {
 		packet = *handling
 	}
-	c.b.panicked(c.client, v, packet)
+	c.b.reportPanic(c.client, v, packet)
 	*err = fmt.Errorf("panic: %v: %w", v, mqtt.ImplementationSpecificError)
 }

@@ -61,7 +61,7 @@ func (c *conn) Begin() error {
 // handshake runs the handshakes of the layers below MQTT, and then CONNECT. It returns the bytes
 // that the client has sent after CONNECT and AUTH.
 func (c *conn) handshake() (rest []byte, err error) {
-	defer c.contain(&err, nil)
+	defer c.containPanic(&err, nil)
 	defer c.b.counters.unaccepted.Add(-1)
 	memory := c.b.handshakes.Join(c)
 	defer memory.Release()
@@ -78,7 +78,7 @@ func (c *conn) handshake() (rest []byte, err error) {
 		// The client or ConnectTimeout has closed the connection, but its first bytes can be read.
 		return nil, errNoTurn
 	}
-	err = c.open(deadline, memory)
+	err = c.openLayers(deadline, memory)
 	if err == nil {
 		rest, err = c.connect(deadline, rechecks, memory)
 	}
@@ -164,7 +164,7 @@ func (c *conn) readConnect(in *login) (frame []byte, err error) {
 	// An empty user name counts as none, as in Mosquitto.
 	client.HasUsername = p.HasUsername && p.Username != ""
 	c.Lock()
-	c.join()
+	c.joinTraces()
 	c.Unlock()
 	c.reportReceived(p)
 	return frame, nil
@@ -186,7 +186,7 @@ func (c *conn) admitClient(ctx context.Context, in *login, frame []byte) (err er
 	if err := c.negotiate(in); err != nil {
 		return err
 	}
-	if err := c.unserved(); err != nil {
+	if err := c.checkServices(); err != nil {
 		return err
 	}
 	if err := c.logIn(ctx, in, frame); err != nil {
@@ -215,7 +215,7 @@ func (c *conn) attachClient(ctx context.Context, in *login) error {
 	if err := nc.SetDeadline(in.deadline); err != nil {
 		return err
 	}
-	c.seen(time.Now())
+	c.markSeen(time.Now())
 	return c.attach(ctx, in)
 }
 
@@ -261,7 +261,8 @@ func (c *conn) reportReceived(p mqtt.Packet) {
 // setVersion records the protocol version of a CONNECT. From now on the broker can answer the
 // client. err is the error of decoding the CONNECT.
 func (c *conn) setVersion(v mqtt.Version, err error) {
-	if c.version = v; errors.Is(err, mqtt.ErrProtocolLevel) {
+	c.version = v
+	if errors.Is(err, mqtt.ErrProtocolLevel) {
 		c.version = mqtt.V311 // [MQTT-3.1.2-2] the answer has a form that all clients understand
 	}
 	if c.version == 0 {
@@ -293,7 +294,7 @@ func (c *conn) Refuse(err error) {
 	if c.client.Tenant != nil {
 		// The client has got its tenant since CONNECT arrived, so more traces may select it now.
 		earlier := c.marks.Load()
-		c.join()
+		c.joinTraces()
 		c.marks.Or(earlier)
 	}
 	connack := mqtt.Connack{Reason: code.In(mqtt.CONNACK)}

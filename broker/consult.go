@@ -49,7 +49,7 @@ func (c *conn) consultIn(bt *batch, a Access) error {
 	case bt.round != nil:
 		return errMayWait
 	}
-	bt.settleUp(c) // earlier messages must not wait
+	bt.commitNow(c) // earlier messages must not wait
 	bt.flush()
 	c.beginWait()
 	defer c.endWait()
@@ -75,7 +75,7 @@ func (who *identity) toSubscribe(filter string, o mqtt.SubscribeOptions) Access 
 // consultFilters asks about the valid filters of a SUBSCRIBE, except those of feeds.
 func (c *conn) consultFilters(bt *batch, all []mqtt.Subscription, feeds foundFeeds) error {
 	for _, s := range all {
-		if !c.client.Granted || !bt.accepts(s.Filter) || !feeds[s.Filter].isOrdinary() {
+		if !c.client.Granted || !bt.acceptsFilter(s.Filter) || !feeds[s.Filter].isOrdinary() {
 			continue
 		}
 		if err := c.consultIn(bt, c.toSubscribe(c.mountFilter(s.Filter), s.Options)); err != nil {
@@ -110,8 +110,8 @@ func (c *conn) consultSession(ctx context.Context, sub *subscriber) error {
 	return nil
 }
 
-// forget tells the Consultant of a filter that was refused or has ended.
-func (c *conn) forget(filter string) {
+// forgetFilter tells the Consultant of a filter that was refused or has ended.
+func (c *conn) forgetFilter(filter string) {
 	if by := c.consultant(); by != nil && !c.sub.filters.Has(filter) && !standsFor(c, filter) {
 		a := c.toSubscribe(filter, 0)
 		by.Forget(a.Share, string(a.Topic))

@@ -215,7 +215,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 		bt.commit.paceOutbox(c.mailbox.sub.Ref().Shard())
 	}
 	for _, m := range accepted {
-		bt.use(m)
+		bt.loadStored(m)
 		bt.message.outbox = c.mailbox.sub.Ref()
 		bt.message.wasDelayed = c.mailbox.o.ID == DelayedLog
 		b.router.publish(bt)
@@ -268,7 +268,7 @@ func (c *Consumer) send(bt *batch, d *store.Delivery) DropCause {
 // isFull reports whether no more messages may wait in memory. mu is held.
 func (c *Consumer) isFull(bt *batch) bool {
 	const overhead = 256 // bytes of a delivery besides its texts
-	if most := c.mailbox.o.MaxMemory; most > 0 && c.bytes+int64(c.memory.Len())*overhead >= most {
+	if limit := c.mailbox.o.MaxMemory; limit > 0 && c.bytes+int64(c.memory.Len())*overhead >= limit {
 		return true
 	}
 	l := c.mailbox.limit(bt.o)

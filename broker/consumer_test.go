@@ -258,7 +258,8 @@ func TestARefusedOldClientIsDisconnectedWhenThereIsRoom(t *testing.T) {
 		s.quiet()
 		ds, _ := next(t, c, 1)
 		commit(t, c, broker.Unit{Settle: ds})
-		if s.send(then); s.read() != nil {
+		s.send(then)
+		if s.read() != nil {
 			t.Errorf("the connection goes on after %v", then)
 		}
 		s, _ = connect(t, l, old)

@@ -95,7 +95,8 @@ func (st *sessionTable) moveDeadlines(change func(*away)) {
 				a := old.clone() // operators may read the old one
 				change(a)
 				st.setTimer(sub, time.Time{})
-				if sub.away.Store(a); a.unsaved {
+				sub.away.Store(a)
+				if a.unsaved {
 					last = st.saveDeadlines(sub, a)
 				}
 				st.setTimer(sub, a.next())

@@ -95,9 +95,9 @@ func (c *conn) postpone(bt *batch, p *mqtt.Publish, seconds int64) mqtt.ReasonCo
 
 // refuseDelayed counts a drop, and returns the reason code for the acknowledgement.
 func (c *conn) refuseDelayed(bt *batch, p *mqtt.Publish, err error) mqtt.ReasonCode {
-	c.dismiss(DropRefused, p.Topic)
+	c.dropIncoming(DropRefused, p.Topic)
 	if p.QoS > 0 && c.wantsReasons() {
-		bt.why = err.Error()
+		bt.reasonString = err.Error()
 	}
 	return reason(err, mqtt.QuotaExceeded)
 }
@@ -203,7 +203,7 @@ func (s Delays) AcceptDue(d *Delayed, tenant *Tenant) *store.Message {
 		s.Drop(d, DropUnauthorized)
 		return nil
 	}
-	bt.use(&m)
+	bt.loadStored(&m)
 	bt.limitWill(source)
 	return &m
 }

@@ -51,8 +51,8 @@ func (bt *batch) frame(v mqtt.Version, d *store.Delivery) *frame {
 	return f
 }
 
-// alone reports whether bt.message has only one receiver.
-func (bt *batch) alone() bool { return len(bt.matches.Subs)+len(bt.matches.Groups) == 1 }
+// hasOneReceiver reports whether bt.message has only one receiver.
+func (bt *batch) hasOneReceiver() bool { return len(bt.matches.Subs)+len(bt.matches.Groups) == 1 }
 
 // prepare sets bt.out to the PUBLISH of m for d. It leaves out what differs between receivers of
 // the same kind, such as a subscription identifier.
@@ -97,7 +97,7 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 		switch {
 		case early:
 			return c.sub.fateWhileAway()
-		case c.sheds(bt):
+		case c.dropsOverRate(bt):
 			return DropRefused
 		case full && !c.takesExtra(bt, d):
 			return DropBufferFull
@@ -107,7 +107,7 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 	} else {
 		d.PacketID = c.sess.NextID()
 		if full || early || held || c.sess.Waiting() > 0 || !c.sess.CanSend(d.PacketID) ||
-			c.holds(bt, len(bt.message.payload)) {
+			c.isOverRate(bt, len(bt.message.payload)) {
 			if c.b.memory.IsExhausted() {
 				return DropQueueFull
 			}
@@ -116,7 +116,7 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 			if full {
 				c.WantRoom()
 			}
-			if !c.push(bt, d) {
+			if !c.queueInMemory(bt, d) {
 				return DropQueueFull
 			}
 			return delivered
@@ -137,10 +137,10 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 	}
 	if d.QoS > 0 {
 		binary.BigEndian.PutUint16(f.p[f.id:], d.PacketID)
-		c.sent(bt, d, len(bt.message.payload))
+		c.markInFlight(bt, d, len(bt.message.payload))
 	}
 	if bt.shares(c) {
-		bt.share(c, f.p[:f.head], bt.shared())
+		bt.appendShared(c, f.p[:f.head], bt.shared())
 	} else {
 		bt.append(c, f.p)
 	}
@@ -159,9 +159,9 @@ func (c *conn) countSent(bt *batch, qos byte, size int) {
 	c.client.Tenant.addMessage(UseSent, size)
 }
 
-// sent records that d is in flight. The message of d is d.Message or, if that is nil, bt.message.
+// markInFlight records that d is in flight. The message of d is d.Message or, if that is nil, bt.message.
 // The caller holds the lock of c.
-func (c *conn) sent(bt *batch, d *store.Delivery, size int) {
+func (c *conn) markInFlight(bt *batch, d *store.Delivery, size int) {
 	c.sess.Sent(d, size, store.Sent)
 	bt.count(inFlight, 1)
 	if !isShared(d) || d.QoS != 1 || c.sub.Ref() != 0 {
@@ -175,7 +175,7 @@ func (c *conn) sent(bt *batch, d *store.Delivery, size int) {
 		return
 	}
 	var m store.Message
-	bt.lend(&m)
+	bt.describeMessage(&m)
 	c.sess.Keep(d, &m, bt.message.topic)
 }
 
@@ -205,15 +205,15 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 		c.sess.Skip(d)
 		return DropRefused
 	}
-	if !c.address(p, d) {
+	if !c.addressPublish(p, d) {
 		c.sess.Skip(d)
 		return DropTooLarge
 	}
 	if c.version == mqtt.V5 {
-		c.alias(p)
+		c.applyAlias(p)
 	}
 	if d.QoS > 0 {
-		c.sent(bt, d, len(p.Payload))
+		c.markInFlight(bt, d, len(p.Payload))
 	}
 	bt.publishTo(c, p)
 	c.ns.role.left(bt, d, len(p.Payload))
@@ -221,9 +221,9 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 	return delivered
 }
 
-// address sets the topic and the subscription identifier of p to those that the client of c must
+// addressPublish sets the topic and the subscription identifier of p to those that the client of c must
 // see. It reports whether p is within the client's Maximum Packet Size [MQTT-3.1.2-24, -25].
-func (c *conn) address(p *mqtt.Publish, d *store.Delivery) bool {
+func (c *conn) addressPublish(p *mqtt.Publish, d *store.Delivery) bool {
 	p.Topic = c.unmount(p.Topic)
 	if len(d.Group) > len(feedGroup) && isFromFeed(d) {
 		p.Topic = append([]byte(d.Group), p.Topic...)
@@ -249,7 +249,7 @@ func (c *conn) fits(bt *batch, d *store.Delivery) bool {
 		return true
 	}
 	bt.prepare(&bt.message, d)
-	return c.address(&bt.out, d)
+	return c.addressPublish(&bt.out, d)
 }
 
 // publishTo encodes p into the output of c. The caller holds the lock of c.
@@ -258,17 +258,17 @@ func (bt *batch) publishTo(c *conn, p *mqtt.Publish) {
 	size := p.Size(c.version)
 	if n := len(p.Payload); out.Shares(n) {
 		out.End(p.AppendHead(out.Begin(size-n), c.version))
-		bt.refer(out, p.Payload)
+		bt.addShared(out, p.Payload)
 	} else {
 		out.End(p.Append(out.Begin(size), c.version))
 	}
-	bt.touch(c, mqtt.PUBLISH, size)
+	bt.countOutput(c, mqtt.PUBLISH, size)
 	c.reportSent(p)
 }
 
-// alias replaces the topic of p by a topic alias if the client allows it [MQTT-3.1.2-26].
+// applyAlias replaces the topic of p by a topic alias if the client allows it [MQTT-3.1.2-26].
 // [MQTT-3.1.2-27, MQTT-3.3.2-11]
-func (c *conn) alias(p *mqtt.Publish) {
+func (c *conn) applyAlias(p *mqtt.Publish) {
 	alias, known := c.sess.Alias(p.Topic)
 	if alias == 0 {
 		return
@@ -295,7 +295,7 @@ func (c *conn) pump(bt *batch) {
 	}
 	defer func() { // the goroutine may belong to another connection, which must go on
 		if v := recover(); v != nil {
-			c.b.panicked(c.client, v, nil)
+			c.b.reportPanic(c.client, v, nil)
 			bt.closeAfter(c, mqtt.ImplementationSpecificError)
 		}
 	}()
@@ -303,7 +303,7 @@ func (c *conn) pump(bt *batch) {
 		return
 	}
 	if c.sub.Ref() != 0 && !c.backlog().AwaitsSuback() {
-		c.pull(bt)
+		c.pullStored(bt)
 		if c.Meter != nil {
 			// To ask for nothing lets the store give up what it has read ahead.
 			c.b.store.Next(c.sub.Ref(), c.cursor, nil)
@@ -311,11 +311,11 @@ func (c *conn) pump(bt *batch) {
 	}
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
 		d.PacketID = c.sess.NextID()
-		if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.full(bt) || c.ns.role.holds(bt, d.QoS) ||
-			c.holds(bt, len(d.Message.Payload)) {
+		if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.isOutputFull(bt) || c.ns.role.holds(bt, d.QoS) ||
+			c.isOverRate(bt, len(d.Message.Payload)) {
 			return
 		}
-		c.forward(bt, d)
+		c.sendKept(bt, d)
 		c.sess.Pop()
 	}
 	c.sendRetained(bt)
@@ -360,13 +360,13 @@ func (c *conn) Room() {
 		c.pump(bt)
 	} else if isSurveying := bl.Continue(&bt.search, func() { c.pump(bt) }); isSurveying {
 		c.WantRoom()
-		bt.mark(c)
+		bt.markDirty(c)
 	}
 }
 
-// full reports whether the output of c is full. If it is, full also asks for a call of Room,
+// isOutputFull reports whether the output of c is full. If it is, full also asks for a call of Room,
 // because something waits. The caller holds the lock of c.
-func (c *conn) full(bt *batch) bool {
+func (c *conn) isOutputFull(bt *batch) bool {
 	full := c.Load() >= bt.maxBuffered()
 	if full {
 		c.WantRoom()
@@ -374,13 +374,13 @@ func (c *conn) full(bt *batch) bool {
 	return full
 }
 
-// pull sends the messages that wait in the store for a stored session. The caller holds the lock of
+// pullStored sends the messages that wait in the store for a stored session. The caller holds the lock of
 // c.
-func (c *conn) pull(bt *batch) {
+func (c *conn) pullStored(bt *batch) {
 	ref := c.sub.Ref()
 	for {
 		room := min(c.sess.Room(), cap(bt.deliveries))
-		if room == 0 || c.full(bt) || c.Meter != nil && c.charges().postpones(bt, c) {
+		if room == 0 || c.isOutputFull(bt) || c.Meter != nil && c.charges().postpones(bt, c) {
 			return
 		}
 		ds := c.b.store.Next(ref, c.cursor, bt.deliveries[:0:room])
@@ -388,12 +388,12 @@ func (c *conn) pull(bt *batch) {
 		for i := range ds {
 			d := &ds[i]
 			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.ns.role.holds(bt, d.QoS) ||
-				d.State != store.Released && c.holds(bt, len(d.Message.Payload)) {
+				d.State != store.Released && c.isOverRate(bt, len(d.Message.Payload)) {
 				room = 0
 				break
 			}
 			c.cursor = d.Ordinal
-			if c.resume(bt, d) {
+			if c.sendStored(bt, d) {
 				sent = d.Ordinal
 			}
 			*d = store.Delivery{}
@@ -411,11 +411,11 @@ func (c *conn) pull(bt *batch) {
 	}
 }
 
-// resume sends a delivery from the store. If an earlier connection has already sent it, resume
+// sendStored sends a delivery from the store. If an earlier connection has already sent it, resume
 // continues from the state that it had then. It reports whether the delivery was sent for the first
 // time. The caller holds the lock of c.
 // [MQTT-4.3.3-6]
-func (c *conn) resume(bt *batch, d *store.Delivery) bool {
+func (c *conn) sendStored(bt *batch, d *store.Delivery) bool {
 	c.ns.role.resume(d)
 	if d.State == store.Released { // [MQTT-4.4.0-1] PUBREL again, with the original packet id
 		c.sess.Sent(d, 0, store.Released)
@@ -428,7 +428,7 @@ func (c *conn) resume(bt *batch, d *store.Delivery) bool {
 	if c.client.Tenant != nil && d.State == store.Queued {
 		c.b.ledger.Dequeued(c.sub, d.Message)
 	}
-	sent := c.forward(bt, d)
+	sent := c.sendKept(bt, d)
 	if !sent {
 		feedsOf(c).finished(d.Ordinal, ErrNotDelivered)
 	}
@@ -438,10 +438,10 @@ func (c *conn) resume(bt *batch, d *store.Delivery) bool {
 	return sent && d.State == store.Queued && d.QoS > 0
 }
 
-// forward sends the message of d, which was kept in a queue or as a retained message. It drops the
+// sendKept sends the message of d, which was kept in a queue or as a retained message. It drops the
 // message if it has expired, if the client may no longer receive it, or if it is too large. It
 // reports whether it has sent the message. The caller holds the lock of c.
-func (c *conn) forward(bt *batch, d *store.Delivery) bool {
+func (c *conn) sendKept(bt *batch, d *store.Delivery) bool {
 	m := d.Message
 	// [MQTT-3.3.2-5] A message expires only before its delivery has started.
 	if d.State == store.Queued && c.b.calendar.HasExpired(m, bt.date) {

@@ -33,7 +33,7 @@ func (o *Options) intercepts() bool {
 func (c *conn) intercepted(bt *batch, m *store.Message) (ok bool) {
 	defer func() { // the goroutine may belong to another connection, which must go on
 		if v := recover(); v != nil {
-			c.b.panicked(c.client, v, nil)
+			c.b.reportPanic(c.client, v, nil)
 			bt.closeAfter(c, mqtt.ImplementationSpecificError)
 			ok = false
 		}
@@ -67,7 +67,8 @@ func (c *conn) intercepted(bt *batch, m *store.Message) (ok bool) {
 	hasExpiry, expiry = p.Properties.Has(mqtt.PropMessageExpiry), p.Properties.MessageExpiry
 	bt.changed = p.Properties.AppendForwarded(bt.changed[:0])
 	p.Forwarded = bt.changed
-	if p.Properties.Reset(); hasExpiry {
+	p.Properties.Reset()
+	if hasExpiry {
 		p.Properties.SetMessageExpiry(expiry)
 	}
 	if n := len(p.Payload); c.Output().Shares(n) &&

@@ -43,7 +43,7 @@ func (c *conn) mayChange(bt *batch, a Access) bool {
 	if bt.judged(a.Action, bt.o.may(&a)) {
 		return true
 	}
-	bt.why = c.why(bt.o, a)
+	bt.reasonString = c.denialReason(bt.o, a)
 	return false
 }
 
@@ -64,7 +64,8 @@ func (o *Options) denial(a Access) error {
 // WithReason returns an error that wraps err and adds a reason string. A v5 client receives this
 // string in CONNACK or DISCONNECT. At most 1,024 bytes of text are used.
 func WithReason(err error, text string) error {
-	if text = reasonString(text); text == "" {
+	text = reasonString(text)
+	if text == "" {
 		return err
 	}
 	return &reasoned{err, text}
@@ -95,30 +96,30 @@ func reasonString(text string) string {
 	return text[:n]
 }
 
-// because returns bt.why and clears it.
-func (bt *batch) because() string {
-	why := bt.why
-	bt.why = ""
+// takeReason returns bt.why and clears it.
+func (bt *batch) takeReason() string {
+	why := bt.reasonString
+	bt.reasonString = ""
 	return why
 }
 
-// because moves bt.why to a, unless a already has a reason string. A packet has only one, even if
+// adoptReason moves bt.why to a, unless a already has a reason string. A packet has only one, even if
 // it has several filters.
-func (a *ack) because(bt *batch) {
-	if why := bt.because(); a.why == "" {
-		a.why = why
+func (a *ack) adoptReason(bt *batch) {
+	if why := bt.takeReason(); a.reasonString == "" {
+		a.reasonString = why
 	}
 }
 
-// reasonRoom is a size in bytes. It is enough for everything in such a packet except the reason
+// reasonOverhead is a size in bytes. It is enough for everything in such a packet except the reason
 // string and the reason codes.
-const reasonRoom = 32
+const reasonOverhead = 32
 
 // setReason sets the reason string of CONNACK or DISCONNECT to that of err, if err has one (see
 // WithReason) and if the packet is then not too large for the client. It does the same with the
 // Server Reference. [MQTT-3.2.2-19, MQTT-3.14.2-3]
 func setReason(p *mqtt.Properties, err error, maxPacket uint32) {
-	if r, ok := errors.AsType[*reasoned](err); ok && len(r.text)+reasonRoom <= int(maxPacket) {
+	if r, ok := errors.AsType[*reasoned](err); ok && len(r.text)+reasonOverhead <= int(maxPacket) {
 		p.SetReasonString(r.text)
 	}
 	setReference(p, err, maxPacket)

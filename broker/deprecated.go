@@ -13,7 +13,7 @@ const NoAliases = None
 //
 // Deprecated: Limit such connections in the listener, and use AdmitAddress and Refuse.
 func (b *Broker) Admit(remote, local net.Addr, proxied bool) (err error) {
-	if limit := b.options.Load().MaxUnaccepted; b.crowded(limit) {
+	if limit := b.options.Load().MaxUnaccepted; b.hasTooManyUnaccepted(limit) {
 		err = byOption("max_unauthenticated_connections", limit, ErrUnaccepted)
 	} else if !proxied {
 		err = b.AdmitAddress(remote)
@@ -30,8 +30,8 @@ func (b *Broker) Admit(remote, local net.Addr, proxied bool) (err error) {
 // Deprecated: Limit such connections in the listener.
 func (b *Broker) AddWaiting(n int64) { b.counters.waiting.Add(n) }
 
-// crowded reports whether the connections that are not accepted, with those of AddWaiting, have
+// hasTooManyUnaccepted reports whether the connections that are not accepted, with those of AddWaiting, have
 // reached a limit.
-func (e *environment) crowded(limit int) bool {
+func (e *environment) hasTooManyUnaccepted(limit int) bool {
 	return limit > 0 && e.counters.unaccepted.Load()+e.counters.waiting.Load() >= int64(limit)
 }

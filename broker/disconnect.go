@@ -40,7 +40,7 @@ func (c *conn) handleDisconnect(frame []byte) error {
 		}
 		c.Lock() // for Traced.Connect
 		c.expiry = min(p.Properties.SessionExpiry, c.b.options.Load().maxSessionExpiry())
-		c.expiry = c.sub.allowed.Load().lower(CapSessionExpiry, c.expiry)
+		c.expiry = c.sub.limits.Load().lower(CapSessionExpiry, c.expiry)
 		c.Unlock()
 	}
 	if p.Reason != mqtt.NormalDisconnection {

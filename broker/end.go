@@ -77,8 +77,8 @@ func (c *conn) Gone(cause error) {
 // finish is Gone. report says that the end or the refusal is counted, and passed to the events.
 func (c *conn) finish(cause error, report bool) {
 	defer c.b.connections.remove(c)
-	defer c.leavePlace()
-	defer c.contain(&cause, nil) // for a panic of a hook
+	defer c.releaseSlot()
+	defer c.containPanic(&cause, nil) // for a panic of a hook
 	c.b.wheel.Remove(&c.timeout)
 	c.Lock()
 	if !c.Stopped() && (errors.Is(cause, errDisconnect) || lost(c.cause) && !lost(cause)) {
@@ -105,7 +105,7 @@ func (c *conn) finish(cause error, report bool) {
 	c.Unlock()
 	if c.sub == nil {
 		if report {
-			c.refused(cause)
+			c.reportRefused(cause)
 		}
 		return
 	}
@@ -131,7 +131,7 @@ func (c *conn) reportEnd() {
 		return
 	}
 	cause := c.endCause()
-	defer c.contain(&cause, nil)
+	defer c.containPanic(&cause, nil)
 	event(c.client, cause)
 }
 
@@ -147,8 +147,8 @@ func (c *conn) endCause() error {
 	return cause
 }
 
-// refused counts and reports a connection that got no session.
-func (c *conn) refused(cause error) {
+// reportRefused counts and reports a connection that got no session.
+func (c *conn) reportRefused(cause error) {
 	if errors.Is(cause, relay.ErrForwarded) || errors.Is(c.closeCause(), relay.ErrForwarded) {
 		return // another broker has counted it
 	}
@@ -156,7 +156,7 @@ func (c *conn) refused(cause error) {
 		c.b.counters.probes.Add(1)
 		return
 	}
-	c.b.refused(c.client, cause)
+	c.b.countRefusal(c.client, cause)
 }
 
 // awaitGone waits until nothing is read from c any more. If ctx ends first, it returns the error of
@@ -218,7 +218,7 @@ func (c *conn) reportSent(p mqtt.Packet) {
 		// the goroutine may belong to another connection, which must go on; and Close needs the
 		// lock
 		if v := recover(); v != nil {
-			c.b.panicked(c.client, v, nil)
+			c.b.reportPanic(c.client, v, nil)
 			c.b.wg.Go(func() { c.Close(mqtt.ImplementationSpecificError) })
 		}
 	}()

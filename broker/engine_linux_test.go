@@ -89,7 +89,8 @@ func serveSockets(
 	l := testenv.Listen(t)
 	if accepts {
 		var err error
-		if l, err = SocketListener(l.(*net.TCPListener), func() bool { return true }); err != nil {
+		l, err = SocketListener(l.(*net.TCPListener), func() bool { return true })
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -42,8 +42,8 @@ func (e *environment) stalled() error {
 	return e.staller.Stalled()
 }
 
-// hasRoom is Broker.HasRoom.
-func (e *environment) hasRoom() bool { return !e.full() && !e.memory.IsExhausted() }
+// hasCapacity is Broker.HasRoom.
+func (e *environment) hasCapacity() bool { return !e.isFull() && !e.memory.IsExhausted() }
 
 // lose counts and reports a message that the client with a store.Key will not get, or that the
 // broker has refused from it.
@@ -79,8 +79,8 @@ func (e *environment) drop(to *subscriber, cause DropCause, topic, from string) 
 	e.loseFrom(to.key, cause, topic, from)
 }
 
-// panicked counts and reports a panic that was contained.
-func (e *environment) panicked(c *Client, v any, packet []byte) {
+// reportPanic counts and reports a panic that was contained.
+func (e *environment) reportPanic(c *Client, v any, packet []byte) {
 	e.counters.panics.Add(1)
 	if event := e.options.Load().Events.Panicked; event != nil {
 		event(c, v, packet, debug.Stack())
@@ -91,15 +91,15 @@ func (e *environment) panicked(c *Client, v any, packet []byte) {
 // connection has ended, or this is a goroutine of the broker itself.
 func (e *environment) containPanic(c *Client) {
 	if v := recover(); v != nil {
-		e.panicked(c, v, nil)
+		e.reportPanic(c, v, nil)
 	}
 }
 
-// full reports whether the broker must not store more messages or sessions.
-func (e *environment) full() bool { return e.store.Full() || e.memory.IsShort() }
+// isFull reports whether the broker must not store more messages or sessions.
+func (e *environment) isFull() bool { return e.store.Full() || e.memory.IsShort() }
 
-// askStore asks the store for a session, and waits for the answer.
-func (e *environment) askStore(a store.Attach) (store.Attached, error) {
+// attachAndWait asks the store for a session, and waits for the answer.
+func (e *environment) attachAndWait(a store.Attach) (store.Attached, error) {
 	type answer struct {
 		at  store.Attached
 		err error

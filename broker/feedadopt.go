@@ -76,7 +76,7 @@ func (s *feedSet) adoptAll(early []earlySubscription) {
 			c.Close(panicked)
 		}
 	}()
-	defer c.contain(&panicked, nil)
+	defer c.containPanic(&panicked, nil)
 	for _, e := range early {
 		// The subscription stays as it is if the client may not have the feed.
 		if err := s.adopt(e); err != nil && !errors.Is(err, errNotDue) {
@@ -122,7 +122,7 @@ func (s *feedSet) mayAdopt(feed *Feed, subscription store.Subscription) error {
 	defer bt.finish(nil)
 	qos := mqtt.SubscribeOptions(subscription.Options).QoS()
 	if !mayUseFeed(c, bt, feed, Access{Action: ActionSubscribe, QoS: qos}) {
-		bt.why = "" // No packet tells the client.
+		bt.reasonString = "" // No packet tells the client.
 		return mqtt.NotAuthorized
 	}
 	return s.mayAdd(bt, subscription.Filter)

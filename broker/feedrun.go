@@ -49,7 +49,7 @@ type runningFeed struct {
 	feed         *Feed // It is nil until the source has found a resumed feed.
 	cursor       []byte
 	started      bool
-	waitsForRoom bool
+	awaitsSpace  bool
 	awaited      int // This many messages of the feed are in feedSet.awaited.
 	page         heldPage
 }
@@ -88,7 +88,7 @@ func (f *runningFeed) run() {
 			c.Close(panicked)
 		}
 	}()
-	defer c.contain(&panicked, nil)
+	defer c.containPanic(&panicked, nil)
 	if c.Meter != nil {
 		c.Meter.Add(charge.Memory, feedCost)
 		defer c.Meter.Add(charge.Memory, -feedCost)
@@ -113,7 +113,7 @@ func (f *runningFeed) step() error {
 	if f.reader == nil {
 		return f.reopen()
 	}
-	limit := f.awaitRoom()
+	limit := f.awaitPageLimit()
 	if limit == 0 {
 		return f.ctx.Err()
 	}
@@ -240,9 +240,9 @@ func (f *runningFeed) closeReader() {
 	}
 }
 
-// awaitRoom waits until the feed may pull, and returns how many messages. It returns 0 if the feed
+// awaitPageLimit waits until the feed may pull, and returns how many messages. It returns 0 if the feed
 // ends first.
-func (f *runningFeed) awaitRoom() int {
+func (f *runningFeed) awaitPageLimit() int {
 	c := f.set.c
 	for f.ctx.Err() == nil {
 		if f.lacksResources() {
@@ -251,8 +251,8 @@ func (f *runningFeed) awaitRoom() int {
 		}
 		bt := c.b.newBatch()
 		c.Lock()
-		limit := f.room(bt)
-		f.waitsForRoom = limit == 0
+		limit := f.pageLimit(bt)
+		f.awaitsSpace = limit == 0
 		c.Unlock()
 		bt.finish(nil)
 		if limit > 0 {
@@ -296,15 +296,15 @@ func (f *runningFeed) lacksResources() bool {
 		c.sub.Ref() != 0 && c.b.staller != nil && c.b.staller.Stalled() != nil
 }
 
-// room returns how many messages the feed may pull now. The caller holds the lock.
-func (f *runningFeed) room(bt *batch) int {
+// pageLimit returns how many messages the feed may pull now. The caller holds the lock.
+func (f *runningFeed) pageLimit(bt *batch) int {
 	s, c := f.set, f.set.c
-	if m := c.movable(); f.unsent() > 0 || m != nil && m.asked.Load() {
+	if m := c.movable(); f.unsent() > 0 || m != nil && m.isRequested.Load() {
 		return 0
 	}
 	if c.Load() >= min(feedBuffer, bt.maxBuffered()) {
 		c.WantRoom()
-		bt.mark(c)
+		bt.markDirty(c)
 		return 0
 	}
 	limit, queued := feedPageMessages, 0
@@ -436,7 +436,7 @@ func (f *runningFeed) sendPage(bt *batch) {
 			s.lastNumber++
 			d.Ordinal = s.lastNumber
 		}
-		sent := c.forward(bt, d)
+		sent := c.sendKept(bt, d)
 		switch {
 		case p.Done == nil:
 		case !sent:
@@ -461,10 +461,10 @@ func (f *runningFeed) maySend(bt *batch, d *store.Delivery) bool {
 	if load >= min(2*feedBuffer, bt.maxBuffered()) ||
 		load > 0 && c.Meter != nil && !c.Meter.AllowsBacklog(int64(c.Buffered())) {
 		c.WantRoom()
-		bt.mark(c)
+		bt.markDirty(c)
 		return false
 	}
-	return !c.holds(bt, len(d.Message.Payload))
+	return !c.isOverRate(bt, len(d.Message.Payload))
 }
 
 // enqueue puts a page into the queue of a stored session, together with the cursor after it.

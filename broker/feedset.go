@@ -201,8 +201,8 @@ func (s *feedSet) pump(bt *batch) {
 	}
 	for _, f := range s.running {
 		f.sendPage(bt)
-		if f.waitsForRoom && f.room(bt) > 0 {
-			f.waitsForRoom = false
+		if f.awaitsSpace && f.pageLimit(bt) > 0 {
+			f.awaitsSpace = false
 			f.wake()
 		}
 	}

@@ -50,7 +50,7 @@ func findFeeds(c *conn, bt *batch, p *mqtt.Subscribe) (foundFeeds, error) {
 	}
 	var all foundFeeds
 	for _, s := range p.Subscriptions {
-		if !bt.accepts(s.Filter) {
+		if !bt.acceptsFilter(s.Filter) {
 			continue
 		}
 		found := lookUpFeed(c, s, p.Properties.User)
@@ -157,7 +157,7 @@ func addFeed(c *conn, bt *batch, feed *Feed, s store.Subscription) mqtt.ReasonCo
 		bt.subscribe(c.sub, s)
 		return mqtt.ReasonCode(qos)
 	}
-	bt.settleUp(c) // Earlier messages must not wait, and earlier commands must come first.
+	bt.commitNow(c) // Earlier messages must not wait, and earlier commands must come first.
 	bt.flush()
 	c.beginWait()
 	err := set.open(feed, s, nil)
@@ -176,7 +176,7 @@ func addFeed(c *conn, bt *batch, feed *Feed, s store.Subscription) mqtt.ReasonCo
 // refuseFeed returns the reason code of an error, and makes its text the reason string.
 func refuseFeed(c *conn, bt *batch, err error) mqtt.ReasonCode {
 	if c.wantsReasons() {
-		bt.why = reasonString(textWithoutCode(err))
+		bt.reasonString = reasonString(textWithoutCode(err))
 	}
 	return reason(err, mqtt.UnspecifiedError).In(mqtt.SUBACK)
 }
@@ -217,7 +217,7 @@ func consultFeed(ctx context.Context, c *conn, feed *Feed, options byte) error {
 func forgetFilters(c *conn, feed *Feed) {
 	if feed != nil {
 		for _, filter := range feed.Filters {
-			c.forget(filter)
+			c.forgetFilter(filter)
 		}
 	}
 }
@@ -359,7 +359,7 @@ func recheckFeed(c *conn, bt *batch, filter string, options byte) bool {
 	if feed == nil || mayUseFeed(c, bt, feed, existing) {
 		return false
 	}
-	bt.why = "" // No packet tells the client.
+	bt.reasonString = "" // No packet tells the client.
 	for _, denied := range feed.Filters {
 		c.sub.revoke(denied)
 	}

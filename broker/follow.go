@@ -82,8 +82,8 @@ func (r *router) follow(bt *batch) int {
 	return n
 }
 
-// storing moves the journeys of the batch to the commit that they wait for.
-func (bt *batch) storing(cm *commit) {
+// moveJourneys moves the journeys of the batch to the commit that they wait for.
+func (bt *batch) moveJourneys(cm *commit) {
 	for _, j := range bt.journeys {
 		if j.stored {
 			j.Storing()

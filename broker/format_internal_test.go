@@ -20,7 +20,8 @@ func TestTicketsAndLookupsKeepTheirLevel(t *testing.T) {
 	s := session.New(session.Config{AliasMaximum: 2})
 	s.Sent(&store.Delivery{Ordinal: 3, PacketID: 4, QoS: 2}, 5, store.Released)
 	p := &mqtt.Publish{Topic: []byte("aliased")}
-	if p.Properties.SetTopicAlias(2); s.Resolve(p) != nil {
+	p.Properties.SetTopicAlias(2)
+	if s.Resolve(p) != nil {
 		t.Fatal("no alias")
 	}
 	moved := ticket{

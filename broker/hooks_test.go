@@ -157,7 +157,8 @@ func TestAuthorizerIsAskedForEveryWayToATopic(t *testing.T) {
 		if m := sub.message(); string(m.Topic) != "open" {
 			t.Errorf("a live message came on %q", m.Topic)
 		}
-		if late, _ = connect(t, l, stored("late")); string(late.message().Topic) != "open" {
+		late, _ = connect(t, l, stored("late"))
+		if string(late.message().Topic) != "open" {
 			t.Error("a queued message came on the denied topic")
 		}
 		retained, _ := connect(t, l, clean("retained"))

@@ -60,7 +60,8 @@ func (who *identity) forges(name []byte) bool {
 // nameTenant gives the client the tenant that it asks for.
 func (who *identity) nameTenant() {
 	if of := who.ns.TenantOf; of != nil {
-		if who.client.Tenant = of(who.client); who.client.Tenant != nil {
+		who.client.Tenant = of(who.client)
+		if who.client.Tenant != nil {
 			who.ns = who.ns.mountedAt(TenantPrefix(who.client.Tenant.Name))
 		}
 	}

@@ -45,7 +45,7 @@ func (bt *batch) intercept(
 			} else if bt.round == nil {
 				from.waiting = bt.b.ctx
 			}
-			bt.settleUp(c)
+			bt.commitNow(c)
 			bt.flush()
 		} else {
 			// the Interceptor may need some time; earlier messages are written before
@@ -62,7 +62,7 @@ func (bt *batch) intercept(
 		switch {
 		case errors.Is(err, ErrTaken):
 			if code := reason(err, mqtt.Success); code.Failed() && c != nil {
-				bt.end(c, code)
+				bt.lockAndCloseAfter(c, code)
 			} else if code.Failed() && from.Origin == store.OriginClient {
 				return code, false // a Visit has no connection to end
 			}
@@ -70,7 +70,7 @@ func (bt *batch) intercept(
 		case err != nil:
 			switch {
 			case c != nil:
-				c.dismiss(DropRefused, p.Topic)
+				c.dropIncoming(DropRefused, p.Topic)
 			case from.Client != nil:
 				bt.b.lose(from.Client.tenantKey(), DropRefused, string(p.Topic))
 			default:
@@ -202,7 +202,7 @@ func (bt *batch) acceptNow(from Source, m store.Message) (taken bool, err error)
 		m.Address = bt.addressOf(from.Client)
 	}
 	bt.addAttributes(&m, from.Client)
-	bt.use(&m)
+	bt.loadStored(&m)
 	bt.message.publisher = from.Client
 	if from.Origin != store.OriginNode && bt.o.concerns(bt.message.topic) {
 		p, err := bt.message.packet()
@@ -318,6 +318,6 @@ func (b *Broker) PublishTo(clientID string, m *store.Message) (bool, error) {
 	}
 	bt := b.newBatch()
 	defer bt.finish(nil)
-	bt.use(m)
-	return clientID != "" && b.router.spread(bt, clientID) > 0, nil
+	bt.loadStored(m)
+	return clientID != "" && b.router.offerToAll(bt, clientID) > 0, nil
 }

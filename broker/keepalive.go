@@ -15,14 +15,14 @@ var _ wheel.Owner = (*conn)(nil)
 // for one and a half times the keep alive, the broker closes the connection, as if the network had
 // failed.
 func (c *conn) TimeLeft(now time.Time) time.Duration {
-	if c.hooked.Load() {
+	if c.isInHook.Load() {
 		return max(c.keepAlive, time.Second)
 	}
 	return c.keepAlive - now.Sub(c.seenAt())
 }
 
-// seen notes the instant at which the client was last heard of.
-func (c *conn) seen(now time.Time) { c.lastSeen.Store(clock.Steady(now).UnixNano()) }
+// markSeen notes the instant at which the client was last heard of.
+func (c *conn) markSeen(now time.Time) { c.lastSeen.Store(clock.Steady(now).UnixNano()) }
 
 // seenAt returns the instant that seen has noted.
 func (c *conn) seenAt() time.Time { return clock.FromSteady(c.lastSeen.Load()) }
@@ -30,13 +30,13 @@ func (c *conn) seenAt() time.Time { return clock.FromSteady(c.lastSeen.Load()) }
 // beginWait stops the keep alive until endWait. While the reader waits for a hook, it cannot hear
 // the client.
 func (c *conn) beginWait() {
-	c.hooked.Store(true)
+	c.isInHook.Store(true)
 	c.Meter.EndReaderTurn()
 }
 
 func (c *conn) endWait() {
-	c.seen(time.Now()) // first, because TimeLeft reads the two in the other order
-	c.hooked.Store(false)
+	c.markSeen(time.Now()) // first, because TimeLeft reads the two in the other order
+	c.isInHook.Store(false)
 }
 
 // TimedOut implements wheel.Owner. Before CONNECT is accepted, the cause is the connect timeout,

@@ -81,21 +81,21 @@ type beginner interface{ Began() time.Time }
 // the handshake ends.
 type metered interface{ Meter(func(held int) error) }
 
-// open does everything that comes before CONNECT: it runs the handshakes of the layers, and asks
+// openLayers does everything that comes before CONNECT: it runs the handshakes of the layers, and asks
 // ListenerOptions.Identify about the client.
-func (c *conn) open(deadline time.Time, memory *handshake.Share) error {
+func (c *conn) openLayers(deadline time.Time, memory *handshake.Share) error {
 	nc := c.Net()
 	if h, ok := nc.(handshaker); ok {
 		ctx, cancel := context.WithDeadline(c.b.ctx, deadline)
 		defer cancel()
-		err := c.shake(ctx, h, memory)
+		err := c.shakeHands(ctx, h, memory)
 		c.client.RemoteAddr, c.client.LocalAddr = nc.RemoteAddr(), nc.LocalAddr()
 		if err != nil {
 			return handshakeError{err}
 		}
 	}
 	if c.ns.Proxied {
-		c.opened()
+		c.reportOpened()
 	}
 	if f, ok := nc.(*forwardedConn); ok {
 		c.client.Transport = f.transport
@@ -113,9 +113,9 @@ func (c *conn) open(deadline time.Time, memory *handshake.Share) error {
 	return c.Net().SetDeadline(deadline)
 }
 
-// shake runs the handshake of a layer. The memory that the handshake holds counts in the budget
+// shakeHands runs the handshake of a layer. The memory that the handshake holds counts in the budget
 // until it ends.
-func (c *conn) shake(ctx context.Context, h handshaker, memory *handshake.Share) error {
+func (c *conn) shakeHands(ctx context.Context, h handshaker, memory *handshake.Share) error {
 	if m, ok := c.Net().(metered); ok {
 		m.Meter(memory.Hold)
 	}

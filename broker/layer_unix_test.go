@@ -65,7 +65,8 @@ func (c *talker) TryWrite(sock io.Writer, p []byte) (int, error) {
 
 func (c *talker) Write(p []byte) (int, error) {
 	c.say()
-	if c.writes++; c.writes == 1 {
+	c.writes++
+	if c.writes == 1 {
 		c.writing <- struct{}{}
 		<-c.write
 	}

@@ -205,7 +205,8 @@ func TestManyRetainedMessagesAllArriveOverTCP(t *testing.T) {
 	}).Append(nil, mqtt.V311))
 	for i := -1; i < count; i++ { // SUBACK first
 		_ = sub.SetReadDeadline(time.Now().Add(5 * time.Second))
-		if sub.packet(mqtt.V311); t.Failed() {
+		sub.packet(mqtt.V311)
+		if t.Failed() {
 			t.Fatalf("%d of %d messages came", i, count)
 		}
 	}

@@ -49,7 +49,7 @@ func (b *Broker) OpenLink(ctx context.Context, o MailboxOptions) (*Link, error) 
 	defer release()
 	if l.mailbox.sub.Ref() != 0 {
 		l.unanswered.Store(int64(b.countUnanswered(l.mailbox.sub.Ref(), false)))
-		b.sessions.rest(l.mailbox.sub)
+		b.sessions.detachMailbox(l.mailbox.sub)
 	}
 	return l, nil
 }
@@ -258,7 +258,8 @@ type peer struct {
 func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 	b := l.mailbox.b
 	// otherwise it could take the session from the broker that has it now
-	if b.mode.awake(ctx); b.mode.sharesStore() && !l.mailbox.isOpen() {
+	b.mode.awake(ctx)
+	if b.mode.sharesStore() && !l.mailbox.isOpen() {
 		return errors.Join(ErrMailboxClosed, nc.Close())
 	}
 	pe := &peer{
@@ -280,10 +281,11 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 	if !b.connections.add(c.conn, func() { c.Init(&b.engine, nc, c) }) {
 		return errors.Join(ErrClosed, nc.Close())
 	}
-	c.seen(time.Now())
+	c.markSeen(time.Now())
 	c.Start()
 	defer context.AfterFunc(ctx, func() { c.Close(context.Cause(ctx)) })()
-	if c.attend(); !c.accepted() {
+	c.attend()
+	if !c.accepted() {
 		return c.closeCause()
 	}
 	return c.review()
@@ -378,7 +380,7 @@ func (c linkConn) request(packets ...mqtt.Packet) {
 // connectPeer is Begin for a connection to another broker. It sends CONNECT, and takes the session
 // after CONNACK. It returns the bytes that have arrived after CONNACK.
 func (c linkConn) connectPeer() (rest []byte, err error) {
-	defer c.contain(&err, nil)
+	defer c.containPanic(&err, nil)
 	pe := c.peer
 	deadline := time.Now().Add(c.b.options.Load().ConnectTimeout)
 	if err := c.Net().SetDeadline(deadline); err != nil {
@@ -386,7 +388,7 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 	}
 	memory := c.b.handshakes.Join(c.conn)
 	defer memory.Release()
-	if err := c.open(deadline, memory); err != nil {
+	if err := c.openLayers(deadline, memory); err != nil {
 		return nil, err
 	}
 	if _, err := c.Net().Write(pe.Connect.Append(nil, c.version)); err != nil {
@@ -424,7 +426,7 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 	if err := c.takeMailbox(); err != nil {
 		return nil, err
 	}
-	c.seen(time.Now())
+	c.markSeen(time.Now())
 	pe.keepAlive <- seconds
 	if c.keepAlive > 0 {
 		c.b.wheel.Add(&c.timeout, c.conn, c.keepAlive)
@@ -479,7 +481,8 @@ func (c linkConn) takeMailbox() error {
 	if sub.Ref() != 0 {
 		pe.earlier = b.countUnanswered(sub.Ref(), !pe.present)
 	}
-	if pe.noteUnanswered(); pe.link.careful.Load() {
+	pe.noteUnanswered()
+	if pe.link.careful.Load() {
 		pe.careful = time.Now().Add(carefulTime)
 	}
 	cfg, p := c.sessionConfig(b.options.Load(), c.ns, at), &pe.Connect.Properties
@@ -491,14 +494,15 @@ func (c linkConn) takeMailbox() error {
 	if p.Has(mqtt.PropTopicAliasMaximum) {
 		cfg.AliasMaximum = p.TopicAliasMaximum
 	}
-	c.take(sub, session.New(cfg))
+	c.bindSession(sub, session.New(cfg))
 	pe.session = &c.sess.Outbound
 	id, waiting := c.freeID()
 	if a := pe.Announce; a != nil {
 		if waiting && pe.present {
 			a.QoS = 0
 		}
-		if a.PacketID = id; a.QoS > 0 { // it is in flight, as all others, but in no queue
+		a.PacketID = id
+		if a.QoS > 0 { // it is in flight, as all others, but in no queue
 			c.sess.Sent(&store.Delivery{PacketID: id, QoS: a.QoS}, len(a.Payload), store.Sent)
 			b.counters.count(inFlight, 1)
 			pe.announced = id
@@ -507,7 +511,7 @@ func (c linkConn) takeMailbox() error {
 	}
 	c.expectRetained()
 	c.Lock()
-	c.join()
+	c.joinTraces()
 	c.phase.Enter(session.Live)
 	c.Unlock()
 	sub.conn.Store(c.conn)
@@ -594,7 +598,7 @@ func before(id uint16) uint16 {
 // subscriptions returns the requests for the subscriptions, with packet ids from id downwards.
 func (pe *peer) subscriptions(id uint16) (all []mqtt.Packet) {
 	pe.granted = make([]mqtt.ReasonCode, len(pe.Subscribe))
-	pe.requests, pe.answers.asked = make(map[uint16][]mqtt.ReasonCode), time.Now()
+	pe.requests, pe.answers.subscribedAt = make(map[uint16][]mqtt.ReasonCode), time.Now()
 	for part := range slices.Chunk(pe.Unsubscribe, requestSize) {
 		all = append(all, &mqtt.Unsubscribe{PacketID: id, Filters: part})
 		pe.requests[id] = nil
@@ -720,7 +724,8 @@ func (pe *peer) resume(d *store.Delivery) {
 func (pe *peer) acknowledged(a *mqtt.Ack, out session.Outcome) {
 	report := pe.Rejected
 	if a.PacketID == pe.announced && out.Done {
-		if pe.announced = 0; pe.Unannounced != nil {
+		pe.announced = 0
+		if pe.Unannounced != nil {
 			report = pe.Unannounced
 		}
 	}

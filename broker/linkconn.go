@@ -84,7 +84,7 @@ func (c linkConn) handleAck(frame []byte, bt *batch) error {
 	if out.Known {
 		c.peer.acknowledged(a, out)
 	}
-	c.acknowledged(bt, out)
+	c.afterAck(bt, out)
 	return nil
 }
 
@@ -108,11 +108,11 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 	switch {
 	case pe.Incoming != nil && !pe.Incoming(p):
 		if pe.Lost != nil && pe.Lost(p) {
-			c.dismiss(DropRefused, p.Topic)
+			c.dropIncoming(DropRefused, p.Topic)
 			code = mqtt.TopicNameInvalid
 		}
 	case c.b.options.Load().checkTopic(p.Topic) != nil:
-		c.dismiss(DropRefused, p.Topic)
+		c.dropIncoming(DropRefused, p.Topic)
 		code = mqtt.TopicNameInvalid
 	default:
 		p.Retain = p.Retain && !c.b.options.Load().RefuseRetained

@@ -51,7 +51,7 @@ func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	if p.Dup && slices.ContainsFunc(pe.parked, func(m parked) bool { return m.id == p.PacketID }) {
 		return nil
 	}
-	if int64(pe.parkedBytes) >= mostParked(c.b.memory.Largest()) {
+	if int64(pe.parkedBytes) >= parkedLimit(c.b.memory.Largest()) {
 		return errNoRoomForMessage // the other broker sends them again on the next connection
 	}
 	m := parked{p.Append(nil, mqtt.V5), digest, p.PacketID, bt.isReplay}
@@ -61,8 +61,8 @@ func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	return nil
 }
 
-// mostParked returns maxParked, or less if those could use up the room that they wait for.
-func mostParked(room int64) int64 {
+// parkedLimit returns maxParked, or less if those could use up the room that they wait for.
+func parkedLimit(room int64) int64 {
 	if room > 0 {
 		return min(room/8, maxParked)
 	}
@@ -71,7 +71,8 @@ func mostParked(room int64) int64 {
 
 // place routes and acknowledges a message, if there is room for it.
 func (c linkConn) place(bt *batch, p *mqtt.Publish, digest uint64) bool {
-	if c.load(bt, p); c.hasNoRoom(bt) {
+	c.load(bt, p)
+	if c.lacksCapacity(bt) {
 		return false
 	}
 	c.addAck(bt, p, digest, c.route(bt))
@@ -124,7 +125,7 @@ func (pe *peer) unframed(c *conn, bt *batch, p []byte, err error) ([]byte, error
 	if err := c.sess.Resolve(m); err != nil {
 		return nil, err
 	}
-	c.dismiss(DropOversize, m.Topic)
+	c.dropIncoming(DropOversize, m.Topic)
 	c.addAck(bt, m, session.Digest(m), mqtt.QuotaExceeded)
 	pe.skip = int(size)
 	return pe.skipped(body), nil

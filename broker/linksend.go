@@ -243,11 +243,12 @@ func (c linkConn) repeat(bt *batch) {
 		bt.scratch = append(bt.scratch[:0], f.Message.Topic...)
 		p := bt.prepareKept(&f.Delivery)
 		p.Dup = !refused // [MQTT-4.3.2-5, MQTT-4.3.3-9] after a refusal it is a new message
-		c.address(p, &f.Delivery)
+		c.addressPublish(p, &f.Delivery)
 		bt.publishTo(c.conn, p)
 		pe.count()
 		f.due, f.pongs = false, pe.pongs
-		if pe.due--; pe.Retried != nil {
+		pe.due--
+		if pe.Retried != nil {
 			pe.Retried()
 		}
 	}

@@ -200,7 +200,8 @@ func TestALinkDoesNotWaitForEverForAnAcknowledgement(t *testing.T) {
 		l.expectState(25, 0, "does not acknowledge")
 		for n := range 25 {
 			p := l.take(n)
-			if l.answer(p, mqtt.Success); p.Dup != (n < 20) {
+			l.answer(p, mqtt.Success)
+			if p.Dup != (n < 20) {
 				t.Errorf("got %v", p)
 			}
 		}
@@ -314,7 +315,8 @@ func TestASlowLineIsNotADeadOne(t *testing.T) {
 			l.send(&mqtt.Pingresp{})
 			l.read()
 		}
-		if l.expectState(0, 0, "<nil>"); !ready.Load() {
+		l.expectState(0, 0, "<nil>")
+		if !ready.Load() {
 			t.Error("the Link is not ready")
 		}
 		l.leave()

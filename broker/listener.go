@@ -61,14 +61,14 @@ func (b *Broker) accept(nc net.Conn, ln *listener) *conn {
 	}
 	b.counters.accepted.Add(1)
 	if !ns.Proxied {
-		c.opened()
+		c.reportOpened()
 	}
 	now := time.Now()
 	began := now
 	if nc, ok := nc.(beginner); ok {
 		began = nc.Began()
 	}
-	c.seen(began)
+	c.markSeen(began)
 	c.keepAlive = b.options.Load().ConnectTimeout
 	// this limits the time until the first bytes arrive; then Begin sets a deadline
 	b.wheel.Add(&c.timeout, c, c.keepAlive-now.Sub(began))
@@ -76,8 +76,8 @@ func (b *Broker) accept(nc net.Conn, ln *listener) *conn {
 	return c
 }
 
-// opened reports the connection to Events.Opened.
-func (c *conn) opened() {
+// reportOpened reports the connection to Events.Opened.
+func (c *conn) reportOpened() {
 	if event := c.b.options.Load().Events.Opened; event != nil {
 		event(c.client.RemoteAddr, c.client.LocalAddr)
 	}

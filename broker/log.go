@@ -128,7 +128,7 @@ func OpenLog(ctx context.Context, b *Broker, o LogOptions) (*Log, error) {
 	}
 	settledUpTo := box.taken.Load()
 	err = l.countWaiting(settledUpTo)
-	b.sessions.rest(box.sub) // The store then keeps no messages of the log in memory.
+	b.sessions.detachMailbox(box.sub) // The store then keeps no messages of the log in memory.
 	release()
 	if err == nil {
 		err = l.countInherited(ctx, settledUpTo)
@@ -365,7 +365,7 @@ func (l *Log) afterSettling(
 	return func(err error) {
 		if err == nil {
 			l.addToSize(-int64(messages), -bytes, newest)
-			l.consumer.mailbox.noteRoom()
+			l.consumer.mailbox.noteNotFull()
 		}
 		done(err)
 	}

@@ -49,7 +49,7 @@ func (e *environment) countPacket(r *handshake.Reader, frame []byte, err error) 
 
 // checkPresence returns an error if the client has left during its login.
 func (c *conn) checkPresence(ctx context.Context, in *login) error {
-	if err := c.remains(ctx); err != nil {
+	if err := c.checkCurrent(ctx); err != nil {
 		return err
 	}
 	return in.Probe(in.deadline)

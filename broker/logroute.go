@@ -59,8 +59,8 @@ func isLog(s *topic.Subscription[*subscriber]) bool {
 	return s.Options&storesQoS0 != 0 && strings.HasPrefix(s.Key.key, LogIDs)
 }
 
-// logNeedsRoom reports whether bt.message must be refused for a log if the store has no room.
-func (bt *batch) logNeedsRoom(s *topic.Subscription[*subscriber]) bool {
+// logNeedsCapacity reports whether bt.message must be refused for a log if the store has no room.
+func (bt *batch) logNeedsCapacity(s *topic.Subscription[*subscriber]) bool {
 	route := logRoute(s.ID)
 	return bt.isRefusable() && route&dropsOnFullStore == 0 && route.has(bt.message.topic)
 }
@@ -78,7 +78,7 @@ func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
 		return skipped
 	case box != nil && box.log != nil && box.log.isTooLarge(m.size()):
 		return DropOversize
-	case m.unstored || !bt.logNeedsRoom(s) && !bt.b.HasRoom():
+	case m.unstored || !bt.logNeedsCapacity(s) && !bt.b.HasRoom():
 		return DropStoreFull
 	case box != nil && box.full.Load() && !box.mustTake(bt):
 		return DropQueueFull

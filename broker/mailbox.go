@@ -172,11 +172,11 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	}
 	if fresh {
 		b.counters.sessions.Add(1)
-		sub.placed = true
+		sub.hasSlot = true
 	}
 	m.b, m.sub = b, sub
 	if m.o.Stored {
-		at, err := b.askStore(store.Attach{
+		at, err := b.attachAndWait(store.Attach{
 			ClientID: m.o.ID, Keep: true, Expiry: store.ExpiryNever, Now: clock.Now(), Owner: sub,
 		})
 		if err == nil && !fresh && at.Ref != sub.Ref() {
@@ -197,7 +197,7 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	}
 	b.sessions.setTimer(sub, time.Time{})
 	sub.away.Store(nil)
-	sub.old.Store(m.o.Once || m.consumer == nil) // a Link always gets one copy
+	sub.isBeforeV5.Store(m.o.Once || m.consumer == nil) // a Link always gets one copy
 	if sub.mailbox.Swap(m) == nil {
 		b.counters.mailboxes.Add(1)
 	}
@@ -278,7 +278,7 @@ func (m *mailbox) close(end bool) {
 	if end || m.sub.Ref() == 0 {
 		m.b.sessions.removeSession(m.sub, nil)
 	} else if m.sub.away.Load() == nil {
-		m.b.sessions.rest(m.sub)
+		m.b.sessions.detachMailbox(m.sub)
 	}
 }
 
@@ -302,8 +302,8 @@ func (m *mailbox) release() bool {
 // isOpen reports whether the mailbox has its session.
 func (m *mailbox) isOpen() bool { return m.sub.mailbox.Load() == m }
 
-// rest makes the store keep the session without an owner, for ever. The caller holds sub.
-func (st *sessionTable) rest(sub *subscriber) {
+// detachMailbox makes the store keep the session without an owner, for ever. The caller holds sub.
+func (st *sessionTable) detachMailbox(sub *subscriber) {
 	bt := st.newBatch()
 	defer bt.finish(nil)
 	sub.away.Store(&away{since: bt.now})
@@ -367,7 +367,7 @@ func (bt *batch) lentMessage() *store.Message {
 			if name != string(msg.topic) {
 				name = string(msg.topic)
 			}
-			bt.lend(&bt.lent)
+			bt.describeMessage(&bt.lent)
 			bt.lent.Topic = name
 		}
 	}
@@ -412,7 +412,7 @@ func (m *mailbox) noteFull() {
 // publish nothing meanwhile, so overflows alone would not notice it.
 func (m *mailbox) left(ordinal uint64) {
 	raise(&m.taken, ordinal)
-	m.noteRoom()
+	m.noteNotFull()
 }
 
 // settleAndWait removes a delivery from the queue, and waits until that is durable.
@@ -429,8 +429,8 @@ func (m *mailbox) settleAndWait(ordinal uint64) error {
 	return nil
 }
 
-// noteRoom ends the effect of noteFull if the mailbox has room again.
-func (m *mailbox) noteRoom() {
+// noteNotFull ends the effect of noteFull if the mailbox has room again.
+func (m *mailbox) noteNotFull() {
 	if m.full.Load() && !m.isFull(m.b.options.Load()) && m.full.CompareAndSwap(true, false) {
 		m.b.capacity.fullMailboxes.Add(-1)
 		m.noteFull() // a message may have arrived in between

@@ -56,7 +56,7 @@ func (m *member) join(c Cluster, r *store.Recovery) {
 	if s, ok := c.(suspendable); ok {
 		s.OnSuspend(m.admission.suspend)
 	}
-	r.RetainedOf, r.Parcel = m.loadRetained, m.feedParcel
+	r.RetainedOf, r.Parcel = m.loadRetained, m.restoreParcel
 	r.Gained, r.Lost = m.gainShard, m.loseShard
 }
 
@@ -72,7 +72,7 @@ type memberBatch struct {
 }
 
 func (m *member) claim(ctx context.Context, c *conn, in *login) error {
-	if err := c.remains(ctx); err != nil {
+	if err := c.checkCurrent(ctx); err != nil {
 		return err
 	}
 	x, key, stored := c.withExtra(), c.sessionKey(), c.expiry > 0
@@ -146,7 +146,7 @@ func (m *member) attendance(sub *subscriber) {
 
 func (m *member) passOn(bt *batch, ref store.Ref, d *store.Delivery) {
 	if p := m.Member(d.Group); p != nil {
-		bt.use(d.Message)
+		bt.loadStored(d.Message)
 		bt.message.outbox = ref
 		m.dispatch(bt, bt.placeByKey(p))
 	}

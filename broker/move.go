@@ -37,10 +37,10 @@ type movable struct {
 	forwarded bool
 	foreign   bool // another broker has the socket; a broker may also be its own proxy
 
-	asked   atomic.Bool // HandOver has begun
-	frozen  atomic.Bool // no more packets are handled here
-	reading atomic.Bool // some are being handled
-	moved   atomic.Bool // the ticket is issued
+	isRequested atomic.Bool // HandOver has begun
+	frozen      atomic.Bool // no more packets are handled here
+	reading     atomic.Bool // some are being handled
+	moved       atomic.Bool // the ticket is issued
 }
 
 // keepConnect makes an accepted connection movable, unless its login cannot be repeated, or the
@@ -75,11 +75,13 @@ func (c *conn) handedOver() bool {
 
 // received is conn.Received.
 func (m *movable) received(c *conn, p []byte, r netio.Round) (func() error, error) {
-	if m.reading.Store(true); m.frozen.Load() {
+	m.reading.Store(true)
+	if m.frozen.Load() {
 		m.reading.Store(false)
 		later := bytes.Clone(p)
 		return outsideLoop(r, func() error {
-			if c.pause(func() bool { return c.proxy() == nil }); c.proxy() == nil {
+			c.pause(func() bool { return c.proxy() == nil })
+			if c.proxy() == nil {
 				return net.ErrClosed
 			}
 			_, err := relayInput(c.proxy(), later, nil)
@@ -113,7 +115,7 @@ func outsideLoop(r netio.Round, work func() error) (func() error, error) {
 // proxyPaused reports whether a relay.Marker is expected, and notes it.
 func (c *conn) proxyPaused() bool {
 	m := c.movable()
-	return m != nil && m.forwarded && m.asked.Load() && !m.frozen.Swap(true)
+	return m != nil && m.forwarded && m.isRequested.Load() && !m.frozen.Swap(true)
 }
 
 // HandOver prepares the clients of shards that are about to get another owner, so that they stay
@@ -180,7 +182,7 @@ func (c *conn) beginMove(stopping bool) bool {
 	defer c.Unlock()
 	// The others do not wait for a client that does not read.
 	if c.phase != session.Live || c.Load() >= c.b.options.Load().MaxBufferedBytes ||
-		m.asked.Swap(true) {
+		m.isRequested.Swap(true) {
 		return false
 	}
 	if m.forwarded {
@@ -223,7 +225,7 @@ func (c *conn) tryMove() <-chan error {
 func (c *conn) issueTicket() []byte {
 	c.Lock()
 	defer c.Unlock()
-	if c.phase != session.Live || c.pending() > 0 || c.unanswered {
+	if c.phase != session.Live || c.pending() > 0 || c.hasUnacknowledged {
 		return nil
 	}
 	if c.backlog().IsStaged() || feedsOf(c).hasUnsent() {

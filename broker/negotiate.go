@@ -172,7 +172,7 @@ func (n *negotiation) setKeepAlive() error {
 
 // applyCaps lowers what CONNECT has asked for, and tells the client.
 // w is its will, or nil.
-func (n *negotiation) applyCaps(a *allowed, w *will) error {
+func (n *negotiation) applyCaps(a *sessionLimits, w *will) error {
 	out := &n.connack.Properties
 	if n.version < mqtt.V5 {
 		out = new(mqtt.Properties)

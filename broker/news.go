@@ -51,10 +51,10 @@ const (
 // answers follows the retained messages with which another broker answers the SUBSCRIBEs of one
 // connection. Only the reader uses it.
 type answers struct {
-	asked  time.Time
-	pause  time.Duration
-	until  time.Time
-	topics map[string]bool
+	subscribedAt time.Time
+	pause        time.Duration
+	until        time.Time
+	topics       map[string]bool
 	// hasBacklog says that the other broker has kept the session.
 	hasBacklog bool
 }
@@ -65,7 +65,7 @@ func (a *answers) expect(hasBacklog bool) {
 	if a.topics == nil {
 		a.topics = make(map[string]bool)
 	}
-	a.pause = answerPause + 2*min(time.Since(a.asked), time.Second)
+	a.pause = answerPause + 2*min(time.Since(a.subscribedAt), time.Second)
 	a.until = time.Now().Add(a.pause)
 }
 
@@ -80,7 +80,7 @@ func (a *answers) includes(p *mqtt.Publish) bool {
 		return false
 	}
 	if !p.Retain || a.topics[string(p.Topic)] {
-		if a.hasBacklog || now.Sub(a.asked) < maxTraffic {
+		if a.hasBacklog || now.Sub(a.subscribedAt) < maxTraffic {
 			a.until = now.Add(a.pause)
 		}
 		return false

@@ -12,7 +12,7 @@ func TestOnlyABacklogPutsOffTheAnswersForLong(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for _, hasBacklog := range []bool{false, true} {
-			a := answers{asked: time.Now()}
+			a := answers{subscribedAt: time.Now()}
 			a.expect(hasBacklog)
 			for range 3 * maxTraffic / (answerPause / 2) {
 				<-time.After(answerPause / 2)

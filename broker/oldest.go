@@ -61,8 +61,8 @@ func (bt *batch) addSlack(sub *subscriber) {
 	bt.commit.trims = append(bt.commit.trims, sub)
 }
 
-// push adds a delivery to the queue in memory, if there is room. The caller holds the lock of c.
-func (c *conn) push(bt *batch, d *store.Delivery) bool {
+// queueInMemory adds a delivery to the queue in memory, if there is room. The caller holds the lock of c.
+func (c *conn) queueInMemory(bt *batch, d *store.Delivery) bool {
 	for !c.sess.Push(d) {
 		if !bt.o.DropOldest || d.Group != "" || !c.ns.hasClients() { // another member may have room
 			return false
@@ -122,7 +122,8 @@ func (t *trimmer) trim(sub *subscriber, committed *sync.WaitGroup) {
 				t.add(sub)
 				*over = store.Waiting{}
 			}
-			if after = d.Ordinal; over == nil {
+			after = d.Ordinal
+			if over == nil {
 				continue
 			}
 			if over.Messages <= 0 && over.Bytes <= 0 {
@@ -145,7 +146,7 @@ func (t *trimmer) dropUnsent(sub *subscriber, all []store.Delivery, committed *s
 	defer bt.finish(nil)
 	defer func() { // an event may panic
 		if v := recover(); v != nil {
-			t.panicked(&Client{ID: sub.clientID(), Partial: true}, v, nil)
+			t.reportPanic(&Client{ID: sub.clientID(), Partial: true}, v, nil)
 		}
 	}()
 	c := sub.conn.Load()
@@ -165,7 +166,8 @@ func (t *trimmer) dropUnsent(sub *subscriber, all []store.Delivery, committed *s
 		case c != nil:
 			c.cursor = d.Ordinal
 		}
-		if bt.stage().Settle(sub.Ref(), d.Ordinal); bt.commit.then == nil {
+		bt.stage().Settle(sub.Ref(), d.Ordinal)
+		if bt.commit.then == nil {
 			committed.Add(1)
 			bt.commit.then = func(error) { committed.Done() }
 		}

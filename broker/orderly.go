@@ -53,7 +53,7 @@ func (*member) order(c *conn, bt *batch, p *mqtt.Publish) {
 
 func (m *member) committed(cm *commit) {
 	if m.orderly != nil {
-		cm.awaitOutbox(&cm.events, cm.heard)
+		cm.awaitOutbox(&cm.events, cm.clusterAnswered)
 	}
 }
 
@@ -121,7 +121,8 @@ func (bt *batch) beginRetaining() {
 	if bt.message.qos == 0 || bt.b.cluster.orderly == nil {
 		return
 	}
-	if bt.stage(); bt.commit.retaining == nil {
+	bt.stage()
+	if bt.commit.retaining == nil {
 		bt.commit.retaining = bt.b.cluster.orderly.Retaining()
 	}
 }
@@ -144,7 +145,7 @@ func (b *Broker) Crowded(a *Arrival) bool {
 func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 	bt := b.newBatch()
 	defer bt.finish(nil)
-	bt.use(m)
+	bt.loadStored(m)
 	bt.arrival = a
 	defer func() { bt.arrival = nil }()
 	bt.resetRouting()
@@ -155,7 +156,7 @@ func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 	}
 	return slices.ContainsFunc(subs, func(s topic.Subscription[*subscriber]) bool {
 		// a client whose deliveries are limited must not slow down the publishers
-		if a := s.Key.allowed.Load(); bt.excludes(s.Key) || a != nil && a.caps[CapDeliveries] > 0 {
+		if a := s.Key.limits.Load(); bt.excludes(s.Key) || a != nil && a.caps[CapDeliveries] > 0 {
 			return false
 		}
 		limit := s.Key.queueLimit(bt.o)
@@ -169,7 +170,7 @@ func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 // fillsWhileAway reports whether the queue of a stored session is half full but not full, and its
 // client may be about to connect again.
 func (s *subscriber) fillsWhileAway(bt *batch) bool {
-	if s.Ref() == 0 || !bt.b.sessions.expects(s, bt.now) {
+	if s.Ref() == 0 || !bt.b.sessions.expectsReturn(s, bt.now) {
 		return false
 	}
 	limit := s.queueLimit(bt.o)
@@ -188,8 +189,8 @@ func (b *Broker) Congested(m *store.Message) (congested bool) {
 // reconnectTime is how long a backlog waits for a client that has left, or whose session has moved.
 const reconnectTime = 3 * time.Second
 
-// expects reports whether the client of a session may be about to connect again.
-func (st *sessionTable) expects(sub *subscriber, now time.Time) bool {
+// expectsReturn reports whether the client of a session may be about to connect again.
+func (st *sessionTable) expectsReturn(sub *subscriber, now time.Time) bool {
 	left := st.restoredAt.Load()
 	if a := sub.away.Load(); a != nil && !a.since.IsZero() {
 		left = &a.since
@@ -250,7 +251,8 @@ func (b *Broker) EndUnretained() int {
 func (st *sessionTable) endClean(why error, which func(*conn) bool) (n int) {
 	for _, sub := range st.Part(nil, 0, 1) {
 		if c := sub.conn.Load(); c != nil && sub.Ref() == 0 && which(c) {
-			if c.Close(why); c.marks.Or(markEnded)&markEnded == 0 {
+			c.Close(why)
+			if c.marks.Or(markEnded)&markEnded == 0 {
 				n++
 			}
 		}

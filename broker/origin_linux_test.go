@@ -107,7 +107,8 @@ func TestInterceptorsAreAskedAboutMessagesOfEachOrigin(t *testing.T) {
 		if client != (topic == "client" || topic == "will") {
 			t.Errorf("%s is of client %+v", topic, got.Client)
 		}
-		if got.Client = nil; !ok || got != want {
+		got.Client = nil
+		if !ok || got != want {
 			t.Errorf("%s comes from %+v, want %+v", topic, got, want)
 		}
 	}

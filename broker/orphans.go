@@ -104,7 +104,7 @@ func (q *orphanQueue) passOnOne(bt *batch, ref store.Ref, d *store.Delivery) {
 	}
 	defer func() { // a hook may panic
 		if v := recover(); v != nil {
-			q.panicked(&Client{ID: d.Message.ClientID, Partial: true}, v, nil)
+			q.reportPanic(&Client{ID: d.Message.ClientID, Partial: true}, v, nil)
 		}
 	}()
 	if q.calendar.HasExpired(d.Message, bt.date) {
@@ -123,8 +123,8 @@ func (alone) passOn(bt *batch, _ store.Ref, d *store.Delivery) {
 		return
 	}
 	bt.resetRouting()
-	bt.use(d.Message)
-	b.router.share(bt, g)
+	bt.loadStored(d.Message)
+	b.router.offerToGroup(bt, g)
 }
 
 // orphans returns the messages from shared subscriptions that are left on a connection that has

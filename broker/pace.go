@@ -15,17 +15,17 @@ const (
 	minWait = 5 * time.Millisecond
 	// maxWait is shorter than any keep alive, and lets a client notice new limits.
 	maxWait = 500 * time.Millisecond
-	// tellAfter is the number of seconds between two Events.Throttled about the same.
-	tellAfter = 10
+	// reportInterval is the number of seconds between two Events.Throttled about the same.
+	reportInterval = 10
 )
 
 // take is Take, and reports a limit that acts.
-func (a *allowed) take(
+func (a *sessionLimits) take(
 	bt *batch, action Action, size int, p Patience,
 ) (time.Duration, error) {
 	wait, err := a.Take(action, size, bt.now, p)
 	if err != nil {
-		a.tell(bt.o, bt.second, action, err)
+		a.reportThrottled(bt.o, bt.second, action, err)
 	}
 	if wait > 0 {
 		wait = min(max(wait, minWait), maxWait)
@@ -33,23 +33,23 @@ func (a *allowed) take(
 	return wait, err
 }
 
-func (a *allowed) tell(o *Options, second int64, action Action, cause error) {
-	if next := a.told[action].Load(); second >= next && o.Events.Throttled != nil &&
-		a.told[action].CompareAndSwap(next, second+tellAfter) {
+func (a *sessionLimits) reportThrottled(o *Options, second int64, action Action, cause error) {
+	if next := a.nextReport[action].Load(); second >= next && o.Events.Throttled != nil &&
+		a.nextReport[action].CompareAndSwap(next, second+reportInterval) {
 		o.Events.Throttled(a.client, action, cause)
 	}
 }
 
 // overflowed reports that the queue of the session is full, if that is because of its cap.
 func (s *subscriber) overflowed(o *Options) {
-	if a := s.allowed.Load(); a != nil && s.queueLimit(o) != o.queueLimit() {
-		a.tell(o, clock.Steady(time.Now()).Unix(), ActionReceive, a.Exceeded(CapQueue))
+	if a := s.limits.Load(); a != nil && s.queueLimit(o) != o.queueLimit() {
+		a.reportThrottled(o, clock.Steady(time.Now()).Unix(), ActionReceive, a.Exceeded(CapQueue))
 	}
 }
 
 // pace charges for bt.publish. The packet may have to wait, end the connection, or be refused.
 // Before v5 a refusal would look like an acknowledgement, so the packet waits instead.
-func (a *allowed) pace(bt *batch, v mqtt.Version, size int) (refused bool, err error) {
+func (a *sessionLimits) pace(bt *batch, v mqtt.Version, size int) (refused bool, err error) {
 	p := MayWait
 	if v < mqtt.V5 && bt.publish.QoS > 0 {
 		p = MustWait
@@ -67,7 +67,7 @@ func (a *allowed) pace(bt *batch, v mqtt.Version, size int) (refused bool, err e
 // awaitTurn stops the reader after pace. Meanwhile TCP slows down the client. It reports whether
 // the input is still to be handled.
 func (c *conn) awaitTurn() bool {
-	a := c.sub.allowed.Load()
+	a := c.sub.limits.Load()
 	due := a == nil
 	if !due {
 		defer time.AfterFunc(a.wait, func() {
@@ -82,37 +82,38 @@ func (c *conn) awaitTurn() bool {
 		clock.Sleep(c.b.ctx, a.wait)
 	}
 	if c.Stopped() || c.b.ctx.Err() != nil {
-		c.dismissInput()
+		c.dropInput()
 		return false
 	}
 	return true
 }
 
-// dismissInput counts the QoS 0 messages that were read, and will not be handled. The client sends
+// dropInput counts the QoS 0 messages that were read, and will not be handled. The client sends
 // the others again.
-func (c *conn) dismissInput() {
+func (c *conn) dropInput() {
 	defer c.Keep(nil, 0)
 	var p mqtt.Publish
 	for in := c.Join(nil); len(in) > 0; {
 		frame, rest, err := c.version.Split(in, mqtt.MaxPacketSize)
-		if in = rest; frame == nil || err != nil {
+		in = rest
+		if frame == nil || err != nil {
 			return
 		}
 		if mqtt.Type(frame[0]>>4) == mqtt.PUBLISH && p.Decode(c.version, frame) == nil &&
 			p.QoS == 0 {
-			c.dismiss(DropRefused, p.Topic)
+			c.dropIncoming(DropRefused, p.Topic)
 		}
 	}
 }
 
-// holds reports whether a delivery of size bytes must wait; then pump is called later. Otherwise it
+// isOverRate reports whether a delivery of size bytes must wait; then pump is called later. Otherwise it
 // is charged. The caller holds the lock of c.
-func (c *conn) holds(bt *batch, size int) bool {
-	a := c.sub.allowed.Load()
+func (c *conn) isOverRate(bt *batch, size int) bool {
+	a := c.sub.limits.Load()
 	return a != nil && a.holds(c, bt, size)
 }
 
-func (a *allowed) holds(out chargedOutput, bt *batch, size int) bool {
+func (a *sessionLimits) holds(out chargedOutput, bt *batch, size int) bool {
 	if a.caps[CapDeliveries] == 0 {
 		return false
 	}
@@ -124,19 +125,19 @@ func (a *allowed) holds(out chargedOutput, bt *batch, size int) bool {
 }
 
 // fetchAfter sends what waits for an output after some time, unless a timer is going to do that.
-func (a *allowed) fetchAfter(out chargedOutput, wait time.Duration) {
-	if a.wakes.Swap(true) {
+func (a *sessionLimits) fetchAfter(out chargedOutput, wait time.Duration) {
+	if a.isRetryDue.Swap(true) {
 		return
 	}
 	time.AfterFunc(wait, func() {
-		a.wakes.Store(false)
+		a.isRetryDue.Store(false)
 		out.sendWaiting()
 	})
 }
 
 // chargeWill counts the will of a connection that has ended for the client's rates, unless the
 // broker has ended it for reasons of its own. a and w may be nil.
-func (a *allowed) chargeWill(c *conn, w *will) {
+func (a *sessionLimits) chargeWill(c *conn, w *will) {
 	if a == nil || a.charged == nil || w == nil || c.handedOver() {
 		return
 	}
@@ -146,13 +147,13 @@ func (a *allowed) chargeWill(c *conn, w *will) {
 	}
 }
 
-// sheds is holds for bt.message at QoS 0, which is dropped instead.
-func (c *conn) sheds(bt *batch) bool {
-	a := c.sub.allowed.Load()
+// dropsOverRate is holds for bt.message at QoS 0, which is dropped instead.
+func (c *conn) dropsOverRate(bt *batch) bool {
+	a := c.sub.limits.Load()
 	return a != nil && a.sheds(bt)
 }
 
-func (a *allowed) sheds(bt *batch) bool {
+func (a *sessionLimits) sheds(bt *batch) bool {
 	if a.caps[CapDeliveries] == 0 {
 		return false
 	}
@@ -161,7 +162,7 @@ func (a *allowed) sheds(bt *batch) bool {
 }
 
 // maySubscribe charges for a subscription. a may be nil.
-func (a *allowed) maySubscribe(bt *batch, sub *subscriber, filter string) error {
+func (a *sessionLimits) maySubscribe(bt *batch, sub *subscriber, filter string) error {
 	if a == nil {
 		return nil
 	}

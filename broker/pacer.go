@@ -13,7 +13,7 @@ import (
 // neither holds up the program nor ends the pacing for others. Only one goroutine may use a Pacer.
 type Pacer struct {
 	broker    *Broker
-	patience  time.Duration
+	timeout   time.Duration
 	congested map[*subscriber]congestion
 	lastSweep time.Time
 }
@@ -27,7 +27,7 @@ const pacerMemory = time.Minute
 // NewPacer returns a Pacer. Once a subscriber has had no room for longer than patience, it is not
 // waited for until it has room again.
 func NewPacer(b *Broker, patience time.Duration) *Pacer {
-	return &Pacer{broker: b, patience: patience}
+	return &Pacer{broker: b, timeout: patience}
 }
 
 // MustWait reports whether the program should wait before it publishes a message.
@@ -41,7 +41,7 @@ func (p *Pacer) MustWait(m *store.Message) (wait bool) {
 	eachSubscriber(p.broker, m, func(s *subscriber, isCongested bool) {
 		if !isCongested {
 			delete(p.congested, s)
-		} else if p.note(s, now) <= p.patience {
+		} else if p.note(s, now) <= p.timeout {
 			wait = true
 		}
 	})
@@ -89,7 +89,7 @@ func (p *Pacer) note(s *subscriber, now time.Time) time.Duration {
 func eachSubscriber(b *Broker, m *store.Message, fn func(s *subscriber, isCongested bool)) {
 	bt := b.newBatch()
 	defer bt.finish(nil)
-	bt.use(m)
+	bt.loadStored(m)
 	bt.resetRouting()
 	b.router.match(bt)
 	for _, s := range bt.matches.Subs {

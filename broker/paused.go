@@ -52,7 +52,7 @@ func (bt *batch) readyToWait(c *conn) bool {
 	if bt.round != nil {
 		return false
 	}
-	bt.settleUp(c)
+	bt.commitNow(c)
 	bt.flush()
 	return true
 }

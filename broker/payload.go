@@ -8,7 +8,7 @@ import "github.com/uniomq/unio/broker/internal/netio"
 // shares reports whether the output of c should refer to the payload of bt.message, not copy it.
 func (bt *batch) shares(c *conn) bool {
 	n := len(bt.message.payload)
-	return c.Output().Shares(n) && (n >= netio.ShareSize || !bt.alone())
+	return c.Output().Shares(n) && (n >= netio.ShareSize || !bt.hasOneReceiver())
 }
 
 // shared returns the payload of bt.message for refer.
@@ -40,8 +40,8 @@ func (bt *batch) buffer() *netio.Buffer {
 	return bt.buffers[len(bt.buffers)-1]
 }
 
-// refer adds a payload to an output without a copy. It is from shared, or never changes.
-func (bt *batch) refer(out *netio.Output, payload []byte) {
+// addShared adds a payload to an output without a copy. It is from shared, or never changes.
+func (bt *batch) addShared(out *netio.Output, payload []byte) {
 	out.Share(payload)
 	if b := bt.buffer(); b.Has(payload) {
 		out.Hold(b)

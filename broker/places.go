@@ -22,7 +22,7 @@ func countUp(n *atomic.Int64, limit int) bool {
 
 // atCapacity returns an error if there are too many connections for one more client. The broker
 // calls it before it authenticates the client. It returns nil if the client may take over the
-// session of a connected one, because then the number of connections may stay the same. takePlace
+// session of a connected one, because then the number of connections may stay the same. takeSlot
 // decides about that later.
 func (c *conn) atCapacity() error {
 	var err error
@@ -46,12 +46,12 @@ func (c *conn) fullListener() error {
 	return byOption("max_connections", c.ns.MaxConnections, ErrMaxConnections)
 }
 
-// takePlace counts an accepted client for MaxConnections, of the broker and of its listener. It
+// takeSlot counts an accepted client for MaxConnections, of the broker and of its listener. It
 // returns an error if there are too many. If the client takes over the session from old, it also
 // takes the places of old. Otherwise old is nil. The caller holds the session, which guards placed.
-func (c *conn) takePlace(old *conn) error {
+func (c *conn) takeSlot(old *conn) error {
 	b := c.b
-	if old != nil && !old.placed {
+	if old != nil && !old.hasSlot {
 		old = nil
 	}
 	moves := old != nil && old.ns.usage != c.ns.usage
@@ -66,10 +66,10 @@ func (c *conn) takePlace(old *conn) error {
 		old.ns.count.Add(-1)
 	}
 	if old != nil {
-		old.placed = false
+		old.hasSlot = false
 		old.countVersion(-1)
 	}
-	c.placed = true
+	c.hasSlot = true
 	c.countVersion(1)
 	return nil
 }
@@ -77,10 +77,10 @@ func (c *conn) takePlace(old *conn) error {
 // countVersion adds n to the clients of the listener that have the version of c.
 func (c *conn) countVersion(n int64) { c.ns.versions[c.version-mqtt.V31].Add(n) }
 
-// leavePlace ends what takePlace began, unless another connection has taken over the places.
-func (c *conn) leavePlace() {
-	if c.placed {
-		c.placed = false
+// releaseSlot ends what takeSlot began, unless another connection has taken over the places.
+func (c *conn) releaseSlot() {
+	if c.hasSlot {
+		c.hasSlot = false
 		c.countVersion(-1)
 		c.ns.count.Add(-1)
 		c.b.counters.connections.Add(-1)

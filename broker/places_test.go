@@ -104,7 +104,8 @@ func TestTakeoverIsAcceptedAtTheLimit(t *testing.T) {
 				}} {
 					old := c
 					var ack *mqtt.Connack
-					if c, ack = connect(t, l, p); ack.Reason != mqtt.Success {
+					c, ack = connect(t, l, p)
+					if ack.Reason != mqtt.Success {
 						t.Fatalf("the client itself got %v", ack.Reason)
 					}
 					d, ok := old.read().(*mqtt.Disconnect)

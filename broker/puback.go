@@ -13,7 +13,7 @@ func (c *conn) addAck(bt *batch, p *mqtt.Publish, digest uint64, code mqtt.Reaso
 	switch p.QoS {
 	case 1:
 		bt.acks = append(bt.acks,
-			ack{kind: mqtt.PUBACK, id: p.PacketID, reason: code.In(mqtt.PUBACK), why: bt.because()})
+			ack{kind: mqtt.PUBACK, id: p.PacketID, reason: code.In(mqtt.PUBACK), reasonString: bt.takeReason()})
 		bt.owed++
 	case 2:
 		if code == mqtt.NoMatchingSubscribers {
@@ -22,9 +22,9 @@ func (c *conn) addAck(bt *batch, p *mqtt.Publish, digest uint64, code mqtt.Reaso
 			code = mqtt.Success
 		}
 		bt.acks = append(bt.acks,
-			ack{kind: mqtt.PUBREC, id: p.PacketID, reason: code.In(mqtt.PUBREC), why: bt.because()})
+			ack{kind: mqtt.PUBREC, id: p.PacketID, reason: code.In(mqtt.PUBREC), reasonString: bt.takeReason()})
 		if code.Failed() && c.version == mqtt.V5 {
-			c.free(bt, p.PacketID) // [MQTT-4.3.3-9] the client may use the packet id again
+			c.releasePacketID(bt, p.PacketID) // [MQTT-4.3.3-9] the client may use the packet id again
 			return
 		}
 		c.sess.Receive(p.PacketID, digest)
@@ -42,7 +42,7 @@ func (c *conn) handlePubrel(frame []byte, bt *batch) error {
 		return err
 	}
 	c.reportReceived(a)
-	c.free(bt, a.PacketID)
+	c.releasePacketID(bt, a.PacketID)
 	// [MQTT-4.3.3-11] The code is Success for an unknown packet id, too, as in Mosquitto. The
 	// client sends PUBREL again if PUBCOMP was lost, and some clients take 0x92 to mean that the
 	// message was not delivered.
@@ -50,8 +50,8 @@ func (c *conn) handlePubrel(frame []byte, bt *batch) error {
 	return nil
 }
 
-// free forgets the packet id of a QoS 2 message from the client. An unknown id is ignored.
-func (c *conn) free(bt *batch, id uint16) {
+// releasePacketID forgets the packet id of a QoS 2 message from the client. An unknown id is ignored.
+func (c *conn) releasePacketID(bt *batch, id uint16) {
 	if c.sess.Release(id) && c.sub.Ref() != 0 {
 		bt.stage().Release(c.sub.Ref(), id)
 	}
@@ -73,13 +73,13 @@ func (c *conn) handleAck(frame []byte, bt *batch) error {
 	}
 	out, err := c.sess.Acknowledge(a)
 	if err == nil {
-		c.acknowledged(bt, out)
+		c.afterAck(bt, out)
 	}
 	return err
 }
 
-// acknowledged continues after the session has taken bt.ack. The caller holds the lock of c.
-func (c *conn) acknowledged(bt *batch, out session.Outcome) {
+// afterAck continues after the session has taken bt.ack. The caller holds the lock of c.
+func (c *conn) afterAck(bt *batch, out session.Outcome) {
 	a := &bt.ack
 	if out.Done {
 		bt.count(inFlight, -1)

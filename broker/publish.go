@@ -38,7 +38,7 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 		}
 	}
 	if isOverLimit {
-		c.dismiss(DropRefused, p.Topic)
+		c.dropIncoming(DropRefused, p.Topic)
 		c.addAck(bt, p, digest, mqtt.QuotaExceeded)
 		return nil
 	}
@@ -72,8 +72,8 @@ func (c *conn) receivePublish(frame []byte, bt *batch) (isOverLimit bool, err er
 	if p.QoS > 0 && c.mustRepeat() { // Otherwise this message would overtake the refused ones.
 		return false, errSendAgain
 	}
-	if allowed := c.sub.allowed.Load(); allowed != nil {
-		isOverLimit, err = allowed.pace(bt, c.version, len(frame))
+	if limits := c.sub.limits.Load(); limits != nil {
+		isOverLimit, err = limits.pace(bt, c.version, len(frame))
 		if err != nil {
 			return false, err
 		}
@@ -108,8 +108,8 @@ func (c *conn) publishMayWait(bt *batch, size int) bool {
 		c.charges().fansOut(c.b.router.countMatches(bt, c.mountTopic(bt, name))) {
 		return true
 	}
-	allowed := c.sub.allowed.Load()
-	return allowed != nil && c.mayAsk(allowed, bt)
+	limits := c.sub.limits.Load()
+	return limits != nil && c.mayLookUpRetained(limits, bt)
 }
 
 // acceptOnce reports whether bt.publish, at QoS 2, is new. It acknowledges a duplicate.
@@ -130,20 +130,20 @@ func (c *conn) routePublish(bt *batch, p *mqtt.Publish, digest uint64) error {
 	code := mqtt.QuotaExceeded
 	c.load(bt, p)
 	switch {
-	case c.hasNoRoom(bt):
-		c.dismiss(DropStoreFull, p.Topic)
+	case c.lacksCapacity(bt):
+		c.dropIncoming(DropStoreFull, p.Topic)
 		if c.version < mqtt.V5 {
-			c.unanswered = true
+			c.hasUnacknowledged = true
 			return nil // no reason code exists before v5: the message is not acknowledged
 		}
 		if !c.terse && c.b.HasRoom() {
-			bt.why = "a queue that takes this topic is full"
+			bt.reasonString = "a queue that takes this topic is full"
 		}
-	case p.QoS > 0 && c.mustRepeat(): // hasNoRoom has just found a mailbox that has room again
+	case p.QoS > 0 && c.mustRepeat(): // lacksCapacity has just found a mailbox that has room again
 		return errSendAgain
 	case c.overQuota(bt):
 		if c.version < mqtt.V5 {
-			c.unanswered = true
+			c.hasUnacknowledged = true
 			return nil
 		}
 	default:
@@ -163,7 +163,7 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 		bt.message.listener = c.publishedListener(bt.o, p.Retain)
 	}
 	bt.load(p)
-	c.sub.allowed.Load().expire(&bt.message.hasExpiry, &bt.message.expiry)
+	c.sub.limits.Load().expire(&bt.message.hasExpiry, &bt.message.expiry)
 	bt.message.origin = c.ns.origin
 	if bt.isReplay {
 		bt.message.origin = store.OriginReplay
@@ -179,7 +179,7 @@ func (c *conn) route(bt *batch) mqtt.ReasonCode {
 		return mqtt.Success
 	}
 	if bt.audience() != "" { // its sessions do not exist yet
-		c.dismiss(DropRefused, bt.message.topic)
+		c.dropIncoming(DropRefused, bt.message.topic)
 		return mqtt.ImplementationSpecificError
 	}
 	bt.count(unrouted, 1)
@@ -228,6 +228,6 @@ var errSendAgain = fmt.Errorf("there is room again for the messages that were re
 
 // mustRepeat reports whether there is room again for messages that got no acknowledgement.
 func (c *conn) mustRepeat() bool {
-	return c.unanswered && c.b.HasRoom() && c.b.capacity.fullMailboxes.Load() == 0 &&
-		!c.sub.allowed.Load().stillRefuses()
+	return c.hasUnacknowledged && c.b.HasRoom() && c.b.capacity.fullMailboxes.Load() == 0 &&
+		!c.sub.limits.Load().stillRefuses()
 }

@@ -31,9 +31,9 @@ func (c *conn) publishedListener(o *Options, isRetained bool) string {
 		p = c.client.asPublisher()
 	case c.client.Tenant != nil && c.b.mode.sharesStore():
 		// The Quota accepts the message on this broker, while another one may queue it.
-		allowed := c.sub.allowed.Load()
+		limits := c.sub.limits.Load()
 		p = c.client.asPublisher()
-		p.IsUncharged = allowed == nil || allowed.quota == nil
+		p.IsUncharged = limits == nil || limits.quota == nil
 	}
 	p.IsLoggedIn = o.Sender.recordsLogin(c.client)
 	return p.Encode()

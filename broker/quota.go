@@ -86,14 +86,14 @@ func (bt *batch) isQueued() bool {
 // overQuota reports whether the Quota of the client refuses bt.message. A message at QoS 0 is not
 // refused, and only not retained.
 func (c *conn) overQuota(bt *batch) bool {
-	a, m := c.sub.allowed.Load(), &bt.message
+	a, m := c.sub.limits.Load(), &bt.message
 	if a == nil || a.quota == nil || m.qos == 0 && !m.retain {
 		return false
 	}
 	var ask func(string) *store.Message
 	if bt.round == nil {
 		ask = func(name string) *store.Message {
-			bt.settleUp(c) // earlier messages must not wait
+			bt.commitNow(c) // earlier messages must not wait
 			bt.flush()
 			c.beginWait()
 			defer c.endWait()
@@ -105,14 +105,14 @@ func (c *conn) overQuota(bt *batch) bool {
 	if err == nil {
 		return false
 	}
-	a.tell(bt.o, bt.second, ActionPublish, err)
-	c.dismiss(DropRefused, m.topic)
+	a.reportThrottled(bt.o, bt.second, ActionPublish, err)
+	c.dropIncoming(DropRefused, m.topic)
 	if m.qos == 0 {
 		m.retain, m.stored = false, nil
 		return false
 	}
 	if c.wantsReasons() {
-		bt.why = err.Error()
+		bt.reasonString = err.Error()
 	}
 	if c.version < mqtt.V5 && a.refused == nil {
 		a.refused = new(d)
@@ -120,8 +120,8 @@ func (c *conn) overQuota(bt *batch) bool {
 	return true
 }
 
-// mayAsk reports whether overQuota may have to wait for bt.publish.
-func (c *conn) mayAsk(a *allowed, bt *batch) bool {
+// mayLookUpRetained reports whether overQuota may have to wait for bt.publish.
+func (c *conn) mayLookUpRetained(a *sessionLimits, bt *batch) bool {
 	p := &bt.publish
 	return a.quota != nil && p.Retain && c.b.mode.sharesStore() &&
 		c.b.retained.shards.Lacks(string(c.mountTopic(bt, p.Topic)))
@@ -129,7 +129,7 @@ func (c *conn) mayAsk(a *allowed, bt *batch) bool {
 
 // stillRefuses reports whether the first message that got no acknowledgement for the Quota would be
 // refused again. a may be nil.
-func (a *allowed) stillRefuses() bool {
+func (a *sessionLimits) stillRefuses() bool {
 	return a != nil && a.refused != nil && !a.quota.Fits(*a.refused)
 }
 
@@ -236,7 +236,7 @@ func (bt *batch) quotaOf(sub *subscriber) Quota {
 	}
 	var own Quota
 	var listener string
-	if a := sub.allowed.Load(); a != nil {
+	if a := sub.limits.Load(); a != nil {
 		own, listener = a.quota, a.client.Listener
 	}
 	if sub.conn.Load() == nil { // the limits may have changed since its client has left
@@ -266,8 +266,8 @@ func (bt *batch) refusesDelivery(sub *subscriber) bool {
 		return false
 	}
 	err := q.Take(Demand{Queued: bt.message.size()})
-	if a := sub.allowed.Load(); err != nil && a != nil {
-		a.tell(bt.o, bt.second, ActionReceive, err)
+	if a := sub.limits.Load(); err != nil && a != nil {
+		a.reportThrottled(bt.o, bt.second, ActionReceive, err)
 	}
 	return err != nil
 }
@@ -276,7 +276,8 @@ func (bt *batch) refusesDelivery(sub *subscriber) bool {
 func (bt *batch) enqueueRetained(sub *subscriber, d store.Delivery) {
 	q := bt.quotaOf(sub)
 	fits := q == nil || q.Fits(Demand{Queued: d.Message.Size()})
-	if bt.enqueue(sub, d, 0); !fits {
+	bt.enqueue(sub, d, 0)
+	if !fits {
 		bt.commit.tx.Commands[bt.commands()-1].Limit.Messages = 1
 	}
 	if m := sub.Meter(); m != nil {
@@ -284,8 +285,8 @@ func (bt *batch) enqueueRetained(sub *subscriber, d store.Delivery) {
 	}
 }
 
-// bookQueues notes the results of the deliveries in a transaction.
-func (cm *commit) bookQueues() {
+// updateLedger notes the results of the deliveries in a transaction.
+func (cm *commit) updateLedger() {
 	queued := cm.queued
 	for i := range cm.tx.Commands {
 		if cmd := &cm.tx.Commands[i]; cmd.Op == store.Enqueue {

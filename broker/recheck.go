@@ -48,8 +48,8 @@ func (b *Broker) recheckOne(c *conn) int {
 	defer bt.finish(nil)
 	defer func() { // this is not the goroutine of the connection, which would recover by itself
 		if v := recover(); v != nil {
-			b.panicked(c.client, v, nil)
-			bt.end(c, mqtt.ImplementationSpecificError)
+			b.reportPanic(c.client, v, nil)
+			bt.lockAndCloseAfter(c, mqtt.ImplementationSpecificError)
 		}
 	}()
 	return c.recheck(bt)

@@ -64,7 +64,7 @@ func (r *redirection) Unwrap() error { return r.error }
 // and the packet is then not too large for the client.
 func setReference(p *mqtt.Properties, err error, maxPacket uint32) {
 	r, ok := errors.AsType[*redirection](err)
-	if ok && len(r.to)+len(p.ReasonString)+reasonRoom <= int(maxPacket) {
+	if ok && len(r.to)+len(p.ReasonString)+reasonOverhead <= int(maxPacket) {
 		p.SetServerReference(r.to)
 	}
 }

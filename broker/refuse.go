@@ -114,13 +114,14 @@ func RefuseCauseOf(err error) RefuseCause {
 func (b *Broker) admit(nc net.Conn, lo *ListenerOptions) bool {
 	var err error
 	limit := b.options.Load().MaxUnaccepted
-	if !lo.Admitted && b.crowded(limit) || !countUp(&b.counters.unaccepted, limit) {
+	if !lo.Admitted && b.hasTooManyUnaccepted(limit) || !countUp(&b.counters.unaccepted, limit) {
 		err = byOption("max_unauthenticated_connections", limit, ErrUnaccepted)
 	} else {
 		if lo.Admitted || lo.Proxied {
 			return true
 		}
-		if err = b.AdmitAddress(nc.RemoteAddr()); err == nil {
+		err = b.AdmitAddress(nc.RemoteAddr())
+		if err == nil {
 			return true
 		}
 		b.counters.unaccepted.Add(-1)
@@ -150,11 +151,11 @@ func (b *Broker) Refuse(remote, local net.Addr, cause error) {
 		cause = handshakeError{cause}
 	}
 	b.counters.accepted.Add(1)
-	b.refused(&Client{RemoteAddr: remote, LocalAddr: local}, cause)
+	b.countRefusal(&Client{RemoteAddr: remote, LocalAddr: local}, cause)
 }
 
-// refused counts and reports a connection that got no session.
-func (e *environment) refused(c *Client, err error) {
+// countRefusal counts and reports a connection that got no session.
+func (e *environment) countRefusal(c *Client, err error) {
 	e.counters.refused.Add(1)
 	e.counters.refusedBy[RefuseCauseOf(err)].Add(1)
 	if event := e.options.Load().Events.Refused; event != nil {

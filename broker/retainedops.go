@@ -145,7 +145,8 @@ func (r Retained) Branches(prefix, after string, limit int) []Branch {
 		n := min(branchChunk, limit-len(all))
 		p := r.find(lookup.Request{Op: lookup.Branches, Name: prefix, From: after, Limit: n})
 		for _, e := range p.Entries[:min(n, len(p.Entries))] { // later ones may be incomplete
-			if after = e.Topic + "/"; e.Message != nil || e.Below > 0 {
+			after = e.Topic + "/"
+			if e.Message != nil || e.Below > 0 {
 				all = append(all, Branch{e.Topic, e.Message, e.Below})
 			}
 		}
@@ -183,7 +184,7 @@ func (r Retained) Delete(messages []*store.Message) (n int, err error) {
 // not told. Restore waits for the store, and returns how many messages are retained again. If there
 // is no room for them, the error wraps mqtt.QuotaExceeded.
 func (r Retained) Restore(messages []*store.Message) (n int, err error) {
-	if r.b.full() || r.b.memory.IsExhausted() {
+	if r.b.isFull() || r.b.memory.IsExhausted() {
 		return 0, errNoRoomForMessage
 	}
 	if !r.local && r.b.cluster.calls() {
@@ -206,7 +207,8 @@ func (r Retained) change(fn func(bt *batch) int) (n int, err error) {
 	done := make(chan error, 1)
 	func() {
 		defer bt.finish(nil)
-		if n = fn(bt); bt.commit == nil {
+		n = fn(bt)
+		if bt.commit == nil {
 			done <- nil // only messages below $SYS, which are not stored
 			return
 		}
@@ -245,7 +247,8 @@ func (r Retained) atOwners(
 				n, err = n+changed, cmp.Or(err, failed)
 			})
 		}
-		if all.Wait(); err != nil {
+		all.Wait()
+		if err != nil {
 			break
 		}
 	}

@@ -143,10 +143,10 @@ func (o *retainedOutput) send() bool {
 		d.QoS > 0 && !c.sess.CanSend(d.PacketID),
 		c.ns.role.holds(bt, d.QoS),
 		c.Meter != nil && c.charges().postpones(bt, c),
-		c.holds(bt, len(d.Message.Payload)):
+		c.isOverRate(bt, len(d.Message.Payload)):
 		return false
 	}
-	c.forward(bt, d)
+	c.sendKept(bt, d)
 	return true
 }
 
@@ -156,7 +156,7 @@ func (o *retainedOutput) AwaitCommit(s backlog.Staged) {
 
 func (o *retainedOutput) ContinueOutsideLoop() {
 	o.c.WantRoom()
-	o.bt.mark(o.c)
+	o.bt.markDirty(o.c)
 }
 
 func (o *retainedOutput) FetchPage(cursor *backlog.Cursor) {

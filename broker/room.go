@@ -22,8 +22,8 @@ import (
 // MaxBufferedBytes get only the first half of the room.
 func (b *Broker) SetRoom(bytes int64) { b.memory.Set(bytes) }
 
-// starved reports whether c holds the beginning of a large packet while no memory is left.
-func (c *conn) starved() bool { return c.Held() > largePartial && c.b.memory.IsExhausted() }
+// isStarved reports whether c holds the beginning of a large packet while no memory is left.
+func (c *conn) isStarved() bool { return c.Held() > largePartial && c.b.memory.IsExhausted() }
 
 // awaitMemory stops reading from a starved client until the next call of SetRoom.
 func (c *conn) awaitMemory() error {
@@ -64,13 +64,13 @@ func (c *conn) needsStalledStore() bool {
 	return c.expiry > 0 || old != nil && old.Ref() != 0 || ended != 0
 }
 
-// hasNoRoom reports whether the broker refuses bt.message, which the client of c has published. A
+// lacksCapacity reports whether the broker refuses bt.message, which the client of c has published. A
 // message at QoS 0 is not refused for lack of memory or space: it is sent to those who are
 // connected, and only not stored.
-func (c *conn) hasNoRoom(bt *batch) bool {
+func (c *conn) lacksCapacity(bt *batch) bool {
 	b, m := c.b, &bt.message
 	// The last eighth of the memory is for those who have not used it up.
-	if !b.HasRoom() && (b.full() || c.Meter == nil || !c.Meter.IsLight()) {
+	if !b.HasRoom() && (b.isFull() || c.Meter == nil || !c.Meter.IsLight()) {
 		stalled := b.Stalled() != nil
 		switch {
 		case m.qos == 0:

@@ -47,7 +47,7 @@ func (bt *batch) kept() *store.Message {
 		body := bytes.Join([][]byte{m.payload, m.forwarded}, nil) // does not clear it first
 		n := len(m.payload)
 		s := new(store.Message)
-		bt.lend(s)
+		bt.describeMessage(s)
 		s.Topic, s.Payload, s.Properties = string(m.topic), body[:n:n], body[n:]
 		m.stored = s
 		bt.grown += int64(len(m.topic) + len(body))
@@ -55,9 +55,9 @@ func (bt *batch) kept() *store.Message {
 	return m.stored
 }
 
-// lend sets s to bt.message without its topic, and without copying: s is valid only as long as the
+// describeMessage sets s to bt.message without its topic, and without copying: s is valid only as long as the
 // slices of bt.message are.
-func (bt *batch) lend(s *store.Message) {
+func (bt *batch) describeMessage(s *store.Message) {
 	m := &bt.message
 	*s = store.Message{
 		Payload: m.payload, Properties: m.forwarded, ClientID: m.clientID, Username: m.username,
@@ -108,9 +108,9 @@ func (bt *batch) resetRouting() {
 	bt.matches.Reset()
 }
 
-// use sets bt.message to a message from the store, or from the program that the broker is part
+// loadStored sets bt.message to a message from the store, or from the program that the broker is part
 // of.
-func (bt *batch) use(s *store.Message) {
+func (bt *batch) loadStored(s *store.Message) {
 	m := &bt.message
 	*m = message{
 		topic: []byte(s.Topic), payload: s.Payload, forwarded: s.Properties, qos: s.QoS,
@@ -162,19 +162,19 @@ func (alone) route(bt *batch) int {
 		// misses it
 		b.retained.retain(bt, m)
 	}
-	n := b.router.spread(bt, "")
+	n := b.router.offerToAll(bt, "")
 	for _, g := range bt.matches.Groups {
-		if b.router.share(bt, g) {
+		if b.router.offerToGroup(bt, g) {
 			n++
 		}
 	}
 	return n
 }
 
-// spread finds the subscriptions that match bt.message, and delivers a copy to each one that is not
+// offerToAll finds the subscriptions that match bt.message, and delivers a copy to each one that is not
 // shared. It returns how many of these there were. The shared ones stay in bt.matches.Groups for
 // the caller. If clientID is not empty, spread delivers only to subscriptions of that client.
-func (r *router) spread(bt *batch, clientID string) int {
+func (r *router) offerToAll(bt *batch, clientID string) int {
 	bt.resetRouting()
 	r.match(bt)
 	if clientID != "" {
@@ -183,19 +183,19 @@ func (r *router) spread(bt *batch, clientID string) int {
 	}
 	if bt.matches.Filters > 1 && !bt.o.AllowDuplicates &&
 		slices.ContainsFunc(bt.matches.Subs, beforeV5) {
-		bt.once()
+		bt.removeDuplicates()
 	}
 	for i := range bt.matches.Subs {
 		r.deliver(bt, &bt.matches.Subs[i])
 	}
-	if len(bt.o.Services) > 0 && clientID == "" && r.serve(bt) {
+	if len(bt.o.Services) > 0 && clientID == "" && r.offerToService(bt) {
 		return len(bt.matches.Subs) + 1
 	}
 	return len(bt.matches.Subs)
 }
 
 // HasRoom reports whether the broker accepts messages that it must store. Publish does not ask.
-func (b *Broker) HasRoom() bool { return b.hasRoom() }
+func (b *Broker) HasRoom() bool { return b.hasCapacity() }
 
 // hasStoredMatch reports whether bt.message would be queued for a stored session that counts.
 func (r *router) hasStoredMatch(bt *batch, counts func(*subscriber) bool) bool {
@@ -204,7 +204,7 @@ func (r *router) hasStoredMatch(bt *batch, counts func(*subscriber) bool) bool {
 	r.match(bt)
 	stored := func(s topic.Subscription[*subscriber]) bool {
 		if isLog(&s) {
-			return bt.logNeedsRoom(&s) && counts(s.Key)
+			return bt.logNeedsCapacity(&s) && counts(s.Key)
 		}
 		return s.Key.Ref() != 0 && (min(m.qos, mqtt.SubscribeOptions(s.Options).QoS()) > 0 ||
 			s.Key.target() == nil && bt.o.QueueQoS0 || bt.o.UpgradeOutgoingQoS) && counts(s.Key)
@@ -217,10 +217,10 @@ func (r *router) hasStoredMatch(bt *batch, counts func(*subscriber) bool) bool {
 	return slices.ContainsFunc(bt.matches.Subs, stored)
 }
 
-// once removes matches, so that a client before v5 gets only one copy of the message. It keeps the
+// removeDuplicates removes matches, so that a client before v5 gets only one copy of the message. It keeps the
 // client's match with the highest QoS [MQTT-3.3.5-1]. A client can only match more than once if
 // different filters match the topic. [MQTT-3.3.4-2]
-func (bt *batch) once() {
+func (bt *batch) removeDuplicates() {
 	subs := bt.matches.Subs
 	if bt.seen == nil {
 		bt.seen = make(map[*subscriber]int)
@@ -248,7 +248,7 @@ func (bt *batch) once() {
 }
 
 // beforeV5 reports whether the client of a subscription speaks MQTT 3.1 or 3.1.1.
-func beforeV5(s topic.Subscription[*subscriber]) bool { return s.Key.old.Load() }
+func beforeV5(s topic.Subscription[*subscriber]) bool { return s.Key.isBeforeV5.Load() }
 
 // manySeen is the number of entries above which the map bt.seen is not used again, because a map
 // never gives memory back.
@@ -272,14 +272,15 @@ const (
 	skipped
 )
 
-// share delivers bt.message to one member of a shared subscription [MQTT-4.8.2-4], and reports
+// offerToGroup delivers bt.message to one member of a shared subscription [MQTT-4.8.2-4], and reports
 // whether the subscription has members. It prefers the next connected member that can take the
 // message. If there is none, it chooses the next offline member whose session can store it, and
 // then one that takes an extra message. If no member can take the message, it counts as one drop.
-func (r *router) share(bt *batch, g *topic.Group[*subscriber]) (members bool) {
+func (r *router) offerToGroup(bt *batch, g *topic.Group[*subscriber]) (members bool) {
 	lost, loser := skipped, (*subscriber)(nil)
 	for pass, connected := range [...]bool{true, false, true} {
-		if bt.lastResort = pass == 2; bt.lastResort && lost != DropBufferFull {
+		bt.lastResort = pass == 2
+		if bt.lastResort && lost != DropBufferFull {
 			break
 		}
 		taken := bt.pickMember(g, connected, func(s topic.Subscription[*subscriber]) bool {
@@ -333,7 +334,7 @@ func (r *router) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 		if bt.excludes(sub) || o.NoLocal() && sub.hasPublished(bt.kept()) {
 			return skipped
 		}
-	case bt.parcel != nil && bt.collects(sub):
+	case bt.parcel != nil && bt.addsToParcel(sub):
 		return delivered
 	}
 	if box := sub.mailbox.Load(); box != nil && !box.wants(bt) {
@@ -368,7 +369,7 @@ func (r *router) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	switch {
 	case t == nil && !stored:
 		return sub.fateWhileAway()
-	case t != nil && (group != "" || !stored): // otherwise conn.forward checks later
+	case t != nil && (group != "" || !stored): // otherwise conn.sendKept checks later
 		if fate := t.judge(bt, d); fate != delivered {
 			return fate
 		}

@@ -60,8 +60,8 @@ func (b *Broker) IsRequest(topic string, shard byte) bool {
 	return id != "" && in == shard
 }
 
-// serve passes bt.message to its Service, and reports whether it has one.
-func (r *router) serve(bt *batch) bool {
+// offerToService passes bt.message to its Service, and reports whether it has one.
+func (r *router) offerToService(bt *batch) bool {
 	m := &bt.message
 	id, shard := bt.o.request(m.topic)
 	switch {
@@ -121,7 +121,7 @@ func (b *Broker) Answer(to *Client, topic string, payload []byte) bool {
 	default:
 		out := c.Output()
 		out.End(p.Append(out.Begin(p.Size(c.version)), c.version))
-		bt.touch(c, mqtt.PUBLISH, p.Size(c.version))
+		bt.countOutput(c, mqtt.PUBLISH, p.Size(c.version))
 		c.countSent(bt, 0, len(payload))
 		p.Payload = nil
 		c.reportSent(&p)

@@ -80,7 +80,7 @@ func (s *subscriber) useMeter(m *charge.Meter) {
 }
 
 // checkCost returns an error if the limits of a session leave no room for a new subscription.
-func (a *allowed) checkCost(sub *subscriber, filter string) error {
+func (a *sessionLimits) checkCost(sub *subscriber, filter string) error {
 	if _, shared := sub.filters.Count(); a.charged != nil && filterset.IsShared(filter) {
 		if err := a.charged.CheckShared(shared + 1); err != nil {
 			return err
@@ -104,7 +104,7 @@ func (a *allowed) checkCost(sub *subscriber, filter string) error {
 // checkTenantLimits is checkCost for a subscription that an operator adds to the session of a
 // tenant. The caller holds the session. It may wait for the limits of the tenant.
 func (s Session) checkTenantLimits(filter string) error {
-	a, hold := s.sub.allowed.Load(), s.b.options.Load().HoldTenant
+	a, hold := s.sub.limits.Load(), s.b.options.Load().HoldTenant
 	if s.Tenant() == "" || s.sub.filters.Has(filter) {
 		return nil
 	}
@@ -119,7 +119,7 @@ func (s Session) checkTenantLimits(filter string) error {
 			defer a.End()
 		}
 		if m := s.sub.Meter(); m != nil {
-			m.SetLimits(a.limits())
+			m.SetLimits(a.meterLimits())
 		}
 	}
 	if a == nil {
@@ -135,15 +135,15 @@ func (bt *batch) lacksMemory(sub *subscriber) bool {
 		return false
 	}
 	err := m.CheckMemory(charge.ForMessage, bt.message.size())
-	if a := sub.allowed.Load(); err != nil && a != nil {
-		a.tell(bt.o, bt.second, ActionReceive, err)
+	if a := sub.limits.Load(); err != nil && a != nil {
+		a.reportThrottled(bt.o, bt.second, ActionReceive, err)
 	}
 	return err != nil
 }
 
 // newMeter returns the Meter for a client, or nil if no limit needs one. accounts and a may be nil.
-func newMeter(accounts *charge.Accounts, c *Client, a *allowed) *charge.Meter {
-	limits := a.limits()
+func newMeter(accounts *charge.Accounts, c *Client, a *sessionLimits) *charge.Meter {
+	limits := a.meterLimits()
 	if len(limits) == 0 || accounts == nil {
 		return nil
 	}
@@ -183,9 +183,9 @@ func (s *subscriber) chargeFilter(filter string, sign int64) {
 
 // loginCharges are the limits of a client from its login until its session has them.
 type loginCharges struct {
-	limits    *allowed      // It is nil if the client has none.
-	meter     *charge.Meter // It is nil if no limit needs one.
-	isAdopted bool          // The session has the meter.
+	limits    *sessionLimits // It is nil if the client has none.
+	meter     *charge.Meter  // It is nil if no limit needs one.
+	isAdopted bool           // The session has the meter.
 }
 
 // openCharges asks the Limiter about the client, and lowers its terms to the answer. If the client

@@ -279,7 +279,8 @@ func (s Session) CountStored() (n int, _ error) {
 	buffer := make([]store.Delivery, 0, 256)
 	for last := uint64(0); ; {
 		part, err := s.Peek(last, buffer)
-		if n += len(part); err != nil || len(part) < cap(buffer) {
+		n += len(part)
+		if err != nil || len(part) < cap(buffer) {
 			return n, err
 		}
 		last = part[len(part)-1].Ordinal

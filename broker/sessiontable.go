@@ -39,14 +39,14 @@ func (st *sessionTable) takeSlot(sub *subscriber) error {
 	if !countUp(&st.counters.sessions, st.options.Load().MaxSessions) {
 		return byOption("global_max_clients", st.options.Load().MaxSessions, errMaxSessions)
 	}
-	sub.placed = true
+	sub.hasSlot = true
 	return nil
 }
 
 // releaseSlot ends what takeSlot began.
 func (st *sessionTable) releaseSlot(sub *subscriber) {
-	if sub.placed {
-		sub.placed = false
+	if sub.hasSlot {
+		sub.hasSlot = false
 		st.counters.sessions.Add(-1)
 	}
 }
@@ -97,7 +97,7 @@ func (st *sessionTable) admit(
 	if sub.mailbox.Load() != nil || st.router.isParked(sub) {
 		return errReservedID
 	}
-	if err := c.remains(ctx); err != nil { // The wait for the session may have been long.
+	if err := c.checkCurrent(ctx); err != nil { // The wait for the session may have been long.
 		return err
 	}
 	entry := ExistingSession
@@ -112,7 +112,7 @@ func (st *sessionTable) admit(
 	if err := charges.enter(c, sub, entry); err != nil {
 		return err
 	}
-	if err := c.takePlace(old); err != nil || !held.isNew {
+	if err := c.takeSlot(old); err != nil || !held.isNew {
 		return err
 	}
 	return st.takeSlot(sub)
@@ -125,7 +125,7 @@ func (st *sessionTable) admit(
 // replaceSession returns a new session, which takes over the place in MaxSessions.
 func (st *sessionTable) replaceSession(sub *subscriber, old *conn, clean bool) heldSession {
 	var held heldSession
-	sub.placed = false // keeps the place in MaxSessions for the session that is returned
+	sub.hasSlot = false // keeps the place in MaxSessions for the session that is returned
 	if old != nil {
 		st.leave(sub, old)
 	}
@@ -142,7 +142,7 @@ func (st *sessionTable) replaceSession(sub *subscriber, old *conn, clean bool) h
 	if held.isNew {
 		sub = st.Renew(sub)
 	}
-	sub.placed = true
+	sub.hasSlot = true
 	held.sub = sub
 	return held
 }
@@ -154,7 +154,7 @@ func (st *sessionTable) giveBackSession(c *conn, held heldSession) {
 		st.releaseSlot(sub)
 		sub.useMeter(nil)
 	}
-	c.leavePlace()
+	c.releaseSlot()
 }
 
 // attachStore asks the store for the session, if the session is stored or must be stored, or if the
@@ -167,7 +167,7 @@ func (st *sessionTable) attachStore(c *conn, held heldSession) (store.Attached, 
 	if c.expiry == 0 && sub.Ref() == 0 && !held.replacesStored && ended == 0 {
 		return store.Attached{}, nil
 	}
-	if sub.Ref() == 0 && c.expiry > 0 && st.full() {
+	if sub.Ref() == 0 && c.expiry > 0 && st.isFull() {
 		return store.Attached{}, errStoreFull
 	}
 	a := store.Attach{
@@ -180,7 +180,7 @@ func (st *sessionTable) attachStore(c *conn, held heldSession) (store.Attached, 
 	if w := c.will(); w != nil {
 		a.Will = &w.Will
 	}
-	at, err := st.askStore(a)
+	at, err := st.attachAndWait(a)
 	if err != nil {
 		return at, err
 	}
@@ -213,8 +213,8 @@ func (st *sessionTable) leave(sub *subscriber, c *conn) {
 	sub.conn.Store(nil)
 	st.mode.attendance(sub)
 	st.mode.release(c)
-	c.leavePlace()
-	if a := sub.allowed.Load(); a != nil {
+	c.releaseSlot()
+	if a := sub.limits.Load(); a != nil {
 		a.Leave()
 	}
 	retained := c.takeBacklog()
@@ -227,7 +227,7 @@ func (st *sessionTable) leave(sub *subscriber, c *conn) {
 	if errors.Is(c.closeCause(), errDisconnect) {
 		w = nil // [MQTT-3.1.2-10]
 	}
-	sub.allowed.Load().chargeWill(c, w)
+	sub.limits.Load().chargeWill(c, w)
 	now := time.Now()
 	if sub.Ref() == 0 || c.expiry == 0 {
 		st.mode.endWill(c, sub, w)
@@ -274,7 +274,7 @@ func (st *sessionTable) endSession(sub *subscriber) {
 	}
 	st.Remove(sub)
 	st.releaseSlot(sub)
-	sub.allow(nil)
+	sub.setLimits(nil)
 	sub.useMeter(nil)
 	st.ledger.Forget(sub)
 	if away := sub.away.Load(); away != nil {
@@ -316,7 +316,7 @@ func (st *sessionTable) forgetSession(sub *subscriber) {
 	if c := sub.conn.Load(); c != nil {
 		sub.conn.Store(nil)
 		st.mode.release(c)
-		c.leavePlace()
+		c.releaseSlot()
 		c.takeBacklog()
 		c.Close(ownership.ErrMoved)
 	}
@@ -326,8 +326,8 @@ func (st *sessionTable) forgetSession(sub *subscriber) {
 	st.endSession(sub)
 }
 
-// feedSession is the function Session of store.Recovery. It adds a session that the store has kept.
-func (st *sessionTable) feedSession(s store.Session) error {
+// restore is the function Session of store.Recovery. It adds a session that the store has kept.
+func (st *sessionTable) restore(s store.Session) error {
 	sub, fresh, err := st.Acquire(st.ctx, store.Key(s.ClientID, s.MountPoint))
 	for errors.Is(err, sessiontable.ErrSuperseded) { // the client has connected meanwhile, and is refused
 		sub, fresh, err = st.Acquire(st.ctx, store.Key(s.ClientID, s.MountPoint))
@@ -351,7 +351,7 @@ func (st *sessionTable) feedSession(s store.Session) error {
 		sub = st.Renew(sub)
 	}
 	st.counters.sessions.Add(1)
-	sub.placed = true
+	sub.hasSlot = true
 	left := &away{restored: true}
 	left.moving.Store(st.mode.sharesStore())
 	left.resumeExpiry(s.ExpiresAt, seconds(s.Expiry))

@@ -230,8 +230,8 @@ func (n *counters) readTraffic(s *Stats) {
 	s.Unrouted, s.InFlight = t[unrouted], max(t[inFlight], 0)
 }
 
-// dismiss is lose for a message from the client of c.
-func (c *conn) dismiss(cause DropCause, topic []byte) {
+// dropIncoming is lose for a message from the client of c.
+func (c *conn) dropIncoming(cause DropCause, topic []byte) {
 	c.sess.Count().In.Dropped.Add(1)
 	c.b.lose(c.sessionKey(), cause, string(topic))
 }

@@ -45,7 +45,7 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 		return err
 	}
 	if suback.opens {
-		c.begin(bt)
+		c.holdRetained(bt)
 	}
 	c.b.mode.announce(bt, false)
 	bt.acks = append(bt.acks, suback)
@@ -71,7 +71,7 @@ func (c *conn) subscribeAll(bt *batch, p *mqtt.Subscribe, feeds foundFeeds) (ack
 		if c.Meter != nil && c.Stopped() { // The rules may make each filter expensive.
 			return ack{}, net.ErrClosed
 		}
-		if !bt.accepts(s.Filter) {
+		if !bt.acceptsFilter(s.Filter) {
 			out.reasons[i] = mqtt.TopicFilterInvalid
 			continue
 		}
@@ -82,11 +82,11 @@ func (c *conn) subscribeAll(bt *batch, p *mqtt.Subscribe, feeds foundFeeds) (ack
 			filter := c.mountFilter(s.Filter)
 			out.reasons[i], opens = c.subscribe(bt, filter, s.Options, id)
 			if out.reasons[i].Failed() {
-				c.forget(filter)
+				c.forgetFilter(filter)
 			}
 		}
 		out.opens = out.opens || opens
-		out.because(bt)
+		out.adoptReason(bt)
 	}
 	c.answerReplaced(p.Subscriptions, last, out.reasons)
 	return out, nil
@@ -122,10 +122,10 @@ func lastOf(all []mqtt.Subscription) map[string]int {
 	return last
 }
 
-// begin makes the retained messages of new subscriptions wait until SUBACK is sent. For a stored
+// holdRetained makes the retained messages of new subscriptions wait until SUBACK is sent. For a stored
 // session of a broker that is alone, the first of them go to the session's queue in the same
 // transaction as the subscriptions.
-func (c *conn) begin(bt *batch) {
+func (c *conn) holdRetained(bt *batch) {
 	c.Lock()
 	defer c.Unlock()
 	c.withBacklog().HoldForSuback()
@@ -134,8 +134,8 @@ func (c *conn) begin(bt *batch) {
 	}
 }
 
-// accepts reports whether the broker accepts a filter that has passed checkFilter.
-func (bt *batch) accepts(filter string) bool {
+// acceptsFilter reports whether the broker accepts a filter that has passed checkFilter.
+func (bt *batch) acceptsFilter(filter string) bool {
 	_, rest, _ := topic.SplitShare(filter)
 	return topic.Levels(rest) <= bt.o.MaxTopicLevels && topic.ValidFilter(filter) == nil
 }
@@ -225,20 +225,20 @@ var (
 // mayAdd returns an error if the session may not have one more subscription. A client may always
 // replace a subscription that it has, because many clients subscribe again after each connect.
 func (c *conn) mayAdd(bt *batch, filter string, shared bool) error {
-	if err := c.roomForFilter(bt, shared); err != nil && !c.sub.filters.Has(filter) {
+	if err := c.checkFilterLimits(bt, shared); err != nil && !c.sub.filters.Has(filter) {
 		return err
 	}
-	return c.sub.allowed.Load().maySubscribe(bt, c.sub, filter)
+	return c.sub.limits.Load().maySubscribe(bt, c.sub, filter)
 }
 
-func (c *conn) roomForFilter(bt *batch, shared bool) error {
+func (c *conn) checkFilterLimits(bt *batch, shared bool) error {
 	all, groups := c.sub.filters.Count()
 	switch limit, groupLimit := bt.o.MaxSubscriptions, bt.o.MaxSharedSubscriptions; {
 	case limit > 0 && all >= limit:
 		return byOption("max_subscriptions", limit, errMaxSubscriptions)
 	case shared && groupLimit > 0 && groups >= groupLimit:
 		return byOption("max_shared_subscriptions", groupLimit, errMaxSharedSubscriptions)
-	case c.b.memory.IsShort() || c.sub.Ref() != 0 && c.b.full():
+	case c.b.memory.IsShort() || c.sub.Ref() != 0 && c.b.isFull():
 		return errNoRoom
 	}
 	return nil
@@ -251,7 +251,7 @@ func (c *conn) reportLimit(bt *batch, filter string, err error) {
 		event(c.client, filter, err)
 	}
 	if c.wantsReasons() {
-		bt.why = err.Error()
+		bt.reasonString = err.Error()
 	}
 }
 
@@ -263,11 +263,11 @@ func (bt *batch) subscribe(sub *subscriber, s store.Subscription) {
 	}
 }
 
-// bridge changes the subscriptions of a resumed session to those of a bridge, if its client has set
+// applyBridgeBit changes the subscriptions of a resumed session to those of a bridge, if its client has set
 // the bridge bit in CONNECT. The client may have subscribed earlier without that bit. If the client
 // leaves the bit out next time, the subscriptions stay as they are: the options of a subscription
 // stay until the client subscribes again.
-func (c *conn) bridge(bt *batch) {
+func (c *conn) applyBridgeBit(bt *batch) {
 	if !c.client.Bridge {
 		return
 	}
@@ -302,7 +302,7 @@ func (c *conn) handleUnsubscribe(frame []byte, bt *batch) error {
 		}
 		if code, handled := unsubscribeFeed(c, bt, filter); handled {
 			out.reasons[i] = code
-			out.because(bt)
+			out.adoptReason(bt)
 			continue
 		}
 		filter = c.mountFilter(filter)
@@ -315,7 +315,7 @@ func (c *conn) handleUnsubscribe(frame []byte, bt *batch) error {
 			Client: c.client, Action: ActionUnsubscribe, Topic: []byte(rest), Share: group,
 		}) {
 			out.reasons[i] = mqtt.NotAuthorized
-			out.because(bt)
+			out.adoptReason(bt)
 			continue
 		}
 		if !c.unsubscribe(bt, filter) {
@@ -343,7 +343,7 @@ func (bt *batch) unsubscribe(sub *subscriber, filter string) bool {
 	if isFeed {
 		endFeed(bt, sub, filter)
 	} else if c := sub.conn.Load(); c != nil {
-		c.forget(filter)
+		c.forgetFilter(filter)
 	}
 	if sub.Ref() != 0 {
 		bt.stage().Unsubscribe(sub.Ref(), filter)

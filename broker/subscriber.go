@@ -23,16 +23,16 @@ type subscriber struct {
 	// nil: the session belongs to a client, not to the program
 	mailbox atomic.Pointer[mailbox]
 
-	old    atomic.Bool // the client last used a version before 5.0
-	state  sessiontable.State
-	placed bool // the session counts for MaxSessions; only the holder of the session may use it
+	isBeforeV5 atomic.Bool // the client last used a version before 5.0
+	state      sessiontable.State
+	hasSlot    bool // the session counts for MaxSessions; only the holder of the session may use it
 	// nil: the client is connected. Only the holder of the session changes it
 	away    atomic.Pointer[away]
 	filters filterset.Set // the filters of its subscriptions; any goroutine may use it
 	// revoked holds the filters that the Authorizer has denied in a Recheck, without $share and the
 	// group. nil: none. They are not stored, so a restart forgets them.
 	revoked atomic.Pointer[filterset.Set]
-	allowed atomic.Pointer[allowed] // nil: no limits; only the holder of the session changes it
+	limits  atomic.Pointer[sessionLimits] // nil: no limits; only the holder of the session changes it
 	// meter is charged for the memory of the session. It is nil if nothing limits that.
 	meter atomic.Pointer[charge.Meter]
 }

@@ -110,7 +110,8 @@ func TestATapNotesSomeOfManyMessages(t *testing.T) {
 		for range 10 {
 			_ = b.Publish(m)
 		}
-		if read(); notes != 10 || sum != 10 {
+		read()
+		if notes != 10 || sum != 10 {
 			t.Errorf("%d notes of 10 messages", notes)
 		}
 	})

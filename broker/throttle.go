@@ -27,7 +27,7 @@ func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
 		!c.sess.Full(int(c.owed.Load())+bt.owed) {
 		return false, nil
 	}
-	bt.settleUp(c)
+	bt.commitNow(c)
 	bt.flush()
 	if bt.round == nil {
 		c.pause(c.throttled)

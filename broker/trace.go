@@ -73,7 +73,8 @@ func (b *Broker) Trace(t *Tracer) (stop func(), err error) {
 	o := b.options.Load()
 	slot := slices.Index(o.tracers, nil)
 	if slot < 0 {
-		if slot = len(o.tracers); slot == MaxTracers {
+		slot = len(o.tracers)
+		if slot == MaxTracers {
 			return nil, ErrTracers
 		}
 	}
@@ -120,9 +121,9 @@ func (o *Options) watch() {
 
 func (t *Tracer) selects(c *Client) bool { return t.Selects == nil || t.Selects(c) }
 
-// join marks c for the traces that it belongs to. The caller holds the lock of c, so that a trace
+// joinTraces marks c for the traces that it belongs to. The caller holds the lock of c, so that a trace
 // which begins or ends meanwhile either finds c or is found here.
-func (c *conn) join() {
+func (c *conn) joinTraces() {
 	marks := c.marks.Load() & (markTraced - 1)
 	for i, t := range c.b.options.Load().tracers {
 		if t != nil && t.selects(c.client) {
@@ -189,7 +190,7 @@ func (c *conn) traceEnd(cause error) {
 	if c.sub != nil {
 		cause = c.endCause()
 	}
-	defer c.contain(&cause, nil)
+	defer c.containPanic(&cause, nil)
 	c.tracers(c.b.options.Load(), func(t *Tracer) {
 		if t.Ended != nil {
 			t.Ended(c.client, cause)

@@ -91,7 +91,7 @@ func (v Visit) size(m *store.Message) int {
 	return len(v.unmount([]byte(m.Topic))) + len(m.Payload) + len(m.Properties)
 }
 
-func (v Visit) route(a *allowed, m store.Message) <-chan error {
+func (v Visit) route(a *sessionLimits, m store.Message) <-chan error {
 	bt := v.b.newBatch()
 	defer bt.finish(nil)
 	if a != nil && a.caps[CapMessageExpiry] > 0 {
@@ -111,7 +111,7 @@ func (v Visit) route(a *allowed, m store.Message) <-chan error {
 		if err == nil {
 			v.b.router.publish(bt)
 		} else {
-			a.tell(bt.o, bt.second, ActionPublish, err)
+			a.reportThrottled(bt.o, bt.second, ActionPublish, err)
 		}
 	}
 	return bt.outcome(err)
@@ -156,7 +156,8 @@ func (v Visit) Retained(ctx context.Context, name string) (m *store.Message, err
 	if err := v.may(ctx, a, q); err != nil {
 		return nil, err
 	}
-	if m = v.b.Retained().Reporting(&err).Get(name); m != nil {
+	m = v.b.Retained().Reporting(&err).Get(name)
+	if m != nil {
 		q.Size = len(m.Payload)
 	}
 	q.Action, q.Retain = ActionReceive, true // also without a message, which must not show
@@ -196,7 +197,7 @@ func (v Visit) unmount(name []byte) []byte {
 }
 
 // may is Authorize within the rates of a, which may be nil.
-func (v Visit) may(ctx context.Context, a *allowed, q Access) error {
+func (v Visit) may(ctx context.Context, a *sessionLimits, q Access) error {
 	if a != nil {
 		if _, err := a.Take(q.Action, q.Size, time.Now(), NoWait); err != nil {
 			return err

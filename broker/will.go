@@ -260,7 +260,7 @@ func (bt *batch) routeWill(c *Client, from *subscriber, m *store.Message, outbox
 	}
 	defer bt.b.containPanic(c)
 	defer func() { bt.author = author{} }()
-	bt.use(m)
+	bt.loadStored(m)
 	bt.message.outbox, bt.message.publisher, bt.message.from = outbox, c, from
 	bt.message.unstored = !bt.b.capacity.mayDefer(bt)
 	bt.b.router.publish(bt)

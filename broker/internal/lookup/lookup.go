@@ -71,7 +71,8 @@ func (c *Client) Ask(ctx context.Context, r Request, local Page) (Page, error) {
 	p := merge(append(pages, local))
 	for i := range p.Entries {
 		if e := &p.Entries[i]; e.Serial != 0 && e.Message == nil {
-			if e.Message, err = c.fetch(ctx, e); err != nil {
+			e.Message, err = c.fetch(ctx, e)
+			if err != nil {
 				return Page{}, err
 			}
 		}

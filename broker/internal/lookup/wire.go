@@ -96,7 +96,8 @@ func appendBool(b []byte, v bool) []byte {
 }
 
 func appendOptional(b []byte, m *store.Message) []byte {
-	if b = appendBool(b, m != nil); m != nil {
+	b = appendBool(b, m != nil)
+	if m != nil {
 		b = wire.AppendSized(b, m)
 	}
 	return b

@@ -29,7 +29,8 @@ func Listen(
 		return nil, err
 	}
 	s := &socketListener{TCPListener: l, file: f, raw: raw, noDelay: noDelay, owner: owner}
-	if s.inherited = noDelay(); s.inherited {
+	s.inherited = noDelay()
+	if s.inherited {
 		_ = raw.Control(func(fd uintptr) { sysNoDelay(int(fd), true) })
 	}
 	s.attempt = s.tryAccept

@@ -136,7 +136,8 @@ var ErrRestRead = errors.New("the connection was heard out")
 func (c *Conn) Init(e *Engine, nc net.Conn, o Owner) {
 	e.running.Add(1)
 	c.engine, c.owner = e, o
-	if c.socket = e.claim(nc, c); c.socket == nil || net.Conn(c.socket) != nc {
+	c.socket = e.claim(nc, c)
+	if c.socket == nil || net.Conn(c.socket) != nc {
 		c.link = &link{Conn: nc}
 	}
 }

@@ -36,7 +36,8 @@ func (c *Conn) join(p []byte) []byte {
 func (c *Conn) Keep(rest []byte, size int) (grown int) {
 	switch b := c.in; {
 	case len(rest) == 0:
-		if c.in = nil; b != nil {
+		c.in = nil
+		if b != nil {
 			b.Release()
 		}
 		return 0

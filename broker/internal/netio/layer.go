@@ -77,7 +77,8 @@ func newRawWriter(raw syscall.RawConn) *rawWriter {
 func (w *rawWriter) Write(p []byte) (int, error) {
 	w.p = p
 	err := w.raw.Write(w.write)
-	if w.p = nil; err != nil {
+	w.p = nil
+	if err != nil {
 		return 0, err
 	}
 	return w.n, w.err

@@ -66,7 +66,8 @@ func (e *Engine) claim(nc net.Conn, c *Conn) pollable {
 	if s == nil {
 		return nil
 	}
-	if s.owner, s.loop = c, e.pick(); s.loop == nil {
+	s.owner, s.loop = c, e.pick()
+	if s.loop == nil {
 		return nil
 	}
 	return s
@@ -136,7 +137,8 @@ func newLoop() (*loop, error) {
 		// Go's poller has refused the descriptor
 		return nil, errors.Join(err, l.file.Close())
 	}
-	if l.bell, err = sysEventFD(); err != nil {
+	l.bell, err = sysEventFD()
+	if err != nil {
 		return nil, errors.Join(err, l.file.Close())
 	}
 	// Edge-triggered: epoll reports each write to the eventfd once, so the loop need not read it.

@@ -66,7 +66,8 @@ func TestOutputKeepsTheOrder(t *testing.T) {
 	if !bytes.Equal(got, want) {
 		t.Error("what was written is not what was added")
 	}
-	if o.Advance(0); len(o.parts) != 0 {
+	o.Advance(0)
+	if len(o.parts) != 0 {
 		t.Errorf("%d parts are left", len(o.parts))
 	}
 }

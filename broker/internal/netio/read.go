@@ -88,8 +88,10 @@ func (c *Conn) ready(t *turn) (more bool) {
 		}
 		c.pokeLayer()
 	}
-	if t.socket = nil; err != nil && errors.Is(err, syscall.EAGAIN) {
-		if err = nil; resting && t.budget == budget {
+	t.socket = nil
+	if err != nil && errors.Is(err, syscall.EAGAIN) {
+		err = nil
+		if resting && t.budget == budget {
 			err = ErrRestRead
 		}
 	}

@@ -62,7 +62,8 @@ func (s *socket) transfer(d direction, try transferFunc, p []byte) (int, error) 
 	s.mu.Unlock()
 	m, err := waitFor(w.file, d, try, p[n:])
 	s.mu.Lock()
-	if w.users--; err != nil && s.closed {
+	w.users--
+	if err != nil && s.closed {
 		err = net.ErrClosed
 	}
 	return n + m, err
@@ -149,7 +150,8 @@ func (s *socket) setDeadline(t time.Time, directions ...direction) error {
 	}
 	if w := s.wait; w.file != nil {
 		w.apply()
-		if w.done = w.idle(); w.done && s.loop != nil {
+		w.done = w.idle()
+		if w.done && s.loop != nil {
 			s.notify()
 		}
 	} else if w.idle() {

@@ -34,7 +34,8 @@ func (s *Session) Import(p []byte) error {
 		sent := store.Delivery{Ordinal: d.Uint(), PacketID: uint16(d.Uint()), QoS: d.Byte()}
 		s.Sent(&sent, int(d.Uint()), store.State(d.Byte()))
 	}
-	if s.Inbound.aliasMaximum = uint16(d.Uint()); len(d.P) > 0 {
+	s.Inbound.aliasMaximum = uint16(d.Uint())
+	if len(d.P) > 0 {
 		aliases := make([][]byte, s.Inbound.aliasMaximum)
 		for i := range aliases {
 			aliases[i] = append(aliases[i], d.Text()...) // stays nil if it was never set
