@@ -53,7 +53,7 @@ func (bt *batch) keepsAddress(retain bool) bool {
 // With ByAddress, new ones keep the address of their publisher.
 func (b *Broker) CountRetained(k AccountKind) {
 	if b.ledger.CountEverywhere(ledger.Kind(k)) {
-		b.retained.Each(b.retained.book)
+		b.retained.Each(b.retained.updateLedger)
 	}
 }
 

@@ -33,7 +33,8 @@ func (c *conn) admit(bt *batch, p *mqtt.Publish) (code mqtt.ReasonCode, taken bo
 		}
 		return mqtt.NotAuthorized, false
 	}
-	code, taken = bt.intercept(c, Source{Client: c.client, Origin: c.ns.origin}, p, len(bt.handling))
+	from := Source{Client: c.client, Origin: c.ns.origin}
+	code, taken = bt.intercept(c, from, p, len(bt.handling))
 	switch {
 	case taken || code.Failed():
 		return code, taken
@@ -76,7 +77,8 @@ func (c *conn) checkMessage(bt *batch, o *Options, p *mqtt.Publish) mqtt.ReasonC
 	if n := o.MaxMessageSize; n > 0 && len(p.Payload) > int(n) {
 		c.dropIncoming(DropOversize, p.Topic)
 		if p.QoS > 0 && c.wantsReasons() {
-			bt.reasonString = DropOversize.String() // the code alone means "try again later" to a bridge
+			// the code alone means "try again later" to a bridge
+			bt.reasonString = DropOversize.String()
 		}
 		return mqtt.QuotaExceeded
 	}

@@ -79,13 +79,15 @@ const (
 // sessionLimits is the Allowance of a session.
 type sessionLimits struct {
 	Allowance
-	client     *Client
-	quota      Quota   // may be nil
-	refused    *Demand // see stillRefuses; only the reader uses it
-	caps       [caps]int64
-	nextReport [actions]atomic.Int64 // batch.second before which Events.Throttled is not called again
-	isRetryDue atomic.Bool           // a timer will send what waits
-	wait       time.Duration         // until the next PUBLISH may be handled; only the reader uses it
+	client  *Client
+	quota   Quota   // may be nil
+	refused *Demand // see stillRefuses; only the reader uses it
+	caps    [caps]int64
+	// batch.second before which Events.Throttled is not called again
+	nextReport [actions]atomic.Int64
+	isRetryDue atomic.Bool // a timer will send what waits
+	// until the next PUBLISH may be handled; only the reader uses it
+	wait time.Duration
 
 	charged  charge.Allowance // the same Allowance, if it is one
 	ruleCost int              // see charge.Allowance

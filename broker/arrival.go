@@ -107,7 +107,8 @@ func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	return missing, taken
 }
 
-// stageArrivalNumber stages the number of the Arrival, once for each of its shards that gets something.
+// stageArrivalNumber stages the number of the Arrival, once for each of its shards that gets
+// something.
 func (bt *batch) stageArrivalNumber(shard byte) {
 	a := bt.arrival
 	if a != nil && a.Source != 0 && a.Shards.Has(shard) && !bt.numbered.Has(shard) {

@@ -269,8 +269,8 @@ func (bt *batch) lockAndCloseAfter(c *conn, why mqtt.ReasonCode) {
 	bt.closeAfter(c, why)
 }
 
-// countOutput records that a packet of n bytes was added to the output of c. The caller holds the lock of
-// c.
+// countOutput records that a packet of n bytes was added to the output of c. The caller holds the
+// lock of c.
 func (bt *batch) countOutput(c *conn, kind mqtt.Type, n int) {
 	c.Output().Ended()
 	bt.count(bytesSent, int64(n))
@@ -278,8 +278,8 @@ func (bt *batch) countOutput(c *conn, kind mqtt.Type, n int) {
 	bt.markDirty(c)
 }
 
-// markDirty makes the batch flush c, unless another goroutine is going to do that. The caller holds the
-// lock of c.
+// markDirty makes the batch flush c, unless another goroutine is going to do that. The caller holds
+// the lock of c.
 func (bt *batch) markDirty(c *conn) {
 	if c.Mark() {
 		bt.dirty = append(bt.dirty, c)

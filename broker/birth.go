@@ -96,15 +96,15 @@ func (m *member) birthOf(bt *batch) *Birth {
 	return m.numberer.BirthOf(bt.message.origin, by.key, by.connection)
 }
 
-// allowForDoubt makes bt.message expire later while the cluster has had to guess its date. The date
-// may then step forward, and brokers that come later would not know of that step.
-func (m *member) allowForDoubt(bt *batch) {
+// allowForUncertainDate makes bt.message expire later while the cluster has had to guess its date.
+// The date may then step forward, and brokers that come later would not know of that step.
+func (m *member) allowForUncertainDate(bt *batch) {
 	if m.numberer == nil || !bt.message.hasExpiry {
 		return
 	}
-	if doubt := m.numberer.DateDoubt(); doubt > 0 {
+	if uncertainty := m.numberer.DateDoubt(); uncertainty > 0 {
 		later := *bt.kept()
-		later.Expires += doubt.Milliseconds()
+		later.Expires += uncertainty.Milliseconds()
 		bt.message.stored = &later
 	}
 }

@@ -81,7 +81,7 @@ func Make() *Broker {
 	b.engine.NewRound = func() netio.Round { return new(round) }
 	b.SetRoom(None)
 	b.handshakes.Limit = func() int { return b.options.Load().MaxUnacceptedBytes }
-	b.handshakes.Err = errNoHandshakeRoom
+	b.handshakes.Err = errNoHandshakeMemory
 	b.calendar.AffectsMessages = b.isJumpOfOwnDates
 	b.calendar.Jumped = func() {
 		b.sessions.timers.Wake()
@@ -139,7 +139,8 @@ func (b *Broker) Start(o Options) error {
 	}
 	b.calendar.Reset()
 	r := store.Recovery{
-		Now: clock.Now(), Session: b.sessions.restore, Retained: b.retained.restoreStored, Orphaned: b.orphans.add,
+		Now: clock.Now(), Session: b.sessions.restore, Retained: b.retained.restoreStored,
+		Orphaned: b.orphans.add,
 	}
 	left := new(undelivered)
 	r.Parcel = left.add

@@ -45,7 +45,8 @@ func (cp *capacity) mustStore(bt *batch) bool {
 // is as expensive as publishing, so the caller only asks while there are full mailboxes.
 func (cp *capacity) overflows(bt *batch) bool {
 	id, _ := bt.o.request(bt.message.topic)
-	if cp.overflowsElsewhere(bt) || id != "" && bt.message.qos > 0 && cp.router.findSession(id).isRefusing() {
+	isRefusedRequest := id != "" && bt.message.qos > 0 && cp.router.findSession(id).isRefusing()
+	if cp.overflowsElsewhere(bt) || isRefusedRequest {
 		return true
 	}
 	bt.matches.Reset()

@@ -77,7 +77,9 @@ func (ch charges) outrunsStore(frame []byte) bool {
 func (ch charges) limitsFanOut() bool { return ch.limits != nil && ch.meter.TakesTurns() }
 
 // fansOut reports whether a message with so many matches would keep an event loop for too long.
-func (ch charges) fansOut(matches int) bool { return (1+matches)*ch.limits.ruleCost > loopDeliveries }
+func (ch charges) fansOut(matches int) bool {
+	return (1+matches)*ch.limits.ruleCost > loopDeliveries
+}
 
 // chargeLoop charges for the time of an event loop, and for the outputs that it has yet to flush.
 func (ch charges) chargeLoop(began time.Time, outputs int) {

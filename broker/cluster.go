@@ -4,12 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
-	"slices"
-	"time"
 
 	"github.com/uniomq/unio/broker/internal/ownership"
-	"github.com/uniomq/unio/broker/internal/systopic"
-	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
@@ -120,156 +116,6 @@ type batcher interface {
 	SendAll(all []*Parcel, done func(error))
 }
 
-// isCast reports whether a message is sent at once, and gets no reply. At QoS 0 only a will and a
-// delayed message take the outbox, because the next owner of their shard would repeat them.
-func (m *message) isCast() bool {
-	return m.qos == 0 && (m.outbox == 0 || m.origin != store.OriginWill && !m.wasDelayed)
-}
-
-// addsToParcel reports whether a session gets bt.message by a Parcel. Then it adds the session's place.
-func (bt *batch) addsToParcel(sub *subscriber) bool {
-	m := &bt.message
-	switch ref := sub.Ref(); {
-	case m.isCast():
-		return false
-	case ref != 0 && m.qos > 0:
-		bt.parcel.Shards.Add(ref.Shard())
-	case m.outbox == 0:
-		return false
-	case len(bt.parcel.Nodes) == 0:
-		bt.parcel.Nodes = append(bt.parcel.Nodes, bt.b.cluster.Node())
-	}
-	return true
-}
-
-// route routes bt.message here, and makes the Parcels for the sessions of other brokers and of the
-// store. It returns how many subscriptions here and Parcels there are.
-func (m *member) route(bt *batch) int {
-	msg, p := &bt.message, new(Parcel)
-	bt.parcel = p
-	m.allowForDoubt(bt)
-	_, version := m.shards.Get()
-	if bt.retains() {
-		if systopic.IsSys(msg.topic) {
-			m.retained.retain(bt, msg)
-		} else {
-			p.Retain = true
-			p.Shards.Add(store.ShardOf(string(msg.topic)))
-			bt.beginRetaining()
-		}
-	}
-	others := p
-	if systopic.StaysOnNode(msg.topic) {
-		others = new(Parcel)
-		if msg.outbox == 0 {
-			// A Parcel would follow a shard to its next owner, and overwrite what that one says.
-			bt.parcel = nil
-		}
-	}
-	if p.Retain || msg.origin == store.OriginWill {
-		p.Birth = m.birthOf(bt)
-	}
-	n := m.router.offerToAll(bt, "")
-	all := m.Route(msg.topic, msg.qos, others)
-	if (len(all) > 0 || p.Served != nil) && bt.audience() != "" {
-		all, p.Served = nil, nil // No shared subscription belongs to an audience.
-	}
-	for i, group := range all {
-		all[i] = bt.placeByKey(group)
-		all[i].Birth = p.Birth
-	}
-	all = append(all, p)
-	if _, now := m.shards.Get(); now != version && bt.parcel != nil {
-		p.Shards = store.AllShards // sessions may have come or gone while the message was matched
-	}
-	bt.parcel = nil
-	return n + m.dispatch(bt, all...)
-}
-
-// dispatch sends bt.message to the places of some Parcels, or puts it into the outbox. It returns
-// how many Parcels have a place.
-func (m *member) dispatch(bt *batch, all ...*Parcel) (n int) {
-	msg := &bt.message
-	for _, p := range all {
-		if p.Empty() {
-			continue
-		}
-		n++
-		p.Message = bt.kept()
-		switch {
-		case msg.isCast():
-			m.Send(p, m.countUnretained(p))
-		case msg.outbox != 0:
-			bt.stage().Send(msg.outbox.Shard(), p.Append(nil))
-		default:
-			bt.parcels = append(bt.parcels, p)
-		}
-	}
-	return n
-}
-
-// countUnretained returns the function done for a Parcel at QoS 0. It counts a retained message
-// that the Cluster has given up.
-func (m *member) countUnretained(p *Parcel) func(error) {
-	if !p.Retain {
-		return nil
-	}
-	msg := p.Message
-	return func(err error) {
-		if err != nil {
-			m.lose(m.sessionOf(msg), DropStoreFull, msg.Topic)
-		}
-	}
-}
-
-// sendParcels makes a commit wait until others have what they must know before its acknowledgements
-// are sent. c is as for finish.
-func (bt *batch) sendParcels(cm *commit, c *conn) {
-	ready := cm.clusterAnswered
-	cm.events.Add(int32(len(bt.parcels)))
-	// A client or a caller that learns of a failure sends the message again. Otherwise it is lost.
-	unattended := c == nil && cm.then == nil
-	sentOnce := func(p *Parcel) bool { return unattended || p.Message.Origin == store.OriginWill }
-	if all := bt.b.cluster.batcher; all != nil && len(bt.parcels) > 0 &&
-		!slices.ContainsFunc(bt.parcels, sentOnce) {
-		all.SendAll(bt.parcels, ready)
-		bt.parcels = slices.Delete(bt.parcels, 0, len(bt.parcels))
-	}
-	for i, p := range bt.parcels {
-		done := ready
-		if m := p.Message; sentOnce(p) {
-			done = func(err error) {
-				if err != nil {
-					cm.b.lose(cm.b.sessionOf(m), DropStoreFull, m.Topic)
-				}
-				ready(err)
-			}
-		}
-		bt.b.cluster.Send(p, done)
-		bt.parcels[i] = nil
-	}
-	bt.parcels = bt.parcels[:0]
-	if bt.announces {
-		promises := bt.promises
-		bt.announces, bt.promises = false, false
-		cm.endRetaining() // the announcement would wait for it
-		cm.events.Add(1)
-		if o := bt.b.cluster.orderly; o != nil && c != nil && (promises || c.sub.Ref() != 0) {
-			o.AnnouncedToMost(cm.clusterAnswered)
-		} else {
-			bt.b.cluster.Announced(cm.countDown)
-		}
-	}
-}
-
-// clusterAnswered notes an answer of the Cluster that the commit waits for.
-func (cm *commit) clusterAnswered(err error) {
-	if err != nil {
-		cm.failed.CompareAndSwap(nil, &err)
-	}
-	cm.countDown()
-}
-
 // Absent returns the shards with members of a shared subscription of which none is connected.
 func (b *Broker) Absent(group string) (absent store.ShardSet) {
 	g := b.router.group(group)
@@ -290,36 +136,8 @@ func (b *Broker) Absent(group string) (absent store.ShardSet) {
 	return absent
 }
 
-// gainShard is the function Gained of store.Recovery. It waits for no session, because who holds
-// one may wait for the store.
-func (m *member) gainShard(shard byte, epoch uint64) {
-	m.shards.Gain(shard)
-	m.retained.bookShard(shard, true)
-	m.sessions.restoredAt.Store(new(time.Now()))
-	m.Gained(shard, epoch)
-	m.retained.shards.EndLoading(shard)
-	if left := m.obsolete; len(left) > 0 {
-		m.obsolete = nil
-		bt := m.newBatch()
-		for _, ref := range left {
-			bt.stage().Remove(ref)
-		}
-		bt.finish(nil)
-	}
-	m.sessions.timers.Gain(shard)
-}
-
-// restoreParcel is the function Parcel of store.Recovery.
-func (m *member) restoreParcel(shard byte, number uint64, data []byte) error {
-	p, err := DecodeParcel(data)
-	if err == nil {
-		m.Relay(shard, number, p)
-	}
-	return err
-}
-
-// moved returns ownership.ErrMoved for the store's error with the same meaning, and all other errors as they
-// are.
+// moved returns ownership.ErrMoved for the store's error with the same meaning, and all other
+// errors as they are.
 func moved(err error) error {
 	if errors.Is(err, store.ErrNotOwner) {
 		return ownership.ErrMoved
@@ -327,96 +145,25 @@ func moved(err error) error {
 	return err
 }
 
-// Evict ends the connection of a client that has connected to another broker. If the client has no
-// stored session there, that of this broker ends, too. key is the store.Key of the client. Evict
-// waits until that is durable.
-func (b *Broker) Evict(key string, stored bool) error {
-	return b.cluster.evict(key, stored)
-}
+// Shards returns the shards whose stored sessions this broker of a cluster has, and a number that
+// grows with each change of them. Without a cluster it is 0.
+func (b *Broker) Shards() (owned store.ShardSet, version uint64) { return b.cluster.shards.Get() }
 
-// evict is Broker.Evict.
-func (m *member) evict(key string, stored bool) error {
-	if !m.endEvicted(m.sessions.Find(key)) || stored {
-		return nil
-	}
-	var ended store.Ref
-	if sub := m.sessions.HoldKey(key); sub != nil { // An earlier CONNECT may be storing it.
-		defer m.sessions.Release(sub)
-		ended = m.endEvictedSession(sub)
-	}
-	if ended == 0 {
-		ended = m.mode.removals(key).Find(key)
-	}
-	if ended == 0 {
-		return nil
-	}
-	bt := m.newBatch()
-	done := bt.stageRemoval(key, ended)
-	bt.finish(nil)
-	return <-done
-}
-
-// endEvictedSession ends a stored session in memory, and returns its Ref. It returns 0 if the
-// session stays, or is not stored. The caller holds sub.
-func (m *member) endEvictedSession(sub *subscriber) store.Ref {
-	if sub.Ref() == 0 || !m.endEvicted(sub) {
-		return 0
-	}
-	if c := sub.conn.Load(); c != nil {
-		m.sessions.leave(sub, c)
-	}
-	if !sub.state.HasEnded() {
-		m.sessions.beginRemoval(sub)
-	}
-	return sub.Ref()
-}
-
-// endEvicted closes the connection of a session, which may be nil. It returns false if the session
-// stays: it is that of a mailbox, or its client has come back meanwhile.
-func (m *member) endEvicted(sub *subscriber) bool {
-	if sub == nil {
-		return true
-	}
-	c := sub.conn.Load()
-	if sub.mailbox.Load() != nil || m.router.isParked(sub) || c != nil && c.holdsClaim() {
-		return false
-	}
-	if c != nil {
-		c.readRest(m.ctx) // it may have DISCONNECT
-		c.Close(mqtt.SessionTakenOver)
-	}
-	return true
-}
-
-// claim returns the number of the connection's claim to its client id; 0: it has none.
-func (c *conn) claim() uint64 {
-	if c.extra == nil {
-		return 0
-	}
-	return c.extra.claim
-}
-
-// holdsClaim reports whether no later connection of the cluster has the client id.
-func (c *conn) holdsClaim() bool { return c.b.cluster.Holds(c.sessionKey(), c.claim()) }
-
-// loseShard is the function Lost of store.Recovery. It forgets the sessions of a shard, and changes
-// nothing in the store: another broker continues with them.
-func (m *member) loseShard(shard byte) {
-	m.retained.shards.EndLoading(shard)
-	// Sessions may be forgotten once the shard is not here, and the Cluster needs their filters.
-	m.Lost(shard)
-	m.shards.Lose(shard)
-	m.retained.bookShard(shard, false)
-	for _, sub := range m.sessions.Part(nil, int(shard), store.Shards) {
-		if sub.Ref() == 0 {
-			continue
-		}
-		if c := sub.conn.Load(); c != nil { // its end may let go of the session
-			c.Close(ownership.ErrMoved)
-		}
-		if m.sessions.Hold(sub) {
-			m.sessions.forgetSession(sub)
-			m.sessions.Release(sub)
-		}
-	}
+// RunOnOne calls run on one broker of a cluster at a time: on the one that has the stored session
+// of a client id. There, and only there, run can open the stored mailbox with this ID. If another
+// broker gets the session, the context of run ends, and RunOnOne there calls run. So each broker of
+// the cluster must call RunOnOne.
+//
+//	b.RunOnOne(ctx, "$flow/totals", func(ctx context.Context) {
+//		c, err := b.Consume(ctx, broker.MailboxOptions{ID: "$flow/totals", Stored: true, ...})
+//		...
+//	})
+//
+// A broker may notice late that another one has the session. What a [Consumer] commits then has no
+// effect.
+//
+// RunOnOne returns when ctx ends and run has returned. If run returns earlier, it is called again
+// only after another broker had the session. A broker without a cluster calls run once, with ctx.
+func (b *Broker) RunOnOne(ctx context.Context, id string, run func(ctx context.Context)) {
+	b.mode.runOnOne(ctx, id, run)
 }

@@ -21,7 +21,8 @@ type ack struct {
 	reasonString string            // reason string; empty: none
 	reasons      []mqtt.ReasonCode // for SUBACK and UNSUBACK
 	opens        bool              // for SUBACK: retained messages may follow it
-	ends         []string          // for UNSUBACK: filters whose retained messages are not sent after it
+	// for UNSUBACK: filters whose retained messages are not sent after it
+	ends []string
 }
 
 // commit is one store transaction, together with the acknowledgements that may be sent only when
@@ -75,9 +76,9 @@ func (b *Broker) newCommit() *commit {
 	return cm
 }
 
-// commitNow commits the transaction of the batch. If the transaction is durable when Commit returns,
-// commitNow also sends the acknowledgements. Otherwise the store calls durable later, which sends
-// them. c is as for finish.
+// commitNow commits the transaction of the batch. If the transaction is durable when Commit
+// returns, commitNow also sends the acknowledgements. Otherwise the store calls durable later,
+// which sends them. c is as for finish.
 func (bt *batch) commitNow(c *conn) {
 	routes := len(bt.parcels) > 0 || bt.announces
 	if routes {
@@ -165,8 +166,8 @@ func (cm *commit) onlySettles() bool {
 	return cm.onlyNotes(store.SetSent, store.Settle) && len(cm.journeys) == 0
 }
 
-// acknowledgeAtOnce sends acknowledgements that do not depend on a transaction. They still wait for the
-// acknowledgements of earlier packets [MQTT-4.6.0-2].
+// acknowledgeAtOnce sends acknowledgements that do not depend on a transaction. They still wait for
+// the acknowledgements of earlier packets [MQTT-4.6.0-2].
 func (bt *batch) acknowledgeAtOnce(c *conn) {
 	c.Lock()
 	defer c.Unlock()

@@ -59,10 +59,11 @@ type conn struct {
 
 // extra has the fields that only few connections need. In a cluster each connection has them.
 type extra struct {
-	claim       uint64          // see Cluster.Claim
-	born        uint64          // It is the number of the connection in a cluster: see birth.go.
-	term        *ownership.Term // in which it has got its stored session in a cluster; nil: none
-	identifyErr error           // error of ListenerOptions.Identify; it refuses the CONNECT that follows
+	claim uint64          // see Cluster.Claim
+	born  uint64          // It is the number of the connection in a cluster: see birth.go.
+	term  *ownership.Term // in which it has got its stored session in a cluster; nil: none
+	// error of ListenerOptions.Identify; it refuses the CONNECT that follows
+	identifyErr error
 	will        *will
 	proxy       *relay.Proxy
 	move        *movable
@@ -97,8 +98,10 @@ type waits struct {
 	pending []*commit        // commits whose acknowledgements are not sent yet, in order
 	backlog *backlog.Backlog // retained messages that are still to be sent; nil: none
 	feeds   *feedSet         // nil: the connection has never had a feed
-	resumed chan struct{}    // closed when a paused reader may continue; nil: the reader is not paused
-	gone    chan struct{}    // closed when nothing is read any more; nil: no goroutine waits for that
+	// closed when a paused reader may continue; nil: the reader is not paused
+	resumed chan struct{}
+	// closed when nothing is read any more; nil: no goroutine waits for that
+	gone chan struct{}
 }
 
 // withWaits returns c.waits, and makes it first if necessary. The caller holds the lock.
@@ -384,7 +387,7 @@ func (c *conn) countReceived(bt *batch) {
 // short, see SetRoom.
 const largePartial = 64 << 10
 
-var errNoRoomForPacket = WithReason(&OptionError{
+var errNoMemoryForPacket = WithReason(&OptionError{
 	"memory_limit", "", fmt.Errorf("no room for a large packet: %w", mqtt.QuotaExceeded),
 }, "the broker has no room for a large packet (memory_limit)")
 
@@ -402,8 +405,8 @@ func mayWait(frame []byte) bool {
 // roundPackets is how many packets of a large read an event loop handles itself.
 const roundPackets = 256
 
-// containPanic turns a panic into an error, so that the panic closes only this connection. Call it with
-// defer. handling points to the packet that is being handled. It is nil during the handshake:
+// containPanic turns a panic into an error, so that the panic closes only this connection. Call it
+// with defer. handling points to the packet that is being handled. It is nil during the handshake:
 // CONNECT and AUTH contain secrets, which must not be reported.
 func (c *conn) containPanic(err *error, handling *[]byte) {
 	v := recover()

@@ -35,7 +35,7 @@ var (
 	errDisconnects = errors.New("client disconnected during authentication")
 	errVersion     = fmt.Errorf("a version that the listener does not accept: %w",
 		mqtt.UnsupportedProtocolVersion)
-	errNoHandshakeRoom = fmt.Errorf(
+	errNoHandshakeMemory = fmt.Errorf(
 		"%w: no room for what this one has sent of it (MaxUnacceptedBytes): %w", ErrUnaccepted,
 		mqtt.ServerBusy)
 	errNoTurn  = fmt.Errorf("wait for the TLS handshake: %w", mqtt.ServerBusy)

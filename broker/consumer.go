@@ -190,7 +190,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 			return err
 		}
 		if !taken && b.capacity.refuses(bt) {
-			return errNoRoomForMessage
+			return errNoCapacity
 		}
 		if !taken {
 			if err := bt.limitProgram(unrouted); err != nil {
@@ -268,7 +268,8 @@ func (c *Consumer) send(bt *batch, d *store.Delivery) DropCause {
 // isFull reports whether no more messages may wait in memory. mu is held.
 func (c *Consumer) isFull(bt *batch) bool {
 	const overhead = 256 // bytes of a delivery besides its texts
-	if limit := c.mailbox.o.MaxMemory; limit > 0 && c.bytes+int64(c.memory.Len())*overhead >= limit {
+	if limit := c.mailbox.o.MaxMemory; limit > 0 &&
+		c.bytes+int64(c.memory.Len())*overhead >= limit {
 		return true
 	}
 	l := c.mailbox.limit(bt.o)

@@ -159,8 +159,8 @@ func (c *conn) countSent(bt *batch, qos byte, size int) {
 	c.client.Tenant.addMessage(UseSent, size)
 }
 
-// markInFlight records that d is in flight. The message of d is d.Message or, if that is nil, bt.message.
-// The caller holds the lock of c.
+// markInFlight records that d is in flight. The message of d is d.Message or, if that is nil,
+// bt.message. The caller holds the lock of c.
 func (c *conn) markInFlight(bt *batch, d *store.Delivery, size int) {
 	c.sess.Sent(d, size, store.Sent)
 	bt.count(inFlight, 1)
@@ -221,8 +221,8 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 	return delivered
 }
 
-// addressPublish sets the topic and the subscription identifier of p to those that the client of c must
-// see. It reports whether p is within the client's Maximum Packet Size [MQTT-3.1.2-24, -25].
+// addressPublish sets the topic and the subscription identifier of p to those that the client of c
+// must see. It reports whether p is within the client's Maximum Packet Size [MQTT-3.1.2-24, -25].
 func (c *conn) addressPublish(p *mqtt.Publish, d *store.Delivery) bool {
 	p.Topic = c.unmount(p.Topic)
 	if len(d.Group) > len(feedGroup) && isFromFeed(d) {
@@ -311,7 +311,8 @@ func (c *conn) pump(bt *batch) {
 	}
 	for d := c.sess.Front(); d != nil; d = c.sess.Front() {
 		d.PacketID = c.sess.NextID()
-		if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.isOutputFull(bt) || c.ns.role.holds(bt, d.QoS) ||
+		if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.isOutputFull(bt) ||
+			c.ns.role.holds(bt, d.QoS) ||
 			c.isOverRate(bt, len(d.Message.Payload)) {
 			return
 		}
@@ -364,8 +365,8 @@ func (c *conn) Room() {
 	}
 }
 
-// isOutputFull reports whether the output of c is full. If it is, full also asks for a call of Room,
-// because something waits. The caller holds the lock of c.
+// isOutputFull reports whether the output of c is full. If it is, full also asks for a call of
+// Room, because something waits. The caller holds the lock of c.
 func (c *conn) isOutputFull(bt *batch) bool {
 	full := c.Load() >= bt.maxBuffered()
 	if full {
@@ -374,22 +375,22 @@ func (c *conn) isOutputFull(bt *batch) bool {
 	return full
 }
 
-// pullStored sends the messages that wait in the store for a stored session. The caller holds the lock of
-// c.
+// pullStored sends the messages that wait in the store for a stored session. The caller holds the
+// lock of c.
 func (c *conn) pullStored(bt *batch) {
 	ref := c.sub.Ref()
 	for {
-		room := min(c.sess.Room(), cap(bt.deliveries))
-		if room == 0 || c.isOutputFull(bt) || c.Meter != nil && c.charges().postpones(bt, c) {
+		window := min(c.sess.Room(), cap(bt.deliveries))
+		if window == 0 || c.isOutputFull(bt) || c.Meter != nil && c.charges().postpones(bt, c) {
 			return
 		}
-		ds := c.b.store.Next(ref, c.cursor, bt.deliveries[:0:room])
+		ds := c.b.store.Next(ref, c.cursor, bt.deliveries[:0:window])
 		sent := uint64(0)
 		for i := range ds {
 			d := &ds[i]
 			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.ns.role.holds(bt, d.QoS) ||
 				d.State != store.Released && c.isOverRate(bt, len(d.Message.Payload)) {
-				room = 0
+				window = 0
 				break
 			}
 			c.cursor = d.Ordinal
@@ -405,7 +406,7 @@ func (c *conn) pullStored(bt *batch) {
 		if sent > 0 {
 			bt.stage().SetSent(ref, sent)
 		}
-		if len(ds) < room || room == 0 {
+		if len(ds) < window || window == 0 {
 			return
 		}
 	}

@@ -59,10 +59,10 @@ func (c *conn) intercepted(bt *batch, m *store.Message) (ok bool) {
 		}
 	}
 	p.Dup, p.QoS, p.Retain, p.PacketID = was.Dup, was.QoS, was.Retain, was.PacketID
-	if tell := bt.o.Delivering; tell != nil && m != nil {
-		tell(c.client, p, m.ClientID, m.Username)
-	} else if tell != nil {
-		tell(c.client, p, bt.message.clientID, bt.message.username)
+	if report := bt.o.Delivering; report != nil && m != nil {
+		report(c.client, p, m.ClientID, m.Username)
+	} else if report != nil {
+		report(c.client, p, bt.message.clientID, bt.message.username)
 	}
 	hasExpiry, expiry = p.Properties.Has(mqtt.PropMessageExpiry), p.Properties.MessageExpiry
 	bt.changed = p.Properties.AppendForwarded(bt.changed[:0])

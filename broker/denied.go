@@ -103,8 +103,8 @@ func (bt *batch) takeReason() string {
 	return why
 }
 
-// adoptReason moves bt.why to a, unless a already has a reason string. A packet has only one, even if
-// it has several filters.
+// adoptReason moves bt.why to a, unless a already has a reason string. A packet has only one, even
+// if it has several filters.
 func (a *ack) adoptReason(bt *batch) {
 	if why := bt.takeReason(); a.reasonString == "" {
 		a.reasonString = why

@@ -30,8 +30,8 @@ func (b *Broker) Admit(remote, local net.Addr, proxied bool) (err error) {
 // Deprecated: Limit such connections in the listener.
 func (b *Broker) AddWaiting(n int64) { b.counters.waiting.Add(n) }
 
-// hasTooManyUnaccepted reports whether the connections that are not accepted, with those of AddWaiting, have
-// reached a limit.
+// hasTooManyUnaccepted reports whether the connections that are not accepted, with those of
+// AddWaiting, have reached a limit.
 func (e *environment) hasTooManyUnaccepted(limit int) bool {
 	return limit > 0 && e.counters.unaccepted.Load()+e.counters.waiting.Load() >= int64(limit)
 }

@@ -149,8 +149,8 @@ func (o *Options) reservedByFeed(tenant, name string) bool {
 	return false
 }
 
-// isOnlyForReading reports whether the client must not publish to a topic, because it is below the prefix of a
-// feed. The name has the mount point.
+// isOnlyForReading reports whether the client must not publish to a topic, because it is below the
+// prefix of a feed. The name has the mount point.
 func (who *identity) isOnlyForReading(o *Options, name []byte) bool {
 	own := len(who.ns.MountPoint)
 	return len(name) > own && name[own] == '$' && len(o.Feeds) > 0 &&

@@ -50,11 +50,11 @@ type earlySubscription struct {
 
 func findEarly(c *conn, filter string) (e earlySubscription, ok bool) {
 	_, rest, _ := topic.SplitShare(filter)
-	asked := filter
+	requested := filter
 	if point := c.ns.MountPoint; point != "" {
-		asked = strings.TrimSuffix(filter, rest) + strings.TrimPrefix(rest, point)
+		requested = strings.TrimSuffix(filter, rest) + strings.TrimPrefix(rest, point)
 	}
-	if !strings.HasPrefix(asked, "$") {
+	if !strings.HasPrefix(requested, "$") {
 		return e, false
 	}
 	has, ok := c.b.router.find(c.sub, filter)
@@ -63,7 +63,7 @@ func findEarly(c *conn, filter string) (e earlySubscription, ok bool) {
 	}
 	e.Subscription = store.Subscription{Filter: filter, Options: has.Options, ID: has.ID}
 	options := mqtt.SubscribeOptions(has.Options)
-	subscription := mqtt.Subscription{Filter: asked, Options: options}
+	subscription := mqtt.Subscription{Filter: requested, Options: options}
 	e.feed = lookUpFeedAs(c, subscription, FeedRequest{Adopted: true}).feed
 	return e, e.feed != nil
 }

@@ -240,8 +240,8 @@ func (f *runningFeed) closeReader() {
 	}
 }
 
-// awaitPageLimit waits until the feed may pull, and returns how many messages. It returns 0 if the feed
-// ends first.
+// awaitPageLimit waits until the feed may pull, and returns how many messages. It returns 0 if the
+// feed ends first.
 func (f *runningFeed) awaitPageLimit() int {
 	c := f.set.c
 	for f.ctx.Err() == nil {
@@ -311,8 +311,8 @@ func (f *runningFeed) pageLimit(bt *batch) int {
 	qos := mqtt.SubscribeOptions(f.subscription.Options).QoS()
 	if c.sub.Ref() != 0 && qos > 0 {
 		queued = int(max(s.queuedUntil, c.cursor) - c.cursor)
-		if most := c.sub.queueLimit(bt.o).Messages; most > 0 {
-			limit = min(limit, max(most/4, 1)) // The rest is left for other subscriptions.
+		if queueLimit := c.sub.queueLimit(bt.o).Messages; queueLimit > 0 {
+			limit = min(limit, max(queueLimit/4, 1)) // The rest is left for other subscriptions.
 		}
 		if queued >= min(feedWaiting, limit) || queued > 0 && s.queuedLarge {
 			return 0

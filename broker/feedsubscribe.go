@@ -94,13 +94,13 @@ func lookUpFeedAs(c *conn, s mqtt.Subscription, request FeedRequest) foundFeed {
 // subscribe adds the subscription of a feed, and returns its reason code. It waits, and it commits
 // what bt has staged. The feed runs after feedSet.start.
 func (found foundFeed) subscribe(
-	c *conn, bt *batch, asked mqtt.Subscription, id uint32,
+	c *conn, bt *batch, requested mqtt.Subscription, id uint32,
 ) mqtt.ReasonCode {
 	if found.refusal != nil {
 		return refuseFeed(c, bt, found.refusal)
 	}
 	feed := found.feed
-	s := subscriptionOf(c, feed, asked.Options, id)
+	s := subscriptionOf(c, feed, requested.Options, id)
 	if len(s.Filter) > topic.MaxBytes {
 		return mqtt.TopicFilterInvalid
 	}
@@ -109,9 +109,9 @@ func (found foundFeed) subscribe(
 		forgetFilters(c, feed)
 		return code
 	}
-	if asked.Filter != feed.Filter {
+	if requested.Filter != feed.Filter {
 		// The session may have this filter as an ordinary one, from before the feed existed.
-		c.unsubscribe(bt, c.mountFilter(asked.Filter))
+		c.unsubscribe(bt, c.mountFilter(requested.Filter))
 	}
 	if event := bt.o.Events.Subscribed; event != nil {
 		event(c.client, s.Filter, mqtt.SubscribeOptions(s.Options).QoS())
@@ -246,15 +246,16 @@ func (s *feedSet) mayAdd(bt *batch, filter string) error {
 
 // changeOptions gives a running feed the options of a new SUBSCRIBE. It returns false if there is
 // no such feed, or if it must be opened again.
-func (s *feedSet) changeOptions(asked *Feed, to store.Subscription) bool {
+func (s *feedSet) changeOptions(requested *Feed, to store.Subscription) bool {
 	s.c.Lock()
 	defer s.c.Unlock()
 	f := s.find(to.Filter)
-	if f == nil || asked.Restart && (asked.Continues == nil || !asked.Continues(f.cursor)) {
+	if f == nil || requested.Restart &&
+		(requested.Continues == nil || !requested.Continues(f.cursor)) {
 		return false
 	}
 	qos := mqtt.SubscribeOptions(to.Options).QoS()
-	if asked.Acknowledged && qos != mqtt.SubscribeOptions(f.subscription.Options).QoS() {
+	if requested.Acknowledged && qos != mqtt.SubscribeOptions(f.subscription.Options).QoS() {
 		return false // Its reader depends on the QoS.
 	}
 	f.subscription = to
@@ -300,13 +301,13 @@ func (s *feedSet) open(feed *Feed, subscription store.Subscription, isDue func()
 
 // unsubscribeFeed handles a filter of an UNSUBSCRIBE, as the client has sent it, unless the filter
 // is an ordinary one.
-func unsubscribeFeed(c *conn, bt *batch, asked string) (code mqtt.ReasonCode, handled bool) {
-	if asked[0] != '$' || topic.ValidFilter(asked) != nil {
+func unsubscribeFeed(c *conn, bt *batch, requested string) (code mqtt.ReasonCode, handled bool) {
+	if requested[0] != '$' || topic.ValidFilter(requested) != nil {
 		return 0, false
 	}
-	filter := c.mountFilter(asked)
+	filter := c.mountFilter(requested)
 	if !c.sub.filters.Has(filter) {
-		found := lookUpFeed(c, mqtt.Subscription{Filter: asked, Options: 1}, nil)
+		found := lookUpFeed(c, mqtt.Subscription{Filter: requested, Options: 1}, nil)
 		if found.feed == nil {
 			return mqtt.NoSubscriptionExisted, found.refusal != nil
 		}

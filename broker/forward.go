@@ -186,9 +186,9 @@ func (b *Broker) Proxied() int {
 	return b.cluster.proxies.Len()
 }
 
-// checkCurrent returns an error if a later connection has the client id, or if another broker has passed
-// on the client, and the client has left that one. Its CONNECT has come late, and must not take the
-// session from the client's next connection.
+// checkCurrent returns an error if a later connection has the client id, or if another broker has
+// passed on the client, and the client has left that one. Its CONNECT has come late, and must not
+// take the session from the client's next connection.
 func (c *conn) checkCurrent(ctx context.Context) error {
 	if c.claim() != 0 && !c.holdsClaim() {
 		return sessiontable.ErrSuperseded
@@ -205,8 +205,9 @@ func (c *conn) checkCurrent(ctx context.Context) error {
 	return nil
 }
 
-// checkServices returns an error if the client has come to a broker with a Service that this one lacks.
-// Its requests would be acknowledged and ignored, and the service's access rules would not apply.
+// checkServices returns an error if the client has come to a broker with a Service that this one
+// lacks. Its requests would be acknowledged and ignored, and the service's access rules would not
+// apply.
 func (c *conn) checkServices() error {
 	if f, ok := c.Net().(*forwardedConn); ok && f.lacks != "" {
 		return fmt.Errorf("its session is on this node, which lacks the service %.40q: %w",

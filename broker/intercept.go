@@ -135,7 +135,7 @@ func (bt *batch) publishIfStorable(from Source, m store.Message) error {
 		return err
 	}
 	if !bt.b.HasRoom() && bt.b.capacity.mustStore(bt) {
-		return errNoRoomInStore
+		return errStoreLacksCapacity
 	}
 	return bt.publishAccepted(from)
 }
@@ -143,8 +143,9 @@ func (bt *batch) publishIfStorable(from Source, m store.Message) error {
 // publishAccepted routes bt.message, unless a mailbox or a tenant has no room for it.
 func (bt *batch) publishAccepted(from Source) error {
 	// nobody would send a will again, so a full mailbox gets it, too
-	if from.Origin != store.OriginWill && bt.b.capacity.fullMailboxes.Load() > 0 && bt.b.capacity.overflows(bt) {
-		return errNoRoomForMessage
+	if from.Origin != store.OriginWill && bt.b.capacity.fullMailboxes.Load() > 0 &&
+		bt.b.capacity.overflows(bt) {
+		return errNoCapacity
 	}
 	if from.Origin != store.OriginWill && from.Origin != store.OriginNode {
 		if err := bt.limitProgram(nil); err != nil {
@@ -157,8 +158,8 @@ func (bt *batch) publishAccepted(from Source) error {
 }
 
 var (
-	errNoRoomForMessage = fmt.Errorf("no room for the message: %w", mqtt.QuotaExceeded)
-	errNoRoomInStore    = fmt.Errorf("no room for the message: %w", mqtt.ServerUnavailable)
+	errNoCapacity         = fmt.Errorf("no room for the message: %w", mqtt.QuotaExceeded)
+	errStoreLacksCapacity = fmt.Errorf("no room for the message: %w", mqtt.ServerUnavailable)
 )
 
 // accept decides about a will, or about a message of the program that the broker is part of. It

@@ -89,7 +89,9 @@ func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 // AcceptWill asks the Authorizer and the Interceptors about the will of a client whose broker is
 // lost. It returns the message for [Broker.PublishWills], or nil if there is none. It may wait for
 // a [Blocking] Interceptor and for Options.HoldTenant. It is for a Cluster.
-func (b *Broker) AcceptWill(w *store.Will) *store.Message { return b.wills.acceptWill(storedWill(w)) }
+func (b *Broker) AcceptWill(w *store.Will) *store.Message {
+	return b.wills.acceptWill(storedWill(w))
+}
 
 // PublishWills puts wills into the outbox of a shard of this broker, in one transaction with a
 // value of this shard. It calls done when that is durable, or with the error of the store. It is

@@ -81,8 +81,8 @@ type beginner interface{ Began() time.Time }
 // the handshake ends.
 type metered interface{ Meter(func(held int) error) }
 
-// openLayers does everything that comes before CONNECT: it runs the handshakes of the layers, and asks
-// ListenerOptions.Identify about the client.
+// openLayers does everything that comes before CONNECT: it runs the handshakes of the layers, and
+// asks ListenerOptions.Identify about the client.
 func (c *conn) openLayers(deadline time.Time, memory *handshake.Share) error {
 	nc := c.Net()
 	if h, ok := nc.(handshaker); ok {
@@ -113,8 +113,8 @@ func (c *conn) openLayers(deadline time.Time, memory *handshake.Share) error {
 	return c.Net().SetDeadline(deadline)
 }
 
-// shakeHands runs the handshake of a layer. The memory that the handshake holds counts in the budget
-// until it ends.
+// shakeHands runs the handshake of a layer. The memory that the handshake holds counts in the
+// budget until it ends.
 func (c *conn) shakeHands(ctx context.Context, h handshaker, memory *handshake.Share) error {
 	if m, ok := c.Net().(metered); ok {
 		m.Meter(memory.Hold)

@@ -309,7 +309,7 @@ func (c linkConn) attend() {
 	}
 	second := time.NewTicker(time.Second)
 	defer second.Stop()
-	for told := fmt.Sprint(nil); ; {
+	for reported := fmt.Sprint(nil); ; {
 		select {
 		case <-pe.gone:
 			return
@@ -320,8 +320,8 @@ func (c linkConn) attend() {
 		case <-pe.pace.C:
 			c.sendWaiting()
 		case <-second.C:
-			if cause := c.examine(); fmt.Sprint(cause) != told && pe.Blocked != nil {
-				told = fmt.Sprint(cause)
+			if cause := c.examine(); fmt.Sprint(cause) != reported && pe.Blocked != nil {
+				reported = fmt.Sprint(cause)
 				pe.Blocked(cause)
 			}
 		}
@@ -339,7 +339,7 @@ func (c linkConn) examine() error {
 	if subscribing && (silent || pe.pongs >= reconnectAfter) {
 		end = errNoAnswer
 	}
-	ask := pe.pings == 0 && (subscribing || parked || pe.late(now) && pe.due < len(pe.flights))
+	mustPing := pe.pings == 0 && (subscribing || parked || pe.late(now) && pe.due < len(pe.flights))
 	cause, due := pe.obstacle(now), pe.due > 0
 	c.Unlock()
 	if end != nil {
@@ -348,11 +348,11 @@ func (c linkConn) examine() error {
 	if due {
 		c.sendWaiting()
 	}
-	if ask {
+	if mustPing {
 		c.ping()
 	}
 	if cause == nil && parked {
-		return errNoRoomHere
+		return errNoCapacityHere
 	}
 	return cause
 }

@@ -40,19 +40,19 @@ const (
 	headSize = 128 << 10
 )
 
-var errNoRoomHere = errors.New("this broker has no room for the messages of the remote broker")
+var errNoCapacityHere = errors.New("this broker has no room for the messages of the remote broker")
 
 // receive routes a message at QoS 1 or 2 that admit has accepted, or parks it.
 func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	pe := c.peer
-	if len(pe.parked) == 0 && c.place(bt, p, digest) {
+	if len(pe.parked) == 0 && c.routeIfAble(bt, p, digest) {
 		return nil
 	}
 	if p.Dup && slices.ContainsFunc(pe.parked, func(m parked) bool { return m.id == p.PacketID }) {
 		return nil
 	}
 	if int64(pe.parkedBytes) >= parkedLimit(c.b.memory.Largest()) {
-		return errNoRoomForMessage // the other broker sends them again on the next connection
+		return errNoCapacity // the other broker sends them again on the next connection
 	}
 	m := parked{p.Append(nil, mqtt.V5), digest, p.PacketID, bt.isReplay}
 	pe.parked = append(pe.parked, m)
@@ -61,16 +61,16 @@ func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	return nil
 }
 
-// parkedLimit returns maxParked, or less if those could use up the room that they wait for.
-func parkedLimit(room int64) int64 {
-	if room > 0 {
-		return min(room/8, maxParked)
+// parkedLimit returns maxParked, or less if those could use up the memory that they wait for.
+func parkedLimit(memory int64) int64 {
+	if memory > 0 {
+		return min(memory/8, maxParked)
 	}
 	return maxParked
 }
 
-// place routes and acknowledges a message, if there is room for it.
-func (c linkConn) place(bt *batch, p *mqtt.Publish, digest uint64) bool {
+// routeIfAble routes and acknowledges a message, if there is room for it.
+func (c linkConn) routeIfAble(bt *batch, p *mqtt.Publish, digest uint64) bool {
 	c.load(bt, p)
 	if c.lacksCapacity(bt) {
 		return false
@@ -89,7 +89,7 @@ func (c linkConn) unpark(bt *batch) error {
 		if err := p.Decode(mqtt.V5, m.packet); err != nil {
 			return err
 		}
-		if !c.place(bt, p, m.digest) {
+		if !c.routeIfAble(bt, p, m.digest) {
 			return nil
 		}
 		pe.parked[0] = parked{}

@@ -20,9 +20,9 @@ const (
 	firstPause, longestPause = 50 * time.Millisecond, 5 * time.Second
 	// carefulTime is how long messages leave one at a time after a refusal.
 	carefulTime = 30 * time.Second
-	// doubtTime is how long a message is repeated if the refusal does not say why.
-	// briefDoubt is for the next ones with that code, if others are accepted in between.
-	doubtTime, briefDoubt = time.Minute, 10 * time.Second
+	// unclearRefusalTime is how long a message is repeated if the refusal does not say why.
+	// repeatedRefusalTime is for the next ones with that code, if others are accepted in between.
+	unclearRefusalTime, repeatedRefusalTime = time.Minute, 10 * time.Second
 	// lateTime is how long a message may wait for its answer before the Link looks into it.
 	lateTime = 2 * time.Second
 	// The Link then sends a PINGREQ each second. An answer is missing, and not just behind other
@@ -63,8 +63,8 @@ type sending struct {
 	careful time.Time // until then only one message is in flight
 	// a code without a clear meaning for which a message was given up, and whether the other broker
 	// has accepted a message since then
-	doubted  mqtt.ReasonCode
-	accepted bool
+	unclearCode mqtt.ReasonCode
+	accepted    bool
 
 	paceAt      time.Time   // when the next message is due at the rate of MaxRate
 	retry, pace *time.Timer // make conn.attend call pump
@@ -211,11 +211,11 @@ func (pe *peer) isFinal(a *mqtt.Ack, refused time.Duration) bool {
 		mqtt.ServerUnavailable:
 		return false
 	case mqtt.UnspecifiedError, mqtt.ImplementationSpecificError:
-		if refused >= doubtTime {
-			pe.doubted = a.Reason
+		if refused >= unclearRefusalTime {
+			pe.unclearCode = a.Reason
 			return true
 		}
-		return refused >= briefDoubt && pe.doubted == a.Reason && pe.accepted
+		return refused >= repeatedRefusalTime && pe.unclearCode == a.Reason && pe.accepted
 	default:
 		return true
 	}

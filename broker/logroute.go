@@ -67,7 +67,9 @@ func (bt *batch) logNeedsCapacity(s *topic.Subscription[*subscriber]) bool {
 
 // isRefusable reports whether a log without room may make the broker refuse bt.message. Nobody
 // would send a message at QoS 0 again, and a log must not keep $SYS from its subscribers.
-func (bt *batch) isRefusable() bool { return bt.message.qos > 0 && !systopic.IsSys(bt.message.topic) }
+func (bt *batch) isRefusable() bool {
+	return bt.message.qos > 0 && !systopic.IsSys(bt.message.topic)
+}
 
 // appendToLog is the end of Broker.offer for the subscription of a Log.
 func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {

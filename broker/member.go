@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"github.com/uniomq/unio/broker/internal/filterset"
 	"github.com/uniomq/unio/broker/internal/lookup"
@@ -148,7 +149,7 @@ func (m *member) passOn(bt *batch, ref store.Ref, d *store.Delivery) {
 	if p := m.Member(d.Group); p != nil {
 		bt.loadStored(d.Message)
 		bt.message.outbox = ref
-		m.dispatch(bt, bt.placeByKey(p))
+		m.dispatch(bt, bt.parcelByKey(p))
 	}
 }
 
@@ -159,3 +160,64 @@ func (m *member) removals(key string) *sessiontable.Removals {
 func (m *member) voidTicket(sub *subscriber) { m.moves.delete(sub) }
 
 func (m *member) discardStored(ref store.Ref) { m.obsolete = append(m.obsolete, ref) }
+
+func (m *member) runOnOne(ctx context.Context, id string, run func(context.Context)) {
+	m.shards.RunWhileOwned(ctx, store.ShardOf(id), run)
+}
+
+func (m *member) termOf(sub *subscriber) *ownership.Term {
+	if sub.Ref() == 0 {
+		return nil
+	}
+	return m.shards.Term(sub.Ref().Shard())
+}
+
+// gainShard is the function Gained of store.Recovery. It waits for no session, because who holds
+// one may wait for the store.
+func (m *member) gainShard(shard byte, epoch uint64) {
+	m.shards.Gain(shard)
+	m.retained.updateLedgerOfShard(shard, true)
+	m.sessions.restoredAt.Store(new(time.Now()))
+	m.Gained(shard, epoch)
+	m.retained.shards.EndLoading(shard)
+	if left := m.obsolete; len(left) > 0 {
+		m.obsolete = nil
+		bt := m.newBatch()
+		for _, ref := range left {
+			bt.stage().Remove(ref)
+		}
+		bt.finish(nil)
+	}
+	m.sessions.timers.Gain(shard)
+}
+
+// loseShard is the function Lost of store.Recovery. It forgets the sessions of a shard, and changes
+// nothing in the store: another broker continues with them.
+func (m *member) loseShard(shard byte) {
+	m.retained.shards.EndLoading(shard)
+	// Sessions may be forgotten once the shard is not here, and the Cluster needs their filters.
+	m.Lost(shard)
+	m.shards.Lose(shard)
+	m.retained.updateLedgerOfShard(shard, false)
+	for _, sub := range m.sessions.Part(nil, int(shard), store.Shards) {
+		if sub.Ref() == 0 {
+			continue
+		}
+		if c := sub.conn.Load(); c != nil { // its end may let go of the session
+			c.Close(ownership.ErrMoved)
+		}
+		if m.sessions.Hold(sub) {
+			m.sessions.forgetSession(sub)
+			m.sessions.Release(sub)
+		}
+	}
+}
+
+// restoreParcel is the function Parcel of store.Recovery.
+func (m *member) restoreParcel(shard byte, number uint64, data []byte) error {
+	p, err := DecodeParcel(data)
+	if err == nil {
+		m.Relay(shard, number, p)
+	}
+	return err
+}

@@ -57,7 +57,8 @@ func (c *conn) negotiation(in *login) negotiation {
 func (n *negotiation) agree() error {
 	p := &n.connect
 	if p.Version == mqtt.V5 {
-		n.terse = p.Properties.Has(mqtt.PropRequestProblemInfo) && p.Properties.RequestProblemInfo == 0
+		n.terse = p.Properties.Has(mqtt.PropRequestProblemInfo) &&
+			p.Properties.RequestProblemInfo == 0
 		n.describe()
 	} else if !p.CleanStart {
 		n.expiry = n.options.maxSessionExpiry()

@@ -61,7 +61,8 @@ func (bt *batch) addSlack(sub *subscriber) {
 	bt.commit.trims = append(bt.commit.trims, sub)
 }
 
-// queueInMemory adds a delivery to the queue in memory, if there is room. The caller holds the lock of c.
+// queueInMemory adds a delivery to the queue in memory, if there is room. The caller holds the lock
+// of c.
 func (c *conn) queueInMemory(bt *batch, d *store.Delivery) bool {
 	for !c.sess.Push(d) {
 		if !bt.o.DropOldest || d.Group != "" || !c.ns.hasClients() { // another member may have room
@@ -141,7 +142,9 @@ func (t *trimmer) trim(sub *subscriber, committed *sync.WaitGroup) {
 // dropUnsent settles those deliveries that were not sent, except those of feeds, whose cursors have
 // passed them. The store then counts these as sent, so they no longer use up the limit. It returns
 // false if a connected client has yet to get one that stays.
-func (t *trimmer) dropUnsent(sub *subscriber, all []store.Delivery, committed *sync.WaitGroup) bool {
+func (t *trimmer) dropUnsent(
+	sub *subscriber, all []store.Delivery, committed *sync.WaitGroup,
+) bool {
 	bt := t.newBatch()
 	defer bt.finish(nil)
 	defer func() { // an event may panic

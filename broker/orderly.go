@@ -243,7 +243,8 @@ var errUnretained = fmt.Errorf("this node was cut off from its cluster, so the c
 // QoS 0, and returns their number. A Cluster calls it when this broker is no longer cut off.
 // Devices then publish their state again.
 func (b *Broker) EndUnretained() int {
-	return b.sessions.endClean(errUnretained, func(c *conn) bool { return c.marks.Load()&markRetains != 0 })
+	return b.sessions.endClean(errUnretained,
+		func(c *conn) bool { return c.marks.Load()&markRetains != 0 })
 }
 
 // endClean disconnects some of the clients without a stored session. It counts each one once, also

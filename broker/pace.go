@@ -106,8 +106,8 @@ func (c *conn) dropInput() {
 	}
 }
 
-// isOverRate reports whether a delivery of size bytes must wait; then pump is called later. Otherwise it
-// is charged. The caller holds the lock of c.
+// isOverRate reports whether a delivery of size bytes must wait; then pump is called later.
+// Otherwise it is charged. The caller holds the lock of c.
 func (c *conn) isOverRate(bt *batch, size int) bool {
 	a := c.sub.limits.Load()
 	return a != nil && a.holds(c, bt, size)

@@ -12,8 +12,9 @@ import (
 func (c *conn) addAck(bt *batch, p *mqtt.Publish, digest uint64, code mqtt.ReasonCode) {
 	switch p.QoS {
 	case 1:
-		bt.acks = append(bt.acks,
-			ack{kind: mqtt.PUBACK, id: p.PacketID, reason: code.In(mqtt.PUBACK), reasonString: bt.takeReason()})
+		bt.acks = append(bt.acks, ack{
+			kind: mqtt.PUBACK, id: p.PacketID, reason: code.In(mqtt.PUBACK), reasonString: bt.takeReason(),
+		})
 		bt.owed++
 	case 2:
 		if code == mqtt.NoMatchingSubscribers {
@@ -21,10 +22,12 @@ func (c *conn) addAck(bt *batch, p *mqtt.Publish, digest uint64, code mqtt.Reaso
 			// yet
 			code = mqtt.Success
 		}
-		bt.acks = append(bt.acks,
-			ack{kind: mqtt.PUBREC, id: p.PacketID, reason: code.In(mqtt.PUBREC), reasonString: bt.takeReason()})
+		bt.acks = append(bt.acks, ack{
+			kind: mqtt.PUBREC, id: p.PacketID, reason: code.In(mqtt.PUBREC), reasonString: bt.takeReason(),
+		})
 		if code.Failed() && c.version == mqtt.V5 {
-			c.releasePacketID(bt, p.PacketID) // [MQTT-4.3.3-9] the client may use the packet id again
+			// [MQTT-4.3.3-9] the client may use the packet id again
+			c.releasePacketID(bt, p.PacketID)
 			return
 		}
 		c.sess.Receive(p.PacketID, digest)
@@ -50,7 +53,8 @@ func (c *conn) handlePubrel(frame []byte, bt *batch) error {
 	return nil
 }
 
-// releasePacketID forgets the packet id of a QoS 2 message from the client. An unknown id is ignored.
+// releasePacketID forgets the packet id of a QoS 2 message from the client. An unknown id is
+// ignored.
 func (c *conn) releasePacketID(bt *batch, id uint16) {
 	if c.sess.Release(id) && c.sub.Ref() != 0 {
 		bt.stage().Release(c.sub.Ref(), id)

@@ -39,8 +39,8 @@ func (rm *retainedMessages) demandOf(m *store.Message) Demand {
 }
 
 // demand returns what bt.message needs of its publisher's Quota. Near the limit it may have to ask
-// another broker, which it does by ask, unless that is nil.
-func (bt *batch) demand(q Quota, ask func(name string) *store.Message) (d Demand) {
+// another broker, which it does with lookUp, unless that is nil.
+func (bt *batch) demand(q Quota, lookUp func(name string) *store.Message) (d Demand) {
 	m := &bt.message
 	if m.retain {
 		d = bt.b.retained.demandOf(bt.kept())
@@ -51,8 +51,8 @@ func (bt *batch) demand(q Quota, ask func(name string) *store.Message) (d Demand
 	if q.Fits(d) {
 		return d
 	}
-	if d.Unsure && ask != nil {
-		d.Old, d.Unsure = ask(d.Retained.Topic), false
+	if d.Unsure && lookUp != nil {
+		d.Old, d.Unsure = lookUp(d.Retained.Topic), false
 	}
 	if d.Queued > 0 && (!d.queues(m) || !bt.isQueued()) {
 		d.Queued = 0
@@ -90,9 +90,9 @@ func (c *conn) overQuota(bt *batch) bool {
 	if a == nil || a.quota == nil || m.qos == 0 && !m.retain {
 		return false
 	}
-	var ask func(string) *store.Message
+	var lookUp func(string) *store.Message
 	if bt.round == nil {
-		ask = func(name string) *store.Message {
+		lookUp = func(name string) *store.Message {
 			bt.commitNow(c) // earlier messages must not wait
 			bt.flush()
 			c.beginWait()
@@ -100,7 +100,7 @@ func (c *conn) overQuota(bt *batch) bool {
 			return c.b.Retained().Get(name)
 		}
 	}
-	d := bt.demand(a.quota, ask)
+	d := bt.demand(a.quota, lookUp)
 	err := a.quota.Take(d)
 	if err == nil {
 		return false

@@ -164,15 +164,15 @@ func (e *environment) countRefusal(c *Client, err error) {
 }
 
 // explainSize adds to the error for a packet that is too large how large it is, and which limit it
-// exceeds. p begins with the packet. limit is that for the packet, and most is MaxPacketSize. Other
-// errors stay as they are.
-func explainSize(err error, p []byte, limit, most uint32) error {
+// exceeds. p begins with the packet. limit is that for the packet, and maxPacket is MaxPacketSize.
+// Other errors stay as they are.
+func explainSize(err error, p []byte, limit, maxPacket uint32) error {
 	if !errors.Is(err, mqtt.PacketTooLarge) {
 		return err
 	}
 	size := packetsize.Announced(p)
-	if limit == most {
-		return byOption("max_packet_size", most,
+	if limit == maxPacket {
+		return byOption("max_packet_size", maxPacket,
 			fmt.Errorf("a packet of %d bytes: %w", size, mqtt.PacketTooLarge))
 	}
 	return fmt.Errorf("a packet of %d bytes, with %d bytes left for CONNECT and AUTH: %w", size,

@@ -50,8 +50,8 @@ func (rm *retainedMessages) changed(name string, old, fresh *retained.Entry) {
 	if rm.mode.sharesStore() {
 		rm.shards.Note(name)
 	}
-	rm.book(old)
-	rm.book(fresh)
+	rm.updateLedger(old)
+	rm.updateLedger(fresh)
 }
 
 // retaining is a change of a retained message in a transaction.
@@ -121,20 +121,20 @@ func (rm *retainedMessages) addIfAbsent(bt *batch, m *store.Message) bool {
 	return true
 }
 
-// book brings the ledger up to date for a message, which may be nil.
-func (rm *retainedMessages) book(entry *retained.Entry) {
-	if isFirst := rm.ledger.Book(entry); isFirst {
+// updateLedger brings the ledger up to date for a message, which may be nil.
+func (rm *retainedMessages) updateLedger(entry *retained.Entry) {
+	if isFirst := rm.ledger.Update(entry); isFirst {
 		rm.WakeSweeper()
 	}
 }
 
-// bookShard counts the messages of a shard that has come, or stops counting those of one that has
-// gone.
-func (rm *retainedMessages) bookShard(shard byte, isOwned bool) {
+// updateLedgerOfShard counts the messages of a shard that has come, or stops counting those of one
+// that has gone.
+func (rm *retainedMessages) updateLedgerOfShard(shard byte, isOwned bool) {
 	rm.ledger.SetOwned(shard, isOwned)
 	if rm.ledger.IsUsed() {
 		for _, entry := range rm.shards.Entries(shard) {
-			rm.book(entry)
+			rm.updateLedger(entry)
 		}
 	}
 }

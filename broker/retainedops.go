@@ -185,7 +185,7 @@ func (r Retained) Delete(messages []*store.Message) (n int, err error) {
 // is no room for them, the error wraps mqtt.QuotaExceeded.
 func (r Retained) Restore(messages []*store.Message) (n int, err error) {
 	if r.b.isFull() || r.b.memory.IsExhausted() {
-		return 0, errNoRoomForMessage
+		return 0, errNoCapacity
 	}
 	if !r.local && r.b.cluster.calls() {
 		return r.atOwners(lookup.Restore, messages, r.Local().Restore)

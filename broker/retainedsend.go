@@ -88,7 +88,8 @@ func (c *conn) sendRetained(bt *batch) {
 		return // Until SUBACK, messages that were routed without the subscription may be retained.
 	}
 	out := &bt.retainedOutput
-	*out = retainedOutput{c: c, bt: bt, maxCommands: bt.commands() + chunkOf(c.sub.queueLimit(bt.o))}
+	chunk := chunkOf(c.sub.queueLimit(bt.o))
+	*out = retainedOutput{c: c, bt: bt, maxCommands: bt.commands() + chunk}
 	if isDone := bl.Send(out, &bt.search); isDone {
 		c.waits.backlog = nil // An idle connection does not keep its memory.
 	}

@@ -55,8 +55,8 @@ func (bt *batch) kept() *store.Message {
 	return m.stored
 }
 
-// describeMessage sets s to bt.message without its topic, and without copying: s is valid only as long as the
-// slices of bt.message are.
+// describeMessage sets s to bt.message without its topic, and without copying: s is valid only as
+// long as the slices of bt.message are.
 func (bt *batch) describeMessage(s *store.Message) {
 	m := &bt.message
 	*s = store.Message{
@@ -108,8 +108,8 @@ func (bt *batch) resetRouting() {
 	bt.matches.Reset()
 }
 
-// loadStored sets bt.message to a message from the store, or from the program that the broker is part
-// of.
+// loadStored sets bt.message to a message from the store, or from the program that the broker is
+// part of.
 func (bt *batch) loadStored(s *store.Message) {
 	m := &bt.message
 	*m = message{
@@ -171,9 +171,9 @@ func (alone) route(bt *batch) int {
 	return n
 }
 
-// offerToAll finds the subscriptions that match bt.message, and delivers a copy to each one that is not
-// shared. It returns how many of these there were. The shared ones stay in bt.matches.Groups for
-// the caller. If clientID is not empty, spread delivers only to subscriptions of that client.
+// offerToAll finds the subscriptions that match bt.message, and delivers a copy to each one that is
+// not shared. It returns how many of these there were. The shared ones stay in bt.matches.Groups
+// for the caller. If clientID is not empty, spread delivers only to subscriptions of that client.
 func (r *router) offerToAll(bt *batch, clientID string) int {
 	bt.resetRouting()
 	r.match(bt)
@@ -217,9 +217,9 @@ func (r *router) hasStoredMatch(bt *batch, counts func(*subscriber) bool) bool {
 	return slices.ContainsFunc(bt.matches.Subs, stored)
 }
 
-// removeDuplicates removes matches, so that a client before v5 gets only one copy of the message. It keeps the
-// client's match with the highest QoS [MQTT-3.3.5-1]. A client can only match more than once if
-// different filters match the topic. [MQTT-3.3.4-2]
+// removeDuplicates removes matches, so that a client before v5 gets only one copy of the message.
+// It keeps the client's match with the highest QoS [MQTT-3.3.5-1]. A client can only match more
+// than once if different filters match the topic. [MQTT-3.3.4-2]
 func (bt *batch) removeDuplicates() {
 	subs := bt.matches.Subs
 	if bt.seen == nil {
@@ -272,9 +272,9 @@ const (
 	skipped
 )
 
-// offerToGroup delivers bt.message to one member of a shared subscription [MQTT-4.8.2-4], and reports
-// whether the subscription has members. It prefers the next connected member that can take the
-// message. If there is none, it chooses the next offline member whose session can store it, and
+// offerToGroup delivers bt.message to one member of a shared subscription [MQTT-4.8.2-4], and
+// reports whether the subscription has members. It prefers the next connected member that can take
+// the message. If there is none, it chooses the next offline member whose session can store it, and
 // then one that takes an extra message. If no member can take the message, it counts as one drop.
 func (r *router) offerToGroup(bt *batch, g *topic.Group[*subscriber]) (members bool) {
 	lost, loser := skipped, (*subscriber)(nil)
@@ -326,7 +326,8 @@ func (r *router) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if m.mayBeNoNews() && m.isNoNewsFor(s) {
 		return skipped
 	}
-	if isFeedSubscription(s.Options) || group != "" && mount.Hides(sub.mountPoint(), group, m.topic) {
+	if isFeedSubscription(s.Options) ||
+		group != "" && mount.Hides(sub.mountPoint(), group, m.topic) {
 		return skipped
 	}
 	switch {

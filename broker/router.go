@@ -81,7 +81,8 @@ func (r *router) match(bt *batch) {
 	// A match does not tell its filter, so those of the sessions in question are found again.
 	again := make(map[*subscriber]bool)
 	subs := slices.DeleteFunc(bt.matches.Subs, func(s topic.Subscription[*subscriber]) bool {
-		if point := s.Key.mountPoint(); mount.SeesDollar(point, name) || mount.IsBlank(point, name) {
+		if point := s.Key.mountPoint(); mount.SeesDollar(point, name) ||
+			mount.IsBlank(point, name) {
 			again[s.Key] = true
 		}
 		return again[s.Key]

@@ -43,7 +43,7 @@ func (b *Broker) SessionParts(n int) []iter.Seq[Session] {
 			l := sessionLists.Get().(*sessionList)
 			defer l.free()
 			l.all = b.sessions.Part(l.all, part, n)
-			for _, sub := range l.byPlace() {
+			for _, sub := range l.byAddress() {
 				if !yield(Session{b, sub}) {
 					return
 				}
@@ -66,35 +66,35 @@ func (l *sessionList) free() {
 	sessionLists.Put(l)
 }
 
-// places is how many parts of the memory byPlace tells apart.
-const places = 4096
+// addressRanges is how many parts of the memory byAddress tells apart.
+const addressRanges = 4096
 
-// byPlace returns the sessions in the order of their places in memory, more or less. What belongs
+// byAddress returns the sessions in the order of their addresses, more or less. What belongs
 // to clients that have connected one after the other is mostly side by side there. So a loop over a
 // million of them needs half the time in this order.
-func (l *sessionList) byPlace() []*subscriber {
+func (l *sessionList) byAddress() []*subscriber {
 	all := l.all
 	first, last := ^uintptr(0), uintptr(0)
 	for _, sub := range all {
 		at := uintptr(unsafe.Pointer(sub))
 		first, last = min(first, at), max(last, at)
 	}
-	size := (last-first)/places + 1
-	placeOf := func(sub *subscriber) uintptr {
+	size := (last-first)/addressRanges + 1
+	rangeOf := func(sub *subscriber) uintptr {
 		return (uintptr(unsafe.Pointer(sub)) - first) / size
 	}
-	var begins [places + 1]int // where the sessions of each place begin in the result
+	var begins [addressRanges + 1]int // where the sessions of each range begin in the result
 	for _, sub := range all {
-		begins[placeOf(sub)+1]++
+		begins[rangeOf(sub)+1]++
 	}
-	for i := range places {
+	for i := range addressRanges {
 		begins[i+1] += begins[i]
 	}
 	l.sorted = slices.Grow(l.sorted[:0], len(all))[:len(all)]
 	for _, sub := range all {
-		place := placeOf(sub)
-		l.sorted[begins[place]] = sub
-		begins[place]++
+		r := rangeOf(sub)
+		l.sorted[begins[r]] = sub
+		begins[r]++
 	}
 	return l.sorted
 }

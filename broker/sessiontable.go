@@ -329,7 +329,8 @@ func (st *sessionTable) forgetSession(sub *subscriber) {
 // restore is the function Session of store.Recovery. It adds a session that the store has kept.
 func (st *sessionTable) restore(s store.Session) error {
 	sub, fresh, err := st.Acquire(st.ctx, store.Key(s.ClientID, s.MountPoint))
-	for errors.Is(err, sessiontable.ErrSuperseded) { // the client has connected meanwhile, and is refused
+	// the client has connected meanwhile, and is refused
+	for errors.Is(err, sessiontable.ErrSuperseded) {
 		sub, fresh, err = st.Acquire(st.ctx, store.Key(s.ClientID, s.MountPoint))
 	}
 	switch {

@@ -68,8 +68,8 @@ func (bt *batch) isOnlyForPresent() bool {
 	return isNeverStored && bt.arrival == nil && bt.parcel == nil
 }
 
-// placeByKey returns the Parcel for the place that the group's strategy asks for, or else p.
-func (bt *batch) placeByKey(p *Parcel) *Parcel {
+// parcelByKey returns the Parcel for the place that the group's strategy asks for, or else p.
+func (bt *batch) parcelByKey(p *Parcel) *Parcel {
 	if bt.audience() != "" {
 		return new(Parcel) // it has no place
 	}

@@ -122,8 +122,8 @@ func lastOf(all []mqtt.Subscription) map[string]int {
 	return last
 }
 
-// holdRetained makes the retained messages of new subscriptions wait until SUBACK is sent. For a stored
-// session of a broker that is alone, the first of them go to the session's queue in the same
+// holdRetained makes the retained messages of new subscriptions wait until SUBACK is sent. For a
+// stored session of a broker that is alone, the first of them go to the session's queue in the same
 // transaction as the subscriptions.
 func (c *conn) holdRetained(bt *batch) {
 	c.Lock()
@@ -218,7 +218,7 @@ func (c *conn) subscribe(
 var (
 	errMaxSubscriptions       = errors.New("too many subscriptions")
 	errMaxSharedSubscriptions = errors.New("too many shared subscriptions")
-	errNoRoom                 = errors.New(
+	errNoCapacityToSubscribe  = errors.New(
 		"no room for another subscription: the disk is full, or memory is short")
 )
 
@@ -239,7 +239,7 @@ func (c *conn) checkFilterLimits(bt *batch, shared bool) error {
 	case shared && groupLimit > 0 && groups >= groupLimit:
 		return byOption("max_shared_subscriptions", groupLimit, errMaxSharedSubscriptions)
 	case c.b.memory.IsShort() || c.sub.Ref() != 0 && c.b.isFull():
-		return errNoRoom
+		return errNoCapacityToSubscribe
 	}
 	return nil
 }
@@ -263,10 +263,10 @@ func (bt *batch) subscribe(sub *subscriber, s store.Subscription) {
 	}
 }
 
-// applyBridgeBit changes the subscriptions of a resumed session to those of a bridge, if its client has set
-// the bridge bit in CONNECT. The client may have subscribed earlier without that bit. If the client
-// leaves the bit out next time, the subscriptions stay as they are: the options of a subscription
-// stay until the client subscribes again.
+// applyBridgeBit changes the subscriptions of a resumed session to those of a bridge, if its client
+// has set the bridge bit in CONNECT. The client may have subscribed earlier without that bit. If
+// the client leaves the bit out next time, the subscriptions stay as they are: the options of a
+// subscription stay until the client subscribes again.
 func (c *conn) applyBridgeBit(bt *batch) {
 	if !c.client.Bridge {
 		return

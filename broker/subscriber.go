@@ -32,7 +32,8 @@ type subscriber struct {
 	// revoked holds the filters that the Authorizer has denied in a Recheck, without $share and the
 	// group. nil: none. They are not stored, so a restart forgets them.
 	revoked atomic.Pointer[filterset.Set]
-	limits  atomic.Pointer[sessionLimits] // nil: no limits; only the holder of the session changes it
+	// nil: no limits; only the holder of the session changes it
+	limits atomic.Pointer[sessionLimits]
 	// meter is charged for the memory of the session. It is nil if nothing limits that.
 	meter atomic.Pointer[charge.Meter]
 }

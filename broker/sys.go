@@ -16,7 +16,8 @@ var (
 //   - $flow/results and all topics below it: flows with state pass on their results there.
 func Reserved(topic []byte) bool {
 	return len(topic) > 0 && topic[0] == '$' &&
-		(systopic.IsSys(topic) && !systopic.IsBridgeState(topic) || systopic.IsBelow(shareTopic, topic) ||
+		(systopic.IsSys(topic) && !systopic.IsBridgeState(topic) ||
+			systopic.IsBelow(shareTopic, topic) ||
 			systopic.IsBelow(flowResultTopics, topic))
 }
 

@@ -35,8 +35,8 @@ func (t *terms) takeLimits(p *mqtt.Properties) {
 	}
 }
 
-// denialReason returns the reason string for a denial, which an acknowledgement tells the client. It is
-// empty if there is no reason, or if the client does not want one.
+// denialReason returns the reason string for a denial, which an acknowledgement tells the client.
+// It is empty if there is no reason, or if the client does not want one.
 func (t *terms) denialReason(o *Options, a Access) string {
 	if o.Explain == nil || !t.wantsReasons() {
 		return ""
@@ -47,7 +47,8 @@ func (t *terms) denialReason(o *Options, a Access) string {
 // explain sets the reason string of an acknowledgement, unless that would make the packet too large
 // for the client. [MQTT-3.4.2-2, MQTT-3.5.2-2, MQTT-3.9.2-1, MQTT-3.11.2-1]
 func (t *terms) explain(p *mqtt.Properties, a *ack) {
-	if a.reasonString != "" && len(a.reasonString)+len(a.reasons)+reasonOverhead <= int(t.maxPacket) {
+	size := len(a.reasonString) + len(a.reasons) + reasonOverhead
+	if a.reasonString != "" && size <= int(t.maxPacket) {
 		p.SetReasonString(a.reasonString)
 	}
 }

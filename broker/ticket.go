@@ -33,7 +33,8 @@ func (t *ticket) encode() []byte {
 		b = wire.AppendText(wire.AppendText(b, s.Filter), s.From)
 		b = binary.AppendUvarint(b, uint64(s.Number))
 	}
-	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(t.backlog.Begun)), uint64(len(t.backlog.Newer)))
+	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(t.backlog.Begun)),
+		uint64(len(t.backlog.Newer)))
 	for name, begun := range t.backlog.Newer {
 		b = binary.AppendUvarint(wire.AppendText(b, name), uint64(begun))
 	}

@@ -121,8 +121,8 @@ func (o *Options) watch() {
 
 func (t *Tracer) selects(c *Client) bool { return t.Selects == nil || t.Selects(c) }
 
-// joinTraces marks c for the traces that it belongs to. The caller holds the lock of c, so that a trace
-// which begins or ends meanwhile either finds c or is found here.
+// joinTraces marks c for the traces that it belongs to. The caller holds the lock of c, so that a
+// trace which begins or ends meanwhile either finds c or is found here.
 func (c *conn) joinTraces() {
 	marks := c.marks.Load() & (markTraced - 1)
 	for i, t := range c.b.options.Load().tracers {

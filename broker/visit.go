@@ -103,7 +103,7 @@ func (v Visit) route(a *sessionLimits, m store.Message) <-chan error {
 	switch {
 	case err != nil || taken:
 	case v.b.capacity.refuses(bt) || v.b.Stalled() != nil:
-		err = errNoRoomInStore
+		err = errStoreLacksCapacity
 	default:
 		if a != nil && a.quota != nil {
 			err = a.quota.Take(bt.demand(a.quota, v.b.Retained().Get))

@@ -40,7 +40,9 @@ func WillTopic(ctx context.Context) string {
 
 // newWill checks the will of a CONNECT. It returns nil without an error if the client is accepted
 // without its will.
-func (who *identity) newWill(ctx context.Context, ws *willPublisher, sent *mqtt.Will) (*will, error) {
+func (who *identity) newWill(
+	ctx context.Context, ws *willPublisher, sent *mqtt.Will,
+) (*will, error) {
 	o := ws.options.Load()
 	if err := who.checkWill(o, sent); err != nil {
 		return nil, err
@@ -112,15 +114,18 @@ func (who *identity) authorizeWill(e *environment, a Access) (isAllowed bool, _ 
 func (ws *willPublisher) keep(of *Client, w *mqtt.Will) *will {
 	p := &w.Properties
 	m := &store.Message{
-		Topic: w.Topic, Payload: append([]byte(nil), w.Payload...), Properties: p.AppendForwarded(nil),
-		ClientID: of.ID, Username: of.Username, Listener: ws.options.Load().storedListener(of),
+		Topic: w.Topic, Payload: append([]byte(nil), w.Payload...),
+		Properties: p.AppendForwarded(nil),
+		ClientID:   of.ID, Username: of.Username, Listener: ws.options.Load().storedListener(of),
 		QoS: w.QoS, Retain: w.Retain,
 	}
-	if ip := of.IP(); w.Retain && ip.IsValid() && ws.ledger.KindsFor(w.Topic).Has(ledger.ByAddress) {
+	if ip := of.IP(); w.Retain && ip.IsValid() &&
+		ws.ledger.KindsFor(w.Topic).Has(ledger.ByAddress) {
 		m.Address = new(ip)
 	}
 	return &will{client: of, Will: store.Will{
-		Message: m, Delay: p.WillDelay, Expiry: p.MessageExpiry, HasExpiry: p.Has(mqtt.PropMessageExpiry),
+		Message: m, Delay: p.WillDelay, Expiry: p.MessageExpiry,
+		HasExpiry: p.Has(mqtt.PropMessageExpiry),
 	}}
 }
 

@@ -83,8 +83,8 @@ func (r *Reader) First() ([]byte, error) {
 	return frame, err
 }
 
-// ReserveToDecode reserves memory for the user properties of a CONNECT. They need much more memory than in
-// the packet, and stay while the login waits.
+// ReserveToDecode reserves memory for the user properties of a CONNECT. They need much more memory
+// than in the packet, and stay while the login waits.
 func (r *Reader) ReserveToDecode(frame []byte) error {
 	n := bytes.Count(frame, []byte{byte(mqtt.PropUser), 0}) // those with short names
 	if n == 0 {
@@ -139,7 +139,8 @@ func (r *Reader) read() error {
 	if len(r.unread) < cap(r.unread) {
 		return r.fill()
 	}
-	size := max(min(max(firstRead, 2*len(r.unread)), int(r.limit)), len(r.unread)+packetsize.MaxHeader)
+	size := max(min(max(firstRead, 2*len(r.unread)), int(r.limit)),
+		len(r.unread)+packetsize.MaxHeader)
 	if err := r.memory.Hold(r.connectSize + size); err != nil {
 		return err
 	}

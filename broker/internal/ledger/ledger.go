@@ -43,8 +43,10 @@ func (l *Ledger) KindsFor(name string) Kinds {
 }
 
 // CountEverywhere makes a kind count all retained messages, and not only those of tenants. If it
-// returns true, the caller must book the existing ones again.
-func (l *Ledger) CountEverywhere(k Kind) (isNew bool) { return !Kinds(l.everywhere.Or(1 << k)).Has(k) }
+// returns true, the caller must update the existing ones again.
+func (l *Ledger) CountEverywhere(k Kind) (isNew bool) {
+	return !Kinds(l.everywhere.Or(1 << k)).Has(k)
+}
 
 // CountsAddresses reports whether each retained message needs the address of its publisher.
 func (l *Ledger) CountsAddresses() bool { return Kinds(l.everywhere.Load()).Has(ByAddress) }
@@ -52,7 +54,7 @@ func (l *Ledger) CountsAddresses() bool { return Kinds(l.everywhere.Load()).Has(
 // IsUsed reports whether a retained message has ever had an account.
 func (l *Ledger) IsUsed() bool { return l.isUsed.Load() }
 
-// SetOwned says whether this broker owns a shard. The caller must book its messages again.
+// SetOwned says whether this broker owns a shard. The caller must update its messages again.
 func (l *Ledger) SetOwned(shard byte, isOwned bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -63,10 +65,10 @@ func (l *Ledger) SetOwned(shard byte, isOwned bool) {
 	}
 }
 
-// Book counts a retained message if it is current and in a shard of this broker, and otherwise
-// stops counting it. It must follow each change of that, in any order. r may be nil. Book reports
+// Update counts a retained message if it is current and in a shard of this broker, and otherwise
+// stops counting it. It must follow each change of that, in any order. r may be nil. Update reports
 // whether IsUsed has become true.
-func (l *Ledger) Book(r *retained.Entry) (isFirst bool) {
+func (l *Ledger) Update(r *retained.Entry) (isFirst bool) {
 	if r == nil || l.KindsFor(r.Message.Topic) == 0 {
 		return false
 	}
@@ -84,11 +86,11 @@ func (l *Ledger) Book(r *retained.Entry) (isFirst bool) {
 	}
 	for k := range kindCount {
 		a, ok := AccountOf(k, r.Message)
-		if sign := change(Kinds(r.Booked), counting, k); ok && sign != 0 {
+		if sign := change(Kinds(r.Counted), counting, k); ok && sign != 0 {
 			l.add(a, sign, sign*r.Message.Size())
 		}
 	}
-	r.Booked = uint8(counting)
+	r.Counted = uint8(counting)
 	return isFirst
 }
 

@@ -13,15 +13,15 @@ func TestARetainedMessageCountsWhileItIsCurrentAndItsShardIsOwned(t *testing.T) 
 	t.Parallel()
 	var l Ledger
 	set := retained.NewSet(func(_ string, old, fresh *retained.Entry) {
-		l.Book(old)
-		l.Book(fresh)
+		l.Update(old)
+		l.Update(fresh)
 	})
 	m := &store.Message{Topic: "$tenant/acme/a", Payload: []byte("1"), ClientID: "c"}
 	set.Put(m)
 	entry, _ := set.Put(new(*m))
 	for _, isOwned := range []bool{true, false, true} {
 		l.SetOwned(store.ShardOf(m.Topic), isOwned)
-		l.Book(entry)
+		l.Update(entry)
 		want := Stored{}
 		if isOwned {
 			want = Stored{Retained: 1, Bytes: m.Size()}

@@ -59,7 +59,9 @@ func (t *Table) Unmount(listener string, name []byte) []byte {
 
 // IsUnused reports whether no mount point can apply to a topic name. It is the quick part of
 // MayHide.
-func (t *Table) IsUnused(name []byte) bool { return t.all.Load() == nil && name[0] != TenantRoot[0] }
+func (t *Table) IsUnused(name []byte) bool {
+	return t.all.Load() == nil && name[0] != TenantRoot[0]
+}
 
 // MayHide reports whether Hides may be true for a topic name and some mount point.
 func (t *Table) MayHide(name []byte) bool {

@@ -8,8 +8,8 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
-// handOverTime is how long after ExpectLoss a shard is expected to leave. It is below the time after
-// which a proxy returns with its ticket, so that a new connection comes first.
+// handOverTime is how long after ExpectLoss a shard is expected to leave. It is below the time
+// after which a proxy returns with its ticket, so that a new connection comes first.
 const handOverTime = 2 * time.Second
 
 // loginPoll is how often AwaitLogins looks at the terms.

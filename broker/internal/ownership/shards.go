@@ -47,8 +47,8 @@ type Term struct {
 // the term it fails, even if the broker owns the shard again: other owners may have changed the
 // session in between (ADR 115). A nil term never ends.
 //
-// The store opens a shard again only after the broker has handled its loss. So a transaction that passes the
-// fence takes effect before any transaction of a later owner, or never.
+// The store opens a shard again only after the broker has handled its loss. So a transaction that
+// passes the fence takes effect before any transaction of a later owner, or never.
 func (t *Term) Commit(to store.Store, tx *store.Tx) {
 	if t == nil {
 		to.Commit(tx)

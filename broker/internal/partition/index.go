@@ -27,7 +27,8 @@ type Index struct {
 
 	mu           sync.Mutex                   // It guards the fields below.
 	payloadSizes [store.Shards]map[string]int // The keys are the topics.
-	here, there  sizes                        // These are the messages of this broker, and those that it lacks.
+	// These are the messages of this broker, and those that it lacks.
+	here, there sizes
 }
 
 // Size is a number of retained messages, and the bytes of their topics and payloads.

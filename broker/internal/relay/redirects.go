@@ -16,8 +16,9 @@ type Redirects struct {
 }
 
 const (
-	redirectMemory = 30 * time.Second // for which a client is remembered, or for up to twice as long
-	maxRedirects   = 1 << 14          // clients in each map
+	// for which a client is remembered, or for up to twice as long
+	redirectMemory = 30 * time.Second
+	maxRedirects   = 1 << 14 // clients in each map
 )
 
 // Add notes that a client is sent away. It returns false if that has happened lately.

@@ -17,9 +17,9 @@ type Entry struct {
 	// Serial grows with each Entry, so that a subscription can tell which are newer than itself.
 	Serial  uint64
 	isStale atomic.Bool
-	// Booked and Charged belong to the Observer. They are the kinds of accounts that count the
+	// Counted and Charged belong to the Observer. They are the kinds of accounts that count the
 	// message, and that pay for its memory.
-	Booked, Charged uint8
+	Counted, Charged uint8
 }
 
 // IsStale reports whether the message was replaced or cleared.

@@ -28,7 +28,7 @@ func (c *conn) isStarved() bool { return c.Held() > largePartial && c.b.memory.I
 // awaitMemory stops reading from a starved client until the next call of SetRoom.
 func (c *conn) awaitMemory() error {
 	if c.Held() > largePartial && !c.b.memory.AwaitRefill() {
-		return errNoRoomForPacket
+		return errNoMemoryForPacket
 	}
 	return nil
 }
@@ -64,8 +64,8 @@ func (c *conn) needsStalledStore() bool {
 	return c.expiry > 0 || old != nil && old.Ref() != 0 || ended != 0
 }
 
-// lacksCapacity reports whether the broker refuses bt.message, which the client of c has published. A
-// message at QoS 0 is not refused for lack of memory or space: it is sent to those who are
+// lacksCapacity reports whether the broker refuses bt.message, which the client of c has published.
+// A message at QoS 0 is not refused for lack of memory or space: it is sent to those who are
 // connected, and only not stored.
 func (c *conn) lacksCapacity(bt *batch) bool {
 	b, m := c.b, &bt.message

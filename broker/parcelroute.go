@@ -1,0 +1,159 @@
+package broker
+
+import (
+	"slices"
+
+	"github.com/uniomq/unio/broker/internal/systopic"
+	"github.com/uniomq/unio/store"
+)
+
+// isCast reports whether a message is sent at once, and gets no reply. At QoS 0 only a will and a
+// delayed message take the outbox, because the next owner of their shard would repeat them.
+func (m *message) isCast() bool {
+	return m.qos == 0 && (m.outbox == 0 || m.origin != store.OriginWill && !m.wasDelayed)
+}
+
+// addsToParcel reports whether a session gets bt.message by a Parcel. Then it adds the session's
+// place.
+func (bt *batch) addsToParcel(sub *subscriber) bool {
+	m := &bt.message
+	switch ref := sub.Ref(); {
+	case m.isCast():
+		return false
+	case ref != 0 && m.qos > 0:
+		bt.parcel.Shards.Add(ref.Shard())
+	case m.outbox == 0:
+		return false
+	case len(bt.parcel.Nodes) == 0:
+		bt.parcel.Nodes = append(bt.parcel.Nodes, bt.b.cluster.Node())
+	}
+	return true
+}
+
+// route routes bt.message here, and makes the Parcels for the sessions of other brokers and of the
+// store. It returns how many subscriptions here and Parcels there are.
+func (m *member) route(bt *batch) int {
+	msg, p := &bt.message, new(Parcel)
+	bt.parcel = p
+	m.allowForUncertainDate(bt)
+	_, version := m.shards.Get()
+	if bt.retains() {
+		if systopic.IsSys(msg.topic) {
+			m.retained.retain(bt, msg)
+		} else {
+			p.Retain = true
+			p.Shards.Add(store.ShardOf(string(msg.topic)))
+			bt.beginRetaining()
+		}
+	}
+	others := p
+	if systopic.StaysOnNode(msg.topic) {
+		others = new(Parcel)
+		if msg.outbox == 0 {
+			// A Parcel would follow a shard to its next owner, and overwrite what that one says.
+			bt.parcel = nil
+		}
+	}
+	if p.Retain || msg.origin == store.OriginWill {
+		p.Birth = m.birthOf(bt)
+	}
+	n := m.router.offerToAll(bt, "")
+	all := m.Route(msg.topic, msg.qos, others)
+	if (len(all) > 0 || p.Served != nil) && bt.audience() != "" {
+		all, p.Served = nil, nil // No shared subscription belongs to an audience.
+	}
+	for i, group := range all {
+		all[i] = bt.parcelByKey(group)
+		all[i].Birth = p.Birth
+	}
+	all = append(all, p)
+	if _, now := m.shards.Get(); now != version && bt.parcel != nil {
+		p.Shards = store.AllShards // sessions may have come or gone while the message was matched
+	}
+	bt.parcel = nil
+	return n + m.dispatch(bt, all...)
+}
+
+// dispatch sends bt.message to the places of some Parcels, or puts it into the outbox. It returns
+// how many Parcels have a place.
+func (m *member) dispatch(bt *batch, all ...*Parcel) (n int) {
+	msg := &bt.message
+	for _, p := range all {
+		if p.Empty() {
+			continue
+		}
+		n++
+		p.Message = bt.kept()
+		switch {
+		case msg.isCast():
+			m.Send(p, m.countUnretained(p))
+		case msg.outbox != 0:
+			bt.stage().Send(msg.outbox.Shard(), p.Append(nil))
+		default:
+			bt.parcels = append(bt.parcels, p)
+		}
+	}
+	return n
+}
+
+// countUnretained returns the function done for a Parcel at QoS 0. It counts a retained message
+// that the Cluster has given up.
+func (m *member) countUnretained(p *Parcel) func(error) {
+	if !p.Retain {
+		return nil
+	}
+	msg := p.Message
+	return func(err error) {
+		if err != nil {
+			m.lose(m.sessionOf(msg), DropStoreFull, msg.Topic)
+		}
+	}
+}
+
+// sendParcels makes a commit wait until others have what they must know before its acknowledgements
+// are sent. c is as for finish.
+func (bt *batch) sendParcels(cm *commit, c *conn) {
+	ready := cm.clusterAnswered
+	cm.events.Add(int32(len(bt.parcels)))
+	// A client or a caller that learns of a failure sends the message again. Otherwise it is lost.
+	unattended := c == nil && cm.then == nil
+	sentOnce := func(p *Parcel) bool { return unattended || p.Message.Origin == store.OriginWill }
+	if all := bt.b.cluster.batcher; all != nil && len(bt.parcels) > 0 &&
+		!slices.ContainsFunc(bt.parcels, sentOnce) {
+		all.SendAll(bt.parcels, ready)
+		bt.parcels = slices.Delete(bt.parcels, 0, len(bt.parcels))
+	}
+	for i, p := range bt.parcels {
+		done := ready
+		if m := p.Message; sentOnce(p) {
+			done = func(err error) {
+				if err != nil {
+					cm.b.lose(cm.b.sessionOf(m), DropStoreFull, m.Topic)
+				}
+				ready(err)
+			}
+		}
+		bt.b.cluster.Send(p, done)
+		bt.parcels[i] = nil
+	}
+	bt.parcels = bt.parcels[:0]
+	if bt.announces {
+		promises := bt.promises
+		bt.announces, bt.promises = false, false
+		cm.endRetaining() // the announcement would wait for it
+		cm.events.Add(1)
+		if o := bt.b.cluster.orderly; o != nil && c != nil && (promises || c.sub.Ref() != 0) {
+			o.AnnouncedToMost(cm.clusterAnswered)
+		} else {
+			bt.b.cluster.Announced(cm.countDown)
+		}
+	}
+}
+
+// clusterAnswered notes an answer of the Cluster that the commit waits for.
+func (cm *commit) clusterAnswered(err error) {
+	if err != nil {
+		cm.failed.CompareAndSwap(nil, &err)
+	}
+	cm.countDown()
+}
