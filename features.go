@@ -10,12 +10,12 @@ import (
 	"github.com/uniomq/unio/internal/aclrefresh"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/admin/learnapi"
-	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/bridge"
 	bridges "github.com/uniomq/unio/internal/bridge/api"
 	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/crash"
 	"github.com/uniomq/unio/internal/exposure"
 	"github.com/uniomq/unio/internal/flow"
@@ -232,7 +232,7 @@ func catalogFeature(v *services) feature {
 
 func streamsFeature(v *services) feature {
 	v.streams = stream.New(stream.Options{
-		Catalog: v.catalog, Machines: v.machines, Home: v.cluster.Home,
+		Catalog: v.catalog, Machines: v.machines,
 	})
 	f := streams.Feature{Streams: v.streams, Compile: v.flows.CompileQuery, Tenants: v.tenants}
 	return feature{
@@ -252,7 +252,7 @@ func feedsFeature(v *services) feature {
 }
 
 func queuesFeature(v *services) feature {
-	f := queue.New(v.catalog, v.cluster.Home)
+	f := queue.New(v.catalog)
 	return feature{
 		Part:           f,
 		routes:         f.Routes,

@@ -66,10 +66,11 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/admin/learnapi"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/crash"
 	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/engine/memlimit"
@@ -252,8 +253,8 @@ func (s *Server) make() {
 		Manual: func() http.Handler { return s.Manual }, Network: s.machine.Network,
 	}, b, s.fail)
 	s.machines = fanout.New(s.admin.API, s.cluster)
-	s.machines.ShareSessions()
-	values, keys := sharded.New(b, s.machines, s.cluster.Home), &keyring.Ring{Cluster: s.cluster}
+	pernode.ShareSessions(s.admin.API, s.machines)
+	values, keys := sharded.New(b, s.machines), &keyring.Ring{Cluster: s.cluster}
 	s.tenants = tenant.New(tenant.Options{
 		Log: log, Broker: b, Authorizer: s.access.Judge(), Gate: s.access.Gate,
 		Machines: s.machines, Disown: s.admin.DeleteTenant,

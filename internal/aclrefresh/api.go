@@ -7,7 +7,8 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/metrics"
 )
 
@@ -32,7 +33,7 @@ func (p *Part) Routes(a *admin.API, m *fanout.Machines) {
 			if err != nil {
 				return nil, err
 			}
-			return fanout.Merge(found, func(r *Refreshed, node string) { r.Node = node }), nil
+			return pernode.Merge(found, func(r *Refreshed, node string) { r.Node = node }), nil
 		})
 }
 

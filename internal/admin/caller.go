@@ -200,3 +200,18 @@ func (s *Server) asUser(uid int, c *Caller) (*Caller, *Problem) {
 	c.stands = c.still
 	return c, nil
 }
+
+// NewOperator implements fanout.Operators.
+func (*API) NewOperator() any { return new(Caller) }
+
+// OperatorOf implements fanout.Operators.
+func (*API) OperatorOf(ctx context.Context) any { return CallerOf(ctx) }
+
+// WithOperator implements fanout.Operators.
+func (*API) WithOperator(ctx context.Context, operator any) context.Context {
+	c, _ := operator.(*Caller)
+	return WithCaller(ctx, c)
+}
+
+// TenantOf implements fanout.Operators.
+func (*API) TenantOf(ctx context.Context) string { return TenantOf(ctx) }

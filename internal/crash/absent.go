@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
@@ -115,7 +114,7 @@ func (w *Watch) countReturned() {
 // findConnected removes those of some clients that are connected. It returns false if a node has
 // not responded, and the others should wait for the next count.
 func (w *Watch) findConnected(wanted []eventlog.Client) bool {
-	ctx, cancel := context.WithTimeout(sharded.AsNode(context.Background()), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if !w.o.AsksNodes() {
 		found, _ := w.connectedHere(ctx, wanted) // It never fails.

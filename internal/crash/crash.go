@@ -18,7 +18,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/observe/eventlog"
@@ -178,7 +178,7 @@ func (w *Watch) Close(context.Context) error {
 
 // Routes adds the question by which a node finds its clients on the others.
 func (w *Watch) Routes(_ *admin.API, m *fanout.Machines) {
-	w.absent.question = fanout.Add(m, "connected-clients", w.connectedHere)
+	w.absent.question = fanout.AddInternal(m, "connected-clients", w.connectedHere)
 }
 
 // Problems returns the crash before this start, for as long as it is shown. It does not wait.

@@ -7,7 +7,8 @@ import (
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/metrics"
 )
 
@@ -28,7 +29,7 @@ func (l *Limiter) Routes(a *admin.API, m *fanout.Machines) {
 	l.register(m)
 	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, "/limits", "list-limits",
 		"Settings", "List each node's limits, and how often they have acted"),
-		fanout.ListOfAll(m, "limits", l.activeLimits,
+		pernode.ListOfAll(m, "limits", l.activeLimits,
 			func(a *ActiveLimit, node string) { a.Node = node }))
 }
 

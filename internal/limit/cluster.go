@@ -11,7 +11,7 @@ import (
 
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
 // maxReported is the number of buckets, and of counters of each kind, that a node reports to the

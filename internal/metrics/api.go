@@ -9,7 +9,8 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/metrics/history"
 )
 
@@ -22,7 +23,7 @@ func (s *Part) Routes(a *admin.API, m *fanout.Machines) {
 	a.Handle("GET /metrics/clients", accounts.ReadClients, s.ClientsHandler())
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/stats", "get-stats", tag,
 		"Get all metrics, as in /metrics. In a cluster they are summed across nodes"),
-		func(ctx context.Context, in *fanout.Where) (*admin.Items[Stat], error) {
+		func(ctx context.Context, in *pernode.Where) (*admin.Items[Stat], error) {
 			found, err := s.cluster.stats.Ask(ctx, struct{}{}, in.Node)
 			if err != nil {
 				return nil, err
@@ -36,7 +37,7 @@ func (s *Part) Routes(a *admin.API, m *fanout.Machines) {
 }
 
 type historyQuery struct {
-	fanout.Where
+	pernode.Where
 	Series []string  `query:"series,explode" doc:"the metric names; all by default"`
 	From   time.Time `query:"from" doc:"by default 15 minutes before the end"`
 	To     time.Time `query:"to" doc:"now by default"`

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/metrics/history"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -96,7 +96,6 @@ type owners struct {
 	local sync.Map // It has the open partitions of this node, by the ids of their logs.
 
 	machines *fanout.Machines
-	home     func(key string) string
 	read     *fanout.Question[request, answer]
 	poll     *fanout.Question[head, head]
 	slots    chan struct{} // This semaphore has remoteReads places.
@@ -108,15 +107,15 @@ type owners struct {
 	polls   map[head]chan struct{} // Each channel is closed when its head may have changed.
 }
 
-func newOwners(m *fanout.Machines, home func(key string) string) *owners {
+func newOwners(m *fanout.Machines) *owners {
 	o := &owners{
-		machines: m, home: home, slots: make(chan struct{}, remoteReads),
+		machines: m, slots: make(chan struct{}, remoteReads),
 		polls: make(map[head]chan struct{}),
 	}
 	o.ctx, o.cancel = context.WithCancel(context.Background())
 	if m != nil {
-		o.read = fanout.Add(m, "stream-read", o.answerRead)
-		o.poll = fanout.Add(m, "stream-poll", o.answerPoll)
+		o.read = fanout.AddInternal(m, "stream-read", o.answerRead)
+		o.poll = fanout.AddInternal(m, "stream-poll", o.answerPoll)
 	}
 	return o
 }
@@ -156,8 +155,7 @@ func (o *owners) askOnce(ctx context.Context, q request) (answer, error) {
 	if p := o.partition(q.Log); p != nil {
 		return p.answer(ctx, &q)
 	}
-	node := o.otherOwner(q.Log)
-	if node == "" {
+	if !o.isElsewhere(q.Log) {
 		return answer{}, errNotHere
 	}
 	leave, err := sharded.Enter(ctx, o.slots)
@@ -165,23 +163,20 @@ func (o *owners) askOnce(ctx context.Context, q request) (answer, error) {
 		return answer{}, err
 	}
 	defer leave()
-	found, err := o.read.Ask(sharded.AsNode(ctx), q, node)
+	a, err := o.read.SendToOwner(ctx, q.Log, q)
+	if errors.Is(err, fanout.ErrNoOwner) || err == nil && a.Epoch == 0 {
+		return answer{}, errNotHere
+	}
 	if err != nil {
 		return answer{}, err
 	}
-	if len(found.All) != 1 || found.All[0].Value.Epoch == 0 {
-		return answer{}, errNotHere
-	}
-	a := found.All[0].Value
 	return a, a.decode()
 }
 
-// otherOwner returns the name of the node that owns a log, or "" if no other node does.
-func (o *owners) otherOwner(id string) string {
-	if node := o.home(id); node != o.machines.Here() {
-		return node
-	}
-	return ""
+// isElsewhere reports whether another node owns a log.
+func (o *owners) isElsewhere(id string) bool {
+	node := o.machines.Home(id)
+	return node != "" && node != o.machines.Here()
 }
 
 // answerRead answers another node. An answer without an epoch asks it to try again, which is normal
@@ -223,9 +218,9 @@ func (o *owners) sharedPoll(h head) <-chan struct{} {
 	}
 	o.polls[h] = changed
 	o.polling.Go(func() {
-		if node := o.otherOwner(h.Log); node != "" {
+		if o.isElsewhere(h.Log) {
 			// After an error the readers ask for a page, and get that error.
-			_, _ = o.poll.Ask(sharded.AsNode(o.ctx), h, node)
+			_, _ = o.poll.SendToOwner(o.ctx, h.Log, h)
 		}
 		o.mu.Lock()
 		defer o.mu.Unlock()

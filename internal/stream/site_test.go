@@ -9,7 +9,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/retired"
@@ -54,7 +54,6 @@ func (h *site) makeParts() {
 	})
 	h.Streams = New(Options{
 		Catalog: c, Machines: fanout.New(admin.NewPart(admin.Options{}, nil, nil).API, nil),
-		Home: func(string) string { return "" },
 	})
 	h.parts = part.List{c, h.Streams}
 }

@@ -23,7 +23,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/internal/stream/logset"
@@ -45,8 +45,6 @@ var (
 type Options struct {
 	Catalog  *catalog.Catalog
 	Machines *fanout.Machines
-	// Home returns the name of the node that owns the shard of a key, as cluster.Part.Home does.
-	Home func(key string) string
 }
 
 // Streams is the part of a server that runs all its streams.
@@ -73,7 +71,7 @@ type running struct {
 func New(o Options) *Streams {
 	s := &Streams{Catalog: o.Catalog}
 	s.logs = logset.New(o.Catalog.Host, catalog.StreamIDs, catalog.RetiredOwner)
-	s.owners = newOwners(o.Machines, o.Home)
+	s.owners = newOwners(o.Machines)
 	s.running.Store(new(map[string]*running))
 	return s
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/tenant/usage"
 )
@@ -101,7 +100,7 @@ func (ts *Tenants) getUsage(ctx context.Context, in *usageQuery) (*usageAnswer, 
 		return nil, err
 	}
 	var r UsageReport
-	flushed, err := ts.flushUsageRequest.Ask(sharded.AsNode(ctx), q.Tenant, "")
+	flushed, err := ts.flushUsageRequest.Ask(ctx, q.Tenant, "")
 	if err == nil {
 		if admin.TenantOf(ctx) == "" {
 			r.Missing = flushed.Missing

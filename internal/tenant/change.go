@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 
-	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 )
@@ -82,7 +81,7 @@ func (ts *Tenants) updateRecord(
 // announceChange tells all nodes that a tenant has changed. A node that fails to apply the change
 // tries again in poll.
 func (ts *Tenants) announceChange(ctx context.Context, name string) {
-	_, _ = ts.changeRequest.Ask(sharded.AsNode(context.WithoutCancel(ctx)), name, "")
+	_, _ = ts.changeRequest.Ask(context.WithoutCancel(ctx), name, "")
 }
 
 // setUser stores the password hash of a user, or deletes the user if hash is empty. Clients with

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/store"
@@ -236,7 +236,7 @@ type endedSessions struct {
 func (ts *Tenants) endSessions(
 	ctx context.Context, names []string,
 ) (hadSessions map[string]bool, _ error) {
-	answers, err := ts.endSessionsRequest.Ask(sharded.AsNode(ctx), names, "")
+	answers, err := ts.endSessionsRequest.Ask(ctx, names, "")
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/mqtt"

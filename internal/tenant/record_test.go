@@ -9,8 +9,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/testkit/golden"
 )
@@ -34,7 +34,7 @@ func TestARoomEndsAfterAWeekWithoutUse(t *testing.T) {
 		b, m := broker.Make(), fanout.New(nil, nil)
 		ts := New(Options{
 			Log: slog.New(slog.DiscardHandler), Broker: b, Machines: m,
-			Values:   sharded.New(b, m, func(string) string { return "" }),
+			Values:   sharded.New(b, m),
 			Upgraded: func() error { return nil }, Disown: func(string) error { return nil },
 		})
 		ts.config.Store(new(config.Config))

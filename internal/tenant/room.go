@@ -10,7 +10,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/mqtt"

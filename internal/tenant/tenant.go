@@ -18,8 +18,8 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/tenant/usage"
@@ -121,9 +121,9 @@ func New(o Options) *Tenants {
 		sysWake: make(chan struct{}, 1), deletionWake: make(chan struct{}, 1), stop: func() {},
 		userCounts: make(map[string]int),
 	}
-	ts.changeRequest = fanout.Add(o.Machines, "tenant-changed", ts.onChangeAnnounced)
-	ts.endSessionsRequest = fanout.Add(o.Machines, "tenant-clear", ts.endLocalSessions)
-	ts.flushUsageRequest = fanout.Add(o.Machines, "tenant-usage",
+	ts.changeRequest = fanout.AddInternal(o.Machines, "tenant-changed", ts.onChangeAnnounced)
+	ts.endSessionsRequest = fanout.AddInternal(o.Machines, "tenant-clear", ts.endLocalSessions)
+	ts.flushUsageRequest = fanout.AddInternal(o.Machines, "tenant-usage",
 		func(ctx context.Context, name string) (struct{}, error) {
 			ts.sampleStoredBytes(name, clock.Now())
 			return struct{}{}, ts.flushUsage(ctx, name, clock.Now())

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/store"
 )

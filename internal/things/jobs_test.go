@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/jobs"
@@ -78,7 +78,7 @@ func inLab(t *testing.T, test func(*lab)) {
 	synctest.Test(t, func(t *testing.T) {
 		b, mailboxes := broker.Make(), broker.NewService("things", shadow.ShardOf)
 		s := shard.New(slog.New(slog.DiscardHandler), b,
-			sharded.New(b, fanout.New(nil, nil), func(string) string { return "" }))
+			sharded.New(b, fanout.New(nil, nil)))
 		r := registry.New(s, new(keyring.Ring))
 		r.Changed = func(iot.Call, string) error { return nil }
 		l := &lab{&site{TB: t}, iot.Call{Context: t.Context()}, s, r, jobs.New(s, r), shadow.New(s)}

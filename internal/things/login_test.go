@@ -25,7 +25,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/auth"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/sigv4"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
@@ -13,7 +12,7 @@ import (
 // acknowledge the requests to its shards, and ignore them.
 func (t *Things) watchPeers(ctx context.Context) {
 	for ok := true; ok; ok = clock.Sleep(ctx, time.Second) {
-		answers, err := t.enabledRequest.Ask(sharded.AsNode(ctx), struct{}{}, "")
+		answers, err := t.enabledRequest.Ask(ctx, struct{}{}, "")
 		if err != nil {
 			continue
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/admin"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/reach"
 	"github.com/uniomq/unio/internal/metrics"
@@ -118,7 +118,7 @@ func New(o Options) *Things {
 	t.Jobs.UseStore(t.files)
 	t.unserved = newUnserved(o, s)
 	t.logins = login.New(o.Broker, s, r, o.Machines, t.checkUpgraded)
-	t.enabledRequest = fanout.Add(o.Machines, "things-enabled",
+	t.enabledRequest = fanout.AddInternal(o.Machines, "things-enabled",
 		func(context.Context, struct{}) (bool, error) { return o.On, nil })
 	o.Tenants.OnDelete(t.purge)
 	if o.On {

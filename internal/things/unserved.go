@@ -14,8 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/things/iot"
@@ -63,7 +62,7 @@ func newUnserved(o Options, s *shard.Service) *unserved {
 		log: o.Log, broker: o.Broker, shards: s,
 		logLimits:    make(map[string]*rate.Sometimes),
 		subscribedAt: make(map[[2]string]time.Time),
-		subscribedRequest: fanout.Add(o.Machines, "things-subscribed",
+		subscribedRequest: fanout.AddInternal(o.Machines, "things-subscribed",
 			func(_ context.Context, topic string) (bool, error) {
 				return len(o.Broker.MatchingFilters(topic)) > 0, nil
 			}),
@@ -161,7 +160,7 @@ func (u *unserved) askNodes(c iot.Call, topic string) bool {
 		return true
 	}
 	defer end()
-	answers, err := u.subscribedRequest.Ask(sharded.AsNode(ctx), topic, "")
+	answers, err := u.subscribedRequest.Ask(ctx, topic, "")
 	return err != nil || len(answers.Missing) > 0 ||
 		slices.ContainsFunc(answers.All, func(a fanout.Answer[bool]) bool { return a.Value })
 }

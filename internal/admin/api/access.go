@@ -7,7 +7,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -52,7 +52,7 @@ func (s *Sources) mountAccess(a *admin.API) {
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/certificates",
 		"list-certificates", tag, "List the certificates of all listeners, with their expiry "+
 			"dates"),
-		fanout.ListOfOne(s.Machines, "certificates", func() (all []Certificate) {
+		pernode.ListOfOne(s.Machines, "certificates", func() (all []Certificate) {
 			for _, c := range s.Certificates() {
 				all = append(all, Certificate{
 					c.Listener, string(c.Use), c.File, c.Subject, c.NotBefore.UTC(),

@@ -11,7 +11,8 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/bulk"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
 // In a cluster, a job on clients has a part on each machine, for the clients that are there. The ID
@@ -274,10 +275,10 @@ func (b *bulkOps) cancelJob(kind string) func(context.Context, *textID) (*struct
 }
 
 // listJobs returns the jobs of all machines, each part apart.
-func (b *bulkOps) listJobs(ctx context.Context, in *fanout.Where) (*admin.Items[Job], error) {
+func (b *bulkOps) listJobs(ctx context.Context, in *pernode.Where) (*admin.Items[Job], error) {
 	found, err := b.parts.list.Ask(ctx, struct{}{}, in.Node)
 	if err != nil {
 		return nil, err
 	}
-	return fanout.Merge(found, func(j *Job, node string) { j.Node = node }), nil
+	return pernode.Merge(found, func(j *Job, node string) { j.Node = node }), nil
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
@@ -21,7 +21,7 @@ import (
 // clientQuery has the parameters of the list of clients.
 type clientQuery struct {
 	Paging
-	fanout.Where
+	pernode.Where
 	Sort string   `query:"sort" default:"id" pattern:"^-?[a-z_]+$" doc:"id, user, address, since, rate_in, rate_out, received, sent, dropped, queued, in_flight or subscriptions; a leading - sorts in descending order"`
 	ID   []string `query:"id,explode" maxItems:"200" doc:"only these client ids, for refreshing rows"`
 

@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/store"
 )
 
@@ -265,7 +266,7 @@ func inOrder(places []place, found *fanout.Answers[clientRows]) []Client {
 }
 
 // top returns the first clients of all machines in several orders.
-func (l *clients) top(ctx context.Context, in *fanout.Where) (*struct{ Body TopClients }, error) {
+func (l *clients) top(ctx context.Context, in *pernode.Where) (*struct{ Body TopClients }, error) {
 	found, err := l.all.top.Ask(ctx, struct{}{}, in.Node)
 	if err != nil {
 		return nil, err

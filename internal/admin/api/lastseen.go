@@ -9,7 +9,8 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -112,7 +113,7 @@ func (l *lastSeen) find(ctx context.Context, in *lastSeenQuery) (*admin.Items[La
 	}
 	v := viewOf(ctx)
 	setNode := func(e *timeline.Event, node string) { e.Node = v.detail(node) }
-	all := fanout.Merge(found, setNode).Body
+	all := pernode.Merge(found, setNode).Body
 	slices.SortStableFunc(all.Items,
 		func(a, b timeline.Event) int { return b.Time.Compare(a.Time) })
 	rows, err := l.notListed(ctx, lastseen.Latest(all.Items))

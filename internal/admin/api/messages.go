@@ -9,7 +9,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )

@@ -8,13 +8,14 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/incident"
 )
 
 // historyQuery has the parameters of the history of problems.
 type historyQuery struct {
-	fanout.Where
+	pernode.Where
 	Kind  string `query:"kind" maxLength:"30" doc:"only problems of this kind, such as bridge"`
 	Limit int    `query:"limit" default:"200" minimum:"1" maximum:"1000"`
 }
@@ -29,7 +30,7 @@ func (o *Operations) mountProblemHistory(a *admin.API) {
 			if err != nil {
 				return nil, err
 			}
-			all := fanout.Merge(found, func(i *incident.Incident, node string) { i.Node = node })
+			all := pernode.Merge(found, func(i *incident.Incident, node string) { i.Node = node })
 			all.Body.Items = newestIncidents(all.Body.Items, in.Limit)
 			return all, nil
 		})

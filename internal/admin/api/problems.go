@@ -12,8 +12,9 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/cluster"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/quota"
 )
 
@@ -28,12 +29,12 @@ func (o *Operations) mountProblems(a *admin.API) {
 		})
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/problems", "list-problems",
 		"Why", "List problems of the broker, its bridges, flows and clients, the worst first"),
-		func(ctx context.Context, in *fanout.Where) (*admin.Items[Finding], error) {
+		func(ctx context.Context, in *pernode.Where) (*admin.Items[Finding], error) {
 			found, err := q.Ask(ctx, struct{}{}, in.Node)
 			if err != nil {
 				return nil, err
 			}
-			all := fanout.Merge(found, func(f *Finding, node string) { f.Node = node })
+			all := pernode.Merge(found, func(f *Finding, node string) { f.Node = node })
 			ofCluster, err := o.checks.cluster.run(ctx)
 			if err != nil {
 				return nil, err

@@ -7,11 +7,12 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
 type recordsQuery struct {
-	fanout.Where
+	pernode.Where
 	Limit int `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }
 
@@ -29,7 +30,7 @@ func mountRecords(a *admin.API, s *Sources) {
 			if err != nil {
 				return nil, err
 			}
-			all := fanout.Merge(found, func(r *admin.AuditRecord, node string) { r.Node = node })
+			all := pernode.Merge(found, func(r *admin.AuditRecord, node string) { r.Node = node })
 			items := all.Body.Items
 			if len(found.All) > 1 {
 				slices.SortStableFunc(items,

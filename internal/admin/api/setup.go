@@ -16,7 +16,8 @@ import (
 	"github.com/uniomq/unio/internal/access/explain"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/logs"
 )
 
@@ -41,7 +42,7 @@ func (s *Sources) mountSetup(a *admin.API) {
 	const tag = "The broker"
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/listeners",
 		"list-listeners", tag, "List listeners with their certificates"),
-		fanout.ListOfOne(s.Machines, "listeners", s.listeners))
+		pernode.ListOfOne(s.Machines, "listeners", s.listeners))
 	mountRecords(a, s)
 	lines := fanout.Add(s.Machines, "logs",
 		func(_ context.Context, q logQuery) ([]logs.Line, error) {
@@ -55,7 +56,7 @@ func (s *Sources) mountSetup(a *admin.API) {
 				return nil, err
 			}
 			mayRead := admin.CallerOf(ctx).May(accounts.ReadPayloads)
-			return fanout.Merge(found, func(l *logs.Line, _ string) {
+			return pernode.Merge(found, func(l *logs.Line, _ string) {
 				if !mayRead {
 					l.Text = s.Redact(l.Text)
 				}
@@ -99,7 +100,7 @@ func (s *Sources) listeners() []Listener {
 }
 
 type logQuery struct {
-	fanout.One
+	pernode.One
 	After uint64 `query:"after" doc:"only lines with a larger seq"`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"1000"`
 }

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
 // A sketch has the smallest hashes of a set of texts. Several sketches tell how many different

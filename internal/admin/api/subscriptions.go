@@ -9,7 +9,8 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -22,7 +23,7 @@ type subscriptions struct {
 
 type filterQuery struct {
 	Paging
-	fanout.Where
+	pernode.Where
 	Topic string `query:"topic" doc:"only filters that match this topic"`
 }
 
@@ -176,7 +177,7 @@ func (s *subscriptions) list(ctx context.Context, q *filterQuery) (*filterPage, 
 }
 
 type subscriberQuery struct {
-	fanout.Where
+	pernode.Where
 	Filter string `query:"filter" required:"true" doc:"as in the list of filters"`
 	Limit  int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
 }
@@ -209,7 +210,7 @@ func (s *subscriptions) clients(
 	if err != nil {
 		return nil, err
 	}
-	all := fanout.Merge(found,
+	all := pernode.Merge(found,
 		func(s *Subscriber, node string) { s.Node = viewOf(ctx).detail(node) })
 	all.Body.Items = all.Body.Items[:min(len(all.Body.Items), q.Limit)]
 	return all, nil

@@ -11,13 +11,14 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
 
 type timelineQuery struct {
-	fanout.Where
+	pernode.Where
 	Client string    `query:"client" doc:"the client id; without it, all clients"`
 	Tenant string    `query:"tenant" json:",omitempty" maxLength:"63" doc:"only the clients of this tenant. Without it, client finds only a client that has none"`
 	Event  []string  `query:"event,explode" maxItems:"20" doc:"such as disconnected, refused, denied or dropped"`

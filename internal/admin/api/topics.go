@@ -12,8 +12,9 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/admin/topictree"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
 // topics has the operations about topics with their rates and last values. Each message counts on
@@ -25,7 +26,7 @@ type topics struct {
 }
 
 type topicQuery struct {
-	fanout.Where
+	pernode.Where
 	Prefix string `query:"prefix" doc:"a topic and a slash; without it the first levels"`
 	After  string `query:"after" doc:"the last topic of the previous page, and a slash"`
 	Limit  int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
@@ -179,7 +180,7 @@ func (t *Topic) at() time.Time {
 }
 
 type findQuery struct {
-	fanout.Where
+	pernode.Where
 	Text  string `query:"text" required:"true" minLength:"1" doc:"case-insensitive"`
 	Limit int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
 }
@@ -199,7 +200,7 @@ func (t *topics) find(ctx context.Context, q *findQuery) (*admin.Items[Topic], e
 		return nil, err
 	}
 	if len(found.All) == 1 {
-		return fanout.Merge(found, func(*Topic, string) {}), nil
+		return pernode.Merge(found, func(*Topic, string) {}), nil
 	}
 	lists := make([][]Topic, 0, len(found.All))
 	for _, a := range found.All {

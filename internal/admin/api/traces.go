@@ -15,7 +15,8 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/trace"
 )
 
@@ -62,12 +63,12 @@ func (t *traces) mount(a *admin.API) {
 		"Start a trace of what some clients send and receive"), t.begin)
 	admin.Add(a, accounts.Trace, forTenants(http.MethodGet, "/traces", "list-traces", tag,
 		"List traces, newest first"),
-		func(ctx context.Context, in *fanout.Where) (*admin.Items[trace.Info], error) {
+		func(ctx context.Context, in *pernode.Where) (*admin.Items[trace.Info], error) {
 			found, err := t.list.Ask(ctx, struct{}{}, in.Node)
 			if err != nil {
 				return nil, err
 			}
-			return fanout.Merge(found,
+			return pernode.Merge(found,
 				func(i *trace.Info, node string) { i.Node = viewOf(ctx).detail(node) }), nil
 		})
 	admin.Add(a, accounts.Trace, forTenants(http.MethodGet, "/traces/{id}", "get-trace", tag,
@@ -156,7 +157,7 @@ func (t *traces) start(ctx context.Context, r trace.Request) (trace.Info, error)
 	if err != nil {
 		return trace.Info{}, err
 	}
-	all := fanout.Merge(known, func(*trace.Info, string) {}).Body.Items
+	all := pernode.Merge(known, func(*trace.Info, string) {}).Body.Items
 	for i := range all {
 		if all[i].Tenant == "" {
 			t.Traces.Skip(all[i].ID)

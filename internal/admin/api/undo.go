@@ -8,7 +8,8 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
 // unknownDeletion is the code of the error for a deletion that this node does not keep.
@@ -25,7 +26,7 @@ func (b *bulkOps) mountUndo(a *admin.API) {
 			if err != nil {
 				return nil, err
 			}
-			all := fanout.Merge(found, func(*Deletion, string) {})
+			all := pernode.Merge(found, func(*Deletion, string) {})
 			slices.SortStableFunc(all.Body.Items,
 				func(a, b Deletion) int { return b.At.Compare(a.At) })
 			return all, nil

@@ -21,7 +21,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
 // Options are what the routes need of a server.

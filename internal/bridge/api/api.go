@@ -12,9 +12,10 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
 // Feature is the bridges as a part of a server.
@@ -59,10 +60,10 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 // list returns the handler for the list of bridges. It has each of them once, as the machine
 // that runs it says.
 func (f Feature) list(m *fanout.Machines) func(
-	context.Context, *fanout.Where,
+	context.Context, *pernode.Where,
 ) (*admin.Items[bridge.Status], error) {
-	list := fanout.ListOfAll(m, "bridges", f.List, func(*bridge.Status, string) {})
-	return func(ctx context.Context, in *fanout.Where) (*admin.Items[bridge.Status], error) {
+	list := pernode.ListOfAll(m, "bridges", f.List, func(*bridge.Status, string) {})
+	return func(ctx context.Context, in *pernode.Where) (*admin.Items[bridge.Status], error) {
 		out, err := list(ctx, in)
 		if err != nil {
 			return nil, err

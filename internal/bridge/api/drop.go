@@ -8,8 +8,8 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/bridge"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
 type queuedMessage struct {

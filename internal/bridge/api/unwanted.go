@@ -3,13 +3,13 @@ package api
 import (
 	"context"
 
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 )
 
 // shareWanted lets the nodes ask each other which bridges they have.
 func (f Feature) shareWanted(m *fanout.Machines) {
-	question := fanout.Add(m, "bridges-wanted",
+	question := fanout.AddInternal(m, "bridges-wanted",
 		func(_ context.Context, ids []string) ([]string, error) { return f.Wanted(ids), nil })
 	f.AskWith(func(ctx context.Context, ids []string) []string {
 		return sharded.Unwanted(ctx, question, ids)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/incident"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/testkit/servertest"

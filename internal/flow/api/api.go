@@ -2,8 +2,8 @@
 package api
 
 import (
-	"github.com/uniomq/unio/internal/admin/fanout"
 	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/flow"
 )
 

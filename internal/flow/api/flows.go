@@ -10,7 +10,8 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/lib/errortext"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
@@ -91,7 +92,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 		})
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/validations",
 		"list-validations", flowsTag, "List each node's validations, with the last failure"),
-		fanout.ListOfAll(s.Machines, "validations", s.Flows.Validations,
+		pernode.ListOfAll(s.Machines, "validations", s.Flows.Validations,
 			func(v *flow.Validation, node string) { v.Node = node }))
 	s.mountLetters(a)
 	s.mountKeys(a)
@@ -123,7 +124,7 @@ func changed(ctx context.Context, name string, err error) (*struct{}, error) {
 }
 
 type flowsQuery struct {
-	fanout.Where
+	pernode.Where
 	Owner
 }
 
@@ -142,7 +143,7 @@ func (s *routes) listFlows() func(context.Context, *flowsQuery) (*admin.Items[fl
 		if err != nil {
 			return nil, err
 		}
-		out := fanout.Merge(found, func(f *flow.Status, node string) {
+		out := pernode.Merge(found, func(f *flow.Status, node string) {
 			for i := range f.Actions {
 				if a := &f.Actions[i]; a.State != flow.Elsewhere && !ofTenant {
 					a.Node = node

@@ -8,7 +8,8 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang/function"
@@ -148,7 +149,7 @@ func (s *routes) mountTrials(a *admin.API) {
 			if err != nil {
 				return nil, err
 			}
-			return fanout.Merge(found, func(*flow.Step, string) {}), nil
+			return pernode.Merge(found, func(*flow.Step, string) {}), nil
 		})
 }
 

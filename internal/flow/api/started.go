@@ -7,8 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/lib/clock"
 )
@@ -43,10 +42,10 @@ func (s *routes) progress(_ context.Context, name string) (p progress, _ error) 
 // flow, and its queues are open. It waits for the former up to startTime, and returns false if it
 // has waited openTime for the latter.
 func (s *routes) starter() func(ctx context.Context, name string) (isOpen bool) {
-	q := fanout.Add(s.Machines, "flow-progress", s.progress)
+	q := fanout.AddInternal(s.Machines, "flow-progress", s.progress)
 	return func(ctx context.Context, name string) bool {
 		began := time.Now()
-		ctx, cancel := context.WithTimeout(sharded.AsNode(ctx), openTime)
+		ctx, cancel := context.WithTimeout(ctx, openTime)
 		defer cancel()
 		for {
 			isSame, isOpen := s.compareProgress(ctx, q, name)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/stream"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/internal/stream/logspec"

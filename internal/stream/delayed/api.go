@@ -14,7 +14,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/clock"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/internal/stream/logset"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
@@ -75,7 +75,7 @@ func (s *Set) Await(ctx context.Context, ids ...string) error {
 	if s.UpgradedFully() != nil {
 		return nil //nolint:nilerr // Some nodes do not know the question.
 	}
-	ctx, cancel := context.WithTimeout(sharded.AsNode(ctx), fanout.Patience)
+	ctx, cancel := context.WithTimeout(ctx, fanout.Patience)
 	defer cancel()
 	for _, id := range ids {
 		for !s.isReady(ctx, id) {

@@ -3,8 +3,6 @@ package logset
 import (
 	"context"
 	"strings"
-
-	"github.com/uniomq/unio/internal/admin/sharded"
 )
 
 // Exists reports whether any node may have a log whose id has a prefix, also a retired one. It is
@@ -14,7 +12,7 @@ func (s *Set) Exists(ctx context.Context, prefix string) bool {
 		exists, err := s.existsHere(ctx, prefix)
 		return exists || err != nil
 	}
-	ctx, cancel := context.WithTimeout(sharded.AsNode(ctx), askPatience)
+	ctx, cancel := context.WithTimeout(ctx, askPatience)
 	defer cancel()
 	found, err := s.presence.Ask(ctx, prefix, "")
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/part"
@@ -150,10 +150,10 @@ func New(h Host, prefix string, ownerOf func(id string) retired.Owner) *Set {
 	})
 	if h.Machines != nil {
 		kind := strings.Trim(strings.TrimPrefix(prefix, broker.LogIDs), "/")
-		s.wantedBy = fanout.Add(h.Machines, kind+"-logs-wanted", s.wanted)
-		s.states = fanout.Add(h.Machines, kind+"-log-state", s.stateHere)
-		s.presence = fanout.Add(h.Machines, kind+"-log-exists", s.existsHere)
-		s.estimates = fanout.Add(h.Machines, kind+"-log-estimate", s.estimateHere)
+		s.wantedBy = fanout.AddInternal(h.Machines, kind+"-logs-wanted", s.wanted)
+		s.states = fanout.AddInternal(h.Machines, kind+"-log-state", s.stateHere)
+		s.presence = fanout.AddInternal(h.Machines, kind+"-log-exists", s.existsHere)
+		s.estimates = fanout.AddInternal(h.Machines, kind+"-log-estimate", s.estimateHere)
 	}
 	s.members.Store(new(map[string]*member))
 	s.orphans.Store(new([]string))

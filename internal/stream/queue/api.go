@@ -13,7 +13,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/internal/stream/logspec"
 	"github.com/uniomq/unio/mqtt"
@@ -295,7 +295,7 @@ func (r *routes) letters(ctx context.Context, in *queueLettersQuery) (*queueLett
 		return nil, err
 	}
 	request := lettersRequest{Queue: q.Key(), ID: in.After}
-	all, err := askOwner(ctx, r.Queues, q, r.listLetters, request)
+	all, err := askOwner(ctx, q, r.listLetters, request)
 	if err != nil {
 		return nil, err
 	}
@@ -332,7 +332,7 @@ func (r *routes) taker(
 			return nil, err
 		}
 		request := lettersRequest{Queue: q.Key(), ID: in.ID, Retry: retry}
-		count, err := askOwner(ctx, r.Queues, q, r.takeLetters, request)
+		count, err := askOwner(ctx, q, r.takeLetters, request)
 		admin.Note(ctx, slog.String("name", in.Name), slog.Int("count", count))
 		out := new(takenQueueLetters)
 		out.Body.Count = count

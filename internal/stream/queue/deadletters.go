@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/store"

@@ -126,7 +126,7 @@ func (m *member) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
 	if !m.isCurrent() {
 		return broker.FeedPage{}, errChanged
 	}
-	got, err := askOwner(ctx, s, m.queue, s.asks.pull, pull{
+	got, err := askOwner(ctx, m.queue, s.asks.pull, pull{
 		Queue: m.queue.Key(), Member: memberID{m.reporter.id, m.number}, Client: m.client,
 		Node: m.reporter.node, Limit: limit,
 	})

@@ -68,7 +68,7 @@ func (r *routes) peek(ctx context.Context, in *peekQuery) (*peekedMessages, erro
 		return nil, err
 	}
 	out := new(peekedMessages)
-	out.Body.Items, err = askOwner(ctx, r.Queues, q, r.peeking, peekRequest{q.Key(), in.After})
+	out.Body.Items, err = askOwner(ctx, q, r.peeking, peekRequest{q.Key(), in.After})
 	return out, err
 }
 
@@ -87,7 +87,7 @@ func (r *routes) purge(ctx context.Context, in *Named) (*purgedQueue, error) {
 	if err != nil {
 		return nil, err
 	}
-	result, err := askOwner(ctx, r.Queues, q, r.purging, q.Key())
+	result, err := askOwner(ctx, q, r.purging, q.Key())
 	admin.Note(ctx, slog.String("name", in.Name), slog.Int("count", result.Count))
 	return &purgedQueue{result}, err
 }

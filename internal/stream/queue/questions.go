@@ -6,8 +6,7 @@ import (
 	"net/http"
 
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/store"
 )
@@ -98,14 +97,14 @@ var errNotOpen = admin.NewProblem(http.StatusServiceUnavailable, "unavailable",
 
 func (s *Queues) addQuestions(m *fanout.Machines) {
 	s.asks.machines = m
-	s.asks.pull = fanout.Add(m, "queue-pull", func(ctx context.Context, p pull) (loans, error) {
+	s.asks.pull = fanout.AddInternal(m, "queue-pull", func(ctx context.Context, p pull) (loans, error) {
 		d := lookUp(s, s.dispatchers, p.Queue)
 		if d == nil {
 			return loans{}, errNotOpen
 		}
 		return d.pull(ctx, p)
 	})
-	s.asks.report = fanout.Add(m, "queue-report",
+	s.asks.report = fanout.AddInternal(m, "queue-report",
 		func(ctx context.Context, r report) (struct{}, error) {
 			d := lookUp(s, s.dispatchers, r.Queue)
 			if d == nil {
@@ -117,21 +116,14 @@ func (s *Queues) addQuestions(m *fanout.Machines) {
 
 // askOwner asks the node that owns a queue, once.
 func askOwner[I, O any](
-	ctx context.Context, s *Queues, q *catalog.Queue, question *fanout.Question[I, O], in I,
+	ctx context.Context, q *catalog.Queue, question *fanout.Question[I, O], in I,
 ) (out O, _ error) {
-	node := ""
-	if s.catalog.Clustered() {
-		node = s.home(q.Log)
-		if node == "" {
-			return out, errNotOpen
-		}
-	}
-	found, err := question.Ask(sharded.AsNode(ctx), in, node)
+	out, err := question.SendToOwner(ctx, q.Log, in)
 	if _, isProblem := errors.AsType[*admin.Problem](err); isProblem {
 		return out, err
 	}
-	if err != nil || len(found.All) != 1 {
+	if err != nil {
 		return out, errNotOpen
 	}
-	return found.All[0].Value, nil
+	return out, nil
 }

@@ -23,7 +23,6 @@ import (
 // Queues is the part of a server that runs the queues of a catalog.
 type Queues struct {
 	catalog *catalog.Catalog
-	home    func(key string) string
 	logs    *logset.Set
 	asks    questions
 
@@ -39,11 +38,10 @@ type Queues struct {
 	counts      map[string]*counts
 }
 
-// New returns the queues of a catalog. home returns the name of the node that owns the shard of a
-// key, as cluster.Part.Home does.
-func New(c *catalog.Catalog, home func(key string) string) *Queues {
+// New returns the queues of a catalog.
+func New(c *catalog.Catalog) *Queues {
 	s := &Queues{
-		catalog: c, home: home, logs: logset.New(c.Host, catalog.QueueIDs, catalog.RetiredOwner),
+		catalog: c, logs: logset.New(c.Host, catalog.QueueIDs, catalog.RetiredOwner),
 		dispatchers: make(map[string]*dispatcher), deadLetters: make(map[string]*deadLetters),
 		reporters: make(map[string]*reporter), counts: make(map[string]*counts),
 	}

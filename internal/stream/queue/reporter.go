@@ -122,7 +122,7 @@ func (r *reporter) send(ctx context.Context, next report) {
 	ctx, cancel := context.WithTimeout(ctx, reporterLease)
 	defer cancel()
 	for ctx.Err() == nil {
-		if _, err := askOwner(ctx, r.queues, r.queue, r.queues.asks.report, next); err == nil {
+		if _, err := askOwner(ctx, r.queue, r.queues.asks.report, next); err == nil {
 			return
 		}
 		clock.Sleep(ctx, reportRetry)
@@ -138,7 +138,7 @@ func (r *reporter) sendLast() {
 	defer cancel()
 	last := r.take()
 	last.Members = nil
-	_, _ = askOwner(ctx, r.queues, r.queue, r.queues.asks.report, last) // The lease ends anyway.
+	_, _ = askOwner(ctx, r.queue, r.queues.asks.report, last) // The lease ends anyway.
 }
 
 // retire removes a reporter without members, unless one has joined after the one with this number.

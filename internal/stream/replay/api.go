@@ -10,7 +10,8 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/filters"
 	"github.com/uniomq/unio/internal/stream"
 	streams "github.com/uniomq/unio/internal/stream/api"
@@ -164,7 +165,7 @@ func (r *routes) list(ctx context.Context, in *streams.Owner) (*admin.Items[Repl
 	if err != nil {
 		return nil, err
 	}
-	all := fanout.Merge(found, func(r *Replay, node string) { setNode(ctx, r, node) })
+	all := pernode.Merge(found, func(r *Replay, node string) { setNode(ctx, r, node) })
 	slices.SortStableFunc(all.Body.Items, func(a, b Replay) int { return b.Began.Compare(a.Began) })
 	return all, nil
 }

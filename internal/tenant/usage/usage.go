@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/store"
 )

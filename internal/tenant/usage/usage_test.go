@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/testkit/golden"
 )
@@ -33,7 +33,7 @@ func TestAReportAddsUpNodesRunsAndHours(t *testing.T) {
 	b, err := broker.New(broker.Options{})
 	check(err)
 	defer func() { check(b.Shutdown(t.Context())) }()
-	values := sharded.New(b, fanout.New(nil, nil), func(string) string { return "" })
+	values := sharded.New(b, fanout.New(nil, nil))
 	day := func(month time.Month,
 		d int,
 	) time.Time {

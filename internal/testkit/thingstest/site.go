@@ -15,8 +15,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/auth"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/testkit/servertest"
@@ -58,7 +58,7 @@ func Run(t *testing.T, name string, test func(*Site)) {
 
 func (s *Site) start() (stop func()) {
 	machines, ready := fanout.New(nil, nil), func() error { return nil }
-	values := sharded.New(s.broker, machines, func(string) string { return "" })
+	values := sharded.New(s.broker, machines)
 	s.Shards = shard.New(slog.New(slog.DiscardHandler), s.broker, values)
 	s.Registry = registry.New(s.Shards, new(keyring.Ring))
 	s.Jobs = jobs.New(s.Shards, s.Registry)

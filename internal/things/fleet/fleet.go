@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/things/iot"
@@ -53,8 +53,8 @@ type clientSelection struct {
 // New returns a Fleet, and registers its requests between nodes.
 func New(b *broker.Broker, s *shard.Service, sh *shadow.Shadows, m *fanout.Machines) *Fleet {
 	f := &Fleet{broker: b, shards: s, shadows: sh}
-	f.connectedRequest = fanout.Add(m, "things-connected", f.connectedLocally)
-	f.disconnectRequest = fanout.Add(m, "things-disconnect", f.disconnectLocally)
+	f.connectedRequest = fanout.AddInternal(m, "things-connected", f.connectedLocally)
+	f.disconnectRequest = fanout.AddInternal(m, "things-disconnect", f.disconnectLocally)
 	return f
 }
 
@@ -74,7 +74,7 @@ func (f *Fleet) connectedLocally(_ context.Context, in clientSelection) (map[str
 // Connected returns when each of the clients with these ids has connected, in milliseconds since
 // 1970. It leaves out those that are not connected, and those on nodes that do not respond.
 func (f *Fleet) Connected(c iot.Call, ids ...string) (map[string]int64, error) {
-	found, err := f.connectedRequest.Ask(sharded.AsNode(c),
+	found, err := f.connectedRequest.Ask(c,
 		clientSelection{Tenant: c.Tenant, IDs: ids}, "")
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (f *Fleet) DeleteConnection(c iot.Call, in *Disconnection) (iot.Object, err
 	if in.PreventWill || strings.ContainsRune(in.ClientID, 0) {
 		return nil, iot.InvalidRequest.Errorf("expected a client id, and no preventWillMessage")
 	}
-	found, err := f.disconnectRequest.Ask(sharded.AsNode(c),
+	found, err := f.disconnectRequest.Ask(c,
 		clientSelection{c.Tenant, []string{in.ClientID}, in.CleanSession},
 		"")
 	if err != nil {

@@ -11,8 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
@@ -88,7 +87,7 @@ func (l *Logins) initTracker(m *fanout.Machines) {
 	l.stale = map[*login]bool{}
 	l.heardNumbers = map[int64]bool{}
 	l.wake = make(chan struct{}, reloadWorkers)
-	l.changeRequest = fanout.Add(m, "things-changed", l.onChangeAnnounced)
+	l.changeRequest = fanout.AddInternal(m, "things-changed", l.onChangeAnnounced)
 	l.nextNumberOp = shard.NewOp(l.shards, "count-change",
 		func(tx *shard.Tx, _ struct{}) (int64, error) {
 			r := cmp.Or(revisions.Get(tx), new(revision))
@@ -191,7 +190,7 @@ func (l *Logins) announce(c iot.Call, subject string) error {
 // announceToNodes tells all nodes about a change. It finishes even if the request that made the
 // change is canceled.
 func (l *Logins) announceToNodes(c iot.Call, subject string) (err error) {
-	ctx := sharded.AsNode(context.WithoutCancel(c))
+	ctx := context.WithoutCancel(c)
 	ch := change{Tenant: c.Tenant, Subject: subject}
 	if _, clustered := l.broker.Shards(); clustered != 0 {
 		ch.Number, err = l.nextNumberOp.Do(iot.Call{Context: ctx}, revisionKey, struct{}{})

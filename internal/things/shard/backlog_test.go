@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 	"github.com/uniomq/unio/store"
@@ -23,7 +23,7 @@ func withShards(t *testing.T, handle shard.Handler, play func(*broker.Broker, *s
 	t.Helper()
 	b := broker.Make()
 	s := shard.New(slog.New(slog.DiscardHandler), b,
-		sharded.New(b, fanout.New(nil, nil), func(string) string { return "" }))
+		sharded.New(b, fanout.New(nil, nil)))
 	mailboxes := broker.NewService("things", func(topic []byte) (byte, bool) {
 		_, name := broker.SplitTenant(topic)
 		return 0, string(name) == "request"

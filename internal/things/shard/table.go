@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/store"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin/fanout"
-	"github.com/uniomq/unio/internal/admin/sharded"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -19,7 +19,7 @@ func TestATimerGoesOnSoonAfterACallThatHasWaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ended := broker.Make(), make(chan time.Time, 10)
 		s := shard.New(slog.New(slog.DiscardHandler), b,
-			sharded.New(b, fanout.New(nil, nil), func(string) string { return "" }))
+			sharded.New(b, fanout.New(nil, nil)))
 		const wait = 5 * time.Second // as for a silent node
 		timer := shard.NewTimer(s, "test", time.Second, func(iot.Call, string) (bool, error) {
 			<-time.After(wait)
@@ -51,7 +51,7 @@ func TestATenantWithSlowTimersDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, fired := broker.Make(), make(chan time.Time, 100)
 		s := shard.New(slog.New(slog.DiscardHandler), b,
-			sharded.New(b, fanout.New(nil, nil), func(string) string { return "" }))
+			sharded.New(b, fanout.New(nil, nil)))
 		timer := shard.NewTimer(s, "test", time.Second, func(c iot.Call, _ string) (bool, error) {
 			if c.Tenant == "quiet" {
 				fired <- time.Now()

@@ -1,21 +1,22 @@
-// Package fanout lets operators see and change all machines of a cluster by way of any of them.
+// Package fanout carries requests between the nodes of a cluster.
 //
-// A [Question] is a function that every machine has. It is about what this one machine knows, such
-// as the clients that it serves. Who asks it gets the answers of all machines, or that of the
-// machine that is concerned:
+// A [Request] is a function that every node has. It is about what this one node knows, such as the
+// clients that it serves. The sender gets the answers of all nodes, or that of the node that is
+// concerned:
 //
-//	clients := machines.Add(all, "clients", s.clients)
-//	answers, err := clients.Ask(ctx, query, "")       // of all machines
-//	client, from, err := client.Find(ctx, id, "none") // of the one that has the client
+//	clients := fanout.Add(nodes, "clients", s.clients)
+//	answers, err := clients.Send(ctx, query, "")      // to all nodes
+//	client, from, err := client.Find(ctx, id, "none") // to the one that has the client
+//	page, err := read.SendToOwner(ctx, key, span)     // to the owner of a shard
 //
-// A [Feed] is a question whose answer goes on, such as what happens.
+// A [Feed] is a request whose answer goes on, such as what happens.
 //
-// The machine that an operator has asked checks what the operator may do. The others get the name
-// and the scopes with each question, and believe them. Questions and answers are JSON over HTTP, on
+// The node that an operator uses checks what the operator may do. The others get the name and the
+// scopes with each request, and believe them. Requests and answers are JSON over HTTP, on
 // connections of the cluster.
 //
-// A machine that is lost, or that takes longer than [Patience], is named in the answer, and the
-// others are heard. Without a cluster a question is a call of the function, and nothing else.
+// A node that is lost, or that takes longer than [Timeout], is named in the answer, and the others
+// are heard. Without a cluster a request is a call of the function, and nothing else.
 package fanout
 
 import (
@@ -32,8 +33,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/cluster/peer"
+	"github.com/uniomq/unio/internal/lib/problem"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
@@ -51,10 +52,12 @@ const (
 	maxText        = 64 << 20         // bytes of a question or an answer
 )
 
-// Network connects the machines. A clustering.Part is one.
+// Network connects the machines. A cluster.Part is one.
 type Network interface {
 	// Peers returns all machines. Without a cluster there are none.
 	Peers() []peer.Peer
+	// Home returns the name of the node that owns the shard of a key. It is empty if none does.
+	Home(key string) string
 	// Ask connects to a machine, where Machines.Serve gets the connection.
 	Ask(ctx context.Context, machine uint64) (net.Conn, error)
 }
@@ -64,27 +67,32 @@ type alone struct{}
 
 func (alone) Peers() []peer.Peer { return nil }
 
+func (alone) Home(string) string { return "" }
+
 func (alone) Ask(context.Context, uint64) (net.Conn, error) { return nil, errLost }
 
 // Machines are the machines with this broker, for operators.
 type Machines struct {
 	Network
-	api    *admin.API
-	mux    *http.ServeMux
-	client *http.Client
-	types  map[string]reflect.Type
-	server *httpserver.Server
-	door   door
-	served sync.WaitGroup
+	operators Operators
+	mux       *http.ServeMux
+	client    *http.Client
+	types     map[string]reflect.Type
+	server    *httpserver.Server
+	door      door
+	served    sync.WaitGroup
 }
 
 // New returns Machines without questions. Add all of them before Start. With a nil Network there is
-// only this machine.
-func New(a *admin.API, n Network) *Machines {
+// only this node. operators may be nil, too.
+func New(operators Operators, n Network) *Machines {
 	if n == nil {
 		n = alone{}
 	}
-	m := &Machines{Network: n, api: a, mux: http.NewServeMux()}
+	if operators == nil {
+		operators = noOperators{}
+	}
+	m := &Machines{Network: n, operators: operators, mux: http.NewServeMux()}
 	m.types = make(map[string]reflect.Type)
 	m.door = door{arrived: make(chan net.Conn), closed: make(chan struct{})}
 	m.server = httpserver.New(httpserver.Options{
@@ -176,51 +184,55 @@ func (v *visit) Close() error {
 	return v.Conn.Close()
 }
 
-// asked is a question as it travels, with the operator who asks.
-type asked[I any] struct {
-	By *admin.Caller `json:"by"`
-	In I             `json:"in"`
+// envelope is a request as it travels, with the operator who sends it.
+type envelope struct {
+	By any `json:"by"`
+	In any `json:"in"`
 }
 
-// handle adds the handler of a question from another machine. An error of answer before its first
-// write reaches the one who asks.
-func handle[I, O any](m *Machines, name string, answer handler) {
-	m.types[name+" asks"] = reflect.TypeFor[asked[I]]()
-	m.types[name+" answers"] = reflect.TypeFor[O]()
-	m.route(name, reflect.TypeFor[I](), answer)
+// handle adds the handler of a request from another node. An error of answer before its first
+// write reaches the sender.
+func (m *Machines) handle(name string, input, output reflect.Type, answer handler) {
+	m.types[name+" asks"] = reflect.StructOf([]reflect.StructField{
+		{Name: "By", Tag: `json:"by"`, Type: reflect.TypeOf(m.operators.NewOperator())},
+		{Name: "In", Tag: `json:"in"`, Type: input},
+	})
+	m.types[name+" answers"] = output
+	m.route(name, input, answer)
 }
 
 // handler answers another machine. in points to the input of the question.
 type handler func(w http.ResponseWriter, r *http.Request, in any) error
 
-// route is the part of handle that needs no type parameters.
+// route adds the HTTP handler that decodes a request, and turns an error into a problem.
 func (m *Machines) route(name string, input reflect.Type, answer handler) {
 	m.mux.HandleFunc("POST /"+name, func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			if v := recover(); v != nil {
 				if v != http.ErrAbortHandler { //nolint:errorlint // net/http's own value, not wrapped
-					m.api.Panicked("another node about "+name, v)
+					m.operators.Panicked("another node about "+name, v)
 				}
 				panic(http.ErrAbortHandler)
 			}
 		}()
 		httpserver.Keep(r)
 		in := reflect.New(input).Interface()
-		q := asked[any]{In: in}
+		q := envelope{By: m.operators.NewOperator(), In: in}
 		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxText)).Decode(&q); err != nil {
-			admin.NewProblem(http.StatusBadRequest, "bad_request", err.Error()).Write(w)
+			problem.New(http.StatusBadRequest, "bad_request", err.Error()).Write(w)
 			return
 		}
-		err := answer(w, r.WithContext(admin.WithCaller(r.Context(), q.By)), in)
+		ctx := m.operators.WithOperator(r.Context(), q.By)
+		err := answer(w, r.WithContext(ctx), in)
 		if err == nil || r.Context().Err() != nil {
 			return
 		}
-		p, ok := errors.AsType[*admin.Problem](err)
+		p, ok := errors.AsType[*problem.Problem](err)
 		if !ok {
-			if q.By != nil && q.By.Tenant != "" {
+			if m.operators.TenantOf(ctx) != "" {
 				err = errors.New("an internal error") // the text may name nodes and files
 			}
-			p = admin.NewProblem(http.StatusInternalServerError, "internal", err.Error())
+			p = problem.New(http.StatusInternalServerError, "internal", err.Error())
 		}
 		p.Write(w)
 	})
@@ -230,14 +242,14 @@ func (m *Machines) route(name string, input reflect.Type, answer handler) {
 var errLost = errors.New("the node is lost")
 
 // send sends a question to another machine, and returns the body of the answer. An error that the
-// other machine has answered is a *admin.Problem.
+// other machine has answered is a *problem.Problem.
 func send(
 	ctx context.Context, m *Machines, to *peer.Peer, name string, in any,
 ) (io.ReadCloser, error) {
 	if !to.Linked {
 		return nil, errLost
 	}
-	text, err := json.Marshal(asked[any]{admin.CallerOf(ctx), in})
+	text, err := json.Marshal(envelope{m.operators.OperatorOf(ctx), in})
 	if err != nil {
 		return nil, err
 	}
@@ -254,7 +266,7 @@ func send(
 		return a.Body, nil
 	}
 	defer a.Body.Close()
-	p := new(admin.Problem)
+	p := new(problem.Problem)
 	if err := json.NewDecoder(a.Body).Decode(p); err != nil {
 		return nil, fmt.Errorf("%s: %w", a.Status, err)
 	}

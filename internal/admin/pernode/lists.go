@@ -1,11 +1,18 @@
-package fanout
+// Package pernode has what the admin API shares between its operations about several nodes.
+package pernode
 
 import (
 	"cmp"
 	"context"
 
 	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
+
+// Where is the parameter of operations that are about all machines.
+type Where struct {
+	Node string `query:"node" maxLength:"300" doc:"only the data of this cluster node: its name or ID, as in /nodes"`
+}
 
 // One is the parameter of what each node has for itself.
 type One struct {
@@ -14,7 +21,7 @@ type One struct {
 
 // ListOfOne returns the handler of a short list that each node has for itself.
 func ListOfOne[T any](
-	m *Machines, name string, here func() []T,
+	m *fanout.Machines, name string, here func() []T,
 ) func(context.Context, *One) (*admin.Items[T], error) {
 	list := ListOfAll(m, name, here, func(*T, string) {})
 	return func(ctx context.Context, in *One) (*admin.Items[T], error) {
@@ -24,9 +31,9 @@ func ListOfOne[T any](
 
 // ListOfAll returns the handler of a short list with the items of all nodes. mark is as for Merge.
 func ListOfAll[T any](
-	m *Machines, name string, here func() []T, mark func(item *T, node string),
+	m *fanout.Machines, name string, here func() []T, mark func(item *T, node string),
 ) func(context.Context, *Where) (*admin.Items[T], error) {
-	q := Add(m, name, func(context.Context, struct{}) ([]T, error) { return here(), nil })
+	q := fanout.Add(m, name, func(context.Context, struct{}) ([]T, error) { return here(), nil })
 	return func(ctx context.Context, in *Where) (*admin.Items[T], error) {
 		found, err := q.Ask(ctx, struct{}{}, in.Node)
 		if err != nil {
@@ -37,7 +44,7 @@ func ListOfAll[T any](
 }
 
 // Merge returns one list with the items of all nodes. mark gives an item the name of its node.
-func Merge[T any](found *Answers[[]T], mark func(item *T, node string)) *admin.Items[T] {
+func Merge[T any](found *fanout.Answers[[]T], mark func(item *T, node string)) *admin.Items[T] {
 	var all []T
 	for _, a := range found.All {
 		for i := range a.Value {

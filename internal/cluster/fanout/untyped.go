@@ -12,8 +12,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/cluster/peer"
+	"github.com/uniomq/unio/internal/lib/problem"
 )
 
 // untypedQuestion is a Question without type parameters. Each input is a pointer to the Question's
@@ -23,6 +23,35 @@ type untypedQuestion struct {
 	name      string
 	answer    func(ctx context.Context, in any) (out any, err error)
 	newOutput func() any
+	// isInternal says that the node itself sends the request, whoever has caused it.
+	isInternal bool
+}
+
+// sender returns the context in which the request is sent.
+func (q *untypedQuestion) sender(ctx context.Context) context.Context {
+	if q.isInternal {
+		return q.m.operators.WithOperator(ctx, q.m.operators.NewOperator())
+	}
+	return ctx
+}
+
+// ErrNoOwner means that a shard has no owner, or that its owner does not answer.
+var ErrNoOwner = errors.New("the shard has no owner that responds")
+
+// sendToOwner is Request.SendToOwner.
+func (q *untypedQuestion) sendToOwner(ctx context.Context, key string, in any) (any, error) {
+	node := q.m.Home(key)
+	if node == "" && len(q.m.Peers()) > 0 {
+		return nil, ErrNoOwner
+	}
+	found, err := q.askAll(ctx, in, node)
+	if err != nil {
+		return nil, err
+	}
+	if len(found.All) != 1 {
+		return nil, ErrNoOwner
+	}
+	return found.All[0].Value, nil
 }
 
 // serve answers another machine.
@@ -36,13 +65,13 @@ func (q *untypedQuestion) serve(w http.ResponseWriter, r *http.Request, in any) 
 
 // askAll is Question.Ask.
 func (q *untypedQuestion) askAll(ctx context.Context, in any, node string) (*Answers[any], error) {
-	all := q.m.Peers()
+	ctx, all := q.sender(ctx), q.m.Peers()
 	if node != "" {
 		i := slices.IndexFunc(all, func(p peer.Peer) bool {
 			return p.Name == node || strconv.FormatUint(p.ID, 10) == node
 		})
 		if i < 0 {
-			return nil, admin.NotFound("unknown_node", fmt.Sprintf(
+			return nil, problem.New(http.StatusNotFound, "unknown_node", fmt.Sprintf(
 				"the broker has no node %q: /api/v1/nodes has the names", node)).
 				WithField("query.node")
 		}
@@ -61,7 +90,7 @@ func (q *untypedQuestion) askEach(ctx context.Context, in map[string]any) (*Answ
 		_, wanted := in[p.Name]
 		return !wanted
 	})
-	return q.ask(ctx, some, func(name string) any { return in[name] })
+	return q.ask(q.sender(ctx), some, func(name string) any { return in[name] })
 }
 
 func (q *untypedQuestion) ask(
@@ -90,11 +119,11 @@ func (q *untypedQuestion) ask(
 	asked.Wait()
 	out := &Answers[any]{}
 	for i, err := range errs {
-		if _, answered := errors.AsType[*admin.Problem](err); answered && len(all) == 1 {
+		if _, answered := errors.AsType[*problem.Problem](err); answered && len(all) == 1 {
 			return nil, err
 		}
 		if err != nil {
-			out.Missing = append(out.Missing, nameFor(ctx, all[i].Name))
+			out.Missing = append(out.Missing, q.m.nameFor(ctx, all[i].Name))
 			continue
 		}
 		out.All = append(out.All, answers[i])
@@ -121,7 +150,7 @@ func (q *untypedQuestion) at(ctx context.Context, p *peer.Peer, in any) (out any
 func (q *untypedQuestion) find(
 	ctx context.Context, in any, unknown string,
 ) (out any, node string, err error) {
-	all := q.m.Peers()
+	ctx, all := q.sender(ctx), q.m.Peers()
 	out, err = q.answer(ctx, in)
 	if len(all) == 0 || !hasCode(err, unknown) {
 		if i := slices.IndexFunc(all, isHere); i >= 0 {
@@ -156,11 +185,11 @@ func (q *untypedQuestion) search(
 	var missing []string
 	for range all {
 		a := <-answers
-		switch _, refused := errors.AsType[*admin.Problem](a.err); {
+		switch _, refused := errors.AsType[*problem.Problem](a.err); {
 		case a.err == nil || refused && !hasCode(a.err, unknown):
 			return a.out, a.from, a.err
 		case !refused:
-			missing = append(missing, nameFor(ctx, a.from))
+			missing = append(missing, q.m.nameFor(ctx, a.from))
 		}
 	}
 	slices.Sort(missing)
@@ -168,8 +197,8 @@ func (q *untypedQuestion) search(
 }
 
 // nameFor returns the name of a missing machine. The operators of tenants learn no names.
-func nameFor(ctx context.Context, name string) string {
-	if admin.TenantOf(ctx) != "" {
+func (m *Machines) nameFor(ctx context.Context, name string) string {
+	if m.operators.TenantOf(ctx) != "" {
 		return "(hidden)"
 	}
 	return name
@@ -178,7 +207,7 @@ func nameFor(ctx context.Context, name string) string {
 func isHere(p peer.Peer) bool { return p.Here }
 
 func hasCode(err error, code string) bool {
-	p, ok := errors.AsType[*admin.Problem](err)
+	p, ok := errors.AsType[*problem.Problem](err)
 	return ok && p.Code == code
 }
 
@@ -187,7 +216,7 @@ func doubt(unknown error, missing []string) error {
 	if len(missing) == 0 {
 		return unknown
 	}
-	return admin.NewProblem(http.StatusServiceUnavailable, "node_missing", fmt.Sprintf(
+	return problem.New(http.StatusServiceUnavailable, "node_missing", fmt.Sprintf(
 		"%v. But node %s is not responding, and may have it", unknown,
 		strings.Join(missing, " and ")))
 }

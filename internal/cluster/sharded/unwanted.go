@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
 // Unwanted returns the ids that no node names in its answer to wantedBy. It returns none unless all
@@ -12,7 +12,7 @@ import (
 func Unwanted(
 	ctx context.Context, wantedBy *fanout.Question[[]string, []string], ids []string,
 ) []string {
-	found, err := wantedBy.Ask(AsNode(ctx), ids, "")
+	found, err := wantedBy.Ask(ctx, ids, "")
 	if err != nil || len(found.Missing) > 0 {
 		return nil
 	}

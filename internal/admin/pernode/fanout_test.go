@@ -1,4 +1,4 @@
-package fanout_test
+package pernode_test
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/peer"
 )
 
@@ -39,6 +39,9 @@ func (v view) Peers() []peer.Peer {
 	}
 	return all
 }
+
+// Home puts each key on the node with that name.
+func (v view) Home(key string) string { return key }
 
 func (v view) Ask(_ context.Context, machine uint64) (net.Conn, error) {
 	here, there := net.Pipe()
@@ -221,7 +224,8 @@ func TestAFeedTellsWhatAllMachinesTell(t *testing.T) {
 	})
 	heard, enough := map[string]int{}, errors.New("enough")
 	err := feed.All(t.Context(), func(string) int { return 3 }, func(node string, _ int) error {
-		if heard[node]++; heard["a"]+heard["b"]+heard["c"] == 9 {
+		heard[node]++
+		if heard["a"]+heard["b"]+heard["c"] == 9 {
 			return enough
 		}
 		return nil
@@ -251,4 +255,29 @@ func TestWithoutAClusterAQuestionIsACall(t *testing.T) {
 	if out.text != "y" || node != "" || err != nil {
 		t.Errorf("got %+v from %q, %v", out, node, err)
 	}
+}
+
+func TestAnInternalRequestReachesTheOwnerWithoutItsOperator(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var requests []question
+		c := start(t, func(name string, m *fanout.Machines) {
+			requests = append(requests, fanout.AddInternal(m, "who",
+				func(ctx context.Context, _ string) (string, error) {
+					return name + admin.CallerOf(ctx).Name, nil
+				}))
+		})
+		ctx := admin.WithCaller(t.Context(), &admin.Caller{Name: "olga"})
+		for _, owner := range []string{"a", "b"} {
+			if got, err := requests[0].SendToOwner(ctx, owner, ""); got != owner || err != nil {
+				t.Errorf("%s: got %q, %v", owner, got, err)
+			}
+		}
+		c.lost[2].Store(true)
+		for _, owner := range []string{"c", ""} {
+			if _, err := requests[0].SendToOwner(ctx, owner, ""); !errors.Is(err, fanout.ErrNoOwner) {
+				t.Errorf("%q: got %v", owner, err)
+			}
+		}
+	})
 }

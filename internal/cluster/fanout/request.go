@@ -3,13 +3,9 @@ package fanout
 import (
 	"cmp"
 	"context"
+	"reflect"
 	"slices"
 )
-
-// Where is the parameter of operations that are about all machines.
-type Where struct {
-	Node string `query:"node" maxLength:"300" doc:"only the data of this cluster node: its name or ID, as in /nodes"`
-}
 
 // A Question is a function that every machine has under the same name. What it gets and returns
 // must survive as JSON.
@@ -19,7 +15,7 @@ type Where struct {
 type Question[I, O any] struct{ untyped *untypedQuestion }
 
 // Add adds a question with the function that answers it on this machine. Its ctx has the operator
-// who asks, see admin.CallerOf. An error for the operator is a *admin.Problem.
+// who asks, see admin.CallerOf. An error for the operator is a *problem.Problem.
 func Add[I, O any](
 	m *Machines, name string, answer func(context.Context, I) (O, error),
 ) *Question[I, O] {
@@ -30,8 +26,18 @@ func Add[I, O any](
 			return &out, err
 		},
 	}
-	handle[I, O](m, name, q.serve)
+	m.handle(name, reflect.TypeFor[I](), reflect.TypeFor[O](), q.serve)
 	return &Question[I, O]{q}
+}
+
+// AddInternal is Add for a request that the nodes send on their own behalf. It never carries an
+// operator, even if one has caused it.
+func AddInternal[I, O any](
+	m *Machines, name string, answer func(context.Context, I) (O, error),
+) *Question[I, O] {
+	q := Add(m, name, answer)
+	q.untyped.isInternal = true
+	return q
 }
 
 // An Answer is what one machine has answered.
@@ -51,6 +57,16 @@ type Answers[O any] struct {
 func (q *Question[I, O]) Ask(ctx context.Context, in I, node string) (*Answers[O], error) {
 	found, err := q.untyped.askAll(ctx, &in, node)
 	return typedAnswers[O](found), err
+}
+
+// SendToOwner sends the request to the node that owns the shard of a key, once. That node may have
+// lost the shard when the request arrives. The error is ErrNoOwner, or that of the node or of ctx.
+func (q *Question[I, O]) SendToOwner(ctx context.Context, key string, in I) (out O, _ error) {
+	found, err := q.untyped.sendToOwner(ctx, key, &in)
+	if err != nil {
+		return out, err
+	}
+	return *found.(*O), nil
 }
 
 // Each asks several machines at once, each about something else. in has the questions by the names

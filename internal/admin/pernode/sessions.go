@@ -1,4 +1,4 @@
-package fanout
+package pernode
 
 import (
 	"context"
@@ -6,14 +6,15 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
 // ShareSessions makes the session of a browser count on all machines.
-func (m *Machines) ShareSessions() {
-	q := Add(m, "session", func(_ context.Context, q admin.SessionQuery) (*accounts.User, error) {
-		return m.api.AnswerSession(q), nil
+func ShareSessions(a *admin.API, m *fanout.Machines) {
+	q := fanout.Add(m, "session", func(_ context.Context, q admin.SessionQuery) (*accounts.User, error) {
+		return a.AnswerSession(q), nil
 	})
-	m.api.Roam(admin.Roaming{
+	a.Roam(admin.Roaming{
 		Here: func() string {
 			for _, p := range m.Peers() {
 				if p.Here {

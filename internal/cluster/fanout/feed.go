@@ -6,12 +6,13 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/cluster/peer"
+	"github.com/uniomq/unio/internal/lib/problem"
 )
 
 // A Feed is a function that every machine has under the same name, and that tells one thing after
@@ -27,7 +28,7 @@ type Feed[I, O any] struct {
 func AddFeed[I, O any](
 	m *Machines, name string, tell func(ctx context.Context, in I, say func(O) error) error,
 ) *Feed[I, O] {
-	handle[I, O](m, name, func(w http.ResponseWriter, r *http.Request, in any) error {
+	m.handle(name, reflect.TypeFor[I](), reflect.TypeFor[O](), func(w http.ResponseWriter, r *http.Request, in any) error {
 		c, e, begun := http.NewResponseController(w), json.NewEncoder(w), false
 		err := tell(r.Context(), *in.(*I), func(v O) error {
 			begun = true
@@ -105,7 +106,7 @@ func (f *Feed[I, O]) Others(
 		running.Go(func() {
 			defer func() {
 				if v := recover(); v != nil {
-					f.m.api.Panicked("the feed "+f.name+" of another node", v)
+					f.m.operators.Panicked("the feed "+f.name+" of another node", v)
 				}
 			}()
 			f.follow(ctx, p.ID, func() I {
@@ -156,7 +157,7 @@ func (f *Feed[I, O]) hear(
 ) (done bool, err error) {
 	body, err := send(ctx, f.m, from, f.name, in)
 	if err != nil {
-		p, answered := errors.AsType[*admin.Problem](err)
+		p, answered := errors.AsType[*problem.Problem](err)
 		return answered && p.Status < http.StatusInternalServerError, err
 	}
 	defer body.Close()

@@ -9,15 +9,13 @@ package sharded
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/admin/fanout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -25,8 +23,6 @@ import (
 
 // ErrUnavailable means that the store or the owner of a shard cannot answer now.
 var ErrUnavailable = fmt.Errorf("the store cannot answer now: %w", mqtt.ServerUnavailable)
-
-var errNoOwner = errors.New("the shard has no owner that responds")
 
 const (
 	batch     = 256 // keys in one request
@@ -37,7 +33,6 @@ const (
 type Values struct {
 	broker   *broker.Broker
 	machines *fanout.Machines
-	home     func(key string) string
 
 	get    *Question[read, found]
 	change *Question[write, bool]
@@ -47,16 +42,15 @@ type Values struct {
 	slots sync.Map                    // by node: a channel that bounds the open requests
 }
 
-// New returns the Values of a broker. home returns the name of the node that owns the shard of a
-// key, as cluster.Part.Home does.
-func New(b *broker.Broker, m *fanout.Machines, home func(key string) string) *Values {
-	v := &Values{broker: b, machines: m, home: home}
+// New returns the Values of a broker.
+func New(b *broker.Broker, m *fanout.Machines) *Values {
+	v := &Values{broker: b, machines: m}
 	for i := range v.turns {
 		v.turns[i] = make(chan struct{}, 1)
 	}
 	v.get = Add(v, "values-get", func(r read) string { return r.Key }, v.getHere)
 	v.change = Add(v, "values-write", func(w write) string { return w.Key }, v.writeHere)
-	v.scan = fanout.Add(m, "values-scan", v.scanHere)
+	v.scan = fanout.AddInternal(m, "values-scan", v.scanHere)
 	return v
 }
 
@@ -92,12 +86,12 @@ type Question[I, O any] struct {
 func Add[I, O any](
 	v *Values, name string, key func(I) string, answer func(context.Context, []I) ([]O, error),
 ) *Question[I, O] {
-	return &Question[I, O]{v: v, key: key, q: fanout.Add(v.machines, name,
+	return &Question[I, O]{v: v, key: key, q: fanout.AddInternal(v.machines, name,
 		func(ctx context.Context, items []I) ([]O, error) {
 			owned := v.Owned()
 			for _, item := range items {
 				if !owned.Has(store.ShardOf(key(item))) {
-					return nil, errNoOwner
+					return nil, fanout.ErrNoOwner
 				}
 			}
 			return answer(ctx, items)
@@ -124,7 +118,7 @@ func (q *Question[I, O]) askOwners(ctx context.Context, items []I, out []O, done
 	byNode := make(map[string][]int)
 	for i, item := range items {
 		if !done[i] {
-			node := q.v.home(q.key(item))
+			node := q.v.machines.Home(q.key(item))
 			byNode[node] = append(byNode[node], i)
 		}
 	}
@@ -146,10 +140,8 @@ func (q *Question[I, O]) askOwners(ctx context.Context, items []I, out []O, done
 	return failed
 }
 
+// askNode sends items that had one owner, node, a moment ago.
 func (q *Question[I, O]) askNode(ctx context.Context, node string, items []I) ([]O, error) {
-	if _, version := q.v.broker.Shards(); node == "" && version != 0 {
-		return nil, errNoOwner
-	}
 	if node != q.v.machines.Here() {
 		slots, _ := q.v.slots.LoadOrStore(node, make(chan struct{}, fanout.IdleConnections))
 		leave, err := Enter(ctx, slots.(chan struct{}))
@@ -158,19 +150,16 @@ func (q *Question[I, O]) askNode(ctx context.Context, node string, items []I) ([
 		}
 		defer leave()
 	}
-	found, err := q.q.Ask(ctx, items, node)
-	if err != nil {
-		return nil, err
+	results, err := q.q.SendToOwner(ctx, q.key(items[0]), items)
+	if err == nil && len(results) != len(items) {
+		return nil, fanout.ErrNoOwner
 	}
-	if len(found.All) != 1 || len(found.All[0].Value) != len(items) {
-		return nil, errNoOwner
-	}
-	return found.All[0].Value, nil
+	return results, err
 }
 
 // retry calls try until it succeeds. Without a cluster, an error will not go away.
 func (v *Values) retry(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(AsNode(ctx), fanout.Patience)
+	ctx, cancel := context.WithTimeout(ctx, fanout.Patience)
 	defer cancel()
 	for {
 		err := try(ctx)
@@ -183,9 +172,6 @@ func (v *Values) retry(ctx context.Context, try func(context.Context) error) err
 		}
 	}
 }
-
-// AsNode returns a context for questions that the node itself asks, and no operator.
-func AsNode(ctx context.Context) context.Context { return admin.WithCaller(ctx, new(admin.Caller)) }
 
 // Enter waits for a place in a channel that is used as a semaphore.
 func Enter(ctx context.Context, places chan struct{}) (leave func(), _ error) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
 )
@@ -39,7 +40,8 @@ func (v *Values) getHere(_ context.Context, reads []read) ([]found, error) {
 		if err != nil {
 			return nil, err
 		}
-		if all[i].Data = data; r.Compare {
+		all[i].Data = data
+		if r.Compare {
 			all[i] = found{Digest: DigestOf(data)}
 		}
 	}
@@ -176,7 +178,8 @@ func (v *Values) ScanOwned(ctx context.Context, r store.Range, limit int) ([]sto
 }
 
 func (v *Values) scanHere(ctx context.Context, s span) (p page, _ error) {
-	if p.Shards = v.Owned(); p.Shards.Empty() {
+	p.Shards = v.Owned()
+	if p.Shards.Empty() {
 		return p, nil
 	}
 	err := v.broker.Store().Scan(s.Range, func(key string, data []byte) bool {
@@ -202,7 +205,7 @@ func (v *Values) Scan(ctx context.Context, r store.Range, limit int) ([]store.Va
 			all, sets = append(all, a.Value.Values...), append(sets, a.Value.Shards)
 		}
 		if !Complete(sets...) {
-			return errNoOwner
+			return fanout.ErrNoOwner
 		}
 		return nil
 	})
