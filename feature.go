@@ -25,7 +25,7 @@ import (
 type feature struct {
 	part.Part
 
-	routes   func(*admin.API, *fanout.Machines)
+	routes   func(*admin.API, *fanout.Nodes)
 	problems func(*admin.Caller) []api.Finding
 	// watchesProblems reports whether the checks for problems must run often.
 	watchesProblems func() bool
@@ -81,7 +81,7 @@ func (l featureList) parts() (all part.List) {
 	return all
 }
 
-func (l featureList) routes(a *admin.API, m *fanout.Machines) {
+func (l featureList) routes(a *admin.API, m *fanout.Nodes) {
 	for _, f := range l {
 		if f.routes != nil {
 			f.routes(a, m)

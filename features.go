@@ -71,7 +71,7 @@ type services struct {
 	limiter      *limit.Limiter // set by its feature
 	things       *things.Things
 	learning     *learnapi.Feature
-	machines     *fanout.Machines
+	nodes        *fanout.Nodes
 	values       *sharded.Values
 	bans         *guard.List
 	retired      *retired.Keeper  // set by its feature
@@ -232,7 +232,7 @@ func catalogFeature(v *services) feature {
 
 func streamsFeature(v *services) feature {
 	v.streams = stream.New(stream.Options{
-		Catalog: v.catalog, Machines: v.machines,
+		Catalog: v.catalog, Nodes: v.nodes,
 	})
 	f := streams.Feature{Streams: v.streams, Compile: v.flows.CompileQuery, Tenants: v.tenants}
 	return feature{
@@ -337,6 +337,6 @@ func topicCountFeature(*services) feature {
 
 func (v *services) logHost() logset.Host {
 	return logset.Host{
-		Log: v.log, Broker: v.broker, Cluster: v.cluster, Machines: v.machines, Retired: v.retired,
+		Log: v.log, Broker: v.broker, Cluster: v.cluster, Nodes: v.nodes, Retired: v.retired,
 	}
 }

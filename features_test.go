@@ -67,7 +67,7 @@ func (c *counter) Metrics() []metrics.Metric {
 		func(n int64, add metrics.Adder) { add(float64(n)) })}
 }
 
-func (c *counter) Routes(a *admin.API, _ *fanout.Machines) {
+func (c *counter) Routes(a *admin.API, _ *fanout.Nodes) {
 	admin.Add(a, accounts.WriteConfig,
 		admin.Describe(http.MethodPost, "/counter", "count", "Counter", "Count"),
 		func(context.Context, *struct{}) (*struct{}, error) {

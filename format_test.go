@@ -15,7 +15,7 @@ import (
 func TestQuestionsOfOperatorsKeepTheirLevel(t *testing.T) {
 	s := newServer(t, servertest.OnSockets(t, "a"), nil)
 	var now []string
-	types := s.machines.Types()
+	types := s.nodes.Types()
 	for _, name := range slices.Sorted(maps.Keys(types)) {
 		now = append(now, golden.Shape(name+" ", types[name])...)
 	}

@@ -24,7 +24,7 @@ func (s *Server) sources() api.Sources {
 	return api.Sources{
 		Logger: s.log,
 		Broker: s.broker, Reasons: s.reasons, Timeline: s.timeline, Traces: s.traces,
-		Access: s.access, Cluster: s.cluster, Files: s.cluster.Files, Machines: s.machines,
+		Access: s.access, Cluster: s.cluster, Files: s.cluster.Files, Nodes: s.nodes,
 		Recent: s.sys.Recent, Ready: s.ready, Fault: s.fault, Damaged: s.engine.Damaged,
 		Version:   s.version,
 		Listeners: s.listening.Listeners, CertificateEnds: s.listening.CertificateEnds,

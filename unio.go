@@ -166,7 +166,7 @@ type Server struct {
 	listening *transport.Listening
 	admin     *admin.Part
 	operators *accounts.Accounts
-	machines  *fanout.Machines
+	nodes     *fanout.Nodes
 	incidents *incident.Log
 
 	failed  chan error  // the error of a listener that ended by itself, or of the store
@@ -231,7 +231,7 @@ func (s *Server) make() {
 	s.incidents = incident.New(log)
 	s.cluster = cluster.New(log, b, cluster.Handlers{
 		Describe: func() any { return new(s.sources()).Describe() },
-		Answer:   func(c net.Conn) { s.machines.Serve(c) }, Failed: s.fail,
+		Answer:   func(c net.Conn) { s.nodes.Serve(c) }, Failed: s.fail,
 		TakeKeys: func(keys []string) []string { return s.features.takeKeys(keys) },
 	})
 	s.cluster.Network, s.cluster.FS = s.machine.Network, s.machine.FS
@@ -252,17 +252,17 @@ func (s *Server) make() {
 		Log: log, Audit: s.access.Audit.Write, Version: s.version,
 		Manual: func() http.Handler { return s.Manual }, Network: s.machine.Network,
 	}, b, s.fail)
-	s.machines = fanout.New(s.admin.API, s.cluster)
-	pernode.ShareSessions(s.admin.API, s.machines)
-	values, keys := sharded.New(b, s.machines), &keyring.Ring{Cluster: s.cluster}
+	s.nodes = fanout.New(s.admin.API, s.cluster)
+	pernode.ShareSessions(s.admin.API, s.nodes)
+	values, keys := sharded.New(b, s.nodes), &keyring.Ring{Cluster: s.cluster}
 	s.tenants = tenant.New(tenant.Options{
 		Log: log, Broker: b, Authorizer: s.access.Judge(), Gate: s.access.Gate,
-		Machines: s.machines, Disown: s.admin.DeleteTenant,
+		Nodes: s.nodes, Disown: s.admin.DeleteTenant,
 		Values: values, Upgraded: s.cluster.Upgraded,
 	})
 	s.access.Tenants = s.tenants
 	devices := things.New(things.Options{
-		On: s.first.Things, Log: log, Broker: b, Access: s.access, Machines: s.machines,
+		On: s.first.Things, Log: log, Broker: b, Access: s.access, Nodes: s.nodes,
 		Values: values, Tenants: s.tenants, Keys: keys, Upgraded: s.cluster.Upgraded,
 		TenantClient: s.tenantClientOf, ClusterLevel: s.cluster.Level,
 	})
@@ -274,7 +274,7 @@ func (s *Server) make() {
 		authorizer: s.learning.Observing(s.access.Judge()), client: s.clientOf, alone: s.alone,
 		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
 		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,
-		ownsProcess: func() bool { return s.OwnsProcess }, machines: s.machines,
+		ownsProcess: func() bool { return s.OwnsProcess }, nodes: s.nodes,
 		values: values, bans: s.access.Imposed, learning: s.learning, network: s.machine.Network,
 		crashes:        s.crashes,
 		checker:        s.learning.Trying(s.access.Judge()),
@@ -314,12 +314,12 @@ func (s *Server) make() {
 			Denied: func(a broker.Access) { s.observer.Events(false).Denied(a) },
 		},
 	})
-	s.sys.Routes(s.admin.API, s.machines)
+	s.sys.Routes(s.admin.API, s.nodes)
 	s.tenants.Routes(s.admin.API)
 	operations = api.Mount(s.admin.API, s.sources())
 	s.admin.UseTenants(tenantsOfOperators{s.tenants})
 	s.tenants.OnDelete(operations.ForgetTenant)
-	s.features.routes(s.admin.API, s.machines)
+	s.features.routes(s.admin.API, s.nodes)
 	s.parts = part.List{
 		s.eventLog, // it closes last, when all clients have left
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,

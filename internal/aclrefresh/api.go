@@ -13,7 +13,7 @@ import (
 )
 
 // Routes lets operators ask for a refresh.
-func (p *Part) Routes(a *admin.API, m *fanout.Machines) {
+func (p *Part) Routes(a *admin.API, m *fanout.Nodes) {
 	refreshLocal := func(ctx context.Context, s Selection) ([]Refreshed, error) {
 		done := make(chan Refreshed, 1)
 		// The refresh goes on if the operator stops waiting.
@@ -29,7 +29,7 @@ func (p *Part) Routes(a *admin.API, m *fanout.Machines) {
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPost, "/acl/refresh",
 		"refresh-acl", "Settings", "Fetch the ACLs of connected clients from their backends"),
 		func(ctx context.Context, s *Selection) (*admin.Items[Refreshed], error) {
-			found, err := request.Ask(ctx, *s, "")
+			found, err := request.Send(ctx, *s, "")
 			if err != nil {
 				return nil, err
 			}

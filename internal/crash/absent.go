@@ -25,7 +25,7 @@ type name struct{ tenant, id string }
 
 // absentees are the clients that were connected at a crash, and have not connected since.
 type absentees struct {
-	question *fanout.Question[[]eventlog.Client, []eventlog.Client]
+	question *fanout.Request[[]eventlog.Client, []eventlog.Client]
 
 	mu      sync.Mutex
 	missing map[name]eventlog.Client
@@ -121,7 +121,7 @@ func (w *Watch) findConnected(wanted []eventlog.Client) bool {
 		w.absent.remove(found)
 		return true
 	}
-	found, err := w.absent.question.Ask(ctx, wanted, "")
+	found, err := w.absent.question.Send(ctx, wanted, "")
 	if err != nil {
 		return false
 	}

@@ -177,7 +177,7 @@ func (w *Watch) Close(context.Context) error {
 }
 
 // Routes adds the question by which a node finds its clients on the others.
-func (w *Watch) Routes(_ *admin.API, m *fanout.Machines) {
+func (w *Watch) Routes(_ *admin.API, m *fanout.Nodes) {
 	w.absent.question = fanout.AddInternal(m, "connected-clients", w.connectedHere)
 }
 

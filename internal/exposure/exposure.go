@@ -139,7 +139,7 @@ type listenerQuery struct {
 }
 
 // Routes adds the operations that dismiss the problem of a listener, and take that back.
-func (f *Feature) Routes(a *admin.API, _ *fanout.Machines) {
+func (f *Feature) Routes(a *admin.API, _ *fanout.Nodes) {
 	const path = "/problems/dismissed/anonymous"
 	admin.Add(a, accounts.WriteConfig, admin.Describe(http.MethodPut, path, "dismiss-anonymous",
 		"Why", "Accept that a listener is open to anonymous clients"),

@@ -25,7 +25,7 @@ type ActiveLimit struct {
 }
 
 // Routes adds the route that lists the limits, and the request by which nodes exchange their usage.
-func (l *Limiter) Routes(a *admin.API, m *fanout.Machines) {
+func (l *Limiter) Routes(a *admin.API, m *fanout.Nodes) {
 	l.register(m)
 	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, "/limits", "list-limits",
 		"Settings", "List each node's limits, and how often they have acted"),

@@ -26,9 +26,9 @@ type usageReport = map[uint64]float64
 // not answer counts as using nothing.
 type clusterUsage struct {
 	// nodes reaches the nodes of the cluster.
-	nodes *fanout.Machines
+	nodes *fanout.Nodes
 	// reportRequest asks the nodes how much of each limit their clients use.
-	reportRequest *fanout.Question[struct{}, usageReport]
+	reportRequest *fanout.Request[struct{}, usageReport]
 	// lastMeasured is when this node last measured its usage.
 	lastMeasured time.Time
 	// clustered is true if the broker was part of a cluster when a client's limits on storage and
@@ -42,7 +42,7 @@ type clusterUsage struct {
 }
 
 // register makes this node answer the other nodes' requests for its report.
-func (s *clusterUsage) register(m *fanout.Machines) {
+func (s *clusterUsage) register(m *fanout.Nodes) {
 	s.nodes = m
 	s.reportRequest = fanout.Add(m, "limit-usage",
 		func(context.Context, struct{}) (usageReport, error) { return *s.localReport.Load(), nil })
@@ -116,7 +116,7 @@ func (s *clusterUsage) fetchReports() {
 	defer cancel()
 	ctx = admin.WithCaller(ctx, new(admin.Caller))
 	// After an error, the answers that came in time are still used.
-	answers, _ := s.reportRequest.Ask(ctx, struct{}{}, "")
+	answers, _ := s.reportRequest.Send(ctx, struct{}{}, "")
 	if answers == nil {
 		return
 	}

@@ -15,16 +15,16 @@ import (
 )
 
 // Routes adds the pages for Prometheus and the operations about numbers to the admin listeners.
-func (s *Part) Routes(a *admin.API, m *fanout.Machines) {
+func (s *Part) Routes(a *admin.API, m *fanout.Nodes) {
 	const tag = "Numbers"
-	s.cluster = &nodes{Machines: m, features: s.Features}
+	s.cluster = &nodes{Nodes: m, features: s.Features}
 	s.cluster.addQuestions(s)
 	a.Handle("GET /metrics", accounts.ReadClients, s.Handler())
 	a.Handle("GET /metrics/clients", accounts.ReadClients, s.ClientsHandler())
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/stats", "get-stats", tag,
 		"Get all metrics, as in /metrics. In a cluster they are summed across nodes"),
 		func(ctx context.Context, in *pernode.Where) (*admin.Items[Stat], error) {
-			found, err := s.cluster.stats.Ask(ctx, struct{}{}, in.Node)
+			found, err := s.cluster.stats.Send(ctx, struct{}{}, in.Node)
 			if err != nil {
 				return nil, err
 			}

@@ -20,10 +20,10 @@ import (
 // nodes has the questions about numbers.
 type nodes struct {
 	features []Metric
-	*fanout.Machines
-	stats *fanout.Question[struct{}, []Stat]
-	chart *fanout.Question[chartQuery, *packedChart]
-	tree  *fanout.Question[struct{}, map[string]int64]
+	*fanout.Nodes
+	stats *fanout.Request[struct{}, []Stat]
+	chart *fanout.Request[chartQuery, *packedChart]
+	tree  *fanout.Request[struct{}, map[string]int64]
 
 	mu     sync.Mutex // held while recent is made
 	recent Chart
@@ -31,13 +31,13 @@ type nodes struct {
 }
 
 func (c *nodes) addQuestions(s *Part) {
-	c.stats = fanout.Add(c.Machines, "stats",
+	c.stats = fanout.Add(c.Nodes, "stats",
 		func(context.Context, struct{}) ([]Stat, error) { return s.Stats(), nil })
-	c.chart = fanout.Add(c.Machines, "chart",
+	c.chart = fanout.Add(c.Nodes, "chart",
 		func(_ context.Context, q chartQuery) (*packedChart, error) {
 			return pack(s.history.Range(q.Names, q.From, q.To, q.Points)), nil
 		})
-	c.tree = fanout.Add(c.Machines, "sys",
+	c.tree = fanout.Add(c.Nodes, "sys",
 		func(context.Context, struct{}) (map[string]int64, error) { return s.tree.summands(), nil })
 }
 
@@ -159,7 +159,7 @@ func (c *nodes) history(
 	if newest := time.Now().Add(-late); node == "" && q.To.After(newest) {
 		q.To = newest
 	}
-	found, err := c.chart.Ask(ctx, q, node)
+	found, err := c.chart.Send(ctx, q, node)
 	if err != nil || len(found.All) == 0 {
 		return Chart{Series: map[string]Curve{}}, found, err
 	}
@@ -280,7 +280,7 @@ func (s *Part) sums(ctx context.Context, due <-chan struct{}) {
 		case <-ctx.Done():
 			return
 		}
-		found, err := s.cluster.tree.Ask(ctx, struct{}{}, "")
+		found, err := s.cluster.tree.Send(ctx, struct{}{}, "")
 		if err != nil {
 			continue
 		}

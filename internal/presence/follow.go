@@ -21,7 +21,7 @@ const silenceTimeout = 3 * heartbeatInterval
 const localNode = ""
 
 // Routes lets the nodes of a cluster subscribe to this node's roster.
-func (p *Part) Routes(_ *admin.API, m *fanout.Machines) {
+func (p *Part) Routes(_ *admin.API, m *fanout.Nodes) {
 	p.nodes = m
 	p.rosterFeed = fanout.AddFeed(m, "presence",
 		func(ctx context.Context, _ struct{}, send func(update) error) error {

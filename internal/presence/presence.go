@@ -52,7 +52,7 @@ type Part struct {
 	// this node takes over, because they may have missed some.
 	repeater repeater
 	// nodes reaches the nodes of the cluster.
-	nodes *fanout.Machines
+	nodes *fanout.Nodes
 	// rosterFeed streams the roster of a node to the nodes that follow it.
 	rosterFeed *fanout.Feed[struct{}, update]
 	// following has the name of each node that this node follows. The value is true while that node

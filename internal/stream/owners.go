@@ -84,7 +84,7 @@ type head struct {
 const (
 	retryTime = 50 * time.Millisecond
 	// pollTime is how long an owner holds a request for a head.
-	pollTime = fanout.Patience / 2
+	pollTime = fanout.Timeout / 2
 	// remoteReads is how many requests for pages a node has open at other nodes.
 	remoteReads = fanout.IdleConnections
 )
@@ -95,10 +95,10 @@ var errNotHere = errors.New("no node has opened the partition")
 type owners struct {
 	local sync.Map // It has the open partitions of this node, by the ids of their logs.
 
-	machines *fanout.Machines
-	read     *fanout.Question[request, answer]
-	poll     *fanout.Question[head, head]
-	slots    chan struct{} // This semaphore has remoteReads places.
+	nodes *fanout.Nodes
+	read  *fanout.Request[request, answer]
+	poll  *fanout.Request[head, head]
+	slots chan struct{} // This semaphore has remoteReads places.
 
 	ctx     context.Context // It ends at close.
 	cancel  context.CancelFunc
@@ -107,9 +107,9 @@ type owners struct {
 	polls   map[head]chan struct{} // Each channel is closed when its head may have changed.
 }
 
-func newOwners(m *fanout.Machines) *owners {
+func newOwners(m *fanout.Nodes) *owners {
 	o := &owners{
-		machines: m, slots: make(chan struct{}, remoteReads),
+		nodes: m, slots: make(chan struct{}, remoteReads),
 		polls: make(map[head]chan struct{}),
 	}
 	o.ctx, o.cancel = context.WithCancel(context.Background())
@@ -142,7 +142,7 @@ func (o *owners) ask(ctx context.Context, q request, exists func() bool) (answer
 		switch {
 		case err == nil:
 			return a, nil
-		case time.Since(began) > fanout.Patience || o.ctx.Err() != nil:
+		case time.Since(began) > fanout.Timeout || o.ctx.Err() != nil:
 			return a, fmt.Errorf("%w: %s", ErrUnavailable, err.Error())
 		case !clock.Sleep(ctx, retryTime):
 			return a, ctx.Err()
@@ -175,8 +175,8 @@ func (o *owners) askOnce(ctx context.Context, q request) (answer, error) {
 
 // isElsewhere reports whether another node owns a log.
 func (o *owners) isElsewhere(id string) bool {
-	node := o.machines.Home(id)
-	return node != "" && node != o.machines.Here()
+	node := o.nodes.Home(id)
+	return node != "" && node != o.nodes.Here()
 }
 
 // answerRead answers another node. An answer without an epoch asks it to try again, which is normal

@@ -53,7 +53,7 @@ func (h *site) makeParts() {
 		Alone: func(f func() error) error { return f() }, ParseFile: flowfile.ParseLogs,
 	})
 	h.Streams = New(Options{
-		Catalog: c, Machines: fanout.New(admin.NewPart(admin.Options{}, nil, nil).API, nil),
+		Catalog: c, Nodes: fanout.New(admin.NewPart(admin.Options{}, nil, nil).API, nil),
 	})
 	h.parts = part.List{c, h.Streams}
 }

@@ -43,8 +43,8 @@ var (
 
 // Options are what streams need of a server. A caller that only calls Prepare needs only Catalog.
 type Options struct {
-	Catalog  *catalog.Catalog
-	Machines *fanout.Machines
+	Catalog *catalog.Catalog
+	Nodes   *fanout.Nodes
 }
 
 // Streams is the part of a server that runs all its streams.
@@ -71,7 +71,7 @@ type running struct {
 func New(o Options) *Streams {
 	s := &Streams{Catalog: o.Catalog}
 	s.logs = logset.New(o.Catalog.Host, catalog.StreamIDs, catalog.RetiredOwner)
-	s.owners = newOwners(o.Machines)
+	s.owners = newOwners(o.Nodes)
 	s.running.Store(new(map[string]*running))
 	return s
 }

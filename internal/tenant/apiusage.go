@@ -100,7 +100,7 @@ func (ts *Tenants) getUsage(ctx context.Context, in *usageQuery) (*usageAnswer, 
 		return nil, err
 	}
 	var r UsageReport
-	flushed, err := ts.flushUsageRequest.Ask(ctx, q.Tenant, "")
+	flushed, err := ts.flushUsageRequest.Send(ctx, q.Tenant, "")
 	if err == nil {
 		if admin.TenantOf(ctx) == "" {
 			r.Missing = flushed.Missing

@@ -81,7 +81,7 @@ func (ts *Tenants) updateRecord(
 // announceChange tells all nodes that a tenant has changed. A node that fails to apply the change
 // tries again in poll.
 func (ts *Tenants) announceChange(ctx context.Context, name string) {
-	_, _ = ts.changeRequest.Ask(context.WithoutCancel(ctx), name, "")
+	_, _ = ts.changeRequest.Send(context.WithoutCancel(ctx), name, "")
 }
 
 // setUser stores the password hash of a user, or deletes the user if hash is empty. Clients with

@@ -236,7 +236,7 @@ type endedSessions struct {
 func (ts *Tenants) endSessions(
 	ctx context.Context, names []string,
 ) (hadSessions map[string]bool, _ error) {
-	answers, err := ts.endSessionsRequest.Ask(ctx, names, "")
+	answers, err := ts.endSessionsRequest.Send(ctx, names, "")
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func TestARoomEndsAfterAWeekWithoutUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, m := broker.Make(), fanout.New(nil, nil)
 		ts := New(Options{
-			Log: slog.New(slog.DiscardHandler), Broker: b, Machines: m,
+			Log: slog.New(slog.DiscardHandler), Broker: b, Nodes: m,
 			Values:   sharded.New(b, m),
 			Upgraded: func() error { return nil }, Disown: func(string) error { return nil },
 		})

@@ -46,7 +46,7 @@ type Options struct {
 	// Gate bounds the CPU time that is spent on hashing passwords.
 	Gate *auth.Gate
 	// Machines reaches the nodes of the cluster.
-	Machines *fanout.Machines
+	Nodes *fanout.Nodes
 	// Values is the cluster's key-value store, which has the tenants, their users and their usage.
 	Values *sharded.Values
 	// Upgraded returns an error while a node of the cluster runs a release without tenants.
@@ -71,13 +71,13 @@ type Tenants struct {
 	storedElsewhere []func() map[string]int64
 	// changeRequest tells the nodes that the state, limits, rules or users of the named tenant have
 	// changed.
-	changeRequest *fanout.Question[string, struct{}]
+	changeRequest *fanout.Request[string, struct{}]
 	// endSessionsRequest asks the nodes to end the sessions of the named tenants, which are being
 	// deleted.
-	endSessionsRequest *fanout.Question[[]string, endedSessions]
+	endSessionsRequest *fanout.Request[[]string, endedSessions]
 	// flushUsageRequest asks the nodes to store the usage of the named tenant, or of all tenants if
 	// the name is empty.
-	flushUsageRequest *fanout.Question[string, struct{}]
+	flushUsageRequest *fanout.Request[string, struct{}]
 	// deletionSteps are the functions by which other components remove their data of a deleted
 	// tenant. OnDelete adds them.
 	deletionSteps []func(context.Context, string) error
@@ -117,13 +117,13 @@ type Tenants struct {
 func New(o Options) *Tenants {
 	ts := &Tenants{
 		opts: o, held: make(map[string]*heldTenant), sysDue: make(map[*heldTenant]bool),
-		deletions: make(map[string]*deletion), usage: usage.New(o.Values, o.Machines.Here),
+		deletions: make(map[string]*deletion), usage: usage.New(o.Values, o.Nodes.Here),
 		sysWake: make(chan struct{}, 1), deletionWake: make(chan struct{}, 1), stop: func() {},
 		userCounts: make(map[string]int),
 	}
-	ts.changeRequest = fanout.AddInternal(o.Machines, "tenant-changed", ts.onChangeAnnounced)
-	ts.endSessionsRequest = fanout.AddInternal(o.Machines, "tenant-clear", ts.endLocalSessions)
-	ts.flushUsageRequest = fanout.AddInternal(o.Machines, "tenant-usage",
+	ts.changeRequest = fanout.AddInternal(o.Nodes, "tenant-changed", ts.onChangeAnnounced)
+	ts.endSessionsRequest = fanout.AddInternal(o.Nodes, "tenant-clear", ts.endLocalSessions)
+	ts.flushUsageRequest = fanout.AddInternal(o.Nodes, "tenant-usage",
 		func(ctx context.Context, name string) (struct{}, error) {
 			ts.sampleStoredBytes(name, clock.Now())
 			return struct{}{}, ts.flushUsage(ctx, name, clock.Now())

@@ -12,7 +12,7 @@ import (
 // acknowledge the requests to its shards, and ignore them.
 func (t *Things) watchPeers(ctx context.Context) {
 	for ok := true; ok; ok = clock.Sleep(ctx, time.Second) {
-		answers, err := t.enabledRequest.Ask(ctx, struct{}{}, "")
+		answers, err := t.enabledRequest.Send(ctx, struct{}{}, "")
 		if err != nil {
 			continue
 		}

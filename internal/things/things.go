@@ -48,7 +48,7 @@ type Options struct {
 	// Access authenticates clients, applies policies and writes the audit log.
 	Access *access.Access
 	// Machines reaches the nodes of the cluster.
-	Machines *fanout.Machines
+	Nodes *fanout.Nodes
 	// Values is the cluster's key-value store, which has the data of all device services.
 	Values *sharded.Values
 	// Tenants keeps a tenant in memory during a request, and has its things removed when it is
@@ -87,7 +87,7 @@ type Things struct {
 	// is not called again then.
 	allUpgraded atomic.Bool
 	// enabledRequest asks each node whether it has the option things.
-	enabledRequest *fanout.Question[struct{}, bool]
+	enabledRequest *fanout.Request[struct{}, bool]
 	// peerErr points to an error that names a node without the option things. It is nil, or points
 	// to nil, if no such node is known. See watchPeers.
 	peerErr atomic.Pointer[error]
@@ -109,7 +109,7 @@ func New(o Options) *Things {
 		Broker: o.Broker, Ready: t.checkAvailable, Registry: r, Shadows: shadows,
 		Jobs:         jobs.New(s, r),
 		Provisioning: provision.New(o.Log, s, r, t.hookPolicy),
-		Fleet:        fleet.New(o.Broker, s, shadows, o.Machines),
+		Fleet:        fleet.New(o.Broker, s, shadows, o.Nodes),
 		Shards:       s,
 		Streams:      streams.New(s, t.files),
 		Rules:        rules.New(s),
@@ -117,8 +117,8 @@ func New(o Options) *Things {
 	}
 	t.Jobs.UseStore(t.files)
 	t.unserved = newUnserved(o, s)
-	t.logins = login.New(o.Broker, s, r, o.Machines, t.checkUpgraded)
-	t.enabledRequest = fanout.AddInternal(o.Machines, "things-enabled",
+	t.logins = login.New(o.Broker, s, r, o.Nodes, t.checkUpgraded)
+	t.enabledRequest = fanout.AddInternal(o.Nodes, "things-enabled",
 		func(context.Context, struct{}) (bool, error) { return o.On, nil })
 	o.Tenants.OnDelete(t.purge)
 	if o.On {
@@ -236,7 +236,7 @@ func (t *Things) Shadow(ctx context.Context, tenant, thing, name string) ([]byte
 func (t *Things) StoredByTenant() map[string]int64 { return t.shards.StoredByTenant() }
 
 // Routes adds the operations of the admin API.
-func (t *Things) Routes(a *admin.API, _ *fanout.Machines) {
+func (t *Things) Routes(a *admin.API, _ *fanout.Nodes) {
 	api.Mount(a, api.Sources{
 		Services: &t.Services, On: t.opts.On, Tenants: t.opts.Tenants,
 		TenantClient: t.opts.TenantClient,

@@ -45,7 +45,7 @@ type unserved struct {
 	// shards bounds the concurrent requests of each tenant.
 	shards *shard.Service
 	// subscribedRequest asks each node whether it has a subscription that matches a topic.
-	subscribedRequest *fanout.Question[string, bool]
+	subscribedRequest *fanout.Request[string, bool]
 	// count is the number of requests so far.
 	count atomic.Int64
 
@@ -62,7 +62,7 @@ func newUnserved(o Options, s *shard.Service) *unserved {
 		log: o.Log, broker: o.Broker, shards: s,
 		logLimits:    make(map[string]*rate.Sometimes),
 		subscribedAt: make(map[[2]string]time.Time),
-		subscribedRequest: fanout.AddInternal(o.Machines, "things-subscribed",
+		subscribedRequest: fanout.AddInternal(o.Nodes, "things-subscribed",
 			func(_ context.Context, topic string) (bool, error) {
 				return len(o.Broker.MatchingFilters(topic)) > 0, nil
 			}),
@@ -160,7 +160,7 @@ func (u *unserved) askNodes(c iot.Call, topic string) bool {
 		return true
 	}
 	defer end()
-	answers, err := u.subscribedRequest.Ask(ctx, topic, "")
+	answers, err := u.subscribedRequest.Send(ctx, topic, "")
 	return err != nil || len(answers.Missing) > 0 ||
 		slices.ContainsFunc(answers.All, func(a fanout.Answer[bool]) bool { return a.Value })
 }

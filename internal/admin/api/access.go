@@ -52,7 +52,7 @@ func (s *Sources) mountAccess(a *admin.API) {
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/certificates",
 		"list-certificates", tag, "List the certificates of all listeners, with their expiry "+
 			"dates"),
-		pernode.ListOfOne(s.Machines, "certificates", func() (all []Certificate) {
+		pernode.ListOfOne(s.Nodes, "certificates", func() (all []Certificate) {
 			for _, c := range s.Certificates() {
 				all = append(all, Certificate{
 					c.Listener, string(c.Use), c.File, c.Subject, c.NotBefore.UTC(),

@@ -21,11 +21,11 @@ import (
 
 // jobParts has the questions about the parts.
 type jobParts struct {
-	preview *fanout.Question[ClientSelection, *Preview]
-	begin   *fanout.Question[clientOrder, *Job]
-	list    *fanout.Question[struct{}, []Job]
-	get     *fanout.Question[string, *Job]
-	cancel  *fanout.Question[jobKind, *struct{}]
+	preview *fanout.Request[ClientSelection, *Preview]
+	begin   *fanout.Request[clientOrder, *Job]
+	list    *fanout.Request[struct{}, []Job]
+	get     *fanout.Request[string, *Job]
+	cancel  *fanout.Request[jobKind, *struct{}]
 }
 
 // clientOrder begins a part.
@@ -51,27 +51,27 @@ const mostParts = 200
 
 func (b *bulkOps) addParts() {
 	b.parts = jobParts{
-		preview: fanout.Add(b.Machines, "preview-clients",
+		preview: fanout.Add(b.Nodes, "preview-clients",
 			func(ctx context.Context, c ClientSelection) (*Preview, error) {
 				work, err := b.clients(ctx, c)
 				return b.preview(ctx, work, err)
 			}),
-		begin: fanout.Add(b.Machines, "begin-job", b.beginPart),
-		list: fanout.Add(b.Machines, "list-jobs",
+		begin: fanout.Add(b.Nodes, "begin-job", b.beginPart),
+		list: fanout.Add(b.Nodes, "list-jobs",
 			func(context.Context, struct{}) (all []Job, _ error) {
 				for _, s := range b.runner.Jobs() {
 					all = append(all, jobOf(s))
 				}
 				return all, nil
 			}),
-		get: fanout.Add(b.Machines, "get-job", func(_ context.Context, id string) (*Job, error) {
+		get: fanout.Add(b.Nodes, "get-job", func(_ context.Context, id string) (*Job, error) {
 			s, ok := b.runner.Job(id)
 			if !ok {
 				return nil, errNoJob()
 			}
 			return new(jobOf(s)), nil
 		}),
-		cancel: fanout.Add(b.Machines, "cancel-job",
+		cancel: fanout.Add(b.Nodes, "cancel-job",
 			func(_ context.Context, j jobKind) (*struct{}, error) {
 				s, ok := b.runner.Job(j.ID)
 				if !ok || !strings.HasPrefix(s.Kind, j.Kind) {
@@ -90,7 +90,7 @@ func errNoJob() error { return admin.NotFound(unknownJob, "there is no such job"
 func (b *bulkOps) beginPart(ctx context.Context, o clientOrder) (*Job, error) {
 	work, err := b.clients(ctx, o.Selection)
 	j, err := b.start(ctx, work, err, o.Approval)
-	if p, refused := errors.AsType[*admin.Problem](err); refused && len(b.Machines.Peers()) > 0 {
+	if p, refused := errors.AsType[*admin.Problem](err); refused && len(b.Nodes.Peers()) > 0 {
 		now := time.Now().UTC()
 		return &Job{
 			State: string(bulk.Stopped), Error: p.Detail, Errors: []JobFailure{},
@@ -102,7 +102,7 @@ func (b *bulkOps) beginPart(ctx context.Context, o clientOrder) (*Job, error) {
 
 // previewClients says which clients of all machines a job would be about.
 func (b *bulkOps) previewClients(ctx context.Context, in *clientPreview) (*previewAnswer, error) {
-	found, err := b.parts.preview.Ask(ctx, in.Body, in.Body.Node)
+	found, err := b.parts.preview.Send(ctx, in.Body, in.Body.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (b *bulkOps) previewClients(ctx context.Context, in *clientPreview) (*previ
 // beginClients begins a job on the clients of all machines.
 func (b *bulkOps) beginClients(ctx context.Context, in *clientApproval) (*jobAnswer, error) {
 	o := clientOrder{in.Body.ClientSelection, in.Body.Approval}
-	if len(b.Machines.Peers()) == 0 {
+	if len(b.Nodes.Peers()) == 0 {
 		j, err := b.beginPart(ctx, o)
 		if err != nil {
 			return nil, err
@@ -155,7 +155,7 @@ func (b *bulkOps) beginClients(ctx context.Context, in *clientApproval) (*jobAns
 		}
 		orders[node] = part
 	}
-	begun, err := b.parts.begin.Each(ctx, orders)
+	begun, err := b.parts.begin.SendEach(ctx, orders)
 	if err != nil {
 		return nil, err
 	}
@@ -276,7 +276,7 @@ func (b *bulkOps) cancelJob(kind string) func(context.Context, *textID) (*struct
 
 // listJobs returns the jobs of all machines, each part apart.
 func (b *bulkOps) listJobs(ctx context.Context, in *pernode.Where) (*admin.Items[Job], error) {
-	found, err := b.parts.list.Ask(ctx, struct{}{}, in.Node)
+	found, err := b.parts.list.Send(ctx, struct{}{}, in.Node)
 	if err != nil {
 		return nil, err
 	}

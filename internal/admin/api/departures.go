@@ -28,7 +28,7 @@ const sameDeparture = 100 * time.Millisecond
 // a cluster. If nodes is not empty, it asks only those, so that a node which is known to be silent
 // is not waited for again.
 func (l *clients) addDepartures(ctx context.Context, nodes []string, rows ...*Client) {
-	if len(l.Machines.Peers()) == 0 {
+	if len(l.Nodes.Peers()) == 0 {
 		return
 	}
 	var wanted []Which
@@ -76,13 +76,13 @@ func (l *clients) askForDepartures(
 	ctx context.Context, nodes []string, wanted []Which,
 ) (*fanout.Answers[[]departure], error) {
 	if len(nodes) == 0 {
-		return l.all.departures.Ask(ctx, wanted, "")
+		return l.all.departures.Send(ctx, wanted, "")
 	}
 	each := make(map[string][]Which, len(nodes))
 	for _, node := range nodes {
 		each[node] = wanted
 	}
-	return l.all.departures.Each(ctx, each)
+	return l.all.departures.SendEach(ctx, each)
 }
 
 func (l *clients) departuresHere(_ context.Context, wanted []Which) (all []departure, _ error) {

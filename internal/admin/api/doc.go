@@ -67,7 +67,7 @@ type Sources struct {
 	ImpactOfReload func(context.Context, *config.Config) (*RulesImpact, error)
 	Cluster        Cluster
 	Files          *documents.Keeper // the files that the nodes of a cluster share
-	Machines       *fanout.Machines  // nil: there is only this one
+	Nodes          *fanout.Nodes     // nil: there is only this one
 	// Incidents is the history of this node's problems.
 	Incidents *incident.Log
 	// Recent returns the numbers of the last seconds, as GET /history does.
@@ -137,13 +137,13 @@ type Operations struct {
 	checks *problemChecks
 
 	tenantTree *topictree.Tree // of the topics of all tenants, which # does not match
-	forget     *fanout.Question[string, struct{}]
+	forget     *fanout.Request[string, struct{}]
 }
 
 // Mount adds all operations to an API. The API must not serve before Start.
 func Mount(a *admin.API, s Sources) *Operations {
-	if s.Machines == nil {
-		s.Machines = fanout.New(a, nil)
+	if s.Nodes == nil {
+		s.Nodes = fanout.New(a, nil)
 	}
 	o := &Operations{
 		Sources: s, tree: topictree.New(s.Broker), runner: bulk.New(bulk.Options{}),
@@ -191,7 +191,7 @@ func (o *Operations) Prepare(cfg *config.Config) (part.Prepared, error) {
 // Start implements part.Part. The broker must have started.
 func (o *Operations) Start() error {
 	o.undo = bulk.NewUndo(o.Broker)
-	o.Machines.Start()
+	o.Nodes.Start()
 	o.checks.start()
 	return nil
 }
@@ -200,7 +200,7 @@ func (o *Operations) Start() error {
 func (o *Operations) Close(context.Context) error {
 	o.checks.close()
 	o.endOutages()
-	o.Machines.Close()
+	o.Nodes.Close()
 	o.traces.close()
 	o.runner.Close()
 	o.tree.Close()

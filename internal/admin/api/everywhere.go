@@ -23,7 +23,7 @@ import (
 func wherever[I, O any](
 	s *Sources, name string, here func(context.Context, *I) (*O, error),
 ) func(context.Context, *I) (*O, error) {
-	q := fanout.Add(s.Machines, name, here)
+	q := fanout.Add(s.Nodes, name, here)
 	return func(ctx context.Context, in *I) (*O, error) {
 		out, node, err := q.Find(ctx, in, unknownClient)
 		if node != "" {
@@ -54,22 +54,22 @@ type clientRows struct {
 
 // clientsEverywhere has the questions for lists of the clients of all machines.
 type clientsEverywhere struct {
-	keys *fanout.Question[clientQuery, *clientKeys]
-	rows *fanout.Question[[]Which, clientRows]
-	top  *fanout.Question[struct{}, *TopClients]
-	one  *fanout.Question[Which, *ClientDetail]
+	keys *fanout.Request[clientQuery, *clientKeys]
+	rows *fanout.Request[[]Which, clientRows]
+	top  *fanout.Request[struct{}, *TopClients]
+	one  *fanout.Request[Which, *ClientDetail]
 
-	departures *fanout.Question[[]Which, []departure]
+	departures *fanout.Request[[]Which, []departure]
 }
 
 func (l *clients) addQuestions() {
 	l.all = clientsEverywhere{
-		keys: fanout.Add(l.Machines, "client-keys", l.keysHere),
-		rows: fanout.Add(l.Machines, "client-rows", l.rowsHere),
-		top:  fanout.Add(l.Machines, "top-clients", l.topHere),
-		one:  fanout.Add(l.Machines, "get-client", l.getHere),
+		keys: fanout.Add(l.Nodes, "client-keys", l.keysHere),
+		rows: fanout.Add(l.Nodes, "client-rows", l.rowsHere),
+		top:  fanout.Add(l.Nodes, "top-clients", l.topHere),
+		one:  fanout.Add(l.Nodes, "get-client", l.getHere),
 
-		departures: fanout.Add(l.Machines, "departures", l.departuresHere),
+		departures: fanout.Add(l.Nodes, "departures", l.departuresHere),
 	}
 }
 
@@ -153,7 +153,7 @@ func (l *clients) list(ctx context.Context, q *clientQuery) (out *clientPage, er
 // page returns a page of clients. No machine has the sessions of a shard while it moves, so page
 // waits for that, as long as for a machine.
 func (l *clients) page(ctx context.Context, q *clientQuery) (*clientPage, error) {
-	if q.Node == "" && len(l.Machines.Peers()) == 0 {
+	if q.Node == "" && len(l.Nodes.Peers()) == 0 {
 		return l.here(ctx, q)
 	}
 	for began := time.Now(); ; {
@@ -163,8 +163,8 @@ func (l *clients) page(ctx context.Context, q *clientQuery) (*clientPage, error)
 		}
 		took := time.Since(began)
 		// without most of the machines, no shard finds an owner
-		hopeless := 2*len(out.Body.Missing) >= len(l.Machines.Peers())
-		if whole || q.Node != "" || hopeless || took > fanout.Patience {
+		hopeless := 2*len(out.Body.Missing) >= len(l.Nodes.Peers())
+		if whole || q.Node != "" || hopeless || took > fanout.Timeout {
 			out.Body.TookMs = float64(took.Microseconds()) / 1000
 			return out, nil
 		}
@@ -176,13 +176,13 @@ func (l *clients) page(ctx context.Context, q *clientQuery) (*clientPage, error)
 	}
 }
 
-// gather makes a page of the clients of a cluster. Each machine first says where its rows are in
-// the order. Then only the rows of the page travel, however far down it is. whole says that the
+// gather makes a page of the clients of a cluster. Each machine first says where its rows are
+// in the order. Then only the rows of the page travel, however far down it is. whole says that the
 // machines had all shards, and that none has moved meanwhile.
 func (l *clients) gather(
 	ctx context.Context, q *clientQuery,
 ) (out *clientPage, whole bool, err error) {
-	found, err := l.all.keys.Ask(ctx, *q, q.Node)
+	found, err := l.all.keys.Send(ctx, *q, q.Node)
 	if err != nil {
 		return nil, false, err
 	}
@@ -213,7 +213,7 @@ func (l *clients) gather(
 	for _, p := range places {
 		wanted[p.node] = append(wanted[p.node], p.Which)
 	}
-	rows, err := l.all.rows.Each(ctx, wanted)
+	rows, err := l.all.rows.SendEach(ctx, wanted)
 	if err != nil {
 		return nil, false, err
 	}
@@ -267,7 +267,7 @@ func inOrder(places []place, found *fanout.Answers[clientRows]) []Client {
 
 // top returns the first clients of all machines in several orders.
 func (l *clients) top(ctx context.Context, in *pernode.Where) (*struct{ Body TopClients }, error) {
-	found, err := l.all.top.Ask(ctx, struct{}{}, in.Node)
+	found, err := l.all.top.Send(ctx, struct{}{}, in.Node)
 	if err != nil {
 		return nil, err
 	}

@@ -55,14 +55,14 @@ const maxLastSeen = 200
 type lastSeen struct {
 	*Operations
 	// byText is for a filter that has only a text. Nodes of release 0.3.0 answer it, too.
-	byText   *fanout.Question[string, []timeline.Event]
-	byFilter *fanout.Question[lastSeenFilter, []timeline.Event]
+	byText   *fanout.Request[string, []timeline.Event]
+	byFilter *fanout.Request[lastSeenFilter, []timeline.Event]
 }
 
 func (o *Operations) mountLastSeen(a *admin.API) {
 	l := &lastSeen{Operations: o}
-	l.byFilter = fanout.Add(o.Machines, "last-seen-filtered", l.here)
-	l.byText = fanout.Add(o.Machines, "last-seen",
+	l.byFilter = fanout.Add(o.Nodes, "last-seen-filtered", l.here)
+	l.byText = fanout.Add(o.Nodes, "last-seen",
 		func(ctx context.Context, text string) ([]timeline.Event, error) {
 			return l.here(ctx, lastSeenFilter{Text: text})
 		})
@@ -138,9 +138,9 @@ func (l *lastSeen) ask(
 		}
 	}
 	if f == (lastSeenFilter{Text: in.Q}) {
-		return l.byText.Ask(ctx, in.Q, "")
+		return l.byText.Send(ctx, in.Q, "")
 	}
-	return l.byFilter.Ask(ctx, f, "")
+	return l.byFilter.Send(ctx, f, "")
 }
 
 // notListed leaves out the events about which a session, on any node, says the same or more.
@@ -152,7 +152,7 @@ func (o *Operations) notListed(ctx context.Context, all []timeline.Event) ([]Las
 	for _, e := range all {
 		wanted = append(wanted, Which{e.Client, eventlog.MountPointOf(o.Config(), &e)})
 	}
-	found, err := o.list.all.rows.Ask(ctx, wanted, "")
+	found, err := o.list.all.rows.Send(ctx, wanted, "")
 	if err != nil {
 		return nil, err
 	}

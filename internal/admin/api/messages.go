@@ -17,7 +17,7 @@ import (
 // messages has the operations about topics and retained messages.
 type messages struct {
 	*Operations
-	sources *fanout.Question[[]publisher, []bool]
+	sources *fanout.Request[[]publisher, []bool]
 }
 
 // publisher is who has published a retained message.
@@ -36,7 +36,7 @@ func (m *messages) sourcesHere(_ context.Context, all []publisher) ([]bool, erro
 // findSources finds out which publishers have no session on any machine. all has the messages, and
 // from their publishers.
 func (m *messages) findSources(ctx context.Context, all []RetainedMessage, from []publisher) error {
-	found, err := m.sources.Ask(ctx, from, "")
+	found, err := m.sources.Send(ctx, from, "")
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ type retainedQuery struct {
 
 func (m *messages) mount(a *admin.API) {
 	const tag = "Messages"
-	m.sources = fanout.Add(m.Machines, "retained-sources", m.sourcesHere)
+	m.sources = fanout.Add(m.Nodes, "retained-sources", m.sourcesHere)
 	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/retained", "list-retained",
 		tag, "List retained messages by topic, level by level"), m.retained)
 	admin.Add(a, accounts.ReadPayloads, forTenants(http.MethodGet, "/retained/message",

@@ -21,12 +21,12 @@ type historyQuery struct {
 }
 
 func (o *Operations) mountProblemHistory(a *admin.API) {
-	q := fanout.Add(o.Machines, "problem-history", o.incidentsHere)
+	q := fanout.Add(o.Nodes, "problem-history", o.incidentsHere)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/problems/history",
 		"list-problem-history", "Why",
 		"List when problems were raised and resolved, the newest first"),
 		func(ctx context.Context, in *historyQuery) (*admin.Items[incident.Incident], error) {
-			found, err := q.Ask(ctx, *in, in.Node)
+			found, err := q.Send(ctx, *in, in.Node)
 			if err != nil {
 				return nil, err
 			}

@@ -23,14 +23,14 @@ const certificateEnd = 30 * 24 * time.Hour
 
 func (o *Operations) mountProblems(a *admin.API) {
 	o.checks = o.newProblemChecks(a)
-	q := fanout.Add(o.Machines, "problems",
+	q := fanout.Add(o.Nodes, "problems",
 		func(ctx context.Context, _ struct{}) ([]Finding, error) {
 			return o.problemsHere(ctx)
 		})
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/problems", "list-problems",
 		"Why", "List problems of the broker, its bridges, flows and clients, the worst first"),
 		func(ctx context.Context, in *pernode.Where) (*admin.Items[Finding], error) {
-			found, err := q.Ask(ctx, struct{}{}, in.Node)
+			found, err := q.Send(ctx, struct{}{}, in.Node)
 			if err != nil {
 				return nil, err
 			}

@@ -18,7 +18,7 @@ type recordsQuery struct {
 
 // mountRecords adds the operation that says what operators have done.
 func mountRecords(a *admin.API, s *Sources) {
-	q := fanout.Add(s.Machines, "records",
+	q := fanout.Add(s.Nodes, "records",
 		func(_ context.Context, limit int) ([]admin.AuditRecord, error) {
 			return a.Records(limit), nil
 		})
@@ -26,7 +26,7 @@ func mountRecords(a *admin.API, s *Sources) {
 		"Operators", "List operator actions since startup, newest first. The audit_log file has "+
 			"all of them"),
 		func(ctx context.Context, in *recordsQuery) (*admin.Items[admin.AuditRecord], error) {
-			found, err := q.Ask(ctx, in.Limit, in.Node)
+			found, err := q.Send(ctx, in.Limit, in.Node)
 			if err != nil {
 				return nil, err
 			}

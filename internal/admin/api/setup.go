@@ -42,16 +42,16 @@ func (s *Sources) mountSetup(a *admin.API) {
 	const tag = "The broker"
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/listeners",
 		"list-listeners", tag, "List listeners with their certificates"),
-		pernode.ListOfOne(s.Machines, "listeners", s.listeners))
+		pernode.ListOfOne(s.Nodes, "listeners", s.listeners))
 	mountRecords(a, s)
-	lines := fanout.Add(s.Machines, "logs",
+	lines := fanout.Add(s.Nodes, "logs",
 		func(_ context.Context, q logQuery) ([]logs.Line, error) {
 			return s.Log(q.After, q.Limit), nil
 		})
 	admin.Add(a, accounts.ReadAudit, admin.Describe(http.MethodGet, "/logs", "get-logs", tag,
 		"Get the last lines of the log"),
 		func(ctx context.Context, q *logQuery) (*admin.Items[logs.Line], error) {
-			found, err := lines.Ask(ctx, *q, cmp.Or(q.Node, s.Machines.Here()))
+			found, err := lines.Send(ctx, *q, cmp.Or(q.Node, s.Nodes.Here()))
 			if err != nil {
 				return nil, err
 			}

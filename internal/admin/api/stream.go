@@ -46,9 +46,10 @@ const (
 
 // streams serves server-sent events: one connection for all that a viewer watches.
 //
-// A stream has no queue of its own. Each topic has a goroutine that writes when there is something,
-// one after the other. If the viewer is slow, they wait. What they miss meanwhile is lost in the
-// bounded memory that they read from, and counted there. So a slow viewer costs nobody anything.
+// A stream has no queue of its own. Each topic has a goroutine that writes when there is
+// something, one after the other. If the viewer is slow, they wait. What they miss meanwhile is
+// lost in the bounded memory that they read from, and counted there. So a slow viewer costs nobody
+// anything.
 type streams struct {
 	*Operations
 	api  *admin.API
@@ -93,14 +94,14 @@ type viewer interface {
 }
 
 func (st *streams) mount() {
-	st.feed = fanout.AddFeed(st.Machines, "events", st.tell)
+	st.feed = fanout.AddFeed(st.Nodes, "events", st.tell)
 	st.ofTenants = ration{all: maxStreams / 2, what: "streams"}
 	st.taps = ration{all: broker.MaxTaps / 2, what: "views of live messages"}
 	st.api.HandleForTenants("GET /api/v1/events", accounts.ReadClients, http.HandlerFunc(st.serve))
 }
 
-// serve answers GET /api/v1/events?topics=stats,timeline,client:ID,trace:ID. Each topic may also be
-// a parameter of its own (topic=client:ID), because client ids may contain commas.
+// serve answers GET /api/v1/events?topics=stats,timeline,client:ID,trace:ID. Each topic may
+// also be a parameter of its own (topic=client:ID), because client ids may contain commas.
 func (st *streams) serve(w http.ResponseWriter, r *http.Request) {
 	caller := admin.CallerOf(r.Context())
 	var sources []source
@@ -419,7 +420,7 @@ func (st *streams) timeline(request context.Context, client string, after uint64
 	f := st.Timeline.Follow(timeline.Filter{Client: client}, after)
 	context.AfterFunc(request, f.Close) // the source may never run
 	return func(ctx context.Context, s viewer) error {
-		node := st.Machines.Here()
+		node := st.Nodes.Here()
 		defer f.Close()
 		for {
 			found, lost, err := f.Next(ctx, eventsAtOne)

@@ -50,7 +50,7 @@ func (st *streams) tell(ctx context.Context, w wanted, say func(told) error) err
 func (st *streams) find(ctx context.Context, name, last string) (source, *admin.Problem) {
 	kind, of, _ := strings.Cut(name, ":")
 	c := admin.CallerOf(ctx)
-	if len(st.Machines.Peers()) == 0 {
+	if len(st.Nodes.Peers()) == 0 {
 		after, _ := strconv.ParseUint(last, 10, 64) // 0, from now on, if there is none
 		return st.here(ctx, name, c, after)
 	}

@@ -17,8 +17,8 @@ import (
 // subscriptions has the operations about who has subscribed to what.
 type subscriptions struct {
 	*Operations
-	filters *fanout.Question[filterQuery, *filterPart]
-	of      *fanout.Question[subscriberQuery, []Subscriber]
+	filters *fanout.Request[filterQuery, *filterPart]
+	of      *fanout.Request[subscriberQuery, []Subscriber]
 }
 
 type filterQuery struct {
@@ -64,8 +64,8 @@ type Subscriber struct {
 
 func (s *subscriptions) mount(a *admin.API) {
 	const tag = "Subscriptions"
-	s.filters = fanout.Add(s.Machines, "filters", s.here)
-	s.of = fanout.Add(s.Machines, "subscribers", s.clientsHere)
+	s.filters = fanout.Add(s.Nodes, "filters", s.here)
+	s.of = fanout.Add(s.Nodes, "subscribers", s.clientsHere)
 	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/subscriptions",
 		"list-filters", tag, "List topic filters with their subscriber counts"),
 		s.list)
@@ -78,7 +78,7 @@ func (s *subscriptions) here(ctx context.Context, q filterQuery) (*filterPart, e
 	if err != nil {
 		return nil, err
 	}
-	out, text, inCluster := &filterPart{}, strings.ToLower(q.Q), len(s.Machines.Peers()) > 0
+	out, text, inCluster := &filterPart{}, strings.ToLower(q.Q), len(s.Nodes.Peers()) > 0
 	v := viewOf(ctx)
 	if v != "" { // tenants take turns, because this looks at the filters of all
 		leave, err := s.Operations.list.enter(ctx)
@@ -134,7 +134,7 @@ func (s *subscriptions) subscribers(v view, filter string) []broker.Subscriber {
 // list adds up the subscribers on all machines. A filter that is among the first ones of the whole
 // is so on each machine that has it, so nothing is missing in a sum.
 func (s *subscriptions) list(ctx context.Context, q *filterQuery) (*filterPage, error) {
-	found, err := s.filters.Ask(ctx, *q, q.Node)
+	found, err := s.filters.Send(ctx, *q, q.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -206,7 +206,7 @@ func (s *subscriptions) clientsHere(ctx context.Context, q subscriberQuery) ([]S
 func (s *subscriptions) clients(
 	ctx context.Context, q *subscriberQuery,
 ) (*admin.Items[Subscriber], error) {
-	found, err := s.of.Ask(ctx, *q, q.Node)
+	found, err := s.of.Send(ctx, *q, q.Node)
 	if err != nil {
 		return nil, err
 	}

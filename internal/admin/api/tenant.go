@@ -132,7 +132,7 @@ func (r *ration) take(tenant string, each int) (release func(), _ *admin.Problem
 }
 
 func (o *Operations) mountForget(a *admin.API) {
-	o.forget = fanout.Add(o.Machines, "forget-tenant",
+	o.forget = fanout.Add(o.Nodes, "forget-tenant",
 		func(_ context.Context, name string) (struct{}, error) {
 			for _, t := range o.Traces.List() {
 				if t.Tenant == name {
@@ -147,7 +147,7 @@ func (o *Operations) mountForget(a *admin.API) {
 // ForgetTenant deletes the operators, keys, traces and last values of a tenant on all nodes, so
 // that a new tenant with its name gets none of them.
 func (o *Operations) ForgetTenant(ctx context.Context, name string) error {
-	found, err := o.forget.Ask(admin.WithCaller(ctx, new(admin.Caller)), name, "")
+	found, err := o.forget.Send(admin.WithCaller(ctx, new(admin.Caller)), name, "")
 	if err == nil && len(found.Missing) > 0 {
 		err = fmt.Errorf("node %s has not deleted the tenant's operators and traces",
 			strings.Join(found.Missing, " and "))

@@ -57,11 +57,11 @@ func decodeSeqs(cursor string) (s seqs, ok bool) {
 // events has the operation that says what has happened lately.
 type events struct {
 	*Operations
-	some *fanout.Question[timelineQuery, []timeline.Event]
+	some *fanout.Request[timelineQuery, []timeline.Event]
 }
 
 func (e *events) mount(a *admin.API) {
-	e.some = fanout.Add(e.Machines, "timeline", e.here)
+	e.some = fanout.Add(e.Nodes, "timeline", e.here)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/timeline", "get-timeline",
 		"Why", "List recent client events with their causes, newest first"), e.list)
 }
@@ -119,11 +119,11 @@ func (e *events) ask(
 	ctx context.Context, q *timelineQuery,
 ) (*fanout.Answers[[]timeline.Event], error) {
 	if q.Cursor == "" {
-		if (q.After > 0 || q.Before > 0) && q.Node == "" && len(e.Machines.Peers()) > 0 {
+		if (q.After > 0 || q.Before > 0) && q.Node == "" && len(e.Nodes.Peers()) > 0 {
 			return nil, admin.Invalid("query.node", "before and after are sequence numbers of "+
 				"one node: name the node, or use cursor")
 		}
-		return e.some.Ask(ctx, *q, q.Node)
+		return e.some.Send(ctx, *q, q.Node)
 	}
 	places, ok := decodeSeqs(q.Cursor)
 	if !ok {
@@ -133,7 +133,7 @@ func (e *events) ask(
 	if before, alone := places[""]; alone {
 		from := *q
 		from.Before = before
-		return e.some.Ask(ctx, from, "")
+		return e.some.Send(ctx, from, "")
 	}
 	each := make(map[string]timelineQuery, len(places))
 	for node, before := range places {
@@ -141,5 +141,5 @@ func (e *events) ask(
 		from.Before = before
 		each[node] = from
 	}
-	return e.some.Each(ctx, each)
+	return e.some.SendEach(ctx, each)
 }

@@ -17,12 +17,12 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
-// topics has the operations about topics with their rates and last values. Each message counts on
-// the machine that its publisher is connected to, so the numbers of all machines add up.
+// topics has the operations about topics with their rates and last values. Each message counts
+// on the machine that its publisher is connected to, so the numbers of all machines add up.
 type topics struct {
 	*Operations
-	some  *fanout.Question[topicQuery, *TopicLevels]
-	found *fanout.Question[findQuery, []Topic]
+	some  *fanout.Request[topicQuery, *TopicLevels]
+	found *fanout.Request[findQuery, []Topic]
 }
 
 type topicQuery struct {
@@ -71,8 +71,8 @@ type topicPage struct {
 
 func (t *topics) mount(a *admin.API) {
 	const tag = "Messages"
-	t.some = fanout.Add(t.Machines, "topics", t.here)
-	t.found = fanout.Add(t.Machines, "topics-found", t.findHere)
+	t.some = fanout.Add(t.Nodes, "topics", t.here)
+	t.found = fanout.Add(t.Nodes, "topics-found", t.findHere)
 	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/topics", "list-topics", tag,
 		"List the topic levels below a prefix, with their rates and last values"), t.list)
 	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/topics/find", "find-topics",
@@ -114,10 +114,10 @@ func (v view) busy(err error) error {
 }
 
 func (t *topics) list(ctx context.Context, q *topicQuery) (*topicPage, error) {
-	if len(t.Machines.Peers()) > 0 || viewOf(ctx) != "" {
+	if len(t.Nodes.Peers()) > 0 || viewOf(ctx) != "" {
 		q.Since = 0 // what has not changed on one machine is a part of the sum, too
 	}
-	found, err := t.some.Ask(ctx, *q, q.Node)
+	found, err := t.some.Send(ctx, *q, q.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +195,7 @@ func (t *topics) findHere(ctx context.Context, q findQuery) ([]Topic, error) {
 }
 
 func (t *topics) find(ctx context.Context, q *findQuery) (*admin.Items[Topic], error) {
-	found, err := t.found.Ask(ctx, *q, q.Node)
+	found, err := t.found.Send(ctx, *q, q.Node)
 	if err != nil {
 		return nil, err
 	}

@@ -24,8 +24,8 @@ import (
 // others of a cluster record for it. Who asks another machine gets it from there.
 type traces struct {
 	*Operations
-	list   *fanout.Question[struct{}, []trace.Info]
-	get    *fanout.Question[int, trace.Info]
+	list   *fanout.Request[struct{}, []trace.Info]
+	get    *fanout.Request[int, trace.Info]
 	record *fanout.Feed[trace.Request, *trace.Lot]
 	read   *fanout.Feed[recordQuery, []byte]
 
@@ -48,23 +48,23 @@ type traceInfo struct{ Body trace.Info }
 func (t *traces) mount(a *admin.API) {
 	const tag = "Traces"
 	t.stop, t.end = context.WithCancel(context.Background())
-	t.list = fanout.Add(t.Machines, "traces",
+	t.list = fanout.Add(t.Nodes, "traces",
 		func(ctx context.Context, _ struct{}) ([]trace.Info, error) {
 			own := admin.TenantOf(ctx)
 			return slices.DeleteFunc(t.Traces.List(),
 				func(i trace.Info) bool { return !accounts.Sees(own, i.Tenant) }), nil
 		})
-	t.get = fanout.Add(t.Machines, "trace", t.here)
+	t.get = fanout.Add(t.Nodes, "trace", t.here)
 	t.downloads = ration{all: maxStreams / 2, what: "downloads of traces"}
 	t.turn = make(chan struct{}, 1)
-	t.record = fanout.AddFeed(t.Machines, "record", t.Traces.Lend)
-	t.read = fanout.AddFeed(t.Machines, "trace-records", t.tell)
+	t.record = fanout.AddFeed(t.Nodes, "record", t.Traces.Lend)
+	t.read = fanout.AddFeed(t.Nodes, "trace-records", t.tell)
 	admin.Add(a, accounts.Trace, forTenants(http.MethodPost, "/traces", "begin-trace", tag,
 		"Start a trace of what some clients send and receive"), t.begin)
 	admin.Add(a, accounts.Trace, forTenants(http.MethodGet, "/traces", "list-traces", tag,
 		"List traces, newest first"),
 		func(ctx context.Context, in *pernode.Where) (*admin.Items[trace.Info], error) {
-			found, err := t.list.Ask(ctx, struct{}{}, in.Node)
+			found, err := t.list.Send(ctx, struct{}{}, in.Node)
 			if err != nil {
 				return nil, err
 			}
@@ -86,7 +86,7 @@ func (t *traces) mount(a *admin.API) {
 			"kept", t.Traces.Stop},
 		{http.MethodDelete, "", "delete-trace", "Delete a trace with its records", t.Traces.Delete},
 	} {
-		q := fanout.Add(t.Machines, change.name,
+		q := fanout.Add(t.Nodes, change.name,
 			func(ctx context.Context, id int) (*struct{}, error) {
 				if _, err := t.here(ctx, id); err != nil {
 					return nil, err
@@ -137,7 +137,7 @@ func (t *traces) begin(ctx context.Context, in *traceRequest) (*traceInfo, error
 	if err != nil {
 		return nil, traceProblem(err)
 	}
-	if len(t.Machines.Peers()) > 1 {
+	if len(t.Nodes.Peers()) > 1 {
 		t.gather(ctx, info.ID, r)
 	}
 	return &traceInfo{info}, nil
@@ -153,7 +153,7 @@ func (t *traces) start(ctx context.Context, r trace.Request) (trace.Info, error)
 			return trace.Info{}, ctx.Err()
 		}
 	}
-	known, err := t.list.Ask(admin.WithCaller(ctx, new(admin.Caller)), struct{}{}, "")
+	known, err := t.list.Send(admin.WithCaller(ctx, new(admin.Caller)), struct{}{}, "")
 	if err != nil {
 		return trace.Info{}, err
 	}
@@ -183,7 +183,7 @@ func (t *traces) gather(ctx context.Context, id int, r trace.Request) {
 		}
 	})
 	waiting := map[string]bool{}
-	for _, p := range t.Machines.Peers() {
+	for _, p := range t.Nodes.Peers() {
 		if !p.Here && p.Linked {
 			waiting[p.Name] = true
 		}

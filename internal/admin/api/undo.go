@@ -17,12 +17,12 @@ const unknownDeletion = "unknown_deletion"
 
 func (b *bulkOps) mountUndo(a *admin.API) {
 	const tag = "Bulk actions"
-	list := fanout.Add(b.Machines, "list-deletions", b.deletionsHere)
-	undo := fanout.Add(b.Machines, "undo-deletion", b.undoHere)
+	list := fanout.Add(b.Nodes, "list-deletions", b.deletionsHere)
+	undo := fanout.Add(b.Nodes, "undo-deletion", b.undoHere)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/retained/deletions",
 		"list-deletions", tag, "List deletions of retained messages that can be undone"),
 		func(ctx context.Context, _ *struct{}) (*admin.Items[Deletion], error) {
-			found, err := list.Ask(ctx, struct{}{}, "")
+			found, err := list.Send(ctx, struct{}{}, "")
 			if err != nil {
 				return nil, err
 			}

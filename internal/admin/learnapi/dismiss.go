@@ -32,7 +32,7 @@ func (f *Feature) dismiss(ctx context.Context, in *dismissRequest) (*struct{}, e
 			"no client without a login is named %q: 'unio rules learn --status' lists them", in.Name))
 	}
 	for some := range slices.Chunk(identities, dismissedAtOnce) {
-		answers, err := f.dismissals.Ask(ctx, some, "")
+		answers, err := f.dismissals.Send(ctx, some, "")
 		if err != nil {
 			return nil, err
 		}

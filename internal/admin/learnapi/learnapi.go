@@ -42,10 +42,10 @@ type Feature struct {
 	console *access.Console
 
 	api        *admin.API
-	records    *fanout.Question[struct{}, learn.Record]
-	trials     *fanout.Question[struct{}, learn.TrialResult]
-	passwords  *fanout.Question[[]Login, []learn.PasswordMatch]
-	dismissals *fanout.Question[[]learn.Identity, struct{}]
+	records    *fanout.Request[struct{}, learn.Record]
+	trials     *fanout.Request[struct{}, learn.TrialResult]
+	passwords  *fanout.Request[[]Login, []learn.PasswordMatch]
+	dismissals *fanout.Request[[]learn.Identity, struct{}]
 }
 
 // New returns the Feature.
@@ -62,7 +62,7 @@ func forTenants(method, path, name, summary string) huma.Operation {
 }
 
 // Routes adds the routes, and the questions to other nodes.
-func (f *Feature) Routes(a *admin.API, m *fanout.Machines) {
+func (f *Feature) Routes(a *admin.API, m *fanout.Nodes) {
 	f.api = a
 	f.records = fanout.Add(m, "learned-record",
 		func(ctx context.Context, _ struct{}) (learn.Record, error) {
@@ -149,7 +149,7 @@ func (f *Feature) viewOf(ctx context.Context) (*view, error) {
 	if !v.period.Exists() {
 		return v, nil
 	}
-	answers, err := f.records.Ask(ctx, struct{}{}, "")
+	answers, err := f.records.Send(ctx, struct{}{}, "")
 	if err != nil {
 		return nil, err
 	}

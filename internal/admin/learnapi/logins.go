@@ -53,7 +53,7 @@ func (f *Feature) compare(ctx context.Context, logins []Login) ([]LoginCheck, er
 	if err := f.Upgraded(); err != nil {
 		return nil, problemOf(err)
 	}
-	answers, err := f.passwords.Ask(ctx, logins, "")
+	answers, err := f.passwords.Send(ctx, logins, "")
 	if err != nil {
 		return nil, err
 	}

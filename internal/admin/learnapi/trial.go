@@ -36,7 +36,7 @@ func (f *Feature) getTrial(ctx context.Context, _ *struct{}) (*trialAnswer, erro
 	var gaps []learn.Gap
 	var unseen []string
 	if plan.Trial.Exists() {
-		answers, err := f.trials.Ask(ctx, struct{}{}, "")
+		answers, err := f.trials.Send(ctx, struct{}{}, "")
 		if err != nil {
 			return nil, err
 		}

@@ -17,14 +17,14 @@ import (
 	"github.com/uniomq/unio/internal/cluster/peer"
 )
 
-// nodes has the machines a, b and c, which are connected in memory.
+// nodes has the nodes a, b and c, which are connected in memory.
 type nodes struct {
 	names []string
 	lost  [3]atomic.Bool
-	all   []*fanout.Machines
+	all   []*fanout.Nodes
 }
 
-// view is the network as one machine sees it.
+// view is the network as one node sees it.
 type view struct {
 	*nodes
 	here int
@@ -43,14 +43,14 @@ func (v view) Peers() []peer.Peer {
 // Home puts each key on the node with that name.
 func (v view) Home(key string) string { return key }
 
-func (v view) Ask(_ context.Context, machine uint64) (net.Conn, error) {
+func (v view) Ask(_ context.Context, node uint64) (net.Conn, error) {
 	here, there := net.Pipe()
-	go v.all[machine-1].Serve(there)
+	go v.all[node-1].Serve(there)
 	return here, nil
 }
 
-// start makes the machines. add adds the questions of each one.
-func start(t *testing.T, add func(name string, m *fanout.Machines)) *nodes {
+// start makes the nodes. add adds the requests of each one.
+func start(t *testing.T, add func(name string, m *fanout.Nodes)) *nodes {
 	t.Helper()
 	c := &nodes{names: []string{"a", "b", "c"}}
 	for i, name := range c.names {
@@ -72,15 +72,15 @@ func start(t *testing.T, add func(name string, m *fanout.Machines)) *nodes {
 	return c
 }
 
-type question = *fanout.Question[string, string]
+type request = *fanout.Request[string, string]
 
-// asking starts machines with one question, and returns that of a.
+// asking starts nodes with one request, and returns that of a.
 func asking(
 	t *testing.T, answer func(ctx context.Context, name, in string) (string, error),
-) (*nodes, question) {
+) (*nodes, request) {
 	t.Helper()
-	var first question
-	c := start(t, func(name string, m *fanout.Machines) {
+	var first request
+	c := start(t, func(name string, m *fanout.Nodes) {
 		q := fanout.Add(m, "test", func(ctx context.Context, in string) (string, error) {
 			return answer(ctx, name, in)
 		})
@@ -103,7 +103,7 @@ func TestAllMachinesAnswerTheOperator(t *testing.T) {
 	ctx := admin.WithCaller(t.Context(), &admin.Caller{
 		Name: "änn", Scopes: []accounts.Scope{accounts.ReadClients},
 	})
-	found, err := q.Ask(ctx, "hears", "")
+	found, err := q.Send(ctx, "hears", "")
 	if err != nil || len(found.All) != 3 || len(found.Missing) > 0 {
 		t.Fatalf("got %+v, %v", found, err)
 	}
@@ -112,11 +112,11 @@ func TestAllMachinesAnswerTheOperator(t *testing.T) {
 			t.Errorf("got %+v", a)
 		}
 	}
-	if found, err := q.Ask(ctx, "", "b"); err != nil || len(found.All) != 1 || found.All[0].Node != "b" {
-		t.Errorf("only b was asked, and the answers are %+v, %v", found, err)
+	if found, err := q.Send(ctx, "", "b"); err != nil || len(found.All) != 1 || found.All[0].Node != "b" {
+		t.Errorf("only b was sending, and the answers are %+v, %v", found, err)
 	}
-	if _, err := q.Ask(ctx, "", "d"); !hasCode(err, "unknown_node") {
-		t.Errorf("there is no machine d, but the error is %v", err)
+	if _, err := q.Send(ctx, "", "d"); !hasCode(err, "unknown_node") {
+		t.Errorf("there is no node d, but the error is %v", err)
 	}
 }
 
@@ -125,7 +125,7 @@ func hasCode(err error, code string) bool {
 	return ok && p.Code == code
 }
 
-// The machine b is known to be lost, and c answers nothing.
+// The node b is known to be lost, and c answers nothing.
 func TestWhoDoesNotAnswerIsNamedInTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -137,11 +137,11 @@ func TestWhoDoesNotAnswerIsNamedInTime(t *testing.T) {
 		})
 		c.lost[1].Store(true)
 		began := time.Now()
-		found, err := q.Ask(t.Context(), "", "")
+		found, err := q.Send(t.Context(), "", "")
 		if err != nil || !slices.Equal(found.Missing, []string{"b", "c"}) || len(found.All) != 1 {
 			t.Errorf("got %+v, %v", found, err)
 		}
-		if took := time.Since(began); took > fanout.Patience {
+		if took := time.Since(began); took > fanout.Timeout {
 			t.Errorf("it took %v", took)
 		}
 	})
@@ -167,18 +167,18 @@ func TestTheMachineThatHasSomethingIsFound(t *testing.T) {
 		}
 	}
 	if _, _, err := q.Find(t.Context(), "refused", "none"); !hasCode(err, "other") {
-		t.Errorf("the machine that has it refuses, but the error is %v", err)
+		t.Errorf("the node that has it refuses, but the error is %v", err)
 	}
 	if _, _, err := q.Find(t.Context(), "d", "none"); !hasCode(err, "none") {
 		t.Errorf("nobody has it, but the error is %v", err)
 	}
 	c.lost[2].Store(true)
 	if _, _, err := q.Find(t.Context(), "d", "none"); !hasCode(err, "node_missing") {
-		t.Errorf("a lost machine may have it, but the error is %v", err)
+		t.Errorf("a lost node may have it, but the error is %v", err)
 	}
 }
 
-// The machine b answers nothing, but c has what is asked for.
+// The node b answers nothing, but c has what is asked for.
 func TestNobodyWaitsForAMachineThatIsNotConcerned(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -205,15 +205,15 @@ func TestNobodyWaitsForAMachineThatIsNotConcerned(t *testing.T) {
 func TestAFeedTellsWhatAllMachinesTell(t *testing.T) {
 	t.Parallel()
 	var feed *fanout.Feed[int, int]
-	start(t, func(name string, m *fanout.Machines) {
-		count := func(ctx context.Context, n int, say func(int) error) error {
+	start(t, func(name string, m *fanout.Nodes) {
+		count := func(ctx context.Context, n int, emit func(int) error) error {
 			for i := range n {
-				if err := say(i); err != nil {
+				if err := emit(i); err != nil {
 					return err
 				}
 			}
 			if name == "b" {
-				<-ctx.Done() // it has more to tell some time
+				<-ctx.Done() // it has more to produce some time
 			}
 			return nil
 		}
@@ -222,16 +222,16 @@ func TestAFeedTellsWhatAllMachinesTell(t *testing.T) {
 			feed = f
 		}
 	})
-	heard, enough := map[string]int{}, errors.New("enough")
+	consumed, enough := map[string]int{}, errors.New("enough")
 	err := feed.All(t.Context(), func(string) int { return 3 }, func(node string, _ int) error {
-		heard[node]++
-		if heard["a"]+heard["b"]+heard["c"] == 9 {
+		consumed[node]++
+		if consumed["a"]+consumed["b"]+consumed["c"] == 9 {
 			return enough
 		}
 		return nil
 	})
-	if !errors.Is(err, enough) || heard["a"] != 3 || heard["b"] != 3 || heard["c"] != 3 {
-		t.Errorf("heard %v, %v", heard, err)
+	if !errors.Is(err, enough) || consumed["a"] != 3 || consumed["b"] != 3 || consumed["c"] != 3 {
+		t.Errorf("consumed %v, %v", consumed, err)
 	}
 	last := 0
 	err = feed.From(t.Context(), "c", 5, func(n int) error { last = n; return nil })
@@ -246,7 +246,7 @@ func TestWithoutAClusterAQuestionIsACall(t *testing.T) {
 	type private struct{ text string } // JSON would lose it
 	q := fanout.Add(m, "test",
 		func(_ context.Context, in private) (private, error) { return in, nil })
-	found, err := q.Ask(t.Context(), private{"x"}, "")
+	found, err := q.Send(t.Context(), private{"x"}, "")
 	want := fanout.Answer[private]{Value: private{"x"}}
 	if err != nil || len(found.All) != 1 || found.All[0] != want {
 		t.Errorf("got %+v, %v", found, err)
@@ -260,8 +260,8 @@ func TestWithoutAClusterAQuestionIsACall(t *testing.T) {
 func TestAnInternalRequestReachesTheOwnerWithoutItsOperator(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var requests []question
-		c := start(t, func(name string, m *fanout.Machines) {
+		var requests []request
+		c := start(t, func(name string, m *fanout.Nodes) {
 			requests = append(requests, fanout.AddInternal(m, "who",
 				func(ctx context.Context, _ string) (string, error) {
 					return name + admin.CallerOf(ctx).Name, nil
@@ -275,7 +275,8 @@ func TestAnInternalRequestReachesTheOwnerWithoutItsOperator(t *testing.T) {
 		}
 		c.lost[2].Store(true)
 		for _, owner := range []string{"c", ""} {
-			if _, err := requests[0].SendToOwner(ctx, owner, ""); !errors.Is(err, fanout.ErrNoOwner) {
+			if _, err := requests[0].SendToOwner(ctx, owner, ""); !errors.Is(err,
+				fanout.ErrNoOwner) {
 				t.Errorf("%q: got %v", owner, err)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
-// Where is the parameter of operations that are about all machines.
+// Where is the parameter of operations that are about all nodes.
 type Where struct {
 	Node string `query:"node" maxLength:"300" doc:"only the data of this cluster node: its name or ID, as in /nodes"`
 }
@@ -21,7 +21,7 @@ type One struct {
 
 // ListOfOne returns the handler of a short list that each node has for itself.
 func ListOfOne[T any](
-	m *fanout.Machines, name string, here func() []T,
+	m *fanout.Nodes, name string, here func() []T,
 ) func(context.Context, *One) (*admin.Items[T], error) {
 	list := ListOfAll(m, name, here, func(*T, string) {})
 	return func(ctx context.Context, in *One) (*admin.Items[T], error) {
@@ -31,11 +31,11 @@ func ListOfOne[T any](
 
 // ListOfAll returns the handler of a short list with the items of all nodes. mark is as for Merge.
 func ListOfAll[T any](
-	m *fanout.Machines, name string, here func() []T, mark func(item *T, node string),
+	m *fanout.Nodes, name string, here func() []T, mark func(item *T, node string),
 ) func(context.Context, *Where) (*admin.Items[T], error) {
 	q := fanout.Add(m, name, func(context.Context, struct{}) ([]T, error) { return here(), nil })
 	return func(ctx context.Context, in *Where) (*admin.Items[T], error) {
-		found, err := q.Ask(ctx, struct{}{}, in.Node)
+		found, err := q.Send(ctx, struct{}{}, in.Node)
 		if err != nil {
 			return nil, err
 		}

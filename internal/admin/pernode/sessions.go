@@ -9,9 +9,10 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
-// ShareSessions makes the session of a browser count on all machines.
-func ShareSessions(a *admin.API, m *fanout.Machines) {
-	q := fanout.Add(m, "session", func(_ context.Context, q admin.SessionQuery) (*accounts.User, error) {
+// ShareSessions makes the session of a browser count on all nodes.
+func ShareSessions(a *admin.API, m *fanout.Nodes) {
+	q := fanout.Add(m, "session", func(_ context.Context, q admin.SessionQuery) (*accounts.User,
+		error) {
 		return a.AnswerSession(q), nil
 	})
 	a.Roam(admin.Roaming{
@@ -24,7 +25,7 @@ func ShareSessions(a *admin.API, m *fanout.Machines) {
 			return ""
 		},
 		Ask: func(ctx context.Context, node string, in admin.SessionQuery) *accounts.User {
-			if found, err := q.Ask(ctx, in, node); err == nil && len(found.All) == 1 {
+			if found, err := q.Send(ctx, in, node); err == nil && len(found.All) == 1 {
 				return found.All[0].Value
 			}
 			return nil

@@ -49,7 +49,7 @@ func (f Feature) Answers() map[string]func(io.Writer) error {
 }
 
 // Routes adds the operations on bridges.
-func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
+func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 	f.shareWanted(m)
 	admin.Add(a, accounts.ReadClients, admin.Describe(http.MethodGet, "/bridges", "list-bridges",
 		"The broker", "List bridges"), f.list(m))
@@ -59,7 +59,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 
 // list returns the handler for the list of bridges. It has each of them once, as the machine
 // that runs it says.
-func (f Feature) list(m *fanout.Machines) func(
+func (f Feature) list(m *fanout.Nodes) func(
 	context.Context, *pernode.Where,
 ) (*admin.Items[bridge.Status], error) {
 	list := pernode.ListOfAll(m, "bridges", f.List, func(*bridge.Status, string) {})

@@ -8,7 +8,7 @@ import (
 )
 
 // shareWanted lets the nodes ask each other which bridges they have.
-func (f Feature) shareWanted(m *fanout.Machines) {
+func (f Feature) shareWanted(m *fanout.Nodes) {
 	question := fanout.AddInternal(m, "bridges-wanted",
 		func(_ context.Context, ids []string) ([]string, error) { return f.Wanted(ids), nil })
 	f.AskWith(func(ctx context.Context, ids []string) []string {

@@ -38,31 +38,31 @@ import (
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
-// Patience is how long another machine may take to answer.
-const Patience = 5 * time.Second
+// Timeout is how long another node may take to answer.
+const Timeout = 5 * time.Second
 
-// IdleConnections is how many connections to each node stay open between questions.
+// IdleConnections is how many connections to each node stay open between requests.
 const IdleConnections = 16
 
-// The limits of the connections between machines.
+// The limits of the connections between nodes.
 const (
 	idleTime       = httpserver.IdleTimeout / 2 // the one who asks closes first
 	maxConnections = 4096
 	sendTime       = 10 * time.Second // for one value of a Feed
-	maxText        = 64 << 20         // bytes of a question or an answer
+	maxText        = 64 << 20         // bytes of a request or an answer
 )
 
-// Network connects the machines. A cluster.Part is one.
+// Network connects the nodes. A cluster.Part is one.
 type Network interface {
-	// Peers returns all machines. Without a cluster there are none.
+	// Peers returns all nodes. Without a cluster there are none.
 	Peers() []peer.Peer
 	// Home returns the name of the node that owns the shard of a key. It is empty if none does.
 	Home(key string) string
-	// Ask connects to a machine, where Machines.Serve gets the connection.
-	Ask(ctx context.Context, machine uint64) (net.Conn, error)
+	// Ask connects to a node, where Nodes.Serve gets the connection.
+	Ask(ctx context.Context, node uint64) (net.Conn, error)
 }
 
-// alone is the Network of a machine without others.
+// alone is the Network of a node without others.
 type alone struct{}
 
 func (alone) Peers() []peer.Peer { return nil }
@@ -71,49 +71,49 @@ func (alone) Home(string) string { return "" }
 
 func (alone) Ask(context.Context, uint64) (net.Conn, error) { return nil, errLost }
 
-// Machines are the machines with this broker, for operators.
-type Machines struct {
+// Nodes are the nodes with this broker, for operators.
+type Nodes struct {
 	Network
 	operators Operators
 	mux       *http.ServeMux
 	client    *http.Client
 	types     map[string]reflect.Type
 	server    *httpserver.Server
-	door      door
+	listener  listener
 	served    sync.WaitGroup
 }
 
-// New returns Machines without questions. Add all of them before Start. With a nil Network there is
+// New returns Nodes without requests. Add all of them before Start. With a nil Network there is
 // only this node. operators may be nil, too.
-func New(operators Operators, n Network) *Machines {
+func New(operators Operators, n Network) *Nodes {
 	if n == nil {
 		n = alone{}
 	}
 	if operators == nil {
 		operators = noOperators{}
 	}
-	m := &Machines{Network: n, operators: operators, mux: http.NewServeMux()}
+	m := &Nodes{Network: n, operators: operators, mux: http.NewServeMux()}
 	m.types = make(map[string]reflect.Type)
-	m.door = door{arrived: make(chan net.Conn), closed: make(chan struct{})}
+	m.listener = listener{arrived: make(chan net.Conn), closed: make(chan struct{})}
 	m.server = httpserver.New(httpserver.Options{
-		Handler: m.mux, MaxConnections: maxConnections, Timeout: 2 * Patience,
+		Handler: m.mux, MaxConnections: maxConnections, Timeout: 2 * Timeout,
 	})
 	m.client = &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			id, _, _ := net.SplitHostPort(address)
-			machine, err := strconv.ParseUint(id, 10, 64)
+			node, err := strconv.ParseUint(id, 10, 64)
 			if err != nil {
 				return nil, err
 			}
-			return n.Ask(ctx, machine)
+			return n.Ask(ctx, node)
 		},
 		IdleConnTimeout: idleTime, MaxIdleConnsPerHost: IdleConnections, DisableCompression: true,
 	}}
 	return m
 }
 
-// Here returns the name of this machine. It is empty without a cluster.
-func (m *Machines) Here() string {
+// Here returns the name of this node. It is empty without a cluster.
+func (m *Nodes) Here() string {
 	for _, p := range m.Peers() {
 		if p.Here {
 			return p.Name
@@ -122,38 +122,38 @@ func (m *Machines) Here() string {
 	return ""
 }
 
-// Start begins to answer other machines. Until then they wait.
-func (m *Machines) Start() {
-	m.served.Go(func() { _ = m.server.Serve(&m.door) }) // it only ends by Close
+// Start begins to answer other nodes. Until then they wait.
+func (m *Nodes) Start() {
+	m.served.Go(func() { _ = m.server.Serve(&m.listener) }) // it only ends by Close
 }
 
-// Close ends all answers to other machines, and waits for them.
-func (m *Machines) Close() {
-	_ = m.door.Close()
+// Close ends all answers to other nodes, and waits for them.
+func (m *Nodes) Close() {
+	_ = m.listener.Close()
 	m.server.Close()
 	m.served.Wait()
 	m.client.CloseIdleConnections()
 }
 
-// Serve answers the questions that come on a connection from another machine, until it ends.
-func (m *Machines) Serve(conn net.Conn) {
-	v := &visit{Conn: conn, over: make(chan struct{})}
+// Serve answers the requests that come on a connection from another node, until it ends.
+func (m *Nodes) Serve(conn net.Conn) {
+	v := &servedConn{Conn: conn, over: make(chan struct{})}
 	select {
-	case m.door.arrived <- v:
+	case m.listener.arrived <- v:
 		<-v.over
-	case <-m.door.closed:
+	case <-m.listener.closed:
 	}
 }
 
-// door is a listener for connections that the cluster has accepted.
-type door struct {
+// listener is a listener for connections that the cluster has accepted.
+type listener struct {
 	arrived chan net.Conn
 	closed  chan struct{}
 	once    sync.Once
 }
 
 // Accept implements net.Listener.
-func (d *door) Accept() (net.Conn, error) {
+func (d *listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-d.arrived:
 		return c, nil
@@ -163,23 +163,23 @@ func (d *door) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (d *door) Close() error {
+func (d *listener) Close() error {
 	d.once.Do(func() { close(d.closed) })
 	return nil
 }
 
 // Addr implements net.Listener.
-func (*door) Addr() net.Addr { return &net.TCPAddr{} }
+func (*listener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// visit is a connection whose end Serve awaits.
-type visit struct {
+// servedConn is a connection whose end Serve awaits.
+type servedConn struct {
 	net.Conn
 	over chan struct{}
 	once sync.Once
 }
 
 // Close implements net.Conn.
-func (v *visit) Close() error {
+func (v *servedConn) Close() error {
 	defer v.once.Do(func() { close(v.over) })
 	return v.Conn.Close()
 }
@@ -192,7 +192,7 @@ type envelope struct {
 
 // handle adds the handler of a request from another node. An error of answer before its first
 // write reaches the sender.
-func (m *Machines) handle(name string, input, output reflect.Type, answer handler) {
+func (m *Nodes) handle(name string, input, output reflect.Type, answer handler) {
 	m.types[name+" asks"] = reflect.StructOf([]reflect.StructField{
 		{Name: "By", Tag: `json:"by"`, Type: reflect.TypeOf(m.operators.NewOperator())},
 		{Name: "In", Tag: `json:"in"`, Type: input},
@@ -201,11 +201,11 @@ func (m *Machines) handle(name string, input, output reflect.Type, answer handle
 	m.route(name, input, answer)
 }
 
-// handler answers another machine. in points to the input of the question.
+// handler answers another node. in points to the input of the request.
 type handler func(w http.ResponseWriter, r *http.Request, in any) error
 
 // route adds the HTTP handler that decodes a request, and turns an error into a problem.
-func (m *Machines) route(name string, input reflect.Type, answer handler) {
+func (m *Nodes) route(name string, input reflect.Type, answer handler) {
 	m.mux.HandleFunc("POST /"+name, func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			if v := recover(); v != nil {
@@ -238,13 +238,13 @@ func (m *Machines) route(name string, input reflect.Type, answer handler) {
 	})
 }
 
-// errLost is the error of a machine that is not connected with this one.
+// errLost is the error of a node that is not connected with this one.
 var errLost = errors.New("the node is lost")
 
-// send sends a question to another machine, and returns the body of the answer. An error that the
-// other machine has answered is a *problem.Problem.
+// send sends a request to another node, and returns the body of the answer. An error that the
+// other node has answered is a *problem.Problem.
 func send(
-	ctx context.Context, m *Machines, to *peer.Peer, name string, in any,
+	ctx context.Context, m *Nodes, to *peer.Peer, name string, in any,
 ) (io.ReadCloser, error) {
 	if !to.Linked {
 		return nil, errLost
@@ -273,6 +273,6 @@ func send(
 	return nil, p
 }
 
-// Types returns the types whose JSON the nodes send, by the name of their question or feed. A test
+// Types returns the types whose JSON the nodes send, by the name of their request or feed. A test
 // holds them to the cluster's level.
-func (m *Machines) Types() map[string]reflect.Type { return m.types }
+func (m *Nodes) Types() map[string]reflect.Type { return m.types }

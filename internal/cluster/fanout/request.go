@@ -7,19 +7,19 @@ import (
 	"slices"
 )
 
-// A Question is a function that every machine has under the same name. What it gets and returns
+// A Request is a function that every node has under the same name. What it gets and returns
 // must survive as JSON.
 //
 // Its methods only convert types, because Go compiles them again for each pair of types, in each
-// package that can reach them. untypedQuestion does the work.
-type Question[I, O any] struct{ untyped *untypedQuestion }
+// package that can reach them. untypedRequest does the work.
+type Request[I, O any] struct{ untyped *untypedRequest }
 
-// Add adds a question with the function that answers it on this machine. Its ctx has the operator
+// Add adds a request with the function that answers it on this node. Its ctx has the operator
 // who asks, see admin.CallerOf. An error for the operator is a *problem.Problem.
 func Add[I, O any](
-	m *Machines, name string, answer func(context.Context, I) (O, error),
-) *Question[I, O] {
-	q := &untypedQuestion{
+	m *Nodes, name string, answer func(context.Context, I) (O, error),
+) *Request[I, O] {
+	q := &untypedRequest{
 		m: m, name: name, newOutput: func() any { return new(O) },
 		answer: func(ctx context.Context, in any) (any, error) {
 			out, err := answer(ctx, *in.(*I))
@@ -27,41 +27,41 @@ func Add[I, O any](
 		},
 	}
 	m.handle(name, reflect.TypeFor[I](), reflect.TypeFor[O](), q.serve)
-	return &Question[I, O]{q}
+	return &Request[I, O]{q}
 }
 
 // AddInternal is Add for a request that the nodes send on their own behalf. It never carries an
 // operator, even if one has caused it.
 func AddInternal[I, O any](
-	m *Machines, name string, answer func(context.Context, I) (O, error),
-) *Question[I, O] {
+	m *Nodes, name string, answer func(context.Context, I) (O, error),
+) *Request[I, O] {
 	q := Add(m, name, answer)
 	q.untyped.isInternal = true
 	return q
 }
 
-// An Answer is what one machine has answered.
+// An Answer is what one node has answered.
 type Answer[O any] struct {
-	Node  string // the name of the machine; empty without a cluster
+	Node  string // the name of the node; empty without a cluster
 	Value O
 }
 
-// Answers are what the machines have answered, in the order of their names.
+// Answers are what the nodes have answered, in the order of their names.
 type Answers[O any] struct {
 	All     []Answer[O]
-	Missing []string // the names of the machines that have not answered
+	Missing []string // the names of the nodes that have not answered
 }
 
-// Ask asks all machines at once. With the name or the ID of a machine as node, it asks only this
-// one. The error is that of this machine, or of the only one that is asked.
-func (q *Question[I, O]) Ask(ctx context.Context, in I, node string) (*Answers[O], error) {
-	found, err := q.untyped.askAll(ctx, &in, node)
+// Send asks all nodes at once. With the name or the ID of a node as node, it asks only this
+// one. The error is that of this node, or of the only one that is asked.
+func (q *Request[I, O]) Send(ctx context.Context, in I, node string) (*Answers[O], error) {
+	found, err := q.untyped.sendAll(ctx, &in, node)
 	return typedAnswers[O](found), err
 }
 
 // SendToOwner sends the request to the node that owns the shard of a key, once. That node may have
 // lost the shard when the request arrives. The error is ErrNoOwner, or that of the node or of ctx.
-func (q *Question[I, O]) SendToOwner(ctx context.Context, key string, in I) (out O, _ error) {
+func (q *Request[I, O]) SendToOwner(ctx context.Context, key string, in I) (out O, _ error) {
 	found, err := q.untyped.sendToOwner(ctx, key, &in)
 	if err != nil {
 		return out, err
@@ -69,21 +69,21 @@ func (q *Question[I, O]) SendToOwner(ctx context.Context, key string, in I) (out
 	return *found.(*O), nil
 }
 
-// Each asks several machines at once, each about something else. in has the questions by the names
-// of the machines, as Ask returns them.
-func (q *Question[I, O]) Each(ctx context.Context, in map[string]I) (*Answers[O], error) {
+// SendEach asks several nodes at once, each about something else. in has the requests by the names
+// of the nodes, as Send returns them.
+func (q *Request[I, O]) SendEach(ctx context.Context, in map[string]I) (*Answers[O], error) {
 	inputs := make(map[string]any, len(in))
 	for name, input := range in {
 		inputs[name] = &input
 	}
-	found, err := q.untyped.askEach(ctx, inputs)
+	found, err := q.untyped.sendEach(ctx, inputs)
 	return typedAnswers[O](found), err
 }
 
-// Find returns the answer of the machine that has something, and its name. A machine that does not
-// have it answers with a problem that has the code unknown. Find asks this machine first, and then
+// Find returns the answer of the node that has something, and its name. A node that does not
+// have it answers with a problem that has the code unknown. Find asks this node first, and then
 // all others at once.
-func (q *Question[I, O]) Find(
+func (q *Request[I, O]) Find(
 	ctx context.Context, in I, unknown string,
 ) (out O, node string, err error) {
 	found, node, err := q.untyped.find(ctx, &in, unknown)
@@ -104,7 +104,7 @@ func typedAnswers[O any](found *Answers[any]) *Answers[O] {
 	return typed
 }
 
-// Join returns the names of missing machines of several questions, each once.
+// Join returns the names of missing nodes of several requests, each once.
 func Join(missing ...[]string) []string {
 	all := slices.Concat(missing...)
 	slices.SortFunc(all, cmp.Compare[string])

@@ -16,10 +16,10 @@ import (
 	"github.com/uniomq/unio/internal/lib/problem"
 )
 
-// untypedQuestion is a Question without type parameters. Each input is a pointer to the Question's
+// untypedRequest is a Request without type parameters. Each input is a pointer to the Request's
 // I, and each output a pointer to its O.
-type untypedQuestion struct {
-	m         *Machines
+type untypedRequest struct {
+	m         *Nodes
 	name      string
 	answer    func(ctx context.Context, in any) (out any, err error)
 	newOutput func() any
@@ -28,7 +28,7 @@ type untypedQuestion struct {
 }
 
 // sender returns the context in which the request is sent.
-func (q *untypedQuestion) sender(ctx context.Context) context.Context {
+func (q *untypedRequest) sender(ctx context.Context) context.Context {
 	if q.isInternal {
 		return q.m.operators.WithOperator(ctx, q.m.operators.NewOperator())
 	}
@@ -39,12 +39,12 @@ func (q *untypedQuestion) sender(ctx context.Context) context.Context {
 var ErrNoOwner = errors.New("the shard has no owner that responds")
 
 // sendToOwner is Request.SendToOwner.
-func (q *untypedQuestion) sendToOwner(ctx context.Context, key string, in any) (any, error) {
+func (q *untypedRequest) sendToOwner(ctx context.Context, key string, in any) (any, error) {
 	node := q.m.Home(key)
 	if node == "" && len(q.m.Peers()) > 0 {
 		return nil, ErrNoOwner
 	}
-	found, err := q.askAll(ctx, in, node)
+	found, err := q.sendAll(ctx, in, node)
 	if err != nil {
 		return nil, err
 	}
@@ -54,8 +54,8 @@ func (q *untypedQuestion) sendToOwner(ctx context.Context, key string, in any) (
 	return found.All[0].Value, nil
 }
 
-// serve answers another machine.
-func (q *untypedQuestion) serve(w http.ResponseWriter, r *http.Request, in any) error {
+// serve answers another node.
+func (q *untypedRequest) serve(w http.ResponseWriter, r *http.Request, in any) error {
 	out, err := q.answer(r.Context(), in)
 	if err != nil {
 		return err
@@ -63,8 +63,8 @@ func (q *untypedQuestion) serve(w http.ResponseWriter, r *http.Request, in any) 
 	return json.NewEncoder(w).Encode(out)
 }
 
-// askAll is Question.Ask.
-func (q *untypedQuestion) askAll(ctx context.Context, in any, node string) (*Answers[any], error) {
+// sendAll is Request.Send.
+func (q *untypedRequest) sendAll(ctx context.Context, in any, node string) (*Answers[any], error) {
 	ctx, all := q.sender(ctx), q.m.Peers()
 	if node != "" {
 		i := slices.IndexFunc(all, func(p peer.Peer) bool {
@@ -81,25 +81,25 @@ func (q *untypedQuestion) askAll(ctx context.Context, in any, node string) (*Ans
 		out, err := q.answer(ctx, in)
 		return &Answers[any]{All: []Answer[any]{{Value: out}}}, err
 	}
-	return q.ask(ctx, all, func(string) any { return in })
+	return q.sendTo(ctx, all, func(string) any { return in })
 }
 
-// askEach is Question.Each.
-func (q *untypedQuestion) askEach(ctx context.Context, in map[string]any) (*Answers[any], error) {
+// sendEach is Request.Each.
+func (q *untypedRequest) sendEach(ctx context.Context, in map[string]any) (*Answers[any], error) {
 	some := slices.DeleteFunc(q.m.Peers(), func(p peer.Peer) bool {
 		_, wanted := in[p.Name]
 		return !wanted
 	})
-	return q.ask(q.sender(ctx), some, func(name string) any { return in[name] })
+	return q.sendTo(q.sender(ctx), some, func(name string) any { return in[name] })
 }
 
-func (q *untypedQuestion) ask(
+func (q *untypedRequest) sendTo(
 	ctx context.Context, all []peer.Peer, in func(name string) any,
 ) (*Answers[any], error) {
 	answers, errs := make([]Answer[any], len(all)), make([]error, len(all))
-	var asked sync.WaitGroup
-	defer asked.Wait()
-	late, cancel := context.WithTimeout(ctx, Patience)
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	late, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	here := -1
 	for i := range all {
@@ -108,7 +108,10 @@ func (q *untypedQuestion) ask(
 			here = i
 			continue
 		}
-		asked.Go(func() { answers[i].Value, errs[i] = q.at(late, &all[i], in(all[i].Name)) })
+		sending.Go(func() {
+			answers[i].Value,
+				errs[i] = q.sendToPeer(late, &all[i], in(all[i].Name))
+		})
 	}
 	if here >= 0 { // in this goroutine, because the caller can contain a panic
 		answers[here].Value, errs[here] = q.answer(ctx, in(all[here].Name))
@@ -116,7 +119,7 @@ func (q *untypedQuestion) ask(
 			return nil, errs[here]
 		}
 	}
-	asked.Wait()
+	sending.Wait()
 	out := &Answers[any]{}
 	for i, err := range errs {
 		if _, answered := errors.AsType[*problem.Problem](err); answered && len(all) == 1 {
@@ -131,8 +134,10 @@ func (q *untypedQuestion) ask(
 	return out, ctx.Err()
 }
 
-// at asks another machine.
-func (q *untypedQuestion) at(ctx context.Context, p *peer.Peer, in any) (out any, err error) {
+// sendToPeer asks another node.
+func (q *untypedRequest) sendToPeer(
+	ctx context.Context, p *peer.Peer, in any,
+) (out any, err error) {
 	body, err := send(ctx, q.m, p, q.name, in)
 	if err != nil {
 		return out, err
@@ -146,8 +151,8 @@ func (q *untypedQuestion) at(ctx context.Context, p *peer.Peer, in any) (out any
 	return out, err
 }
 
-// find is Question.Find.
-func (q *untypedQuestion) find(
+// find is Request.Find.
+func (q *untypedRequest) find(
 	ctx context.Context, in any, unknown string,
 ) (out any, node string, err error) {
 	ctx, all := q.sender(ctx), q.m.Peers()
@@ -161,24 +166,24 @@ func (q *untypedQuestion) find(
 	return q.search(ctx, slices.DeleteFunc(all, isHere), in, unknown, err)
 }
 
-// search asks other machines, and returns as soon as one says something else than unknown. notHere
-// is what this machine has said.
-func (q *untypedQuestion) search(
+// search asks other nodes, and returns as soon as one says something else than unknown. notHere
+// is what this node has said.
+func (q *untypedRequest) search(
 	ctx context.Context, all []peer.Peer, in any, unknown string, notHere error,
 ) (out any, node string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	type answer struct {
 		from string
 		out  any
 		err  error
 	}
 	answers := make(chan answer, len(all))
-	var asked sync.WaitGroup
-	defer asked.Wait()
+	var sending sync.WaitGroup
+	defer sending.Wait()
 	defer cancel()
 	for i := range all {
-		asked.Go(func() {
-			out, err := q.at(ctx, &all[i], in)
+		sending.Go(func() {
+			out, err := q.sendToPeer(ctx, &all[i], in)
 			answers <- answer{all[i].Name, out, err}
 		})
 	}
@@ -193,11 +198,11 @@ func (q *untypedQuestion) search(
 		}
 	}
 	slices.Sort(missing)
-	return out, "", doubt(notHere, missing)
+	return out, "", unlessMissing(notHere, missing)
 }
 
-// nameFor returns the name of a missing machine. The operators of tenants learn no names.
-func (m *Machines) nameFor(ctx context.Context, name string) string {
+// nameFor returns the name of a missing node. The operators of tenants learn no names.
+func (m *Nodes) nameFor(ctx context.Context, name string) string {
 	if m.operators.TenantOf(ctx) != "" {
 		return "(hidden)"
 	}
@@ -211,8 +216,9 @@ func hasCode(err error, code string) bool {
 	return ok && p.Code == code
 }
 
-// doubt returns the error for something that no machine has, or perhaps one that does not answer.
-func doubt(unknown error, missing []string) error {
+// unlessMissing returns the error for something that no node has, or perhaps one that does not
+// answer.
+func unlessMissing(unknown error, missing []string) error {
 	if len(missing) == 0 {
 		return unknown
 	}

@@ -31,20 +31,20 @@ const (
 
 // Values are the tables of all nodes.
 type Values struct {
-	broker   *broker.Broker
-	machines *fanout.Machines
+	broker *broker.Broker
+	nodes  *fanout.Nodes
 
-	get    *Question[read, found]
-	change *Question[write, bool]
-	scan   *fanout.Question[span, page]
+	get    *Request[read, found]
+	change *Request[write, bool]
+	scan   *fanout.Request[span, page]
 
 	turns [store.Shards]chan struct{} // for conditional writes
 	slots sync.Map                    // by node: a channel that bounds the open requests
 }
 
 // New returns the Values of a broker.
-func New(b *broker.Broker, m *fanout.Machines) *Values {
-	v := &Values{broker: b, machines: m}
+func New(b *broker.Broker, m *fanout.Nodes) *Values {
+	v := &Values{broker: b, nodes: m}
 	for i := range v.turns {
 		v.turns[i] = make(chan struct{}, 1)
 	}
@@ -74,19 +74,19 @@ func Complete(sets ...store.ShardSet) bool {
 	return union == store.AllShards
 }
 
-// A Question is a function that the owner of a shard answers, about several items at once.
-type Question[I, O any] struct {
+// A Request is a function that the owner of a shard answers, about several items at once.
+type Request[I, O any] struct {
 	v   *Values
-	q   *fanout.Question[[]I, []O]
+	q   *fanout.Request[[]I, []O]
 	key func(I) string
 }
 
-// Add adds a Question. key returns the key whose shard an item belongs to. answer returns one
+// Add adds a Request. key returns the key whose shard an item belongs to. answer returns one
 // result for each item. It must be idempotent, because a request is retried.
 func Add[I, O any](
 	v *Values, name string, key func(I) string, answer func(context.Context, []I) ([]O, error),
-) *Question[I, O] {
-	return &Question[I, O]{v: v, key: key, q: fanout.AddInternal(v.machines, name,
+) *Request[I, O] {
+	return &Request[I, O]{v: v, key: key, q: fanout.AddInternal(v.nodes, name,
 		func(ctx context.Context, items []I) ([]O, error) {
 			owned := v.Owned()
 			for _, item := range items {
@@ -98,14 +98,14 @@ func Add[I, O any](
 		})}
 }
 
-// Ask returns the results for the items, in their order.
-func (q *Question[I, O]) Ask(ctx context.Context, items ...I) ([]O, error) {
+// Send returns the results for the items, in their order.
+func (q *Request[I, O]) Send(ctx context.Context, items ...I) ([]O, error) {
 	out, first := make([]O, len(items)), 0
 	for part := range slices.Chunk(items, batch) {
 		results, done := out[first:], make([]bool, len(part))
 		first += len(part)
 		if err := q.v.retry(ctx, func(ctx context.Context) error {
-			return q.askOwners(ctx, part, results, done)
+			return q.sendToOwners(ctx, part, results, done)
 		}); err != nil {
 			return nil, err
 		}
@@ -113,12 +113,12 @@ func (q *Question[I, O]) Ask(ctx context.Context, items ...I) ([]O, error) {
 	return out, nil
 }
 
-// askOwners asks once about the items that are not done.
-func (q *Question[I, O]) askOwners(ctx context.Context, items []I, out []O, done []bool) error {
+// sendToOwners asks once about the items that are not done.
+func (q *Request[I, O]) sendToOwners(ctx context.Context, items []I, out []O, done []bool) error {
 	byNode := make(map[string][]int)
 	for i, item := range items {
 		if !done[i] {
-			node := q.v.machines.Home(q.key(item))
+			node := q.v.nodes.Home(q.key(item))
 			byNode[node] = append(byNode[node], i)
 		}
 	}
@@ -128,7 +128,7 @@ func (q *Question[I, O]) askOwners(ctx context.Context, items []I, out []O, done
 		for i, place := range places {
 			some[i] = items[place]
 		}
-		results, err := q.askNode(ctx, node, some)
+		results, err := q.sendToNode(ctx, node, some)
 		if err != nil {
 			failed = err
 			continue
@@ -140,9 +140,9 @@ func (q *Question[I, O]) askOwners(ctx context.Context, items []I, out []O, done
 	return failed
 }
 
-// askNode sends items that had one owner, node, a moment ago.
-func (q *Question[I, O]) askNode(ctx context.Context, node string, items []I) ([]O, error) {
-	if node != q.v.machines.Here() {
+// sendToNode sends items that had one owner, node, a moment ago.
+func (q *Request[I, O]) sendToNode(ctx context.Context, node string, items []I) ([]O, error) {
+	if node != q.v.nodes.Here() {
 		slots, _ := q.v.slots.LoadOrStore(node, make(chan struct{}, fanout.IdleConnections))
 		leave, err := Enter(ctx, slots.(chan struct{}))
 		if err != nil {
@@ -159,7 +159,7 @@ func (q *Question[I, O]) askNode(ctx context.Context, node string, items []I) ([
 
 // retry calls try until it succeeds. Without a cluster, an error will not go away.
 func (v *Values) retry(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, fanout.Patience)
+	ctx, cancel := context.WithTimeout(ctx, fanout.Timeout)
 	defer cancel()
 	for {
 		err := try(ctx)

@@ -10,9 +10,9 @@ import (
 // Unwanted returns the ids that no node names in its answer to wantedBy. It returns none unless all
 // nodes respond.
 func Unwanted(
-	ctx context.Context, wantedBy *fanout.Question[[]string, []string], ids []string,
+	ctx context.Context, wantedBy *fanout.Request[[]string, []string], ids []string,
 ) []string {
-	found, err := wantedBy.Ask(ctx, ids, "")
+	found, err := wantedBy.Send(ctx, ids, "")
 	if err != nil || len(found.Missing) > 0 {
 		return nil
 	}

@@ -75,7 +75,7 @@ func getAll[T any](
 	for i, key := range keys {
 		reads[i], reads[i].Key = like, key
 	}
-	answers, err := v.get.Ask(ctx, reads...)
+	answers, err := v.get.Send(ctx, reads...)
 	all := make([]T, len(answers))
 	for i, f := range answers {
 		all[i] = of(f)
@@ -129,7 +129,7 @@ func (v *Values) Put(ctx context.Context, values []store.Value) error {
 	for i := range values {
 		writes[i].Value = values[i]
 	}
-	_, err := v.change.Ask(ctx, writes...)
+	_, err := v.change.Send(ctx, writes...)
 	return err
 }
 
@@ -147,7 +147,7 @@ func (v *Values) Update(
 		if err != nil || bytes.Equal(data, old) {
 			return err
 		}
-		done, err := v.change.Ask(ctx,
+		done, err := v.change.Send(ctx,
 			write{store.Value{Table: table, Key: key, Data: data}, DigestOf(old)})
 		if err != nil || done[0] {
 			return err
@@ -195,7 +195,7 @@ func (v *Values) scanHere(ctx context.Context, s span) (p page, _ error) {
 func (v *Values) Scan(ctx context.Context, r store.Range, limit int) ([]store.Value, error) {
 	var all []store.Value
 	err := v.retry(ctx, func(ctx context.Context) error {
-		found, err := v.scan.Ask(ctx, span{r, limit}, "")
+		found, err := v.scan.Send(ctx, span{r, limit}, "")
 		if found == nil || err != nil && len(found.Missing) == 0 { // a silent node may own nothing
 			return err
 		}
@@ -217,7 +217,8 @@ func (v *Values) Scan(ctx context.Context, r store.Range, limit int) ([]store.Va
 	return all[:min(len(all), limit)], nil
 }
 
-// Each calls fn for a range, page by page. If fn returns a key, the next page begins after that.
+// Each calls fn for a range, page by page. If fn returns a key, the next page begins after
+// that.
 func (scan Scanner) Each(
 	ctx context.Context, r store.Range, fn func([]store.Value) (skipTo string, _ error),
 ) error {

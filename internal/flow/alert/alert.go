@@ -55,7 +55,7 @@ type Options struct {
 // Alerts is the part of a server that announces problems.
 type Alerts struct {
 	o          Options
-	question   *fanout.Question[[]entry, report]
+	question   *fanout.Request[[]entry, report]
 	here       func() string // It returns the name of this node.
 	ledger     *ledger
 	file       file
@@ -80,7 +80,7 @@ func New(o Options) *Alerts { return &Alerts{o: o, ledger: newLedger()} }
 
 // Routes adds the question by which the nodes share their problems. It brings the entries that the
 // asking node has just changed.
-func (a *Alerts) Routes(_ *admin.API, m *fanout.Machines) {
+func (a *Alerts) Routes(_ *admin.API, m *fanout.Nodes) {
 	a.here = m.Here
 	a.question = fanout.Add(m, "alerts", func(_ context.Context, changed []entry) (report, error) {
 		a.ledger.merge(changed)
@@ -189,7 +189,7 @@ func (a *Alerts) round(ctx context.Context) {
 	if a.hasOlderNodes() {
 		return
 	}
-	answers, err := a.question.Ask(ctx, nil, "")
+	answers, err := a.question.Send(ctx, nil, "")
 	if err != nil || ctx.Err() != nil {
 		return // The broker stops, and the other nodes would seem to be lost.
 	}
@@ -215,7 +215,7 @@ func (a *Alerts) round(ctx context.Context) {
 		return
 	}
 	a.file.saveSoon(a.ledger, a.o.Log)
-	_, _ = a.question.Ask(ctx, changed, "") // A node that misses them gets them in its next round.
+	_, _ = a.question.Send(ctx, changed, "") // A node that misses them gets them in its next round.
 }
 
 // isAnnouncer reports whether this node is the first of those that have answered and have a flow

@@ -33,6 +33,6 @@ func (Feature) Reserves(topic string) bool { return flow.IsEventOrLetter(topic) 
 
 // routes has the handlers.
 type routes struct {
-	Flows    *flow.Flows
-	Machines *fanout.Machines
+	Flows *flow.Flows
+	Nodes *fanout.Nodes
 }

@@ -44,7 +44,7 @@ type newConnector struct {
 type flowDefinition struct{ Body flow.Definition }
 
 // Routes adds the operations on flows, their connectors, and validations.
-func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
+func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 	s := &routes{f.Flows, m}
 	awaitStart := s.starter()
 	f.rules.awaitStart = awaitStart
@@ -92,7 +92,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
 		})
 	admin.Add(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/validations",
 		"list-validations", flowsTag, "List each node's validations, with the last failure"),
-		pernode.ListOfAll(s.Machines, "validations", s.Flows.Validations,
+		pernode.ListOfAll(s.Nodes, "validations", s.Flows.Validations,
 			func(v *flow.Validation, node string) { v.Node = node }))
 	s.mountLetters(a)
 	s.mountKeys(a)
@@ -133,13 +133,13 @@ func (s *routes) listFlows() func(context.Context, *flowsQuery) (*admin.Items[fl
 	type whose struct {
 		Tenant string `json:",omitempty"`
 	}
-	list := fanout.Add(s.Machines, "flows",
+	list := fanout.Add(s.Nodes, "flows",
 		func(_ context.Context, in whose) ([]flow.Status, error) {
 			return s.Flows.ListOf(in.Tenant), nil
 		})
 	return func(ctx context.Context, in *flowsQuery) (*admin.Items[flow.Status], error) {
 		ofTenant := admin.TenantOf(ctx) != ""
-		found, err := list.Ask(ctx, whose{in.Tenant}, in.Node)
+		found, err := list.Send(ctx, whose{in.Tenant}, in.Node)
 		if err != nil {
 			return nil, err
 		}

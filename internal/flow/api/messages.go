@@ -38,7 +38,7 @@ type takenLetters struct {
 }
 
 // flowTime is how long a request waits for messages. Other machines answer within their patience.
-const flowTime = fanout.Patience - time.Second
+const flowTime = fanout.Timeout - time.Second
 
 // atLetters returns a handler that runs on the machine with the dead letters of a flow.
 func atLetters[I, O any](
@@ -52,7 +52,7 @@ func atLetters[I, O any](
 func atOwner[I, O any](
 	s *routes, name, elsewhere string, here func(context.Context, *I, *O) error,
 ) func(context.Context, *I) (*O, error) {
-	q := fanout.Add(s.Machines, name, func(ctx context.Context, in *I) (*O, error) {
+	q := fanout.Add(s.Nodes, name, func(ctx context.Context, in *I) (*O, error) {
 		ctx, cancel := context.WithTimeout(ctx, flowTime)
 		defer cancel()
 		out := new(O)
@@ -135,7 +135,7 @@ func (s *routes) mountTrials(a *admin.API) {
 	admin.Add(a, accounts.ReadClients, admin.ForTenants(admin.Describe(http.MethodGet,
 		"/flow-sql/functions", "list-flow-functions", flowsTag,
 		"List the functions that statements can call")), flowFunctions)
-	trace := fanout.Add(s.Machines, "flow-trace",
+	trace := fanout.Add(s.Nodes, "flow-trace",
 		func(ctx context.Context, in *flowTrace) ([]flow.Step, error) {
 			ctx, cancel := context.WithTimeout(ctx, flowTime)
 			defer cancel()
@@ -145,7 +145,7 @@ func (s *routes) mountTrials(a *admin.API) {
 	addOwned(a, accounts.ReadPayloads, admin.Describe(http.MethodGet, "/flows/{id}/trace",
 		"trace-flow", flowsTag, "Trace a flow's actions, for at most 4 seconds"),
 		func(ctx context.Context, in *flowTrace) (*admin.Items[flow.Step], error) {
-			found, err := trace.Ask(ctx, in, "")
+			found, err := trace.Send(ctx, in, "")
 			if err != nil {
 				return nil, err
 			}

@@ -16,9 +16,9 @@ import (
 // seriesPage serves the values that flows keep for Prometheus, from all nodes.
 type seriesPage struct {
 	flows    *flow.Flows
-	question *fanout.Question[scrape, []prometheus.Family]
+	question *fanout.Request[scrape, []prometheus.Family]
 	// ofTenant is the question that release 0.4.0 knows.
-	ofTenant *fanout.Question[string, []prometheus.Family]
+	ofTenant *fanout.Request[string, []prometheus.Family]
 	// slots lets each owner have one page at a time. So a slow reader holds up only its own.
 	slots turns.Slots
 }
@@ -30,11 +30,11 @@ type scrape struct {
 
 func (s *routes) addSeriesPage(a *admin.API) {
 	page := &seriesPage{flows: s.Flows}
-	page.question = fanout.Add(s.Machines, "flow-scrape",
+	page.question = fanout.Add(s.Nodes, "flow-scrape",
 		func(_ context.Context, in scrape) ([]prometheus.Family, error) {
 			return s.Flows.Series(in.Tenant, in.Scraper), nil
 		})
-	page.ofTenant = fanout.Add(s.Machines, "flow-series",
+	page.ofTenant = fanout.Add(s.Nodes, "flow-series",
 		func(_ context.Context, tenant string) ([]prometheus.Family, error) {
 			return s.Flows.Series(tenant, ""), nil
 		})
@@ -77,7 +77,7 @@ func (p *seriesPage) ask(
 	ctx context.Context, in scrape,
 ) (*fanout.Answers[[]prometheus.Family], error) {
 	if !p.flows.KnowsScrapers() {
-		return p.ofTenant.Ask(ctx, in.Tenant, "")
+		return p.ofTenant.Send(ctx, in.Tenant, "")
 	}
-	return p.question.Ask(ctx, in, "")
+	return p.question.Send(ctx, in, "")
 }

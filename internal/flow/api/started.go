@@ -14,7 +14,7 @@ import (
 
 const (
 	startTime  = 3 * time.Second
-	openTime   = fanout.Patience
+	openTime   = fanout.Timeout
 	startCheck = 20 * time.Millisecond
 )
 
@@ -42,7 +42,7 @@ func (s *routes) progress(_ context.Context, name string) (p progress, _ error) 
 // flow, and its queues are open. It waits for the former up to startTime, and returns false if it
 // has waited openTime for the latter.
 func (s *routes) starter() func(ctx context.Context, name string) (isOpen bool) {
-	q := fanout.AddInternal(s.Machines, "flow-progress", s.progress)
+	q := fanout.AddInternal(s.Nodes, "flow-progress", s.progress)
 	return func(ctx context.Context, name string) bool {
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(ctx, openTime)
@@ -62,12 +62,12 @@ func (s *routes) starter() func(ctx context.Context, name string) (isOpen bool) 
 // compareProgress reports whether all nodes that answer have this node's version of a flow, and
 // whether each of its queues is open on one of them.
 func (s *routes) compareProgress(
-	ctx context.Context, q *fanout.Question[string, progress], name string,
+	ctx context.Context, q *fanout.Request[string, progress], name string,
 ) (isSame, isOpen bool) {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
-	own, _ := s.progress(ctx, name) // Ask has the same error
-	found, err := q.Ask(ctx, name, "")
+	own, _ := s.progress(ctx, name) // Send has the same error
+	found, err := q.Send(ctx, name, "")
 	if err != nil { // Nothing is known, and asking again would not help.
 		return true, ctx.Err() == nil
 	}

@@ -63,7 +63,7 @@ func addOwned[I, O any, P owned[I]](
 // remover returns the step that deletes the flows of a tenant. All nodes must confirm it, or a
 // later tenant of that name could get its queues.
 func (s *routes) remover() func(context.Context, string) error {
-	q := fanout.Add(s.Machines, "forget-flows",
+	q := fanout.Add(s.Nodes, "forget-flows",
 		func(_ context.Context, name string) (struct{}, error) {
 			return struct{}{}, s.Flows.ForgetTenant(name)
 		})
@@ -71,7 +71,7 @@ func (s *routes) remover() func(context.Context, string) error {
 		if err := s.Flows.RemoveTenant(name); err != nil {
 			return err
 		}
-		found, err := q.Ask(admin.WithCaller(ctx, new(admin.Caller)), name, "")
+		found, err := q.Send(admin.WithCaller(ctx, new(admin.Caller)), name, "")
 		if err == nil && len(found.Missing) > 0 {
 			return fmt.Errorf("node %s may still have its flows",
 				strings.Join(found.Missing, " and "))

@@ -23,9 +23,9 @@ import (
 type Feature struct {
 	*retired.Keeper
 	broker   *broker.Broker
-	listing  *fanout.Question[struct{}, []RetiredItem]
-	deleting *fanout.Question[retired.Owner, []RetiredItem]
-	counting *fanout.Question[[]retired.Effect, []adminapi.Removal]
+	listing  *fanout.Request[struct{}, []RetiredItem]
+	deleting *fanout.Request[retired.Owner, []RetiredItem]
+	counting *fanout.Request[[]retired.Effect, []adminapi.Removal]
 }
 
 // New returns the Feature of a Keeper.
@@ -45,7 +45,7 @@ type retiredName struct {
 }
 
 // Routes adds the operations on retired items, and the questions between nodes.
-func (f *Feature) Routes(a *admin.API, m *fanout.Machines) {
+func (f *Feature) Routes(a *admin.API, m *fanout.Nodes) {
 	f.listing = fanout.Add(m, "retired", func(context.Context, struct{}) ([]RetiredItem, error) {
 		all, err := f.List()
 		return f.itemsOf(all), err
@@ -96,7 +96,7 @@ func ofAllNodes(found *fanout.Answers[[]RetiredItem]) (all []RetiredItem) {
 }
 
 func (f *Feature) list(ctx context.Context, _ *struct{}) (*admin.Items[RetiredItem], error) {
-	found, err := f.listing.Ask(ctx, struct{}{}, "")
+	found, err := f.listing.Send(ctx, struct{}{}, "")
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (f *Feature) list(ctx context.Context, _ *struct{}) (*admin.Items[RetiredIt
 
 func (f *Feature) delete(ctx context.Context, in *retiredName) (*struct{}, error) {
 	admin.Note(ctx, slog.String("kind", in.Kind), slog.String("name", in.Name))
-	found, err := f.deleting.Ask(ctx, retired.Owner(*in), "")
+	found, err := f.deleting.Send(ctx, retired.Owner(*in), "")
 	if err == nil && len(ofAllNodes(found)) == 0 {
 		err = admin.NotFound("unknown_name", "nothing of this kind and name is retired")
 	}
@@ -119,7 +119,7 @@ func (f *Feature) Preview(
 	if len(effects) == 0 {
 		return nil, nil
 	}
-	found, err := f.counting.Ask(ctx, effects, "")
+	found, err := f.counting.Send(ctx, effects, "")
 	if err != nil {
 		return nil, err
 	}

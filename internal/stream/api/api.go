@@ -32,7 +32,7 @@ type Feature struct {
 // routes has the handlers.
 type routes struct {
 	Feature
-	status *fanout.Question[statusQuery, []stream.Status]
+	status *fanout.Request[statusQuery, []stream.Status]
 }
 
 // Owner says whose streams a request is about.
@@ -74,7 +74,7 @@ type newStream struct {
 }
 
 // Routes adds the operations on streams.
-func (f Feature) Routes(a *admin.API, m *fanout.Machines) {
+func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 	s := &routes{Feature: f}
 	s.status = fanout.Add(m, "stream-status", s.statusHere)
 	f.Tenants.OnDelete(f.Catalog.RemoveTenant)

@@ -91,7 +91,7 @@ func (s *routes) list(ctx context.Context, in *Owner) (*streamList, error) {
 	if len(all) == 0 { // Nodes with an earlier release do not know the question.
 		return out, nil
 	}
-	found, err := s.status.Ask(ctx, statusQuery{Tenant: owner}, "")
+	found, err := s.status.Send(ctx, statusQuery{Tenant: owner}, "")
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (s *routes) get(ctx context.Context, in *Named) (*oneStream, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := s.status.Ask(ctx, statusQuery{st.Tenant, st.Name}, "")
+	found, err := s.status.Send(ctx, statusQuery{st.Tenant, st.Name}, "")
 	if err != nil {
 		return nil, err
 	}

@@ -96,7 +96,7 @@ type delayedID struct {
 }
 
 // Routes adds the operations that list and cancel delayed messages.
-func (m *Messages) Routes(a *admin.API, _ *fanout.Machines) {
+func (m *Messages) Routes(a *admin.API, _ *fanout.Nodes) {
 	admin.Add(a, accounts.ReadClients, admin.ForTenants(admin.Describe(http.MethodGet, "/delayed",
 		"list-delayed", "Messages", "List the delayed messages that wait")), m.listDelayed)
 	admin.Add(a, accounts.Publish, admin.ForTenants(admin.Describe(http.MethodDelete,

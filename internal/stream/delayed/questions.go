@@ -17,9 +17,9 @@ var errNotOpen = errors.New("the log of delayed messages is not open")
 
 // questions are what any node can ask the owner of the log.
 type questions struct {
-	askUsage  *sharded.Question[struct{}, usages]
-	askList   *sharded.Question[listRequest, listAnswer]
-	askCancel *sharded.Question[cancelRequest, int]
+	askUsage  *sharded.Request[struct{}, usages]
+	askList   *sharded.Request[listRequest, listAnswer]
+	askCancel *sharded.Request[cancelRequest, int]
 }
 
 // listRequest asks for the messages that follow a position.
@@ -55,7 +55,7 @@ func (m *Messages) addQuestions() {
 
 func addQuestion[I, O any](
 	m *Messages, name string, answer func(context.Context, *schedule, I) (O, error),
-) *sharded.Question[I, O] {
+) *sharded.Request[I, O] {
 	return sharded.Add(m.o.Values, name, func(I) string { return broker.DelayedLog },
 		func(ctx context.Context, in []I) ([]O, error) {
 			m.mu.Lock()
@@ -65,15 +65,15 @@ func addQuestion[I, O any](
 				return nil, errNotOpen
 			}
 			// A caller that leaves must not end the schedule in the middle of a change.
-			ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), fanout.Patience)
+			ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), fanout.Timeout)
 			defer stop()
 			out, err := answer(ctx, s, in[0])
 			return []O{out}, err
 		})
 }
 
-func ask[I, O any](ctx context.Context, q *sharded.Question[I, O], in I) (out O, _ error) {
-	all, err := q.Ask(ctx, in)
+func ask[I, O any](ctx context.Context, q *sharded.Request[I, O], in I) (out O, _ error) {
+	all, err := q.Send(ctx, in)
 	if err != nil {
 		return out, err
 	}

@@ -75,7 +75,7 @@ func (s *Set) Await(ctx context.Context, ids ...string) error {
 	if s.UpgradedFully() != nil {
 		return nil //nolint:nilerr // Some nodes do not know the question.
 	}
-	ctx, cancel := context.WithTimeout(ctx, fanout.Patience)
+	ctx, cancel := context.WithTimeout(ctx, fanout.Timeout)
 	defer cancel()
 	for _, id := range ids {
 		for !s.isReady(ctx, id) {
@@ -100,7 +100,7 @@ func (s *Set) isReady(ctx context.Context, id string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askPatience)
 	defer cancel()
-	found, err := s.states.Ask(ctx, stateQuestion{id, m.Options.Filters}, "")
+	found, err := s.states.Send(ctx, stateQuestion{id, m.Options.Filters}, "")
 	if err != nil {
 		return false
 	}

@@ -29,7 +29,7 @@ type estimateQuestion struct {
 
 // Estimate returns about how many messages some logs would lose if each had a Retention.
 func (s *Set) Estimate(ctx context.Context, ids []string, r Retention) (sum int64, _ error) {
-	found, err := s.estimates.Ask(ctx, estimateQuestion{ids, r}, "")
+	found, err := s.estimates.Send(ctx, estimateQuestion{ids, r}, "")
 	if err != nil {
 		return 0, err
 	}

@@ -14,7 +14,7 @@ func (s *Set) Exists(ctx context.Context, prefix string) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askPatience)
 	defer cancel()
-	found, err := s.presence.Ask(ctx, prefix, "")
+	found, err := s.presence.Send(ctx, prefix, "")
 	if err != nil {
 		return true
 	}

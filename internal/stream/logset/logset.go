@@ -2,8 +2,8 @@
 // delayed messages each have a Set. It opens a log again after a failover or an error, and retires
 // the logs that have left the set.
 //
-// Each node of a cluster should have the same Specs. But one may have another flow_file, so a Set
-// retires a log only if it knows that no node needs it.
+// Each node of a cluster should have the same Specs. But one may have another flow_file, so a
+// Set retires a log only if it knows that no node needs it.
 package logset
 
 import (
@@ -60,8 +60,8 @@ type Host struct {
 	Broker  *broker.Broker
 	Cluster Cluster
 	// Machines is nil for a caller that only prepares parts.
-	Machines *fanout.Machines
-	Retired  *retired.Keeper
+	Nodes   *fanout.Nodes
+	Retired *retired.Keeper
 }
 
 // Clustered reports whether the broker is in a cluster. The broker must have started.
@@ -108,11 +108,11 @@ type Set struct {
 	Host
 	prefix    string
 	ownerOf   func(id string) retired.Owner
-	states    *fanout.Question[stateQuestion, logState]
-	estimates *fanout.Question[estimateQuestion, int64]
-	presence  *fanout.Question[string, bool]
+	states    *fanout.Request[stateQuestion, logState]
+	estimates *fanout.Request[estimateQuestion, int64]
+	presence  *fanout.Request[string, bool]
 	sweeper   part.Periodic
-	wantedBy  *fanout.Question[[]string, []string]
+	wantedBy  *fanout.Request[[]string, []string]
 	updated   atomic.Bool
 
 	// changing is held during Update, Close and each sweep, and guards the next three fields.
@@ -148,12 +148,12 @@ func New(h Host, prefix string, ownerOf func(id string) retired.Owner) *Set {
 	h.Retired.AfterDelete(ownerOf(prefix).Kind, func(id string) {
 		_ = s.forget(id) // The next sweep tries again.
 	})
-	if h.Machines != nil {
+	if h.Nodes != nil {
 		kind := strings.Trim(strings.TrimPrefix(prefix, broker.LogIDs), "/")
-		s.wantedBy = fanout.AddInternal(h.Machines, kind+"-logs-wanted", s.wanted)
-		s.states = fanout.AddInternal(h.Machines, kind+"-log-state", s.stateHere)
-		s.presence = fanout.AddInternal(h.Machines, kind+"-log-exists", s.existsHere)
-		s.estimates = fanout.AddInternal(h.Machines, kind+"-log-estimate", s.estimateHere)
+		s.wantedBy = fanout.AddInternal(h.Nodes, kind+"-logs-wanted", s.wanted)
+		s.states = fanout.AddInternal(h.Nodes, kind+"-log-state", s.stateHere)
+		s.presence = fanout.AddInternal(h.Nodes, kind+"-log-exists", s.existsHere)
+		s.estimates = fanout.AddInternal(h.Nodes, kind+"-log-estimate", s.estimateHere)
 	}
 	s.members.Store(new(map[string]*member))
 	s.orphans.Store(new([]string))

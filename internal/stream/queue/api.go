@@ -20,7 +20,7 @@ import (
 )
 
 // takeTime is how long one request retries or deletes dead letters.
-const takeTime = fanout.Patience - time.Second
+const takeTime = fanout.Timeout - time.Second
 
 // Whose says whose queues a request is about.
 type Whose struct {
@@ -82,15 +82,15 @@ type lettersRequest struct {
 // routes has the handlers.
 type routes struct {
 	*Queues
-	statuses    *fanout.Question[string, []QueueStatus]
-	listLetters *fanout.Question[lettersRequest, []QueueLetter]
-	takeLetters *fanout.Question[lettersRequest, int]
-	peeking     *fanout.Question[peekRequest, []PeekedMessage]
-	purging     *fanout.Question[string, purged]
+	statuses    *fanout.Request[string, []QueueStatus]
+	listLetters *fanout.Request[lettersRequest, []QueueLetter]
+	takeLetters *fanout.Request[lettersRequest, int]
+	peeking     *fanout.Request[peekRequest, []PeekedMessage]
+	purging     *fanout.Request[string, purged]
 }
 
 // Routes adds the operations on queues, and the questions between nodes.
-func (s *Queues) Routes(a *admin.API, m *fanout.Machines) {
+func (s *Queues) Routes(a *admin.API, m *fanout.Nodes) {
 	s.addQuestions(m)
 	r := &routes{Queues: s}
 	r.statuses = fanout.Add(m, "queue-statuses", r.statusesHere)
@@ -178,7 +178,7 @@ func (r *routes) statusOf(
 	if len(queues) == 0 { // Nodes of an earlier release do not know the question.
 		return all, nil
 	}
-	answers, err := r.statuses.Ask(ctx, tenant, "")
+	answers, err := r.statuses.Send(ctx, tenant, "")
 	if err != nil {
 		return nil, err
 	}

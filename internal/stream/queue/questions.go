@@ -14,9 +14,9 @@ import (
 // questions are what a node asks the owner of a queue. They are not those of package sharded,
 // because a pull that waits for messages would take one of the few places there.
 type questions struct {
-	machines *fanout.Machines
-	pull     *fanout.Question[pull, loans]
-	report   *fanout.Question[report, struct{}]
+	nodes  *fanout.Nodes
+	pull   *fanout.Request[pull, loans]
+	report *fanout.Request[report, struct{}]
 }
 
 // memberID identifies a member among those of all nodes.
@@ -95,15 +95,16 @@ type outcome struct {
 var errNotOpen = admin.NewProblem(http.StatusServiceUnavailable, "unavailable",
 	"the queue is not open now: try again in a moment")
 
-func (s *Queues) addQuestions(m *fanout.Machines) {
-	s.asks.machines = m
-	s.asks.pull = fanout.AddInternal(m, "queue-pull", func(ctx context.Context, p pull) (loans, error) {
-		d := lookUp(s, s.dispatchers, p.Queue)
-		if d == nil {
-			return loans{}, errNotOpen
-		}
-		return d.pull(ctx, p)
-	})
+func (s *Queues) addQuestions(m *fanout.Nodes) {
+	s.asks.nodes = m
+	s.asks.pull = fanout.AddInternal(m, "queue-pull",
+		func(ctx context.Context, p pull) (loans, error) {
+			d := lookUp(s, s.dispatchers, p.Queue)
+			if d == nil {
+				return loans{}, errNotOpen
+			}
+			return d.pull(ctx, p)
+		})
 	s.asks.report = fanout.AddInternal(m, "queue-report",
 		func(ctx context.Context, r report) (struct{}, error) {
 			d := lookUp(s, s.dispatchers, r.Queue)
@@ -116,7 +117,7 @@ func (s *Queues) addQuestions(m *fanout.Machines) {
 
 // askOwner asks the node that owns a queue, once.
 func askOwner[I, O any](
-	ctx context.Context, q *catalog.Queue, question *fanout.Question[I, O], in I,
+	ctx context.Context, q *catalog.Queue, question *fanout.Request[I, O], in I,
 ) (out O, _ error) {
 	out, err := question.SendToOwner(ctx, q.Log, in)
 	if _, isProblem := errors.AsType[*admin.Problem](err); isProblem {

@@ -40,7 +40,7 @@ type reporter struct {
 
 // join adds a member on this node.
 func (s *Queues) join(q *catalog.Queue, client string) (*member, error) {
-	node := s.asks.machines.Here()
+	node := s.asks.nodes.Here()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {

@@ -48,14 +48,14 @@ const unknownReplay = "unknown_replay"
 // routes has the handlers.
 type routes struct {
 	*Replays
-	machines *fanout.Machines
-	listing  *fanout.Question[string, []Replay]
-	ending   *fanout.Question[cancelQuestion, Replay]
+	nodes   *fanout.Nodes
+	listing *fanout.Request[string, []Replay]
+	ending  *fanout.Request[cancelQuestion, Replay]
 }
 
 // Routes adds the operations that start, list and cancel replays.
-func (s *Replays) Routes(a *admin.API, m *fanout.Machines) {
-	r := &routes{Replays: s, machines: m}
+func (s *Replays) Routes(a *admin.API, m *fanout.Nodes) {
+	r := &routes{Replays: s, nodes: m}
 	r.listing = fanout.Add(m, "replays", s.listHere)
 	r.ending = fanout.Add(m, "cancel-replay", s.cancelHere)
 	admin.Add(a, accounts.Publish, admin.ForTenants(admin.Describe(http.MethodPost,
@@ -110,7 +110,7 @@ func (r *routes) start(ctx context.Context, in *startRequest) (*oneReplay, error
 		return nil, admin.NewProblem(http.StatusConflict, "no_replay", err.Error())
 	}
 	admin.Note(ctx, slog.String("id", status.ID))
-	setNode(ctx, &status, r.machines.Here())
+	setNode(ctx, &status, r.nodes.Here())
 	return &oneReplay{status}, nil
 }
 
@@ -161,7 +161,7 @@ func (r *routes) list(ctx context.Context, in *streams.Owner) (*admin.Items[Repl
 	if r.o.Streams.Catalog.Upgraded() != nil { // Some nodes do not know the question.
 		return admin.ItemsOf[Replay](nil), nil
 	}
-	found, err := r.listing.Ask(ctx, tenant, "")
+	found, err := r.listing.Send(ctx, tenant, "")
 	if err != nil {
 		return nil, err
 	}

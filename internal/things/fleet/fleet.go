@@ -34,9 +34,9 @@ type Fleet struct {
 	// shadows supplies the classic shadows for searches.
 	shadows *shadow.Shadows
 	// connectedRequest asks each node which of some clients are connected to it, and since when.
-	connectedRequest *fanout.Question[clientSelection, map[string]int64]
+	connectedRequest *fanout.Request[clientSelection, map[string]int64]
 	// disconnectRequest asks the nodes to disconnect a client. The node that has it answers true.
-	disconnectRequest *fanout.Question[clientSelection, bool]
+	disconnectRequest *fanout.Request[clientSelection, bool]
 }
 
 // clientSelection names clients in a request to the nodes. It travels as JSON, so the names of its
@@ -51,7 +51,7 @@ type clientSelection struct {
 }
 
 // New returns a Fleet, and registers its requests between nodes.
-func New(b *broker.Broker, s *shard.Service, sh *shadow.Shadows, m *fanout.Machines) *Fleet {
+func New(b *broker.Broker, s *shard.Service, sh *shadow.Shadows, m *fanout.Nodes) *Fleet {
 	f := &Fleet{broker: b, shards: s, shadows: sh}
 	f.connectedRequest = fanout.AddInternal(m, "things-connected", f.connectedLocally)
 	f.disconnectRequest = fanout.AddInternal(m, "things-disconnect", f.disconnectLocally)
@@ -74,7 +74,7 @@ func (f *Fleet) connectedLocally(_ context.Context, in clientSelection) (map[str
 // Connected returns when each of the clients with these ids has connected, in milliseconds since
 // 1970. It leaves out those that are not connected, and those on nodes that do not respond.
 func (f *Fleet) Connected(c iot.Call, ids ...string) (map[string]int64, error) {
-	found, err := f.connectedRequest.Ask(c,
+	found, err := f.connectedRequest.Send(c,
 		clientSelection{Tenant: c.Tenant, IDs: ids}, "")
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (f *Fleet) DeleteConnection(c iot.Call, in *Disconnection) (iot.Object, err
 	if in.PreventWill || strings.ContainsRune(in.ClientID, 0) {
 		return nil, iot.InvalidRequest.Errorf("expected a client id, and no preventWillMessage")
 	}
-	found, err := f.disconnectRequest.Ask(c,
+	found, err := f.disconnectRequest.Send(c,
 		clientSelection{c.Tenant, []string{in.ClientID}, in.CleanSession},
 		"")
 	if err != nil {

@@ -51,7 +51,7 @@ type Logins struct {
 
 // New returns the Logins of a node. ready returns an error while there can be no registry.
 func New(
-	b *broker.Broker, s *shard.Service, r *registry.Registry, m *fanout.Machines,
+	b *broker.Broker, s *shard.Service, r *registry.Registry, m *fanout.Nodes,
 	ready func() error,
 ) *Logins {
 	l := &Logins{broker: b, shards: s, registry: r, checkReady: ready}

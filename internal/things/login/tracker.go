@@ -59,7 +59,7 @@ type change struct {
 // cluster the changes are numbered, so that a node can tell whether it has missed one.
 type tracker struct {
 	// changeRequest announces a change to all nodes.
-	changeRequest *fanout.Question[change, struct{}]
+	changeRequest *fanout.Request[change, struct{}]
 	// nextNumberOp increments the cluster's counter of changes, and returns the new number.
 	nextNumberOp *shard.Op[struct{}, int64]
 	// changeCount is the number of changes that this node has heard of.
@@ -82,7 +82,7 @@ type tracker struct {
 	checkedUpTo int64
 }
 
-func (l *Logins) initTracker(m *fanout.Machines) {
+func (l *Logins) initTracker(m *fanout.Nodes) {
 	l.byPrincipal = map[[2]string]*login{}
 	l.stale = map[*login]bool{}
 	l.heardNumbers = map[int64]bool{}
@@ -196,7 +196,7 @@ func (l *Logins) announceToNodes(c iot.Call, subject string) (err error) {
 		ch.Number, err = l.nextNumberOp.Do(iot.Call{Context: ctx}, revisionKey, struct{}{})
 	}
 	// The error is ignored, because a node that misses the announcement finds out in poll.
-	_, _ = l.changeRequest.Ask(ctx, ch, "")
+	_, _ = l.changeRequest.Send(ctx, ch, "")
 	return err
 }
 

@@ -88,7 +88,7 @@ func (o *Op[I, O]) DoAll(c iot.Call, keys []string, in I) ([]O, error) {
 	if err != nil {
 		return nil, err
 	}
-	results, err := o.service.opRequest.Ask(c,
+	results, err := o.service.opRequest.Send(c,
 		iot.Map(keys, func(key string) opCall { return opCall{o.name, c.Tenant, key, input} })...)
 	var failure iot.FirstError
 	failure.Add(err)

@@ -1,8 +1,8 @@
 // Package shard runs the changes of things on the owners of their shards. See ADR 108.
 //
-// Each shard has one goroutine, which takes MQTT requests from its mailbox and calls of an [Op]. It
-// runs them in turn, and commits their changes, their messages and the end of the requests in one
-// broker.Unit. So all state with one key changes atomically, and needs no lock.
+// Each shard has one goroutine, which takes MQTT requests from its mailbox and calls of an
+// [Op]. It runs them in turn, and commits their changes, their messages and the end of the requests
+// in one broker.Unit. So all state with one key changes atomically, and needs no lock.
 package shard
 
 import (
@@ -46,11 +46,11 @@ type Service struct {
 	// values is the cluster's key-value store. It reads and writes data on whichever node owns it.
 	values *sharded.Values
 	// opRequest sends the calls of Ops to the owners of their keys.
-	opRequest *sharded.Question[opCall, opResult]
+	opRequest *sharded.Request[opCall, opResult]
 	// ops has the function of each Op, by the Op's name.
 	ops map[string]func(*Tx, json.RawMessage) (any, error)
-	// timers are the timers that Start runs. Each does work that is due at a stored time, such as
-	// timing out a job's executions.
+	// timers are the timers that Start runs. Each does work that is due at a stored time, such
+	// as timing out a job's executions.
 	timers []*Timer
 	// idleOp changes nothing, and reports whether the mailbox of its shard is empty.
 	idleOp *Op[struct{}, bool]
