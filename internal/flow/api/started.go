@@ -66,7 +66,7 @@ func (s *routes) compareProgress(
 ) (isSame, isOpen bool) {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
-	own, _ := s.progress(ctx, name) // Send has the same error
+	own, _ := s.progress(ctx, name) // The request has the same error.
 	found, err := q.Send(ctx, name, "")
 	if err != nil { // Nothing is known, and asking again would not help.
 		return true, ctx.Err() == nil
