@@ -20,18 +20,6 @@ func (s *site) used(r charge.Resource) int64 {
 	return s.charges.Used(charge.Key{Kind: charge.OfAddress, Name: "invalid Prefix"}, r)
 }
 
-// tryLogin is login for a client that the broker may close at once, because its buffers are full.
-func (s *site) tryLogin(p mqtt.Connect) *servertest.Client {
-	conn, err := s.door.Dial()
-	if err != nil {
-		s.Fatal(err)
-	}
-	p.Version = mqtt.V5
-	c := servertest.NewClient(s.T, conn, p.Version)
-	_, _ = c.TryConnect(p) // the next packet fails, too
-	return c
-}
-
 func heap() int64 {
 	var stats runtime.MemStats
 	runtime.GC()
@@ -80,7 +68,7 @@ func TestAllThatWasChargedComesBack(t *testing.T) {
 				if id[0] == 's' {
 					connect.Properties.SetSessionExpiry(60)
 				}
-				clients[id] = s.tryLogin(connect)
+				clients[id], _ = s.login(connect)
 				continue
 			case n == 1:
 				leave(c)

@@ -29,6 +29,8 @@ func (c *Conn) chargeDrain() error {
 	c.out.chargeOverhead(drainCost)
 	if c.layer() != nil {
 		c.out.chargeOverhead(layerCost)
+	} else if c.out.size <= charge.SmallBuffer {
+		return nil // Its login has paid for this much, so that even a CONNACK cannot end it.
 	}
 	return c.out.meter.CheckOverdraft()
 }
