@@ -22,6 +22,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/alert"
 	flows "github.com/uniomq/unio/internal/flow/api"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/network"
@@ -73,6 +74,7 @@ type services struct {
 	learning     *learnapi.Feature
 	nodes        *fanout.Nodes
 	values       *sharded.Values
+	budgets      *charge.Accounts
 	bans         *guard.List
 	retired      *retired.Keeper  // set by its feature
 	flows        *flow.Flows      // set by its feature, like the next two
@@ -171,7 +173,8 @@ func bridgesFeature(v *services) feature {
 
 func flowsFeature(v *services) feature {
 	f := flows.New(flow.Options{
-		Log: v.log, Broker: v.broker, Reasons: v.reasons, Shared: v.shared, Cluster: v.cluster,
+		Budgets: v.budgets,
+		Log:     v.log, Broker: v.broker, Reasons: v.reasons, Shared: v.shared, Cluster: v.cluster,
 		Client: v.client, Authorizer: v.authorizer, Alone: v.alone, Changed: v.refresh,
 		MayReceive: v.rules.MayReceiveAny, Keys: v.keys, OwnsProcess: v.ownsProcess,
 		Tenants: v.tenants, TenantClient: v.tenantClient, Shadow: v.things.Shadow,
@@ -206,7 +209,7 @@ func flowsFeature(v *services) feature {
 }
 
 func limitsFeature(v *services) feature {
-	f := limit.New(v.broker, v.rules, v.tenants)
+	f := limit.New(v.broker, v.rules, v.tenants, v.budgets)
 	v.limiter = f
 	if v.things != nil {
 		f.CountStored(v.things.Shards)

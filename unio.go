@@ -75,6 +75,7 @@ import (
 	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/engine/memlimit"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/observe/eventlog"
@@ -247,7 +248,10 @@ func (s *Server) make() {
 	s.console = access.NewConsole(s.review, s.alone, s.cluster.Upgraded)
 	s.observer.TellDenials(s.access.Why)
 	s.operators = accounts.New(s.access.UseOperators, s.cluster.Files)
+	budgets := new(charge.Accounts)
+	s.access.Gate.Budgets = budgets
 	s.admin = admin.NewPart(admin.Options{
+		Budgets:  budgets,
 		Accounts: s.operators, Login: s.access.Operators.Authenticate, Gate: s.access.Gate,
 		Log: log, Audit: s.access.Audit.Write, Version: s.version,
 		Manual: func() http.Handler { return s.Manual }, Network: s.machine.Network,
@@ -262,7 +266,8 @@ func (s *Server) make() {
 	})
 	s.access.Tenants = s.tenants
 	devices := things.New(things.Options{
-		On: s.first.Things, Log: log, Broker: b, Access: s.access, Nodes: s.nodes,
+		Budgets: budgets,
+		On:      s.first.Things, Log: log, Broker: b, Access: s.access, Nodes: s.nodes,
 		Values: values, Tenants: s.tenants, Keys: keys, Upgraded: s.cluster.Upgraded,
 		TenantClient: s.tenantClientOf, ClusterLevel: s.cluster.Level,
 	})
@@ -270,7 +275,8 @@ func (s *Server) make() {
 	s.tenants.OnDelete(s.learning.ForgetTenant)
 	var operations *api.Operations
 	s.features = newFeatures(&services{
-		log: log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
+		budgets: budgets,
+		log:     log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
 		authorizer: s.learning.Observing(s.access.Judge()), client: s.clientOf, alone: s.alone,
 		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
 		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,

@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/network"
 )
@@ -26,6 +27,9 @@ const prefix = "/api/v1"
 
 // Options are what an [API] works with.
 type Options struct {
+	// Budgets is charged for the CPU time of the requests of tenants. It may be nil.
+	Budgets *charge.Accounts
+
 	Accounts *accounts.Accounts
 	// Login checks the password of a user, who has an account.
 	Login func(ctx context.Context, c *broker.Client, password []byte) error
@@ -60,7 +64,7 @@ type API struct {
 	mux      *http.ServeMux
 	huma     huma.API
 	records  records
-	shares   shares
+	shares   *shares
 	done     chan struct{} // closed by Close; ends streams
 	site     func() string // the URL for browsers; empty if there is none
 	logins   *logins
@@ -90,7 +94,7 @@ func New(o Options) *API {
 		site: func() string { return "" },
 	}
 	a.settings.Store(&Settings{})
-	a.shares.byTenant = make(map[string]*share)
+	a.shares = newShares(o.Budgets)
 	a.records.tenantLines = newTenantLines()
 	c := huma.DefaultConfig("Unio", "")
 	c.OpenAPIPath, c.DocsPath, c.SchemasPath = "", "", "" // see addPages

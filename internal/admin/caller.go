@@ -25,8 +25,8 @@ type Caller struct {
 	// operators.
 	Tenant string `json:",omitempty"`
 
-	share     *share // of the tenant, while a request is open
-	maxAnswer int    // bytes, see CheckAnswerSize; 0: no limit
+	shares    *shares // It is set while a request of a tenant is open.
+	maxAnswer int     // bytes, see CheckAnswerSize; 0: no limit
 
 	held   *broker.Tenant
 	barred *Problem // why the caller's tenant is not active

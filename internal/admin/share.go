@@ -7,8 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/turns"
 )
 
 // The requests of one tenant have a share of the memory while they are open, and take turns at the
@@ -21,18 +23,26 @@ const (
 	longRequest = time.Second
 )
 
-// shares has the share of each tenant that has requests.
+// shares has what the requests of tenants use.
 type shares struct {
-	mu       sync.Mutex
-	byTenant map[string]*share
+	// working has a slot for each request that has its turn. One that lasts moves to lasting if
+	// that is free, so that it does not hold up the others.
+	working, lasting turns.Slots
+	// budgets is charged for their CPU time. It may be nil.
+	budgets *charge.Accounts
+
+	mu        sync.Mutex
+	openBytes map[string]int // It has only the tenants with open requests.
 }
 
-// share is what the requests of one tenant use.
-type share struct {
-	bytes int // of its open requests; shares.mu guards it
-	// working has a value for each request that has its turn. One that lasts moves to lasting if
-	// that has room, so that it does not hold up the others.
-	working, lasting chan struct{}
+// maxWorking returns how many requests of a tenant may have their turn at once.
+func maxWorking() int { return max(cores.Count()/2, 1) }
+
+func newShares(budgets *charge.Accounts) *shares {
+	s := &shares{budgets: budgets, openBytes: make(map[string]int)}
+	s.working.SetLimits(0, maxWorking())
+	s.lasting.SetLimits(0, 1)
+	return s
 }
 
 // open counts a request of a tenant until release is called. It refuses it if the earlier ones have
@@ -43,27 +53,21 @@ func (a *API) open(c *Caller, r *http.Request) (release func(), _ *Problem) {
 	}
 	limit := fair.Share(a.settings.Load().MemoryLimit, shareDivisor, maxOpenBytes)
 	cost := costOf(r)
-	a.shares.mu.Lock()
-	defer a.shares.mu.Unlock()
-	s := a.shares.byTenant[c.Tenant]
-	if s == nil {
-		s = &share{
-			working: make(chan struct{}, max(cores.Count()/2, 1)),
-			lasting: make(chan struct{}, 1),
-		}
-		a.shares.byTenant[c.Tenant] = s
-	} else if s.bytes >= limit {
+	s, tenant := a.shares, c.Tenant
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if open := s.openBytes[tenant]; open > 0 && open >= limit {
 		return nil, tooManyRequests(fmt.Sprintf(
 			"the open requests of the tenant have reached their limit of %d bytes", limit))
 	}
-	s.bytes += cost
-	c.share = s
+	s.openBytes[tenant] += cost
+	c.shares = s
 	return func() {
-		a.shares.mu.Lock()
-		defer a.shares.mu.Unlock()
-		s.bytes -= cost
-		if s.bytes == 0 {
-			delete(a.shares.byTenant, c.Tenant)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.openBytes[tenant] -= cost
+		if s.openBytes[tenant] == 0 {
+			delete(s.openBytes, tenant)
 		}
 	}, nil
 }
@@ -88,34 +92,39 @@ func tooManyRequests(detail string) *Problem {
 }
 
 // TakeTurn waits until the caller's tenant may do more work, or until ctx ends. Call leave after
-// the work. Callers without a tenant never wait. Operations of Add have their turn already; a
-// handler of HandleForTenants takes one for each piece of its work.
+// the work, in the same goroutine. Callers without a tenant never wait. Operations of Add have
+// their turn already; a handler of HandleForTenants takes one for each piece of its work.
 func TakeTurn(ctx context.Context) (leave func(), _ *Problem) {
 	c := CallerOf(ctx)
-	if c == nil || c.share == nil {
+	if c == nil || c.shares == nil {
 		return func() {}, nil
 	}
-	slots := c.share.working
-	select {
-	case slots <- struct{}{}:
-	case <-ctx.Done():
-		return nil, tooManyRequests(fmt.Sprintf("earlier requests of the tenant are still at "+
-			"work, and the limit is %d at a time", cap(slots)))
+	s, slots := c.shares, &c.shares.working
+	tooMany := func() *Problem {
+		return tooManyRequests(fmt.Sprintf("earlier requests of the tenant are still at "+
+			"work, and the limit is %d at a time", maxWorking()))
 	}
+	if slots.Acquire(ctx, c.Tenant) != nil {
+		return nil, tooMany()
+	}
+	if s.budgets.AwaitBudget(ctx, c.Tenant) != nil {
+		slots.Release(c.Tenant)
+		return nil, tooMany()
+	}
+	work := s.budgets.BeginWaitingWork(c.Tenant)
 	moved := make(chan struct{})
 	timer := time.AfterFunc(longRequest, func() {
 		defer close(moved)
-		select {
-		case c.share.lasting <- struct{}{}:
-			<-slots
-			slots = c.share.lasting
-		default:
+		if s.lasting.TryAcquire(c.Tenant) {
+			slots.Release(c.Tenant)
+			slots = &s.lasting
 		}
 	})
 	return func() {
+		work.End()
 		if !timer.Stop() {
 			<-moved
 		}
-		<-slots
+		slots.Release(c.Tenant)
 	}, nil
 }

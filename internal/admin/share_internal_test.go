@@ -12,7 +12,7 @@ import (
 func TestTheRequestsOfATenantTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		a := &API{shares: shares{byTenant: map[string]*share{}}}
+		a := &API{shares: newShares(nil)}
 		a.Use(Settings{})
 		greedy, quiet := &Caller{Tenant: "greedy"}, &Caller{Tenant: "quiet"}
 		for _, c := range []*Caller{greedy, quiet} {
@@ -28,7 +28,7 @@ func TestTheRequestsOfATenantTakeTurns(t *testing.T) {
 			}
 			return p == nil
 		}
-		for range cap(greedy.share.working) {
+		for range maxWorking() {
 			getsTurn(greedy, time.Millisecond)
 		}
 		if getsTurn(greedy, time.Millisecond) || !getsTurn(quiet, time.Millisecond) {

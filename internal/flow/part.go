@@ -40,6 +40,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/sink"
 	kafkasource "github.com/uniomq/unio/internal/flow/source"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/network"
@@ -54,6 +55,9 @@ import (
 
 // Options are what flows need of a server. A caller that only calls Prepare may leave them empty.
 type Options struct {
+	// Budgets is charged for the CPU time of the flows of tenants. It may be nil.
+	Budgets *charge.Accounts
+
 	Log     *slog.Logger
 	Broker  *broker.Broker
 	Reasons *reason.Finder
@@ -164,6 +168,7 @@ type source struct {
 // New returns the flows of a server.
 func New(o Options) *Flows {
 	s := &Flows{o: o, slots: newWorkerSlots()}
+	s.slots.budgets = o.Budgets
 	s.tenantChanges.SetLimits(0, 1)
 	s.tenantEdit.SetLimits(1, 0)
 	s.trials.SetLimits(0, tenantTrials)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/turns"
 )
@@ -22,6 +23,8 @@ type workerSlots struct {
 	ofTenants turns.Slots
 	// tenantBytes is the value.Budget.ByteLimit of a tenant's action.
 	tenantBytes atomic.Int64
+	// budgets is charged for the CPU time of tenants. It may be nil.
+	budgets *charge.Accounts
 }
 
 func newWorkerSlots() *workerSlots {
@@ -61,6 +64,16 @@ func (s *workerSlots) evaluate(
 		defer s.ofTenants.Release(tenant)
 		defer func() { *m = lang.Message{} }() // It keeps no memory without a slot.
 		budget.ByteLimit = s.tenantBytes.Load()
+		// The wait for the budget comes before the shared slot for long work, and only the work is
+		// charged.
+		if s.budgets.AwaitBudget(ctx, tenant) != nil {
+			return value.ErrStopped
+		}
+		uncharged := work
+		work = func() error {
+			defer s.budgets.BeginWork(tenant).End()
+			return uncharged()
+		}
 	}
 	if done, err := briefly(m, work); done {
 		return err

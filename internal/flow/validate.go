@@ -84,14 +84,17 @@ func (v *validator) check(from broker.Source, p *mqtt.Publish) (payload []byte, 
 	}
 	ctx, mayWait := from.MayWait()
 	if mayWait {
-		key, _ := broker.SplitTenant(string(p.Topic))
+		tenant, _ := broker.SplitTenant(string(p.Topic))
+		key := tenant
 		if from.Client != nil && from.Origin != store.OriginBridge {
 			key = clientsOf(key)
 		}
-		if v.slots.long.Acquire(ctx, key) != nil {
+		if v.slots.budgets.AwaitBudget(ctx, tenant) != nil ||
+			v.slots.long.Acquire(ctx, key) != nil {
 			return nil, value.ErrStopped
 		}
 		defer v.slots.long.Release(key)
+		defer v.slots.budgets.BeginWork(tenant).End()
 	} else {
 		v.long.Store(true) // the broker knows better for the next message
 	}

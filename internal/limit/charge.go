@@ -17,7 +17,32 @@ var (
 )
 
 // Accounts implements charge.Limiter.
-func (l *Limiter) Accounts() *charge.Accounts { return &l.charges }
+func (l *Limiter) Accounts() *charge.Accounts { return l.charges }
+
+// cpusOf is charge.Accounts.CPUsOf. A tenant whose limits are still being read has none.
+func (l *Limiter) cpusOf(tenant string) int64 {
+	entry := l.cachedTenant(tenant)
+	if entry == nil {
+		return 0
+	}
+	cache := &l.heldTenants
+	cache.mu.Lock()
+	t, cpus, isKnown := entry.tenant, entry.cpus, time.Since(entry.cpusReadAt) < time.Second
+	cache.mu.Unlock()
+	if isKnown {
+		return cpus
+	}
+	cpus = 0
+	for _, limit := range l.limitsOfTenant(t) {
+		if limit.Of == acl.CPUs && limit.Per == acl.PerTenant && (cpus == 0 || limit.Max < cpus) {
+			cpus = limit.Max
+		}
+	}
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	entry.cpus, entry.cpusReadAt = cpus, time.Now()
+	return cpus
+}
 
 // resources maps the quantities that the broker charges for to the resources of package charge.
 var resources = map[acl.Quantity]charge.Resource{

@@ -54,7 +54,7 @@ type Limiter struct {
 
 	// charges has the memory and CPU time that the broker has charged to each client, address and
 	// tenant.
-	charges charge.Accounts
+	charges *charge.Accounts
 	// tenantDefaults is the text of the default limits for tenants that are in force. It is
 	// accessed only while a configuration is loaded, by Prepare and its Use function.
 	tenantDefaults string
@@ -75,12 +75,15 @@ type Limiter struct {
 }
 
 // New returns the Limiter of a server. tenants may be nil.
-func New(b *broker.Broker, rules *acl.Authorizer, tenants Tenants) *Limiter {
+func New(
+	b *broker.Broker, rules *acl.Authorizer, tenants Tenants, charges *charge.Accounts,
+) *Limiter {
 	l := &Limiter{
-		broker: b, rules: rules, buckets: make(map[uint64]*bucket),
+		broker: b, rules: rules, charges: charges, buckets: make(map[uint64]*bucket),
 		idleBuckets:     make(map[idlePool]map[*bucket]bool),
 		timedAllowances: make(map[*allowance]bool),
 	}
+	charges.CPUsOf = l.cpusOf
 	l.heldTenants.tenants = tenants
 	l.heldTenants.byName = make(map[string]*heldTenant)
 	l.heldTenants.ctx, l.heldTenants.cancel = context.WithCancel(context.Background())

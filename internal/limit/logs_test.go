@@ -6,6 +6,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/lib/charge"
 )
 
 type fixedRules struct{ rules *acl.TenantRules }
@@ -30,7 +31,7 @@ func TestLimitsOfATenantsLogs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := New(nil, acl.New(acl.Options{}), nil)
+		l := New(nil, acl.New(acl.Options{}), nil, new(charge.Accounts))
 		tenant := &broker.Tenant{Name: "acme", Owner: fixedRules{rules}}
 		streams, bytes := l.StreamLimits(tenant)
 		delayed := l.DelayedLimit(tenant)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
+	"github.com/uniomq/unio/internal/lib/charge"
 )
 
 type owner struct{ rules *acl.TenantRules }
@@ -32,7 +33,8 @@ func newLimiter(t *testing.T, lines string) *Limiter {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(nil, acl.New(acl.Options{Rules: []*acl.Rules{f.Compile()}}), nil)
+	return New(nil, acl.New(acl.Options{Rules: []*acl.Rules{f.Compile()}}), nil,
+		new(charge.Accounts))
 }
 
 func allowanceOf(l *Limiter, t *broker.Tenant, id string) broker.Allowance {

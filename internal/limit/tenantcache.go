@@ -57,6 +57,9 @@ type heldTenant struct {
 	release func()
 	// loading is true while a goroutine loads the tenant.
 	loading bool
+	// cpus is the tenant's limit for processors, as it was at cpusReadAt.
+	cpus       int64
+	cpusReadAt time.Time
 	// idleSeconds is the time since the entry was last used.
 	idleSeconds int
 	// quotas caches the tenant's quota for each listener, by the listener's name. It is cleared

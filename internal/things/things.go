@@ -16,6 +16,7 @@ import (
 	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/sharded"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/reach"
 	"github.com/uniomq/unio/internal/metrics"
@@ -39,6 +40,9 @@ import (
 
 // Options are the dependencies of Things.
 type Options struct {
+	// Budgets is charged for the CPU time of the MQTT requests of tenants. It may be nil.
+	Budgets *charge.Accounts
+
 	// On is the value of the option things at the start. A change needs a restart.
 	On bool
 	// Log is the broker's log.
@@ -100,6 +104,7 @@ type Things struct {
 // New returns the Things of a server. Call it before the Access prepares a configuration.
 func New(o Options) *Things {
 	s := shard.New(o.Log, o.Broker, o.Values)
+	s.Budgets = o.Budgets
 	s.SetClusterLevel(o.ClusterLevel)
 	t := &Things{opts: o, shards: s, files: s3.New(o.Log), stop: func() {}}
 	r := registry.New(s, o.Keys)

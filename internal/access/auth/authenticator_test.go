@@ -229,7 +229,7 @@ func TestHashesComputedAtTheSameTimeAreLimited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if g.turns.free > 0 {
+	if used, _ := g.turns.Usage(); used < gateRoom {
 		t.Error("the heaviest hash is not alone")
 	}
 	leave()

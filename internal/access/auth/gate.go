@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
-	"github.com/uniomq/unio/internal/lib/share"
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -50,7 +51,10 @@ var errNoTurn = fmt.Errorf("wait for the check of the password: %w", mqtt.Server
 // of the user name, the password and the hash, under a key of this process. If a reload or a
 // command gives the user another hash, the password is checked again.
 type Gate struct {
-	turns     *turns
+	// Budgets is charged for the hashes of tenants. It may be nil, and is set before any use.
+	Budgets *charge.Accounts
+
+	turns     *turns.Slots
 	minWeight int64        // the weight of a hash that needs almost no memory
 	memory    atomic.Int64 // bytes, see SetMemory
 	held      atomic.Int64 // bytes, see Held
@@ -61,7 +65,7 @@ type Gate struct {
 	refused  *cache
 	computed atomic.Int64 // number of hashes
 	// tenantHashes has a unit for each hash that is computed for a tenant.
-	tenantHashes *share.Shares[string]
+	tenantHashes turns.Slots
 	knownTenants *cache // those that a login has proved
 }
 
@@ -70,13 +74,13 @@ func NewGate() *Gate { return newGate(cores.Count()) }
 
 func newGate(processors int) *Gate {
 	g := &Gate{
-		turns: newTurns(gateRoom), minWeight: gateRoom / int64(processors),
+		turns: newSlots(gateRoom), minWeight: gateRoom / int64(processors),
 		usual:   make(chan struct{}, max(processors-1, 1)),
 		refused: newCache(maxRefused, math.MaxInt64),
 
-		tenantHashes: share.New[string](int64(max(processors/2, 1))),
 		knownTenants: newCache(maxKnownTenants, math.MaxInt64),
 	}
+	g.tenantHashes.SetLimits(0, max(processors/2, 1))
 	g.memory.Store(defaultHashMemory)
 	return g
 }
@@ -113,7 +117,7 @@ func (g *Gate) Matches(ctx context.Context, r *Request, h *Hash) (bool, error) {
 	if g.wasRefused(pair) { // another login with the same password was refused meanwhile
 		return false, nil
 	}
-	defer g.compute(h.memory)()
+	defer g.compute(r.Client, h.memory)()
 	ok := h.Matches(r.Password)
 	if g.matched.Store(ok); !ok {
 		g.refused.put(pair, Answer{}, time.Now())
@@ -137,18 +141,23 @@ func (g *Gate) NewHash(
 		return nil, err
 	}
 	defer leave()
-	defer g.compute(memory)()
+	defer g.compute(c, memory)()
 	return NewHash(a, 0, password)
 }
 
 // compute counts a hash that needs this much memory, in KiB. The caller calls done after the hash,
 // and before the next one gets its turn.
-func (g *Gate) compute(memory uint32) (done func()) {
+func (g *Gate) compute(c *broker.Client, memory uint32) (done func()) {
 	cores.Widen()
 	bytes := int64(memory) << 10
 	g.computed.Add(1)
 	g.held.Add(bytes)
+	var work charge.Work
+	if g.knows(c) { // A name that is made up must not make the limiter look for its tenant.
+		work = g.Budgets.BeginWork(c.TenantName())
+	}
 	return func() {
+		work.End()
 		g.garbage.add(bytes)
 		g.held.Add(-bytes)
 	}
@@ -165,18 +174,23 @@ func (g *Gate) enter(
 	bytes := int64(memory) << 10
 	weight := min(max(g.minWeight, bytes*gateRoom/g.memory.Load()), gateRoom)
 	came := time.Now()
-	waited, err := g.turns.enter(ctx, partyOf(c, g.knows(c)), weight)
+	if g.Budgets.AwaitBudget(ctx, c.TenantName()) != nil {
+		return nil, errNoTurn
+	}
+	leaveGate, waited, err := partyOf(c, g.knows(c)).enter(ctx, g.turns, weight)
 	if err != nil {
 		return nil, errNoTurn
 	}
-	leave = func() { g.turns.leave(weight) }
+	leave = leaveGate
 	if c.Tenant != nil {
-		release, err := g.tenantHashes.Acquire(ctx, c.Tenant.Name, 1)
-		if err != nil {
+		if g.tenantHashes.Acquire(ctx, c.Tenant.Name) != nil {
 			leave()
 			return nil, errNoTurn
 		}
-		leave = func() { release(); g.turns.leave(weight) }
+		leave = func() {
+			g.tenantHashes.Release(c.Tenant.Name)
+			leaveGate()
+		}
 		waited = waited || time.Since(came) > noticeableWait
 	}
 	// One processor stays free, unless clients with right passwords queue, as after a power cut.

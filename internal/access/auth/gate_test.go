@@ -84,13 +84,7 @@ func TestARefusedPairIsNotHashedAgain(t *testing.T) {
 func queued(t *testing.T, g *Gate, n int) {
 	t.Helper()
 	testenv.Eventually(t, func() error {
-		g.turns.mu.Lock()
-		defer g.turns.mu.Unlock()
-		waiting := 0
-		for e := g.turns.order.Front(); e != nil; e = e.Next() {
-			waiting += e.Value.(*line).waiters.Len()
-		}
-		if waiting != n {
+		if _, waiting := g.turns.Usage(); waiting != n {
 			return fmt.Errorf("%d wait, want %d", waiting, n)
 		}
 		return nil
@@ -145,8 +139,8 @@ func TestAddressesTakeTurns(t *testing.T) {
 	if !slices.Equal(order[:len(want)], want) || len(order) != waiting {
 		t.Errorf("order %q of %d", order[:len(want)], len(order))
 	}
-	if len(g.turns.waiting) > 0 || g.turns.free != gateRoom {
-		t.Errorf("left behind: %v, %d free", g.turns.waiting, g.turns.free)
+	if used, waiting := g.turns.Usage(); waiting > 0 || used > 0 {
+		t.Errorf("left behind: %d wait, %d are used", waiting, used)
 	}
 }
 
@@ -181,8 +175,8 @@ func testCanceledWaiter(t *testing.T) {
 	}
 	leave()
 	done.Wait()
-	if len(g.turns.waiting) > 0 || g.turns.free != gateRoom {
-		t.Errorf("left behind: %v, %d free", g.turns.waiting, g.turns.free)
+	if used, waiting := g.turns.Usage(); waiting > 0 || used > 0 {
+		t.Errorf("left behind: %d wait, %d are used", waiting, used)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/uniomq/unio/broker"
 )
 
 // together lets 20 hashes wait at a gate, and returns how many run at the same time at most. Each
@@ -90,7 +92,7 @@ func TestHashesLeaveNoGarbage(t *testing.T) {
 			t.Errorf("%s: %v, %v", password, ok, err)
 		}
 	}
-	done := g.compute(8)
+	done := g.compute(new(broker.Client), 8)
 	during := g.Held()
 	if done(); during != 8<<10 || g.Held() != 0 {
 		t.Errorf("%d bytes are held during a hash, and %d after it", during, g.Held())

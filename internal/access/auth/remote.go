@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/turns"
 )
 
 // RemoteOptions limits the cost of a backend that asks a server.
@@ -46,16 +47,17 @@ func Remote(b Backend, o RemoteOptions) Backend {
 		refused: newCache(o.CacheSize, o.CacheTimeFailed),
 	}
 	if bounded, ok := b.(Bounded); ok {
-		r.turns = newTurns(int64(bounded.Connections()))
+		r.turns = newSlots(bounded.Connections())
 	}
 	return r
 }
 
 type remote struct {
 	Backend
-	o                RemoteOptions
-	allowed, refused *cache // separate, so that many refusals do not displace accepted clients
-	turns            *turns // nil if b is not Bounded: then no client has to wait
+	o RemoteOptions
+	// separate, so that many refusals do not displace accepted clients
+	allowed, refused *cache
+	turns            *turns.Slots // nil if b is not Bounded: then no client has to wait
 
 	faults [len(requests)]atomic.Pointer[error] // the result of the last request of each kind
 }
@@ -75,11 +77,11 @@ func (r *remote) Check(ctx context.Context, q *Request) (Answer, error) {
 	from := partyOf(q.Client, known)
 	ctx = context.WithValue(ctx, partyKey{}, from)
 	if r.turns != nil {
-		waited, err := r.turns.enter(ctx, from, 1)
+		leave, waited, err := from.enter(ctx, r.turns, 1)
 		if err != nil {
 			return Answer{}, fmt.Errorf("wait for a connection: %w", context.Cause(ctx))
 		}
-		defer r.turns.leave(1)
+		defer leave()
 		if waited && broker.Gone(ctx) {
 			return Answer{}, ErrGone
 		}
@@ -120,10 +122,11 @@ func (r *remote) call(
 	from := partyOf(c, true)
 	ctx = context.WithValue(ctx, partyKey{}, from)
 	if r.turns != nil {
-		if _, err := r.turns.enter(ctx, from, 1); err != nil {
+		leave, _, err := from.enter(ctx, r.turns, 1)
+		if err != nil {
 			return fmt.Errorf("wait for a connection: %w", context.Cause(ctx))
 		}
-		defer r.turns.leave(1)
+		defer leave()
 	}
 	if err := do(ctx); err != nil {
 		return cmp.Or(context.Cause(ctx), err)

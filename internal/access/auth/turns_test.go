@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/turns"
 )
 
 func ofTenant(name string) *broker.Client {
@@ -44,8 +45,8 @@ func placeOfQuiet(t *testing.T, known bool, earlier func(i int) string) (place i
 		come("quiet")
 		leave()
 		synctest.Wait()
-		if len(order) != 101 || len(g.turns.waiting) > 0 {
-			t.Errorf("%d were served, and %v wait", len(order), g.turns.waiting)
+		if _, waiting := g.turns.Usage(); len(order) != 101 || waiting > 0 {
+			t.Errorf("%d were served, and %v wait", len(order), waiting)
 		}
 		place = slices.Index(order, "quiet")
 	})
@@ -57,7 +58,8 @@ func TestTenantsAtOneAddressTakeTurns(t *testing.T) {
 	if n := placeOfQuiet(t, false, func(int) string { return "greedy" }); n > 2 {
 		t.Errorf("after %d logins of another tenant", n)
 	}
-	if n := placeOfQuiet(t, true, func(i int) string { return fmt.Sprint(i) }); n > 2*maxLanes {
+	n := placeOfQuiet(t, true, func(i int) string { return fmt.Sprint(i) })
+	if n > 2*turns.MaxLanes {
 		t.Errorf("after %d logins with names that are made up", n)
 	}
 }
@@ -90,10 +92,11 @@ type pooled struct {
 func (*pooled) Name() string { return "pooled" }
 
 func (p *pooled) Check(ctx context.Context, r *Request) (Answer, error) {
-	if err := p.Acquire(ctx); err != nil {
+	release, err := p.Acquire(ctx)
+	if err != nil {
 		return Answer{}, err
 	}
-	defer p.Release()
+	defer release()
 	p.order = append(p.order, r.Client.TenantName())
 	return Denied("wrong password"), nil
 }
@@ -103,14 +106,15 @@ func TestTenantsTakeTurnsAtTheConnectionsOfABackend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &pooled{Connections: NewConnections(1)}
 		b := Remote(p, RemoteOptions{})
-		if err := p.Acquire(t.Context()); err != nil {
+		release, err := p.Acquire(t.Context())
+		if err != nil {
 			t.Fatal(err)
 		}
 		for _, tenant := range append(slices.Repeat([]string{"greedy"}, 100), "quiet") {
 			go func() { _, _ = b.Check(t.Context(), &Request{Client: ofTenant(tenant)}) }()
 			synctest.Wait()
 		}
-		p.Release()
+		release()
 		synctest.Wait()
 		if place := slices.Index(p.order, "quiet"); place < 0 || place > 2 {
 			t.Errorf("after %d logins of another tenant", place)

@@ -16,7 +16,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
-	"github.com/uniomq/unio/internal/lib/share"
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )
@@ -40,7 +40,7 @@ type Hook struct {
 	to      sink.Caller
 	timeout time.Duration
 	open    chan struct{}
-	shares  *share.Shares[string] // by tenant
+	shares  turns.Slots // They are bytes, by tenant.
 
 	mu sync.Mutex // guards the fields below
 	// breakers has the tenants whose last request has failed. "" stands for all other topics.
@@ -58,10 +58,12 @@ type breaker struct {
 
 // New returns a Hook. The timeout begins when a request is sent.
 func New(to sink.Caller, timeout time.Duration) *Hook {
-	return &Hook{
+	h := &Hook{
 		to: to, timeout: timeout, open: make(chan struct{}, maxOpen),
-		shares: share.New[string](tenantBytes), breakers: make(map[string]breaker),
+		breakers: make(map[string]breaker),
 	}
+	h.shares.SetLimits(0, tenantBytes)
+	return h
 }
 
 // message is the JSON of requests and answers.
@@ -81,11 +83,11 @@ func (h *Hook) Ask(ctx context.Context, c *broker.Client, p *mqtt.Publish) (*mqt
 	tenant, _ := broker.SplitTenant(string(p.Topic))
 	if tenant != "" {
 		tenant = strings.Clone(tenant) // a breaker must not keep the whole topic
-		release, err := h.shares.Acquire(ctx, tenant, max(sizeOf(p), tenantBytes/tenantOpen))
-		if err != nil {
-			return nil, err
+		claim := turns.Claim{Key: tenant, Count: max(sizeOf(p), tenantBytes/tenantOpen)}
+		if _, err := h.shares.Claim(ctx, claim); err != nil {
+			return nil, context.Cause(ctx)
 		}
-		defer release()
+		defer h.shares.Return(claim)
 	}
 	select {
 	case h.open <- struct{}{}:

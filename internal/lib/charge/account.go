@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Resource is something that accounts use.
@@ -52,7 +53,7 @@ type account struct {
 	ephemeral   atomic.Int64 // the part of used[Memory] that ends with connections
 	uncommitted atomic.Int64 // bytes of transactions that the store has not finished
 	shared      [byteResources]sharedObjects
-	turns       turns
+	cpu         cpuUse
 	meters      int // Accounts.mu guards it
 }
 
@@ -106,6 +107,10 @@ func (s *sharedObjects) release(object any) int64 {
 
 // Accounts are all accounts of a node. The zero value is ready.
 type Accounts struct {
+	// CPUsOf returns the limit for the CPUs of a tenant, or 0 if it has none. It must not wait. If
+	// it is nil, only Meters have limits. Set it before any other use.
+	CPUsOf func(tenant string) int64
+
 	mu    sync.Mutex
 	byKey map[Key]*account
 	// unused has the accounts that may have become empty: they have no Meter, and something has
@@ -169,6 +174,7 @@ func (all *Accounts) Sweep() {
 		case a.meters > 0:
 			delete(all.unused, a)
 		case a.used[Buffered].Load() != 0 || a.uncommitted.Load() != 0:
+		case a.cpu.debt(time.Now()) > 0:
 		case a.used[Memory].Load() != 0: // AddMemory notices when that ends
 			delete(all.unused, a)
 		default:

@@ -3,6 +3,7 @@ package charge
 import (
 	"errors"
 	"net/netip"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -143,4 +144,41 @@ func TestAnAccountLeavesTheEventLoopUntilItHasPaid(t *testing.T) {
 		!m.MayUseLoop(began.Add(40*time.Millisecond)) {
 		t.Error("10 ms of a loop do not cost 40 ms")
 	}
+}
+
+func TestAllKindsOfWorkOfATenantShareOneBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := &Accounts{CPUsOf: func(string) int64 { return 1 }}
+		key := Key{OfTenant, "greedy"}
+		meter := all.NewMeter(key)
+		meter.SetLimits([]Limit{{Key: key, Of: CPUs, Max: 1}})
+		const pieces = 1000
+		began := time.Now()
+		var working sync.WaitGroup
+		for kind := range 4 {
+			working.Go(func() {
+				for range pieces {
+					end := func() {}
+					if kind == 0 {
+						end = meter.AwaitTurn().End
+					} else if all.AwaitBudget(t.Context(), "greedy") == nil {
+						end = all.BeginWork("greedy").End
+					}
+					<-time.After(time.Millisecond)
+					end()
+				}
+			})
+		}
+		<-time.After(time.Second)
+		all.BeginWork("quiet").End()
+		_ = all.AwaitBudget(t.Context(), "quiet") // The context does not end.
+		if waited := time.Since(began) - time.Second; waited > 0 {
+			t.Errorf("another tenant has waited for %v", waited)
+		}
+		working.Wait()
+		want := 4 * pieces * time.Millisecond
+		if took := time.Since(began); (took - want).Abs() > 2*credit {
+			t.Errorf("work for %v has taken %v on one processor", want, took)
+		}
+	})
 }

@@ -6,7 +6,7 @@
 // charge on to all accounts of its session. Whatever holds memory keeps the Meter that it has
 // charged, and gives the same amount back, also after the session has ended.
 //
-// The locks of this package are innermost. Only [Meter.AwaitTurn] waits.
+// The locks of this package are innermost. Only [Meter.AwaitTurn] and [Accounts.AwaitBudget] wait.
 package charge
 
 // A Limiter is a broker.Limiter whose sessions are charged. Its allowances implement [Allowance].

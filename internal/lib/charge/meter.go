@@ -43,8 +43,8 @@ type Meter struct {
 	registry *Accounts
 	accounts []*account
 	limits   atomic.Pointer[limits]
-	// readerTurn has the limits for which the reader of the connection has a turn, or nil.
-	readerTurn atomic.Pointer[limits]
+	// readerTurn is the turn of the goroutine that reads the connection, or nil.
+	readerTurn atomic.Pointer[Turn]
 
 	// Ephemeral says that the session ends with its connection. Set it before any part.
 	Ephemeral bool

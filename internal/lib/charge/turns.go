@@ -1,10 +1,11 @@
 package charge
 
 import (
+	"context"
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/fifo"
+	"github.com/uniomq/unio/internal/lib/turns"
 )
 
 // An account with a limit for CPUs gets a small part of the time of the event loops. What it needs
@@ -18,13 +19,15 @@ const (
 	loopShare = 4
 )
 
-// turns is the use of CPU time by an account.
-type turns struct {
+// cpuUse is the use of CPU time by an account.
+type cpuUse struct {
 	mu sync.Mutex
 	// loopPaid is the time at which the account's share has paid for its use of event loops.
 	loopPaid time.Time
-	running  int64
-	waiting  fifo.Queue[chan struct{}]
+	// paid is the time at which the account's processors will have paid for all its work so far.
+	paid time.Time
+
+	slots turns.Slots // Each goroutine with a Turn has one.
 }
 
 // TakesTurns reports whether the CPU time of the session is limited.
@@ -33,11 +36,11 @@ func (m *Meter) TakesTurns() bool { return len(m.limits.Load()[CPUs]) > 0 }
 // MayUseLoop reports whether an event loop may begin to work for the session.
 func (m *Meter) MayUseLoop(now time.Time) bool {
 	for _, l := range m.limits.Load()[CPUs] {
-		t := &l.account.turns
+		t := &l.account.cpu
 		t.mu.Lock()
 		debt := t.loopPaid.Sub(now)
 		t.mu.Unlock()
-		if debt > loopShare*Slice {
+		if debt > loopShare*Slice || t.debt(now) > 0 {
 			return false
 		}
 	}
@@ -47,72 +50,70 @@ func (m *Meter) MayUseLoop(now time.Time) bool {
 // UsedLoop charges for work of an event loop.
 func (m *Meter) UsedLoop(began time.Time, took time.Duration) {
 	for _, l := range m.limits.Load()[CPUs] {
-		t := &l.account.turns
+		t := &l.account.cpu
 		t.mu.Lock()
 		if t.loopPaid.Before(began) {
 			t.loopPaid = began
 		}
 		t.loopPaid = t.loopPaid.Add(loopShare * took)
 		t.mu.Unlock()
+		t.spend(began, took, l.Max)
 	}
 }
 
 // A Turn is the right to work for a session in a goroutine. Who has one must not wait for anything,
 // and must end it.
-type Turn struct{ limits *limits }
+type Turn struct {
+	limits *limits
+	began  time.Time
+}
 
-// AwaitTurn waits until the goroutines that have asked earlier have had their turns. m may be nil.
+// AwaitTurn waits until the goroutines that have asked earlier have had their turns, and until the
+// accounts have paid for their work. m may be nil.
 func (m *Meter) AwaitTurn() Turn {
 	if m == nil {
 		return Turn{}
 	}
 	all := m.limits.Load()
-	for _, l := range all[CPUs] {
-		l.account.turns.await(l.Max)
+	if len(all[CPUs]) == 0 {
+		return Turn{}
 	}
-	return Turn{all}
+	for _, l := range all[CPUs] {
+		use := &l.account.cpu
+		use.slots.SetLimits(int(l.Max), 0)
+		// Neither fails, because the context does not end.
+		_ = use.slots.Acquire(context.Background(), "")
+		_ = use.awaitPayment(context.Background())
+	}
+	return Turn{all, time.Now()}
 }
 
-// End passes the turn on.
+// End charges for the turn, and passes it on.
 func (t Turn) End() {
-	if t.limits != nil {
-		for _, l := range t.limits[CPUs] {
-			l.account.turns.end()
-		}
+	if t.limits == nil {
+		return
+	}
+	took := time.Since(t.began)
+	for _, l := range t.limits[CPUs] {
+		l.account.cpu.spend(t.began, took, l.Max)
+		l.account.cpu.slots.Release("")
 	}
 }
 
 // AwaitReaderTurn is AwaitTurn for the goroutine that reads the connection. The Meter keeps the
 // turn, so that any function can end it before the reader waits.
-func (m *Meter) AwaitReaderTurn() { m.readerTurn.Store(m.AwaitTurn().limits) }
+func (m *Meter) AwaitReaderTurn() {
+	if turn := m.AwaitTurn(); turn.limits != nil {
+		m.readerTurn.Store(new(turn))
+	}
+}
 
 // EndReaderTurn ends the turn of the reader, if it has one. m may be nil.
 func (m *Meter) EndReaderTurn() {
-	if m != nil {
-		Turn{m.readerTurn.Swap(nil)}.End()
-	}
-}
-
-func (t *turns) await(most int64) {
-	t.mu.Lock()
-	if t.running < most {
-		t.running++
-		t.mu.Unlock()
+	if m == nil {
 		return
 	}
-	granted := make(chan struct{})
-	t.waiting.Push(granted)
-	t.mu.Unlock()
-	<-granted
-}
-
-func (t *turns) end() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.waiting.Len() == 0 {
-		t.running--
-		return
+	if turn := m.readerTurn.Swap(nil); turn != nil {
+		turn.End()
 	}
-	close(*t.waiting.At(0))
-	t.waiting.Pop()
 }

@@ -53,7 +53,7 @@ func TestAKeyAtItsLimitDelaysNoOther(t *testing.T) {
 		}
 		s.Release("a")
 		s.Release("b")
-		if len(s.byKey)+len(s.turns)+s.used > 0 {
+		if len(s.byKey)+s.turns.Len()+int(s.used) > 0 {
 			t.Errorf("left: %v, %v and %d slots", s.byKey, s.turns, s.used)
 		}
 	})
@@ -79,4 +79,28 @@ func TestEachKeyGetsHalfOfWhatIsFree(t *testing.T) {
 	if len(s.byKey) > 0 || s.used != 0 {
 		t.Errorf("left: %v", s.byKey)
 	}
+}
+
+func TestALargeClaimTakesAWholeShareAndIsNotOvertaken(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var s Slots
+		s.SetLimits(10, 8)
+		small, large := Claim{Key: "a", Count: 5}, Claim{Key: "b", Count: 1000}
+		_, _ = s.Claim(t.Context(), small)
+		go func() { _, _ = s.Claim(t.Context(), large) }()
+		synctest.Wait()
+		if s.TryAcquire("c") {
+			t.Error("a later claim has overtaken the large one")
+		}
+		s.Return(Claim{Key: "a", Count: 5})
+		synctest.Wait()
+		if _, waiting := s.Usage(); waiting > 0 || s.TryAcquire("b") {
+			t.Errorf("%d wait, or the key has more than its share", waiting)
+		}
+		s.Return(large)
+		if len(s.byKey) > 0 {
+			t.Errorf("left behind: %v", s.byKey)
+		}
+	})
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/sharded"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/mqtt"
@@ -39,6 +40,9 @@ const (
 // that this node owns. A transaction is either a device's MQTT request, which waits in the shard's
 // queue (its mailbox), or a call of a named operation (an Op).
 type Service struct {
+	// Budgets is charged for the CPU time of tenants. It may be nil, and is set before Start.
+	Budgets *charge.Accounts
+
 	// log is the broker's log.
 	log *slog.Logger
 	// broker is the MQTT broker of this node.
@@ -328,6 +332,8 @@ func (w *worker) serve(b *batch, m *store.Message) {
 		// because the holders of slots wait for nothing.
 		_ = limits.handlerSlots.Acquire(context.Background(), tenant)
 		defer limits.handlerSlots.Release(tenant)
+		// The worker serves other tenants, too, so it does not wait for the budget of this one.
+		defer w.service.Budgets.BeginWork(tenant).End()
 	}
 	// The error is ignored, because the handler answers errors itself, and run logs a panic.
 	_ = b.run("", "", func(tx *Tx) error {

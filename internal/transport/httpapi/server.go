@@ -4,11 +4,10 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/share"
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/transport/httpfiles"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
@@ -68,7 +67,7 @@ type Server struct {
 	endpoints map[string]Endpoint // by pattern
 	csrf      *http.CrossOriginProtection
 	server    *httpserver.Server
-	bodies    *share.Shares[netip.Prefix]
+	bodies    turns.Slots // They are bytes, by network.
 }
 
 // New returns a server without endpoints. It returns an error if HTTPDir is not a folder that can
@@ -90,8 +89,9 @@ func New(o Options) (*Server, error) {
 	}
 	s := &Server{
 		o: o, mux: http.NewServeMux(), endpoints: map[string]Endpoint{},
-		csrf: http.NewCrossOriginProtection(), bodies: share.New[netip.Prefix](addressBodyBytes),
+		csrf: http.NewCrossOriginProtection(),
 	}
+	s.bodies.SetLimits(0, addressBodyBytes)
 	s.mux.HandleFunc("GET /", s.file)
 	s.server = httpserver.New(httpserver.Options{
 		Handler: http.HandlerFunc(s.serve), MaxConnections: o.MaxConnections, Timeout: o.Timeout,

@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -131,10 +132,11 @@ func (s *Server) readBody(
 	if r.ContentLength >= 0 {
 		size = min(r.ContentLength, limit)
 	}
-	release, err = s.bodies.Acquire(ctx, httpserver.ConnOf(ctx).Network(), size)
-	if err != nil {
+	claim := turns.Claim{Key: httpserver.ConnOf(ctx).Network().String(), Count: size}
+	if _, err := s.bodies.Claim(ctx, claim); err != nil {
 		return nil, errBodies
 	}
+	release = func() { s.bodies.Return(claim) }
 	*payload, err = io.ReadAll(io.MultiReader(bytes.NewReader(*payload), body))
 	if err != nil {
 		release()

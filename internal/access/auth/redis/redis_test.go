@@ -36,14 +36,15 @@ func TestServerThatIsDownIsAnError(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := b.connections.Acquire(t.Context()); err != nil { // another caller is connecting
+	release, err := b.connections.Acquire(t.Context())
+	if err != nil { // another caller is connecting
 		t.Fatal(err)
 	}
 	if a, err := b.Check(ctx,
 		&auth.Request{Client: client("joe"), Password: []byte("x")}); err == nil {
 		t.Errorf("answer %v", a.Verdict)
 	}
-	b.connections.Release()
+	release()
 }
 
 func TestInvalidOptionsAreRefused(t *testing.T) {

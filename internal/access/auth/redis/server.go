@@ -106,10 +106,11 @@ func (s *server) dial(ctx context.Context) (redigo.Conn, error) {
 // ask sends a read-only command and returns the reply. If the connection was broken, it sends the
 // command again on another one. After a restart of the server, all idle connections are broken.
 func (b *Backend) ask(ctx context.Context, command string, args ...any) (any, error) {
-	if err := b.connections.Acquire(ctx); err != nil {
+	release, err := b.connections.Acquire(ctx)
+	if err != nil {
 		return nil, err
 	}
-	defer b.connections.Release()
+	defer release()
 	for attempt := 0; ; attempt++ {
 		c, err := b.pool.GetContext(ctx)
 		if err != nil {

@@ -273,24 +273,25 @@ func (b *Backend) statement(text, letters string, numbered bool) (*statement, er
 // result is the rows of a query. It has one of the connections until Close is called, once.
 type result struct {
 	*sql.Rows
-	connections auth.Connections
+	release func()
 }
 
 func (r result) Close() {
 	_ = r.Rows.Close() // Err reports the same
-	r.connections.Release()
+	r.release()
 }
 
 // run runs the query when it is the client's turn.
 func (s *statement) run(ctx context.Context, c *broker.Client) (result, error) {
-	if err := s.connections.Acquire(ctx); err != nil {
+	release, err := s.connections.Acquire(ctx)
+	if err != nil {
 		return result{}, err
 	}
 	rows, err := s.rowsOf(ctx, c)
 	if err != nil {
-		s.connections.Release()
+		release()
 	}
-	return result{rows, s.connections}, err
+	return result{rows, release}, err
 }
 
 func (s *statement) rowsOf(ctx context.Context, c *broker.Client) (*sql.Rows, error) {
