@@ -3,6 +3,7 @@ package charge
 import (
 	"context"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,8 +12,8 @@ import (
 
 // An account with a limit for CPUs has one budget of CPU time for all that is done for it: its
 // packets, and for a tenant also its flows, device services, admin requests and password hashes.
-// Work is charged afterwards, and the next piece waits until the account has paid. Nothing is held
-// meanwhile, so one kind of work may cause another (ADR 148).
+// Work is charged while it runs, and the next piece waits until the account has paid. Nothing is
+// held meanwhile, so one kind of work may cause another (ADR 148).
 const (
 	// credit is how much work an account that has been idle may do before it has to wait.
 	credit = 10 * time.Millisecond
@@ -20,23 +21,62 @@ const (
 	maxDebt = time.Second
 )
 
-// spend charges for work, which so many processors pay off.
-func (u *cpuUse) spend(began time.Time, took time.Duration, cpus int64) {
+// A stopwatch measures one piece of work for an account.
+type stopwatch struct {
+	cpus  int64 // So many processors pay it off.
+	began time.Time
+	// thread is the clock of the thread that does the work, and threadBegan its time at the start.
+	// Without a thread, all time counts.
+	thread      threadClock
+	threadBegan time.Duration
+	charged     time.Duration
+}
+
+// lap returns the time that has not been charged yet, and counts it as charged.
+func (s *stopwatch) lap(now time.Time) time.Duration {
+	total := now.Sub(s.began)
+	if s.thread != 0 {
+		total = min(total, s.thread.read()-s.threadBegan)
+	}
+	more := max(total-s.charged, 0)
+	s.charged += more
+	return more
+}
+
+// start charges the account for the time of a stopwatch, until stop.
+func (u *cpuUse) start(s *stopwatch) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.paid.Before(began) {
+	u.running = append(u.running, s)
+}
+
+func (u *cpuUse) stop(s *stopwatch) {
+	now := time.Now()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.spend(now, s.lap(now), s.cpus)
+	u.running = slices.DeleteFunc(u.running, func(other *stopwatch) bool { return other == s })
+}
+
+// spend charges for work that has just been done. mu is held.
+func (u *cpuUse) spend(now time.Time, took time.Duration, cpus int64) {
+	if began := now.Add(-took); u.paid.Before(began) {
 		u.paid = began
 	}
 	u.paid = u.paid.Add(took / time.Duration(cpus))
-	if latest := time.Now().Add(maxDebt); u.paid.After(latest) {
+	if latest := now.Add(maxDebt); u.paid.After(latest) {
 		u.paid = latest
 	}
 }
 
-// debt returns how long new work must wait. It is not positive if work may begin.
+// debt returns how long new work must wait, which is not positive if it may begin. Work that is
+// still running counts as far as it has come.
 func (u *cpuUse) debt(now time.Time) time.Duration {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	for _, s := range u.running {
+		u.spend(now, s.lap(now), s.cpus)
+	}
 	if u.paid.IsZero() {
 		return 0
 	}
@@ -56,12 +96,7 @@ func (u *cpuUse) awaitPayment(ctx context.Context) error {
 type Work struct {
 	accounts *Accounts
 	account  *account
-	cpus     int64
-	began    time.Time
-	// onThread says that the goroutine keeps its thread, which had used threadTime at the
-	// beginning.
-	onThread   bool
-	threadTime time.Duration
+	watch    *stopwatch
 }
 
 // AwaitBudget waits until a tenant has paid for its earlier work, or returns the error of ctx. The
@@ -82,6 +117,32 @@ func (all *Accounts) AwaitBudget(ctx context.Context, tenant string) error {
 // BeginWork charges a tenant for all time until Work.End. It does not wait: see AwaitBudget. all
 // may be nil, and tenant may be empty.
 func (all *Accounts) BeginWork(tenant string) Work {
+	w := all.prepareWork(tenant)
+	if w.account != nil {
+		w.account.cpu.start(w.watch)
+	}
+	return w
+}
+
+// BeginWaitingWork is BeginWork for work that may also wait, for example for a disk or another
+// node. Only the CPU time of the goroutine is charged, and the same one must call Work.End. Where
+// the system cannot tell that time, nothing is charged.
+func (all *Accounts) BeginWaitingWork(tenant string) Work {
+	if !hasThreadClocks {
+		return Work{}
+	}
+	w := all.prepareWork(tenant)
+	if w.account != nil {
+		runtime.LockOSThread()
+		w.watch.thread = currentThreadClock()
+		w.watch.threadBegan = w.watch.thread.read()
+		w.account.cpu.start(w.watch)
+	}
+	return w
+}
+
+// prepareWork keeps the account of a tenant until Work.End, if the tenant has a limit.
+func (all *Accounts) prepareWork(tenant string) Work {
 	if all == nil || tenant == "" || all.CPUsOf == nil {
 		return Work{}
 	}
@@ -93,38 +154,18 @@ func (all *Accounts) BeginWork(tenant string) Work {
 	defer all.mu.Unlock()
 	a := all.find(Key{OfTenant, strings.Clone(tenant)})
 	a.meters++
-	return Work{accounts: all, account: a, cpus: cpus, began: time.Now()}
+	return Work{all, a, &stopwatch{cpus: cpus, began: time.Now()}}
 }
 
-// BeginWaitingWork is BeginWork for work that may also wait, for example for a disk or another
-// node. Only the CPU time of the goroutine is charged, and the same one must call Work.End. Where
-// the system cannot tell that time, nothing is charged.
-func (all *Accounts) BeginWaitingWork(tenant string) Work {
-	w := all.BeginWork(tenant)
-	if w.account != nil {
-		runtime.LockOSThread()
-		w.onThread, w.threadTime = true, threadTime()
-	}
-	return w
-}
-
-// End charges for the work.
+// End ends the charges for the work.
 func (w Work) End() {
 	if w.account == nil {
 		return
 	}
-	now := time.Now()
-	took := now.Sub(w.began)
-	if w.onThread {
-		took = min(took, threadTime()-w.threadTime)
+	w.account.cpu.stop(w.watch)
+	if w.watch.thread != 0 {
 		runtime.UnlockOSThread()
 	}
-	w.account.cpu.spend(now.Add(-took), took, w.cpus)
-	w.release()
-}
-
-// release lets Sweep forget the account.
-func (w Work) release() {
 	w.accounts.mu.Lock()
 	defer w.accounts.mu.Unlock()
 	w.account.meters--

@@ -4,5 +4,10 @@ package charge
 
 import "time"
 
-// threadTime returns 0, because the CPU time of a thread is read only on Linux.
-func threadTime() time.Duration { return 0 }
+// The CPU time of a thread is read only on Linux.
+const hasThreadClocks = false
+
+type threadClock int32
+
+func currentThreadClock() threadClock   { return 0 }
+func (threadClock) read() time.Duration { return 0 }

@@ -25,7 +25,8 @@ type cpuUse struct {
 	// loopPaid is the time at which the account's share has paid for its use of event loops.
 	loopPaid time.Time
 	// paid is the time at which the account's processors will have paid for all its work so far.
-	paid time.Time
+	paid    time.Time
+	running []*stopwatch
 
 	slots turns.Slots // Each goroutine with a Turn has one.
 }
@@ -56,16 +57,16 @@ func (m *Meter) UsedLoop(began time.Time, took time.Duration) {
 			t.loopPaid = began
 		}
 		t.loopPaid = t.loopPaid.Add(loopShare * took)
+		t.spend(began.Add(took), took, l.Max)
 		t.mu.Unlock()
-		t.spend(began, took, l.Max)
 	}
 }
 
 // A Turn is the right to work for a session in a goroutine. Who has one must not wait for anything,
 // and must end it.
 type Turn struct {
-	limits *limits
-	began  time.Time
+	limits  *limits
+	watches []stopwatch // There is one for each limit for CPUs.
 }
 
 // AwaitTurn waits until the goroutines that have asked earlier have had their turns, and until the
@@ -85,7 +86,12 @@ func (m *Meter) AwaitTurn() Turn {
 		_ = use.slots.Acquire(context.Background(), "")
 		_ = use.awaitPayment(context.Background())
 	}
-	return Turn{all, time.Now()}
+	turn, now := Turn{all, make([]stopwatch, len(all[CPUs]))}, time.Now()
+	for i, l := range all[CPUs] {
+		turn.watches[i] = stopwatch{cpus: l.Max, began: now}
+		l.account.cpu.start(&turn.watches[i])
+	}
+	return turn
 }
 
 // End charges for the turn, and passes it on.
@@ -93,9 +99,8 @@ func (t Turn) End() {
 	if t.limits == nil {
 		return
 	}
-	took := time.Since(t.began)
-	for _, l := range t.limits[CPUs] {
-		l.account.cpu.spend(t.began, took, l.Max)
+	for i, l := range t.limits[CPUs] {
+		l.account.cpu.stop(&t.watches[i])
 		l.account.cpu.slots.Release("")
 	}
 }
