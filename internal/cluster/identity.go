@@ -91,18 +91,28 @@ func readState(cfg *config.Config) (*identity, error) {
 			"--force', which deletes its data")
 	}
 	if id != nil && id.Started {
-		for _, dir := range [...]string{cfg.StorePath(), logsFolder(cfg)} {
-			if is, err := disk.Exists(dir); !is && err == nil { // opening it reports the error
-				return nil, fmt.Errorf("the data in %s is missing: %s", dir, replica.IfLost)
-			}
+		if dir := missingData(cfg); dir != "" {
+			return nil, fmt.Errorf("the data in %s is missing: %s", dir, replica.IfLost)
 		}
 	}
 	return id, documents.CheckRecords(cfg)
 }
 
-// noteStart records that the store and the logs exist.
+// missingData returns the folder of the store or of the logs if it has no database, or else "".
+func missingData(cfg *config.Config) string {
+	for _, dir := range [...]string{cfg.StorePath(), logsFolder(cfg)} {
+		exists, err := disk.Exists(dir)
+		if !exists && err == nil { // Whoever opens the folder reports the error.
+			return dir
+		}
+	}
+	return ""
+}
+
+// noteStart records that the store and the logs exist. A node also starts on a disk that is too
+// full to create them, and then a later start records it.
 func (p *Part) noteStart() {
-	if p.id.Started {
+	if p.id.Started || missingData(p.cfg) != "" {
 		return
 	}
 	id := *p.id
