@@ -87,27 +87,35 @@ func (m *model) mayBeFull(o *history.Object, p *publication) bool {
 
 // checkBridge asks that the bridge counts what it drops at QoS 0 while the other broker is down.
 func (m *model) checkBridge() {
+	for _, p := range m.publications {
+		if p.route != byBridge || p.site != 1 || p.qos > 0 || p.retain {
+			continue
+		}
+		outage := m.knownOutage(p.parent)
+		if outage == nil || m.hasArrived(p) {
+			continue
+		}
+		m.count("a message at QoS 0 for a broker that is down")
+		v := violation{rule: uncounted, at: outage.To, publication: p}
+		if !m.spend(&v, bridgeDrops) {
+			m.report(v, "the bridge has neither sent nor counted %v", p)
+		}
+	}
+}
+
+// knownOutage returns a kill of the other broker that the bridge knew of when a message came.
+func (m *model) knownOutage(local *publication) *history.Disturbance {
 	for _, d := range m.Disturbances {
 		if d.Do != plan.Kill || m.setup.SiteOf(d.Node) != 1 {
 			continue
 		}
-		for _, p := range m.publications {
-			if p.route != byBridge || p.site != 1 || p.qos > 0 || p.retain {
-				continue
-			}
-			local := p.parent
-			if !local.certain || local.earliest < d.From+moment || local.latest > d.To-moment ||
-				m.hasArrived(p) {
-				continue
-			}
-			if m.had(d.From, local.latest, plan.Isolate, plan.CutLink, plan.CutOneWay) {
-				continue // The bridge may not know yet that its connection has ended.
-			}
-			m.count("a message at QoS 0 for a broker that is down")
-			v := violation{rule: uncounted, at: d.To, publication: p}
-			if !m.spend(&v, bridgeDrops) {
-				m.report(v, "the bridge has neither sent nor counted %v", p)
-			}
+		if !local.certain || local.earliest < d.From+moment || local.latest > d.To-moment {
+			continue
+		}
+		// Behind a cut link, the bridge may not know yet that its connection has ended.
+		if !m.had(d.From, local.latest, plan.Isolate, plan.CutLink, plan.CutOneWay) {
+			return d
 		}
 	}
+	return nil
 }
