@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/backoff"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -58,7 +59,7 @@ type sending struct {
 	due     int       // how many of them must be sent again
 	earlier int       // messages of earlier connections without an answer, which are not in flights
 
-	pause   time.Duration // before the last repetition
+	retries int // The oldest message has been refused so often.
 	retryAt time.Time
 	careful time.Time // until then only one message is in flight
 	// a code without a clear meaning for which a message was given up, and whether the other broker
@@ -143,7 +144,7 @@ func (pe *peer) land(i int, now time.Time) {
 		pe.due--
 	}
 	if i == 0 {
-		pe.first, pe.pause = now, 0
+		pe.first, pe.retries = now, 0
 	}
 	if i == 0 && len(pe.flights) > 1 { // without moving the others
 		pe.flights[0] = flight{}
@@ -195,8 +196,8 @@ func (pe *peer) keeps(a *mqtt.Ack, now time.Time) bool {
 	}
 	pe.postpone(&pe.flights[i], a.Reason, now)
 	if i == 0 {
-		pe.pause = min(max(2*pe.pause, firstPause), longestPause)
-		pe.retryAt = now.Add(pe.pause)
+		pe.retryAt = now.Add(backoff.Delay(firstPause, longestPause, pe.retries))
+		pe.retries++
 	}
 	return true
 }

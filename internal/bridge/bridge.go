@@ -20,6 +20,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/backoff"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/retired"
@@ -271,10 +272,10 @@ const lazyCheck = time.Second
 // doubles with each attempt that fails.
 type pause struct {
 	config.BridgeRestart
-	limit time.Duration
+	failures int // So many attempts have ended since the last stable connection.
 }
 
-func newPause(r config.BridgeRestart) *pause { return &pause{r, r.Base} }
+func newPause(r config.BridgeRestart) *pause { return &pause{BridgeRestart: r} }
 
 // next returns the next delay. lasted is how long the last connection, or attempt, has lasted.
 func (p *pause) next(connected bool, lasted time.Duration) time.Duration {
@@ -282,10 +283,10 @@ func (p *pause) next(connected bool, lasted time.Duration) time.Duration {
 		return p.Base
 	}
 	if connected && lasted >= p.Stable {
-		p.limit = p.Base
+		p.failures = 0
 	}
-	d := p.Base/2 + rand.N(p.limit)
-	p.limit = min(2*p.limit, p.Cap)
+	d := p.Base/2 + rand.N(backoff.Delay(p.Base, p.Cap, p.failures))
+	p.failures++
 	return min(d, p.Cap)
 }
 

@@ -36,7 +36,7 @@ func (f *running) startDrain() (stop func()) {
 					f.s.o.Log.Warn("Flow " + f.name + " cannot pass on the messages that were " +
 						"queued for its mode yet: " + err.Error() + ".")
 				}
-				clock.Sleep(here, openRetry+backoff(failures))
+				clock.Sleep(here, openRetry+retryPause(failures))
 			}
 		})
 	})

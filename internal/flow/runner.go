@@ -18,6 +18,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/backoff"
 	"github.com/uniomq/unio/store"
 )
 
@@ -389,13 +390,8 @@ func (in *reader) worker(ctx context.Context, j *job) *worker {
 	return in.workers[maphash.String(in.seed, key)%uint64(len(in.workers))]
 }
 
-// backoff returns how long to wait after a number of attempts that have failed: a random time whose
-// limit doubles with each attempt.
-func backoff(failures int) time.Duration {
-	const first, most = 100 * time.Millisecond, time.Minute
-	limit := most
-	if failures < 10 {
-		limit = min(first<<failures, most)
-	}
-	return rand.N(limit) + 1
+// retryPause returns how long to wait after a number of attempts that have failed: a random time
+// whose limit doubles with each attempt.
+func retryPause(failures int) time.Duration {
+	return rand.N(backoff.Delay(100*time.Millisecond, time.Minute, failures)) + 1
 }

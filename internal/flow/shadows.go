@@ -120,6 +120,6 @@ func (w *worker) awaitShadow(j *job, id shadowID) (string, error) {
 		}
 		w.r.status.retries.Add(1)
 		w.failing("is retrying", err)
-		clock.Sleep(w.ctx, backoff(failures))
+		clock.Sleep(w.ctx, retryPause(failures))
 	}
 }

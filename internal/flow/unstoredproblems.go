@@ -85,7 +85,7 @@ func (u *unstoredProblems) drain(id string, q *problemQueue) {
 			continue
 		}
 		u.noteFailure(q, r.f.tell(err).Error())
-		clock.Sleep(u.ctx, max(backoff(failures), min(sink.RetryAfter(err), maxPause)))
+		clock.Sleep(u.ctx, max(retryPause(failures), min(sink.RetryAfter(err), maxPause)))
 		failures++
 	}
 }

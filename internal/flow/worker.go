@@ -192,7 +192,7 @@ func (w *worker) retryLater(err error) {
 	}
 	w.r.status.retries.Add(1)
 	w.failing("is retrying", err)
-	clock.Sleep(w.ctx, backoff(w.failures))
+	clock.Sleep(w.ctx, retryPause(w.failures))
 	w.failures++
 }
 

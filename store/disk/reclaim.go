@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/uniomq/unio/internal/lib/backoff"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
@@ -115,11 +116,12 @@ func (s *Store) reclaimAll() {
 		case <-s.stop:
 			return
 		}
-		for pause := minReclaimPause; ; pause = min(2*pause, maxReclaimPause) {
+		for failures := 0; ; failures++ {
 			err := s.reclaim(ctx)
 			if err == nil || ctx.Err() != nil {
 				break
 			}
+			pause := backoff.Delay(minReclaimPause, maxReclaimPause, failures)
 			s.log.Warn(fmt.Sprintf("store: %s: the room of deleted data cannot be freed now: %v; "+
 				"retrying in %v", s.dir, err, pause))
 			if !clock.Sleep(ctx, pause) {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/backoff"
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
@@ -32,9 +33,9 @@ type announcer struct {
 
 // run keeps the broker announced until ctx ends, and then withdraws its service.
 func (a *announcer) run(ctx context.Context) {
-	for pause := firstCheck; ; pause = min(2*pause, checkInterval) {
+	for checks := 0; ; checks++ {
 		a.check(ctx)
-		if !clock.Sleep(ctx, pause) {
+		if !clock.Sleep(ctx, backoff.Delay(firstCheck, checkInterval, checks)) {
 			break
 		}
 	}

@@ -26,6 +26,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/backoff"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/network"
 )
 
@@ -280,7 +282,7 @@ func (m *Mesh) keep(p *peer, kind int) {
 	case <-m.started:
 	case <-p.ctx.Done():
 	}
-	pause := firstRetry
+	failures := 0
 	for p.ctx.Err() == nil {
 		address, patience := m.addressOf(p), dialTime
 		if m.relayFor(p) != nil {
@@ -288,7 +290,7 @@ func (m *Mesh) keep(p *peer, kind int) {
 		}
 		c, err := m.dialLink(p, address, kind, patience)
 		if err == nil {
-			pause = firstRetry
+			failures = 0
 			if m.run(p, kind, c, 0) {
 				continue
 			}
@@ -296,17 +298,15 @@ func (m *Mesh) keep(p *peer, kind int) {
 		if via := m.relayFor(p); via != nil {
 			m.keepRelayed(p, via, kind)
 		}
+		pause := backoff.Delay(firstRetry, lastRetry, failures)
 		switch {
 		case errors.Is(err, ErrOther), errors.Is(err, errWrongNode):
 			m.complain(address, err)
 		case pause == lastRetry:
 			m.o.Log.Debug(fmt.Sprintf("cluster: %s: %v", address, err))
 		}
-		select {
-		case <-time.After(pause):
-		case <-p.ctx.Done():
-		}
-		pause = min(2*pause, lastRetry)
+		clock.Sleep(p.ctx, pause)
+		failures++
 	}
 }
 

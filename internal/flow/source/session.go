@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/uniomq/unio/internal/flow/sink/kafka"
+	"github.com/uniomq/unio/internal/lib/backoff"
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
@@ -197,7 +198,8 @@ func (s *session) awaitFirstRoom(ctx context.Context) bool {
 // awaitRoom waits until the Queue has room. It reports false if ctx ends first, or if the records
 // in the client must be given up.
 func (s *session) awaitRoom(ctx context.Context) bool {
-	for pause := time.Millisecond; !s.queue.HasRoom(); pause = min(2*pause, longestPause) {
+	for checks := 0; !s.queue.HasRoom(); checks++ {
+		pause := backoff.Delay(time.Millisecond, longestPause, checks)
 		if s.isInTheWay() || !clock.Sleep(ctx, pause) {
 			return false
 		}

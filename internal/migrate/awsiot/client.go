@@ -22,6 +22,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"golang.org/x/time/rate"
 
+	"github.com/uniomq/unio/internal/lib/backoff"
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
@@ -144,7 +145,7 @@ func (c *client) call(ctx context.Context, r request) ([]byte, error) {
 	pace := found.(*pacer)
 	began := time.Now()
 	mayHaveRun := false
-	for backoff := firstBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	for retries := 0; ; retries++ {
 		if !clock.Sleep(ctx, pace.reserve(time.Now())) {
 			return nil, ctx.Err()
 		}
@@ -152,7 +153,8 @@ func (c *client) call(ctx context.Context, r request) ([]byte, error) {
 		body, err := c.attempt(ctx, r)
 		refused, isRefusal := errors.AsType[*refusal](err)
 		patience := failedPatience
-		pause := backoff/2 + rand.N(backoff/2)
+		longest := backoff.Delay(firstBackoff, maxBackoff, retries)
+		pause := longest/2 + rand.N(longest/2)
 		switch {
 		case err == nil:
 			pace.speedUp()

@@ -16,6 +16,9 @@ import (
 	resource "go.opentelemetry.io/proto/slim/otlp/resource/v1"
 	trace "go.opentelemetry.io/proto/slim/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/uniomq/unio/internal/lib/backoff"
+	"github.com/uniomq/unio/internal/lib/clock"
 )
 
 const (
@@ -114,17 +117,14 @@ func (e *exporter) send(batch []*trace.Span) (rejected int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	wait := firstWait
 	for try := 1; ; try++ {
 		var later time.Duration
 		rejected, later, err = e.post(body)
 		if err == nil || later < 0 || try == attempts {
 			return rejected, err
 		}
-		select {
-		case <-time.After(min(max(wait, later), longestWait)):
-			wait *= 2
-		case <-e.ctx.Done():
+		wait := max(backoff.Delay(firstWait, longestWait, try-1), min(later, longestWait))
+		if !clock.Sleep(e.ctx, wait) {
 			return 0, err
 		}
 	}

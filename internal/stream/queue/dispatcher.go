@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/backoff"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -294,18 +295,13 @@ func (d *dispatcher) removeMember(id memberID) {
 			continue
 		}
 		if e.attempts >= min(suspectAfter, most) {
-			e.retryAt = time.Now().Add(backoff(e.attempts))
+			pause := backoff.Delay(firstBackoff, longestBackoff, e.attempts-suspectAfter)
+			e.retryAt = time.Now().Add(pause)
 		}
 		d.takeBack(ordinal, e)
 	}
 	delete(d.members, id)
 	d.answerEmpty(func(w *waitingPull) bool { return w.Member == id })
-}
-
-// backoff returns how long a suspect waits after some attempts.
-func backoff(attempts int) time.Duration {
-	doublings := min(max(attempts-suspectAfter, 0), 16)
-	return min(firstBackoff<<doublings, longestBackoff)
 }
 
 // answerEmpty ends some pulls without messages.

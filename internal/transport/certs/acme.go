@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/crypto/acme"
 	"golang.org/x/crypto/acme/autocert"
+
+	"github.com/uniomq/unio/internal/lib/backoff"
 )
 
 // ACME configures how to obtain a certificate by the protocol of RFC 8555. The operator who
@@ -87,7 +89,7 @@ func retryDelay(attempt int, _ *http.Request, answer *http.Response) time.Durati
 	if answer.StatusCode == http.StatusBadRequest && attempt <= quickRetries {
 		return quickDelay
 	}
-	delay := min(time.Second<<min(max(attempt-1, 0), 4), maxRetryDelay)
+	delay := backoff.Delay(time.Second, maxRetryDelay, attempt-1)
 	asked := answer.Header.Get("Retry-After")
 	if seconds, err := strconv.ParseUint(asked, 10, 31); err == nil {
 		delay = time.Duration(seconds) * time.Second

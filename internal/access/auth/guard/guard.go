@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/lib/backoff"
 )
 
 // Options say when the Guard delays answers and bans. Set can replace them at any time.
@@ -295,8 +296,7 @@ func (g *Guard) delay(s *subject, now time.Time) time.Duration {
 	if n < 0 || g.o.Delay <= 0 {
 		return 0
 	}
-	const doublings = 16
-	return min(firstDelay<<min(n, doublings), g.o.Delay)
+	return backoff.Delay(firstDelay, g.o.Delay, n)
 }
 
 // count records a failure. If the subject has too many failures, count bans it.
@@ -314,8 +314,7 @@ func (g *Guard) count(k Kind, s *subject, tag uint64, now time.Time) {
 	if now.Sub(s.until) > maxTime {
 		s.bans = 0
 	}
-	const doublings = 20
-	length := min(g.o.Time<<min(s.bans, doublings), maxTime)
+	length := backoff.Delay(g.o.Time, maxTime, s.bans)
 	s.attempts, s.failures = len(s.failures), nil
 	s.bans++
 	s.since, s.until = now, now.Add(length)
