@@ -1,9 +1,10 @@
 package auth
 
 import (
-	"container/list"
 	"sync"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/lru"
 )
 
 // cache remembers up to size answers for the duration age. When it is full, it drops the least
@@ -12,35 +13,28 @@ type cache struct {
 	size int
 	age  time.Duration
 
-	mu      sync.Mutex // guards the fields below
-	entries map[[32]byte]*list.Element
-	order   list.List // of *cacheEntry, the most recently used one in front
+	mu      sync.Mutex // It guards entries.
+	entries lru.Cache[[32]byte, cacheEntry]
 }
 
 type cacheEntry struct {
-	key    [32]byte
 	answer Answer
 	until  time.Time
 }
 
 func newCache(size int, age time.Duration) *cache {
-	return &cache{size: size, age: age, entries: map[[32]byte]*list.Element{}}
+	return &cache{size: size, age: age}
 }
 
 func (c *cache) get(key [32]byte, now time.Time) (Answer, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e := c.entries[key]
-	if e == nil {
+	entry, ok := c.entries.Get(key)
+	if ok && !now.Before(entry.until) {
+		c.entries.Delete(key)
 		return Answer{}, false
 	}
-	entry := e.Value.(*cacheEntry)
-	if !now.Before(entry.until) {
-		c.remove(e)
-		return Answer{}, false
-	}
-	c.order.MoveToFront(e)
-	return entry.answer, true
+	return entry.answer, ok
 }
 
 func (c *cache) put(key [32]byte, a Answer, now time.Time) {
@@ -53,16 +47,5 @@ func (c *cache) put(key [32]byte, a Answer, now time.Time) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e := c.entries[key]; e != nil {
-		c.remove(e)
-	}
-	if len(c.entries) >= c.size {
-		c.remove(c.order.Back())
-	}
-	c.entries[key] = c.order.PushFront(&cacheEntry{key, a, until})
-}
-
-func (c *cache) remove(e *list.Element) {
-	c.order.Remove(e)
-	delete(c.entries, e.Value.(*cacheEntry).key)
+	c.entries.Put(key, cacheEntry{a, until}, c.size)
 }

@@ -55,7 +55,7 @@ func TestARefusedPairIsNotHashedAgain(t *testing.T) {
 	for i := range 2 * maxRefused {
 		g.refused.put(tag(fmt.Sprint(i)), Answer{}, time.Now())
 	}
-	if n := len(g.refused.entries); n != maxRefused {
+	if n := g.refused.entries.Len(); n != maxRefused {
 		t.Errorf("%d pairs are remembered", n)
 	}
 	hash := cheap(t, "right").String()

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/lru"
 	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/s3"
@@ -173,23 +174,20 @@ type documentCache struct {
 	// mu guards byJobUID.
 	mu sync.Mutex
 	// byJobUID has the documents by the random id of their job.
-	byJobUID map[string]cachedDocument
+	byJobUID lru.Cache[string, cachedDocument]
 }
 
 func (c *documentCache) get(uid string, now time.Time) (cachedDocument, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	d, ok := c.byJobUID[uid]
+	d, ok := c.byJobUID.Get(uid)
 	return d, ok && (d.lifetime == 0 || now.Sub(d.readAt).Abs() < lifetimeRefresh)
 }
 
 func (c *documentCache) put(uid string, d cachedDocument) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.byJobUID == nil || len(c.byJobUID) >= maxCached {
-		c.byJobUID = make(map[string]cachedDocument)
-	}
-	c.byJobUID[uid] = d
+	c.byJobUID.Put(uid, d, maxCached)
 }
 
 // forDevice returns the document of an execution's job as a device gets it, with new presigned

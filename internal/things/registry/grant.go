@@ -1,11 +1,9 @@
 package registry
 
 import (
-	"crypto/sha256"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/policy"
@@ -79,70 +77,4 @@ func (p *Principal) candidateThing(clientID string) string {
 		return clientID
 	}
 	return ""
-}
-
-const (
-	// maxCachedPolicies is the number of policies in a policyCache.
-	maxCachedPolicies = 1024
-	// maxCachedPerTenant is the number of one tenant's policies in a policyCache.
-	maxCachedPerTenant = 64
-)
-
-// policyCache lets the clients of a policy share its parsed form. When the cache is full, the
-// tenant with the most policies in it loses them all.
-type policyCache struct {
-	// mu guards the fields below.
-	mu sync.Mutex
-	// byTenant has each tenant's policies, by a hash of their name and document. The broker's own
-	// are under "".
-	byTenant map[string]map[[sha256.Size]byte]*policy.Policy
-	// count is the number of policies of all tenants together.
-	count int
-}
-
-// get returns the parsed form of a policy, and parses it if it is not cached.
-func (p *policyCache) get(tenant, name, document string) (*policy.Policy, error) {
-	key := sha256.Sum256([]byte(name + "\x00" + document))
-	p.mu.Lock()
-	found := p.byTenant[tenant][key]
-	p.mu.Unlock()
-	if found != nil {
-		return found, nil
-	}
-	parsed, err := policy.Parse(name, document)
-	if err != nil {
-		return nil, err
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if found := p.byTenant[tenant][key]; found != nil {
-		return found, nil
-	}
-	p.evictFor(tenant)
-	if p.byTenant == nil {
-		p.byTenant = make(map[string]map[[sha256.Size]byte]*policy.Policy)
-	}
-	if p.byTenant[tenant] == nil {
-		p.byTenant[tenant] = make(map[[sha256.Size]byte]*policy.Policy)
-	}
-	p.byTenant[tenant][key] = parsed
-	p.count++
-	return parsed, nil
-}
-
-// evictFor makes space for one more policy of a tenant. The caller holds mu.
-func (p *policyCache) evictFor(tenant string) {
-	evicted := tenant
-	if tenant == "" || len(p.byTenant[tenant]) < maxCachedPerTenant {
-		if p.count < maxCachedPolicies {
-			return
-		}
-		for owner, all := range p.byTenant {
-			if len(all) > len(p.byTenant[evicted]) {
-				evicted = owner
-			}
-		}
-	}
-	p.count -= len(p.byTenant[evicted])
-	delete(p.byTenant, evicted)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/uniomq/unio/internal/lib/lru"
 	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/s3"
@@ -35,8 +36,6 @@ type chunk struct {
 	ready chan struct{}
 	data  []byte
 	err   error
-	// lastUse is the value of cache.uses when the chunk was last requested. cache.mu guards it.
-	lastUse uint64
 }
 
 // cache keeps the chunks that were last used. Devices that download the same file share its chunks,
@@ -55,18 +54,14 @@ type cache struct {
 	// mu guards the following fields.
 	mu sync.Mutex
 	// chunks have been read, and pending are being read.
-	chunks, pending map[chunkKey]*chunk
+	chunks  lru.Cache[chunkKey, *chunk]
+	pending map[chunkKey]*chunk
 	// limit is the highest number of chunks.
 	limit int
-	// uses counts the requests for chunks.
-	uses uint64
 }
 
 func newCache(store *s3.Store) *cache {
-	c := &cache{
-		store: store, limit: maxChunks,
-		chunks: make(map[chunkKey]*chunk), pending: make(map[chunkKey]*chunk),
-	}
+	c := &cache{store: store, limit: maxChunks, pending: make(map[chunkKey]*chunk)}
 	c.readSlots.SetLimits(0, maxTenantReads)
 	c.lifetime, c.stop = context.WithCancel(context.Background())
 	return c
@@ -88,7 +83,7 @@ func (c *cache) setMemoryLimit(bytes int64) {
 	if bytes > 0 {
 		c.limit = int(min(max(bytes/32/chunkSize, minChunks), maxChunks))
 	}
-	c.evict()
+	c.chunks.Trim(c.limit)
 }
 
 var errSlowStore = iot.Unavailable.Errorf("the S3 store is slow: ask again")
@@ -119,12 +114,10 @@ func (c *cache) get(call iot.Call, f *file, index int64) ([]byte, error) {
 
 // find returns the chunk with a key, or nil. The caller holds mu.
 func (c *cache) find(key chunkKey) (_ *chunk, isRead bool) {
-	ch, isRead := c.chunks[key]
+	ch, isRead := c.chunks.Get(key)
 	if !isRead {
 		return c.pending[key], false
 	}
-	c.uses++
-	ch.lastUse = c.uses
 	return ch, true
 }
 
@@ -169,26 +162,7 @@ func (c *cache) finishRead(key chunkKey, ch *chunk) {
 	defer c.mu.Unlock()
 	delete(c.pending, key)
 	if ch.err == nil {
-		c.uses++
-		ch.lastUse = c.uses
-		c.chunks[key] = ch
-		c.evict()
+		c.chunks.Put(key, ch, c.limit)
 	}
 	close(ch.ready)
-}
-
-// evict removes the chunks beyond the limit that were not used for the longest time. The caller
-// holds mu.
-func (c *cache) evict() {
-	for len(c.chunks) > c.limit {
-		var oldest chunkKey
-		oldestUse := c.uses
-		for key, ch := range c.chunks {
-			if ch.lastUse <= oldestUse {
-				oldest = key
-				oldestUse = ch.lastUse
-			}
-		}
-		delete(c.chunks, oldest)
-	}
 }
