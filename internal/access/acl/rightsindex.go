@@ -1,11 +1,10 @@
 package acl
 
 import (
-	"slices"
 	"sync"
-	"weak"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/weakmap"
 )
 
 // rightsIndex finds the clients whose cached rights refer to one version of a tenant's rules. A
@@ -13,28 +12,20 @@ import (
 // Without the index, each such client could keep another version in memory.
 type rightsIndex struct {
 	mu      sync.Mutex
-	all     []weak.Pointer[rights]
-	pruneAt int // At this length of all, the entries of collected rights are removed.
+	all     weakmap.Map[uint64, rights] // The keys are serial numbers.
+	added   uint64
 	retired bool
 }
 
-// fewRights is the least value of rightsIndex.pruneAt.
-const fewRights = 64
-
 // cache stores rights in their client, unless the rules are retired.
 func (x *rightsIndex) cache(c *broker.Client, r *rights) {
-	entry := weak.Make(r)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.retired {
 		return
 	}
-	if len(x.all) >= x.pruneAt {
-		isCollected := func(p weak.Pointer[rights]) bool { return p.Value() == nil }
-		x.all = slices.DeleteFunc(x.all, isCollected)
-		x.pruneAt = max(fewRights, 2*len(x.all))
-	}
-	x.all = append(x.all, entry)
+	x.added++
+	x.all.Put(x.added, r)
 	c.Rights.Store(&r.self)
 }
 
@@ -42,12 +33,11 @@ func (x *rightsIndex) cache(c *broker.Client, r *rights) {
 func (x *rightsIndex) retire() {
 	x.mu.Lock()
 	all := x.all
-	x.all, x.retired = nil, true
+	x.all = weakmap.Map[uint64, rights]{}
+	x.retired = true
 	x.mu.Unlock()
-	for _, entry := range all {
-		if r := entry.Value(); r != nil {
-			client := r.sets[0].facts.client
-			client.Rights.CompareAndSwap(&r.self, nil)
-		}
+	for _, r := range all.Values() {
+		client := r.sets[0].facts.client
+		client.Rights.CompareAndSwap(&r.self, nil)
 	}
 }

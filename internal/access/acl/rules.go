@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync"
-	"weak"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/weakmap"
 )
 
 // A Model holds rules and everything else that is needed for a decision. The functions that read
@@ -221,12 +221,8 @@ func merge(a, b []int32) []int32 {
 // views finds an existing view for a list of rules while a client still uses it.
 type views struct {
 	mu    sync.Mutex
-	byKey map[string]weak.Pointer[view]
-	limit int // size of byKey at which unused entries are removed
+	byKey weakmap.Map[string, view]
 }
-
-// fewViews is the size of byKey before the first removal of unused entries.
-const fewViews = 64
 
 func (vs *views) get(rules []*Rule) *view {
 	key := make([]byte, 0, 4*len(rules))
@@ -235,21 +231,10 @@ func (vs *views) get(rules []*Rule) *view {
 	}
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
-	if v := vs.byKey[string(key)].Value(); v != nil {
+	if v := vs.byKey.Get(string(key)); v != nil {
 		return v
 	}
-	if vs.byKey == nil {
-		vs.byKey, vs.limit = map[string]weak.Pointer[view]{}, fewViews
-	}
-	if len(vs.byKey) >= vs.limit {
-		for k, p := range vs.byKey {
-			if p.Value() == nil {
-				delete(vs.byKey, k)
-			}
-		}
-		vs.limit = max(fewViews, 2*len(vs.byKey))
-	}
 	v := newView(rules)
-	vs.byKey[string(key)] = weak.Make(v)
+	vs.byKey.Put(string(key), v)
 	return v
 }
