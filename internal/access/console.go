@@ -48,12 +48,7 @@ type made struct {
 	Rules string `json:"rules"`
 }
 
-func parseMade(text []byte) (m made, err error) {
-	if len(text) > 0 {
-		err = format.Console.Unmarshal(text, &m)
-	}
-	return m, err
-}
+var managedJSON = state.JSON[made]{Version: format.Console}
 
 // NewConsole returns a Console. alone calls a function while no reload runs. upgraded returns an
 // error while a node would ignore the Document.
@@ -134,7 +129,7 @@ func (c *Console) Use(text []byte) error {
 
 // compile returns the function that puts a Document in force.
 func (c *Console) compile(text []byte) (use func(), _ error) {
-	m, damaged := parseMade(text)
+	m, damaged := managedJSON.Decode(text)
 	rules, _, wrong := compileRules(m.Rules)
 	users, err := auth.ParsePasswords(ConsoleFile, []byte(m.Users))
 	if err = cmp.Or(damaged, wrong, err); err != nil {
@@ -147,7 +142,7 @@ func (c *Console) compile(text []byte) (use func(), _ error) {
 		a := c.review.access
 		a.extra = users
 		a.Authenticator.SetExtra(users)
-		if old := c.current.Swap(&m); old != nil && old.Rules == m.Rules {
+		if old := c.current.Swap(m); old != nil && old.Rules == m.Rules {
 			return // sessions refer to their limits
 		}
 		a.dynamic.mu.Lock()
@@ -243,14 +238,5 @@ func (c *Console) edit(change func(*made) error) error {
 	if err := c.upgraded(); err != nil {
 		return err
 	}
-	return c.document.Change(func(text []byte) ([]byte, error) {
-		m, err := parseMade(text)
-		if err == nil {
-			err = change(&m)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return format.Console.Marshal(m)
-	})
+	return state.Edit(c.document, managedJSON, change)
 }

@@ -12,7 +12,7 @@ func TestUsersAndRulesOfTheConsoleKeepTheirFormat(t *testing.T) {
 		if _, err := new(Console).compile(text); err != nil {
 			return nil, err
 		}
-		m, _ := parseMade(text) // compile has
+		m, _ := managedJSON.Decode(text) // compile has
 		return format.Console.Marshal(m)
 	})
 }

@@ -30,7 +30,7 @@ func TestMailboxesKeepTheirFormat(t *testing.T) {
 
 func TestBridgesOfTheAPIKeepTheirFormat(t *testing.T) {
 	golden.Document(t, "bridges", format.Console, func(text []byte) ([]byte, error) {
-		m, err := parseMade(text)
+		m, err := managedJSON.Decode(text)
 		if err != nil {
 			return nil, err
 		}

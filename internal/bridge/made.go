@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/keyring"
+	"github.com/uniomq/unio/internal/lib/state"
 )
 
 // Document is the name of the text with the bridges that operators have made.
@@ -39,11 +40,9 @@ type stored struct {
 	Plain  map[string]string `json:"plain,omitempty"` // only without persistence
 }
 
-func parseMade(text []byte) (m made, err error) {
-	if m.Bridges = make(map[string]stored); len(text) > 0 {
-		err = format.Console.Unmarshal(text, &m)
-	}
-	return m, err
+var managedJSON = state.JSON[made]{
+	Version: format.Console,
+	Empty:   func() *made { return &made{Bridges: make(map[string]stored)} },
 }
 
 // split takes the secrets out of a Definition.
@@ -73,7 +72,7 @@ func (s stored) open(name string, keys []string) (d Definition, ok bool) {
 
 // Locked returns the names of the bridges in a Document whose secrets none of the keys decrypts.
 func Locked(document []byte, keys []string) (names []string, _ error) {
-	m, err := parseMade(document)
+	m, err := managedJSON.Decode(document)
 	for _, name := range slices.Sorted(maps.Keys(m.Bridges)) {
 		if _, ok := m.Bridges[name].open(name, keys); !ok {
 			names = append(names, name)
@@ -84,7 +83,7 @@ func Locked(document []byte, keys []string) (names []string, _ error) {
 
 // Use puts another Document in force.
 func (s *Bridges) Use(text []byte) error {
-	m, err := parseMade(text)
+	m, err := managedJSON.Decode(text)
 	if err != nil {
 		return err
 	}
@@ -106,7 +105,7 @@ func (s *Bridges) recall() error {
 		if text, err = s.document.Read(); err != nil {
 			return err
 		}
-		m, err := parseMade(text)
+		m, err := managedJSON.Decode(text)
 		s.change(func() { s.made = m.Bridges })
 		return err
 	})
@@ -255,16 +254,7 @@ func (s *Bridges) Delete(name string) error {
 }
 
 func (s *Bridges) edit(change func(map[string]stored) error) error {
-	return s.document.Change(func(text []byte) ([]byte, error) {
-		m, err := parseMade(text)
-		if err == nil {
-			err = change(m.Bridges)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return format.Console.Marshal(m)
-	})
+	return state.Edit(s.document, managedJSON, func(m *made) error { return change(m.Bridges) })
 }
 
 // Export returns the bridges that operators have made as files, by name, without their secrets.

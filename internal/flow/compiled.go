@@ -167,7 +167,7 @@ func (s *Flows) compileAhead(m *made) {
 
 // draft returns a copy of the flows and connectors, to try a change on.
 func (m *made) draft() *made {
-	next, _ := parseMade(nil) // An empty text has no mistake.
+	next := newMade()
 	maps.Copy(next.Flows, m.Flows)
 	maps.Copy(next.Connectors, m.Connectors)
 	maps.Copy(next.Sealed, m.Sealed)

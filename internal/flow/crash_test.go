@@ -178,7 +178,7 @@ func TestOnlyTheGoroutineAtFaultNamesAnAction(t *testing.T) {
 
 func TestCrashesCountOnceAndWithinADay(t *testing.T) {
 	t.Parallel()
-	m, _ := parseMade(nil)
+	m := newMade()
 	const key = "action/f/c"
 	later := 2 + crashWindow.Milliseconds()
 	for _, at := range []int64{1, 1, later, later} {
@@ -192,7 +192,7 @@ func TestCrashesCountOnceAndWithinADay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stored, err := parseMade(golden.Read(t, "flows-1-crashes.json", text))
+	stored, err := managedJSON.Decode(golden.Read(t, "flows-1-crashes.json", text))
 	if err != nil || !pauses(m.Crashes[key]) || !slices.Equal(stored.Crashes[key], m.Crashes[key]) {
 		t.Errorf("got %v, and %v in the golden file: %v", m.Crashes, stored.Crashes, err)
 	}

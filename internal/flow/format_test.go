@@ -16,7 +16,7 @@ import (
 
 func TestFlowsOfTheAPIKeepTheirFormat(t *testing.T) {
 	golden.Document(t, "flows", madeVersion, func(text []byte) ([]byte, error) {
-		m, err := parseMade(text)
+		m, err := managedJSON.Decode(text)
 		if err != nil {
 			return nil, err
 		}
@@ -33,7 +33,7 @@ func goldenKeys(t *testing.T) []string {
 }
 
 func TestSealedConnectorsStayReadable(t *testing.T) {
-	m, err := parseMade(golden.Read(t, "flows-2.json", nil))
+	m, err := managedJSON.Decode(golden.Read(t, "flows-2.json", nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestMailboxesKeepTheirFormat(t *testing.T) {
 
 func TestSchemasAndValidationsStayReadable(t *testing.T) {
 	was := golden.Read(t, "flows-2-schemas.json", nil)
-	m, err := parseMade(was)
+	m, err := managedJSON.Decode(was)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestSchemasAndValidationsStayReadable(t *testing.T) {
 // An earlier release would run the flow of a tenant on the topics of the broker.
 func TestFlowsOfTenantsNeedVersion2(t *testing.T) {
 	was := golden.Read(t, "flows-2-tenants.json", nil)
-	m, err := parseMade(was)
+	m, err := managedJSON.Decode(was)
 	if err != nil || m.itemsOf("acme") != 1 {
 		t.Fatal(m, err)
 	}
@@ -95,7 +95,7 @@ func TestFlowsOfTenantsNeedVersion2(t *testing.T) {
 // An earlier release would drop the rules with its next change, and run the disabled ones.
 func TestTopicRulesNeedVersion3(t *testing.T) {
 	was := golden.Read(t, "flows-3-rules.json", nil)
-	m, err := parseMade(was)
+	m, err := managedJSON.Decode(was)
 	if err != nil || m.stateOfRule("hot") != "disabled" {
 		t.Fatal(m, err)
 	}

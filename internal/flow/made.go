@@ -21,6 +21,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/jsondepth"
+	"github.com/uniomq/unio/internal/lib/state"
 )
 
 // Document is the name of the text that has all flows and connectors which operators have made. A
@@ -70,8 +71,8 @@ func (m *made) isEmpty() bool {
 
 // The errors of changes.
 var (
-	ErrUnknown = errors.New("there is nothing with this name")
-	ErrInFile  = errors.New("flow_file has this name: change it there")
+	ErrUnknown = state.ErrUnknown
+	ErrInFile  = state.ErrInFile
 )
 
 // Mistake says why a flow or a connector cannot be as an operator wants it.
@@ -79,21 +80,20 @@ type Mistake struct{ error }
 
 func (m Mistake) Unwrap() error { return m.error }
 
-func parseMade(text []byte) (*made, error) {
-	m := &made{
-		map[string]Definition{},
-		map[string]Keys{},
-		map[string]sealed{},
-		map[string]bool{},
-		map[string][]int64{},
-		map[string]SchemaDefinition{},
-		map[string]ValidationDefinition{},
-		map[string]storedRule{},
+// managedJSON decodes the Document. To encode it, use a codec, which chooses the version.
+var managedJSON = state.JSON[made]{Version: madeVersion, Empty: newMade}
+
+func newMade() *made {
+	return &made{
+		Flows:       map[string]Definition{},
+		Connectors:  map[string]Keys{},
+		Sealed:      map[string]sealed{},
+		Paused:      map[string]bool{},
+		Crashes:     map[string][]int64{},
+		Schemas:     map[string]SchemaDefinition{},
+		Validations: map[string]ValidationDefinition{},
+		TopicRules:  map[string]storedRule{},
 	}
-	if len(text) == 0 {
-		return m, nil
-	}
-	return m, madeVersion.Unmarshal(text, m)
 }
 
 func (s *Flows) recall() (*made, error) {
@@ -101,12 +101,12 @@ func (s *Flows) recall() (*made, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.secrets.open(parseMade(text))
+	return s.codec.Decode(text)
 }
 
 // Use puts another Document in force.
 func (s *Flows) Use(text []byte) error {
-	m, err := s.secrets.open(s.saved.Load().parse(text))
+	m, err := s.codec.Decode(text)
 	if err != nil {
 		return err
 	}
@@ -120,21 +120,8 @@ func (s *Flows) Use(text []byte) error {
 
 // edit changes the Document, and puts it in force.
 func (s *Flows) edit(change func(m *made, file *source) error) error {
-	return s.document.Change(func(text []byte) ([]byte, error) {
-		before := s.saved.Load()
-		m, err := s.secrets.open(before.parse(text))
-		if err == nil {
-			err = change(m, s.current.Load().base)
-		}
-		if err != nil {
-			return nil, err
-		}
-		next, err := before.with(m)
-		if err != nil {
-			return nil, err
-		}
-		s.saved.Store(next)
-		return next.text, nil
+	return state.Edit(s.document, &s.codec, func(m *made) error {
+		return change(m, s.current.Load().base)
 	})
 }
 
@@ -212,7 +199,7 @@ func (m *made) deleteFlow(name string, file *source) error {
 		delete(m.Crashes, connectorCrashKey(Qualified(ownerOf(name), id)))
 	}
 	delete(m.TopicRules, name)
-	return remove(m.Flows, name, file.Flows[name] != nil)
+	return state.Remove(m.Flows, name, file.Flows[name] != nil)
 }
 
 // SetPaused makes a flow queue its messages instead of sending them, or ends that. Its end also
@@ -288,19 +275,8 @@ func (s *Flows) DeleteConnector(name string) error {
 			delete(m.Connectors, name)
 			return nil
 		}
-		return remove(m.Connectors, name, file.Types[name] != "")
+		return state.Remove(m.Connectors, name, file.Types[name] != "")
 	})
-}
-
-func remove[T any](from map[string]T, name string, inFile bool) error {
-	if _, there := from[name]; there {
-		delete(from, name)
-		return nil
-	}
-	if inFile {
-		return ErrInFile
-	}
-	return ErrUnknown
 }
 
 // table returns the flow as flow_file would have it.

@@ -106,7 +106,7 @@ type Flows struct {
 	slots    *workerSlots
 	secrets  *secrets
 	document *state.Document
-	saved    atomic.Pointer[saved]
+	codec    codec
 
 	births   sync.Map // *births, by the ids of the mailboxes
 	unsent   unsent
@@ -174,11 +174,11 @@ func New(o Options) *Flows {
 	s.trials.SetLimits(0, tenantTrials)
 	local := state.Value{Store: o.Broker.Store, Table: madeTable, Key: Document}
 	s.document = state.New(o.Shared, state.Named(Document), local, s.Use)
-	s.saved.Store(new(saved))
 	o.Retired.AfterDelete(retired.Flow, s.forget)
 	s.events = newEvents(s)
 	keys := cmp.Or(o.Keys, new(keyring.Ring))
 	s.secrets = &secrets{s: s, keys: keys, wake: make(chan struct{}, 1)}
+	s.codec.secrets = s.secrets
 	empty := &source{File: new(flowfile.File)}
 	s.current.Store(&inForce{file: empty, base: empty, made: new(made), wanted: new(wanted)})
 	return s

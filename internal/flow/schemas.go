@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/hook"
 	"github.com/uniomq/unio/internal/flow/lang/schema"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/state"
 )
 
 // SchemaDefinition is a schema that an operator has made.
@@ -59,7 +60,7 @@ func (s *Flows) SetSchema(name string, d SchemaDefinition) error {
 // DeleteSchema removes a schema that nothing uses.
 func (s *Flows) DeleteSchema(name string) error {
 	return s.define(func(m *made, now *inForce) error {
-		if err := remove(m.Schemas, name, now.file.Schemas[name] != nil); err != nil {
+		if err := state.Remove(m.Schemas, name, now.file.Schemas[name] != nil); err != nil {
 			return err
 		}
 		if err := now.breaks(m, now.file); err != nil {
@@ -81,7 +82,7 @@ func (s *Flows) SetValidation(name string, d ValidationDefinition) error {
 // DeleteValidation removes a validation.
 func (s *Flows) DeleteValidation(name string) error {
 	return s.define(func(m *made, now *inForce) error {
-		return remove(m.Validations, name, now.file.hasValidation(name))
+		return state.Remove(m.Validations, name, now.file.hasValidation(name))
 	})
 }
 

@@ -84,13 +84,7 @@ func (m *made) opened(keys []string) *made {
 }
 
 // encode returns the Document, in the earliest version that can hold it.
-func (m *made) encode() ([]byte, error) {
-	encoded, err := new(saved).with(m)
-	if err != nil {
-		return nil, err
-	}
-	return encoded.text, nil
-}
+func (m *made) encode() ([]byte, error) { return new(codec).Encode(m) }
 
 // encodeWithoutFlows is encode with null in place of the flows.
 func (m *made) encodeWithoutFlows() ([]byte, error) {
@@ -115,7 +109,7 @@ func (m *made) encodeWithoutFlows() ([]byte, error) {
 
 // Locked returns the names of the connectors in a Document that none of the keys decrypts.
 func Locked(document []byte, keys []string) ([]string, error) {
-	m, err := parseMade(document)
+	m, err := managedJSON.Decode(document)
 	if err != nil {
 		return nil, err
 	}

@@ -185,7 +185,7 @@ func (c *secrets) purge(ctx context.Context) error {
 	if err != nil || !found {
 		return err
 	}
-	if m, err := parseMade(text); err != nil {
+	if m, err := managedJSON.Decode(text); err != nil {
 		return err
 	} else if len(m.plain()) > 0 && !c.sealStored(ctx, m) {
 		return errLater

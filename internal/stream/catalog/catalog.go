@@ -55,7 +55,7 @@ type Catalog struct {
 	Options
 	document *state.Document
 	current  atomic.Pointer[inForce]
-	saved    atomic.Pointer[saved]
+	codec    codec
 	adopter  *adopter
 	edits    turns.Slots // Tenants take turns to change the document.
 
@@ -83,7 +83,6 @@ func New(o Options) *Catalog {
 	local := state.Value{Store: o.Broker.Store, Table: format.ConsoleTable, Key: Document}
 	c.document = state.New(o.Shared, state.Named(Document), local, c.use)
 	c.current.Store(&inForce{made: new(made)})
-	c.saved.Store(new(saved))
 	c.edits.SetLimits(1, 0)
 	return c
 }
@@ -155,7 +154,7 @@ func (c *Catalog) Start() error {
 	if err != nil {
 		return fmt.Errorf("the streams and queues that operators created: %w", err)
 	}
-	m, err := parseMade(text)
+	m, err := managedJSON.Decode(text)
 	if err != nil {
 		return fmt.Errorf("the streams and queues that operators created: %w", err)
 	}
@@ -185,7 +184,7 @@ func (c *Catalog) Documents() []documents.Kind {
 
 // use puts another document in force.
 func (c *Catalog) use(text []byte) error {
-	m, err := c.saved.Load().parse(text)
+	m, err := c.codec.Decode(text)
 	if err != nil {
 		return err
 	}

@@ -15,16 +15,16 @@ import (
 func TestTheStoredDefinitionsLeadToTheSameLogs(t *testing.T) {
 	t.Parallel()
 	text := bytes.TrimSpace(testenv.ReadFile(t, "testdata/streams-1.json"))
-	m, err := parseMade(text)
+	m, err := managedJSON.Decode(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := new(saved).with(m)
+	again, err := new(codec).Encode(m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !bytes.Equal(again.text, text) {
-		t.Errorf("it is written as %s", again.text)
+	if !bytes.Equal(again, text) {
+		t.Errorf("it is written as %s", again)
 	}
 	now := inForce{made: m}
 	now.list()

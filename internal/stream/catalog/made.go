@@ -9,6 +9,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/stream/logspec"
 )
 
@@ -29,18 +30,17 @@ type madeQueue struct {
 	Generation uint64 `json:"generation"`
 }
 
-func parseMade(text []byte) (*made, error) {
-	m := &made{Streams: make(map[string]madeStream), Queues: make(map[string]madeQueue)}
-	if len(text) == 0 {
-		return m, nil
-	}
-	return m, format.Streams.Unmarshal(text, m)
+var managedJSON = state.JSON[made]{
+	Version: format.Streams,
+	Empty: func() *made {
+		return &made{Streams: make(map[string]madeStream), Queues: make(map[string]madeQueue)}
+	},
 }
 
 // The errors of changes. A mistake in a definition is a *logspec.KeyError.
 var (
-	ErrUnknown       = errors.New("there is nothing with this name")
-	ErrInFile        = errors.New("flow_file has this name: change it there")
+	ErrUnknown       = state.ErrUnknown
+	ErrInFile        = state.ErrInFile
 	ErrInactive      = errors.New("the tenant is not active")
 	ErrNoPersistence = errors.New("streams and queues need the option persistence true")
 	// ErrLimit is wrapped by the errors about the limits of tenants.
@@ -263,14 +263,8 @@ func remove[M, F any](made map[string]M, file map[string]F, tenant, name string)
 		return ErrUnknown
 	}
 	qualified := Qualified(tenant, name)
-	if _, exists := made[qualified]; exists {
-		delete(made, qualified)
-		return nil
-	}
-	if _, inFile := file[qualified]; inFile {
-		return ErrInFile
-	}
-	return ErrUnknown
+	_, inFile := file[qualified]
+	return state.Remove(made, qualified, inFile)
 }
 
 // RemoveTenant deletes the streams and queues of a tenant that is not active.
@@ -309,20 +303,7 @@ func (c *Catalog) edit(
 
 // save changes the document, and puts it in force.
 func (c *Catalog) save(change func(m *made, file logspec.Logs) error) error {
-	return c.document.Change(func(text []byte) ([]byte, error) {
-		before := c.saved.Load()
-		m, err := before.parse(text)
-		if err != nil {
-			return nil, err
-		}
-		if err := change(m, c.current.Load().file); err != nil {
-			return nil, err
-		}
-		next, err := before.with(m)
-		if err != nil {
-			return nil, err
-		}
-		c.saved.Store(next)
-		return next.text, nil
+	return state.Edit(c.document, &c.codec, func(m *made) error {
+		return change(m, c.current.Load().file)
 	})
 }
