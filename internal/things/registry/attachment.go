@@ -26,8 +26,9 @@ func detachment(name string) attachmentChange {
 	return attachmentChange{listChange: listChange{Name: name}}
 }
 
-// attachmentOps are the transactions that attach things and principals to each other.
-type attachmentOps struct {
+// attachmentService has the transactions that attach things and principals to each other.
+type attachmentService struct {
+	*environment
 	// changeThingsOfPrincipal adds a thing to a principal's list of things, or removes it.
 	changeThingsOfPrincipal shard.Change[attachmentChange]
 	// changePrincipalsOfThing adds a principal to a thing's list of principals, or removes it. The
@@ -37,7 +38,7 @@ type attachmentOps struct {
 	detachThings shard.FollowUp[[]string]
 }
 
-func (r *Registry) registerAttachmentOps() {
+func (r *attachmentService) registerAttachmentOps() {
 	r.changeThingsOfPrincipal = shard.NewChange(r.shards, "link-thing", r.linkThing)
 	mirror := shard.NewFollowUp(r.shards, "mirror-attachment", r.mirrorAttachment)
 	r.changePrincipalsOfThing = shard.NewChange(r.shards, "link-principal",
@@ -72,7 +73,7 @@ func linkPrincipal(tx *shard.Tx, link attachmentChange) error {
 }
 
 // linkThing is the function of the Op changeThingsOfPrincipal.
-func (r *Registry) linkThing(tx *shard.Tx, link attachmentChange) error {
+func (r *attachmentService) linkThing(tx *shard.Tx, link attachmentChange) error {
 	return changePrincipal(tx, link.Add, func(p *Principal) error {
 		if err := p.checkExclusivity(link); err != nil {
 			return err
@@ -111,7 +112,7 @@ func (p *Principal) checkExclusivity(link attachmentChange) error {
 // mirrorAttachment copies the thing's side of an attachment to the principal, and repeats that
 // until the thing's side has not changed meanwhile. If the principal refuses the attachment, the
 // thing's side is removed.
-func (r *Registry) mirrorAttachment(c iot.Call, thing, principal string) error {
+func (r *attachmentService) mirrorAttachment(c iot.Call, thing, principal string) error {
 	for copied := (attachmentChange{}); ; {
 		t, err := Things.Read(r.shards, c, thing)
 		if err != nil {
@@ -123,7 +124,7 @@ func (r *Registry) mirrorAttachment(c iot.Call, thing, principal string) error {
 			current.Exclusive = slices.Contains(t.ExclusivePrincipals, principal)
 		}
 		if current == copied {
-			return r.Changed(c, "thing/"+thing)
+			return r.hooks.Changed(c, "thing/"+thing)
 		}
 		err = r.changeThingsOfPrincipal.Do(c, principal, current)
 		if iot.Is(err, iot.NotFound) || iot.Is(err, iot.LimitExceeded) ||
@@ -177,7 +178,7 @@ func attachmentTypeName(exclusive bool) string {
 }
 
 // AttachThingPrincipal lets the policies of a principal refer to a thing.
-func (r *Registry) AttachThingPrincipal(c iot.Call, in *Attachment) (iot.Object, error) {
+func (r *attachmentService) AttachThingPrincipal(c iot.Call, in *Attachment) (iot.Object, error) {
 	if err := in.Check(); err != nil {
 		return nil, err
 	}
@@ -187,7 +188,7 @@ func (r *Registry) AttachThingPrincipal(c iot.Call, in *Attachment) (iot.Object,
 			return nil, err
 		}
 	}
-	p, err := r.readPrincipal(c, in.Principal)
+	p, err := readPrincipal(r.shards, c, in.Principal)
 	if err != nil {
 		return nil, err
 	}
@@ -203,12 +204,12 @@ func (r *Registry) AttachThingPrincipal(c iot.Call, in *Attachment) (iot.Object,
 }
 
 // DetachThingPrincipal undoes AttachThingPrincipal. It also succeeds if the two are not attached.
-func (r *Registry) DetachThingPrincipal(c iot.Call, in *Attachment) (iot.Object, error) {
+func (r *attachmentService) DetachThingPrincipal(c iot.Call, in *Attachment) (iot.Object, error) {
 	return nil, r.changeAttachment(c, in, false, false)
 }
 
 // changeAttachment checks the names of a request, and runs changePrincipalsOfThing.
-func (r *Registry) changeAttachment(c iot.Call, in *Attachment, add, exclusive bool) error {
+func (r *attachmentService) changeAttachment(c iot.Call, in *Attachment, add, exclusive bool) error {
 	key, err := principalKey(in.Principal)
 	if err != nil {
 		return err
@@ -221,7 +222,7 @@ func (r *Registry) changeAttachment(c iot.Call, in *Attachment, add, exclusive b
 }
 
 // ListThingPrincipals returns the ARNs of a thing's principals.
-func (r *Registry) ListThingPrincipals(c iot.Call, in *ThingPage) (iot.Object, error) {
+func (r *attachmentService) ListThingPrincipals(c iot.Call, in *ThingPage) (iot.Object, error) {
 	t, err := Things.Require(r.shards, c, "thing", in.Name)
 	if err != nil {
 		return nil, err
@@ -239,8 +240,8 @@ type PrincipalPage struct {
 }
 
 // ListPrincipalThings returns the names of a principal's things.
-func (r *Registry) ListPrincipalThings(c iot.Call, in *PrincipalPage) (iot.Object, error) {
-	p, err := r.readPrincipal(c, in.Principal)
+func (r *attachmentService) ListPrincipalThings(c iot.Call, in *PrincipalPage) (iot.Object, error) {
+	p, err := readPrincipal(r.shards, c, in.Principal)
 	if err != nil {
 		return nil, err
 	}
@@ -255,7 +256,7 @@ type TypedThingPage struct {
 }
 
 // ListThingPrincipalsV2 returns the principals of a thing, with the types of their attachments.
-func (r *Registry) ListThingPrincipalsV2(c iot.Call, in *TypedThingPage) (iot.Object, error) {
+func (r *attachmentService) ListThingPrincipalsV2(c iot.Call, in *TypedThingPage) (iot.Object, error) {
 	if err := in.Check(); err != nil {
 		return nil, err
 	}
@@ -282,11 +283,11 @@ type TypedPrincipalPage struct {
 }
 
 // ListPrincipalThingsV2 returns the things of a principal, with the types of their attachments.
-func (r *Registry) ListPrincipalThingsV2(c iot.Call, in *TypedPrincipalPage) (iot.Object, error) {
+func (r *attachmentService) ListPrincipalThingsV2(c iot.Call, in *TypedPrincipalPage) (iot.Object, error) {
 	if err := in.Check(); err != nil {
 		return nil, err
 	}
-	p, err := r.readPrincipal(c, in.Principal)
+	p, err := readPrincipal(r.shards, c, in.Principal)
 	if err != nil {
 		return nil, err
 	}

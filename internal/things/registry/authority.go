@@ -66,7 +66,7 @@ func (a *authority) sign(t *x509.Certificate, key crypto.PublicKey) (*x509.Certi
 var errClientGone = iot.Throttling.Errorf("the client has left before its key was created")
 
 // IssueWithKey returns a certificate that is not registered yet, and its private key in PEM.
-func (r *Registry) IssueWithKey(c iot.Call) (_ *x509.Certificate, private string, _ error) {
+func (r *certificateService) IssueWithKey(c iot.Call) (_ *x509.Certificate, private string, _ error) {
 	if broker.Gone(c) {
 		return nil, "", errClientGone
 	}
@@ -94,7 +94,7 @@ func (r *Registry) IssueWithKey(c iot.Call) (_ *x509.Certificate, private string
 }
 
 // Issue returns a certificate that is not registered yet, with the subject and key of a CSR.
-func (r *Registry) Issue(csr string) (*x509.Certificate, error) {
+func (r *certificateService) Issue(csr string) (*x509.Certificate, error) {
 	request, err := x509.ParseCertificateRequest(decodePEM(csr))
 	if err != nil {
 		return nil, iot.InvalidRequest.Errorf("expected a certificate signing request in PEM")

@@ -57,8 +57,9 @@ type RegistrationConfig struct {
 	TemplateName string `json:"templateName,omitempty"`
 }
 
-// caOps are the transactions on CAs and on their index.
-type caOps struct {
+// caService has the transactions on CAs and on their index.
+type caService struct {
+	*environment
 	// CheckTemplate returns an error unless the template of a CA can provision devices. The
 	// provisioning service sets it.
 	CheckTemplate func(iot.Call, RegistrationConfig) error
@@ -72,7 +73,7 @@ type caOps struct {
 	verificationOps
 }
 
-func (r *Registry) registerCAOps() {
+func (r *caService) registerCAOps() {
 	r.CheckTemplate = func(iot.Call, RegistrationConfig) error { return nil }
 	r.createCA = shard.NewChange(r.shards, "create-ca", r.putCA)
 	r.updateCA = shard.NewChange(r.shards, "update-ca", changeCA)
@@ -82,7 +83,7 @@ func (r *Registry) registerCAOps() {
 }
 
 // purgeCAs removes the CAs and the registration code of a tenant.
-func (r *Registry) purgeCAs(c iot.Call) error {
+func (r *caService) purgeCAs(c iot.Call) error {
 	var failure iot.FirstError
 	failure.Add(cas.Purge(r.shards, c, nil))
 	failure.Add(issuers.Purge(r.shards, c, nil))
@@ -100,7 +101,7 @@ func modeName(sniOnly bool) string {
 }
 
 // putCA is the function of the Op createCA.
-func (r *Registry) putCA(tx *shard.Tx, ca *CA) error {
+func (r *caService) putCA(tx *shard.Tx, ca *CA) error {
 	if cas.Get(tx) != nil {
 		return &iot.Error{
 			Kind: iot.Exists, Message: "the CA certificate is registered already",
@@ -139,7 +140,7 @@ func changeCA(tx *shard.Tx, in *CAChange) error {
 }
 
 // removeCA is the function of the Op deleteCA.
-func (r *Registry) removeCA(tx *shard.Tx, force bool) error {
+func (r *caService) removeCA(tx *shard.Tx, force bool) error {
 	ca := cas.Get(tx)
 	if ca == nil {
 		return iot.Missing("CA certificate", tx.Key)
@@ -169,7 +170,7 @@ type NewCA struct {
 
 // RegisterCACertificate adds a CA. In the mode DEFAULT, the caller must prove that it has the CA's
 // private key.
-func (r *Registry) RegisterCACertificate(c iot.Call, in *NewCA) (iot.Object, error) {
+func (r *caService) RegisterCACertificate(c iot.Call, in *NewCA) (iot.Object, error) {
 	cert, err := r.checkNewCA(in)
 	if err != nil {
 		return nil, err
@@ -185,7 +186,7 @@ func (r *Registry) RegisterCACertificate(c iot.Call, in *NewCA) (iot.Object, err
 
 // ImportCACertificate adds a CA that AWS has verified already, and keeps its mode. A template that
 // it names may be imported later. It is no operation of AWS's API.
-func (r *Registry) ImportCACertificate(c iot.Call, in *NewCA) (iot.Object, error) {
+func (r *caService) ImportCACertificate(c iot.Call, in *NewCA) (iot.Object, error) {
 	cert, err := r.checkNewCA(in)
 	if err != nil {
 		return nil, err
@@ -199,7 +200,7 @@ func (r *Registry) ImportCACertificate(c iot.Call, in *NewCA) (iot.Object, error
 }
 
 // checkNewCA checks what needs no stored data, and returns the CA's certificate.
-func (r *Registry) checkNewCA(in *NewCA) (*x509.Certificate, error) {
+func (r *caService) checkNewCA(in *NewCA) (*x509.Certificate, error) {
 	if err := r.shards.RequireLevel5("CA certificates"); err != nil {
 		return nil, err
 	}
@@ -239,7 +240,7 @@ func (config RegistrationConfig) check() error {
 	return iot.TemplateName.Check(config.TemplateName)
 }
 
-func (r *Registry) addCA(c iot.Call, cert *x509.Certificate, in *NewCA) (iot.Object, error) {
+func (r *caService) addCA(c iot.Call, cert *x509.Certificate, in *NewCA) (iot.Object, error) {
 	id := certs.Fingerprint(cert)
 	err := r.createCA.Do(c, id, &CA{
 		PEM: encodePEM("CERTIFICATE", cert.Raw), Status: in.status(),
@@ -256,7 +257,7 @@ func (ca *CA) summary(id string) iot.Object {
 }
 
 // DescribeCACertificate returns a CA.
-func (r *Registry) DescribeCACertificate(c iot.Call, in *CertificateID) (iot.Object, error) {
+func (r *caService) DescribeCACertificate(c iot.Call, in *CertificateID) (iot.Object, error) {
 	ca, err := cas.Require(r.shards, c, "CA certificate", in.ID)
 	if err != nil {
 		return nil, err
@@ -294,7 +295,7 @@ type CAChange struct {
 }
 
 // UpdateCACertificate changes a CA. That has no effect on certificates that are registered already.
-func (r *Registry) UpdateCACertificate(c iot.Call, in *CAChange) (iot.Object, error) {
+func (r *caService) UpdateCACertificate(c iot.Call, in *CAChange) (iot.Object, error) {
 	if in.Status != "" && in.Status != Active && in.Status != Inactive {
 		return nil, iot.InvalidRequest.Errorf(
 			"expected the newStatus ACTIVE or INACTIVE, not %.40q", in.Status)
@@ -318,7 +319,7 @@ func (r *Registry) UpdateCACertificate(c iot.Call, in *CAChange) (iot.Object, er
 }
 
 // DeleteCACertificate deletes a CA that is not active. Its certificates stay registered.
-func (r *Registry) DeleteCACertificate(c iot.Call, in *CertificateID) (iot.Object, error) {
+func (r *caService) DeleteCACertificate(c iot.Call, in *CertificateID) (iot.Object, error) {
 	if err := r.shards.RequireLevel5("CA certificates"); err != nil {
 		return nil, err
 	}
@@ -333,8 +334,8 @@ type CAQuery struct {
 }
 
 // ListCACertificates returns CAs in the order of their ids.
-func (r *Registry) ListCACertificates(c iot.Call, in *CAQuery) (iot.Object, error) {
-	return listPage(r, c, cas, "", in.Page, "certificates", "nextMarker",
+func (r *caService) ListCACertificates(c iot.Call, in *CAQuery) (iot.Object, error) {
+	return listPage(r.shards, c, cas, "", in.Page, "certificates", "nextMarker",
 		func(id string, ca *CA) any {
 			if in.TemplateName != "" && in.TemplateName != ca.Config.TemplateName {
 				return nil
@@ -344,7 +345,7 @@ func (r *Registry) ListCACertificates(c iot.Call, in *CAQuery) (iot.Object, erro
 }
 
 // CAWithTemplate returns the id of a CA that names a template, or "" if there is none.
-func (r *Registry) CAWithTemplate(c iot.Call, template string) (id string, _ error) {
+func (r *caService) CAWithTemplate(c iot.Call, template string) (id string, _ error) {
 	err := cas.Each(r.shards, c, "", func(page []shard.Entry[CA]) error {
 		for _, entry := range page {
 			if entry.Record.Config.TemplateName == template {
@@ -364,8 +365,8 @@ type CAPage struct {
 }
 
 // ListCertificatesByCA returns the certificates that were registered with a CA.
-func (r *Registry) ListCertificatesByCA(c iot.Call, in *CAPage) (iot.Object, error) {
-	return listPage(r, c, Principals, Certificate, in.Page, "certificates", "nextMarker",
+func (r *caService) ListCertificatesByCA(c iot.Call, in *CAPage) (iot.Object, error) {
+	return listPage(r.shards, c, Principals, Certificate, in.Page, "certificates", "nextMarker",
 		func(key string, p *Principal) any {
 			if p.CA != in.CA {
 				return nil

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/internal/things/iot"
-	"github.com/uniomq/unio/internal/things/shard"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -38,9 +37,19 @@ func encodePEM(kind string, der []byte) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 }
 
+// certificateService issues and registers the certificates of devices.
+type certificateService struct {
+	*environment
+	cas        *caService
+	principals *principalService
+
+	// authority signs the certificates that the registry issues.
+	authority authority
+}
+
 // Register adds a certificate with a status. If token is not empty, it becomes the ownership token
 // by which a device can claim the certificate.
-func (r *Registry) Register(
+func (r *certificateService) Register(
 	c iot.Call, cert *x509.Certificate, status, token string,
 ) (iot.Object, error) {
 	p := &Principal{Status: status}
@@ -51,7 +60,7 @@ func (r *Registry) Register(
 }
 
 // addCertificate stores a certificate, with the other members of its record taken from p.
-func (r *Registry) addCertificate(
+func (r *certificateService) addCertificate(
 	c iot.Call, cert *x509.Certificate, p *Principal,
 ) (iot.Object, error) {
 	if !slices.Contains([]string{Active, Inactive, Revoked, Pending}, p.Status) {
@@ -62,7 +71,7 @@ func (r *Registry) addCertificate(
 	p.PEM = encodePEM("CERTIFICATE", cert.Raw)
 	return iot.Object{
 		"certificateId": id, "certificateArn": iot.ARN(Certificate + id), "certificatePem": p.PEM,
-	}, r.createPrincipal.Do(c, Certificate+id, p)
+	}, r.principals.createPrincipal.Do(c, Certificate+id, p)
 }
 
 // Activation selects whether a new certificate is ACTIVE or INACTIVE.
@@ -80,7 +89,7 @@ func (a Activation) status() string {
 
 // CreateKeysAndCertificate creates a key pair and registers its certificate. It returns the private
 // key, and does not keep it.
-func (r *Registry) CreateKeysAndCertificate(c iot.Call, in *Activation) (iot.Object, error) {
+func (r *certificateService) CreateKeysAndCertificate(c iot.Call, in *Activation) (iot.Object, error) {
 	cert, private, err := r.IssueWithKey(c)
 	if err != nil {
 		return nil, err
@@ -99,7 +108,7 @@ type SigningRequest struct {
 }
 
 // CreateCertificateFromCsr issues and registers a certificate for a signing request.
-func (r *Registry) CreateCertificateFromCsr(c iot.Call, in *SigningRequest) (iot.Object, error) {
+func (r *certificateService) CreateCertificateFromCsr(c iot.Call, in *SigningRequest) (iot.Object, error) {
 	cert, err := r.Issue(in.CSR)
 	if err != nil {
 		return nil, err
@@ -122,12 +131,12 @@ type Registration struct {
 // RegisterCertificate adds a certificate of any issuer. If the request has the issuer's
 // certificate, that must have signed it. If the issuer is a registered CA, the certificate gets
 // the CA's id and mode.
-func (r *Registry) RegisterCertificate(c iot.Call, in *Registration) (iot.Object, error) {
+func (r *certificateService) RegisterCertificate(c iot.Call, in *Registration) (iot.Object, error) {
 	cert, namedCA, err := in.parse()
 	if err != nil {
 		return nil, err
 	}
-	signers, err := r.IssuersOf(c, cert)
+	signers, err := r.cas.IssuersOf(c, cert)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +152,7 @@ func (r *Registry) RegisterCertificate(c iot.Call, in *Registration) (iot.Object
 }
 
 // RegisterCertificateWithoutCA adds a certificate in the mode SNI_ONLY, whoever has signed it.
-func (r *Registry) RegisterCertificateWithoutCA(c iot.Call, in *Registration) (iot.Object, error) {
+func (r *certificateService) RegisterCertificateWithoutCA(c iot.Call, in *Registration) (iot.Object, error) {
 	cert, _, err := in.parse()
 	if err != nil {
 		return nil, err
@@ -182,7 +191,7 @@ func (p *Principal) describe(key string) iot.Object {
 }
 
 // DescribeCertificate returns a certificate.
-func (r *Registry) DescribeCertificate(c iot.Call, in *CertificateID) (iot.Object, error) {
+func (r *certificateService) DescribeCertificate(c iot.Call, in *CertificateID) (iot.Object, error) {
 	p, err := Principals.Require(r.shards, c, "principal", Certificate+in.ID)
 	if err != nil {
 		return nil, err
@@ -208,8 +217,8 @@ func addCertificateDetails(description iot.Object, text string) error {
 }
 
 // ListCertificates returns certificates in the order of their ids.
-func (r *Registry) ListCertificates(c iot.Call, in *iot.Page) (iot.Object, error) {
-	return listPage(r, c, Principals, Certificate, *in, "certificates", "nextMarker",
+func (r *certificateService) ListCertificates(c iot.Call, in *iot.Page) (iot.Object, error) {
+	return listPage(r.shards, c, Principals, Certificate, *in, "certificates", "nextMarker",
 		func(key string, p *Principal) any { return p.describe(key) })
 }
 
@@ -220,32 +229,13 @@ type StatusChange struct {
 	Status string `json:"newStatus"`
 }
 
-// changeStatus is the function of the Op setStatus. It also invalidates the ownership token.
-func (r *Registry) changeStatus(tx *shard.Tx, status string) (err error) {
-	if status != Active {
-		r.announceChange.Add(tx, tx.Key)
-	}
-	change := func(p *Principal) error {
-		if p.Status == Revoked && status != Revoked {
-			return iot.CertificateState.Errorf("a revoked certificate stays revoked")
-		}
-		p.Status = status
-		p.TokenHash = ""
-		p.TokenUse = nil
-		return nil
-	}
-	// A tenant that has no room left must still be able to lock a device out.
-	tx.IgnoringLimits(func() { err = changePrincipal(tx, true, change) })
-	return err
-}
-
 // UpdateCertificate changes the status. Unless it is ACTIVE, the clients are disconnected.
-func (r *Registry) UpdateCertificate(c iot.Call, in *StatusChange) (iot.Object, error) {
+func (r *certificateService) UpdateCertificate(c iot.Call, in *StatusChange) (iot.Object, error) {
 	if !slices.Contains([]string{Active, Inactive, Revoked}, in.Status) {
 		return nil, iot.InvalidRequest.Errorf("expected the newStatus ACTIVE, INACTIVE or REVOKED, "+
 			"not %.40q", in.Status)
 	}
-	return nil, r.setStatus.Do(c, Certificate+in.ID, in.Status)
+	return nil, r.principals.setStatus.Do(c, Certificate+in.ID, in.Status)
 }
 
 // CertificateDeletion has the parameters of the API call DeleteCertificate.
@@ -256,6 +246,6 @@ type CertificateDeletion struct {
 }
 
 // DeleteCertificate deletes a certificate that is not active, and has no things.
-func (r *Registry) DeleteCertificate(c iot.Call, in *CertificateDeletion) (iot.Object, error) {
-	return nil, r.deletePrincipal.Do(c, Certificate+in.ID, in.Force)
+func (r *certificateService) DeleteCertificate(c iot.Call, in *CertificateDeletion) (iot.Object, error) {
+	return nil, r.principals.deletePrincipal.Do(c, Certificate+in.ID, in.Force)
 }

@@ -22,7 +22,7 @@ type Grant struct {
 }
 
 // GrantOf returns the Grant of a principal's client. It adds to the facts what the registry knows.
-func (r *Registry) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts) (Grant, error) {
+func (r *policyService) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts) (Grant, error) {
 	var groups map[string]*Group
 	// direct includes deleted groups, because they may be restored.
 	var direct []string
@@ -33,7 +33,7 @@ func (r *Registry) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts)
 			f.ThingType = t.Type
 			f.Attributes = t.Attributes
 			direct = t.Groups
-			groups, err = r.WithAncestors(c, direct)
+			groups, err = r.groups.WithAncestors(c, direct)
 		}
 		if err != nil {
 			return Grant{}, err

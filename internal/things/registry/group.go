@@ -67,8 +67,11 @@ type GroupChange struct {
 	Properties GroupProperties `json:"thingGroupProperties"`
 }
 
-// groupOps are the transactions on groups and their members.
-type groupOps struct {
+// groupService has the transactions on groups and their members.
+type groupService struct {
+	*environment
+	things *thingService
+
 	// createGroup creates a group, or returns the existing one if it is the same.
 	createGroup *shard.Op[*Group, *Group]
 	// updateGroup changes the description and the attributes of a group, and returns its new
@@ -83,7 +86,7 @@ type groupOps struct {
 	recheckGroup shard.FollowUp[string]
 }
 
-func (r *Registry) registerGroupOps() {
+func (r *groupService) registerGroupOps() {
 	r.createGroup = shard.NewOp(r.shards, "create-group",
 		func(tx *shard.Tx, in *Group) (*Group, error) {
 			if deletedGroups.Load(tx) != nil {
@@ -124,7 +127,7 @@ func updateGroup(tx *shard.Tx, in *GroupChange) (version int64, err error) {
 
 // CreateThingGroup creates a group. It also succeeds if the group exists with the same parent and
 // properties.
-func (r *Registry) CreateThingGroup(c iot.Call, in *NewGroup) (iot.Object, error) {
+func (r *groupService) CreateThingGroup(c iot.Call, in *NewGroup) (iot.Object, error) {
 	if err := iot.GroupName.Check(in.Name); err != nil {
 		return nil, err
 	}
@@ -188,7 +191,7 @@ func (g *Group) describe(name string) iot.Object {
 }
 
 // DescribeThingGroup returns a group.
-func (r *Registry) DescribeThingGroup(c iot.Call, in *GroupName) (iot.Object, error) {
+func (r *groupService) DescribeThingGroup(c iot.Call, in *GroupName) (iot.Object, error) {
 	g, err := Groups.Require(r.shards, c, "group", in.Name)
 	if err != nil {
 		return nil, err
@@ -197,13 +200,13 @@ func (r *Registry) DescribeThingGroup(c iot.Call, in *GroupName) (iot.Object, er
 }
 
 // UpdateThingGroup changes the description and the attributes.
-func (r *Registry) UpdateThingGroup(c iot.Call, in *GroupChange) (iot.Object, error) {
+func (r *groupService) UpdateThingGroup(c iot.Call, in *GroupChange) (iot.Object, error) {
 	version, err := r.updateGroup.Do(c, in.Name, in)
 	return iot.Object{"version": version}, err
 }
 
 // checkChildless returns an error if a group has a child group.
-func (r *Registry) checkChildless(c iot.Call, name string) error {
+func (r *groupService) checkChildless(c iot.Call, name string) error {
 	below, err := r.descendants(c, name)
 	if len(below) > 0 {
 		return iot.InvalidRequest.Errorf("the group has the child %s", below[0])
@@ -212,7 +215,7 @@ func (r *Registry) checkChildless(c iot.Call, name string) error {
 }
 
 // WithDescendants returns a group, and then all that are below it.
-func (r *Registry) WithDescendants(c iot.Call, name string) ([]string, error) {
+func (r *groupService) WithDescendants(c iot.Call, name string) ([]string, error) {
 	if _, err := Groups.Require(r.shards, c, "group", name); err != nil {
 		return nil, err
 	}
@@ -220,7 +223,7 @@ func (r *Registry) WithDescendants(c iot.Call, name string) ([]string, error) {
 	return append([]string{name}, below...), err
 }
 
-func (r *Registry) descendants(c iot.Call, name string) (all []string, _ error) {
+func (r *groupService) descendants(c iot.Call, name string) (all []string, _ error) {
 	err := Groups.Each(r.shards, c, "", func(page []shard.Entry[Group]) error {
 		for _, e := range page {
 			if slices.Contains(e.Record.Ancestors, name) {
@@ -234,7 +237,7 @@ func (r *Registry) descendants(c iot.Call, name string) (all []string, _ error) 
 
 // WithAncestors returns the records of the named groups and of all groups above them, by name. It
 // leaves out groups that do not exist.
-func (r *Registry) WithAncestors(c iot.Call, names []string) (map[string]*Group, error) {
+func (r *groupService) WithAncestors(c iot.Call, names []string) (map[string]*Group, error) {
 	all := make(map[string]*Group)
 	// The first pass reads the named groups. Each lists all its ancestors, which the second reads.
 	for range 2 {
@@ -266,9 +269,9 @@ type GroupQuery struct {
 }
 
 // ListThingGroups returns groups in the order of their names.
-func (r *Registry) ListThingGroups(c iot.Call, in *GroupQuery) (iot.Object, error) {
+func (r *groupService) ListThingGroups(c iot.Call, in *GroupQuery) (iot.Object, error) {
 	recursive := *cmp.Or(in.Recursive, new(true))
-	return listPage(r, c, Groups, in.Prefix, in.Page, "thingGroups", "nextToken",
+	return listPage(r.shards, c, Groups, in.Prefix, in.Page, "thingGroups", "nextToken",
 		func(name string, g *Group) any {
 			if g.parent() == in.Parent ||
 				recursive && (in.Parent == "" || slices.Contains(g.Ancestors, in.Parent)) {

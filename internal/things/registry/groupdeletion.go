@@ -44,7 +44,7 @@ type groupDeletionOps struct {
 	saveDeletionStep shard.Change[deletionStep]
 }
 
-func (r *Registry) registerGroupDeletionOps() {
+func (r *groupService) registerGroupDeletionOps() {
 	timer := shard.NewTimer(r.shards, "groups", time.Second, r.continueGroupDeletion)
 	r.deleteGroup = shard.NewChange(r.shards, "delete-group",
 		func(tx *shard.Tx, expected *int64) error {
@@ -88,7 +88,7 @@ func (r *Registry) registerGroupDeletionOps() {
 
 // DeleteThingGroup deletes a group without children and policies. It removes the first members,
 // and leaves further ones to a timer.
-func (r *Registry) DeleteThingGroup(c iot.Call, in *GroupVersion) (iot.Object, error) {
+func (r *groupService) DeleteThingGroup(c iot.Call, in *GroupVersion) (iot.Object, error) {
 	if g, err := Groups.Read(r.shards, c, in.Name); g == nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (r *Registry) DeleteThingGroup(c iot.Call, in *GroupVersion) (iot.Object, e
 
 // continueGroupDeletion removes the next members of a deleted group, and reports whether more are
 // left. It restores the group instead if that has got a child meanwhile.
-func (r *Registry) continueGroupDeletion(c iot.Call, name string) (busy bool, _ error) {
+func (r *groupService) continueGroupDeletion(c iot.Call, name string) (busy bool, _ error) {
 	deleted, err := deletedGroups.Read(r.shards, c, name)
 	if err != nil {
 		return false, err

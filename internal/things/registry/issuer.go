@@ -39,7 +39,7 @@ func issuerKey(name []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func (r *Registry) registerIssuerOps() {
+func (r *caService) registerIssuerOps() {
 	r.changeIssuer = shard.NewChange(r.shards, "link-ca", func(tx *shard.Tx, in listChange) error {
 		entry := cmp.Or(issuers.Get(tx), new(issuer))
 		err := in.apply(&entry.CAs, maxCAsPerSubject, "CA certificates with the same subject")
@@ -53,7 +53,7 @@ func (r *Registry) registerIssuerOps() {
 }
 
 // scheduleIndexing has the index updated after the commit of a transaction on a CA.
-func (r *Registry) scheduleIndexing(tx *shard.Tx, ca *CA) error {
+func (r *caService) scheduleIndexing(tx *shard.Tx, ca *CA) error {
 	cert, err := ParseCertificate(ca.PEM)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (r *Registry) scheduleIndexing(tx *shard.Tx, ca *CA) error {
 
 // mirrorCA adds a CA to the index if it exists, and otherwise removes it. It repeats that until the
 // CA has not come or gone meanwhile. A CA that the index has no space for is deleted.
-func (r *Registry) mirrorCA(c iot.Call, id, key string) error {
+func (r *caService) mirrorCA(c iot.Call, id, key string) error {
 	for copied := (listChange{}); ; {
 		ca, err := cas.Read(r.shards, c, id)
 		if err != nil {
@@ -98,7 +98,7 @@ type Issuer struct {
 
 // IssuersOf returns the registered CAs that have signed a certificate. There are several if a CA
 // was renewed with the same key. A certificate of an unknown issuer costs one read.
-func (r *Registry) IssuersOf(c iot.Call, cert *x509.Certificate) ([]Issuer, error) {
+func (r *caService) IssuersOf(c iot.Call, cert *x509.Certificate) ([]Issuer, error) {
 	entry, err := issuers.Read(r.shards, c, issuerKey(cert.RawIssuer))
 	if err != nil || entry == nil {
 		return nil, err

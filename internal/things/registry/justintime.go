@@ -28,8 +28,12 @@ type Applicant struct {
 	isPending bool
 }
 
-// justInTimeOps register certificates when their devices connect.
-type justInTimeOps struct {
+// applicantService registers certificates when their devices connect.
+type applicantService struct {
+	*environment
+	cas        *caService
+	principals *principalService
+
 	// Provision applies the template of an applicant's CA, and returns the status that it gives the
 	// certificate. The provisioning service sets it.
 	Provision func(iot.Call, *Applicant) (status string, _ error)
@@ -43,7 +47,7 @@ type justInTimeOps struct {
 	registrationRates registrationRates
 }
 
-func (r *Registry) registerJustInTimeOps() {
+func (r *applicantService) registerJustInTimeOps() {
 	r.registerPending = shard.NewOp(r.shards, "register-pending", r.putPending)
 	r.settlePending = shard.NewOp(r.shards, "settle-pending",
 		func(tx *shard.Tx, status string) (*Principal, error) {
@@ -57,11 +61,11 @@ func (r *Registry) registerJustInTimeOps() {
 }
 
 // putPending is the function of the Op registerPending.
-func (r *Registry) putPending(tx *shard.Tx, applicant *Principal) (*Principal, error) {
+func (r *applicantService) putPending(tx *shard.Tx, applicant *Principal) (*Principal, error) {
 	p := Principals.Get(tx)
 	if p == nil {
 		p = applicant
-		if err := r.putPrincipal(tx, p); err != nil {
+		if err := r.principals.putPrincipal(tx, p); err != nil {
 			return nil, err
 		}
 	}
@@ -79,7 +83,7 @@ func (r *Registry) putPending(tx *shard.Tx, applicant *Principal) (*Principal, e
 // FindApplicant returns nil unless a client's certificate may be registered just in time. It
 // changes nothing. record is the certificate's record, or nil if it has none. der is the
 // certificate itself, which only matters then.
-func (r *Registry) FindApplicant(c iot.Call, record *Principal, der []byte) (*Applicant, error) {
+func (r *applicantService) FindApplicant(c iot.Call, record *Principal, der []byte) (*Applicant, error) {
 	if record != nil {
 		if record.Status != Pending || record.CA == "" {
 			return nil, nil
@@ -93,7 +97,7 @@ func (r *Registry) FindApplicant(c iot.Call, record *Principal, der []byte) (*Ap
 	if err != nil || !isValidNow(cert) {
 		return nil, nil //nolint:nilerr // Such a certificate is left to the other logins.
 	}
-	signers, err := r.IssuersOf(c, cert)
+	signers, err := r.cas.IssuersOf(c, cert)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +119,7 @@ func isValidNow(cert *x509.Certificate) bool {
 
 // RegisterApplicant registers a certificate as pending, and applies its CA's template if there is
 // one. It returns the certificate's record, or nil if it has been deleted meanwhile.
-func (r *Registry) RegisterApplicant(c iot.Call, a *Applicant) (*Principal, error) {
+func (r *applicantService) RegisterApplicant(c iot.Call, a *Applicant) (*Principal, error) {
 	if !r.registrationRates.allow(rateKey{c.Tenant, a.Issuer.ID, a.isPending}) {
 		return nil, iot.Throttling.Errorf("more than %d devices of the CA connect in a second",
 			registrationsPerSecond)

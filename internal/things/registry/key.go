@@ -4,14 +4,27 @@ import (
 	"crypto/rand"
 	"errors"
 	"strings"
+	"sync"
 
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/store"
 )
 
+// keyService has the access keys.
+type keyService struct {
+	*environment
+	principals *principalService
+
+	// keyring encrypts the secrets of access keys.
+	keyring *keyring.Ring
+	// lockedKeys is the set of the ids of access keys whose secrets this node has failed to
+	// decrypt.
+	lockedKeys sync.Map
+}
+
 // CreateKey adds an access key. Its id ends with a dot and the tenant, if there is one.
-func (r *Registry) CreateKey(c iot.Call, name string, admin bool) (id, secret string, _ error) {
+func (r *keyService) CreateKey(c iot.Call, name string, admin bool) (id, secret string, _ error) {
 	id = strings.TrimSuffix("UNIO"+rand.Text()[:16]+"."+c.Tenant, ".")
 	secret = (rand.Text() + rand.Text())[:40]
 	p := &Principal{Status: Active, Name: name, Admin: admin, Secret: secret}
@@ -28,7 +41,7 @@ func (r *Registry) CreateKey(c iot.Call, name string, admin bool) (id, secret st
 		return "", "", iot.Unavailable.Errorf(
 			"the secret cannot be encrypted with the key in flow_key_file: %v", err)
 	}
-	return id, secret, r.createPrincipal.Do(c, Key+id, p)
+	return id, secret, r.principals.createPrincipal.Do(c, Key+id, p)
 }
 
 // TenantOfKey returns the tenant that the id of an access key names.
@@ -38,7 +51,7 @@ func TenantOfKey(id string) string {
 }
 
 // SecretOf returns the secret of an access key.
-func (r *Registry) SecretOf(c iot.Call, id string, p *Principal) (secret string, _ error) {
+func (r *keyService) SecretOf(c iot.Call, id string, p *Principal) (secret string, _ error) {
 	if p.EncryptedSecret == nil {
 		return p.Secret, nil
 	}
@@ -75,7 +88,7 @@ var ErrLocked = errors.New("flow_key_file cannot decrypt the secret of the acces
 	"that file, or replace the access key")
 
 // LockedKeyCount returns the number of access keys whose secrets this node has failed to decrypt.
-func (r *Registry) LockedKeyCount() (n int) {
+func (r *keyService) LockedKeyCount() (n int) {
 	for range r.lockedKeys.Range {
 		n++
 	}
@@ -83,7 +96,7 @@ func (r *Registry) LockedKeyCount() (n int) {
 }
 
 // DeleteKey deletes an access key, disconnects its clients, and detaches its things.
-func (r *Registry) DeleteKey(c iot.Call, id string) error {
+func (r *keyService) DeleteKey(c iot.Call, id string) error {
 	r.lockedKeys.Delete(id)
-	return r.deletePrincipal.Do(c, Key+id, true)
+	return r.principals.deletePrincipal.Do(c, Key+id, true)
 }

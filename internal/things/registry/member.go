@@ -35,7 +35,7 @@ type memberChange struct {
 }
 
 // changeMembership is the function of the Op setMembership. It reports whether the thing exists.
-func (r *Registry) changeMembership(tx *shard.Tx, link memberChange) (bool, error) {
+func (r *groupService) changeMembership(tx *shard.Tx, link memberChange) (bool, error) {
 	t := Things.Get(tx)
 	members := Members.Of(link.Name)
 	switch {
@@ -51,18 +51,18 @@ func (r *Registry) changeMembership(tx *shard.Tx, link memberChange) (bool, erro
 	}
 	err := link.apply(&t.Groups, maxGroups, "groups of a thing")
 	if link.Until == 0 {
-		r.replaceThing(tx, t)
+		r.things.replaceThing(tx, t)
 	} else {
 		// The deletion of the group has been announced already.
 		Things.Put(tx, t)
 	}
-	r.Regrouping(tx)
+	r.hooks.Regrouping(tx)
 	return true, err
 }
 
 // leaveIfDeleted removes a thing from a group that no longer exists. It runs after each addition,
 // because a concurrent deletion of the group may have missed the new member.
-func (r *Registry) leaveIfDeleted(c iot.Call, thing, group string) error {
+func (r *groupService) leaveIfDeleted(c iot.Call, thing, group string) error {
 	g, err := Groups.Read(r.shards, c, group)
 	if g == nil && err == nil {
 		_, err = r.setMembership.Do(c, thing, memberChange{listChange: listChange{Name: group}})
@@ -71,7 +71,7 @@ func (r *Registry) leaveIfDeleted(c iot.Call, thing, group string) error {
 }
 
 // AddThingToThingGroup adds a thing to a group. It also succeeds if the thing is a member already.
-func (r *Registry) AddThingToThingGroup(c iot.Call, in *Membership) (iot.Object, error) {
+func (r *groupService) AddThingToThingGroup(c iot.Call, in *Membership) (iot.Object, error) {
 	_, err := Groups.Require(r.shards, c, "group", in.Group)
 	if err == nil {
 		err = r.addOrRemoveMember(c, in, true)
@@ -84,7 +84,7 @@ func (r *Registry) AddThingToThingGroup(c iot.Call, in *Membership) (iot.Object,
 
 // RemoveThingFromThingGroup removes a thing from a group. It also succeeds if the thing is no
 // member.
-func (r *Registry) RemoveThingFromThingGroup(c iot.Call, in *Membership) (iot.Object, error) {
+func (r *groupService) RemoveThingFromThingGroup(c iot.Call, in *Membership) (iot.Object, error) {
 	return nil, r.addOrRemoveMember(c, in, false)
 }
 
@@ -101,7 +101,7 @@ type GroupsChange struct {
 // UpdateThingGroupsForThing adds a thing to some groups, and removes it from others. It checks the
 // request first, and then takes one step for each group. Additions come first while the thing has
 // room for them, so that it does not lose a policy that an old and a new group both have.
-func (r *Registry) UpdateThingGroupsForThing(c iot.Call, in *GroupsChange) (iot.Object, error) {
+func (r *groupService) UpdateThingGroupsForThing(c iot.Call, in *GroupsChange) (iot.Object, error) {
 	if len(in.Add) > maxGroups || len(in.Remove) > maxGroups {
 		return nil, iot.InvalidRequest.Errorf("expected at most %d groups in each list", maxGroups)
 	}
@@ -144,7 +144,7 @@ func (r *Registry) UpdateThingGroupsForThing(c iot.Call, in *GroupsChange) (iot.
 }
 
 // addOrRemoveMember checks the names of a request, and runs setMembership.
-func (r *Registry) addOrRemoveMember(c iot.Call, in *Membership, add bool) error {
+func (r *groupService) addOrRemoveMember(c iot.Call, in *Membership, add bool) error {
 	if err := iot.ThingName.Check(in.Thing); err != nil {
 		return err
 	}
@@ -171,16 +171,16 @@ type MemberQuery struct {
 }
 
 // ListThingsInThingGroup returns the names of members, in order.
-func (r *Registry) ListThingsInThingGroup(c iot.Call, in *MemberQuery) (iot.Object, error) {
+func (r *groupService) ListThingsInThingGroup(c iot.Call, in *MemberQuery) (iot.Object, error) {
 	family, err := r.WithDescendants(c, in.Name)
 	if err != nil {
 		return nil, err
 	}
 	if !in.Recursive || len(family) == 1 {
-		return listPage(r, c, Members.Of(in.Name), "", in.Page, "things", "nextToken",
+		return listPage(r.shards, c, Members.Of(in.Name), "", in.Page, "things", "nextToken",
 			func(name string, _ *Member) any { return name })
 	}
-	return listPage(r, c, Things, "", in.Page, "things", "nextToken",
+	return listPage(r.shards, c, Things, "", in.Page, "things", "nextToken",
 		func(name string, t *Thing) any {
 			related := func(g string) bool { return slices.Contains(family, g) }
 			if slices.ContainsFunc(t.Groups, related) {
@@ -197,7 +197,7 @@ type ThingPage struct {
 }
 
 // ListThingGroupsForThing returns the groups of which a thing is a direct member.
-func (r *Registry) ListThingGroupsForThing(c iot.Call, in *ThingPage) (iot.Object, error) {
+func (r *groupService) ListThingGroupsForThing(c iot.Call, in *ThingPage) (iot.Object, error) {
 	t, err := Things.Require(r.shards, c, "thing", in.Name)
 	if err != nil {
 		return nil, err

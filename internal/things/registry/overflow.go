@@ -16,7 +16,7 @@ import (
 const overflow = shard.Table[Member]("principal-thing")
 
 // changeThings adds a thing to the principal of tx, or removes it.
-func (r *Registry) changeThings(tx *shard.Tx, p *Principal, change listChange) error {
+func (r *attachmentService) changeThings(tx *shard.Tx, p *Principal, change listChange) error {
 	// The deletion of an access key or the expiry of a token detaches all things in one step, so
 	// those principals keep the limit.
 	mayOverflow := p.PEM != "" && p.TokenHash == ""
@@ -53,7 +53,7 @@ func changeOverflow(tx *shard.Tx, change listChange) (growth int) {
 }
 
 // pageOfThings returns a page of the names of a principal's things, and the token for the next one.
-func (r *Registry) pageOfThings(
+func (r *attachmentService) pageOfThings(
 	c iot.Call, p *Principal, in *PrincipalPage,
 ) (page []string, next string, _ error) {
 	names := p.Things

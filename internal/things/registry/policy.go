@@ -47,8 +47,34 @@ type NewPolicy struct {
 	AsDefault bool `json:"setAsDefault"`
 }
 
+// policyService has the transactions on policies. Each runs on the node that owns the shard of the
+// policy's name, except for changePoliciesOfTarget.
+type policyService struct {
+	*environment
+	groups *groupService
+
+	// policyCache holds parsed policies, so that clients share them.
+	policyCache policyCache
+	// createPolicy creates a policy with its first version.
+	createPolicy *shard.Op[*NewPolicy, *storedPolicy]
+	// addVersion adds a version to a policy.
+	addVersion *shard.Op[*NewPolicy, *storedPolicy]
+	// setDefault puts the version with the given id in force.
+	setDefault shard.Change[string]
+	// deleteVersion deletes the version with the given id.
+	deleteVersion shard.Change[string]
+	// deletePolicy deletes a policy, and returns it so that it can be restored.
+	deletePolicy *shard.Op[struct{}, *storedPolicy]
+	// restorePolicy undoes deletePolicy, if the policy turns out to have been attached meanwhile.
+	restorePolicy shard.Change[*storedPolicy]
+	// replacePolicy stores an imported policy with all its versions.
+	replacePolicy shard.Change[*storedPolicy]
+	// changePoliciesOfTarget attaches a policy to a principal or a group, or detaches it.
+	changePoliciesOfTarget shard.Change[listChange]
+}
+
 // CheckPolicy returns the error for a name or a document that would be refused.
-func (r *Registry) CheckPolicy(p *NewPolicy) error {
+func (r *policyService) CheckPolicy(p *NewPolicy) error {
 	if err := iot.PolicyName.Check(p.Name); err != nil {
 		return err
 	}
@@ -68,28 +94,7 @@ type VersionID struct {
 	ID string `json:"policyVersionId"`
 }
 
-// policyOps are the transactions on policies. Each runs on the node that owns the shard of the
-// policy's name, except for changePoliciesOfTarget.
-type policyOps struct {
-	// createPolicy creates a policy with its first version.
-	createPolicy *shard.Op[*NewPolicy, *storedPolicy]
-	// addVersion adds a version to a policy.
-	addVersion *shard.Op[*NewPolicy, *storedPolicy]
-	// setDefault puts the version with the given id in force.
-	setDefault shard.Change[string]
-	// deleteVersion deletes the version with the given id.
-	deleteVersion shard.Change[string]
-	// deletePolicy deletes a policy, and returns it so that it can be restored.
-	deletePolicy *shard.Op[struct{}, *storedPolicy]
-	// restorePolicy undoes deletePolicy, if the policy turns out to have been attached meanwhile.
-	restorePolicy shard.Change[*storedPolicy]
-	// replacePolicy stores an imported policy with all its versions.
-	replacePolicy shard.Change[*storedPolicy]
-	// changePoliciesOfTarget attaches a policy to a principal or a group, or detaches it.
-	changePoliciesOfTarget shard.Change[listChange]
-}
-
-func (r *Registry) registerPolicyOps() {
+func (r *policyService) registerPolicyOps() {
 	r.createPolicy = shard.NewOp(r.shards, "create-policy",
 		func(tx *shard.Tx, in *NewPolicy) (*storedPolicy, error) {
 			if policies.Get(tx) != nil {
@@ -129,7 +134,7 @@ func (r *Registry) registerPolicyOps() {
 }
 
 // putVersion is the function of the Op addVersion.
-func (r *Registry) putVersion(tx *shard.Tx, in *NewPolicy) (*storedPolicy, error) {
+func (r *policyService) putVersion(tx *shard.Tx, in *NewPolicy) (*storedPolicy, error) {
 	p := policies.Get(tx)
 	if p == nil {
 		return nil, iot.Missing("policy", tx.Key)
@@ -183,7 +188,7 @@ func (p *storedPolicy) describe(name string, i int) iot.Object {
 
 // checkAndStorePolicy checks a new policy or version, stores it with op, and describes the new
 // version.
-func (r *Registry) checkAndStorePolicy(
+func (r *policyService) checkAndStorePolicy(
 	c iot.Call, op *shard.Op[*NewPolicy, *storedPolicy], in *NewPolicy,
 ) (iot.Object, error) {
 	if err := r.CheckPolicy(in); err != nil {
@@ -198,17 +203,17 @@ func (r *Registry) checkAndStorePolicy(
 
 // CreatePolicy creates a policy. It refuses a document with any element that Unio does not
 // evaluate.
-func (r *Registry) CreatePolicy(c iot.Call, in *NewPolicy) (iot.Object, error) {
+func (r *policyService) CreatePolicy(c iot.Call, in *NewPolicy) (iot.Object, error) {
 	return r.checkAndStorePolicy(c, r.createPolicy, in)
 }
 
 // CreatePolicyVersion adds a version to a policy, with the same checks as CreatePolicy.
-func (r *Registry) CreatePolicyVersion(c iot.Call, in *NewPolicy) (iot.Object, error) {
+func (r *policyService) CreatePolicyVersion(c iot.Call, in *NewPolicy) (iot.Object, error) {
 	return r.checkAndStorePolicy(c, r.addVersion, in)
 }
 
 // GetPolicy returns a version, or else the default one.
-func (r *Registry) GetPolicy(c iot.Call, in *VersionID) (iot.Object, error) {
+func (r *policyService) GetPolicy(c iot.Call, in *VersionID) (iot.Object, error) {
 	p, err := policies.Require(r.shards, c, "policy", in.Name)
 	if err != nil {
 		return nil, err
@@ -220,13 +225,13 @@ func (r *Registry) GetPolicy(c iot.Call, in *VersionID) (iot.Object, error) {
 }
 
 // ListPolicies returns policies in the order of their names.
-func (r *Registry) ListPolicies(c iot.Call, in *iot.Page) (iot.Object, error) {
-	return listPage(r, c, policies, "", *in, "policies", "nextMarker",
+func (r *policyService) ListPolicies(c iot.Call, in *iot.Page) (iot.Object, error) {
+	return listPage(r.shards, c, policies, "", *in, "policies", "nextMarker",
 		func(name string, _ *storedPolicy) any { return policyARN(name) })
 }
 
 // ListPolicyVersions returns the versions of a policy, the oldest first.
-func (r *Registry) ListPolicyVersions(c iot.Call, in *PolicyName) (iot.Object, error) {
+func (r *policyService) ListPolicyVersions(c iot.Call, in *PolicyName) (iot.Object, error) {
 	p, err := policies.Require(r.shards, c, "policy", in.Name)
 	if err != nil {
 		return nil, err
@@ -239,17 +244,17 @@ func (r *Registry) ListPolicyVersions(c iot.Call, in *PolicyName) (iot.Object, e
 }
 
 // SetDefaultPolicyVersion applies a version to the connected clients.
-func (r *Registry) SetDefaultPolicyVersion(c iot.Call, in *VersionID) (iot.Object, error) {
+func (r *policyService) SetDefaultPolicyVersion(c iot.Call, in *VersionID) (iot.Object, error) {
 	return nil, r.setDefault.Do(c, in.Name, in.ID)
 }
 
 // DeletePolicyVersion deletes a version that is not the default.
-func (r *Registry) DeletePolicyVersion(c iot.Call, in *VersionID) (iot.Object, error) {
+func (r *policyService) DeletePolicyVersion(c iot.Call, in *VersionID) (iot.Object, error) {
 	return nil, r.deleteVersion.Do(c, in.Name, in.ID)
 }
 
 // DeletePolicy deletes a policy that has one version and no targets.
-func (r *Registry) DeletePolicy(c iot.Call, in *PolicyName) (iot.Object, error) {
+func (r *policyService) DeletePolicy(c iot.Call, in *PolicyName) (iot.Object, error) {
 	p, err := policies.Require(r.shards, c, "policy", in.Name)
 	if err != nil {
 		return nil, err
@@ -275,7 +280,7 @@ func (r *Registry) DeletePolicy(c iot.Call, in *PolicyName) (iot.Object, error) 
 }
 
 // checkUnused returns an error if a policy is attached to a principal or a group.
-func (r *Registry) checkUnused(c iot.Call, policy string) error {
+func (r *policyService) checkUnused(c iot.Call, policy string) error {
 	return targets.Of(policy).Each(r.shards, c, "", func(page []shard.Entry[Member]) error {
 		if len(page) == 0 {
 			return nil

@@ -31,7 +31,7 @@ type ImportedVersion struct {
 }
 
 // ImportPolicy creates a policy, or replaces all its versions at once. The versions keep their ids.
-func (r *Registry) ImportPolicy(c iot.Call, in *PolicyImport) (iot.Object, error) {
+func (r *policyService) ImportPolicy(c iot.Call, in *PolicyImport) (iot.Object, error) {
 	if err := r.shards.RequireLevel5("The import of policies"); err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (r *Registry) ImportPolicy(c iot.Call, in *PolicyImport) (iot.Object, error
 }
 
 // putImportedPolicy is the function of the Op replacePolicy.
-func (r *Registry) putImportedPolicy(tx *shard.Tx, p *storedPolicy) error {
+func (r *policyService) putImportedPolicy(tx *shard.Tx, p *storedPolicy) error {
 	if old := policies.Get(tx); old != nil {
 		p.LastID = max(p.LastID, old.LastID)
 	}

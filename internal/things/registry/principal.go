@@ -76,9 +76,12 @@ type Principal struct {
 	EncryptedSecret []byte `json:"sealed,omitempty"`
 }
 
-// principalOps are the transactions on a principal. Each runs on the node that owns the shard of
+// principalService has the transactions on a principal. Each runs on the node that owns the shard of
 // the principal's key.
-type principalOps struct {
+type principalService struct {
+	*environment
+	attachments *attachmentService
+
 	// createPrincipal stores a new principal.
 	createPrincipal shard.Change[*Principal]
 	// setStatus changes the status of a certificate.
@@ -86,9 +89,6 @@ type principalOps struct {
 	// deletePrincipal deletes a principal. If its argument is true, attached policies do not
 	// prevent that.
 	deletePrincipal shard.Change[bool]
-	attachmentOps
-	caOps
-	justInTimeOps
 	// claimCertificate checks the secret token by which a device proves, during provisioning, that
 	// a new certificate is its own. It also records the request that has used the token.
 	claimCertificate *shard.Op[claimStep, *Principal]
@@ -98,27 +98,23 @@ type principalOps struct {
 	tokenExpiry *shard.Timer
 }
 
-func (r *Registry) registerPrincipalOps() {
+func (r *principalService) registerPrincipalOps() {
 	r.createPrincipal = shard.NewChange(r.shards, "create-principal", r.putPrincipal)
 	r.setStatus = shard.NewChange(r.shards, "set-status", r.changeStatus)
 	r.deletePrincipal = shard.NewChange(r.shards, "delete-principal", r.removePrincipal)
-	r.registerAttachmentOps()
 	r.registerClaimOps()
-	r.registerCAOps()
-	r.registerJustInTimeOps()
 }
 
 // purgePrincipals removes the principals of a tenant, and what belongs to their certificates.
-func (r *Registry) purgePrincipals(c iot.Call) error {
+func (r *principalService) purgePrincipals(c iot.Call) error {
 	var failure iot.FirstError
 	failure.Add(Principals.Purge(r.shards, c, nil))
 	failure.Add(overflow.Purge(r.shards, c, nil))
-	failure.Add(r.purgeCAs(c))
 	return failure.Err()
 }
 
 // putPrincipal is the function of the Op createPrincipal.
-func (r *Registry) putPrincipal(tx *shard.Tx, p *Principal) error {
+func (r *principalService) putPrincipal(tx *shard.Tx, p *Principal) error {
 	if Principals.Get(tx) != nil {
 		id := strings.TrimPrefix(tx.Key, Certificate)
 		return &iot.Error{
@@ -157,7 +153,7 @@ func changePrincipal(tx *shard.Tx, mustExist bool, change func(*Principal) error
 }
 
 // removePrincipal is the function of the Op deletePrincipal.
-func (r *Registry) removePrincipal(tx *shard.Tx, force bool) error {
+func (r *principalService) removePrincipal(tx *shard.Tx, force bool) error {
 	switch p := Principals.Get(tx); {
 	case p == nil:
 		return iot.Missing("principal", tx.Key)
@@ -176,7 +172,7 @@ func (r *Registry) removePrincipal(tx *shard.Tx, force bool) error {
 }
 
 // deleteWithAttachments deletes a principal, and detaches its policies and things.
-func (r *Registry) deleteWithAttachments(tx *shard.Tx, p *Principal) {
+func (r *principalService) deleteWithAttachments(tx *shard.Tx, p *Principal) {
 	Principals.Put(tx, nil)
 	for _, policy := range p.Policies {
 		targets.Of(policy).Put(tx, nil)
@@ -186,7 +182,7 @@ func (r *Registry) deleteWithAttachments(tx *shard.Tx, p *Principal) {
 		r.announceChange.Add(tx, tx.Key)
 	}
 	if len(p.Things) > 0 {
-		r.detachThings.Add(tx, p.Things)
+		r.attachments.detachThings.Add(tx, p.Things)
 	}
 }
 
@@ -204,14 +200,33 @@ func principalKey(text string) (string, error) {
 
 // readPrincipal returns the record of a principal by its ARN or key. For a user without a record it
 // returns an empty one.
-func (r *Registry) readPrincipal(c iot.Call, arn string) (*Principal, error) {
+func readPrincipal(s *shard.Service, c iot.Call, arn string) (*Principal, error) {
 	key, err := principalKey(arn)
 	if err != nil {
 		return nil, err
 	}
-	p, err := Principals.Require(r.shards, c, "principal", key)
+	p, err := Principals.Require(s, c, "principal", key)
 	if iot.Is(err, iot.NotFound) && strings.HasPrefix(key, User) {
 		return new(Principal), nil
 	}
 	return p, err
+}
+
+// changeStatus is the function of the Op setStatus. It also invalidates the ownership token.
+func (r *principalService) changeStatus(tx *shard.Tx, status string) (err error) {
+	if status != Active {
+		r.announceChange.Add(tx, tx.Key)
+	}
+	change := func(p *Principal) error {
+		if p.Status == Revoked && status != Revoked {
+			return iot.CertificateState.Errorf("a revoked certificate stays revoked")
+		}
+		p.Status = status
+		p.TokenHash = ""
+		p.TokenUse = nil
+		return nil
+	}
+	// A tenant that has no room left must still be able to lock a device out.
+	tx.IgnoringLimits(func() { err = changePrincipal(tx, true, change) })
+	return err
 }

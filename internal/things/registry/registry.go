@@ -13,7 +13,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/things/iot"
@@ -54,39 +53,60 @@ type Hooks struct {
 }
 
 // Registry has the operations on things, groups, types, principals and policies. Its methods have
-// the names of AWS's API calls.
+// the names of AWS's API calls. Each kind of record is a part, which knows only the parts that New
+// gives it.
 type Registry struct {
 	Hooks
+	// shards is needed for Purge.
+	shards *shard.Service
+	*typeService
+	*thingService
+	*groupService
+	*attachmentService
+	*principalService
+	*keyService
+	*caService
+	*certificateService
+	*applicantService
+	*policyService
+}
+
+// environment is what all parts of a Registry use.
+type environment struct {
+	hooks *Hooks
 	// shards reads and changes the stored data, on the nodes that own its shards.
 	shards *shard.Service
-	// keyring encrypts the secrets of access keys.
-	keyring *keyring.Ring
 	// announceChange reports, after a commit, which principal, thing, group or policy has changed,
 	// so that the permissions of clients are updated. It calls Hooks.Changed.
 	announceChange shard.FollowUp[string]
-	thingOps
-	groupOps
-	typeOps
-	principalOps
-	policyOps
-	// authority signs the certificates that the registry issues.
-	authority authority
-	// policyCache holds parsed policies, so that clients share them.
-	policyCache policyCache
-	// lockedKeys is the set of the ids of access keys whose secrets this node has failed to
-	// decrypt.
-	lockedKeys sync.Map
 }
 
 // New adds the operations. keys encrypt the secrets of access keys.
 func New(s *shard.Service, keys *keyring.Ring) *Registry {
-	r := &Registry{shards: s, keyring: keys, authority: newAuthority()}
-	r.announceChange = shard.NewFollowUp(s, "announce",
+	r := &Registry{shards: s}
+	env := &environment{hooks: &r.Hooks, shards: s}
+	env.announceChange = shard.NewFollowUp(s, "announce",
 		func(c iot.Call, _, subject string) error { return r.Changed(c, subject) })
+
+	r.typeService = &typeService{environment: env}
+	r.thingService = &thingService{environment: env, types: r.typeService}
+	r.groupService = &groupService{environment: env, things: r.thingService}
+	r.policyService = &policyService{environment: env, groups: r.groupService}
+	r.attachmentService = &attachmentService{environment: env}
+	r.caService = &caService{environment: env}
+	principals := &principalService{environment: env, attachments: r.attachmentService}
+	r.principalService = principals
+	r.keyService = &keyService{environment: env, principals: principals, keyring: keys}
+	r.certificateService = &certificateService{environment: env, cas: r.caService, principals: principals, authority: newAuthority()}
+	r.applicantService = &applicantService{environment: env, cas: r.caService, principals: principals}
+
 	r.registerThingOps()
 	r.registerGroupOps()
 	r.registerTypeOps()
 	r.registerPrincipalOps()
+	r.registerAttachmentOps()
+	r.registerCAOps()
+	r.registerJustInTimeOps()
 	r.registerPolicyOps()
 	return r
 }
@@ -109,6 +129,7 @@ func (r *Registry) Purge(c iot.Call) error {
 	failure.Add(Groups.Purge(r.shards, c, nil))
 	failure.Add(deletedGroups.Purge(r.shards, c, nil))
 	failure.Add(r.purgePrincipals(c))
+	failure.Add(r.purgeCAs(c))
 	failure.Add(thingTypes.Purge(r.shards, c, nil))
 	return failure.Err()
 }
@@ -161,10 +182,10 @@ func PageOf(all []string, p iot.Page) (page []string, next string) {
 // listPage returns a page of a table as a response. itemsName and tokenName are the names of the
 // response's members for the items and for the token of the next page.
 func listPage[T any](
-	r *Registry, c iot.Call, t shard.Table[T], prefix string, p iot.Page,
+	s *shard.Service, c iot.Call, t shard.Table[T], prefix string, p iot.Page,
 	itemsName, tokenName string,
 	item func(string, *T) any,
 ) (iot.Object, error) {
-	items, next, err := t.List(r.shards, c, prefix, p, shard.Items(item))
+	items, next, err := t.List(s, c, prefix, p, shard.Items(item))
 	return iot.Object{itemsName: items}.With(tokenName, next), err
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // changeTarget is the function of the Op changePoliciesOfTarget.
-func (r *Registry) changeTarget(tx *shard.Tx, link listChange) error {
+func (r *policyService) changeTarget(tx *shard.Tx, link listChange) error {
 	var m *Member
 	if link.Add {
 		m = &Member{tx.Now.UnixMilli()}
@@ -60,18 +60,18 @@ func targetName(key string) string {
 }
 
 // AttachPolicy applies a policy to a principal or a group, and to their connected clients.
-func (r *Registry) AttachPolicy(c iot.Call, in *Target) (iot.Object, error) {
+func (r *policyService) AttachPolicy(c iot.Call, in *Target) (iot.Object, error) {
 	return nil, r.attachOrDetachPolicy(c, in, true)
 }
 
 // DetachPolicy undoes AttachPolicy.
-func (r *Registry) DetachPolicy(c iot.Call, in *Target) (iot.Object, error) {
+func (r *policyService) DetachPolicy(c iot.Call, in *Target) (iot.Object, error) {
 	return nil, r.attachOrDetachPolicy(c, in, false)
 }
 
 // attachOrDetachPolicy attaches a policy or detaches it. It undoes an attachment if the policy was
 // deleted meanwhile.
-func (r *Registry) attachOrDetachPolicy(c iot.Call, in *Target, add bool) error {
+func (r *policyService) attachOrDetachPolicy(c iot.Call, in *Target, add bool) error {
 	if err := iot.PolicyName.Check(in.Name); err != nil {
 		return err
 	}
@@ -106,10 +106,10 @@ type TargetPage struct {
 }
 
 // ListAttachedPolicies returns the policies that are attached to a principal or a group.
-func (r *Registry) ListAttachedPolicies(c iot.Call, in *TargetPage) (iot.Object, error) {
+func (r *policyService) ListAttachedPolicies(c iot.Call, in *TargetPage) (iot.Object, error) {
 	var all []string
 	if name, ok := strings.CutPrefix(iot.Resource(in.Target), groupPrefix); ok {
-		groups, err := r.WithAncestors(c, []string{name})
+		groups, err := r.groups.WithAncestors(c, []string{name})
 		if err != nil {
 			return nil, err
 		}
@@ -121,7 +121,7 @@ func (r *Registry) ListAttachedPolicies(c iot.Call, in *TargetPage) (iot.Object,
 			all = PoliciesOf(nil, groups)
 		}
 	} else {
-		p, err := r.readPrincipal(c, in.Target)
+		p, err := readPrincipal(r.shards, c, in.Target)
 		if err != nil {
 			return nil, err
 		}
@@ -148,10 +148,10 @@ type PolicyPage struct {
 }
 
 // ListTargetsForPolicy returns the ARNs of the principals and groups that a policy is attached to.
-func (r *Registry) ListTargetsForPolicy(c iot.Call, in *PolicyPage) (iot.Object, error) {
+func (r *policyService) ListTargetsForPolicy(c iot.Call, in *PolicyPage) (iot.Object, error) {
 	if _, err := policies.Require(r.shards, c, "policy", in.Name); err != nil {
 		return nil, err
 	}
-	return listPage(r, c, targets.Of(in.Name), "", in.Page, "targets", "nextMarker",
+	return listPage(r.shards, c, targets.Of(in.Name), "", in.Page, "targets", "nextMarker",
 		func(key string, _ *Member) any { return iot.ARN(targetName(key)) })
 }

@@ -100,9 +100,12 @@ type ThingChange struct {
 	RemoveType bool `json:"removeThingType"`
 }
 
-// thingOps are the transactions on a thing. Each runs on the node that owns the shard of the
+// thingService has the transactions on a thing. Each runs on the node that owns the shard of the
 // thing's name.
-type thingOps struct {
+type thingService struct {
+	*environment
+	types *typeService
+
 	// createThing creates a thing, or returns the existing one if it is the same.
 	createThing *shard.Op[*NewThing, *Thing]
 	// updateThing changes the type and the attributes of a thing.
@@ -111,7 +114,7 @@ type thingOps struct {
 	deleteThing shard.Change[*int64]
 }
 
-func (r *Registry) registerThingOps() {
+func (r *thingService) registerThingOps() {
 	r.createThing = shard.NewOp(r.shards, "create-thing", r.putThing)
 	r.updateThing = shard.NewChange(r.shards, "update-thing", r.changeThing)
 	r.deleteThing = shard.NewChange(r.shards, "delete-thing",
@@ -128,14 +131,14 @@ func (r *Registry) registerThingOps() {
 				Members.Of(group).Put(tx, nil)
 			}
 			Things.Put(tx, nil)
-			r.Deleting(tx)
+			r.hooks.Deleting(tx)
 			t.publishEvent(tx, "deleted")
 			return iot.CheckVersion(expected, t.Revision)
 		})
 }
 
 // putThing is the function of the Op createThing.
-func (r *Registry) putThing(tx *shard.Tx, in *NewThing) (*Thing, error) {
+func (r *thingService) putThing(tx *shard.Tx, in *NewThing) (*Thing, error) {
 	attributes, err := in.Attributes.apply(nil)
 	if err != nil {
 		return nil, err
@@ -144,7 +147,7 @@ func (r *Registry) putThing(tx *shard.Tx, in *NewThing) (*Thing, error) {
 	if t == nil {
 		t = &Thing{ID: NewID(), Revision: 1, Type: in.Type, Attributes: attributes}
 		Things.Put(tx, t)
-		r.Creating(tx)
+		r.hooks.Creating(tx)
 		t.publishEvent(tx, "created")
 	} else if t.Type != in.Type || !maps.Equal(t.Attributes, attributes) {
 		return nil, iot.Exists.Errorf("the thing %s exists with another type or other attributes",
@@ -154,7 +157,7 @@ func (r *Registry) putThing(tx *shard.Tx, in *NewThing) (*Thing, error) {
 }
 
 // changeThing is the function of the Op updateThing.
-func (r *Registry) changeThing(tx *shard.Tx, in *ThingChange) (err error) {
+func (r *thingService) changeThing(tx *shard.Tx, in *ThingChange) (err error) {
 	t := Things.Get(tx)
 	if t == nil {
 		return iot.Missing("thing", tx.Key)
@@ -176,7 +179,7 @@ func (r *Registry) changeThing(tx *shard.Tx, in *ThingChange) (err error) {
 
 // replaceThing stores a changed thing, and announces the change if the rights of clients may depend
 // on it.
-func (r *Registry) replaceThing(tx *shard.Tx, t *Thing) {
+func (r *thingService) replaceThing(tx *shard.Tx, t *Thing) {
 	Things.Put(tx, t)
 	if len(t.Principals) > 0 {
 		r.announceChange.Add(tx, "thing/"+tx.Key)
@@ -202,10 +205,10 @@ func (t *Thing) describe(name string) iot.Object {
 
 // CreateThing creates a thing. It also succeeds if the thing exists with the same type and
 // attributes.
-func (r *Registry) CreateThing(c iot.Call, in *NewThing) (iot.Object, error) {
+func (r *thingService) CreateThing(c iot.Call, in *NewThing) (iot.Object, error) {
 	var failure iot.FirstError
 	failure.Add(iot.ThingName.Check(in.Name))
-	failure.Add(r.checkType(c, in.Type))
+	failure.Add(r.types.checkType(c, in.Type))
 	if err := failure.Err(); err != nil {
 		return nil, err
 	}
@@ -217,7 +220,7 @@ func (r *Registry) CreateThing(c iot.Call, in *NewThing) (iot.Object, error) {
 }
 
 // DescribeThing returns a thing.
-func (r *Registry) DescribeThing(c iot.Call, in *ThingName) (iot.Object, error) {
+func (r *thingService) DescribeThing(c iot.Call, in *ThingName) (iot.Object, error) {
 	t, err := Things.Require(r.shards, c, "thing", in.Name)
 	if err != nil {
 		return nil, err
@@ -226,15 +229,15 @@ func (r *Registry) DescribeThing(c iot.Call, in *ThingName) (iot.Object, error) 
 }
 
 // UpdateThing changes the type and the attributes.
-func (r *Registry) UpdateThing(c iot.Call, in *ThingChange) (iot.Object, error) {
-	if err := r.checkType(c, in.Type); err != nil {
+func (r *thingService) UpdateThing(c iot.Call, in *ThingChange) (iot.Object, error) {
+	if err := r.types.checkType(c, in.Type); err != nil {
 		return nil, err
 	}
 	return nil, r.updateThing.Do(c, in.Name, in)
 }
 
 // DeleteThing deletes a thing, but not its shadows. It also succeeds if there is no such thing.
-func (r *Registry) DeleteThing(c iot.Call, in *ThingVersion) (iot.Object, error) {
+func (r *thingService) DeleteThing(c iot.Call, in *ThingVersion) (iot.Object, error) {
 	return nil, r.deleteThing.Do(c, in.Name, in.ExpectedVersion)
 }
 
@@ -252,11 +255,11 @@ type ThingQuery struct {
 }
 
 // ListThings returns things in the order of their names.
-func (r *Registry) ListThings(c iot.Call, in *ThingQuery) (iot.Object, error) {
+func (r *thingService) ListThings(c iot.Call, in *ThingQuery) (iot.Object, error) {
 	if (in.Attribute == "") != (in.Value == "") {
 		return nil, iot.InvalidRequest.Errorf("expected attributeName with attributeValue")
 	}
-	return listPage(r, c, Things, "", in.Page, "things", "nextToken",
+	return listPage(r.shards, c, Things, "", in.Page, "things", "nextToken",
 		func(name string, t *Thing) any {
 			rest, has := strings.CutPrefix(t.Attributes[in.Attribute], in.Value)
 			if !has || rest != "" && !in.IsPrefix || cmp.Or(in.Type, t.Type) != t.Type {

@@ -57,7 +57,7 @@ func (p *Principal) mayProvision(u *TokenUse) bool {
 		(u.Thing == "" || len(p.Things) == 0 || slices.Contains(p.Things, u.Thing))
 }
 
-func (r *Registry) registerClaimOps() {
+func (r *principalService) registerClaimOps() {
 	r.claimCertificate = shard.NewOp(r.shards, "claim",
 		func(tx *shard.Tx, in claimStep) (*Principal, error) {
 			p := Principals.Get(tx)
@@ -96,7 +96,7 @@ func (r *Registry) registerClaimOps() {
 // Claim checks a certificate's ownership token, and returns the certificate's record. If use is not
 // nil and the token is not used up, it stores use. If use has a Response, status then replaces
 // PENDING_ACTIVATION.
-func (r *Registry) Claim(
+func (r *principalService) Claim(
 	c iot.Call, id, token string, use *TokenUse, status string,
 ) (*Principal, error) {
 	return r.claimCertificate.Do(c, Certificate+id, claimStep{hashToken(token), status, use})

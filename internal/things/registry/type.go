@@ -47,9 +47,10 @@ type Deprecation struct {
 	Undo bool `json:"undoDeprecate"`
 }
 
-// typeOps are the transactions on a thing type. Each runs on the node that owns the shard of the
+// typeService has the transactions on a thing type. Each runs on the node that owns the shard of the
 // type's name.
-type typeOps struct {
+type typeService struct {
+	*environment
 	// createType creates a type, or returns the existing one if it is the same.
 	createType *shard.Op[TypeProperties, *thingType]
 	// updateType replaces the properties that are given.
@@ -60,7 +61,7 @@ type typeOps struct {
 	deleteType shard.Change[struct{}]
 }
 
-func (r *Registry) registerTypeOps() {
+func (r *typeService) registerTypeOps() {
 	r.createType = shard.NewOp(r.shards, "create-type", createType)
 	r.updateType = shard.NewChange(r.shards, "update-type", updateType)
 	r.deprecateType = shard.NewChange(r.shards, "deprecate-type",
@@ -109,7 +110,7 @@ func updateType(tx *shard.Tx, p TypeProperties) error {
 }
 
 // checkType returns an error unless the name is empty, or is that of a type that is not deprecated.
-func (r *Registry) checkType(c iot.Call, name string) error {
+func (r *typeService) checkType(c iot.Call, name string) error {
 	if name == "" {
 		return nil
 	}
@@ -130,7 +131,7 @@ func (t *thingType) describe(name string) iot.Object {
 }
 
 // CreateThingType creates a type. It also succeeds if the type exists with the same properties.
-func (r *Registry) CreateThingType(c iot.Call, in *NewType) (iot.Object, error) {
+func (r *typeService) CreateThingType(c iot.Call, in *NewType) (iot.Object, error) {
 	if err := iot.TypeName.Check(in.Name); err != nil {
 		return nil, err
 	}
@@ -142,7 +143,7 @@ func (r *Registry) CreateThingType(c iot.Call, in *NewType) (iot.Object, error) 
 }
 
 // UpdateThingType replaces those properties of a type that are given.
-func (r *Registry) UpdateThingType(c iot.Call, in *NewType) (iot.Object, error) {
+func (r *typeService) UpdateThingType(c iot.Call, in *NewType) (iot.Object, error) {
 	if err := r.shards.RequireLevel5("UpdateThingType"); err != nil {
 		return nil, err
 	}
@@ -150,7 +151,7 @@ func (r *Registry) UpdateThingType(c iot.Call, in *NewType) (iot.Object, error) 
 }
 
 // DescribeThingType returns a type.
-func (r *Registry) DescribeThingType(c iot.Call, in *TypeName) (iot.Object, error) {
+func (r *typeService) DescribeThingType(c iot.Call, in *TypeName) (iot.Object, error) {
 	t, err := thingTypes.Require(r.shards, c, "type", in.Name)
 	if err != nil {
 		return nil, err
@@ -165,8 +166,8 @@ type TypeQuery struct {
 }
 
 // ListThingTypes returns types in the order of their names.
-func (r *Registry) ListThingTypes(c iot.Call, in *TypeQuery) (iot.Object, error) {
-	return listPage(r, c, thingTypes, in.Name, in.Page, "thingTypes", "nextToken",
+func (r *typeService) ListThingTypes(c iot.Call, in *TypeQuery) (iot.Object, error) {
+	return listPage(r.shards, c, thingTypes, in.Name, in.Page, "thingTypes", "nextToken",
 		func(name string, t *thingType) any {
 			if cmp.Or(in.Name, name) != name {
 				return nil
@@ -176,12 +177,12 @@ func (r *Registry) ListThingTypes(c iot.Call, in *TypeQuery) (iot.Object, error)
 }
 
 // DeprecateThingType keeps further things from getting a type, or undoes that.
-func (r *Registry) DeprecateThingType(c iot.Call, in *Deprecation) (iot.Object, error) {
+func (r *typeService) DeprecateThingType(c iot.Call, in *Deprecation) (iot.Object, error) {
 	return nil, r.deprecateType.Do(c, in.Name, in.Undo)
 }
 
 // DeleteThingType deletes a deprecated type that no thing has.
-func (r *Registry) DeleteThingType(c iot.Call, in *TypeName) (iot.Object, error) {
+func (r *typeService) DeleteThingType(c iot.Call, in *TypeName) (iot.Object, error) {
 	err := Things.Each(r.shards, c, "", func(page []shard.Entry[Thing]) error {
 		for _, e := range page {
 			if e.Record.Type == in.Name {

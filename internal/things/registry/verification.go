@@ -32,7 +32,7 @@ type verificationOps struct {
 	deleteCode shard.Change[struct{}]
 }
 
-func (r *Registry) registerVerificationOps() {
+func (r *caService) registerVerificationOps() {
 	r.ensureCode = shard.NewOp(r.shards, "ensure-registration-code",
 		func(tx *shard.Tx, _ struct{}) (string, error) {
 			stored := registrationCodes.Get(tx)
@@ -54,7 +54,7 @@ func (r *Registry) registerVerificationOps() {
 
 // GetRegistrationCode returns the common name for verification certificates. It stays the same
 // until it is deleted.
-func (r *Registry) GetRegistrationCode(c iot.Call, _ *struct{}) (iot.Object, error) {
+func (r *caService) GetRegistrationCode(c iot.Call, _ *struct{}) (iot.Object, error) {
 	if err := r.shards.RequireLevel5("CA certificates"); err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (r *Registry) GetRegistrationCode(c iot.Call, _ *struct{}) (iot.Object, err
 }
 
 // DeleteRegistrationCode invalidates the code. It also succeeds if there is none.
-func (r *Registry) DeleteRegistrationCode(c iot.Call, _ *struct{}) (iot.Object, error) {
+func (r *caService) DeleteRegistrationCode(c iot.Call, _ *struct{}) (iot.Object, error) {
 	if err := r.shards.RequireLevel5("CA certificates"); err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func (r *Registry) DeleteRegistrationCode(c iot.Call, _ *struct{}) (iot.Object, 
 }
 
 // checkVerification returns an error unless a request has the proof that its mode needs.
-func (r *Registry) checkVerification(c iot.Call, ca *x509.Certificate, in *NewCA) error {
+func (r *caService) checkVerification(c iot.Call, ca *x509.Certificate, in *NewCA) error {
 	switch {
 	case in.Mode == modeSNIOnly && in.Verification == "":
 		return nil
