@@ -29,7 +29,7 @@ func attributesJSON(c *broker.Client) string {
 }
 
 // keepAttributes is for broker.Options.
-func (s *Flows) keepAttributes(c *broker.Client) string {
+func (s *environment) keepAttributes(c *broker.Client) string {
 	if s.clustered && s.o.Cluster.Level() < attributesLevel {
 		return ""
 	}

@@ -58,7 +58,7 @@ func stageBackfill(tx *store.Tx, id string, wanted bool) error {
 }
 
 // checkStart refuses the keys start and start_stream while a node does not know them.
-func (s *Flows) checkStart(d *Definition) error {
+func (s *environment) checkStart(d *Definition) error {
 	hasStart := func(action Keys) bool { return action["start"] != nil }
 	namesStream := func(action Keys) bool { return action["start_stream"] != nil }
 	if s.clustered && slices.ContainsFunc(d.Actions, namesStream) {

@@ -53,10 +53,18 @@ type birthsOf struct {
 // maxBirthBytes is how much memory the births of an action may take.
 const maxBirthBytes = 16 << 20
 
+// birthIndex has the Sparkplug births that flows know.
+type birthIndex struct {
+	*environment
+
+	byMailbox    sync.Map // It has a *births for the id of a mailbox.
+	birthWatches birthWatches
+}
+
 // birthsFor returns the births of an action.
-func (s *Flows) birthsFor(id string) *births {
+func (s *birthIndex) birthsFor(id string) *births {
 	starting := s.current.Load().flows == nil
-	b, _ := s.births.LoadOrStore(id, &births{
+	b, _ := s.byMailbox.LoadOrStore(id, &births{
 		id: id, mount: broker.TenantPrefix(tenantOfMailbox(id)), wake: make(chan struct{}, 1),
 		gap: s.clustered || !starting, limit: s.birthLimitOf(tenantOfMailbox(id)),
 	})
@@ -64,7 +72,7 @@ func (s *Flows) birthsFor(id string) *births {
 }
 
 // birthLimitOf returns births.limit for the actions of a tenant, or of "".
-func (s *Flows) birthLimitOf(tenant string) func() int64 {
+func (s *birthIndex) birthLimitOf(tenant string) func() int64 {
 	if tenant == "" {
 		return nil
 	}
@@ -93,8 +101,8 @@ func (b *births) isBeyondLimit() bool {
 }
 
 // missBirths says that an action does not get births for now.
-func (s *Flows) missBirths(id string) {
-	if found, ok := s.births.Load(id); ok {
+func (s *birthIndex) missBirths(id string) {
+	if found, ok := s.byMailbox.Load(id); ok {
 		b := found.(*births)
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -103,8 +111,8 @@ func (s *Flows) missBirths(id string) {
 }
 
 // forgetBirths removes the births of an action.
-func (s *Flows) forgetBirths(id string) error {
-	s.births.Delete(id)
+func (s *birthIndex) forgetBirths(id string) error {
+	s.byMailbox.Delete(id)
 	var keys []string
 	err := s.o.Broker.Store().Scan(birthRange(id), func(key string, _ []byte) bool {
 		keys = append(keys, key)
@@ -364,10 +372,10 @@ func (b *births) save(to store.Store) error {
 func (r *runner) keepBirths(ctx context.Context, fail func(error)) (stop func(), _ error) {
 	b, s := r.births, r.f.s.o.Broker.Store()
 	if b == nil { // it may have had some before a change
-		return func() {}, r.f.s.forgetBirths(r.id)
+		return func() {}, r.f.s.births.forgetBirths(r.id)
 	}
 	if r.readsResults() { // Its births are only for messages from before the flow had a mode.
-		r.f.s.missBirths(r.id)
+		r.f.s.births.missBirths(r.id)
 	}
 	if err := b.load(s, r.filters(), r.standby); err != nil {
 		return nil, err

@@ -34,7 +34,7 @@ type birthWatch struct {
 
 // start begins to watch some filters, or extends the tenant's watch if it has the same ones.
 func (all *birthWatches) start(
-	ctx context.Context, s *Flows, tenant string, filters []string,
+	ctx context.Context, s *birthIndex, tenant string, filters []string,
 ) (err error) {
 	if all.extend(tenant, filters) {
 		return nil

@@ -48,12 +48,12 @@ func TestAFloodOfEventsCostsOnlyItsTenant(t *testing.T) {
 	t.Parallel()
 	s := New(Options{Broker: broker.Make()}) // It has not started, so all events wait.
 	for range 1000 {
-		s.events.put("greedy", "t", Keys{"topic": strings.Repeat("f", 60_000)})
+		s.executor.events.put("greedy", "t", Keys{"topic": strings.Repeat("f", 60_000)})
 	}
 	lost := s.LostEvents()
 	for range 1000 {
-		s.events.put("quiet", "t", Keys{"topic": "f"})
-		s.events.put("", "t", Keys{"topic": "f"})
+		s.executor.events.put("quiet", "t", Keys{"topic": "f"})
+		s.executor.events.put("", "t", Keys{"topic": "f"})
 	}
 	if lost == 0 || s.LostEventsOf("greedy") != lost || s.LostEvents() != lost {
 		t.Errorf("greedy has lost %d events, and all %d", lost, s.LostEvents())

@@ -118,8 +118,15 @@ func (c *compiledFlows) discard(tenant string) {
 	}
 }
 
+// compiler compiles managed flows, and keeps the result until the flow starts.
+type compiler struct {
+	*environment
+
+	compiled compiledFlows
+}
+
 // takeCompiled removes the flow of a tenant from the cache, or compiles it. The caller owns it.
-func (s *Flows) takeCompiled(
+func (s *compiler) takeCompiled(
 	m *made, name string, hosts allowedHosts, maxBytes int64,
 ) *compiledFlow {
 	inputs := m.inputsOf(name, hosts)
@@ -137,7 +144,7 @@ func (s *Flows) takeCompiled(
 
 // borrow returns a compiled flow for a check. The caller calls release unless there is an error.
 // The result for a tenant's flow then stays in the cache, also an error.
-func (s *Flows) borrow(
+func (s *compiler) borrow(
 	m *made, name string, file *source, maxBytes int64,
 ) (from *source, release func(), err error) {
 	if ownerOf(name) == "" {
@@ -153,7 +160,7 @@ func (s *Flows) borrow(
 }
 
 // compileAhead fills the cache with the flows of tenants that are new or changed in a Document.
-func (s *Flows) compileAhead(m *made) {
+func (s *compiler) compileAhead(m *made) {
 	now := s.current.Load()
 	if now.flows == nil { // The flows have not started.
 		return
@@ -173,4 +180,19 @@ func (m *made) draft() *made {
 	maps.Copy(next.Sealed, m.Sealed)
 	maps.Copy(next.TopicRules, m.TopicRules)
 	return next
+}
+
+// compile is made.compile for a flow that this broker is to run.
+func (s *compiler) compile(
+	m *made, name string, file *source, hosts allowedHosts, maxBytes int64,
+) (*source, error) {
+	from, err := m.compile(name, file, hosts, maxBytes)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkShadows(from, s.current.Load().things); err != nil {
+		from.Close()
+		return nil, Mistake{err}
+	}
+	return from, nil
 }

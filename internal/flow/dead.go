@@ -19,7 +19,7 @@ import (
 // letters are the dead letters of a flow: the messages on its topic below deadTopics. They wait
 // until an operator sends them again, or removes them.
 type letters struct {
-	s     *Flows
+	s     *executor
 	flow  string
 	id    string
 	topic string
@@ -51,8 +51,8 @@ func (l *letters) failedHere(err error) {
 func (*letters) leftHere() {}
 
 func (l *letters) start() {
-	filled, unshare := l.s.shareFull(broker.MailboxOptions{ID: l.id}, l.fullHere)
-	stop := l.s.host(broker.MailboxOptions{
+	filled, unshare := l.s.mailboxes.shareFull(broker.MailboxOptions{ID: l.id}, l.fullHere)
+	stop := l.s.mailboxes.host(broker.MailboxOptions{
 		ID: l.id, Stored: true, MaxMessages: broker.None, MaxBytes: broker.None,
 		Filters: subscriptions(l.topic),
 		Match: func(m *store.Message, _ *broker.Memo) bool {
@@ -211,16 +211,4 @@ func (s *Flows) Purge(ctx context.Context, flow string) (int, error) {
 		return 0, err
 	}
 	return f.dead.take(ctx, func(*store.Message) []*store.Message { return nil })
-}
-
-// find returns a flow that runs.
-func (s *Flows) find(name string) (*running, error) {
-	switch f := s.current.Load().flows[name]; {
-	case f == nil:
-		return nil, ErrUnknown
-	case f.problem != nil:
-		return nil, Mistake{f.problem}
-	default:
-		return f, nil
-	}
 }

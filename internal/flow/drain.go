@@ -70,7 +70,7 @@ func (d drain) run(ctx context.Context, unsubscribed func()) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	discarded, err := s.deleteState(id)
+	discarded, err := s.mailboxes.deleteState(id)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (d drain) run(ctx context.Context, unsubscribed func()) error {
 	if err != nil {
 		return err
 	}
-	left := s.unsent.take(id)
+	left := s.mailboxes.unsent.take(id)
 	o := broker.MailboxOptions{
 		ID: id, Stored: true, MaxMessages: broker.None, MaxBytes: broker.None,
 	}
@@ -90,12 +90,12 @@ func (d drain) run(ctx context.Context, unsubscribed func()) error {
 		unsubscribed()
 		err = d.forwardAll(ctx, &left)
 	}
-	s.unsent.put(id, left)
+	s.mailboxes.unsent.put(id, left)
 	if err != nil {
 		return err
 	}
-	s.closeMailbox(id)
-	s.forget(id)
+	s.mailboxes.closeMailbox(id)
+	s.mailboxes.forget(id)
 	return nil
 }
 

@@ -110,7 +110,7 @@ func eventOwner(tenant string, c *broker.Client) string {
 // events publishes what happens in the broker. Hooks must not do so themselves, so a goroutine
 // does.
 type events struct {
-	s           *Flows
+	s           *environment
 	queue       pipe.Pipe[event]
 	queued      eventMemory // the events until the store has them
 	lost        atomic.Int64
@@ -119,7 +119,7 @@ type events struct {
 	unstored    *unstoredProblems
 }
 
-func newEvents(s *Flows) *events {
+func newEvents(s *environment) *events {
 	e := &events{s: s, unstored: newUnstoredProblems(s)}
 	e.queue.Init()
 	e.queued.ofTenants.SetSize(tenantBounds{}.events())
@@ -135,7 +135,7 @@ func (e *events) countLost(owner string) {
 
 // LostEventsOf returns how many events of a tenant were dropped, because its share was full.
 func (s *Flows) LostEventsOf(tenant string) int64 {
-	if n, ok := s.events.lostByOwner.Load(tenant); ok {
+	if n, ok := s.executor.events.lostByOwner.Load(tenant); ok {
 		return n.(*atomic.Int64).Load()
 	}
 	return 0
@@ -165,7 +165,7 @@ func (e *events) end() {
 }
 
 // LostEvents returns how many events flows have not got, because there was no room for them.
-func (s *Flows) LostEvents() int64 { return s.events.lost.Load() }
+func (s *Flows) LostEvents() int64 { return s.executor.events.lost.Load() }
 
 func (e *events) publish(one event) error {
 	if text, _ := one.fields["payload"].(string); !utf8.ValidString(text) {

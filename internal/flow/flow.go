@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/value"
 	kafkasource "github.com/uniomq/unio/internal/flow/source"
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/store"
 )
 
@@ -24,7 +25,7 @@ const mailboxIDs = "$flow/"
 // running is a flow that is in force.
 type running struct {
 	*flowfile.Flow // nil with a problem, as source and dead are
-	s              *Flows
+	s              *executor
 	name           string // qualified
 	tenant, mount  string // "": the flow is the broker's own
 	source         *source
@@ -56,8 +57,21 @@ type running struct {
 	inheritedBirths latestBirths // It does not change after the start.
 }
 
+// executor has what running flows share.
+type executor struct {
+	*environment
+	births    *birthIndex
+	mailboxes *mailboxes
+
+	events     *events
+	slots      *workerSlots
+	sourceTurn kafkasource.Turn
+	// largeResults has slots for each tenant: see worker.needsLargeSlot.
+	largeResults turns.Slots
+}
+
 // newWithoutActions returns a flow whose rights can be checked, and that cannot be started.
-func (s *Flows) newWithoutActions(name string, from *source, d *Definition) *running {
+func (s *executor) newWithoutActions(name string, from *source, d *Definition) *running {
 	f := &running{
 		Flow: from.Flows[shortName(name)], s: s, name: name, source: from, definition: d,
 		tenant: from.tenant, mount: from.mount, known: make(chan struct{}),
@@ -77,7 +91,7 @@ func (s *Flows) newWithoutActions(name string, from *source, d *Definition) *run
 	return f
 }
 
-func (s *Flows) newRunning(name string, from *source, d *Definition) *running {
+func (s *executor) newRunning(name string, from *source, d *Definition) *running {
 	f := s.newWithoutActions(name, from, d)
 	f.reader = f.newReader()
 	for _, a := range f.Actions {
@@ -98,7 +112,7 @@ func (f *running) addRunner(a *flowfile.Action, getsMessages bool) *runner {
 	r.status.oldest = make([]atomic.Int64, a.Workers)
 	r.status.enter(Elsewhere)
 	if a.NeedsBirths {
-		r.births = f.s.birthsFor(r.id)
+		r.births = f.s.births.birthsFor(r.id)
 	}
 	if a.NeedsBirths && getsMessages && f.s.clustered {
 		r.standby = &standby{seen: births{limit: r.births.limit}}
@@ -135,21 +149,21 @@ func (f *running) end(after *running) {
 		ids, _ := remembered(f.s.o.Broker.Store()) // the next start tries again
 		for id := range ids {
 			if strings.HasPrefix(id+"/", mailboxIDs+f.name+"/") && !after.keeps(id) {
-				f.s.forget(id)
+				f.s.mailboxes.forget(id)
 			}
 		}
 		return
 	}
 	end := func(id string, stop func()) {
 		if stop(); !after.keeps(id) || after.problem != nil {
-			f.s.closeMailbox(id)
+			f.s.mailboxes.closeMailbox(id)
 		}
 		switch {
 		case after.keeps(id):
 		case f.definition == nil: // It is from flow_file.
-			f.s.retire(id, after == nil)
+			f.s.mailboxes.retire(id, after == nil)
 		default:
-			f.s.forget(id)
+			f.s.mailboxes.forget(id)
 		}
 	}
 	var all sync.WaitGroup
@@ -164,7 +178,7 @@ func (f *running) end(after *running) {
 		}
 	}
 	end(f.dead.id, f.dead.stop)
-	f.s.closeMailbox(f.dead.id)
+	f.s.mailboxes.closeMailbox(f.dead.id)
 	if f.hasUser() {
 		f.logOut()
 		f.logins.Wait()

@@ -35,7 +35,7 @@ func ingestAudience(name []byte) string {
 }
 
 // ingestGuard refuses the messages that no flow would get.
-type ingestGuard struct{ s *Flows }
+type ingestGuard struct{ s *environment }
 
 // Concerns implements broker.Selective.
 func (ingestGuard) Concerns(name []byte) bool {

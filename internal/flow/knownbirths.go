@@ -49,7 +49,7 @@ func (l latestBirths) addFrom(b *births, filter string) {
 // knownBirths returns the latest births that some filters match, from all actions, from the watch
 // of recent dry runs, and from the certificates of the Sparkplug plugin. The filters and the result
 // have the prefix of the tenant. In a cluster it may wait for other nodes.
-func (s *Flows) knownBirths(tenant string, filters ...string) latestBirths {
+func (s *birthIndex) knownBirths(tenant string, filters ...string) latestBirths {
 	now, known := s.current.Load(), make(latestBirths)
 	for _, filter := range filters {
 		known.addFrom(s.birthWatches.seenBy(tenant), filter)
@@ -73,7 +73,7 @@ func (s *Flows) knownBirths(tenant string, filters ...string) latestBirths {
 
 // adoptBirths gives the action the births that it has missed, as far as its user may read them.
 func (r *runner) adoptBirths(ctx context.Context) {
-	b, known := r.births, r.f.s.knownBirths(r.f.tenant, r.filters()...)
+	b, known := r.births, r.f.s.births.knownBirths(r.f.tenant, r.filters()...)
 	for name, d := range r.f.inheritedBirths {
 		known.add(name, d)
 	}
@@ -133,7 +133,7 @@ func (f *running) birthsForDryRun(m *store.Message) *births {
 		return nil
 	}
 	b := &births{mount: f.mount}
-	if d, found := f.s.knownBirths(f.tenant, name)[name]; found {
+	if d, found := f.s.births.knownBirths(f.tenant, name)[name]; found {
 		b.adopt(name, d)
 	}
 	return b
@@ -145,7 +145,7 @@ func (f *running) watchBirths(ctx context.Context) error {
 		return nil
 	}
 	filters := sparkplug.BirthFilters(f.source.mounted(f.Statement.Topics()))
-	return f.s.birthWatches.start(ctx, f.s, f.tenant, filters)
+	return f.s.births.birthWatches.start(ctx, f.s.births, f.tenant, filters)
 }
 
 // declaredMetrics returns what a birth declares. If that is too much work for the budget, it

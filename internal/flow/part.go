@@ -30,23 +30,18 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/sink"
-	kafkasource "github.com/uniomq/unio/internal/flow/source"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/lib/state"
-	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/retired"
@@ -98,61 +93,21 @@ type Options struct {
 	Retired *retired.Keeper
 }
 
-// Flows is the part of a server that consists of all its flows.
+// Flows is the part of a server that consists of all its flows. It decides which flows run, and
+// shows them. Its parts do the rest, and each knows only the parts that are listed before it.
 type Flows struct {
-	o        Options
-	current  atomic.Pointer[inForce]
-	events   *events
-	slots    *workerSlots
-	secrets  *secrets
-	document *state.Document
-	codec    codec
+	*environment
+	births *birthIndex
+	*mailboxes
+	*executor
+	compiler *compiler
+	*editor
+	*trials
 
-	births   sync.Map // *births, by the ids of the mailboxes
-	unsent   unsent
-	discards discards
+	crashes crashReports
 
-	birthWatches birthWatches
-
-	crashes  crashReports
-	compiled compiledFlows
-
-	sourceTurn kafkasource.Turn
-
-	// The keys of these are tenants. A change takes tenantChanges, then tenantEdit, and then mu.
-	tenantChanges turns.Slots // one for each tenant, held while its flows are compiled and saved
-	tenantEdit    turns.Slots // one for all, held while the Document is changed for a tenant
-	trials        turns.Slots // see beginTrial
-	largeResults  turns.Slots // see worker.needsLargeSlot
-
-	mu      sync.Mutex // held while something changes
+	mu      sync.Mutex // It is held while what is in force changes.
 	started bool
-	// the broker is in a cluster; it cannot change later
-	clustered bool
-	presence  bool // clients get the events about connections; nor can this
-}
-
-// inForce is everything that runs. It is never changed, but replaced.
-type inForce struct {
-	file       *source
-	base       *source // the file, with the schemas of the API
-	broken     []error // about schemas and validations of the API
-	hosts      allowedHosts
-	made       *made
-	flows      map[string]*running
-	runners    map[string]*runner // by the ids of their mailboxes
-	validators []*validator
-	wanted     *wanted
-	things     bool // the option; it cannot change after the start
-
-	sparkplugAware bool  // The plugin keeps the certificates of births up to date.
-	maxPayload     int   // This is the limit for what a source publishes, in bytes.
-	memory         int64 // This is memory_limit, or what stands in for it.
-
-	bounds        tenantBounds
-	tenantActions map[string]int64 // how many actions the flows of each tenant have
-	// unrecorded has the crashes that this node has found, and that made does not have yet.
-	unrecorded map[string][]int64
 }
 
 // source is a text with flows that was read.
@@ -167,20 +122,31 @@ type source struct {
 
 // New returns the flows of a server.
 func New(o Options) *Flows {
-	s := &Flows{o: o, slots: newWorkerSlots()}
-	s.slots.budgets = o.Budgets
-	s.tenantChanges.SetLimits(0, 1)
-	s.tenantEdit.SetLimits(1, 0)
-	s.trials.SetLimits(0, tenantTrials)
-	local := state.Value{Store: o.Broker.Store, Table: madeTable, Key: Document}
-	s.document = state.New(o.Shared, state.Named(Document), local, s.Use)
-	o.Retired.AfterDelete(retired.Flow, s.forget)
-	s.events = newEvents(s)
-	keys := cmp.Or(o.Keys, new(keyring.Ring))
-	s.secrets = &secrets{s: s, keys: keys, wake: make(chan struct{}, 1)}
-	s.codec.secrets = s.secrets
+	env := &environment{o: o}
 	empty := &source{File: new(flowfile.File)}
-	s.current.Store(&inForce{file: empty, base: empty, made: new(made), wanted: new(wanted)})
+	env.current.Store(&inForce{file: empty, base: empty, made: new(made), wanted: new(wanted)})
+
+	s := &Flows{environment: env}
+	s.births = &birthIndex{environment: env}
+	s.mailboxes = &mailboxes{environment: env, births: s.births}
+	o.Retired.AfterDelete(retired.Flow, s.mailboxes.forget)
+
+	s.executor = &executor{environment: env, births: s.births, mailboxes: s.mailboxes,
+		events: newEvents(env), slots: newWorkerSlots()}
+	s.executor.slots.budgets = o.Budgets
+	s.compiler = &compiler{environment: env}
+
+	s.editor = &editor{environment: env, executor: s.executor, compiler: s.compiler}
+	s.editor.tenantChanges.SetLimits(0, 1)
+	s.editor.tenantEdit.SetLimits(1, 0)
+	local := state.Value{Store: o.Broker.Store, Table: madeTable, Key: Document}
+	s.editor.document = state.New(o.Shared, state.Named(Document), local, s.Use)
+	s.editor.secrets = &secrets{environment: env, edit: s.editor.edit, change: s.change,
+		keys: cmp.Or(o.Keys, new(keyring.Ring)), wake: make(chan struct{}, 1)}
+	s.editor.codec.secrets = s.editor.secrets
+
+	s.trials = &trials{environment: env, executor: s.executor}
+	s.trials.inProgress.SetLimits(0, tenantTrials)
 	return s
 }
 
@@ -230,15 +196,15 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 	}
 	p.Discard, p.Use = file.Close, func() {
 		bounds := tenantBounds{memoryLimit: cfg.MemoryLimit, memoryStore: !cfg.Persistence}
-		s.slots.resize(cfg.MemoryLimit)
-		s.largeResults.SetLimits(0, bounds.largeResults())
-		s.events.queued.ofTenants.SetSize(bounds.events())
-		s.secrets.keys.Use(cfg.FlowKey())
-		defer s.secrets.look()
+		s.executor.slots.resize(cfg.MemoryLimit)
+		s.executor.largeResults.SetLimits(0, bounds.largeResults())
+		s.executor.events.queued.ofTenants.SetSize(bounds.events())
+		s.editor.secrets.keys.Use(cfg.FlowKey())
+		defer s.editor.secrets.look()
 		s.change(func(next *inForce) {
 			if !s.started {
 				s.clustered, s.presence = cfg.Cluster.Name != "", cfg.Presence
-				s.secrets.keys.Clustered.Store(s.clustered)
+				s.editor.secrets.keys.Clustered.Store(s.clustered)
 				if cfg.Persistence {
 					s.crashes.folder = cfg.StorePath()
 				}
@@ -283,38 +249,42 @@ func load(name string, on network.Network) (*source, error) {
 
 // Start implements part.Part.
 func (s *Flows) Start() (err error) {
-	s.events.start()
+	s.executor.events.start()
 	crashes := s.watchCrashes()
 	s.change(func(next *inForce) {
 		var m *made
-		if m, err = s.recall(); err == nil {
+		if m, err = s.editor.recall(); err == nil {
 			next.made, next.unrecorded, s.started = m, crashes, true
 		}
 	})
 	if err != nil {
 		return fmt.Errorf("the flows that operators created: %w", err)
 	}
-	if s.clustered && !s.document.Shared() {
+	if s.clustered && !s.editor.document.Shared() {
 		if m := s.current.Load().made; !m.isEmpty() {
 			// the broker was alone before, and the others need them, too
-			key, _ := s.secrets.keys.Key(context.Background()) // without one they are sealed later
-			if err := s.edit(func(m *made, _ *source) error { return m.seal(key) }); err != nil {
+			// without one they are sealed later
+			key, _ := s.editor.secrets.keys.Key(context.Background())
+			if err := s.editor.edit(func(m *made,
+				_ *source) error {
+				return m.seal(key)
+			}); err != nil {
 				s.o.Log.Warn("Other nodes do not have the flows from the console: " + err.Error())
 			}
 		}
 	}
-	s.secrets.start()
+	s.editor.secrets.start()
 	s.recordCrashes()
-	return s.forgetOld()
+	return s.mailboxes.forgetOld()
 }
 
 // Close implements part.Part.
 func (s *Flows) Close(context.Context) error {
 	defer s.crashes.close()
 	s.crashes.stopRecording()
-	s.secrets.end()
-	s.events.end()
-	s.birthWatches.stopAll()
+	s.editor.secrets.end()
+	s.executor.events.end()
+	s.births.birthWatches.stopAll()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.started = false
@@ -325,10 +295,10 @@ func (s *Flows) Close(context.Context) error {
 	}
 	ending.Wait()
 	for id := range now.runners {
-		s.closeMailbox(id)
+		s.mailboxes.closeMailbox(id)
 	}
 	now.file.Close()
-	s.compiled.discard(allTenants)
+	s.compiler.compiled.discard(allTenants)
 	return nil
 }
 
@@ -377,7 +347,7 @@ func (s *Flows) plan(next, old *inForce) {
 	for name := range next.file.Flows {
 		f := before[name]
 		if f == nil || f.source != next.file {
-			f = s.newRunning(name, next.file, nil)
+			f = s.executor.newRunning(name, next.file, nil)
 		}
 		next.flows[name] = f
 	}
@@ -423,17 +393,17 @@ func (s *Flows) planMade(next *inForce, name string, before *running) *running {
 		if before != nil && before.problem == nil && before.inputs == c.inputs {
 			return before
 		}
-		c.from, c.err = s.compile(next.made, name, next.base, next.hosts, 0)
+		c.from, c.err = s.compiler.compile(next.made, name, next.base, next.hosts, 0)
 	case before != nil && before.inputs == next.made.inputsOf(name, next.hosts):
 		return before
 	default:
-		c = s.takeCompiled(next.made, name, next.hosts, 0)
+		c = s.compiler.takeCompiled(next.made, name, next.hosts, 0)
 	}
 	d := next.made.Flows[name]
 	if c.err != nil {
 		s.o.Log.Error("Flow " + name + " is not running: " + c.err.Error() + ".")
 		return &running{
-			s: s, name: name, tenant: ownerOf(name), definition: &d, problem: c.err,
+			s: s.executor, name: name, tenant: ownerOf(name), definition: &d, problem: c.err,
 			inputs: c.inputs,
 		}
 	}
@@ -445,7 +415,7 @@ func (s *Flows) planMade(next *inForce, name string, before *running) *running {
 	for _, m := range c.from.Warnings {
 		s.o.Log.Warn("Flow " + name + ": " + m.Msg + ".")
 	}
-	f := s.newRunning(name, c.from, &d)
+	f := s.executor.newRunning(name, c.from, &d)
 	f.inputs, f.bounds = c.inputs, next.bounds
 	return f
 }
@@ -457,13 +427,14 @@ func (s *Flows) AddHooks(o *broker.Options) {
 		o.Interceptors = append(o.Interceptors, v)
 	}
 	if now.wanted.some.has(ofAWS) {
-		o.Interceptors = append(o.Interceptors, lifecycleGuard{s.events})
+		o.Interceptors = append(o.Interceptors, lifecycleGuard{s.executor.events})
 	}
 	if now.wanted.some&aboutProblems != 0 {
-		o.Interceptors = append(o.Interceptors, problemGuard{s})
+		o.Interceptors = append(o.Interceptors, problemGuard{s.SelectsProblemsOf})
 	}
 	if now.things { // after the validations, which may change a topic
-		o.Interceptors, o.Audience = append(o.Interceptors, ingestGuard{s}), ingestAudience
+		o.Interceptors, o.Audience = append(o.Interceptors,
+			ingestGuard{s.environment}), ingestAudience
 	}
 	o.KeepAddresses = o.KeepAddresses || len(now.flows)+len(now.file.Flows) > 0
 	for _, f := range now.flows {
@@ -472,7 +443,7 @@ func (s *Flows) AddHooks(o *broker.Options) {
 		}
 	}
 	o.Events = broker.Tee(o.Events, broker.Events{Dropped: s.dropped})
-	s.events.addHooks(o, now.wanted)
+	s.executor.events.addHooks(o, now.wanted)
 }
 
 // dropped counts the messages that flows do not get.
@@ -482,34 +453,16 @@ func (s *Flows) dropped(clientID string, cause broker.DropCause, _ string) {
 	}
 }
 
-// forgetOld retires the mailboxes of flows that do not exist any more.
-func (s *Flows) forgetOld() error {
-	old, err := remembered(s.o.Broker.Store())
-	now := s.current.Load()
-	for id, ofCluster := range old {
-		name, _, _ := strings.Cut(strings.TrimPrefix(id, mailboxIDs), "/")
-		switch {
-		case now.flows[name].keeps(id) || s.o.Retired.Has(id):
-		case s.clustered || ofCluster: // this machine may be the one that lacks something
-			s.o.Log.Warn("Messages may be queued in the " +
-				"session " + id + ", but this node has no such " +
-				"flow. Add the flow, or remove the session.")
-		case ownerOf(name) == "":
-			s.retire(id, now.flows[name] == nil)
-		default:
-			s.forget(id)
-		}
+// Use puts another Document in force.
+func (s *Flows) Use(text []byte) error {
+	m, err := s.editor.codec.Decode(text)
+	if err != nil {
+		return err
 	}
-	return err
-}
-
-// forget removes a mailbox that is closed, if this machine has it.
-func (s *Flows) forget(id string) {
-	if n := part.RemoveMailbox(s.o.Log, s.o.Broker, id, "Flow "+id[len(mailboxIDs):]); n > 0 {
-		name, action, _ := strings.Cut(id[len(mailboxIDs):], "/")
-		s.discards.add(Discarded{name, action, n, time.Now().UTC()})
-	}
-	_, _ = s.deleteState(id)           // the store fails, or another node has it
-	_ = s.forgetBirths(id)             // the store fails, or another node has them
-	_ = forget(s.o.Broker.Store(), id) // a name that stays is not used again: see nameOf
+	s.compiler.compileAhead(m)
+	return s.o.Alone(func() error {
+		s.change(func(next *inForce) { next.made = m })
+		s.editor.secrets.look()
+		return nil
+	})
 }

@@ -26,11 +26,13 @@ type ProblemEvent struct {
 const aboutProblems eventSet = 1<<problemRaised | 1<<problemResolved
 
 // SelectsAnyProblems reports whether some flow selects events about problems.
-func (s *Flows) SelectsAnyProblems() bool { return s.events.wanted().some&aboutProblems != 0 }
+func (s *Flows) SelectsAnyProblems() bool {
+	return s.executor.events.wanted().some&aboutProblems != 0
+}
 
 // SelectsProblemsOf reports whether a flow selects those of a tenant, or of "".
 func (s *Flows) SelectsProblemsOf(tenant string) bool {
-	w := s.events.wanted()
+	w := s.executor.events.wanted()
 	return w.asks(problemRaised, tenant) || w.asks(problemResolved, tenant)
 }
 
@@ -44,15 +46,16 @@ func (s *Flows) TellProblems(
 	for _, e := range all {
 		m, err := e.message()
 		if err != nil {
-			s.events.countLost(e.Tenant)
+			s.executor.events.countLost(e.Tenant)
 			continue
 		}
 		runners := s.runnersFor(m)
-		if canStore && !s.events.unstored.isBehind(runners) && s.o.Broker.Publish(m) == nil {
+		if canStore && !s.executor.events.unstored.isBehind(runners) &&
+			s.o.Broker.Publish(m) == nil {
 			continue
 		}
 		for _, r := range runners {
-			s.events.unstored.add(r, m, owed)
+			s.executor.events.unstored.add(r, m, owed)
 		}
 	}
 	if canStore {
@@ -86,7 +89,7 @@ func (s *Flows) runnersFor(m *store.Message) (all []*runner) {
 
 // awaitStore waits until the store has what was published. It gives up on a disk that hangs, which
 // the next events must be able to report. owed counts the wait until it has succeeded.
-func (s *Flows) awaitStore(ctx context.Context, owed *atomic.Int64) {
+func (s *environment) awaitStore(ctx context.Context, owed *atomic.Int64) {
 	const patience = 2 * time.Second
 	done := make(chan struct{})
 	owed.Add(1)
@@ -122,7 +125,9 @@ func (f *running) isOwnProblem(m *store.Message) bool {
 }
 
 // problemGuard keeps clients and bridges from making up problems where the broker announces them.
-type problemGuard struct{ s *Flows }
+type problemGuard struct {
+	isAnnounced func(tenant string) bool
+}
 
 // Concerns implements broker.Selective.
 func (problemGuard) Concerns(name []byte) bool {
@@ -132,7 +137,7 @@ func (problemGuard) Concerns(name []byte) bool {
 // Intercept implements broker.Interceptor.
 func (g problemGuard) Intercept(from broker.Source, p *mqtt.Publish) error {
 	tenant, _ := broker.SplitTenant(p.Topic)
-	if from.Client != nil && g.s.SelectsProblemsOf(string(tenant)) {
+	if from.Client != nil && g.isAnnounced(string(tenant)) {
 		return mqtt.NotAuthorized
 	}
 	return nil

@@ -39,7 +39,7 @@ type ConnectorForm struct {
 }
 
 // ConnectorForm returns the keys of a connector of the API that are known to be no secret.
-func (s *Flows) ConnectorForm(name string) (ConnectorForm, error) {
+func (s *trials) ConnectorForm(name string) (ConnectorForm, error) {
 	keys, known := s.current.Load().made.Connectors[name]
 	if !known {
 		return ConnectorForm{}, ErrUnknown
@@ -76,7 +76,7 @@ func hasPlainQuery(address string) bool {
 
 // TestConnector checks the keys of a connector, and that it may reach its hosts. With connect, it
 // also tries the target. loggedIn is as in sink.Pinger.
-func (s *Flows) TestConnector(
+func (s *trials) TestConnector(
 	ctx context.Context, tenant string, keys Keys, connect bool,
 ) (loggedIn bool, _ error) {
 	ping := func(ctx context.Context, c sink.Connector) (err error) {
@@ -90,7 +90,7 @@ func (s *Flows) TestConnector(
 }
 
 // SendTestMessage is TestConnector for a target that notifies people. It sends a real message.
-func (s *Flows) SendTestMessage(ctx context.Context, tenant string, keys Keys) error {
+func (s *trials) SendTestMessage(ctx context.Context, tenant string, keys Keys) error {
 	return s.tryConnector(ctx, tenant, keys, func(ctx context.Context, c sink.Connector) error {
 		sender, ok := c.(sink.TestSender)
 		if !ok {
@@ -101,7 +101,7 @@ func (s *Flows) SendTestMessage(ctx context.Context, tenant string, keys Keys) e
 }
 
 // tryConnector makes a connector of its keys, and calls try with it.
-func (s *Flows) tryConnector(
+func (s *trials) tryConnector(
 	ctx context.Context, tenant string, keys Keys, try func(context.Context, sink.Connector) error,
 ) error {
 	const name = "test"

@@ -18,7 +18,7 @@ type query struct {
 
 // newQuery compiles a statement for a tenant, or for "". The query counts as one of the tenant's
 // dry runs until it is closed. The error about a statement is a Mistake.
-func (s *Flows) newQuery(ctx context.Context, tenant, sql, profile string) (*query, error) {
+func (s *trials) newQuery(ctx context.Context, tenant, sql, profile string) (*query, error) {
 	release, err := s.beginTrial(ctx, tenant)
 	if err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func (s *Flows) newQuery(ctx context.Context, tenant, sql, profile string) (*que
 }
 
 // CompileQuery is a stream.Compiler.
-func (s *Flows) CompileQuery(
+func (s *trials) CompileQuery(
 	ctx context.Context, tenant, sql, profile string,
 ) (stream.Statement, error) {
 	q, err := s.newQuery(ctx, tenant, sql, profile)

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,11 +13,21 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
 const openRetry = time.Second
+
+// mailboxes opens and removes the sessions in which messages wait for actions.
+type mailboxes struct {
+	*environment
+	births *birthIndex
+
+	unsent   unsent
+	discards discards
+}
 
 // host has a mailbox open on one machine of the cluster, and calls use there with its name. After
 // an error it tells w, and begins again. If the broker is alone, messages wait in the mailbox
@@ -24,7 +35,7 @@ const openRetry = time.Second
 // that, and waits for it. The mailbox then stays open for the next host, until closeMailbox is
 // called: see unsent. backfills says that a new mailbox is to be filled from a stream. prepare may
 // be nil.
-func (s *Flows) host(
+func (s *mailboxes) host(
 	o broker.MailboxOptions, backfills bool, prepare preparation,
 	w watcher, use func(ctx context.Context, r *remains, name string) error,
 ) (stop func()) {
@@ -81,7 +92,7 @@ func (s *Flows) host(
 type preparation func(context.Context) (opened func(), _ error)
 
 // open opens a mailbox in the place of the one that r may have, and returns its name.
-func (s *Flows) open(
+func (s *mailboxes) open(
 	ctx context.Context, o broker.MailboxOptions, backfills bool, prepare preparation, r *remains,
 ) (name string, _ error) {
 	if prepare != nil {
@@ -131,7 +142,7 @@ func keepRunning(here context.Context, once func(context.Context) error, w watch
 
 // shareFull makes all nodes of a cluster know when a mailbox is full, until stop is called. filled
 // says that it may be full now.
-func (s *Flows) shareFull(o broker.MailboxOptions, full func() bool) (filled, stop func()) {
+func (s *mailboxes) shareFull(o broker.MailboxOptions, full func() bool) (filled, stop func()) {
 	if !s.clustered {
 		return func() {}, func() {}
 	}
@@ -147,7 +158,7 @@ const table = format.FlowMailboxTable
 const nameVersion = format.FlowMailbox
 
 // nameOf returns the name of a mailbox, and makes one if the mailbox is new.
-func (s *Flows) nameOf(id string, backfills bool) (string, error) {
+func (s *mailboxes) nameOf(id string, backfills bool) (string, error) {
 	b := s.o.Broker
 	name, found, err := b.Store().Get(table, id)
 	if err == nil {
@@ -199,4 +210,36 @@ func checkName(id string, name []byte) error {
 		return fmt.Errorf("the mailbox %s in the store: %w", id, err)
 	}
 	return nil
+}
+
+// forgetOld retires the mailboxes of flows that do not exist any more.
+func (s *mailboxes) forgetOld() error {
+	old, err := remembered(s.o.Broker.Store())
+	now := s.current.Load()
+	for id, ofCluster := range old {
+		name, _, _ := strings.Cut(strings.TrimPrefix(id, mailboxIDs), "/")
+		switch {
+		case now.flows[name].keeps(id) || s.o.Retired.Has(id):
+		case s.clustered || ofCluster: // this machine may be the one that lacks something
+			s.o.Log.Warn("Messages may be queued in the " +
+				"session " + id + ", but this node has no such " +
+				"flow. Add the flow, or remove the session.")
+		case ownerOf(name) == "":
+			s.retire(id, now.flows[name] == nil)
+		default:
+			s.forget(id)
+		}
+	}
+	return err
+}
+
+// forget removes a mailbox that is closed, if this machine has it.
+func (s *mailboxes) forget(id string) {
+	if n := part.RemoveMailbox(s.o.Log, s.o.Broker, id, "Flow "+id[len(mailboxIDs):]); n > 0 {
+		name, action, _ := strings.Cut(id[len(mailboxIDs):], "/")
+		s.discards.add(Discarded{name, action, n, time.Now().UTC()})
+	}
+	_, _ = s.deleteState(id)           // the store fails, or another node has it
+	_ = s.births.forgetBirths(id)      // the store fails, or another node has them
+	_ = forget(s.o.Broker.Store(), id) // a name that stays is not used again: see nameOf
 }

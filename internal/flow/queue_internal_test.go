@@ -20,7 +20,7 @@ func TestAnActionFailsOnlyWhereItShouldRun(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := New(Options{Log: slog.New(slog.DiscardHandler)})
-			f := &running{s: s, source: &source{File: new(flowfile.File)}}
+			f := &running{s: s.executor, source: &source{File: new(flowfile.File)}}
 			r := &runner{f: f, a: new(flowfile.Action)}
 			here, moveAway := context.WithCancel(t.Context())
 			go keepRunning(here, func(context.Context) error { return cause }, r)

@@ -13,7 +13,7 @@ import (
 
 // retire keeps a closed mailbox that flow_file does not define any more. If the whole flow has
 // gone, an empty one stays, too, because the flow's state and offsets belong to it.
-func (s *Flows) retire(id string, isWholeFlow bool) {
+func (s *mailboxes) retire(id string, isWholeFlow bool) {
 	name, _, _ := strings.Cut(strings.TrimPrefix(id, mailboxIDs), "/")
 	if !s.o.Retired.Retire(id, retired.Owner{Kind: retired.Flow, Name: name}, isWholeFlow) {
 		s.forget(id)
@@ -21,7 +21,9 @@ func (s *Flows) retire(id string, isWholeFlow bool) {
 }
 
 // EffectsOf returns the queues that a reload with a configuration would retire.
-func (s *Flows) EffectsOf(_ context.Context, cfg *config.Config) (all []retired.Effect, _ error) {
+func (s *mailboxes) EffectsOf(
+	_ context.Context, cfg *config.Config,
+) (all []retired.Effect, _ error) {
 	next, err := load(cfg.FlowFile, s.o.Network)
 	if err != nil {
 		return nil, err

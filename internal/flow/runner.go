@@ -53,13 +53,13 @@ func (r *runner) start() {
 	o := r.mailbox()
 	elsewhere := o
 	elsewhere.Match = r.match // births are kept where the action runs
-	filled, unshare := r.f.s.shareFull(elsewhere, func() bool {
+	filled, unshare := r.f.s.mailboxes.shareFull(elsewhere, func() bool {
 		c := r.status.consumer.Load()
 		return c != nil && o.Refuse && c.Full()
 	})
 	o.Filled = filled
 	standDown := r.standBy()
-	stop := r.f.s.host(o, r.a.FromEarliest, r.awaitStage, r, r.run)
+	stop := r.f.s.mailboxes.host(o, r.a.FromEarliest, r.awaitStage, r, r.run)
 	r.stop = func() {
 		stop()
 		standDown()

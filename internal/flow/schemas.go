@@ -48,7 +48,7 @@ func (s *Flows) Definitions() Definitions {
 func (s *Flows) Inactive() []error { return s.current.Load().broken }
 
 // SetSchema adds a schema, or replaces it.
-func (s *Flows) SetSchema(name string, d SchemaDefinition) error {
+func (s *editor) SetSchema(name string, d SchemaDefinition) error {
 	d.Text = strings.TrimPrefix(d.Text, "\ufeff")
 	return s.define(func(m *made, now *inForce) error {
 		m.Schemas[name] = d
@@ -58,7 +58,7 @@ func (s *Flows) SetSchema(name string, d SchemaDefinition) error {
 }
 
 // DeleteSchema removes a schema that nothing uses.
-func (s *Flows) DeleteSchema(name string) error {
+func (s *editor) DeleteSchema(name string) error {
 	return s.define(func(m *made, now *inForce) error {
 		if err := state.Remove(m.Schemas, name, now.file.Schemas[name] != nil); err != nil {
 			return err
@@ -71,7 +71,7 @@ func (s *Flows) DeleteSchema(name string) error {
 }
 
 // SetValidation adds a validation, or replaces it.
-func (s *Flows) SetValidation(name string, d ValidationDefinition) error {
+func (s *editor) SetValidation(name string, d ValidationDefinition) error {
 	return s.define(func(m *made, now *inForce) error {
 		m.Validations[name] = d
 		_, err := m.validation(name, now.base)
@@ -80,14 +80,14 @@ func (s *Flows) SetValidation(name string, d ValidationDefinition) error {
 }
 
 // DeleteValidation removes a validation.
-func (s *Flows) DeleteValidation(name string) error {
+func (s *editor) DeleteValidation(name string) error {
 	return s.define(func(m *made, now *inForce) error {
 		return state.Remove(m.Validations, name, now.file.hasValidation(name))
 	})
 }
 
 // define is edit for what an earlier release does not know.
-func (s *Flows) define(change func(*made, *inForce) error) error {
+func (s *editor) define(change func(*made, *inForce) error) error {
 	if s.clustered {
 		if err := s.o.Cluster.Upgraded(); err != nil {
 			return err
@@ -220,7 +220,8 @@ func (s *Flows) planValidations(next, old *inForce) {
 	next.validators = nil
 	for _, from := range append([]*source{next.file}, each...) {
 		for _, v := range from.Validations {
-			one := &validator{Validation: v, file: from, events: s.events, slots: s.slots}
+			one := &validator{Validation: v, file: from, events: s.executor.events,
+				slots: s.executor.slots}
 			if v.Hook != nil {
 				one.hook = hook.New(v.Hook, v.Timeout)
 			}

@@ -41,7 +41,11 @@ type Cluster interface {
 // secrets keeps the connectors of the API encrypted. Its goroutine converts plain ones, and looks
 // for missing keys. It runs from Start to Close.
 type secrets struct {
-	s       *Flows
+	*environment
+	// edit changes the Document, and change what is in force.
+	edit   func(change func(m *made, file *source) error) error
+	change func(edit func(next *inForce))
+
 	keys    *keyring.Ring
 	wake    chan struct{}
 	stop    context.CancelFunc // nil before start
@@ -54,10 +58,10 @@ type secrets struct {
 
 // TakeKeys adds the keys of another node to flow_key_file, and returns all that the file has.
 func (s *Flows) TakeKeys(keys []string) []string {
-	stored, err := s.secrets.keys.Take(keys)
+	stored, err := s.editor.secrets.keys.Take(keys)
 	if err != nil &&
 		slices.ContainsFunc(keys, func(k string) bool { return !slices.Contains(stored, k) }) {
-		s.secrets.look()
+		s.editor.secrets.look()
 	}
 	return stored
 }
@@ -94,7 +98,7 @@ func (c *secrets) start() {
 				again = time.After(2 * time.Second)
 				text := strings.ReplaceAll(err.Error(), "\n", "; ")
 				if text != told && text != errLater.Error() && ctx.Err() == nil {
-					c.s.o.Log.Error("Secrets of connectors: " + text + ".")
+					c.o.Log.Error("Secrets of connectors: " + text + ".")
 				}
 				told = text
 			}
@@ -119,7 +123,7 @@ var errLater = errors.New("the conversion waits for other nodes")
 
 // unlock opens the connectors whose keys were missing, if the file or another node has them now.
 func (c *secrets) unlock(ctx context.Context) error {
-	m := c.s.current.Load().made
+	m := c.current.Load().made
 	if len(m.locked()) == 0 {
 		_, err := c.keys.Add()
 		return err
@@ -127,12 +131,12 @@ func (c *secrets) unlock(ctx context.Context) error {
 	_, _, err := c.keys.Exchange(ctx)
 	keys := c.keys.All()
 	if len(m.opened(keys).locked()) < len(m.locked()) {
-		err = errors.Join(err, c.s.o.Alone(func() error {
-			c.s.change(func(next *inForce) { next.made = next.made.opened(keys) })
+		err = errors.Join(err, c.o.Alone(func() error {
+			c.change(func(next *inForce) { next.made = next.made.opened(keys) })
 			return nil
 		}))
 	}
-	for _, name := range c.s.current.Load().made.locked() {
+	for _, name := range c.current.Load().made.locked() {
 		err = errors.Join(err, lockedError(name))
 	}
 	return err
@@ -148,21 +152,21 @@ func (c *secrets) convert(ctx context.Context) error {
 	if c.keys.File() == "" {
 		return nil
 	}
-	if plain := c.s.current.Load().made.plain(); len(plain) > 0 {
+	if plain := c.current.Load().made.plain(); len(plain) > 0 {
 		key, err := c.keys.Key(ctx)
 		if key == "" && err == nil {
 			c.unsealed.Store("")
 			return errLater
 		}
 		if err == nil {
-			err = c.s.edit(func(m *made, _ *source) error { return m.seal(key) })
+			err = c.edit(func(m *made, _ *source) error { return m.seal(key) })
 		}
 		if err != nil {
 			c.unsealed.Store("its secrets are stored as plain text: " + err.Error())
 			return fmt.Errorf("they are not encrypted yet: %w", err)
 		}
 		c.unsealed.Store("")
-		c.s.o.Log.Info("The connectors of the API are encrypted now. Keep a copy of " +
+		c.o.Log.Info("The connectors of the API are encrypted now. Keep a copy of " +
 			c.keys.File() + " apart from the backups.")
 	}
 	return c.purge(ctx)
@@ -170,8 +174,8 @@ func (c *secrets) convert(ctx context.Context) error {
 
 // purge removes the plain text of earlier Documents from the logs of a cluster and from the store.
 func (c *secrets) purge(ctx context.Context) error {
-	if c.s.clustered && c.keys.Seals() && c.sawPlain.Swap(false) {
-		if err := c.s.o.Cluster.PurgeLogs(ctx); err != nil {
+	if c.clustered && c.keys.Seals() && c.sawPlain.Swap(false) {
+		if err := c.o.Cluster.PurgeLogs(ctx); err != nil {
 			c.sawPlain.Store(true)
 			return fmt.Errorf("their plain text may still be in the logs of the cluster: %w", err)
 		}
@@ -180,7 +184,7 @@ func (c *secrets) purge(ctx context.Context) error {
 		return nil
 	}
 	// In a cluster the store has a Document only if the broker was alone before.
-	in := c.s.o.Broker.Store()
+	in := c.o.Broker.Store()
 	text, found, err := in.Get(madeTable, Document)
 	if err != nil || !found {
 		return err
@@ -202,11 +206,11 @@ func (c *secrets) purge(ctx context.Context) error {
 // sealStored seals the Document in the store of a cluster. Only the owner of its shard succeeds.
 func (c *secrets) sealStored(ctx context.Context, m *made) bool {
 	key, _ := c.keys.Key(ctx) // then there is none
-	if !c.s.clustered || key == "" || m.seal(key) != nil {
+	if !c.clustered || key == "" || m.seal(key) != nil {
 		return false
 	}
 	text, err := m.encode()
-	return err == nil && state.Commit(c.s.o.Broker.Store(), func(tx *store.Tx) error {
+	return err == nil && state.Commit(c.o.Broker.Store(), func(tx *store.Tx) error {
 		return tx.Put(madeTable, Document, text)
 	}) == nil
 }

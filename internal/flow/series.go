@@ -50,7 +50,7 @@ func (f *running) prepareSeries(old *running) {
 }
 
 // clearSeries removes the series of an action that another node runs from now on.
-func (s *Flows) clearSeries(id string) {
+func (s *mailboxes) clearSeries(id string) {
 	r := s.current.Load().runners[id]
 	if r == nil {
 		return

@@ -39,7 +39,7 @@ var (
 )
 
 // whyNoShadows returns nil if flows can read shadows.
-func (s *Flows) whyNoShadows(things bool) error {
+func (s *environment) whyNoShadows(things bool) error {
 	switch {
 	case !things:
 		return errors.New("get_thing_shadow needs things true, and a restart")
@@ -50,7 +50,7 @@ func (s *Flows) whyNoShadows(things bool) error {
 }
 
 // checkShadows returns an error if a flow needs shadows, and there are none.
-func (s *Flows) checkShadows(from *source, things bool) error {
+func (s *environment) checkShadows(from *source, things bool) error {
 	for _, name := range slices.Sorted(maps.Keys(from.Flows)) {
 		if err := s.whyNoShadows(things); err != nil && from.Flows[name].NeedsShadows() {
 			return fmt.Errorf("the flow %s: %w", name, err)

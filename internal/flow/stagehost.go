@@ -25,7 +25,7 @@ const (
 )
 
 // checkModeLevel returns an error while a node of the cluster does not know flows with state.
-func (s *Flows) checkModeLevel() error {
+func (s *environment) checkModeLevel() error {
 	if s.clustered && s.o.Cluster.Level() < modeLevel {
 		return files.ErrOlder
 	}

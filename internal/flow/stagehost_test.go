@@ -15,8 +15,10 @@ func (earlierCluster) Level() int { return modeLevel - 1 }
 
 func TestModesNeedAllNodesToKnowThem(t *testing.T) {
 	t.Parallel()
-	s := &Flows{clustered: true, o: Options{Cluster: earlierCluster{}}}
-	err := s.SetFlow("f", Definition{ModeKeys: flowfile.ModeKeys{Changes: true}})
+	env := &environment{clustered: true, o: Options{Cluster: earlierCluster{}}}
+	s := &executor{environment: env}
+	err := (&editor{environment: env}).SetFlow("f",
+		Definition{ModeKeys: flowfile.ModeKeys{Changes: true}})
 	if !errors.Is(err, files.ErrOlder) {
 		t.Errorf("a flow from the API: %v", err)
 	}

@@ -20,7 +20,7 @@ func stateRange(id string) store.Range {
 	return store.Range{Table: format.FlowStateTable, Prefix: id + "#"}
 }
 
-func (s *Flows) readState(id string) (mode.Stored, error) {
+func (s *mailboxes) readState(id string) (mode.Stored, error) {
 	stored := mode.Stored{NewName: func(number uint64) string {
 		prefix := stateRange(id).Prefix + strconv.FormatUint(number, 10) + "-"
 		return store.KeyIn(store.ShardOf(id), prefix)
@@ -33,7 +33,7 @@ func (s *Flows) readState(id string) (mode.Stored, error) {
 }
 
 // deleteState removes the state of a stage from the store, and returns how many keys it has had.
-func (s *Flows) deleteState(id string) (keys int, _ error) {
+func (s *mailboxes) deleteState(id string) (keys int, _ error) {
 	stored, err := s.readState(id)
 	if err != nil || len(stored.Segments) == 0 {
 		return 0, err
@@ -72,7 +72,7 @@ func (s *stageRun) begin() error {
 	if err := f.s.checkModeLevel(); err != nil {
 		return fmt.Errorf("messages are queued, because %w", err)
 	}
-	stored, err := f.s.readState(s.r.id)
+	stored, err := f.s.mailboxes.readState(s.r.id)
 	if err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func (d *discards) forget(tenant string) {
 }
 
 // Discarded returns the queues that were deleted in the last hour, of flows that still exist.
-func (s *Flows) Discarded() []Discarded {
+func (s *mailboxes) Discarded() []Discarded {
 	s.discards.mu.Lock()
 	defer s.discards.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(s.discards.all),

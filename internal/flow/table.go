@@ -15,7 +15,7 @@ type TargetError struct{ error }
 
 // CreateTable runs a CREATE TABLE statement through a saved connector, which has a qualified name.
 // It reaches only the hosts that an action with this connector would reach.
-func (s *Flows) CreateTable(ctx context.Context, connector, statement string) error {
+func (s *trials) CreateTable(ctx context.Context, connector, statement string) error {
 	tenant := ownerOf(connector)
 	if tenant != "" && len(statement) > tenantDefinition {
 		return Mistake{fmt.Errorf("statement: expected at most %d bytes", tenantDefinition)}
@@ -47,7 +47,7 @@ func (s *Flows) CreateTable(ctx context.Context, connector, statement string) er
 }
 
 // openConnector returns a source that has a saved connector. The caller calls done afterwards.
-func (s *Flows) openConnector(name string) (_ *source, done func(), _ error) {
+func (s *trials) openConnector(name string) (_ *source, done func(), _ error) {
 	now, tenant := s.current.Load(), ownerOf(name)
 	if tenant == "" && now.file.Connectors[name] != nil {
 		return now.file, func() {}, nil

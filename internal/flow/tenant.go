@@ -115,7 +115,7 @@ func (m *made) itemsOf(tenant string) int {
 }
 
 // set is edit for saving a flow or a connector. If that is a tenant's, change gets the tenant.
-func (s *Flows) set(
+func (s *editor) set(
 	name string, definition any, change func(m *made, file *source, t *broker.Tenant) error,
 ) error {
 	tenant := ownerOf(name)
@@ -136,7 +136,7 @@ func (s *Flows) set(
 		return Mistake{errors.New("a tenant saves one flow or connector at a time: try again")}
 	}
 	defer s.tenantChanges.Release(tenant)
-	defer s.compiled.discard(tenant)
+	defer s.compiler.compiled.discard(tenant)
 	// This fills the cache. Only the second call decides, because this node may lack a change.
 	now := s.current.Load()
 	_ = change(now.made.draft(), now.base.baseOf(tenant), t)
@@ -179,7 +179,7 @@ func (m *made) checkItems(tenant string) error {
 
 // editOf is edit for a flow or a connector. Tenants take turns, so that they crowd out neither each
 // other nor the broker's operators.
-func (s *Flows) editOf(name string, change func(m *made, file *source) error) error {
+func (s *editor) editOf(name string, change func(m *made, file *source) error) error {
 	tenant := ownerOf(name)
 	if tenant != "" {
 		_ = s.tenantEdit.Acquire(context.Background(), tenant) // The context never ends.
@@ -193,7 +193,7 @@ func (s *Flows) RemoveTenant(tenant string) error {
 	if s.current.Load().made.itemsOf(tenant) == 0 {
 		return nil
 	}
-	return s.editOf(Qualified(tenant, ""), func(m *made, _ *source) error {
+	return s.editor.editOf(Qualified(tenant, ""), func(m *made, _ *source) error {
 		for _, name := range append(namesOf(tenant, m.Flows), m.connectorsOf(tenant)...) {
 			delete(m.Flows, name)
 			delete(m.TopicRules, name)
@@ -211,8 +211,8 @@ func (s *Flows) RemoveTenant(tenant string) error {
 // the queues that were between two nodes at that time.
 func (s *Flows) ForgetTenant(tenant string) error {
 	// A change that has begun before the deletion shows below. The context never ends.
-	_ = s.tenantEdit.Acquire(context.Background(), tenant)
-	defer s.tenantEdit.Release(tenant)
+	_ = s.editor.tenantEdit.Acquire(context.Background(), tenant)
+	defer s.editor.tenantEdit.Release(tenant)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.started || s.current.Load().made.itemsOf(tenant) > 0 {
@@ -221,12 +221,12 @@ func (s *Flows) ForgetTenant(tenant string) error {
 	ids, err := remembered(s.o.Broker.Store())
 	for id := range ids {
 		if strings.HasPrefix(id, mailboxIDs+Qualified(tenant, "")) {
-			s.forget(id)
+			s.mailboxes.forget(id)
 		}
 	}
-	s.discards.forget(tenant)
-	s.birthWatches.stop(tenant)
-	s.events.lostByOwner.Delete(tenant)
+	s.mailboxes.discards.forget(tenant)
+	s.births.birthWatches.stop(tenant)
+	s.executor.events.lostByOwner.Delete(tenant)
 	return err
 }
 

@@ -50,10 +50,10 @@ func (m *made) stateOfRule(name string) string {
 }
 
 // TopicRules is the topicrule.Store of some Flows.
-type TopicRules struct{ s *Flows }
+type TopicRules struct{ s *editor }
 
 // NewTopicRules returns the topic rules of some flows.
-func NewTopicRules(s *Flows) TopicRules { return TopicRules{s} }
+func NewTopicRules(s *Flows) TopicRules { return TopicRules{s.editor} }
 
 // Get implements topicrule.Store.
 func (r TopicRules) Get(tenant, name string) (topicrule.Stored, bool) {

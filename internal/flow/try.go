@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang/schema"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/store"
 )
 
@@ -113,20 +114,29 @@ func hasEnoughSteps(tenant string, all []Step, n int) bool {
 // tenantTrials is how many dry runs, traces and tests of connectors a tenant has at once.
 const tenantTrials = 3
 
+// trials tries flows, queries and connectors that are not saved.
+type trials struct {
+	*environment
+	executor *executor
+
+	// inProgress has slots for each tenant: see beginTrial.
+	inProgress turns.Slots
+}
+
 // beginTrial waits until a tenant may begin a dry run, a trace or the test of a connector.
-func (s *Flows) beginTrial(ctx context.Context, tenant string) (release func(), _ error) {
+func (s *trials) beginTrial(ctx context.Context, tenant string) (release func(), _ error) {
 	if tenant == "" {
 		return func() {}, nil
 	}
-	if s.trials.Acquire(ctx, tenant) != nil {
+	if s.inProgress.Acquire(ctx, tenant) != nil {
 		return nil, Mistake{fmt.Errorf("a tenant has at most %d dry runs, traces and tests at "+
 			"once: try again", tenantTrials)}
 	}
-	return func() { s.trials.Release(tenant) }, nil
+	return func() { s.inProgress.Release(tenant) }, nil
 }
 
 // newDryRun returns a flow that has only a statement, as a flow of a tenant or of "" would have it.
-func (s *Flows) newDryRun(ctx context.Context, tenant, sql, profile string) (*running, error) {
+func (s *trials) newDryRun(ctx context.Context, tenant, sql, profile string) (*running, error) {
 	quota := new(lang.Quota)
 	if tenant != "" {
 		if len(sql) > tenantDefinition {
@@ -141,7 +151,7 @@ func (s *Flows) newDryRun(ctx context.Context, tenant, sql, profile string) (*ru
 	}
 	file := s.current.Load().base.baseOf(tenant)
 	f := &running{
-		Flow: &flowfile.Flow{Statement: statement}, s: s, source: file, tenant: tenant,
+		Flow: &flowfile.Flow{Statement: statement}, s: s.executor, source: file, tenant: tenant,
 		mount: file.mount, shadows: statement.NeedsShadows(),
 	}
 	if err := s.whyNoShadows(s.current.Load().things); f.shadows && err != nil {
@@ -152,7 +162,7 @@ func (s *Flows) newDryRun(ctx context.Context, tenant, sql, profile string) (*ru
 
 // Try applies a statement to a message, and sends nothing. Without a message it takes the next n
 // that the broker gets, until ctx ends. With a tenant it sees what a flow of that tenant would.
-func (s *Flows) Try(
+func (s *trials) Try(
 	ctx context.Context, tenant, sql, profile string, m *store.Message, n int,
 ) (all []Step, _ error) {
 	release, err := s.beginTrial(ctx, tenant)
@@ -202,7 +212,7 @@ func (s *Flows) Try(
 
 // Trace returns the next n things that the actions of a flow do on this machine, until ctx ends. A
 // later trace of the flow takes the place of an earlier one.
-func (s *Flows) Trace(ctx context.Context, name string, n int) (all []Step, _ error) {
+func (s *trials) Trace(ctx context.Context, name string, n int) (all []Step, _ error) {
 	f, err := s.find(name)
 	if err != nil {
 		return nil, err

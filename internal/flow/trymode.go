@@ -34,7 +34,7 @@ type ModeOutcome struct {
 }
 
 // TryMode runs a trial. It sends nothing.
-func (s *Flows) TryMode(
+func (s *trials) TryMode(
 	ctx context.Context, tenant string, trial ModeTrial,
 ) (out ModeOutcome, _ error) {
 	release, err := s.beginTrial(ctx, tenant)

@@ -68,7 +68,7 @@ func (f *running) selection(from, to int64) stream.Selection {
 
 // TryRange applies a statement to the messages of a stream, and sends nothing. It stops after a few
 // seconds. Its errors are a Mistake, or those of a stream.Reader.
-func (s *Flows) TryRange(
+func (s *trials) TryRange(
 	ctx context.Context, tenant, sql, profile string, r Range,
 ) (*RangeResult, error) {
 	q, err := s.newQuery(ctx, tenant, sql, profile)

@@ -66,8 +66,8 @@ func (u *unsent) take(id string) remains {
 }
 
 // closeMailbox closes the mailbox of an action that does not run again here.
-func (s *Flows) closeMailbox(id string) {
-	defer s.missBirths(id)
+func (s *mailboxes) closeMailbox(id string) {
+	defer s.births.missBirths(id)
 	r := s.unsent.take(id)
 	if r.c == nil {
 		return

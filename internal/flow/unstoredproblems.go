@@ -24,7 +24,7 @@ const maxUnstoredProblems = 500
 // unstoredProblems sends the events about problems that the store cannot take, for lack of room or
 // of a quorum. It calls the actions on this node, without their mailboxes, wherever those are.
 type unstoredProblems struct {
-	s       *Flows
+	s       *environment
 	ctx     context.Context
 	cancel  context.CancelFunc
 	sending sync.WaitGroup
@@ -40,7 +40,7 @@ type problemQueue struct {
 	cause string          // why the last attempt has failed; empty if it has not
 }
 
-func newUnstoredProblems(s *Flows) *unstoredProblems {
+func newUnstoredProblems(s *environment) *unstoredProblems {
 	u := &unstoredProblems{s: s, queues: make(map[string]*problemQueue)}
 	u.ctx, u.cancel = context.WithCancel(context.Background())
 	return u
@@ -196,7 +196,7 @@ type UnstoredProblem struct {
 
 // UnstoredProblems returns the actions that fail to send events from this node's memory.
 func (s *Flows) UnstoredProblems() (all []UnstoredProblem) {
-	u := s.events.unstored
+	u := s.executor.events.unstored
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for id, q := range u.queues {
