@@ -38,17 +38,17 @@ type Console struct {
 	alone    func(func() error) error
 	upgraded func() error
 	document *state.Document
-	current  atomic.Pointer[made]
+	current  atomic.Pointer[managed]
 	explain  bool // explain_to_client
 }
 
-// made is the content of the Document: the texts of a password file and a rules file.
-type made struct {
+// managed is the content of the Document: the texts of a password file and a rules file.
+type managed struct {
 	Users string `json:"users"`
 	Rules string `json:"rules"`
 }
 
-var managedJSON = state.JSON[made]{Version: format.Console}
+var managedJSON = state.JSON[managed]{Version: format.Console}
 
 // NewConsole returns a Console. alone calls a function while no reload runs. upgraded returns an
 // error while a node would ignore the Document.
@@ -212,7 +212,7 @@ func (c *Console) SetRules(text string, previous *string) error {
 	if _, _, err := compileRules(text); err != nil {
 		return err
 	}
-	return c.edit(func(m *made) error {
+	return c.edit(func(m *managed) error {
 		if previous != nil && *previous != m.Rules {
 			return ErrChanged
 		}
@@ -223,7 +223,7 @@ func (c *Console) SetRules(text string, previous *string) error {
 
 // ChangeUsers is Access.ChangeUsers for the users of the Console.
 func (c *Console) ChangeUsers(change func(auth.UserEditor) error) error {
-	return c.edit(func(m *made) error {
+	return c.edit(func(m *managed) error {
 		e := auth.EditText(ConsoleFile, []byte(m.Users))
 		if err := change(e); err != nil {
 			return err
@@ -234,7 +234,7 @@ func (c *Console) ChangeUsers(change func(auth.UserEditor) error) error {
 	})
 }
 
-func (c *Console) edit(change func(*made) error) error {
+func (c *Console) edit(change func(*managed) error) error {
 	if err := c.upgraded(); err != nil {
 		return err
 	}

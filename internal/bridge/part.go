@@ -78,7 +78,7 @@ type Bridges struct {
 
 	mu       sync.Mutex
 	cfg      *config.Config
-	made     map[string]stored
+	managed  map[string]stored
 	inactive map[string]error // of made
 	wanted   []*settings      // of cfg and made
 	running  map[string]*bridge
@@ -124,7 +124,7 @@ func (s *Bridges) change(edit func()) {
 	for _, b := range s.cfg.Bridges {
 		s.wanted = append(s.wanted, &settings{Bridge: b, room: roomOf(&b, s.cfg)})
 	}
-	s.planMade(keys)
+	s.planManaged(keys)
 	for _, cfg := range s.wanted {
 		cfg.network = s.o.Network
 	}
@@ -205,7 +205,7 @@ func (s *Bridges) Close(context.Context) error {
 func (s *Bridges) apply() error {
 	var errs []error
 	s.changed = false
-	if has := len(s.made) > 0; s.hasMade.Swap(has) != has {
+	if has := len(s.managed) > 0; s.hasMade.Swap(has) != has {
 		s.o.Changed()
 	}
 	next, needed := make(map[string]*settings, len(s.wanted)), s.sessions()

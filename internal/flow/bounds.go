@@ -116,7 +116,7 @@ func (d Definition) queues() int64 {
 }
 
 // actionsOf returns how many actions the flows of a tenant have together.
-func (m *made) actionsOf(tenant string) (n int64) {
+func (m *managed) actionsOf(tenant string) (n int64) {
 	for _, name := range namesOf(tenant, m.Flows) {
 		n += m.Flows[name].queues()
 	}

@@ -30,7 +30,7 @@ func TestTheCostOfAConnectorGrowsOnlyWithItsSize(t *testing.T) {
 		"wide":     {"type": "http", "url": "http://127.0.0.1:1", "other": wide},
 		"long key": {"type": "http", "url": "http://127.0.0.1:1", strings.Repeat("k", 9000): wide},
 	} {
-		m := newMade()
+		m := newManaged()
 		m.Connectors["c"] = keys
 		m.Flows["f"] = Definition{SQL: "SELECT * FROM 'a'", Actions: []Keys{{"connector": "c"}}}
 		var err error
@@ -66,7 +66,7 @@ func TestAFloodOfEventsCostsOnlyItsTenant(t *testing.T) {
 
 func TestAFullBrokerRefusesOnlyTheTenantsWithManyFlows(t *testing.T) {
 	t.Parallel()
-	m := newMade()
+	m := newManaged()
 	for i := range allTenantsItems {
 		m.Flows[fmt.Sprint("t", i/tenantItems, "+f", i)] = Definition{}
 	}

@@ -23,7 +23,7 @@ type encoding struct {
 	rest  []byte // This is the text without the flows.
 }
 
-func (c *codec) Decode(text []byte) (*made, error) {
+func (c *codec) Decode(text []byte) (*managed, error) {
 	last := c.last.Load()
 	if last == nil || !bytes.Equal(text, last.text) {
 		return c.secrets.open(managedJSON.Decode(text))
@@ -34,7 +34,7 @@ func (c *codec) Decode(text []byte) (*made, error) {
 }
 
 // Encode returns the Document in the earliest version that can hold it.
-func (c *codec) Encode(m *made) ([]byte, error) {
+func (c *codec) Encode(m *managed) ([]byte, error) {
 	last := cmp.Or(c.last.Load(), new(encoding))
 	flows, err := last.flows.With(m.Flows)
 	if err != nil {

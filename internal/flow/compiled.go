@@ -16,14 +16,14 @@ import (
 type digest = [sha256.Size]byte
 
 // inputsOf returns a digest of all that the compiled flow of a tenant depends on.
-func (m *made) inputsOf(flow string, hosts allowedHosts) digest {
+func (m *managed) inputsOf(flow string, hosts allowedHosts) digest {
 	return m.digestOf(flow, hosts.tenants)
 }
 
 // inputsOfOwn is made.inputsOf for a flow of the broker itself, which also depends on the file and
 // on schemas.
 func (now *inForce) inputsOfOwn(flow string) digest {
-	m := now.made
+	m := now.managed
 	return m.digestOf(flow, now.hosts.broker, now.base.sum[:], m.schemasIn(m.Flows[flow]))
 }
 
@@ -31,7 +31,7 @@ func (now *inForce) inputsOfOwn(flow string) digest {
 // definitions. Then those that are unchanged need no digest.
 func (now *inForce) hasSettingOf(old *inForce) bool {
 	setting := func(of *inForce) []any {
-		m := of.made
+		m := of.managed
 		return []any{
 			of.base.sum, of.hosts.broker, of.hosts.tenants,
 			m.Connectors, m.Sealed, m.Schemas, m.TopicRules,
@@ -40,14 +40,14 @@ func (now *inForce) hasSettingOf(old *inForce) bool {
 	return now.file == old.file && reflect.DeepEqual(setting(now), setting(old))
 }
 
-// runsAsMade reports whether a flow runs, and has this definition of an operator.
-func (now *inForce) runsAsMade(name string, d Definition) bool {
+// runsAsManaged reports whether a flow runs, and has this definition of an operator.
+func (now *inForce) runsAsManaged(name string, d Definition) bool {
 	f := now.flows[name]
 	return f != nil && f.problem == nil && reflect.DeepEqual(f.definition, &d)
 }
 
 // digestOf returns a digest of a flow, its connectors, and some further inputs.
-func (m *made) digestOf(flow string, inputs ...any) digest {
+func (m *managed) digestOf(flow string, inputs ...any) digest {
 	d := m.Flows[flow]
 	inputs = append(inputs, d, m.TopicRules[flow].Connectors)
 	for _, action := range append(slices.Clip(d.Actions), d.ErrorAction) {
@@ -127,7 +127,7 @@ type compiler struct {
 
 // takeCompiled removes the flow of a tenant from the cache, or compiles it. The caller owns it.
 func (s *compiler) takeCompiled(
-	m *made, name string, hosts allowedHosts, maxBytes int64,
+	m *managed, name string, hosts allowedHosts, maxBytes int64,
 ) *compiledFlow {
 	inputs := m.inputsOf(name, hosts)
 	cached := s.compiled.swap(name, nil)
@@ -145,7 +145,7 @@ func (s *compiler) takeCompiled(
 // borrow returns a compiled flow for a check. The caller calls release unless there is an error.
 // The result for a tenant's flow then stays in the cache, also an error.
 func (s *compiler) borrow(
-	m *made, name string, file *source, maxBytes int64,
+	m *managed, name string, file *source, maxBytes int64,
 ) (from *source, release func(), err error) {
 	if ownerOf(name) == "" {
 		from, err = s.compile(m, name, file, allowedHosts{}, 0)
@@ -160,7 +160,7 @@ func (s *compiler) borrow(
 }
 
 // compileAhead fills the cache with the flows of tenants that are new or changed in a Document.
-func (s *compiler) compileAhead(m *made) {
+func (s *compiler) compileAhead(m *managed) {
 	now := s.current.Load()
 	if now.flows == nil { // The flows have not started.
 		return
@@ -173,8 +173,8 @@ func (s *compiler) compileAhead(m *made) {
 }
 
 // draft returns a copy of the flows and connectors, to try a change on.
-func (m *made) draft() *made {
-	next := newMade()
+func (m *managed) draft() *managed {
+	next := newManaged()
 	maps.Copy(next.Flows, m.Flows)
 	maps.Copy(next.Connectors, m.Connectors)
 	maps.Copy(next.Sealed, m.Sealed)
@@ -182,9 +182,9 @@ func (m *made) draft() *made {
 	return next
 }
 
-// compile is made.compile for a flow that this broker is to run.
+// compile is managed.compile for a flow that this broker is to run.
 func (s *compiler) compile(
-	m *made, name string, file *source, hosts allowedHosts, maxBytes int64,
+	m *managed, name string, file *source, hosts allowedHosts, maxBytes int64,
 ) (*source, error) {
 	from, err := m.compile(name, file, hosts, maxBytes)
 	if err != nil {

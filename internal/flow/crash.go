@@ -70,7 +70,7 @@ func labelConnectorsOf(tenant string) func(name string, create func()) {
 func pauses(crashes []int64) bool { return len(crashes) >= 2 }
 
 // addCrash notes a crash, at a time in milliseconds since 1970. A second call changes nothing.
-func (m *made) addCrash(key string, at int64) {
+func (m *managed) addCrash(key string, at int64) {
 	before := m.Crashes[key]
 	if pauses(before) || slices.Contains(before, at) {
 		return
@@ -83,14 +83,14 @@ func (m *made) addCrash(key string, at int64) {
 }
 
 // forgetCrashes removes the crashes whose keys have a prefix.
-func (m *made) forgetCrashes(prefix string) {
+func (m *managed) forgetCrashes(prefix string) {
 	maps.DeleteFunc(m.Crashes,
 		func(key string, _ []int64) bool { return strings.HasPrefix(key, prefix) })
 }
 
 // resumeCrashed lets the actions of a flow run again. Their last crash still counts, so the next
 // one pauses them. f may be nil.
-func (m *made) resumeCrashed(f *running) {
+func (m *managed) resumeCrashed(f *running) {
 	if f == nil {
 		return
 	}
@@ -105,8 +105,8 @@ func (m *made) resumeCrashed(f *running) {
 
 // isPausedByCrashes reports whether the Document has two crashes of an action.
 func (now *inForce) isPausedByCrashes(r *runner) bool {
-	return len(now.made.Crashes) > 0 && slices.ContainsFunc(r.crashKeys,
-		func(key string) bool { return pauses(now.made.Crashes[key]) })
+	return len(now.managed.Crashes) > 0 && slices.ContainsFunc(r.crashKeys,
+		func(key string) bool { return pauses(now.managed.Crashes[key]) })
 }
 
 // hasCrashed reports whether an action must wait because of crashes. It also waits until its last
@@ -162,7 +162,7 @@ func (s *Flows) recordCrashes() {
 	if len(crashes) == 0 {
 		return
 	}
-	add := func(m *made, _ *source) error {
+	add := func(m *managed, _ *source) error {
 		for key, times := range crashes {
 			for _, at := range times {
 				m.addCrash(key, at)

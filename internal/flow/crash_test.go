@@ -178,7 +178,7 @@ func TestOnlyTheGoroutineAtFaultNamesAnAction(t *testing.T) {
 
 func TestCrashesCountOnceAndWithinADay(t *testing.T) {
 	t.Parallel()
-	m := newMade()
+	m := newManaged()
 	const key = "action/f/c"
 	later := 2 + crashWindow.Milliseconds()
 	for _, at := range []int64{1, 1, later, later} {

@@ -29,7 +29,7 @@ type editor struct {
 	tenantEdit    turns.Slots // All tenants share one slot, for changing the Document.
 }
 
-func (s *editor) recall() (*made, error) {
+func (s *editor) recall() (*managed, error) {
 	text, err := s.document.Read()
 	if err != nil {
 		return nil, err
@@ -38,8 +38,8 @@ func (s *editor) recall() (*made, error) {
 }
 
 // edit changes the Document, and puts it in force.
-func (s *editor) edit(change func(m *made, file *source) error) error {
-	return state.Edit(s.document, &s.codec, func(m *made) error {
+func (s *editor) edit(change func(m *managed, file *source) error) error {
+	return state.Edit(s.document, &s.codec, func(m *managed) error {
 		return change(m, s.current.Load().base)
 	})
 }
@@ -53,7 +53,7 @@ func (s *editor) SetFlow(name string, d Definition) error {
 	if err := s.checkModeLevel(); err != nil && d.HasMode() {
 		return err
 	}
-	err := s.set(name, d, func(m *made, file *source, t *broker.Tenant) error {
+	err := s.set(name, d, func(m *managed, file *source, t *broker.Tenant) error {
 		if _, isRule := m.TopicRules[name]; isRule {
 			return errIsTopicRule
 		}
@@ -80,7 +80,7 @@ func (now *inForce) checkRuns(name string) error {
 // checkSaved compiles a flow that was put into m, and checks the rights of its user. It returns the
 // flow's statement. t is the flow's tenant, or nil.
 func (s *editor) checkSaved(
-	m *made, name string, file *source, t *broker.Tenant,
+	m *managed, name string, file *source, t *broker.Tenant,
 ) (*lang.Statement, error) {
 	if err := m.checkKeys(name); err != nil { // nobody could check its actions
 		return nil, Mistake{err}
@@ -106,10 +106,10 @@ func (s *editor) checkSaved(
 // DeleteFlow removes a flow, with the messages that wait for it and its dead letters. If the flow
 // is that of a topic rule, the rule goes too.
 func (s *editor) DeleteFlow(name string) error {
-	return s.editOf(name, func(m *made, file *source) error { return m.deleteFlow(name, file) })
+	return s.editOf(name, func(m *managed, file *source) error { return m.deleteFlow(name, file) })
 }
 
-func (m *made) deleteFlow(name string, file *source) error {
+func (m *managed) deleteFlow(name string, file *source) error {
 	if file.Flows[name] == nil {
 		delete(m.Paused, name)
 		m.forgetCrashes(actionCrashKey(name, ""))
@@ -124,7 +124,7 @@ func (m *made) deleteFlow(name string, file *source) error {
 // SetPaused makes a flow queue its messages instead of sending them, or ends that. Its end also
 // resumes the actions that have paused after crashes.
 func (s *editor) SetPaused(name string, paused bool) error {
-	return s.editOf(name, func(m *made, file *source) error {
+	return s.editOf(name, func(m *managed, file *source) error {
 		if _, known := m.Flows[name]; !known && file.Flows[name] == nil {
 			return ErrUnknown
 		}
@@ -153,7 +153,7 @@ func (s *editor) SetConnectorAs(isAdmin bool, name string, keys Keys) error {
 	} else if err != nil {
 		return Mistake{err} // so that the operator reads what to do
 	}
-	return s.set(name, keys, func(m *made, file *source, _ *broker.Tenant) error {
+	return s.set(name, keys, func(m *managed, file *source, _ *broker.Tenant) error {
 		if file.Types[name] != "" {
 			return ErrInFile
 		}
@@ -181,7 +181,7 @@ func (s *editor) SetConnectorAs(isAdmin bool, name string, keys Keys) error {
 
 // DeleteConnector removes a connector that no flow uses.
 func (s *editor) DeleteConnector(name string) error {
-	return s.editOf(name, func(m *made, file *source) error {
+	return s.editOf(name, func(m *managed, file *source) error {
 		if users := m.users(name); len(users) > 0 {
 			for i := range users {
 				users[i] = shortName(users[i])

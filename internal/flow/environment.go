@@ -17,7 +17,7 @@ type inForce struct {
 	base       *source // the file, with the schemas of the API
 	broken     []error // about schemas and validations of the API
 	hosts      allowedHosts
-	made       *made
+	managed    *managed
 	flows      map[string]*running
 	runners    map[string]*runner // by the ids of their mailboxes
 	validators []*validator

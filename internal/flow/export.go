@@ -9,7 +9,7 @@ import (
 
 // Export returns what operators have made as a flow_file, by its name. Comments say what it lacks.
 func (s *Flows) Export() (map[string]string, error) {
-	m := s.current.Load().made
+	m := s.current.Load().managed
 	if m.isEmpty() {
 		return nil, nil
 	}

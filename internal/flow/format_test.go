@@ -15,7 +15,7 @@ import (
 )
 
 func TestFlowsOfTheAPIKeepTheirFormat(t *testing.T) {
-	golden.Document(t, "flows", madeVersion, func(text []byte) ([]byte, error) {
+	golden.Document(t, "flows", managedVersion, func(text []byte) ([]byte, error) {
 		m, err := managedJSON.Decode(text)
 		if err != nil {
 			return nil, err
@@ -59,7 +59,7 @@ func TestDeadLettersKeepTheirFormat(t *testing.T) {
 func TestMailboxesKeepTheirFormat(t *testing.T) {
 	now := fmt.Sprintf("table %s\nname %d characters, in a cluster beginning with %c\n"+
 		"sessions %s\ndead letters %s\nretries %s\nflows %s %s\n",
-		table, nameLength, clusterMark, mailboxIDs, deadTopics, retryTopics, madeTable, Document)
+		table, nameLength, clusterMark, mailboxIDs, deadTopics, retryTopics, managedTable, Document)
 	name := fmt.Sprintf("mailboxes-%d.txt", nameVersion)
 	if was := string(golden.Read(t, name, []byte(now))); was != now {
 		t.Errorf("got\n%swant\n%s", now, was)

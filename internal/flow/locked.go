@@ -51,7 +51,7 @@ func (d Definition) forStandIn(connector string) Definition {
 }
 
 // checkKeys returns an error if a flow uses a connector that no key has opened.
-func (m *made) checkKeys(flow string) error {
+func (m *managed) checkKeys(flow string) error {
 	for _, id := range m.locked() {
 		if m.uses(flow, id) {
 			return lockedError(id)

@@ -124,7 +124,8 @@ type source struct {
 func New(o Options) *Flows {
 	env := &environment{o: o}
 	empty := &source{File: new(flowfile.File)}
-	env.current.Store(&inForce{file: empty, base: empty, made: new(made), wanted: new(wanted)})
+	env.current.Store(&inForce{file: empty, base: empty, managed: new(managed),
+		wanted: new(wanted)})
 
 	s := &Flows{environment: env}
 	s.births = &birthIndex{environment: env}
@@ -139,7 +140,7 @@ func New(o Options) *Flows {
 	s.editor = &editor{environment: env, executor: s.executor, compiler: s.compiler}
 	s.editor.tenantChanges.SetLimits(0, 1)
 	s.editor.tenantEdit.SetLimits(1, 0)
-	local := state.Value{Store: o.Broker.Store, Table: madeTable, Key: Document}
+	local := state.Value{Store: o.Broker.Store, Table: managedTable, Key: Document}
 	s.editor.document = state.New(o.Shared, state.Named(Document), local, s.Use)
 	s.editor.secrets = &secrets{environment: env, edit: s.editor.edit, change: s.change,
 		keys: cmp.Or(o.Keys, new(keyring.Ring)), wake: make(chan struct{}, 1)}
@@ -169,7 +170,7 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 		return p, config.Errors{}.Add(err, at.File, at.Line, "flow_file")
 	}
 	if file.sum != now.file.sum {
-		if err := now.breaks(now.made, file); err != nil {
+		if err := now.breaks(now.managed, file); err != nil {
 			file.Close()
 			return p, config.Errors{}.Add(
 				fmt.Errorf("in the console, first change or delete %w", err),
@@ -252,20 +253,20 @@ func (s *Flows) Start() (err error) {
 	s.executor.events.start()
 	crashes := s.watchCrashes()
 	s.change(func(next *inForce) {
-		var m *made
+		var m *managed
 		if m, err = s.editor.recall(); err == nil {
-			next.made, next.unrecorded, s.started = m, crashes, true
+			next.managed, next.unrecorded, s.started = m, crashes, true
 		}
 	})
 	if err != nil {
 		return fmt.Errorf("the flows that operators created: %w", err)
 	}
 	if s.clustered && !s.editor.document.Shared() {
-		if m := s.current.Load().made; !m.isEmpty() {
+		if m := s.current.Load().managed; !m.isEmpty() {
 			// the broker was alone before, and the others need them, too
 			// without one they are sealed later
 			key, _ := s.editor.secrets.keys.Key(context.Background())
-			if err := s.editor.edit(func(m *made,
+			if err := s.editor.edit(func(m *managed,
 				_ *source) error {
 				return m.seal(key)
 			}); err != nil {
@@ -353,7 +354,7 @@ func (s *Flows) plan(next, old *inForce) {
 	}
 	next.tenantActions = make(map[string]int64)
 	hasSameSetting := next.hasSettingOf(old)
-	for name, d := range next.made.Flows {
+	for name, d := range next.managed.Flows {
 		next.tenantActions[ownerOf(name)] += d.queues()
 		if next.flows[name] != nil {
 			s.o.Log.Warn("Flow " + name + " from the console is not running: flow_file has this " +
@@ -361,10 +362,10 @@ func (s *Flows) plan(next, old *inForce) {
 			continue
 		}
 		f := before[name]
-		if !hasSameSetting || !old.runsAsMade(name, d) {
-			f = s.planMade(next, name, f)
+		if !hasSameSetting || !old.runsAsManaged(name, d) {
+			f = s.planManaged(next, name, f)
 		}
-		f.disabled.Store(next.made.TopicRules[name].Rule.Disabled)
+		f.disabled.Store(next.managed.TopicRules[name].Rule.Disabled)
 		next.flows[name] = f
 	}
 	for _, f := range next.flows {
@@ -383,9 +384,9 @@ func (s *Flows) plan(next, old *inForce) {
 	}
 }
 
-// planMade returns the flow with a name that an operator has made. That is before, which may be
+// planManaged returns the flow with a name that an operator has made. That is before, which may be
 // nil, if nothing has changed for it.
-func (s *Flows) planMade(next *inForce, name string, before *running) *running {
+func (s *Flows) planManaged(next *inForce, name string, before *running) *running {
 	c := new(compiledFlow)
 	switch {
 	case ownerOf(name) == "":
@@ -393,13 +394,13 @@ func (s *Flows) planMade(next *inForce, name string, before *running) *running {
 		if before != nil && before.problem == nil && before.inputs == c.inputs {
 			return before
 		}
-		c.from, c.err = s.compiler.compile(next.made, name, next.base, next.hosts, 0)
-	case before != nil && before.inputs == next.made.inputsOf(name, next.hosts):
+		c.from, c.err = s.compiler.compile(next.managed, name, next.base, next.hosts, 0)
+	case before != nil && before.inputs == next.managed.inputsOf(name, next.hosts):
 		return before
 	default:
-		c = s.compiler.takeCompiled(next.made, name, next.hosts, 0)
+		c = s.compiler.takeCompiled(next.managed, name, next.hosts, 0)
 	}
-	d := next.made.Flows[name]
+	d := next.managed.Flows[name]
 	if c.err != nil {
 		s.o.Log.Error("Flow " + name + " is not running: " + c.err.Error() + ".")
 		return &running{
@@ -461,7 +462,7 @@ func (s *Flows) Use(text []byte) error {
 	}
 	s.compiler.compileAhead(m)
 	return s.o.Alone(func() error {
-		s.change(func(next *inForce) { next.made = m })
+		s.change(func(next *inForce) { next.managed = m })
 		s.editor.secrets.look()
 		return nil
 	})

@@ -40,7 +40,7 @@ type ConnectorForm struct {
 
 // ConnectorForm returns the keys of a connector of the API that are known to be no secret.
 func (s *trials) ConnectorForm(name string) (ConnectorForm, error) {
-	keys, known := s.current.Load().made.Connectors[name]
+	keys, known := s.current.Load().managed.Connectors[name]
 	if !known {
 		return ConnectorForm{}, ErrUnknown
 	}

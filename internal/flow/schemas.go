@@ -40,7 +40,7 @@ type Definitions struct {
 
 // Definitions returns those in force. The caller must not change them.
 func (s *Flows) Definitions() Definitions {
-	m := s.current.Load().made
+	m := s.current.Load().managed
 	return Definitions{m.Schemas, m.Validations}
 }
 
@@ -50,7 +50,7 @@ func (s *Flows) Inactive() []error { return s.current.Load().broken }
 // SetSchema adds a schema, or replaces it.
 func (s *editor) SetSchema(name string, d SchemaDefinition) error {
 	d.Text = strings.TrimPrefix(d.Text, "\ufeff")
-	return s.define(func(m *made, now *inForce) error {
+	return s.define(func(m *managed, now *inForce) error {
 		m.Schemas[name] = d
 		_, err := d.compile(name, now.file)
 		return err
@@ -59,7 +59,7 @@ func (s *editor) SetSchema(name string, d SchemaDefinition) error {
 
 // DeleteSchema removes a schema that nothing uses.
 func (s *editor) DeleteSchema(name string) error {
-	return s.define(func(m *made, now *inForce) error {
+	return s.define(func(m *managed, now *inForce) error {
 		if err := state.Remove(m.Schemas, name, now.file.Schemas[name] != nil); err != nil {
 			return err
 		}
@@ -72,7 +72,7 @@ func (s *editor) DeleteSchema(name string) error {
 
 // SetValidation adds a validation, or replaces it.
 func (s *editor) SetValidation(name string, d ValidationDefinition) error {
-	return s.define(func(m *made, now *inForce) error {
+	return s.define(func(m *managed, now *inForce) error {
 		m.Validations[name] = d
 		_, err := m.validation(name, now.base)
 		return err
@@ -81,19 +81,19 @@ func (s *editor) SetValidation(name string, d ValidationDefinition) error {
 
 // DeleteValidation removes a validation.
 func (s *editor) DeleteValidation(name string) error {
-	return s.define(func(m *made, now *inForce) error {
+	return s.define(func(m *managed, now *inForce) error {
 		return state.Remove(m.Validations, name, now.file.hasValidation(name))
 	})
 }
 
 // define is edit for what an earlier release does not know.
-func (s *editor) define(change func(*made, *inForce) error) error {
+func (s *editor) define(change func(*managed, *inForce) error) error {
 	if s.clustered {
 		if err := s.o.Cluster.Upgraded(); err != nil {
 			return err
 		}
 	}
-	return s.edit(func(m *made, _ *source) error { return change(m, s.current.Load()) })
+	return s.edit(func(m *managed, _ *source) error { return change(m, s.current.Load()) })
 }
 
 func (d SchemaDefinition) compile(name string, file *source) (*schema.Schema, error) {
@@ -113,7 +113,7 @@ func (s *source) hasValidation(name string) bool {
 }
 
 // validation returns a source with one validation.
-func (m *made) validation(name string, base *source) (*source, error) {
+func (m *managed) validation(name string, base *source) (*source, error) {
 	if base.hasValidation(name) {
 		return nil, ErrInFile
 	}
@@ -126,7 +126,7 @@ func (m *made) validation(name string, base *source) (*source, error) {
 }
 
 // schemasIn returns the schemas that a definition may name. Only their changes restart it.
-func (m *made) schemasIn(definition any) map[string]SchemaDefinition {
+func (m *managed) schemasIn(definition any) map[string]SchemaDefinition {
 	text, some := fmt.Sprint(definition), maps.Clone(m.Schemas)
 	maps.DeleteFunc(some,
 		func(name string, _ SchemaDefinition) bool { return !strings.Contains(text, name) })
@@ -135,13 +135,15 @@ func (m *made) schemasIn(definition any) map[string]SchemaDefinition {
 
 // compile returns a file with the schemas of m, a source for each validation of m, and what is
 // wrong with the rest. It reuses the schemas in force.
-func (now *inForce) compile(m *made, file *source) (base *source, each []*source, broken []error) {
+func (now *inForce) compile(
+	m *managed, file *source,
+) (base *source, each []*source, broken []error) {
 	base = &source{File: new(*file.File), sum: file.sum}
 	base.Schemas = make(map[string]*schema.Schema)
 	maps.Copy(base.Schemas, file.Schemas)
 	for _, name := range slices.Sorted(maps.Keys(m.Schemas)) {
 		d, old := m.Schemas[name], now.base.Schemas[name]
-		if d == now.made.Schemas[name] && file == now.file && old != file.Schemas[name] {
+		if d == now.managed.Schemas[name] && file == now.file && old != file.Schemas[name] {
 			base.Schemas[name] = old
 		} else if compiled, err := d.compile(name, file); err != nil {
 			broken = append(broken, unusable("schema", name, err))
@@ -177,7 +179,7 @@ func unusable(kind, name string, err error) error {
 
 // breaks returns an error about something of m that works now, but would not with a file. The file
 // may replace schemas, validations, and flows whose queues it takes over.
-func (now *inForce) breaks(m *made, file *source) error {
+func (now *inForce) breaks(m *managed, file *source) error {
 	base, _, broken := now.compile(m, file)
 	for _, err := range broken {
 		if !errors.Is(err, ErrReplaced) && !slices.ContainsFunc(now.broken,
@@ -216,7 +218,7 @@ func (f *running) checkReplacement(by *flowfile.Flow) error {
 // planValidations gives next its schemas and validations. Those that stay keep their counters.
 func (s *Flows) planValidations(next, old *inForce) {
 	var each []*source
-	next.base, each, next.broken = old.compile(next.made, next.file)
+	next.base, each, next.broken = old.compile(next.managed, next.file)
 	next.validators = nil
 	for _, from := range append([]*source{next.file}, each...) {
 		for _, v := range from.Validations {

@@ -44,10 +44,10 @@ func describe(keys Keys) (s sealed) {
 }
 
 // plain returns the names of the connectors that are not sealed.
-func (m *made) plain() []string { return without(m.Connectors, m.Sealed) }
+func (m *managed) plain() []string { return without(m.Connectors, m.Sealed) }
 
 // locked returns the names of the connectors that no key has opened.
-func (m *made) locked() []string { return without(m.Sealed, m.Connectors) }
+func (m *managed) locked() []string { return without(m.Sealed, m.Connectors) }
 
 func without[A, B any](all map[string]A, others map[string]B) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
@@ -57,7 +57,7 @@ func without[A, B any](all map[string]A, others map[string]B) []string {
 }
 
 // seal encrypts the plain connectors. Without a key it does nothing.
-func (m *made) seal(key string) (err error) {
+func (m *managed) seal(key string) (err error) {
 	if key == "" {
 		return nil
 	}
@@ -72,7 +72,7 @@ func (m *made) seal(key string) (err error) {
 }
 
 // opened returns a copy with the connectors that one of some keys decrypts.
-func (m *made) opened(keys []string) *made {
+func (m *managed) opened(keys []string) *managed {
 	next := *m
 	next.Connectors = maps.Clone(m.Connectors)
 	for _, name := range m.locked() {
@@ -84,10 +84,10 @@ func (m *made) opened(keys []string) *made {
 }
 
 // encode returns the Document, in the earliest version that can hold it.
-func (m *made) encode() ([]byte, error) { return new(codec).Encode(m) }
+func (m *managed) encode() ([]byte, error) { return new(codec).Encode(m) }
 
 // encodeWithoutFlows is encode with null in place of the flows.
-func (m *made) encodeWithoutFlows() ([]byte, error) {
+func (m *managed) encodeWithoutFlows() ([]byte, error) {
 	needsLatest := len(m.TopicRules) > 0
 	for _, d := range m.Flows {
 		needsLatest = needsLatest || d.HasMode()
@@ -104,7 +104,7 @@ func (m *made) encodeWithoutFlows() ([]byte, error) {
 	if !needsLatest {
 		return statelessVersion.Marshal(stored)
 	}
-	return madeVersion.Marshal(stored)
+	return managedVersion.Marshal(stored)
 }
 
 // Locked returns the names of the connectors in a Document that none of the keys decrypts.

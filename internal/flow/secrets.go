@@ -43,7 +43,7 @@ type Cluster interface {
 type secrets struct {
 	*environment
 	// edit changes the Document, and change what is in force.
-	edit   func(change func(m *made, file *source) error) error
+	edit   func(change func(m *managed, file *source) error) error
 	change func(edit func(next *inForce))
 
 	keys    *keyring.Ring
@@ -75,7 +75,7 @@ func (c *secrets) look() {
 }
 
 // open decrypts the connectors of a Document.
-func (c *secrets) open(m *made, err error) (*made, error) {
+func (c *secrets) open(m *managed, err error) (*managed, error) {
 	if err == nil && len(m.Connectors) > 0 {
 		c.sawPlain.Store(true)
 	}
@@ -123,7 +123,7 @@ var errLater = errors.New("the conversion waits for other nodes")
 
 // unlock opens the connectors whose keys were missing, if the file or another node has them now.
 func (c *secrets) unlock(ctx context.Context) error {
-	m := c.current.Load().made
+	m := c.current.Load().managed
 	if len(m.locked()) == 0 {
 		_, err := c.keys.Add()
 		return err
@@ -132,11 +132,11 @@ func (c *secrets) unlock(ctx context.Context) error {
 	keys := c.keys.All()
 	if len(m.opened(keys).locked()) < len(m.locked()) {
 		err = errors.Join(err, c.o.Alone(func() error {
-			c.change(func(next *inForce) { next.made = next.made.opened(keys) })
+			c.change(func(next *inForce) { next.managed = next.managed.opened(keys) })
 			return nil
 		}))
 	}
-	for _, name := range c.current.Load().made.locked() {
+	for _, name := range c.current.Load().managed.locked() {
 		err = errors.Join(err, lockedError(name))
 	}
 	return err
@@ -152,14 +152,14 @@ func (c *secrets) convert(ctx context.Context) error {
 	if c.keys.File() == "" {
 		return nil
 	}
-	if plain := c.current.Load().made.plain(); len(plain) > 0 {
+	if plain := c.current.Load().managed.plain(); len(plain) > 0 {
 		key, err := c.keys.Key(ctx)
 		if key == "" && err == nil {
 			c.unsealed.Store("")
 			return errLater
 		}
 		if err == nil {
-			err = c.edit(func(m *made, _ *source) error { return m.seal(key) })
+			err = c.edit(func(m *managed, _ *source) error { return m.seal(key) })
 		}
 		if err != nil {
 			c.unsealed.Store("its secrets are stored as plain text: " + err.Error())
@@ -185,7 +185,7 @@ func (c *secrets) purge(ctx context.Context) error {
 	}
 	// In a cluster the store has a Document only if the broker was alone before.
 	in := c.o.Broker.Store()
-	text, found, err := in.Get(madeTable, Document)
+	text, found, err := in.Get(managedTable, Document)
 	if err != nil || !found {
 		return err
 	}
@@ -195,7 +195,7 @@ func (c *secrets) purge(ctx context.Context) error {
 		return errLater
 	}
 	if p, ok := in.(purger); ok {
-		if err := p.Purge(ctx, madeTable, Document); err != nil {
+		if err := p.Purge(ctx, managedTable, Document); err != nil {
 			return fmt.Errorf("their plain text may still be in the files of the store: %w", err)
 		}
 	}
@@ -204,13 +204,13 @@ func (c *secrets) purge(ctx context.Context) error {
 }
 
 // sealStored seals the Document in the store of a cluster. Only the owner of its shard succeeds.
-func (c *secrets) sealStored(ctx context.Context, m *made) bool {
+func (c *secrets) sealStored(ctx context.Context, m *managed) bool {
 	key, _ := c.keys.Key(ctx) // then there is none
 	if !c.clustered || key == "" || m.seal(key) != nil {
 		return false
 	}
 	text, err := m.encode()
 	return err == nil && state.Commit(c.o.Broker.Store(), func(tx *store.Tx) error {
-		return tx.Put(madeTable, Document, text)
+		return tx.Put(managedTable, Document, text)
 	}) == nil
 }

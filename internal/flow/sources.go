@@ -97,7 +97,7 @@ func (q sourceQueue) IsShort() bool { return !q.r.f.s.o.Broker.HasRoom() }
 
 // HasRoom implements source.Queue.
 func (q sourceQueue) HasRoom() bool {
-	if q.r.f.s.current.Load().made.Paused[q.r.f.name] || q.IsShort() {
+	if q.r.f.s.current.Load().managed.Paused[q.r.f.name] || q.IsShort() {
 		return false
 	}
 	session, ok := q.r.f.s.o.Broker.Session(q.r.id, "")

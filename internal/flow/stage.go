@@ -131,7 +131,7 @@ func (s *stageRun) mayWork() bool {
 	if f.standsStill() { // The clients of a suspended tenant cannot send.
 		s.resume()
 	}
-	if now.made.Paused[f.name] || now.hasCrashed(s.r) || f.standsStill() {
+	if now.managed.Paused[f.name] || now.hasCrashed(s.r) || f.standsStill() {
 		s.noteLag(s.w.jobsWithoutWaiting())
 		return false
 	}

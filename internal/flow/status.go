@@ -327,13 +327,13 @@ func (now *inForce) list(names []string) (all []Status) {
 		f, problem := now.flows[name], now.flows[name].problem
 		one := Status{
 			Name: name, InFile: f.definition == nil, Topics: []string{}, Actions: []ActionStatus{},
-			Paused: now.made.Paused[name], TopicRule: now.made.stateOfRule(name),
+			Paused: now.managed.Paused[name], TopicRule: now.managed.stateOfRule(name),
 		}
 		if problem == nil {
 			one.Topics, one.Letters = f.Statement.Topics(), waiting(&f.dead.c)
 			one.Keys, one.Hint = f.stage.keyCounts(), cmp.Or(f.Mode.Hint(), f.stage.currentHint())
 			if problem = f.checkUser(); problem == nil && !one.InFile {
-				problem = now.made.checkKeys(name)
+				problem = now.managed.checkKeys(name)
 			}
 			if problem == nil && f.dead.full() {
 				problem = errLettersFull
@@ -398,10 +398,10 @@ func (s *Flows) Connectors(tenant string) (all []Connector) {
 	for name, kind := range now.file.baseOf(tenant).Types {
 		all = append(all, Connector{Name: name, Type: kind, InFile: true})
 	}
-	for _, name := range now.made.connectorsOf(tenant) {
-		c, sealed := now.made.Sealed[name]
+	for _, name := range now.managed.connectorsOf(tenant) {
+		c, sealed := now.managed.Sealed[name]
 		one := Connector{Name: shortName(name)}
-		if keys, open := now.made.Connectors[name]; open {
+		if keys, open := now.managed.Connectors[name]; open {
 			c, one.Product = describe(keys), productOf(keys).Name
 		} else {
 			one.Problem = lockedError(name).Error()

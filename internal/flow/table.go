@@ -52,10 +52,10 @@ func (s *trials) openConnector(name string) (_ *source, done func(), _ error) {
 	if tenant == "" && now.file.Connectors[name] != nil {
 		return now.file, func() {}, nil
 	}
-	if slices.Contains(now.made.locked(), name) {
+	if slices.Contains(now.managed.locked(), name) {
 		return nil, nil, Mistake{errors.New("the connector cannot be decrypted: save it again")}
 	}
-	keys, found := now.made.Connectors[name]
+	keys, found := now.managed.Connectors[name]
 	if !found {
 		return nil, nil, ErrUnknown
 	}

@@ -103,27 +103,27 @@ func namesOf[T any](tenant string, all map[string]T) (names []string) {
 	return names
 }
 
-func (m *made) connectorsOf(tenant string) []string {
+func (m *managed) connectorsOf(tenant string) []string {
 	all := append(namesOf(tenant, m.Connectors), namesOf(tenant, m.Sealed)...)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
 // itemsOf returns how many flows and connectors a tenant has.
-func (m *made) itemsOf(tenant string) int {
+func (m *managed) itemsOf(tenant string) int {
 	return len(namesOf(tenant, m.Flows)) + len(m.connectorsOf(tenant))
 }
 
 // set is edit for saving a flow or a connector. If that is a tenant's, change gets the tenant.
 func (s *editor) set(
-	name string, definition any, change func(m *made, file *source, t *broker.Tenant) error,
+	name string, definition any, change func(m *managed, file *source, t *broker.Tenant) error,
 ) error {
 	tenant := ownerOf(name)
 	if err := checkDefinition(tenant, definition); err != nil {
 		return err
 	}
 	if tenant == "" {
-		return s.edit(func(m *made, file *source) error { return change(m, file, nil) })
+		return s.edit(func(m *managed, file *source) error { return change(m, file, nil) })
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
@@ -139,8 +139,8 @@ func (s *editor) set(
 	defer s.compiler.compiled.discard(tenant)
 	// This fills the cache. Only the second call decides, because this node may lack a change.
 	now := s.current.Load()
-	_ = change(now.made.draft(), now.base.baseOf(tenant), t)
-	return s.editOf(name, func(m *made, file *source) error {
+	_ = change(now.managed.draft(), now.base.baseOf(tenant), t)
+	return s.editOf(name, func(m *managed, file *source) error {
 		if !s.o.Tenants.Active(t) {
 			return ErrInactive
 		}
@@ -161,7 +161,7 @@ func (s *editor) set(
 
 // checkItems returns an error if a tenant has too many flows or connectors. When those of all
 // tenants reach their limit, the tenants that have many are refused, and the others are not.
-func (m *made) checkItems(tenant string) error {
+func (m *managed) checkItems(tenant string) error {
 	all := m.itemsOf(allTenants)
 	switch {
 	case max(len(namesOf(tenant, m.Flows)), len(m.connectorsOf(tenant))) > tenantItems:
@@ -179,21 +179,21 @@ func (m *made) checkItems(tenant string) error {
 
 // editOf is edit for a flow or a connector. Tenants take turns, so that they crowd out neither each
 // other nor the broker's operators.
-func (s *editor) editOf(name string, change func(m *made, file *source) error) error {
+func (s *editor) editOf(name string, change func(m *managed, file *source) error) error {
 	tenant := ownerOf(name)
 	if tenant != "" {
 		_ = s.tenantEdit.Acquire(context.Background(), tenant) // The context never ends.
 		defer s.tenantEdit.Release(tenant)
 	}
-	return s.edit(func(m *made, file *source) error { return change(m, file.baseOf(tenant)) })
+	return s.edit(func(m *managed, file *source) error { return change(m, file.baseOf(tenant)) })
 }
 
 // RemoveTenant removes the flows and connectors of a tenant that is not active.
 func (s *Flows) RemoveTenant(tenant string) error {
-	if s.current.Load().made.itemsOf(tenant) == 0 {
+	if s.current.Load().managed.itemsOf(tenant) == 0 {
 		return nil
 	}
-	return s.editor.editOf(Qualified(tenant, ""), func(m *made, _ *source) error {
+	return s.editor.editOf(Qualified(tenant, ""), func(m *managed, _ *source) error {
 		for _, name := range append(namesOf(tenant, m.Flows), m.connectorsOf(tenant)...) {
 			delete(m.Flows, name)
 			delete(m.TopicRules, name)
@@ -215,7 +215,7 @@ func (s *Flows) ForgetTenant(tenant string) error {
 	defer s.editor.tenantEdit.Release(tenant)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.started || s.current.Load().made.itemsOf(tenant) > 0 {
+	if !s.started || s.current.Load().managed.itemsOf(tenant) > 0 {
 		return errors.New("a node still has its flows")
 	}
 	ids, err := remembered(s.o.Broker.Store())

@@ -39,7 +39,7 @@ type storedRule struct {
 }
 
 // stateOfRule returns Status.TopicRule.
-func (m *made) stateOfRule(name string) string {
+func (m *managed) stateOfRule(name string) string {
 	switch stored, isRule := m.TopicRules[name]; {
 	case !isRule:
 		return ""
@@ -57,13 +57,13 @@ func NewTopicRules(s *Flows) TopicRules { return TopicRules{s.editor} }
 
 // Get implements topicrule.Store.
 func (r TopicRules) Get(tenant, name string) (topicrule.Stored, bool) {
-	stored, found := r.s.current.Load().made.TopicRules[Qualified(tenant, name)]
+	stored, found := r.s.current.Load().managed.TopicRules[Qualified(tenant, name)]
 	return stored.Stored, found
 }
 
 // Names implements topicrule.Store.
 func (r TopicRules) Names(tenant string) []string {
-	names := namesOf(tenant, r.s.current.Load().made.TopicRules)
+	names := namesOf(tenant, r.s.current.Load().managed.TopicRules)
 	for i := range names {
 		names[i] = shortName(names[i])
 	}
@@ -74,7 +74,7 @@ func (r TopicRules) Names(tenant string) []string {
 // Create implements topicrule.Store.
 func (r TopicRules) Create(ctx context.Context, tenant, name string, rule topicrule.Rule) error {
 	name = Qualified(tenant, name)
-	return r.save(ctx, name, rule, nil, func(m *made, file *source) (int64, error) {
+	return r.save(ctx, name, rule, nil, func(m *managed, file *source) (int64, error) {
 		if _, isRule := m.TopicRules[name]; isRule {
 			return 0, refusal(topicrule.ErrExists, "the topic rule %s exists", shortName(name))
 		}
@@ -83,7 +83,7 @@ func (r TopicRules) Create(ctx context.Context, tenant, name string, rule topicr
 }
 
 // checkNoPlainFlow returns an error if a flow that is no topic rule has a name.
-func (m *made) checkNoPlainFlow(name string, file *source) error {
+func (m *managed) checkNoPlainFlow(name string, file *source) error {
 	_, isRule := m.TopicRules[name]
 	_, isFlow := m.Flows[name]
 	if !isRule && (isFlow || file.Flows[name] != nil) {
@@ -97,7 +97,7 @@ func (m *made) checkNoPlainFlow(name string, file *source) error {
 func (r TopicRules) Check(ctx context.Context, tenant, name string, rule topicrule.Rule) error {
 	name = Qualified(tenant, name)
 	errValid := errors.New("the rule is valid")
-	err := r.save(ctx, name, rule, errValid, func(m *made, file *source) (int64, error) {
+	err := r.save(ctx, name, rule, errValid, func(m *managed, file *source) (int64, error) {
 		return 0, m.checkNoPlainFlow(name, file)
 	})
 	if errors.Is(err, errValid) {
@@ -109,7 +109,7 @@ func (r TopicRules) Check(ctx context.Context, tenant, name string, rule topicru
 // Replace implements topicrule.Store.
 func (r TopicRules) Replace(ctx context.Context, tenant, name string, rule topicrule.Rule) error {
 	name = Qualified(tenant, name)
-	return r.save(ctx, name, rule, nil, func(m *made, _ *source) (int64, error) {
+	return r.save(ctx, name, rule, nil, func(m *managed, _ *source) (int64, error) {
 		old, err := m.requireRule(name)
 		return old.Created, err
 	})
@@ -118,7 +118,7 @@ func (r TopicRules) Replace(ctx context.Context, tenant, name string, rule topic
 // SetDisabled implements topicrule.Store.
 func (r TopicRules) SetDisabled(_ context.Context, tenant, name string, disabled bool) error {
 	name = Qualified(tenant, name)
-	return r.s.editOf(name, func(m *made, _ *source) error {
+	return r.s.editOf(name, func(m *managed, _ *source) error {
 		stored, err := m.requireRule(name)
 		if err != nil {
 			return err
@@ -132,7 +132,7 @@ func (r TopicRules) SetDisabled(_ context.Context, tenant, name string, disabled
 // Delete implements topicrule.Store.
 func (r TopicRules) Delete(_ context.Context, tenant, name string) error {
 	name = Qualified(tenant, name)
-	return r.s.editOf(name, func(m *made, file *source) error {
+	return r.s.editOf(name, func(m *managed, file *source) error {
 		if _, err := m.requireRule(name); err != nil {
 			return err
 		}
@@ -144,7 +144,7 @@ func (r TopicRules) Delete(_ context.Context, tenant, name string) error {
 // creation. If abort is not nil, save returns it in place of storing a valid rule.
 func (r TopicRules) save(
 	ctx context.Context, name string, rule topicrule.Rule, abort error,
-	checkName func(*made, *source) (created int64, _ error),
+	checkName func(*managed, *source) (created int64, _ error),
 ) error {
 	converted, err := convert.TopicRule(shortName(name), rule)
 	if err != nil {
@@ -156,7 +156,7 @@ func (r TopicRules) save(
 			return refusal(topicrule.ErrInvalid, "http: %v", err)
 		}
 	}
-	err = r.s.set(name, rule, func(m *made, file *source, t *broker.Tenant) error {
+	err = r.s.set(name, rule, func(m *managed, file *source, t *broker.Tenant) error {
 		created, err := checkName(m, file)
 		if err != nil {
 			return err
@@ -191,7 +191,7 @@ func (r TopicRules) save(
 	return asRefusal(err)
 }
 
-func (m *made) requireRule(name string) (storedRule, error) {
+func (m *managed) requireRule(name string) (storedRule, error) {
 	stored, found := m.TopicRules[name]
 	if !found {
 		return stored, topicrule.Missing(shortName(name))
@@ -201,7 +201,7 @@ func (m *made) requireRule(name string) (storedRule, error) {
 
 // checkNeeds returns an error unless a tenant, or the broker, has some connectors. needs has their
 // types by name.
-func (m *made) checkNeeds(tenant string, file *source, needs map[string]string) error {
+func (m *managed) checkNeeds(tenant string, file *source, needs map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(needs)) {
 		qualified := Qualified(tenant, name)
 		types := []string{
@@ -217,7 +217,7 @@ func (m *made) checkNeeds(tenant string, file *source, needs map[string]string) 
 }
 
 // checkRuleLimits returns an error if the broker's own rules are too many or too large.
-func (m *made) checkRuleLimits() error {
+func (m *managed) checkRuleLimits() error {
 	names := namesOf("", m.TopicRules)
 	size := 0
 	for _, name := range names {

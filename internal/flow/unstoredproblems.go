@@ -123,7 +123,7 @@ var errPaused = errors.New("the flow is paused")
 
 // attempt sends one event. It returns an error if the event must be sent again.
 func (u *unstoredProblems) attempt(r *runner, j *job) error {
-	if now := u.s.current.Load(); now.made.Paused[r.f.name] || now.hasCrashed(r) {
+	if now := u.s.current.Load(); now.managed.Paused[r.f.name] || now.hasCrashed(r) {
 		return errPaused
 	}
 	if err := r.f.checkUser(); err != nil {

@@ -78,7 +78,7 @@ func (w *worker) run() {
 	w.crashLabel = crashLabelOf(w.r.crashKeys[0])
 	defer w.releaseLargeSlot()
 	for w.take(); w.ctx.Err() == nil && w.awaitTenant(); w.take() {
-		if now := w.r.f.s.current.Load(); now.made.Paused[w.r.f.name] || now.hasCrashed(w.r) {
+		if now := w.r.f.s.current.Load(); now.managed.Paused[w.r.f.name] || now.hasCrashed(w.r) {
 			clock.Sleep(w.ctx, openRetry)
 			w.resumed = time.Now()
 			continue

@@ -66,7 +66,7 @@ type Catalog struct {
 // inForce has the definitions. It is replaced, and never changed.
 type inForce struct {
 	file        logspec.Logs
-	made        *made
+	managed     *managed
 	started     bool
 	persistence bool
 	memoryLimit int64
@@ -82,7 +82,7 @@ func New(o Options) *Catalog {
 	c := &Catalog{Options: o, adopter: newAdopter(o.Broker)}
 	local := state.Value{Store: o.Broker.Store, Table: format.ConsoleTable, Key: Document}
 	c.document = state.New(o.Shared, state.Named(Document), local, c.use)
-	c.current.Store(&inForce{made: new(made)})
+	c.current.Store(&inForce{managed: new(managed)})
 	c.edits.SetLimits(1, 0)
 	return c
 }
@@ -134,13 +134,13 @@ func (now *inForce) checkFile(file logspec.Logs, persistence bool) error {
 		if before, known := now.file.Streams[name]; known && before.Partitions != d.Partitions {
 			return fmt.Errorf("stream %s: partitions: %w", name, PartitionsError(before.Partitions))
 		}
-		if _, isMade := now.made.Streams[name]; isMade && !slices.Contains(now.shadowed, name) {
+		if _, isMade := now.managed.Streams[name]; isMade && !slices.Contains(now.shadowed, name) {
 			return fmt.Errorf("the console has a stream %s already: delete it there, or use "+
 				"another name", name)
 		}
 	}
 	for name := range file.Queues {
-		if _, isMade := now.made.Queues[name]; isMade && !slices.Contains(now.shadowed, name) {
+		if _, isMade := now.managed.Queues[name]; isMade && !slices.Contains(now.shadowed, name) {
 			return fmt.Errorf("the console has a queue %s already: delete it there, or use "+
 				"another name", name)
 		}
@@ -158,7 +158,7 @@ func (c *Catalog) Start() error {
 	if err != nil {
 		return fmt.Errorf("the streams and queues that operators created: %w", err)
 	}
-	c.change(func(next *inForce) { next.made, next.started = m, true })
+	c.change(func(next *inForce) { next.managed, next.started = m, true })
 	c.adopter.start()
 	if len(text) > 0 && c.Upgraded() == nil {
 		if err := c.document.Share(); err != nil { // The broker may have been alone before.
@@ -189,7 +189,7 @@ func (c *Catalog) use(text []byte) error {
 		return err
 	}
 	return c.Alone(func() error {
-		c.change(func(next *inForce) { next.made = m })
+		c.change(func(next *inForce) { next.managed = m })
 		return nil
 	})
 }
@@ -225,21 +225,21 @@ func (c *Catalog) Planned(cfg *config.Config) ([]*Stream, []*Queue, error) {
 func (now *inForce) list() {
 	before := earlier{streams: now.streams, queues: now.queues}
 	now.streams, now.queues, now.shadowed = nil, nil, nil
-	for name, d := range now.made.Streams {
+	for name, d := range now.managed.Streams {
 		now.streams = append(now.streams, before.stream(name, d.Generation, d.StreamDefinition))
 	}
-	for name, d := range now.made.Queues {
+	for name, d := range now.managed.Queues {
 		now.queues = append(now.queues, before.queue(name, d.Generation, d.QueueDefinition))
 	}
 	for name, d := range now.file.Streams {
-		if _, isMade := now.made.Streams[name]; isMade {
+		if _, isMade := now.managed.Streams[name]; isMade {
 			now.shadowed = append(now.shadowed, name)
 		} else {
 			now.streams = append(now.streams, before.stream(name, 0, d))
 		}
 	}
 	for name, d := range now.file.Queues {
-		if _, isMade := now.made.Queues[name]; isMade {
+		if _, isMade := now.managed.Queues[name]; isMade {
 			now.shadowed = append(now.shadowed, name)
 		} else {
 			now.queues = append(now.queues, before.queue(name, 0, d))
@@ -339,7 +339,7 @@ func findQueue(all []*Queue, tenant, name string) *Queue {
 // Obsolete reports whether a log without a definition was deleted through the API. It is for
 // logset.Set.Update. A node whose document is older than the log does not report that.
 func (c *Catalog) Obsolete() func(id string) bool {
-	newest := c.current.Load().made.Generation
+	newest := c.current.Load().managed.Generation
 	return func(id string) bool {
 		owner, ok := OwnerOf(id)
 		return ok && owner.Generation != 0 && owner.Generation <= newest

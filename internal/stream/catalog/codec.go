@@ -18,19 +18,20 @@ type codec struct {
 type encoding struct {
 	text       []byte
 	generation uint64
-	streams    state.Table[madeStream]
-	queues     state.Table[madeQueue]
+	streams    state.Table[managedStream]
+	queues     state.Table[managedQueue]
 }
 
-func (c *codec) Decode(text []byte) (*made, error) {
+func (c *codec) Decode(text []byte) (*managed, error) {
 	last := c.last.Load()
 	if last == nil || !bytes.Equal(text, last.text) {
 		return managedJSON.Decode(text)
 	}
-	return &made{Generation: last.generation, Streams: last.streams.Map(), Queues: last.queues.Map()}, nil
+	return &managed{Generation: last.generation, Streams: last.streams.Map(),
+		Queues: last.queues.Map()}, nil
 }
 
-func (c *codec) Encode(m *made) ([]byte, error) {
+func (c *codec) Encode(m *managed) ([]byte, error) {
 	last := cmp.Or(c.last.Load(), new(encoding))
 	streams, err := last.streams.With(m.Streams)
 	if err != nil {
@@ -40,7 +41,7 @@ func (c *codec) Encode(m *made) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	rest, err := managedJSON.Encode(&made{Generation: m.Generation})
+	rest, err := managedJSON.Encode(&managed{Generation: m.Generation})
 	if err != nil {
 		return nil, err
 	}

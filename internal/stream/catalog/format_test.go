@@ -26,7 +26,7 @@ func TestTheStoredDefinitionsLeadToTheSameLogs(t *testing.T) {
 	if !bytes.Equal(again, text) {
 		t.Errorf("it is written as %s", again)
 	}
-	now := inForce{made: m}
+	now := inForce{managed: m}
 	now.list()
 	var got strings.Builder
 	describe := func(e *Entry, logs ...string) {
@@ -62,7 +62,7 @@ func TestEachPartitionIsInAnotherRaftGroup(t *testing.T) {
 func TestOnlyALogThatTheDocumentKnewIsObsolete(t *testing.T) {
 	t.Parallel()
 	c := New(Options{})
-	c.current.Store(&inForce{made: &made{Generation: 5}})
+	c.current.Store(&inForce{managed: &managed{Generation: 5}})
 	for generation, want := range map[uint64]bool{0: false, 1: true, 5: true, 6: false} {
 		id := newStream("s", generation, logspec.StreamDefinition{Partitions: 1}).Logs[0]
 		if c.Obsolete()(id) != want {

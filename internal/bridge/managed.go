@@ -28,8 +28,8 @@ var (
 var errLocked = errors.New("it needs its secrets again: flow_key_file lacks the key that they " +
 	"were encrypted with. Put that file back, or save the bridge again")
 
-// made is the content of the Document.
-type made struct {
+// managed is the content of the Document.
+type managed struct {
 	Bridges map[string]stored `json:"bridges"`
 }
 
@@ -40,9 +40,9 @@ type stored struct {
 	Plain  map[string]string `json:"plain,omitempty"` // only without persistence
 }
 
-var managedJSON = state.JSON[made]{
+var managedJSON = state.JSON[managed]{
 	Version: format.Console,
-	Empty:   func() *made { return &made{Bridges: make(map[string]stored)} },
+	Empty:   func() *managed { return &managed{Bridges: make(map[string]stored)} },
 }
 
 // split takes the secrets out of a Definition.
@@ -89,7 +89,7 @@ func (s *Bridges) Use(text []byte) error {
 	}
 	return s.o.Alone(func() error {
 		inactive := s.Inactive()
-		s.change(func() { s.made = m.Bridges })
+		s.change(func() { s.managed = m.Bridges })
 		s.forgetInactive(inactive)
 		return nil
 	})
@@ -106,7 +106,7 @@ func (s *Bridges) recall() error {
 			return err
 		}
 		m, err := managedJSON.Decode(text)
-		s.change(func() { s.made = m.Bridges })
+		s.change(func() { s.managed = m.Bridges })
 		return err
 	})
 	if err != nil {
@@ -131,11 +131,11 @@ func (s *Bridges) unlock(ctx context.Context) {
 	}
 }
 
-// planMade adds the bridges of the Document to those that are wanted. mu is held.
-func (s *Bridges) planMade(keys []string) {
+// planManaged adds the bridges of the Document to those that are wanted. mu is held.
+func (s *Bridges) planManaged(keys []string) {
 	s.inactive = make(map[string]error)
-	for _, name := range slices.Sorted(maps.Keys(s.made)) {
-		d, ok := s.made[name].open(name, keys)
+	for _, name := range slices.Sorted(maps.Keys(s.managed)) {
+		d, ok := s.managed[name].open(name, keys)
 		b, err := d.compile(name, s.cfg.FlowAllowHosts)
 		if err = cmp.Or(inFile(s.cfg, name), err); err != nil {
 			s.inactive[name] = err
@@ -159,7 +159,7 @@ func inFile(cfg *config.Config, name string) error {
 func (s *Bridges) snapshot() (*config.Config, map[string]stored) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.cfg, s.made
+	return s.cfg, s.managed
 }
 
 // Inactive returns why bridges of the Document do not run, by name.
@@ -171,9 +171,9 @@ func (s *Bridges) Inactive() map[string]error {
 
 // Definitions returns the bridges that operators have made, without their secrets.
 func (s *Bridges) Definitions() map[string]Definition {
-	_, made := s.snapshot()
-	all := make(map[string]Definition, len(made))
-	for name, b := range made {
+	_, managed := s.snapshot()
+	all := make(map[string]Definition, len(managed))
+	for name, b := range managed {
 		all[name] = b.Definition
 	}
 	return all
@@ -184,13 +184,13 @@ func (s *Bridges) Definitions() map[string]Definition {
 func (s *Bridges) accept(
 	ctx context.Context, name string, sent Definition,
 ) (Definition, *settings, error) {
-	cfg, made := s.snapshot()
+	cfg, managed := s.snapshot()
 	d := sent.tidy(name)
 	if err := inFile(cfg, name); err != nil {
 		return d, nil, err
 	}
-	old, ok := made[name].open(name, s.o.Keys.All())
-	ok = ok && maps.Equal(split(d).Options, made[name].Options)
+	old, ok := managed[name].open(name, s.o.Keys.All())
+	ok = ok && maps.Equal(split(d).Options, managed[name].Options)
 	for _, option := range sent.Withheld {
 		switch {
 		case d.Options[option] != "":
@@ -231,15 +231,15 @@ func (s *Bridges) Set(ctx context.Context, name string, sent Definition) error {
 		b.Plain = nil
 	}
 	return s.edit(func(all map[string]stored) error {
-		if all[name] = b; len(all) > maxMade {
-			return wrong("name", "the API creates at most %d bridges", maxMade)
+		if all[name] = b; len(all) > maxManaged {
+			return wrong("name", "the API creates at most %d bridges", maxManaged)
 		}
 		return nil
 	})
 }
 
-// maxMade bounds the work of a change, which reads all bridges again.
-const maxMade = 200
+// maxManaged bounds the work of a change, which reads all bridges again.
+const maxManaged = 200
 
 // Delete removes a bridge, with its queued messages.
 func (s *Bridges) Delete(name string) error {
@@ -254,16 +254,16 @@ func (s *Bridges) Delete(name string) error {
 }
 
 func (s *Bridges) edit(change func(map[string]stored) error) error {
-	return state.Edit(s.document, managedJSON, func(m *made) error { return change(m.Bridges) })
+	return state.Edit(s.document, managedJSON, func(m *managed) error { return change(m.Bridges) })
 }
 
 // Export returns the bridges that operators have made as files, by name, without their secrets.
 func (s *Bridges) Export() (map[string]string, error) {
-	_, made := s.snapshot()
+	_, managed := s.snapshot()
 	all := make(map[string]string)
-	for _, name := range slices.Sorted(maps.Keys(made)) {
-		lines, files := made[name].text(name)
-		for _, option := range made[name].Withheld {
+	for _, name := range slices.Sorted(maps.Keys(managed)) {
+		lines, files := managed[name].text(name)
+		for _, option := range managed[name].Withheld {
 			lines = append(lines, "# Add the secret: "+cmp.Or(pemOptions[option], option))
 		}
 		maps.Copy(all, files)

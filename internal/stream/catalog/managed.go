@@ -13,27 +13,28 @@ import (
 	"github.com/uniomq/unio/internal/stream/logspec"
 )
 
-// made is the content of the document. The keys of its maps are qualified names.
-type made struct {
-	Generation uint64                `json:"generation"` // This is the highest one ever given.
-	Streams    map[string]madeStream `json:"streams"`
-	Queues     map[string]madeQueue  `json:"queues"`
+// managed is the content of the document. The keys of its maps are qualified names.
+type managed struct {
+	Generation uint64                   `json:"generation"` // This is the highest one ever given.
+	Streams    map[string]managedStream `json:"streams"`
+	Queues     map[string]managedQueue  `json:"queues"`
 }
 
-type madeStream struct {
+type managedStream struct {
 	logspec.StreamDefinition
 	Generation uint64 `json:"generation"`
 }
 
-type madeQueue struct {
+type managedQueue struct {
 	logspec.QueueDefinition
 	Generation uint64 `json:"generation"`
 }
 
-var managedJSON = state.JSON[made]{
+var managedJSON = state.JSON[managed]{
 	Version: format.Streams,
-	Empty: func() *made {
-		return &made{Streams: make(map[string]madeStream), Queues: make(map[string]madeQueue)}
+	Empty: func() *managed {
+		return &managed{Streams: make(map[string]managedStream),
+			Queues: make(map[string]managedQueue)}
 	},
 }
 
@@ -100,7 +101,7 @@ func (c *Catalog) SetStream(
 		return err
 	}
 	qualified := Qualified(tenant, name)
-	return c.set(ctx, tenant, name, func(m *made, file logspec.Logs) error {
+	return c.set(ctx, tenant, name, func(m *managed, file logspec.Logs) error {
 		before, exists := m.Streams[qualified]
 		_, inFile := file.Streams[qualified]
 		switch {
@@ -114,7 +115,7 @@ func (c *Catalog) SetStream(
 		case d.Partitions != before.Partitions:
 			return &logspec.KeyError{Key: "partitions", Err: PartitionsError(before.Partitions)}
 		}
-		m.Streams[qualified] = madeStream{d, before.Generation}
+		m.Streams[qualified] = managedStream{d, before.Generation}
 		return nil
 	})
 }
@@ -147,7 +148,7 @@ func (c *Catalog) SetQueue(
 		return fmt.Errorf("refuse_qos0: %w", err)
 	}
 	qualified := Qualified(tenant, name)
-	return c.set(ctx, tenant, name, func(m *made, file logspec.Logs) error {
+	return c.set(ctx, tenant, name, func(m *managed, file logspec.Logs) error {
 		before, exists := m.Queues[qualified]
 		if _, inFile := file.Queues[qualified]; inFile && !exists {
 			return ErrInFile
@@ -156,14 +157,14 @@ func (c *Catalog) SetQueue(
 			m.Generation++
 			before.Generation = m.Generation
 		}
-		m.Queues[qualified] = madeQueue{d, before.Generation}
+		m.Queues[qualified] = managedQueue{d, before.Generation}
 		return nil
 	})
 }
 
 // set saves a definition that change adds or replaces, within the limits of its tenant.
 func (c *Catalog) set(
-	ctx context.Context, tenant, name string, change func(m *made, file logspec.Logs) error,
+	ctx context.Context, tenant, name string, change func(m *managed, file logspec.Logs) error,
 ) error {
 	if err := logspec.CheckLogName(name); err != nil {
 		return &logspec.KeyError{Key: "name", Err: err}
@@ -180,7 +181,7 @@ func (c *Catalog) set(
 	if err := c.Unavailable(t); err != nil {
 		return err
 	}
-	return c.edit(ctx, tenant, func(m *made, file logspec.Logs) error {
+	return c.edit(ctx, tenant, func(m *managed, file logspec.Logs) error {
 		if t != nil && !c.Tenants.Active(t) {
 			return ErrInactive
 		}
@@ -200,7 +201,7 @@ type usage struct {
 	logs int
 }
 
-func (m *made) usageOf(tenant string) (u usage) {
+func (m *managed) usageOf(tenant string) (u usage) {
 	add := func(qualified string, size amount.Size, streams, logs int) {
 		owner, _ := split(qualified)
 		if (owner == "") == (tenant == "") {
@@ -246,25 +247,25 @@ func (c *Catalog) checkUsage(t *broker.Tenant, before, after usage) error {
 
 // DeleteStream deletes a stream with its messages.
 func (c *Catalog) DeleteStream(ctx context.Context, tenant, name string) error {
-	return c.edit(ctx, tenant, func(m *made, file logspec.Logs) error {
+	return c.edit(ctx, tenant, func(m *managed, file logspec.Logs) error {
 		return remove(m.Streams, file.Streams, tenant, name)
 	})
 }
 
 // DeleteQueue deletes a queue with its messages and dead letters.
 func (c *Catalog) DeleteQueue(ctx context.Context, tenant, name string) error {
-	return c.edit(ctx, tenant, func(m *made, file logspec.Logs) error {
+	return c.edit(ctx, tenant, func(m *managed, file logspec.Logs) error {
 		return remove(m.Queues, file.Queues, tenant, name)
 	})
 }
 
-func remove[M, F any](made map[string]M, file map[string]F, tenant, name string) error {
+func remove[M, F any](managed map[string]M, file map[string]F, tenant, name string) error {
 	if logspec.CheckLogName(name) != nil {
 		return ErrUnknown
 	}
 	qualified := Qualified(tenant, name)
 	_, inFile := file[qualified]
-	return state.Remove(made, qualified, inFile)
+	return state.Remove(managed, qualified, inFile)
 }
 
 // RemoveTenant deletes the streams and queues of a tenant that is not active.
@@ -281,16 +282,16 @@ func (c *Catalog) RemoveTenant(ctx context.Context, tenant string) error {
 		owner, _ := split(qualified)
 		return owner == tenant
 	}
-	return c.save(func(m *made, _ logspec.Logs) error {
-		maps.DeleteFunc(m.Streams, func(name string, _ madeStream) bool { return isOwn(name) })
-		maps.DeleteFunc(m.Queues, func(name string, _ madeQueue) bool { return isOwn(name) })
+	return c.save(func(m *managed, _ logspec.Logs) error {
+		maps.DeleteFunc(m.Streams, func(name string, _ managedStream) bool { return isOwn(name) })
+		maps.DeleteFunc(m.Queues, func(name string, _ managedQueue) bool { return isOwn(name) })
 		return nil
 	})
 }
 
 // edit is save in the turn of a tenant.
 func (c *Catalog) edit(
-	ctx context.Context, tenant string, change func(m *made, file logspec.Logs) error,
+	ctx context.Context, tenant string, change func(m *managed, file logspec.Logs) error,
 ) error {
 	if tenant != "" {
 		if err := c.edits.Acquire(ctx, tenant); err != nil {
@@ -302,8 +303,8 @@ func (c *Catalog) edit(
 }
 
 // save changes the document, and puts it in force.
-func (c *Catalog) save(change func(m *made, file logspec.Logs) error) error {
-	return state.Edit(c.document, &c.codec, func(m *made) error {
+func (c *Catalog) save(change func(m *managed, file logspec.Logs) error) error {
+	return state.Edit(c.document, &c.codec, func(m *managed) error {
 		return change(m, c.current.Load().file)
 	})
 }

@@ -22,12 +22,12 @@ import (
 )
 
 // Document is the name of the text that has all flows and connectors which operators have made. A
-// cluster shares it. A broker that is alone has it in the store, in madeTable.
+// cluster shares it. A broker that is alone has it in the store, in managedTable.
 const (
-	Document  = "flows"
-	madeTable = format.FlowTable
+	Document     = "flows"
+	managedTable = format.FlowTable
 
-	madeVersion = format.Flows
+	managedVersion = format.Flows
 )
 
 // Keys are the keys of a connector or of an action, as in flow_file.
@@ -45,9 +45,9 @@ type Definition struct {
 	ByAdmin bool `json:"by_admin,omitempty" readOnly:"true" doc:"an admin of the broker has saved it, and nobody else has changed it or its connectors since; so it needs no user if it only notifies"`
 }
 
-// made is the content of the Document. In memory Connectors also has the sealed ones that a key has
-// opened.
-type made struct {
+// managed is the content of the Document. In memory Connectors also has the sealed ones that a key
+// has opened.
+type managed struct {
 	Flows      map[string]Definition `json:"flows"`
 	Connectors map[string]Keys       `json:"connectors"`
 	Sealed     map[string]sealed     `json:"sealed,omitempty"`
@@ -62,7 +62,7 @@ type made struct {
 	TopicRules map[string]storedRule `json:"topic_rules,omitempty"`
 }
 
-func (m *made) isEmpty() bool {
+func (m *managed) isEmpty() bool {
 	return len(m.Flows)+len(m.Connectors)+len(m.Sealed)+len(m.Schemas)+len(m.Validations) == 0
 }
 
@@ -78,10 +78,10 @@ type Mistake struct{ error }
 func (m Mistake) Unwrap() error { return m.error }
 
 // managedJSON decodes the Document. To encode it, use a codec, which chooses the version.
-var managedJSON = state.JSON[made]{Version: madeVersion, Empty: newMade}
+var managedJSON = state.JSON[managed]{Version: managedVersion, Empty: newManaged}
 
-func newMade() *made {
-	return &made{
+func newManaged() *managed {
+	return &managed{
 		Flows:       map[string]Definition{},
 		Connectors:  map[string]Keys{},
 		Sealed:      map[string]sealed{},
@@ -108,7 +108,7 @@ func (d Definition) table() Keys {
 }
 
 // uses reports whether an action of a flow names a connector.
-func (m *made) uses(flow, connector string) bool {
+func (m *managed) uses(flow, connector string) bool {
 	if ownerOf(flow) != ownerOf(connector) {
 		return false
 	}
@@ -118,14 +118,14 @@ func (m *made) uses(flow, connector string) bool {
 }
 
 // users returns the flows that use a connector.
-func (m *made) users(connector string) []string {
+func (m *managed) users(connector string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Flows)),
 		func(name string) bool { return !m.uses(name, connector) })
 }
 
 // compile reads a flow with its connectors, in the same way as those of a file. maxBytes is the
 // lang.Quota.Limit for the flow of a tenant.
-func (m *made) compile(
+func (m *managed) compile(
 	name string, file *source, hosts allowedHosts, maxBytes int64,
 ) (*source, error) {
 	tenant, short := split(name)
@@ -167,7 +167,7 @@ func (m *made) compile(
 	return from, err
 }
 
-func (m *made) check(name string, file *source) error {
+func (m *managed) check(name string, file *source) error {
 	from, err := m.compile(name, file, allowedHosts{}, 0)
 	if err == nil {
 		from.Close()
