@@ -34,7 +34,7 @@ type letters struct {
 
 // How many dead letters a flow keeps. Then messages that fail stay in the queue of their action.
 const (
-	maxLetters     = 10_000
+	maxLetters     = part.MaxDeadLetters
 	maxLetterBytes = 256 << 20
 )
 
@@ -100,38 +100,47 @@ func (l *letters) fullHere() bool {
 // ErrElsewhere is the error about dead letters that this machine does not have.
 var ErrElsewhere = errors.New("no node has the dead letters of this flow at the moment")
 
-// take removes the letters that are there now. next returns what is published for a letter.
+// take removes the letters that are there now. retry is that of part.DeadLetters.Take.
 func (l *letters) take(
-	ctx context.Context, next func(*store.Message) []*store.Message,
-) (n int, err error) {
+	ctx context.Context, retry func(*store.Message) []*store.Message,
+) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.c.Load()
 	if c == nil {
 		return 0, ErrElsewhere
 	}
-	for all := c.Waiting(); n < all; {
-		if len(l.read) == 0 {
-			l.read = c.Next(make([]store.Delivery, 0, min(readSize, all-n)))
+	left := c.Waiting()
+	isSettled := false // An earlier call may have read letters that it could not settle.
+	next := func() ([]store.Delivery, error) {
+		if isSettled {
+			left -= len(l.read)
+			l.read = nil
 		}
-		if len(l.read) == 0 {
-			select {
-			case <-c.Ready(): // the store has read more
-				continue
-			case <-ctx.Done():
-				return n, ctx.Err()
-			}
+		isSettled = true
+		if left <= 0 {
+			return nil, nil
 		}
-		u := broker.Unit{Settle: l.read, Sync: true}
-		for i := range l.read {
-			u.Publish = append(u.Publish, next(l.read[i].Message)...)
-		}
-		if err := part.CommitAndWait(c, u); err != nil {
-			return n, err
-		}
-		n, l.read = n+len(l.read), nil
+		err := l.readMore(ctx, c, min(readSize, left))
+		return l.read, err
 	}
-	return n, nil
+	return part.DeadLetters{In: c, Next: next}.Take(retry)
+}
+
+// readMore waits until l.read has some letters, and reads at most limit. The caller holds mu.
+func (l *letters) readMore(ctx context.Context, c *broker.Consumer, limit int) error {
+	for len(l.read) == 0 {
+		l.read = c.Next(make([]store.Delivery, 0, limit))
+		if len(l.read) > 0 {
+			break
+		}
+		select {
+		case <-c.Ready(): // The store has read more.
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // readLetter returns the letter in a message, unless a client has made it up.
@@ -210,5 +219,5 @@ func (s *Flows) Purge(ctx context.Context, flow string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return f.dead.take(ctx, func(*store.Message) []*store.Message { return nil })
+	return f.dead.take(ctx, nil)
 }

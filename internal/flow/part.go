@@ -9,7 +9,7 @@
 // (send.go) and find out who is at fault for a refusal (blame.go). In a cluster, each machine has
 // all flows, and each action runs on one machine: see broker.RunOnOne.
 //
-// Flows come from flow_file, or operators make them (made.go), with connectors that are stored
+// Flows come from flow_file, or operators make them (managed.go), with connectors that are stored
 // encrypted (secrets.go). The package also publishes the events that flows ask for (events.go), and
 // validates messages before the broker routes them (validate.go). Only a few messages at a time may
 // cause long work (slots.go). Tenants have flows of their own (tenant.go, tenancy.go), which get a

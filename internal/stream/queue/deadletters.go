@@ -15,7 +15,7 @@ import (
 // A queue keeps at most maxDeadLetters, with at most one part in deadShare of its max_bytes. Beyond
 // that the oldest ones are dropped, and counted.
 const (
-	maxDeadLetters = 10_000
+	maxDeadLetters = part.MaxDeadLetters
 	deadShare      = 10
 )
 
@@ -117,7 +117,7 @@ func (d *deadLetters) list(after uint64) ([]QueueLetter, error) {
 
 // take removes the letter with an id, or for 0 all that are there now, and returns their number. If
 // retry is true, the same transaction puts them at the end of the queue.
-func (d *deadLetters) take(ctx context.Context, id uint64, retry bool) (count int, _ error) {
+func (d *deadLetters) take(ctx context.Context, id uint64, retry bool) (int, error) {
 	leave, err := sharded.Enter(ctx, d.turn)
 	if err != nil {
 		return 0, err
@@ -127,19 +127,16 @@ func (d *deadLetters) take(ctx context.Context, id uint64, retry bool) (count in
 	if id != 0 {
 		span = store.Span{After: id - 1, To: id}
 	}
-	for ctx.Err() == nil {
-		found, err := d.log.Read(span, make([]store.Delivery, 0, readAtOnce))
-		if err != nil || len(found) == 0 {
-			return count, err
+	letters := part.DeadLetters{In: d.log, Next: func() ([]store.Delivery, error) {
+		if ctx.Err() != nil {
+			return nil, nil //nolint:nilerr // The caller asks again for the rest.
 		}
-		unit := broker.Unit{Settle: found, Sync: true}
-		for i := 0; retry && i < len(found); i++ {
-			unit.Publish = append(unit.Publish, readdress(found[i].Message, retryTopic(d.queue)))
-		}
-		if err := part.CommitAndWait(d.log, unit); err != nil {
-			return count, err
-		}
-		count += len(found)
+		return d.log.Read(span, make([]store.Delivery, 0, readAtOnce))
+	}}
+	if !retry {
+		return letters.Take(nil)
 	}
-	return count, nil
+	return letters.Take(func(letter *store.Message) []*store.Message {
+		return []*store.Message{readdress(letter, retryTopic(d.queue))}
+	})
 }
