@@ -108,12 +108,19 @@ func (e *Engine) adopt(raw syscall.RawConn, c *Conn) pollable {
 	return &socket{loop: l, owner: c, fd: int32(fd)}
 }
 
+// workers is stack.Workers behind an interface, so that only this package compiles it (ADR 109).
+type workers interface {
+	Start(job)
+	Pace(job)
+	Close()
+}
+
 // loop is one event loop: an epoll descriptor, and the goroutine that waits for it.
 type loop struct {
 	file    *os.File // keeps the descriptor in Go's poller
 	epfd    int
 	running sync.WaitGroup
-	workers stack.Workers[job]
+	workers workers
 
 	mu       sync.Mutex
 	sockets  []*socket // the registered sockets, by descriptor
@@ -132,7 +139,7 @@ func newLoop() (*loop, error) {
 		_ = syscall.Close(fd)
 		return nil, err
 	}
-	l := &loop{file: os.NewFile(uintptr(fd), "epoll"), epfd: fd}
+	l := &loop{file: os.NewFile(uintptr(fd), "epoll"), epfd: fd, workers: new(stack.Workers[job])}
 	if err := l.file.SetReadDeadline(time.Time{}); err != nil {
 		// Go's poller has refused the descriptor
 		return nil, errors.Join(err, l.file.Close())

@@ -39,7 +39,9 @@ type Values struct {
 	scan   *fanout.Request[span, page]
 
 	turns [store.Shards]chan struct{} // for conditional writes
-	slots sync.Map                    // by node: a channel that bounds the open requests
+
+	mu    sync.Mutex               // It guards slots.
+	slots map[string]chan struct{} // They bound the open requests to each node.
 }
 
 // New returns the Values of a broker.
@@ -140,11 +142,22 @@ func (q *Request[I, O]) sendToOwners(ctx context.Context, items []I, out []O, do
 	return failed
 }
 
+func (v *Values) slotsOf(node string) chan struct{} {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.slots == nil {
+		v.slots = make(map[string]chan struct{})
+	}
+	if v.slots[node] == nil {
+		v.slots[node] = make(chan struct{}, fanout.IdleConnections)
+	}
+	return v.slots[node]
+}
+
 // sendToNode sends items that had one owner, node, a moment ago.
 func (q *Request[I, O]) sendToNode(ctx context.Context, node string, items []I) ([]O, error) {
 	if node != q.v.nodes.Here() {
-		slots, _ := q.v.slots.LoadOrStore(node, make(chan struct{}, fanout.IdleConnections))
-		leave, err := Enter(ctx, slots.(chan struct{}))
+		leave, err := Enter(ctx, q.v.slotsOf(node))
 		if err != nil {
 			return nil, err
 		}

@@ -23,6 +23,8 @@ import (
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/peer"
+	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/part"
@@ -37,13 +39,30 @@ const (
 	level = 5
 )
 
+// Cluster is what the alerts need of cluster.Part.
+type Cluster interface {
+	Members() []replica.Member
+	Level() int
+	Health() (h cluster.Health, ok bool)
+	Peers() []peer.Peer
+}
+
+// Flows is what the alerts need of flow.Flows.
+type Flows interface {
+	SelectsAnyProblems() bool
+	SelectsProblemsOf(tenant string) bool
+	UnstoredProblems() []flow.UnstoredProblem
+	TellProblems(ctx context.Context, all []flow.ProblemEvent,
+		canStore bool) (isSettled func() bool)
+}
+
 // Options are what the alerts need of a server. A caller that only calls Prepare may leave them
 // empty.
 type Options struct {
 	Log     *slog.Logger
 	Broker  *broker.Broker
-	Cluster *cluster.Part
-	Flows   *flow.Flows
+	Cluster Cluster
+	Flows   Flows
 	// Latest returns what the checks of this node have found in their last runs. It does not wait.
 	Latest func() []api.Finding
 	// Crashes returns the crash before this start, which is known before the first check.

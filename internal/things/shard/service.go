@@ -73,7 +73,9 @@ type Service struct {
 	// started is true once Start has started the workers.
 	started atomic.Bool
 	// faults maps the name of each worker or timer that is failing to its last error.
-	faults sync.Map
+	faults map[string]error
+	// faultsMu guards faults.
+	faultsMu sync.Mutex
 	// goroutines waits for the workers and the timers.
 	goroutines sync.WaitGroup
 	// stop ends the workers and the timers.
@@ -86,7 +88,8 @@ type Service struct {
 // New returns a Service without operations.
 func New(log *slog.Logger, b *broker.Broker, v *sharded.Values) *Service {
 	s := &Service{
-		log: log, broker: b, values: v, stop: func() {}, clusterLevel: func() int { return 0 },
+		faults: make(map[string]error),
+		log:    log, broker: b, values: v, stop: func() {}, clusterLevel: func() int { return 0 },
 		ops: make(map[string]func(*Tx, json.RawMessage) (any, error)),
 	}
 	s.opRequest = sharded.Add(v, "things", func(r opCall) string { return r.Key }, s.serveOps)
@@ -146,9 +149,11 @@ func (s *Service) Close() {
 
 // Faults returns how many shards and timers fail, and one of their errors.
 func (s *Service) Faults() (n int, example error) {
-	for _, err := range s.faults.Range {
+	s.faultsMu.Lock()
+	defer s.faultsMu.Unlock()
+	for _, err := range s.faults {
 		n++
-		example = err.(error)
+		example = err
 	}
 	return n, example
 }
@@ -156,9 +161,15 @@ func (s *Service) Faults() (n int, example error) {
 // setFault records the latest result of a worker or a timer. It logs the first error after a
 // success.
 func (s *Service) setFault(name string, err error) {
+	s.faultsMu.Lock()
+	isNew := err != nil && s.faults[name] == nil
 	if err == nil {
-		s.faults.Delete(name)
-	} else if _, known := s.faults.Swap(name, err); !known {
+		delete(s.faults, name)
+	} else {
+		s.faults[name] = err
+	}
+	s.faultsMu.Unlock()
+	if isNew {
 		s.log.Warn("things: work is retried", slog.String("part", name), slog.Any("error", err))
 	}
 }
