@@ -37,7 +37,7 @@ type batch struct {
 	// messages that somebody follows, and whose acknowledgement is not sent yet
 	journeys []journey
 	passage  Passage // what the Follower gets
-	grown    int64   // bytes that this batch has added to queues and outputs, see room.go
+	grown    int64   // bytes that this batch has added to queues and outputs, see capacity.go
 
 	message    message       // the message that is being routed
 	worksFor   string        // MailboxOptions.Tenant, while a Consumer commits a Unit
@@ -304,7 +304,7 @@ func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
 	case box == nil:
 	case box.o.Exempt != nil && box.o.Exempt(d.Message):
 		limit = store.Limit{}
-	case box.o.Refuse && bt.arrival == nil: // Broker.overflows has decided already
+	case box.o.Refuse && bt.arrival == nil: // capacity.overflows has decided already
 		limit = store.Limit{}
 	case box.o.Refuse: // it may be acknowledged already, so it is too late to refuse it
 		limit = closedLimit

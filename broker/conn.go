@@ -358,7 +358,8 @@ func (c *conn) keepInput(bt *batch, rest []byte, bytes, packets int) error {
 	} else if packets > 0 {
 		c.Expect(bytes / packets)
 	}
-	if grown := c.Keep(rest, packetsize.Announced(rest)); c.Held() > largePartial {
+	grown := c.Keep(rest, packetsize.Announced(rest))
+	if c.Held() > largePartial {
 		bt.grown += int64(grown)
 	}
 	if c.Meter == nil {

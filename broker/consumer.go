@@ -132,7 +132,8 @@ func (c *Consumer) Abandon(read []store.Delivery) (n int) {
 	c.bytes = 0
 	c.mu.Unlock()
 	for i := range read {
-		if m := read[i].Message; read[i].Ordinal == 0 {
+		m := read[i].Message
+		if read[i].Ordinal == 0 {
 			c.mailbox.b.loseFrom(c.mailbox.o.ID, DropQueueFull, m.Topic, m.ClientID)
 			n++
 		}

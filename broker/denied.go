@@ -103,10 +103,11 @@ func (bt *batch) takeReason() string {
 	return why
 }
 
-// adoptReason moves bt.why to a, unless a already has a reason string. A packet has only one, even
+// adoptReason moves the reason of bt to a, unless a already has a reason string. A packet has only one, even
 // if it has several filters.
 func (a *ack) adoptReason(bt *batch) {
-	if why := bt.takeReason(); a.reasonString == "" {
+	why := bt.takeReason()
+	if a.reasonString == "" {
 		a.reasonString = why
 	}
 }

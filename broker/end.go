@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -125,7 +124,11 @@ func lost(err error) bool {
 // reportEnd counts the end of an accepted connection, and passes it to the event Disconnected. If
 // the event panics, the session is still released.
 func (c *conn) reportEnd() {
-	c.b.counters.endedBy[endOf(cmp.Or(c.endCause(), c.closeCause()))].Add(1)
+	cause := c.endCause()
+	if cause == nil {
+		cause = c.closeCause()
+	}
+	c.b.counters.endedBy[endOf(cause)].Add(1)
 	event := c.b.options.Load().Events.Disconnected
 	if event == nil {
 		return

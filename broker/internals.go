@@ -7,7 +7,7 @@ package broker
 //
 //  1. conn.Received (conn.go) gets the bytes of one read, and splits them into packets.
 //  2. conn.handlePublish (publish.go) checks the packet, and conn.admit asks the hooks.
-//  3. Broker.publish (route.go) finds the matching subscriptions.
+//  3. router.publish (route.go) finds the matching subscriptions.
 //  4. conn.send (deliver.go) adds the message to the output of a subscriber's connection. If the
 //     subscriber has a stored session and the message has QoS 1 or 2, batch.enqueue (batch.go) adds
 //     it to a store transaction instead.
@@ -44,14 +44,15 @@ package broker
 //     the turn of their tenant (conn.catchUp);
 //   - for each subscription that reads a feed (runningFeed.run);
 //   - while the connection ends (conn.Gone), and while it waits for the client to read the reason;
-//   - while its will is published, if an Interceptor may block (publishWill);
+//   - while its will is published, if an Interceptor may block (willPublisher.publishWill);
 //   - during each step of an enhanced re-authentication (conn.reauthStep).
 //
 // The broker itself has five goroutines. They check the keep alive (Wheel.Run), end sessions and
-// publish delayed wills when their time has come (runTimers), remove expired retained messages
-// (sweepRetained), trim queues (runTrims), and give the messages that an ended session leaves in
-// shared subscriptions to other members (runOrphans). The store may call the broker from its own
-// goroutines. Shutdown waits for all goroutines of the broker and of its connections.
+// publish delayed wills when their time has come (sessionTable.runTimers), remove expired retained
+// messages (retainedMessages.sweep), trim queues (trimmer.run), and give the messages that an ended
+// session leaves in shared subscriptions to other members (orphanQueue.run). The store may call the
+// broker from its own goroutines. Shutdown waits for all goroutines of the broker and of its
+// connections.
 //
 // # Locks
 //
@@ -61,11 +62,11 @@ package broker
 //   - A goroutine that holds the lock of a connection may use the store and the package topic,
 //     which have locks of their own. The opposite order is forbidden.
 //   - All other locks of this package are innermost: a goroutine that holds one of them takes no
-//     other lock of the package. Examples are Broker.mu and the locks of the registry, the timers,
-//     the keep alive wheel, the handshake budget and a filterset.Set. Only Broker.tracing and
-//     ledger.measuring are taken before all others.
-//   - To hold a subscriber (see registry) is not a lock in this sense. The holder may wait, and may
-//     take locks. A goroutine that has a lock must not begin to hold a subscriber.
+//     other lock of the package. Examples are connections.mu and the locks of the session table,
+//     its timers, the keep alive wheel, the handshake budget and a filterset.Set. Only
+//     Broker.tracing and the lock of Ledger.MeasureQueues are taken before all others.
+//   - To hold a subscriber (see sessiontable.Table) is not a lock in this sense. The holder may
+//     wait, and may take locks. A goroutine that has a lock must not begin to hold a subscriber.
 //   - A turn (charge.Turn) is taken after a subscriber is held, and before locks. Who has one must
 //     not wait. conn.pause and conn.beginWait end the turn of the reader.
 //

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,8 +51,10 @@ func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) error {
 	case w != nil && sub.Ref() == 0:
 		m.keeper.Accept(ctx, sub.key, c.claim(), &w.Will, func(err error) { c.Close(err) })
 		if m.proxies.IsStopping() { // the last wills may have been published without this one
-			_, err := m.keeper.EndWill(sub.key, c.claim(), nil)
-			return cmp.Or(err, errStopping)
+			if _, err := m.keeper.EndWill(sub.key, c.claim(), nil); err != nil {
+				return err
+			}
+			return errStopping
 		}
 	default:
 		m.keeper.Accept(ctx, sub.key, c.claim(), nil, nil)

@@ -68,7 +68,7 @@ type sending struct {
 	accepted    bool
 
 	paceAt      time.Time   // when the next message is due at the rate of MaxRate
-	retry, pace *time.Timer // make conn.attend call pump
+	retry, pace *time.Timer // make linkConn.attend call pump
 
 	pings, pongs int // PINGREQs without an answer, and PINGRESPs
 }
@@ -347,7 +347,8 @@ func (b *Broker) countUnanswered(ref store.Ref, lost bool) (n int) {
 	for last := uint64(0); ; {
 		part, _ := b.store.Peek(ref, last, buffer) // the number is only for operators
 		for i := range part {
-			switch last = part[i].Ordinal; {
+			last = part[i].Ordinal
+			switch {
 			case part[i].State == store.Queued:
 				return n
 			case part[i].State == store.Sent || lost:

@@ -272,7 +272,8 @@ func TestALinkKeepsItsRate(t *testing.T) {
 				l.put(qos, 0, 3*rate)
 				var times []time.Time
 				for n := range 3 * rate {
-					if p := l.take(n); qos > 0 {
+					p := l.take(n)
+					if qos > 0 {
 						l.answer(p, mqtt.Success)
 					}
 					times = append(times, time.Now())

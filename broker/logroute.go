@@ -71,7 +71,7 @@ func (bt *batch) isRefusable() bool {
 	return bt.message.qos > 0 && !systopic.IsSys(bt.message.topic)
 }
 
-// appendToLog is the end of Broker.offer for the subscription of a Log.
+// appendToLog is the end of router.offer for the subscription of a Log.
 func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
 	m, sub := &bt.message, s.Key
 	box := sub.mailbox.Load()

@@ -33,7 +33,7 @@ type mailbox struct {
 
 	// ordinals: of the newest delivery in the queue, and of the last one that has left it
 	newest, taken atomic.Uint64
-	full          atomic.Bool // the mailbox counts in Broker.fullMailboxes
+	full          atomic.Bool // the mailbox counts in capacity.fullMailboxes
 	// new subscriptions, whose retained messages the other broker has not got; only for a Link
 	fresh map[string]bool
 }

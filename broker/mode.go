@@ -22,7 +22,7 @@ type mode interface {
 
 // sessionMode has the steps of a connection, in their order.
 type sessionMode interface {
-	// delegate passes on a client whose session another broker has: see conn.delegate.
+	// delegate passes on a client whose session another broker has: see member.delegate.
 	delegate(ctx context.Context, c *conn, p *mqtt.Connect, frame []byte, in *login) error
 	// claim gives c its client id. It may wait long, so the session is not held yet.
 	claim(ctx context.Context, c *conn, in *login) error
@@ -72,7 +72,7 @@ type routingMode interface {
 	order(c *conn, bt *batch, p *mqtt.Publish)
 	// committed is called when the commit of a client is durable.
 	committed(cm *commit)
-	// route is the rest of Broker.route.
+	// route is the rest of router.route.
 	route(bt *batch) int
 	// passOn passes on a delivery that an ended session has left in a shared subscription.
 	passOn(bt *batch, ref store.Ref, d *store.Delivery)

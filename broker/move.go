@@ -19,7 +19,7 @@ import (
 
 // A connection follows its stored session to the next owner of the shard: see ADR 97. The old owner
 // stops reading it, and writes a ticket. The broker with the client's socket is a proxy, or becomes
-// one, and shows the ticket to the new owner (resume.go).
+// one, and shows the ticket to the new owner (ticket.go).
 
 const (
 	// quiesceTime is how long a move waits for connections to have nothing pending.

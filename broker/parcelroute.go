@@ -125,7 +125,8 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 	}
 	for i, p := range bt.parcels {
 		done := ready
-		if m := p.Message; sentOnce(p) {
+		m := p.Message
+		if sentOnce(p) {
 			done = func(err error) {
 				if err != nil {
 					cm.b.lose(cm.b.sessionOf(m), DropStoreFull, m.Topic)

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -244,7 +243,10 @@ func (r Retained) atOwners(
 				changed, failed := change(m)
 				mu.Lock()
 				defer mu.Unlock()
-				n, err = n+changed, cmp.Or(err, failed)
+				n += changed
+				if err == nil {
+					err = failed
+				}
 			})
 		}
 		all.Wait()

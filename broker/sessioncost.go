@@ -81,7 +81,8 @@ func (s *subscriber) useMeter(m *charge.Meter) {
 
 // checkCost returns an error if the limits of a session leave no room for a new subscription.
 func (a *sessionLimits) checkCost(sub *subscriber, filter string) error {
-	if _, shared := sub.filters.Count(); a.charged != nil && filterset.IsShared(filter) {
+	_, shared := sub.filters.Count()
+	if a.charged != nil && filterset.IsShared(filter) {
 		if err := a.charged.CheckShared(shared + 1); err != nil {
 			return err
 		}

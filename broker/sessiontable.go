@@ -149,7 +149,8 @@ func (st *sessionTable) replaceSession(sub *subscriber, old *conn, clean bool) h
 
 // giveBackSession undoes ownSession for a connection that is refused.
 func (st *sessionTable) giveBackSession(c *conn, held heldSession) {
-	if sub := held.sub; held.isNew {
+	sub := held.sub
+	if held.isNew {
 		st.Remove(sub)
 		st.releaseSlot(sub)
 		sub.useMeter(nil)

@@ -12,9 +12,9 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// subscriber stands for a session in the rest of the broker. The registry finds it by its key, and
-// the index by the filters of its subscriptions. It exists as long as the session, whether the
-// client is connected or not. If the client gets a new session, that is a new subscriber.
+// subscriber stands for a session in the rest of the broker. The sessionTable finds it by its
+// key, and the router by the filters of its subscriptions. It exists as long as the session,
+// whether the client is connected or not. A new session of the client is a new subscriber.
 type subscriber struct {
 	key    string               // store.Key
 	stored atomic.Uint64        // see ref

@@ -76,7 +76,7 @@ func (v Visit) Publish(ctx context.Context, m store.Message) error {
 	}
 }
 
-// forges is conn.forges for the client of a tenant.
+// forges is identity.forges for the client of a tenant.
 func (v Visit) forges(name []byte) bool {
 	if v.client.Tenant == nil {
 		return false
@@ -161,7 +161,10 @@ func (v Visit) Retained(ctx context.Context, name string) (m *store.Message, err
 		q.Size = len(m.Payload)
 	}
 	q.Action, q.Retain = ActionReceive, true // also without a message, which must not show
-	if err := cmp.Or(v.may(ctx, a, q), err); err != nil || m == nil {
+	if denial := v.may(ctx, a, q); denial != nil {
+		return nil, denial
+	}
+	if err != nil || m == nil {
 		return nil, err
 	}
 	bt := v.b.newBatch()

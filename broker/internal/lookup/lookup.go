@@ -112,7 +112,12 @@ func (c *Client) scatter(ctx context.Context, r Request) ([]Page, error) {
 		all.Go(func() { pages[i], errs[i] = c.call(ctx, node, &part) })
 	}
 	all.Wait()
-	return pages, cmp.Or(errs...)
+	for _, err := range errs {
+		if err != nil {
+			return pages, err
+		}
+	}
+	return pages, nil
 }
 
 func (c *Client) call(ctx context.Context, node uint64, r *Request) (Page, error) {

@@ -1,7 +1,6 @@
 package netio
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"net"
@@ -150,7 +149,8 @@ type job struct {
 
 // Run implements stack.Job.
 func (j job) Run() {
-	switch c := j.conn; {
+	c := j.conn
+	switch {
 	case j.cause != nil:
 		c.end(j.cause)
 	case j.work != nil:
@@ -194,7 +194,12 @@ func (c *Conn) receive(p []byte, r Round) (work func() error, err error) {
 // thenEnd returns work that ends the reading after work. It is a function of its own because
 // receive must not allocate.
 func thenEnd(work func() error) func() error {
-	return func() error { return cmp.Or(work(), ErrRestRead) }
+	return func() error {
+		if err := work(); err != nil {
+			return err
+		}
+		return ErrRestRead
+	}
 }
 
 // readSocket reads the socket of a connection without an event loop. It stays in one RawConn.Read

@@ -1,7 +1,6 @@
 package netio
 
 import (
-	"cmp"
 	"errors"
 	"net"
 	"os"
@@ -84,7 +83,10 @@ func waitFor(f *os.File, d direction, try transferFunc, p []byte) (n int, err er
 		n += m
 		return !errors.Is(err, syscall.EAGAIN)
 	})
-	return n, cmp.Or(ended, err)
+	if ended != nil {
+		return n, ended
+	}
+	return n, err
 }
 
 // enterPoller returns the waiter, with a file. mu is held.

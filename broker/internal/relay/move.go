@@ -62,7 +62,8 @@ func (p *Proxy) handleMarker(rest []byte) error {
 
 // pauseIfAble tells the owner that nothing follows, if it has asked for that. The lock is held.
 func (p *Proxy) pauseIfAble() {
-	if owner := p.owner; p.state == pausing && !p.isWriting && p.received.between() {
+	owner := p.owner
+	if p.state == pausing && !p.isWriting && p.received.between() {
 		p.state = paused
 		go func() { _, _ = owner.Write([]byte{Marker}) }() // toClient notices an error.
 	}

@@ -78,7 +78,8 @@ func (in *Inbound) Resolve(p *mqtt.Publish) error {
 	if l.aliases == nil {
 		l.aliases = make([][]byte, in.aliasMaximum)
 	}
-	if known := l.aliases[alias-1]; len(p.Topic) == 0 {
+	known := l.aliases[alias-1]
+	if len(p.Topic) == 0 {
 		if known == nil {
 			return errUnknownAlias // [MQTT-3.3.4]
 		}
