@@ -124,11 +124,11 @@ func lost(err error) bool {
 // reportEnd counts the end of an accepted connection, and passes it to the event Disconnected. If
 // the event panics, the session is still released.
 func (c *conn) reportEnd() {
-	cause := c.endCause()
-	if cause == nil {
-		cause = c.closeCause()
+	countedCause := c.endCause()
+	if countedCause == nil {
+		countedCause = c.closeCause()
 	}
-	c.b.counters.endedBy[endOf(cause)].Add(1)
+	c.b.counters.endedBy[endOf(countedCause)].Add(1)
 	event := c.b.options.Load().Events.Disconnected
 	if event == nil {
 		return
