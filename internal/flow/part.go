@@ -124,16 +124,20 @@ type source struct {
 func New(o Options) *Flows {
 	env := &environment{o: o}
 	empty := &source{File: new(flowfile.File)}
-	env.current.Store(&inForce{file: empty, base: empty, managed: new(managed),
-		wanted: new(wanted)})
+	env.current.Store(&inForce{
+		file: empty, base: empty, managed: new(managed),
+		wanted: new(wanted),
+	})
 
 	s := &Flows{environment: env}
 	s.births = &birthIndex{environment: env}
 	s.mailboxes = &mailboxes{environment: env, births: s.births}
 	o.Retired.AfterDelete(retired.Flow, s.mailboxes.forget)
 
-	s.executor = &executor{environment: env, births: s.births, mailboxes: s.mailboxes,
-		events: newEvents(env), slots: newWorkerSlots()}
+	s.executor = &executor{
+		environment: env, births: s.births, mailboxes: s.mailboxes,
+		events: newEvents(env), slots: newWorkerSlots(),
+	}
 	s.executor.slots.budgets = o.Budgets
 	s.compiler = &compiler{environment: env}
 
@@ -142,8 +146,10 @@ func New(o Options) *Flows {
 	s.editor.tenantEdit.SetLimits(1, 0)
 	local := state.Value{Store: o.Broker.Store, Table: managedTable, Key: Document}
 	s.editor.document = state.New(o.Shared, state.Named(Document), local, s.Use)
-	s.editor.secrets = &secrets{environment: env, edit: s.editor.edit, change: s.change,
-		keys: cmp.Or(o.Keys, new(keyring.Ring)), wake: make(chan struct{}, 1)}
+	s.editor.secrets = &secrets{
+		environment: env, edit: s.editor.edit, change: s.change,
+		keys: cmp.Or(o.Keys, new(keyring.Ring)), wake: make(chan struct{}, 1),
+	}
 	s.editor.codec.secrets = s.editor.secrets
 
 	s.trials = &trials{environment: env, executor: s.executor}
@@ -267,7 +273,8 @@ func (s *Flows) Start() (err error) {
 			// without one they are sealed later
 			key, _ := s.editor.secrets.keys.Key(context.Background())
 			if err := s.editor.edit(func(m *managed,
-				_ *source) error {
+				_ *source,
+			) error {
 				return m.seal(key)
 			}); err != nil {
 				s.o.Log.Warn("Other nodes do not have the flows from the console: " + err.Error())

@@ -222,8 +222,10 @@ func (s *Flows) planValidations(next, old *inForce) {
 	next.validators = nil
 	for _, from := range append([]*source{next.file}, each...) {
 		for _, v := range from.Validations {
-			one := &validator{Validation: v, file: from, events: s.executor.events,
-				slots: s.executor.slots}
+			one := &validator{
+				Validation: v, file: from, events: s.executor.events,
+				slots: s.executor.slots,
+			}
 			if v.Hook != nil {
 				one.hook = hook.New(v.Hook, v.Timeout)
 			}

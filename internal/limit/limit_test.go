@@ -32,8 +32,10 @@ func run(t *testing.T, lines string, test func(*site)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		b := broker.Make()
-		s := &site{t, New(b, acl.New(acl.Options{}), nil, new(charge.Accounts)), memnet.Listen(),
-			time.Now()}
+		s := &site{
+			t, New(b, acl.New(acl.Options{}), nil, new(charge.Accounts)), memnet.Listen(),
+			time.Now(),
+		}
 		s.register(fanout.New(nil, nil))
 		o := broker.Options{Events: broker.Events{Limited: func(*broker.Client, string, error) {}}}
 		s.AddHooks(&o)

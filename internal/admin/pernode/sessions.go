@@ -12,7 +12,8 @@ import (
 // ShareSessions makes the session of a browser count on all nodes.
 func ShareSessions(a *admin.API, m *fanout.Nodes) {
 	q := fanout.Add(m, "session", func(_ context.Context, q admin.SessionQuery) (*accounts.User,
-		error) {
+		error,
+	) {
 		return a.AnswerSession(q), nil
 	})
 	a.Roam(admin.Roaming{

@@ -27,8 +27,10 @@ func (c *codec) Decode(text []byte) (*managed, error) {
 	if last == nil || !bytes.Equal(text, last.text) {
 		return managedJSON.Decode(text)
 	}
-	return &managed{Generation: last.generation, Streams: last.streams.Map(),
-		Queues: last.queues.Map()}, nil
+	return &managed{
+		Generation: last.generation, Streams: last.streams.Map(),
+		Queues: last.queues.Map(),
+	}, nil
 }
 
 func (c *codec) Encode(m *managed) ([]byte, error) {

@@ -33,8 +33,10 @@ type managedQueue struct {
 var managedJSON = state.JSON[managed]{
 	Version: format.Streams,
 	Empty: func() *managed {
-		return &managed{Streams: make(map[string]managedStream),
-			Queues: make(map[string]managedQueue)}
+		return &managed{
+			Streams: make(map[string]managedStream),
+			Queues:  make(map[string]managedQueue),
+		}
 	},
 }
 
