@@ -40,7 +40,7 @@ type batch struct {
 	grown    int64   // bytes that this batch has added to queues and outputs, see capacity.go
 
 	message    message       // the message that is being routed
-	worksFor   string        // MailboxOptions.Tenant, while a Consumer commits a Unit
+	worksForTenant   string        // MailboxOptions.Tenant, while a Consumer commits a Unit
 	memo       Memo          // see MailboxOptions.Match
 	lent       store.Message // what Match sees of a message that has no copy yet
 	address    *netip.Addr   // the last result of addressOf

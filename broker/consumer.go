@@ -175,8 +175,8 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 	b := c.mailbox.b
 	bt := b.newBatch()
 	defer bt.finish(nil)
-	bt.worksFor = c.mailbox.o.Tenant
-	defer func() { bt.worksFor = "" }()
+	bt.worksForTenant = c.mailbox.o.Tenant
+	defer func() { bt.worksForTenant = "" }()
 	accepted := make([]*store.Message, 0, len(u.Publish))
 	unrouted := make(unitDemands)
 	for _, m := range u.Publish {

@@ -235,7 +235,7 @@ type peer struct {
 	// of the connection, whose lock guards it
 	session *session.Outbound
 
-	present bool // the other broker has kept the session
+	sessionPresent bool // the other broker has kept the session
 	// seconds between two packets to the other broker, at most; sent once, after CONNACK
 	keepAlive chan uint16
 	maxQoS    byte // that the other broker accepts
@@ -437,7 +437,7 @@ func (c linkConn) connectPeer() (rest []byte, err error) {
 // agree applies the limits of the other broker. It returns the keep alive.
 func (c linkConn) agree(ack *mqtt.Connack) (seconds uint16) {
 	pe, p := c.peer, &ack.Properties
-	pe.present = !pe.link.lost.Load()
+	pe.sessionPresent = !pe.link.lost.Load()
 	seconds = pe.Connect.KeepAlive
 	if p.Has(mqtt.PropServerKeepAlive) {
 		seconds = p.ServerKeepAlive // [MQTT-3.2.2-21]
@@ -473,13 +473,13 @@ func (c linkConn) takeMailbox() error {
 	if err != nil {
 		return err
 	}
-	if !pe.present && sub.Ref() != 0 {
+	if !pe.sessionPresent && sub.Ref() != 0 {
 		b.forgetStates(sub.Ref(), at.Received)
 		at.Received = nil
 	}
 	pe.link.lost.Store(false)
 	if sub.Ref() != 0 {
-		pe.earlier = b.countUnanswered(sub.Ref(), !pe.present)
+		pe.earlier = b.countUnanswered(sub.Ref(), !pe.sessionPresent)
 	}
 	pe.noteUnanswered()
 	if pe.link.careful.Load() {
@@ -498,7 +498,7 @@ func (c linkConn) takeMailbox() error {
 	pe.session = &c.sess.Outbound
 	id, waiting := c.freeID()
 	if a := pe.Announce; a != nil {
-		if waiting && pe.present {
+		if waiting && pe.sessionPresent {
 			a.QoS = 0
 		}
 		a.PacketID = id
@@ -568,7 +568,7 @@ func (c linkConn) expectRetained() {
 	for _, s := range box.o.Filters {
 		if o := mqtt.SubscribeOptions(s.Options); o.RetainHandling() == 0 {
 			cur := c.searchRetained(s.Filter, o, s.ID)
-			cur.OnlyQoS0 = pe.present && !box.fresh[s.Filter]
+			cur.OnlyQoS0 = pe.sessionPresent && !box.fresh[s.Filter]
 		}
 	}
 	box.fresh = nil
@@ -663,7 +663,7 @@ func (c linkConn) answer(id uint16, codes []mqtt.ReasonCode) error {
 		return fmt.Errorf("an answer to no request: %w", mqtt.ProtocolError)
 	}
 	if copy(part, codes) > 0 {
-		pe.answers.expect(pe.present)
+		pe.answers.expect(pe.sessionPresent)
 	}
 	delete(pe.requests, id)
 	c.answered()
@@ -703,10 +703,10 @@ func (pe *peer) wants(m *store.Message, qos byte) (byte, bool) {
 // resume changes a delivery from the store to what the other broker still needs. The caller holds
 // the lock of the connection.
 func (pe *peer) resume(d *store.Delivery) {
-	if d.State == store.Released && !pe.present {
+	if d.State == store.Released && !pe.sessionPresent {
 		d.State = store.Sent // see forgetStates
 	}
-	if d.State == store.Sent && !pe.present && pe.Resent != nil {
+	if d.State == store.Sent && !pe.sessionPresent && pe.Resent != nil {
 		pe.Resent()
 	}
 	if d.State == store.Sent && pe.earlier > 0 {

@@ -341,7 +341,7 @@ func (m *mailbox) refuses(bt *batch) bool {
 // has published it.
 func (m *mailbox) isForeign(bt *batch) bool {
 	msg, tenant := &bt.message, m.o.Tenant
-	if tenant == "" || bt.worksFor == tenant {
+	if tenant == "" || bt.worksForTenant == tenant {
 		return false
 	}
 	if name, _ := SplitTenant(msg.topic); string(name) != tenant {

@@ -106,7 +106,7 @@ func (c linkConn) isReplay(bt *batch, p *mqtt.Publish) bool {
 	}
 	a.until = time.Now().Add(a.pause)
 	isEqual := has != nil && bytes.Equal(has.Payload, p.Payload)
-	if !isEqual && c.peer.present && p.QoS > 0 {
+	if !isEqual && c.peer.sessionPresent && p.QoS > 0 {
 		// The session has queued this change, so the answer for its topic is still to come.
 		delete(a.topics, string(p.Topic))
 	}

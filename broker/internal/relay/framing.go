@@ -10,7 +10,7 @@ type framing struct {
 	left    int // bytes of the packet after its head
 	head    [packetsize.MaxHeader]byte
 	have    uint8 // bytes of head
-	toCode  uint8 // bytes up to and with the reason code of CONNACK
+	bytesUntilReasonCode  uint8 // bytes up to and with the reason code of CONNACK
 	connack bool  // with success
 	ended   bool  // by DISCONNECT
 }
@@ -19,9 +19,9 @@ type framing struct {
 func (f *framing) advance(p []byte) int {
 	for i := 0; i < len(p) && f.have < packetsize.MaxHeader; i++ {
 		switch {
-		case f.left > 0 && f.toCode > 0:
-			f.left, f.toCode = f.left-1, f.toCode-1
-			f.connack = f.toCode == 0 && p[i] == 0
+		case f.left > 0 && f.bytesUntilReasonCode > 0:
+			f.left, f.bytesUntilReasonCode = f.left-1, f.bytesUntilReasonCode-1
+			f.connack = f.bytesUntilReasonCode == 0 && p[i] == 0
 		case f.left > 0:
 			n := min(f.left, len(p)-i)
 			f.left, i = f.left-n, i+n-1
@@ -41,7 +41,7 @@ func (f *framing) addHead(b byte) {
 		kind := mqtt.Type(f.head[0] >> 4)
 		f.ended = kind == mqtt.DISCONNECT
 		if kind == mqtt.CONNACK {
-			f.toCode = 2
+			f.bytesUntilReasonCode = 2
 		}
 		f.left, f.have = size-int(f.have), 0
 	}
