@@ -141,7 +141,7 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 	sub.conn.Store(c)
 	b.router.returnToGroups(sub)
 	c.marks.Or(markAccepted)
-	b.mode.attendance(sub)
+	b.mode.notePresence(sub)
 	b.mode.attached(c, sub)
 	if b.rechecks.Load() != rules { // Recheck may have run before it could find c
 		c.recheck(bt)

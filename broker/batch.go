@@ -31,27 +31,27 @@ type batch struct {
 
 	toClose []toClose // connections that closeMarked closes
 
-	commit *commit // nil until something is staged
-	acks   []ack   // acknowledgements for the client whose packets were read
-	owed   int     // number of PUBACKs in acks
+	commit      *commit // nil until something is staged
+	acks        []ack   // acknowledgements for the client whose packets were read
+	owedPubacks int     // number of PUBACKs in acks
 	// messages that somebody follows, and whose acknowledgement is not sent yet
 	journeys []journey
 	passage  Passage // what the Follower gets
 	grown    int64   // bytes that this batch has added to queues and outputs, see capacity.go
 
-	message    message       // the message that is being routed
-	worksForTenant   string        // MailboxOptions.Tenant, while a Consumer commits a Unit
-	memo       Memo          // see MailboxOptions.Match
-	lent       store.Message // what Match sees of a message that has no copy yet
-	address    *netip.Addr   // the last result of addressOf
-	attributes string        // the last result of KeepAttributes
-	attributed *Client       // whose they are
-	matches    topic.Matches[*subscriber]
-	seen       map[*subscriber]int // index in matches.Subs, see once
-	frames     [frameKinds]frame
-	delivery   store.Delivery   // what offer passes to a target
-	deliveries []store.Delivery // buffer for conn.pullStored
-	publisher  publisherCache
+	message        message       // the message that is being routed
+	worksForTenant string        // MailboxOptions.Tenant, while a Consumer commits a Unit
+	memo           Memo          // see MailboxOptions.Match
+	lent           store.Message // what Match sees of a message that has no copy yet
+	address        *netip.Addr   // the last result of addressOf
+	attributes     string        // the last result of KeepAttributes
+	attributed     *Client       // whose they are
+	matches        topic.Matches[*subscriber]
+	seen           map[*subscriber]int // index in matches.Subs, see once
+	frames         [frameKinds]frame
+	delivery       store.Delivery   // what offer passes to a target
+	deliveries     []store.Delivery // buffer for conn.pullStored
+	publisher      publisherCache
 	// These are for the searches for retained messages.
 	search         backlog.Work
 	retainedOutput retainedOutput

@@ -133,7 +133,7 @@ func (ch charges) awaitsStore(out chargedOutput) bool {
 	if ch.limits == nil || !ch.meter.OutrunsStore(writeShare) {
 		return false
 	}
-	ch.limits.fetchAfter(out, bufferPoll)
+	ch.limits.retryAfter(out, bufferPoll)
 	return true
 }
 
@@ -149,7 +149,7 @@ func (ch charges) postpones(bt *batch, out chargedOutput) bool {
 		return false
 	}
 	ch.limits.reportThrottled(bt.o, bt.second, ActionReceive, err)
-	ch.limits.fetchAfter(out, bufferPoll)
+	ch.limits.retryAfter(out, bufferPoll)
 	return true
 }
 

@@ -33,7 +33,7 @@ type commit struct {
 	term          *ownership.Term // in which tx must take effect; nil: in any
 	c             *conn           // gets the acks; nil: there are no acks
 	acks          []ack
-	owed          int              // number of PUBACKs in acks
+	owedPubacks   int              // number of PUBACKs in acks
 	mailboxes     bool             // some of these sessions have a mailbox
 	changesLedger bool             // the ledger may count some of their messages
 	forLogs       int              // This many of the commands append to a Log, or trim one.
@@ -114,7 +114,7 @@ func (bt *batch) commitNow(c *conn) {
 		bt.useMemory(c)
 	}
 	if len(bt.acks) > 0 {
-		cm.c, cm.owed = c, bt.owed
+		cm.c, cm.owedPubacks = c, bt.owedPubacks
 		cm.acks = append(cm.acks, bt.acks...)
 		if bt.timesAcks() {
 			cm.received = bt.now
@@ -173,7 +173,7 @@ func (bt *batch) acknowledgeAtOnce(c *conn) {
 	defer c.Unlock()
 	if c.pending() > 0 {
 		cm := bt.b.newCommit()
-		cm.c, cm.owed, cm.done = c, bt.owed, true
+		cm.c, cm.owedPubacks, cm.done = c, bt.owedPubacks, true
 		cm.acks = append(cm.acks, bt.acks...)
 		c.addPending(cm)
 	} else if c.phase < session.Closing {
@@ -187,12 +187,12 @@ func (bt *batch) acknowledgeAtOnce(c *conn) {
 func (c *conn) addPending(cm *commit) {
 	w := c.withWaits()
 	w.pending = append(w.pending, cm)
-	c.owed.Add(int32(cm.owed))
+	c.owedPubacks.Add(int32(cm.owedPubacks))
 }
 
 func (bt *batch) clearAcks() {
 	clear(bt.acks)
-	bt.acks, bt.owed = bt.acks[:0], 0
+	bt.acks, bt.owedPubacks = bt.acks[:0], 0
 }
 
 // durable is the Done of the transaction: the store calls it when the transaction is durable, or
@@ -274,7 +274,7 @@ func (cm *commit) release(bt *batch) {
 	n := 0
 	for ; n < len(w.pending) && w.pending[n].done; n++ {
 		first := w.pending[n]
-		c.owed.Add(-int32(first.owed))
+		c.owedPubacks.Add(-int32(first.owedPubacks))
 		if c.phase < session.Closing {
 			c.acknowledge(bt, first.acks)
 		}
@@ -345,7 +345,7 @@ func (cm *commit) free() {
 	clear(cm.retained)
 	cm.retained = cm.retained[:0]
 	cm.staged, cm.arrival, cm.trims, cm.changesLedger = nil, nil, nil, false
-	cm.b, cm.c, cm.owed, cm.done, cm.err = nil, nil, 0, false, nil
+	cm.b, cm.c, cm.owedPubacks, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.committedAt = false, nil, time.Time{}, time.Time{}
 	cm.term, cm.forLogs, cm.paced = nil, 0, false
 	cm.failed.Store(nil)

@@ -40,7 +40,7 @@ type conn struct {
 	timeout   wheel.Entry
 	lastSeen  atomic.Int64 // time of the last read, see seen
 
-	owed atomic.Int32 // number of PUBACKs that wait for a commit
+	owedPubacks atomic.Int32 // number of PUBACKs that wait for a commit
 	// bits: whether CONNACK was sent with success, and the traces that the connection belongs to
 	marks    atomic.Uint32
 	isInHook atomic.Bool // the reader waits for a hook, see beginWait

@@ -517,7 +517,7 @@ func (c linkConn) takeMailbox() error {
 	sub.conn.Store(c.conn)
 	c.b.router.returnToGroups(sub)
 	c.marks.Or(markAccepted)
-	c.b.mode.attendance(sub)
+	c.b.mode.notePresence(sub)
 	if pe.Announce != nil {
 		c.request(pe.Announce)
 	}

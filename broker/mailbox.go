@@ -211,7 +211,7 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	}
 	m.noteFull()
 	b.router.returnToGroups(sub)
-	b.mode.attendance(sub)
+	b.mode.notePresence(sub)
 	known := m.subscribe()
 	return func() {
 		b.sessions.Release(sub)
@@ -289,7 +289,7 @@ func (m *mailbox) release() bool {
 		return false
 	}
 	m.b.counters.mailboxes.Add(-1)
-	m.b.mode.attendance(m.sub)
+	m.b.mode.notePresence(m.sub)
 	if m.log != nil {
 		close(m.log.closed)
 	}

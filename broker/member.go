@@ -135,7 +135,7 @@ func (m *member) unsubscribed(sub *subscriber, filter string) {
 	m.Unsubscribed(filter, sub.Ref() != 0, sub.Ref().Shard())
 }
 
-func (m *member) attendance(sub *subscriber) {
+func (m *member) notePresence(sub *subscriber) {
 	if _, shared := sub.filters.Count(); shared > 0 {
 		for _, filter := range sub.filters.All() {
 			if filterset.IsShared(filter) {

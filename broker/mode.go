@@ -58,8 +58,8 @@ type sessionMode interface {
 type routingMode interface {
 	subscribed(sub *subscriber, filter string)
 	unsubscribed(sub *subscriber, filter string)
-	// attendance says that the owner of a session has come or gone.
-	attendance(sub *subscriber)
+	// notePresence says that the owner of a session has come or gone.
+	notePresence(sub *subscriber)
 	// announce makes acknowledgements wait until the batch's subscriptions are known everywhere.
 	// It reports whether that takes time. promises is as in memberBatch.
 	announce(bt *batch, promises bool) bool
@@ -100,7 +100,7 @@ func (alone) awake(context.Context)                            {}
 func (alone) reference(Door) string                            { return "" }
 func (alone) subscribed(*subscriber, string)                   {}
 func (alone) unsubscribed(*subscriber, string)                 {}
-func (alone) attendance(*subscriber)                           {}
+func (alone) notePresence(*subscriber)                         {}
 func (alone) sharesStore() bool                                { return false }
 func (alone) endWill(c *conn, sub *subscriber, w *will)        { c.b.wills.publishWill(w, sub) }
 func (alone) beginWill(string) (func(), bool)                  { return nil, false }

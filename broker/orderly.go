@@ -78,7 +78,7 @@ func (c *conn) usesOutbox(bt *batch, p *mqtt.Publish) bool {
 // messages are acknowledged. These take the direct way, and may fail while the outbox goes on.
 // Their retries would then come after it. It returns as throttle does.
 func awaitDirect(c *conn, bt *batch) (hold bool, err error) {
-	if c.extra.usesOutbox || c.sub.Ref() == 0 || int(c.owed.Load())+bt.owed == 0 {
+	if c.extra.usesOutbox || c.sub.Ref() == 0 || int(c.owedPubacks.Load())+bt.owedPubacks == 0 {
 		return false, nil
 	}
 	if !bt.readyToWait(c) {
@@ -86,8 +86,8 @@ func awaitDirect(c *conn, bt *batch) (hold bool, err error) {
 	}
 	c.beginWait()
 	defer c.endWait()
-	c.pause(func() bool { return c.owed.Load() > 0 })
-	if c.owed.Load() > 0 {
+	c.pause(func() bool { return c.owedPubacks.Load() > 0 })
+	if c.owedPubacks.Load() > 0 {
 		return false, c.closeCause()
 	}
 	return false, nil

@@ -119,13 +119,13 @@ func (a *sessionLimits) holds(out chargedOutput, bt *batch, size int) bool {
 	}
 	wait, _ := a.take(bt, ActionReceive, size, MustWait) // which has reported it
 	if wait > 0 {
-		a.fetchAfter(out, wait)
+		a.retryAfter(out, wait)
 	}
 	return wait > 0
 }
 
-// fetchAfter sends what waits for an output after some time, unless a timer is going to do that.
-func (a *sessionLimits) fetchAfter(out chargedOutput, wait time.Duration) {
+// retryAfter sends what waits for an output after some time, unless a timer is going to do that.
+func (a *sessionLimits) retryAfter(out chargedOutput, wait time.Duration) {
 	if a.isRetryDue.Swap(true) {
 		return
 	}

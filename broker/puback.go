@@ -13,9 +13,10 @@ func (c *conn) addAck(bt *batch, p *mqtt.Publish, digest uint64, code mqtt.Reaso
 	switch p.QoS {
 	case 1:
 		bt.acks = append(bt.acks, ack{
-			kind: mqtt.PUBACK, id: p.PacketID, reason: code.In(mqtt.PUBACK), reasonString: bt.takeReason(),
+			kind: mqtt.PUBACK, id: p.PacketID, reason: code.In(mqtt.PUBACK),
+			reasonString: bt.takeReason(),
 		})
-		bt.owed++
+		bt.owedPubacks++
 	case 2:
 		if code == mqtt.NoMatchingSubscribers {
 			// as in Mosquitto, which routes only after PUBREL, and does not know the subscribers
@@ -23,7 +24,8 @@ func (c *conn) addAck(bt *batch, p *mqtt.Publish, digest uint64, code mqtt.Reaso
 			code = mqtt.Success
 		}
 		bt.acks = append(bt.acks, ack{
-			kind: mqtt.PUBREC, id: p.PacketID, reason: code.In(mqtt.PUBREC), reasonString: bt.takeReason(),
+			kind: mqtt.PUBREC, id: p.PacketID, reason: code.In(mqtt.PUBREC),
+			reasonString: bt.takeReason(),
 		})
 		if code.Failed() && c.version == mqtt.V5 {
 			// [MQTT-4.3.3-9] the client may use the packet id again

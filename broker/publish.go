@@ -115,7 +115,7 @@ func (c *conn) publishMayWait(bt *batch, size int) bool {
 // acceptOnce reports whether bt.publish, at QoS 2, is new. It acknowledges a duplicate.
 func (c *conn) acceptOnce(bt *batch, digest uint64) (fresh bool, err error) {
 	id := bt.publish.PacketID
-	duplicate, err := c.sess.Accept(id, digest, int(c.owed.Load())+bt.owed)
+	duplicate, err := c.sess.Accept(id, digest, int(c.owedPubacks.Load())+bt.owedPubacks)
 	if err != nil {
 		return false, byOption("max_inflight_messages", bt.o.MaxInflight, err)
 	}

@@ -212,7 +212,7 @@ func (st *sessionTable) detach(c *conn) {
 // MQTT-4.1.0-1, -2]
 func (st *sessionTable) leave(sub *subscriber, c *conn) {
 	sub.conn.Store(nil)
-	st.mode.attendance(sub)
+	st.mode.notePresence(sub)
 	st.mode.release(c)
 	c.releaseSlot()
 	if a := sub.limits.Load(); a != nil {

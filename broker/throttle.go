@@ -24,7 +24,7 @@ func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
 		}
 	}
 	if frame[0]&^(publishDup|publishRetain) != publishQoS1 ||
-		!c.sess.Full(int(c.owed.Load())+bt.owed) {
+		!c.sess.Full(int(c.owedPubacks.Load())+bt.owedPubacks) {
 		return false, nil
 	}
 	bt.commitNow(c)
@@ -42,7 +42,9 @@ func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
 
 // throttled reports whether the client has reached its Receive Maximum and the broker still owes it
 // PUBACKs, which must be sent first.
-func (c *conn) throttled() bool { return c.owed.Load() > 0 && c.sess.Full(int(c.owed.Load())) }
+func (c *conn) throttled() bool {
+	return c.owedPubacks.Load() > 0 && c.sess.Full(int(c.owedPubacks.Load()))
+}
 
 // Bits in the first byte of a PUBLISH.
 const (

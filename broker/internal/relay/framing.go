@@ -7,12 +7,12 @@ import (
 
 // framing follows the packets in a stream of bytes.
 type framing struct {
-	left    int // bytes of the packet after its head
-	head    [packetsize.MaxHeader]byte
-	have    uint8 // bytes of head
-	bytesUntilReasonCode  uint8 // bytes up to and with the reason code of CONNACK
-	connack bool  // with success
-	ended   bool  // by DISCONNECT
+	left                 int // bytes of the packet after its head
+	head                 [packetsize.MaxHeader]byte
+	have                 uint8 // bytes of head
+	bytesUntilReasonCode uint8 // bytes up to and with the reason code of CONNACK
+	connack              bool  // with success
+	ended                bool  // by DISCONNECT
 }
 
 // advance returns how many bytes of p come before a Marker.
