@@ -87,7 +87,8 @@ func (b *Backlog) MarkEnding(filter string) bool {
 	return c != nil
 }
 
-// End follows MarkEnding. It keeps a search if the client has subscribed again. b may be nil.
+// End removes the searches for filters that MarkEnding has marked. It keeps a search if the client
+// has subscribed again since then. b may be nil.
 func (b *Backlog) End(filters ...string) {
 	for _, filter := range filters {
 		if c := b.Find(filter); c != nil && c.isEnding {
@@ -129,7 +130,8 @@ func (b *Backlog) AwaitsSuback() bool { return b != nil && b.unacknowledged > 0 
 // IsStaged reports whether a transaction with some of the messages has not finished. b may be nil.
 func (b *Backlog) IsStaged() bool { return b != nil && b.isStaged }
 
-// NoteTaken records that the client has taken messages from its queue. b may be nil.
+// NoteTaken records that the client has taken messages from its queue, so that a search that has
+// stopped at a full queue may continue. b may be nil.
 func (b *Backlog) NoteTaken() {
 	if b != nil {
 		b.isQueueFull = false
@@ -146,7 +148,8 @@ func (b *Backlog) Supersede(name []byte) {
 	if b == nil {
 		return
 	}
-	// A page that is on its way has more time, or a flood could outdate each one.
+	// To forget the topics makes the answer to a pending fetch outdated. So the limit is 16 times
+	// as high during a fetch, or a flood of messages could outdate every answer.
 	if n := len(b.newer); n >= maxNewer && (!b.isFetching || n >= 16*maxNewer) {
 		b.newer = nil
 		b.newerResets++
@@ -173,7 +176,8 @@ type Search struct {
 	Number       int
 }
 
-// Export returns the State. b may be nil.
+// Export returns the State, for a connection that moves. It discards the pages that were fetched
+// from other brokers, and leaves out the searches that have finished. b may be nil.
 func (b *Backlog) Export() State {
 	if b == nil {
 		return State{}
@@ -181,6 +185,7 @@ func (b *Backlog) Export() State {
 	s := State{Newer: b.newer, Begun: b.begun}
 	for _, c := range b.cursors {
 		c.DropPage()
+		// After DropPage, only a search that has reached its end still has a page.
 		if from, more := c.position.Position(); more && c.page == nil {
 			s.Searches = append(s.Searches, Search{c.Filter, from, c.number})
 		}

@@ -40,7 +40,7 @@ type page struct {
 	found []*retained.Entry
 	used  int // This many of found have been returned.
 	more  bool
-	next  string // It is as in lookup.Page.
+	next  string // With more, this is the position of the next page.
 }
 
 // A Source has the retained messages of this broker. partition.Index is one.
@@ -57,8 +57,9 @@ type Work struct {
 	Steps  int               // This many more topic names may be examined.
 }
 
-// Next continues the search. ok is false if it needs a page first. The caller clears found when it
-// has used it.
+// Next returns the next retained messages of the search: from its page while that lasts, and
+// otherwise from source. ok is false if other brokers have some of them, and a page must be fetched
+// first. The caller clears found when it has used it.
 func (c *Cursor) Next(source Source, w *Work) (found []*retained.Entry, more, ok bool) {
 	if p := c.page; p != nil && (p.used < len(p.found) || !p.more) {
 		found = w.Buffer[:copy(w.Buffer[:cap(w.Buffer)], p.found[p.used:])]
@@ -69,6 +70,7 @@ func (c *Cursor) Next(source Source, w *Work) (found []*retained.Entry, more, ok
 	c.DropPage()
 	found, more, isLocal := source.Next(c.Filter, &c.position, w.Buffer[:0], &w.Steps)
 	if !isLocal {
+		// A search that has reached its end needs no page.
 		_, more = c.position.Position()
 		return nil, more, !more
 	}
@@ -85,6 +87,7 @@ func (c *Cursor) PageRequest() lookup.Request {
 func (c *Cursor) SetPage(answer lookup.Page) {
 	c.page = &page{more: answer.More, next: answer.Next}
 	for _, e := range answer.Entries {
+		// An entry has no message if its topic was cleared during the lookup.
 		if e.Message != nil {
 			c.page.found = append(c.page.found, &retained.Entry{Message: e.Message})
 		}
@@ -144,7 +147,9 @@ func (b *Backlog) Postpone(f Fetch) {
 	}
 }
 
-// EndFetch takes the answer to a Fetch, or its error.
+// EndFetch gives the answer to a Fetch to its cursor. It discards the answer after an error, and if
+// the search has moved or started again, or Supersede has forgotten its topics meanwhile. A search
+// that still needs a page then requests it again.
 func (b *Backlog) EndFetch(f Fetch, answer lookup.Page, err error) {
 	b.isFetching = false
 	from, more := f.cursor.position.Position()

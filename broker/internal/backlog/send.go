@@ -31,8 +31,9 @@ type Staged struct {
 	from, to int    // This is the range of the messages in the commands.
 }
 
-// IsReady reports whether Send may be called. sent is the ordinal up to which the queue has been
-// sent. b may be nil.
+// IsReady reports whether Send may be called: the last messages are committed and sent, the queue
+// is not full, and no long search waits for Continue. sent is the ordinal up to which the session's
+// queue in the store has been sent. b may be nil.
 func (b *Backlog) IsReady(sent uint64) bool {
 	return b != nil && !b.isStaged && !b.isQueueFull && !b.isLong && sent >= b.queuedUntil
 }
@@ -56,6 +57,8 @@ func (b *Backlog) Send(out Output, w *Work) (isDone bool) {
 		}
 		hasSpace := b.offer(out, c, found)
 		switch {
+		// Before SUBACK the other cursors get their turn, too, so that the first messages of each
+		// subscription are in the transaction that stores it.
 		case !hasSpace && (!b.AwaitsSuback() || out.IsTransactionFull()):
 			return false
 		case !hasSpace || !more && b.isStaged:
@@ -73,6 +76,7 @@ func (b *Backlog) offer(out Output, c *Cursor, found []*retained.Entry) (hasSpac
 	hasSpace = true
 	from := out.Commands()
 	for _, e := range found {
+		// A topic is skipped if the client has got a newer message for it since this search began.
 		if b.newer[e.Message.Topic] < c.number && !out.Take(c, e) {
 			c.back(e.Message.Topic)
 			hasSpace = false
@@ -94,6 +98,7 @@ func (b *Backlog) Committed(s Staged, commands []store.Command) {
 		return
 	}
 	b.isStaged = false
+	// If the client has subscribed again, the cursor has started anew, and must not move.
 	hasMovedBack := s.cursor.Serial != s.serial
 	for i := s.from; i < s.to; i++ {
 		command := &commands[i]
@@ -133,8 +138,9 @@ func (b *Backlog) Continue(w *Work, send func()) (isSurveying bool) {
 	return false
 }
 
-// continueSurvey takes a step of a survey, which it begins if that is worth it. It reports whether
-// it has.
+// continueSurvey takes a step of a survey, which it begins if that is worth it, and reports whether
+// it has taken one. A survey needs all retained messages, so it is abandoned if only other brokers
+// have some of them.
 func (b *Backlog) continueSurvey() (hasWorked bool) {
 	isComplete := b.source.IfComplete(func(set *retained.Set) {
 		isWorthIt := len(b.cursors) >= surveyCursors && b.spent > surveyCost*set.Len()
@@ -155,6 +161,7 @@ func (b *Backlog) continueSurvey() (hasWorked bool) {
 func (b *Backlog) beginSurvey() {
 	b.survey, b.spent = topic.NewSurvey(), 0
 	for _, c := range b.cursors {
+		// A survey takes a limited number of cursors. The others search by themselves.
 		if !b.survey.Add(&c.position) {
 			return
 		}

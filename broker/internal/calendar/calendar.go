@@ -45,7 +45,8 @@ func (c *Calendar) Reset() {
 // History returns the jumps that are known.
 func (c *Calendar) History() *clock.History { return c.history.Load() }
 
-// TakeJump returns how far the clock was set since the last call.
+// TakeJump returns how far the clock was set since the last call. It calls Now first, which records
+// a jump that nobody has noticed yet.
 func (c *Calendar) TakeJump() time.Duration {
 	c.Now()
 	return time.Duration(c.unhandled.Swap(0))
@@ -101,7 +102,9 @@ func (c *Calendar) replace(h *clock.History) {
 	}
 }
 
-// Load reads the jumps of earlier runs. It returns those that are pending, also of this run.
+// Load joins the stored jumps of earlier runs with those of this run, and keeps the history in s
+// from now on. It returns the pending jumps: the stored sessions may still have dates from before
+// them.
 func (c *Calendar) Load(s store.Store) (pending []clock.Jump, err error) {
 	var stored clock.History
 	data, found, err := s.Get(clockTable, clockKey)
@@ -141,13 +144,15 @@ func (c *Calendar) Settle(h *clock.History) {
 
 // Expires returns the date at which a message expires by the present clock, whose date is now.
 func (c *Calendar) Expires(m *store.Message, now int64) int64 {
+	// The message never expires, or it is not known when it was accepted, and so which jumps apply.
 	if m.Expires == 0 || m.Accepted == 0 {
 		return m.Expires
 	}
 	return m.Expires + c.history.Load().Correct(m.Accepted, now) - m.Accepted
 }
 
-// HasExpired is store.Message.Expired by the present clock, whose date is now.
+// HasExpired reports whether the Message Expiry Interval of m has ended by the present clock, whose
+// date is now.
 func (c *Calendar) HasExpired(m *store.Message, now int64) bool {
 	if m.Expires == 0 || now < c.Expires(m, now) {
 		return false

@@ -47,6 +47,7 @@ func (p *Parser) Split(name []byte) (target []byte, seconds int64, err error) {
 			return name, None, errDate
 		}
 	}
+	// The limited capacity makes append copy, so that name stays unchanged.
 	target = append(name[:at:at], rest...)
 	if at == 0 {
 		rest = mount.WithoutTenant(rest)

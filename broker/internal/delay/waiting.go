@@ -28,12 +28,13 @@ type Header struct {
 	OnlyReplaces bool
 	FromClient   bool // The rules apply to the publisher.
 	OfTenant     bool // The publisher belongs to the tenant of the topic.
-	Granted      bool // Client.Granted
+	Granted      bool // The rights of the publisher came with its login, as in a token.
 }
 
 // flagLetters has a letter for each result of flags.
 const flagLetters = "roctg"
 
+// flags returns the fields that the letters of flagLetters stand for, in the same order.
 func (h *Header) flags() [len(flagLetters)]*bool {
 	return [...]*bool{&h.Retain, &h.OnlyReplaces, &h.FromClient, &h.OfTenant, &h.Granted}
 }

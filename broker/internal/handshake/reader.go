@@ -74,6 +74,8 @@ func (r *Reader) First() ([]byte, error) {
 		if what := foreignProtocol(r.unread); what != "" {
 			return nil, fmt.Errorf("%w but %s: %w", ErrNoConnect, what, mqtt.ProtocolError)
 		}
+		// A CONNECT with wrong flags in its first byte passes here, and is refused as malformed
+		// later.
 		if mqtt.Type(r.unread[0]>>4) != mqtt.CONNECT {
 			return nil, fmt.Errorf("%w: %w", ErrNoConnect, mqtt.ProtocolError)
 		}
@@ -139,6 +141,8 @@ func (r *Reader) read() error {
 	if len(r.unread) < cap(r.unread) {
 		return r.fill()
 	}
+	// The buffer doubles, up to the limit. It always grows by the size of a fixed header, so that
+	// Next can learn the size of a packet that exceeds the limit.
 	size := max(min(max(firstRead, 2*len(r.unread)), int(r.limit)),
 		len(r.unread)+packetsize.MaxHeader)
 	if err := r.memory.Hold(r.connectSize + size); err != nil {

@@ -32,7 +32,8 @@ type Account struct {
 	Network      netip.Addr
 }
 
-// Stored is what an Account has: see broker.Stored.
+// Stored is what an Account has. Retained is the number of its retained messages, and Bytes their
+// size. For a tenant, Bytes also has the unsent messages and the filters of its stored sessions.
 type Stored struct{ Retained, Bytes int64 }
 
 // AccountOf returns the account of a retained message. ok is false if it has none of this kind.
@@ -43,6 +44,7 @@ func AccountOf(kind Kind, m *store.Message) (a Account, ok bool) {
 	case kind == ByTenant:
 		name, rest := mount.SplitTenant(m.Topic)
 		a.Tenant = name
+		// What the broker itself publishes below a tenant's $SYS does not count for the tenant.
 		return a, name != "" && (fromClient || !strings.HasPrefix(rest, "$SYS/"))
 	case kind == ByUser:
 		a.Tenant = mount.PublishingTenant(m)

@@ -81,6 +81,7 @@ func (l *Ledger) Update(r *retained.Entry) (isFirst bool) {
 		counting = 0
 	}
 	l.chargeMemory(r, counting) // A copy needs memory, whoever owns its shard.
+	// Only the owner of the shard counts a message, except below $SYS: each broker has its own.
 	if l.foreign.Has(store.ShardOf(name)) && !systopic.IsSys([]byte(name)) {
 		counting = 0
 	}

@@ -16,6 +16,7 @@ type Session interface {
 	Tenant() string
 }
 
+// isCounted reports whether the Ledger counts for a session: only stored ones of tenants count.
 func isCounted(s Session) bool { return s.Ref() != 0 && s.Tenant() != "" }
 
 // queueSize is the size of the unsent messages of a tenant's stored session.
@@ -41,12 +42,14 @@ func (l *Ledger) Dequeued(s Session, m *store.Message) { l.changeQueue(s, m, -1,
 
 // changeQueue adds multiples of the size of a message to the fields of a queueSize.
 func (l *Ledger) changeQueue(s Session, m *store.Message, bytes, staged int64) {
+	// All topics of tenants begin with $, so the first byte rules out most messages cheaply.
 	if m.Topic[0] != mount.TenantRoot[0] || s.Tenant() == "" {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	q := l.queues[s]
+	// A queue that was empty gets a size now, which MeasureQueues must check against the store.
 	if q == (queueSize{}) {
 		put(&l.uncertain, s, true)
 	}
@@ -95,8 +98,12 @@ type Queues interface {
 	Waiting(store.Ref) (store.Waiting, error)
 }
 
-// MeasureQueues corrects the sizes that are uncertain, until ctx ends. exists reports whether the
-// broker still has a session. MeasureQueues may wait for a disk.
+// MeasureQueues asks the store for the size of each queue that is marked as uncertain, and corrects
+// the Ledger. It forgets the sessions for which exists reports that the broker no longer has them.
+// It may wait for a disk.
+//
+// It takes all marks at the start. If ctx ends, the marks that it has not reached are lost, so ctx
+// should end only when the broker stops.
 func (l *Ledger) MeasureQueues(ctx context.Context, queues Queues, exists func(Session) bool) {
 	l.measuring.Lock()
 	defer l.measuring.Unlock()
@@ -115,6 +122,8 @@ func (l *Ledger) MeasureQueues(ctx context.Context, queues Queues, exists func(S
 	}
 }
 
+// measure corrects the size of one queue by what the store reports. It marks the queue as uncertain
+// again unless both have agreed while nothing changed.
 func (l *Ledger) measure(queues Queues, s Session) {
 	l.mu.Lock()
 	before := l.queues[s]

@@ -70,6 +70,7 @@ func (c *Client) Ask(ctx context.Context, r Request, local Page) (Page, error) {
 	}
 	p := merge(append(pages, local))
 	for i := range p.Entries {
+		// An entry with a serial number but no message has a large one, which pages leave out.
 		if e := &p.Entries[i]; e.Serial != 0 && e.Message == nil {
 			e.Message, err = c.fetch(ctx, e)
 			if err != nil {
@@ -89,6 +90,8 @@ func acquire(ctx context.Context, semaphore chan struct{}) bool {
 	}
 }
 
+// scatter sends each owner the request for its shards, in parallel, and returns their pages. It
+// fails if a shard has no owner, or if one call fails.
 func (c *Client) scatter(ctx context.Context, r Request) ([]Page, error) {
 	if !acquire(ctx, c.lookups) {
 		return nil, ErrUnavailable
@@ -130,7 +133,8 @@ func (c *Client) call(ctx context.Context, node uint64, r *Request) (Page, error
 	return decodePage(answer, node)
 }
 
-// merge returns the entries up to the position that all pages have reached.
+// merge returns the entries in the order of their topics, up to the position that all pages have
+// reached. Beyond that, a node may have topics that it has not sent yet.
 func merge(pages []Page) (merged Page) {
 	var all []Entry
 	for _, p := range pages {
@@ -155,7 +159,8 @@ func merge(pages []Page) (merged Page) {
 	return merged
 }
 
-// fetch returns the large message of an entry, or what has replaced it.
+// fetch returns the large message of an entry, or what has replaced it, or nil if the topic was
+// cleared. It caches the message, and evicts the oldest ones beyond cacheBytes.
 func (c *Client) fetch(ctx context.Context, e *Entry) (*store.Message, error) {
 	if !acquire(ctx, c.fetching) {
 		return nil, ErrUnavailable

@@ -63,7 +63,8 @@ func DecodeRequest(p []byte) (r Request, err error) {
 	return r, d.Err()
 }
 
-// Append encodes the page as the answer to op.
+// Append encodes the page as the answer to op. Except for Get, it leaves out large messages: the
+// asking node fetches each of them once, and caches it for all its subscribers.
 func (p *Page) Append(b []byte, op Op) []byte {
 	b = wire.AppendText(appendBool(b, p.More), p.Next)
 	for _, e := range p.Entries {

@@ -56,6 +56,7 @@ func SeesDollar[S string | []byte](point string, name S) bool {
 // IsBlank reports whether nothing is left of a matching topic name for the clients of a mount
 // point. [MQTT-4.7.3-1]
 func IsBlank[S string | []byte](point string, name S) bool {
+	// A shorter name can match, too: the filter a/# matches a. That counts only for a tenant.
 	return len(name) == len(point) || len(name) < len(point) && strings.HasPrefix(point, TenantRoot)
 }
 
@@ -79,7 +80,8 @@ func IsVisible(point string, filters []string, name string) bool {
 	})
 }
 
-// PublishingTenant returns the tenant whose client has published a message, or "".
+// PublishingTenant returns the tenant whose client has published a message, or "". A tenant's topic
+// alone does not prove that, so it reads the mark that is encoded in m.Listener.
 func PublishingTenant(m *store.Message) (tenant string) {
 	if publisher.Decode(m.Listener).IsOfTenant {
 		tenant, _ = SplitTenant(m.Topic)

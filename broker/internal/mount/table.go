@@ -63,7 +63,8 @@ func (t *Table) IsUnused(name []byte) bool {
 	return t.all.Load() == nil && name[0] != TenantRoot[0]
 }
 
-// MayHide reports whether Hides may be true for a topic name and some mount point.
+// MayHide reports whether a topic name may be hidden from the clients of some mount point, because
+// for them it would begin with $ or be empty. If it is false, the caller need not call Hides.
 func (t *Table) MayHide(name []byte) bool {
 	if bytes.Contains(name, []byte("/$")) {
 		return true

@@ -80,10 +80,12 @@ func (s *socketListener) Accept() (net.Conn, error) {
 			Err: os.NewSyscallError("accept4", err),
 		}
 	}
+	// The system call is saved if the socket has inherited the right setting from the listener.
 	if on := s.noDelay(); on != s.inherited || on && !s.caughtUp {
 		sysNoDelay(fd, on)
 	}
 	local := s.local
+	// If the listener is bound to all addresses, only the socket knows which one the client used.
 	if at := (syscall.RawSockaddrInet6{}); local.IP.IsUnspecified() && sysLocal(fd, &at) == nil {
 		local = addrOf(&at)
 	}

@@ -33,6 +33,7 @@ func newBuffer(n int) (b *Buffer) {
 	class, size := sizeClass(n)
 	for b == nil {
 		if w, ok := free[class].Get().(*weak.Pointer[Buffer]); ok {
+			// This is nil if the garbage collector has taken the buffer.
 			b = w.Value()
 		} else {
 			b = &Buffer{p: make([]byte, 0, size)}

@@ -35,6 +35,8 @@ func (c *Conn) chargeDrain() error {
 	return c.out.meter.CheckOverdraft()
 }
 
+// chargeShared charges for a part that refers to the shared payload p. The meter knows a payload by
+// the address of its first byte, and counts it once.
 func (o *Output) chargeShared(p []byte) {
 	o.meter.Add(charge.Buffered, partCost)
 	o.meter.Hold(charge.Buffered, &p[0], int64(len(p)))

@@ -78,7 +78,7 @@ type Conn struct {
 	rest    atomic.Int32 // bytes that may still be read; 0: no limit, see ReadRest and linger
 	stopped atomic.Bool  // Close was called: the owner must not handle more data
 
-	sizeBits uint8 // see Expect
+	sizeBits uint8 // the bit length of the size of recent packets, from Expect
 	// event says what the next event of the loop means. It belongs to the goroutine that reads.
 	event meaning
 
@@ -119,7 +119,7 @@ type link struct {
 	layer Layered         // the protocol between the socket and the owner's; nil if there is none
 	sock  io.Writer       // for layer
 
-	stream Stream // see UseStream
+	stream Stream // set by UseStream if the connection needs no goroutine while it is idle
 	// queued is when the first bytes for the layer's handshake arrived, since epoch. It is 0 if no
 	// event loop has waited for them.
 	queued time.Duration
@@ -147,6 +147,7 @@ func (c *Conn) Init(e *Engine, nc net.Conn, o Owner) {
 //
 // If the handshake of a layer is still to come, Begin also waits for its turn, see Delay.
 func (c *Conn) Start() {
+	// Without a layer, or with one that holds no input, the next bytes must come from the socket.
 	settled := c.link == nil || isDrained(c.link.Conn)
 	if c.socket != nil && (settled || isUnread(c.link.Conn)) {
 		if settled {
@@ -204,6 +205,7 @@ func (c *Conn) layer() Layered {
 // layers, so that from now on the connection can be written without waiting. If there is no layer,
 // and poll is true, an event loop will read the socket, on systems that have event loops.
 func (c *Conn) Settle(poll bool) {
+	// An event loop has the socket since Init. Only the layer above it is left to record.
 	if c.socket != nil && c.link != nil && c.link.layer == nil {
 		c.Lock()
 		defer c.Unlock()
@@ -211,10 +213,12 @@ func (c *Conn) Settle(poll bool) {
 		return
 	}
 	sc, ok := c.Net().(syscall.Conn)
+	// There is no socket, this system cannot use one without blocking, or it is settled already.
 	if !ok || !Raw || c.socket != nil {
 		return
 	}
 	raw, err := sc.SyscallConn()
+	// A socket of Listen that has got no event loop can only be used as a net.Conn.
 	if err != nil || needsLoop(raw) {
 		return
 	}
@@ -311,7 +315,8 @@ func (c *Conn) ReadRest(n int32) {
 // EndRequested reports whether Close or ReadRest was called.
 func (c *Conn) EndRequested() bool { return c.stopped.Load() || c.rest.Load() != 0 }
 
-// wake makes the reader check stopped and rest.
+// wake makes the reader check stopped and rest. A deadline in the past interrupts a read that
+// waits.
 func (c *Conn) wake() {
 	c.Lock()
 	defer c.Unlock()
@@ -325,7 +330,8 @@ func (c *Conn) wake() {
 	}
 }
 
-// end ends the connection after the reading has ended with cause.
+// end ends the connection after the reading has ended with cause: it flushes the output, and calls
+// Owner.Gone. After ReadRest, the end of the data or a deadline is reported as ErrRestRead.
 func (c *Conn) end(cause error) {
 	if c.rest.Load() != 0 &&
 		(errors.Is(cause, io.EOF) || errors.Is(cause, os.ErrDeadlineExceeded)) {
@@ -358,6 +364,8 @@ func (c *Conn) hangUp() {
 	}
 	c.Unlock()
 	switch {
+	// If the last packet says why the connection ends, only the sending side is closed at first.
+	// Otherwise a client that still sends would get a reset, and might lose that packet.
 	case last && told && raw != nil && c.linger():
 	case last:
 		c.finish()
@@ -379,6 +387,7 @@ func (c *Conn) sayGoodbye() {
 	}
 	c.goodbye, c.writing = true, true
 	c.Unlock()
+	// A corker sends the layer's last bytes and the FIN in one TCP segment.
 	if sock, ok := c.link.sock.(corker); ok {
 		sock.farewell(layer)
 	} else {

@@ -83,7 +83,8 @@ func (e *Engine) Waiting() (packets, bytes int64) {
 	return packets, bytes
 }
 
-// Lingering returns the number of connections that linger.
+// Lingering returns the number of connections that linger: they have ended, and their sockets stay
+// open for a while so that the clients can read the last packet.
 func (e *Engine) Lingering() int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -105,6 +106,7 @@ func (e *Engine) EndLingering() {
 // them: the caller does that before.
 func (e *Engine) Wait() { e.running.Wait() }
 
+// enter makes Waiting count the output of c, whose socket is full, until exit.
 func (e *Engine) enter(c *Conn) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -21,6 +21,7 @@ func (c *Conn) Join(p []byte) []byte {
 }
 
 func (c *Conn) join(p []byte) []byte {
+	// If p was read straight into the input, at the place that space returned, it needs no copy.
 	if b := c.in; b.Has(p) {
 		b.p = b.p[:len(b.p)+len(p)]
 	} else {
@@ -41,6 +42,8 @@ func (c *Conn) Keep(rest []byte, size int) (grown int) {
 			b.Release()
 		}
 		return 0
+	// The beginning of a packet gets a buffer of its own. It is in the reader's buffer, which is
+	// used again, or behind handled packets, whose memory it would keep in use.
 	case b == nil || len(rest) < len(b.p)-b.start && (size == 0 || len(rest) < size):
 		c.move(rest, 0, input{want: size})
 	default: // nothing was handled, or the next packet is complete and handled soon
@@ -64,7 +67,8 @@ func (c *Conn) Expect(size int) { c.sizeBits = uint8(bits.Len(uint(size))) }
 // expected returns the last size of Expect, rounded up to a power of two.
 func (c *Conn) expected() int { return 1 << c.sizeBits }
 
-// Lend returns a reference to the input if p is most of it, and otherwise nil.
+// Lend returns a reference to the input if p is at least three quarters of it, and otherwise nil: a
+// small p must not keep a large buffer in use. The caller must release the reference.
 func (c *Conn) Lend(p []byte) *Buffer {
 	if !c.in.Has(p) || len(p) < c.Held()/4*3 {
 		return nil
@@ -92,7 +96,8 @@ func (c *Conn) move(p []byte, n int, state input) {
 	c.in = b
 }
 
-// space returns the place for the next bytes of a large packet, or nil if there is no such packet.
+// space returns the place in the input for the next bytes of a large, incomplete packet, so that
+// they need no copy, or nil if there is no such packet. It grows the input if that is full.
 func (c *Conn) space() []byte {
 	b := c.in
 	if b == nil || b.want < 2*ReadSize || cap(b.p) < ReadSize || len(b.p)-b.start >= b.want {

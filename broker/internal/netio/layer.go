@@ -6,8 +6,9 @@ import (
 	"syscall"
 )
 
-// Layered is a protocol between a socket and MQTT that can read and write without waiting. The
-// broker's LayeredConn documents the methods.
+// Layered is a protocol between a socket and MQTT, such as TLS, that can read and write without
+// waiting. TryRead and TryWrite return syscall.EAGAIN instead, and the layer may then still hold
+// bytes. TryClose announces the end to the client. broker.LayeredConn has the full contract.
 type Layered interface {
 	TryRead(sock io.Reader, p []byte) (int, error)
 	TryWrite(sock io.Writer, p []byte) (int, error)

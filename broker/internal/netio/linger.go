@@ -32,6 +32,7 @@ func (c *Conn) linger() bool {
 		go c.discard()
 		return true
 	}
+	// From now on the event loop calls discardOnce for each event, which counts rest down.
 	c.rest.Store(lingerBytes)
 	c.event = leftover
 	if c.socket.watch() != nil {

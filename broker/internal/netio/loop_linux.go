@@ -196,6 +196,7 @@ func (l *loop) serveRest(t *turn, fd uintptr, events []syscall.EpollEvent) {
 
 // serve runs one round, and reports whether it has left something to read.
 func (l *loop) serve(t *turn, events []syscall.EpollEvent) (more bool) {
+	// If the batch is full, epoll may have more events.
 	t.among, more = max(len(events), 1), len(events) == eventBatch
 	for i := range events {
 		if s := l.find(events[i].Fd); s != nil {
@@ -207,7 +208,8 @@ func (l *loop) serve(t *turn, events []syscall.EpollEvent) (more bool) {
 		if !l.watches(s) {
 			continue
 		}
-		// a connection that lingers has ended already, and is not worth it
+		// If a read or write has waited in Go's poller and is done, watch takes the socket out of
+		// it again. That is not worth it for a connection that lingers, which has ended already.
 		if c := s.conn(); c.event == received && s.hasWaited() {
 			if err := s.watch(); err != nil {
 				c.leaveLoop(nil, err)
@@ -272,7 +274,8 @@ func (l *loop) watches(s *socket) bool {
 }
 
 // register makes epoll report the events what of s. It adds the socket, or changes the events if
-// epoll knows it already.
+// epoll knows it already. With watched, the loop reads the socket from now on, and gives it a turn
+// at once if its end was requested or its layer may hold input.
 func (l *loop) register(s *socket, what uint32, watched bool) error {
 	fd := int(s.fd)
 	l.mu.Lock()

@@ -20,11 +20,11 @@ type Output struct {
 	start int    // where the last part begins in its block
 	size  int    // bytes that wait
 	spare *block // an empty block for the next part; nil: there is none
-	poke  bool   // see Poke
+	poke  bool   // the next Ready returns true even if nothing waits
 	extra extra  // of all parts
 
 	meter    *charge.Meter // may be nil
-	overhead int64         // see chargeOverhead
+	overhead int64         // bytes charged besides the parts, until everything is written
 
 	// Only the goroutine that writes uses the fields below.
 	scratch *[]byte // a buffer from Buffers that joins small parts; nil: not used yet
@@ -133,6 +133,7 @@ func (o *Output) Begin(n int) []byte {
 func (o *Output) blockFor(n int) *block {
 	if before := len(o.parts) - 2; before >= o.first {
 		if b := o.parts[before].block; b != nil && len(b.p)+n <= BlockSize {
+			// The new part takes the block over, so that it is given back only after its last part.
 			o.parts[before].block = nil
 			return b
 		}
@@ -222,7 +223,8 @@ func (o *Output) Next() []byte {
 	return all
 }
 
-// Prepare readies the next attempt of Write: what it is to write.
+// Prepare collects the first parts for the next Write, as many as one system call takes. The caller
+// holds the lock of the Output, which Write then does not need.
 func (o *Output) Prepare() {
 	o.gather.reset()
 	o.tries = 0
@@ -274,6 +276,7 @@ func (o *Output) Advance(n int) {
 	switch {
 	case o.first == len(o.parts):
 		o.parts, o.first, o.off = o.parts[:0], 0, 0
+	// An output that never empties reuses the front of parts once more than half is written.
 	case o.first >= maxParts && o.first > len(o.parts)/2:
 		k := copy(o.parts, o.parts[o.first:])
 		clear(o.parts[k:])

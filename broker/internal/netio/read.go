@@ -31,8 +31,8 @@ func (c *Conn) leave(cause error) {
 	c.end(cause)
 }
 
-// read reads until an error. If the connection has an event loop, read hands the connection over to
-// the loop, and returns nil.
+// read reads until an error. It returns nil if the reading goes on elsewhere: in the connection's
+// event loop, or, for an idle Stream, in a new goroutine when data arrives.
 func (c *Conn) read() error {
 	switch {
 	case c.stopped.Load():
@@ -59,6 +59,8 @@ type turn struct {
 // connection, or after notify. It reports whether the socket may have more.
 func (c *Conn) ready(t *turn) (more bool) {
 	switch {
+	// The first bytes of a new connection have arrived, so a worker runs the owner's Begin. A
+	// handshake such as that of TLS takes much CPU time, so it is paced: it waits for its turn.
 	case c.event == firstBytes:
 		c.event = received
 		paced := c.link != nil && c.link.layer == nil // the layer's handshake comes first
@@ -67,6 +69,7 @@ func (c *Conn) ready(t *turn) (more bool) {
 		}
 		c.socket.start(job{conn: c, paced: paced})
 		return false
+	// The connection has ended, and lingers so that the client can read the last packet.
 	case c.event == leftover:
 		c.discardOnce()
 		return true
@@ -74,6 +77,7 @@ func (c *Conn) ready(t *turn) (more bool) {
 		c.leaveLoop(nil, net.ErrClosed)
 		return false
 	}
+	// After ReadRest, the connection handles what has arrived already, up to rest bytes, and ends.
 	size, resting := share(t.among, c.expected()), c.rest.Load() > 0
 	if resting {
 		size = min(size, ReadSize)
@@ -90,6 +94,7 @@ func (c *Conn) ready(t *turn) (more bool) {
 	t.socket = nil
 	if err != nil && errors.Is(err, syscall.EAGAIN) {
 		err = nil
+		// An unchanged budget means that the socket had nothing, so the rest is handled.
 		if resting && t.budget == budget {
 			err = ErrRestRead
 		}
@@ -125,6 +130,7 @@ func (c *Conn) readOnce(t *turn, size int) (work func() error, err error) {
 		work, err = c.receive(p[:n], t.round)
 	}
 	if large != nil {
+		// With the race detector, Release overwrites this many bytes to reveal a later use.
 		large.p = p[:n]
 		large.Release()
 	}
@@ -144,7 +150,7 @@ type job struct {
 	conn  *Conn
 	work  func() error // from Owner.Received
 	cause error        // the connection must end
-	paced bool         // see stack.Workers.Pace
+	paced bool         // it takes much CPU time, so it waits for its turn
 }
 
 // Run implements stack.Job.

@@ -60,11 +60,14 @@ func (s *socket) writer() io.Writer { return (*socketWriter)(s) }
 // SyscallConn lets layers pass the socket up to Conn.Init. Its Read is not supported.
 func (s *socket) SyscallConn() (syscall.RawConn, error) { return s.raw(), nil }
 
+// await makes the loop report the first event of the socket, and no later one.
 func (s *socket) await() error {
 	s.interest = awaited // the loop does not know the socket yet
 	return s.loop.register(s, syscall.EPOLLIN|syscall.EPOLLRDHUP, false)
 }
 
+// watch makes the event loop read the socket from now on. It first takes the socket out of Go's
+// poller if it can, and adds it to epoll unless it is still there.
 func (s *socket) watch() error {
 	emptied, err := s.leavePoller()
 	if err != nil {
@@ -76,8 +79,11 @@ func (s *socket) watch() error {
 	return s.loop.register(s, syscall.EPOLLIN|syscall.EPOLLRDHUP, true)
 }
 
+// unwatch makes the loop ignore the socket until watch. It stays in epoll until its next event.
 func (s *socket) unwatch() { s.loop.pause(s) }
 
+// start runs j in a worker of the loop. Paced jobs take much CPU time, so they begin in order, and
+// other goroutines get a turn before each.
 func (s *socket) start(j job) {
 	if j.paced {
 		s.loop.workers.Pace(j)
@@ -99,6 +105,7 @@ func (s *socket) Close() error {
 	if s.loop != nil {
 		s.loop.forget(s)
 	}
+	// Once a read or write has waited in Go's poller, an os.File owns the descriptor.
 	if w := s.wait; w != nil && w.file != nil {
 		return w.file.Close()
 	}
@@ -148,7 +155,8 @@ func (s *socket) tryWrite(write transferFunc, p []byte) (int, error) {
 	return write(uintptr(s.fd), p)
 }
 
-// farewell implements corker.
+// farewell lets the layer write its last bytes, and ends the sending side of the socket. These
+// bytes and the FIN leave in one TCP segment.
 func (w *socketWriter) farewell(layer Layered) {
 	layer.TryClose((*corkedWriter)(w))
 	// Close alone would discard the held bytes if the client's last ones are unread.
@@ -163,6 +171,8 @@ type corkedWriter socket
 
 func (w *corkedWriter) Write(p []byte) (int, error) { return (*socket)(w).tryWrite(writeCorked, p) }
 
+// writeCorked writes with MSG_MORE, so that the kernel holds the bytes back. It returns
+// syscall.EAGAIN if the socket has not taken all of p.
 func writeCorked(fd uintptr, p []byte) (int, error) {
 	sent, _, errno := syscall.RawSyscall6(sysSENDTO, fd,
 		uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), syscall.MSG_MORE, 0, 0)

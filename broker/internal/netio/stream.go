@@ -34,6 +34,7 @@ func (c *Conn) readStream() error {
 			return nil
 		}
 		_, err := c.readInto(*buffer)
+		// ReadRest interrupts the read with a deadline, which is no error: the rest is read below.
 		if err != nil && (c.rest.Load() <= 0 || !errors.Is(err, os.ErrDeadlineExceeded)) {
 			return err
 		}
@@ -41,6 +42,8 @@ func (c *Conn) readStream() error {
 	return c.readLink() // after ReadRest
 }
 
+// resume continues to read a parked Stream, in a new goroutine, and ends the connection after an
+// error.
 func (c *Conn) resume() {
 	stack.Grow()
 	if err := c.read(); err != nil {

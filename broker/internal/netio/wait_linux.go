@@ -111,6 +111,7 @@ func (s *socket) leavePoller() (emptied bool, err error) {
 	}
 	if w := s.wait; w != nil && w.file != nil && w.idle() {
 		fd, err := sysDup(uintptr(s.fd))
+		// The duplicate must not be one of the last descriptors, which clients may not keep.
 		if err == nil && quota.OpenFiles().ForClients(uintptr(fd)) {
 			s.loop.remove(s)
 			_ = w.file.Close()
@@ -153,6 +154,7 @@ func (s *socket) setDeadline(t time.Time, directions ...direction) error {
 	if w := s.wait; w.file != nil {
 		w.apply()
 		w.done = w.idle()
+		// Nothing waits any more, so the event loop can take the socket out of Go's poller.
 		if w.done && s.loop != nil {
 			s.notify()
 		}

@@ -31,7 +31,8 @@ func (c *Conn) Buffered() int {
 	return c.out.Size()
 }
 
-// Load is Buffered without the extra packets, see Output.Extra. The lock is held.
+// Load returns the bytes that count against the limit of the output: Buffered without the packets
+// that Output.Extra has marked as waiting beyond that limit. The lock is held.
 func (c *Conn) Load() int {
 	if c.out == nil {
 		return 0
@@ -102,6 +103,7 @@ func (c *Conn) attempt(out *Output, p []byte) (n int, more bool) {
 	case l.stream != nil:
 		n := l.stream.Offer(p)
 		return n, n < len(p)
+	// Without a socket any write may block, so all is left to drain.
 	case l.raw == nil:
 		return 0, true
 	case l.layer != nil:
@@ -147,6 +149,7 @@ func (c *Conn) Flush() {
 		out, p = c.next()
 	}
 	c.writing = false
+	// Owner.Room may wait, so drain calls it in a goroutine.
 	if c.wants && c.stage == open {
 		c.startDrain()
 		return
@@ -158,7 +161,9 @@ func (c *Conn) Flush() {
 	}
 }
 
-// startDrain starts drain in a goroutine. The lock is held, and startDrain releases it.
+// startDrain charges the connection's account for the memory of a full socket, and starts drain in
+// a goroutine. If the account is far beyond its limit, drain aborts the connection. The lock is
+// held, and startDrain releases it.
 func (c *Conn) startDrain() {
 	err := c.chargeDrain()
 	c.writing = true
@@ -172,6 +177,7 @@ func (c *Conn) startDrain() {
 // the connection at once.
 func (c *Conn) drain(refusal error) {
 	defer c.engine.running.Done()
+	// Engine.Waiting counts this output until drained or broken.
 	c.engine.enter(c)
 	if refusal != nil {
 		c.broken(refusal)
@@ -208,6 +214,7 @@ func (c *Conn) drain(refusal error) {
 
 // writeSome writes at least a part of out, and waits if necessary. It releases the lock.
 func (c *Conn) writeSome(out *Output) (int, error) {
+	// A plain socket with much output first gets one large write that does not wait.
 	if c.link == nil && out.Size() > drainChunk {
 		out.Prepare()
 		c.Unlock()

@@ -36,7 +36,8 @@ func AwaitLogins(ctx context.Context, terms []*Term) {
 }
 
 // AwaitMove waits while the shard is being handed over. A client that was accepted now would be too
-// late to follow its session, and so be disconnected with its will.
+// late to follow its session, and so be disconnected with its will. It returns at once for a shard
+// that the broker does not own, whose Term has no context.
 func (t *Term) AwaitMove(ctx context.Context) {
 	for t.ctx != nil {
 		deadline := t.leavesBy.Load()

@@ -65,8 +65,8 @@ func (t *Term) Commit(to store.Store, tx *store.Tx) {
 // maxLossDelay is how long AfterEnd waits for the store to report the loss of a shard.
 const maxLossDelay = 10 * time.Second
 
-// AfterEnd calls fn when a term has ended that the store has given up. It does not wait. If t is
-// nil, it calls fn at once.
+// AfterEnd calls fn when a term has ended that the store has given up, or after maxLossDelay at the
+// latest. It does not wait. If t is nil, or is of a shard that was not owned, it calls fn at once.
 func (t *Term) AfterEnd(fn func()) {
 	if t == nil || t.ctx == nil {
 		fn()
@@ -111,7 +111,8 @@ func (s *Shards) HasEverGained() bool {
 	return s.terms != nil
 }
 
-// Join tells a broker without shards from one without a cluster: see Broker.Shards.
+// Join records that the broker is a member of a cluster. The number that Get returns is then above
+// 0 even without shards, and 0 stands for a broker without a cluster.
 func (s *Shards) Join() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

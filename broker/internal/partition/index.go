@@ -62,6 +62,7 @@ func (x *Index) Note(name string) {
 	defer x.mu.Unlock()
 	shard := store.ShardOf(name)
 	all := &x.payloadSizes[shard]
+	// A retained payload is never empty, so 0 means that the topic had no message.
 	if old := (*all)[name]; old > 0 {
 		x.here.add(shard, -1, Size{1, int64(len(name)), int64(old)})
 	}
@@ -148,6 +149,8 @@ func (x *Index) Replace(shard byte, all []*store.Message) {
 	x.unlessLoading(shard, func() { x.replace(shard, all) })
 }
 
+// replace makes all the only retained messages of a shard, and records that this broker no longer
+// lacks the shard.
 func (x *Index) replace(shard byte, all []*store.Message) {
 	kept := make(map[string]bool, len(all))
 	for _, m := range all {
@@ -159,7 +162,8 @@ func (x *Index) replace(shard byte, all []*store.Message) {
 	x.setRemote(shard, false)
 }
 
-// Drop leaves the messages of a shard to its owner, until Replace or Load.
+// Drop removes the retained messages of a shard from this broker, so that searches ask its owner,
+// until Replace or Load. there is the size of what the owner has.
 func (x *Index) Drop(shard byte, there Size) {
 	x.unlessLoading(shard, func() {
 		x.setRemote(shard, true)
@@ -171,6 +175,7 @@ func (x *Index) Drop(shard byte, there Size) {
 func (x *Index) clearExcept(shard byte, kept map[string]bool) {
 	for _, name := range x.Names(shard) {
 		if !kept[name] {
+			// An empty payload clears the topic.
 			x.set.Put(&store.Message{Topic: name})
 		}
 	}

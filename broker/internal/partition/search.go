@@ -17,14 +17,17 @@ const (
 	chunkSize = 64
 )
 
-// Lacks reports whether only another broker has the retained message of a topic.
+// Lacks reports whether only another broker has the retained message of a topic. That is never so
+// below $SYS, where each broker has its own.
 func (x *Index) Lacks(name string) bool {
 	x.remoteMu.RLock()
 	defer x.remoteMu.RUnlock()
 	return x.remote.Has(store.ShardOf(name)) && !systopic.IsSys([]byte(name))
 }
 
-// remoteFor returns the shards that a filter needs and this broker lacks. remoteMu is held.
+// remoteFor returns the shards that a filter needs and this broker lacks. A filter with a wildcard
+// may match in any shard. One below $SYS needs none, because each broker has its own. remoteMu is
+// held.
 func (x *Index) remoteFor(filter string) (needed store.ShardSet) {
 	switch {
 	case x.remote.Empty() || systopic.IsSys([]byte(filter)):
@@ -36,8 +39,9 @@ func (x *Index) remoteFor(filter string) (needed store.ShardSet) {
 	return needed
 }
 
-// Next is topic.Names.Next for the cursor of a filter. If other brokers have some of its messages,
-// it does nothing, and isLocal is false.
+// Next appends the next retained messages for the cursor of a filter to buffer, up to its capacity.
+// It examines at most *steps topic names, and subtracts them. If other brokers have some of the
+// messages, it does nothing, and isLocal is false.
 func (x *Index) Next(
 	filter string, cursor *topic.Cursor, buffer []*retained.Entry, steps *int,
 ) (found []*retained.Entry, more, isLocal bool) {
@@ -62,8 +66,10 @@ func (x *Index) IfComplete(fn func(*retained.Set)) bool {
 	return true
 }
 
-// Search answers a request for Match or Branches as far as this broker can. It sets r.Shards to
-// those whose owners must add the rest.
+// Search returns a page of the retained messages that this broker has for a request. Match asks for
+// the messages that match the filter r.Name. Branches asks for the topic levels directly below the
+// prefix r.Name, each with its own message and the number of messages below it. Search sets
+// r.Shards to the shards whose owners must add the rest.
 func (x *Index) Search(r *lookup.Request) lookup.Page {
 	filter := r.Name
 	if r.Op == lookup.Branches {
@@ -77,8 +83,9 @@ func (x *Index) Search(r *lookup.Request) lookup.Page {
 	})
 }
 
-// Answer is that rest, for the request of another broker. ok is false if this one lacks one of the
-// shards, which happens if their next owner has spoken before the store.
+// Answer returns the page of retained messages in r.Shards that the Search of another broker lacks.
+// It leaves out $SYS, where each broker has its own. ok is false if this broker lacks one of the
+// shards, which happens if it hears from their next owner before its store reports the loss.
 func (x *Index) Answer(r *lookup.Request) (p lookup.Page, ok bool) {
 	x.remoteMu.RLock()
 	p = x.page(r, func(name string) bool {
@@ -97,7 +104,9 @@ func (x *Index) Answer(r *lookup.Request) (p lookup.Page, ok bool) {
 	return p, true
 }
 
-// page searches the tree for the messages whose topics count.
+// page returns one page of the retained messages for whose topics counts returns true. For Branches
+// it returns up to r.Limit levels, and Below includes all messages of this broker, whatever counts
+// returns.
 func (x *Index) page(r *lookup.Request, counts func(name string) bool) (p lookup.Page) {
 	if r.Op == lookup.Branches {
 		chunk := make([]topic.Branch[*retained.Entry], 0, r.Limit)
@@ -111,6 +120,7 @@ func (x *Index) page(r *lookup.Request, counts func(name string) bool) (p lookup
 		return p
 	}
 	cursor, steps, size := topic.NewCursor(r.Name), pageSteps, int64(0)
+	// A new cursor is at the first name that can match, so only a later r.From moves it.
 	if first, _ := cursor.Position(); topic.Compare(r.From, first) > 0 {
 		cursor.Back(r.From)
 	}
@@ -133,7 +143,8 @@ func (x *Index) page(r *lookup.Request, counts func(name string) bool) (p lookup
 	return p
 }
 
-// discount subtracts from branches what is not in the shards of the request.
+// discount subtracts from Below of each branch the messages that are below $SYS, or not in the
+// shards of the request. The asking broker adds up the answers, and would count these twice.
 func (x *Index) discount(r *lookup.Request, branches []lookup.Entry) {
 	byTopic := make(map[string]*lookup.Entry, len(branches))
 	for i := range branches {

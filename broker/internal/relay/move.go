@@ -30,7 +30,8 @@ const (
 	firstRetry   = 10 * time.Millisecond
 )
 
-// ErrHandedOver is broker.ErrHandedOver.
+// ErrHandedOver ends the use of a session's old owner while the client stays connected. Package
+// broker exports it under the same name.
 var ErrHandedOver = fmt.Errorf("the session moves to another node, and the connection follows: %w",
 	mqtt.UseAnotherServer)
 
@@ -45,7 +46,9 @@ const (
 	paused
 )
 
-// handleMarker handles a Marker of the owner. rest are the bytes after it. The lock is held.
+// handleMarker handles a Marker of the owner. The first one asks the proxy to pause. The second one
+// precedes the ticket, which begins in rest: a goroutine takes it to the next owner, and the result
+// is ErrHandedOver. The lock is held.
 func (p *Proxy) handleMarker(rest []byte) error {
 	switch p.state {
 	case paused:
@@ -83,6 +86,7 @@ func (p *Proxy) follow(first []byte) {
 // PauseAt prepares a new Proxy for a client that this broker, node, has served until now. Resume
 // must follow.
 func (p *Proxy) PauseAt(node uint64) {
+	// The client has got its CONNACK from this broker.
 	p.node, p.state, p.isAnswered, p.sent.connack = node, paused, true, true
 }
 
@@ -93,6 +97,7 @@ func (p *Proxy) Resume(ticket []byte) {
 	defer cancel()
 	for !p.isClosing() {
 		node, err := p.client.FindOwner(ctx)
+		// While the old owner is still named, the move may be under way, so it gets transferTime.
 		if err == nil && (node != p.node || time.Since(began) > transferTime) {
 			err = p.present(ctx, node, ticket)
 			if err == nil {
@@ -139,7 +144,8 @@ func (p *Proxy) present(ctx context.Context, node uint64, ticket []byte) error {
 	return nil
 }
 
-// ReadTicket reads an encoded ticket, and nothing after it.
+// ReadTicket reads an encoded ticket, and nothing after it. The first four bytes are the length of
+// the rest, and are part of the result.
 func ReadTicket(r io.Reader) ([]byte, error) {
 	var b bytes.Buffer
 	_, err := io.CopyN(&b, r, 4)
@@ -164,6 +170,7 @@ func readConnack(r io.Reader, v mqtt.Version) error {
 	switch connack.Reason {
 	case mqtt.Success:
 		return nil
+	// These may pass, so Resume tries again. Any other refusal is final.
 	case mqtt.UseAnotherServer, mqtt.ServerUnavailable, mqtt.ServerBusy:
 		return connack.Reason
 	default:

@@ -93,7 +93,8 @@ func (p *Proxy) use(owner net.Conn, node uint64) {
 	p.stream, _ = owner.(netio.Stream)
 }
 
-// parks makes the stream call toClient when it has data, and reports whether that is possible.
+// parks reports whether the owner is a Stream that has no data now. If so, it has made the Stream
+// call toClient in a new goroutine when that changes, and the caller must not read.
 func (p *Proxy) parks() bool { return p.stream != nil && p.stream.Park(p.toClient) }
 
 // Offer passes bytes of the client to the owner, as far as that needs no waiting. It returns a copy
@@ -114,17 +115,21 @@ func (p *Proxy) Offer(data []byte) (rest []byte) {
 	return bytes.Clone(data)
 }
 
-// Write waits until the owner has data, which may be the next owner.
+// Write passes bytes of the client to the owner, and waits until it has taken them. While the
+// session moves, Write waits, and then continues with the next owner.
 func (p *Proxy) Write(data []byte) (err error) {
 	p.client.Lock()
 	defer p.client.Unlock()
 	for len(data) > 0 && err == nil {
 		p.client.PauseWhile(func() bool { return p.state == paused })
 		if p.state == paused {
+			// PauseWhile has returned because the connection is closing.
 			return net.ErrClosed
 		}
 		n, owner := len(data), p.owner
 		if p.state == pausing {
+			// The proxy must pause at the end of the current packet. While its length is not known
+			// yet, the bytes go one by one.
 			n = min(n, max(p.received.left, 1))
 		}
 		p.received.advance(data[:n])
@@ -176,6 +181,8 @@ func (p *Proxy) copyOnce(buffer []byte) (isFull bool, err error) {
 	p.client.Lock()
 	defer p.client.Unlock()
 	for data := buffer[:n]; len(data) > 0 && !p.client.IsClosing(); data = data[1:] {
+		// advance stops at a Marker, a byte between packets by which the owner moves the
+		// connection. The client does not get it.
 		packets := p.sent.advance(data)
 		p.client.Output().Add(data[:packets])
 		data = data[packets:]
@@ -191,9 +198,12 @@ func (p *Proxy) copyOnce(buffer []byte) (isFull bool, err error) {
 
 // ownerEnded closes the client, which still gets what was written.
 func (p *Proxy) ownerEnded(err error) {
+	// The session moves, and the client stays connected for the next owner.
 	if errors.Is(err, ErrHandedOver) {
 		return
 	}
+	// The link has failed before the owner answered CONNECT, so the client gets a refusal. If the
+	// owner has closed the connection without an answer, the proxy does the same.
 	if !p.isAnswered && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
 		p.client.Refuse(ErrOwnerLost)
 		p.client.Close(ErrOwnerLost)

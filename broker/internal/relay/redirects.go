@@ -25,6 +25,7 @@ const (
 func (r *Redirects) Add(key string, at time.Time) (isNew bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// The clients are kept in two generations, now and old. A new generation drops the oldest.
 	switch age := at.Sub(r.since); {
 	case r.now == nil:
 		r.seed, r.since, r.now = maphash.MakeSeed(), at, make(map[uint64]struct{})

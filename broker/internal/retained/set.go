@@ -31,7 +31,7 @@ type Observer func(name string, old, fresh *Entry)
 
 // A Set may be used by any goroutine.
 type Set struct {
-	tree    any // See Tree.
+	tree    any // It is a *topic.Names[*Entry], which Tree returns.
 	serial  atomic.Uint64
 	observe Observer
 
@@ -97,6 +97,8 @@ func (s *Set) Remove(m *store.Message) bool {
 	return found
 }
 
+// changed follows each change of a topic. It schedules the expiry of fresh, marks old as stale, and
+// calls the Observer. Either Entry may be nil.
 func (s *Set) changed(name string, old, fresh *Entry) {
 	if fresh != nil && fresh.Message.Expires != 0 {
 		s.ExpectExpiry(fresh.Message.Expires)
@@ -114,6 +116,8 @@ func (s *Set) Each(fn func(*Entry)) {
 		return true
 	}
 	Tree(s).Match("#", each)
+	// # does not match topics that begin with $, so each such first level is searched by itself.
+	// The levels come in order, and % is the byte after $.
 	const chunk = 64
 	for after := ""; ; {
 		first := Tree(s).Branches("", after, make([]topic.Branch[*Entry], 0, chunk))

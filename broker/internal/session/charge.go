@@ -28,7 +28,8 @@ func (o *Outbound) Size() int64 {
 	return o.used.queuedBytes + int64(o.Waiting())*charge.DeliveryCost + o.used.keptCost
 }
 
-// chargeFlights follows the growth of flights, whose gaps a client can keep open.
+// chargeFlights charges the meter for the capacity of flights, which a client can make grow by
+// leaving an old message unacknowledged. Up to charge.SmallBuffer, the connection has paid already.
 func (u *used) chargeFlights() {
 	cost := int64(cap(u.flights)) * int64(unsafe.Sizeof(flight{}))
 	if cost > charge.SmallBuffer && cost != u.flightsCost {

@@ -13,6 +13,7 @@ func (s *Session) Export(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(s.InFlight()))
 	u := s.use()
 	for _, f := range u.flights[u.head:] {
+		// In flights, the state Queued marks a gap: that message is acknowledged already.
 		if f.state != store.Queued {
 			b = binary.AppendUvarint(binary.AppendUvarint(b, f.ordinal), uint64(f.id))
 			b = append(binary.AppendUvarint(append(b, f.qos), uint64(f.size)), byte(f.state))
@@ -35,6 +36,7 @@ func (s *Session) Import(p []byte) error {
 		s.Sent(&sent, int(d.Uint()), store.State(d.Byte()))
 	}
 	s.Inbound.aliasMaximum = uint16(d.Uint())
+	// Export writes no topic aliases if the client has used none.
 	if len(d.P) > 0 {
 		aliases := make([][]byte, s.Inbound.aliasMaximum)
 		for i := range aliases {

@@ -156,7 +156,8 @@ type Outcome struct {
 	Pubrel  bool   // the broker must send PUBREL
 }
 
-// Acknowledge handles a PUBACK, PUBREC or PUBCOMP from the client.
+// Acknowledge handles a PUBACK, PUBREC or PUBCOMP from the client. A reason code from 0x80 on is an
+// error, with which a PUBREC ends the delivery.
 // [MQTT-4.3.3-1, MQTT-4.4.0-2, MQTT-4.8.2-6]
 func (o *Outbound) Acknowledge(a *mqtt.Ack) (Outcome, error) {
 	f := o.used.find(a.PacketID)
@@ -182,6 +183,7 @@ func (o *Outbound) Acknowledge(a *mqtt.Ack) (Outcome, error) {
 	return out, nil
 }
 
+// find returns the message in flight with a packet id, or nil. u may be nil.
 func (u *used) find(id uint16) *flight {
 	if u == nil || u.head == len(u.flights) || id == 0 {
 		return nil
@@ -198,6 +200,8 @@ func (u *used) find(id uint16) *flight {
 	return &live[i]
 }
 
+// done makes an acknowledged flight a gap, and forgets its kept delivery. It removes the gaps at
+// the front, and reuses their memory once they are more than half of flights.
 func (u *used) done(f *flight) {
 	u.unkeep(f.id)
 	f.state = store.Queued
@@ -291,6 +295,7 @@ func (o *Outbound) Alias(topic []byte) (alias uint16, known bool) {
 			return uint16(i + 1), true
 		}
 	}
+	// The meter is not charged for aliases, so a session with one makes them only for short topics.
 	if len(u.aliases) >= int(o.aliasMaximum) || u.meter != nil && len(topic) > unchargedAlias {
 		return 0, false
 	}

@@ -54,6 +54,7 @@ func (t *Timers) Set(timer *Timer, session any, at time.Time) {
 	}
 	timer.session, timer.at = session, at
 	heap.Push(&t.heap, timer)
+	// This is now the earliest timer, so the goroutine that waits must plan again.
 	if timer.index == 1 {
 		t.Wake()
 	}

@@ -35,7 +35,8 @@ func IsBridgeState(topic []byte) bool {
 	return ok && len(id) > 0 && bytes.IndexByte(id, '/') < 0
 }
 
-// StaysOnNode reports whether each broker publishes a topic for its own sessions.
+// StaysOnNode reports whether each broker publishes a topic for its own sessions. That holds for
+// $SYS, except for the states of bridges and the events below $SYS/brokers, which reach all nodes.
 func StaysOnNode(topic []byte) bool {
 	return IsSys(topic) && !IsBridgeState(topic) && !IsBelow(nodeEvents, mount.WithoutTenant(topic))
 }

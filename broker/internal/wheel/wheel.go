@@ -73,7 +73,8 @@ func (w *Wheel) Remove(e *Entry) {
 	}
 }
 
-// link uses the last slot if d is longer than a turn.
+// link puts e into the slot that is d ahead, rounded up to at least one second. If d is longer than
+// a turn, it uses the last slot, where tick moves e on. mu is held.
 func (w *Wheel) link(e *Entry, d time.Duration) {
 	ticks := min(max(int((d+time.Second-1)/time.Second), 1), slotCount-1)
 	head := &w.slots[(w.now+ticks)%slotCount]
