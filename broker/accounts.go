@@ -90,6 +90,7 @@ func (b *Broker) StoredByTenant() map[string]int64 {
 // in a new shard. Call it regularly. It may wait for a disk.
 func (b *Broker) MeasureQueues() {
 	b.ledger.MeasureQueues(b.ctx, b.store, func(s ledger.Session) bool {
+		// The ledger forgets a session that has ended, even if a later one has its key.
 		return b.sessions.Find(s.Key()) == s
 	})
 }

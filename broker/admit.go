@@ -61,6 +61,8 @@ func (c *conn) checkMessage(bt *batch, o *Options, p *mqtt.Publish) mqtt.ReasonC
 		}
 		return mqtt.TopicNameInvalid
 	}
+	// No client may publish below $SYS, $share or $flow/results, apart from the state of bridges.
+	// Below a mount point it must not imitate the broker's own topics either.
 	if Reserved(p.Topic) || c.forges(p.Topic) {
 		c.dropIncoming(DropUnauthorized, p.Topic)
 		return mqtt.NotAuthorized

@@ -101,7 +101,8 @@ func (a *sessionLimits) meterLimits() []charge.Limit {
 	return a.charged.Limits()
 }
 
-// allowance may return nil.
+// allowance asks the Limiter for the limits and the Quota of a client, and caches the caps. It
+// returns nil if there is no Limiter, or if that has no limits for the client.
 func (e *environment) allowance(c *Client, mountPoint string) *sessionLimits {
 	l := e.options.Load().Limiter
 	if l == nil {
@@ -134,7 +135,8 @@ func (a *sessionLimits) lower(k Cap, n uint32) uint32 {
 	return n
 }
 
-// expire lowers a Message Expiry Interval. a may be nil.
+// expire lowers a Message Expiry Interval to its cap, and gives the cap to a message that has no
+// interval. a may be nil.
 func (a *sessionLimits) expire(has *bool, expiry *uint32) {
 	if a != nil && a.caps[CapMessageExpiry] > 0 &&
 		(!*has || int64(*expiry) > a.caps[CapMessageExpiry]) {
@@ -153,7 +155,8 @@ func (a *sessionLimits) enter(sub *subscriber, e Entry) error {
 	return a.Enter(nil, e)
 }
 
-// setLimits replaces the Allowance of the session by a, which may be nil. The caller holds s.
+// setLimits replaces the Allowance of the session by a, which may be nil, and ends the old one. The
+// caller holds s.
 func (s *subscriber) setLimits(a *sessionLimits) {
 	if old := s.limits.Swap(a); old != nil {
 		old.End()
@@ -197,11 +200,13 @@ func (b *Broker) recheckLimits(sub *subscriber) {
 		a = b.allowance(c.client, sub.mountPoint())
 	}
 	if a != nil {
+		// The client got its Maximum Packet Size in CONNACK, so that cap must not change.
 		a.caps[CapPacketSize] = 0
 		if old != nil {
 			a.caps[CapPacketSize] = old.caps[CapPacketSize]
 		}
 		_ = a.enter(sub, AcceptedBefore) // which refuses nothing
+		// Enter has counted a connection too, which an offline session does not have.
 		if c == nil {
 			a.Leave()
 		}

@@ -64,6 +64,8 @@ func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 		return true
 	})
 	if len(bt.o.Services) > 0 {
+		// A request to a Service whose mailbox does not exist yet would be lost. Its shard counts
+		// as missing, so that the caller delivers it again.
 		m.postponeRequests(bt.o, a, &missing)
 	}
 	bt.loadStored(a.Message)
@@ -108,7 +110,8 @@ func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 }
 
 // stageArrivalNumber stages the number of the Arrival, once for each of its shards that gets
-// something.
+// something. The store ignores the commands for a shard that has had the number before, so a retry
+// has no effect. Without an Arrival it does nothing.
 func (bt *batch) stageArrivalNumber(shard byte) {
 	a := bt.arrival
 	if a != nil && a.Source != 0 && a.Shards.Has(shard) && !bt.numbered.Has(shard) {
@@ -128,7 +131,8 @@ func (cm *commit) retainApplied(all []store.Command) {
 	cm.applied = true
 }
 
-// arrived ends Deliver.
+// arrived calls the done function of Broker.Deliver. First it puts the retained message into
+// memory, unless the store has had that done while it applied the transaction.
 func (cm *commit) arrived() {
 	if cm.err == nil && !cm.applied { // a store that is not replicated
 		cm.retainApplied(cm.tx.Commands)
@@ -145,6 +149,7 @@ func (cm *commit) repeats(c *store.Command) bool {
 }
 
 // excludes reports whether the Arrival of the batch is not for a session.
+// A stored session gets QoS 1 and 2 by its shard, and everything else goes by Arrival.Here.
 func (bt *batch) excludes(sub *subscriber) bool {
 	a, ref := bt.arrival, sub.Ref()
 	if ref != 0 && bt.message.qos > 0 {

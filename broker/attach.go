@@ -18,12 +18,14 @@ func (c *conn) attach(ctx context.Context, in *login) error {
 	if c.needsStalledStore() {
 		return errStoreFull
 	}
+	// Only a connection that has followed its session from another broker has a ticket.
 	if err := in.ticket.check(c); err != nil {
 		return err
 	}
 	rechecks := c.b.rechecks.Load()
 	charges, err := c.openCharges(in)
 	defer func() {
+		// A client that has got no session must not stay charged for one.
 		if c.sub == nil {
 			charges.refund()
 		}
@@ -60,6 +62,8 @@ func (c *conn) openSession(
 ) (stored store.Attached, err error) {
 	sessions, sub := &c.b.sessions, held.sub
 	if t == nil {
+		// A will that only a move of the session has delayed is due: this is not the connection
+		// that moved, and it must not discard that will.
 		sessions.publishHeld(sub)
 	} else if !t.fits(c, sub) {
 		return stored, errStaleTicket
@@ -67,6 +71,7 @@ func (c *conn) openSession(
 	if err := c.consultSession(ctx, sub); err != nil {
 		return stored, err
 	}
+	// No earlier connection of the session may move here after this one.
 	c.b.mode.voidTicket(sub)
 	stored, err = sessions.attachStore(c, held)
 	if err != nil {
@@ -77,6 +82,7 @@ func (c *conn) openSession(
 	} else if err := restoreFeeds(ctx, c, sub, stored); err != nil {
 		return stored, err
 	}
+	// The zero time stops the timer for the session's expiry and its delayed will.
 	sessions.setTimer(sub, time.Time{})
 	return stored, c.b.mode.accept(ctx, c, sub)
 }
@@ -86,6 +92,7 @@ func (c *conn) useSession(sub *subscriber, stored store.Attached, limits *sessio
 	o := c.b.options.Load()
 	sub.isBeforeV5.Store(c.version < mqtt.V5)
 	sub.setLimits(limits)
+	// Broker.MeasureQueues will ask the store for the size of the session's queue.
 	c.b.ledger.MarkUncertain(sub)
 	config := c.sessionConfig(o, c.ns, stored)
 	config.Queue, config.Meter = sub.queueLimit(o), sub.Meter()
@@ -111,8 +118,10 @@ func isOvertakenBy(c, other *conn) bool {
 	return ok && silent < waited
 }
 
-// goLive sends CONNACK, and what has waited. rules is Broker.rechecks from before the limits were
-// read. The caller holds the session.
+// goLive reports the event Connected, sends CONNACK and what has waited, and starts the feeds.
+// fresh says that the session is new. t is nil unless the connection has moved here from another
+// broker: then it continues from the ticket, and gets no automatic subscriptions. rules is
+// Broker.rechecks from before the limits were read. The caller holds the session.
 func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64) {
 	b, sub := c.b, c.sub
 	b.counters.peak()
@@ -139,9 +148,11 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 	}
 	c.Unlock()
 	sub.conn.Store(c)
+	// Shared subscriptions may choose this member again, now that it is connected.
 	b.router.returnToGroups(sub)
 	c.marks.Or(markAccepted)
 	b.mode.notePresence(sub)
+	// In a cluster, c ends here if it has lost its client id or its shard in the meantime.
 	b.mode.attached(c, sub)
 	if b.rechecks.Load() != rules { // Recheck may have run before it could find c
 		c.recheck(bt)
@@ -162,7 +173,8 @@ func resumeSubscriptions(c *conn, bt *batch) {
 	c.applyBridgeBit(bt)
 }
 
-// bindSession makes c the connection of the session. What the session has counted goes on.
+// bindSession makes c the connection of the session, and gives the client its serial number and its
+// time of connection. The counters of the session continue from its last connection.
 func (c *conn) bindSession(sub *subscriber, state *session.Session) {
 	if away := sub.away.Swap(nil); away != nil {
 		state.Resume(away.tally.Load())
@@ -178,6 +190,7 @@ func (c *conn) bindSession(sub *subscriber, state *session.Session) {
 	}
 	now, serial := clock.Now(), c.b.cluster.serialOf(c)
 	if serial == 0 { // the broker is alone
+		// Serials follow the clock in microseconds, but grow even if it is set back.
 		raise(&c.b.clientSerial, uint64(max(now.UnixMicro(), 0)))
 		serial = c.b.clientSerial.Add(1)
 	}

@@ -23,8 +23,8 @@ var flowResultTopics = []byte("$flow/results")
 // flowMailboxes is how the ids of the mailboxes of flows begin.
 const flowMailboxes = "$flow/"
 
-// audience returns Options.Audience for bt.message. A delayed message that waits is only for its
-// log, whatever the options of this node are.
+// audience returns how the client ids of the only sessions begin that may get bt.message, or "" if
+// all may. Most messages need no search, because all internal topics begin with $.
 func (bt *batch) audience() string {
 	if bt.message.topic[0] != '$' && bt.o.Audience == nil {
 		return ""
@@ -32,6 +32,9 @@ func (bt *batch) audience() string {
 	return bt.findAudience()
 }
 
+// findAudience keeps waiting delayed messages, the dead letters of queues and the results of flows
+// to their own logs and mailboxes, whatever the options of this node are. Options.Audience decides
+// about all other topics.
 func (bt *batch) findAudience() string {
 	if delay.IsWaiting(bt.message.topic) {
 		return DelayedLog

@@ -140,6 +140,7 @@ func (c *conn) reauthStep(by Authenticator, data []byte) (err error) {
 	if err != nil {
 		return err
 	}
+	// This comes first, because the client may send its next AUTH as soon as it has the answer.
 	c.extra.auth.isStepping.Store(false)
 	c.writeAuth(answer)
 	return nil

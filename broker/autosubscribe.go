@@ -14,8 +14,9 @@ func (who *identity) automatic(o *Options) []mqtt.Subscription {
 	return nil
 }
 
-// autoSubscribe adds those that the session lacks. Events report a refusal. It waits until they are
-// stored and known to all brokers, so CONNACK promises as much as a SUBACK.
+// autoSubscribe adds the subscriptions of Options.AutoSubscribe that the session lacks. Only events
+// report a refusal. It waits until they are stored and known to all brokers, so CONNACK promises as
+// much as a SUBACK.
 func (c *conn) autoSubscribe(bt *batch) error {
 	added := false
 	for _, s := range c.automatic(c.b.options.Load()) {
@@ -33,11 +34,14 @@ func (c *conn) autoSubscribe(bt *batch) error {
 		if retained {
 			c.Lock()
 			if cursor := c.backlog().Find(filter); cursor != nil {
-				cursor.Serial = math.MaxUint64 // it gets none live before CONNACK
+				// The search normally skips what is retained after the subscription, because the
+				// client gets that live. Before CONNACK it gets nothing live.
+				cursor.Serial = math.MaxUint64
 			}
 			c.Unlock()
 		}
 	}
+	// There is nothing to wait for unless the store or other brokers must learn of them.
 	if !added || bt.commit == nil && !bt.announces {
 		return nil
 	}

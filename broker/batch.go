@@ -47,7 +47,7 @@ type batch struct {
 	attributes     string        // the last result of KeepAttributes
 	attributed     *Client       // whose they are
 	matches        topic.Matches[*subscriber]
-	seen           map[*subscriber]int // index in matches.Subs, see once
+	seen           map[*subscriber]int // index in matches.Subs, to find a session's earlier match
 	frames         [frameKinds]frame
 	delivery       store.Delivery   // what offer passes to a target
 	deliveries     []store.Delivery // buffer for conn.pullStored
@@ -69,7 +69,7 @@ type batch struct {
 	changed      []byte       // buffer for what a DeliveryFunc has made of it
 	scratch      []byte       // buffer for a topic
 	mounted      []byte       // buffer for a topic with its mount point
-	reasonString string       // reason string of the last denial; empty: none; see because
+	reasonString string       // reason string of the last denial; empty: none
 	undecided    bool         // the last refusal by an Interceptor was ErrUndecided
 
 	memberBatch
@@ -94,6 +94,7 @@ func (b *Broker) newBatch() *batch {
 	bt.author = author{}
 	bt.now, bt.date = b.calendar.Now()
 	bt.second = clock.Steady(bt.now).Unix()
+	// Only a sample of the batches measures latencies.
 	bt.timed = bt.turn%timedBatches == 0
 	bt.turn++
 	return bt
@@ -108,12 +109,14 @@ func (bt *batch) finish(c *conn) {
 		// acknowledgements can make room for more messages, which stage more
 		bt.commitNow(nil)
 	}
+	// The 3 stands for the counters of QoS 0, 1 and 2, which follow each other.
 	if bt.has(publishReceived, 3) {
 		c.countReceived(bt)
 	}
 	delivers := bt.timed && bt.has(publishReceived, 3) && bt.has(publishSent, 3)
 	bt.b.counters.add(&bt.traffic, bt.stripe) // before a client can see the packets
 	if bt.grown > 0 {
+		// What the batch has added to queues and outputs is taken from the memory budget.
 		bt.useMemory(c)
 	}
 	if bt.round != nil {
@@ -212,14 +215,15 @@ func (r *round) Flush() {
 func (bt *batch) append(c *conn, frame []byte) {
 	out := c.Output()
 	out.Add(frame)
+	// Only what exceeds the first block of an output counts as growth of memory.
 	if out.Size() > netio.BlockSize {
 		bt.grown += int64(len(frame))
 	}
 	bt.countOutput(c, mqtt.PUBLISH, len(frame))
 }
 
-// appendShared adds a PUBLISH to the output of c: a copy of its head, and the payload itself, see
-// refer. The caller holds the lock of c.
+// appendShared adds a PUBLISH to the output of c: a copy of its head, and a reference to the
+// payload, which all receivers share. The caller holds the lock of c.
 func (bt *batch) appendShared(c *conn, head, payload []byte) {
 	out := c.Output()
 	out.Add(head)
@@ -299,6 +303,8 @@ func (bt *batch) commands() int {
 func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
 	limit, box := sub.queueLimit(bt.o), sub.mailbox.Load()
 	switch {
+	// The subscription is that of a feed, or of a mailbox that is closed for now. A client's limit
+	// must not drop their messages, so they get the far larger closedLimit.
 	case box == nil && options&ownLimit != 0:
 		limit = closedLimit
 	case box == nil:
@@ -320,6 +326,7 @@ func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
 func (bt *batch) enqueueWithin(sub *subscriber, d store.Delivery, limit store.Limit) {
 	bt.stageArrivalNumber(sub.Ref().Shard())
 	bt.stage().Enqueue(sub.Ref(), d, limit)
+	// The ledger counts only the messages of tenants, whose topics begin with $tenant/.
 	if d.Message.Topic[0] == TenantRoot[0] {
 		bt.commit.changesLedger = true
 		bt.b.ledger.Staged(sub, d.Message)

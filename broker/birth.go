@@ -89,6 +89,7 @@ func (m *member) birthOf(bt *batch) *Birth {
 	if m.numberer == nil {
 		return nil
 	}
+	// bt.author is about this message only if that is a will, or is from a session.
 	var by author
 	if bt.message.from != nil || bt.message.origin == store.OriginWill {
 		by = bt.author

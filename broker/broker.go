@@ -79,10 +79,12 @@ func Make() *Broker {
 	b.connectParts()
 	b.setOptions(Options{})
 	b.engine.NewRound = func() netio.Round { return new(round) }
+	// Memory has no limit until the program sets one.
 	b.SetRoom(None)
 	b.handshakes.Limit = func() int { return b.options.Load().MaxUnacceptedBytes }
 	b.handshakes.Err = errNoHandshakeMemory
 	b.calendar.AffectsMessages = b.isJumpOfOwnDates
+	// After a jump of the clock, sessions and retained messages may be due at other times.
 	b.calendar.Jumped = func() {
 		b.sessions.timers.Wake()
 		b.retained.ExpectExpiry(0)
@@ -143,6 +145,7 @@ func (b *Broker) Start(o Options) error {
 		Orphaned: b.orphans.add,
 	}
 	left := new(undelivered)
+	// Parcels that are still in the store's outboxes are delivered at the end of Start.
 	r.Parcel = left.add
 	if o.Cluster != nil {
 		b.cluster.join(o.Cluster, &r)
@@ -156,6 +159,7 @@ func (b *Broker) Start(o Options) error {
 		if err != nil {
 			return err
 		}
+		// These are jumps of the clock that the last process had no time to apply to sessions.
 		if len(pending) > 0 {
 			b.sessions.catchUp(pending)
 		}
@@ -254,6 +258,7 @@ func (b *Broker) setOptions(o Options) {
 	}
 	b.tracing.Lock()
 	defer b.tracing.Unlock()
+	// Running traces and taps are not the caller's options, and outlast Reconfigure.
 	o.tracers, o.taps = nil, nil
 	if old := b.options.Load(); old != nil {
 		o.tracers, o.taps = old.tracers, old.taps
@@ -312,6 +317,7 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 	conns := b.connections.list()
 
 	if b.staller != nil {
+		// Connections must not wait for a stalled store, or they would never end.
 		b.staller.StopWaiting()
 	}
 	b.engine.EndLingering()
@@ -333,6 +339,7 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 		}
 		<-done
 	}
+	// If the clock has just been set, the store still gets the corrected deadlines.
 	b.sessions.watchClock()
 	b.orphans.passOnAll() // what the sessions that have just ended leave in shared subscriptions
 	b.engine.Close()

@@ -38,6 +38,7 @@ func (cp *capacity) mustStore(bt *batch) bool {
 		return true
 	}
 	id, _ := bt.o.request(m.topic)
+	// A request to a Service is stored in the mailbox with this id, without a subscription.
 	return id != "" || cp.router.hasStoredMatch(bt, func(*subscriber) bool { return true })
 }
 
@@ -45,6 +46,7 @@ func (cp *capacity) mustStore(bt *batch) bool {
 // is as expensive as publishing, so the caller only asks while there are full mailboxes.
 func (cp *capacity) overflows(bt *batch) bool {
 	id, _ := bt.o.request(bt.message.topic)
+	// A request to a Service goes to the mailbox with this id, without a subscription.
 	isRefusedRequest := id != "" && bt.message.qos > 0 && cp.router.findSession(id).isRefusing()
 	if cp.overflowsElsewhere(bt) || isRefusedRequest {
 		return true
@@ -60,6 +62,7 @@ func (cp *capacity) overflows(bt *batch) bool {
 		if m.isFull(bt.o) {
 			return true
 		}
+		// The mailbox has room again, so its mark is out of date.
 		if m.full.CompareAndSwap(true, false) {
 			cp.fullMailboxes.Add(-1)
 		}
@@ -72,7 +75,8 @@ func (cp *capacity) overflows(bt *batch) bool {
 		})
 }
 
-// overflowsElsewhere reports whether bt.message would go to one of these mailboxes.
+// overflowsElsewhere reports whether bt.message would go to a full mailbox of another broker that
+// refuses messages. A message or a subscription at QoS 0 never causes a refusal.
 func (cp *capacity) overflowsElsewhere(bt *batch) bool {
 	all := cp.fullElsewhere.Load()
 	if all == nil || bt.message.qos == 0 {
@@ -91,6 +95,8 @@ const maxDeferred = 4 << 20
 
 // mayDefer reports whether a will, or a message of the program, may wait until the store writes
 // again. Otherwise only those who are connected get it.
+// While the store is stalled, each message that needs it adds to deferred, which starts at 0 again
+// afterwards.
 func (cp *capacity) mayDefer(bt *batch) bool {
 	if cp.stalled() == nil {
 		if cp.deferred.Load() != 0 {
@@ -99,6 +105,7 @@ func (cp *capacity) mayDefer(bt *batch) bool {
 		return true
 	}
 	size := int64(len(bt.message.topic)+len(bt.message.payload)) + deferredCost
+	// Unlike mustStore, this includes an empty payload: to clear a topic is a write, too.
 	clears := bt.message.retain && !systopic.IsSys(bt.message.topic)
 	return (clears || cp.mustStore(bt)) && cp.deferred.Add(size) <= maxDeferred
 }
@@ -106,7 +113,8 @@ func (cp *capacity) mayDefer(bt *batch) bool {
 // deferredCost is about how many bytes a transaction needs, without its message.
 const deferredCost = 1 << 10
 
-// setFullElsewhere is Broker.SetFullElsewhere.
+// setFullElsewhere replaces the list of full mailboxes at other brokers, and keeps fullMailboxes in
+// step with it.
 func (cp *capacity) setFullElsewhere(all []MailboxOptions) {
 	n := len(all)
 	if before := cp.fullElsewhere.Swap(&all); before != nil {

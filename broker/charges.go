@@ -45,10 +45,12 @@ func (ch charges) admitPacket(
 		ch.limits.wait = minWait
 		return true, nil
 	}
+	// The rest applies only to an account whose CPU time is limited.
 	if !ch.meter.TakesTurns() {
 		return false, nil
 	}
 	ch.limits.wait = 0
+	// The batch has used up its time slice. Its first packet is exempt, so that it makes progress.
 	if handled > 0 && time.Since(bt.now) > charge.Slice {
 		return true, nil
 	}
@@ -56,6 +58,8 @@ func (ch charges) admitPacket(
 		return false, nil
 	}
 	kind := mqtt.Type(frame[0] >> 4)
+	// An event loop leaves to a worker the filters that costly access rules must check, and all
+	// packets of an account that may not use the loop now.
 	hasManyChecks := ch.limits.ruleCost > 1 && (kind == mqtt.SUBSCRIBE || kind == mqtt.UNSUBSCRIBE)
 	return hasManyChecks || handled == 0 && !ch.meter.MayUseLoop(bt.now), nil
 }
@@ -66,7 +70,8 @@ func (ch charges) outrunsStore(frame []byte) bool {
 	kind := mqtt.Type(frame[0] >> 4)
 	switch {
 	case kind == mqtt.PUBLISH && frame[0]&(publishQoS|publishRetain) == 0:
-		return ch.meter.OutrunsStore(2) // It rarely needs the store.
+		// It rarely needs the store, so it waits only at half of the limit for buffers.
+		return ch.meter.OutrunsStore(2)
 	case kind == mqtt.PUBLISH || kind == mqtt.SUBSCRIBE || kind == mqtt.UNSUBSCRIBE:
 		return ch.meter.OutrunsStore(writeShare)
 	}
@@ -90,6 +95,7 @@ func (ch charges) chargeLoop(began time.Time, outputs int) {
 // if they have grown beyond a limit.
 func (ch charges) chargeInput(bytes int64) error {
 	before := ch.meter.Set(charge.Input, bytes)
+	// An input that is small, or has not grown, is never refused.
 	if bytes <= max(before, charge.SmallBuffer) {
 		return nil
 	}
@@ -168,6 +174,7 @@ func (ch charges) awaitWillTurn(ctx context.Context) charge.Turn {
 	deadline := time.Now().Add(willTimeout)
 	for {
 		turn := ch.meter.AwaitTurn()
+		// With 1, unfinished transactions may take the account's whole limit for buffers.
 		if !ch.meter.OutrunsStore(1) || time.Now().After(deadline) || ctx.Err() != nil {
 			return turn
 		}
@@ -202,6 +209,7 @@ type uncommitted struct {
 	bytes int64
 }
 
+// charge counts bytes for m as not yet committed, until refund is called at the end of the commit.
 func (cm *commit) charge(m *charge.Meter, bytes int64) {
 	m.AddUncommitted(bytes)
 	cm.charges = append(cm.charges, uncommitted{m, bytes})

@@ -125,7 +125,7 @@ func (b *Broker) Absent(group string) (absent store.ShardSet) {
 	var attended store.ShardSet
 	for _, s := range g.Members() {
 		switch ref := s.Key.Ref(); {
-		case ref == 0:
+		case ref == 0: // A session that is not stored has no shard.
 		case s.Key.target() != nil:
 			attended.Add(ref.Shard())
 			absent.Remove(ref.Shard())

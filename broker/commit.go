@@ -72,6 +72,7 @@ func (b *Broker) newCommit() *commit {
 		cm.tx.Done = cm.durable
 	}
 	cm.b = b
+	// The two events are the store's call of Done, and the return of Commit.
 	cm.events.Store(2)
 	return cm
 }
@@ -80,6 +81,8 @@ func (b *Broker) newCommit() *commit {
 // returns, commitNow also sends the acknowledgements. Otherwise the store calls durable later,
 // which sends them. c is as for finish.
 func (bt *batch) commitNow(c *conn) {
+	// In a cluster, acknowledgements also wait until other brokers have the batch's Parcels and
+	// know its subscriptions. That needs a commit, even one without commands.
 	routes := len(bt.parcels) > 0 || bt.announces
 	if routes {
 		bt.stage()
@@ -100,6 +103,7 @@ func (bt *batch) commitNow(c *conn) {
 	}
 	bt.commit = nil
 	if c != nil && c.extra != nil {
+		// The transaction must fail if this broker has lost the session's shard since CONNECT.
 		cm.term = c.extra.term
 	}
 	if len(bt.journeys) > 0 {
@@ -107,6 +111,8 @@ func (bt *batch) commitNow(c *conn) {
 	}
 	// If no client caused the transaction (c is nil), no client would repeat it after a crash.
 	cm.tx.Wait = len(bt.acks) > 0 || c == nil && !cm.onlyNotes(store.SetSent)
+	// What only changes logs may be synced later, which spares flash disks. What only notes sent
+	// and settled deliveries may wait until the store has other work.
 	cm.tx.Patient = cm.forLogs == len(cm.tx.Commands)
 	cm.tx.Deferrable = !cm.tx.Wait && !routes && cm.onlySettles()
 	if c != nil && c.Meter != nil {
@@ -126,12 +132,14 @@ func (bt *batch) commitNow(c *conn) {
 	}
 	// A store holds back what nobody waits for, which is no latency.
 	holds := cm.tx.Deferrable || !cm.tx.Wait && bt.b.mode.sharesStore()
+	// A Follower waits for the end of these messages, so the store must not hold them back.
 	if holds && len(cm.journeys) > 0 {
 		cm.tx.Wait = true
 	}
 	if bt.timed && !holds {
 		cm.committedAt = time.Now()
 	}
+	// A commit that exists only for the cluster or for a callback has nothing to store.
 	if len(cm.tx.Commands) == 0 && (routes || cm.arrival != nil) {
 		cm.committedAt = time.Time{}
 		cm.durable(nil)
@@ -203,6 +211,7 @@ func (cm *commit) durable(err error) {
 		cm.b.counters.observe(CommitLatency, cm.committedAt)
 	}
 	if err == nil && cm.c != nil {
+		// In a cluster, the acknowledgements also wait for the Parcels in the outbox to arrive.
 		cm.b.mode.committed(cm)
 	} else if err == nil && cm.paced { // The outbox has the messages, so a timeout is no failure.
 		cm.awaitOutbox(&cm.events, func(error) { cm.countDown() })
@@ -239,6 +248,8 @@ func (cm *commit) release(bt *batch) {
 	if cm.changesLedger {
 		cm.updateLedger()
 	}
+	// Retained messages have reached the queues of new subscriptions, so the searches for them go
+	// on. That takes the locks of connections, so it is deferred until c is unlocked.
 	if cm.err == nil && len(cm.staged) > 0 {
 		staged := cm.staged
 		cm.staged = nil
@@ -319,6 +330,7 @@ func (cm *commit) reportDrops() {
 			sub.overflowed(cm.b.options.Load())
 			cm.b.drop(sub, DropQueueFull, m.Topic, m.ClientID)
 		case cmd.Void && isShared(&cmd.Delivery) && !cm.repeats(cmd):
+			// The session had ended. A command that is void only as a retry was delivered before.
 			cm.b.orphans.add(0, []store.Delivery{cmd.Delivery}, func() {})
 		case cm.mailboxes && (cm.err == nil || cmd.Ordinal != 0): // another shard may have failed
 			if box := sub.mailbox.Load(); box != nil {
@@ -371,6 +383,7 @@ func (c *conn) acknowledge(bt *batch, acks []ack) {
 			c.explain(&p.Properties, a)
 			bt.packet(c, &p)
 			if a.opens {
+				// Retained and stored messages have waited for this SUBACK.
 				c.backlog().SubackSent()
 			}
 			c.pump(bt)

@@ -38,7 +38,7 @@ type conn struct {
 
 	keepAlive time.Duration // silence after which the connection is closed; 0: never
 	timeout   wheel.Entry
-	lastSeen  atomic.Int64 // time of the last read, see seen
+	lastSeen  atomic.Int64 // time of the last read, see markSeen
 
 	owedPubacks atomic.Int32 // number of PUBACKs that wait for a commit
 	// bits: whether CONNACK was sent with success, and the traces that the connection belongs to
@@ -123,6 +123,7 @@ func (c *conn) pending() int {
 
 func newConn(b *Broker, nc net.Conn, ns *namespace) *conn {
 	c := &conn{b: b, identity: identity{ns: ns}, terms: terms{maxPacket: mqtt.MaxPacketSize}}
+	// A socket listener has allocated the Client already, to hold the addresses.
 	if known, ok := netio.Accepted(nc).(*newcomer); ok {
 		c.client = (*Client)(known)
 	} else {
@@ -145,9 +146,11 @@ func (c *conn) Addrs() (local, remote net.Addr) { return c.client.LocalAddr, c.c
 // An event loop passes its round. Then Received must not wait. If something has to wait, Received
 // returns catchUp, which netio.Conn runs in a goroutine. Without a round, Received itself may wait.
 func (c *conn) Received(p []byte, r netio.Round) (work func() error, err error) {
+	// In a cluster, the bytes go to the broker that has the session, if that is another one.
 	if proxy := c.proxy(); proxy != nil {
 		return relayInput(proxy, p, r)
 	}
+	// A connection that can follow its session to another broker stops reading when it does.
 	if m := c.movable(); m != nil {
 		return m.received(c, p, r)
 	}
@@ -171,6 +174,7 @@ func (c *conn) handleInput(p []byte, r netio.Round) (work func() error, err erro
 	switch {
 	case err != nil:
 		return nil, err
+	// Starved means that c holds the beginning of a large packet while no memory is left.
 	case deferred || c.isStarved() || c.isOverloaded():
 		return c.catchUp, nil
 	}
@@ -210,6 +214,7 @@ func (c *conn) consumeAll(p []byte) error {
 func (c *conn) consume(p []byte, r *round) (deferred bool, err error) {
 	if r == nil && c.Meter != nil {
 		c.beginWait()
+		// A worker waits for its account's share of CPU time, and the keep alive stops meanwhile.
 		c.Meter.AwaitReaderTurn()
 		c.endWait()
 		defer c.Meter.EndReaderTurn()
@@ -288,15 +293,19 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 	a := c.sub.limits.Load()
 	maxSize := a.lower(CapPacketSize, bt.o.MaxPacketSize)
 	for len(p) > 0 && !deferred {
+		// No packet begins with this byte. While the connection moves to another broker, its proxy
+		// sends it after the last packet for this one.
 		if p[0] == relay.Marker && c.proxyPaused() {
 			p = nil
 			break
 		}
 		frame, rest, err := c.version.Split(p, maxSize)
 		if err != nil {
+			// The limit that was exceeded is the client's own cap, so the error names that.
 			if maxSize < bt.o.MaxPacketSize && errors.Is(err, mqtt.PacketTooLarge) {
 				return false, a.Exceeded(CapPacketSize)
 			}
+			// For a client the error stays. A Link skips a PUBLISH that is too large, and goes on.
 			rest, err = c.ns.role.unframed(c, bt, p, err)
 			if err != nil {
 				return false, explainSize(err, p, bt.o.MaxPacketSize, bt.o.MaxPacketSize)
@@ -306,6 +315,7 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 				continue
 			}
 		}
+		// The packet is not complete yet.
 		if frame == nil {
 			break
 		}
@@ -336,12 +346,14 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 			if !errors.Is(err, errMayWait) {
 				return false, err
 			}
+			// A worker handles the packet again, and counts it then.
 			bt.count(kind, -1)
 			deferred = true
 			break
 		}
 		p = rest
-		// a read was large because large packets were expected
+		// The event loop leaves the rest of a read to a worker if the read was made large for large
+		// packets, but has brought many small ones.
 		packets++
 		if packets >= roundPackets && total-len(p) > 2*netio.ReadSize {
 			deferred = bt.round != nil && len(p) > 0
@@ -353,6 +365,7 @@ func (c *conn) handlePackets(p []byte, bt *batch) (deferred bool, err error) {
 // keepInput keeps the rest of a read for the next one, and charges for it. The packets before it
 // had so many bytes together, which tells how large the next read should be.
 func (c *conn) keepInput(bt *batch, rest []byte, bytes, packets int) error {
+	// Without memory to spare, reads are not enlarged for large packets.
 	if c.b.memory.IsExhausted() {
 		c.Expect(0)
 	} else if packets > 0 {

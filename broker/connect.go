@@ -49,6 +49,7 @@ var (
 func (c *conn) Begin() error {
 	c.b.wheel.Remove(&c.timeout) // from here on the deadline of the socket limits the time
 	rest, err := c.handshake()
+	// c has become a proxy for the broker that has the session, which is no failure.
 	if errors.Is(err, relay.ErrForwarded) {
 		return nil
 	}
@@ -65,6 +66,7 @@ func (c *conn) handshake() (rest []byte, err error) {
 	defer c.b.counters.unaccepted.Add(-1)
 	memory := c.b.handshakes.Join(c)
 	defer memory.Release()
+	// delay is how long the handshake of a layer such as TLS has waited for its turn.
 	delay := c.Delay()
 	c.holdLogin()
 	rechecks := c.b.rechecks.Load()
@@ -82,6 +84,7 @@ func (c *conn) handshake() (rest []byte, err error) {
 	if err == nil {
 		rest, err = c.connect(deadline, rechecks, memory)
 	}
+	// If the timeout has closed the socket, it is the cause, and not the read that then failed.
 	if cause := c.closeCause(); err != nil && errors.Is(cause, os.ErrDeadlineExceeded) {
 		if errors.As(err, &handshakeError{}) {
 			cause = handshakeError{cause}
@@ -135,6 +138,7 @@ func (c *conn) connect(
 		c.Close(err)
 	}
 	c.startTimeouts()
+	// In a cluster, the connection needs its CONNECT again to follow its session.
 	if c.claim() != 0 {
 		c.keepConnect(in.connect)
 	}
@@ -211,6 +215,7 @@ func (c *conn) attachClient(ctx context.Context, in *login) error {
 	if err := c.recheckLogin(ctx, nc, in); err != nil {
 		return err
 	}
+	// The client has done its part, so the connect timeout no longer applies to its socket.
 	in.deadline = time.Time{}
 	if err := nc.SetDeadline(in.deadline); err != nil {
 		return err
@@ -234,6 +239,7 @@ func (c *conn) startTimeouts() {
 // first, unless only the login tells the key of the session.
 func (c *conn) logIn(ctx context.Context, in *login, frame []byte) error {
 	p := &in.connect
+	// An enhanced authentication exchanges packets, so only the broker with the session runs it.
 	late := c.ns.TenantFromLogin && !p.Properties.Has(mqtt.PropAuthMethod)
 	if !late {
 		if err := c.b.mode.delegate(ctx, c, p, frame, in); err != nil {
@@ -249,6 +255,8 @@ func (c *conn) logIn(ctx context.Context, in *login, frame []byte) error {
 	return c.b.mode.delegate(ctx, c, p, frame, in)
 }
 
+// reportReceived passes a packet to the event Received and to the traces of the connection.
+// o.watched is false while nobody observes packets.
 func (c *conn) reportReceived(p mqtt.Packet) {
 	if o := c.b.options.Load(); o.watched {
 		if event := o.Events.Received; event != nil {
@@ -274,7 +282,7 @@ func (c *conn) setVersion(v mqtt.Version, err error) {
 }
 
 // Refuse answers CONNECT with the reason code of err. If err has no reason code, for example
-// because the connection is broken, refuse sends nothing. [MQTT-3.2.2-5, -7]
+// because the connection is broken, Refuse sends nothing. [MQTT-3.2.2-5, -7]
 func (c *conn) Refuse(err error) {
 	var code mqtt.ReasonCode
 	if !errors.As(err, &code) {
@@ -288,6 +296,7 @@ func (c *conn) Refuse(err error) {
 	defer bt.finish(nil)
 	c.Lock()
 	defer c.Unlock()
+	// The client's version is not known yet, or it has had its CONNACK, or c is closing.
 	if c.phase != session.Authenticating {
 		return
 	}
@@ -300,6 +309,7 @@ func (c *conn) Refuse(err error) {
 	connack := mqtt.Connack{Reason: code.In(mqtt.CONNACK)}
 	setReason(&connack.Properties, err, c.maxPacket)
 	if bt.packet(c, &connack) {
+		// The socket stays open for a while, so that the client can read why it was refused.
 		c.LetRead()
 	}
 }

@@ -54,6 +54,7 @@ func (cs *connections) allListeners() []*listener {
 
 // sameListener returns the listener that a client would have come to if it had connected to this
 // broker, or nil.
+// A listener with the same name comes before one with the same ListenerOptions.Order.
 func (cs *connections) sameListener(f *Forwarded) (same *listener) {
 	for _, ln := range cs.allListeners() {
 		switch o := ln.namespace.Load(); {

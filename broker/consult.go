@@ -20,7 +20,7 @@ type Consultant interface {
 	Forget(share, filter string)
 }
 
-// consultant may return nil.
+// consultant returns the Consultant that came with the client's login, or nil.
 func (who *identity) consultant() Consultant {
 	if !who.client.Granted {
 		return nil
@@ -41,7 +41,8 @@ func (who *identity) consult(ctx context.Context, a Access) error {
 	return who.consultant().Consult(ctx, a)
 }
 
-// consultIn is consult for the packet that a batch handles.
+// consultIn is consult for the packet that a batch handles. In an event loop it returns errMayWait,
+// so that a worker handles the packet again. A worker commits and flushes bt before it waits.
 func (c *conn) consultIn(bt *batch, a Access) error {
 	switch {
 	case !c.mustConsult(a):
@@ -56,6 +57,8 @@ func (c *conn) consultIn(bt *batch, a Access) error {
 	return c.consult(c.b.ctx, a)
 }
 
+// toPublish returns the question whether the client may publish p. For a delayed message it is
+// about the topic without $delayed/N/.
 func (who *identity) toPublish(o *Options, p *mqtt.Publish) Access {
 	return Access{
 		Client: who.client, Action: ActionPublish, QoS: p.QoS, Retain: p.Retain,
@@ -63,7 +66,8 @@ func (who *identity) toPublish(o *Options, p *mqtt.Publish) Access {
 	}
 }
 
-// toSubscribe takes a filter with the mount point.
+// toSubscribe returns the question for a Consultant about a subscription. filter has the mount
+// point, and the topic of the question does not.
 func (who *identity) toSubscribe(filter string, o mqtt.SubscribeOptions) Access {
 	group, rest, _ := topic.SplitShare(filter)
 	return Access{
@@ -111,6 +115,7 @@ func (c *conn) consultSession(ctx context.Context, sub *subscriber) error {
 }
 
 // forgetFilter tells the Consultant of a filter that was refused or has ended.
+// It does nothing while a subscription or a feed of the session still needs the filter.
 func (c *conn) forgetFilter(filter string) {
 	if by := c.consultant(); by != nil && !c.sub.filters.Has(filter) && !standsFor(c, filter) {
 		a := c.toSubscribe(filter, 0)

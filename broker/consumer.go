@@ -133,6 +133,7 @@ func (c *Consumer) Abandon(read []store.Delivery) (n int) {
 	c.mu.Unlock()
 	for i := range read {
 		m := read[i].Message
+		// A delivery with an ordinal is in the store, and the next Consumer gets it.
 		if read[i].Ordinal == 0 {
 			c.mailbox.b.loseFrom(c.mailbox.o.ID, DropQueueFull, m.Topic, m.ClientID)
 			n++
@@ -217,6 +218,8 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 	}
 	for _, m := range accepted {
 		bt.loadStored(m)
+		// In a cluster the message goes through the outbox of the mailbox's shard, so that it is in
+		// one transaction with what the Unit settles.
 		bt.message.outbox = c.mailbox.sub.Ref()
 		bt.message.wasDelayed = c.mailbox.o.ID == DelayedLog
 		b.router.publish(bt)
@@ -226,6 +229,8 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 		tx.Delete(v.Table, v.Key)
 	}
 	if u.Sync {
+		// This table never has a value. The store syncs such a deletion, and with it all earlier
+		// writes of the shard.
 		tx.Delete(format.BarrierTable, c.mailbox.o.ID)
 	}
 	for i := range u.Settle {
@@ -277,7 +282,7 @@ func (c *Consumer) isFull(bt *batch) bool {
 	return l.Messages > 0 && c.memory.Len() >= l.Messages || l.Bytes > 0 && c.bytes >= l.Bytes
 }
 
-// fetch implements target.
+// fetch implements target. It makes the batch signal Ready when it is flushed.
 func (c *Consumer) fetch(bt *batch) {
 	if !slices.Contains(bt.dirty, target(c)) {
 		bt.dirty = append(bt.dirty, c)

@@ -32,6 +32,7 @@ func (a *away) resumeWill(date time.Time) {
 	w.At = clock.Instant(date)
 	longest := w.Delay
 	if a.moving.Load() {
+		// The will of a session that has moved here waits this long for its connection to follow.
 		longest = max(longest, relay.GraceSeconds)
 	}
 	if w.Delay > 0 && now.Sub(w.At) > unbelievable {
@@ -65,6 +66,8 @@ func (st *sessionTable) catchUp(jumps []clock.Jump) {
 	st.moveDeadlines(func(a *away) {
 		for _, j := range jumps {
 			by, from := time.Duration(j.By)*time.Millisecond, clock.Instant(time.UnixMilli(j.From))
+			// A deadline moves if its client left before the jump. After a jump back, the date at
+			// which it left must also lie in the future.
 			moves := func(left time.Time) bool {
 				return !left.After(from) && (by > 0 || left.After(time.Now()))
 			}
@@ -107,6 +110,7 @@ func (st *sessionTable) moveDeadlines(change func(*away)) {
 			h = nil // the next start tries again
 		}
 	}
+	// The calendar notes that the stored deadlines have followed the jumps in h.
 	st.calendar.Settle(h)
 }
 
@@ -127,6 +131,7 @@ func (st *sessionTable) saveDeadlines(sub *subscriber, a *away) <-chan error {
 	a.unsaved, a.recorded = false, 0
 	expiry := uint32(store.ExpiryNever)
 	if !a.due.IsZero() {
+		// The largest value means "never", so a real interval stays below it.
 		expiry = min(uint32(a.due.Sub(a.since).Round(time.Second)/time.Second), expiry-1)
 	}
 	bt := st.newBatch()

@@ -122,6 +122,8 @@ func (bt *batch) admitWaiting(m *message, seconds int64) ([]byte, error) {
 	request := DelayRequest{Topic: string(m.topic), Key: delay.KeyOf(m.forwarded), Size: m.size()}
 	request.Cancels = request.Key != "" && len(m.payload) == 0
 	tenant, _ := SplitTenant(request.Topic)
+	// The header keeps what is needed to check the publisher's rights again when the message is
+	// due.
 	if c := m.publisher; c != nil {
 		header.FromClient, header.OfTenant, header.Granted = !c.Trusted, c.Tenant != nil, c.Granted
 		if m.retain && bt.keepsAddress(true) {
@@ -134,6 +136,7 @@ func (bt *batch) admitWaiting(m *message, seconds int64) ([]byte, error) {
 	if request.Tenant == nil && tenant != "" {
 		request.Tenant = &Tenant{Name: tenant}
 	}
+	// The header becomes a part of the topic under which the message waits.
 	if len(m.topic) > topic.MaxBytes-delay.MaxHeader {
 		return nil, delay.ErrTooLong
 	}
@@ -162,6 +165,7 @@ func (s Delays) Read(m *store.Message) (*Delayed, error) {
 	if header.Address.IsValid() {
 		d.Message.Address = &header.Address
 	}
+	// As in EMQX, so large a number is a date in seconds since 1970, and not a delay.
 	if header.Seconds >= delay.MaxSeconds {
 		d.Due = time.Unix(header.Seconds, 0)
 		return d, nil
@@ -187,6 +191,7 @@ func (s Delays) AcceptDue(d *Delayed, tenant *Tenant) *store.Message {
 	}
 	m.Accepted = bt.date
 	m.Origin = store.OriginNode // The Interceptors have accepted it already.
+	// No access rules apply to the program.
 	if !d.fromClient {
 		return &m
 	}
@@ -204,11 +209,14 @@ func (s Delays) AcceptDue(d *Delayed, tenant *Tenant) *store.Message {
 		return nil
 	}
 	bt.loadStored(&m)
+	// As with a will, the message is published without RETAIN if the quota has no room for it.
 	bt.limitWill(source)
 	return &m
 }
 
-// Drop counts and reports a delayed message that will not be published.
+// Drop counts and reports a delayed message that will not be published. The drop counts for the
+// session of the publisher. A message of the program has no session that could name a tenant, so it
+// counts for the tenant of its topic, whose subscribers miss it.
 func (s Delays) Drop(d *Delayed, cause DropCause) {
 	key := s.b.sessionOf(&d.Message)
 	if tenant, _ := SplitTenant(d.Message.Topic); !d.fromClient && tenant != "" {

@@ -89,6 +89,8 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 		}
 	}
 	full := c.Load() >= bt.maxBuffered()
+	// Only a Link sets these: early until its handshake has ended, and held while the message must
+	// wait for its turn.
 	var early, held bool
 	if c.ns.rewrites {
 		early, held = c.ns.role.outbound(bt, d)
@@ -102,6 +104,8 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 		case full && !c.takesExtra(bt, d):
 			return DropBufferFull
 		case full:
+			// Beyond a full output, a client may have as many messages at QoS 0 waiting as its
+			// queue would take at QoS 1. This one counts towards that.
 			defer c.countExtra(c.Buffered())
 		}
 	} else {
@@ -122,6 +126,7 @@ func sendLocked(c *conn, bt *batch, d *store.Delivery) DropCause {
 			return delivered
 		}
 	}
+	// A packet that may differ from those of other receivers cannot use the shared frame.
 	if c.ns.rewrites || bt.o.intercepts() ||
 		c.version == mqtt.V5 && (d.SubscriptionID != 0 || c.sess.UsesAliases()) {
 		bt.prepare(&bt.message, d)
@@ -164,6 +169,8 @@ func (c *conn) countSent(bt *batch, qos byte, size int) {
 func (c *conn) markInFlight(bt *batch, d *store.Delivery, size int) {
 	c.sess.Sent(d, size, store.Sent)
 	bt.count(inFlight, 1)
+	// A shared message at QoS 1 goes to another member if the session ends without PUBACK. A stored
+	// session has it in the store, and any other must keep it here.
 	if !isShared(d) || d.QoS != 1 || c.sub.Ref() != 0 {
 		return
 	}
@@ -197,8 +204,8 @@ func (c *conn) reportFrame(o *Options, bt *batch, d *store.Delivery, f *frame) {
 // transmit sends bt.out to c, after it has added what is only for c: the topic without the mount
 // point, the subscription identifier, and the topic alias. It returns delivered, or why it has sent
 // nothing: the packet is larger than c accepts, or a DeliveryFunc refuses it. If the payload is
-// large enough to be shared, it must be fit for refer. The caller holds the lock of c.
-// [MQTT-3.3.4-5]
+// large enough to be shared, the output refers to it, so it must not change until it is written.
+// The caller holds the lock of c. [MQTT-3.3.4-5]
 func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 	p := &bt.out
 	if bt.o.intercepts() && c.ns.hasClients() && !c.intercepted(bt, d.Message) {
@@ -225,6 +232,7 @@ func (c *conn) transmit(bt *batch, d *store.Delivery) DropCause {
 // must see. It reports whether p is within the client's Maximum Packet Size [MQTT-3.1.2-24, -25].
 func (c *conn) addressPublish(p *mqtt.Publish, d *store.Delivery) bool {
 	p.Topic = c.unmount(p.Topic)
+	// For a feed, Group has the prefix that goes before each topic, or only feedGroup if none does.
 	if len(d.Group) > len(feedGroup) && isFromFeed(d) {
 		p.Topic = append([]byte(d.Group), p.Topic...)
 		if len(p.Topic) > topic.MaxBytes {
@@ -234,6 +242,7 @@ func (c *conn) addressPublish(p *mqtt.Publish, d *store.Delivery) bool {
 	if c.client.Tenant != nil && len(p.Forwarded) > 0 && c.b.options.Load().TenantResponseTopics {
 		unmountResponse(c.ns.MountPoint, p)
 	}
+	// A Link adapts the packet for the other broker, and may find that it cannot be sent.
 	if !c.ns.role.prepare(p) {
 		return false
 	}
@@ -273,6 +282,7 @@ func (c *conn) applyAlias(p *mqtt.Publish) {
 	if alias == 0 {
 		return
 	}
+	// A new alias is sent together with the topic, which must not make the packet too large.
 	if !known && p.Size(c.version)+aliasSize > int(c.maxPacket) {
 		return
 	}
@@ -299,6 +309,7 @@ func (c *conn) pump(bt *batch) {
 			bt.closeAfter(c, mqtt.ImplementationSpecificError)
 		}
 	}()
+	// A client may always get queued messages, but a Link may not be ready for them yet.
 	if !c.ns.role.pumps(c, bt) {
 		return
 	}
@@ -326,6 +337,7 @@ func (c *conn) pump(bt *batch) {
 // Room implements netio.Owner. It runs in a goroutine of its own when the output has room again. It
 // sends what waited for that, and continues a long search for retained messages.
 func (c *conn) Room() {
+	// A proxy has no session here. Only the relaying of bytes waits for room.
 	if c.proxy() != nil {
 		c.Lock()
 		defer c.Unlock()
@@ -352,6 +364,7 @@ func (c *conn) Room() {
 	c.Lock()
 	defer c.Unlock()
 	c.Unpause()
+	// Sending goes on only when the output is at most half full.
 	if c.Load() > bt.o.MaxBufferedBytes/2 {
 		return
 	}
@@ -365,7 +378,7 @@ func (c *conn) Room() {
 	}
 }
 
-// isOutputFull reports whether the output of c is full. If it is, full also asks for a call of
+// isOutputFull reports whether the output of c is full. If so, it also asks for a call of
 // Room, because something waits. The caller holds the lock of c.
 func (c *conn) isOutputFull(bt *batch) bool {
 	full := c.Load() >= bt.maxBuffered()
@@ -390,6 +403,7 @@ func (c *conn) pullStored(bt *batch) {
 			d := &ds[i]
 			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.ns.role.holds(bt, d.QoS) ||
 				d.State != store.Released && c.isOverRate(bt, len(d.Message.Payload)) {
+				// The rest must wait, so this also ends the outer loop.
 				window = 0
 				break
 			}
@@ -426,6 +440,7 @@ func (c *conn) sendStored(bt *batch, d *store.Delivery) bool {
 		bt.packet(c, &bt.ack)
 		return false
 	}
+	// The ledger counts a message for its tenant only until it is first sent.
 	if c.client.Tenant != nil && d.State == store.Queued {
 		c.b.ledger.Dequeued(c.sub, d.Message)
 	}
@@ -433,6 +448,7 @@ func (c *conn) sendStored(bt *batch, d *store.Delivery) bool {
 	if !sent {
 		feedsOf(c).finished(d.Ordinal, ErrNotDelivered)
 	}
+	// No acknowledgement will come, so the delivery is settled now.
 	if !sent || d.QoS == 0 {
 		bt.stage().Settle(c.sub.Ref(), d.Ordinal)
 	}
@@ -451,6 +467,8 @@ func (c *conn) sendKept(bt *batch, d *store.Delivery) bool {
 		return false
 	}
 	bt.scratch = append(bt.scratch[:0], m.Topic...)
+	// A message is also dropped if it matches only subscriptions that a recheck has revoked, unless
+	// a running feed stands for its topic.
 	if !c.mayReceive(bt, bt.scratch, len(m.Payload), d) ||
 		c.sub.isRevoked(m.Topic) && !feedsOf(c).covers(m.Topic) {
 		c.b.drop(c.sub, DropUnauthorized, m.Topic, m.ClientID)

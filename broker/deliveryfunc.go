@@ -23,6 +23,8 @@ import (
 // function must not wait, and must not call the broker.
 type DeliveryFunc func(to *Client, p *mqtt.Publish) bool
 
+// intercepts reports whether an option looks at or changes each outgoing message. Each receiver
+// then needs a packet of its own.
 func (o *Options) intercepts() bool {
 	return len(o.Deliveries) > 0 || o.Delivering != nil || o.Timestamp || o.Sender != nil
 }
@@ -30,6 +32,8 @@ func (o *Options) intercepts() bool {
 // intercepted asks Options.Deliveries about bt.out, which is about to be sent to c. If it returns
 // false, the client must not get the message. The caller holds the lock of c. If m is nil, the
 // message is bt.message.
+// It also adds the user properties of Options.Timestamp and Options.Sender, and reports the message
+// to Options.Delivering.
 func (c *conn) intercepted(bt *batch, m *store.Message) (ok bool) {
 	defer func() { // the goroutine may belong to another connection, which must go on
 		if v := recover(); v != nil {

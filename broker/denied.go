@@ -13,6 +13,8 @@ import (
 func (o *Options) may(a *Access) bool {
 	allowed := false
 	if o.Authorizer == nil {
+		// Everything is allowed, except that publishing the state of a bridge needs a bridge or a
+		// login.
 		allowed = WithoutRules(*a)
 	} else {
 		allowed = a.Client.Trusted || o.Authorizer.Authorize(*a)
@@ -38,7 +40,7 @@ func (who *identity) mayConnect(e *environment) error {
 }
 
 // mayChange asks the Authorizer whether the client may subscribe or unsubscribe. After a denial,
-// bt.why is the reason string for the client.
+// bt.reasonString is the reason string for the client.
 func (c *conn) mayChange(bt *batch, a Access) bool {
 	if bt.judged(a.Action, bt.o.may(&a)) {
 		return true
@@ -96,15 +98,15 @@ func reasonString(text string) string {
 	return text[:n]
 }
 
-// takeReason returns bt.why and clears it.
+// takeReason returns bt.reasonString and clears it.
 func (bt *batch) takeReason() string {
 	why := bt.reasonString
 	bt.reasonString = ""
 	return why
 }
 
-// adoptReason moves the reason of bt to a, unless a already has a reason string. A packet has only one, even
-// if it has several filters.
+// adoptReason moves the reason string of bt to a, unless a already has one. A packet has only one,
+// even if it has several filters.
 func (a *ack) adoptReason(bt *batch) {
 	why := bt.takeReason()
 	if a.reasonString == "" {

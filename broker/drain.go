@@ -38,6 +38,7 @@ func (b *Broker) Drain(ctx context.Context, over time.Duration) {
 // true.
 func (b *Broker) shed(ctx context.Context, over time.Duration, stored bool) {
 	var ends []func()
+	// Connections can follow their sessions only if all brokers of the cluster know tickets.
 	moves := b.cluster.calls()
 	b.connections.each(func(c *conn) {
 		if m := c.movable(); moves && m != nil && m.forwarded {

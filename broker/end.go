@@ -23,6 +23,7 @@ import (
 // [MQTT-3.14.0-1, MQTT-3.14.2-2, MQTT-4.8.0-1, MQTT-4.13.1-1, MQTT-4.13.2-1]
 func (c *conn) Closing(cause error) {
 	was := c.enterClosing(cause)
+	// A proxy never becomes Live itself, but tells whether its client may get a DISCONNECT now.
 	if p := c.proxy(); p != nil && p.Closing() {
 		was = session.Live
 	}
@@ -37,15 +38,18 @@ func (c *conn) Closing(cause error) {
 		c.Output().Add(p)
 		c.b.counters.count(packetsSent+metric(mqtt.DISCONNECT), 1)
 		c.b.counters.count(bytesSent, int64(len(p)))
+		// The socket stays open for a while, so that the client can read the reason.
 		c.LetRead()
 		c.reportSent(&d)
 	}
 }
 
-// enterClosing returns the phase that the connection had.
+// enterClosing records the cause, drops the acknowledgements that are not sent yet, stops the
+// feeds, and wakes a paused reader. It returns the phase that the connection had.
 func (c *conn) enterClosing(cause error) (was session.Phase) {
 	switch {
 	case errors.Is(cause, netio.ErrRestRead):
+		// readRest has ended the reader, because a newer connection takes over the session.
 		cause = mqtt.SessionTakenOver
 	case errors.Is(cause, net.ErrClosed):
 		cause = io.EOF
@@ -125,6 +129,7 @@ func lost(err error) bool {
 // the event panics, the session is still released.
 func (c *conn) reportEnd() {
 	countedCause := c.endCause()
+	// The counters tell a DISCONNECT with a will from one without, and the event does not.
 	if countedCause == nil {
 		countedCause = c.closeCause()
 	}
@@ -141,6 +146,7 @@ func (c *conn) reportEnd() {
 // endCause returns why an accepted connection has ended. It is nil after DISCONNECT.
 func (c *conn) endCause() error {
 	if c.handedOver() {
+		// The connection goes on at the broker to which its session has moved.
 		return ErrHandedOver
 	}
 	cause := c.closeCause()
@@ -155,6 +161,7 @@ func (c *conn) reportRefused(cause error) {
 	if errors.Is(cause, relay.ErrForwarded) || errors.Is(c.closeCause(), relay.ErrForwarded) {
 		return // another broker has counted it
 	}
+	// A failed handshake that the listener calls harmless counts as a probe, not as a refusal.
 	if c.ns.Harmless != nil && errors.As(cause, &handshakeError{}) && c.ns.Harmless(cause) {
 		c.b.counters.probes.Add(1)
 		return

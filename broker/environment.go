@@ -34,7 +34,7 @@ type environment struct {
 	wg  sync.WaitGroup  // It counts the connections and the broker's own goroutines.
 }
 
-// stalled is Broker.Stalled.
+// stalled returns why the store cannot write now, or nil.
 func (e *environment) stalled() error {
 	if e.staller == nil {
 		return nil
@@ -42,7 +42,7 @@ func (e *environment) stalled() error {
 	return e.staller.Stalled()
 }
 
-// hasCapacity is Broker.HasRoom.
+// hasCapacity reports whether the store and the memory have room for more messages.
 func (e *environment) hasCapacity() bool { return !e.isFull() && !e.memory.IsExhausted() }
 
 // lose counts and reports a message that the client with a store.Key will not get, or that the

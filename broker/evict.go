@@ -12,7 +12,9 @@ func (b *Broker) Evict(key string, stored bool) error {
 	return b.cluster.evict(key, stored)
 }
 
-// evict is Broker.Evict.
+// evict closes the connection of a client that has connected to another broker. Unless stored says
+// that the client goes on with its stored session, evict also removes that, and waits for the
+// store.
 func (m *member) evict(key string, stored bool) error {
 	if !m.endEvicted(m.sessions.Find(key)) || stored {
 		return nil
@@ -23,6 +25,7 @@ func (m *member) evict(key string, stored bool) error {
 		ended = m.endEvictedSession(sub)
 	}
 	if ended == 0 {
+		// The session may have ended earlier, with a removal that is not durable yet.
 		ended = m.mode.removals(key).Find(key)
 	}
 	if ended == 0 {
@@ -56,6 +59,7 @@ func (m *member) endEvicted(sub *subscriber) bool {
 		return true
 	}
 	c := sub.conn.Load()
+	// A parked session is a closed mailbox that the program keeps, and no client can use its id.
 	if sub.mailbox.Load() != nil || m.router.isParked(sub) || c != nil && c.holdsClaim() {
 		return false
 	}

@@ -127,6 +127,7 @@ func isFromFeed(d *store.Delivery) bool { return d.Group != "" && !isShared(d) }
 
 // findFeed asks the sources about a subscription. It returns nil for an ordinary one.
 func (o *Options) findFeed(r FeedRequest) (*Feed, error) {
+	// The filters of feeds, and those of shared subscriptions, all begin with $.
 	if r.Filter[0] != '$' {
 		return nil, nil
 	}

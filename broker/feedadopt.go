@@ -21,6 +21,8 @@ func (s Session) AdoptFeeds() {
 	}
 }
 
+// adoptFeeds looks for ordinary subscriptions of c that have a feed by now, and starts a goroutine
+// that replaces them. A Link has no feeds.
 func adoptFeeds(c *conn) {
 	if len(c.b.options.Load().Feeds) == 0 || !c.ns.hasClients() {
 		return
@@ -48,8 +50,11 @@ type earlySubscription struct {
 	feed *Feed
 }
 
+// findEarly reports whether the subscription with this filter, which has the mount point, is an
+// ordinary one for which a source has a feed now.
 func findEarly(c *conn, filter string) (e earlySubscription, ok bool) {
 	_, rest, _ := topic.SplitShare(filter)
+	// The sources need the filter as the client has sent it: with $share, without the mount point.
 	requested := filter
 	if point := c.ns.MountPoint; point != "" {
 		requested = strings.TrimSuffix(filter, rest) + strings.TrimPrefix(rest, point)
@@ -102,6 +107,8 @@ func (s *feedSet) adopt(e earlySubscription) error {
 	if err := s.open(e.feed, subscription, isOrdinary); err != nil {
 		return err
 	}
+	// With the same filter, open has replaced the ordinary subscription. Otherwise it is removed
+	// here.
 	if e.Filter == subscription.Filter || !s.takeTurn(s.ctx) {
 		return nil
 	}

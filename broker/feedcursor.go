@@ -145,6 +145,7 @@ func restoreFeeds(ctx context.Context, c *conn, sub *subscriber, at store.Attach
 	c.Lock()
 	defer c.Unlock()
 	s.running = restored
+	// The unsent messages in the queue may be a large page, so the feeds wait until they are sent.
 	if at.Newest > at.Sent {
 		s.queuedUntil, s.queuedLarge = at.Newest, true
 	}

@@ -79,7 +79,8 @@ func (f *runningFeed) wake() {
 	}
 }
 
-// run is the goroutine of the feed.
+// run is the goroutine of the feed. TopicFilterInvalid means that the feed does not exist any more.
+// After any other error it is opened again at its cursor.
 func (f *runningFeed) run() {
 	c := f.set.c
 	var panicked error
@@ -133,6 +134,7 @@ func (f *runningFeed) step() error {
 		meter.Add(charge.Buffered, held.cost)
 		defer meter.Add(charge.Buffered, -held.cost)
 	}
+	// A stored session gets QoS 1 and 2 through its queue, and all other pages wait in memory.
 	if f.set.c.sub.Ref() != 0 && held.delivery.QoS > 0 && len(held.Messages) > 0 {
 		return f.enqueue(held)
 	}
@@ -171,6 +173,8 @@ func (f *runningFeed) reopen() error {
 	return nil
 }
 
+// isDeniedNow asks the Authorizer about the feed again. If it is denied, isDeniedNow ends the
+// subscription and returns true.
 func (f *runningFeed) isDeniedNow(s store.Subscription) bool {
 	bt := f.set.c.b.newBatch()
 	defer bt.finish(nil)
@@ -299,6 +303,8 @@ func (f *runningFeed) lacksResources() bool {
 // pageLimit returns how many messages the feed may pull now. The caller holds the lock.
 func (f *runningFeed) pageLimit(bt *batch) int {
 	s, c := f.set, f.set.c
+	// The last page must be sent first, and none is pulled while the connection moves to another
+	// broker.
 	if m := c.movable(); f.unsent() > 0 || m != nil && m.isRequested.Load() {
 		return 0
 	}
@@ -318,6 +324,7 @@ func (f *runningFeed) pageLimit(bt *batch) int {
 			return 0
 		}
 	}
+	// Such a feed takes no more than the client's window has room for.
 	if f.feed.Acknowledged && qos > 0 {
 		return min(limit, max(c.sess.Room()-queued, 0))
 	}
@@ -433,6 +440,7 @@ func (f *runningFeed) sendPage(bt *batch) {
 			return
 		}
 		if p.Done != nil {
+			// A page in memory has no ordinals, but the client's answer is found by one.
 			s.lastNumber++
 			d.Ordinal = s.lastNumber
 		}
@@ -479,6 +487,7 @@ func (f *runningFeed) enqueue(page heldPage) error {
 	c.Lock()
 	f.cursor = cursor
 	if page.Done != nil {
+		// The client may answer a message before the commit has returned its ordinal.
 		s.early = make(map[uint64]error)
 	}
 	c.Unlock()
@@ -516,6 +525,7 @@ func (f *runningFeed) awaitQueued(page heldPage, ordinals []uint64) {
 		if m == nil {
 			continue
 		}
+		// The store gives no ordinal to a delivery that it has not queued.
 		if ordinals[0] == 0 {
 			page.Done(i, ErrNotDelivered)
 		} else {

@@ -98,6 +98,7 @@ func (s *feedSet) remove(filter string) *Feed {
 	s.unsaved = true
 	f.cancel()
 	f.dropPage()
+	// Once the goroutine of the feed has started, that closes the reader.
 	if !f.started && f.reader != nil {
 		f.reader.Close()
 	}
@@ -141,7 +142,8 @@ func leaveFeeds(c *conn) {
 	s.saveCursors()
 }
 
-// takeTurn waits until the caller may commit. It returns false if ctx ends first.
+// takeTurn waits until the caller may commit. It returns false if ctx ends first, or if an earlier
+// transaction has failed.
 func (s *feedSet) takeTurn(ctx context.Context) bool {
 	select {
 	case s.turn <- struct{}{}:
@@ -166,6 +168,7 @@ func (s *feedSet) commit(stage func(*batch)) (ordinals []uint64, err error) {
 	tx := bt.stage()
 	stage(bt)
 	if c.extra != nil {
+		// The transaction must fail if this broker has lost the session's shard since CONNECT.
 		bt.commit.term = c.extra.term
 	}
 	if c.Meter != nil {
@@ -248,6 +251,7 @@ func (s *feedSet) finished(ordinal uint64, outcome error) {
 	a.done(a.index, outcome)
 	a.feed.awaited--
 	if a.feed.awaited == 0 && a.feed.ctx.Err() != nil {
+		// The feed has ended, and its goroutine has waited only for this last outcome.
 		a.feed.wake()
 	}
 }

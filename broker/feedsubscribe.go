@@ -92,7 +92,7 @@ func lookUpFeedAs(c *conn, s mqtt.Subscription, request FeedRequest) foundFeed {
 }
 
 // subscribe adds the subscription of a feed, and returns its reason code. It waits, and it commits
-// what bt has staged. The feed runs after feedSet.start.
+// what bt has staged. The feed runs after startFeeds.
 func (found foundFeed) subscribe(
 	c *conn, bt *batch, requested mqtt.Subscription, id uint32,
 ) mqtt.ReasonCode {
@@ -127,6 +127,7 @@ func subscriptionOf(
 	if feed.Acknowledged {
 		qos = min(qos, 1)
 	}
+	// The two low bits are the QoS. feedMark makes routing skip the subscription.
 	options = options&^3 | mqtt.SubscribeOptions(qos) | feedMark
 	if c.client.Bridge {
 		options = options.Bridged()
@@ -306,6 +307,7 @@ func unsubscribeFeed(c *conn, bt *batch, requested string) (code mqtt.ReasonCode
 		return 0, false
 	}
 	filter := c.mountFilter(requested)
+	// The session keeps a feed under Feed.Filter, which may differ from what the client has sent.
 	if !c.sub.filters.Has(filter) {
 		found := lookUpFeed(c, mqtt.Subscription{Filter: requested, Options: 1}, nil)
 		if found.feed == nil {

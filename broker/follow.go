@@ -57,7 +57,8 @@ type journey struct {
 	stored bool // the transaction has something about the message
 }
 
-// follow is publish for a broker with a Follower.
+// follow routes bt.message and tells the Follower, which may replace its properties first. It
+// returns the number of subscribers.
 func (r *router) follow(bt *batch) int {
 	m, p := &bt.message, &bt.passage
 	*p = Passage{
@@ -69,6 +70,7 @@ func (r *router) follow(bt *batch) int {
 	}
 	j := bt.o.Follower.Publish(p)
 	if !slices.Equal(p.Properties, m.forwarded) {
+		// The stored copy, and what mailboxes have matched, have the old properties.
 		m.forwarded, m.stored, m.matched = p.Properties, nil, false
 	}
 	*p = Passage{} // it refers to the read buffer

@@ -86,6 +86,7 @@ func (m *member) delegate(
 	case err != nil:
 		return err
 	case node == m.Node() && !isForwarded && time.Since(began) > longWait:
+		// The client may have given up during the wait, and must not displace its next connection.
 		return c.checkPresence(ctx, in)
 	case node == m.Node():
 		return nil
@@ -93,6 +94,7 @@ func (m *member) delegate(
 		return ownership.ErrMoved // The session has moved while the client was on its way.
 	}
 	if isStored {
+		// A v5 client may be refused with the address of that broker, instead of being passed on.
 		if err := m.redirect(c, node); err != nil {
 			return err
 		}
@@ -135,11 +137,14 @@ func (m *member) findHome(ctx context.Context, c *conn, stored bool) (node uint6
 	defer cancel()
 	m.Awake(ctx)
 	if !stored {
+		// This broker serves a clean session, unless it is stalled and another one owns the shard.
 		return m.cleanHome(ctx, c), nil
 	}
+	// A broker that may not serve stored sessions now waits a little: a quorum often returns soon.
 	err = m.admission.awaitResumption(ctx)
 	if err == nil {
 		shard := store.ShardOf(c.sessionKey())
+		// A client that was accepted during a handover would be too late to follow its session.
 		m.shards.Term(shard).AwaitMove(ctx)
 		node, err = m.Home(ctx, shard)
 	}

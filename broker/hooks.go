@@ -71,6 +71,7 @@ func (c *Client) ConnectedAtMilli() int64 {
 	return int64(c.connected)*1000 + int64(c.stamp%(1<<milliBits))
 }
 
+// milliBits is how many low bits of Client.stamp hold the milliseconds, 0 to 999.
 const milliBits = 10
 
 // Serial returns a number that is higher for each later connection with this client id, also in a

@@ -75,6 +75,8 @@ var (
 
 // enterTenant mounts a client that has logged in at its tenant. unplaced says that no broker has
 // been chosen for its session yet.
+// Otherwise the mount point must not change any more, because it is a part of the session's key, by
+// which the broker was chosen.
 func (who *identity) enterTenant(unplaced bool) error {
 	t := who.client.Tenant
 	switch {

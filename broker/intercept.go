@@ -61,6 +61,7 @@ func (bt *batch) intercept(
 		}
 		switch {
 		case errors.Is(err, ErrTaken):
+			// ErrTaken together with a reason code for a failure also ends the connection.
 			if code := reason(err, mqtt.Success); code.Failed() && c != nil {
 				bt.lockAndCloseAfter(c, code)
 			} else if code.Failed() && from.Origin == store.OriginClient {
@@ -147,11 +148,13 @@ func (bt *batch) publishAccepted(from Source) error {
 		bt.b.capacity.overflows(bt) {
 		return errNoCapacity
 	}
+	// The tenant of the topic is charged, unless this is a will or another node has accepted it.
 	if from.Origin != store.OriginWill && from.Origin != store.OriginNode {
 		if err := bt.limitProgram(nil); err != nil {
 			return err
 		}
 	}
+	// If it cannot wait for a stalled store, only connected clients get the message.
 	bt.message.unstored = !bt.b.capacity.mayDefer(bt)
 	bt.b.router.publish(bt)
 	return nil
@@ -171,6 +174,7 @@ func (bt *batch) accept(from Source, m store.Message) (taken bool, err error) {
 		return bt.acceptNow(from, m)
 	}
 	target, seconds, err := bt.o.delays.Split([]byte(m.Topic))
+	// Only the broker itself may give a message the topic of one that waits.
 	if delay.IsWaiting(m.Topic) {
 		err = delay.ErrWaiting
 	}
@@ -303,6 +307,7 @@ func (bt *batch) outcome(refusal error) <-chan error {
 
 // programSource returns where a message comes from that the program publishes.
 func programSource(m *store.Message) Source {
+	// OriginClient is the zero value, so the program has named no origin.
 	if m.Origin == store.OriginClient {
 		return Source{Origin: store.OriginEmbedder, Hops: m.Hops}
 	}

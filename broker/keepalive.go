@@ -24,11 +24,12 @@ func (c *conn) TimeLeft(now time.Time) time.Duration {
 // markSeen notes the instant at which the client was last heard of.
 func (c *conn) markSeen(now time.Time) { c.lastSeen.Store(clock.Steady(now).UnixNano()) }
 
-// seenAt returns the instant that seen has noted.
+// seenAt returns the instant that markSeen has noted.
 func (c *conn) seenAt() time.Time { return clock.FromSteady(c.lastSeen.Load()) }
 
 // beginWait stops the keep alive until endWait. While the reader waits for a hook, it cannot hear
 // the client.
+// It also ends the reader's turn, because nobody may wait during a turn of CPU time.
 func (c *conn) beginWait() {
 	c.isInHook.Store(true)
 	c.Meter.EndReaderTurn()

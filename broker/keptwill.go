@@ -36,6 +36,8 @@ type willKeeper interface {
 	HasStaleRoutes() bool
 }
 
+// beginWill tells the Cluster that a will is about to be published. arrived, if not nil, must be
+// called when the will has left the outbox. anyQoS says that the outbox also takes one at QoS 0.
 func (m *member) beginWill(clientID string) (arrived func(), anyQoS bool) {
 	if m.keeper == nil {
 		return nil, false
@@ -45,6 +47,9 @@ func (m *member) beginWill(clientID string) (arrived func(), anyQoS bool) {
 
 var errStopping = fmt.Errorf("the node is stopping: %w", mqtt.ServerUnavailable)
 
+// accept is the last step before CONNACK. It waits until the wills of the client's earlier
+// connections have arrived. If the session is not stored, it also gives its will to the other
+// brokers, which publish it if this one is lost. A stored session has its will in the store.
 func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) error {
 	switch w := c.will(); {
 	case m.keeper == nil:
@@ -62,6 +67,9 @@ func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) error {
 	return nil
 }
 
+// endWill disposes of the will of a session that ends with c. w is nil if the will is discarded. If
+// other brokers hold the will, the Cluster must learn of the end in either case. It then publishes
+// the will, or leaves that to this broker.
 func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 	b := c.b
 	if m.keeper == nil || sub.Ref() != 0 || c.will() == nil {
@@ -80,6 +88,7 @@ func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 			bt.finish(nil)
 		}
 	}
+	// A hook may wait for this will, and must not hold up the caller.
 	if w != nil && b.wills.mayBlockOn(w) {
 		b.wg.Go(end)
 	} else {
@@ -126,6 +135,7 @@ func PublishKeptWills(b *Broker, wills []KeptWill, v store.Value, done func(erro
 	var arrived []func()
 	for _, w := range wills {
 		bt.author = author{w.Key, w.Claim}
+		// Only the shard of the Ref matters: it selects the outbox.
 		bt.routeWill(nil, nil, w.Message, store.RefOf(shard, 1))
 		if done, _ := b.mode.beginWill(w.Message.ClientID); done != nil {
 			arrived = append(arrived, done)
