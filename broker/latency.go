@@ -60,5 +60,6 @@ func (h *histogram) read(into *Histogram) {
 	into.Sum = time.Duration(h.sum.Load())
 }
 
-// timesAcks reports whether the acknowledgements of the batch are to be measured.
+// timesAcks reports whether the acknowledgements of the batch are to be measured: it is one of the
+// sampled batches, and has received a PUBLISH at QoS 1 or 2.
 func (bt *batch) timesAcks() bool { return bt.timed && bt.has(publishReceived+1, 2) }

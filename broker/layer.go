@@ -94,9 +94,12 @@ func (c *conn) openLayers(deadline time.Time, memory *handshake.Share) error {
 			return handshakeError{err}
 		}
 	}
+	// Behind a load balancer the client's address is known only after the handshakes.
 	if c.ns.Proxied {
 		c.reportOpened()
 	}
+	// For a client that another broker has passed on, that broker has identified the transport. An
+	// error of Identify is kept for later, so that CONNACK can refuse the client.
 	if f, ok := nc.(*forwardedConn); ok {
 		c.client.Transport = f.transport
 		if s, ok := f.Conn.(netio.Stream); ok {
@@ -109,6 +112,7 @@ func (c *conn) openLayers(deadline time.Time, memory *handshake.Share) error {
 			c.withExtra().identifyErr = err
 		}
 	}
+	// From here on writes do not wait. Only clients may be read by an event loop, not a Link.
 	c.Settle(!c.b.options.Load().GoroutinePerConnection && c.ns.hasClients())
 	return c.Net().SetDeadline(deadline)
 }

@@ -101,6 +101,7 @@ func (l *Link) Oldest() (d store.Delivery, found bool) {
 			break
 		}
 		d = next[0]
+		// A released delivery is accepted already, and only waits for its PUBCOMP.
 		if d.State != store.Released {
 			return d, true
 		}
@@ -339,6 +340,8 @@ func (c linkConn) examine() error {
 	if subscribing && (silent || pe.pongs >= reconnectAfter) {
 		end = errNoAnswer
 	}
+	// Answered pings show that another answer is missing. Each PINGRESP also retries the parked
+	// messages, which are those of the other broker that wait for capacity here.
 	mustPing := pe.pings == 0 && (subscribing || parked || pe.late(now) && pe.due < len(pe.flights))
 	cause, due := pe.obstacle(now), pe.due > 0
 	c.Unlock()
@@ -378,7 +381,8 @@ func (c linkConn) request(packets ...mqtt.Packet) {
 }
 
 // connectPeer is Begin for a connection to another broker. It sends CONNECT, and takes the session
-// after CONNACK. It returns the bytes that have arrived after CONNACK.
+// after CONNACK. It then starts the keep alive, and returns the bytes that have arrived after
+// CONNACK.
 func (c linkConn) connectPeer() (rest []byte, err error) {
 	defer c.containPanic(&err, nil)
 	pe := c.peer
@@ -473,6 +477,7 @@ func (c linkConn) takeMailbox() error {
 	if err != nil {
 		return err
 	}
+	// The other broker has lost its half of the session, so the stored QoS 2 states are void.
 	if !pe.sessionPresent && sub.Ref() != 0 {
 		b.forgetStates(sub.Ref(), at.Received)
 		at.Received = nil
@@ -482,6 +487,7 @@ func (c linkConn) takeMailbox() error {
 		pe.earlier = b.countUnanswered(sub.Ref(), !pe.sessionPresent)
 	}
 	pe.noteUnanswered()
+	// The last connection has ended with a message in trouble, so messages leave one at a time.
 	if pe.link.careful.Load() {
 		pe.careful = time.Now().Add(carefulTime)
 	}
@@ -498,6 +504,7 @@ func (c linkConn) takeMailbox() error {
 	pe.session = &c.sess.Outbound
 	id, waiting := c.freeID()
 	if a := pe.Announce; a != nil {
+		// Messages of an earlier connection may fill the other broker's window.
 		if waiting && pe.sessionPresent {
 			a.QoS = 0
 		}
@@ -588,6 +595,7 @@ func (c linkConn) freeID() (id uint16, waiting bool) {
 	return before(first[0].PacketID), true
 }
 
+// before returns the packet id that precedes id. It wraps around, because 0 is no packet id.
 func before(id uint16) uint16 {
 	if id <= 1 {
 		return 65535
@@ -662,6 +670,7 @@ func (c linkConn) answer(id uint16, codes []mqtt.ReasonCode) error {
 	if !ok || len(codes) != len(part) {
 		return fmt.Errorf("an answer to no request: %w", mqtt.ProtocolError)
 	}
+	// Only a SUBACK has codes here, and retained messages follow it.
 	if copy(part, codes) > 0 {
 		pe.answers.expect(pe.sessionPresent)
 	}
@@ -695,6 +704,8 @@ func (pe *peer) prepare(p *mqtt.Publish) bool {
 	return pe.Fits == nil || pe.Fits(p)
 }
 
+// wants lowers the QoS of a retained message to the other broker's maximum, and reports whether the
+// mailbox's Match accepts the message.
 func (pe *peer) wants(m *store.Message, qos byte) (byte, bool) {
 	match := pe.link.mailbox.o.Match
 	return min(qos, pe.maxQoS), match == nil || match(m, new(Memo))
@@ -704,11 +715,12 @@ func (pe *peer) wants(m *store.Message, qos byte) (byte, bool) {
 // the lock of the connection.
 func (pe *peer) resume(d *store.Delivery) {
 	if d.State == store.Released && !pe.sessionPresent {
-		d.State = store.Sent // see forgetStates
+		d.State = store.Sent // The other broker has lost the message, so PUBLISH is sent again.
 	}
 	if d.State == store.Sent && !pe.sessionPresent && pe.Resent != nil {
 		pe.Resent()
 	}
+	// The message is about to count among the flights of this connection instead.
 	if d.State == store.Sent && pe.earlier > 0 {
 		pe.earlier--
 		pe.noteUnanswered()
@@ -719,8 +731,9 @@ func (pe *peer) resume(d *store.Delivery) {
 	}
 }
 
-// acknowledged is called for each answer to a message in flight. The caller holds the lock of the
-// connection.
+// acknowledged reports a refusal of a message in flight to Rejected, or to Unannounced if the
+// message is Announce. A failed PUBCOMP is no refusal, because PUBREC has accepted the message. The
+// caller holds the lock of the connection.
 func (pe *peer) acknowledged(a *mqtt.Ack, out session.Outcome) {
 	report := pe.Rejected
 	if a.PacketID == pe.announced && out.Done {

@@ -29,6 +29,7 @@ func (c linkConn) Begin() error {
 
 // Received implements netio.Owner.
 func (c linkConn) Received(p []byte, r netio.Round) (work func() error, err error) {
+	// The rest of a PUBLISH that is too large is discarded, and only counted.
 	rest := c.peer.skipped(p)
 	c.b.counters.count(bytesReceived, int64(len(p)-len(rest)))
 	return c.conn.Received(rest, r)
@@ -61,7 +62,9 @@ func (pe *peer) handle(of *conn, frame []byte, bt *batch) error {
 	}
 }
 
-// handleAck keeps a message in flight that the other broker may accept later.
+// handleAck handles the other broker's PUBACK, PUBREC or PUBCOMP. A message that it refuses only
+// for now stays in flight, and is sent again. A refusal with a reason code that the packet must not
+// have is tolerated, because Mosquitto sends one.
 func (c linkConn) handleAck(frame []byte, bt *batch) error {
 	a := &bt.ack
 	if err := a.Decode(c.version, frame); err != nil && !c.peer.excuses(a, frame) {
@@ -88,7 +91,9 @@ func (c linkConn) handleAck(frame []byte, bt *batch) error {
 	return nil
 }
 
-// handlePublish does not hold the other broker to limits of this one that it cannot know.
+// handlePublish handles a PUBLISH of the other broker. A topic beyond this broker's limits is a
+// counted drop, and an unsupported retain flag is cleared. Neither ends the connection, because the
+// other broker cannot know these limits, and would repeat the message for ever.
 func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 	pe, p := c.peer, &bt.publish
 	if _, err := c.receivePublish(frame, bt); err != nil { // it has no Allowance
@@ -104,6 +109,7 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 			return err
 		}
 	}
+	// A message is taken if it needs no routing: Incoming or an Interceptor has consumed it.
 	code, taken := mqtt.Success, true
 	switch {
 	case pe.Incoming != nil && !pe.Incoming(p):
@@ -122,6 +128,7 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 		c.addAck(bt, p, digest, code)
 		return nil
 	}
+	// A replay is a retained message that this broker has already. Logs and flows skip it.
 	bt.isReplay = c.isReplay(bt, p)
 	defer func() { bt.isReplay = false }()
 	if p.QoS > 0 {
@@ -133,6 +140,8 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 func (pe *peer) hello() *mqtt.Connect  { return new(pe.Connect) }
 func (pe *peer) pulled(ordinal uint64) { pe.link.mailbox.left(ordinal) }
 
+// pumps reports whether queued messages may be sent, which is so once the SUBSCRIBEs have left. It
+// first repeats a message that the other broker has refused or not answered, if one is due.
 func (pe *peer) pumps(c *conn, bt *batch) bool {
 	if pe.ready {
 		linkConn{c, pe}.repeat(bt)
@@ -140,6 +149,9 @@ func (pe *peer) pumps(c *conn, bt *batch) bool {
 	return pe.ready
 }
 
+// outbound lowers the QoS of d to the other broker's maximum. early says that the SUBSCRIBEs have
+// not left yet. held says that d must wait for a retry, a limit or, with MaxRate, for the messages
+// that wait before it.
 func (pe *peer) outbound(bt *batch, d *store.Delivery) (early, held bool) {
 	d.QoS = min(d.QoS, pe.maxQoS)
 	return !pe.ready, pe.holds(bt, d.QoS) || pe.MaxRate > 0 && pe.session.Waiting() > 0

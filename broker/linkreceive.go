@@ -45,9 +45,11 @@ var errNoCapacityHere = errors.New("this broker has no room for the messages of 
 // receive routes a message at QoS 1 or 2 that admit has accepted, or parks it.
 func (c linkConn) receive(bt *batch, p *mqtt.Publish, digest uint64) error {
 	pe := c.peer
+	// A message must not overtake parked ones.
 	if len(pe.parked) == 0 && c.routeIfAble(bt, p, digest) {
 		return nil
 	}
+	// The other broker may repeat a parked message, because that has no acknowledgement yet.
 	if p.Dup && slices.ContainsFunc(pe.parked, func(m parked) bool { return m.id == p.PacketID }) {
 		return nil
 	}
@@ -107,7 +109,9 @@ func (pe *peer) skipped(p []byte) []byte {
 	return p[n:]
 }
 
-// unframed refuses and skips a PUBLISH above MaxPacketSize.
+// unframed refuses and skips a PUBLISH above MaxPacketSize, and returns the bytes after it. It
+// returns p itself until the topic and the properties have arrived, which the acknowledgement and
+// the counted drop need. Any other error ends the connection.
 func (pe *peer) unframed(c *conn, bt *batch, p []byte, err error) ([]byte, error) {
 	if !errors.Is(err, mqtt.PacketTooLarge) || mqtt.Type(p[0]>>4) != mqtt.PUBLISH {
 		return nil, err

@@ -73,6 +73,8 @@ type sending struct {
 	pings, pongs int // PINGREQs without an answer, and PINGRESPs
 }
 
+// holds reports whether a new message must wait: behind one that must be sent again, while only one
+// may be in flight after a refusal, at MaxInflightQoS2, or for MaxRate.
 func (pe *peer) holds(bt *batch, qos byte) bool {
 	if qos > 0 && len(pe.flights) > 0 && (pe.due > 0 || bt.now.Before(pe.careful)) {
 		return true
@@ -93,7 +95,8 @@ func (pe *peer) spacing() (interval, early time.Duration) {
 	return interval, time.Duration(burst) * interval
 }
 
-// tooFast reports whether one more message would exceed MaxRate.
+// tooFast reports whether one more message would exceed MaxRate. If so, it sets the timer that
+// resumes the sending.
 func (pe *peer) tooFast() bool {
 	if pe.MaxRate <= 0 {
 		return false
@@ -182,6 +185,7 @@ func (pe *peer) excuses(a *mqtt.Ack, frame []byte) bool {
 // other broker may accept it later.
 func (pe *peer) keeps(a *mqtt.Ack, now time.Time) bool {
 	i := slices.IndexFunc(pe.flights, func(f flight) bool { return f.PacketID == a.PacketID })
+	// The session judges a PUBCOMP, an unknown packet id and an answer of the wrong kind.
 	if i < 0 || a.Kind == mqtt.PUBCOMP || (a.Kind == mqtt.PUBACK) != (pe.flights[i].QoS == 1) {
 		return false
 	}
@@ -207,7 +211,8 @@ func (pe *peer) keeps(a *mqtt.Ack, now time.Time) bool {
 func (pe *peer) isFinal(a *mqtt.Ack, refused time.Duration) bool {
 	switch a.Reason {
 	case mqtt.QuotaExceeded:
-		return string(a.Properties.ReasonString) == DropOversize.String() // see conn.admit
+		// A Unio broker refuses a payload above its limit with this reason string.
+		return string(a.Properties.ReasonString) == DropOversize.String()
 	case mqtt.PacketIdentifierInUse, mqtt.MessageRateTooHigh, mqtt.ServerBusy,
 		mqtt.ServerUnavailable:
 		return false
@@ -274,6 +279,7 @@ func (c linkConn) abandon(bt *batch, f *flight) {
 func (pe *peer) findMissing(now time.Time) error {
 	for i := range pe.flights {
 		switch f := &pe.flights[i]; {
+		// Only before 5.0 may a message be repeated on the same connection.
 		case f.due:
 		case pe.Connect.Version < mqtt.V5 && pe.pongs-f.pongs >= repeatAfter:
 			pe.postpone(f, errNoAck, now)
@@ -315,6 +321,7 @@ func (c linkConn) review() error {
 		c.b.drop(c.sub, DropQueueFull, d.Message.Topic, d.Message.ClientID)
 		c.sess.Pop()
 	}
+	// Without a store, the next connection cannot repeat the messages in flight.
 	if c.sub.Ref() == 0 {
 		for i := range pe.flights {
 			if f := &pe.flights[i]; f.trouble != nil {
@@ -329,6 +336,8 @@ func (c linkConn) review() error {
 		return c.cause
 	}
 	f := &pe.flights[0]
+	// A message at which several connections end without an answer may be the cause. It is then
+	// sent alone, and at last named in the error.
 	if l.suspect.Swap(f.Ordinal) != f.Ordinal || f.trouble != nil {
 		l.ends.Store(0)
 	}

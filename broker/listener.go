@@ -15,7 +15,7 @@ import (
 type listener struct {
 	namespace atomic.Pointer[namespace] // of new connections
 	usage
-	local atomic.Pointer[net.TCPAddr] // see localAddr
+	local atomic.Pointer[net.TCPAddr] // This is the last local address, which connections share.
 }
 
 func (l *listener) set(o ListenerOptions) { l.namespace.Store(newNamespace(o, &l.usage, l)) }

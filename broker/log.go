@@ -168,6 +168,7 @@ func (l *Log) countInherited(ctx context.Context, settledUpTo uint64) error {
 		}
 		messages, bytes := int64(len(part)), l.sizeOfAll(part)
 		for i := range part {
+			// The store's totals have this message already, except for its publisher's names.
 			if part[i].Ordinal > settledUpTo {
 				messages--
 				bytes -= part[i].Message.Size()
@@ -204,10 +205,11 @@ func (l *Log) addToSize(messages, bytes int64, settled uint64) {
 	l.tail.dropUpTo(settled)
 }
 
-// arrived records a message that the store has committed.
+// arrived records a message that the store has committed, and wakes the callers of Await.
 func (l *Log) arrived(ordinal uint64, m *store.Message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// OpenLog counts these messages, which are all of them until countWaiting has run.
 	if ordinal <= l.counted {
 		return
 	}
@@ -267,7 +269,8 @@ func (l *Log) Full() bool {
 // lateMessages is how many messages the other brokers may accept before they learn of a full log.
 const lateMessages = 10_000
 
-// isFarBeyondLimits reports whether the log has more than such late messages can explain.
+// isFarBeyondLimits reports whether the log has more than late messages of other brokers can
+// explain: lateMessages beyond MaxMessages, or twice MaxBytes.
 func (l *Log) isFarBeyondLimits() bool {
 	size := l.Size()
 	return l.o.MaxMessages > 0 && size.Messages >= int64(l.o.MaxMessages)+lateMessages ||

@@ -30,7 +30,8 @@ type loginPackets struct {
 
 var loginPacketPool = sync.Pool{New: func() any { return new(loginPackets) }}
 
-// release is the last step of a login, whatever its result.
+// release is the last step of a login, whatever its result. A move of the session's shard then no
+// longer waits for the login, and its packets must not be used any more.
 func (l *login) release() {
 	l.term.EndLogin()
 	*l.loginPackets = loginPackets{}

@@ -54,7 +54,8 @@ func PartitionOf(name []byte, partitions int) int {
 	return int(crc32.ChecksumIEEE(name) % uint32(partitions))
 }
 
-// isLog reports whether a subscription belongs to a Log.
+// isLog reports whether a subscription belongs to a Log. All of these have the flag storesQoS0,
+// which is cheaper to test than the id.
 func isLog(s *topic.Subscription[*subscriber]) bool {
 	return s.Options&storesQoS0 != 0 && strings.HasPrefix(s.Key.key, LogIDs)
 }
@@ -71,7 +72,9 @@ func (bt *batch) isRefusable() bool {
 	return bt.message.qos > 0 && !systopic.IsSys(bt.message.topic)
 }
 
-// appendToLog is the end of router.offer for the subscription of a Log.
+// appendToLog stages bt.message for the Log of a subscription, or returns why it does not. The log
+// gets one copy, and only of the topics of its partition. While it is closed it has no mailbox, and
+// only the store limits it.
 func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
 	m, sub := &bt.message, s.Key
 	box := sub.mailbox.Load()
@@ -80,6 +83,7 @@ func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
 		return skipped
 	case box != nil && box.log != nil && box.log.isTooLarge(m.size()):
 		return DropOversize
+	// If the log needs capacity, that was checked before the message was accepted.
 	case m.unstored || !bt.logNeedsCapacity(s) && !bt.b.HasRoom():
 		return DropStoreFull
 	case box != nil && box.full.Load() && !box.mustTake(bt):
@@ -93,8 +97,9 @@ func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
 	return delivered
 }
 
-// mustTake reports whether a full log takes bt.message. It does if it would have refused the
-// message, which was then accepted just before the log became full, or by another broker.
+// mustTake reports whether a full log takes bt.message. It does if the message is exempt, or if it
+// would have refused the message, which was then accepted just before the log became full, or by
+// another broker. It never refuses one at QoS 0, one below $SYS, or one from outside its tenant.
 func (m *mailbox) mustTake(bt *batch) bool {
 	switch {
 	case m.exempts(bt):
@@ -104,7 +109,8 @@ func (m *mailbox) mustTake(bt *batch) bool {
 	case !m.isForeign(bt):
 		return true
 	}
-	// Such a message does not say whether its program works for the tenant.
+	// A message that a program of another broker has published does not say whether that program
+	// works for the tenant. So the log takes it, unless it is far beyond its limits.
 	isUnknown := bt.arrival != nil && bt.message.origin != store.OriginClient
 	return isUnknown && m.log != nil && !m.log.isFarBeyondLimits()
 }
@@ -114,6 +120,7 @@ func (bt *batch) isStagedFor(sub *subscriber) bool {
 	if bt.matches.Filters <= 1 || bt.commit == nil {
 		return false
 	}
+	// The deliveries of bt.message are the last ones, so the search ends at another message.
 	commands := bt.commit.tx.Commands
 	for i := len(commands) - 1; i >= 0; i-- {
 		switch c := &commands[i]; {

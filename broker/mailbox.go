@@ -166,6 +166,7 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 		b.sessions.Release(sub)
 		return nil, fmt.Errorf("%w: %s", ErrMailboxInUse, m.o.ID)
 	}
+	// A mailbox in memory starts empty, so an earlier session with its id ends.
 	if !fresh && !m.o.Stored {
 		b.sessions.removeSession(sub, nil)
 		sub, fresh = b.sessions.Renew(sub), true
@@ -201,11 +202,13 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	if sub.mailbox.Swap(m) == nil {
 		b.counters.mailboxes.Add(1)
 	}
+	// The mailbox that m replaces must no longer count as full.
 	if before != nil && before.full.CompareAndSwap(true, false) {
 		b.capacity.fullMailboxes.Add(-1)
 	}
+	// The shard has moved meanwhile, and loseShard skips a session that is not stored yet.
 	if m.o.Stored && !b.mode.owns(sub) {
-		b.sessions.forgetSession(sub) // loseShard may not have seen that it is stored
+		b.sessions.forgetSession(sub)
 		b.sessions.Release(sub)
 		return nil, ownership.ErrMoved
 	}
@@ -222,7 +225,8 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	}, nil
 }
 
-// follows reports whether m may take the place of a mailbox that is open: see ConsumeAfter.
+// follows reports whether m may take the place of a mailbox that is open. That is so for a stored
+// Consumer that ConsumeAfter has made from the earlier one, whose queue in memory it shares.
 func (m *mailbox) follows(before *mailbox) bool {
 	return m.o.Stored && m.consumer != nil && before.consumer != nil &&
 		m.consumer.unstored == before.consumer.unstored
@@ -246,6 +250,8 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 	}
 	for _, s := range m.o.subscriptions() {
 		has, ok := m.b.router.find(m.sub, s.Filter)
+		// A Link sends the retained messages of new subscriptions to the other broker. After
+		// parking, which had removed the subscriptions, all of them are new.
 		if (!ok || wasParked) && m.consumer == nil {
 			if m.fresh == nil {
 				m.fresh = make(map[string]bool)
@@ -256,6 +262,7 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 			bt.subscribe(m.sub, s)
 		}
 	}
+	// Without a cluster there is no other broker to wait for.
 	if !m.b.mode.announce(bt, false) {
 		close(known)
 		return known
@@ -275,6 +282,7 @@ func (m *mailbox) close(end bool) {
 	if !m.release() {
 		return // it is closed already, and another mailbox may have the session now
 	}
+	// A stored session is detached only once: one that is away is detached already.
 	if end || m.sub.Ref() == 0 {
 		m.b.sessions.removeSession(m.sub, nil)
 	} else if m.sub.away.Load() == nil {
@@ -329,8 +337,12 @@ func (m *mailbox) wants(bt *batch) bool {
 	return m.o.Match == nil || m.o.Match(bt.lentMessage(), &bt.memo)
 }
 
-// refuses reports whether bt.message must be refused if the mailbox is full.
+// refuses reports whether bt.message must be refused if the mailbox is full. Any mailbox refuses
+// what it wants, but a log has three exceptions. It stores a message that its Exempt selects. It
+// misses one at QoS 0 or below $SYS, which nobody would send again. And a tenant's log misses one
+// from outside the tenant, so that the tenant cannot block other publishers.
 func (m *mailbox) refuses(bt *batch) bool {
+	// The id tells a log, because m.log is nil for one that is full at another broker.
 	if !strings.HasPrefix(m.o.ID, LogIDs) {
 		return m.wants(bt)
 	}
@@ -358,6 +370,7 @@ func (m *mailbox) exempts(bt *batch) bool {
 }
 
 // lentMessage returns bt.message without a copy of its payload. It is valid until the next message.
+// The first call for a message also invalidates bt.memo.
 func (bt *batch) lentMessage() *store.Message {
 	msg := &bt.message
 	if !msg.matched {
@@ -374,7 +387,8 @@ func (bt *batch) lentMessage() *store.Message {
 	return cmp.Or(msg.stored, &bt.lent)
 }
 
-// limit returns the limit for what waits.
+// limit returns the limit for what waits. An option that is zero leaves the limit of clients, and
+// None becomes 0, which is no limit for the store.
 func (m *mailbox) limit(o *Options) store.Limit {
 	l := o.queueLimit()
 	if n := m.o.MaxMessages; n != 0 {
@@ -395,7 +409,8 @@ func (m *mailbox) arrived(ordinal uint64, msg *store.Message) {
 	m.noteFull()
 }
 
-// noteFull makes publishers ask overflows if the mailbox is full and refuses messages.
+// noteFull marks the mailbox and calls Filled, if it is full and has Refuse. While any mailbox is
+// marked, the broker checks each PUBLISH for whether it must be refused.
 func (m *mailbox) noteFull() {
 	if !m.o.Refuse || !m.isFull(m.b.options.Load()) {
 		return
@@ -408,8 +423,9 @@ func (m *mailbox) noteFull() {
 	}
 }
 
-// left records the ordinal of a delivery that has left the queue. Clients that wait for room may
-// publish nothing meanwhile, so overflows alone would not notice it.
+// left records the ordinal of a delivery that has left the queue, and ends the refusals if there is
+// room again. The next PUBLISH cannot be left to notice that, because clients that wait for room
+// may publish nothing meanwhile.
 func (m *mailbox) left(ordinal uint64) {
 	raise(&m.taken, ordinal)
 	m.noteNotFull()

@@ -72,12 +72,15 @@ type memberBatch struct {
 	promises  bool           // one of them is at QoS 1 or 2, so most others must know it
 }
 
+// claim makes c the one connection of the cluster with its client id. It may wait long, and fails
+// if the client has left or has a later connection.
 func (m *member) claim(ctx context.Context, c *conn, in *login) error {
 	if err := c.checkCurrent(ctx); err != nil {
 		return err
 	}
 	x, key, stored := c.withExtra(), c.sessionKey(), c.expiry > 0
 	if stored {
+		// A move of the shard waits for this login. If one has begun, the login waits instead.
 		term := m.shards.Term(store.ShardOf(key))
 		if err := term.BeginLogin(ctx); err != nil {
 			return err
@@ -93,27 +96,33 @@ func (m *member) claim(ctx context.Context, c *conn, in *login) error {
 	if !c.holdsClaim() {
 		return sessiontable.ErrSuperseded
 	}
+	// The will carries the number of its connection, which orders it against later connections.
 	if x.will != nil && m.comparesNumbers() {
 		x.will.setConnection(x.claim)
 	}
 	return nil
 }
 
+// attached checks after CONNACK for what has changed during the login. It closes c if a later
+// connection has the client id, and forgets the session if its shard has moved.
 func (m *member) attached(c *conn, sub *subscriber) {
 	switch {
 	case !c.holdsClaim():
 		c.Close(mqtt.SessionTakenOver)
 	case sub.Ref() != 0 && !m.owns(sub):
-		m.sessions.forgetSession(sub) // loseShard may not have seen that it is stored
+		m.sessions.forgetSession(sub) // loseShard skips a session that is not stored yet.
 	}
 }
 
+// release gives up the claim of c to its client id, if it has made one.
 func (m *member) release(c *conn) {
 	if c.claim() != 0 {
 		m.Release(c.sessionKey(), c.claim())
 	}
 }
 
+// announce makes the acknowledgements of the batch wait until the other brokers know its new
+// subscriptions. promises says that one is at QoS 1 or 2, so that most brokers must confirm it.
 func (*member) announce(bt *batch, promises bool) bool {
 	bt.announces, bt.promises = true, bt.promises || promises
 	return true
@@ -123,10 +132,13 @@ func (*member) sharesStore() bool { return true }
 
 func (m *member) owns(sub *subscriber) bool { return m.shards.Has(sub.Ref().Shard()) }
 
+// awake returns when this broker knows what has changed while it did not run, usually at once.
 func (m *member) awake(ctx context.Context) { m.Awake(ctx) }
 
+// reference returns the address of another broker for the clients of a listener, or "".
 func (m *member) reference(from Door) string { return m.Reference(0, from) }
 
+// subscribed tells the Cluster of a new subscription, so that other brokers route to it.
 func (m *member) subscribed(sub *subscriber, filter string) {
 	m.Subscribed(filter, sub.Ref() != 0, sub.Ref().Shard())
 }
@@ -135,6 +147,8 @@ func (m *member) unsubscribed(sub *subscriber, filter string) {
 	m.Unsubscribed(filter, sub.Ref() != 0, sub.Ref().Shard())
 }
 
+// notePresence tells the Cluster, for each shared subscription of a session, that its client or
+// mailbox has come or gone. Other brokers need that to prefer members that are connected.
 func (m *member) notePresence(sub *subscriber) {
 	if _, shared := sub.filters.Count(); shared > 0 {
 		for _, filter := range sub.filters.All() {
@@ -145,6 +159,9 @@ func (m *member) notePresence(sub *subscriber) {
 	}
 }
 
+// passOn sends a delivery of an ended session to another member of its shared subscription, on any
+// broker. If the session was stored, ref is not 0, and the message goes through its shard's outbox.
+// Without another member the message is lost.
 func (m *member) passOn(bt *batch, ref store.Ref, d *store.Delivery) {
 	if p := m.Member(d.Group); p != nil {
 		bt.loadStored(d.Message)
@@ -153,18 +170,24 @@ func (m *member) passOn(bt *batch, ref store.Ref, d *store.Delivery) {
 	}
 }
 
+// removals returns the ended sessions of the key's shard that the store has yet to remove.
 func (m *member) removals(key string) *sessiontable.Removals {
 	return &m.shards.Term(store.ShardOf(key)).Removals
 }
 
+// voidTicket deletes the record that would let an earlier connection of a session move here.
 func (m *member) voidTicket(sub *subscriber) { m.moves.delete(sub) }
 
+// discardStored notes a stored session whose client has begun a new one here. gainShard removes it
+// from the store when the shard is loaded.
 func (m *member) discardStored(ref store.Ref) { m.obsolete = append(m.obsolete, ref) }
 
 func (m *member) runOnOne(ctx context.Context, id string, run func(context.Context)) {
 	m.shards.RunWhileOwned(ctx, store.ShardOf(id), run)
 }
 
+// termOf returns the term, the period of ownership, in which this broker has the shard of a
+// session. It is nil for a session that is not stored, because that never moves.
 func (m *member) termOf(sub *subscriber) *ownership.Term {
 	if sub.Ref() == 0 {
 		return nil
@@ -172,14 +195,15 @@ func (m *member) termOf(sub *subscriber) *ownership.Term {
 	return m.shards.Term(sub.Ref().Shard())
 }
 
-// gainShard is the function Gained of store.Recovery. It waits for no session, because who holds
-// one may wait for the store.
+// gainShard begins to serve a shard that the store has loaded, and starts the timers of its
+// sessions. It waits for no session, because who holds one may wait for the store.
 func (m *member) gainShard(shard byte, epoch uint64) {
 	m.shards.Gain(shard)
 	m.retained.updateLedgerOfShard(shard, true)
 	m.sessions.restoredAt.Store(new(time.Now()))
 	m.Gained(shard, epoch)
 	m.retained.shards.EndLoading(shard)
+	// The clients of these stored sessions have begun new ones here.
 	if left := m.obsolete; len(left) > 0 {
 		m.obsolete = nil
 		bt := m.newBatch()
@@ -213,7 +237,7 @@ func (m *member) loseShard(shard byte) {
 	}
 }
 
-// restoreParcel is the function Parcel of store.Recovery.
+// restoreParcel has the Cluster send a Parcel that the store has found in a shard's outbox.
 func (m *member) restoreParcel(shard byte, number uint64, data []byte) error {
 	p, err := DecodeParcel(data)
 	if err == nil {

@@ -53,7 +53,8 @@ func (b *Broker) SetShort(on bool) { b.memory.SetShort(on) }
 // that would wait for the store, and serves everything else.
 func (b *Broker) Stalled() error { return b.stalled() }
 
-// needsStalledStore reports whether the session of c cannot begin before the store writes again.
+// needsStalledStore reports whether the session of c cannot begin before the store writes again: it
+// is to be stored, or the store has an earlier one, even one whose removal is pending.
 func (c *conn) needsStalledStore() bool {
 	if c.b.Stalled() == nil {
 		return false
@@ -64,9 +65,9 @@ func (c *conn) needsStalledStore() bool {
 	return c.expiry > 0 || old != nil && old.Ref() != 0 || ended != 0
 }
 
-// lacksCapacity reports whether the broker refuses bt.message, which the client of c has published.
-// A message at QoS 0 is not refused for lack of memory or space: it is sent to those who are
-// connected, and only not stored.
+// lacksCapacity reports whether the broker refuses bt.message, which the client of c has published,
+// for lack of memory or space, or for a full mailbox. A message at QoS 0 is not refused, but marked
+// as unstored: only those who are connected get it.
 func (c *conn) lacksCapacity(bt *batch) bool {
 	b, m := c.b, &bt.message
 	// The last eighth of the memory is for those who have not used it up.
@@ -75,6 +76,8 @@ func (c *conn) lacksCapacity(bt *batch) bool {
 		switch {
 		case m.qos == 0:
 			m.unstored = stalled || b.capacity.mustStore(bt)
+		// Even without subscribers, the store must write a retained message, and the packet id of a
+		// stored session's message at QoS 2.
 		case stalled && (m.retain || m.qos == 2 && c.sub.Ref() != 0), b.capacity.mustStore(bt):
 			return true
 		}
@@ -89,6 +92,7 @@ func (bt *batch) retains() bool {
 	if !m.retain || bt.o.RefuseRetained {
 		return false
 	}
+	// $SYS is never stored, and clearing a topic needs no space, only a store that writes.
 	if m.unstored && !systopic.IsSys(m.topic) && (len(m.payload) > 0 || bt.b.Stalled() != nil) {
 		bt.b.lose(bt.b.sessionOf(bt.kept()), DropStoreFull, string(m.topic))
 		return false
@@ -107,7 +111,7 @@ func (bt *batch) maxBuffered() int {
 
 // takesExtra reports whether a message at QoS 0 may wait in the output of c although that is full.
 // So a client that pauses has as many of them waiting as its queue would take at QoS 1. The caller
-// holds the lock of c.
+// holds the lock of c. A member of a shared subscription takes one only if no other member can.
 func (c *conn) takesExtra(bt *batch, d *store.Delivery) bool {
 	o := bt.o
 	return c.Extras() < o.extras && bt.b.memory.IsAmple() && (d.Group == "" || bt.lastResort) &&

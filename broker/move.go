@@ -48,6 +48,8 @@ type movable struct {
 func (c *conn) keepConnect(p mqtt.Connect) {
 	f, forwarded := c.Net().(*forwardedConn)
 	redirects := c.version == mqtt.V5 && c.ns.Reference != "" && !forwarded
+	// A session that ends with its connection does not move, and an enhanced authentication cannot
+	// be repeated without the client.
 	if c.expiry == 0 || c.authMethod() != "" || redirects {
 		return
 	}
@@ -59,7 +61,7 @@ func (c *conn) keepConnect(p mqtt.Connect) {
 	c.marks.Or(markMovable)
 }
 
-// movable may return nil.
+// movable returns what c needs to move, or nil if it cannot follow its session.
 func (c *conn) movable() *movable {
 	if c.marks.Load()&markMovable == 0 {
 		return nil
@@ -73,7 +75,9 @@ func (c *conn) handedOver() bool {
 	return m != nil && m.moved.Load()
 }
 
-// received is conn.Received.
+// received handles the input of a movable connection, and keeps m.reading set meanwhile, so that no
+// ticket is issued in the middle of it. Once the connection is frozen, the input waits until this
+// broker is its proxy, and goes to the next owner.
 func (m *movable) received(c *conn, p []byte, r netio.Round) (func() error, error) {
 	m.reading.Store(true)
 	if m.frozen.Load() {
@@ -96,6 +100,8 @@ func (m *movable) received(c *conn, p []byte, r netio.Round) (func() error, erro
 	return m.afterwards(work), nil
 }
 
+// afterwards returns work that also clears m.reading at its end. After an error the flag stays set,
+// so that the connection does not move.
 func (m *movable) afterwards(work func() error) func() error {
 	return func() error {
 		err := work()
@@ -112,7 +118,8 @@ func outsideLoop(r netio.Round, work func() error) (func() error, error) {
 	return work, nil
 }
 
-// proxyPaused reports whether a relay.Marker is expected, and notes it.
+// proxyPaused reports whether a relay.Marker is expected: the byte that a proxy sends after its
+// last packet when it was asked to pause. If so, it freezes the connection.
 func (c *conn) proxyPaused() bool {
 	m := c.movable()
 	return m != nil && m.forwarded && m.isRequested.Load() && !m.frozen.Swap(true)
@@ -131,11 +138,14 @@ func (m *member) handOver(shards []byte, stopping bool) {
 	if stopping {
 		m.proxies.SetStopping()
 	}
+	// Connections move only if all brokers know tickets.
 	if !m.calls() {
 		return
 	}
 	logins, cancel := context.WithTimeout(m.ctx, quiesceTime)
 	defer cancel()
+	// Logins in progress finish first, and new ones wait. ExpectLoss lasts only two seconds, so it
+	// is renewed after each wait.
 	ownership.AwaitLogins(logins, m.shards.ExpectLoss(shards))
 	m.shards.ExpectLoss(shards)
 	defer m.shards.ExpectLoss(shards)
@@ -172,6 +182,9 @@ func (m *member) handOver(shards []byte, stopping bool) {
 	}
 }
 
+// beginMove stops the input of c, and reports whether c is going to move. If a proxy has the
+// socket, the marker byte asks it to pause. A broker that is stopping cannot stay a proxy, so only
+// clients with their socket at another broker move then.
 func (c *conn) beginMove(stopping bool) bool {
 	m := c.movable()
 	if m == nil || stopping && !m.foreign {
@@ -212,6 +225,7 @@ func (c *conn) tryMove() <-chan error {
 	c.takeBacklog() // the ticket has it
 	b.cluster.moves.write(c)
 	b.sessions.leave(c.sub, c)
+	// The proxy takes the ticket to the next owner. If the socket is here, this broker does.
 	if m.forwarded {
 		c.Close(ErrHandedOver)
 	} else {
@@ -221,7 +235,10 @@ func (c *conn) tryMove() <-chan error {
 	return b.sessions.saveDeadlines(c.sub, c.sub.away.Load().clone())
 }
 
-// issueTicket returns nil if the connection is not ready.
+// issueTicket ends the service of c at this broker, and returns its ticket. It sends the ticket to
+// the connection's proxy or, if the socket is here, makes c a paused proxy. It returns nil while
+// the client is still owed something that no ticket carries: an acknowledgement, the result of a
+// commit of retained messages, or messages of a feed.
 func (c *conn) issueTicket() []byte {
 	c.Lock()
 	defer c.Unlock()

@@ -54,6 +54,7 @@ func (r *moveRecords) write(c *conn) {
 // admits reports whether the store names a connection that has come with a ticket. It may wait for
 // the disk.
 func (r *moveRecords) admits(c *conn) bool {
+	// While some broker does not write records, a missing one proves nothing.
 	if r.cluster == nil || !r.cluster.RecordsMoves() {
 		return true
 	}

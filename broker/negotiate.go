@@ -33,6 +33,7 @@ func (c *conn) negotiate(in *login) error {
 		return err
 	}
 	c.takeLimits(&in.connect.Properties)
+	// A draining broker still serves the clients that others pass on for its sessions.
 	if _, isForwarded := c.Net().(*forwardedConn); c.b.draining.Load() && !isForwarded {
 		return c.b.drained(c.ns.door())
 	}
@@ -175,9 +176,12 @@ func (n *negotiation) setKeepAlive() error {
 // w is its will, or nil.
 func (n *negotiation) applyCaps(a *sessionLimits, w *will) error {
 	out := &n.connack.Properties
+	// Before 5.0 CONNACK has no properties, so they are set on a value that is discarded.
 	if n.version < mqtt.V5 {
 		out = new(mqtt.Properties)
 	}
+	// A keep alive of 0 is off, so it counts as the longest. Before 5.0 a client cannot be told a
+	// shorter one, and is refused.
 	if a.exceeds(CapKeepAlive, cmp.Or(int64(n.client.KeepAlive), math.MaxUint16)) {
 		if n.version < mqtt.V5 {
 			return a.Exceeded(CapKeepAlive)

@@ -20,7 +20,8 @@ const (
 	SignsOfLife = 1
 )
 
-// mayBeNoNews is the quick part of isNoNewsFor.
+// mayBeNoNews reports whether m is a will, a replay, or the clearing of a retained topic. A replay
+// is a retained message that a bridge gets again after it has subscribed.
 func (m *message) mayBeNoNews() bool {
 	return m.origin == store.OriginWill || m.origin == store.OriginReplay ||
 		m.retain && len(m.payload) == 0
@@ -59,7 +60,7 @@ type answers struct {
 	hasBacklog bool
 }
 
-// expect is called for each SUBACK.
+// expect begins or extends the time in which retained messages count as answers, after a SUBACK.
 func (a *answers) expect(hasBacklog bool) {
 	a.hasBacklog = hasBacklog
 	if a.topics == nil {
@@ -69,7 +70,8 @@ func (a *answers) expect(hasBacklog bool) {
 	a.until = time.Now().Add(a.pause)
 }
 
-// includes reports whether a message that has just arrived is one of the answers.
+// includes reports whether a message that has just arrived is one of the answers, and then
+// remembers its topic. Another message extends the time, because answers may be behind it.
 func (a *answers) includes(p *mqtt.Publish) bool {
 	if a.topics == nil {
 		return false
@@ -97,6 +99,7 @@ func (c linkConn) isReplay(bt *batch, p *mqtt.Publish) bool {
 		return false
 	}
 	has := c.b.Retained().Local().Get(string(p.Topic))
+	// Another node may have the retained message, but an event loop must not wait for it.
 	if has == nil && c.b.mode.sharesStore() && bt.round == nil {
 		var err error
 		has = c.b.Retained().Reporting(&err).Get(string(p.Topic))

@@ -49,7 +49,8 @@ func (t *trimmer) take() map[*subscriber]bool {
 	return all
 }
 
-// addSlack raises the limit of the delivery that was staged last.
+// addSlack raises the limit of the delivery that was staged last, and has the trimmer cut the queue
+// back after the commit.
 func (bt *batch) addSlack(sub *subscriber) {
 	l := &bt.commit.tx.Commands[bt.commands()-1].Limit
 	if l.Messages > 0 {
@@ -61,8 +62,9 @@ func (bt *batch) addSlack(sub *subscriber) {
 	bt.commit.trims = append(bt.commit.trims, sub)
 }
 
-// queueInMemory adds a delivery to the queue in memory, if there is room. The caller holds the lock
-// of c.
+// queueInMemory adds a delivery to the queue in memory, and reports whether it has. With DropOldest
+// it drops old messages to make room, but not for a shared subscription or a Link. The caller holds
+// the lock of c.
 func (c *conn) queueInMemory(bt *batch, d *store.Delivery) bool {
 	for !c.sess.Push(d) {
 		if !bt.o.DropOldest || d.Group != "" || !c.ns.hasClients() { // another member may have room
@@ -101,18 +103,20 @@ func (t *trimmer) excess(sub *subscriber) (over store.Waiting) {
 	if l.Messages > 0 {
 		over.Messages = max(w.Messages-l.Messages, 0)
 	}
+	// The newest message always stays, however large it is.
 	if l.Bytes > 0 && w.Messages > 1 {
 		over.Bytes = max(w.Bytes-l.Bytes, 0)
 	}
 	return over
 }
 
-// trim drops the excess of a session that the caller holds.
+// trim drops the excess of a session that the caller holds, beginning at its first unsent message.
+// It leaves a mailbox alone. Messages of feeds are never dropped, so they do not lower the excess.
 func (t *trimmer) trim(sub *subscriber, committed *sync.WaitGroup) {
 	var over *store.Waiting
 	page := make([]store.Delivery, 0, trimChunk)
 	for after, more := uint64(0), sub.mailbox.Load() == nil; more; {
-		page, _ = t.store.Peek(sub.Ref(), after, page[:0]) // as above
+		page, _ = t.store.Peek(sub.Ref(), after, page[:0]) // A store reports its own failure.
 		more = len(page) == trimChunk
 		n := 0
 		for ; n < len(page)-1; n++ { // the newest message always stays

@@ -38,7 +38,7 @@ func (e *OptionError) Error() string {
 // Unwrap returns e.Err.
 func (e *OptionError) Unwrap() error { return e.Err }
 
-// byOption returns an OptionError.
+// byOption wraps err with the name and the value of the option in unio.conf that causes it.
 func byOption(option string, limit any, err error) error {
 	return &OptionError{option, fmt.Sprint(limit), err}
 }

@@ -155,6 +155,7 @@ type Limits struct {
 
 func (o *Options) setDefaults() {
 	o.extras = 0
+	// Only the default buffer takes extra messages at QoS 0. A configured size is exact.
 	if o.MaxBufferedBytes == 0 {
 		o.extras = cmp.Or(max(o.MaxQueuedMessages, 0), defaultQueue)
 	}

@@ -42,6 +42,9 @@ func (cm *commit) paceOutbox(shard byte) {
 	}
 }
 
+// order records the connection that has published bt.message, and chooses its way: directly to the
+// other brokers, or through the outbox, the stored queue of Parcels in the session's shard. At QoS
+// 0 it is called only for a retained message, and marks the client for EndUnretained.
 func (*member) order(c *conn, bt *batch, p *mqtt.Publish) {
 	bt.author = author{c.sub.key, c.claim()}
 	if p.QoS == 0 {
@@ -51,6 +54,8 @@ func (*member) order(c *conn, bt *batch, p *mqtt.Publish) {
 	}
 }
 
+// committed makes the acknowledgements of a durable commit wait until the Parcels that it has put
+// into outboxes have arrived.
 func (m *member) committed(cm *commit) {
 	if m.orderly != nil {
 		cm.awaitOutbox(&cm.events, cm.clusterAnswered)
@@ -116,7 +121,8 @@ func (cm *commit) awaitOutbox(left *atomic.Int32, arrived func(error)) {
 	}
 }
 
-// beginRetaining is called before bt.message, which is to be retained, is matched.
+// beginRetaining makes announcements of new subscriptions wait for the commit, so that those which
+// miss bt.message get it as a retained message. It is called before the message is matched.
 func (bt *batch) beginRetaining() {
 	if bt.message.qos == 0 || bt.b.cluster.orderly == nil {
 		return
@@ -142,6 +148,8 @@ func (b *Broker) Crowded(a *Arrival) bool {
 	})
 }
 
+// crowdedBy is Crowded for one message of the Arrival. A connected client counts only if it has
+// sent something in the last second, so that one which is stuck holds up nobody.
 func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 	bt := b.newBatch()
 	defer bt.finish(nil)

@@ -116,6 +116,7 @@ func (q *orphanQueue) passOnOne(bt *batch, ref store.Ref, d *store.Delivery) {
 	q.mode.passOn(bt, ref, d)
 }
 
+// passOn offers a delivery of an ended session to the other members of its shared subscription.
 func (alone) passOn(bt *batch, _ store.Ref, d *store.Delivery) {
 	b := bt.b
 	g := b.router.group(d.Group)

@@ -19,7 +19,8 @@ const (
 	reportInterval = 10
 )
 
-// take is Take, and reports a limit that acts.
+// take charges an action of size bytes to the client's rates, and reports a limit that acts to
+// Events.Throttled. A wait that it returns is between minWait and maxWait.
 func (a *sessionLimits) take(
 	bt *batch, action Action, size int, p Patience,
 ) (time.Duration, error) {
@@ -78,6 +79,7 @@ func (c *conn) awaitTurn() bool {
 		}).Stop()
 	}
 	c.pause(func() bool { return !due || c.overloaded() })
+	// The pause has ended early, but the input that is left must still keep to the rate.
 	if a != nil && !c.Stopped() && c.closeCause() != nil { // a write has failed
 		clock.Sleep(c.b.ctx, a.wait)
 	}
@@ -113,6 +115,8 @@ func (c *conn) isOverRate(bt *batch, size int) bool {
 	return a != nil && a.holds(c, bt, size)
 }
 
+// holds reports whether a delivery must wait for the client's rate, and then sets a timer to send
+// it later. Otherwise it charges the delivery.
 func (a *sessionLimits) holds(out chargedOutput, bt *batch, size int) bool {
 	if a.caps[CapDeliveries] == 0 {
 		return false
@@ -147,7 +151,8 @@ func (a *sessionLimits) chargeWill(c *conn, w *will) {
 	}
 }
 
-// dropsOverRate is holds for bt.message at QoS 0, which is dropped instead.
+// dropsOverRate reports whether bt.message, at QoS 0, exceeds the client's rate of deliveries, and
+// must be dropped. Otherwise it is charged.
 func (c *conn) dropsOverRate(bt *batch) bool {
 	a := c.sub.limits.Load()
 	return a != nil && a.sheds(bt)

@@ -14,7 +14,8 @@ func (m *message) isCast() bool {
 }
 
 // addsToParcel reports whether a session gets bt.message by a Parcel. Then it adds the session's
-// place.
+// place: its shard if the message is stored for it, and otherwise this node. The latter needs a
+// Parcel only if the message goes through an outbox, which it must not overtake.
 func (bt *batch) addsToParcel(sub *subscriber) bool {
 	m := &bt.message
 	switch ref := sub.Ref(); {
@@ -38,6 +39,7 @@ func (m *member) route(bt *batch) int {
 	m.allowForUncertainDate(bt)
 	_, version := m.shards.Get()
 	if bt.retains() {
+		// Each node retains its own $SYS. For any other topic the owner of its shard does that.
 		if systopic.IsSys(msg.topic) {
 			m.retained.retain(bt, msg)
 		} else {
@@ -46,6 +48,7 @@ func (m *member) route(bt *batch) int {
 			bt.beginRetaining()
 		}
 	}
+	// For a topic that stays on this node, the places at other nodes are collected and discarded.
 	others := p
 	if systopic.StaysOnNode(msg.topic) {
 		others = new(Parcel)
@@ -54,10 +57,12 @@ func (m *member) route(bt *batch) int {
 			bt.parcel = nil
 		}
 	}
+	// The Birth lets receivers tell a late retained message or will from a newer one.
 	if p.Retain || msg.origin == store.OriginWill {
 		p.Birth = m.birthOf(bt)
 	}
 	n := m.router.offerToAll(bt, "")
+	// Route adds the places of other brokers, and returns a Parcel for each shared subscription.
 	all := m.Route(msg.topic, msg.qos, others)
 	if (len(all) > 0 || p.Served != nil) && bt.audience() != "" {
 		all, p.Served = nil, nil // No shared subscription belongs to an audience.
@@ -143,6 +148,7 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 		bt.announces, bt.promises = false, false
 		cm.endRetaining() // the announcement would wait for it
 		cm.events.Add(1)
+		// A client's subscription that must miss no acknowledged message fails without a majority.
 		if o := bt.b.cluster.orderly; o != nil && c != nil && (promises || c.sub.Ref() != 0) {
 			o.AnnouncedToMost(cm.clusterAnswered)
 		} else {

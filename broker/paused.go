@@ -12,6 +12,10 @@ import (
 // routesCheck is how often a message asks whether it must still wait for the routes.
 const routesCheck = 50 * time.Millisecond
 
+// mayRoute makes a PUBLISH at QoS 1 or 2 wait while this broker may not know all subscriptions,
+// because it has stood still. One that needs the outbox first waits for the client's earlier
+// messages, so that it does not overtake them. On an event loop it returns hold instead of waiting,
+// and the packet is handled later.
 func (m *member) mayRoute(c *conn, bt *batch, needsOutbox bool) (hold bool, err error) {
 	if needsOutbox {
 		if hold, err := awaitDirect(c, bt); hold || err != nil {
@@ -34,6 +38,9 @@ func (m *member) mayRoute(c *conn, bt *batch, needsOutbox bool) (hold bool, err 
 	return false, nil
 }
 
+// mayRetain makes a retained PUBLISH wait where it could get out of order. After a pause the
+// cluster must confirm that the connection still has its client id. At QoS 0 the client's earlier
+// retained messages must be acknowledged. On an event loop it returns hold instead of waiting.
 func (m *member) mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error) {
 	// the message may have lain in its socket while this broker was paused
 	if m.keeper != nil && c.claim() != 0 && m.keeper.WasPaused() {

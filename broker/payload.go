@@ -11,7 +11,8 @@ func (bt *batch) shares(c *conn) bool {
 	return c.Output().Shares(n) && (n >= netio.ShareSize || !bt.hasOneReceiver())
 }
 
-// shared returns the payload of bt.message for refer.
+// shared returns the payload of bt.message in memory that outputs may refer to: the kept copy, the
+// read buffer if that can be lent, or else a pooled copy. The batch holds the buffer until it ends.
 func (bt *batch) shared() []byte {
 	m := &bt.message
 	if m.stored != nil {

@@ -31,7 +31,8 @@ func (c *conn) startProxy(p *relay.Proxy) {
 	p.Start()
 }
 
-// relayInput is Received for a client that another broker serves.
+// relayInput passes the input of a client to the broker that serves it. What that connection does
+// not take at once is written outside the event loop.
 func relayInput(p *relay.Proxy, data []byte, r netio.Round) (work func() error, err error) {
 	rest := p.Offer(data)
 	if rest == nil {
@@ -40,7 +41,8 @@ func relayInput(p *relay.Proxy, data []byte, r netio.Round) (work func() error, 
 	return outsideLoop(r, func() error { return p.Write(rest) })
 }
 
-// endProxy is Gone for such a client.
+// endProxy closes the proxy of a connection that has ended. It does not report a connection that
+// has moved from here, because that was reported at the move.
 func (c *conn) endProxy(p *relay.Proxy) {
 	p.Close()
 	cause := c.closeCause()

@@ -43,6 +43,8 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 		return nil
 	}
 	code, taken := c.admit(bt, p)
+	// Before 5.0 a refusal looks like success. So if no decision could be made, the connection
+	// ends, and the client sends the message again.
 	if code == mqtt.ServerBusy && bt.undecided && p.QoS > 0 && c.version < mqtt.V5 {
 		return ErrUndecided
 	}
@@ -64,6 +66,7 @@ func (c *conn) receivePublish(frame []byte, bt *batch) (isOverLimit bool, err er
 	if err := c.sess.Resolve(p); err != nil {
 		return false, c.explainAlias(err)
 	}
+	// A client whose rights come from its login's backend may need an answer for this topic first.
 	needsBackend := c.client.Granted && c.mustConsult(c.toPublish(bt.o, p))
 	isOnLoop := bt.round != nil
 	if isOnLoop && (needsBackend || c.publishMayWait(bt, len(frame))) {
@@ -136,11 +139,13 @@ func (c *conn) routePublish(bt *batch, p *mqtt.Publish, digest uint64) error {
 			c.hasUnacknowledged = true
 			return nil // no reason code exists before v5: the message is not acknowledged
 		}
+		// If memory and the store have room, a full mailbox is the cause.
 		if !c.terse && c.b.HasRoom() {
 			bt.reasonString = "a queue that takes this topic is full"
 		}
 	case p.QoS > 0 && c.mustRepeat(): // lacksCapacity has just found a mailbox that has room again
 		return errSendAgain
+	// overQuota has counted the drop. Before 5.0 the message again gets no acknowledgement.
 	case c.overQuota(bt):
 		if c.version < mqtt.V5 {
 			c.hasUnacknowledged = true
@@ -178,6 +183,7 @@ func (c *conn) route(bt *batch) mqtt.ReasonCode {
 	if c.b.router.publish(bt) > 0 {
 		return mqtt.Success
 	}
+	// A topic with an audience is only for certain sessions, such as the log of delayed messages.
 	if bt.audience() != "" { // its sessions do not exist yet
 		c.dropIncoming(DropRefused, bt.message.topic)
 		return mqtt.ImplementationSpecificError

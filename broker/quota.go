@@ -48,6 +48,7 @@ func (bt *batch) demand(q Quota, lookUp func(name string) *store.Message) (d Dem
 	if m.qos > 0 && (!m.retain || len(m.payload) > 0) {
 		d.Queued = m.size()
 	}
+	// The estimate is an upper bound, so the expensive checks are needed only if it does not fit.
 	if q.Fits(d) {
 		return d
 	}
@@ -84,7 +85,7 @@ func (bt *batch) isQueued() bool {
 }
 
 // overQuota reports whether the Quota of the client refuses bt.message. A message at QoS 0 is not
-// refused, and only not retained.
+// refused, and only not retained. In both cases it counts and reports the drop.
 func (c *conn) overQuota(bt *batch) bool {
 	a, m := c.sub.limits.Load(), &bt.message
 	if a == nil || a.quota == nil || m.qos == 0 && !m.retain {
@@ -114,6 +115,8 @@ func (c *conn) overQuota(bt *batch) bool {
 	if c.wantsReasons() {
 		bt.reasonString = err.Error()
 	}
+	// Such a client gets no acknowledgement. Once this Demand fits, it is disconnected, so that it
+	// sends the message again.
 	if c.version < mqtt.V5 && a.refused == nil {
 		a.refused = new(d)
 	}
@@ -136,6 +139,7 @@ func (a *sessionLimits) stillRefuses() bool {
 // limitWill makes bt.message, a will, an ordinary message if there is no room to retain it.
 func (bt *batch) limitWill(c *Client) {
 	m, b := bt.kept(), bt.b
+	// No quota applies if no account counts the retained message of this topic.
 	if !m.Retain || bt.o.Limiter == nil || b.ledger.KindsFor(m.Topic) == 0 {
 		return
 	}
@@ -285,7 +289,8 @@ func (bt *batch) enqueueRetained(sub *subscriber, d store.Delivery) {
 	}
 }
 
-// updateLedger notes the results of the deliveries in a transaction.
+// updateLedger notes the results of the deliveries in a transaction. cm.queued has one element for
+// each Enqueue, in the same order.
 func (cm *commit) updateLedger() {
 	queued := cm.queued
 	for i := range cm.tx.Commands {

@@ -65,6 +65,7 @@ func (c *conn) recheck(bt *batch) (ended int) {
 		if !ok {
 			continue
 		}
+		// A subscription to a stream or a queue is checked, and ended, by its feed.
 		if isFeedSubscription(s.Options) {
 			if recheckFeed(c, bt, filter, s.Options) {
 				ended++

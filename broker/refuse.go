@@ -117,6 +117,7 @@ func (b *Broker) admit(nc net.Conn, lo *ListenerOptions) bool {
 	if !lo.Admitted && b.hasTooManyUnaccepted(limit) || !countUp(&b.counters.unaccepted, limit) {
 		err = byOption("max_unauthenticated_connections", limit, ErrUnaccepted)
 	} else {
+		// The listener has checked the address already, or a layer does once it knows the address.
 		if lo.Admitted || lo.Proxied {
 			return true
 		}

@@ -39,7 +39,8 @@ func (rm *retainedMessages) retain(bt *batch, m *message) {
 	}
 }
 
-// changed is the retained.Observer.
+// changed updates the counters, the index by shard and the ledger when the retained message of a
+// topic changes. old or fresh is nil if the topic had or has none.
 func (rm *retainedMessages) changed(name string, old, fresh *retained.Entry) {
 	if old != nil {
 		rm.counters.countRetained(old.Message, -1)
@@ -82,6 +83,7 @@ func (rm *retainedMessages) reconcile(all []retaining) {
 		if ok {
 			now = there.Message
 		}
+		// The topic is cleared both in the tree and in the store.
 		if len(now.Payload)+len(change.message.Payload) == 0 {
 			continue
 		}
@@ -121,7 +123,8 @@ func (rm *retainedMessages) addIfAbsent(bt *batch, m *store.Message) bool {
 	return true
 }
 
-// updateLedger brings the ledger up to date for a message, which may be nil.
+// updateLedger brings the ledger up to date for a message, which may be nil. The first message that
+// an account counts wakes the sweeper, which runs more often from then on.
 func (rm *retainedMessages) updateLedger(entry *retained.Entry) {
 	if isFirst := rm.ledger.Update(entry); isFirst {
 		rm.WakeSweeper()

@@ -42,12 +42,14 @@ func (b *Broker) ServeCall(request []byte, answer func([]byte)) {
 	answer(p.Append(nil, r.Op))
 }
 
-// serveChange deletes or restores a message for an operator.
+// serveChange deletes or restores a message for an operator. It answers after the other brokers
+// were told, with one empty entry for each changed message.
 func (b *Broker) serveChange(r *lookup.Request, answer func([]byte)) {
 	here, m := b.Retained().Local(), r.Message
 	change := here.Restore
 	if r.Op == lookup.Delete {
 		change = here.Delete
+		// Delete compares pointers, and m is a decoded copy. So an equal message here replaces it.
 		if now := here.Get(m.Topic); now != nil &&
 			bytes.Equal(wire.AppendMessage(nil, now), wire.AppendMessage(nil, m)) {
 			m = now

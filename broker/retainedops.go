@@ -46,7 +46,8 @@ func (r Retained) Local() Retained {
 	return r
 }
 
-// patiently repeats a lookup while a shard may be getting its next owner.
+// patiently repeats a lookup that fails, for up to homeTime (five seconds), because a shard may be
+// getting its next owner.
 func (r Retained) patiently(try func(context.Context) (lookup.Page, error)) (lookup.Page, error) {
 	ctx, cancel := context.WithTimeout(r.b.ctx, homeTime)
 	defer cancel()

@@ -67,6 +67,7 @@ func (st *sessionTable) source(m *store.Message) *Client {
 		return c.client
 	}
 	partial := partialClient(m)
+	// A Link without a user name may do everything, so its messages stay allowed.
 	byBridge := m.Origin == store.OriginBridge || m.Origin == store.OriginReplay
 	partial.Trusted = byBridge && m.Username == ""
 	return partial

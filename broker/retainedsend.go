@@ -108,6 +108,8 @@ type retainedOutput struct {
 func (o *retainedOutput) Commands() int           { return o.bt.commands() }
 func (o *retainedOutput) IsTransactionFull() bool { return o.bt.commands() == o.maxCommands }
 
+// Take stores or sends a retained message that a search has found, or skips one that the
+// subscription does not get. It returns false if the message must wait.
 func (o *retainedOutput) Take(cursor *backlog.Cursor, e *retained.Entry) bool {
 	qos, isWanted := o.c.wantsRetained(o.bt, cursor, e)
 	if !isWanted {
@@ -139,6 +141,7 @@ func (o *retainedOutput) send() bool {
 	if d.QoS > 0 {
 		d.PacketID = c.sess.NextID()
 	}
+	// The message waits for SUBACK, the window, a Link's turn, the account's buffers or the rate.
 	switch {
 	case c.backlog().AwaitsSuback(),
 		d.QoS > 0 && !c.sess.CanSend(d.PacketID),
@@ -155,11 +158,14 @@ func (o *retainedOutput) AwaitCommit(s backlog.Staged) {
 	o.bt.commit.staged = append(o.bt.commit.staged, stagedRetained{o.c, s})
 }
 
+// ContinueOutsideLoop asks for a call of conn.Room after the flush, which continues a long search.
 func (o *retainedOutput) ContinueOutsideLoop() {
 	o.c.WantRoom()
 	o.bt.markDirty(o.c)
 }
 
+// FetchPage gets the next page of a search from other brokers in a goroutine, and then continues to
+// send. After an error it waits for lookupRetry first.
 func (o *retainedOutput) FetchPage(cursor *backlog.Cursor) {
 	c, bl := o.c, o.c.backlog()
 	fetch, ok := bl.BeginFetch(cursor)
@@ -191,6 +197,8 @@ func (c *conn) changeBacklog(bl *backlog.Backlog, change func()) {
 // wantsRetained reports whether a subscription of c gets a retained message, and at which QoS.
 func (c *conn) wantsRetained(bt *batch, s *backlog.Cursor, e *retained.Entry) (qos byte, ok bool) {
 	m := e.Message
+	// A message that is newer than the subscription was routed to it. Below a mount point a leading
+	// wildcard does not match what the client sees as a topic with $.
 	if e.Serial > s.Serial || s.Options.NoLocal() && c.b.sessionOf(m) == c.sub.key ||
 		mount.Hides(c.ns.MountPoint, s.Filter, m.Topic) {
 		return 0, false
@@ -257,6 +265,7 @@ func (c *conn) queueFound(bt *batch, cursor *backlog.Cursor, found []*retained.E
 	for _, e := range found {
 		switch qos, isWanted := c.wantsRetained(bt, cursor, e); {
 		case !isWanted || qos == 0:
+		// The account's unfinished transactions exceed its limit, and nothing can wait any more.
 		case c.Meter != nil && c.Meter.OutrunsStore(1):
 			c.b.drop(c.sub, DropQueueFull, e.Message.Topic, e.Message.ClientID)
 		default:

@@ -173,7 +173,7 @@ func (alone) route(bt *batch) int {
 
 // offerToAll finds the subscriptions that match bt.message, and delivers a copy to each one that is
 // not shared. It returns how many of these there were. The shared ones stay in bt.matches.Groups
-// for the caller. If clientID is not empty, spread delivers only to subscriptions of that client.
+// for the caller. If clientID is not empty, only the subscriptions of that client get a copy.
 func (r *router) offerToAll(bt *batch, clientID string) int {
 	bt.resetRouting()
 	r.match(bt)
@@ -188,6 +188,7 @@ func (r *router) offerToAll(bt *batch, clientID string) int {
 	for i := range bt.matches.Subs {
 		r.deliver(bt, &bt.matches.Subs[i])
 	}
+	// A request to a Service needs no subscription, and counts as one more match.
 	if len(bt.o.Services) > 0 && clientID == "" && r.offerToService(bt) {
 		return len(bt.matches.Subs) + 1
 	}
@@ -254,7 +255,7 @@ func beforeV5(s topic.Subscription[*subscriber]) bool { return s.Key.isBeforeV5.
 // never gives memory back.
 const manySeen = 1024
 
-// pick returns the member of a shared subscription that share will probably choose. share may
+// pick returns the member of a shared subscription that offerToGroup will probably choose. That may
 // choose another one if this member cannot take the message.
 func pick(g *topic.Group[*subscriber]) (topic.Subscription[*subscriber], bool) {
 	s, ok := g.PickPresent(isPresentMember,
@@ -280,6 +281,7 @@ func (r *router) offerToGroup(bt *batch, g *topic.Group[*subscriber]) (members b
 	lost, loser := skipped, (*subscriber)(nil)
 	for pass, connected := range [...]bool{true, false, true} {
 		bt.lastResort = pass == 2
+		// The third pass lets a message exceed a full output, so it helps only after that cause.
 		if bt.lastResort && lost != DropBufferFull {
 			break
 		}
@@ -304,6 +306,7 @@ func (r *router) offerToGroup(bt *batch, g *topic.Group[*subscriber]) (members b
 	if lost < dropCauses {
 		r.drop(loser, lost, string(bt.message.topic), bt.message.clientID)
 	}
+	// Offline members were not visited if they cannot get the message, but they count.
 	return members || bt.isOnlyForPresent() && g.Len() > 0
 }
 
@@ -323,13 +326,18 @@ func (r *router) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if o.NoLocal() && sub == m.from {
 		return skipped // [MQTT-3.8.3-3]
 	}
+	// Logs and flows skip a bridge's replays, and some flows skip wills and cleared topics.
 	if m.mayBeNoNews() && m.isNoNewsFor(s) {
 		return skipped
 	}
+	// A feed pulls its messages from a log. A mount point hides its $ topics from wildcards, which
+	// match has checked only for subscriptions that are not shared.
 	if isFeedSubscription(s.Options) ||
 		group != "" && mount.Hides(sub.mountPoint(), group, m.topic) {
 		return skipped
 	}
+	// In a cluster, a Parcel that has arrived is only for the sessions of its places. A message
+	// that was accepted here may reach the session later, by the Parcel that is being made.
 	switch {
 	case bt.arrival != nil:
 		if bt.excludes(sub) || o.NoLocal() && sub.hasPublished(bt.kept()) {
@@ -341,6 +349,8 @@ func (r *router) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if box := sub.mailbox.Load(); box != nil && !box.wants(bt) {
 		return skipped
 	}
+	// In a cluster the message is retained only later, so a running search for retained messages
+	// must not send the topic's older one after it.
 	if m.retain && r.mode.sharesStore() && group == "" && r.counters.retainedPending.Load() > 0 {
 		if c := sub.conn.Load(); c != nil {
 			c.Lock()
@@ -349,6 +359,7 @@ func (r *router) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 		}
 	}
 	qos := bt.o.deliveryQoS(m.qos, o)
+	// This mailbox stores messages at QoS 0, too, so they are queued at QoS 1.
 	if o&storesQoS0 != 0 {
 		if isLog(s) {
 			return bt.appendToLog(s)
@@ -361,6 +372,7 @@ func (r *router) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 		o.RetainAsPublished()}
 	t := sub.target()
 	stored := sub.Ref() != 0 && (qos > 0 || t == nil && bt.o.QueueQoS0)
+	// The store has no room, so only a connected client gets the message, at QoS 0.
 	if stored && m.unstored {
 		if t == nil || sub.mailbox.Load() != nil {
 			return DropStoreFull
@@ -378,6 +390,7 @@ func (r *router) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if !stored {
 		return t.send(bt, d)
 	}
+	// Only tenants have a quota for their queues, and the first byte rules out most other topics.
 	if m.topic[0] == TenantRoot[0] && bt.refusesDelivery(sub) || bt.lacksMemory(sub) {
 		return DropQueueFull
 	}
@@ -386,6 +399,7 @@ func (r *router) offer(bt *batch, s *topic.Subscription[*subscriber], group stri
 	if meter := sub.Meter(); meter != nil && bt.source == nil && sub.Tenant() != "" {
 		bt.commit.charge(meter, m.size()) // no connection pays for a will, a flow or the API
 	}
+	// A client's queue takes the message beyond its limit, and the trimmer drops the oldest.
 	if bt.o.DropOldest && sub.mailbox.Load() == nil && s.Options&ownLimit == 0 {
 		bt.addSlack(sub)
 	}

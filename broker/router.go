@@ -71,10 +71,13 @@ func (r *router) match(bt *batch) {
 	name := bt.message.topic
 	bt.matches.Marks = &r.matched
 	r.index.Match(name, &bt.matches)
+	// A topic with an audience is only for the sessions whose client ids have that prefix.
 	if ids := bt.audience(); ids != "" {
 		bt.keepAudience(ids)
 		return
 	}
+	// The rest is for clients below a mount point. They get no topic that is empty for them, and
+	// their leading wildcards do not match one that begins with $ for them [MQTT-4.7.2-1].
 	if r.mounts.IsUnused(name) || !r.mounts.MayHide(name) {
 		return
 	}
@@ -103,6 +106,7 @@ func (r *router) match(bt *batch) {
 
 // hasFeed reports whether the session has a subscription with this filter that is for a feed.
 func (r *router) hasFeed(sub *subscriber, filter string) bool {
+	// The filters of all feeds begin with $, which saves most lookups.
 	if !strings.HasPrefix(strings.TrimPrefix(filter, sub.mountPoint()), "$") {
 		return false
 	}
@@ -116,6 +120,8 @@ func (r *router) hasAnyFeed(sub *subscriber) bool {
 	})
 }
 
+// isParked reports whether a session is a closed mailbox that Session.Park keeps. The options tell
+// its marker from a client's subscription to the same filter.
 func (r *router) isParked(sub *subscriber) bool {
 	if sub.Ref() == 0 || !sub.filters.Has(parkedMark.Filter) {
 		return false
@@ -124,7 +130,8 @@ func (r *router) isParked(sub *subscriber) bool {
 	return ok && has.Options == parkedMark.Options
 }
 
-// returnToGroups is called after isPresentMember has become true for a session.
+// returnToGroups tells the shared subscriptions of a session that its client or mailbox is back,
+// because they skip a member that they have found absent. The caller has set the conn or mailbox.
 func (r *router) returnToGroups(s *subscriber) {
 	if _, shared := s.filters.Count(); shared == 0 {
 		return

@@ -67,6 +67,7 @@ func (r *router) offerToService(bt *batch) bool {
 	switch {
 	case id == "" || bt.arrival != nil && !bt.arrival.Shards.Has(shard):
 		return false
+	// In a cluster the owner of the shard stores the request when the Parcel arrives.
 	case bt.parcel != nil && !m.unstored:
 		bt.parcel.Shards.Add(shard)
 		return true
@@ -74,6 +75,8 @@ func (r *router) offerToService(bt *batch) bool {
 	switch sub := r.findSession(id); {
 	case m.unstored:
 		r.loseFrom(id, DropStoreFull, string(m.topic), m.clientID)
+	// The mailbox was never opened, or is full. A request at QoS 1 or 2 is stored even then,
+	// because the broker has accepted it.
 	case sub == nil || sub.Ref() == 0 || m.qos == 0 && sub.isRefusing():
 		r.loseFrom(id, DropQueueFull, string(m.topic), m.clientID)
 	default:

@@ -96,6 +96,7 @@ func (a *sessionLimits) checkCost(sub *subscriber, filter string) error {
 			return err
 		}
 	}
+	// The filters of a tenant's stored session count in the quota for its queues.
 	if a.quota != nil && sub.Ref() != 0 && a.client.Tenant != nil {
 		return a.quota.Take(Demand{Queued: int64(len(filter))})
 	}
@@ -240,9 +241,11 @@ func (l *loginCharges) enter(c *conn, sub *subscriber, e Entry) error {
 	if c.expiry > 0 && (e == NewSession || login > ordinaryLogin) {
 		purpose = charge.ForStoredSession
 	}
+	// A takeover frees what the old connection has, so only the difference must fit.
 	if old := sub.conn.Load(); old != nil {
 		need = login - loginCost(old)
 	}
+	// A connection that has moved here was accepted by another broker, and is not refused.
 	if need > 0 && e != AcceptedBefore {
 		if err := m.CheckMemory(purpose, need); err != nil {
 			return err

@@ -297,7 +297,8 @@ func (s Session) Peek(after uint64, dst []store.Delivery) ([]store.Delivery, err
 	return s.b.store.Peek(s.sub.Ref(), after, dst)
 }
 
-// hold holds the session, so that no connection begins to use it or ends.
+// hold holds the session, so that no connection begins to use it or ends. It fails for a mailbox
+// that is open or parked.
 func (s Session) hold() error {
 	if err := s.holdClosed(); err != nil {
 		return err

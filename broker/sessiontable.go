@@ -74,6 +74,7 @@ func (st *sessionTable) ownSession(
 	held, old := heldSession{sub: sub, isNew: isNew}, sub.conn.Load()
 	err = st.admit(ctx, c, in, held, charges)
 	if err == nil && old != nil {
+		// The old connection first handles what has arrived, for example its DISCONNECT.
 		old.readRest(ctx)
 		old.Close(mqtt.SessionTakenOver) // [MQTT-3.1.4-3]
 		err = old.awaitGone(ctx)
@@ -101,6 +102,8 @@ func (st *sessionTable) admit(
 		return err
 	}
 	entry := ExistingSession
+	// A ticket shows that another broker has accepted the connection. A CONNECT that has waited
+	// while a later one got the session must not take it back.
 	switch {
 	case in.ticket != nil:
 		entry = AcceptedBefore
@@ -200,6 +203,7 @@ func (st *sessionTable) detach(c *conn) {
 		if sub.conn.Load() != c {
 			return
 		}
+		// The will is work for the client's account, so it waits for a turn and for the store.
 		if c.Meter != nil && c.will() != nil {
 			defer c.charges().awaitWillTurn(st.ctx).End()
 		}
@@ -220,6 +224,7 @@ func (st *sessionTable) leave(sub *subscriber, c *conn) {
 	}
 	retained := c.takeBacklog()
 	leaveFeeds(c)
+	// A connection that is moving gets time to arrive before its will and its expiry are due.
 	var grace uint32
 	if c.handedOver() {
 		grace = relay.GraceSeconds
@@ -259,6 +264,7 @@ func (st *sessionTable) leave(sub *subscriber, c *conn) {
 	sub.away.Store(left)
 	bt := st.newBatch()
 	defer bt.finish(nil)
+	// The store gets the unsent retained messages, how far the queue was sent, and the deadlines.
 	c.queueRest(bt, retained)
 	c.markSent(bt)
 	left.stageDetach(bt, sub, expiry)
@@ -300,6 +306,8 @@ func (st *sessionTable) removeSession(sub *subscriber, c *conn) {
 }
 
 // beginRemoval ends a session in memory. The caller holds sub, and has the store remove it next.
+// Until the store confirms that, a new session of the client must wait for the store. The ticket of
+// the session and the cursors of its feeds are deleted, too.
 func (st *sessionTable) beginRemoval(sub *subscriber) {
 	if sub.Ref() != 0 {
 		st.mode.removals(sub.key).Add(sub.key, sub.Ref())
@@ -309,7 +317,8 @@ func (st *sessionTable) beginRemoval(sub *subscriber) {
 	st.endSession(sub)
 }
 
-// forgetSession removes a session from this broker alone. The caller holds sub.
+// forgetSession removes a session from this broker alone, because another one continues with it. It
+// closes the session's connection or mailbox, and publishes no will. The caller holds sub.
 func (st *sessionTable) forgetSession(sub *subscriber) {
 	if box := sub.mailbox.Load(); box != nil {
 		box.release()
@@ -355,6 +364,7 @@ func (st *sessionTable) restore(s store.Session) error {
 	st.counters.sessions.Add(1)
 	sub.hasSlot = true
 	left := &away{restored: true}
+	// In a cluster the client may still be connected, and come with a ticket.
 	left.moving.Store(st.mode.sharesStore())
 	left.resumeExpiry(s.ExpiresAt, seconds(s.Expiry))
 	sub.setRef(s.Ref)

@@ -11,7 +11,8 @@ func (b *Broker) ReplaceRetained(shard byte, all []*store.Message) {
 	b.retained.shards.Replace(shard, all)
 }
 
-// loadRetained is the function RetainedOf of store.Recovery.
+// loadRetained takes the retained messages of a shard that this broker is gaining from the store.
+// It first tells the Cluster, which may read the store then.
 func (m *member) loadRetained(shard byte, all []*store.Message) {
 	if n := m.numberer; n != nil {
 		n.Gaining(shard)

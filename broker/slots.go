@@ -32,6 +32,7 @@ func (c *conn) atCapacity() error {
 	} else if n := c.ns.MaxConnections; n > 0 && c.ns.count.Load() >= int64(n) {
 		err = c.fullListener()
 	}
+	// If the login chooses the tenant, the key of the session is not known yet.
 	if err != nil && !c.ns.TenantFromLogin && c.b.sessions.connOf(c.sessionKey()) == nil {
 		return err
 	}
@@ -48,7 +49,8 @@ func (c *conn) fullListener() error {
 
 // takeSlot counts an accepted client for MaxConnections, of the broker and of its listener. It
 // returns an error if there are too many. If the client takes over the session from old, it also
-// takes the places of old. Otherwise old is nil. The caller holds the session, which guards placed.
+// takes the places of old. Otherwise old is nil. The caller holds the session, which guards
+// hasSlot.
 func (c *conn) takeSlot(old *conn) error {
 	b := c.b
 	if old != nil && !old.hasSlot {

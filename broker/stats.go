@@ -230,7 +230,7 @@ func (n *counters) readTraffic(s *Stats) {
 	s.Unrouted, s.InFlight = t[unrouted], max(t[inFlight], 0)
 }
 
-// dropIncoming is lose for a message from the client of c.
+// dropIncoming counts and reports a message from the client of c that the broker has not accepted.
 func (c *conn) dropIncoming(cause DropCause, topic []byte) {
 	c.sess.Count().In.Dropped.Add(1)
 	c.b.lose(c.sessionKey(), cause, string(topic))

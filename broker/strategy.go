@@ -34,8 +34,9 @@ func (bt *batch) shareKey(shared string) (key uint64, ok bool) {
 	return 0, false
 }
 
-// pickMember offers bt.message to the members in the order of the group's strategy, until one
-// takes it.
+// pickMember offers bt.message to the members in the order of the group's strategy, until one takes
+// it. Without a key they take turns. With one, rendezvous hashing ranks them, so that a key stays
+// with its member while others come and go.
 func (bt *batch) pickMember(
 	g *topic.Group[*subscriber], connected bool, takes func(topic.Subscription[*subscriber]) bool,
 ) (taken bool) {
@@ -70,6 +71,7 @@ func (bt *batch) isOnlyForPresent() bool {
 
 // parcelByKey returns the Parcel for the place that the group's strategy asks for, or else p.
 func (bt *batch) parcelByKey(p *Parcel) *Parcel {
+	// A topic with an audience is for certain sessions only, never for a shared subscription.
 	if bt.audience() != "" {
 		return new(Parcel) // it has no place
 	}

@@ -44,9 +44,11 @@ func (c *conn) handleSubscribe(frame []byte, bt *batch) error {
 	if err != nil {
 		return err
 	}
+	// Retained messages may follow, and must not come before SUBACK.
 	if suback.opens {
 		c.holdRetained(bt)
 	}
+	// In a cluster SUBACK also waits until the other brokers know the subscriptions.
 	c.b.mode.announce(bt, false)
 	bt.acks = append(bt.acks, suback)
 	return nil
@@ -182,6 +184,7 @@ func (c *conn) subscribe(
 		return mqtt.QuotaExceeded, false
 	}
 	qos := min(o.QoS(), byte(c.ns.MaxQoS))
+	// The lowest two bits of the options are the QoS.
 	o = o&^3 | mqtt.SubscribeOptions(qos)
 	if c.client.Bridge {
 		o = o.Bridged()
@@ -207,6 +210,8 @@ func (c *conn) subscribe(
 	}
 	c.Lock()
 	defer c.Unlock()
+	// Most filters match no retained message, and then need no search. In a cluster another broker
+	// may have one.
 	if c.backlog() == nil && c.sub.Ref() == 0 && !b.mode.sharesStore() && bt.retainsNothing(rest) {
 		return mqtt.ReasonCode(qos), false
 	}
@@ -297,7 +302,7 @@ func (c *conn) handleUnsubscribe(frame []byte, bt *batch) error {
 		kind: mqtt.UNSUBACK, id: p.PacketID, reasons: make([]mqtt.ReasonCode, len(p.Filters)),
 	}
 	for i, filter := range p.Filters {
-		if c.Meter != nil && c.Stopped() { // as for SUBSCRIBE
+		if c.Meter != nil && c.Stopped() { // The rules may make each filter expensive.
 			return net.ErrClosed
 		}
 		if code, handled := unsubscribeFeed(c, bt, filter); handled {
@@ -323,6 +328,7 @@ func (c *conn) handleUnsubscribe(frame []byte, bt *batch) error {
 			continue
 		}
 		c.Lock()
+		// A running search for the filter's retained messages ends with UNSUBACK.
 		if c.backlog().MarkEnding(filter) {
 			out.ends = append(out.ends, filter)
 		}

@@ -17,7 +17,7 @@ import (
 // whether the client is connected or not. A new session of the client is a new subscriber.
 type subscriber struct {
 	key    string               // store.Key
-	stored atomic.Uint64        // see ref
+	stored atomic.Uint64        // This is the store.Ref, or 0 if the session is not stored.
 	conn   atomic.Pointer[conn] // nil: the client is not connected
 
 	// nil: the session belongs to a client, not to the program
@@ -101,8 +101,9 @@ func (s *subscriber) mountPoint() string {
 	return point
 }
 
-// hasPublished is sessionOf for a message from another broker, whose listeners may differ. A
-// delayed message has store.OriginNode, and is from no session any more.
+// hasPublished reports whether the session has published a message that comes from another broker.
+// It compares the client id and the tenant, because that broker's listeners may differ. A delayed
+// message has store.OriginNode, and is from no session any more.
 func (s *subscriber) hasPublished(m *store.Message) bool {
 	return s.clientID() == m.ClientID && s.Tenant() == mount.PublishingTenant(m) &&
 		m.Origin != store.OriginNode

@@ -37,6 +37,7 @@ func (a *admission) suspend(cause error, stalled bool) {
 		next = &suspension{cause: cause, stalled: stalled, ended: make(chan struct{})}
 	}
 	last := a.current.Swap(next)
+	// The clients were disconnected when the earlier suspension began.
 	if last != nil {
 		close(last.ended)
 		return

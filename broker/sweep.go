@@ -38,6 +38,7 @@ func (rm *retainedMessages) sweep() {
 	}
 }
 
+// removeExpired removes the expired retained messages, and notes when the next one expires.
 func (rm *retainedMessages) removeExpired() {
 	bt := rm.newBatch()
 	defer bt.finish(nil)
@@ -48,6 +49,8 @@ func (rm *retainedMessages) removeExpired() {
 		case m.Expires == 0:
 		case !rm.calendar.HasExpired(m, bt.date):
 			rm.ExpectExpiry(rm.calendar.Expires(m, bt.date))
+		// Version 0 is a broker without a cluster. In a cluster only the owner of the shard changes
+		// the store, and the others remove their copy in memory.
 		case version == 0 || owned.Has(store.ShardOf(m.Topic)):
 			rm.remove(bt, m)
 		default:

@@ -2,10 +2,11 @@ package broker
 
 import "github.com/uniomq/unio/mqtt"
 
-// throttle is called before each packet. Apart from the mode, it acts only on a QoS 1 PUBLISH
-// that exceeds the Receive Maximum. Then it first sends the PUBACKs that the broker owes the
-// client. If some of them must wait for the store, throttle waits, too. An event loop must not
-// wait: there it returns hold, and the packet is handled later.
+// throttle is called before each packet. In a cluster a PUBLISH that is retained, or at QoS 1 or 2,
+// may first have to wait for the routes or for earlier messages. Otherwise throttle acts only on a
+// QoS 1 PUBLISH that exceeds the Receive Maximum. Then it first sends the PUBACKs that the broker
+// owes the client. If some of them must wait for the store, throttle waits, too. An event loop must
+// not wait: there it returns hold, and the packet is handled later.
 //
 // The broker decides how fast PUBACKs are sent. Some clients expect them at once, so the broker
 // makes such a client wait, and does not disconnect it. QoS 2 messages that the client has not
@@ -18,6 +19,7 @@ func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
 		}
 	}
 	if mqtt.Type(frame[0]>>4) == mqtt.PUBLISH && frame[0]&publishQoS != 0 {
+		// A message that is retained or at QoS 2 goes through the stored outbox of its session.
 		needsOutbox := frame[0]&^publishDup != publishQoS1
 		if hold, err := c.b.mode.mayRoute(c, bt, needsOutbox); hold || err != nil {
 			return hold, err

@@ -142,8 +142,9 @@ func (st *sessionTable) publishHeld(sub *subscriber) {
 	}
 }
 
-// fits is check for a session that the caller holds. A client whose will was published must notice
-// that it has been away.
+// fits reports whether a session that the caller holds still waits for the ticket, and the store
+// names this connection. It does not if the will was published: the client must notice that it has
+// been away.
 func (t *ticket) fits(c *conn, sub *subscriber) bool {
 	away := sub.awaitedMove()
 	return away != nil && sub.Ref() == t.ref && (c.will() == nil || away.will != nil) &&

@@ -6,6 +6,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// runTimers publishes delayed wills and ends expired sessions when they are due, until the broker
+// stops. It also follows jumps of the clock, and sets the timers of shards that were gained.
 func (st *sessionTable) runTimers() {
 	t := time.NewTimer(time.Hour)
 	defer t.Stop()

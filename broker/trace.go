@@ -164,6 +164,7 @@ func (c *conn) trace(o *Options, p mqtt.Packet, sent bool) {
 		return
 	}
 	m, isPublish := p.(*mqtt.Publish)
+	// The packet has only a topic alias, and a Tracer always gets the topic.
 	if isPublish && sent && len(m.Topic) == 0 {
 		named := *m
 		named.Topic = c.sess.Aliased(m.Properties.TopicAlias)
@@ -177,7 +178,7 @@ func (c *conn) trace(o *Options, p mqtt.Packet, sent bool) {
 	})
 }
 
-// mounted is mount without a batch, for what happens seldom.
+// mounted returns a topic name with the mount point. It allocates, so it is for rare uses.
 func (who *identity) mounted(name []byte) []byte {
 	if who.ns.MountPoint == "" {
 		return name

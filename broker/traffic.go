@@ -83,7 +83,7 @@ func (n *counters) add(t *traffic, stripe uint32) {
 	t.touched = 0
 }
 
-// count adds n to a number, for those who have no batch.
+// count adds to a number, for those who have no batch.
 func (n *counters) count(i metric, by int64) { n.traffic[0].n[i&63].Add(by) }
 
 // judged counts an answer of the Authorizer, and returns it, for those who have no batch.

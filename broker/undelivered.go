@@ -38,6 +38,7 @@ func (b *Broker) deliverAll(u *undelivered) {
 	if len(u.all) == 0 {
 		return
 	}
+	// Deliver serves only shards that the broker owns, and a broker that is alone has all of them.
 	for shard := range store.Shards {
 		b.cluster.shards.Gain(byte(shard))
 	}

@@ -76,7 +76,8 @@ func (v Visit) Publish(ctx context.Context, m store.Message) error {
 	}
 }
 
-// forges is identity.forges for the client of a tenant.
+// forges reports whether the client of a tenant may not publish to a topic, because the tenant's
+// other clients would take the message for one of the broker.
 func (v Visit) forges(name []byte) bool {
 	if v.client.Tenant == nil {
 		return false
@@ -91,6 +92,8 @@ func (v Visit) size(m *store.Message) int {
 	return len(v.unmount([]byte(m.Topic))) + len(m.Payload) + len(m.Properties)
 }
 
+// route asks the Interceptors about m, checks the capacity and the quota, and routes m. The channel
+// gets the refusal, or the result of the commit. a may be nil.
 func (v Visit) route(a *sessionLimits, m store.Message) <-chan error {
 	bt := v.b.newBatch()
 	defer bt.finish(nil)

@@ -119,6 +119,7 @@ func (ws *willPublisher) keep(of *Client, w *mqtt.Will) *will {
 		ClientID:   of.ID, Username: of.Username, Listener: ws.options.Load().storedListener(of),
 		QoS: w.QoS, Retain: w.Retain,
 	}
+	// The address is kept only if a quota by address will count the retained message.
 	if ip := of.IP(); w.Retain && ip.IsValid() &&
 		ws.ledger.KindsFor(w.Topic).Has(ledger.ByAddress) {
 		m.Address = new(ip)
@@ -159,6 +160,7 @@ func (ws *willPublisher) publishWill(w *will, sub *subscriber) {
 		bt.author = author{sub.key, w.connection()}
 		switch m := ws.acceptWill(w); {
 		case m == nil:
+		// In a cluster such a will goes through the outbox of a stored session's shard.
 		case m.QoS > 0 || anyQoS:
 			bt.routeWill(w.client, sub, m, ref)
 			if clearedIn != nil {
@@ -225,7 +227,7 @@ func (ws *willPublisher) acceptWill(w *will) *store.Message {
 	defer bt.finish(nil)
 	defer ws.containPanic(w.client)
 	m := *w.Message
-	m.Accepted = 0 // See will.setConnection.
+	m.Accepted = 0 // In a cluster it has held the number of the will's connection, not a date.
 	a := Access{
 		Client: w.client, Action: ActionWill, Topic: bt.o.delays.Target([]byte(m.Topic)),
 		QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload),
@@ -267,11 +269,14 @@ func (bt *batch) routeWill(c *Client, from *subscriber, m *store.Message, outbox
 	defer func() { bt.author = author{} }()
 	bt.loadStored(m)
 	bt.message.outbox, bt.message.publisher, bt.message.from = outbox, c, from
+	// While the store is stalled, only a limited amount may wait for it. Beyond that, only
+	// connected clients get the will.
 	bt.message.unstored = !bt.b.capacity.mayDefer(bt)
 	bt.b.router.publish(bt)
 }
 
-// quotaMayWait reports whether limitWill may have to wait.
+// quotaMayWait reports whether the quota for a retained will may have to wait: for the limits of a
+// tenant whose client is gone, or for the broker that has the topic's retained message.
 func (ws *willPublisher) quotaMayWait(w *will) bool {
 	m := w.Message
 	return m.Retain && ws.options.Load().Limiter != nil && ws.ledger.KindsFor(m.Topic) != 0 &&
