@@ -134,3 +134,18 @@ func TestDigestTellsMessagesApart(t *testing.T) {
 		seen[d] = m[0] + " " + m[1]
 	}
 }
+
+func TestTopicAliasesStillCountAfterAMove(t *testing.T) {
+	before := New(Config{AliasMaximum: 2})
+	if err := before.Resolve(published("a/long/topic", 1)); err != nil {
+		t.Fatal(err)
+	}
+	want := before.Inbound.Size()
+	after := New(Config{})
+	if err := after.Import(before.Export(nil)); err != nil {
+		t.Fatal(err)
+	}
+	if got := after.Inbound.Size(); got != want || got == 0 {
+		t.Errorf("the aliases take %d bytes after the move, want %d", got, want)
+	}
+}

@@ -41,6 +41,7 @@ func (s *Session) Import(p []byte) error {
 		aliases := make([][]byte, s.Inbound.aliasMaximum)
 		for i := range aliases {
 			aliases[i] = append(aliases[i], d.Text()...) // stays nil if it was never set
+			s.learn().aliasBytes += len(aliases[i])
 		}
 		s.learn().aliases = aliases
 	}
