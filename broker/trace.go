@@ -124,13 +124,15 @@ func (t *Tracer) selects(c *Client) bool { return t.Selects == nil || t.Selects(
 // joinTraces marks c for the traces that it belongs to. The caller holds the lock of c, so that a
 // trace which begins or ends meanwhile either finds c or is found here.
 func (c *conn) joinTraces() {
-	marks := c.marks.Load() & (markTraced - 1)
+	var traces uint32
 	for i, t := range c.b.options.Load().tracers {
 		if t != nil && t.selects(c.client) {
-			marks |= markTraced << i
+			traces |= markTraced << i
 		}
 	}
-	c.marks.Store(marks)
+	// Other goroutines set the lower bits without the lock, so those are left alone.
+	c.marks.Or(traces)
+	c.marks.And(traces | (markTraced - 1))
 }
 
 // tracers calls fn for each Tracer that c belongs to.
