@@ -278,12 +278,12 @@ func (bt *batch) publishTo(c *conn, p *mqtt.Publish) {
 // applyAlias replaces the topic of p by a topic alias if the client allows it [MQTT-3.1.2-26].
 // [MQTT-3.1.2-27, MQTT-3.3.2-11]
 func (c *conn) applyAlias(p *mqtt.Publish) {
-	alias, known := c.sess.Alias(p.Topic)
-	if alias == 0 {
+	// The size is checked first, because Alias assumes that the client gets each alias it returns.
+	if !c.sess.UsesAliases() || p.Size(c.version)+aliasSize > int(c.maxPacket) {
 		return
 	}
-	// A new alias is sent together with the topic, which must not make the packet too large.
-	if !known && p.Size(c.version)+aliasSize > int(c.maxPacket) {
+	alias, known := c.sess.Alias(p.Topic)
+	if alias == 0 {
 		return
 	}
 	p.Properties.SetTopicAlias(alias)
@@ -373,6 +373,7 @@ func (c *conn) Room() {
 	if bl == nil {
 		c.pump(bt)
 	} else if isSurveying := bl.Continue(&bt.search, func() { c.pump(bt) }); isSurveying {
+		// A long search for retained messages has more steps, so Room must be called again.
 		c.WantRoom()
 		bt.markDirty(c)
 	}
