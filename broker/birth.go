@@ -58,7 +58,7 @@ func (m *member) number(c *conn) {
 	if f, ok := c.Net().(*forwardedConn); ok {
 		c.withExtra().born = f.born
 	} else if m.numberer != nil {
-		c.withExtra().born = m.numberer.NumberConnection(c.SinceArrival())
+		c.withExtra().born = m.numberer.NumberConnection(c.SinceRequest())
 	}
 }
 

@@ -7,6 +7,26 @@ import (
 )
 
 func TestASocketKnowsHowLongItsBytesHaveWaitedBeforeAccept(t *testing.T) {
+	last, first, limit := agesAfterWait(t, "")
+	if last < waitBeforeAccept/2 || last > limit || first != last {
+		t.Errorf("got %v and %v", last, first)
+	}
+}
+
+func TestLaterBytesDoNotMakeTheFirstOnesYounger(t *testing.T) {
+	last, first, limit := agesAfterWait(t, "ping")
+	if first < waitBeforeAccept/2 || first > limit || first < last {
+		t.Errorf("got %v and %v", last, first)
+	}
+}
+
+const waitBeforeAccept = 200 * time.Millisecond
+
+// agesAfterWait sends some bytes, waits, sends more, and only then accepts the connection. limit is
+// more than any age can be.
+func agesAfterWait(t *testing.T, more string) (last, first, limit time.Duration) {
+	t.Helper()
+	began := time.Now()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -17,12 +37,13 @@ func TestASocketKnowsHowLongItsBytesHaveWaitedBeforeAccept(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	sent := time.Now()
 	if _, err := client.Write([]byte("connect")); err != nil {
 		t.Fatal(err)
 	}
-	const wait = 200 * time.Millisecond
-	<-time.After(wait)
+	<-time.After(waitBeforeAccept)
+	if _, err := client.Write([]byte(more)); err != nil {
+		t.Fatal(err)
+	}
 	accepted, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
@@ -32,12 +53,10 @@ func TestASocketKnowsHowLongItsBytesHaveWaitedBeforeAccept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = raw.Control(func(fd uintptr) {
-		if age, ok := sinceArrival(fd); !ok || age < wait/2 || age > time.Since(sent)+wait {
-			t.Errorf("got %v, %t", age, ok)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
+	var ok bool
+	err = raw.Control(func(fd uintptr) { last, first, ok = sinceArrival(fd) })
+	if err != nil || !ok {
+		t.Fatalf("the socket knows no age: %v", err)
 	}
+	return last, first, time.Since(began) + waitBeforeAccept
 }

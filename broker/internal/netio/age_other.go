@@ -4,4 +4,4 @@ package netio
 
 import "time"
 
-func sinceArrival(uintptr) (age time.Duration, ok bool) { return 0, false }
+func sinceArrival(uintptr) (last, first time.Duration, ok bool) { return 0, 0, false }
