@@ -17,8 +17,8 @@ type claims struct {
 	guard
 	local   map[string]*localClaim // These are of the clients that connect here, by store.Key.
 	holders map[string]holder      // These are of all clients in the shards of this node.
-	// clients has the connections that were granted while some wills were unknown. Only the shards
-	// of this node have a register.
+	// clients has the connections of stored sessions, and those that were granted while some wills
+	// were unknown. Only the shards of this node have a register.
 	clients [store.Shards]*register
 }
 

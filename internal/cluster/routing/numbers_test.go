@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -118,5 +119,26 @@ func TestARoundTripCountsOnlyIfItLasts(t *testing.T) {
 	l.unanswered = []time.Time{long, long, long}
 	if got := l.roundTrip(); got < time.Minute {
 		t.Errorf("without answers: %v", got)
+	}
+}
+
+func TestTheNumberOfAStoredSessionIsStoredBeforeAnyLinkIsMissing(t *testing.T) {
+	for stored, want := range map[bool]uint64{true: 6, false: 0} {
+		n := ownerOfClient()
+		if err := n.view.broker.Start(broker.Options{}); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = n.view.broker.Shutdown(context.Background()) })
+		clients := newRegister(store.ShardOf("dev"), ofClients)
+		n.claims.clients[clients.shard] = clients
+		n.takeover.do(func() {
+			if n.wills.mayLackWills() {
+				t.Error("a link is missing")
+			}
+			n.takeover.remember("dev", holder{node: 2, number: 6, stored: stored})
+		})
+		if got := clients.stampOf(digest("dev")); got != want {
+			t.Errorf("stored is %t: the register has %d, want %d", stored, got, want)
+		}
 	}
 }

@@ -136,14 +136,15 @@ func (t *takeover) remember(key string, h holder) {
 	if h.node != t.view.id { // A connection here has yet to end the session's last one: see accept.
 		t.wills.recent.note(digest(key), h.number)
 	}
-	t.keepIfNeeded(key, h.number)
+	t.keepIfNeeded(key, h)
 }
 
 // keepIfNeeded stores the number of a connection if an earlier will of the client may be on a node
-// that this one has not heard from.
-func (t *takeover) keepIfNeeded(key string, number uint64) {
-	if t.view.level >= numbersLevel && t.wills.mayLackWills() {
-		t.claims.keep(key, number)
+// that this one has not heard from. It always stores that of a stored session, which an earlier
+// CONNECT with Clean Start would delete: that may wait in a node that is not known to be paused.
+func (t *takeover) keepIfNeeded(key string, h holder) {
+	if t.view.level >= numbersLevel && (h.stored || t.wills.mayLackWills()) {
+		t.claims.keep(key, h.number)
 	}
 }
 
@@ -151,7 +152,7 @@ func (t *takeover) keepIfNeeded(key string, number uint64) {
 func (t *takeover) learnHave(key string, h holder) {
 	if !t.refuseOutdated(key, h) {
 		t.claims.learnHave(key, h)
-		t.keepIfNeeded(key, h.number)
+		t.keepIfNeeded(key, h)
 	}
 }
 
