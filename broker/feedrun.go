@@ -487,11 +487,13 @@ func (f *runningFeed) enqueue(page heldPage) error {
 	c.Lock()
 	f.cursor = cursor
 	if page.Done != nil {
-		// The client may answer a message before the commit has returned its ordinal.
+		// The client may answer a message before the commit has returned its ordinal. early keeps
+		// such answers for awaitQueued.
 		s.early = make(map[uint64]error)
 	}
 	c.Unlock()
 	var size int64
+	// A commit that fails closes the connection, so the cursor need not be taken back.
 	ordinals, err := s.commit(func(bt *batch) {
 		for _, m := range page.Messages {
 			if m != nil {

@@ -209,7 +209,7 @@ func (r Retained) change(fn func(bt *batch) int) (n int, err error) {
 		defer bt.finish(nil)
 		n = fn(bt)
 		if bt.commit == nil {
-			done <- nil // only messages below $SYS, which are not stored
+			done <- nil // Nothing has changed, or only $SYS, which is not stored.
 			return
 		}
 		bt.commit.then = func(err error) { done <- err }
