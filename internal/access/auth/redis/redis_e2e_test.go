@@ -55,10 +55,13 @@ func TestConnectionsThatTheServerClosedAreReplaced(t *testing.T) {
 	t.Parallel()
 	address, admin := redis(t)
 	b := backend(t, Options{URL: "redis://" + address + "/2", Password: servers.Password})
+	var releases []func()
 	for range maxConnections {
-		if err := b.connections.Acquire(t.Context()); err != nil {
+		release, err := b.connections.Acquire(t.Context())
+		if err != nil {
 			t.Fatal(err)
 		}
+		releases = append(releases, release)
 	}
 	var idle []redigo.Conn
 	for range maxConnections {
@@ -70,7 +73,7 @@ func TestConnectionsThatTheServerClosedAreReplaced(t *testing.T) {
 	}
 	for i := range idle {
 		_ = idle[i].Close()
-		b.connections.Release()
+		releases[i]()
 	}
 	if n := b.pool.IdleCount(); n != maxConnections {
 		t.Fatalf("%d idle connections", n)
