@@ -67,7 +67,7 @@ func TestAListOverAllMachinesIsCompleteWhileOneGoes(t *testing.T) {
 	stopping.Go(b.stop)
 	testenv.Until(t, "all sessions without "+gone, func() bool {
 		p := a.page()
-		if p.Total < clients && p.TookMs < float64(fanout.Patience.Milliseconds()) {
+		if p.Total < clients && p.TookMs < float64(fanout.Timeout.Milliseconds()) {
 			t.Errorf("the list has %d sessions, and has not waited for the others", p.Total)
 		}
 		return p.Total == clients && len(p.Missing) > 0
