@@ -173,7 +173,7 @@ func (s *Flows) recordCrashes() {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.crashes.cancel = cancel
 	s.crashes.recording.Go(func() {
-		for s.editor.edit(add) != nil {
+		for s.edit(add) != nil {
 			if !clock.Sleep(ctx, openRetry) {
 				return
 			}

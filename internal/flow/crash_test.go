@@ -85,10 +85,10 @@ func live(t *testing.T, life, folder string) {
 	}
 	switch life {
 	case "fill":
-		err = errors.Join(s.editor.SetPaused("guilty", true), s.editor.SetPaused("quiet", true),
+		err = errors.Join(s.SetPaused("guilty", true), s.editor.SetPaused("quiet", true),
 			b.Publish(&store.Message{Topic: "a", QoS: 1}))
 	case "kill":
-		err = errors.Join(s.editor.SetPaused("guilty", false), s.editor.SetPaused("quiet", false))
+		err = errors.Join(s.SetPaused("guilty", false), s.editor.SetPaused("quiet", false))
 		testenv.Receive(t, make(chan struct{}))
 	case "crash":
 		testenv.Receive(t, make(chan struct{}))
@@ -114,7 +114,7 @@ func checkPaused(t *testing.T, s *Flows, resume bool) {
 	if !resume {
 		return
 	}
-	if err := s.editor.SetPaused("guilty", false); err != nil {
+	if err := s.SetPaused("guilty", false); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Until(t, "the queued message is sent", func() bool {

@@ -97,10 +97,10 @@ type Options struct {
 // shows them. Its parts do the rest, and each knows only the parts that are listed before it.
 type Flows struct {
 	*environment
-	births *birthIndex
-	*mailboxes
-	*executor
-	compiler *compiler
+	births    *birthIndex
+	mailboxes *mailboxes
+	executor  *executor
+	compiler  *compiler
 	*editor
 	*trials
 
@@ -142,18 +142,18 @@ func New(o Options) *Flows {
 	s.compiler = &compiler{environment: env}
 
 	s.editor = &editor{environment: env, executor: s.executor, compiler: s.compiler}
-	s.editor.tenantChanges.SetLimits(0, 1)
-	s.editor.tenantEdit.SetLimits(1, 0)
+	s.tenantChanges.SetLimits(0, 1)
+	s.tenantEdit.SetLimits(1, 0)
 	local := state.Value{Store: o.Broker.Store, Table: managedTable, Key: Document}
-	s.editor.document = state.New(o.Shared, state.Named(Document), local, s.Use)
-	s.editor.secrets = &secrets{
-		environment: env, edit: s.editor.edit, change: s.change,
+	s.document = state.New(o.Shared, state.Named(Document), local, s.Use)
+	s.secrets = &secrets{
+		environment: env, edit: s.edit, change: s.change,
 		keys: cmp.Or(o.Keys, new(keyring.Ring)), wake: make(chan struct{}, 1),
 	}
-	s.editor.codec.secrets = s.editor.secrets
+	s.codec.secrets = s.editor.secrets
 
 	s.trials = &trials{environment: env, executor: s.executor}
-	s.trials.inProgress.SetLimits(0, tenantTrials)
+	s.inProgress.SetLimits(0, tenantTrials)
 	return s
 }
 
@@ -206,12 +206,12 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 		s.executor.slots.resize(cfg.MemoryLimit)
 		s.executor.largeResults.SetLimits(0, bounds.largeResults())
 		s.executor.events.queued.ofTenants.SetSize(bounds.events())
-		s.editor.secrets.keys.Use(cfg.FlowKey())
-		defer s.editor.secrets.look()
+		s.secrets.keys.Use(cfg.FlowKey())
+		defer s.secrets.look()
 		s.change(func(next *inForce) {
 			if !s.started {
 				s.clustered, s.presence = cfg.Cluster.Name != "", cfg.Presence
-				s.editor.secrets.keys.Clustered.Store(s.clustered)
+				s.secrets.keys.Clustered.Store(s.clustered)
 				if cfg.Persistence {
 					s.crashes.folder = cfg.StorePath()
 				}
@@ -260,19 +260,19 @@ func (s *Flows) Start() (err error) {
 	crashes := s.watchCrashes()
 	s.change(func(next *inForce) {
 		var m *managed
-		if m, err = s.editor.recall(); err == nil {
+		if m, err = s.recall(); err == nil {
 			next.managed, next.unrecorded, s.started = m, crashes, true
 		}
 	})
 	if err != nil {
 		return fmt.Errorf("the flows that operators created: %w", err)
 	}
-	if s.clustered && !s.editor.document.Shared() {
+	if s.clustered && !s.document.Shared() {
 		if m := s.current.Load().managed; !m.isEmpty() {
 			// the broker was alone before, and the others need them, too
 			// without one they are sealed later
-			key, _ := s.editor.secrets.keys.Key(context.Background())
-			if err := s.editor.edit(func(m *managed,
+			key, _ := s.secrets.keys.Key(context.Background())
+			if err := s.edit(func(m *managed,
 				_ *source,
 			) error {
 				return m.seal(key)
@@ -281,7 +281,7 @@ func (s *Flows) Start() (err error) {
 			}
 		}
 	}
-	s.editor.secrets.start()
+	s.secrets.start()
 	s.recordCrashes()
 	return s.mailboxes.forgetOld()
 }
@@ -290,7 +290,7 @@ func (s *Flows) Start() (err error) {
 func (s *Flows) Close(context.Context) error {
 	defer s.crashes.close()
 	s.crashes.stopRecording()
-	s.editor.secrets.end()
+	s.secrets.end()
 	s.executor.events.end()
 	s.births.birthWatches.stopAll()
 	s.mu.Lock()
@@ -463,14 +463,14 @@ func (s *Flows) dropped(clientID string, cause broker.DropCause, _ string) {
 
 // Use puts another Document in force.
 func (s *Flows) Use(text []byte) error {
-	m, err := s.editor.codec.Decode(text)
+	m, err := s.codec.Decode(text)
 	if err != nil {
 		return err
 	}
 	s.compiler.compileAhead(m)
 	return s.o.Alone(func() error {
 		s.change(func(next *inForce) { next.managed = m })
-		s.editor.secrets.look()
+		s.secrets.look()
 		return nil
 	})
 }

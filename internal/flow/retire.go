@@ -21,7 +21,7 @@ func (s *mailboxes) retire(id string, isWholeFlow bool) {
 }
 
 // EffectsOf returns the queues that a reload with a configuration would retire.
-func (s *mailboxes) EffectsOf(
+func (s *Flows) EffectsOf(
 	_ context.Context, cfg *config.Config,
 ) (all []retired.Effect, _ error) {
 	next, err := load(cfg.FlowFile, s.o.Network)

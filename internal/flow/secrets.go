@@ -58,10 +58,10 @@ type secrets struct {
 
 // TakeKeys adds the keys of another node to flow_key_file, and returns all that the file has.
 func (s *Flows) TakeKeys(keys []string) []string {
-	stored, err := s.editor.secrets.keys.Take(keys)
+	stored, err := s.secrets.keys.Take(keys)
 	if err != nil &&
 		slices.ContainsFunc(keys, func(k string) bool { return !slices.Contains(stored, k) }) {
-		s.editor.secrets.look()
+		s.secrets.look()
 	}
 	return stored
 }

@@ -145,7 +145,7 @@ func (f *running) describeSource(to *Status) {
 }
 
 // MemoryUsers returns the records that each source has just fetched, or not stored yet.
-func (s *executor) MemoryUsers() (all []part.MemoryUser) {
+func (s *Flows) MemoryUsers() (all []part.MemoryUser) {
 	for name, f := range s.current.Load().flows {
 		if f.reader != nil {
 			user := part.MemoryUser{Name: "the source " + name, Bytes: f.reader.RecentlyBuffered()}

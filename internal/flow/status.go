@@ -407,7 +407,7 @@ func (s *Flows) Connectors(tenant string) (all []Connector) {
 			one.Problem = lockedError(name).Error()
 		}
 		if one.Type, one.Host = c.Type, c.Host; !sealed && tenant == "" { // it may name a file
-			one.Problem, _ = s.editor.secrets.unsealed.Load().(string)
+			one.Problem, _ = s.secrets.unsealed.Load().(string)
 		}
 		all = append(all, one)
 	}

@@ -63,10 +63,10 @@ func (d *discards) forget(tenant string) {
 }
 
 // Discarded returns the queues that were deleted in the last hour, of flows that still exist.
-func (s *mailboxes) Discarded() []Discarded {
-	s.discards.mu.Lock()
-	defer s.discards.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(s.discards.all),
+func (s *Flows) Discarded() []Discarded {
+	s.mailboxes.discards.mu.Lock()
+	defer s.mailboxes.discards.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(s.mailboxes.discards.all),
 		func(d Discarded) bool {
 			return time.Since(d.At) > time.Hour || d.Action == "" ||
 				s.current.Load().flows[d.Flow] == nil

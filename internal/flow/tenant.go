@@ -193,7 +193,7 @@ func (s *Flows) RemoveTenant(tenant string) error {
 	if s.current.Load().managed.itemsOf(tenant) == 0 {
 		return nil
 	}
-	return s.editor.editOf(Qualified(tenant, ""), func(m *managed, _ *source) error {
+	return s.editOf(Qualified(tenant, ""), func(m *managed, _ *source) error {
 		for _, name := range append(namesOf(tenant, m.Flows), m.connectorsOf(tenant)...) {
 			delete(m.Flows, name)
 			delete(m.TopicRules, name)
@@ -211,8 +211,8 @@ func (s *Flows) RemoveTenant(tenant string) error {
 // the queues that were between two nodes at that time.
 func (s *Flows) ForgetTenant(tenant string) error {
 	// A change that has begun before the deletion shows below. The context never ends.
-	_ = s.editor.tenantEdit.Acquire(context.Background(), tenant)
-	defer s.editor.tenantEdit.Release(tenant)
+	_ = s.tenantEdit.Acquire(context.Background(), tenant)
+	defer s.tenantEdit.Release(tenant)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.started || s.current.Load().managed.itemsOf(tenant) > 0 {

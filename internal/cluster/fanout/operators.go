@@ -29,5 +29,5 @@ func (noOperators) TenantOf(context.Context) string { return "" }
 func (noOperators) WithOperator(ctx context.Context, _ any) context.Context { return ctx }
 
 func (noOperators) Panicked(what string, value any) {
-	slog.Error("panic while answering", "request", what, "value", value)
+	slog.Error("panic while answering", slog.String("request", what), slog.Any("value", value))
 }

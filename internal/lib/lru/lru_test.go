@@ -21,7 +21,8 @@ func TestCacheKeepsWhatAListOfUsesWould(t *testing.T) {
 		case 1:
 			value, ok := cache.Get(key)
 			if ok != wasCached || ok && value != values[key] {
-				t.Fatalf("step %d: got %d, %t; want %d, %t", step, value, ok, values[key], wasCached)
+				t.Fatalf("step %d: got %d, %t; want %d, %t",
+					step, value, ok, values[key], wasCached)
 			}
 			if ok {
 				uses = append(uses, key)

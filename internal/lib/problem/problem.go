@@ -1,4 +1,4 @@
-// Package problem has the errors of the admin API, which also travel between the nodes of a cluster.
+// Package problem has the errors of the admin API, which also travel between nodes.
 package problem
 
 import (

@@ -209,7 +209,9 @@ func (r *attachmentService) DetachThingPrincipal(c iot.Call, in *Attachment) (io
 }
 
 // changeAttachment checks the names of a request, and runs changePrincipalsOfThing.
-func (r *attachmentService) changeAttachment(c iot.Call, in *Attachment, add, exclusive bool) error {
+func (r *attachmentService) changeAttachment(
+	c iot.Call, in *Attachment, add, exclusive bool,
+) error {
 	key, err := principalKey(in.Principal)
 	if err != nil {
 		return err
@@ -256,7 +258,9 @@ type TypedThingPage struct {
 }
 
 // ListThingPrincipalsV2 returns the principals of a thing, with the types of their attachments.
-func (r *attachmentService) ListThingPrincipalsV2(c iot.Call, in *TypedThingPage) (iot.Object, error) {
+func (r *attachmentService) ListThingPrincipalsV2(
+	c iot.Call, in *TypedThingPage,
+) (iot.Object, error) {
 	if err := in.Check(); err != nil {
 		return nil, err
 	}
@@ -283,7 +287,9 @@ type TypedPrincipalPage struct {
 }
 
 // ListPrincipalThingsV2 returns the things of a principal, with the types of their attachments.
-func (r *attachmentService) ListPrincipalThingsV2(c iot.Call, in *TypedPrincipalPage) (iot.Object, error) {
+func (r *attachmentService) ListPrincipalThingsV2(
+	c iot.Call, in *TypedPrincipalPage,
+) (iot.Object, error) {
 	if err := in.Check(); err != nil {
 		return nil, err
 	}

@@ -66,7 +66,9 @@ func (a *authority) sign(t *x509.Certificate, key crypto.PublicKey) (*x509.Certi
 var errClientGone = iot.Throttling.Errorf("the client has left before its key was created")
 
 // IssueWithKey returns a certificate that is not registered yet, and its private key in PEM.
-func (r *certificateService) IssueWithKey(c iot.Call) (_ *x509.Certificate, private string, _ error) {
+func (r *certificateService) IssueWithKey(
+	c iot.Call,
+) (_ *x509.Certificate, private string, _ error) {
 	if broker.Gone(c) {
 		return nil, "", errClientGone
 	}

@@ -89,7 +89,9 @@ func (a Activation) status() string {
 
 // CreateKeysAndCertificate creates a key pair and registers its certificate. It returns the private
 // key, and does not keep it.
-func (r *certificateService) CreateKeysAndCertificate(c iot.Call, in *Activation) (iot.Object, error) {
+func (r *certificateService) CreateKeysAndCertificate(
+	c iot.Call, in *Activation,
+) (iot.Object, error) {
 	cert, private, err := r.IssueWithKey(c)
 	if err != nil {
 		return nil, err
@@ -108,7 +110,9 @@ type SigningRequest struct {
 }
 
 // CreateCertificateFromCsr issues and registers a certificate for a signing request.
-func (r *certificateService) CreateCertificateFromCsr(c iot.Call, in *SigningRequest) (iot.Object, error) {
+func (r *certificateService) CreateCertificateFromCsr(
+	c iot.Call, in *SigningRequest,
+) (iot.Object, error) {
 	cert, err := r.Issue(in.CSR)
 	if err != nil {
 		return nil, err
@@ -152,7 +156,9 @@ func (r *certificateService) RegisterCertificate(c iot.Call, in *Registration) (
 }
 
 // RegisterCertificateWithoutCA adds a certificate in the mode SNI_ONLY, whoever has signed it.
-func (r *certificateService) RegisterCertificateWithoutCA(c iot.Call, in *Registration) (iot.Object, error) {
+func (r *certificateService) RegisterCertificateWithoutCA(
+	c iot.Call, in *Registration,
+) (iot.Object, error) {
 	cert, _, err := in.parse()
 	if err != nil {
 		return nil, err
@@ -191,7 +197,9 @@ func (p *Principal) describe(key string) iot.Object {
 }
 
 // DescribeCertificate returns a certificate.
-func (r *certificateService) DescribeCertificate(c iot.Call, in *CertificateID) (iot.Object, error) {
+func (r *certificateService) DescribeCertificate(
+	c iot.Call, in *CertificateID,
+) (iot.Object, error) {
 	p, err := Principals.Require(r.shards, c, "principal", Certificate+in.ID)
 	if err != nil {
 		return nil, err
@@ -246,6 +254,8 @@ type CertificateDeletion struct {
 }
 
 // DeleteCertificate deletes a certificate that is not active, and has no things.
-func (r *certificateService) DeleteCertificate(c iot.Call, in *CertificateDeletion) (iot.Object, error) {
+func (r *certificateService) DeleteCertificate(
+	c iot.Call, in *CertificateDeletion,
+) (iot.Object, error) {
 	return nil, r.principals.deletePrincipal.Do(c, Certificate+in.ID, in.Force)
 }

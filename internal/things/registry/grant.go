@@ -22,7 +22,9 @@ type Grant struct {
 }
 
 // GrantOf returns the Grant of a principal's client. It adds to the facts what the registry knows.
-func (r *policyService) GrantOf(c iot.Call, key string, p *Principal, f policy.Facts) (Grant, error) {
+func (r *policyService) GrantOf(
+	c iot.Call, key string, p *Principal, f policy.Facts,
+) (Grant, error) {
 	var groups map[string]*Group
 	// direct includes deleted groups, because they may be restored.
 	var direct []string

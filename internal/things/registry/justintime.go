@@ -83,7 +83,9 @@ func (r *applicantService) putPending(tx *shard.Tx, applicant *Principal) (*Prin
 // FindApplicant returns nil unless a client's certificate may be registered just in time. It
 // changes nothing. record is the certificate's record, or nil if it has none. der is the
 // certificate itself, which only matters then.
-func (r *applicantService) FindApplicant(c iot.Call, record *Principal, der []byte) (*Applicant, error) {
+func (r *applicantService) FindApplicant(
+	c iot.Call, record *Principal, der []byte,
+) (*Applicant, error) {
 	if record != nil {
 		if record.Status != Pending || record.CA == "" {
 			return nil, nil

@@ -76,8 +76,8 @@ type Principal struct {
 	EncryptedSecret []byte `json:"sealed,omitempty"`
 }
 
-// principalService has the transactions on a principal. Each runs on the node that owns the shard of
-// the principal's key.
+// principalService has the transactions on a principal. Each runs on the node that owns the shard
+// of the principal's key.
 type principalService struct {
 	*environment
 	attachments *attachmentService

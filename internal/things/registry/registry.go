@@ -97,8 +97,14 @@ func New(s *shard.Service, keys *keyring.Ring) *Registry {
 	principals := &principalService{environment: env, attachments: r.attachmentService}
 	r.principalService = principals
 	r.keyService = &keyService{environment: env, principals: principals, keyring: keys}
-	r.certificateService = &certificateService{environment: env, cas: r.caService, principals: principals, authority: newAuthority()}
-	r.applicantService = &applicantService{environment: env, cas: r.caService, principals: principals}
+	r.certificateService = &certificateService{
+		environment: env, cas: r.caService,
+		principals: principals, authority: newAuthority(),
+	}
+	r.applicantService = &applicantService{
+		environment: env, cas: r.caService,
+		principals: principals,
+	}
 
 	r.registerThingOps()
 	r.registerGroupOps()

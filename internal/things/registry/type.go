@@ -47,8 +47,8 @@ type Deprecation struct {
 	Undo bool `json:"undoDeprecate"`
 }
 
-// typeService has the transactions on a thing type. Each runs on the node that owns the shard of the
-// type's name.
+// typeService has the transactions on a thing type. Each runs on the node that owns the shard of
+// the type's name.
 type typeService struct {
 	*environment
 	// createType creates a type, or returns the existing one if it is the same.
