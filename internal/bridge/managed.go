@@ -231,7 +231,8 @@ func (s *Bridges) Set(ctx context.Context, name string, sent Definition) error {
 		b.Plain = nil
 	}
 	return s.edit(func(all map[string]stored) error {
-		if all[name] = b; len(all) > maxManaged {
+		all[name] = b
+		if len(all) > maxManaged {
 			return wrong("name", "the API creates at most %d bridges", maxManaged)
 		}
 		return nil

@@ -128,10 +128,12 @@ func (s *editor) SetPaused(name string, paused bool) error {
 		if _, known := m.Flows[name]; !known && file.Flows[name] == nil {
 			return ErrUnknown
 		}
-		if m.Paused[name] = true; !paused {
-			delete(m.Paused, name)
-			m.resumeCrashed(s.current.Load().flows[name])
+		if paused {
+			m.Paused[name] = true
+			return nil
 		}
+		delete(m.Paused, name)
+		m.resumeCrashed(s.current.Load().flows[name])
 		return nil
 	})
 }
