@@ -85,10 +85,10 @@ func live(t *testing.T, life, folder string) {
 	}
 	switch life {
 	case "fill":
-		err = errors.Join(s.SetPaused("guilty", true), s.editor.SetPaused("quiet", true),
+		err = errors.Join(s.SetPaused("guilty", true), s.SetPaused("quiet", true),
 			b.Publish(&store.Message{Topic: "a", QoS: 1}))
 	case "kill":
-		err = errors.Join(s.SetPaused("guilty", false), s.editor.SetPaused("quiet", false))
+		err = errors.Join(s.SetPaused("guilty", false), s.SetPaused("quiet", false))
 		testenv.Receive(t, make(chan struct{}))
 	case "crash":
 		testenv.Receive(t, make(chan struct{}))

@@ -150,7 +150,7 @@ func New(o Options) *Flows {
 		environment: env, edit: s.edit, change: s.change,
 		keys: cmp.Or(o.Keys, new(keyring.Ring)), wake: make(chan struct{}, 1),
 	}
-	s.codec.secrets = s.editor.secrets
+	s.codec.secrets = s.secrets
 
 	s.trials = &trials{environment: env, executor: s.executor}
 	s.inProgress.SetLimits(0, tenantTrials)
