@@ -241,7 +241,9 @@ func checkReplaced(fs vfs.FS, dir string) error {
 var (
 	ofData = regexp.MustCompile(`^\d+\.(sst|log|blob)$`)
 	// What a system puts into an empty folder, and what is written before the database exists. On a
-	// full disk that is also the socket, and the metrics history.
+	// full disk that is also the socket, and the files in which the server's other parts keep their
+	// history and the mark of a running process.
 	ofNewFolder = regexp.MustCompile(`^(\.|lost\+found$|System Volume Information$|\$RECYCLE\.BIN$|` +
-		`desktop\.ini$|LOCK$|PROGRESS$|MANIFEST-|marker\.|temporary\.|backup\.sock$|history)`)
+		`desktop\.ini$|LOCK$|PROGRESS$|MANIFEST-|marker\.|temporary\.|backup\.sock$|history|` +
+		`running\.json|alerts\.json|last-seen\.json|problems\.journal|events\.journal)`)
 )
