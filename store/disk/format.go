@@ -245,5 +245,6 @@ var (
 	// history and the mark of a running process.
 	ofNewFolder = regexp.MustCompile(`^(\.|lost\+found$|System Volume Information$|\$RECYCLE\.BIN$|` +
 		`desktop\.ini$|LOCK$|PROGRESS$|MANIFEST-|marker\.|temporary\.|backup\.sock$|history|` +
-		`running\.json|alerts\.json|last-seen\.json|problems\.journal|events\.journal)`)
+		`running\.json|alerts\.json|last-seen\.json|problems\.journal|events\.journal|` +
+		`crash-report-)`)
 )
