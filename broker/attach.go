@@ -109,7 +109,7 @@ func isOvertakenBy(c, other *conn) bool {
 	if other == nil {
 		return false
 	}
-	waited, ok := c.SinceArrival()
+	waited, ok := c.SinceRequest()
 	connected := clock.Now().Sub(time.UnixMilli(other.client.ConnectedAtMilli()))
 	if !ok || waited <= connected+arrivalPrecision {
 		return false

@@ -3,6 +3,7 @@ package broker_test
 import (
 	"context"
 	"errors"
+	"net"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -132,4 +133,36 @@ func TestNewestConnectionGetsTheSession(t *testing.T) {
 			t.Errorf("%d clients, %d sessions", n.Connections, n.Sessions)
 		}
 	})
+}
+
+// agedConn knows how long ago its first and its last bytes have arrived.
+type agedConn struct {
+	net.Conn
+	first, last time.Duration
+}
+
+// Ages implements netio.Aged.
+func (c agedConn) Ages() (last, first time.Duration) { return c.last, c.first }
+
+func TestALaterPacketDoesNotLetAnOldConnectTakeTheSession(t *testing.T) {
+	b, l := serve(t, broker.Options{})
+	connect(t, l, stored("other")) // Now the broker knows the listener.
+	connectAged := func(first, last time.Duration) mqtt.ReasonCode {
+		near, far := net.Pipe()
+		t.Cleanup(func() { _ = near.Close() })
+		b.ServeConn(l, agedConn{far, first, last})
+		c, p := &client{t: t, nc: near, version: mqtt.V5}, stored("c")
+		c.send(&p)
+		answer, ok := c.read().(*mqtt.Connack)
+		if !ok {
+			t.Fatal("there is no CONNACK")
+		}
+		return answer.Reason
+	}
+	if code := connectAged(0, 0); code != mqtt.Success {
+		t.Fatalf("the new connection got %v", code)
+	}
+	if code := connectAged(time.Minute, 0); code != mqtt.ServerBusy {
+		t.Errorf("the old CONNECT got %v, want %v", code, mqtt.ServerBusy)
+	}
 }

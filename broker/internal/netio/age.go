@@ -5,8 +5,11 @@ import (
 	"time"
 )
 
-// An Aged connection has no socket, but knows the same as one: see [Conn.SinceArrival].
-type Aged interface{ SinceArrival() time.Duration }
+// An Aged connection has no socket, but knows the same as one.
+type Aged interface {
+	// Ages returns the results for [Conn.SinceArrival] and for [Conn.SinceRequest].
+	Ages() (last, first time.Duration)
+}
 
 // SinceArrival returns how long ago the last bytes of the client have arrived at this host. They
 // may have waited there before the connection was accepted or read. ok is false if the system
@@ -35,8 +38,8 @@ func (c *Conn) ages() (last, first time.Duration, ok bool) {
 		nc = layer.NetConn()
 	}
 	if aged, isAged := nc.(Aged); isAged {
-		age := aged.SinceArrival()
-		return age, age, true
+		last, first = aged.Ages()
+		return last, first, true
 	}
 	return 0, 0, false
 }

@@ -34,13 +34,15 @@ type conn struct {
 	local *net.TCPAddr
 	peer  *conn
 
-	incoming    fifo.Queue[segment]
-	buffered    int // It is the number of bytes in incoming.
-	lastArrival time.Duration
-	readArrival time.Duration // It is when the bytes have arrived that were read last.
-	resetAt     time.Duration // when the peer's host says that it has no such connection
-	closed      bool
-	shutDown    bool // This end has sent the end of its stream.
+	incoming     fifo.Queue[segment]
+	buffered     int // It is the number of bytes in incoming.
+	lastArrival  time.Duration
+	readArrival  time.Duration // It is when the bytes have arrived that were read last.
+	segmentsRead int           // It counts the segments that have left incoming.
+	lastWrite    time.Duration // Before the first write, it is when the connection began.
+	resetAt      time.Duration // when the peer's host says that it has no such connection
+	closed       bool
+	shutDown     bool // This end has sent the end of its stream.
 
 	reading, writing waiters
 }
@@ -48,7 +50,7 @@ type conn struct {
 func newConn(s *Stack, local netip.AddrPort) *conn {
 	c := &conn{
 		stack: s, mu: &s.host.network.mu, local: net.TCPAddrFromAddrPort(local), resetAt: never,
-		reading: newWaiters(), writing: newWaiters(),
+		reading: newWaiters(), writing: newWaiters(), lastWrite: process.Now(),
 	}
 	s.conns = append(s.conns, c)
 	return c
@@ -114,6 +116,7 @@ func (c *conn) Read(p []byte) (n int, _ error) {
 		next.data = next.data[copied:]
 		if len(next.data) == 0 {
 			c.incoming.Pop()
+			c.segmentsRead++
 		}
 	}
 	c.buffered -= n
@@ -127,12 +130,24 @@ func (c *conn) Read(p []byte) (n int, _ error) {
 	return 0, opError("read", syscall.ECONNRESET)
 }
 
-// SinceArrival returns how long ago the bytes have arrived that were read last, as Linux tells of a
-// socket.
-func (c *conn) SinceArrival() time.Duration {
+// Ages returns what Linux can tell of a socket: how long ago its last bytes have arrived, read or
+// not, and an upper bound for the age of the first bytes that have no answer.
+func (c *conn) Ages() (last, first time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return process.Now() - c.readArrival
+	now, arrival, segments := process.Now(), c.readArrival, c.segmentsRead
+	for i := range c.incoming.Len() {
+		unread := c.incoming.At(i)
+		if unread.data == nil || unread.arrival > now {
+			break
+		}
+		arrival = unread.arrival
+		segments++
+	}
+	if segments <= 1 {
+		return now - arrival, now - arrival
+	}
+	return now - arrival, now - min(arrival, c.lastWrite)
 }
 
 // Write implements net.Conn.
@@ -146,6 +161,7 @@ func (c *conn) Write(p []byte) (int, error) {
 		return 0, opError("write", syscall.EPIPE)
 	}
 	c.send(slices.Clone(p))
+	c.lastWrite = process.Now()
 	return len(p), nil
 }
 

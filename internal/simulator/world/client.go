@@ -134,10 +134,25 @@ func (c *client) leave(how history.Ending) {
 	conn.Left, conn.Ending = c.world.now(), how
 	c.conn, c.unsent = nil, nil
 	if how == history.Abandoned {
-		c.abandoned = append(c.abandoned, conn)
+		c.abandon(conn)
 		return
 	}
 	conn.close()
+}
+
+// latePing is how long after the client has given up a CONNECT its library sends a PINGREQ there.
+const latePing = 1500 * time.Millisecond
+
+// abandon leaves a socket open. A packet that follows must not make its CONNECT seem new.
+func (c *client) abandon(conn *connection) {
+	c.abandoned = append(c.abandoned, conn)
+	if conn.Accepted() {
+		return
+	}
+	c.after(latePing, func() {
+		conn.send(new(mqtt.Pingreq))
+		conn.flush()
+	})
 }
 
 // closeAbandoned closes the sockets that the client has left open.
