@@ -458,7 +458,9 @@ func (p *Part) Start() error {
 	if p.replica == nil {
 		return nil
 	}
-	p.noteStart()
+	if !p.noteStart() {
+		p.wg.Go(p.noteStartLater)
+	}
 	p.mesh = mesh.New(p.meshOptions)
 	p.wg.Go(p.loop)
 	p.node.Up(p.node.Node())

@@ -10,6 +10,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/store/disk"
@@ -109,16 +110,29 @@ func missingData(cfg *config.Config) string {
 	return ""
 }
 
-// noteStart records that the store and the logs exist. A node also starts on a disk that is too
-// full to create them, and then a later start records it.
-func (p *Part) noteStart() {
-	if p.id.Started || missingData(p.cfg) != "" {
-		return
+// noteStart records that the store and the logs exist, and reports whether they do. A node also
+// starts on a disk that is too full to create them.
+func (p *Part) noteStart() bool {
+	if p.id.Started {
+		return true
+	}
+	if missingData(p.cfg) != "" {
+		return false
 	}
 	id := *p.id
 	id.Started = true
-	if err := id.write(p.cfg.ClusterFolder()); err != nil { // the next start tries again
+	if err := id.write(p.cfg.ClusterFolder()); err != nil { // The next start tries again.
 		p.log.Warn("cluster: " + err.Error())
+	}
+	return true
+}
+
+// noteStartLater repeats noteStart until the disk has had room for the store and the logs.
+func (p *Part) noteStartLater() {
+	for clock.Sleep(p.stop, p.Timeouts.JoinRetry) {
+		if p.noteStart() {
+			return
+		}
 	}
 }
 
