@@ -100,31 +100,27 @@ func (l *letters) fullHere() bool {
 // ErrElsewhere is the error about dead letters that this machine does not have.
 var ErrElsewhere = errors.New("no node has the dead letters of this flow at the moment")
 
-// take removes the letters that are there now. retry is that of part.DeadLetters.Take.
+// take removes the letters that are there now. retry is that of part.TakeDeadLetters.
 func (l *letters) take(
 	ctx context.Context, retry func(*store.Message) []*store.Message,
-) (int, error) {
+) (taken int, _ error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.c.Load()
 	if c == nil {
 		return 0, ErrElsewhere
 	}
-	left := c.Waiting()
-	isSettled := false // An earlier call may have read letters that it could not settle.
-	next := func() ([]store.Delivery, error) {
-		if isSettled {
-			left -= len(l.read)
-			l.read = nil
+	for waiting := c.Waiting(); taken < waiting; {
+		if err := l.readMore(ctx, c, min(readSize, waiting-taken)); err != nil {
+			return taken, err
 		}
-		isSettled = true
-		if left <= 0 {
-			return nil, nil
+		if err := part.TakeDeadLetters(c, l.read, retry); err != nil {
+			return taken, err // The letters stay in l.read for the next call.
 		}
-		err := l.readMore(ctx, c, min(readSize, left))
-		return l.read, err
+		taken += len(l.read)
+		l.read = nil
 	}
-	return part.DeadLetters{In: c, Next: next}.Take(retry)
+	return taken, nil
 }
 
 // readMore waits until l.read has some letters, and reads at most limit. The caller holds mu.

@@ -127,16 +127,22 @@ func (d *deadLetters) take(ctx context.Context, id uint64, retry bool) (int, err
 	if id != 0 {
 		span = store.Span{After: id - 1, To: id}
 	}
-	letters := part.DeadLetters{In: d.log, Next: func() ([]store.Delivery, error) {
-		if ctx.Err() != nil {
-			return nil, nil //nolint:nilerr // The caller asks again for the rest.
+	var again func(*store.Message) []*store.Message
+	if retry {
+		again = func(letter *store.Message) []*store.Message {
+			return []*store.Message{readdress(letter, retryTopic(d.queue))}
 		}
-		return d.log.Read(span, make([]store.Delivery, 0, readAtOnce))
-	}}
-	if !retry {
-		return letters.Take(nil)
 	}
-	return letters.Take(func(letter *store.Message) []*store.Message {
-		return []*store.Message{readdress(letter, retryTopic(d.queue))}
-	})
+	taken := 0
+	for ctx.Err() == nil { // When it ends, the caller asks again for the rest.
+		letters, err := d.log.Read(span, make([]store.Delivery, 0, readAtOnce))
+		if err != nil || len(letters) == 0 {
+			return taken, err
+		}
+		if err := part.TakeDeadLetters(d.log, letters, again); err != nil {
+			return taken, err
+		}
+		taken += len(letters)
+	}
+	return taken, nil
 }
