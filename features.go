@@ -211,6 +211,9 @@ func flowsFeature(v *services) feature {
 func limitsFeature(v *services) feature {
 	f := limit.New(v.broker, v.rules, v.tenants, v.budgets)
 	v.limiter = f
+	if v.budgets != nil {
+		v.budgets.CPUsOf = f.CPUsOf
+	}
 	if v.things != nil {
 		f.CountStored(v.things.Shards)
 		v.things.Shards.SetStoredLimit(f)

@@ -19,8 +19,8 @@ var (
 // Accounts implements charge.Limiter.
 func (l *Limiter) Accounts() *charge.Accounts { return l.charges }
 
-// cpusOf is charge.Accounts.CPUsOf. A tenant whose limits are still being read has none.
-func (l *Limiter) cpusOf(tenant string) int64 {
+// CPUsOf is charge.Accounts.CPUsOf. A tenant whose limits are still being read has none.
+func (l *Limiter) CPUsOf(tenant string) int64 {
 	entry := l.cachedTenant(tenant)
 	if entry == nil {
 		return 0

@@ -74,19 +74,15 @@ type Limiter struct {
 	timedAllowances map[*allowance]bool
 }
 
-// New returns the Limiter of a server. tenants and charges may be nil.
+// New returns the Limiter of a server. tenants may be nil.
 func New(
 	b *broker.Broker, rules *acl.Authorizer, tenants Tenants, charges *charge.Accounts,
 ) *Limiter {
-	if charges == nil {
-		charges = new(charge.Accounts)
-	}
 	l := &Limiter{
 		broker: b, rules: rules, charges: charges, buckets: make(map[uint64]*bucket),
 		idleBuckets:     make(map[idlePool]map[*bucket]bool),
 		timedAllowances: make(map[*allowance]bool),
 	}
-	charges.CPUsOf = l.cpusOf
 	l.heldTenants.tenants = tenants
 	l.heldTenants.byName = make(map[string]*heldTenant)
 	l.heldTenants.ctx, l.heldTenants.cancel = context.WithCancel(context.Background())
