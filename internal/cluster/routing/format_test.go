@@ -45,6 +45,8 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 	hashed, size := sender(partitionLevel), broker.RetainedSize{Messages: 1, Payloads: 2, Topics: 3}
 	hashed.routes.add("a/b", destination{shard: 7})
 	hashed.feeds.partitioned[7] = size
+	shaped := sender(fleetLevel)
+	shaped.routes.add("a/+/b/#", destination{shard: 7})
 	lines := frameKinds(t)
 	for _, frame := range [][]byte{
 		lostFrame(7, 300), filterFrame(frameSubscribed, true, 7, "a/#"),
@@ -53,6 +55,7 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 		batched([]*store.Message{m}, parcelFrame(300, sent)),
 		ownerlessFrame(7, []string{"a/#"}),
 		ownerlessFrame(7, hashed.routes.filtersOf(7)),
+		ownerlessFrame(7, shaped.routes.filtersOf(7)),
 		sizeFrame(7, size), digestFrame("a/b"), hashed.feeds.shardFrame(7),
 		absentFrame("$share/g/a/#", shards), liveFrame([]string{"a/#"}),
 		listenersFrame([]broker.Door{{Listener: "1883", Order: 1, Reference: "a:1883"}}),

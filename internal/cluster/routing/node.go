@@ -146,7 +146,7 @@ func (n *Node) SetLevel(level int) {
 	n.coordinator.do(func() {
 		previous := n.view.level
 		n.view.level = level
-		if previous < partitionLevel && level >= partitionLevel {
+		if level > previous {
 			n.routes.rehash()
 		}
 	})

@@ -13,8 +13,8 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
-// routes maps filters to destinations. Filters with wildcards and shared subscriptions are in an
-// index. Of all others it keeps only a hash: see ADR 96.
+// routes maps filters to destinations. Of a filter with a shape it keeps only a hash: see ADR 96
+// and 149. All others, and shared subscriptions, are in an index.
 //
 // Its methods take mu themselves, unless their names end with Locked. They need the lock of the
 // view.
@@ -23,7 +23,7 @@ type routes struct {
 
 	mu     sync.RWMutex
 	index  *topic.Index[*routeSet]
-	exact  exactRoutes
+	hashed hashedRoutes
 	shards [store.Shards]routeSet
 	nodes  map[uint64]*routeSet
 	// absent has, by node and shared subscription, the shards in which all members are away.
@@ -34,14 +34,18 @@ type routes struct {
 type routeSet struct {
 	destination
 	named  map[string]bool // These filters are in routes.index.
-	hashed int             // This many are in routes.exact.
-	slot   uint64          // This is its slot in routes.exact, while it has any routes there.
+	hashed sortedNumbers   // These keys are in routes.hashed.
+	slot   uint64          // This is its slot in routes.hashed, while it has any routes there.
 }
 
 // partitionLevel is the level from which on routes are hashed, and retained messages partitioned.
 const partitionLevel = 4
 
-// hashPrefix begins the text for a hash in Records. No valid filter continues after it.
+// fleetLevel is the level from which on a node keeps little of the devices of other nodes: filters
+// with wildcards are hashed too, and only the replicas of a shard keep its wills.
+const fleetLevel = 6
+
+// hashPrefix begins the text for a key in Records. No valid filter continues after it.
 const hashPrefix = "#/"
 
 func newRoutes(v *view) *routes {
@@ -98,16 +102,20 @@ func isShared(filter string) bool {
 	return shared
 }
 
-// hashOf returns the hash of a filter, if its route has one.
-func hashOf(filter string, level int) (hash uint64, ok bool) {
+// keyOf returns the hash and the shape of a filter, if its route is hashed.
+func keyOf(filter string, level int) (key uint64, ok bool) {
 	if text, ok := strings.CutPrefix(filter, hashPrefix); ok {
-		hash, err := strconv.ParseUint(text, 16, 64)
-		return hash &^ slotMask, err == nil
+		key, err := strconv.ParseUint(text, 16, 64)
+		return key, err == nil
 	}
-	if isShared(filter) || level < partitionLevel || strings.ContainsAny(filter, "+#") {
+	if level < partitionLevel || isShared(filter) {
 		return 0, false
 	}
-	return routeHash(filter), true
+	s, ok := shapeOf(filter)
+	if !ok || s != 0 && level < fleetLevel {
+		return 0, false
+	}
+	return routeHash(filter) | uint64(s), true
 }
 
 func (r *routes) setLocked(to destination) *routeSet {
@@ -127,10 +135,14 @@ func (r *routes) add(filter string, to destination) {
 }
 
 func (r *routes) addLocked(filter string, set *routeSet) {
-	if hash, ok := hashOf(filter, r.view.level); ok {
-		r.exact.add(hash, set)
-		return
+	if key, ok := keyOf(filter, r.view.level); ok {
+		r.hashed.add(key, set)
+	} else {
+		r.addNamedLocked(filter, set)
 	}
+}
+
+func (r *routes) addNamedLocked(filter string, set *routeSet) {
 	if set.named == nil {
 		set.named = make(map[string]bool)
 	}
@@ -142,8 +154,8 @@ func (r *routes) remove(filter string, to destination) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	set := r.setLocked(to)
-	if hash, ok := hashOf(filter, r.view.level); ok {
-		r.exact.remove(hash, set)
+	if key, ok := keyOf(filter, r.view.level); ok {
+		r.hashed.remove(key, set)
 		return
 	}
 	delete(set.named, filter)
@@ -195,10 +207,15 @@ func (r *routes) replace(to destination, filters []string) {
 func (r *routes) replaceLocked(set *routeSet, filters []string) {
 	old := set.named
 	set.named = nil
-	r.exact.clear(set)
+	keys := make([]uint64, 0, len(filters))
 	for _, filter := range filters {
-		r.addLocked(filter, set)
+		if key, ok := keyOf(filter, r.view.level); ok {
+			keys = append(keys, key)
+		} else {
+			r.addNamedLocked(filter, set)
+		}
 	}
+	r.hashed.replace(keys, set)
 	for filter := range old {
 		if !set.named[filter] {
 			r.index.Unsubscribe(filter, set)
@@ -220,35 +237,29 @@ func (r *routes) merge(shard byte, filters []string) {
 	defer r.mu.Unlock()
 	set := &r.shards[shard]
 	for _, filter := range filters {
-		hash, hashed := hashOf(filter, r.view.level)
-		if !set.named[filter] && (!hashed || !r.exact.has(hash, set)) {
+		key, hashed := keyOf(filter, r.view.level)
+		if !set.named[filter] && (!hashed || !set.hashed.has(key)) {
 			r.addLocked(filter, set)
 		}
 	}
 }
 
-// recordsOf returns the routes to some shards, in the form that replace takes. It reads all hashed
-// routes, but only once.
+// recordsOf returns the routes to some shards, in the form that replace takes.
 func (r *routes) recordsOf(shards store.ShardSet) Records {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	all, hashed := make(Records), 0
+	all := make(Records)
 	for shard := range shards.All {
-		all[shard] = slices.Sorted(maps.Keys(r.shards[shard].named))
-		hashed += r.shards[shard].hashed
-	}
-	if hashed == 0 {
-		return all
-	}
-	for set, hash := range r.exact.all {
-		if set.isShard() && shards.Has(set.shard) {
-			all[set.shard] = append(all[set.shard], hashPrefix+strconv.FormatUint(hash, 16))
+		filters := slices.Sorted(maps.Keys(r.shards[shard].named))
+		for _, key := range r.shards[shard].hashed.list() {
+			filters = append(filters, hashPrefix+strconv.FormatUint(key, 16))
 		}
+		all[shard] = filters
 	}
 	return all
 }
 
-// rehash moves the filters without wildcards out of the index, once the level allows that.
+// rehash moves the filters out of the index that a new level allows to be hashed.
 func (r *routes) rehash() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -262,10 +273,10 @@ func (r *routes) rehash() {
 
 func (r *routes) rehashLocked(set *routeSet) {
 	for filter := range set.named {
-		if hash, ok := hashOf(filter, r.view.level); ok {
+		if key, ok := keyOf(filter, r.view.level); ok {
 			delete(set.named, filter)
 			r.index.Unsubscribe(filter, set)
-			r.exact.add(hash, set)
+			r.hashed.add(key, set)
 		}
 	}
 }
@@ -282,9 +293,7 @@ func (r *routes) matchLocked(
 	for _, s := range m.Subs {
 		found(s.Key.destination)
 	}
-	for set := range r.exact.match(name) {
-		found(set.destination)
-	}
+	r.hashed.match(name, found)
 	for _, g := range m.Groups {
 		group(g)
 	}
