@@ -15,8 +15,8 @@ import (
 // The steps that also involve wills are in takeover.go.
 type claims struct {
 	guard
-	local   map[string]*localClaim // These are of the clients that connect here, by store.Key.
-	holders map[string]holder      // These are of all clients in the shards of this node.
+	local   byShard[*localClaim] // These are of the clients that connect here.
+	holders byShard[holder]      // These are of all clients in the shards of this node.
 	// clients has the connections of stored sessions, and those that were granted while some wills
 	// were unknown. Only the shards of this node have a register.
 	clients [store.Shards]*register
@@ -44,11 +44,31 @@ type holder struct {
 	pending      bool // The claim is not granted yet.
 }
 
-func newClaims(v *view) *claims {
-	return &claims{
-		guard: guard{view: v}, local: make(map[string]*localClaim), holders: map[string]holder{},
+// byShard is a map by store.Key. A failover reads only its parts for the shards that move.
+type byShard[V any] [store.Shards]map[string]V
+
+// of returns the part that may have a key. It may be nil.
+func (m *byShard[V]) of(key string) map[string]V { return m[store.ShardOf(key)] }
+
+func (m *byShard[V]) set(key string, value V) {
+	shard := store.ShardOf(key)
+	if m[shard] == nil {
+		m[shard] = make(map[string]V)
+	}
+	m[shard][key] = value
+}
+
+func (m *byShard[V]) keys(yield func(string) bool) {
+	for _, part := range m {
+		for key := range part {
+			if !yield(key) {
+				return
+			}
+		}
 	}
 }
+
+func newClaims(v *view) *claims { return &claims{guard: guard{view: v}} }
 
 // Holds implements broker.Cluster.
 func (n *Node) Holds(key string, claim uint64) (holds bool) {
@@ -74,7 +94,7 @@ func (c *localClaim) grant() {
 
 // find returns a claim of this node, or nil if it has ended or a later one has replaced it.
 func (cs *claims) find(key string, number uint64) *localClaim {
-	if c := cs.local[key]; c != nil && c.number == number {
+	if c := cs.local.of(key)[key]; c != nil && c.number == number {
 		return c
 	}
 	return nil
@@ -82,7 +102,7 @@ func (cs *claims) find(key string, number uint64) *localClaim {
 
 // begin makes a claim, and sends it. It reports whether that replaces another one of this node.
 func (cs *claims) begin(key string, number uint64, stored bool) (c *localClaim, replaces bool) {
-	old := cs.local[key]
+	old := cs.local.of(key)[key]
 	if old != nil {
 		old.grant() // It need not wait any more.
 	}
@@ -90,14 +110,14 @@ func (cs *claims) begin(key string, number uint64, stored bool) (c *localClaim, 
 		number: number, stored: stored, began: time.Now(),
 		granted: make(chan struct{}), ownerChanged: make(chan struct{}, 1),
 	}
-	cs.local[key] = c
+	cs.local.set(key, c)
 	cs.request(key, c)
 	return c, old != nil
 }
 
 // request sends a claim that is still open to the owner of the client's shard, if there is one.
 func (cs *claims) request(key string, c *localClaim) {
-	if cs.local[key] == c && !c.isGranted {
+	if cs.local.of(key)[key] == c && !c.isGranted {
 		cs.sendToOwner(frameClaim, key, c.number, c.stored)
 	}
 }
@@ -118,7 +138,7 @@ func (cs *claims) reopen(key string, number uint64) *localClaim {
 }
 
 func (cs *claims) release(key string, number uint64) {
-	delete(cs.local, key)
+	delete(cs.local.of(key), key)
 	cs.sendToOwner(frameRelease, key, number, false)
 }
 
@@ -135,13 +155,13 @@ func (cs *claims) register(key string, h holder) bool {
 	if !h.stored && cs.view.hasStaleOwners() { // The store checks this for stored sessions.
 		return false // The sender retries.
 	}
-	previous, ok := cs.holders[key]
+	previous, ok := cs.holders.of(key)[key]
 	elsewhere := ok && previous.node != h.node
 	if elsewhere && cs.precedes(h, previous) && previous.number-h.number > clockError {
 		cs.evictHolder(key, h, true) // The claim has waited for a link.
 		return false
 	}
-	cs.holders[key] = h
+	cs.holders.set(key, h)
 	if elsewhere {
 		cs.evictHolder(key, previous, h.stored)
 	}
@@ -150,13 +170,13 @@ func (cs *claims) register(key string, h holder) bool {
 
 // isHolder reports whether a claim is still the latest one that the owner knows.
 func (cs *claims) isHolder(key string, h holder) bool {
-	latest := cs.holders[key]
+	latest := cs.holders.of(key)[key]
 	return latest.node == h.node && latest.number == h.number
 }
 
 // granted returns the connection of a client that may have its CONNACK, if the owner knows of one.
 func (cs *claims) granted(key string) (h holder, ok bool) {
-	h, ok = cs.holders[key]
+	h, ok = cs.holders.of(key)[key]
 	return h, ok && !h.pending
 }
 
@@ -167,7 +187,7 @@ func (cs *claims) grant(key string, h holder) bool {
 		return false
 	}
 	h.pending = false
-	cs.holders[key] = h
+	cs.holders.set(key, h)
 	cs.view.send(h.node, claimFrame(frameGrant, key, h.number, h.stored))
 	return true
 }
@@ -214,11 +234,11 @@ func (cs *claims) evict(key string, stored bool) {
 
 // evictEarlier ends the connections of a client from before a claim.
 func (cs *claims) evictEarlier(key string, claim uint64) {
-	if h, ok := cs.holders[key]; ok && cs.isOrdered(h.stored) && h.number < claim {
-		delete(cs.holders, key)
+	if h, ok := cs.holders.of(key)[key]; ok && cs.isOrdered(h.stored) && h.number < claim {
+		delete(cs.holders.of(key), key)
 		cs.evictHolder(key, h, true)
 	}
-	if c := cs.local[key]; c != nil && cs.isOrdered(c.stored) && c.number < claim {
+	if c := cs.local.of(key)[key]; c != nil && cs.isOrdered(c.stored) && c.number < claim {
 		cs.release(key, c.number)
 		c.grant()
 		cs.evict(key, true)
@@ -227,14 +247,14 @@ func (cs *claims) evictEarlier(key string, claim uint64) {
 
 func (cs *claims) learnRelease(key string, h holder) {
 	if cs.isHolder(key, h) {
-		delete(cs.holders, key)
+		delete(cs.holders.of(key), key)
 	}
 }
 
 // learnEvict ends the connection of a client that is somewhere else now.
 func (cs *claims) learnEvict(key string, number uint64, stored bool) {
 	if c := cs.find(key, number); c != nil {
-		delete(cs.local, key)
+		delete(cs.local.of(key), key)
 		c.grant()
 		cs.evict(key, stored)
 	}
@@ -258,12 +278,12 @@ func (cs *claims) learnHave(key string, h holder) {
 	if !cs.view.owns(store.ShardOf(key)) {
 		return
 	}
-	switch previous, ok := cs.holders[key]; {
+	switch previous, ok := cs.holders.of(key)[key]; {
 	case !ok:
-		cs.holders[key] = h
+		cs.holders.set(key, h)
 	case previous.node == h.node:
 	case cs.precedes(previous, h):
-		cs.holders[key] = h
+		cs.holders.set(key, h)
 		cs.evictHolder(key, previous, true)
 	default:
 		cs.evictHolder(key, h, previous.stored)
@@ -272,10 +292,7 @@ func (cs *claims) learnHave(key string, h holder) {
 
 // repeat sends the new owner of a shard the claims of this node.
 func (cs *claims) repeat(shard byte) {
-	for key, c := range cs.local {
-		if store.ShardOf(key) != shard {
-			continue
-		}
+	for key, c := range cs.local[shard] {
 		if c.isGranted {
 			cs.sendToOwner(frameHave, key, c.number, c.stored)
 			continue
@@ -288,11 +305,9 @@ func (cs *claims) repeat(shard byte) {
 }
 
 func (cs *claims) linkDown(node uint64) {
-	maps.DeleteFunc(cs.holders, func(_ string, h holder) bool { return h.node == node })
+	for _, holders := range &cs.holders {
+		maps.DeleteFunc(holders, func(_ string, h holder) bool { return h.node == node })
+	}
 }
 
-func (cs *claims) dropHolders(shard byte) {
-	maps.DeleteFunc(cs.holders, func(key string, _ holder) bool {
-		return store.ShardOf(key) == shard
-	})
-}
+func (cs *claims) dropHolders(shard byte) { cs.holders[shard] = nil }

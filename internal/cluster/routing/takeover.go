@@ -97,8 +97,8 @@ func (t *takeover) isOutdated(key string, number uint64) bool {
 	if t.view.level < numbersLevel {
 		return false
 	}
-	latest := max(t.wills.latestAccepted(key), t.claims.holders[key].number)
-	if c := t.claims.local[key]; c != nil {
+	latest := max(t.wills.latestAccepted(key), t.claims.holders.of(key)[key].number)
+	if c := t.claims.local.of(key)[key]; c != nil {
 		latest = max(latest, c.number)
 	}
 	for w := t.wills.byKey[key]; w != nil; w = w.next {
@@ -287,7 +287,7 @@ func (t *takeover) replaceEarlier(key string, claim uint64) {
 // learnRecent calls replaceEarlier for the recent clients of another node.
 func (t *takeover) learnRecent(claims map[uint64]uint64) {
 	for _, keys := range []iter.Seq[string]{
-		maps.Keys(t.wills.byKey), maps.Keys(t.claims.holders), maps.Keys(t.claims.local),
+		maps.Keys(t.wills.byKey), t.claims.holders.keys, t.claims.local.keys,
 	} {
 		for key := range keys {
 			if claim, ok := claims[digest(key)]; ok {
