@@ -17,7 +17,21 @@ type announcements struct {
 
 	open  []*announcement // They are sorted by number.
 	polls []poll          // No quorum has answered these.
+
+	asks, asksForAll roundQueue // These are for frameAsk and for frameAskAll.
 }
+
+// roundQueue lets the callers of announce share the rounds of one kind. A round costs every node a
+// frame and an answer, so in a storm there must be fewer of them than devices.
+type roundQueue struct {
+	latest  *announcement     // It is nil once that round has ended.
+	began   time.Time         // This is when the latest round began.
+	waiting []func(votes int) // These get the next round, for which a timer runs.
+}
+
+// roundGap is the least time between two rounds of one kind, unless the first has ended before
+// anybody needs the second.
+const roundGap = 2 * time.Millisecond
 
 // announcement is one such round.
 type announcement struct {
@@ -85,10 +99,40 @@ func (as *announcements) repeatPolls(now time.Time) {
 	})
 }
 
-// announce sends a frameAsk or frameAskAll, and calls done when all nodes have answered. The caller
-// holds no lock.
+// announce sends a frameAsk or frameAskAll, at once or within roundGap, and calls done when all
+// nodes have answered. The caller holds no lock.
 func (as *announcements) announce(kind byte, done func(votes int)) {
-	as.do(func() { as.begin(&announcement{kind: kind, done: done}) })
+	as.do(func() {
+		q := as.queueOf(kind)
+		q.waiting = append(q.waiting, done)
+		switch wait := roundGap - time.Since(q.began); {
+		case len(q.waiting) > 1:
+		case q.latest == nil || wait <= 0:
+			as.beginShared(kind)
+		default:
+			time.AfterFunc(wait, func() { as.do(func() { as.beginShared(kind) }) })
+		}
+	})
+}
+
+func (as *announcements) queueOf(kind byte) *roundQueue {
+	if kind == frameAskAll {
+		return &as.asksForAll
+	}
+	return &as.asks
+}
+
+// beginShared begins one round for all who wait for its kind.
+func (as *announcements) beginShared(kind byte) {
+	q := as.queueOf(kind)
+	waiting := q.waiting
+	a := &announcement{kind: kind, done: func(votes int) {
+		for _, done := range waiting {
+			done(votes)
+		}
+	}}
+	*q = roundQueue{latest: a, began: time.Now()}
+	as.begin(a)
 }
 
 // askLinked calls done when the other nodes with a link have handled what was sent so far.
@@ -172,6 +216,9 @@ func (as *announcements) tryToEnd(a *announcement, now time.Time) bool {
 	uninformed := a.aheadOfFeeds || as.view.lacksLinks() && !a.linkedOnly
 	if len(a.missing) > 0 || uninformed && now.Before(as.view.graceEnds) {
 		return false
+	}
+	if q := as.queueOf(a.kind); q.latest == a {
+		q.latest = nil
 	}
 	as.afterUnlock(func() { a.done(a.votes) })
 	return true
