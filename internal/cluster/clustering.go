@@ -360,6 +360,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 	p.node = routing.New(p.b, routing.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
 		Kept: kept, Keep: p.keepOwnerless, Superseded: p.replica.Supersede, Serves: p.serves,
+		Replicas: p.replica.Shards,
 	})
 	p.node.SetRetainedCache(p.cfg.Cluster.RetainedCache)
 	o.ID, o.Node, o.Number = p.id.Machine, p.node.Node(), p.id.Cluster

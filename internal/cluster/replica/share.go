@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3"
+
+	"github.com/uniomq/unio/store"
 )
 
 // share is this node's part of the groups. The Raft loop publishes it at each tick, so that it can
@@ -13,6 +15,8 @@ type share struct {
 	leads, copies, moving int
 	copying               bool
 	criticalZones         []string
+	shards                store.ShardSet
+	replicas              int
 }
 
 // Leads returns how many groups this node serves. A stalled node serves none, even while it is
@@ -42,9 +46,22 @@ func (r *Replica) Copying() bool { return r.share.Load().copying }
 // CriticalZones returns the zones whose loss would cost a group that this node leads its quorum.
 func (r *Replica) CriticalZones() []string { return r.share.Load().criticalZones }
 
+// Shards returns the shards of which this node is or should be a replica, and how many replicas a
+// shard should have.
+func (r *Replica) Shards() (here store.ShardSet, replicas int) {
+	s := r.share.Load()
+	return s.shards, s.replicas
+}
+
 func (r *Replica) publishShare() {
 	s := share{copies: r.countCopies(), copying: r.isCopying(), criticalZones: r.criticalZones()}
 	for _, g := range r.groups[:Groups] {
+		s.replicas = max(s.replicas, len(r.wanted(g)))
+		if g.has(r.o.ID) && !g.left || slices.Contains(r.wanted(g), r.o.ID) {
+			for _, shard := range g.shards() {
+				s.shards.Add(shard)
+			}
+		}
 		if g.leaseTerm == 0 {
 			continue
 		}

@@ -231,7 +231,7 @@ func (c *coordinator) loseShard(shard byte) {
 }
 
 // learnFeed handles the feed of a shard from its owner.
-func (c *coordinator) learnFeed(from uint64, f *shardFeed) {
+func (c *coordinator) learnFeed(from uint64, f *shardFeed, filters *preparedFilters) {
 	s := c.view.shards[f.shard]
 	if f.epoch < s.epoch || f.epoch == s.epoch && s.owner != from && s.owner != 0 {
 		return // It is from an earlier owner.
@@ -240,7 +240,7 @@ func (c *coordinator) learnFeed(from uint64, f *shardFeed) {
 		c.reportSuperseded(f.shard, f.epoch)
 	}
 	c.markFed(f.shard, from, f.epoch)
-	c.routes.replace(destination{shard: f.shard}, f.filters)
+	c.routes.replacePrepared(destination{shard: f.shard}, filters)
 	c.feeds.learnRetainedOf(f)
 	c.outbound.dropUnwanted(f.shard)
 	c.resumeShard(f.shard)
@@ -257,8 +257,8 @@ func (c *coordinator) learnLost(from uint64, shard byte, epoch uint64) {
 }
 
 // learnLive handles the filters of the clean sessions of another node.
-func (c *coordinator) learnLive(from uint64, filters []string) {
-	c.routes.replace(nodeDestination(from), filters)
+func (c *coordinator) learnLive(from uint64, filters *preparedFilters) {
+	c.routes.replacePrepared(nodeDestination(from), filters)
 	c.view.peers[from].fed = true
 	c.outbound.dropUnwantedByNode(from)
 }

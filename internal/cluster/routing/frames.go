@@ -66,6 +66,13 @@ const (
 	framePing    = 'i' // The receiver answers with framePong: see pulse.go.
 	framePong    = 'o' // It has two dates, and whether the sender is busy.
 	frameLeftOut = 'l' // It has the nodes that the sender leaves out: see leftout.go.
+
+	// of wills, from level 6 on: see keepers.go
+	frameReplicaOf = 'E' // It has the shards of which the sender is a replica.
+	frameShardPart = 'H' // It has a shardPart.
+	frameKeep      = 'G' // It has the shards of the sender's willSet that the receiver must keep.
+	frameKept      = 'j' // It answers frameKeep.
+	framePositions = 'v' // It has shardPositions, and replaces framePosition in a broadcast.
 )
 
 // shardFeed is what the owner of a shard tells all others.

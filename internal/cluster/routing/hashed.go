@@ -64,10 +64,9 @@ func (x *hashedRoutes) remove(key uint64, to *routeSet) {
 	}
 }
 
-// replace replaces the routes to a destination, and sorts keys. It changes only what differs, which
+// replace replaces the routes to a destination. keys is sorted. It changes only what differs, which
 // after a failover is next to nothing.
 func (x *hashedRoutes) replace(keys []uint64, to *routeSet) {
-	slices.Sort(keys)
 	old := to.hashed.list()
 	for len(old) > 0 || len(keys) > 0 {
 		switch {

@@ -124,8 +124,9 @@ func BenchmarkFeed(b *testing.B) {
 				}
 			}
 			size := liveBytes() - before
+			prepared := prepareFilters(feed, fleetLevel)
 			for b.Loop() {
-				n.routes.replace(destination{shard: 0}, feed)
+				n.routes.replacePrepared(destination{shard: 0}, prepared)
 			}
 			b.ReportMetric(size/float64(devices), "B/device")
 		})

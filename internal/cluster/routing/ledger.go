@@ -245,7 +245,8 @@ func (t *ledgerTx) prune(l *ledger) {
 	ws := t.wills
 	l.entries = slices.DeleteFunc(l.entries, func(e *entry) bool {
 		set := ws.sets[e.origin]
-		current := set != nil && ws.view.links[e.origin] && set.source == set.origin
+		current := set != nil && ws.view.links[e.origin] && set.source == set.origin &&
+			set.held.Has(t.shard)
 		maps.DeleteFunc(e.numbers, func(number uint64, since time.Time) bool {
 			return number <= e.upTo || current && number <= set.highest &&
 				set.shards[t.shard].wills[number] == nil &&

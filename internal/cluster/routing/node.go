@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	wall "github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/store"
 )
 
 // A Mesh carries frames between nodes. A node has another number after each start.
@@ -40,6 +41,9 @@ type Options struct {
 	// Serves reports false while the node is without quorum, stalled or removed. Each tick calls
 	// it without a lock, once the node has linked with itself. It must not wait, and it may be nil.
 	Serves func() bool
+	// Replicas returns the shards of which this node is or should be a replica, and how many
+	// replicas a shard should have. It must not wait. If it is nil, all nodes have all shards.
+	Replicas func() (here store.ShardSet, count int)
 }
 
 // Node is one broker of a cluster.
@@ -87,7 +91,7 @@ func newNode(id uint64, b *broker.Broker, o Options) *Node {
 	p.records = newRecords(v, p.routes, o)
 	p.announcements = newAnnouncements(v, p.feeds)
 	p.outbound = newOutbound(v, p.routes, p.records, p.gaps)
-	p.wills = newWills(v, p.claims, p.outbound, p.announcements)
+	p.wills = newWills(v, p.claims, p.outbound, p.announcements, o)
 	p.inbound = newInbound(v, p.feeds, p.announcements, p.wills)
 	p.takeover = &takeover{view: v, claims: p.claims, wills: p.wills}
 	n := &Node{parts: p, coordinator: newCoordinator(p, o)}

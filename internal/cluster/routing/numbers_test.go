@@ -122,23 +122,31 @@ func TestARoundTripCountsOnlyIfItLasts(t *testing.T) {
 	}
 }
 
-func TestTheNumberOfAStoredSessionIsStoredBeforeAnyLinkIsMissing(t *testing.T) {
-	for stored, want := range map[bool]uint64{true: 6, false: 0} {
-		n := ownerOfClient()
+func TestWithAllLinksOnlySomeNumbersAreStored(t *testing.T) {
+	for _, c := range []struct {
+		isStored, keepsWills bool
+		want                 uint64
+	}{{true, true, 6}, {false, true, 0}, {false, false, 6}} {
+		n, shard := ownerOfClient(), store.ShardOf("dev")
 		if err := n.view.broker.Start(broker.Options{}); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = n.view.broker.Shutdown(context.Background()) })
-		clients := newRegister(store.ShardOf("dev"), ofClients)
-		n.claims.clients[clients.shard] = clients
-		n.takeover.do(func() {
-			if n.wills.mayLackWills() {
-				t.Error("a link is missing")
+		for origin := range n.wills.replicas {
+			if c.keepsWills {
+				receive(t, n, origin, (&shardPart{origin: origin, shard: shard, last: true}).frame())
 			}
-			n.takeover.remember("dev", holder{node: 2, number: 6, stored: stored})
+		}
+		clients := newRegister(shard, ofClients)
+		n.claims.clients[shard] = clients
+		n.takeover.do(func() {
+			if n.wills.mayLackWills(shard) == c.keepsWills {
+				t.Errorf("%+v: it may lack wills: %v", c, c.keepsWills)
+			}
+			n.takeover.remember("dev", holder{node: 2, number: 6, stored: c.isStored})
 		})
-		if got := clients.stampOf(digest("dev")); got != want {
-			t.Errorf("stored is %t: the register has %d, want %d", stored, got, want)
+		if got := clients.stampOf(digest("dev")); got != c.want {
+			t.Errorf("%+v: the register has %d", c, got)
 		}
 	}
 }

@@ -88,6 +88,8 @@ func (r receiver) receive(frame []byte) error {
 		h = r.decodeClaim(kind, d)
 	case frameWills, frameCopied, frameDiscard, framePosition, framePublish, frameEntry, frameTime:
 		h = handler{r.wills.do, r.decodeWills(kind, d)}
+	case frameReplicaOf, frameShardPart, frameKeep, frameKept, framePositions:
+		h = handler{r.wills.do, r.decodeKeepers(kind, d)}
 	case framePing:
 		h = handler{r.pulse.do, func() { r.pulse.learnPing(r.from) }}
 	case framePong:
@@ -123,12 +125,13 @@ func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
 	switch kind {
 	case frameShard, framePartition:
 		feed := readShard(kind, d)
-		return func() { r.coordinator.learnFeed(r.from, feed) }
+		filters := r.prepare(feed.filters)
+		return func() { r.coordinator.learnFeed(r.from, feed, filters) }
 	case frameLost:
 		shard, epoch := d.Byte(), d.Uint()
 		return func() { r.coordinator.learnLost(r.from, shard, epoch) }
 	case frameLive:
-		filters := readFilters(d)
+		filters := r.prepare(readFilters(d))
 		return func() { r.coordinator.learnLive(r.from, filters) }
 	case frameListeners:
 		listeners := readListeners(d)
@@ -149,6 +152,12 @@ func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
 			r.coordinator.updateRecords()
 		}
 	}
+}
+
+func (r receiver) prepare(filters []string) *preparedFilters {
+	var level int
+	r.view.read(func() { level = r.view.level })
+	return prepareFilters(filters, level)
 }
 
 func (r receiver) decodeFeedChange(kind byte, stamp uint64, d *wire.Decoder) handler {
@@ -271,5 +280,24 @@ func (r receiver) decodeWills(kind byte, d *wire.Decoder) func() {
 	default: // It is frameTime.
 		now := d.Uint()
 		return func() { r.view.learnTime(now) }
+	}
+}
+
+func (r receiver) decodeKeepers(kind byte, d *wire.Decoder) func() {
+	switch kind {
+	case frameReplicaOf:
+		shards := d.Shards()
+		return func() { r.wills.learnReplicaOf(r.from, shards) }
+	case frameShardPart:
+		p := readShardPart(d)
+		return func() { r.wills.learnShardPart(r.from, p) }
+	case frameKeep:
+		shards := d.Shards()
+		return func() { r.wills.learnKeep(r.from, shards) }
+	case frameKept:
+		return func() { r.wills.learnKept(r.from) }
+	default: // It is framePositions.
+		positions := readPositions(d)
+		return func() { r.wills.learnPositions(r.from, positions) }
 	}
 }

@@ -197,25 +197,49 @@ func (r *routes) removeOwn(filter string, to destination) {
 	}
 }
 
+// preparedFilters are filters in the form that routes keeps. For a large shard, that takes most of
+// the time of a feed, and it needs no lock.
+type preparedFilters struct {
+	all   []string
+	level int // They were prepared for this level.
+	named []string
+	keys  []uint64 // They are sorted.
+}
+
+func prepareFilters(all []string, level int) *preparedFilters {
+	p := &preparedFilters{all: all, level: level, keys: make([]uint64, 0, len(all))}
+	for _, filter := range all {
+		if key, ok := keyOf(filter, level); ok {
+			p.keys = append(p.keys, key)
+		} else {
+			p.named = append(p.named, filter)
+		}
+	}
+	slices.Sort(p.keys)
+	return p
+}
+
 // replace replaces the routes to a destination.
 func (r *routes) replace(to destination, filters []string) {
+	r.replacePrepared(to, prepareFilters(filters, r.view.level))
+}
+
+func (r *routes) replacePrepared(to destination, filters *preparedFilters) {
+	if filters.level != r.view.level {
+		filters = prepareFilters(filters.all, r.view.level)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.replaceLocked(r.setLocked(to), filters)
 }
 
-func (r *routes) replaceLocked(set *routeSet, filters []string) {
+func (r *routes) replaceLocked(set *routeSet, filters *preparedFilters) {
+	r.hashed.replace(filters.keys, set)
 	old := set.named
 	set.named = nil
-	keys := make([]uint64, 0, len(filters))
-	for _, filter := range filters {
-		if key, ok := keyOf(filter, r.view.level); ok {
-			keys = append(keys, key)
-		} else {
-			r.addNamedLocked(filter, set)
-		}
+	for _, filter := range filters.named {
+		r.addNamedLocked(filter, set)
 	}
-	r.hashed.replace(keys, set)
 	for filter := range old {
 		if !set.named[filter] {
 			r.index.Unsubscribe(filter, set)
@@ -226,7 +250,7 @@ func (r *routes) replaceLocked(set *routeSet, filters []string) {
 func (r *routes) removeNode(node uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.replaceLocked(r.setLocked(nodeDestination(node)), nil)
+	r.replaceLocked(r.setLocked(nodeDestination(node)), new(preparedFilters))
 	delete(r.nodes, node)
 	delete(r.absent, node)
 }

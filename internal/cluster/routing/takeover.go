@@ -143,7 +143,7 @@ func (t *takeover) remember(key string, h holder) {
 // that this one has not heard from. It always stores that of a stored session, which an earlier
 // CONNECT with Clean Start would delete: that may wait in a node that is not known to be paused.
 func (t *takeover) keepIfNeeded(key string, h holder) {
-	if t.view.level >= numbersLevel && (h.stored || t.wills.mayLackWills()) {
+	if t.view.level >= numbersLevel && (h.stored || t.wills.mayLackWills(store.ShardOf(key))) {
 		t.claims.keep(key, h.number)
 	}
 }

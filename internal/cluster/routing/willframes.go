@@ -67,6 +67,49 @@ func (p *part) frame() []byte {
 	return appendWills(appendBool(appendBool(b, p.first), p.last), p.wills)
 }
 
+// shardPart has some wills of one shard of a set. The parts of a shard follow each other at once.
+type shardPart struct {
+	version
+	origin uint64
+	shard  byte
+	last   bool
+	wills  []*will
+}
+
+func (p *shardPart) frame() []byte {
+	b := appendNumbers([]byte{frameShardPart, p.shard}, p.origin, p.position, p.highest)
+	return appendWills(appendBool(b, p.last), p.wills)
+}
+
+func readShardPart(d *wire.Decoder) *shardPart {
+	return &shardPart{
+		shard: d.Byte(), origin: d.Uint(), version: version{position: d.Uint(), highest: d.Uint()},
+		last: d.Byte() != 0, wills: readWills(d),
+	}
+}
+
+// shardPositions has the position of each shard in a copy of a set, or 0.
+type shardPositions struct {
+	origin    uint64
+	positions [store.Shards]uint64
+}
+
+func (p *shardPositions) frame() []byte {
+	return appendNumbers(numberFrame(framePositions, p.origin), p.positions[:]...)
+}
+
+func readPositions(d *wire.Decoder) *shardPositions {
+	p := &shardPositions{origin: d.Uint()}
+	for i := range p.positions {
+		p.positions[i] = d.Uint()
+	}
+	return p
+}
+
+func shardsFrame(kind byte, shards *store.ShardSet) []byte {
+	return wire.AppendShards([]byte{kind}, shards)
+}
+
 func copiedFrame(origin, highest uint64, last bool) []byte {
 	return appendBool(appendNumbers([]byte{frameCopied}, origin, highest), last)
 }

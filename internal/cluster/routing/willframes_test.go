@@ -22,6 +22,9 @@ func willFrames(m *store.Message) [][]byte {
 		recentFrame(map[uint64]uint64{digest("dev"): 1000}),
 		replacedFrame(5, "dev"), numberFrame(frameTime, 300),
 		stamped(300, numberFrame(frameAsk, 300)),
+		(&shardPart{origin: 9, shard: 7, version: version{400, 301}, last: true, wills: all}).frame(),
+		(&shardPositions{origin: 9, positions: [store.Shards]uint64{7: 400}}).frame(),
+		shardsFrame(frameKeep, &store.ShardSet{1, 2}),
 	}
 }
 

@@ -12,12 +12,12 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// The will of a clean session is in the memory of all nodes (willsets.go). The owner of the
-// client's shard publishes it, through the outbox, and notes that in the same transaction
-// (ledger.go). So it does not matter how many nodes ask for it, and how often:
+// The will of a clean session is in the memory of several nodes (willsets.go, keepers.go). The
+// owner of the client's shard publishes it, through the outbox, and notes that in the same
+// transaction (ledger.go). So it does not matter how many nodes ask for it, and how often:
 //
 //   - the node of the client, when the connection has ended;
-//   - all others, when that node is lost.
+//   - the others that have it, when that node is lost.
 //
 // A later connection of the client waits for the will. If that takes too long, the owner notes the
 // will without publishing it. See ADR 83.
@@ -39,6 +39,10 @@ type wills struct {
 	uncopied map[uint64]*will        // The clients of these own wills wait for CONNACK.
 	ledgers  ledgers
 	recent   recent
+
+	replicasHere func() (store.ShardSet, int) // This is Options.Replicas.
+	placement    placement                    // This is what it has said last.
+	mustChoose   bool                         // The keepers may have to change.
 
 	ended      []*will           // These own wills may still overtake their clients' messages.
 	announcing bool              // An announcement is open for some that were in ended.
@@ -79,14 +83,14 @@ var errTooManyWills = errors.New("too many wills are queued for the other nodes"
 var errWillPublished = fmt.Errorf("this node was cut off from its cluster, which treated the "+
 	"connection as lost: %w", mqtt.ServerBusy)
 
-func newWills(v *view, cs *claims, o *outbound, as *announcements) *wills {
-	own := &willSet{origin: v.id, source: v.id}
+func newWills(v *view, cs *claims, o *outbound, as *announcements, options Options) *wills {
+	own := &willSet{origin: v.id, source: v.id, held: store.AllShards}
 	ws := &wills{
 		guard: guard{view: v}, claims: cs, outbound: o, announcements: as,
 		own: own, sets: map[uint64]*willSet{v.id: own}, byKey: make(map[string]*will),
 		replicas: make(map[uint64]*willReplica), uncopied: make(map[uint64]*will),
 		publishing: make(map[string]int), changed: make(map[string]chan struct{}),
-		lastIsolated: time.Now(), lastUnlinked: time.Now(),
+		lastIsolated: time.Now(), lastUnlinked: time.Now(), replicasHere: options.Replicas,
 	}
 	ws.ledgers.wills = ws
 	return ws
@@ -282,9 +286,10 @@ func (ws *wills) latestAccepted(key string) uint64 {
 	return latest
 }
 
-// mayLackWills reports whether some node may have wills of which this one has no copy.
-func (ws *wills) mayLackWills() bool {
-	return ws.view.lacksLinks() || time.Since(ws.lastUnlinked) < ws.view.timeouts.lost
+// mayLackWills reports whether some node may have wills of a shard of which this one has no copy.
+func (ws *wills) mayLackWills(shard byte) bool {
+	return ws.view.lacksLinks() || time.Since(ws.lastUnlinked) < ws.view.timeouts.lost ||
+		!ws.keepsAll(shard)
 }
 
 // isOvertaken reports whether a Parcel has a will whose client is known to have connected again.
@@ -368,6 +373,7 @@ func (ws *wills) tick(now time.Time) {
 	for to, r := range ws.replicas {
 		ws.beginCopies(to, r)
 	}
+	ws.tendKeepers()
 	ws.submitEnded(now)
 	for _, s := range ws.sets {
 		if s == ws.own || ws.isLost(s, now) {
@@ -380,12 +386,14 @@ func (ws *wills) tick(now time.Time) {
 func (ws *wills) linkUp(to uint64) {
 	ws.replicas[to] = new(willReplica)
 	ws.beginCopies(to, ws.replicas[to])
+	ws.tendKeepers()
 }
 
 func (ws *wills) linkDown(to uint64, now time.Time) {
 	delete(ws.replicas, to)
+	ws.mustChoose = true
 	if s := ws.sets[to]; s != nil {
-		s.lastHeard = now
+		s.lastHeard, s.source = now, 0
 	}
 	for id := range ws.changed {
 		ws.wake(id)
@@ -394,6 +402,7 @@ func (ws *wills) linkDown(to uint64, now time.Time) {
 
 // ownerChanged is called within coordinator.do when a shard has another owner, or a new link to it.
 func (ws *wills) ownerChanged(shard byte) {
+	ws.mustChoose = true
 	for _, s := range ws.sets {
 		s.shards[shard].requested = time.Time{}
 	}

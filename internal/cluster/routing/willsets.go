@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"iter"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -13,18 +12,19 @@ import (
 )
 
 // willSet has the wills of the clients of one node, its origin. The origin numbers them, and sends
-// them to all others in this order. So a copy has all wills up to a number, and one number says
-// which wills of a lost node are published.
+// them to the others in this order. So a copy has all wills of its shards up to a number, and one
+// number says which wills of a lost node are published.
 type willSet struct {
 	origin  uint64
 	highest uint64 // The set has all wills up to this number that have not ended.
 	// position is how many changes of the origin the set has. It is 0 while a copy is incomplete.
 	position      uint64
+	held          store.ShardSet // The set has these shards. Before fleetLevel, that is all.
 	shards        [store.Shards]shardWills
 	open          store.ShardSet // The owners of these shards must get a request.
 	inflightBytes int            // This is the size of the requests without an answer.
 
-	source uint64 // This node sends the copy.
+	source uint64 // This node sends the copy. It is 0 once the link of the origin has ended.
 	// lastHeard is when the origin was last linked, or another node had a later copy.
 	lastHeard time.Time
 	// lastCompared is when this node last asked the others whether they have a later copy.
@@ -39,6 +39,9 @@ type shardWills struct {
 	upTo          uint64           // The ledger has all wills up to this number.
 	requested     time.Time        // It is zero while no answer is expected.
 	inflightBytes int              // This is the size of the last request.
+
+	passedOn  version   // It is zero unless a node other than the origin has sent the shard.
+	lastHeard time.Time // This is when another node had a later copy of the shard.
 }
 
 // size returns about how many bytes a will has in a frame.
@@ -96,9 +99,20 @@ func (ws *wills) close(s *willSet) {
 
 // willReplica is a node with a link, which gets copies of the sets here.
 type willReplica struct {
-	// copying has what is not sent yet of each set. It is nil while the cluster's level is too low.
-	copying   map[uint64]*copying
-	confirmed uint64 // The node has all wills of this one up to this number.
+	keeperState
+	// copying has what is not sent yet of each set, which before fleetLevel is sent whole. It is nil
+	// while the cluster's level is too low.
+	copying map[uint64]*copying
+	// awaitsLastPart says that the node has not confirmed the last part of this node's whole set.
+	awaitsLastPart bool
+	// The node has all wills of this one up to this number, of the shards in keeperState.kept.
+	confirmed uint64
+	incoming  []*will // These are of a shard that the node is sending.
+}
+
+// has reports whether the node has confirmed a will of this one.
+func (r *willReplica) has(w *will) bool {
+	return r.confirmed >= w.number && r.kept.Has(store.ShardOf(w.key))
 }
 
 // copying is a set on its way. The next part follows when the replica has got the last one.
@@ -118,6 +132,11 @@ func (ws *wills) beginCopies(to uint64, r *willReplica) {
 	r.copying = make(map[uint64]*copying)
 	ws.view.send(to, ws.view.clock.frame())
 	ws.recent.send(ws.view, to)
+	if ws.view.level >= fleetLevel {
+		ws.copiesByShard(r)
+		return
+	}
+	r.given, r.kept, r.awaitsLastPart = store.AllShards, store.AllShards, true
 	for origin, s := range ws.sets {
 		if origin == ws.view.id || !ws.view.links[origin] {
 			r.copying[origin] = &copying{s, slices.SortedFunc(s.all(), byNumber)}
@@ -163,10 +182,11 @@ func (ws *wills) addOwn(w *will) {
 	frame := (&part{
 		origin: s.origin, last: true, position: s.position, highest: s.highest, wills: []*will{w},
 	}).frame()
+	shard := store.ShardOf(w.key)
 	for to, r := range ws.replicas {
 		if c := r.copying[ws.view.id]; c != nil {
 			c.left = append(c.left, w)
-		} else if r.copying != nil {
+		} else if r.given.Has(shard) {
 			ws.view.send(to, frame)
 		}
 	}
@@ -182,13 +202,13 @@ func (ws *wills) discard(w *will) {
 	ws.own.position++
 	frame := discardFrame(shard, w.number, ws.own.position)
 	for to, r := range ws.replicas {
-		if r.copying != nil {
+		if r.given.Has(shard) {
 			ws.view.send(to, frame)
 		}
 	}
 }
 
-// awaitCopies waits until most nodes have a will, and the owner that grants the next claim. For
+// awaitCopies waits until enough nodes have a will, and the owner that grants the next claim. For
 // that one, and without a quorum, it waits until timeouts.claim after the claim has begun. The
 // caller holds no lock.
 func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
@@ -201,7 +221,7 @@ func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
 		late := time.Since(began) >= limit
 		owner := ws.replicas[ws.view.owner(store.ShardOf(w.key))]
 		if ws.view.level < willsLevel || w.set == nil ||
-			ws.copied(w) && (late || owner == nil || owner.confirmed >= w.number) {
+			ws.copied(w) && (late || owner == nil || owner.has(w)) {
 			return true
 		}
 		ws.uncopied[w.number] = w
@@ -213,11 +233,11 @@ func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
 func (ws *wills) copied(w *will) bool {
 	copies := 0
 	for _, r := range ws.replicas {
-		if r.confirmed >= w.number {
+		if r.has(w) {
 			copies++
 		}
 	}
-	return copies >= min(ws.view.members/2, len(ws.replicas)) && ws.view.hasQuorum()
+	return copies >= ws.neededCopies(store.ShardOf(w.key)) && ws.view.hasQuorum()
 }
 
 // learnCopied notes that another node has a part of a set.
@@ -232,14 +252,19 @@ func (ws *wills) learnCopied(from, origin, highest uint64, last bool) {
 	if origin != ws.view.id {
 		return
 	}
-	if w := ws.uncopied[highest]; w != nil && highest == r.confirmed+1 {
+	if r.awaitsLastPart {
+		r.awaitsLastPart = !last
+		ws.wakeUncopied()
+	} else if w := ws.uncopied[highest]; w != nil {
 		ws.wake(w.key)
-	} else if highest > r.confirmed+1 {
-		for _, w := range ws.uncopied {
-			ws.wake(w.key)
-		}
 	}
 	r.confirmed = highest
+}
+
+func (ws *wills) wakeUncopied() {
+	for _, w := range ws.uncopied {
+		ws.wake(w.key)
+	}
 }
 
 // learnPart adds to the copy of a set. It comes from the origin, or from another node that has
@@ -255,7 +280,7 @@ func (ws *wills) learnPart(from uint64, p *part) {
 		if s != nil {
 			ws.close(s)
 		}
-		s = &willSet{origin: p.origin, source: from}
+		s = &willSet{origin: p.origin, source: from, held: store.AllShards}
 		ws.sets[p.origin] = s
 	}
 	if s == nil || s.source != from || s.lost {
@@ -290,23 +315,26 @@ func (ws *wills) isLost(s *willSet, now time.Time) bool {
 	if ws.view.links[s.origin] {
 		return false
 	}
-	if s.highest == 0 || s.lost && s.open.Empty() {
+	if !s.hasHadWills() || s.lost && s.open.Empty() {
 		ws.close(s)
 		return false
 	}
 	if now.Sub(s.lastCompared) >= ws.view.timeouts.grace/2 {
 		s.lastCompared = now
-		ws.view.broadcast(positionFrame(s.origin, s.position))
+		if ws.view.level >= fleetLevel {
+			ws.view.broadcast(positionsOf(s).frame())
+		} else {
+			ws.view.broadcast(positionFrame(s.origin, s.position))
+		}
 	}
 	silence := min(now.Sub(s.lastHeard), now.Sub(ws.lastIsolated))
 	if silence < ws.view.timeouts.lost || ws.view.hasStaleOwners() {
 		return false
 	}
 	if !s.lost {
-		// Also shards without wills note the number, because other copies may be older.
-		s.lost, s.open = true, store.AllShards
-		for i := range s.shards {
-			s.shards[i].due = slices.SortedFunc(maps.Values(s.shards[i].wills), byNumber)
+		s.lost = true
+		for shard := range s.held.All {
+			s.submitShard(shard)
 		}
 	}
 	return true
@@ -349,6 +377,7 @@ func (ws *wills) request(s *willSet, now time.Time) {
 func (ws *wills) requestOf(s *willSet, shard byte, now time.Time) {
 	p, owner := &s.shards[shard], ws.view.owner(shard)
 	if now.Sub(p.requested) < ws.view.timeouts.grace ||
+		now.Sub(p.lastHeard) < ws.view.timeouts.lost ||
 		s == ws.own && ws.view.level < willsLevel {
 		return
 	}
@@ -363,7 +392,7 @@ func (ws *wills) requestOf(s *willSet, shard byte, now time.Time) {
 	if s.lost && len(rest) > 0 {
 		r.upTo = r.wills[len(r.wills)-1].number
 	} else if s.lost {
-		r.upTo = s.highest
+		r.upTo = s.versionOf(shard).highest
 	}
 	frame := r.frame()
 	s.inflightBytes += len(frame)
@@ -399,7 +428,7 @@ func (ws *wills) learnEntry(from uint64, shard byte, e *entry) {
 	s.inflightBytes -= p.inflightBytes
 	p.inflightBytes, p.requested = 0, time.Time{}
 	switch {
-	case len(p.due) == 0 && (s == ws.own || p.upTo >= s.highest):
+	case len(p.due) == 0 && (s == ws.own || p.upTo >= s.versionOf(shard).highest):
 		p.due = nil
 		s.open.Remove(shard)
 	case s == ws.own || ws.isLost(s, now):

@@ -47,6 +47,8 @@ type world struct {
 
 	grace      time.Duration // of the nodes that boot; 0: the constant
 	partitions bool          // its retained messages
+	// rotation chooses the replicas for the wills of a shard: see machine.replicas.
+	rotation atomic.Int64
 }
 
 // machine is one node with its disk.
@@ -111,7 +113,7 @@ func (m *machine) boot() {
 	m.kept.CompareAndSwap(nil, new(routing.Records))
 	p.node = routing.New(p.b, routing.Options{
 		Mesh: p.port, Grace: cmp.Or(w.grace, grace), Timeout: 5 * time.Second,
-		Kept: *m.kept.Load(),
+		Kept: *m.kept.Load(), Replicas: m.replicas,
 		Keep: func(all routing.Records) error {
 			m.kept.Store(&all)
 			return nil
@@ -142,6 +144,18 @@ func (m *machine) boot() {
 	m.mu.Lock()
 	m.p = p
 	m.mu.Unlock()
+}
+
+// replicas is Options.Replicas. Each shard has three neighbours, wherever its data really is.
+func (m *machine) replicas() (here store.ShardSet, count int) {
+	size := len(m.w.nodes)
+	count = min(3, size)
+	for shard := range store.Shards {
+		if (shard+int(m.number)+int(m.w.rotation.Load()))%size < count {
+			here.Add(byte(shard))
+		}
+	}
+	return here, count
 }
 
 // openReplica opens the logs of a machine.

@@ -1,0 +1,230 @@
+package routing
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/uniomq/unio/internal/lib/rendezvous"
+	"github.com/uniomq/unio/store"
+)
+
+// From fleetLevel on, only the keepers of a shard get its wills (ADR 150). Each node says of which
+// shards it is a replica, and the origin of a willSet chooses: the replicas and the owner, and
+// further nodes if these are too few. It gives a keeper one whole shard at a time, and then each
+// change. It takes a shard away only when all of its new keepers have confirmed it.
+//
+// This file has the side of the origin, and willshards.go that of a keeper.
+
+// keeperState is what the origin knows of the shards that a linked node keeps.
+type keeperState struct {
+	// replicaOf has the shards of which the node is a replica. It is nil until the node has said.
+	replicaOf *store.ShardSet
+	wanted    store.ShardSet // It should keep these.
+	given     store.ShardSet // It gets each change of these.
+	kept      store.ShardSet // It has confirmed that it has these.
+
+	// unconfirmed is the batch of shards that is on its way, or nil.
+	unconfirmed *keptShards
+	// isCurrent says that the node has dropped what it had from an earlier link.
+	isCurrent bool
+	// orphans has the shards of lost origins that the node has not got from this one.
+	orphans map[uint64]*store.ShardSet
+	// told is what this node has said of its own replicas, or nil.
+	told *store.ShardSet
+}
+
+// keptShards says that a node has all wills of some shards up to a number.
+type keptShards struct {
+	shards  store.ShardSet
+	highest uint64
+}
+
+// placement says of which shards this node is a replica, and how many replicas a shard has.
+type placement struct {
+	shards   store.ShardSet
+	replicas int
+}
+
+const (
+	// minKeepers is how many other nodes keep a will if a shard has fewer replicas.
+	minKeepers = 2
+	// batchSize is how many bytes of shards may be on their way to a keeper, and one shard more.
+	batchSize = 1 << 20
+)
+
+// copiesByShard begins the copies over a new link, once the node at its end has said its replicas.
+func (ws *wills) copiesByShard(r *willReplica) {
+	r.orphans = make(map[uint64]*store.ShardSet)
+	for origin, s := range ws.sets {
+		if !ws.view.links[origin] && s != ws.own {
+			r.orphans[origin] = new(s.held)
+		}
+	}
+}
+
+// tendKeepers tells the other nodes if the replicas of this one have changed, and moves shards
+// between keepers.
+func (ws *wills) tendKeepers() {
+	if ws.view.level < fleetLevel {
+		return
+	}
+	now := placement{store.AllShards, ws.view.members}
+	if ws.replicasHere != nil {
+		now.shards, now.replicas = ws.replicasHere()
+	}
+	if now != ws.placement || ws.mustChoose {
+		ws.placement, ws.mustChoose = now, false
+		ws.chooseKeepers()
+	}
+	for to, r := range ws.replicas {
+		if r.told == nil || *r.told != now.shards {
+			r.told = new(now.shards)
+			ws.view.send(to, shardsFrame(frameReplicaOf, r.told))
+		}
+		ws.sendBatch(to, r)
+	}
+}
+
+func (ws *wills) learnReplicaOf(from uint64, shards store.ShardSet) {
+	ws.replicas[from].replicaOf, ws.mustChoose = &shards, true
+	ws.tendKeepers()
+}
+
+// neededCopies returns how many other nodes must have a will before its client gets CONNACK. With
+// this node, they are a majority of the shard's replicas.
+func (ws *wills) neededCopies(shard byte) int {
+	needed := min(ws.view.members/2, len(ws.replicas))
+	if ws.view.level < fleetLevel {
+		return needed
+	}
+	majority := ws.placement.replicas/2 + 1
+	if ws.placement.shards.Has(shard) {
+		majority--
+	}
+	return min(needed, max(majority, 1))
+}
+
+// chooseKeepers sets keeperState.wanted of all linked nodes.
+func (ws *wills) chooseKeepers() {
+	for _, r := range ws.replicas {
+		if r.replicaOf != nil {
+			r.wanted = *r.replicaOf
+		}
+	}
+	for shard := range store.AllShards.All {
+		if owner := ws.replicas[ws.view.owner(shard)]; owner != nil && owner.replicaOf != nil {
+			owner.wanted.Add(shard)
+		}
+		lacking := max(minKeepers, ws.neededCopies(shard))
+		for _, r := range ws.replicas {
+			if r.wanted.Has(shard) {
+				lacking--
+			}
+		}
+		for range lacking {
+			ws.addSpareKeeper(shard)
+		}
+	}
+}
+
+// addSpareKeeper chooses one more node for a shard, if there is any. It prefers one that has the
+// shard already.
+func (ws *wills) addSpareKeeper(shard byte) {
+	var best *willReplica
+	var bestRank uint64
+	for node, r := range ws.replicas {
+		if r.replicaOf == nil || r.wanted.Has(shard) {
+			continue
+		}
+		rank := rendezvous.Rank(uint64(shard), node) >> 1
+		if r.given.Has(shard) {
+			rank |= 1 << 63
+		}
+		if best == nil || rank > bestRank {
+			best, bestRank = r, rank
+		}
+	}
+	if best != nil {
+		best.wanted.Add(shard)
+	}
+}
+
+// sendBatch sends a node the next shards that it lacks, and takes those away that it need not keep.
+func (ws *wills) sendBatch(to uint64, r *willReplica) {
+	if r.replicaOf == nil || r.unconfirmed != nil || r.copying == nil || len(r.copying) > 0 ||
+		r.isCurrent && r.given == r.wanted && len(r.orphans) == 0 {
+		return
+	}
+	before, size := r.given, 0
+	for shard := range store.AllShards.All {
+		switch isGiven, isWanted := r.given.Has(shard), r.wanted.Has(shard); {
+		case isWanted && !isGiven && size < batchSize:
+			size += ws.sendShard(to, ws.own, shard)
+			r.given.Add(shard)
+		case isGiven && !isWanted && ws.isWithAllKeepers(shard):
+			r.given.Remove(shard)
+			r.kept.Remove(shard)
+		}
+	}
+	size += ws.sendOrphans(to, r, batchSize-size)
+	if r.isCurrent && r.given == before && size == 0 {
+		return
+	}
+	r.isCurrent, r.unconfirmed = true, &keptShards{r.given, ws.own.highest}
+	ws.view.send(to, shardsFrame(frameKeep, &r.given))
+}
+
+// isWithAllKeepers reports whether all nodes that should keep a shard have confirmed it.
+func (ws *wills) isWithAllKeepers(shard byte) bool {
+	for _, r := range ws.replicas {
+		if r.replicaOf == nil || r.wanted.Has(shard) && !r.kept.Has(shard) {
+			return false
+		}
+	}
+	return true
+}
+
+// sendOrphans passes on shards of lost origins until some bytes are sent, and returns how many. So
+// these wills outlast the restarts of all their keepers, one after the other.
+func (ws *wills) sendOrphans(to uint64, r *willReplica, limit int) (size int) {
+	for origin, left := range r.orphans {
+		s := ws.sets[origin]
+		for shard := range left.All {
+			if size >= limit {
+				return size
+			}
+			left.Remove(shard)
+			if s != nil && !ws.view.links[origin] && s.isPending(shard) {
+				size += ws.sendShard(to, s, shard)
+			}
+		}
+		delete(r.orphans, origin)
+	}
+	return size
+}
+
+// sendShard sends all wills of one shard of a set, and returns their size.
+func (ws *wills) sendShard(to uint64, s *willSet, shard byte) (size int) {
+	p := &shardPart{origin: s.origin, shard: shard, version: s.versionOf(shard)}
+	left := slices.Collect(maps.Values(s.shards[shard].wills))
+	for !p.last {
+		p.wills, left = take(left)
+		p.last = len(left) == 0
+		frame := p.frame()
+		size += len(frame)
+		ws.view.send(to, frame)
+	}
+	return size
+}
+
+// learnKept notes that a node has handled the last batch.
+func (ws *wills) learnKept(from uint64) {
+	r := ws.replicas[from]
+	if r.unconfirmed == nil {
+		return
+	}
+	r.kept, r.confirmed = r.unconfirmed.shards, max(r.confirmed, r.unconfirmed.highest)
+	r.unconfirmed = nil
+	ws.wakeUncopied()
+	ws.sendBatch(from, r)
+}

@@ -1,0 +1,165 @@
+package routing
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/store"
+)
+
+// This file has what a keeper does with the shards of a willSet: see keepers.go. Keepers have
+// different shards, so they compare their copies of a lost node's wills shard by shard.
+
+// version says how late a copy is. The fields are as in willSet.
+type version struct{ position, highest uint64 }
+
+// versionOf returns how late the copy of a shard is. It is zero if the set does not have the shard.
+func (s *willSet) versionOf(shard byte) version {
+	switch passedOn := s.shards[shard].passedOn; {
+	case !s.held.Has(shard):
+		return version{}
+	case passedOn.position != 0:
+		return passedOn
+	}
+	return version{s.position, s.highest}
+}
+
+// isPending reports whether the set has a complete copy of a shard that the ledger may lack.
+func (s *willSet) isPending(shard byte) bool {
+	return s.versionOf(shard).position != 0 && (!s.lost || s.open.Has(shard))
+}
+
+// hasHadWills reports whether the origin has had any will, as far as this copy knows.
+func (s *willSet) hasHadWills() bool {
+	for shard := range s.held.All {
+		if s.versionOf(shard).highest != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// submitShard submits all wills of a shard of a lost origin. Also a shard without wills gets a
+// request, because other copies may be older.
+func (s *willSet) submitShard(shard byte) {
+	p := &s.shards[shard]
+	p.due = slices.SortedFunc(maps.Values(p.wills), byNumber)
+	s.open.Add(shard)
+}
+
+// setFrom returns the copy that the present link of an origin feeds. It replaces an earlier one.
+func (ws *wills) setFrom(origin uint64) *willSet {
+	s := ws.sets[origin]
+	if s != nil && s.source == origin {
+		return s
+	}
+	if s != nil {
+		ws.close(s)
+	}
+	s = &willSet{origin: origin, source: origin, lastHeard: time.Now()}
+	ws.sets[origin] = s
+	return s
+}
+
+// learnShardPart collects the parts of a shard, which come from the origin, or from another node
+// that has lost the origin.
+func (ws *wills) learnShardPart(from uint64, p *shardPart) {
+	r := ws.replicas[from]
+	r.incoming = append(r.incoming, p.wills...)
+	if !p.last {
+		return
+	}
+	p.wills, r.incoming = r.incoming, nil
+	if from != p.origin {
+		ws.learnOrphans(p)
+		return
+	}
+	s := ws.setFrom(from)
+	s.position, s.highest = p.position, p.highest
+	ws.replaceShard(s, p)
+}
+
+// learnOrphans takes a shard of a lost origin, unless the copy here is as late.
+func (ws *wills) learnOrphans(p *shardPart) {
+	s, now := ws.sets[p.origin], time.Now()
+	if ws.view.links[p.origin] || s != nil && s.versionOf(p.shard).position >= p.position {
+		return
+	}
+	if s == nil {
+		s = &willSet{origin: p.origin, lastHeard: now}
+		ws.sets[p.origin] = s
+	}
+	ws.replaceShard(s, p)
+	s.shards[p.shard].passedOn, s.shards[p.shard].lastHeard = p.version, now
+	if s.lost {
+		s.submitShard(p.shard)
+	}
+}
+
+func (ws *wills) replaceShard(s *willSet, p *shardPart) {
+	ws.dropShard(s, p.shard)
+	s.held.Add(p.shard)
+	for _, w := range p.wills {
+		ws.add(s, w)
+	}
+}
+
+func (ws *wills) dropShard(s *willSet, shard byte) {
+	for _, w := range s.shards[shard].wills {
+		ws.remove(w)
+	}
+	s.shards[shard].wills = nil // An empty map keeps its memory.
+	s.held.Remove(shard)
+}
+
+// learnKeep drops all shards of an origin but some, and confirms the batch that this frame ends.
+func (ws *wills) learnKeep(from uint64, shards store.ShardSet) {
+	s := ws.setFrom(from)
+	for shard := range s.held.All {
+		if !shards.Has(shard) {
+			ws.dropShard(s, shard)
+		}
+	}
+	ws.view.send(from, []byte{frameKept})
+}
+
+// positionsOf returns how late the pending shards of a set are.
+func positionsOf(s *willSet) *shardPositions {
+	all := &shardPositions{origin: s.origin}
+	for shard := range s.held.All {
+		if s.isPending(shard) {
+			all.positions[shard] = s.versionOf(shard).position
+		}
+	}
+	return all
+}
+
+// learnPositions lets each shard of a lost origin wait for which another node has a later copy. If
+// the origin is not lost, the other node must wait.
+func (ws *wills) learnPositions(from uint64, other *shardPositions) {
+	if ws.view.links[other.origin] {
+		ws.view.send(from, positionFrame(other.origin, math.MaxUint64))
+		return
+	}
+	s, now := ws.sets[other.origin], time.Now()
+	if s == nil {
+		return
+	}
+	for shard := range s.held.All {
+		if other.positions[shard] > s.versionOf(shard).position {
+			s.shards[shard].lastHeard = now
+		}
+	}
+}
+
+// keepsAll reports whether each linked node has given this one its wills of a shard.
+func (ws *wills) keepsAll(shard byte) bool {
+	for origin := range ws.replicas {
+		if s := ws.sets[origin]; s == nil || !s.held.Has(shard) {
+			return false
+		}
+	}
+	return true
+}
