@@ -137,11 +137,38 @@ func (m *machine) resident() float64 {
 }
 
 func (fl *fleet) cpu() (sum time.Duration) {
-	for _, m := range fl.all {
-		d, _ := bench.CPUTime(m.Cmd.Process.Pid) // as above
+	for _, d := range fl.cpus() {
 		sum += d
 	}
 	return sum
+}
+
+// cpus returns the CPU time of each machine so far.
+func (fl *fleet) cpus() []time.Duration {
+	all := make([]time.Duration, len(fl.all))
+	for i, m := range fl.all {
+		all[i], _ = bench.CPUTime(m.Cmd.Process.Pid) // as above
+	}
+	return all
+}
+
+// microsEach returns the CPU time of each machine for one of the pieces of some work. It leaves out
+// what the machine needs while it is idle.
+func (fl *fleet) microsEach(pieces int, work func() error) ([]float64, error) {
+	const idle = 3 * time.Second
+	first := fl.cpus()
+	time.Sleep(idle)
+	before, began := fl.cpus(), time.Now()
+	if err := work(); err != nil {
+		return nil, err
+	}
+	after, idleShare := fl.cpus(), float64(time.Since(began))/float64(idle)
+	each := make([]float64, len(fl.all))
+	for i := range each {
+		used := float64(after[i]-before[i]) - idleShare*float64(before[i]-first[i])
+		each[i] = used / float64(time.Microsecond) / float64(pieces)
+	}
+	return each, nil
 }
 
 func await(done func() bool) bool {

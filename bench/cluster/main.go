@@ -12,6 +12,8 @@ import (
 	"os"
 	"regexp"
 	"runtime"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/cli/bench"
@@ -19,12 +21,32 @@ import (
 
 var (
 	unio     = flag.String("unio", "bin/unio", "the command")
-	sessions = flag.Int("sessions", 1_000_000, "stored sessions; 0: measure only the first table")
+	sessions = flag.Int("sessions", 1_000_000, "stored sessions; 0: none")
 	length   = flag.Duration("for", 2*time.Second, "how long each load is measured")
 	rounds   = flag.Int("rounds", 3, "how often each load is measured")
 
-	onlyRows, onlyColumns regexp.Regexp
+	onlyRows, onlyColumns  regexp.Regexp
+	stormNodes, stormSizes = numbers{1, 3, 5, 9}, numbers{6000, 18000}
 )
+
+// numbers is a flag with a list of them.
+type numbers []int
+
+// String implements flag.Value.
+func (all *numbers) String() string { return strings.Trim(fmt.Sprint(*all), "[]") }
+
+// Set implements flag.Value.
+func (all *numbers) Set(text string) error {
+	*all = nil
+	for field := range strings.FieldsSeq(text) {
+		n, err := strconv.Atoi(field)
+		if err != nil || n <= 0 {
+			return fmt.Errorf("%q is not a positive number", field)
+		}
+		*all = append(*all, n)
+	}
+	return nil
+}
 
 // figures are those from which the costs of a larger cluster follow.
 type figures struct {
@@ -38,12 +60,17 @@ func main() {
 	all := regexp.MustCompile("")
 	flag.TextVar(&onlyRows, "rows", all, "measure only the rows that match this `REGEXP`")
 	flag.TextVar(&onlyColumns, "columns", all, "the same `REGEXP` for columns")
+	flag.Var(&stormNodes, "nodes", "connect devices to clusters of these `SIZES`, with blanks")
+	flag.Var(&stormSizes, "devices", "connect these `NUMBERS` of devices; empty: none")
 	flag.Parse()
 	fmt.Printf("# What a cluster costs\n\nWritten by `go run ./bench/cluster` on %s. All nodes and "+
 		"the load share %d cores\nand one disk, so CPU times say more than rates.\n",
 		time.Now().Format("2 January 2006"), runtime.NumCPU())
 	f := figures{micros: make(map[cell]float64)}
 	err := f.table()
+	if err == nil && len(stormSizes) > 0 {
+		err = storms(stormNodes, stormSizes)
+	}
 	if err == nil && *sessions > 0 {
 		if err = errors.Join(withFleet(idle), withFleet(f.growth)); err == nil {
 			f.twenty()

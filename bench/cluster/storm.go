@@ -1,0 +1,152 @@
+package main
+
+import (
+	"fmt"
+	"time"
+)
+
+// storm is one measurement: all devices connect to the first node of a cluster. If that has several
+// nodes, one more without data joins it. For that one, the observer, all devices are foreign.
+type storm struct {
+	nodes, devices int
+
+	// These have one figure for each node, the observer last, and are per device.
+	connectMicros, heapBytes []float64
+	commandMicros            float64 // It is the sum of all nodes.
+	untilWills               time.Duration
+}
+
+// stormLines make retained messages partitioned, as they are in a large fleet.
+const stormLines = "cluster_replicas 3\ncluster_retained_cache 0\n"
+
+func (s *storm) hasObserver() bool { return s.nodes > 1 }
+
+func (s *storm) start(fl *fleet) error {
+	for range s.nodes {
+		if err := fl.join(stormLines); err != nil {
+			return err
+		}
+	}
+	if s.hasObserver() {
+		if err := fl.join(stormLines + "cluster_data false\n"); err != nil {
+			return err
+		}
+	}
+	return fl.balance()
+}
+
+func (s *storm) run(fl *fleet) error {
+	if err := s.start(fl); err != nil {
+		return err
+	}
+	empty, err := fl.heaps()
+	if err != nil {
+		return err
+	}
+	var d devices
+	defer d.close()
+	s.connectMicros, err = fl.microsEach(s.devices, func() error {
+		return d.connect(fl.all[0].door, s.devices)
+	})
+	if err != nil {
+		return err
+	}
+	full, err := fl.heaps()
+	if err != nil {
+		return err
+	}
+	for i := range full {
+		s.heapBytes = append(s.heapBytes, (full[i]-empty[i])/float64(s.devices))
+	}
+	last := fl.all[s.nodes-1]
+	each, err := fl.microsEach(s.devices, func() error { return d.command(last.door) })
+	s.commandMicros = sum(each)
+	if err != nil || !s.hasObserver() {
+		return err
+	}
+	var failed time.Time
+	err = d.awaitWills(last.door, func() {
+		fl.all[0].Kill()
+		failed = time.Now()
+	})
+	s.untilWills = time.Since(failed)
+	return err
+}
+
+func sum(all []float64) (total float64) {
+	for _, v := range all {
+		total += v
+	}
+	return total
+}
+
+// columnsOf returns the figure of the devices' node, the mean of the other nodes with data, and
+// that of the observer.
+func (s *storm) columnsOf(each []float64) string {
+	if !s.hasObserver() {
+		return fmt.Sprintf(" %.0f | | |", each[0])
+	}
+	others := sum(each[1:s.nodes]) / float64(s.nodes-1)
+	return fmt.Sprintf(" %.0f | %.0f | %.1f |", each[0], others, each[s.nodes])
+}
+
+// total returns the CPU time that all nodes with data spend on one device.
+func (s *storm) total() float64 { return sum(s.connectMicros[:s.nodes]) }
+
+func (s *storm) print() {
+	fmt.Printf("| %d | %d |%s%s %.0f |", s.nodes, s.devices, s.columnsOf(s.connectMicros),
+		s.columnsOf(s.heapBytes), s.commandMicros)
+	if s.hasObserver() {
+		fmt.Printf(" %.1f", s.untilWills.Seconds())
+	}
+	fmt.Println(" |")
+}
+
+// storms prints what a fleet of devices costs with each number of nodes, and at each size.
+func storms(nodeCounts, sizes []int) error {
+	fmt.Printf("\n## Devices that connect\n\nEach device has a clean session with a will, "+
+		"subscribes to `dev/ID/#`, and publishes a retained status\nat QoS 1. All connect to the "+
+		"first node, %d at a time, and retained messages are partitioned. One more\nnode has no "+
+		"data, so all devices are foreign to it. CPU microseconds and bytes of live heap are per "+
+		"device\nand node, without those of the idle node. Then each device gets a command, and "+
+		"the first node is killed.\n\n"+
+		"| Nodes | Devices | CPU: own node | other nodes | foreign | Heap: own node | other nodes "+
+		"| foreign | CPU of a command, all nodes | Seconds until all wills |\n"+
+		"|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n", atOnce)
+	var largest []*storm
+	for _, nodes := range nodeCounts {
+		var s *storm
+		for _, size := range sizes {
+			s = &storm{nodes: nodes, devices: size}
+			if err := withFleet(s.run); err != nil {
+				return fmt.Errorf("%d devices on %d nodes: %w", size, nodes, err)
+			}
+			s.print()
+		}
+		if s.hasObserver() {
+			largest = append(largest, s)
+		}
+	}
+	if len(largest) > 1 {
+		printLargeFleets(largest[0], largest[len(largest)-1])
+	}
+	return nil
+}
+
+// printLargeFleets calculates what ten million devices need, from the storms on two clusters.
+func printLargeFleets(small, large *storm) {
+	const busyCores, devices = 2, 10e6
+	perNode := max(large.total()-small.total(), 0) / float64(large.nodes-small.nodes)
+	foreignBytes := large.heapBytes[large.nodes]
+	ownBytes := sum(large.heapBytes[:large.nodes]) - foreignBytes*float64(large.nodes)
+	fmt.Printf("\nThe next figures are calculated, for ten million such devices and %d busy cores "+
+		"per node. Each further node\nadds %.0f microseconds to the cluster's cost of a device, "+
+		"as it did between %d and %d nodes.\n\n"+
+		"| Nodes | Minutes until all are connected | Live heap per node |\n|--:|--:|--:|\n",
+		busyCores, perNode, small.nodes, large.nodes)
+	for _, nodes := range []float64{10, 30} {
+		micros := large.total() + perNode*(nodes-float64(large.nodes))
+		fmt.Printf("| %.0f | %.1f | %.1f GB |\n", nodes, devices*micros/1e6/(nodes*busyCores)/60,
+			devices*(ownBytes/nodes+foreignBytes)/1e9)
+	}
+}
