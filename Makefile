@@ -17,8 +17,11 @@ NEWEST_RELEASE = $(lastword $(shell tail -n 1 internal/e2e/compat/releases.txt))
 # search for a flipped bit takes minutes: fullsize has it.
 RACE_TEST = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -count=1 -race -vet=off -timeout 30m -skip /BitFlips \
 	-exec 'env CGO_ENABLED=0'
-RACE_PACKAGES = ./broker/... ./store/disk ./internal/cluster/... ./internal/things/... ./internal/tenant/... \
+CONCURRENT_CORE = ./broker/... ./internal/cluster/... ./internal/things/... ./internal/tenant/... \
 	./internal/limit ./internal/flow ./internal/stream ./internal/transport/...
+# With the detector, these take 20 minutes of CPU time together with store/disk. The slice race has them.
+SLOW_WITH_RACE = %/internal/cluster/routing %/internal/cluster/replica %/internal/things
+RACE_PACKAGES = $(filter-out $(SLOW_WITH_RACE),$(shell go list $(CONCURRENT_CORE)))
 
 .DEFAULT_GOAL := help
 ROUNDS ?= 100
