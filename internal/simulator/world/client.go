@@ -42,16 +42,26 @@ type client struct {
 }
 
 func (w *world) addClient(planned *plan.Client) *client {
+	w.mu.Lock()
 	index := len(w.clients)
+	w.mu.Unlock()
 	c := &client{
 		Client: &history.Client{Client: planned}, world: w, failingSince: history.Never,
 		stack:  w.network.AddHost(addressOf(clientAddresses, index)).NewStack(),
 		random: rand.New(rand.NewPCG(w.plan.Seed, hash(planned.ID))),
 	}
 	c.stack.Unbounded = true
-	w.clients[planned.ID] = c
-	w.record(func(h *history.History) { h.Clients = append(h.Clients, c.Client) })
+	w.record(func(h *history.History) {
+		w.clients[planned.ID] = c
+		h.Clients = append(h.Clients, c.Client)
+	})
 	return c
+}
+
+func (w *world) client(id string) *client {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.clients[id]
 }
 
 // hash gives a client the same random numbers when the shrinker has removed others.

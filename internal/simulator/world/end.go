@@ -24,7 +24,7 @@ const (
 // settle lets all clients with a session return, and waits until all work has finished.
 func (w *world) settle() {
 	for _, planned := range w.plan.Clients {
-		c := w.clients[planned.ID]
+		c := w.client(planned.ID)
 		c.with(func() {
 			c.closeAbandoned()
 			if c.isConnected() {
@@ -112,7 +112,7 @@ func (w *world) callRoll() {
 // takeOverSome makes each fourth client connect again, and leave its old socket open.
 func (w *world) takeOverSome() {
 	for i := 0; i < len(w.plan.Clients); i += 4 {
-		c := w.clients[w.plan.Clients[i].ID]
+		c := w.client(w.plan.Clients[i].ID)
 		c.with(func() {
 			if c.isConnected() {
 				c.leave(history.Abandoned)
@@ -142,7 +142,7 @@ func (w *world) addVisitor(id string, n *node, space plan.Space, filter string, 
 // eachClient calls a function for each client under its lock, in the order of the history.
 func (w *world) eachClient(fn func(*client)) {
 	for _, recorded := range w.history.Clients {
-		c := w.clients[recorded.ID]
+		c := w.client(recorded.ID)
 		c.with(func() { fn(c) })
 	}
 }
@@ -157,7 +157,7 @@ var backlogs = []string{
 // sends the message again at each start, because it never reads the acknowledgement.
 func (w *world) isFromCrashingClient(d *history.Delivery) bool {
 	id, _, _ := strings.Cut(d.ID, ".")
-	publisher := w.clients[id]
+	publisher := w.client(id)
 	return publisher != nil && publisher.Crashes && publisher.Persistent
 }
 

@@ -73,7 +73,7 @@ func (w *world) takeSlowStreaks() (all []*history.Probe) {
 func (w *world) overdue() []*history.Probe {
 	byNode, now := make([]*history.Probe, len(w.nodes)), w.now()
 	for _, planned := range w.plan.Clients {
-		c := w.clients[planned.ID]
+		c := w.client(planned.ID)
 		c.with(func() {
 			what, since := c.waiting()
 			if c.failingSince < since {
@@ -101,7 +101,7 @@ func (w *world) probe(p *history.Probe) {
 	if w.now() > p.At+promptAnswer {
 		time.Sleep(time.Second) // The node has stood still, and now answers all that has waited.
 	}
-	c, stillWaits := w.clients[p.Connection.Client.ID], false
+	c, stillWaits := w.client(p.Connection.Client.ID), false
 	c.with(func() {
 		_, since := c.waiting()
 		stillWaits = min(since, c.failingSince) == p.Since

@@ -49,7 +49,6 @@ type world struct {
 	plan    *plan.Plan
 	network *simnet.Network
 	nodes   []*node // The last two are the one that may join, and the host for a cloned disk.
-	clients map[string]*client
 	webhook *webhook
 	hook    *hook
 	// interceptors has the hook if the plan ever makes it slow.
@@ -62,6 +61,7 @@ type world struct {
 
 	mu          sync.Mutex // It guards the rest. No other lock is taken while it is held.
 	history     *history.History
+	clients     map[string]*client     // The roll call adds some while the probes run.
 	began       time.Duration          // It is the process.Now at which the plan's time is 0.
 	slowStreaks map[int]*history.Probe // See noteAnswer.
 	// emptyFlowFiles counts for each site the mistakes that leave its flow file empty now.
@@ -89,7 +89,7 @@ func Play(p *plan.Plan, o Options) (*history.History, error) {
 	for _, step := range p.Steps {
 		w.sleepUntil(time.Duration(step.At))
 		if step.Client != "" {
-			w.clients[step.Client].do(step)
+			w.client(step.Client).do(step)
 		} else {
 			w.tasks.Go(func() { w.disturb(step) })
 		}
