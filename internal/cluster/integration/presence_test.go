@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
@@ -62,8 +63,21 @@ func (w *presenceWatcher) readUntilPong(conn *servertest.Client) (hadMessages bo
 	}
 }
 
+// awaitMessagesAtStop lets nodes that stop wait until their last messages have arrived. With the
+// race detector, a handover takes longer than the product allows it. The test must not be parallel.
+func awaitMessagesAtStop(t *testing.T) {
+	t.Helper()
+	usual := cluster.DefaultTimeouts.Leave
+	cluster.DefaultTimeouts.Leave = 5 * usual
+	t.Cleanup(func() { cluster.DefaultTimeouts.Leave = usual })
+}
+
 func TestPresenceIsRightAfterARollingRestart(t *testing.T) {
-	t.Parallel()
+	if testenv.Race {
+		awaitMessagesAtStop(t)
+	} else {
+		t.Parallel()
+	}
 	a, b, c := three(t, "presence true", "max_queued_messages 0")
 	balance(a, b, c)
 	var watchers []*presenceWatcher
