@@ -174,10 +174,12 @@ func (ws *wills) sendBatch(to uint64, r *willReplica) {
 	ws.view.send(to, shardsFrame(frameKeep, &r.given))
 }
 
-// isWithAllKeepers reports whether all nodes that should keep a shard have confirmed it.
+// isWithAllKeepers reports whether all nodes that should keep a shard have confirmed its wills.
 func (ws *wills) isWithAllKeepers(shard byte) bool {
+	lastAdded := ws.own.shards[shard].lastAdded
 	for _, r := range ws.replicas {
-		if r.replicaOf == nil || r.wanted.Has(shard) && !r.kept.Has(shard) {
+		hasAll := r.kept.Has(shard) && r.confirmed >= lastAdded
+		if r.replicaOf == nil || r.wanted.Has(shard) && !hasAll {
 			return false
 		}
 	}

@@ -40,6 +40,8 @@ type shardWills struct {
 	requested     time.Time        // It is zero while no answer is expected.
 	inflightBytes int              // This is the size of the last request.
 
+	changed   uint64    // This is the position of the shard's last change, or a later one.
+	lastAdded uint64    // This is the number of the shard's last will. Only the origin knows it.
 	passedOn  version   // It is zero unless a node other than the origin has sent the shard.
 	lastHeard time.Time // This is when another node had a later copy of the shard.
 }
@@ -100,8 +102,8 @@ func (ws *wills) close(s *willSet) {
 // willReplica is a node with a link, which gets copies of the sets here.
 type willReplica struct {
 	keeperState
-	// copying has what is not sent yet of each set, which before fleetLevel is sent whole. It is nil
-	// while the cluster's level is too low.
+	// copying has what is not sent yet of each set, which before fleetLevel is sent whole. It is
+	// nil while the cluster's level is too low.
 	copying map[uint64]*copying
 	// awaitsLastPart says that the node has not confirmed the last part of this node's whole set.
 	awaitsLastPart bool
@@ -183,6 +185,7 @@ func (ws *wills) addOwn(w *will) {
 		origin: s.origin, last: true, position: s.position, highest: s.highest, wills: []*will{w},
 	}).frame()
 	shard := store.ShardOf(w.key)
+	s.shards[shard].changed, s.shards[shard].lastAdded = s.position, w.number
 	for to, r := range ws.replicas {
 		if c := r.copying[ws.view.id]; c != nil {
 			c.left = append(c.left, w)
@@ -200,6 +203,7 @@ func (ws *wills) discard(w *will) {
 	}
 	ws.remove(w)
 	ws.own.position++
+	ws.own.shards[shard].changed = ws.own.position
 	frame := discardFrame(shard, w.number, ws.own.position)
 	for to, r := range ws.replicas {
 		if r.given.Has(shard) {
@@ -287,12 +291,22 @@ func (ws *wills) learnPart(from uint64, p *part) {
 		return
 	}
 	for _, w := range p.wills {
-		ws.add(s, w)
+		// A shard that another node has passed on meanwhile is complete.
+		if shard := &s.shards[store.ShardOf(w.key)]; shard.passedOn.position == 0 {
+			ws.add(s, w)
+			shard.changed = p.position
+		}
 	}
 	s.highest, s.lastHeard = p.highest, time.Now()
-	if p.last {
-		s.position = p.position
+	if !p.last {
+		return
 	}
+	if s.position == 0 {
+		for i := range s.shards {
+			s.shards[i].changed = p.position
+		}
+	}
+	s.position = p.position
 }
 
 func (ws *wills) learnDiscard(from uint64, shard byte, number, position uint64) {
@@ -304,7 +318,7 @@ func (ws *wills) learnDiscard(from uint64, shard byte, number, position uint64) 
 		ws.remove(w)
 	}
 	if s.position != 0 {
-		s.position = position
+		s.position, s.shards[shard].changed = position, position
 	}
 }
 

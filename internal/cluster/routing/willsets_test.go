@@ -55,3 +55,66 @@ func TestOnlyALaterConnectionRemovesAWill(t *testing.T) {
 		}
 	}
 }
+
+func TestAKeeperStaysUntilTheOthersHaveConfirmedTheLastWill(t *testing.T) {
+	n, shard := linkedNode(wire.Newest(), 4, Options{}), store.ShardOf("dev")
+	declare := func(node uint64, shards store.ShardSet) {
+		receive(t, n, node, shardsFrame(frameReplicaOf, &shards), []byte{frameKept})
+	}
+	for _, node := range []uint64{2, 3, 4} {
+		declare(node, store.AllShards)
+	}
+	n.wills.do(func() { n.wills.addOwn(&will{key: "dev", own: new(ownWill)}) })
+	declare(4, store.ShardSet{})
+	for _, node := range []uint64{2, 3} {
+		if !n.wills.replicas[4].given.Has(shard) {
+			t.Fatalf("the shard is taken away before the node %d has its will", node)
+		}
+		receive(t, n, node, copiedFrame(1, 1, true))
+		n.wills.do(n.wills.tendKeepers)
+	}
+	if n.wills.replicas[4].given.Has(shard) {
+		t.Error("the shard is not taken away")
+	}
+}
+
+// withShardOfNode3 returns a node that keeps the will of "dev" of the node 3, and a later one in
+// another shard.
+func withShardOfNode3(t *testing.T) (n *Node, shard byte) {
+	n, shard = linkedNode(wire.Newest(), 4, Options{Grace: time.Hour}), store.ShardOf("dev")
+	receive(t, n, 3, (&shardPart{origin: 3, shard: shard, last: true}).frame())
+	for i, key := range []string{"dev", "other"} {
+		number := uint64(i + 1)
+		p := &part{origin: 3, position: number, highest: number, last: true}
+		p.wills = []*will{{key: key, number: number}}
+		receive(t, n, 3, p.frame())
+	}
+	n.Down(3)
+	return n, shard
+}
+
+func TestAShardWaitsOnlyForALaterCopyOfItself(t *testing.T) {
+	for position, want := range map[uint64]bool{1: false, 2: true} {
+		n, shard := withShardOfNode3(t)
+		other := &shardPositions{origin: 3}
+		other.positions[shard] = position
+		receive(t, n, 4, other.frame())
+		if waits := !n.wills.sets[3].shards[shard].lastHeard.IsZero(); waits != want {
+			t.Errorf("for a copy at the position %d, it waits: %v", position, waits)
+		}
+	}
+}
+
+func TestAWholeSetAddsNothingToAShardThatWasPassedOn(t *testing.T) {
+	n, shard := linkedNode(wire.Newest(), 4, Options{Grace: time.Hour}), store.ShardOf("dev")
+	n.Down(3)
+	receive(t, n, 2, (&part{origin: 3, position: 1, first: true}).frame())
+	receive(t, n, 4, (&shardPart{origin: 3, shard: shard, version: version{2, 1},
+		last: true}).frame())
+	discarded := []*will{{key: "dev", number: 1}}
+	receive(t, n, 2, (&part{origin: 3, position: 1, highest: 1, last: true,
+		wills: discarded}).frame())
+	if n.wills.byKey["dev"] != nil {
+		t.Error("the older copy has brought back a will")
+	}
+}

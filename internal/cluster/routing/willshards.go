@@ -12,8 +12,11 @@ import (
 // This file has what a keeper does with the shards of a willSet: see keepers.go. Keepers have
 // different shards, so they compare their copies of a lost node's wills shard by shard.
 
-// version says how late a copy is. The fields are as in willSet.
-type version struct{ position, highest uint64 }
+// version says how late the copy of a shard is.
+type version struct {
+	position uint64 // It is shardWills.changed, so equal copies need not wait for each other.
+	highest  uint64 // It is as in willSet.
+}
 
 // versionOf returns how late the copy of a shard is. It is zero if the set does not have the shard.
 func (s *willSet) versionOf(shard byte) version {
@@ -22,8 +25,10 @@ func (s *willSet) versionOf(shard byte) version {
 		return version{}
 	case passedOn.position != 0:
 		return passedOn
+	case s.position == 0:
+		return version{highest: s.highest}
 	}
-	return version{s.position, s.highest}
+	return version{s.shards[shard].changed, s.highest}
 }
 
 // isPending reports whether the set has a complete copy of a shard that the ledger may lack.
@@ -77,7 +82,8 @@ func (ws *wills) learnShardPart(from uint64, p *shardPart) {
 		return
 	}
 	s := ws.setFrom(from)
-	s.position, s.highest = p.position, p.highest
+	s.position, s.highest = max(s.position, p.position), p.highest
+	s.shards[p.shard].changed = p.position
 	ws.replaceShard(s, p)
 }
 
@@ -157,7 +163,7 @@ func (ws *wills) learnPositions(from uint64, other *shardPositions) {
 // keepsAll reports whether each linked node has given this one its wills of a shard.
 func (ws *wills) keepsAll(shard byte) bool {
 	for origin := range ws.replicas {
-		if s := ws.sets[origin]; s == nil || !s.held.Has(shard) {
+		if s := ws.sets[origin]; s == nil || s.source != origin || !s.held.Has(shard) {
 			return false
 		}
 	}
