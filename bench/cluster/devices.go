@@ -38,7 +38,7 @@ func subscribe(c *client.Client, filter string) error {
 		Subscriptions: []mqtt.Subscription{{Filter: filter, Options: 1}},
 	})
 	if err == nil && answer.Reasons[0] != 1 {
-		err = fmt.Errorf("the subscription to %s is answered with %v", filter, answer.Reasons[0])
+		err = fmt.Errorf("the subscription to %s is answered with %w", filter, answer.Reasons[0])
 	}
 	return err
 }
@@ -57,7 +57,7 @@ func publish(c *client.Client, topic string, retain bool) error {
 		return fmt.Errorf("the publisher of %s has lost its connection: %w", topic, c.Err())
 	}
 	if sent.Reason() != mqtt.Success && sent.Reason() != mqtt.NoMatchingSubscribers {
-		return fmt.Errorf("the message to %s is answered with %v", topic, sent.Reason())
+		return fmt.Errorf("the message to %s is answered with %w", topic, sent.Reason())
 	}
 	return nil
 }

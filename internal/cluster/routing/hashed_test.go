@@ -24,7 +24,8 @@ func TestRoutesAgreeWithAModel(t *testing.T) {
 			n.SetLevel(fleetLevel)
 		}
 		shard, filter := r.IntN(len(model)), drawFilter(r)
-		switch to := (destination{shard: byte(shard)}); {
+		to := destination{shard: byte(shard)}
+		switch {
 		case r.IntN(20) == 0:
 			model[shard] = slices.Clone(model[r.IntN(len(model))])
 			n.routes.replace(to, model[shard])
@@ -40,8 +41,9 @@ func TestRoutesAgreeWithAModel(t *testing.T) {
 		var p broker.Parcel
 		name := drawLevels(r, "a", "b", "", "$c")
 		n.Route([]byte(name), 1, &p)
+		matches := func(filter string) bool { return topic.Match(filter, name) }
 		for shard, filters := range model {
-			want := slices.ContainsFunc(filters, func(f string) bool { return topic.Match(f, name) })
+			want := slices.ContainsFunc(filters, matches)
 			if p.Shards.Has(byte(shard)) != want {
 				t.Fatalf("step %d: the filters %q must match %q: %v", step, filters, name, want)
 			}

@@ -134,7 +134,8 @@ func TestWithAllLinksOnlySomeNumbersAreStored(t *testing.T) {
 		t.Cleanup(func() { _ = n.view.broker.Shutdown(context.Background()) })
 		for origin := range n.wills.replicas {
 			if c.keepsWills {
-				receive(t, n, origin, (&shardPart{origin: origin, shard: shard, last: true}).frame())
+				empty := &shardPart{origin: origin, shard: shard, last: true}
+				receive(t, n, origin, empty.frame())
 			}
 		}
 		clients := newRegister(shard, ofClients)

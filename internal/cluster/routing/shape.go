@@ -54,10 +54,10 @@ func (s shape) appendFilter(b, name []byte) (filter []byte, ok bool) {
 		}
 		var level []byte
 		level, name, hasMore = bytes.Cut(name, []byte("/"))
-		switch {
-		case i == 0:
+		switch i {
+		case 0:
 			b = append(b, level...)
-		case i == plus:
+		case plus:
 			b = append(b, "/+"...)
 		default:
 			b = append(append(b, '/'), level...)

@@ -14,6 +14,7 @@ import (
 func willFrames(m *store.Message) [][]byte {
 	data := encodeWill(&store.Will{Message: m, Delay: 3, Expiry: 4, HasExpiry: true})
 	all, now := []*will{{number: 300, claim: 5, key: "dev", data: data}}, time.Now()
+	whole := &shardPart{origin: 9, shard: 7, version: version{400, 301}, last: true, wills: all}
 	return [][]byte{
 		(&part{origin: 9, position: 400, highest: 301, last: true, wills: all}).frame(),
 		copiedFrame(9, 301, true), discardFrame(7, 300, 401), positionFrame(9, 401),
@@ -22,7 +23,7 @@ func willFrames(m *store.Message) [][]byte {
 		recentFrame(map[uint64]uint64{digest("dev"): 1000}),
 		replacedFrame(5, "dev"), numberFrame(frameTime, 300),
 		stamped(300, numberFrame(frameAsk, 300)),
-		(&shardPart{origin: 9, shard: 7, version: version{400, 301}, last: true, wills: all}).frame(),
+		whole.frame(),
 		(&shardPositions{origin: 9, positions: [store.Shards]uint64{7: 400}}).frame(),
 		shardsFrame(frameKeep, &store.ShardSet{1, 2}),
 	}

@@ -109,11 +109,11 @@ func TestAWholeSetAddsNothingToAShardThatWasPassedOn(t *testing.T) {
 	n, shard := linkedNode(wire.Newest(), 4, Options{Grace: time.Hour}), store.ShardOf("dev")
 	n.Down(3)
 	receive(t, n, 2, (&part{origin: 3, position: 1, first: true}).frame())
-	receive(t, n, 4, (&shardPart{origin: 3, shard: shard, version: version{2, 1},
-		last: true}).frame())
-	discarded := []*will{{key: "dev", number: 1}}
-	receive(t, n, 2, (&part{origin: 3, position: 1, highest: 1, last: true,
-		wills: discarded}).frame())
+	later := &shardPart{origin: 3, shard: shard, version: version{2, 1}, last: true}
+	receive(t, n, 4, later.frame())
+	older := &part{origin: 3, position: 1, highest: 1, last: true}
+	older.wills = []*will{{key: "dev", number: 1}}
+	receive(t, n, 2, older.frame())
 	if n.wills.byKey["dev"] != nil {
 		t.Error("the older copy has brought back a will")
 	}
