@@ -193,10 +193,16 @@ var exceptions = []predicate{
 	// cluster.md: a node that is lost, stalled or treated as failed can be removed.
 	{"stalled-node-removed", rules(history.WrongOperation), func(m *model, v *violation) bool {
 		outages := slices.Concat(standstills, fullDisks, []plan.Action{plan.Isolate})
+		asked := v.at // The answer may come long after the node was found to be lost.
+		for _, d := range m.Disturbances {
+			if d.Do == plan.RemoveRunning && d.Node == v.complaint.Node && d.Overlaps(v.at, v.at) {
+				asked = min(asked, d.From)
+			}
+		}
 		return slices.ContainsFunc(m.Disturbances, func(d *history.Disturbance) bool {
 			isTooSlow := d.Do == plan.SlowNode && 2*time.Duration(d.Amount) > time.Second
 			return d.Node == v.complaint.Node && (slices.Contains(outages, d.Do) || isTooSlow) &&
-				d.Do != plan.SlowHook && d.Overlaps(v.at-while, v.at)
+				d.Do != plan.SlowHook && d.Overlaps(asked-while, v.at)
 		})
 	}},
 	// cluster.md: a copy of a node that starts while the node is away is that node at a new
