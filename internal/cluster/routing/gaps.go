@@ -29,6 +29,8 @@ type gaps struct {
 	forgotten    map[uint64]time.Time
 	lastQuorum   time.Time // This is the last tick with a quorum.
 	quorumSince  time.Time // This is when the node got a quorum again after a long time.
+	absentFrom   time.Time // This is the last tick with a quorum before that long time.
+	lastNeedless time.Time // This is the last tick at which the others were a quorum without it.
 	isolatedFrom time.Time // This is when the node lost its quorum. It is zero while it has one.
 	lastCleared  time.Time // This is when it disconnected subscribers for lack of a quorum.
 	wasIsolated  bool      // It has done so, and does not know all shards again yet.
@@ -113,11 +115,14 @@ func (o *outbound) dropUnwantedByNode(node uint64) {
 // all nodes that go on. Each tick calls it.
 func (g *gaps) hasLastingQuorum(now time.Time) bool {
 	t := &g.view.timeouts
+	if g.othersHaveQuorum() {
+		g.lastNeedless = now
+	}
 	if !g.view.hasQuorum() {
 		return false
 	}
 	if !g.lastQuorum.IsZero() && now.Sub(g.lastQuorum) > t.grace+t.pause {
-		g.quorumSince = now
+		g.absentFrom, g.quorumSince = g.lastQuorum, now
 	}
 	g.lastQuorum = now
 	return now.Sub(g.quorumSince) >= t.grace
@@ -150,7 +155,9 @@ func (g *gaps) othersHaveQuorum() bool {
 // noteForgotten is called for a node that is being forgotten. missed says that messages still
 // waited for it.
 func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
-	if g.othersHaveQuorum() && downSince.Before(g.quorumSince.Add(g.view.timeouts.grace)) {
+	// The others may have removed a member since, so their present number does not tell.
+	othersWentOn := !g.lastNeedless.Before(g.absentFrom)
+	if othersWentOn && downSince.Before(g.quorumSince.Add(g.view.timeouts.grace)) {
 		// It has gone while this node was away, and cannot report what it has left out.
 		g.disconnectSubscribers()
 	}

@@ -87,3 +87,17 @@ func TestAHigherEpochSupersedesTheOwner(t *testing.T) {
 		t.Errorf("superseded by the epochs %v, and the owner is %d", epochs, n.Owner(7))
 	}
 }
+
+func TestANodeThatWasAwayNoticesAGapAfterTheClusterHasShrunk(t *testing.T) {
+	for members, want := range map[int]bool{3: true, 2: false} {
+		n, now := linkedNode(wire.Newest(), members, Options{Grace: time.Second}), time.Now()
+		n.gaps.hasLastingQuorum(now)
+		n.SetMembers(2)
+		back := now.Add(time.Minute)
+		n.gaps.hasLastingQuorum(back)
+		n.gaps.noteForgotten(2, back, false)
+		if disconnects := len(n.gaps.takeDeferred()) > 0; disconnects != want {
+			t.Errorf("after it has left %d members, it disconnects: %v", members, disconnects)
+		}
+	}
+}
