@@ -150,3 +150,26 @@ func (d *devices) close() {
 		}
 	}
 }
+
+// statusCost returns the CPU time of a retained message, in microseconds, while atOnce devices at
+// the first node each have one in flight.
+func (fl *fleet) statusCost() (float64, error) {
+	const messagesEach = 30
+	d := devices{all: make([]*client.Client, atOnce)}
+	defer d.close()
+	err := forEach(atOnce, func(number int) (err error) {
+		d.all[number], err = dial(fl.all[0].door, number, client.Options{
+			Connect: mqtt.Connect{Version: mqtt.V5, ClientID: deviceID(number), CleanStart: true},
+		})
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	before := fl.cpu()
+	err = forEach(atOnce*messagesEach, func(number int) error {
+		device := number % atOnce
+		return publish(d.all[device], "status/"+deviceID(device), true)
+	})
+	return float64((fl.cpu() - before).Microseconds()) / (atOnce * messagesEach), err
+}

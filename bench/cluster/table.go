@@ -15,6 +15,8 @@ type row struct {
 	name  string
 	load  bench.Options
 	apart bool // subscribers connect to the second node
+	// measure replaces the load, if it is not nil. It returns microseconds.
+	measure func(*fleet) (float64, error)
 }
 
 func rows() []row {
@@ -33,6 +35,7 @@ func rows() []row {
 		{name: retainedRow, load: bench.Options{
 			Scenario: bench.Retained, QoS: 1, Messages: 10_000,
 		}},
+		{name: statusRow, measure: (*fleet).statusCost},
 		{name: "clean QoS 1, at different nodes", load: pairs(1, false, 0), apart: true},
 		{name: "clean QoS 0, at different nodes", load: pairs(0, false, 0), apart: true},
 		{name: "connect and subscribe, clean", load: idle(false)},
@@ -44,6 +47,7 @@ func rows() []row {
 const (
 	storedRow   = "persistent QoS 1, full load"
 	retainedRow = "retained QoS 1"
+	statusRow   = "retained QoS 1, 1,000 devices"
 	connectRow  = "connect and subscribe, persistent"
 	oneBroker   = "one broker"
 	threeNodes  = "3 nodes"
@@ -139,19 +143,30 @@ func (f *figures) retainedFactor() {
 
 // cost returns the median CPU time of a row, in microseconds.
 func (fl *fleet) cost(r *row) (float64, error) {
-	o := r.load
-	if r.apart {
-		o.SubscriberBroker = fl.all[1%len(fl.all)].door
-	}
 	all := make([]float64, *rounds)
 	for i := range all {
-		phase, err := fl.load(o)
+		micros, err := fl.costOnce(r)
 		if err != nil {
 			return 0, err
 		}
-		all[i] = phase.BrokerMicrosEach
+		all[i] = micros
 		time.Sleep(time.Second) // for the disconnects and compactions of that load
 	}
 	slices.Sort(all)
 	return all[len(all)/2], nil
+}
+
+func (fl *fleet) costOnce(r *row) (float64, error) {
+	if r.measure != nil {
+		return r.measure(fl)
+	}
+	o := r.load
+	if r.apart {
+		o.SubscriberBroker = fl.all[1%len(fl.all)].door
+	}
+	phase, err := fl.load(o)
+	if err != nil {
+		return 0, err
+	}
+	return phase.BrokerMicrosEach, nil
 }
