@@ -77,6 +77,12 @@ type backfill struct {
 	memo  broker.Memo
 	// overlap counts the fingerprints of the last messages that the stream has supplied.
 	overlap map[uint64]int
+
+	// afterPage follows the page that the workers have. It is nil until they have all of it, and
+	// once it is stored.
+	afterPage *stream.Cursor
+	// isAtEnd says that no page follows that one, and isDone that the state is deleted.
+	isAtEnd, isDone bool
 }
 
 // fillFromStream works off the stream if the action still has to. The result may be nil.
@@ -91,11 +97,34 @@ func (in *reader) fillFromStream(ctx context.Context) (*backfill, error) {
 	}
 	if in.r.a.FromEarliest {
 		if err := b.run(ctx); err != nil {
-			return nil, fmt.Errorf("start = 'earliest': %w", err)
+			return b, fmt.Errorf("start = 'earliest': %w", err)
 		}
 	}
-	done := []store.Value{{Table: format.FlowBackfillTable, Key: in.r.id}}
-	return b, b.commit(ctx, broker.Unit{Delete: done})
+	return b, b.deleteState(ctx)
+}
+
+func (b *backfill) deleteState(ctx context.Context) error {
+	state := []store.Value{{Table: format.FlowBackfillTable, Key: b.in.r.id}}
+	err := b.commit(ctx, broker.Unit{Delete: state})
+	b.isDone = err == nil
+	return err
+}
+
+// conclude stores what the workers have finished while the action was stopping. It reports whether
+// that has ended the backfill. The mailbox must then be read, because only this run knows which of
+// its messages were sent. b may be nil.
+func (b *backfill) conclude(ctx context.Context) (hasEnded bool) {
+	if b == nil || b.isDone || !b.in.room.TryAcquire(b.in.r.inWorkers()) {
+		return false
+	}
+	b.in.room.Release(b.in.r.inWorkers())
+	if b.isAtEnd {
+		return b.deleteState(ctx) == nil
+	}
+	if b.afterPage != nil {
+		_ = b.savePage(ctx) // After an error, the next run repeats the page.
+	}
+	return false
 }
 
 func (b *backfill) run(ctx context.Context) error {
@@ -218,13 +247,18 @@ func (b *backfill) sendPage(ctx context.Context, reader *stream.Reader) (end boo
 		in.r.status.count(j, 1)
 		in.worker(ctx, j).jobs.Put(j)
 	}
+	b.afterPage, b.isAtEnd = new(reader.Cursor()), page.End
 	// All room is free again when each job is settled.
 	if err := in.room.Acquire(ctx, in.r.inWorkers()); err != nil {
 		return false, err
 	}
 	in.room.Release(in.r.inWorkers())
-	b.state.Cursor = new(reader.Cursor())
-	return page.End, b.save(ctx)
+	return page.End, b.savePage(ctx)
+}
+
+func (b *backfill) savePage(ctx context.Context) error {
+	b.state.Cursor, b.afterPage = b.afterPage, nil
+	return b.save(ctx)
 }
 
 // jobOf returns the job for a message of the stream, or nil if the action does not take it.

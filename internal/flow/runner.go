@@ -135,6 +135,9 @@ func (r *runner) run(ctx context.Context, left *remains, name string) error {
 	for _, w := range in.workers {
 		unfinished = append(unfinished, w.left()...)
 	}
+	if len(unfinished) == 0 && in.backfill.conclude(last) {
+		unread = in.read(ctx, unread) // It only skips, because ctx has ended.
+	}
 	left.jobs = unstored(append(unfinished, unread...), in.newest)
 	return context.Cause(ctx)
 }
@@ -275,7 +278,7 @@ type reader struct {
 	newest  uint64 // the ordinal of the last stored message that was read
 	earlier []*job // of an earlier run, and not given out yet
 
-	backfill *backfill // It is nil unless this run has worked off a stream.
+	backfill *backfill // It is nil unless this run has had a stream to work off.
 }
 
 // read gives out the jobs of the mailbox, and those of an earlier run at their places among them.
