@@ -13,11 +13,20 @@ const Shards = 256
 // ShardOf returns the shard of a session (by its Key), of a value (by its key, whatever its table
 // is), or of a retained message (by its topic). So a value under the key of a session is in the
 // shard of this session.
-func ShardOf(key string) byte {
-	h := uint64(14695981039346656037) // FNV-1a
-	for i := range len(key) {
-		h = (h ^ uint64(key[i])) * 1099511628211
+func ShardOf(key string) byte { return shardOfHash(hashOn(hashStart, key)) }
+
+// hashStart is the FNV-1a hash of an empty text.
+const hashStart = 14695981039346656037
+
+// hashOn continues an FNV-1a hash with more bytes.
+func hashOn[S string | []byte](h uint64, more S) uint64 {
+	for i := range len(more) {
+		h = (h ^ uint64(more[i])) * 1099511628211
 	}
+	return h
+}
+
+func shardOfHash(h uint64) byte {
 	// keys that differ only at their end must spread, too: the last bytes are not in the first byte
 	// of h
 	h = (h ^ h>>33) * 0xFF51AFD7ED558CCD
@@ -71,9 +80,12 @@ func (s *ShardSet) All(fn func(shard byte) bool) {
 
 // KeyIn returns a key in a shard: the prefix, and the lowest number that leads there.
 func KeyIn(shard byte, prefix string) string {
-	for n := 0; ; n++ {
-		if key := prefix + strconv.Itoa(n); ShardOf(key) == shard {
-			return key
+	ofPrefix := hashOn(hashStart, prefix)
+	var buffer [20]byte
+	for n := int64(0); ; n++ {
+		digits := strconv.AppendInt(buffer[:0], n, 10)
+		if shardOfHash(hashOn(ofPrefix, digits)) == shard {
+			return prefix + string(digits)
 		}
 	}
 }
