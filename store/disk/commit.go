@@ -270,6 +270,8 @@ func (s *Store) execute(g *group, cs []store.Command, wait, resolved bool) error
 			i += n - 1
 		case c.Op == store.Once:
 			err = s.machine.once(g.batch, cs[i:])
+		case c.Op == store.Put && i > 0 && cs[i-1].Op == store.Retain:
+			err = s.machine.putBesideRetained(g.batch, c)
 		case !resolved && resolves(c.Op):
 			var changes bool
 			if changes, err = s.resolve(c); err == nil && !changes {

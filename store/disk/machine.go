@@ -183,19 +183,10 @@ func (m *machine) apply(g *group, c *store.Command) error {
 	}
 }
 
-func (m *machine) retain(b *pebble.Batch, msg *store.Message) error {
-	m.scratch[0] = retainedKey(m.scratch[0], msg.Topic)
-	if len(msg.Payload) == 0 {
-		return errors.Join(m.noteDeletion(m.scratch[0]), b.Delete(m.scratch[0], nil))
-	}
-	m.scratch[1] = wire.AppendMessage(m.scratch[1][:0], msg)
-	m.shrunk.added(m.scratch[0][0], int64(len(m.scratch[0])+len(m.scratch[1])))
-	return b.Set(m.scratch[0], m.scratch[1], nil)
-}
-
 // put executes Put and Delete.
 func (m *machine) put(b *pebble.Batch, c *store.Command) error {
 	m.scratch[0] = valueKey(m.scratch[0], c.Shard(), c.Value.Table, c.Value.Key)
+	m.cache.drop(m.scratch[0])
 	if c.Op == store.Delete {
 		return errors.Join(m.noteDeletion(m.scratch[0]), b.Delete(m.scratch[0], nil))
 	}

@@ -179,7 +179,8 @@ func (s *Store) applyOwn(g *group, u *unit) error {
 // size is that of the entry.
 func (s *Store) applyUnits(g *group, d *wire.Decoder, size int) error {
 	buffer := &s.machine.commands
-	defer clear(buffer[:])
+	used := 0
+	defer func() { clear(buffer[:min(used, len(buffer))]) }()
 	for len(d.P) > 0 {
 		at := size - len(d.P)
 		switch kind := d.Byte(); kind {
@@ -196,6 +197,7 @@ func (s *Store) applyUnits(g *group, d *wire.Decoder, size int) error {
 			if err != nil {
 				return unreadable(at, err)
 			}
+			used = max(used, len(cs))
 			if err := s.execute(g, cs, false, true); err != nil {
 				return err
 			}

@@ -28,6 +28,9 @@ func (s *Store) reading() error {
 
 // Get implements store.Store.
 func (s *Store) Get(table, key string) (data []byte, found bool, err error) {
+	if err := s.refreshTable(table); err != nil {
+		return nil, false, err
+	}
 	if err := s.reading(); err != nil {
 		return nil, false, err
 	}
@@ -51,6 +54,9 @@ func (s *Store) Purge(ctx context.Context, table, key string) error {
 
 // Scan implements store.Store.
 func (s *Store) Scan(r store.Range, fn func(key string, data []byte) bool) error {
+	if err := s.refreshTable(r.Table); err != nil {
+		return err
+	}
 	if err := s.reading(); err != nil {
 		return err
 	}

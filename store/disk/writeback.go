@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,12 +32,14 @@ type cache struct {
 	shards [store.Shards]cachedShard
 	// written back in the batch that is being filled
 	written []byte
+	tables  sync.Map // It has the names of the tables of which a value has been cached.
 }
 
 type cachedShard struct {
 	stale   atomic.Bool // the database lacks something, or the batch with it
 	queues  map[*session]*cachedQueue
 	sources []uint64 // whose numbers have changed
+	keys    map[string]cachedKey
 }
 
 type cachedQueue struct {
@@ -87,7 +90,7 @@ func (c *cache) settle(sess *session, ordinal uint64) bool {
 		return true
 	}
 	c.bytes -= cachedCost + q.added[i].message.Size()
-	if i == 0 && len(q.added) > 32 { // a short one is moved, and so keeps its memory
+	if i == 0 && len(q.added) > 4 { // a short one is moved, and so keeps its memory
 		q.added[0], q.added = entry{}, q.added[1:]
 	} else {
 		q.added = slices.Delete(q.added, i, i+1)
@@ -151,7 +154,7 @@ func (m *machine) writeBack(b *pebble.Batch, n byte) (err error) {
 		err = cmp.Or(err, m.writeSource(b, n, source))
 	}
 	sh.queues, sh.sources = nil, sh.sources[:0]
-	return err
+	return cmp.Or(err, m.writeKeys(b, sh))
 }
 
 // writeQueue is writeBack for one session.

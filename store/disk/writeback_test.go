@@ -107,3 +107,42 @@ func TestSettlesRideOnTheNextEntry(t *testing.T) {
 		expect(2, "the step before a planned move")
 	})
 }
+
+// retain commits a retained message, and a value with the same text beside it.
+func (o owned) retain(payload string) {
+	committed(o.t, o, func(tx *store.Tx) {
+		tx.Retain(&store.Message{Topic: "t", Payload: []byte(payload)})
+		if err := tx.Put("stamps", "t", []byte("beside "+payload)); err != nil {
+			o.t.Fatal(err)
+		}
+	})
+}
+
+func TestARetainedMessageThatIsReplacedSoonStaysOutOfTheDatabase(t *testing.T) {
+	withOwned(t, func(t *testing.T, o owned) {
+		o.retain("replaced soon")
+		o.retain("the last one")
+		<-time.After(2 * time.Second)
+		replaced, last := o.onDisk("replaced soon"), o.onDisk("beside the last one")
+		if replaced || !last {
+			t.Errorf("on the disk: the replaced message %v, the last one %v", replaced, last)
+		}
+	})
+}
+
+func TestACachedValueIsReadAndDoesNotUndoALaterChange(t *testing.T) {
+	withOwned(t, func(t *testing.T, o owned) {
+		o.retain("first")
+		if data, _, err := o.Get("stamps", "t"); err != nil || string(data) != "beside first" {
+			t.Errorf("the value is %q (%v)", data, err)
+		}
+		o.retain("cleared")
+		committed(t, o, func(tx *store.Tx) {
+			tx.Delete("stamps", "t")
+			tx.Retain(&store.Message{Topic: "t"})
+		})
+		if data, found, err := o.Get("stamps", "t"); err != nil || found || o.onDisk("cleared") {
+			t.Errorf("the message or its value %q is back (%v)", data, err)
+		}
+	})
+}
