@@ -411,6 +411,9 @@ func (g *group) appendPart(frame, data []byte) []byte {
 	if g.loading || g.retired { // either way it must not be given the group
 		head |= senderLoads
 	}
+	if room := 1 + binary.MaxVarintLen32 + len(data); cap(frame)-len(frame) < room {
+		frame = slices.Grow(frame, max(room, len(frame))) // append would grow it by a quarter.
+	}
 	return append(binary.AppendUvarint(append(frame, head), uint64(len(data))), data...)
 }
 

@@ -28,6 +28,9 @@ func (r *Replica) openDisk() (err error) {
 	r.disk = spool.New(r.progress, r.o.Dir, "cluster: "+r.o.Dir, r.o.Log)
 	r.db, err = r.disk.OpenDB(r.o.Dir, &pebble.Options{
 		FS: r.disk, FormatMajorVersion: pebble.FormatValueSeparation, Logger: fatal{r: r},
+		// The logs are read only at the start, and most entries are trimmed before a compaction
+		// would help.
+		L0CompactionThreshold: 12, L0StopWritesThreshold: 36,
 		EventListener: &pebble.EventListener{DataCorruption: func(i pebble.DataCorruptionInfo) {
 			r.fail(fmt.Errorf("%s: %w", i.Path, i.Details))
 		}},

@@ -148,12 +148,12 @@ func read(db *pebble.DB, key []byte, to proto.Message) (found bool, err error) {
 	return true, closer.Close()
 }
 
+// set encodes a value in the memory of the batch.
 func set(b *pebble.Batch, key []byte, value proto.Message) error {
-	data, err := proto.Marshal(value)
-	if err != nil {
-		return err
-	}
-	return b.Set(key, data, nil)
+	op := b.SetDeferred(len(key), proto.Size(value))
+	copy(op.Key, key)
+	_, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(op.Value[:0], value)
+	return errors.Join(err, op.Finish())
 }
 
 // write adds what a group wants to keep to a batch.

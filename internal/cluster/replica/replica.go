@@ -141,8 +141,10 @@ type Replica struct {
 	inbox inbox
 	wake  chan struct{}
 	out   map[lane][]byte // frames that are collected
-	ticks int
-	hurry int // until this tick Balance has an effect
+	// encoded is the memory in which send encodes a message.
+	encoded []byte
+	ticks   int
+	hurry   int // until this tick Balance has an effect
 	// unsynced says that the disk must have what was written before a message leaves: see process
 	unsynced bool
 	// the number of the last reading; the first one is random
@@ -162,11 +164,6 @@ type inbox struct {
 	frames    [][]byte
 	proposals []proposal
 	calls     []func()
-}
-
-type proposal struct {
-	group byte
-	data  []byte
 }
 
 var (
@@ -304,18 +301,6 @@ func (r *Replica) call(fn func()) (ran bool) {
 
 // Closed reports whether Close was called.
 func (r *Replica) Closed() bool { return r.stop.Err() != nil }
-
-// Propose implements disk.Replicator.
-func (r *Replica) Propose(shard byte, entry []byte) {
-	data := append(make([]byte, 0, 1+len(entry)), shard)
-	r.post(func(in *inbox) {
-		in.proposals = append(in.proposals, proposal{shard % Groups, append(data, entry...)})
-	})
-}
-
-// Dropped implements disk.Dropper. What a leader has appended is committed, unless it loses the
-// shard.
-func (r *Replica) Dropped(shard byte) bool { return r.dropped[shard].Swap(false) }
 
 // Receive takes a frame from another machine.
 func (r *Replica) Receive(frame []byte) {
@@ -488,12 +473,7 @@ func (r *Replica) takeInbox() {
 	for _, frame := range in.frames {
 		r.step(frame)
 	}
-	for _, p := range in.proposals {
-		g := r.groups[p.group]
-		if r.idle[g.number] = false; g.node.Propose(p.data) != nil {
-			r.dropped[p.data[0]].Store(true)
-		}
-	}
+	r.stepProposals(in.proposals)
 	for _, fn := range in.calls {
 		fn()
 		clear(r.idle[:])

@@ -27,16 +27,22 @@ func urgent(m *raftpb.Message) bool {
 	}
 }
 
+// maxReused is the size of the largest buffer that is kept for the next message.
+const maxReused = 64 << 10
+
 // send collects the messages of a group, for flush.
 func (r *Replica) send(g *group, all []*raftpb.Message) {
 	for _, m := range all {
 		if m.GetType() == raftpb.MsgApp && r.repeats(g, m) {
 			continue
 		}
-		data, err := proto.Marshal(m)
+		data, err := proto.MarshalOptions{}.MarshalAppend(r.encoded[:0], m)
 		if err != nil {
 			r.o.Log.Error(fmt.Sprintf("cluster: %v", err))
 			continue
+		}
+		if cap(data) <= maxReused {
+			r.encoded = data
 		}
 		l := lane{m.GetTo(), r.o.SendUrgent != nil && urgent(m)}
 		r.out[l] = g.appendPart(r.out[l], data)

@@ -58,8 +58,8 @@ func (r *Replica) publishShare() {
 	for _, g := range r.groups[:Groups] {
 		s.replicas = max(s.replicas, len(r.wanted(g)))
 		if g.has(r.o.ID) && !g.left || slices.Contains(r.wanted(g), r.o.ID) {
-			for _, shard := range g.shards() {
-				s.shards.Add(shard)
+			for shard := int(g.number); shard < store.Shards; shard += Groups {
+				s.shards.Add(byte(shard))
 			}
 		}
 		if g.leaseTerm == 0 {
