@@ -35,8 +35,8 @@ type outbound struct {
 	// Until these times, what the program puts into the outbox of a shard is a backlog.
 	pacedOutbox [store.Shards]time.Time
 
-	retaining map[*transfer]struct{} // The messages of these are not retained everywhere yet.
-	questions []question             // These wait for some of retaining.
+	retaining []*retaining // These are in the order of their sequence numbers.
+	questions []question   // These wait for some of retaining.
 	unacked   unacked
 	closed    bool // The node has stopped, so nothing is retried.
 }
@@ -54,9 +54,9 @@ type transfer struct {
 	inOutbox    bool
 	outboxShard byte
 
-	done        func(error) // It is called at the end, and may be nil.
-	deadline    time.Time   // Then done is called in any case.
-	blocksUntil time.Time   // Until then questions wait for the transfer.
+	done      func(error) // It is called at the end, and may be nil.
+	deadline  time.Time   // Then done is called in any case.
+	retaining *retaining  // It is nil unless the message is about to be retained.
 }
 
 // stream has the transfers to one destination, in order. The first ones were sent, and have no
@@ -96,7 +96,6 @@ func newOutbound(v *view, routes *routes, records *records, gaps *gaps) *outboun
 		inflight:    make(map[uint64]*inflightFrame),
 		awaited:     make(map[*transfer]struct{}),
 		outbox:      make(map[parcelID]*transfer),
-		retaining:   make(map[*transfer]struct{}),
 		unacked:     unacked{next: make(map[string]*transfer)},
 	}
 	for i := range o.shardStreams {

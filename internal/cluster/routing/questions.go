@@ -13,6 +13,12 @@ type question struct {
 	sequence     uint64 // It waits for the transfers up to this one.
 }
 
+// retaining stands for a message that is not retained everywhere yet.
+type retaining struct {
+	sequence    uint64    // It is that of the transfer.
+	blocksUntil time.Time // Until then questions wait for it. It is zero after the end.
+}
+
 // Retaining makes questions wait for a retained message that is not enqueued yet, until end is
 // called. It implements an optional method of broker.Cluster.
 func (n *Node) Retaining() (end func()) {
@@ -31,17 +37,10 @@ func (o *outbound) learnQuestion(from, number uint64) {
 
 // answerQuestions answers the questions that need not wait any more.
 func (o *outbound) answerQuestions() {
-	if len(o.questions) == 0 {
+	now := time.Now()
+	oldest := o.oldestRetaining(now)
+	if len(o.questions) == 0 || o.records.isLifting(now) {
 		return
-	}
-	now, oldest := time.Now(), o.lastSequence+1
-	if o.records.isLifting(now) {
-		return
-	}
-	for t := range o.retaining {
-		if now.Before(t.blocksUntil) {
-			oldest = min(oldest, t.sequence)
-		}
 	}
 	o.questions = slices.DeleteFunc(o.questions, func(q question) bool {
 		if oldest <= q.sequence {
@@ -52,17 +51,33 @@ func (o *outbound) answerQuestions() {
 	})
 }
 
-// beginRetaining makes later questions wait for a transfer. They do so only for some time, because
-// a shard without quorum must not hold up all SUBACKs.
+// oldestRetaining returns the sequence number of the first transfer that questions wait for, which
+// may be the next one. It forgets those before it.
+func (o *outbound) oldestRetaining(now time.Time) uint64 {
+	for len(o.retaining) > 0 {
+		if first := o.retaining[0]; now.Before(first.blocksUntil) {
+			return first.sequence
+		}
+		o.retaining[0], o.retaining = nil, o.retaining[1:]
+	}
+	return o.lastSequence + 1
+}
+
+// beginRetaining makes later questions wait for the latest transfer. They do so only for some time,
+// because a shard without quorum must not hold up all SUBACKs.
 func (o *outbound) beginRetaining(t *transfer) {
-	t.blocksUntil = time.Now().Add(o.view.timeouts.ack / 4)
-	o.retaining[t] = struct{}{}
+	t.retaining = &retaining{t.sequence, time.Now().Add(o.view.timeouts.ack / 4)}
+	o.retaining = append(o.retaining, t.retaining)
 }
 
 // endRetaining notes that the message of a transfer is retained everywhere, or never will be.
 func (o *outbound) endRetaining(t *transfer) {
-	if _, ok := o.retaining[t]; ok {
-		delete(o.retaining, t)
+	if t.retaining == nil {
+		return
+	}
+	isOldest := len(o.retaining) > 0 && o.retaining[0] == t.retaining
+	t.retaining.blocksUntil, t.retaining = time.Time{}, nil
+	if isOldest {
 		o.answerQuestions()
 	}
 }
