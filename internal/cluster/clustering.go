@@ -361,6 +361,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
 		Kept: kept, Keep: p.keepOwnerless, Superseded: p.replica.Supersede, Serves: p.serves,
 		Replicas: p.replica.Shards,
+		SendSoon: func(to uint64, frame []byte) { p.mesh.SendSoon(to, frame) },
 	})
 	p.node.SetRetainedCache(p.cfg.Cluster.RetainedCache)
 	o.ID, o.Node, o.Number = p.id.Machine, p.node.Node(), p.id.Cluster

@@ -17,7 +17,7 @@ func TestTheMeshKeepsItsLevel(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := new(link)
-	l.put([]byte("frame"))
+	l.put([]byte("frame"), 0)
 	golden.Level(t, "mesh", append(golden.Shape("hello", reflect.TypeFor[hello]()),
 		"greeting "+strings.TrimSpace(greeting.String()), fmt.Sprintf("frame %x", l.queue)))
 }

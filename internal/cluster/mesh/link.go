@@ -25,7 +25,9 @@ type link struct {
 	more   sync.Cond
 	queue  []byte // frames with their lengths
 	closed bool
-	due    bool // it is time for a sign of life
+	due    bool // The queue must be written now, or else a sign of life.
+	// soon makes the queue due. It is nil before the first frame that may wait.
+	soon *time.Timer
 }
 
 // run uses a connection until it ends. It returns false if the connection has not become a link.
@@ -149,8 +151,11 @@ func (m *Mesh) readSlowly(conn net.Conn, r *bufio.Reader, frame []byte) error {
 	return nil
 }
 
-// put adds a frame to what is to be written.
-func (l *link) put(frame []byte) {
+// shortly is how long a frame of SendSoon waits for another one.
+const shortly = 50 * time.Millisecond
+
+// put adds a frame to what is to be written, after a delay that is 0 or shortly.
+func (l *link) put(frame []byte, delay time.Duration) {
 	if l == nil {
 		return
 	}
@@ -164,8 +169,31 @@ func (l *link) put(frame []byte) {
 		_ = l.conn.Close()
 		return
 	}
+	isFirst := len(l.queue) == 0
 	l.queue = append(binary.BigEndian.AppendUint32(l.queue, uint32(len(frame))), frame...)
-	l.more.Signal()
+	switch {
+	case delay == 0 || len(l.queue) > maxDelayed:
+		l.due = true
+		l.more.Signal()
+	case !isFirst:
+	case l.soon == nil:
+		l.soon = time.AfterFunc(delay, l.flush)
+	default:
+		l.soon.Reset(delay)
+	}
+}
+
+// maxDelayed is how many bytes may wait for another frame.
+const maxDelayed = 16 << 10
+
+// flush has the queue written, if it has anything.
+func (l *link) flush() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.queue) > 0 {
+		l.due = true
+		l.more.Signal()
+	}
 }
 
 func (l *link) close() {
@@ -194,7 +222,7 @@ func (l *link) write() {
 	var out []byte
 	for {
 		l.mu.Lock()
-		for len(l.queue) == 0 && !l.closed && !l.due {
+		for !l.closed && !l.due {
 			l.more.Wait()
 		}
 		out, l.queue, l.due = l.queue, out[:0], false
@@ -235,16 +263,22 @@ func (l *link) writeSlowly(out []byte) error {
 }
 
 // Send sends a frame to a node. It does not wait. If there is no link, the frame is lost.
-func (m *Mesh) Send(node uint64, frame []byte) {
+func (m *Mesh) Send(node uint64, frame []byte) { m.linkTo(node).put(frame, 0) }
+
+// SendSoon is Send for a frame that may wait shortly for the next one. They keep their order, and
+// share one write here and one read there.
+func (m *Mesh) SendSoon(node uint64, frame []byte) { m.linkTo(node).put(frame, shortly) }
+
+// linkTo returns the link for the frames of a node, or nil.
+func (m *Mesh) linkTo(node uint64) (l *link) {
 	m.mu.Lock()
-	var l *link
+	defer m.mu.Unlock()
 	for _, p := range m.peers {
 		if p.node == node {
 			l = p.links[forNodes]
 		}
 	}
-	m.mu.Unlock()
-	l.put(frame)
+	return l
 }
 
 // SendLog sends a frame of the logs to a machine. It does not wait.
@@ -261,7 +295,7 @@ func (m *Mesh) sendLog(machine uint64, kind int, frame []byte) {
 		l = cmp.Or(p.links[kind], p.links[forLogs])
 	}
 	m.mu.Unlock()
-	l.put(frame)
+	l.put(frame, 0)
 }
 
 // Linked reports whether there is a link to a machine.

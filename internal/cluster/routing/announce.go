@@ -29,9 +29,12 @@ type roundQueue struct {
 	waiting []func(votes int) // These get the next round, for which a timer runs.
 }
 
-// roundGap is the least time between two rounds of one kind, unless the first has ended before
-// anybody needs the second.
-const roundGap = 2 * time.Millisecond
+// roundGap returns the least time between two rounds of one kind, unless the first has ended before
+// anybody needs the second. It grows with the cluster, so that the rounds of all other nodes
+// together wake a node about once in a millisecond.
+func (as *announcements) roundGap() time.Duration {
+	return time.Duration(max(len(as.view.links)-1, 1)) * time.Millisecond
+}
 
 // announcement is one such round.
 type announcement struct {
@@ -105,7 +108,7 @@ func (as *announcements) announce(kind byte, done func(votes int)) {
 	as.do(func() {
 		q := as.queueOf(kind)
 		q.waiting = append(q.waiting, done)
-		switch wait := roundGap - time.Since(q.began); {
+		switch wait := as.roundGap() - time.Since(q.began); {
 		case len(q.waiting) > 1:
 		case q.latest == nil || wait <= 0:
 			as.beginShared(kind)

@@ -31,7 +31,7 @@ func TestSubscriptionsThatComeDuringARoundShareTheNextOne(t *testing.T) {
 			announce()
 		}
 		answerOneRound(1) // The later filters may have followed this round's frame.
-		<-time.After(roundGap)
+		<-time.After(n.announcements.roundGap())
 		synctest.Wait()
 		answerOneRound(100)
 		announce() // No round is open, so it does not wait.

@@ -96,7 +96,8 @@ func (f *feeds) subscribe(filter string, to destination) {
 	counts := f.countsOf(to)
 	counts[filter]++
 	if counts[filter] == 1 && f.view.nodeOf(to) == f.view.id {
-		f.view.broadcast(filterFrame(frameSubscribed, to.isShard(), to.shard, filter))
+		frame := filterFrame(frameSubscribed, to.isShard(), to.shard, filter)
+		f.view.broadcastBeforeRound(frame)
 		f.routes.addOwn(filter, to)
 	}
 }
@@ -195,10 +196,10 @@ func (f *feeds) learnRetainedOf(feed *shardFeed) {
 func (f *feeds) broadcastRetained(topic string, stamp uint64) {
 	f.do(func() {
 		if f.isPartitioned(store.ShardOf(topic)) {
-			f.view.broadcast(stamped(stamp, digestFrame(topic)))
+			f.view.broadcastBeforeRound(stamped(stamp, digestFrame(topic)))
 			return
 		}
 		m := cmp.Or(f.view.broker.Retained().Local().Get(topic), &store.Message{Topic: topic})
-		f.view.broadcast(stamped(stamp, retainedFrame(m)))
+		f.view.broadcastBeforeRound(stamped(stamp, retainedFrame(m)))
 	})
 }

@@ -26,6 +26,9 @@ type Mesh interface {
 // Options of a Node.
 type Options struct {
 	Mesh Mesh
+	// SendSoon is Mesh.Send to another node, for a frame that may wait some milliseconds for the
+	// next one. If it is nil, Mesh.Send gets these too.
+	SendSoon func(to uint64, frame []byte)
 	// Grace is the time after which a node knows that a link of it has ended, or that another node
 	// owns a shard of it. The times for pauses and failed nodes follow from it: see timeouts.
 	Grace time.Duration

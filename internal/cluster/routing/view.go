@@ -17,6 +17,7 @@ type view struct {
 	id       uint64
 	broker   *broker.Broker
 	mesh     Mesh
+	sendSoon func(to uint64, frame []byte) // This is Options.SendSoon, or nil.
 	timeouts timeouts
 	clock    *clock
 	started  time.Time
@@ -110,7 +111,8 @@ func newTimeouts(o Options) timeouts {
 func newView(id uint64, b *broker.Broker, o Options) *view {
 	now := time.Now()
 	return &view{
-		id: id, broker: b, mesh: o.Mesh, timeouts: newTimeouts(o), healthy: true,
+		id: id, broker: b, mesh: o.Mesh, sendSoon: o.SendSoon,
+		timeouts: newTimeouts(o), healthy: true,
 		clock: newClock(), started: now, stop: make(chan struct{}),
 		links: make(map[uint64]bool), peers: map[uint64]*peer{id: {}},
 		linksNoticed: now.Add(o.Grace), graceEnds: now.Add(o.Grace), pause: pause{lastTick: now},
@@ -136,6 +138,20 @@ func (v *view) broadcast(frame []byte) {
 	for to := range v.links {
 		if to != v.id {
 			v.mesh.Send(to, frame)
+		}
+	}
+}
+
+// broadcastBeforeRound is broadcast for a frame that a round of announcements mostly follows. A
+// node then wakes once for all frames of the round.
+func (v *view) broadcastBeforeRound(frame []byte) {
+	if v.sendSoon == nil {
+		v.broadcast(frame)
+		return
+	}
+	for to := range v.links {
+		if to != v.id {
+			v.sendSoon(to, frame)
 		}
 	}
 }
