@@ -47,8 +47,15 @@ type holder struct {
 // byShard is a map by store.Key. A failover reads only its parts for the shards that move.
 type byShard[V any] [store.Shards]map[string]V
 
-// of returns the part that may have a key. It may be nil.
-func (m *byShard[V]) of(key string) map[string]V { return m[store.ShardOf(key)] }
+func (m *byShard[V]) lookup(key string) (value V, ok bool) {
+	value, ok = m[store.ShardOf(key)][key]
+	return value, ok
+}
+
+// get returns the zero value for a key that the map lacks.
+func (m *byShard[V]) get(key string) V { return m[store.ShardOf(key)][key] }
+
+func (m *byShard[V]) delete(key string) { delete(m[store.ShardOf(key)], key) }
 
 func (m *byShard[V]) set(key string, value V) {
 	shard := store.ShardOf(key)
@@ -94,7 +101,7 @@ func (c *localClaim) grant() {
 
 // find returns a claim of this node, or nil if it has ended or a later one has replaced it.
 func (cs *claims) find(key string, number uint64) *localClaim {
-	if c := cs.local.of(key)[key]; c != nil && c.number == number {
+	if c := cs.local.get(key); c != nil && c.number == number {
 		return c
 	}
 	return nil
@@ -102,7 +109,7 @@ func (cs *claims) find(key string, number uint64) *localClaim {
 
 // begin makes a claim, and sends it. It reports whether that replaces another one of this node.
 func (cs *claims) begin(key string, number uint64, stored bool) (c *localClaim, replaces bool) {
-	old := cs.local.of(key)[key]
+	old := cs.local.get(key)
 	if old != nil {
 		old.grant() // It need not wait any more.
 	}
@@ -117,7 +124,7 @@ func (cs *claims) begin(key string, number uint64, stored bool) (c *localClaim, 
 
 // request sends a claim that is still open to the owner of the client's shard, if there is one.
 func (cs *claims) request(key string, c *localClaim) {
-	if cs.local.of(key)[key] == c && !c.isGranted {
+	if cs.local.get(key) == c && !c.isGranted {
 		cs.sendToOwner(frameClaim, key, c.number, c.stored)
 	}
 }
@@ -138,7 +145,7 @@ func (cs *claims) reopen(key string, number uint64) *localClaim {
 }
 
 func (cs *claims) release(key string, number uint64) {
-	delete(cs.local.of(key), key)
+	cs.local.delete(key)
 	cs.sendToOwner(frameRelease, key, number, false)
 }
 
@@ -155,7 +162,7 @@ func (cs *claims) register(key string, h holder) bool {
 	if !h.stored && cs.view.hasStaleOwners() { // The store checks this for stored sessions.
 		return false // The sender retries.
 	}
-	previous, ok := cs.holders.of(key)[key]
+	previous, ok := cs.holders.lookup(key)
 	elsewhere := ok && previous.node != h.node
 	if elsewhere && cs.precedes(h, previous) && previous.number-h.number > clockError {
 		cs.evictHolder(key, h, true) // The claim has waited for a link.
@@ -170,13 +177,13 @@ func (cs *claims) register(key string, h holder) bool {
 
 // isHolder reports whether a claim is still the latest one that the owner knows.
 func (cs *claims) isHolder(key string, h holder) bool {
-	latest := cs.holders.of(key)[key]
+	latest := cs.holders.get(key)
 	return latest.node == h.node && latest.number == h.number
 }
 
 // granted returns the connection of a client that may have its CONNACK, if the owner knows of one.
 func (cs *claims) granted(key string) (h holder, ok bool) {
-	h, ok = cs.holders.of(key)[key]
+	h, ok = cs.holders.lookup(key)
 	return h, ok && !h.pending
 }
 
@@ -234,11 +241,11 @@ func (cs *claims) evict(key string, stored bool) {
 
 // evictEarlier ends the connections of a client from before a claim.
 func (cs *claims) evictEarlier(key string, claim uint64) {
-	if h, ok := cs.holders.of(key)[key]; ok && cs.isOrdered(h.stored) && h.number < claim {
-		delete(cs.holders.of(key), key)
+	if h, ok := cs.holders.lookup(key); ok && cs.isOrdered(h.stored) && h.number < claim {
+		cs.holders.delete(key)
 		cs.evictHolder(key, h, true)
 	}
-	if c := cs.local.of(key)[key]; c != nil && cs.isOrdered(c.stored) && c.number < claim {
+	if c := cs.local.get(key); c != nil && cs.isOrdered(c.stored) && c.number < claim {
 		cs.release(key, c.number)
 		c.grant()
 		cs.evict(key, true)
@@ -247,14 +254,14 @@ func (cs *claims) evictEarlier(key string, claim uint64) {
 
 func (cs *claims) learnRelease(key string, h holder) {
 	if cs.isHolder(key, h) {
-		delete(cs.holders.of(key), key)
+		cs.holders.delete(key)
 	}
 }
 
 // learnEvict ends the connection of a client that is somewhere else now.
 func (cs *claims) learnEvict(key string, number uint64, stored bool) {
 	if c := cs.find(key, number); c != nil {
-		delete(cs.local.of(key), key)
+		cs.local.delete(key)
 		c.grant()
 		cs.evict(key, stored)
 	}
@@ -278,7 +285,7 @@ func (cs *claims) learnHave(key string, h holder) {
 	if !cs.view.owns(store.ShardOf(key)) {
 		return
 	}
-	switch previous, ok := cs.holders.of(key)[key]; {
+	switch previous, ok := cs.holders.lookup(key); {
 	case !ok:
 		cs.holders.set(key, h)
 	case previous.node == h.node:

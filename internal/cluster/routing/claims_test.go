@@ -26,7 +26,7 @@ func TestALaterClaimEvictsTheEarlierConnection(t *testing.T) {
 		t.Error("the second claim has not replaced the first")
 	}
 	receive(t, n, 2, claimFrame(frameRelease, "dev", 5, false))
-	if h := n.claims.holders.of("dev")["dev"]; h.node != 3 {
+	if h := n.claims.holders.get("dev"); h.node != 3 {
 		t.Errorf("after a late release, the holder is %+v", h)
 	}
 }

@@ -52,8 +52,8 @@ const (
 	batchSize = 1 << 20
 )
 
-// copiesByShard begins the copies over a new link, once the node at its end has said its replicas.
-func (ws *wills) copiesByShard(r *willReplica) {
+// noteOrphans notes which shards of lost origins a new link must get. sendBatch sends them.
+func (ws *wills) noteOrphans(r *willReplica) {
 	r.orphans = make(map[uint64]*store.ShardSet)
 	for origin, s := range ws.sets {
 		if !ws.view.links[origin] && s != ws.own {
@@ -151,8 +151,10 @@ func (ws *wills) addSpareKeeper(shard byte) {
 
 // sendBatch sends a node the next shards that it lacks, and takes those away that it need not keep.
 func (ws *wills) sendBatch(to uint64, r *willReplica) {
-	if r.replicaOf == nil || r.unconfirmed != nil || r.copying == nil || len(r.copying) > 0 ||
-		r.isCurrent && r.given == r.wanted && len(r.orphans) == 0 {
+	isCopyingWholeSets := r.copying == nil || len(r.copying) > 0
+	isReady := r.replicaOf != nil && r.unconfirmed == nil && !isCopyingWholeSets
+	hasAll := r.isCurrent && r.given == r.wanted && len(r.orphans) == 0
+	if !isReady || hasAll {
 		return
 	}
 	before, size := r.given, 0

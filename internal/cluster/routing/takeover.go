@@ -97,8 +97,8 @@ func (t *takeover) isOutdated(key string, number uint64) bool {
 	if t.view.level < numbersLevel {
 		return false
 	}
-	latest := max(t.wills.latestAccepted(key), t.claims.holders.of(key)[key].number)
-	if c := t.claims.local.of(key)[key]; c != nil {
+	latest := max(t.wills.latestAccepted(key), t.claims.holders.get(key).number)
+	if c := t.claims.local.get(key); c != nil {
 		latest = max(latest, c.number)
 	}
 	for w := t.wills.byKey[key]; w != nil; w = w.next {

@@ -135,7 +135,7 @@ func (ws *wills) beginCopies(to uint64, r *willReplica) {
 	ws.view.send(to, ws.view.clock.frame())
 	ws.recent.send(ws.view, to)
 	if ws.view.level >= fleetLevel {
-		ws.copiesByShard(r)
+		ws.noteOrphans(r)
 		return
 	}
 	r.given, r.kept, r.awaitsLastPart = store.AllShards, store.AllShards, true
