@@ -111,20 +111,29 @@ func (b *backfill) deleteState(ctx context.Context) error {
 }
 
 // conclude stores what the workers have finished while the action was stopping. It reports whether
-// that has ended the backfill. The mailbox must then be read, because only this run knows which of
-// its messages were sent. b may be nil.
+// that has ended the backfill. The caller should then skip what the mailbox has ready, because only
+// this run knows which of those messages were sent. b may be nil.
 func (b *backfill) conclude(ctx context.Context) (hasEnded bool) {
-	if b == nil || b.isDone || !b.in.room.TryAcquire(b.in.r.inWorkers()) {
+	if b == nil || b.isDone || b.afterPage == nil && !b.isAtEnd {
 		return false
 	}
-	b.in.room.Release(b.in.r.inWorkers())
+	if b.awaitSettled(ctx) != nil {
+		return false
+	}
 	if b.isAtEnd {
 		return b.deleteState(ctx) == nil
 	}
-	if b.afterPage != nil {
-		_ = b.savePage(ctx) // After an error, the next run repeats the page.
-	}
+	_ = b.savePage(ctx) // After an error, the next run repeats the page.
 	return false
+}
+
+// awaitSettled waits until each job of the workers is settled, which frees all room.
+func (b *backfill) awaitSettled(ctx context.Context) error {
+	if err := b.in.room.Acquire(ctx, b.in.r.inWorkers()); err != nil {
+		return err
+	}
+	b.in.room.Release(b.in.r.inWorkers())
+	return nil
 }
 
 func (b *backfill) run(ctx context.Context) error {
@@ -248,11 +257,9 @@ func (b *backfill) sendPage(ctx context.Context, reader *stream.Reader) (end boo
 		in.worker(ctx, j).jobs.Put(j)
 	}
 	b.afterPage, b.isAtEnd = new(reader.Cursor()), page.End
-	// All room is free again when each job is settled.
-	if err := in.room.Acquire(ctx, in.r.inWorkers()); err != nil {
+	if err := b.awaitSettled(ctx); err != nil {
 		return false, err
 	}
-	in.room.Release(in.r.inWorkers())
 	return page.End, b.savePage(ctx)
 }
 
