@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"maps"
@@ -77,16 +78,23 @@ func (m *machine) putBesideRetained(b *pebble.Batch, c *store.Command) error {
 	if !m.cache.set(m.scratch[0], value) {
 		return m.writeKey(b, m.scratch[0], value)
 	}
-	if !m.cache.hasTable(c.Value.Table) {
-		m.cache.tables.Store(c.Value.Table, true)
-	}
+	m.cache.shards[c.Shard()].noteValue(m.scratch[0][headSize:])
 	return nil
 }
 
-// hasTable reports whether any value of a table has been cached. Any goroutine may call it.
-func (c *cache) hasTable(table string) bool {
-	_, has := c.tables.Load(table)
-	return has
+// noteValue shortens valuePrefix until a key begins with it.
+func (sh *cachedShard) noteValue(key []byte) {
+	common := key
+	if old := sh.valuePrefix.Load(); old != nil {
+		common = *old
+		if bytes.HasPrefix(key, common) {
+			return
+		}
+		for !bytes.HasPrefix(key, common) {
+			common = common[:len(common)-1]
+		}
+	}
+	sh.valuePrefix.Store(new(bytes.Clone(common)))
 }
 
 func (m *machine) writeKey(b *pebble.Batch, key []byte, k cachedKey) error {
@@ -113,10 +121,24 @@ func (m *machine) writeKeys(b *pebble.Batch, sh *cachedShard) (err error) {
 	return err
 }
 
-// refreshTable returns when the database has the values of a table as they were at the call.
-func (s *Store) refreshTable(table string) error {
-	if !s.machine.cache.hasTable(table) {
-		return nil
+// refreshValues returns when the database has those values of some shards whose keys have a prefix,
+// as they were at the call.
+func (s *Store) refreshValues(shards store.ShardSet, table, prefix string) error {
+	var wanted []byte
+	for n := range shards.All {
+		cached := s.machine.cache.shards[n].valuePrefix.Load()
+		if cached == nil {
+			continue
+		}
+		if wanted == nil {
+			wanted = valueKey(nil, n, table, prefix)[headSize:]
+		}
+		if !bytes.HasPrefix(wanted, *cached) && !bytes.HasPrefix(*cached, wanted) {
+			continue
+		}
+		if err := s.refresh(n); err != nil {
+			return err
+		}
 	}
-	return s.onCommitter(func(*group) error { return nil })
+	return nil
 }

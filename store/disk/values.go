@@ -28,7 +28,9 @@ func (s *Store) reading() error {
 
 // Get implements store.Store.
 func (s *Store) Get(table, key string) (data []byte, found bool, err error) {
-	if err := s.refreshTable(table); err != nil {
+	var shard store.ShardSet
+	shard.Add(store.ShardOf(key))
+	if err := s.refreshValues(shard, table, key); err != nil {
 		return nil, false, err
 	}
 	if err := s.reading(); err != nil {
@@ -54,7 +56,7 @@ func (s *Store) Purge(ctx context.Context, table, key string) error {
 
 // Scan implements store.Store.
 func (s *Store) Scan(r store.Range, fn func(key string, data []byte) bool) error {
-	if err := s.refreshTable(r.Table); err != nil {
+	if err := s.refreshValues(store.AllShards, r.Table, r.Prefix); err != nil {
 		return err
 	}
 	if err := s.reading(); err != nil {

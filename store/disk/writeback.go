@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"sort"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,7 +31,6 @@ type cache struct {
 	shards [store.Shards]cachedShard
 	// written back in the batch that is being filled
 	written []byte
-	tables  sync.Map // It has the names of the tables of which a value has been cached.
 }
 
 type cachedShard struct {
@@ -40,6 +38,9 @@ type cachedShard struct {
 	queues  map[*session]*cachedQueue
 	sources []uint64 // whose numbers have changed
 	keys    map[string]cachedKey
+	// valuePrefix is what the keys of all values that were ever cached have in common after their
+	// head. It is nil if there were none. Readers of other values need not wait for the cache.
+	valuePrefix atomic.Pointer[[]byte]
 }
 
 type cachedQueue struct {
@@ -178,7 +179,7 @@ func (m *machine) writeQueue(b *pebble.Batch, sess *session) (err error) {
 	return err
 }
 
-// refresh returns when the database has the queues of a shard as they were at the call.
+// refresh returns when the database has a shard as it was at the call.
 func (s *Store) refresh(n byte) error {
 	if !s.machine.cache.shards[n].stale.Load() {
 		return nil
