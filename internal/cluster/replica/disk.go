@@ -26,11 +26,10 @@ func (r *Replica) openDisk() (err error) {
 		return err
 	}
 	r.disk = spool.New(r.progress, r.o.Dir, "cluster: "+r.o.Dir, r.o.Log)
+	threshold := r.compactionThreshold()
 	r.db, err = r.disk.OpenDB(r.o.Dir, &pebble.Options{
 		FS: r.disk, FormatMajorVersion: pebble.FormatValueSeparation, Logger: fatal{r: r},
-		// The logs are read only at the start, and most entries are trimmed before a compaction
-		// would help.
-		L0CompactionThreshold: 12, L0StopWritesThreshold: 36,
+		L0CompactionThreshold: threshold, L0StopWritesThreshold: 3 * threshold,
 		EventListener: &pebble.EventListener{DataCorruption: func(i pebble.DataCorruptionInfo) {
 			r.fail(fmt.Errorf("%s: %w", i.Path, i.Details))
 		}},
@@ -39,6 +38,18 @@ func (r *Replica) openDisk() (err error) {
 		r.progress.Close()
 	}
 	return err
+}
+
+// compactionThreshold returns Pebble's L0CompactionThreshold. The logs are read only at the start,
+// and most entries are trimmed soon, so later compactions save work. They leave up to five
+// memtables of trimmed entries on the disk, which a small volume cannot spare.
+func (r *Replica) compactionThreshold() int {
+	const usual, late, roomy = 4, 12, 1 << 30
+	usage, err := r.o.FS.GetDiskUsage(r.o.Dir)
+	if err != nil || usage.AvailBytes < roomy {
+		return usual
+	}
+	return late
 }
 
 // IfLost is the remedy for a machine that has lost a part of its data.
