@@ -118,6 +118,14 @@ func (as *announcements) announce(kind byte, done func(votes int)) {
 	})
 }
 
+// announceRetained is feeds.broadcastRetained with a stamp, which may be 0. It calls done when
+// all nodes have the message.
+func (as *announcements) announceRetained(topic string, stamp uint64, done func()) {
+	f := as.feeds
+	f.do(func() { f.view.broadcastBeforeRound(stamped(stamp, f.frameOfRetained(topic))) })
+	as.announce(frameAsk, func(int) { done() })
+}
+
 func (as *announcements) queueOf(kind byte) *roundQueue {
 	if kind == frameAskAll {
 		return &as.asksForAll

@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -69,8 +68,7 @@ func (n *Node) Unsubscribed(filter string, stored bool, shard byte) {
 // RetainedChanged implements an optional method of broker.Cluster.
 func (n *Node) RetainedChanged(topic string, done func()) {
 	n.inbound.do(func() { n.inbound.noteOutdated(store.ShardOf(topic)) })
-	n.feeds.broadcastRetained(topic, 0)
-	n.announcements.announce(frameAsk, func(int) { done() })
+	n.announcements.announceRetained(topic, 0, done)
 }
 
 // destinationOf returns the destination of a session of this node. It needs no lock.
@@ -190,16 +188,21 @@ func (f *feeds) learnRetainedOf(feed *shardFeed) {
 	}
 }
 
-// broadcastRetained sends the other nodes what is retained for a topic now. That need not be the
-// message that has just arrived, which may be a retry that the store has left out. The caller holds
-// no lock.
-func (f *feeds) broadcastRetained(topic string, stamp uint64) {
-	f.do(func() {
-		if f.isPartitioned(store.ShardOf(topic)) {
-			f.view.broadcastBeforeRound(stamped(stamp, digestFrame(topic)))
-			return
-		}
-		m := cmp.Or(f.view.broker.Retained().Local().Get(topic), &store.Message{Topic: topic})
-		f.view.broadcastBeforeRound(stamped(stamp, retainedFrame(m)))
-	})
+// broadcastRetained sends the other nodes what is retained for a topic now. The caller holds no
+// lock.
+func (f *feeds) broadcastRetained(topic string) {
+	f.do(func() { f.view.broadcast(f.frameOfRetained(topic)) })
+}
+
+// frameOfRetained returns a frame with what is retained for a topic now. That need not be the
+// message that has just arrived, which may be a retry that the store has left out.
+func (f *feeds) frameOfRetained(topic string) []byte {
+	if f.isPartitioned(store.ShardOf(topic)) {
+		return digestFrame(topic)
+	}
+	m := f.view.broker.Retained().Local().Get(topic)
+	if m == nil {
+		m = &store.Message{Topic: topic}
+	}
+	return retainedFrame(m)
 }

@@ -106,7 +106,7 @@ func (in *inbound) receiveCast(d *wire.Decoder, out *broker.Flusher) error {
 	}
 	in.view.broker.Deliver(a, func(err error) {
 		if err == nil && a.Retain && a.Shards.Has(store.ShardOf(a.Message.Topic)) {
-			in.feeds.broadcastRetained(a.Message.Topic, 0)
+			in.feeds.broadcastRetained(a.Message.Topic)
 		}
 	})
 	return nil
@@ -238,11 +238,10 @@ func (a *arrival) replyRetained() {
 	case !attempted:
 		a.reply()
 	case failed: // The store may have it nevertheless, and the sender may be gone.
-		in.feeds.broadcastRetained(topic, 0)
+		in.feeds.broadcastRetained(topic)
 		a.reply()
 	default:
-		in.feeds.broadcastRetained(topic, a.stamp)
-		in.announcements.announce(frameAsk, func(int) { a.reply() })
+		in.announcements.announceRetained(topic, a.stamp, a.reply)
 	}
 }
 
