@@ -113,39 +113,56 @@ func storms(nodeCounts, sizes []int) error {
 		"| Nodes | Devices | CPU: own node | other nodes | foreign | Heap: own node | other nodes "+
 		"| foreign | CPU of a command, all nodes | Seconds until all wills |\n"+
 		"|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n", atOnce)
-	var largest []*storm
+	var clustered []*storm
 	for _, nodes := range nodeCounts {
-		var s *storm
 		for _, size := range sizes {
-			s = &storm{nodes: nodes, devices: size}
+			s := &storm{nodes: nodes, devices: size}
 			if err := withFleet(s.run); err != nil {
 				return fmt.Errorf("%d devices on %d nodes: %w", size, nodes, err)
 			}
 			s.print()
-		}
-		if s.hasObserver() {
-			largest = append(largest, s)
+			if s.hasObserver() {
+				clustered = append(clustered, s)
+			}
 		}
 	}
-	if len(largest) > 1 {
-		printLargeFleets(largest[0], largest[len(largest)-1])
+	if len(clustered) > len(sizes) {
+		printLargeFleets(clustered)
 	}
 	return nil
 }
 
-// printLargeFleets calculates what ten million devices need, from the storms on two clusters.
-func printLargeFleets(small, large *storm) {
+// fitLine returns the line of least squares through the total CPU time of storms, by their nodes.
+func fitLine(all []*storm) (base, perNode float64) {
+	var meanNodes, meanMicros, covariance, variance float64
+	for _, s := range all {
+		meanNodes += float64(s.nodes) / float64(len(all))
+		meanMicros += s.total() / float64(len(all))
+	}
+	for _, s := range all {
+		distance := float64(s.nodes) - meanNodes
+		covariance += distance * (s.total() - meanMicros)
+		variance += distance * distance
+	}
+	perNode = max(covariance/variance, 0)
+	return meanMicros - perNode*meanNodes, perNode
+}
+
+// printLargeFleets calculates what ten million devices need, from storms on clusters of several
+// sizes. The heap follows from the last one.
+func printLargeFleets(all []*storm) {
 	const busyCores, devices = 2, 10e6
-	perNode := max(large.total()-small.total(), 0) / float64(large.nodes-small.nodes)
-	foreignBytes := large.heapBytes[large.nodes]
+	base, perNode := fitLine(all)
+	large := all[len(all)-1]
+	foreignBytes := max(large.heapBytes[large.nodes], 0)
 	ownBytes := sum(large.heapBytes[:large.nodes]) - foreignBytes*float64(large.nodes)
 	fmt.Printf("\nThe next figures are calculated, for ten million such devices and %d busy cores "+
-		"per node. Each further node\nadds %.0f microseconds to the cluster's cost of a device, "+
-		"as it did between %d and %d nodes.\n\n"+
+		"per node. A device costs\nthe cluster %.0f microseconds, and %.0f more for each node. "+
+		"That is the line of least squares through\nthe rows with several nodes.\n\n"+
 		"| Nodes | Minutes until all are connected | Live heap per node |\n|--:|--:|--:|\n",
-		busyCores, perNode, small.nodes, large.nodes)
+		busyCores, base, perNode)
 	for _, nodes := range []float64{10, 30} {
-		micros := large.total() + perNode*(nodes-float64(large.nodes))
+		micros := base + perNode*nodes
 		fmt.Printf("| %.0f | %.1f | %.1f GB |\n", nodes, devices*micros/1e6/(nodes*busyCores)/60,
 			devices*(ownBytes/nodes+foreignBytes)/1e9)
 	}

@@ -87,8 +87,9 @@ func (f *figures) table() error {
 	fmt.Printf("\n## Messages and connections\n\nCPU microseconds per message or connection, "+
 		"summed over all nodes; medians of %d rounds. Clusters\nhave three replicas. Clients "+
 		"connect to the first node, which proxies the persistent sessions of\nthe others. Message "+
-		"rows have 100 pairs, 64 bytes and windows of 20; retained messages have one\npublisher. "+
-		"Unio syncs before it acknowledges, and its links use TLS. NATS has its defaults, "+
+		"rows have 100 pairs, 64 bytes and windows of 20; retained messages have one\npublisher, "+
+		"or 1,000 with one message in flight. Unio syncs before it acknowledges, and its links "+
+		"use TLS.\nNATS has its defaults, "+
 		"and no TLS.\n\n", *rounds)
 	lines := []string{"| |", "|---|"}
 	for _, r := range rows() {
@@ -101,8 +102,8 @@ func (f *figures) table() error {
 				return err
 			}
 			for i, r := range rows() {
-				if c.name == nats && r.load.Scenario == bench.Idle {
-					lines[2+i] += " |" // on a small host it refuses so many subscriptions at QoS 1
+				if c.name == nats && (r.load.Scenario == bench.Idle || r.measure != nil) {
+					lines[2+i] += " |" // It lacks MQTT 5.0, and refuses so many subscriptions here.
 					continue
 				}
 				micros, err := fl.cost(&r)
@@ -124,21 +125,26 @@ func (f *figures) table() error {
 		}
 	}
 	fmt.Println(strings.Join(lines, "\n"))
-	f.retainedFactor()
+	f.printFactors()
 	return nil
 }
 
-// retainedFactor prints how much more a retained message costs in a cluster, if that was measured.
-func (f *figures) retainedFactor() {
-	one, three := f.micros[cell{retainedRow, oneBroker}], f.micros[cell{retainedRow, threeNodes}]
-	if one == 0 || three == 0 {
-		return
+// printFactors prints how much more stored messages cost in a cluster, if that was measured.
+func (f *figures) printFactors() {
+	var factors []any
+	for _, name := range []string{storedRow, statusRow, retainedRow} {
+		one, three := f.micros[cell{name, oneBroker}], f.micros[cell{name, threeNodes}]
+		if one == 0 || three == 0 {
+			return
+		}
+		factors = append(factors, three/one)
 	}
-	fmt.Printf("\nOn three nodes a retained message costs %.0f times as much as on one broker. "+
-		"The load is that of\n`unio bench retained -q 1 -n 10000`, while it stores. Each message "+
-		"is a Raft entry of its own:\n"+
-		"[ADR 94](../adr/0094-replicated-message-costs-one-raft-log-entry.md) has the profile.\n",
-		three/one)
+	fmt.Printf("\nOn three nodes, a persistent QoS 1 message at full load costs %.1f times as much "+
+		"as on one broker. A\nretained message costs %.1f times as much if 1,000 devices each "+
+		"have one in flight, and %.0f times with one\npublisher. That is the load of `unio bench "+
+		"retained -q 1 -n 10000`, while it stores.\n"+
+		"[ADR 151](../adr/0151-retained-messages-are-batched-in-each-step.md) has the profiles.\n",
+		factors...)
 }
 
 // cost returns the median CPU time of a row, in microseconds.
