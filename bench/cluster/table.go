@@ -89,8 +89,7 @@ func (f *figures) table() error {
 		"connect to the first node, which proxies the persistent sessions of\nthe others. Message "+
 		"rows have 100 pairs, 64 bytes and windows of 20; retained messages have one\npublisher, "+
 		"or 1,000 with one message in flight. Unio syncs before it acknowledges, and its links "+
-		"use TLS.\nNATS has its defaults, "+
-		"and no TLS.\n\n", *rounds)
+		"use TLS.\nNATS has its defaults, and no TLS.\n\n", *rounds)
 	lines := []string{"| |", "|---|"}
 	for _, r := range rows() {
 		lines = append(lines, "| "+r.name+" |")
