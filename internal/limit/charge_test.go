@@ -105,6 +105,21 @@ func TestAllThatWasChargedComesBack(t *testing.T) {
 	})
 }
 
+func TestAResumedSessionOfAnOverdrawnAccountGetsItsConnack(t *testing.T) {
+	t.Parallel()
+	run(t, "limit per=address memory=10M buffered=10M", func(s *site) {
+		reader := s.connect("stored", mqtt.Success)
+		reader.Subscribe("t", 1)
+		writer := s.connect("writer", mqtt.Success)
+		writer.Publish("t", strings.Repeat("x", 100_000), 1)
+		reader.Message()
+		leave(reader)
+		s.reload("limit per=address memory=10M buffered=64k")
+		reader = s.connect("stored", mqtt.Success)
+		s.equal("the size of the message", len(reader.Message().Payload), 100_000)
+	})
+}
+
 func TestTheLastEighthOfTheMemoryIsForThoseWhoUseLittle(t *testing.T) {
 	t.Parallel()
 	run(t, "limit memory=1M buffered=1M", func(s *site) {

@@ -95,6 +95,13 @@ func (c *Conn) next() (out *Output, p []byte) {
 	return out, p
 }
 
+// writesWithoutWaiting reports whether attempt can write to the connection.
+func (c *Conn) writesWithoutWaiting() bool {
+	c.Lock()
+	defer c.Unlock()
+	return c.link == nil || c.link.stream != nil || c.link.raw != nil
+}
+
 // attempt writes what next has returned, without waiting. It returns how many bytes were taken, and
 // whether data is left that has to wait for the socket.
 func (c *Conn) attempt(out *Output, p []byte) (n int, more bool) {
@@ -174,14 +181,18 @@ func (c *Conn) startDrain() {
 
 // drain writes the output, and waits for the socket. It aborts the connection if the client takes
 // too little within the write timeout, see Engine.SetWriteTimeout. If refusal is not nil, it aborts
-// the connection at once.
+// the connection as soon as the client does not take the output.
 func (c *Conn) drain(refusal error) {
 	defer c.engine.running.Done()
 	// Engine.Waiting counts this output until drained or broken.
 	c.engine.enter(c)
 	if refusal != nil {
-		c.broken(refusal)
-		return
+		if c.writesWithoutWaiting() {
+			c.broken(refusal)
+			return
+		}
+		// Nothing was offered to the client yet, not even a CONNACK.
+		defer time.AfterFunc(lastTry, func() { c.Abort(refusal) }).Stop()
 	}
 	for {
 		c.Lock()
@@ -248,7 +259,7 @@ func (c *Conn) drained() {
 // write timeout.
 const drainChunk = 64 << 10
 
-// lastTry is the time for one more write after the write timeout.
+// lastTry is the time for one more write before a connection is aborted.
 const lastTry = 100 * time.Millisecond
 
 // ErrWriteTimeout is the cause of the end if the client has not taken enough data within the write
