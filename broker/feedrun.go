@@ -213,7 +213,8 @@ func (f *runningFeed) abandon(cause error) {
 }
 
 // finish is the end of the goroutine. After UNSUBSCRIBE the client still answers the messages that
-// it has, so the reader stays open for their outcomes.
+// it has, and after a failed write its answers are still read. So the reader stays open for their
+// outcomes.
 func (f *runningFeed) finish() {
 	s := f.set
 	defer f.closeReader()
@@ -223,12 +224,12 @@ func (f *runningFeed) finish() {
 		f.dropPage()
 		awaited := f.awaited
 		s.c.Unlock()
-		if awaited == 0 || s.ctx.Err() != nil {
+		if awaited == 0 || s.attached.Err() != nil {
 			break
 		}
 		select {
 		case <-f.woken:
-		case <-s.ctx.Done():
+		case <-s.attached.Done():
 		}
 	}
 	if s.takeTurn(s.ctx) {

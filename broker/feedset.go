@@ -18,8 +18,11 @@ import (
 // feedSet has the feeds of one connection.
 type feedSet struct {
 	c      *conn
-	ctx    context.Context // It ends with the connection.
+	ctx    context.Context // It ends when the connection begins to close.
 	cancel context.CancelFunc
+	// attached ends when the connection gives up its session. No outcome arrives after that.
+	attached context.Context
+	detach   context.CancelFunc
 	// turn has an element while a goroutine commits for the feeds. One value has the cursors of all
 	// of them, so each transaction must know the outcome of the one before.
 	turn chan struct{}
@@ -66,9 +69,10 @@ func withFeeds(c *conn) *feedSet {
 	w := c.withWaits()
 	if w.feeds == nil {
 		s := &feedSet{c: c, turn: make(chan struct{}, 1), awaited: make(map[uint64]awaitedOutcome)}
-		s.ctx, s.cancel = context.WithCancel(c.b.ctx)
+		s.attached, s.detach = context.WithCancel(c.b.ctx)
+		s.ctx, s.cancel = context.WithCancel(s.attached)
 		if c.phase > session.Live {
-			s.cancel()
+			s.detach()
 		}
 		w.feeds = s
 	}
@@ -137,7 +141,7 @@ func leaveFeeds(c *conn) {
 	if s == nil {
 		return
 	}
-	s.cancel()
+	s.detach()
 	s.turn <- struct{}{} // The turn never ends.
 	s.saveCursors()
 }

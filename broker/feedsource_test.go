@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -304,6 +305,51 @@ func TestAnAcknowledgedFeedLearnsEachOutcome(t *testing.T) {
 			}
 			if !maps.Equal(s.outcomes, want) || s.readers.Load() != 0 {
 				t.Errorf("stored %v: %v, with %d readers", stored, s.outcomes, s.readers.Load())
+			}
+		})
+	}
+}
+
+// resetConn behaves like a socket whose client has left with a reset: once isReset is set, writes
+// fail, and what the client has sent can still be read.
+type resetConn struct {
+	net.Conn
+	isReset atomic.Bool
+}
+
+func (c *resetConn) Write(p []byte) (int, error) {
+	if c.isReset.Load() {
+		return 0, syscall.EPIPE
+	}
+	return c.Conn.Write(p)
+}
+
+func (*resetConn) Close() error { return nil }
+
+func TestAnAcknowledgementCountsAfterAWriteHasFailed(t *testing.T) {
+	for _, expiry := range []uint32{0, 3600} {
+		o := broker.Options{Limits: broker.Limits{MaxInflight: 2}}
+		withFeedSite(t, o, func(t *testing.T, s feedSite) {
+			near, far := net.Pipe()
+			socket := &resetConn{Conn: far}
+			s.b.ServeConn(s.l, socket)
+			c := servertest.NewClient(t, near, mqtt.V5)
+			connect := mqtt.Connect{Version: mqtt.V5, ClientID: "reader"}
+			connect.Properties.SetSessionExpiry(expiry)
+			c.Connect(connect)
+			c.Subscribe("$work/100", 1)
+			first, second := c.Message(), c.Message()
+			socket.isReset.Store(true)
+			c.Acknowledge(first) // The broker tries to write the third message.
+			synctest.Wait()
+			c.Acknowledge(second)
+			_ = near.Close()
+			synctest.Wait()
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			outcome, isKnown := s.outcomes[2]
+			if !isKnown || outcome != nil || s.readers.Load() != 0 {
+				t.Errorf("expiry %d: %v, with %d readers", expiry, s.outcomes, s.readers.Load())
 			}
 		})
 	}

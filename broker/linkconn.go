@@ -73,7 +73,7 @@ func (c linkConn) handleAck(frame []byte, bt *batch) error {
 	c.reportReceived(a)
 	c.Lock()
 	defer c.Unlock()
-	if c.phase >= session.Closing {
+	if c.isTooLate(a) {
 		return nil
 	}
 	if c.peer.keeps(a, bt.now) {

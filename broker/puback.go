@@ -74,7 +74,7 @@ func (c *conn) handleAck(frame []byte, bt *batch) error {
 	c.reportReceived(a)
 	c.Lock()
 	defer c.Unlock()
-	if c.phase >= session.Closing {
+	if c.isTooLate(a) {
 		return nil
 	}
 	out, err := c.sess.Acknowledge(a)
@@ -82,6 +82,13 @@ func (c *conn) handleAck(frame []byte, bt *batch) error {
 		c.afterAck(bt, out)
 	}
 	return err
+}
+
+// isTooLate reports whether an acknowledgement must be ignored, because the connection ends. If a
+// write has failed, those that the client sent before it left still count, so that it does not get
+// their messages again. Only PUBREC needs an answer. The caller holds the lock of c.
+func (c *conn) isTooLate(a *mqtt.Ack) bool {
+	return c.phase >= session.Closing && (c.Stopped() || a.Kind == mqtt.PUBREC)
 }
 
 // afterAck continues after the session has taken bt.ack. The caller holds the lock of c.
