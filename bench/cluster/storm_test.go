@@ -1,0 +1,20 @@
+package main
+
+import "testing"
+
+func TestTheLineFitsTheStorms(t *testing.T) {
+	// A device costs 1000 microseconds, and 20 more for each node. The observer does not count.
+	var all []*storm
+	for _, nodes := range []int{3, 5, 9} {
+		micros := make([]float64, nodes+1)
+		for i := range micros {
+			micros[i] = 20
+		}
+		micros[0] += 1000
+		all = append(all, &storm{nodes: nodes, connectMicros: micros})
+	}
+	base, perNode := fitLine(all)
+	if base < 999.9 || base > 1000.1 || perNode < 19.9 || perNode > 20.1 {
+		t.Errorf("got %v, and %v for each node", base, perNode)
+	}
+}
