@@ -190,8 +190,7 @@ func (m *machine) put(b *pebble.Batch, c *store.Command) error {
 	if c.Op == store.Delete {
 		return errors.Join(m.noteDeletion(m.scratch[0]), b.Delete(m.scratch[0], nil))
 	}
-	m.shrunk.added(c.Shard(), int64(len(m.scratch[0])+len(c.Value.Data)))
-	return b.Set(m.scratch[0], c.Value.Data, nil)
+	return m.writeKey(b, m.scratch[0], cachedKey{data: c.Value.Data})
 }
 
 // begin begins a new epoch of a shard. All its sessions that were attached are detached now.

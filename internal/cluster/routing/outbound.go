@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/fifo"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -35,8 +36,8 @@ type outbound struct {
 	// Until these times, what the program puts into the outbox of a shard is a backlog.
 	pacedOutbox [store.Shards]time.Time
 
-	retaining []*retaining // These are in the order of their sequence numbers.
-	questions []question   // These wait for some of retaining.
+	retaining fifo.Queue[*retaining] // These are in the order of their sequence numbers.
+	questions []question             // These wait for some of retaining.
 	unacked   unacked
 	closed    bool // The node has stopped, so nothing is retried.
 }

@@ -54,11 +54,11 @@ func (o *outbound) answerQuestions() {
 // oldestRetaining returns the sequence number of the first transfer that questions wait for, which
 // may be the next one. It forgets those before it.
 func (o *outbound) oldestRetaining(now time.Time) uint64 {
-	for len(o.retaining) > 0 {
-		if first := o.retaining[0]; now.Before(first.blocksUntil) {
+	for o.retaining.Len() > 0 {
+		if first := *o.retaining.At(0); now.Before(first.blocksUntil) {
 			return first.sequence
 		}
-		o.retaining[0], o.retaining = nil, o.retaining[1:]
+		o.retaining.Pop()
 	}
 	return o.lastSequence + 1
 }
@@ -67,7 +67,7 @@ func (o *outbound) oldestRetaining(now time.Time) uint64 {
 // because a shard without quorum must not hold up all SUBACKs.
 func (o *outbound) beginRetaining(t *transfer) {
 	t.retaining = &retaining{t.sequence, time.Now().Add(o.view.timeouts.ack / 4)}
-	o.retaining = append(o.retaining, t.retaining)
+	o.retaining.Push(t.retaining)
 }
 
 // endRetaining notes that the message of a transfer is retained everywhere, or never will be.
@@ -75,7 +75,7 @@ func (o *outbound) endRetaining(t *transfer) {
 	if t.retaining == nil {
 		return
 	}
-	isOldest := len(o.retaining) > 0 && o.retaining[0] == t.retaining
+	isOldest := o.retaining.Len() > 0 && *o.retaining.At(0) == t.retaining
 	t.retaining.blocksUntil, t.retaining = time.Time{}, nil
 	if isOldest {
 		o.answerQuestions()
