@@ -27,7 +27,7 @@ RACE_PACKAGES = $(filter-out $(SLOW_WITH_RACE),$(shell go list $(CONCURRENT_CORE
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
 .PHONY: help build test e2e fullsize greedy race racebuild racefull compat lint lintmodules lintci platforms types fmt fuzz \
-	benchcheck compare growth durable second benchmarks conformance interop sinks windows crash chaos simulator simulate release installtest kubernetes web webtest check
+	benchcheck compare growth durable second benchmarks conformance interop sinks windows crash chaos simulator simulate release vulncheck installtest kubernetes web webtest check
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
@@ -168,6 +168,11 @@ release: ## build all files of a release into bin/release and bin/packages: that
 	@snapshot=--snapshot; \
 	if [ -z "$$VERSION$$(git status --porcelain)" ] && git describe --tags --exact-match; then snapshot=; fi; \
 	$(RELEASE_TOOL) goreleaser release --clean --skip=publish,announce $$snapshot
+
+vulncheck: ## look for known vulnerabilities in the code that the command can reach (needs the network)
+	GOBIN=$(CURDIR)/bin go install golang.org/x/vuln/cmd/govulncheck@v1.10.0
+	for system in linux windows darwin freebsd; do \
+		CGO_ENABLED=0 GOOS=$$system bin/govulncheck ./cmd/unio || exit 1; done
 
 installtest: ## check that releases are reproducible, and test the manifests, the deb and the image (the packages of .ci/long; root)
 	go test -C deploy ./...

@@ -33,12 +33,23 @@ jobs:
   long:
     needs: settings
     uses: ./.github/workflows/long.yml
+  vulnerabilities:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: make vulncheck
 
   files:
-    needs: [gate, long]
+    needs: [gate, long, vulnerabilities]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
+      id-token: write
+      attestations: write
     steps:
       - uses: actions/checkout@v4
         with:
@@ -48,11 +59,18 @@ jobs:
           go-version: "1.26"
           check-latest: true
       - run: make release
+      - uses: sigstore/cosign-installer@v4.1.2
+      - name: Sign the checksums, which cover each archive and package
+        run: cosign sign-blob --yes --bundle bin/release/SHA256SUMS.sigstore.json bin/release/SHA256SUMS
+      - uses: actions/attest@v4
+        with:
+          subject-checksums: bin/release/SHA256SUMS
       - name: Upload the archives and packages to a draft
         run: >
           gh release create "$GITHUB_REF_NAME" --draft --title "Unio ${GITHUB_REF_NAME#v}"
           --notes "CHANGELOG.md lists the changes."
-          bin/release/*.tar.gz bin/release/*.zip bin/release/SHA256SUMS bin/packages/*
+          bin/release/*.tar.gz bin/release/*.zip bin/packages/*
+          bin/release/SHA256SUMS bin/release/SHA256SUMS.sigstore.json
         env:
           GH_REPO: ${{ vars.RELEASE_REPOSITORY || github.repository }}
           GH_TOKEN: ${{ secrets.RELEASE_TOKEN || github.token }}
@@ -60,6 +78,10 @@ jobs:
   image:
     needs: [settings, files]
     runs-on: ubuntu-24.04
+    permissions:
+      contents: read
+      id-token: write
+      attestations: write
     steps:
       - uses: actions/checkout@v4
       - uses: docker/setup-buildx-action@v3
@@ -68,7 +90,8 @@ jobs:
           registry: ${{ needs.settings.outputs.host }}
           username: ${{ secrets.REGISTRY_USER }}
           password: ${{ secrets.REGISTRY_PASSWORD }}
-      - uses: docker/build-push-action@v6
+      - id: push
+        uses: docker/build-push-action@v6
         with:
           context: .
           platforms: linux/amd64,linux/arm64
@@ -77,6 +100,10 @@ jobs:
             ${{ env.REGISTRY }}/unio:${{ needs.settings.outputs.version }}
             ${{ needs.settings.outputs.highest == github.ref_name && format('{0}/unio:latest', env.REGISTRY) || '' }}
           push: true
+      - uses: ./.github/actions/sign-image
+        with:
+          name: ${{ env.REGISTRY }}/unio
+          digest: ${{ steps.push.outputs.digest }}
 
   # Home Assistant names an app's image by its processor. The app's Dockerfile does not cross-compile.
   app:
@@ -87,6 +114,10 @@ jobs:
           - {arch: amd64, runner: ubuntu-24.04}
           - {arch: aarch64, runner: ubuntu-24.04-arm}
     runs-on: ${{ matrix.runner }}
+    permissions:
+      contents: read
+      id-token: write
+      attestations: write
     steps:
       - uses: actions/checkout@v4
       - uses: docker/setup-buildx-action@v3
@@ -95,7 +126,8 @@ jobs:
           registry: ${{ needs.settings.outputs.host }}
           username: ${{ secrets.REGISTRY_USER }}
           password: ${{ secrets.REGISTRY_PASSWORD }}
-      - uses: docker/build-push-action@v6
+      - id: push
+        uses: docker/build-push-action@v6
         with:
           context: deploy/home-assistant
           build-args: UNIO_VERSION=${{ github.ref_name }}
@@ -105,10 +137,18 @@ jobs:
             io.hass.version=${{ needs.settings.outputs.version }}
           tags: ${{ env.REGISTRY }}/${{ matrix.arch }}-unio-app:${{ needs.settings.outputs.version }}
           push: true
+      - uses: ./.github/actions/sign-image
+        with:
+          name: ${{ env.REGISTRY }}/${{ matrix.arch }}-unio-app
+          digest: ${{ steps.push.outputs.digest }}
 
   chart:
     needs: [settings, image]
     runs-on: ubuntu-24.04
+    permissions:
+      contents: read
+      id-token: write
+      attestations: write
     env:
       VERSION: ${{ needs.settings.outputs.version }}
       HOST: ${{ needs.settings.outputs.host }}
@@ -119,12 +159,25 @@ jobs:
         env:
           NAME: ${{ secrets.REGISTRY_USER }}
           PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
-      - name: Publish the chart, with the image of this release as its default
+      - uses: docker/login-action@v3 # The signatures are pushed with this login.
+        with:
+          registry: ${{ needs.settings.outputs.host }}
+          username: ${{ secrets.REGISTRY_USER }}
+          password: ${{ secrets.REGISTRY_PASSWORD }}
+      - id: push
+        name: Publish the chart, with the image of this release as its default
+        shell: bash
         run: |
           sed -i -e "s|^  repository: .*|  repository: $REGISTRY/unio|" \
             -e "s|^  tag: .*|  tag: $VERSION|" deploy/helm/unio/values.yaml
           helm package deploy/helm/unio --version "$VERSION" --app-version "$VERSION"
-          helm push "unio-$VERSION.tgz" "oci://$REGISTRY/charts"
+          helm push "unio-$VERSION.tgz" "oci://$REGISTRY/charts" 2>&1 | tee pushed.txt
+          digest=$(grep -o -m 1 'sha256:[0-9a-f]*' pushed.txt)
+          echo "digest=$digest" >>"$GITHUB_OUTPUT"
+      - uses: ./.github/actions/sign-image
+        with:
+          name: ${{ env.REGISTRY }}/charts/unio
+          digest: ${{ steps.push.outputs.digest }}
 
   publish:
     needs: [settings, app, chart]
