@@ -109,7 +109,8 @@ func storms(nodeCounts, sizes []int) error {
 		"first node, %d at a time, and retained messages are partitioned. One more\nnode has no "+
 		"data, so all devices are foreign to it. CPU microseconds and bytes of live heap are per "+
 		"device\nand node, without those of the idle node. Then each device gets a command, and "+
-		"the first node is killed.\n\n"+
+		"the first node is killed.\nThe heap of an idle node varies by a few MB, so a small figure "+
+		"for it can be far off, or negative.\n\n"+
 		"| Nodes | Devices | CPU: own node | other nodes | foreign | Heap: own node | other nodes "+
 		"| foreign | CPU of a command, all nodes | Seconds until all wills |\n"+
 		"|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n", atOnce)
@@ -148,22 +149,40 @@ func fitLine(all []*storm) (base, perNode float64) {
 	return meanMicros - perNode*meanNodes, perNode
 }
 
+// largestOf returns the mean CPU time of a device in the storms with the most nodes, which are the
+// last ones, and what it costs the observer there.
+func largestOf(all []*storm) (total, foreign float64) {
+	nodes, count := all[len(all)-1].nodes, 0.0
+	for _, s := range all {
+		if s.nodes == nodes {
+			total += s.total()
+			foreign += max(s.connectMicros[nodes], 0)
+			count++
+		}
+	}
+	return total / count, foreign / count
+}
+
 // printLargeFleets calculates what ten million devices need, from storms on clusters of several
 // sizes. The heap follows from the last one.
 func printLargeFleets(all []*storm) {
 	const busyCores, devices = 2, 10e6
+	total, foreignMicros := largestOf(all)
 	base, perNode := fitLine(all)
 	large := all[len(all)-1]
 	foreignBytes := max(large.heapBytes[large.nodes], 0)
 	ownBytes := sum(large.heapBytes[:large.nodes]) - foreignBytes*float64(large.nodes)
 	fmt.Printf("\nThe next figures are calculated, for ten million such devices and %d busy cores "+
-		"per node. A device costs\nthe cluster %.0f microseconds, and %.0f more for each node. "+
-		"That is the line of least squares through\nthe rows with several nodes.\n\n"+
-		"| Nodes | Minutes until all are connected | Live heap per node |\n|--:|--:|--:|\n",
-		busyCores, base, perNode)
+		"per node. A device costs\n%d nodes %.0f microseconds together, and is foreign to each "+
+		"further one, which adds %.0f. The cautious\ncolumn continues the growth of all rows "+
+		"instead, a line of %.0f and %.0f for each node. That should overstate\nit, because here the "+
+		"devices of one node are spread over ever more nodes, whose batches get smaller.\n\n"+
+		"| Nodes | Minutes until all are connected | The same, cautious | Live heap per node |\n"+
+		"|--:|--:|--:|--:|\n", busyCores, large.nodes, total, foreignMicros, base, perNode)
 	for _, nodes := range []float64{10, 30} {
-		micros := base + perNode*nodes
-		fmt.Printf("| %.0f | %.1f | %.1f GB |\n", nodes, devices*micros/1e6/(nodes*busyCores)/60,
-			devices*(ownBytes/nodes+foreignBytes)/1e9)
+		minutesPerMicro := devices / 1e6 / (nodes * busyCores) / 60
+		micros := total + foreignMicros*(nodes-float64(large.nodes))
+		fmt.Printf("| %.0f | %.1f | %.1f | %.1f GB |\n", nodes, micros*minutesPerMicro,
+			(base+perNode*nodes)*minutesPerMicro, devices*(ownBytes/nodes+foreignBytes)/1e9)
 	}
 }

@@ -18,3 +18,14 @@ func TestTheLineFitsTheStorms(t *testing.T) {
 		t.Errorf("got %v, and %v for each node", base, perNode)
 	}
 }
+
+func TestAFurtherNodeCostsWhatTheLargestClusterCostsItsObserver(t *testing.T) {
+	total, foreign := largestOf([]*storm{
+		{nodes: 2, connectMicros: []float64{400, 100, 50}},
+		{nodes: 3, connectMicros: []float64{500, 100, 100, 10}},
+		{nodes: 3, connectMicros: []float64{700, 100, 100, 20}},
+	})
+	if total != 800 || foreign != 15 {
+		t.Errorf("got %v, and %v for a foreign device", total, foreign)
+	}
+}
