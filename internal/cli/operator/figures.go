@@ -72,6 +72,7 @@ type figures struct {
 	Causes        []string `json:"dropped_causes"` // of the last drops; the most frequent first
 	CPU           float64  `json:"cpu"`            // 1: one processor is busy
 	Heap          float64  `json:"heap_bytes"`
+	Resident      float64  `json:"resident_bytes,omitzero"` // 0: an older broker does not say it
 }
 
 // between returns the figures at a reading, with the rates since the one before.
@@ -98,6 +99,7 @@ func between(was, is *reading) *figures {
 		Causes:        causes(was, is),
 		CPU:           rate("unio_cpu_seconds_total"),
 		Heap:          is.sum("unio_heap_bytes", ""),
+		Resident:      is.sum("unio_resident_bytes", ""),
 	}
 	for _, v := range is.stats["unio_build_info"].Values {
 		f.Version = v.Labels["version"]

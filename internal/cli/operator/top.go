@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
@@ -39,8 +40,10 @@ them its clients. Keys:
   up, down   scroll; so do page up and page down
   space      refresh now
 
-If standard output is not a terminal, top prints this once.`,
-		Args: exit.NoArguments,
+Memory is the resident memory of the process, as in the console. The heap is the part of it that
+memory_limit limits. If standard output is not a terminal, top prints this once.`,
+		Example: "  unio top --sort -queued  # the longest queues first",
+		Args:    exit.NoArguments,
 		PreRunE: func(*cobra.Command, []string) error {
 			if delay < 0.1 || delay > 3600 {
 				return exit.Usage(exit.Invalid, errors.New("expected --delay to be 0.1 to 3600"))
@@ -120,6 +123,9 @@ func (w *watch) once(cmd *cobra.Command, rows int, asJSON bool) error {
 	w.view.take(first)
 	w.view.take(second)
 	if asJSON {
+		if !jsonout.Reshaped(cmd) {
+			w.view.figures.Resident = 0 // The object of --json keeps the fields that it has had.
+		}
 		return writeJSON(cmd.OutOrStdout(), struct {
 			Broker  *figures     `json:"broker"`
 			Clients []api.Client `json:"clients"`

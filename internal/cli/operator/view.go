@@ -116,7 +116,7 @@ func (v *view) write(s *sheet) {
 	fact("waiting", "%s, %s, %s in flight, %s queues nearly full", messages(f.Queued),
 		size(f.QueuedBytes), count(f.InFlight), count(f.NearlyFull))
 	v.writeDrops(s, f)
-	fact("CPU", "%.0f %%, memory %s", f.CPU*100, size(f.Heap))
+	fact("CPU", "%.0f %%, %s", f.CPU*100, memoryOf(f))
 	s.paint(v.hint, faint)
 	s.WriteByte('\n')
 	shown := topColumns
@@ -126,6 +126,14 @@ func (v *view) write(s *sheet) {
 	t := tableOf(shown, v.clients.Items)
 	t.marked, t.least = v.sorted+1, len("99.9k")+1
 	t.write(s)
+}
+
+// memoryOf describes the memory as the console does: it is the resident memory of the process.
+func memoryOf(f *figures) string {
+	if f.Resident == 0 {
+		return "heap " + size(f.Heap)
+	}
+	return fmt.Sprintf("memory %s, %s of it heap", size(f.Resident), size(f.Heap))
 }
 
 func (v *view) writeDrops(s *sheet, f *figures) {

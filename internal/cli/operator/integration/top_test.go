@@ -23,6 +23,7 @@ func TestTopPrintsOneViewWithoutATerminal(t *testing.T) {
 	})
 	shows(t, view, `^unio 1.2.3-test, up \d+s`, `^clients +1 connected, 1 offline, 0/s refused$`,
 		`^in +0/s, `, `^waiting +1 message, `, `^dropped +0/s, 0 since startup$`,
+		`^CPU +\d+ %, memory [\d.]+ MB, [\d.]+ MB of it heap$`,
 		`^ +IN/S +OUT/S +QUEUED .* CLIENT`, `^ .* \d+s  here +- +127`)
 	var v struct {
 		Broker  struct{ Connected, Queued float64 }
