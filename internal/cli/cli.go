@@ -48,7 +48,7 @@ func (p Program) command() *cobra.Command {
 	root.AddCommand(versionCommand(version), healthCommand(), advise.Command())
 	root.AddCommand(clients.Commands(version)...)
 	root.AddCommand(stored.Commands(load)...)
-	root.AddCommand(bridges.Command(load), flows.Command(), setup.Command())
+	root.AddCommand(bridges.Command(load), flows.Command(operator.FlowList(load)), setup.Command())
 	root.AddCommand(operator.Commands(load)...)
 	serveApp := func(c *cobra.Command, file string, problems []string, ready func()) error {
 		f := &flags{
@@ -59,7 +59,7 @@ func (p Program) command() *cobra.Command {
 	}
 	root.AddCommand(homeassistant.Command(load, serveApp))
 	group(root)
-	acceptDays(root)
+	applyGrammar(root)
 	return root
 }
 

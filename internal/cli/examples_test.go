@@ -28,6 +28,15 @@ var onlyParsed = map[string]string{
 	"https://":     "needs another host",
 	"aws iot":      "needs an account at AWS",
 	"unio kick se": "needs a connected client",
+	"unio -c":      "runs until it is stopped",
+	"--follow":     "runs until it is interrupted",
+	"unio pub":     "needs a broker at the default port",
+	"unio sub":     "needs a broker at the default port",
+	"unio rr":      "needs a broker at the default port",
+	"unio ctrl":    "needs a broker at the default port",
+	"unio test":    "needs a broker at the default port",
+	"unio passwd":  "asks for a password",
+	"unio migrate": "needs an installed Mosquitto",
 }
 
 func TestTheExamplesOfTheHelpWorkAsPrinted(t *testing.T) {
@@ -45,17 +54,28 @@ func TestTheExamplesOfTheHelpWorkAsPrinted(t *testing.T) {
 		}
 		args := shell(t, `unio() { printf '%s\n' "$@" >&2; }
 			aws() { :; }; wireshark() { :; }; pidof() { echo 1; };`+example)
-		cmd, rest, err := cli.Command("").Find(strings.Split(strings.TrimSpace(args), "\n"))
-		if err == nil {
-			err = cmd.ParseFlags(rest)
-		}
-		if err == nil {
-			err = cmd.ValidateArgs(cmd.Flags().Args())
-		}
-		if err != nil {
+		if err := parse(strings.Split(strings.TrimSpace(args), "\n")); err != nil {
 			t.Errorf("%s: %v", example, err)
 		}
 	}
+}
+
+// parse checks the flags and the arguments of a command without running it.
+func parse(args []string) error {
+	cmd, rest, err := cli.Command("").Find(args)
+	if err != nil {
+		return err
+	}
+	if cmd.DisableFlagParsing { // Mosquitto's tools parse these flags themselves.
+		return cmd.Flags().Parse(rest)
+	}
+	if err := cmd.ParseFlags(rest); err != nil {
+		return err
+	}
+	if err := cmd.ValidateFlagGroups(); err != nil {
+		return err
+	}
+	return cmd.ValidateArgs(cmd.Flags().Args())
 }
 
 // examplesOf returns the examples of a command and its subcommands, each as one line.
@@ -81,7 +101,9 @@ func shellWithBroker(t *testing.T) (shell func(*testing.T, string) string, port 
 	env := append(os.Environ(), "RUNTIME_DIRECTORY="+dir, "PATH="+filepath.Dir(clitest.Binary))
 	port = testenv.FreePort(t)
 	broker := exec.Command(clitest.Binary, "-c", clitest.File(t, "user root", "things true",
-		"allow_anonymous true", fmt.Sprintf("listener %d 127.0.0.1", port)))
+		"allow_anonymous true", fmt.Sprintf("listener %d 127.0.0.1", port),
+		"admin_listener 0 "+filepath.Join(dir, "admin.sock"),
+		fmt.Sprintf("admin_listener %d 127.0.0.1", testenv.FreePort(t))))
 	broker.Env, broker.Dir = env, dir
 	clitest.Launch(t, broker).Await("running$")
 	return func(t *testing.T, script string) string {

@@ -60,7 +60,7 @@ broker that gives no answer.`,
 	}
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.StringVarP(&e.file, "config", "c", "", "the configuration `FILE` of the broker")
+	fs.StringVarP(&e.file, "config-file", "c", "", "the configuration `FILE` of the broker")
 	e.remote.addFlags(fs)
 	fs.StringVar(&e.ClientID, "client", "", "the client `ID`")
 	fs.StringVar(&e.Username, "user", "", "the user `NAME`; none without this flag")

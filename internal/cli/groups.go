@@ -15,7 +15,7 @@ var groups = []struct {
 	{"Monitor and manage a running broker:", []string{
 		"top", "clients", "sessions", "kick", "ban", "retained", "trace", "admin", "bridge",
 		"tenant", "thing", "cluster", "signal", "health", "status", "reload", "stream", "queue",
-		"delayed", "retired",
+		"delayed", "retired", "logs",
 	}},
 	{"Clients for any broker:", []string{"pub", "sub", "rr", "ctrl", "bench", "test"}},
 	{"Test a device:", []string{"advise"}},

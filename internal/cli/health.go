@@ -39,7 +39,8 @@ the first listener accepts connections. Without -c it tries port 1883, then the 
 
 With --ready it also queries /readyz over the admin socket, and prints why the broker is not
 ready.`,
-		Args: exit.NoArguments,
+		Example: "  unio health -c /etc/unio/unio.conf --ready",
+		Args:    exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := load(file)
 			if err != nil {

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
@@ -42,6 +41,8 @@ accepts all clients. The file has the syntax of mosquitto.conf(5).
 
 'unio init' writes a configuration with LAN access, a user, TLS and persistence.
 The web console is at http://127.0.0.1:9883, and 'unio console' logs you in.`,
+		Example: `  unio -c unio.conf
+  unio -c unio.conf --test-config  # only check the file`,
 		Version: program.Version,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return serve(context.Background(), cmd, program, &f, func() {})
@@ -53,12 +54,6 @@ The web console is at http://127.0.0.1:9883, and 'unio console' logs you in.`,
 	root.SetFlagErrorFunc(exit.InvalidFlag)
 	fs := root.Flags()
 	fs.SortFlags = false
-	fs.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if name == "config" { // its former name
-			name = "config-file"
-		}
-		return pflag.NormalizedName(name)
-	})
 	fs.StringVarP(&f.configFile, "config-file", "c", "", "read the configuration from `FILE`")
 	fs.BoolVarP(&f.daemon, "daemon", "d", false, "run in the background once the broker is ready")
 	fs.VarP(&f.ports, "port", "p",

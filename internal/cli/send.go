@@ -41,6 +41,7 @@ func signalCommand() *cobra.Command {
 If only one broker is running, no flag is needed. The command prints nothing if the signal was
 delivered. On Linux, config-reload returns once the new configuration is active, and fails if the
 broker rejected it. For the other signals, see the broker's log.`,
+		Example:               "  unio signal -c /etc/unio/unio.conf log-rotate",
 		Args:                  exit.Arguments("SIGNAL"),
 		DisableFlagsInUseLine: true,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -49,11 +50,11 @@ broker rejected it. For the other signals, see the broker's log.`,
 	}
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.StringVarP(&s.configFile, "config", "c", "",
+	fs.StringVarP(&s.configFile, "config-file", "c", "",
 		"the broker that runs with the configuration `FILE`")
 	fs.IntVarP(&s.pid, "pid", "p", 0, "the broker with this process `ID`")
 	fs.BoolVarP(&s.all, "all", "a", false, "all brokers running on this host")
-	cmd.MarkFlagsMutuallyExclusive("config", "pid", "all")
+	cmd.MarkFlagsMutuallyExclusive("config-file", "pid", "all")
 	return cmd
 }
 

@@ -61,6 +61,7 @@ the same time, with a prefix before their client ids and topics.
 
 The exit status is 0 if no script failed, 1 if one did or the broker cannot be reached,
 2 for wrong usage or an error in a script, and 77 if all scripts were skipped.`,
+		Example: "  unio test --broker 127.0.0.1:1883 --version 5 testdata",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			run.out, run.progress = cmd.OutOrStdout(), terminal.NewProgress(cmd.ErrOrStderr())
 			if err := run.setVersions(versions); err != nil {

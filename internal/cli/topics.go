@@ -15,6 +15,8 @@ func topics() []*cobra.Command {
   unio -c FILE --test-config         check it, and the files that it names
   unio -c FILE --test-config -v      show each value, and its source
 
+Every command that needs the file takes it with -c, --config or --config-file.
+
 'unio init' writes one. A minimal file for a broker that other hosts can reach:
 
   listener 1883

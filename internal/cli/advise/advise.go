@@ -24,6 +24,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/topic"
 )
@@ -35,7 +36,7 @@ type options struct {
 	timeout, hold        time.Duration
 	topic, thing, shadow string
 	desired, jobDocument string // JSON objects
-	list                 bool
+	list, asJSON         bool
 }
 
 // Command returns the command "unio advise".
@@ -62,8 +63,7 @@ The exit status is 0 if no test has failed, 1 if one has, and 3 for a wrong argu
 				return exit.Usage(exit.Invalid, err)
 			}
 			if o.list {
-				list(cmd.OutOrStdout(), chosen)
-				return nil
+				return exit.Failed(list(cmd.OutOrStdout(), chosen, o.asJSON))
 			}
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
@@ -86,6 +86,7 @@ The exit status is 0 if no test has failed, 1 if one has, and 3 for a wrong argu
 	f.StringVar(&o.shadow, "shadow", "", "the shadow's `NAME` (default: the classic shadow)")
 	f.StringVar(&o.desired, "desired", `{"power":"on"}`, "the desired state, as `JSON`")
 	f.StringVar(&o.jobDocument, "job-document", `{"operation":"test"}`, "the job's document, as `JSON`")
+	jsonout.AddFlag(cmd, &o.asJSON)
 	return cmd
 }
 
@@ -167,7 +168,9 @@ func (o *options) run(ctx context.Context, chosen []test, out, errOut io.Writer)
 		l.Addr(), strings.Join(names, ", "), caFile(o.dir, "crt"))
 	a := advisor{options: o, certs: certs}
 	results := a.run(ctx, l, chosen, out, errOut)
-	fmt.Fprintln(out, summary(results))
+	if !o.asJSON {
+		fmt.Fprintln(out, summary(results))
+	}
 	if o.junit != "" {
 		if err := writeJUnit(o.junit, results); err != nil {
 			return fmt.Errorf("--junit: %w", err)

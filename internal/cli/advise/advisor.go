@@ -93,7 +93,7 @@ func (a *advisor) run(
 		began := time.Now()
 		r := result{id: test.id, outcome: a.try(ctx, test)}
 		r.took = time.Since(began)
-		fmt.Fprintln(out, r)
+		r.print(out, a.asJSON)
 		results = append(results, r)
 	}
 	return results

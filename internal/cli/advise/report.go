@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"github.com/uniomq/unio/internal/cli/jsonout"
 )
 
 type verdict string
@@ -37,6 +39,20 @@ type result struct {
 // String returns the line of the text report.
 func (r result) String() string { return fmt.Sprintf("%-7s %s: %s", r.verdict, r.id, r.reason) }
 
+// print prints the result. The tests go on if that fails, because the JUnit report needs them.
+func (r result) print(w io.Writer, asJSON bool) {
+	if !asJSON {
+		fmt.Fprintln(w, r)
+		return
+	}
+	_ = jsonout.Write(w, struct {
+		Test    string  `json:"test"`
+		Verdict verdict `json:"verdict"`
+		Reason  string  `json:"reason"`
+		Seconds float64 `json:"seconds"`
+	}{r.id, r.verdict, r.reason, r.took.Seconds()})
+}
+
 func count(results []result, v verdict) (n int) {
 	for _, r := range results {
 		if r.verdict == v {
@@ -52,10 +68,18 @@ func summary(results []result) string {
 		count(results, skipped))
 }
 
-func list(w io.Writer, chosen []test) {
+func list(w io.Writer, chosen []test, asJSON bool) (err error) {
 	for _, t := range chosen {
-		fmt.Fprintf(w, "%-39s %s\n", t.id, t.must)
+		if asJSON {
+			err = jsonout.Write(w, map[string]string{"test": t.id, "must": t.must})
+		} else {
+			_, err = fmt.Fprintf(w, "%-39s %s\n", t.id, t.must)
+		}
+		if err != nil {
+			return err
+		}
 	}
+	return nil
 }
 
 type junitSuite struct {

@@ -24,6 +24,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/cli/operator"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -56,7 +57,7 @@ what works. Drop removes a message that holds up the others.`,
 		DisableFlagsInUseLine: true,
 		RunE:                  exit.NoSubcommand,
 	}
-	cmd.PersistentFlags().StringVarP(&f.configFile, "config", "c", defaultConfig,
+	cmd.PersistentFlags().StringVarP(&f.configFile, "config-file", "c", defaultConfig,
 		"the broker's configuration `FILE`")
 	cmd.AddCommand(f.list(), f.test(), f.drop())
 	return cmd
@@ -73,7 +74,8 @@ func (f *flags) read() (*config.Config, error) {
 // hasFile reports whether the command goes by a configuration file.
 func (f *flags) hasFile(cmd *cobra.Command) bool {
 	_, err := os.Stat(f.configFile)
-	return !f.admin.Named() && (!errors.Is(err, fs.ErrNotExist) || cmd.Flags().Changed("config"))
+	given := cmd.Flags().Changed("config-file")
+	return !f.admin.Named() && (given || !errors.Is(err, fs.ErrNotExist))
 }
 
 // lacks returns the error for a configuration without a bridge.
@@ -92,9 +94,10 @@ func (f *flags) lacks(cfg *config.Config, name string) error {
 
 func (f *flags) list() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "list [-c FILE | --socket PATH | --url URL] [--json]",
-		Short: "Show what the bridges of a running broker do",
-		Args:  exit.NoArguments,
+		Use:     "list [-c FILE | --socket PATH | --url URL] [--json]",
+		Short:   "Show what the bridges of a running broker do",
+		Example: "  unio bridge list -c /etc/unio/unio.conf",
+		Args:    exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			answer, err := f.ask(cmd)
 			if err != nil {
@@ -177,6 +180,14 @@ func index(cfg *config.Config, name string) int {
 
 // print prints the bridges as a table, or as JSON.
 func (f *flags) print(cmd *cobra.Command, all []bridge.Status) error {
+	if jsonout.Reshaped(cmd) {
+		for i := range all {
+			if err := jsonout.Write(cmd.OutOrStdout(), &all[i]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	if f.asJSON {
 		return json.NewEncoder(cmd.OutOrStdout()).Encode(all)
 	}
@@ -225,12 +236,11 @@ publishes nothing. If the configuration file lacks the bridge, the running broke
 				return f.testThere(cmd, f.configFile, args[0])
 			case i < 0:
 				return f.lacks(cfg, args[0])
-			case bridge.Test(cmd.Context(), &cfg.Bridges[i], cmd.OutOrStdout()) != nil:
-				return exit.Reported(exit.Failure)
 			}
-			return nil
+			return f.testHere(cmd, &cfg.Bridges[i])
 		},
 	}
+	jsonout.AddFlag(cmd, &f.asJSON)
 	f.admin.AddFlags(cmd)
 	return cmd
 }
@@ -241,6 +251,30 @@ func (f *flags) runs(ctx context.Context, cfg *config.Config, name string) bool 
 	return slices.ContainsFunc(all, func(b bridge.Status) bool { return b.Name == name })
 }
 
+// testHere tests a bridge from this process. Without JSON, each step is shown as soon as it ends.
+func (f *flags) testHere(cmd *cobra.Command, b *config.Bridge) error {
+	var steps strings.Builder
+	out := cmd.OutOrStdout()
+	if f.asJSON {
+		out = &steps
+	}
+	ok := bridge.Test(cmd.Context(), b, out) == nil
+	return f.report(cmd, bridge.Report{OK: ok, Steps: steps.String()})
+}
+
+// report prints the result of a test. It returns an error if the test has failed.
+func (f *flags) report(cmd *cobra.Command, r bridge.Report) (err error) {
+	if f.asJSON {
+		err = jsonout.Write(cmd.OutOrStdout(), r)
+	} else {
+		_, err = fmt.Fprint(cmd.OutOrStdout(), r.Steps)
+	}
+	if err == nil && !r.OK {
+		return exit.Reported(exit.Failure)
+	}
+	return exit.Failed(err)
+}
+
 // testThere has the running broker test a bridge.
 func (f *flags) testThere(cmd *cobra.Command, file, name string) error {
 	var r bridge.Report
@@ -248,8 +282,8 @@ func (f *flags) testThere(cmd *cobra.Command, file, name string) error {
 		path := "/bridges/" + url.PathEscape(name) + "/test"
 		return c.Do(cmd.Context(), http.MethodPost, path, nil, nil, &r)
 	})
-	if fmt.Fprint(cmd.OutOrStdout(), r.Steps); err == nil && !r.OK {
-		return exit.Reported(exit.Failure)
+	if err != nil {
+		return err
 	}
-	return err
+	return f.report(cmd, r)
 }

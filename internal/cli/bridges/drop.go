@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/jsonout"
 )
 
 func (f *flags) drop() *cobra.Command {
@@ -28,14 +29,19 @@ and prints its topic. The other messages stay. It needs the admin listener.`,
 			}
 			return f.admin.Ask(f.load, file, func(c *client.Client) error {
 				m, err := dropOldest(cmd.Context(), c, args[0])
-				if err == nil {
-					fmt.Fprintf(cmd.OutOrStdout(), "Dropped the message on %q with %d bytes.\n",
-						m.Topic, m.Bytes)
+				if err != nil {
+					return err
 				}
-				return err
+				if f.asJSON {
+					return jsonout.Write(cmd.OutOrStdout(), m)
+				}
+				fmt.Fprintf(cmd.OutOrStdout(), "Dropped the message on %q with %d bytes.\n",
+					m.Topic, m.Bytes)
+				return nil
 			})
 		},
 	}
+	jsonout.AddFlag(cmd, &f.asJSON)
 	f.admin.AddFlags(cmd)
 	return cmd
 }

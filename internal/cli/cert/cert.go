@@ -44,7 +44,7 @@ authority (CA). The first call creates the CA. All files are in one directory:
 	}
 	dir := (*string)(&c.dir)
 	cmd.PersistentFlags().StringVarP(dir, "dir", "d", "certs", "the `FOLDER` for the files")
-	cmd.AddCommand(c.serverCommand(), c.clientCommand(), c.renewCommand())
+	cmd.AddCommand(c.serverCommand(), c.clientCommand(), c.renewCommand(), c.listCommand())
 	return cmd
 }
 
@@ -56,6 +56,7 @@ clients use to connect. The first one also names the files. If the files exist, 
 certificate is replaced by one with these names, and the key is kept.
 
 If root runs the command, both files are readable by the broker's user.`
+	cmd.Example = "  unio cert server broker.lan 192.168.1.10"
 	return cmd
 }
 

@@ -46,6 +46,7 @@ func clientCommand(t tool, version, short string, run toolRun) *cobra.Command {
 		Use:                t.word() + " [OPTION...]",
 		Aliases:            []string{t.linkName()},
 		Short:              short,
+		Example:            t.example(),
 		DisableFlagParsing: true, // argv.go parses the flags; -h is the host, not help
 
 		DisableFlagsInUseLine: true,
@@ -114,6 +115,25 @@ func (c *clientConfig) usage(w io.Writer) {
 	}
 	fmt.Fprintf(w, "%s %s\n\nUsage: %s %s\n\nOptions (defaults in parentheses):\n%s",
 		c.name, what, c.name, synopsis, c.flagSet().FlagUsages())
+	if c.name != c.tool.linkName() {
+		fmt.Fprintf(w, "\nExamples:\n%s\n", c.tool.example())
+	}
+}
+
+// example returns the examples in the help of a tool.
+func (t tool) example() string {
+	switch t {
+	case toolPub:
+		return `  unio pub -t rooms/kitchen/temp -m 21.5
+  unio pub -h broker.lan -u ann -P secret -q 1 -r -t doors/front -m open`
+	case toolSub:
+		return `  unio sub -v -t 'rooms/#'
+  unio sub -h broker.lan -u ann -P secret -t 'doors/+' -F %j  # JSON lines`
+	case toolCtrl:
+		return "  unio ctrl -u admin dynsec listClients"
+	default:
+		return "  unio rr -t lamp/get -e lamp/answer -m state -W 5"
+	}
 }
 
 // check returns an error for options that contradict each other. It also loads the file of -f.

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
 	"github.com/uniomq/unio/internal/flow/lang/value"
@@ -23,6 +24,7 @@ type evaluation struct {
 	file     string
 	profile  string
 	template string
+	asJSON   bool
 }
 
 func evalCommand() *cobra.Command {
@@ -58,10 +60,14 @@ invalid.`,
 		"`NAME`")
 	fs.Uint8VarP(&ev.message.QoS, "qos", "q", 0, "the `QOS` of the message")
 	fs.BoolVarP(&ev.message.Retain, "retain", "r", false, "set the message's retain flag")
+	jsonout.AddFlag(cmd, &ev.asJSON)
 	return cmd
 }
 
 func (ev *evaluation) run(sql string, stdin io.Reader, out, warn io.Writer) error {
+	if ev.asJSON && ev.template != "" {
+		return exit.Usage(exit.Invalid, errors.New("expected only one of --json and --template"))
+	}
 	profile, err := syntax.ParseProfile(ev.profile)
 	if err != nil {
 		return exit.With(exit.Invalid, err)
@@ -75,7 +81,7 @@ func (ev *evaluation) run(sql string, stdin io.Reader, out, warn io.Writer) erro
 		}
 	}
 	if !syntax.IsStatement(sql) {
-		return ev.expression(sql, profile, out)
+		return ev.expression(sql, profile, out, warn)
 	}
 	s, err := lang.Parse(sql, profile)
 	if err != nil {
@@ -87,7 +93,7 @@ func (ev *evaluation) run(sql string, stdin io.Reader, out, warn io.Writer) erro
 	return ev.statement(s, out)
 }
 
-func (ev *evaluation) expression(text string, profile lang.Profile, out io.Writer) error {
+func (ev *evaluation) expression(text string, profile lang.Profile, out, warn io.Writer) error {
 	x, err := lang.ParseExpression(text, profile)
 	if err != nil {
 		return exit.With(exit.Invalid, err)
@@ -97,6 +103,9 @@ func (ev *evaluation) expression(text string, profile lang.Profile, out io.Write
 		return exit.With(exit.Failure, err)
 	}
 	if v.Kind() == value.Undefined {
+		if ev.asJSON { // JSON has no such value, so there is no record.
+			out = warn
+		}
 		fmt.Fprintln(out, "undefined")
 		return nil
 	}

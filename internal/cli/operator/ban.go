@@ -61,6 +61,7 @@ Without arguments it lists all bans, including those for failed logins.`,
 			case len(args) == 0 && b.User == "" && b.Address == "":
 				return t.listBans(cmd, c)
 			}
+			warnOfListAsName(cmd, args, "client id", "unio ban")
 			return t.impose(cmd, c, b, args)
 		}),
 	}

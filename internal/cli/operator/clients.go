@@ -52,10 +52,17 @@ tenant can be named as ID@TENANT. DROPPED counts the messages since the broker s
 		Args:    exit.AtMost(1),
 		PreRunE: func(*cobra.Command, []string) error { return checkLimit(s.limit) },
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			if len(args) == 1 {
-				return t.showClient(cmd, c, args[0], mountPoint)
+			if len(args) == 0 {
+				return t.list(cmd, c, s)
 			}
-			return t.list(cmd, c, s)
+			err := t.showClient(cmd, c, args[0], mountPoint)
+			if isUnknownClient(err) && saysList(cmd, args) {
+				return t.list(cmd, c, s)
+			}
+			if err == nil {
+				warnOfListAsName(cmd, args, "client id", "unio clients")
+			}
+			return err
 		}),
 		ValidArgsFunction: t.completeClient,
 	}
@@ -74,13 +81,19 @@ func (t *target) sessions() *cobra.Command {
 	s := &selection{state: "offline", sort: "id", limit: 100, columns: pick("CLIENT", "AWAY",
 		machineName, "ENDS IN", "SUBSCRIPTIONS", "QUEUED", "SIZE", "DROPPED", whyItLeft)}
 	cmd := &cobra.Command{
-		Use:   "sessions [--sort ORDER] [-q TEXT] [OPTION...]",
+		Use:   "sessions [list] [--sort ORDER] [-q TEXT] [OPTION...]",
 		Short: "List the persistent sessions of offline clients",
 		Long: `Sessions lists the offline clients whose sessions a running broker keeps, with their
 queued messages, session expiry and disconnect reason. 'unio kick --remove ID' deletes a session.
 'unio db list' shows the sessions of a stopped broker. DROPPED counts the messages since the broker
 started.`,
-		Args:    exit.NoArguments,
+		Example: "  unio sessions --sort -queued --limit 10  # the longest queues",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if saysList(cmd, args) {
+				return nil
+			}
+			return exit.NoArguments(cmd, args)
+		},
 		PreRunE: func(*cobra.Command, []string) error { return checkLimit(s.limit) },
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			return t.list(cmd, c, s)

@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/cluster"
 )
 
@@ -27,17 +28,19 @@ stopped node. The other commands talk to a running broker and work on any node.`
 		t.initCluster(),
 		t.joinCluster(),
 		t.clusterToken(),
+		t.listNodes(),
 		t.clusterStatus(),
 		t.drainNode(),
 		t.changeNode(
 			"resume",
 			"Return a drained node to service",
 			"is back in service",
+			"resumed",
 			func(id string) (method, path string) {
 				return http.MethodPost, "/nodes/" + id + "/resume"
 			},
 		),
-		t.changeNode("remove", "Remove a lost or drained node", "removed",
+		t.changeNode("remove", "Remove a lost or drained node", "removed", "removed",
 			func(id string) (method, path string) { return http.MethodDelete, "/nodes/" + id }),
 		t.rebalance(),
 		t.recoverCluster(),
@@ -51,6 +54,24 @@ func nodes(cmd *cobra.Command, c *client.Client) ([]api.Node, error) {
 	return all.Items, err
 }
 
+// listNodes returns the command "unio cluster list".
+func (t *target) listNodes() *cobra.Command {
+	return &cobra.Command{
+		Use:   "list",
+		Short: "List the nodes of the cluster",
+		Long: `List shows the nodes as 'unio cluster status' does, but does not judge the cluster:
+the exit status is 0 even if a node is lost.`,
+		Args: exit.NoArguments,
+		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			all, err := nodes(cmd, c)
+			if err != nil {
+				return err
+			}
+			return t.showNodes(cmd, all)
+		}),
+	}
+}
+
 // clusterStatus returns the command "unio cluster status".
 func (t *target) clusterStatus() *cobra.Command {
 	return &cobra.Command{
@@ -62,7 +83,8 @@ cluster survives the loss of each zone go to standard error.
 
 The exit status is 1 if a node is lost, is not ready or has no data yet, if a link is broken, if
 shards lack a quorum or replicas, or if the node that is asked was removed.`,
-		Args: exit.NoArguments,
+		Example: "  unio cluster status -c /etc/unio/unio.conf",
+		Args:    exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			all, err := nodes(cmd, c)
 			if err != nil {
@@ -178,9 +200,10 @@ func find(cmd *cobra.Command, c *client.Client, name string) (*api.Node, error) 
 		"nodes", name)
 }
 
-// changeNode returns a command that does one thing to a machine.
+// changeNode returns a command that does one thing to a machine. done says so in the text, and
+// result in the JSON.
 func (t *target) changeNode(
-	name, short, done string, request func(id string) (method, path string),
+	name, short, done, result string, request func(id string) (method, path string),
 ) *cobra.Command {
 	return &cobra.Command{
 		Use:   name + " NODE",
@@ -196,6 +219,9 @@ func (t *target) changeNode(
 			method, path := request(n.ID)
 			if err := c.Do(cmd.Context(), method, path, nil, nil, nil); err != nil {
 				return err
+			}
+			if jsonout.Reshaped(cmd) {
+				return writeJSON(cmd.OutOrStdout(), outcome{ID: n.ID, Result: result})
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), args[0], done)
 			return err
@@ -263,6 +289,8 @@ func awaitDrained(cmd *cobra.Command, c *client.Client, id string) error {
 		}
 		n := &all[i]
 		switch {
+		case n.State == "drained" && jsonout.Reshaped(cmd):
+			return writeJSON(cmd.OutOrStdout(), outcome{ID: id, Result: n.State})
 		case n.State == "drained":
 			_, err := fmt.Fprintln(cmd.OutOrStdout(), "drained: it can be stopped and removed")
 			return err

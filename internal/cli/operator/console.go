@@ -29,7 +29,8 @@ func (t *target) console() *cobra.Command {
 		Long: `Console prints a link that logs a browser in as the operator NAME, by default the
 first admin. It works once, within 10 minutes. If there is no admin yet, the link creates one.
 Run it on the broker's host, as root or as the broker's user.`,
-		Args: exit.AtMost(1),
+		Example: "  unio console",
+		Args:    exit.AtMost(1),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			link, err := loginLink(cmd.Context(), c, args)
 			switch {

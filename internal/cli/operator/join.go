@@ -21,6 +21,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/lib/files"
@@ -80,6 +81,7 @@ func (t *target) initCluster() *cobra.Command {
 		`Init makes this node the first of a new cluster. It prints a token that other nodes pass to
 'unio cluster join'. Anyone who has the token can read and change everything
 in the cluster.`+aboutFile)
+	cmd.Example = "  unio cluster init -c /etc/unio/unio.conf > token"
 	cmd.Args = exit.NoArguments
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return exit.Failed(m.setUp(cmd, invitation{Name: name, Secret: cluster.NewSecret()}))
@@ -123,9 +125,13 @@ must be running.`,
 
 func printToken(cmd *cobra.Command, i invitation) error {
 	token, err := i.token()
-	if err == nil {
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), token)
+	if err != nil {
+		return err
 	}
+	if jsonout.Reshaped(cmd) {
+		return writeJSON(cmd.OutOrStdout(), map[string]string{"token": token})
+	}
+	_, err = fmt.Fprintln(cmd.OutOrStdout(), token)
 	return err
 }
 
@@ -140,6 +146,7 @@ With --force, a node that was in a cluster before joins as a new node, and its s
 deleted. Its broker must be stopped.
 
 Other users can see a TOKEN on the command line. With - it is read from standard input.`+aboutFile)
+	cmd.Example = "  unio cluster join -c /etc/unio/unio.conf --token-file token"
 	cmd.Flags().BoolVar(&m.force, "force", false,
 		"delete the data of a node that was in a cluster before")
 	file := cmd.Flags().String("token-file", "", "read the token from this `FILE`")

@@ -5,7 +5,6 @@ package operator
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +18,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/jsonout"
 )
 
 // Commands returns the commands. load returns the configuration in a file, exactly as the broker
@@ -29,6 +29,7 @@ func Commands(load func(file string) (*config.Config, error)) []*cobra.Command {
 		t.top(), t.clients(), t.sessions(), t.kick(), t.ban(), t.retained(), t.trace(),
 		t.admin(), t.tenant(), t.thing(), t.cluster(), t.console(), t.status(), t.reload(),
 		streamCommand(t), queueCommand(t), delayedCommand(t), rulesCommand(t), retiredCommand(t),
+		t.logs(),
 	}
 	for _, cmd := range all {
 		t.prepare(cmd)
@@ -167,10 +168,8 @@ func (t *target) asks(
 // writeJSON writes each value as one line.
 func writeJSON[T any](w io.Writer, all ...T) error {
 	out := bufio.NewWriter(w)
-	e := json.NewEncoder(out)
-	e.SetEscapeHTML(false)
 	for _, v := range all {
-		if err := e.Encode(v); err != nil {
+		if err := jsonout.Write(out, v); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/observe/incident"
 )
 
@@ -38,12 +39,15 @@ func (t *target) printProblemHistory(cmd *cobra.Command, c *client.Client) error
 	if err != nil {
 		return err
 	}
-	if t.asJSON {
+	if t.asJSON && !jsonout.Reshaped(cmd) {
 		return writeJSON(cmd.OutOrStdout(), history)
 	}
 	for _, node := range history.Missing {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s is not responding, so its history is missing\n",
 			node)
+	}
+	if t.asJSON {
+		return writeJSON(cmd.OutOrStdout(), history.Items...)
 	}
 	tab := table{names: []string{"RAISED", "LASTED", "TIMES", "SEVERITY", "KIND", "WHO", "PROBLEM"}}
 	for _, i := range history.Items {

@@ -33,7 +33,8 @@ func (t *target) reload() *cobra.Command {
 		Long: `Reload returns once the new configuration is active, and lists the changes that
 are not in force yet, such as those that need a restart. 'unio status' lists them until they are.
 If a file has errors, it prints them, and the old configuration stays active.`,
-		Args: exit.NoArguments,
+		Example: "  unio reload",
+		Args:    exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			var answer json.RawMessage
 			err := c.Do(cmd.Context(), http.MethodPost, "/config/reload", nil, nil, &answer)

@@ -60,6 +60,7 @@ confirmation. They can be restored for a day.`,
 				}
 				return m.run(cmd, c)
 			}
+			warnOfListAsName(cmd, args, "topic filter", "unio retained")
 			return t.listRetained(cmd, c, append(args, "#")[0], limit)
 		}),
 	}

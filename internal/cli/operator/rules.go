@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/learn"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
@@ -38,6 +39,8 @@ func rulesCommand(t *target) *cobra.Command {
 		Use: "learn", Short: "Record what clients do",
 		Long: `Learn makes the broker record the requests that it allows, on all nodes of a
 cluster. It returns at once, and the recording ends by itself. An existing record is continued.`,
+		Example: `  unio rules learn --for 7d
+  unio rules learn --status`,
 		Args: exit.NoArguments, RunE: t.asks(x.learn),
 	}
 	x.addPeriodFlags(learning, "7d", "the record")
@@ -56,6 +59,8 @@ cluster. It returns at once, and the recording ends by itself. An existing recor
 		Long: `Try makes the broker evaluate a rules file beside the active rules, and enforces
 nothing. The FILE - is the standard input. Without a FILE, it shows what the rules on trial would
 have denied so far.`,
+		Example: `  unio rules try /etc/unio/new.rules --for 1d
+  unio rules try  # what they would have denied so far`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return exit.Usage(exit.Invalid, errors.New("expected at most one FILE"))
@@ -73,9 +78,16 @@ have denied so far.`,
 		Use: "preview", Short: "Show which recorded clients and requests a reload would deny",
 		Args: exit.NoArguments, RunE: t.asks(x.preview),
 	}
+	list := &cobra.Command{
+		Use: "list", Short: "List the access rules of the broker's files and of the console",
+		Long: `List shows the lines of each acl_file and rules_file, and the rules that were made
+in the console, without comments. It shows the files as they are now, so a change is listed before
+'unio reload' puts it in force.`,
+		Args: exit.NoArguments, RunE: t.asks(x.listRules),
+	}
 	return group("rules", "Learn access rules from traffic, and try them",
 		"Rules records what clients do, suggests rules for it, and tries rules. It applies nothing.",
-		learning, suggest, try, unused, preview)
+		list, learning, suggest, try, unused, preview)
 }
 
 func (t *rulesTarget) addPeriodFlags(cmd *cobra.Command, byDefault, results string) {
@@ -346,6 +358,48 @@ func (t *rulesTarget) unused(cmd *cobra.Command, c *client.Client, _ []string) e
 	}
 	tab := table{names: []string{"FILE", "LINE", "RULE"}}
 	for _, r := range found.Items {
+		tab.add(text(r.File), number(strconv.Itoa(r.Line)), text(r.Text))
+	}
+	return tab.print(cmd)
+}
+
+// maxListedRules is how many bytes of a file with rules the broker returns.
+const maxListedRules = 1 << 20
+
+// ruleLine is a line of a file with rules.
+type ruleLine struct {
+	File string `json:"file"`
+	Line int    `json:"line"`
+	Text string `json:"text"`
+}
+
+func (t *rulesTarget) listRules(cmd *cobra.Command, c *client.Client, _ []string) error {
+	ruleFiles, err := readPages[api.RulesFile](cmd, c, "/rules", url.Values{})
+	if err != nil {
+		return err
+	}
+	var made api.ConsoleRules
+	if err := c.Do(cmd.Context(), http.MethodGet, "/rules/console", nil, nil, &made); err != nil {
+		return err
+	}
+	ruleFiles = append(ruleFiles, api.RulesFile{File: access.ConsoleFile, Text: made.Text})
+	var all []ruleLine
+	for _, f := range ruleFiles {
+		if len(f.Text) >= maxListedRules {
+			warn(cmd, "only the first MiB of "+printable(f.File)+" is listed.")
+		}
+		for i, line := range strings.Split(f.Text, "\n") {
+			line = strings.TrimSpace(line)
+			if line != "" && !strings.HasPrefix(line, "#") {
+				all = append(all, ruleLine{File: f.File, Line: i + 1, Text: line})
+			}
+		}
+	}
+	if t.asJSON {
+		return writeJSON(cmd.OutOrStdout(), all...)
+	}
+	tab := table{names: []string{"FILE", "LINE", "RULE"}}
+	for _, r := range all {
 		tab.add(text(r.File), number(strconv.Itoa(r.Line)), text(r.Text))
 	}
 	return tab.print(cmd)

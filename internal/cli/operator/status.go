@@ -39,6 +39,8 @@ func (t *target) status() *cobra.Command {
 		Long: `Status prints a verdict, the listeners, and the problems of the broker, its cluster,
 bridges, flows and clients. The exit status is 1 if no broker responds or a problem is an error,
 such as a bridge that is down or a full queue. Warnings leave it at 0.`,
+		Example: `  unio status
+  unio status --history  # also the problems that are over`,
 		Args: exit.NoArguments,
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			if dismiss != "" {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/observe/trace"
 )
@@ -48,6 +49,7 @@ or with Ctrl-C. Passwords are never shown, and payloads only with --payload.`,
   unio trace sensor-7 --format pcapng | wireshark -k -i -`,
 		Args: exit.AtMost(1),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			warnOfListAsName(cmd, args, "client id", "unio trace --list")
 			if len(args) > 0 {
 				r.request.Client = args[0]
 			}
@@ -110,26 +112,23 @@ func (r *tracing) write(ctx context.Context, cmd *cobra.Command, c *client.Clien
 	return err
 }
 
-func (r *tracing) copy(
-	ctx context.Context, cmd *cobra.Command, c *client.Client,
-) (err error) {
+func (r *tracing) copy(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	q := url.Values{"format": {r.format}, "follow": {"true"}}
 	records, err := c.Open(ctx, http.MethodGet, "/traces/"+strconv.Itoa(r.id)+"/records", q, nil)
 	if err != nil {
 		return err
 	}
 	defer records.Close()
-	out := cmd.OutOrStdout()
-	if r.file != "" {
-		f, err := os.OpenFile(r.file, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) // others' data
-		if err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, f.Close()) }()
-		out = f
+	if r.file == "" {
+		_, err = io.Copy(cmd.OutOrStdout(), records)
+		return err
 	}
-	_, err = io.Copy(out, records)
-	return err
+	f, err := os.OpenFile(r.file, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) // others' data
+	if err != nil {
+		return err
+	}
+	err = jsonout.CopyToFile(cmd, f, records)
+	return errors.Join(err, f.Close())
 }
 
 func (r *tracing) printList(cmd *cobra.Command, c *client.Client) error {

@@ -51,6 +51,9 @@ broker uses the file after 'unio reload'.
 
 Files with argon2id hashes are for Unio and Mosquitto 2.1; for Mosquitto 2.0 use
 -H sha512-pbkdf2.`,
+		Example: `  unio passwd -c passwords ann  # create the file, with one user
+  unio passwd passwords bob     # add a user, or change the password
+  unio passwd -D passwords bob  # delete the user`,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.in, p.out, p.errOut = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()

@@ -47,7 +47,8 @@ up the broker that runs on this host.
 
 BACKUP does not contain flow_key_file, which decrypts the secrets of connectors, bridges and access
 keys. Keep a copy of that file elsewhere.`,
-		Args: exit.Arguments("BACKUP"),
+		Example: "  unio db backup -c /etc/unio/unio.conf unio.backup",
+		Args:    exit.Arguments("BACKUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			write := func(w io.Writer) error { return f.backUp(cmd, w) }
 			if args[0] == "-" {
@@ -153,7 +154,8 @@ is replaced only with --force. A backup in an earlier format is converted.
 
 If the configuration has cluster_name, this node starts a new cluster from the backup, and other
 nodes join it with 'unio cluster join --force -c FILE TOKEN'.`,
-		Args: exit.Arguments("BACKUP"),
+		Example: "  unio db restore -c /etc/unio/unio.conf --force unio.backup",
+		Args:    exit.Arguments("BACKUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if raise < 0 || raise > shadow.MaxRaise {
 				return exit.Usage(exit.Invalid,

@@ -108,7 +108,7 @@ stopped broker and change nothing. Backup also works while the broker is running
 	}
 	flags := cmd.PersistentFlags()
 	flags.SortFlags = false
-	flags.StringVarP(&f.configFile, "config", "c", "", "the broker's configuration `FILE`")
+	flags.StringVarP(&f.configFile, "config-file", "c", "", "the broker's configuration `FILE`")
 	flags.StringVar(&f.folder, "store", "", "the store's `FOLDER`, if no configuration names it")
 	for _, sub := range []*cobra.Command{
 		listCommand(&f), dumpCommand(&f), backupCommand(&f), restoreCommand(&f),

@@ -37,6 +37,7 @@ type migration struct {
 // only the data that it has stored.
 func migrateCommand(load Load) *cobra.Command {
 	m := migration{storeFlags: storeFlags{load: load}}
+	var file string
 	cmd := &cobra.Command{
 		Use: `migrate [--check] [--to FOLDER] [--db FILE] [--replace] [FILE]
   unio migrate --from FILE [--db FILE] [--store FOLDER] [--dry-run]
@@ -60,9 +61,18 @@ asks for the password of a USER.
 With --from aws, it copies a fleet from AWS IoT Core to the running Unio at --to, with the
 credentials that the aws CLI would use. It only reads from AWS, resumes after an interruption,
 and can be repeated until the devices have moved.`,
+		Example: `  unio migrate --check
+  unio migrate --to /tmp/try /etc/mosquitto/mosquitto.conf`,
 		Args:                  exit.AtMost(1),
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("config-file") {
+				if len(args) > 0 || m.configFile != "" {
+					return exit.Usage(exit.Invalid,
+						errors.New("expected only one of -c, --from and FILE"))
+				}
+				args = []string{file}
+			}
 			switch live := strings.Contains(m.configFile, "://"); {
 			case m.isFromAWS():
 				return m.copyFromAWS(cmd, args)
@@ -83,6 +93,8 @@ and can be repeated until the devices have moved.`,
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
+	flags.StringVarP(&file, "config-file", "c", "",
+		"Mosquitto's configuration `FILE`; the same as the argument")
 	flags.BoolVar(&m.dryRun, "check", false, "report what will differ, and write nothing")
 	flags.StringVar(&m.to, "to", "",
 		"write everything to this `FOLDER` instead of the system directories, for a trial")
