@@ -4,7 +4,7 @@ data=/mosquitto/data/
 
 config='' previous='' only_test=''
 for argument; do
-	case $previous in -c | --config-file) config=$argument ;; esac
+	case $previous in -c | --config | --config-file) config=$argument ;; esac
 	case $argument in --test-config) only_test=yes ;; esac
 	previous=$argument
 done
