@@ -87,11 +87,21 @@ func (a *audience) bridgeMayOverflow(crossed *publication) bool {
 	if a.setup.DropOldest {
 		until = crossed.latest
 	}
+	retainedTopics := make(map[place]bool)
 	for _, other := range a.publications {
-		if other.route == byBridge && other.site == crossed.site && other.earliest >= from &&
-			other.earliest <= until {
+		if other.route != byBridge || other.site != crossed.site || other.earliest > until {
+			continue
+		}
+		if other.earliest >= from {
 			room--
 		}
+		if other.retain && other != crossed {
+			retainedTopics[other.place] = true
+		}
+	}
+	// After a fault the bridge subscribes again, and the retained messages go through its queue.
+	if !a.allCalm(crossed.earliest, until) {
+		room -= len(retainedTopics)
 	}
 	return room < 0
 }
