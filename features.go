@@ -41,6 +41,7 @@ import (
 	"github.com/uniomq/unio/internal/stream/logset"
 	"github.com/uniomq/unio/internal/stream/queue"
 	"github.com/uniomq/unio/internal/stream/replay"
+	"github.com/uniomq/unio/internal/stream/seed"
 	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/internal/things"
 )
@@ -93,6 +94,7 @@ var features = []func(*services) feature{
 	limitsFeature,
 	catalogFeature,
 	streamsFeature,
+	seedFeature,
 	feedsFeature,
 	queuesFeature,
 	delayedFeature,
@@ -250,6 +252,10 @@ func streamsFeature(v *services) feature {
 		storedByTenant: f.StoredByTenant,
 		effectsOf:      f.EffectsOf,
 	}
+}
+
+func seedFeature(v *services) feature {
+	return feature{Part: &seed.Part{Catalog: v.catalog, Log: v.log}}
 }
 
 func feedsFeature(v *services) feature {

@@ -27,7 +27,7 @@ func (f *features) addFlags(fs *pflag.FlagSet) {
 	fs.StringSliceVar(&f.tenantHosts, "tenant-allow-hosts", nil,
 		"a private `HOST` or network that the flows of tenants may reach")
 	fs.BoolVar(&f.things, "things", false, "enable AWS IoT's registry, shadows and jobs")
-	fs.BoolVar(&f.history, "history", false, "keep the last 100 messages of each topic")
+	fs.BoolVar(&f.history, "history", false, "keep the last 10,000 messages of each topic")
 }
 
 // check returns what is wrong with the flags, if the first MQTT user has this name.
@@ -78,7 +78,7 @@ func (f *features) interview(
 		hosts("tenant-allow-hosts", "Which private hosts may the flows of tenants connect to?",
 			&f.tenantHosts)
 	}
-	yesNo("history", "Keep a history of the last 100 messages of each topic, in at most 256 MB?",
+	yesNo("history", "Keep a history of the last 10,000 messages of each topic, in at most 256 MB?",
 		&f.history)
 	return err
 }

@@ -1,51 +1,39 @@
 package setup
 
 import (
-	"bytes"
-	"errors"
 	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/stream/seed"
 )
 
-const historyTable = "[stream.history]"
-
-const historyText = `# The last messages of each topic, for the console and for $history/N/FILTER.
-` + historyTable + `
+// historyText keeps 13 hours of a sensor that sends every 5 seconds.
+const historyText = `# The next start of the broker creates this stream, and deletes this file.
+# From then on, you can change the stream in the console.
+[stream.history]
 filters = ["#"]
-keep = 100
+keep = 10000
+max_topics = 5000
 max_age = "7d"
 max_bytes = "256M"
 store_full = "drop" # On a full disk the history misses messages, and nobody is refused.
 `
 
-// flowFile returns the path of the file with the history.
-func (l *layout) flowFile() string {
-	if l.packageFlows != "" {
-		return l.packageFlows
-	}
-	return filepath.Join(filepath.Dir(l.certs), "flows.toml")
+// flowFile returns the path of the file in which earlier releases defined the history.
+func (l *layout) flowFile() string { return filepath.Join(filepath.Dir(l.certs), "flows.toml") }
+
+// keepsFlowFile reports whether the configuration must go on naming the flowFile. Without that
+// line, the broker would retire its streams.
+func (l *layout) keepsFlowFile(a *answers) bool {
+	return a.history && l.packageFlows == "" && exists(l.flowFile())
 }
 
-// writeHistory adds the history to the flow file, unless that has one. It keeps the rest of the
-// file.
+// writeHistory asks the next start of the broker to create the history.
 func (l *layout) writeHistory(warnings io.Writer) error {
-	path := l.flowFile()
-	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if bytes.Contains(text, []byte(historyTable)) {
-		return nil
-	}
-	if len(text) > 0 {
-		text = append(text, '\n')
-	}
-	if err := files.Replace(path, append(text, historyText...)); err != nil || !l.service {
+	path := filepath.Join(l.data, seed.FileName)
+	if err := files.Replace(path, []byte(historyText)); err != nil || !l.service {
 		return err
 	}
 	return account.Share(path, warnings)

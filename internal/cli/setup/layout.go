@@ -70,11 +70,8 @@ func serviceLayout() (*layout, error) {
 }
 
 // existing returns the files that write may change.
-func (l *layout) existing(a *answers) []string {
+func (l *layout) existing() []string {
 	all := []string{l.conf, l.passwords(), l.cert("server.crt")}
-	if a.history {
-		all = append(all, l.flowFile())
-	}
 	return slices.DeleteFunc(all, func(path string) bool { return !exists(path) })
 }
 

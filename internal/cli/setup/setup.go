@@ -1,4 +1,5 @@
-// Package setup is the command "unio init", which writes a first configuration.
+// Package setup is the command "unio init", which writes a first configuration. Its [Installer]
+// does the same for the console.
 package setup
 
 import (
@@ -77,7 +78,7 @@ func (a *answers) run(cmd *cobra.Command) error {
 	if err := a.check(); err != nil {
 		return exit.Usage(exit.Invalid, err)
 	}
-	if there := l.existing(a); len(there) > 0 && !a.force {
+	if there := l.existing(); len(there) > 0 && !a.force {
 		list := strings.Join(there, ", ")
 		if yes, _ := ask.Confirm(in, prompts, "Change "+list+"?"); !yes {
 			return fmt.Errorf("nothing was written, because of %s: use --force to change "+

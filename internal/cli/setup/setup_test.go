@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/stream/seed"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
@@ -90,25 +91,24 @@ func TestFlagsSwitchOnWhatTheConsoleCannot(t *testing.T) {
 	}
 }
 
-func TestAHistoryIsAddedToTheFlowFileOnce(t *testing.T) {
+func TestAHistoryLeavesTheFlowFileOfAnEarlierRunInForce(t *testing.T) {
 	t.Parallel()
 	const own = "[stream.own]\nfilters = ['a']"
 	dir := t.TempDir()
 	path := testenv.WriteFile(t, filepath.Join(dir, "flows.toml"), own)
-	if err := runInit(dir, "--user", "ann", "--history"); err == nil {
-		t.Error("it changes the file without asking")
-	}
-	for range 2 {
-		if err := runInit(dir, "--user", "ann", "--history", "--force"); err != nil {
-			t.Fatal(err)
-		}
+	if err := runInit(dir, "--user", "ann", "--history"); err != nil {
+		t.Fatal(err)
 	}
 	cfg, err := config.Load(dir + "/unio.conf")
 	if err != nil || cfg.FlowFile != path {
 		t.Fatalf("got %+v, %v", cfg, err)
 	}
-	if text := string(testenv.ReadFile(t, path)); text != own+"\n"+historyText {
+	if text := string(testenv.ReadFile(t, path)); text != own {
 		t.Errorf("the file is\n%s", text)
+	}
+	asked := testenv.ReadFile(t, filepath.Join(cfg.PersistenceLocation, seed.FileName))
+	if string(asked) != historyText {
+		t.Errorf("the next start gets\n%s", asked)
 	}
 }
 

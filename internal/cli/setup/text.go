@@ -36,7 +36,7 @@ func (l *layout) configuration(a *answers) string {
 	if a.things {
 		line("\n# AWS IoT's device registry, shadows and jobs\nthings true")
 	}
-	if a.history && l.packageFlows == "" {
+	if l.keepsFlowFile(a) {
 		line("\n# Flows and streams, such as the history\nflow_file %s", l.flowFile())
 	}
 	if len(a.flowHosts) > 0 {
@@ -67,9 +67,13 @@ func (l *layout) configuration(a *answers) string {
 
 func (l *layout) staysRoot() bool { return !l.service && os.Geteuid() == 0 }
 
+func (l *layout) startCommand() string {
+	return terminal.Quote(os.Args[0]) + " -c " + terminal.Quote(l.conf)
+}
+
 func (l *layout) nextSteps(a *answers) string {
 	program := terminal.Quote(os.Args[0])
-	start := program + " -c " + terminal.Quote(l.conf)
+	start := l.startCommand()
 	if l.service {
 		start, program = "sudo systemctl restart unio", "sudo unio"
 	}
