@@ -45,6 +45,7 @@
 //     [Server.GiveAuditTo].
 //   - Signals and service managers: [Server.Save], [Server.ReopenAudit], [Server.ReloadRefused],
 //     [Server.PrintSubscriptions], and the fields KeyLog, Progress and HoldLogin of [Server].
+//   - The first start without a configuration: the field Installer of [Server].
 package unio
 
 import (
@@ -67,6 +68,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/learnapi"
+	"github.com/uniomq/unio/internal/admin/newdevice"
 	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/fanout"
@@ -102,6 +104,9 @@ const ShutdownTimeout = 10 * time.Second
 // ListenError says on which address the server could not listen, and why.
 type ListenError = transport.Error
 
+// Installer is how the unio command sets up a broker that was started without a configuration.
+type Installer = admin.Installer
+
 // Server is one broker with its listeners.
 type Server struct {
 	// Version is published on $SYS/broker/version. Set it before Start.
@@ -135,6 +140,8 @@ type Server struct {
 	// HoldLogin makes new clients wait for a reload that is about to come, see
 	// broker.Options.HoldLogin. It may be nil. Set it before Start.
 	HoldLogin func() <-chan struct{}
+	// Installer lets the console write a first configuration. It may be nil. Set it before Start.
+	Installer Installer
 
 	machine  engine.Machine
 	log      *slog.Logger
@@ -255,6 +262,7 @@ func (s *Server) make() {
 		Accounts: s.operators, Login: s.access.Operators.Authenticate, Gate: s.access.Gate,
 		Log: log, Audit: s.access.Audit.Write, Version: s.version,
 		Manual: func() http.Handler { return s.Manual }, Network: s.machine.Network,
+		Installer: func() Installer { return s.Installer },
 	}, b, s.fail)
 	s.nodes = fanout.New(s.admin.API, s.cluster)
 	pernode.ShareSessions(s.admin.API, s.nodes)
@@ -322,6 +330,7 @@ func (s *Server) make() {
 	})
 	s.sys.Routes(s.admin.API, s.nodes)
 	s.tenants.Routes(s.admin.API)
+	newdevice.Mount(s.admin.API, s.sources(), s.Explain)
 	operations = api.Mount(s.admin.API, s.sources())
 	s.admin.UseTenants(tenantsOfOperators{s.tenants})
 	s.tenants.OnDelete(operations.ForgetTenant)

@@ -28,6 +28,7 @@ const (
 // The errors of changes.
 var (
 	ErrChanged    = errors.New("somebody else has changed the rules: copy your text, and reload")
+	ErrUserExists = errors.New("a user with this name exists")
 	ErrNoListener = errors.New("no listener takes users from the console: the listeners have " +
 		"several password files, or only other authentication")
 )
@@ -230,6 +231,30 @@ func (c *Console) ChangeUsers(change func(auth.UserEditor) error) error {
 		}
 		m.Users = string(e.Text())
 		_, err := e.Passwords()
+		return err
+	})
+}
+
+// AddUser adds a user, and changes the rules in the same step. So the user never exists without
+// its rules. An error of changeRules is returned as it is.
+func (c *Console) AddUser(
+	name string, h *auth.Hash, changeRules func(text string) (string, error),
+) error {
+	return c.edit(func(m *managed) error {
+		users := auth.EditText(ConsoleFile, []byte(m.Users))
+		added, err := users.Set(name, h)
+		if err != nil {
+			return err
+		}
+		if !added {
+			return ErrUserExists
+		}
+		rules, err := changeRules(m.Rules)
+		if err != nil {
+			return err
+		}
+		m.Users, m.Rules = string(users.Text()), rules
+		_, _, err = compileRules(rules)
 		return err
 	})
 }

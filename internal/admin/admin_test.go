@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,6 +33,8 @@ type door struct {
 	accounts *accounts.Accounts
 	url      string
 	events   chan string // the operations in the audit log
+
+	installer atomic.Pointer[fakeInstaller] // nil for a broker with a configuration
 }
 
 // open starts an admin listener. The socket is that of l, or a port of its own.
@@ -50,6 +53,7 @@ func open(t *testing.T, l config.Listener) *door {
 	}, nil)
 	d.api = admin.New(admin.Options{
 		Accounts: d.accounts, Login: login.Authenticate, Log: slog.New(slog.DiscardHandler),
+		Installer: d.currentInstaller,
 		Audit: func(_ string, attrs ...slog.Attr) {
 			for _, a := range attrs {
 				if a.Key == "operation" {

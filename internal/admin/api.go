@@ -42,6 +42,9 @@ type Options struct {
 	Version func() string
 	// Manual returns the handler for the paths below /manual. It may be nil, or return nil.
 	Manual func() http.Handler
+	// Installer returns what sets up a broker without a configuration. It may be nil, or return
+	// nil.
+	Installer func() Installer
 	// Network opens the TCP sockets of a Part.
 	Network network.Network
 }
@@ -109,6 +112,7 @@ func New(o Options) *API {
 	a.addPages()
 	a.addLogin()
 	a.addLoginLinks()
+	a.addInstallation()
 	a.addProvider()
 	a.addAccounts()
 	a.addKeys()

@@ -22,6 +22,8 @@ type record struct {
 	operation  string
 	attrs      []slog.Attr
 	proved     bool // somebody has logged in with the request
+	// afterAnswer, unless it is nil, is called when the answer has been sent.
+	afterAnswer func()
 }
 
 // recordKey is the context key of the *record.

@@ -115,6 +115,10 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if !record.unrecorded {
 		s.api.report(r, caller, record, cmp.Or(out.status, http.StatusOK))
 	}
+	if record.afterAnswer != nil {
+		_ = http.NewResponseController(w).Flush() // It fails if the client has disconnected.
+		record.afterAnswer()
+	}
 }
 
 // serverKey is the context key of the *Server.

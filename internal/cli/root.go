@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/setup"
 )
 
 // flags are the flags of the broker.
@@ -26,6 +26,8 @@ type flags struct {
 	// adminSocket returns the Unix socket for operators if the configuration names none. It is the
 	// same after the process has changed its user.
 	adminSocket func() (string, error)
+	// installer is nil unless the console may set up the broker.
+	installer *setup.Installer
 }
 
 // newRoot returns the command unio with its subcommands.
@@ -45,7 +47,7 @@ The web console is at http://127.0.0.1:9883, and 'unio console' logs you in.`,
   unio -c unio.conf --test-config  # only check the file`,
 		Version: program.Version,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return serve(context.Background(), cmd, program, &f, func() {})
+			return serveWithSetup(cmd, program, &f)
 		},
 		DisableFlagsInUseLine: true,
 		SilenceErrors:         true, // also for all subcommands, like the flag errors below

@@ -137,6 +137,7 @@ func (p *process) start(ctx context.Context) error {
 		return report(p.log.Logger, exit.Failure,
 			fmt.Errorf("sockets of the service manager: %w", err))
 	}
+	p.offerSetup(user)
 	if err := p.server.Listen(); err != nil {
 		return report(p.log.Logger, exit.Failure, err)
 	}

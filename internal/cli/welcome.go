@@ -31,7 +31,7 @@ func (p *process) welcome() {
 	log = p.log.Logger
 	// The link is a secret, and others may read the log.
 	if link := p.server.SetupLink(); link != "" && ask.IsTerminal(os.Stderr) {
-		log, next = p.log.OnTerminals, "create its first admin within an hour, at "+link
+		log, next = p.log.OnTerminals, p.firstStep()+" within an hour, at "+link
 	}
 	log.Info("The web console is at " + at + ". Next, " + next)
 }

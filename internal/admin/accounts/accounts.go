@@ -167,10 +167,19 @@ func (a *Accounts) add(tenant, name string, role Role, h *auth.Hash) error {
 
 // SetUp adds an admin for somebody with the token of a setup link, which then ends.
 func (a *Accounts) SetUp(token, name string, h *auth.Hash) error {
+	return a.SetUpAfter(token, name, h, func() error { return nil })
+}
+
+// SetUpAfter is SetUp, but first calls a function while nobody else can use the token. If that
+// fails, the token stays valid.
+func (a *Accounts) SetUpAfter(token, name string, h *auth.Hash, first func() error) error {
 	a.changing.Lock()
 	defer a.changing.Unlock()
 	if !a.MaySetUp(token) {
 		return ErrSetup
+	}
+	if err := first(); err != nil {
+		return err
 	}
 	err := a.add("", name, Admin, h)
 	if err == nil {

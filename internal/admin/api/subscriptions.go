@@ -25,6 +25,13 @@ type filterQuery struct {
 	Paging
 	pernode.Where
 	Topic string `query:"topic" doc:"only filters that match this topic"`
+	Whose
+}
+
+// Whose selects subscriptions by their kind of subscriber. It is exported so that inputs can embed
+// it.
+type Whose struct {
+	ClientsOnly bool `query:"clients_only" json:",omitempty" doc:"leave out the broker's own, such as those of bridges, flows and streams"`
 }
 
 // SubscribedFilter is a filter with subscriptions.
@@ -92,8 +99,8 @@ func (s *subscriptions) here(ctx context.Context, q filterQuery) (*filterPart, e
 		if !ok || !strings.Contains(strings.ToLower(filter), text) || v.hides(filter, q.Topic) {
 			return
 		}
-		if v != "" {
-			if n = len(s.subscribers(v, mounted)); n == 0 {
+		if v != "" || q.ClientsOnly {
+			if n = len(s.subscribers(v, mounted, q.Whose)); n == 0 {
 				return
 			}
 		}
@@ -126,9 +133,10 @@ func (s *subscriptions) here(ctx context.Context, q filterQuery) (*filterPart, e
 }
 
 // subscribers returns those within a view. A client of the broker may use a tenant's filter, too.
-func (s *subscriptions) subscribers(v view, filter string) []broker.Subscriber {
-	return slices.DeleteFunc(s.Broker.Subscribers(filter),
-		func(one broker.Subscriber) bool { return !v.has(one.Session) })
+func (s *subscriptions) subscribers(v view, filter string, whose Whose) []broker.Subscriber {
+	return slices.DeleteFunc(s.Broker.Subscribers(filter), func(one broker.Subscriber) bool {
+		return !v.has(one.Session) || whose.ClientsOnly && one.Session.Internal()
+	})
 }
 
 // list adds up the subscribers on all machines. A filter that is among the first ones of the whole
@@ -178,6 +186,7 @@ func (s *subscriptions) list(ctx context.Context, q *filterQuery) (*filterPage, 
 
 type subscriberQuery struct {
 	pernode.Where
+	Whose
 	Filter string `query:"filter" required:"true" doc:"as in the list of filters"`
 	Limit  int    `query:"limit" default:"100" minimum:"1" maximum:"500"`
 }
@@ -185,7 +194,7 @@ type subscriberQuery struct {
 func (s *subscriptions) clientsHere(ctx context.Context, q subscriberQuery) ([]Subscriber, error) {
 	var all []Subscriber
 	v := viewOf(ctx)
-	for _, found := range s.subscribers(v, v.mountFilter(q.Filter)) {
+	for _, found := range s.subscribers(v, v.mountFilter(q.Filter), q.Whose) {
 		found.Subscription.Filter = q.Filter
 		if len(all) == q.Limit {
 			break

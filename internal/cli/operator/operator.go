@@ -27,6 +27,7 @@ func Commands(load func(file string) (*config.Config, error)) []*cobra.Command {
 	t := &target{load: load}
 	all := []*cobra.Command{
 		t.top(), t.clients(), t.sessions(), t.kick(), t.ban(), t.retained(), t.trace(),
+		userCommand(t),
 		t.admin(), t.tenant(), t.thing(), t.cluster(), t.console(), t.status(), t.reload(),
 		streamCommand(t), queueCommand(t), delayedCommand(t), rulesCommand(t), retiredCommand(t),
 		t.logs(),

@@ -592,6 +592,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/devices": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Create a login with rights to its own topics, and get what to paste */
+        post: operations["add-device"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/dynamic-security": {
         parameters: {
             query?: never;
@@ -1832,6 +1849,40 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/setup/broker": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Write a configuration with the first admin, and restart with it. It needs the token of a setup link, and works only over loopback */
+        post: operations["setup-broker"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/setup/plan": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Say what setting up a broker without a configuration would do */
+        post: operations["setup-plan"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/stats": {
         parameters: {
             query?: never;
@@ -2482,6 +2533,18 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        AddedDevice: {
+            /** Format: date-time */
+            created: string;
+            /** @description at most one with TLS, which comes first, and one without */
+            endpoints: components["schemas"]["DeviceEndpoint"][];
+            name: string;
+            /** @description shown only now */
+            password: string;
+            /** @description the filters that it may use, beginning with its own */
+            topics: string[];
+            warnings: string[];
+        };
         AuditRecord: {
             address: string;
             /** @description the target, and what has changed */
@@ -3081,6 +3144,23 @@ export interface components {
             tenant?: string;
             topic?: string;
             user?: string;
+        };
+        DeviceEndpoint: {
+            /** @description the root of the broker's certificate in PEM, if the broker has it */
+            ca?: string;
+            host: string;
+            /** Format: int32 */
+            port: number;
+            snippets: components["schemas"]["DeviceSnippet"][];
+            tls: boolean;
+        };
+        DeviceSnippet: {
+            /** @description where to paste it */
+            help: string;
+            /** @enum {string} */
+            kind: "mosquitto_pub" | "arduino" | "esphome" | "tasmota" | "python" | "node-red";
+            text: string;
+            title: string;
         };
         DrainNode: {
             /**
@@ -3700,6 +3780,13 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        InstallRequest: {
+            name: string;
+            /** @description accept devices from other hosts */
+            network?: boolean;
+            password: string;
+            token: string;
+        };
         Job: {
             /** Format: date-time */
             began: string;
@@ -3992,6 +4079,16 @@ export interface components {
             /** @description for the log and for other operators */
             why?: string;
         };
+        NewDevice: {
+            /** @description create it even if that locks out clients whose usernames are not checked so far */
+            force?: boolean;
+            /** @description the name or address at which the device reaches the broker; by default an address of the broker */
+            host?: string;
+            /** @description the username, and the first level of the device's topics: a letter, and up to 31 letters, digits and _.- */
+            name: string;
+            /** @description further topic filters that it may publish and subscribe to */
+            topics?: string[];
+        };
         NewFileUser: {
             /** @description a password_file of the configuration, or (console) */
             file: string;
@@ -4153,6 +4250,9 @@ export interface components {
         PeekedMessages: {
             /** @description at most 20, including those in flight */
             items: components["schemas"]["PeekedMessage"][];
+        };
+        PlanRequest: {
+            token: string;
         };
         Preview: {
             /** Format: int64 */
@@ -4622,6 +4722,22 @@ export interface components {
             token: string;
             /** @description for a browser on the broker's host; absent if no port is open for browsers */
             url?: string;
+        };
+        SetupPlan: {
+            /** @description starts the broker with these files */
+            command: string;
+            /** @description gets unio.conf, certs and data */
+            folder: string;
+            /**
+             * Format: int32
+             * @description for MQTT
+             */
+            port: number;
+            /**
+             * Format: int32
+             * @description for MQTT over TLS
+             */
+            tls_port: number;
         };
         SetupRequest: {
             name: string;
@@ -7794,6 +7910,66 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "add-device": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NewDevice"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AddedDevice"];
+                };
             };
             /** @description Unauthorized */
             401: {
@@ -12859,6 +13035,71 @@ export interface operations {
             };
         };
     };
+    "setup-broker": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["InstallRequest"];
+            };
+        };
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    "Set-Cookie"?: string;
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Error */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "setup-plan": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["PlanRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SetupPlan"];
+                };
+            };
+            /** @description Error */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     "get-stats": {
         parameters: {
             query?: {
@@ -13459,6 +13700,8 @@ export interface operations {
     "list-filters": {
         parameters: {
             query?: {
+                /** @description leave out the broker's own, such as those of bridges, flows and streams */
+                clients_only?: boolean;
                 /** @description the value of next from the previous page */
                 cursor?: string;
                 /** @description the number of rows */
@@ -13528,6 +13771,8 @@ export interface operations {
     "list-subscribers": {
         parameters: {
             query: {
+                /** @description leave out the broker's own, such as those of bridges, flows and streams */
+                clients_only?: boolean;
                 /** @description as in the list of filters */
                 filter: string;
                 limit?: number;

@@ -20,6 +20,9 @@ import (
 // viewers may ask for these, although they are not GET. They change nothing.
 var harmless = map[string]bool{}
 
+// byToken has the operations that need the token of a setup link instead of an account.
+var byToken = map[string]bool{"setup": true, "setup-plan": true, "setup-broker": true}
+
 // TestEachOperationNeedsItsScope asks for every operation without an account, as a viewer, and with
 // a key that has all scopes but the one that it needs.
 func TestEachOperationNeedsItsScope(t *testing.T) {
@@ -33,7 +36,7 @@ func TestEachOperationNeedsItsScope(t *testing.T) {
 	keys := map[string]string{}
 	for _, o := range all {
 		if o.Scope == "" {
-			if o.method != "get" && !strings.HasPrefix(o.path, "/api/v1/log") && o.ID != "setup" {
+			if o.method != "get" && !strings.HasPrefix(o.path, "/api/v1/log") && !byToken[o.ID] {
 				t.Errorf("everybody may %s", o.ID)
 			}
 			continue

@@ -1,0 +1,2 @@
+// Package integration has only tests. They add devices to a whole server, and use their logins.
+package integration

@@ -1,0 +1,171 @@
+// Package newdevice has the operation behind "Add a device" and "unio user add". It creates a
+// console user with console rules that confine it to its own topics, and returns what to paste into
+// the device.
+//
+// Names have only letters, digits and three signs, and the broker chooses the password. Tasmota's
+// console has no quoting and ESPHome expands $ even within quotes, so no other text is safe in all
+// snippets.
+package newdevice
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/access"
+	"github.com/uniomq/unio/internal/access/explain"
+	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
+)
+
+// NewDevice is the request for a login.
+type NewDevice struct {
+	Name   string   `json:"name" maxLength:"1000" doc:"the username, and the first level of the device's topics: a letter, and up to 31 letters, digits and _.-"`
+	Topics []string `json:"topics,omitempty" maxItems:"20" doc:"further topic filters that it may publish and subscribe to"`
+	Host   string   `json:"host,omitempty" maxLength:"253" doc:"the name or address at which the device reaches the broker; by default an address of the broker"`
+	Force  bool     `json:"force,omitempty" doc:"create it even if that locks out clients whose usernames are not checked so far"`
+}
+
+// AddedDevice is a login that was just created.
+type AddedDevice struct {
+	Name      string           `json:"name"`
+	Password  string           `json:"password" doc:"shown only now"`
+	Topics    []string         `json:"topics" nullable:"false" doc:"the filters that it may use, beginning with its own"`
+	Created   time.Time        `json:"created"`
+	Endpoints []DeviceEndpoint `json:"endpoints" nullable:"false" doc:"at most one with TLS, which comes first, and one without"`
+	Warnings  []string         `json:"warnings" nullable:"false"`
+}
+
+// passwordLength gives 100 random bits, and is short enough to type.
+const passwordLength = 20
+
+var (
+	validName = lazyregexp.New(`^[A-Za-z][A-Za-z0-9_.-]{0,31}$`)
+	validHost = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9_.-]*$`)
+)
+
+// operation adds devices.
+type operation struct {
+	api.Sources
+	admin          *admin.API
+	decide         func(explain.Question) (*explain.Answer, error)
+	uncheckedNames *fanout.Request[struct{}, []string]
+}
+
+// Mount adds the operation. decide answers a question by the rules in force.
+func Mount(a *admin.API, s api.Sources, decide func(explain.Question) (*explain.Answer, error)) {
+	o := &operation{Sources: s, admin: a, decide: decide}
+	o.uncheckedNames = fanout.Add(s.Nodes, "unchecked-usernames", o.uncheckedNamesHere)
+	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPost, "/devices", "add-device",
+		"Users", "Create a login with rights to its own topics, and get what to paste"),
+		func(ctx context.Context, in *struct{ Body NewDevice }) (*addedBody, error) {
+			added, err := o.add(ctx, &in.Body)
+			return &addedBody{added}, err
+		})
+}
+
+type addedBody struct{ Body *AddedDevice }
+
+func (o *operation) add(ctx context.Context, d *NewDevice) (*AddedDevice, error) {
+	admin.Note(ctx, slog.String("user", d.Name), slog.Any("topics", d.Topics),
+		slog.Bool("force", d.Force))
+	if err := d.check(); err != nil {
+		return nil, err
+	}
+	if err := o.checkNameIsFree(d.Name); err != nil {
+		return nil, err
+	}
+	beginsChecks := o.acceptsAnyUsername()
+	if beginsChecks && !d.Force {
+		if err := o.checkNobodyIsLockedOut(ctx, d.Name); err != nil {
+			return nil, err
+		}
+	}
+	added := &AddedDevice{
+		Name: d.Name, Password: rand.Text()[:passwordLength], Created: time.Now().UTC(),
+		Topics: append([]string{d.Name + "/#"}, d.Topics...), Warnings: []string{},
+	}
+	hash, err := o.admin.NewHash(ctx, added.Password)
+	if err != nil {
+		return nil, err
+	}
+	err = o.Console.AddUser(d.Name, hash, func(rules string) (string, error) {
+		return withDevice(rules, d.Name, added.Topics)
+	})
+	if err != nil {
+		return nil, problemOf(err)
+	}
+	// No error may follow, because the password would be lost.
+	o.addEndpoints(added, d.Host)
+	if beginsChecks {
+		added.warn("This is the broker's first user. From now on, it checks the password of " +
+			"every client that sends a username.")
+	}
+	if !o.Config().Persistence {
+		added.warn("The broker has no persistence, so it forgets this login when it stops.")
+	}
+	return added, nil
+}
+
+func (d *AddedDevice) warn(text string) {
+	if !slices.Contains(d.Warnings, text) {
+		d.Warnings = append(d.Warnings, text)
+	}
+}
+
+// check returns what is wrong with a request.
+func (d *NewDevice) check() error {
+	if !validName.MatchString(d.Name) {
+		return admin.Invalid("body.name", "expected a name such as kitchen-sensor: a letter, and "+
+			"then up to 31 letters, digits, _, . or -, all in ASCII")
+	}
+	address, err := netip.ParseAddr(d.Host)
+	isAddress := err == nil && address.Zone() == ""
+	if d.Host != "" && !isAddress && !validHost.MatchString(d.Host) {
+		return admin.Invalid("body.host", "expected a host name or an IP address, without a port")
+	}
+	for _, filter := range d.Topics {
+		if err := checkFilter(filter); err != nil {
+			return admin.Invalid("body.topics", err.Error())
+		}
+	}
+	return nil
+}
+
+func (o *operation) checkNameIsFree(name string) error {
+	if !o.Console.TakesUsers() {
+		return admin.NewProblem(http.StatusConflict, "no_listener", access.ErrNoListener.Error()+
+			". Create the login where the others are")
+	}
+	taken, err := o.Console.UserNames(o.Config())
+	if err != nil {
+		return admin.NewProblem(http.StatusConflict, "mistakes", err.Error())
+	}
+	if slices.Contains(taken, name) {
+		return problemOf(access.ErrUserExists)
+	}
+	return nil
+}
+
+// problemOf converts an error of the Console to the error that the API sends.
+func problemOf(err error) error {
+	switch {
+	case errors.Is(err, access.ErrUserExists):
+		return admin.NewProblem(http.StatusConflict, "name_taken", err.Error()+
+			": choose another name, or delete that user in the console under Access").
+			WithField("body.name")
+	case errors.Is(err, errRulesFull):
+		return admin.NewProblem(http.StatusConflict, "too_many", err.Error())
+	case admin.Disagreement(err) != nil:
+		return admin.Disagreement(err)
+	}
+	return err
+}

@@ -1,0 +1,95 @@
+package newdevice
+
+import (
+	"embed"
+	"strconv"
+	"strings"
+)
+
+// DeviceSnippet is what to paste into one kind of device or program.
+type DeviceSnippet struct {
+	Kind  string `json:"kind" enum:"mosquitto_pub,arduino,esphome,tasmota,python,node-red"`
+	Title string `json:"title"`
+	Help  string `json:"help" doc:"where to paste it"`
+	Text  string `json:"text"`
+}
+
+// templates has a file for each kind. A line that begins with one of the conditions of render is
+// only there if that holds, and a word such as @HOST@ stands for a value. Package text/template
+// would keep the linker from dropping unused methods.
+//
+//go:embed snippets
+var templates embed.FS
+
+var kinds = []DeviceSnippet{
+	{Kind: "mosquitto_pub", Title: "mosquitto_pub", Help: "Run this in a shell."},
+	{Kind: "arduino", Title: "Arduino", Help: "This sketch is for an ESP32, and needs the library " +
+		"PubSubClient. Fill in your Wi-Fi."},
+	{Kind: "esphome", Title: "ESPHome", Help: "Add this to the device's YAML file. Unless Home " +
+		"Assistant connects to the device, also remove its api: section."},
+	{Kind: "tasmota", Title: "Tasmota", Help: "Paste this into the console of the device's web " +
+		"page. The device restarts."},
+	{Kind: "python", Title: "Python", Help: "This program needs the package paho-mqtt."},
+	{Kind: "node-red", Title: "Node-RED", Help: "Paste this into Import in Node-RED's menu, and " +
+		"click Deploy."},
+}
+
+// Kinds returns the values of DeviceSnippet.Kind.
+func Kinds() (names []string) {
+	for _, k := range kinds {
+		names = append(names, k.Kind)
+	}
+	return names
+}
+
+// snippetsFor returns the snippets for an endpoint. plain is the one without TLS, or nil.
+func snippetsFor(d *AddedDevice, at, plain *DeviceEndpoint) (all []DeviceSnippet) {
+	for _, s := range kinds {
+		target := at
+		switch {
+		case !at.TLS:
+		case s.Kind == "tasmota" && plain != nil:
+			target = plain
+			s.Help += " It connects without TLS, because Tasmota's console cannot add a CA."
+		case s.Kind == "tasmota":
+			s.Help += " Its firmware must support TLS, and trust the CA of this broker."
+		case at.CA == "" && (s.Kind == "arduino" || s.Kind == "esphome"):
+			s.Help += " Also fill in the root certificate of the broker's CA."
+		case s.Kind == "esphome":
+			s.Help += " TLS needs an ESP32 with the framework esp-idf."
+		}
+		s.Text = render(s.Kind, d, target)
+		all = append(all, s)
+	}
+	return all
+}
+
+// render fills in the template of a kind. The name, the password and the host have no character
+// that is special within the quotes of a template.
+func render(kind string, d *AddedDevice, at *DeviceEndpoint) string {
+	template, _ := templates.ReadFile("snippets/" + kind + ".txt") // A test renders each kind.
+	conditions := map[string]bool{
+		"[plain]": !at.TLS, "[tls]": at.TLS,
+		"[ca]": at.CA != "", "[public]": at.TLS && at.CA == "",
+	}
+	var text strings.Builder
+	for line := range strings.Lines(string(template)) {
+		first, rest, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
+		holds, isCondition := conditions[first]
+		switch {
+		case !isCondition:
+			text.WriteString(line)
+		case holds:
+			text.WriteString(rest + "\n")
+		}
+	}
+	ca := strings.TrimSpace(at.CA)
+	if ca == "" {
+		ca = "THE ROOT CERTIFICATE IN PEM"
+	}
+	return strings.NewReplacer(
+		"@NAME@", d.Name, "@PASSWORD@", d.Password, "@TOPIC@", stateTopic(d.Name),
+		"@HOST@", at.Host, "@PORT@", strconv.Itoa(int(at.Port)), "@CA@", ca,
+		"@CA_IN_YAML@", strings.ReplaceAll(ca, "\n", "\n    "), "@CA_IN_JSON@", strconv.Quote(ca),
+	).Replace(text.String())
+}
