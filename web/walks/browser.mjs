@@ -48,6 +48,30 @@ export async function login(page, broker) {
 }
 
 /**
+ * openFeature goes to the page of a feature that is off, and so is not in the menu.
+ * @param {import('playwright-core').Page} page @param {string} name
+ */
+export async function openFeature(page, name) {
+  await page.getByRole('link', { name: 'More features' }).click()
+  await page.getByRole('link', { name: `Open ${name}` }).click()
+}
+
+/**
+ * clippedOn returns the tables that do not show all of their columns, or all of a column's title.
+ * @param {import('playwright-core').Page} page @param {string} name @returns {Promise<string[]>}
+ */
+export async function clippedOn(page, name) {
+  const clipped = await page
+    .locator('.table, .grid-scroll, .grid-head > :not(:has(.hidden)), .grid-head button')
+    .evaluateAll((all) =>
+      all
+        .filter((e) => e.scrollWidth > e.clientWidth)
+        .map((e) => `${e.ariaLabel ?? e.textContent} lacks ${e.scrollWidth - e.clientWidth} px`),
+    )
+  return clipped.map((text) => `${name}: ${text}`)
+}
+
+/**
  * With SHOTS=FOLDER, shoot keeps pictures of a page: light on a desk, and dark on a phone.
  * @param {import('playwright-core').Page} page @param {string} name
  */

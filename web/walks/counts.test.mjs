@@ -87,7 +87,6 @@ const pages = {
   '': {
     'link to clients': [5, link('Clients'), clients('')],
     'link to retained': [4, link('Retained'), api('retained')],
-    'link to subscriptions': [10, link('Subscriptions'), sum('subscriptions', 'subscribers')],
     'link to problems': [2, link('Problems'), api('problems')],
     verdict: [2, number('main', /(\d+) problem/), api('problems')],
     connected: [3, tile('Connected'), clients('state=connected')],
@@ -119,6 +118,9 @@ const pages = {
     total: [4, number('main', /(\d+) in total/), api('retained')],
   },
   subscriptions: {
+    filters: [3, rows, api('subscriptions?clients_only=true')],
+  },
+  'subscriptions?show=all': {
     filters: [7, rows, api('subscriptions')],
     clients: [
       3,

@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { Broker, until } from './broker.mjs'
-import { launch, login, openPage, shoot } from './browser.mjs'
+import { launch, login, openFeature, openPage, shoot } from './browser.mjs'
 
 test('an operator makes a flow, tries it, and sends its dead letter again', async (t) => {
   const got = []
@@ -29,7 +29,7 @@ test('an operator makes a flow, tries it, and sends its dead letter again', asyn
   const field = (name) => page.getByLabel(name, { exact: true })
   const shot = (name) => process.env.SHOTS && page.screenshot({ path: `${process.env.SHOTS}/${name}.png` })
   await login(page, broker)
-  await page.getByRole('link', { name: 'Flows' }).first().click()
+  await openFeature(page, 'Flows')
   await click('New connector')
   await field('Name').fill('web')
   await field('URL').fill(`http://127.0.0.1:${target.address().port}`)

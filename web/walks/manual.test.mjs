@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { Broker } from './broker.mjs'
-import { flawsOf, launch, login, openPage, shoot } from './browser.mjs'
+import { flawsOf, launch, login, openFeature, openPage, shoot } from './browser.mjs'
 
 let broker, browser
 
@@ -18,7 +18,8 @@ after(async () => {
 test('a page of the console leads to its manual, whose search finds an option', async () => {
   const page = await openPage(browser)
   await login(page, broker)
-  await page.getByRole('link', { name: 'Bridges', exact: true }).click()
+  await openFeature(page, 'Bridges')
+  await page.getByRole('heading', { level: 1, name: 'Bridges' }).waitFor()
   const opened = page.context().waitForEvent('page')
   await page.getByRole('link', { name: 'Manual' }).click()
   const manual = await opened
@@ -54,3 +55,29 @@ for (const [device, colorScheme, width] of [
     await page.context().close()
   })
 }
+
+test('Ctrl K finds a task, and a section of the manual', async () => {
+  const page = await openPage(browser)
+  await login(page, broker)
+  await page.keyboard.press('Control+k')
+  await page.getByRole('combobox').fill('add a user')
+  await page
+    .getByRole('option', { name: /manual$/ })
+    .first()
+    .waitFor()
+  await shoot(page, 'palette')
+  await page.getByRole('option', { name: 'Add a device task' }).waitFor()
+  await page.keyboard.press('Enter')
+  await page.getByRole('heading', { name: 'Add a device' }).waitFor()
+
+  await page.keyboard.press('Control+k')
+  await page.getByRole('combobox').fill('max_queued_messages')
+  const opened = page.context().waitForEvent('page')
+  await page
+    .getByRole('option', { name: /: max_queued_messages.* manual$/ })
+    .first()
+    .click()
+  await (await opened).waitForURL('**/manual/unio.conf.md#max_queued_messages')
+  assert.deepEqual(page.troubles, [])
+  await page.context().close()
+})

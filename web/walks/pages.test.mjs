@@ -4,7 +4,7 @@ import { createServer, request } from 'node:http'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { Broker } from './broker.mjs'
-import { flawsOf, launch, login, openPage } from './browser.mjs'
+import { clippedOn, flawsOf, launch, login, openPage } from './browser.mjs'
 import { furnish } from './home.mjs'
 
 // Each page is looked at in both themes, on a desk and on a phone. With SHOTS=FOLDER the pictures are
@@ -13,6 +13,8 @@ import { furnish } from './home.mjs'
 const pages = {
   overview: '',
   clients: 'clients',
+  addDevice: 'clients/add',
+  features: 'features',
   client: 'clients/client?id=old-tablet',
   topics: 'topics?topic=home/kitchen/temp',
   retained: 'retained',
@@ -41,6 +43,7 @@ const pages = {
   things: 'things',
   tenants: 'tenants',
   settings: 'settings',
+  allSettings: 'settings?show=all',
   mqtt: 'mqtt',
   flows: 'flows',
   flow: 'flows/flow?name=warm',
@@ -72,7 +75,7 @@ after(async () => {
 
 for (const colorScheme of ['dark', 'light']) {
   for (const [device, viewport] of [
-    ['desk', { width: 1360, height: 800 }],
+    ['desk', { width: 1280, height: 800 }],
     ['phone', { width: 390, height: 800 }],
   ]) {
     test(`all pages are in order: ${colorScheme}, ${device}`, async () => {
@@ -89,6 +92,9 @@ for (const colorScheme of ['dark', 'light']) {
           await page.screenshot({ path: join(shots, `${name}-${colorScheme}-${device}.png`) })
         }
         found.push(...(await flawsOf(page, name)))
+        if (device === 'desk') {
+          found.push(...(await clippedOn(page, name)))
+        }
       }
       assert.deepEqual(found, [])
       assert.deepEqual(page.troubles, [])

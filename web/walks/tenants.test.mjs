@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { Broker, freePort } from './broker.mjs'
-import { call, launch, login, openPage, shoot } from './browser.mjs'
+import { call, launch, login, openFeature, openPage, shoot } from './browser.mjs'
 
 let broker, browser, port
 
@@ -30,6 +30,7 @@ async function submit(page, title, fields) {
 test('an admin creates tenants, and the admin of one finds nothing of the other', async () => {
   const root = await openPage(browser)
   await login(root, broker)
+  await openFeature(root, 'Tenants')
   for (const tenant of ['acme', 'zebra']) {
     await root.getByRole('navigation', { name: 'Pages' }).getByRole('link', { name: 'Tenants' }).click()
     await submit(root, 'New tenant', { Name: tenant })

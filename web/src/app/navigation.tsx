@@ -1,4 +1,6 @@
+import { useLocation } from '@tanstack/react-router'
 import type { Now } from '../api/history'
+import { useUnused } from '../pages/features/inuse'
 import { useProblems } from '../pages/problems/query'
 import { useNarrow } from '../ui/narrow'
 import { groups, isFor, type PageGroup, type PageInfo } from './pages'
@@ -31,7 +33,10 @@ export function Navigation({ now }: { now: Now }) {
   const phone = useNarrow()
   const count = useCounts(now)
   const failing = useProblems(slow).data?.items[0]?.severity === 'error'
-  const all = without(groups, (p) => !isFor(me, p))
+  const { pathname } = useLocation()
+  const unused = useUnused().pages
+  const isOff = (p: PageInfo) => (p.to === '/features' ? unused.length === 0 : unused.includes(p))
+  const all = without(groups, (p) => !isFor(me, p) || (isOff(p) && !pathname.startsWith(p.to)))
   return (
     <nav className="side" aria-label="Pages">
       {(phone ? without(all, (p) => !p.quick) : all).map((g) => (

@@ -4,16 +4,20 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useNavigate, type NavigateOptions } from '@tanstack/react-router'
 import { useState } from 'react'
 import { api, body } from '../api/client'
+import { searchManual } from './manualsearch'
 import { isFor, pages } from './pages'
 import { useMe } from './session'
+import { findTasks } from './tasks'
 import { setTheme } from './theme'
 import './palette.css'
 
-// Palette finds pages, clients, topics and actions from anywhere.
+// Palette finds pages, tasks, clients, topics and sections of the manual from anywhere.
 
 type Item = { id: string; label: string; note: string; go?: NavigateOptions; act?: () => void }
 
 const most = 8 // clients, and topics
+const mostOfManual = 5
+const shortestForManual = 3 // characters
 
 async function find(text: string): Promise<Item[]> {
   if (text === '') {
@@ -46,6 +50,16 @@ async function find(text: string): Promise<Item[]> {
   ]
 }
 
+async function findInManual(text: string, signal: AbortSignal): Promise<Item[]> {
+  const hits = text.trim().length < shortestForManual ? [] : await searchManual(text, mostOfManual, signal)
+  return hits.map((hit) => ({
+    id: 'manual ' + hit.address,
+    label: hit.page && hit.page !== hit.title ? `${hit.page}: ${hit.title}` : hit.title,
+    note: 'manual',
+    act: () => void window.open(hit.address, '_blank', 'noreferrer'),
+  }))
+}
+
 export function Palette({ close }: { close: () => void }) {
   const me = useMe()
   const navigate = useNavigate()
@@ -55,6 +69,17 @@ export function Palette({ close }: { close: () => void }) {
     queryFn: () => find(text),
     placeholderData: keepPreviousData,
   })
+  const inManual = useQuery({
+    queryKey: ['palette', 'manual', text],
+    queryFn: ({ signal }) => findInManual(text, signal),
+    placeholderData: keepPreviousData,
+  })
+  const tasks: Item[] = findTasks(me, text).map(({ name, to, search }) => ({
+    id: 'task ' + name,
+    label: name,
+    note: 'task',
+    go: { to, search },
+  }))
   const fixed: Item[] = [
     ...pages
       .filter((p) => isFor(me, p))
@@ -67,7 +92,9 @@ export function Palette({ close }: { close: () => void }) {
     })),
   ]
   const low = text.toLowerCase()
-  const items = [...fixed.filter((i) => i.label.toLowerCase().includes(low)), ...(found.data ?? [])]
+  // The results after those of the broker wait for them, so that none moves away below the Enter key.
+  const later = found.isPlaceholderData || found.isPending ? [] : [...tasks, ...(inManual.data ?? [])]
+  const items = [...fixed.filter((i) => i.label.toLowerCase().includes(low)), ...(found.data ?? []), ...later]
   const choose = (item: Item) => {
     close()
     item.act?.()
@@ -91,9 +118,15 @@ export function Palette({ close }: { close: () => void }) {
             value={text}
             onValueChange={(value, details) => details.reason !== 'item-press' && setText(value)}
           >
-            <Autocomplete.Input className="input" placeholder="Search clients, topics and pages" aria-label="Search" />
+            <Autocomplete.Input
+              className="input"
+              placeholder="Search clients, topics, tasks and the manual"
+              aria-label="Search"
+            />
             <Autocomplete.Empty>
-              {text !== '' && !found.isFetching && items.length === 0 && <p className="muted">No results.</p>}
+              {text !== '' && !found.isFetching && !inManual.isFetching && items.length === 0 && (
+                <p className="muted">No results.</p>
+              )}
             </Autocomplete.Empty>
             <Autocomplete.List className="palette-list">
               {(item: Item) => (

@@ -12,6 +12,8 @@ import { Audit } from '../pages/audit/audit'
 import { Bridges } from '../pages/bridges/bridges'
 import { ClientPage } from '../pages/client/client'
 import { Clients } from '../pages/clients/clients'
+import { AddDevice } from '../pages/device/adddevice'
+import { Features } from '../pages/features/features'
 import { FlowPage } from '../pages/flows/flow'
 import { Flows } from '../pages/flows/flows'
 import { Listeners } from '../pages/listeners/listeners'
@@ -73,6 +75,7 @@ const tree = root.addChildren([
     page('/', Overview),
     page('/clients', Clients),
     page('/clients/client', ClientPage),
+    page('/clients/add', AddDevice),
     page('/things', Things),
     page('/things/thing', ThingPage),
     page('/things/job', JobPage),
@@ -95,6 +98,7 @@ const tree = root.addChildren([
     page('/flows/flow', FlowPage),
     page('/nodes', Machines),
     page('/machines', Machines), // for old bookmarks
+    page('/features', Features),
     page('/settings', Settings),
     createRoute({
       getParentRoute: () => shell,

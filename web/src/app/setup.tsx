@@ -1,62 +1,61 @@
-import { useMutation, useQueryClient } from '@tanstack/react-query'
+import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query'
 import { useNavigate, useParams } from '@tanstack/react-router'
 import { useState } from 'react'
-import { api, body, told } from '../api/client'
+import { api, body, Problem, told } from '../api/client'
 import { Button } from '../ui/button'
-import { Field } from '../ui/field'
 import { Door } from './door'
+import { firstOperator, FirstOperatorFields } from './firstoperator'
+import { Install } from './install'
 import { become } from './me'
-
-const shortest = 8 // characters of a password
 
 // Setup is where the link leads that the broker shows at its first start. The token is in the
 // fragment of the address, which browsers do not send and servers do not log.
 export function Setup() {
-  const { token }: { token?: string } = useParams({ strict: false })
+  const { token = '' }: { token?: string } = useParams({ strict: false })
+  const [skipped, setSkipped] = useState(false)
+  const plan = useQuery({
+    queryKey: ['setup plan', token],
+    queryFn: () => body(api.POST('/api/v1/setup/plan', { body: { token } })),
+    staleTime: Infinity,
+    refetchOnWindowFocus: false,
+    refetchOnReconnect: false,
+  })
+  if (plan.isPending) {
+    return null
+  }
+  if (plan.data && !skipped) {
+    return <Install token={token} plan={plan.data} skip={() => setSkipped(true)} />
+  }
+  return <OnlyOperator token={token} obstacle={plan.error} skipped={skipped} />
+}
+
+// OnlyOperator creates the first operator, and leaves the broker as it is.
+function OnlyOperator({ token, obstacle, skipped }: { token: string; obstacle: unknown; skipped: boolean }) {
   const client = useQueryClient()
   const navigate = useNavigate()
-  const [name, setName] = useState('admin')
-  const [password, setPassword] = useState('')
+  const [operator, setOperator] = useState(firstOperator)
   const setup = useMutation({
-    mutationFn: () => body(api.POST('/api/v1/setup', { body: { token: token ?? '', name, password } })),
+    mutationFn: () => body(api.POST('/api/v1/setup', { body: { token, ...operator } })),
     onSuccess: (me) => {
       become(client, me)
       void navigate({ to: '/', replace: true })
     },
   })
+  const cannotSetUp = Problem.is(obstacle, 'cannot_set_up') || Problem.is(obstacle, 'not_local')
   return (
     <Door title="Welcome to Unio">
-      <p className="muted">Choose a name and password for the first operator, who gets the admin role.</p>
+      {cannotSetUp && <p className="warn break">This page cannot set up the broker: {told(obstacle)}</p>}
+      <p className="muted">
+        Choose a name and password for the first operator, who gets the admin role.
+        {(cannotSetUp || skipped) && ' The broker has no configuration, so it forgets the operator when it stops.'}
+      </p>
       <form
         onSubmit={(e) => {
           e.preventDefault()
           setup.mutate()
         }}
       >
-        <Field label="Name">
-          <input
-            autoComplete="username"
-            required
-            maxLength={1000}
-            value={name}
-            onChange={(e) => setName(e.target.value)}
-          />
-        </Field>
-        <Field
-          label="Password"
-          help={`At least ${shortest} characters`}
-          error={setup.error ? told(setup.error) : undefined}
-        >
-          <input
-            type="password"
-            autoComplete="new-password"
-            required
-            minLength={shortest}
-            autoFocus
-            value={password}
-            onChange={(e) => setPassword(e.target.value)}
-          />
-        </Field>
+        <FirstOperatorFields value={operator} onChange={setOperator} error={setup.error} />
         <Button kind="main" type="submit" busy={setup.isPending}>
           Create and log in
         </Button>

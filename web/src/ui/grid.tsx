@@ -226,7 +226,7 @@ export function Grid<Row>(p: Props<Row>) {
               <div
                 key={key}
                 id={`${id}-${item.index}`}
-                className="grid-row"
+                className={p.open ? 'grid-row opens' : 'grid-row'}
                 role="row"
                 style={place}
                 onClick={click}

@@ -14,6 +14,7 @@ import { Listed } from '../../ui/listed'
 import { useNarrow } from '../../ui/narrow'
 import { Page } from '../../ui/page'
 import { Empty } from '../../ui/empty'
+import { AddDeviceLink } from '../device/addlink'
 import { Suggestion } from '../overview/suggestion'
 import { useClientActs } from './acts'
 import { BulkDialog } from './bulk'
@@ -95,7 +96,7 @@ export function Clients() {
   const count = (n: number | undefined) => (facets ? short(n ?? 0) : undefined)
   const departed = selectsDeparted(filter) && <LastSeen text={filter.q} tenant={filter.tenant} cause={filter.cause} />
   return (
-    <Page title="Clients" note="connections, sessions and disconnect reasons" fill>
+    <Page title="Clients" note="connections, sessions and disconnect reasons" actions={<AddDeviceLink />} fill>
       {!phone && !own && <Traffic />}
       <div className="tools">
         <input

@@ -40,14 +40,14 @@ const queueShown = 1000 // messages that fill the bar, if there is no limit
 const machine: Column<Client> = {
   id: 'node',
   title: 'Node',
-  width: 'minmax(90px, 0.6fr)',
+  width: 'minmax(60px, 0.6fr)',
   cell: (c) => <span className="muted">{c.node}</span>,
 }
 
 const tenant: Column<Client> = {
   id: 'tenant',
   title: 'Tenant',
-  width: 'minmax(66px, 0.6fr)',
+  width: 'minmax(62px, 0.6fr)',
   cell: (c) => (
     <span className="muted" title={c.tenant}>
       {c.tenant}
@@ -58,12 +58,13 @@ const tenant: Column<Client> = {
 // clientColumns returns the columns of a list. Only in a cluster there is one for the machine.
 export function clientColumns(queueLimit: number, inCluster: boolean, withTenants: boolean): readonly Column<Client>[] {
   const full = queueLimit || queueShown
-  const state = inCluster || withTenants ? 'minmax(200px, 1.6fr)' : 'minmax(266px, 1.6fr)' // all columns fit into 1360 pixels
+  // All columns, with the menu of a row, fit into a window of 1280 pixels.
+  const state = inCluster || withTenants ? 'minmax(130px, 1.8fr)' : 'minmax(230px, 1.8fr)'
   return [
     {
       id: 'id',
       title: 'Client',
-      width: 'minmax(170px, 1.2fr)',
+      width: 'minmax(120px, 1.3fr)',
       sorts: true,
       phone: 'title',
       cell: (c) => <Id of={c.id} />,
@@ -74,21 +75,21 @@ export function clientColumns(queueLimit: number, inCluster: boolean, withTenant
     {
       id: 'user',
       title: 'User',
-      width: 'minmax(80px, 0.6fr)',
+      width: 'minmax(66px, 0.6fr)',
       sorts: true,
       cell: (c) => <span className="muted">{c.user}</span>,
     },
     {
       id: 'address',
       title: 'Address',
-      width: 'minmax(150px, 0.9fr)',
+      width: 'minmax(110px, 1.2fr)',
       sorts: true,
       cell: (c) => <span className="mono muted">{c.address}</span>,
     },
     {
       id: 'rate_in',
       title: 'In /s',
-      width: '72px',
+      width: '64px',
       sorts: true,
       number: true,
       phone: 'value',
@@ -97,7 +98,7 @@ export function clientColumns(queueLimit: number, inCluster: boolean, withTenant
     {
       id: 'rate_out',
       title: 'Out /s',
-      width: '72px',
+      width: '68px',
       sorts: true,
       number: true,
       cell: (c) => <Count of={c.traffic.sent_rate} text={rate(c.traffic.sent_rate)} />,
@@ -105,7 +106,7 @@ export function clientColumns(queueLimit: number, inCluster: boolean, withTenant
     {
       id: 'queued',
       title: 'Queued',
-      width: '124px',
+      width: '104px',
       sorts: true,
       number: true,
       cell: (c) => (
@@ -118,7 +119,7 @@ export function clientColumns(queueLimit: number, inCluster: boolean, withTenant
     {
       id: 'dropped',
       title: 'Dropped since start',
-      width: '150px',
+      width: '146px',
       sorts: true,
       number: true,
       phone: 'extra',

@@ -17,6 +17,7 @@ import { modeOf } from './modes'
 import { named, useFlows } from './queries'
 import { RangeRun } from './rangerun'
 import { requestRebirth } from './rebirth'
+import { stageName } from './stage'
 import { StateFields } from './statefields'
 import { Statement } from './statement'
 import { newAction, tableOf } from './targets'
@@ -41,7 +42,7 @@ export function Editor({ old, saved, fixed, draft }: Props) {
     flows
       ?.find((f) => f.name === old)
       ?.actions.filter(
-        (a) => (a.queue > 0 || a.state !== 'running') && !kept.includes(a.name) && a.name !== '$state',
+        (a) => (a.queue > 0 || a.state !== 'running') && !kept.includes(a.name) && a.name !== stageName,
       ) ?? []
   const [asking, setAsking] = useState(false)
   const passesResults = !['window', 'silence'].includes(modeOf(flow)) // The other modes make results of their own.

@@ -6,6 +6,7 @@ import { Panel } from '../../ui/panel'
 import { State } from '../../ui/state'
 import { Table } from '../../ui/table'
 import { Pause } from './pause'
+import { actionLabel } from './stage'
 
 const kinds = { running: 'on', failing: 'bad', paused: 'waits', elsewhere: 'off' } as const
 const states = { running: 'running', failing: 'retrying', paused: 'paused', elsewhere: 'not running on any node' }
@@ -66,7 +67,7 @@ export function Health({ flow, title }: { flow: Schemas['FlowStatus']; title: Re
         {flow.actions.map((a) => (
           <tr key={a.name}>
             <td>
-              {a.name}
+              {actionLabel(a.name)}
               <div className="faint">{a.node}</div>
             </td>
             <td>

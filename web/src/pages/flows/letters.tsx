@@ -10,6 +10,7 @@ import { Table } from '../../ui/table'
 import { say, sayError } from '../../ui/toast'
 import { originOf } from './origin'
 import { named } from './queries'
+import { actionLabel } from './stage'
 import { Remove } from './remove'
 
 const pageSize = 20
@@ -69,7 +70,7 @@ export function Letters({ name }: { name: string }) {
         {causes.data?.items.slice(0, pageSize).map((c, i) => (
           <tr key={i}>
             <td className="break">{c.example}</td>
-            <td>{c.action}</td>
+            <td>{actionLabel(c.action)}</td>
             <td>{exact(c.count)}</td>
           </tr>
         ))}
@@ -84,7 +85,7 @@ export function Letters({ name }: { name: string }) {
                   <div className="faint">{originOf(l.topic)}</div>
                   {beginningOf(l.base64OriginalPayload)}
                 </td>
-                <td>{l.actionName}</td>
+                <td>{actionLabel(l.actionName)}</td>
                 <td className="break">{l.failures[0]?.errorMessage}</td>
               </tr>
             ))}

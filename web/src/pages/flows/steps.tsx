@@ -3,6 +3,7 @@ import { dateAndTime } from '../../format/number'
 import { Table } from '../../ui/table'
 import { MissingBirth } from './missingbirth'
 import { originOf } from './origin'
+import { actionLabel } from './stage'
 
 const outcomes = {
   other_topic: 'Topic does not match FROM',
@@ -47,7 +48,7 @@ export function Steps({ label, all, error }: { label: string; all?: Schemas['Flo
               </td>
               <td className="break">
                 <div className={s.error ? 'bad' : s.missing_birth ? 'warn' : 'faint'}>
-                  {[s.action, outcomes[s.outcome], s.error].filter(Boolean).join(': ')}
+                  {[actionLabel(s.action), outcomes[s.outcome], s.error].filter(Boolean).join(': ')}
                 </div>
                 {s.results.map((r, j) => (
                   <div key={j} className="mono">

@@ -2,7 +2,9 @@ import { useQuery } from '@tanstack/react-query'
 import { Link } from '@tanstack/react-router'
 import { api, body } from '../../api/client'
 import type { Now } from '../../api/history'
+import { ManualLink } from '../../ui/manuallink'
 import { Panel } from '../../ui/panel'
+import { AddDeviceLink } from '../device/addlink'
 import { Command } from './command'
 import { commandFor, portOf } from './suggestion'
 
@@ -24,7 +26,12 @@ export function FirstSteps({ now }: { now: Now }) {
   const remote = listeners.data.items.find((l) => l.protocol !== 'http_api' && !isLocal(l.name))
   return (
     <Panel className="steps">
-      <h2>No devices connected</h2>
+      <div className="tools">
+        <h2>No devices connected</h2>
+        <span className="right">
+          <AddDeviceLink />
+        </span>
+      </div>
       <ol>
         <li>
           {remote ? (
@@ -33,8 +40,11 @@ export function FirstSteps({ now }: { now: Now }) {
             </>
           ) : (
             <>
-              Only programs on this host can connect. To accept devices from the network, add a listener, or start anew
-              with <code>unio init --lan --force</code>.
+              Only programs on this host can connect. To accept devices from the network,{' '}
+              <ManualLink page="guides/start.md#set-up-a-broker-for-real-devices">
+                set up the broker for them
+              </ManualLink>
+              .
             </>
           )}
         </li>

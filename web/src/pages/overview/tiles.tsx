@@ -33,6 +33,7 @@ export function Tiles({ now }: { now: Now }) {
         name="Subscriptions"
         value={known(now.subscriptions, short)}
         to="/subscriptions"
+        search={{ show: 'all' }}
         note="with bridges and flows"
       />
       <Tile name="CPU" value={known(now.cpu, (n) => `${(100 * n).toFixed(1)} %`)} note="of one core" />

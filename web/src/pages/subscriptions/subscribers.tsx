@@ -11,11 +11,14 @@ import { Table } from '../../ui/table'
 
 const most = 200 // subscribers that are shown
 
+type Props = { filter: string; clientsOnly: boolean; close: () => void }
+
 // Subscribers shows who has subscribed to a filter. For a shared group it shows who is behind.
-export function Subscribers({ filter, close }: { filter: string; close: () => void }) {
+export function Subscribers({ filter, clientsOnly, close }: Props) {
+  const query = { filter, limit: most, clients_only: clientsOnly }
   const found = useQuery({
-    queryKey: ['subscribers', filter],
-    queryFn: () => body(api.GET('/api/v1/subscriptions/clients', { params: { query: { filter, limit: most } } })),
+    queryKey: ['subscribers', query],
+    queryFn: () => body(api.GET('/api/v1/subscriptions/clients', { params: { query } })),
     refetchInterval: 3000,
   })
   return (

@@ -3,6 +3,7 @@ import { api, body, type Schemas } from '../../api/client'
 import { useListing } from '../../api/listing'
 import { useAddress } from '../../app/where'
 import { exact } from '../../format/number'
+import { Check } from '../../ui/check'
 import type { Column } from '../../ui/grid'
 import { Listed } from '../../ui/listed'
 import { Count } from '../../ui/count'
@@ -44,10 +45,15 @@ const columns: readonly Column<Filter>[] = [
   },
 ]
 
-// Subscriptions lists all topic filters. For a topic it shows who would get a message.
+// Subscriptions lists the topic filters of clients, and on request those of bridges, flows and streams.
+// For a topic it shows who would get a message.
 export function Subscriptions() {
   const [search, setSearch] = useAddress()
-  const query = useMemo(() => ({ q: search.q, topic: search.topic }), [search.q, search.topic])
+  const clientsOnly = search.show !== 'all'
+  const query = useMemo(
+    () => ({ q: search.q, topic: search.topic, clients_only: clientsOnly }),
+    [search.q, search.topic, clientsOnly],
+  )
   const list = useListing<Filter>({
     name: ['subscriptions', query],
     keyOf,
@@ -74,8 +80,13 @@ export function Subscriptions() {
           placeholder="Subscribers of topic…"
           onKeyDown={(e) => e.key === 'Enter' && setSearch({ topic: e.currentTarget.value, q: '' })}
         />
+        <Check
+          label="Include the broker's own"
+          checked={!clientsOnly}
+          onChange={(on) => setSearch({ show: on ? 'all' : '' })}
+        />
       </div>
-      {chosen && <Subscribers filter={chosen} close={() => setSearch({ filter: '' })} />}
+      {chosen && <Subscribers filter={chosen} clientsOnly={clientsOnly} close={() => setSearch({ filter: '' })} />}
       <Listed
         label="Subscriptions"
         unit="filters"
