@@ -15,48 +15,46 @@ import (
 
 const manual = "../docs/unio.conf.md"
 
-// optionTable finds the tables of options that work. The comment before a table names its options,
-// and a star in a name stands for any text. Each option must be named by one table.
-var optionTable = regexp.MustCompile(`(?s)(<!-- options: ([^\n]*) -->\n).*?(<!-- end -->)`)
+// optionList finds the lists of options that work. The comment before a list names its options,
+// and a star in a name stands for any text. Each option must be named by one list.
+var optionList = regexp.MustCompile(`(?s)(<!-- options: ([^\n]*) -->\n).*?(<!-- end -->)`)
 
-// TestManualHasEveryOption checks the tables of the manual; -update writes them. The table of an
-// option depends on the comments alone: see optionTable.
+// TestManualHasEveryOption checks the lists of the manual; -update writes them. The list of an
+// option depends on the comments alone: see optionList.
 func TestManualHasEveryOption(t *testing.T) {
 	text := testenv.ReadFile(t, manual)
 	left := slices.DeleteFunc(config.Options(), func(o config.Option) bool {
 		return o.State != config.Available
 	})
-	page := optionTable.ReplaceAllStringFunc(string(text), func(part string) string {
-		m := optionTable.FindStringSubmatch(part)
-		var rows []config.Option
+	page := optionList.ReplaceAllStringFunc(string(text), func(part string) string {
+		m := optionList.FindStringSubmatch(part)
+		var listed []config.Option
 		for pattern := range strings.FieldsSeq(m[2]) {
-			before := len(rows)
+			before := len(listed)
 			left = slices.DeleteFunc(left, func(o config.Option) bool {
 				found, err := path.Match(pattern, o.Name)
 				if found {
-					rows = append(rows, o)
+					listed = append(listed, o)
 				}
 				return found && err == nil
 			})
-			if len(rows) == before {
-				t.Errorf("%s: no option %s is left for the table %q", manual, pattern, m[2])
+			if len(listed) == before {
+				t.Errorf("%s: no option %s is left for the list %q", manual, pattern, m[2])
 			}
 		}
-		return m[1] + available(rows) + m[3]
+		return m[1] + available(listed) + m[3]
 	})
 	for _, o := range left {
-		t.Errorf("%s: no comment before a table names the option %s", manual, o.Name)
+		t.Errorf("%s: no comment before a list names the option %s", manual, o.Name)
 	}
 	generated.File(t, manual, page)
 	generated.Part(t, manual, "refused", others(config.Refused))
 	generated.Part(t, manual, "no effect", others(config.NoEffect))
 }
 
-// available returns the table of options that work.
+// available returns a section for each of some options that work.
 func available(options []config.Option) string {
 	var b strings.Builder
-	b.WriteString("| Option | For | Values | Default | Reload | Since | Meaning |\n")
-	b.WriteString("|---|---|---|---|---|---|---|\n")
 	for _, o := range options {
 		def, reload := "none", "yes"
 		if o.Default != "" {
@@ -65,8 +63,13 @@ func available(options []config.Option) string {
 		if o.Fixed {
 			reload = "no"
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s | %s | %s |\n",
-			names(o), o.Scope, o.Values(), def, reload, o.Since, withLinks(o.Doc))
+		fmt.Fprintf(&b, "#### %s\n\n%s\n\n", names(o), withLinks(o.Doc))
+		fmt.Fprintf(&b, "*For:* %s · *Values:* %s · *Default:* %s · *Reload:* %s",
+			o.Scope, o.Values(), def, reload)
+		if o.Since != "" {
+			fmt.Fprintf(&b, " · *Since:* %s", o.Since)
+		}
+		b.WriteString("\n\n")
 	}
 	return b.String()
 }
@@ -78,13 +81,12 @@ var pagePath = regexp.MustCompile(`docs/([a-z-]+\.md)`)
 // API and the console show them, too.
 func withLinks(doc string) string { return pagePath.ReplaceAllString(doc, "[$1]($1)") }
 
-// others returns the table of the options in a state other than Available.
+// others returns a section for each option in a state other than Available.
 func others(state config.State) string {
 	var b strings.Builder
-	b.WriteString("| Option | For | Why |\n|---|---|---|\n")
 	for _, o := range config.Options() {
 		if o.State == state {
-			fmt.Fprintf(&b, "| %s | %s | %s |\n", names(o), o.Scope, o.Doc)
+			fmt.Fprintf(&b, "### %s\n\n%s\n\n*For:* %s\n\n", names(o), o.Doc, o.Scope)
 		}
 	}
 	return b.String()

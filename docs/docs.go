@@ -10,7 +10,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/manual"
 )
 
-//go:embed *.md guides benchmarks/*.md benchmarks/*.svg images
+//go:embed *.md guides benchmarks/*.md benchmarks/*.svg images search
 var files embed.FS
 
 // Handler returns a handler that serves the manual as HTML, with a search. The path "/" is the

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -14,17 +13,33 @@ import (
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
+var served = Handler()
+
+func get(path string) *httptest.ResponseRecorder {
+	w := httptest.NewRecorder()
+	served.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+	return w
+}
+
+// readLines returns the lines of a file, without comments and empty lines.
+func readLines(t *testing.T, file string) (lines []string) {
+	t.Helper()
+	for line := range strings.SplitSeq(string(testenv.ReadFile(t, file)), "\n") {
+		if line != "" && !strings.HasPrefix(line, "#") {
+			lines = append(lines, line)
+		}
+	}
+	if len(lines) == 0 {
+		t.Fatalf("%s is empty", file)
+	}
+	return lines
+}
+
 // address matches a relative link or picture of a page's body.
 var address = regexp.MustCompile(`(?:href|src)="([^":]+)"`)
 
 func TestEachLinkLeadsToAPageAndAnAnchorOfTheManual(t *testing.T) {
 	t.Parallel()
-	handler := Handler()
-	get := func(path string) *httptest.ResponseRecorder {
-		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
-		return w
-	}
 	pages, _ := fs.Glob(files, "*.md")
 	nested, _ := fs.Glob(files, "*/*.md")
 	checked := make(map[string]bool)
@@ -51,20 +66,23 @@ func leadsSomewhere(w *httptest.ResponseRecorder, anchor string) bool {
 	return w.Code == http.StatusOK && hasAnchor
 }
 
-func TestTheConsoleLinksToPagesThatExist(t *testing.T) {
+func TestTheMenuHasFiveGroupsAndEachPageOnce(t *testing.T) {
 	t.Parallel()
-	handler := Handler()
-	source := testenv.ReadFile(t, filepath.FromSlash("../web/src/app/pages.ts"))
-	links := regexp.MustCompile(`manual: '([^']+)'`).FindAllSubmatch(source, -1)
-	if len(links) == 0 {
-		t.Fatal("no page of the console names its manual")
-	}
-	for _, link := range links {
-		path, anchor, _ := strings.Cut(string(link[1]), "#")
-		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/"+path, nil))
-		if !leadsSomewhere(w, anchor) {
-			t.Errorf("the link %s leads nowhere", link[1])
+	pages, _ := fs.Glob(files, "*.md")
+	guides, _ := fs.Glob(files, "guides/*.md")
+	for _, name := range append(pages, guides...) {
+		marked := strings.Count(get("/"+name).Body.String(), `aria-current="page"`)
+		if marked != 1 && name != "README.md" {
+			t.Errorf("README.md lists %s %d times", name, marked)
 		}
+	}
+	var groups []string
+	for _, match := range regexp.MustCompile(`<h2 [^>]*>(.*)</h2>`).
+		FindAllStringSubmatch(get("/").Body.String(), -1) {
+		groups = append(groups, match[1])
+	}
+	// The search knows the groups by these names.
+	if got := strings.Join(groups, " "); got != "Start Guides Concepts Reference Internals" {
+		t.Errorf("the groups are %s", got)
 	}
 }

@@ -1,5 +1,9 @@
-// Package manual serves the Markdown pages of the manual as HTML, with a search. The pages use no
-// scripts and only relative addresses, so they work below any path and without the internet.
+// Package manual serves the Markdown pages of the manual as HTML, with a search. The pages use only
+// relative addresses, so they work below any path and without the internet. They can be read
+// without their one script.
+//
+// The menu is made from the table of contents: see [Manual.readContents]. The search ranks the
+// sections of all pages: see [index.rank].
 //
 // A page is rendered at the first request for it, and the search index is built at the first
 // search. So a broker whose manual nobody reads spends no memory on it.
@@ -26,13 +30,16 @@ var (
 	pageHTML string
 	//go:embed style.css
 	styleCSS []byte
+	//go:embed script.js
+	scriptJS []byte
 )
 
 // Manual is an http.Handler. The path of a request is that of a file, such as /guides/start.md.
 type Manual struct {
-	files fs.FS
-	pages map[string]func() *page // by the name of the file
-	index func() []section
+	files    fs.FS
+	pages    map[string]func() *page // by the name of the file
+	contents func() []*entry
+	index    func() *index
 }
 
 // New returns the manual that has the files, which must not change.
@@ -44,35 +51,40 @@ func New(files fs.FS) *Manual {
 		}
 		return nil
 	})
+	m.contents = sync.OnceValue(m.readContents)
 	m.index = sync.OnceValue(m.buildIndex)
 	return m
 }
 
-// ServeHTTP serves a page, a picture, or the results of /search?q=WORDS.
+// ServeHTTP serves a page, a picture, or the results of /search?q=WORDS. Programs get the same
+// results from /search.json?q=WORDS.
 func (m *Manual) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, "/")
 	if name == "" {
 		name = indexPage
 	}
-	root := "./" + strings.Repeat("../", strings.Count(name, "/"))
 	switch {
 	case m.pages[name] != nil:
-		p := m.pages[name]()
-		writePage(w, http.StatusOK, frame{root: root, title: p.title, body: p.html})
+		m.writePage(w, http.StatusOK, frame{name: name, page: m.pages[name]()})
 	case name == "search":
 		query := r.URL.Query().Get("q")
-		writePage(w, http.StatusOK,
-			frame{root: root, title: "Search", query: query, body: m.searchResults(query)})
+		results := &page{title: "Search", html: m.searchResults(query)}
+		m.writePage(w, http.StatusOK, frame{name: name, page: results, query: query})
+	case name == "search.json":
+		m.writeSearchJSON(w, r.URL.Query().Get("q"))
 	case name == "style.css":
 		w.Header().Set("Content-Type", "text/css; charset=utf-8")
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(styleCSS))
+	case name == "script.js":
+		w.Header().Set("Content-Type", "text/javascript; charset=utf-8")
+		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(scriptJS))
 	case m.isFile(name):
 		http.ServeFileFS(w, r, m.files, name)
 	default:
-		writePage(w, http.StatusNotFound, frame{
-			root: root, title: "No such page",
-			body: "<h1>No such page</h1>\n<p>Try the search, or the table of contents.</p>\n",
-		})
+		m.writePage(w, http.StatusNotFound, frame{name: name, page: &page{
+			title: "No such page",
+			html:  "<h1>No such page</h1>\n<p>Try the search, or the menu.</p>\n",
+		}})
 	}
 }
 
@@ -81,18 +93,21 @@ func (m *Manual) isFile(name string) bool {
 	return err == nil && !info.IsDir()
 }
 
-// frame has what differs between the pages.
+// frame has what differs between the responses.
 type frame struct {
-	root  string // This is the relative address of the table of contents.
-	title string
+	name  string // This is the path of the request, without its first slash.
+	page  *page
 	query string // The search field shows it.
-	body  string // This is HTML, and the other fields are text.
 }
 
-func writePage(w http.ResponseWriter, status int, f frame) {
+// root returns the relative address of the table of contents.
+func (f frame) root() string { return "./" + strings.Repeat("../", strings.Count(f.name, "/")) }
+
+func (m *Manual) writePage(w http.ResponseWriter, status int, f frame) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	page := strings.NewReplacer("{root}", f.root, "{title}", html.EscapeString(f.title),
-		"{query}", html.EscapeString(f.query), "{body}", f.body).Replace(pageHTML)
-	_, _ = io.WriteString(w, page) // It fails if the client has disconnected.
+	text := strings.NewReplacer("{root}", f.root(), "{title}", html.EscapeString(f.page.title),
+		"{query}", html.EscapeString(f.query), "{menu}", m.menu(f), "{body}", f.page.html).
+		Replace(pageHTML)
+	_, _ = io.WriteString(w, text) // It fails if the client has disconnected.
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -20,7 +21,9 @@ const repository = "https://github.com/uniomq/unio/blob/main/"
 
 // page is a rendered file.
 type page struct {
-	title, html string
+	title   string
+	html    string
+	outline string // This is the list of the page's sections for the menu, as HTML.
 }
 
 // document is a parsed file. Its headings have the attribute id.
@@ -48,7 +51,7 @@ func (m *Manual) parse(name string) *document {
 		if !ok {
 			continue
 		}
-		id := slug(d.text(heading))
+		id := d.takeID(heading)
 		uses[id]++
 		if uses[id] > 1 {
 			id = fmt.Sprint(id, "-", uses[id]-1)
@@ -57,6 +60,34 @@ func (m *Manual) parse(name string) *document {
 		d.headings = append(d.headings, heading)
 	}
 	return d
+}
+
+// anchorID returns the id of a node that is the start of `<a id="ID"></a>`, and otherwise "".
+func (d *document) anchorID(n ast.Node) string {
+	raw, ok := n.(*ast.RawHTML)
+	if !ok {
+		return ""
+	}
+	rest, ok := strings.CutPrefix(string(raw.Segments.Value(d.source)), `<a id="`)
+	if !ok {
+		return ""
+	}
+	return strings.TrimSuffix(rest, `">`)
+}
+
+// takeID returns the id for a heading. If the heading begins with an anchor, as that of an option
+// does, it takes the anchor's place, so that the page does not have the id twice.
+func (d *document) takeID(heading *ast.Heading) string {
+	start := heading.FirstChild()
+	id := d.anchorID(start)
+	if id == "" {
+		return slug(d.text(heading))
+	}
+	if end := start.NextSibling(); end != nil {
+		heading.RemoveChild(heading, end)
+	}
+	heading.RemoveChild(heading, start)
+	return id
 }
 
 // slug returns the anchor of a heading as GitHub makes it, so that the same links work in both.
@@ -115,8 +146,13 @@ func (d *document) title() string {
 func (m *Manual) render(name string) *page {
 	d := m.parse(name)
 	walk(d.root, func(n ast.Node) {
-		if link, ok := n.(*ast.Link); ok {
-			link.Destination = []byte(m.resolve(name, string(link.Destination)))
+		switch n := n.(type) {
+		case *ast.Link:
+			n.Destination = []byte(m.resolve(name, string(n.Destination)))
+		case *ast.CodeSpan:
+			if hasLongWord(d.text(n)) {
+				n.SetAttributeString("class", []byte("long"))
+			}
 		}
 	})
 	var b strings.Builder
@@ -124,7 +160,17 @@ func (m *Manual) render(name string) *page {
 	// A wide table or example scrolls by itself, and the keyboard must be able to scroll it.
 	body := strings.NewReplacer("<table>", `<table tabindex="0">`, "<pre>", `<pre tabindex="0">`).
 		Replace(b.String())
-	return &page{title: d.title(), html: d.contents() + body}
+	return &page{title: d.title(), html: body, outline: d.outline()}
+}
+
+// maxUnbroken is the length up to which a word of code stays on one line. A longer one may break
+// anywhere, because it would make its table wider than the page.
+const maxUnbroken = 32
+
+func hasLongWord(code string) bool {
+	return slices.ContainsFunc(strings.Fields(code), func(word string) bool {
+		return len(word) > maxUnbroken
+	})
 }
 
 // resolve returns the address for a link on a page.
@@ -141,20 +187,17 @@ func (m *Manual) resolve(pageName, link string) string {
 	return address
 }
 
-// minSections is how many sections a page needs for a list of them.
-const minSections = 3
-
-// contents returns the list of the page's sections, as HTML.
-func (d *document) contents() string {
-	var items []string
+// outline returns the list of the page's sections and their subsections, as HTML.
+func (d *document) outline() string {
+	var b strings.Builder
 	for _, heading := range d.headings {
-		if heading.Level == 2 {
-			items = append(items, "<li>"+anchorTo("#"+idOf(heading), d.text(heading))+"</li>\n")
+		if heading.Level == 2 || heading.Level == 3 {
+			fmt.Fprintf(&b, "<li class=\"level%d\">%s</li>\n",
+				heading.Level, anchorTo("#"+idOf(heading), d.text(heading)))
 		}
 	}
-	if len(items) < minSections {
+	if b.Len() == 0 {
 		return ""
 	}
-	return `<nav class="sections" aria-label="On this page"><ul>` + strings.Join(items, "") +
-		"</ul></nav>\n"
+	return `<ul class="outline" aria-label="On this page">` + b.String() + "</ul>"
 }

@@ -1,23 +1,18 @@
 package manual
 
 import (
-	"cmp"
+	"encoding/json"
 	"fmt"
 	"html"
-	"maps"
-	"regexp"
+	"net/http"
 	"slices"
 	"strings"
-	"unicode/utf8"
-
-	"github.com/yuin/goldmark/ast"
-	tableast "github.com/yuin/goldmark/extension/ast"
 )
 
 // Anyone who reaches the admin listener may search, so the work of one search is bounded.
 const (
 	maxQuery   = 200 // bytes
-	maxWords   = 8
+	maxWords   = 24
 	maxResults = 30
 )
 
@@ -27,155 +22,111 @@ const (
 	excerptAfter  = 200
 )
 
-// section is what a search can find: the text below a heading, or a table's row with an anchor.
-type section struct {
-	address   string
-	pageTitle string
-	heading   string
-	text      string
-	// These are the same in lower case, with the same positions.
-	lowerPageTitle, lowerHeading, lowerText string
+// result is a section that a search has found.
+type result struct {
+	// Address is relative to the table of contents, such as guides/tls.md#renewal.
+	Address string `json:"address"`
+	Title   string `json:"title"`
+	Page    string `json:"page"` // This is the title of the page.
+	Excerpt string `json:"excerpt"`
 }
 
-// lower changes only ASCII, so that a position in the result is the same in the text.
-func lower(text string) string {
-	return strings.Map(func(r rune) rune {
-		if 'A' <= r && r <= 'Z' {
-			return r - 'A' + 'a'
-		}
-		return r
-	}, text)
+// search returns how it has understood a text, and the best results. It fails if the text has no
+// words, or too many.
+func (m *Manual) search(text string) (*query, []result, error) {
+	words := 0
+	if len(text) <= maxQuery {
+		words = len(slices.Collect(wordsOf(text)))
+	}
+	if words == 0 || words > maxWords {
+		return nil, nil, fmt.Errorf("a search needs 1 to %d words, with at most %d characters",
+			maxWords, maxQuery)
+	}
+	x := m.index()
+	q := x.parseQuery(text)
+	matches := x.rank(q)
+	results := []result{}
+	for _, found := range matches[:min(len(matches), maxResults)] {
+		s := found.section
+		results = append(results, result{
+			Address: s.address, Title: s.heading, Page: s.page.title, Excerpt: x.excerpt(q, s),
+		})
+	}
+	return q, results, nil
 }
 
-func (m *Manual) buildIndex() (index []section) {
-	for _, name := range slices.Sorted(maps.Keys(m.pages)) {
-		index = append(index, m.parse(name).sections(name)...)
+// writeSearchJSON answers with {"items": [...]}, or with status 400 and {"error": "..."}.
+func (m *Manual) writeSearchJSON(w http.ResponseWriter, text string) {
+	w.Header().Set("Content-Type", "application/json")
+	_, results, err := m.search(text)
+	var body any = map[string][]result{"items": results}
+	if err != nil {
+		w.WriteHeader(http.StatusBadRequest)
+		body = map[string]string{"error": "q: " + err.Error()}
 	}
-	for i := range index {
-		s := &index[i]
-		s.lowerPageTitle, s.lowerHeading = lower(s.pageTitle), lower(s.heading)
-		s.lowerText = lower(s.text)
-	}
-	return index
-}
-
-// sections cuts the page with a name into the parts that have an address.
-func (d *document) sections(name string) (all []section) {
-	rowAnchor := regexp.MustCompile(`^<a id="([^"]+)">`)
-	title := d.title()
-	current := section{address: name, pageTitle: title}
-	var texts []string
-	endSection := func() {
-		current.text = strings.Join(texts, " ")
-		all, texts = append(all, current), nil
-	}
-	for n := d.root.FirstChild(); n != nil; n = n.NextSibling() {
-		switch n := n.(type) {
-		case *ast.Heading:
-			endSection()
-			current = section{address: name + "#" + idOf(n), pageTitle: title, heading: d.text(n)}
-		case *tableast.Table:
-			for row := n.FirstChild(); row != nil; row = row.NextSibling() {
-				cell := row.FirstChild()
-				anchor := rowAnchor.FindSubmatch(cell.Lines().Value(d.source))
-				if anchor == nil {
-					texts = append(texts, d.text(row))
-					continue
-				}
-				all = append(all, section{
-					address: name + "#" + string(anchor[1]), pageTitle: title,
-					heading: d.text(cell), text: d.text(row.LastChild()),
-				})
-			}
-		default:
-			texts = append(texts, d.text(n))
-		}
-	}
-	endSection()
-	return all
-}
-
-// score says how well a section fits the words. It is zero unless the section has them all.
-func (s *section) score(words []string) (total int) {
-	for _, word := range words {
-		points := min(strings.Count(s.lowerText, word), 3)
-		if strings.Contains(s.lowerPageTitle, word) {
-			points += 3
-		}
-		if strings.Contains(s.lowerHeading, word) {
-			points += 8
-		}
-		if points == 0 {
-			return 0
-		}
-		total += points
-	}
-	phrase := strings.Join(words, " ")
-	if s.lowerHeading == phrase {
-		total += 20
-	}
-	if len(words) > 1 && strings.Contains(s.lowerText, phrase) {
-		total += 10
-	}
-	return total
-}
-
-// search returns the sections that have all words, the best one first.
-func (m *Manual) search(words []string) []*section {
-	index := m.index()
-	var found []*section
-	scores := make(map[*section]int)
-	for i := range index {
-		s := &index[i]
-		if score := s.score(words); score > 0 {
-			found, scores[s] = append(found, s), score
-		}
-	}
-	slices.SortStableFunc(found, func(a, b *section) int { return scores[b] - scores[a] })
-	return found
+	_ = json.NewEncoder(w).Encode(body) // It fails if the client has disconnected.
 }
 
 // searchResults returns the body of the page for a query, as HTML.
-func (m *Manual) searchResults(query string) string {
+func (m *Manual) searchResults(text string) string {
 	const heading = "<h1>Search</h1>\n"
-	words := strings.Fields(lower(query))
-	if len(words) == 0 || len(words) > maxWords || len(query) > maxQuery {
-		return fmt.Sprintf("%s<p>Enter 1 to %d words, with at most %d characters.</p>\n",
-			heading, maxWords, maxQuery)
+	q, results, err := m.search(text)
+	if err != nil {
+		return heading + "<p>Nothing was searched: " + html.EscapeString(err.Error()) + ".</p>\n"
 	}
-	found := m.search(words)
 	var b strings.Builder
 	b.WriteString(heading)
-	switch {
-	case len(found) == 0:
-		b.WriteString("<p>No section has all of these words.</p>\n")
-	case len(found) > maxResults:
-		fmt.Fprintf(&b, "<p>These are the best %d of %d results.</p>\n", maxResults, len(found))
-		found = found[:maxResults]
+	if len(q.corrected) > 0 {
+		fmt.Fprintf(&b, "<p>These results are for %s.</p>\n", quoted(q.corrected))
 	}
-	for _, s := range found {
+	if len(q.unknown) > 0 {
+		fmt.Fprintf(&b, "<p>The manual does not mention %s.</p>\n", quoted(q.unknown))
+	}
+	if len(results) == 0 {
+		b.WriteString("<p>Nothing was found. Try other words, or the menu.</p>\n")
+	}
+	for _, r := range results {
+		page := r.Page
+		if page == r.Title {
+			page = ""
+		}
 		fmt.Fprintf(&b, "<article><h2>%s <small>%s</small></h2>\n<p>%s</p></article>\n",
-			anchorTo(s.address, cmp.Or(s.heading, s.pageTitle)), html.EscapeString(s.pageTitle),
-			s.excerpt(words))
+			anchorTo(r.Address, r.Title), html.EscapeString(page), m.index().marked(q, r.Excerpt))
 	}
 	return b.String()
 }
 
-// anchorTo returns a link as HTML.
-func anchorTo(address, text string) string {
-	return `<a href="` + html.EscapeString(address) + `">` + html.EscapeString(text) + "</a>"
+// quoted returns a list of words as HTML.
+func quoted(words []string) string {
+	return "“" + html.EscapeString(strings.Join(words, "”, “")) + "”"
 }
 
-// excerpt returns the text around the first of the words as HTML, in which that word is marked.
-func (s *section) excerpt(words []string) string {
-	start, end := 0, 0
-	for _, word := range words {
-		if at := strings.Index(s.lowerText, word); at >= 0 && utf8.ValidString(word) {
-			start, end = at, at+len(word)
-			break
+// wordsFound returns the words of a text that are a wording of one of the query's concepts.
+func (x *index) wordsFound(q *query, text string) (found []word) {
+	words := slices.Collect(wordsOf(text))
+	rest := make(phrase, len(words))
+	for i, w := range words {
+		rest[i] = x.vocabulary.lookUp(w.text)
+	}
+	for _, c := range q.concepts {
+		c.strikeOut(rest)
+	}
+	for i, w := range words {
+		if rest[i] == unknownTerm {
+			found = append(found, w)
 		}
 	}
-	before, after := s.text[:start], s.text[end:]
+	return found
+}
+
+// excerpt returns the text of a section around the first word of the query that it has. For a whole
+// page it returns the beginning, which says what the page is for.
+func (x *index) excerpt(q *query, s *section) string {
+	start := 0
+	if found := x.wordsFound(q, s.text); len(found) > 0 && !s.isIntroduction {
+		start = found[0].start
+	}
+	before, after := s.text[:start], s.text[start:]
 	if len(before) > excerptBefore {
 		_, wholeWords, _ := strings.Cut(before[len(before)-excerptBefore:], " ")
 		before = "… " + wholeWords
@@ -183,6 +134,17 @@ func (s *section) excerpt(words []string) string {
 	if len(after) > excerptAfter {
 		after = after[:strings.LastIndexByte(after[:excerptAfter], ' ')+1] + "…"
 	}
-	return html.EscapeString(before) + "<mark>" + html.EscapeString(s.text[start:end]) + "</mark>" +
-		html.EscapeString(after)
+	return before + after
+}
+
+// marked returns an excerpt as HTML, in which the words of the query are marked.
+func (x *index) marked(q *query, excerpt string) string {
+	var b strings.Builder
+	written := 0
+	for _, w := range x.wordsFound(q, excerpt) {
+		b.WriteString(html.EscapeString(excerpt[written:w.start]))
+		b.WriteString("<mark>" + html.EscapeString(excerpt[w.start:w.end]) + "</mark>")
+		written = w.end
+	}
+	return b.String() + html.EscapeString(excerpt[written:])
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/uniomq/unio/internal/testkit/generated"
 )
 
-const manual = "../../../docs/flows.md"
+const manual = "../../../docs/flows-sql.md"
 
 // TestTheManualHasEveryFunction checks the tables of the manual; -update writes them.
 func TestTheManualHasEveryFunction(t *testing.T) {
