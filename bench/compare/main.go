@@ -9,7 +9,7 @@
 //	go run ./bench/compare -before FILE -rounds 10  # against an earlier build: standard output
 //
 // With -only TEXT, it measures only a part. With -broker and -config, it measures any broker that a
-// command line starts. With -results, it can be stopped and continued. See docs/bench.md.
+// command line starts. With -results, it can be stopped and continued. See docs/bench-compare.md.
 //
 // Every measurement starts a new process of the broker. The broker runs on one core, and the load,
 // unio bench, on another. All brokers are measured in turn, and then all of them again: A B C A B

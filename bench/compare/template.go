@@ -96,11 +96,11 @@ func certificate(dir string) (string, error) {
 func expand(name, text string, at *placeholders) (string, error) {
 	t, err := template.New(name).Parse(text)
 	if err != nil {
-		return "", fmt.Errorf("%w; docs/bench.md lists the placeholders", err)
+		return "", fmt.Errorf("%w; docs/bench-compare.md lists the placeholders", err)
 	}
 	var b strings.Builder
 	if err := t.Execute(&b, at); err != nil {
-		return "", fmt.Errorf("%w; docs/bench.md lists the placeholders", err)
+		return "", fmt.Errorf("%w; docs/bench-compare.md lists the placeholders", err)
 	}
 	return b.String(), nil
 }

@@ -48,7 +48,7 @@ export function EachMachine() {
               <td>{rate(n.messages_sent ?? 0)}</td>
               <td>{short(n.queue_messages ?? 0)}</td>
               <td>{(100 * (n.cpu ?? 0)).toFixed(1)} %</td>
-              <td>{bytes(n.resident_bytes ?? n.heap_bytes ?? 0)}</td>
+              <td>{n.resident_bytes === undefined ? '–' : bytes(n.resident_bytes)}</td>
             </tr>
           )
         })}

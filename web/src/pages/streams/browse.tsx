@@ -122,7 +122,7 @@ function SearchForm({ applied, search }: { applied: Search; search: (wanted: Sea
         label="SQL"
         help={
           <>
-            Optional: a statement in the <ManualLink page="flows.md">SQL of flows</ManualLink>
+            Optional: a statement in the <ManualLink page="flows-sql.md">SQL of flows</ManualLink>
           </>
         }
       >
