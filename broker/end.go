@@ -96,6 +96,9 @@ func (c *conn) finish(cause error, report bool) {
 	c.traceEnd(cause)
 	c.Lock()
 	c.phase.Enter(session.Gone)
+	if feeds := feedsOf(c); feeds != nil {
+		feeds.detach() // A session that has moved to another broker was not left.
+	}
 	if c.Meter != nil {
 		c.charges().release(c.sess, !c.b.hasDisk)
 	}

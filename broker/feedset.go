@@ -20,7 +20,7 @@ type feedSet struct {
 	c      *conn
 	ctx    context.Context // It ends when the connection begins to close.
 	cancel context.CancelFunc
-	// attached ends when the connection gives up its session. No outcome arrives after that.
+	// attached ends when the connection is gone or gives up its session. No outcome comes later.
 	attached context.Context
 	detach   context.CancelFunc
 	// turn has an element while a goroutine commits for the feeds. One value has the cursors of all
