@@ -80,6 +80,8 @@ func (m *Manual) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(scriptJS))
 	case m.isFile(name):
 		http.ServeFileFS(w, r, m.files, name)
+	case len(name) > maxName:
+		http.NotFound(w, r)
 	default:
 		m.writePage(w, http.StatusNotFound, frame{name: name, page: &page{
 			title: "No such page",
@@ -87,6 +89,10 @@ func (m *Manual) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}})
 	}
 }
+
+// maxName is the longest path, in bytes, whose error page has the menu. Each of its links grows
+// with the path.
+const maxName = 256
 
 func (m *Manual) isFile(name string) bool {
 	info, err := fs.Stat(m.files, name)

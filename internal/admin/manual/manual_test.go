@@ -64,6 +64,14 @@ func TestPagesHaveTheirAnchorsAndLinks(t *testing.T) {
 	}
 }
 
+func TestALongPathGetsAShortAnswer(t *testing.T) {
+	t.Parallel()
+	status, body := get(strings.Repeat("/a", 100_000))
+	if status != http.StatusNotFound || len(body) > 1000 {
+		t.Errorf("got status %d with %d bytes", status, len(body))
+	}
+}
+
 func TestTheMenuIsUnfoldedAtThePage(t *testing.T) {
 	t.Parallel()
 	for path, texts := range map[string][]string{
