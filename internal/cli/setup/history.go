@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"io"
 	"path/filepath"
 
@@ -32,7 +33,7 @@ func (l *layout) keepsFlowFile(a *answers) bool {
 
 // writeHistory asks the next start of the broker to create the history.
 func (l *layout) writeHistory(warnings io.Writer) error {
-	path := filepath.Join(l.data, seed.FileName)
+	path := filepath.Join(cmp.Or(l.packageStore, l.data), seed.FileName)
 	if err := files.Replace(path, []byte(historyText)); err != nil || !l.service {
 		return err
 	}

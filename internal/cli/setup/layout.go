@@ -26,6 +26,8 @@ type layout struct {
 	service           bool // conf adds to packageConfig
 	// packageFlows is the flow_file that another file of the service names, or empty.
 	packageFlows string
+	// packageStore is the persistence_location of the service, or empty.
+	packageStore string
 }
 
 // passwords is with the data, because the service cannot write anywhere else.
@@ -57,7 +59,10 @@ func serviceLayout() (*layout, error) {
 		return nil, errors.New("this host has Unio's package: 'sudo unio init' sets up the " +
 			"service, and 'unio init --dir FOLDER' a broker of your own")
 	}
-	l := &layout{"/etc/unio/conf.d/init.conf", "/etc/unio/certs", "/var/lib/unio", true, ""}
+	l := &layout{
+		conf: "/etc/unio/conf.d/init.conf", certs: "/etc/unio/certs", data: "/var/lib/unio",
+		service: true,
+	}
 	cfg, err := config.Load(packageConfig)
 	if err == nil && !cfg.LocalOnly && cfg.Origin("listener", 0).File != l.conf {
 		err = fmt.Errorf("%s has listeners already: edit it, or use --dir for a separate broker",
@@ -65,6 +70,9 @@ func serviceLayout() (*layout, error) {
 	}
 	if err == nil && cfg.FlowFile != "" && cfg.Origin("flow_file", -1).File != l.conf {
 		l.packageFlows = cfg.FlowFile
+	}
+	if err == nil {
+		l.packageStore = cfg.PersistenceLocation
 	}
 	return l, err
 }
