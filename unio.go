@@ -91,6 +91,7 @@ import (
 	"github.com/uniomq/unio/internal/observe/trace"
 	"github.com/uniomq/unio/internal/observe/unserved"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/stream/logset"
 	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/internal/things"
 	"github.com/uniomq/unio/internal/transport"
@@ -330,7 +331,8 @@ func (s *Server) make() {
 	})
 	s.sys.Routes(s.admin.API, s.nodes)
 	s.tenants.Routes(s.admin.API)
-	newdevice.Mount(s.admin.API, s.sources(), s.Explain)
+	upgradedFully := logset.Host{Broker: b, Cluster: s.cluster}.UpgradedFully
+	newdevice.Mount(s.admin.API, s.sources(), s.Explain, upgradedFully)
 	operations = api.Mount(s.admin.API, s.sources())
 	s.admin.UseTenants(tenantsOfOperators{s.tenants})
 	s.tenants.OnDelete(operations.ForgetTenant)

@@ -173,6 +173,7 @@ func (s *set) decideAction(q *broker.Access) (allow bool, rule *Rule) {
 	if rule = s.view.decide(s.facts, q); rule != nil {
 		return rule.Allow, rule
 	}
+	m := &s.rules.model
 	return q.Alias ||
-		q.Spelled == 0 && s.rules.model.Allow.has(q.Action) && broker.WithoutRules(*q), nil
+		(q.Spelled == 0 || m.passes) && m.Allow.has(q.Action) && broker.WithoutRules(*q), nil
 }

@@ -135,7 +135,7 @@ func (s *set) reason(q *broker.Access) string {
 	}) {
 		return "no pattern grants anything to a client with + or # in its user name or client id"
 	}
-	if q.Spelled > 0 {
+	if q.Spelled > 0 && !m.passes {
 		return "no rule names the path by more than wildcards"
 	}
 	if m.Allow.has(q.Action) && !broker.WithoutRules(*q) {
@@ -145,6 +145,9 @@ func (s *set) reason(q *broker.Access) string {
 		if text := m.Default(q.Action); text != "" {
 			return text
 		}
+	}
+	if m.Allow.has(q.Action) && m.passes {
+		return "no rule matched, default pass"
 	}
 	if m.Allow.has(q.Action) {
 		return "no rule matched, default allow"

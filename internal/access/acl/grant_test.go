@@ -94,6 +94,43 @@ func TestAGrantDecidesBeforeTheRulesOfTheListener(t *testing.T) {
 	}
 }
 
+func TestRulesThatPassChangeNothingWhereNoneOfThemMatches(t *testing.T) {
+	t.Parallel()
+	grant, err := acl.ParseGrant([]byte(listGrant))
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := acl.ParseRules("rules", []byte("default pass\ndeny read,write user=kitchen\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := acl.New(acl.Options{Rules: []*acl.Rules{f.Compile()}})
+	withToken := &broker.Client{ID: "c", Granted: true, Auth: login{grant}}
+	device := &broker.Client{ID: "d", Username: "kitchen", HasUsername: true}
+	other := &broker.Client{ID: "e"}
+	for _, c := range []struct {
+		client  *broker.Client
+		topic   string
+		spelled uint8
+		want    bool
+	}{
+		{withToken, "d/c/x", 0, true},
+		{withToken, "else", 0, false},
+		{other, "else", 0, true},
+		{other, "/api/v1/publish", 2, true},
+		{device, "else", 0, false},
+		{device, "/api/v1/publish", 2, false},
+	} {
+		q := broker.Access{
+			Action: broker.ActionPublish, QoS: 1, Client: c.client, Topic: []byte(c.topic),
+			Spelled: c.spelled,
+		}
+		if got := a.Authorize(q); got != c.want {
+			t.Errorf("%s on %s: got %v", c.client.ID, c.topic, got)
+		}
+	}
+}
+
 func TestAGrantThatIsNotUnderstoodIsAnError(t *testing.T) {
 	t.Parallel()
 	const rule = `{"permission":"allow","action":"all","topic":"t"`

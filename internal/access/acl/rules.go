@@ -37,6 +37,8 @@ type Model struct {
 	subscriptions []subscription
 	// restricts says that the rules cannot stand in for those of the listener: see rights.bare.
 	restricts bool
+	// passes says that the default also allows the paths that a rule would have to name.
+	passes bool
 	// yields says that the rules deny nothing that the Grant of a client allows.
 	yields bool
 }

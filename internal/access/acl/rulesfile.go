@@ -145,14 +145,19 @@ func (p *rulesParser) combine(words []word) {
 }
 
 // setDefault handles "default allow|deny [ACTION,...]". A line with actions takes precedence over
-// the line without actions.
+// the line without actions. "default pass" is a "default allow" that grants nothing: where no rule
+// matches, a request is decided as it would be without these rules.
 func (p *rulesParser) setDefault(words []word) {
 	text := ""
 	if len(words) > 0 {
 		text, _ = words[0].unquoted()
 	}
+	if text == "pass" && len(words) == 1 {
+		p.file.model.restricts, p.file.model.passes = true, true
+		text = "allow"
+	}
 	if text != "allow" && text != "deny" || len(words) > 2 {
-		p.wrong("expected `default allow|deny [ACTION,...]`")
+		p.wrong("expected `default allow|deny [ACTION,...]` or `default pass`")
 		return
 	}
 	allow, actions := text == "allow", allActions

@@ -240,7 +240,7 @@ func TestAllMistakesOfARulesFileAreReportedAtOnce(t *testing.T) {
 		},
 		{"group ops qos=1", "expected a condition about the client, and not its groups, not qos=1"},
 		{"combine last", "expected `combine first` or `combine deny`"},
-		{"default maybe", "expected `default allow|deny [ACTION,...]`"},
+		{"default maybe", "expected `default allow|deny [ACTION,...]` or `default pass`"},
 		{"default deny connect", ""},
 		{"default allow connect", "expected one default for connect, and line 37 has it"},
 		{"allow publish topic=a\x00b", errText.Error()},

@@ -57,12 +57,17 @@ type operation struct {
 	api.Sources
 	admin          *admin.API
 	decide         func(explain.Question) (*explain.Answer, error)
+	upgraded       func() error
 	uncheckedNames *fanout.Request[struct{}, []string]
 }
 
-// Mount adds the operation. decide answers a question by the rules in force.
-func Mount(a *admin.API, s api.Sources, decide func(explain.Question) (*explain.Answer, error)) {
-	o := &operation{Sources: s, admin: a, decide: decide}
+// Mount adds the operation. decide answers a question by the rules in force. upgraded returns an
+// error while a node of the cluster could not read the rules of a device.
+func Mount(
+	a *admin.API, s api.Sources, decide func(explain.Question) (*explain.Answer, error),
+	upgraded func() error,
+) {
+	o := &operation{Sources: s, admin: a, decide: decide, upgraded: upgraded}
 	o.uncheckedNames = fanout.Add(s.Nodes, "unchecked-usernames", o.uncheckedNamesHere)
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPost, "/devices", "add-device",
 		"Users", "Create a login with rights to its own topics, and get what to paste"),
@@ -79,6 +84,9 @@ func (o *operation) add(ctx context.Context, d *NewDevice) (*AddedDevice, error)
 		slog.Bool("force", d.Force))
 	if err := d.check(); err != nil {
 		return nil, err
+	}
+	if err := o.upgraded(); err != nil {
+		return nil, problemOf(err)
 	}
 	if err := o.checkNameIsFree(d.Name); err != nil {
 		return nil, err

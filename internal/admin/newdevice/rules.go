@@ -20,7 +20,8 @@ var errRulesFull = errors.New("the console's rules are full. For many devices, o
 	"allow read,write topic=%u/#")
 
 // othersKeepTheirRights begins a text of rules, which would otherwise deny what it does not allow.
-const othersKeepTheirRights = "default allow  # Clients without a line here keep their rights.\n"
+// "default allow" would open all topics to a token, and close the HTTP API.
+const othersKeepTheirRights = "default pass  # Clients without a line here keep their rights.\n"
 
 func checkFilter(filter string) error {
 	if len(filter) > maxFilter || strings.ContainsFunc(filter, unicode.IsControl) {
