@@ -29,6 +29,7 @@ type outbound struct {
 	inflight     map[uint64]*inflightFrame
 	awaited      map[*transfer]struct{} // Publishers wait for these.
 	lastDrained  time.Time              // This is when a backlog last became shorter.
+	lastLinkDown time.Time              // This is when a link to another node last ended.
 
 	// outbox has the Parcels of the outboxes here. A publisher may wait for one before Relay.
 	outbox      map[parcelID]*transfer
@@ -200,7 +201,7 @@ func (o *outbound) addTo(streams []*stream, t *transfer) {
 	frames := make([]*inflightFrame, 0, 4)
 	for _, s := range streams {
 		s.transfers = append(s.transfers, t)
-		if o.isInherited(t) {
+		if o.isInherited(t) || !s.isPaced() && o.isWillAfterLoss(t) {
 			s.pace()
 		}
 		if s.isPaced() {
@@ -326,6 +327,7 @@ func (o *outbound) linkUp(to uint64) {
 }
 
 func (o *outbound) linkDown(to uint64) {
+	o.lastLinkDown = time.Now()
 	o.questions = slices.DeleteFunc(o.questions, func(q question) bool { return q.from == to })
 	maps.DeleteFunc(o.inflight, func(_ uint64, f *inflightFrame) bool { return f.to == to })
 	o.restart(o.nodeStreams[to])

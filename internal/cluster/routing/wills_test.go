@@ -198,6 +198,32 @@ func TestWillsOutliveTheirNode(t *testing.T) {
 	})
 }
 
+func TestTheWillsOfALostNodeComeAsFastAsQueuesTakeThem(t *testing.T) {
+	const count, limit = 600, 400
+	for _, stored := range []bool{false, true} {
+		t.Run(fmt.Sprint("stored=", stored), func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				lost, there := w.nodes[0], w.nodes[1].p
+				limits := broker.Limits{MaxQueuedMessages: limit}
+				there.b.Reconfigure(broker.Options{Limits: limits})
+				d := w.device(there, "d", true).subscribe("status/#", 1)
+				d.slow = 2 * time.Millisecond
+				for i := range count {
+					id := w.nameAt(lost.p, fmt.Sprint("device", i, "-"))
+					defer sensor{id: id, stored: stored, qos: 1}.connect(t, lost.p).Close()
+				}
+				lost.kill(false)
+				defer lost.boot()
+				w.elect()
+				pause(time.Minute)
+				if got := len(d.messages()); got != count {
+					t.Errorf("%d of %d wills have come", got, count)
+				}
+			})
+		})
+	}
+}
+
 func TestANodeThatStopsPublishesItsWills(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		v, m := w.watch(), w.nodes[0]
