@@ -21,9 +21,6 @@ import (
 	"github.com/uniomq/unio/internal/observe/logs"
 )
 
-// keptLogLines is how many lines of its log a broker keeps in memory.
-const keptLogLines = 1000
-
 // logPoll is how often --follow asks for new lines.
 const logPoll = 500 * time.Millisecond
 
@@ -48,9 +45,9 @@ The option log_type decides what is logged.`,
   unio logs --follow  # until Ctrl-C`,
 		Args: exit.NoArguments,
 		PreRunE: func(*cobra.Command, []string) error {
-			if r.lines < 0 || r.lines > keptLogLines {
+			if r.lines < 0 || r.lines > logs.MaxRecent {
 				return exit.Usage(exit.Invalid, fmt.Errorf("expected --lines to be 0 to %d, "+
-					"because the broker keeps no more", keptLogLines))
+					"because the broker keeps no more", logs.MaxRecent))
 			}
 			return nil
 		},
@@ -91,7 +88,7 @@ func (r *logReader) run(cmd *cobra.Command, c *client.Client, _ []string) error 
 func (r *logReader) printNews(
 	ctx context.Context, cmd *cobra.Command, c *client.Client, position *logPosition,
 ) error {
-	lines, err := r.ask(ctx, c, position.after(), keptLogLines)
+	lines, err := r.ask(ctx, c, position.after(), logs.MaxRecent)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,8 @@ import (
 
 // The last lines of a log stay in memory, for operators. A longer line is cut.
 const (
-	maxRecent     = 1000
+	// MaxRecent is how many lines stay.
+	MaxRecent     = 1000
 	maxRecentLine = 1000 // bytes
 )
 
@@ -44,7 +45,7 @@ func (r *recent) WriteLineOf(owner string, level slog.Level, text []byte) error 
 	defer r.mu.Unlock()
 	r.seq++
 	text = text[:min(len(text), maxRecentLine)]
-	r.lines.Add(owner, Line{r.seq, time.Now().UTC(), levelName(level), string(text)}, maxRecent)
+	r.lines.Add(owner, Line{r.seq, time.Now().UTC(), levelName(level), string(text)}, MaxRecent)
 	return nil
 }
 

@@ -17,16 +17,16 @@ import (
 func TestTheLastLinesStayInMemory(t *testing.T) {
 	t.Parallel()
 	log := logTo(t, config.Log{Types: config.LogAll})
-	for i := range maxRecent + 10 {
+	for i := range MaxRecent + 10 {
 		log.Warn(fmt.Sprint("line ", i))
 	}
 	log.Error(strings.Repeat("x", 2*maxRecentLine))
-	all := Recent(log.Logger, 0, 2*maxRecent)
-	if len(all) != maxRecent || len(all[maxRecent-1].Text) != maxRecentLine {
+	all := Recent(log.Logger, 0, 2*MaxRecent)
+	if len(all) != MaxRecent || len(all[MaxRecent-1].Text) != maxRecentLine {
 		t.Fatalf("%d lines", len(all))
 	}
-	last := all[maxRecent-2]
-	if last.Text != fmt.Sprint("Warning: line ", maxRecent+9) || last.Level != "warning" {
+	last := all[MaxRecent-2]
+	if last.Text != fmt.Sprint("Warning: line ", MaxRecent+9) || last.Level != "warning" {
 		t.Errorf("the last but one is %+v", last)
 	}
 	if some := Recent(log.Logger, last.Seq-1, 10); len(some) != 2 || some[0] != last {
@@ -47,13 +47,13 @@ func TestATenantPushesOutOnlyItsOwnLines(t *testing.T) {
 	log.Warn("of the broker")
 	events.Disconnected(&broker.Client{ID: "1", Tenant: &broker.Tenant{Name: "quiet"}}, nil)
 	address := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}
-	for i := range 2 * maxRecent {
+	for i := range 2 * MaxRecent {
 		events.Opened(address, address)
 		events.Disconnected(&broker.Client{ID: "1", Tenant: &broker.Tenant{Name: "greedy"}}, nil)
 		named := &broker.Tenant{Name: fmt.Sprint("unknown", i)}
 		events.Refused(&broker.Client{ID: "1", Tenant: named}, mqtt.NotAuthorized)
 	}
-	all := Recent(log.Logger, 0, maxRecent)
+	all := Recent(log.Logger, 0, MaxRecent)
 	if all[0].Text != "Warning: of the broker" || !strings.Contains(all[1].Text, "1@quiet") {
 		t.Errorf("the first lines are %+v", all[:2])
 	}
