@@ -22,6 +22,8 @@ type request struct {
 	Seek *Start `json:",omitempty"`
 	// AsksForCut, together with Seek, asks only for answer.CompleteFrom.
 	AsksForCut bool `json:",omitempty"`
+	// Buckets, together with Seek, asks only for answer.Buckets. Release 0.4.0 ignores it.
+	Buckets *BucketQuery `json:",omitempty"`
 	// Turn asks only for the position before the message that a reverse reader has passed last.
 	Turn bool `json:",omitempty"`
 
@@ -41,6 +43,8 @@ type answer struct {
 	CompleteFrom int64  `json:",omitempty"` // This is the result of partition.completeFrom.
 	Revived      int64  `json:",omitempty"` // This is partition.revived.
 	Encoded      []byte `json:",omitempty"` // It has the entries on their way to another node.
+
+	Buckets *bucketAnswer `json:",omitempty"`
 
 	entries []Entry
 }

@@ -25,6 +25,7 @@ const (
 // partition is one log of a stream, on the node that has it open.
 type partition struct {
 	id     string
+	tenant string
 	number int
 	log    *broker.Log
 	limits limits
@@ -45,13 +46,15 @@ type partition struct {
 
 	history *history      // It is nil without keep.
 	hurry   chan struct{} // It asks maintain to bring the history up to date now.
+
+	segments *segmentCache // All partitions of the node share it.
 }
 
 func openPartition(
 	st *catalog.Stream, number int, l *broker.Log, limits limits, skew int64,
 ) (*partition, error) {
 	p := &partition{
-		id: st.Logs[number], number: number, log: l, limits: limits, skew: skew,
+		id: st.Logs[number], tenant: st.Tenant, number: number, log: l, limits: limits, skew: skew,
 		epoch: rand.Uint64()>>12 | 1, hurry: make(chan struct{}, 1), cuts: new(cuts),
 	}
 	p.overhead.Store(leastOverhead)

@@ -45,6 +45,10 @@ func (p *partition) answer(ctx context.Context, q *request) (answer, error) {
 		s.a.Revived = p.revived
 		return s.a, err
 	}
+	if q.Buckets != nil {
+		s.a.Buckets, err = p.buckets(ctx, q.Buckets)
+		return s.a, err
+	}
 	if q.Seek != nil {
 		s.a.Position, err = p.seek(q.Seek, &q.Selection)
 		return s.a, err

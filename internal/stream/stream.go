@@ -6,7 +6,7 @@
 // indexes and trims it (partition.go, history.go, trim.go), and any goroutine answers requests
 // (seek.go, scan.go). A [Reader] may be on any node. It asks the owners (owners.go) for one page at
 // a time, and holds nothing but its [Cursor]. So a slow reader delays nobody, and a failover loses
-// no position.
+// no position. The owners also compute the buckets of charts (buckets.go, summary.go, segment.go).
 //
 // All topics and filters are as inside the broker, with their mount point. Times are milliseconds
 // since 1970.
@@ -49,9 +49,10 @@ type Options struct {
 
 // Streams is the part of a server that runs all its streams.
 type Streams struct {
-	Catalog *catalog.Catalog
-	logs    *logset.Set
-	owners  *owners
+	Catalog  *catalog.Catalog
+	logs     *logset.Set
+	owners   *owners
+	segments *segmentCache
 
 	// running has the streams that are in force by their keys. The map is replaced, never changed.
 	running atomic.Pointer[map[string]*running]
@@ -72,6 +73,7 @@ func New(o Options) *Streams {
 	s := &Streams{Catalog: o.Catalog}
 	s.logs = logset.New(o.Catalog.Host, catalog.StreamIDs, catalog.RetiredOwner)
 	s.owners = newOwners(o.Nodes)
+	s.segments = newSegmentCache(o.Catalog.MemoryLimit)
 	s.running.Store(new(map[string]*running))
 	return s
 }
@@ -153,7 +155,7 @@ func (s *Streams) specOf(st *catalog.Stream, number int, counted *cuts) logset.S
 			if err != nil {
 				return err
 			}
-			p.cuts, p.revived = counted, s.logs.RevivedAt(p.id)
+			p.cuts, p.revived, p.segments = counted, s.logs.RevivedAt(p.id), s.segments
 			if st.Definition.StoreFull == logspec.Drop {
 				defer p.giveWay(s.Catalog.Broker)()
 			}

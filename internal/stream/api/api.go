@@ -7,12 +7,14 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/stream"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/internal/stream/logspec"
@@ -33,6 +35,8 @@ type Feature struct {
 type routes struct {
 	Feature
 	status *fanout.Request[statusQuery, []stream.Status]
+
+	bucketRequests turns.Slots
 }
 
 // Owner says whose streams a request is about.
@@ -76,6 +80,7 @@ type newStream struct {
 // Routes adds the operations on streams.
 func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 	s := &routes{Feature: f}
+	s.bucketRequests.SetLimits(maxBucketRequests, 0)
 	s.status = fanout.Add(m, "stream-status", s.statusHere)
 	f.Tenants.OnDelete(f.Catalog.RemoveTenant)
 	describe := func(method, path, name, summary string) huma.Operation {
@@ -97,6 +102,20 @@ func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 	admin.Add(a, accounts.ReadPayloads, withLines(describe(http.MethodGet, one+"/state",
 		"rewind-stream", "Read the last message of each topic at a time. A later page has older "+
 			"messages, so keep the first of each topic")), s.state)
+	admin.Add(a, accounts.ReadPayloads, describe(http.MethodGet, "/buckets", "read-buckets",
+		"Get count, min, max and avg of the numbers in stored messages, over time"), s.buckets)
+}
+
+// acquire waits until a deadline for one of some slots, which the caller must then release.
+func acquire(ctx context.Context, slots *turns.Slots, tenant string, deadline time.Time) error {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	if slots.Acquire(ctx, tenant) != nil {
+		return admin.NewProblem(http.StatusTooManyRequests, "too_many_requests",
+			"the broker is busy with other queries of streams: try again").
+			WithHeader("Retry-After", "1")
+	}
+	return nil
 }
 
 func (s *routes) set(ctx context.Context, in *newStream) (*struct{}, error) {

@@ -1,0 +1,100 @@
+package stream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/uniomq/unio/internal/stream/bucket"
+	"github.com/uniomq/unio/internal/stream/catalog"
+)
+
+const (
+	// maxSeries is how many series the answer to a BucketQuery may have.
+	maxSeries = 32
+	// maxBucketTopics is how many topics of a history's partition its filter may match.
+	maxBucketTopics = 1000
+)
+
+// ErrTooManySeries means that a BucketQuery is beyond maxSeries or maxBucketTopics.
+var ErrTooManySeries = fmt.Errorf("expected at most %d series, and a filter that matches at most "+
+	"%d topics of a history: choose a narrower filter or fewer fields", maxSeries, maxBucketTopics)
+
+var errEarlierRelease = errors.New("the node that has it must be upgraded to compute buckets")
+
+// A BucketQuery asks for the numbers in some fields of the messages of a filter.
+type BucketQuery struct {
+	Filter string      `json:"filter"`
+	Fields []string    `json:"fields"` // They are as for bucket.Payload.Number.
+	Grid   bucket.Grid `json:"grid"`
+}
+
+// Buckets are the answer to a BucketQuery.
+type Buckets struct {
+	Series []bucket.Series
+	// PartialBefore is 0 unless the time has run out. Series then has only the buckets from this
+	// time on. The owners remember what they have read, so the same query gets further next time.
+	PartialBefore int64
+	// CutBefore is as for Reader.CutBefore.
+	CutBefore int64
+}
+
+// bucketAnswer is what the owner of one partition answers to a BucketQuery.
+type bucketAnswer struct {
+	Series        []bucket.Series `json:"series,omitempty"`
+	PartialBefore int64           `json:"partial_before,omitempty"`
+	TooManySeries bool            `json:"too_many_series,omitempty"`
+}
+
+// Buckets asks the owners of a stream until they have read the whole range, or until a deadline has
+// passed. They are asked at least once. The errors are ErrTooManySeries and those of a Reader.
+func (s *Streams) Buckets(
+	ctx context.Context, st *catalog.Stream, q BucketQuery, deadline time.Time,
+) (*Buckets, error) {
+	selection := Selection{Filter: q.Filter, From: q.Grid.From}
+	r, err := s.Resume(st, selection, Cursor{st.Key(), make([]Position, len(st.Logs))})
+	if err != nil {
+		return nil, err
+	}
+	for {
+		answers, err := r.askAll(ctx, func(int) request {
+			return request{Seek: &Start{Latest: true}, Buckets: &q}
+		})
+		if err != nil {
+			return nil, err
+		}
+		found, err := joinBuckets(answers, q.Grid)
+		if err != nil {
+			return nil, err
+		}
+		if found.PartialBefore == 0 || !time.Now().Before(deadline) {
+			found.CutBefore, err = r.CutBefore(ctx)
+			return found, err
+		}
+	}
+}
+
+// joinBuckets returns the buckets that all partitions have finished.
+func joinBuckets(answers []answer, grid bucket.Grid) (*Buckets, error) {
+	found := new(Buckets)
+	for i := range answers {
+		switch a := answers[i].Buckets; {
+		case a == nil:
+			return nil, fmt.Errorf("%w: %w", ErrUnavailable, errEarlierRelease)
+		case a.TooManySeries:
+			return nil, ErrTooManySeries
+		default:
+			found.PartialBefore = max(found.PartialBefore, a.PartialBefore)
+		}
+	}
+	var table bucket.Table
+	for i := range answers {
+		table.Merge(answers[i].Buckets.Series, found.PartialBefore, grid.To)
+		if table.Len() > maxSeries {
+			return nil, ErrTooManySeries
+		}
+	}
+	found.Series = table.Series()
+	return found, nil
+}

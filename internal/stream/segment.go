@@ -1,0 +1,104 @@
+package stream
+
+import (
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/cores"
+	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/stream/bucket"
+)
+
+// The owner of a partition remembers buckets by segments of ordinals, and not by times. A message
+// that arrives late has a new ordinal, so a segment changes in only two ways: the newest one grows,
+// and trimming takes messages away. Both can be seen without a read, so nothing has to invalidate
+// the cache, and neither appending nor trimming knows of it.
+
+const (
+	// segmentOrdinals is the length of a segment.
+	segmentOrdinals = 8192
+	// The cache has one share of memory_limit, and at most maxSegmentBytes.
+	segmentShares, maxSegmentBytes = 32, 16 << 20
+	// segmentOverhead is about the memory of a segment without its series and its key's texts.
+	segmentOverhead = 256
+	// bucketTime is how long an owner works on one request for buckets.
+	bucketTime = time.Second
+)
+
+// A segment has the buckets of the messages between two ordinals. It never changes.
+type segment struct {
+	after, upTo uint64
+	// indexed is how many messages of the filter the index of a history had between them.
+	indexed int
+	series  []bucket.Series
+}
+
+// segmentKey has all that the buckets of a segment depend on, except for its messages.
+type segmentKey struct {
+	log    string
+	epoch  uint64
+	clock  broker.Dates // Its Now is 0, so it changes only when the system clock is set.
+	filter string
+	fields string
+	step   int64
+	number uint64
+}
+
+// segmentCache has the segments of all partitions of a node. Any goroutine may use it.
+type segmentCache struct {
+	memoryLimit func() int64
+	// readers has a slot for each goroutine that reads a segment. Tenants take turns.
+	readers turns.Slots
+	// workTime is bucketTime, except in tests.
+	workTime time.Duration
+
+	mu sync.Mutex
+	// When recent has half of the room, it replaces older. A segment in use moves to recent.
+	recent, older map[segmentKey]*segment
+	recentBytes   int
+}
+
+func newSegmentCache(memoryLimit func() int64) *segmentCache {
+	c := &segmentCache{
+		memoryLimit: memoryLimit, workTime: bucketTime, recent: make(map[segmentKey]*segment),
+	}
+	c.readers.SetLimits(max(cores.Count()/2, 1), 0)
+	return c
+}
+
+// get returns nil if the cache lacks the segment.
+func (c *segmentCache) get(key segmentKey) *segment {
+	c.mu.Lock()
+	recent, older := c.recent[key], c.older[key]
+	c.mu.Unlock()
+	if recent != nil || older == nil {
+		return recent
+	}
+	c.put(key, older)
+	return older
+}
+
+func (c *segmentCache) put(key segmentKey, s *segment) {
+	room := fair.Share(c.memoryLimit(), segmentShares, maxSegmentBytes) / 2
+	size := s.size(key)
+	if size > room {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if replaced := c.recent[key]; replaced != nil {
+		c.recentBytes -= replaced.size(key)
+	}
+	if c.recentBytes+size > room {
+		c.older, c.recent, c.recentBytes = c.recent, make(map[segmentKey]*segment), 0
+	}
+	delete(c.older, key)
+	c.recent[key] = s
+	c.recentBytes += size
+}
+
+func (s *segment) size(key segmentKey) int {
+	return segmentOverhead + len(key.filter) + len(key.fields) + bucket.Size(s.series)
+}
