@@ -76,7 +76,7 @@ type batch struct {
 
 	traffic
 	stripe uint32 // of the counters that the traffic is added to
-	turn   uint8  // number of uses of this batch, see timed
+	turn   uint32 // number of uses of this batch in this second, see timedBatches
 	timed  bool   // the latencies of this use are measured
 }
 
@@ -93,9 +93,10 @@ func (b *Broker) newBatch() *batch {
 	bt.b, bt.o, bt.search.Steps = b, b.options.Load(), searchSteps
 	bt.author = author{}
 	bt.now, bt.date = b.calendar.Now()
-	bt.second = clock.Steady(bt.now).Unix()
-	// Only a sample of the batches measures latencies.
-	bt.timed = bt.turn%timedBatches == 0
+	if second := clock.Steady(bt.now).Unix(); second != bt.second {
+		bt.second, bt.turn = second, 0
+	}
+	bt.timed = bt.turn < timedBatches || bt.turn%timedBatches == 0
 	bt.turn++
 	return bt
 }

@@ -6,7 +6,8 @@ import (
 )
 
 // Latency is a duration that the broker measures. Two clock reads for each message would be too
-// expensive, so it measures one of 32 reads from sockets. Authentications are all measured.
+// expensive, so a busy broker measures one of 32 reads from sockets. A broker with up to 32 reads
+// in a second measures them all. Authentications are always measured.
 type Latency uint8
 
 // The latencies.
@@ -22,7 +23,8 @@ const (
 // Latencies is the number of latencies. Each is less than it.
 const Latencies = int(latencies)
 
-// timedBatches is a number of batches; the latencies of the first one are measured.
+// timedBatches decides which uses of a pooled batch measure latencies: so many at the beginning of
+// each second, and then one in so many.
 const timedBatches = 32
 
 // LatencyBounds are the upper bounds of the buckets of a Histogram. The last bucket has none.

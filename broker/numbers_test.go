@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
@@ -74,6 +75,29 @@ func testStats(t *testing.T) {
 			t.Errorf("%s: %d; want %d", n.name, n.got, n.want)
 		}
 	}
+}
+
+func TestAQuietBrokerMeasuresTheLatencyOfEachMessage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, l := serve(t, broker.Options{})
+		sensor, _ := connect(t, l, clean("sensor"))
+		hub, _ := connect(t, l, clean("hub"))
+		hub.subscribe("a")
+		const messages = 40
+		for range messages {
+			<-time.After(time.Second)
+			put(t, sensor, "a", "21.5")
+			hub.message()
+		}
+		synctest.Wait()
+		measured := b.Stats().Latencies
+		deliveries, acks := sum(measured[broker.DeliveryLatency]), sum(measured[broker.AckLatency])
+		if deliveries != messages || acks != messages {
+			t.Errorf("%d deliveries and %d acknowledgements are measured; want %d of each",
+				deliveries, acks, messages)
+		}
+	})
 }
 
 // as returns a CONNECT with a user name and a password.

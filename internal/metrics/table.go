@@ -409,12 +409,12 @@ func latencyMetrics() []Metric {
 	all := make([]Metric, broker.Latencies)
 	for i, m := range [broker.Latencies]struct{ name, help string }{
 		broker.DeliveryLatency: {"delivery", "Latency from a PUBLISH to the write to its " +
-			"subscribers, for messages that need not be stored. Sampled on one in 32 " +
-			"socket reads."},
-		broker.AckLatency: {"ack", "Latency from a PUBLISH to its acknowledgement. Sampled on " +
-			"one in 32 socket reads."},
-		broker.CommitLatency: {"store_commit", "Latency of commits to the store. One in 32 is " +
-			"sampled."},
+			"subscribers, for messages that need not be stored. Under load, sampled on one " +
+			"in 32 socket reads."},
+		broker.AckLatency: {"ack", "Latency from a PUBLISH to its acknowledgement. Under load, " +
+			"sampled on one in 32 socket reads."},
+		broker.CommitLatency: {"store_commit", "Latency of commits to the store. Under load, " +
+			"one in 32 is sampled."},
 		broker.AuthenticationLatency: {"authentication", "Authentication latency."},
 	} {
 		all[i] = Metric{
