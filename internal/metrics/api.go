@@ -49,10 +49,17 @@ type Chart struct {
 	From   time.Time        `json:"from" doc:"of the first sample"`
 	Step   float64          `json:"step" doc:"seconds between two samples"`
 	Series map[string]Curve `json:"series" doc:"by name; null is a gap"`
+	Starts []Start `json:"starts,omitempty" doc:"the starts of the broker within the range, the oldest first"`
 	// Nodes has the newest numbers of each machine of a cluster. Only the stream of events has
 	// them.
 	Nodes   map[string]map[string]float64 `json:"nodes,omitempty" doc:"the latest metrics of each cluster node, in the event stream"`
 	Missing []string                      `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
+}
+
+// Start is a start of the broker, or of one node of a cluster.
+type Start struct {
+	Time time.Time `json:"time"`
+	Node string    `json:"node,omitempty" doc:"the cluster node that has started"`
 }
 
 // Curve has the numbers of one series in a Chart.
@@ -99,6 +106,9 @@ func (s *Part) chart(names []string, from, to time.Time, points int) Chart {
 	}
 	for name, numbers := range found.Series {
 		out.Series[name] = Curve{numbers}
+	}
+	for _, at := range found.Starts {
+		out.Starts = append(out.Starts, Start{Time: at})
 	}
 	return out
 }

@@ -126,10 +126,11 @@ type packedChart struct {
 	From   time.Time
 	Step   time.Duration
 	Series map[string][]byte
+	Starts []time.Time `json:",omitempty"` // A node with release 0.4.0 or earlier has none.
 }
 
 func pack(c history.Chart) *packedChart {
-	p := &packedChart{c.From, c.Step, make(map[string][]byte, len(c.Series))}
+	p := &packedChart{c.From, c.Step, make(map[string][]byte, len(c.Series)), c.Starts}
 	for name, numbers := range c.Series {
 		data := make([]byte, 0, 4*len(numbers))
 		for _, n := range numbers {
@@ -166,7 +167,7 @@ func (c *nodes) history(
 	first := found.All[0].Value
 	out := Chart{
 		From: first.From, Step: first.Step.Seconds(), Series: make(map[string]Curve),
-		Missing: found.Missing,
+		Starts: startsOf(found.All), Missing: found.Missing,
 	}
 	tracks := Tracks(c.features...)
 	for name := range first.Series {
@@ -183,6 +184,17 @@ func (c *nodes) history(
 		out.Series[name] = Curve{sum}
 	}
 	return out, found, nil
+}
+
+// startsOf returns the starts of all nodes, the oldest first.
+func startsOf(answers []fanout.Answer[*packedChart]) (all []Start) {
+	for _, a := range answers {
+		for _, at := range a.Value.Starts {
+			all = append(all, Start{Time: at, Node: a.Node})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Start) int { return a.Time.Compare(b.Time) })
+	return all
 }
 
 // join makes one number of those of two machines. A gap counts as nothing.

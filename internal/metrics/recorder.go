@@ -53,6 +53,8 @@ func (r *recorder) open(folder string) {
 // run records until stop is closed.
 func (r *recorder) run(stop <-chan struct{}) {
 	now := time.Now()
+	r.history.AddStart(now)
+	r.save() // A run that crashes within its first minute has started, too.
 	first := r.reader.read(r.sample(), now)
 	for range levels {
 		r.before = append(r.before, first)

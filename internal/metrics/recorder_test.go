@@ -104,6 +104,9 @@ func TestTheHistoryHasARowForEachStep(t *testing.T) {
 			if n := len(all.Series["cpu"]) - countGaps(all.Series["cpu"]); n != want {
 				t.Errorf("run %d: %d rows of %v, want %d", run, n, all.Step, want)
 			}
+			if len(all.Starts) != run+1 || now.Sub(all.Starts[run]) != 5*time.Minute {
+				t.Errorf("run %d, at %v: the starts are %v", run, now, all.Starts)
+			}
 		}
 	})
 }

@@ -20,12 +20,17 @@ import (
 // which they were saved. Each has a checksum, because after a power cut the end may be anything.
 // New rows are appended, so that a memory card is not written more than necessary. When half of the
 // file is old, it is written anew.
+//
+// A row with the step 0 is a start: its index is the time in seconds, and its numbers are gaps.
+// Releases up to 0.4.0 skip it, as they do each row whose step is that of no level.
 
 const (
 	version format.Version = 1
 
 	magic   = "unio history 1"
 	rowHead = 4 + 4 + 8 // the checksum, the step in seconds, and the index
+
+	startStep = 0
 )
 
 // file is where the rows of stored levels are. Only Open and Save use it.
@@ -68,6 +73,7 @@ func (h *History) Open(path string) error {
 	for i := range h.levels {
 		h.levels[i].saved = h.levels[i].last
 	}
+	h.starts.unsaved = 0
 	return nil
 }
 
@@ -91,9 +97,13 @@ func (h *History) readRows(r io.Reader, names []string) (whole bool, rows int) {
 			}
 		}
 		step := binary.LittleEndian.Uint32(buf[4:])
+		index := int64(binary.LittleEndian.Uint64(buf[8:]))
+		if step == startStep {
+			h.starts.add(index)
+		}
 		for i := range h.levels {
 			if l := &h.levels[i]; l.Stored && uint32(l.step) == step {
-				l.put(int64(binary.LittleEndian.Uint64(buf[8:])), numbers)
+				l.put(index, numbers)
 			}
 		}
 	}
@@ -141,7 +151,7 @@ func (h *History) replace() error {
 	return nil
 }
 
-// encode appends the rows of the stored levels to data: all, or only the new ones.
+// encode appends the rows of the stored levels and the starts to data: all, or only the new ones.
 func (h *History) encode(data []byte, all bool) (_ []byte, rows int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -156,21 +166,26 @@ func (h *History) encode(data []byte, all bool) (_ []byte, rows int) {
 		}
 		for index := from; index <= l.last; index++ {
 			if row := l.row(index); row != nil && slices.ContainsFunc(row, isNumber) {
-				data = l.encode(data, index, row)
+				data = appendRow(data, l.step, index, row)
 				rows++
 			}
 		}
 		l.saved = l.last
+	}
+	gaps := slices.Repeat([]float32{gap}, len(h.names))
+	for _, second := range h.starts.takeForFile(all) {
+		data = appendRow(data, startStep, second, gaps)
+		rows++
 	}
 	return data, rows
 }
 
 func isNumber(f float32) bool { return !math.IsNaN(float64(f)) }
 
-func (l *level) encode(data []byte, index int64, row []float32) []byte {
+func appendRow(data []byte, step, index int64, row []float32) []byte {
 	start := len(data)
 	data = binary.LittleEndian.AppendUint32(data, 0)
-	data = binary.LittleEndian.AppendUint32(data, uint32(l.step))
+	data = binary.LittleEndian.AppendUint32(data, uint32(step))
 	data = binary.LittleEndian.AppendUint64(data, uint64(index))
 	for _, f := range row {
 		data = binary.LittleEndian.AppendUint32(data, math.Float32bits(f))

@@ -26,8 +26,9 @@ type Level struct {
 type History struct {
 	names []string // of the series
 
-	mu     sync.Mutex // guards levels
+	mu     sync.Mutex // guards levels and starts
 	levels []level
+	starts starts
 
 	file file
 }
@@ -72,6 +73,7 @@ type Chart struct {
 	From   time.Time          // of the first number
 	Step   time.Duration      // between two numbers
 	Series map[string]Numbers // by name
+	Starts []time.Time        // in the range that was asked for, see History.AddStart
 }
 
 // maxPoints is the highest number of points of a Chart.
@@ -101,7 +103,7 @@ func (h *History) Range(names []string, from, to time.Time, points int) Chart {
 	}
 	c := Chart{
 		From: time.Unix(first, 0).UTC(), Step: time.Duration(step) * time.Second,
-		Series: make(map[string]Numbers),
+		Series: make(map[string]Numbers), Starts: h.starts.between(begin, end),
 	}
 	for _, name := range names {
 		series := slices.Index(h.names, name)
