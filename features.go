@@ -30,6 +30,7 @@ import (
 	"github.com/uniomq/unio/internal/metrics/topiccount"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/pins"
 	"github.com/uniomq/unio/internal/presence"
 	"github.com/uniomq/unio/internal/retired"
 	retiredapi "github.com/uniomq/unio/internal/retired/api"
@@ -102,6 +103,7 @@ var features = []func(*services) feature{
 	bridgeGateFeature,
 	alertsFeature,
 	exposureFeature,
+	pinsFeature,
 	aclRefreshFeature,
 	presenceFeature,
 	topicCountFeature,
@@ -330,6 +332,13 @@ func exposureFeature(v *services) feature {
 		Broker: v.broker, Shared: v.shared, Upgraded: v.logHost().UpgradedFully,
 	})
 	return feature{Part: f, routes: f.Routes, problems: f.Problems, documents: f.Documents}
+}
+
+func pinsFeature(v *services) feature {
+	f := pins.New(pins.Options{
+		Broker: v.broker, Shared: v.shared, Upgraded: v.logHost().UpgradedFully,
+	})
+	return feature{Part: f, routes: f.Routes, documents: f.Documents}
 }
 
 func aclRefreshFeature(v *services) feature {

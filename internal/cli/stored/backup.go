@@ -29,6 +29,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/internal/pins"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/internal/things/shadow"
 	"github.com/uniomq/unio/store"
@@ -247,7 +248,7 @@ func storeDocuments(folder string, shared map[string][]byte) error {
 		guard.Document: format.BanTable, flow.Document: format.FlowTable,
 		bridge.Document: format.ConsoleTable, access.Document: format.ConsoleTable,
 		catalog.Document: format.ConsoleTable, learn.Document: format.ConsoleTable,
-		exposure.Document: format.ConsoleTable,
+		exposure.Document: format.ConsoleTable, pins.Document: format.ConsoleTable,
 	}
 	texts := make(map[string][]byte)
 	for name := range tables {
