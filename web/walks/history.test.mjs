@@ -122,12 +122,14 @@ test('one button turns on a history, whose messages are charted after a restart'
     await listed(),
     Array.from({ length: 150 }, (_, i) => reading(150 - i)),
   )
-  const chart = page.getByRole('figure', { name: 'Values of n' })
+  await page.getByRole('figure', { name: 'Values of temp', exact: true }).waitFor() // n only counts.
+  await guidePicture('topic')
+  await button('n').click()
+  await button('temp').click()
+  const chart = page.getByRole('figure', { name: 'Values of n', exact: true })
   assert.match(await chart.innerText(), /n 150/)
   await chart.locator('.u-over').hover({ position: { x: 1, y: 20 } })
   await until('an early value in the chart', async () => Number(/n (\d+)/.exec(await chart.innerText())[1]) < 50)
-  await button('temp').click()
-  await guidePicture('topic')
   await page.getByText('Changes since the previous message').click()
   assert.match(await page.locator('.diff del').first().innerText(), /"n": 149/)
   await inspect('topic')

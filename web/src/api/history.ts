@@ -4,18 +4,19 @@ import { useStatsTopic } from '../app/session'
 import { api, body, type Schemas } from './client'
 import { useLive } from './live'
 
-// Curves are series of numbers over time, for charts.
-export type Curves = { times: number[]; series: Record<string, (number | null)[]> }
+// Curves are series of numbers over time, for charts. Times and the step between them are in seconds.
+export type Curves = { times: number[]; step: number; series: Record<string, (number | null)[]> }
 
-const none: Curves = { times: [], series: {} }
+const none: Curves = { times: [], step: 1, series: {} }
 
 function curvesOf(c: Schemas['Chart']): Curves {
   const count = Math.max(0, ...Object.values(c.series).map((s) => s.length))
   const from = Date.parse(c.from) / 1000
-  return { times: Array.from({ length: count }, (_, i) => from + i * c.step), series: c.series }
+  return { times: Array.from({ length: count }, (_, i) => from + i * c.step), step: c.step, series: c.series }
 }
 
-// joined adds newer numbers at the end, and keeps as long a time as it is asked to.
+// joined adds newer numbers at the end, and keeps as long a time as it is asked to. It also fills in
+// the numbers that the broker had not recorded yet when it was asked.
 export function joined(old: Curves, add: Curves, seconds: number): Curves {
   const last = old.times.at(-1) ?? 0
   const from = add.times.findIndex((t) => t > last + 0.5)
@@ -24,51 +25,75 @@ export function joined(old: Curves, add: Curves, seconds: number): Curves {
   }
   const times = [...old.times, ...add.times.slice(from)]
   const drop = times.findIndex((t) => t > (times.at(-1) ?? 0) - seconds)
+  const firstShared = old.times.length - from
   const series: Curves['series'] = {}
   for (const [name, values] of Object.entries(old.series)) {
     const more = add.series[name] ?? add.times.map(() => null)
-    series[name] = [...values, ...more.slice(from)].slice(drop)
+    const filled = values.map((value, i) => value ?? more[i - firstShared] ?? null)
+    series[name] = [...filled, ...more.slice(from)].slice(drop)
   }
-  return { times: times.slice(drop), series }
+  return { times: times.slice(drop), step: old.step, series }
 }
 
 export const recent = 15 * 60 // seconds, for which the broker has a number of each second
-const gap = 5 // seconds without numbers, after which all are asked for again
+const day = 86_400 // seconds, for which it has a number of each ten seconds
+const steps = [1, 10, 30, 60, 120, 300, 600, 900, 1800, 3600, 10_800, 43_200]
+const maxPoints = 900
 
-// useHistory returns the numbers of a time that ends now. A short one goes on by itself.
-export function useHistory(names: readonly string[], seconds: number): Curves {
-  const moves = seconds <= recent
+// stepFor returns the length of the buckets for so many seconds that begin so long ago. It is never
+// shorter than the resolution that the broker has of that time.
+export function stepFor(seconds: number, age: number): number {
+  const resolution = age <= recent ? 1 : age <= day ? 10 : 300
+  return steps.find((step) => step >= resolution && step * maxPoints >= seconds) ?? day
+}
+
+// leadInOf returns how many seconds before a range are read too, so that its first averages are whole.
+export const leadInOf = (seconds: number): number => Math.min(seconds / 3, 600)
+
+let brokerAhead = 0 // seconds by which the broker's newest number is ahead of the browser's clock
+
+async function readHistory(names: readonly string[], seconds: number, end: number | undefined): Promise<Curves> {
+  const now = Date.now() / 1000 + brokerAhead
+  const step = stepFor(seconds, end === undefined ? seconds : seconds + now - end)
+  const points = Math.ceil((seconds + leadInOf(seconds)) / step)
+  // A long bucket is shown before it is complete.
+  const to = step * (step > 10 ? Math.ceil((end ?? now) / step) : Math.floor((end ?? now) / step))
+  const query = { series: [...names], from: isoTime(to - points * step), to: isoTime(to), points }
+  const curves = curvesOf(await body(api.GET('/api/v1/history', { params: { query } })))
+  return { ...curves, times: curves.times.map((time) => Math.min(time, end ?? now)) }
+}
+
+export const isoTime = (seconds: number): string => new Date(seconds * 1000).toISOString()
+
+// useHistory returns the numbers of so many seconds and their lead-in, up to an end or until now.
+// A short time until now goes on by itself.
+export function useHistory(names: readonly string[], seconds: number, end?: number): Curves & { error: Error | null } {
+  const moves = seconds <= recent && end === undefined
   const client = useQueryClient()
-  const key = ['history', names, seconds]
+  const key = ['history', names, seconds, end]
   const past = useQuery({
     queryKey: key,
-    queryFn: async () => {
-      const to = new Date()
-      const from = new Date(to.getTime() - seconds * 1000)
-      const chart = await body(
-        api.GET('/api/v1/history', {
-          params: {
-            query: { series: [...names], from: from.toISOString(), to: to.toISOString(), points: 900 },
-          },
-        }),
-      )
-      return curvesOf(chart)
-    },
+    queryFn: () => readHistory(names, seconds, end),
     placeholderData: keepPreviousData,
-    staleTime: moves ? Infinity : 60_000,
+    staleTime: moves ? Infinity : 0,
     refetchOnMount: 'always',
-    refetchInterval: moves ? false : 60_000,
+    refetchInterval: moves ? false : 20_000,
   })
   useLive(moves ? 'stats' : '', 'stats', (chart) => {
     const add = curvesOf(chart)
     const last = past.data?.times.at(-1) ?? 0
-    if (past.data && (add.times[0] ?? 0) > last + gap) {
-      void past.refetch()
+    const first = add.times[0] ?? last
+    brokerAhead = (add.times.at(-1) ?? Date.now() / 1000) - Date.now() / 1000
+    // Only the broker knows whether it was down in the seconds that the stream has left out.
+    const leavesHole = first > last + 1.5
+    const endsInFuture = last > first + 5
+    if (leavesHole || endsInFuture) {
+      void past.refetch({ cancelRefetch: false })
     } else {
-      client.setQueryData<Curves>(key, (old) => old && joined(old, add, seconds))
+      client.setQueryData<Curves>(key, (old) => old && joined(old, add, seconds + leadInOf(seconds)))
     }
   })
-  return past.data ?? none
+  return { ...(past.data ?? none), error: past.error }
 }
 
 export type Now = Record<string, number | undefined>

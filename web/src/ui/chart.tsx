@@ -1,111 +1,41 @@
-import { useEffect, useRef, useState } from 'react'
+import { useEffect, useRef, useState, type ReactNode } from 'react'
 import uPlot from 'uplot'
 import 'uplot/dist/uPlot.min.css'
 import { useDark } from '../app/theme'
 import { recentTime } from '../format/time'
+import { dataOf, defaultHeight, optionsOf, type Drawing, type Mark, type Value } from './chartoptions'
+import { zoomByDragging } from './chartzoom'
 import './chart.css'
 
-export type Line = {
-  name: string
-  colour: 'accent' | 'out' | 'ok' | 'warn' | 'bad' | 'faint'
-  values: readonly (number | null)[] // null is a gap
-}
-
-type Props = {
-  times: readonly number[] // seconds since 1970
-  lines: readonly Line[]
-  format: (n: number) => string
-  height?: number
+export type ChartProps = Drawing & {
   label: string
-  free?: boolean // the scale need not begin at zero, as for temperatures
+  note?: ReactNode // how the numbers were computed, or why there are none
   dated?: boolean // the newest value may be old, so the heading has its time
+  onZoom?: (from: number, to: number) => void
 }
 
-const colourOf = (name: string) => getComputedStyle(document.documentElement).getPropertyValue(name).trim()
+// Pointed is what is below the pointer.
+type Pointed = { index: number; marks: readonly Mark[] }
 
-// resolved returns a colour that a canvas understands: it knows no light-dark().
-function resolved(name: string): string {
-  const probe = document.createElement('i')
-  probe.style.color = `var(--${name})`
-  document.body.append(probe)
-  const colour = getComputedStyle(probe).color
-  probe.remove()
-  return colour
-}
+const markReach = 10 // pixels
+const marksInTip = 3
 
-// labelOf returns the time below a chart whose labels are so many seconds apart.
-function labelOf(time: number, apart: number): string {
-  const at = new Date(time * 1000)
-  if (apart >= 86_400) {
-    return at.toLocaleDateString('en-GB', { day: 'numeric', month: 'short' })
+function pointedAt(u: uPlot, marks: readonly Mark[] = []): Pointed | undefined {
+  const { idx, left = -1 } = u.cursor
+  if (typeof idx !== 'number' || left < 0) {
+    return undefined
   }
-  return at.toLocaleTimeString('en-GB', apart < 60 ? {} : { hour: '2-digit', minute: '2-digit' })
+  const isOwnPointer = u.over.matches(':hover') // The other charts of the page follow it.
+  const near = marks.filter((m) => isOwnPointer && Math.abs(u.valToPos(m.time, 'x') - left) <= markReach)
+  return { index: idx, marks: near }
 }
 
-function options(p: Props, width: number, onHover: (index: number | undefined) => void): uPlot.Options {
-  const text = resolved('faint')
-  const grid = { stroke: resolved('line'), width: 1 }
-  const font = `11px ${colourOf('--sans')}`
-  return {
-    width,
-    height: p.height ?? 150,
-    legend: { show: false },
-    cursor: { sync: { key: 'time' }, y: false, points: { size: 6 }, drag: { x: false, y: false } },
-    scales: {
-      y: {
-        range: (_, min, max) => {
-          if (!p.free && p.format(Math.max(max / 4, 1e-9)).startsWith('<')) {
-            return [0, 0.2] // smaller rates have no label of their own
-          }
-          const room = 0.1 * Math.max(max - (p.free ? min : 0), 1e-9)
-          return [p.free ? min - room : 0, max + room]
-        },
-      },
-    },
-    axes: [
-      {
-        stroke: text,
-        font,
-        grid: { show: false },
-        ticks: { show: false },
-        size: 28,
-        gap: 6,
-        space: 80,
-        incrs: [1, 5, 10, 30, 60, 300, 900, 3600, 10_800, 21_600, 86_400, 5 * 86_400],
-        values: (_, splits, _axis, _space, apart) => splits.map((s) => labelOf(s, apart)),
-      },
-      {
-        stroke: text,
-        font,
-        grid,
-        ticks: { show: false },
-        size: 52,
-        gap: 6,
-        space: 44,
-        values: (_, splits) => splits.map(p.format).map((label, i, all) => (label === all[i - 1] ? '' : label)),
-      },
-    ],
-    series: [
-      {},
-      ...p.lines.map((l) => ({
-        stroke: resolved(l.colour),
-        width: 1.5,
-        points: { show: false },
-        spanGaps: false,
-      })),
-    ],
-    hooks: { setCursor: [(u) => onHover(u.cursor.idx ?? undefined)] },
-  }
-}
-
-// Chart draws lines over time, from zero. Gaps stay gaps. The heading has the numbers of the moment
-// below the pointer, or the newest ones.
-export function Chart(p: Props) {
-  const place = useRef<HTMLDivElement>(null)
+// usePlot draws into an element, and returns what is below the pointer.
+function usePlot(place: React.RefObject<HTMLDivElement | null>, p: ChartProps): Pointed | undefined {
   const plot = useRef<uPlot | undefined>(undefined)
-  const [hovered, setHovered] = useState<number | undefined>()
+  const [pointed, setPointed] = useState<Pointed>()
   const dark = useDark()
-  const shape = p.lines.map((l) => l.name + l.colour).join()
+  const shape = JSON.stringify(p.lines.map((l) => [l.colour, l.dashed, l.right, Boolean(l.band)]))
   const newest = useRef(p)
   useEffect(() => {
     newest.current = p
@@ -115,50 +45,81 @@ export function Chart(p: Props) {
     if (!box) {
       return
     }
-    const now = newest.current
-    const u = new uPlot(options(now, box.clientWidth, setHovered), dataOf(now), box)
+    const options = optionsOf(
+      () => newest.current,
+      box.clientWidth,
+      (u) => setPointed(pointedAt(u, newest.current.marks)),
+    )
+    const u = new uPlot(options, dataOf(newest.current), box)
     plot.current = u
-    const resize = new ResizeObserver(() => u.setSize({ width: box.clientWidth, height: now.height ?? 150 }))
+    if (newest.current.onZoom) {
+      zoomByDragging(u, (from, to) => newest.current.onZoom?.(from, to))
+    }
+    const resize = new ResizeObserver(() => u.setSize({ width: box.clientWidth, height: options.height }))
     resize.observe(box)
     return () => {
       resize.disconnect()
       u.destroy()
       plot.current = undefined
     }
-  }, [shape, dark])
-  useEffect(() => plot.current?.setData(dataOf(newest.current)), [p.times, p.lines])
+  }, [place, shape, dark])
+  useEffect(() => plot.current?.setData(dataOf(newest.current)), [p.times, p.lines, p.marks])
+  return pointed
+}
 
-  const [times, ...values] = dataOf(p)
-  const at = hovered ?? times.length - 1
-  const time = times[at]
+// The newest points of a live chart may still be empty. So many are skipped.
+const unfinished = 2
+
+// valueOf returns the number of a line at an index, or its newest number.
+function valueOf(values: readonly Value[], index: number | undefined, dated = false): Value {
+  if (index !== undefined) {
+    return values.findLast((v, i) => i <= index && v !== undefined)
+  }
+  return values.slice(dated ? 0 : -1 - unfinished).findLast((v) => typeof v === 'number')
+}
+
+const momentOf = (seconds: number) => recentTime(new Date(seconds * 1000).toISOString())
+
+// Chart draws lines over time. Gaps stay gaps. The heading has the numbers of the moment below the
+// pointer, or the newest ones.
+export function Chart(p: ChartProps) {
+  const place = useRef<HTMLDivElement>(null)
+  const pointed = usePlot(place, p)
+  const time = p.times[pointed?.index ?? p.times.length - 1]
+  const marks = pointed?.marks ?? []
   return (
-    <figure className="chart" aria-label={p.label}>
+    <figure className={p.lines.length > 3 ? 'chart crowded' : 'chart'} aria-label={p.label}>
       <figcaption>
         {p.lines.map((l, i) => {
-          const value = values[i]?.[at]
+          const value = valueOf(l.values, pointed?.index, p.dated)
           return (
-            <span key={l.name}>
-              <i className={`key ${l.colour}`} />
-              {l.name} <b>{value === null || value === undefined ? '–' : p.format(value)}</b>
+            <span key={i} className="break">
+              <i className={`key ${l.colour} ${l.dashed ? 'dashed' : ''}`} />
+              {l.name} <b>{typeof value === 'number' ? p.format(value) : '–'}</b>
+              {l.right && <span className="faint"> right axis</span>}
             </span>
           )
         })}
-        <span className="when">
-          {time === undefined || (hovered === undefined && !p.dated)
-            ? 'now'
-            : recentTime(new Date(time * 1000).toISOString())}
-        </span>
+        {time !== undefined && <span className="when">{pointed || p.dated ? momentOf(time) : 'now'}</span>}
       </figcaption>
-      <div ref={place} className="plot" aria-hidden />
+      <div className="plot-frame" aria-hidden>
+        <div
+          ref={place}
+          className={p.onZoom ? 'plot zoomable' : 'plot'}
+          style={{ height: p.height ?? defaultHeight }}
+        />
+        {marks.length > 0 && (
+          <div className="mark-tip break">
+            {marks.slice(0, marksInTip).map((m, i) => (
+              <p key={i}>
+                <span className="muted">{momentOf(m.time)}</span> {m.text}
+              </p>
+            ))}
+            {marks.length > marksInTip && <p className="muted">and {marks.length - marksInTip} more</p>}
+          </div>
+        )}
+      </div>
+      {p.note && <p className="chart-note">{p.note}</p>}
     </figure>
   )
-}
-
-const shortest = 60 // points
-
-// dataOf leaves out the time before the first number, such as that before the start of the broker.
-function dataOf(p: Props): uPlot.AlignedData {
-  const first = p.times.findIndex((_, i) => p.lines.some((l) => typeof l.values[i] === 'number'))
-  const from = Math.max(0, Math.min(first, p.times.length - shortest))
-  return [p.times.slice(from), ...p.lines.map((l) => l.values.slice(from))]
 }

@@ -1,77 +1,57 @@
 import { Link } from '@tanstack/react-router'
-import { useState } from 'react'
-import { useHistory, useNow, recent } from '../../api/history'
+import { useNow } from '../../api/history'
+import { MarkList } from '../../charts/marklist'
+import { useMarks } from '../../charts/marks'
+import { useMetrics } from '../../charts/metrics'
+import { lastQuarterHour, useRange } from '../../charts/range'
+import { RangePicker, ZoomBar } from '../../charts/rangepicker'
+import { RateChart } from '../../charts/ratechart'
 import { Events } from '../../events/events'
-import { brief, rate, short } from '../../format/number'
-import { Chip } from '../../ui/chip'
-import { Chart } from '../../ui/chart'
 import { Page } from '../../ui/page'
 import { Panel } from '../../ui/panel'
+import { RequestError } from '../../ui/requesterror'
 import { EachMachine } from './eachmachine'
 import { FirstSteps } from './first'
 import { Losses } from './losses'
+import { Connections, drawn, Drops, Latency, messageRates } from './metriccharts'
 import './overview.css'
+import { Pinned } from './pinned'
 import { Tiles } from './tiles'
 import { Verdict } from './verdict'
 
-const times = [
-  ['15 min', recent],
-  ['6 h', 6 * 3600],
-  ['24 h', 86_400],
-  ['30 d', 30 * 86_400],
-] as const
-
-const drawn = ['messages_received', 'messages_sent', 'connections', 'delivery_p99']
+// useLatency returns the present latency, whichever range the charts have. Most single seconds of a
+// quiet broker have none.
+function useLatency(): number | undefined {
+  const live = useMetrics(drawn, lastQuarterHour)
+  const window = live.windowFor(Object.keys(messageRates))
+  return live.valuesOf('delivery_p99', window).findLast((value) => value !== null)
+}
 
 export function Overview() {
   const now = useNow()
-  const [seconds, setSeconds] = useState<number>(recent)
-  const { times: at, series } = useHistory(drawn, seconds)
+  const latency = useLatency()
+  const { range = lastQuarterHour, zoom } = useRange()
+  const metrics = useMetrics(drawn, range)
+  const { marks } = useMarks()
+  const shared = { metrics, marks, onZoom: zoom, dated: range.end !== undefined }
   return (
-    <Page
-      title="Overview"
-      note="broker status"
-      actions={times.map(([name, length]) => (
-        <Chip key={name} on={length === seconds} onClick={() => setSeconds(length)}>
-          {name}
-        </Chip>
-      ))}
-    >
+    <Page title="Overview" note="broker status" actions={<RangePicker />}>
+      <ZoomBar />
       <Verdict />
       <FirstSteps now={now} />
+      <Pinned range={range} />
+      {metrics.error && <RequestError error={metrics.error} />}
       <Panel>
-        <Chart
-          label="Messages per second"
-          times={at}
-          format={rate}
-          lines={[
-            { name: 'in, messages/s', colour: 'accent', values: series.messages_received ?? [] },
-            { name: 'out', colour: 'out', values: series.messages_sent ?? [] },
-          ]}
-        />
+        <RateChart {...shared} label="Message rate" rates={messageRates} height={160} />
+        <MarkList period={metrics.period} />
       </Panel>
-      <Tiles now={now} />
+      <Tiles now={{ ...now, delivery_p99: latency }} />
       <Losses />
+      <Drops {...shared} />
       <EachMachine />
       <div className="columns">
-        <Panel>
-          <Chart
-            label="Connected clients"
-            times={at}
-            format={short}
-            height={110}
-            lines={[{ name: 'connected', colour: 'accent', values: series.connections ?? [] }]}
-          />
-        </Panel>
-        <Panel>
-          <Chart
-            label="Delivery latency"
-            times={at}
-            format={brief}
-            height={110}
-            lines={[{ name: 'latency, p99', colour: 'out', values: series.delivery_p99 ?? [] }]}
-          />
-        </Panel>
+        <Connections {...shared} />
+        <Latency {...shared} />
       </div>
       <Panel
         title="Recent events"

@@ -1,44 +1,120 @@
-import { useState, useMemo } from 'react'
-import { numbersOf } from '../../format/payload'
+import { useMemo } from 'react'
+import { useMay, useMayEverywhere } from '../../app/session'
+import { useAddress } from '../../app/where'
+import { useBuckets, type Values } from '../../charts/buckets'
+import { bare, fieldsIn, fieldsText, maxFields, nameOf, rankedFields, type Reading } from '../../charts/fields'
+import { MarkList } from '../../charts/marklist'
+import { usePinning, usePins } from '../../charts/pins'
+import { periodOf, useRange, type Range } from '../../charts/range'
+import { RangePicker, ZoomBar } from '../../charts/rangepicker'
+import { seriesOf } from '../../charts/series'
+import { ValueChart } from '../../charts/valuechart'
+import { fromBase64, numbersOf, textOf } from '../../format/payload'
 import { Button } from '../../ui/button'
-import { Chart } from '../../ui/chart'
+import { Chip } from '../../ui/chip'
 import { Panel } from '../../ui/panel'
+import { RequestError } from '../../ui/requesterror'
+import { branchOf } from '../streams/filters'
+import { KeepHistory } from '../streams/keephistory'
+import { covering, useStreams } from '../streams/queries'
 import type { Came } from './messages'
-import { textIn } from './watched'
 
-// Numbers draws a number in the messages, if there is one.
-export function Numbers({ all }: { all: readonly Came[] }) {
-  const [chosen, setChosen] = useState<string>()
-  const points = useMemo(
-    () => all.toReversed().map((m) => ({ time: Date.parse(m.time) / 1000, numbers: numbersOf(textIn(m)) })),
-    [all],
-  )
-  const names = [...new Set(points.flatMap((p) => [...p.numbers.keys()]))]
-  const name = chosen !== undefined && names.includes(chosen) ? chosen : names[0]
-  if (name === undefined || points.length < 2) {
+const offeredFields = 20
+
+// parsed spares the page from parsing all of its messages again whenever one arrives.
+const parsed = new WeakMap<Came, Reading>()
+
+function readingOf(m: Came): Reading {
+  let reading = parsed.get(m)
+  if (!reading) {
+    const numbers = [...numbersOf(textOf(fromBase64(m.payload)))].map(([path, n]) => [path || bare, n] as const)
+    reading = { topic: m.topic, time: Date.parse(m.time) / 1000, numbers: new Map(numbers) }
+    parsed.set(m, reading)
+  }
+  return reading
+}
+
+// valuesOnPage returns the values of the messages that the page has.
+function valuesOnPage(readings: readonly Reading[], fields: readonly string[], range: Range | undefined): Values {
+  const period = range && periodOf(range, Math.max(Date.now() / 1000, readings.at(-1)?.time ?? 0))
+  const within = period ? readings.filter((r) => period[0] <= r.time && r.time <= period[1]) : readings
+  return { series: seriesOf(within, fields), period, step: 0 }
+}
+
+// Numbers draws the numbers in the messages of a topic or a filter, if there are any. The messages
+// come the newest first.
+export function Numbers({ filter, all }: { filter: string; all: readonly Came[] }) {
+  const readings = useMemo(() => all.map(readingOf).sort((a, b) => a.time - b.time), [all])
+  const ranked = useMemo(() => rankedFields(readings), [readings])
+  const [search] = useAddress()
+  const chosen = fieldsIn(search.fields).filter((field) => ranked.includes(field))
+  const fields = chosen.length > 0 ? chosen.slice(0, maxFields) : ranked.slice(0, 1)
+  if (fields.length === 0) {
     return null
   }
-  const used = points.filter((p) => p.numbers.has(name))
+  const offered = [...new Set([...ranked.slice(0, offeredFields), ...fields])].sort()
+  return <NumbersPanel filter={filter} readings={readings} fields={fields} offered={offered} />
+}
+
+type PanelProps = { filter: string; readings: readonly Reading[]; fields: string[]; offered: string[] }
+
+function NumbersPanel({ filter, readings, fields, offered }: PanelProps) {
+  const { range } = useRange()
+  const streams = useStreams().data?.items
+  const isKept = useMay('payloads:read') && covering(streams ?? [], filter).length > 0
+  const buckets = useBuckets(filter, fields, isKept ? range : undefined)
+  const values = buckets.data ?? valuesOnPage(readings, fields, range)
   return (
     <Panel>
-      <Chart
-        label={`Values of ${name || 'the payload'}`}
-        times={used.map((p) => p.time)}
-        height={110}
-        free
-        dated
-        format={(n) => String(Math.round(n * 1000) / 1000)}
-        lines={[{ name: name || 'value', colour: 'accent', values: used.map((p) => p.numbers.get(name) ?? null) }]}
-      />
-      {names.length > 1 && (
-        <div className="panel-body tools">
-          {names.map((n) => (
-            <Button key={n} kind="quiet" aria-pressed={n === name} onClick={() => setChosen(n)}>
-              {n}
-            </Button>
-          ))}
+      <ValueChart fields={fields} values={values} height={170} />
+      <MarkList period={values.period ?? [readings[0]?.time ?? 0, readings.at(-1)?.time ?? 0]} />
+      <div className="chart-tools">
+        {buckets.error && <RequestError error={buckets.error} />}
+        <RangePicker latest />
+        <ZoomBar />
+        <div className="tools">
+          {offered.length > 1 && <FieldChips offered={offered} fields={fields} />}
+          {isKept && <PinButton filter={filter} fields={fields} />}
         </div>
-      )}
+        {streams && !isKept && (
+          <div className="tools muted">
+            <KeepHistory filter={branchOf(filter)}>Keep history</KeepHistory>
+            to see earlier values, and to pin this chart.
+          </div>
+        )}
+      </div>
     </Panel>
+  )
+}
+
+// FieldChips adds fields to the chart and removes them. One always stays.
+function FieldChips({ offered, fields }: { offered: readonly string[]; fields: readonly string[] }) {
+  const [, setSearch] = useAddress()
+  const toggle = (field: string) => {
+    const next = fields.includes(field) ? fields.filter((f) => f !== field) : [...fields, field]
+    setSearch({ fields: fieldsText(next.length > 0 ? next.slice(-maxFields) : fields) })
+  }
+  return (
+    <div className="tools ranges" role="group" aria-label="Fields">
+      {offered.map((field) => (
+        <Chip key={field} on={fields.includes(field)} onClick={() => toggle(field)}>
+          {nameOf(field)}
+        </Chip>
+      ))}
+    </div>
+  )
+}
+
+function PinButton({ filter, fields }: { filter: string; fields: string[] }) {
+  const mayPin = useMayEverywhere('config:write')
+  const pinned = usePins().data?.find((p) => p.filter === filter && fieldsText(p.fields ?? []) === fieldsText(fields))
+  const { pin, unpin, busy } = usePinning()
+  if (!mayPin) {
+    return null
+  }
+  return (
+    <Button className="right" busy={busy} onClick={() => (pinned ? unpin(pinned) : pin({ filter, fields }))}>
+      {pinned ? 'Unpin from Overview' : 'Pin to Overview'}
+    </Button>
   )
 }

@@ -22,7 +22,7 @@ import { Publish } from './publish'
 import { Numbers } from './numbers'
 import { TellSilence } from './tellsilence'
 
-export const textIn = (m: Came | undefined) => textOf(fromBase64(m?.payload))
+const textIn = (m: Came | undefined) => textOf(fromBase64(m?.payload))
 
 function saveCSV(all: readonly Came[]) {
   save('messages.csv', new Blob([csvOf(all, (m) => textIn(m) ?? m.payload ?? '')], { type: 'text/csv' }))
@@ -121,7 +121,7 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
           )}
         </div>
       </Panel>
-      {!wild && <Numbers all={all} />}
+      <Numbers filter={filter} all={all} />
       <Panel
         title="Messages"
         aside={

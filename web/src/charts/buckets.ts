@@ -1,0 +1,46 @@
+import { useQuery } from '@tanstack/react-query'
+import { api, body } from '../api/client'
+import { isoTime } from '../api/history'
+import type { Range } from './range'
+import type { Series } from './series'
+
+// Values are the series of a topic or a filter. Times are seconds since 1970.
+export type Values = {
+  series: readonly Series[]
+  period?: readonly [from: number, to: number]
+  step: number // the seconds of a bucket, or 0 if each value is that of one message
+  cutBefore?: number // the stream has removed earlier messages
+  partial?: boolean // the broker has not read the whole range yet
+}
+
+async function readBuckets(filter: string, fields: readonly string[], range: Range, signal: AbortSignal) {
+  const { seconds, end } = range
+  const period = end === undefined ? { from: `-${seconds}s` } : { from: isoTime(end - seconds), to: isoTime(end) }
+  const query = { filter, field: [...fields], ...period }
+  const found = await body(api.GET('/api/v1/buckets', { params: { query }, signal }))
+  const values: Values = {
+    series: found.series.map(({ topic, field, start, avg, min, max }) => ({
+      topic,
+      field,
+      times: start.map((time) => time / 1000),
+      values: avg,
+      extremes: { min, max },
+    })),
+    period: [found.from / 1000, found.to / 1000],
+    step: found.step / 1000,
+    cutBefore: found.cut_before && found.cut_before / 1000,
+    partial: found.partial,
+  }
+  return values
+}
+
+// useBuckets returns the values that a stream has of a range. Without a range it asks for nothing.
+export function useBuckets(filter: string, fields: readonly string[], range: Range | undefined) {
+  return useQuery({
+    queryKey: ['buckets', filter, fields, range],
+    queryFn: ({ signal }) => (range ? readBuckets(filter, fields, range, signal) : null),
+    // The chart stays while another range loads, but never shows the lines of other fields.
+    placeholderData: (last, query) => (String(query?.queryKey[2]) === String(fields) ? last : undefined),
+    refetchInterval: ({ state }) => (state.data?.partial ? 500 : range ? 5000 : false),
+  })
+}

@@ -1,0 +1,52 @@
+import { keepPreviousData, useQuery } from '@tanstack/react-query'
+import { api, body, type Schemas } from '../api/client'
+import { isoTime } from '../api/history'
+import { useTenant } from '../app/session'
+import { titleOf } from '../pages/problems/query'
+import type { Mark } from '../ui/chartoptions'
+import { periodOf, type Range } from './range'
+
+// BrokerMark is a start of the broker, or the beginning of a problem.
+export type BrokerMark = Mark & { isStart: boolean }
+
+const none: readonly BrokerMark[] = []
+const kept: Range = { seconds: 30 * 86_400 } // by the histories of metrics and problems
+
+function ofStart({ time, node }: Schemas['Start']): BrokerMark {
+  const text = node ? `The node ${node} started` : 'The broker started'
+  return { time: Date.parse(time) / 1000, title: 'Start', text, colour: 'faint', isStart: true }
+}
+
+function ofIncident(i: Schemas['Incident']): BrokerMark {
+  const title = titleOf(i)
+  const who = [i.name, i.client, i.user].find(Boolean)
+  return {
+    time: Date.parse(i.since) / 1000,
+    title,
+    text: `${title}${who ? ` (${who})` : ''}: ${i.summary}`,
+    colour: i.severity === 'error' || i.cause === 'crash' ? 'bad' : 'warn',
+    isStart: false,
+  }
+}
+
+async function readMarks(): Promise<BrokerMark[]> {
+  const from = isoTime(periodOf(kept)[0])
+  const [history, incidents] = await Promise.all([
+    body(api.GET('/api/v1/history', { params: { query: { series: ['connections'], from, points: 1 } } })),
+    body(api.GET('/api/v1/problems/history', { params: { query: { limit: 1000 } } })),
+  ])
+  const problems = incidents.items.filter((i) => i.severity !== 'info')
+  return [...(history.starts ?? []).map(ofStart), ...problems.map(ofIncident)].sort((a, b) => a.time - b.time)
+}
+
+// useMarks returns the marks of the last month, the oldest first. The operators of a tenant get none.
+export function useMarks(): { marks: readonly BrokerMark[]; error: Error | null } {
+  const { data, error } = useQuery({
+    queryKey: ['marks'],
+    queryFn: readMarks,
+    enabled: !useTenant(),
+    placeholderData: keepPreviousData,
+    refetchInterval: 30_000,
+  })
+  return { marks: data ?? none, error }
+}

@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest'
+import { lonePoints } from '../ui/chartoptions'
+import { gapsOf, labelsOf, linesOf, seriesOf } from './series'
+
+const reading = (topic: string, time: number, numbers: Record<string, number>) => ({
+  topic,
+  time,
+  numbers: new Map(Object.entries(numbers)),
+})
+
+test('the topics of a filter are lines that do not interrupt each other', () => {
+  const readings = [reading('h/b/t', 1, { t: 5 }), reading('h/a/t', 2, { t: 6 }), reading('h/b/t', 3, { t: 7 })]
+  const { times, lines } = linesOf(seriesOf(readings, ['t']), ['t'], [], 0)
+  expect(times).toEqual([1, 2, 3])
+  expect(lines.map((l) => [l.name, l.values])).toEqual([
+    ['a', [undefined, 6, undefined]],
+    ['b', [5, undefined, 7]],
+  ])
+  expect(lines.map((l) => lonePoints(l.values))).toEqual([[1], []])
+  expect(labelsOf(['h', 'h/a'])).toEqual(['h', 'a'])
+})
+
+test('a field of another size gets the right axis', () => {
+  const readings = [0, 1].map((i) => reading('a', i, { inside: 20 + i, outside: 19 + i, pressure: 1013 + i }))
+  const fields = ['inside', 'outside', 'pressure']
+  expect(linesOf(seriesOf(readings, fields), fields, [], 0).lines.map((l) => l.right)).toEqual([false, false, true])
+})
+
+test('a line bridges neither a long silence nor the time before a start', () => {
+  const times = [0, 60, 120, 180, 240, 300, 360, 1360, 1420]
+  expect(gapsOf(times, [], 0)).toEqual([860])
+  expect(gapsOf(times, [100], 0)).toEqual([90, 860])
+  expect(gapsOf(times, [100], 60)).toEqual([860])
+})

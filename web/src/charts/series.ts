@@ -1,0 +1,101 @@
+import { lookOf, maxLines, type Line, type Value } from '../ui/chartoptions'
+import { nameOf, type Reading } from './fields'
+
+// A Series has the values of one field of one topic, the oldest first. Times are seconds since 1970.
+// The values of buckets are averages, and come with their extremes.
+export type Series = {
+  topic: string
+  field: string
+  times: number[]
+  values: number[]
+  extremes?: { min: number[]; max: number[] }
+}
+
+// seriesOf returns the series of some fields, sorted by topic. The readings come the oldest first.
+export function seriesOf(readings: readonly Reading[], fields: readonly string[]): Series[] {
+  const byTopic = new Map<string, Series[]>()
+  for (const { topic, time, numbers } of readings) {
+    const ofTopic = byTopic.get(topic) ?? fields.map((field): Series => ({ topic, field, times: [], values: [] }))
+    byTopic.set(topic, ofTopic)
+    for (const s of ofTopic) {
+      const value = numbers.get(s.field)
+      if (value !== undefined) {
+        s.times.push(time)
+        s.values.push(value)
+      }
+    }
+  }
+  const sorted = [...byTopic.keys()].sort().flatMap((topic) => byTopic.get(topic) ?? [])
+  return sorted.filter((s) => s.times.length > 0)
+}
+
+const shortestSilence = 30 // seconds
+
+// gapsOf returns a time within each pause that a line must not bridge: one in which the broker has
+// started, or one that is far longer than usual for this series. step is the length of a bucket, or 0.
+export function gapsOf(times: readonly number[], starts: readonly number[], step: number): number[] {
+  const pauses = times.slice(1).map((to, i) => ({ from: times[i] ?? to, to }))
+  const lengths = pauses.map((p) => p.to - p.from).sort((a, b) => a - b)
+  const usual = lengths[Math.floor(0.9 * (lengths.length - 1))] ?? 0
+  const isSilence = (length: number) => lengths.length >= 5 && length > Math.max(4 * usual, shortestSilence)
+  return pauses
+    .filter(({ from, to }) => to - from > 1.5 * step)
+    .filter(({ from, to }) => isSilence(to - from) || starts.some((start) => from < start && start < to + step))
+    .map(({ from, to }) => (from + to) / 2)
+}
+
+// labelsOf returns the levels in which some topics differ: kitchen for home/kitchen/climate.
+export function labelsOf(topics: readonly string[]): string[] {
+  const all = topics.map((topic) => topic.split('/'))
+  const isShared = (level: string, i: number) => all.every((levels) => levels[i] === level)
+  return all.map((levels) => levels.filter((level, i) => !isShared(level, i)).join('/') || levels.join('/'))
+}
+
+// rightFieldsOf returns the fields that need an axis of their own, because a shared one would flatten
+// them or the first field.
+function rightFieldsOf(all: readonly Series[], fields: readonly string[]): string[] {
+  const [first, ...others] = fields
+    .map((field) => ({ field, values: all.filter((s) => s.field === field).flatMap((s) => s.values) }))
+    .filter(({ values }) => values.length > 0)
+    .map(({ field, values }) => ({ field, min: Math.min(...values), max: Math.max(...values) }))
+  if (!first) {
+    return []
+  }
+  const flattens = ({ min, max }: typeof first) =>
+    Math.max(max, first.max) - Math.min(min, first.min) > 4 * Math.min(max - min, first.max - first.min)
+  return others.filter(flattens).map(({ field }) => field)
+}
+
+const maxBands = 2 // More would hide each other.
+
+// linesOf puts series on one axis of time. It leaves out those beyond maxLines.
+export function linesOf(
+  all: readonly Series[],
+  fields: readonly string[],
+  starts: readonly number[],
+  step: number,
+): { times: number[]; lines: Line[] } {
+  const drawn = all.slice(0, maxLines)
+  const gaps = drawn.map((s) => gapsOf(s.times, starts, step))
+  const times = [...new Set([...drawn.flatMap((s) => s.times), ...gaps.flat()])].sort((a, b) => a - b)
+  const labels = labelsOf(drawn.map((s) => s.topic))
+  const hasTopics = drawn.some((s) => s.topic !== drawn[0]?.topic)
+  const rightFields = rightFieldsOf(drawn, fields)
+  const lines = drawn.map((s, i): Line => {
+    const aligned = (numbers: readonly number[]) => {
+      const byTime = new Map<number, Value>(s.times.map((time, at) => [time, numbers[at]]))
+      gaps[i]?.forEach((time) => byTime.set(time, null))
+      return times.map((time) => byTime.get(time))
+    }
+    const name = [hasTopics && labels[i], (!hasTopics || fields.length > 1) && nameOf(s.field)]
+    const extremes = drawn.length <= maxBands ? s.extremes : undefined
+    return {
+      name: name.filter(Boolean).join(' '),
+      ...lookOf(i),
+      right: rightFields.includes(s.field),
+      values: aligned(s.values),
+      band: extremes && { low: aligned(extremes.min), high: aligned(extremes.max) },
+    }
+  })
+  return { times, lines }
+}

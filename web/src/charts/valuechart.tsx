@@ -1,0 +1,54 @@
+import { useMemo } from 'react'
+import { isoTime } from '../api/history'
+import { span } from '../format/number'
+import { recentTime } from '../format/time'
+import { Chart } from '../ui/chart'
+import type { Line } from '../ui/chartoptions'
+import type { Values } from './buckets'
+import { bare } from './fields'
+import { useMarks } from './marks'
+import { useRange } from './range'
+import { linesOf } from './series'
+
+// Large numbers keep all digits before the point, and small ones have four.
+const format = (n: number) => String(Math.abs(n) >= 100 ? Math.round(n * 100) / 100 : Number(n.toPrecision(4)))
+
+function noteOf({ series, step, cutBefore, partial }: Values, lines: readonly Line[]): string {
+  const shading = lines.some((l) => l.band) ? ', shaded from minimum to maximum' : ''
+  const method = step > 0 ? `Average over ${span(step)}${shading}` : 'Each message is a point'
+  const sentences = [
+    series.length === 0 && !partial ? 'No values in this time' : method,
+    series.length > lines.length && `${lines.length} of ${series.length} series are drawn: narrow the filter`,
+    partial && 'Older values are still being read',
+    cutBefore && `The history is complete only from ${recentTime(isoTime(cutBefore))}`,
+  ]
+  return sentences.filter(Boolean).join('. ')
+}
+
+type Props = { fields: readonly string[]; values: Values; height: number; of?: string }
+
+// ValueChart draws fields of a topic, or of the topics of a filter. of names that if the page has several.
+export function ValueChart({ fields, values, height, of }: Props) {
+  const { marks } = useMarks()
+  const { zoom } = useRange()
+  const { times, lines } = useMemo(() => {
+    const starts = marks.filter((m) => m.isStart).map((m) => m.time)
+    return linesOf(values.series, fields, starts, values.step)
+  }, [values, fields, marks])
+  const names = fields.map((field) => (field === bare ? 'the payload' : field)).join(', ')
+  return (
+    <Chart
+      label={of ? `Values of ${names} in ${of}` : `Values of ${names}`}
+      times={times}
+      lines={lines}
+      period={values.period}
+      marks={marks}
+      format={format}
+      height={height}
+      note={noteOf(values, lines)}
+      onZoom={zoom}
+      free
+      dated
+    />
+  )
+}
