@@ -88,7 +88,7 @@ func TestAQuietBrokerMeasuresTheLatencyOfEachMessage(t *testing.T) {
 		for range messages {
 			<-time.After(time.Second)
 			put(t, sensor, "a", "21.5")
-			hub.message()
+			hub.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: hub.message().PacketID})
 		}
 		synctest.Wait()
 		measured := b.Stats().Latencies
