@@ -40,7 +40,8 @@ export function useBuckets(filter: string, fields: readonly string[], range: Ran
     queryKey: ['buckets', filter, fields, range],
     queryFn: ({ signal }) => (range ? readBuckets(filter, fields, range, signal) : null),
     // The chart stays while another range loads, but never shows the lines of other fields.
-    placeholderData: (last, query) => (String(query?.queryKey[2]) === String(fields) ? last : undefined),
+    placeholderData: (last, query) =>
+      JSON.stringify(query?.queryKey[2]) === JSON.stringify(fields) ? last : undefined,
     refetchInterval: ({ state }) => (state.data?.partial ? 500 : range ? 5000 : false),
   })
 }

@@ -36,4 +36,4 @@ export function useMetrics(names: readonly string[], range: Range): Metrics & { 
   return { ...metricsOf(curves, range, 'connections'), error: curves.error }
 }
 
-export const averageNote = (window: number): string => `Average over ${span(window)}`
+export const averageNote = (window: number): string => (window > 1 ? `Average over ${span(window)}` : 'Each second')

@@ -18,6 +18,7 @@ export function RateChart({ metrics, rates, ...rest }: Props) {
   const lines = Object.values(rates).map((name, i) => ({
     name: i === 0 ? `${name}, messages/${unit.name}` : name,
     ...lookOf(i),
+    filled: i === 0,
     values: (perSecond[i] ?? []).map((value) => value && value * unit.seconds),
   }))
   return (

@@ -35,7 +35,7 @@ function usePlot(place: React.RefObject<HTMLDivElement | null>, p: ChartProps): 
   const plot = useRef<uPlot | undefined>(undefined)
   const [pointed, setPointed] = useState<Pointed>()
   const dark = useDark()
-  const shape = JSON.stringify(p.lines.map((l) => [l.colour, l.dashed, l.right, Boolean(l.band)]))
+  const shape = JSON.stringify(p.lines.map((l) => [l.colour, l.dashed, l.filled, l.right, Boolean(l.band)]))
   const newest = useRef(p)
   useEffect(() => {
     newest.current = p

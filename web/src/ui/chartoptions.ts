@@ -9,6 +9,7 @@ export type Line = {
   name: string
   colour: (typeof palette)[number]
   dashed?: boolean
+  filled?: boolean // down to zero, so that it stays visible below an equal line
   right?: boolean // it has the axis on the right
   values: readonly Value[]
   band?: { low: readonly Value[]; high: readonly Value[] } // shaded around the line
@@ -91,22 +92,26 @@ export function lonePoints(values: ArrayLike<Value>): number[] {
   return own.filter((_, i) => isNumber(i) && !isNumber(i - 1) && !isNumber(i + 1)).map((p) => p.index)
 }
 
-// drawMarks draws a line for each mark, and its title if the one before leaves room for it.
+const byUrgency = ['bad', 'warn', 'faint'] as const
+
+// drawMarks draws a line and a title for each mark. Where two would overlap, the more urgent one stays.
 function drawMarks(u: uPlot, marks: readonly Mark[], colours: Record<Mark['colour'], string>) {
   const { ctx, bbox } = u
   const pixel = uPlot.pxRatio
-  let taken = -Infinity
+  const lines: number[] = []
+  const titles: { left: number; right: number }[] = []
   ctx.save()
   ctx.font = fontOf(fontSize * pixel)
   ctx.textAlign = 'left'
   ctx.textBaseline = 'bottom'
   ctx.lineWidth = pixel
   ctx.setLineDash([3 * pixel, 3 * pixel])
-  for (const m of marks) {
+  for (const m of byUrgency.flatMap((colour) => marks.filter((m) => m.colour === colour))) {
     const x = Math.round(u.valToPos(m.time, 'x', true))
-    if (x < bbox.left || x > bbox.left + bbox.width) {
+    if (x < bbox.left || x > bbox.left + bbox.width || lines.some((other) => Math.abs(other - x) < 4 * pixel)) {
       continue
     }
+    lines.push(x)
     ctx.strokeStyle = colours[m.colour]
     ctx.fillStyle = colours[m.colour]
     ctx.beginPath()
@@ -114,10 +119,11 @@ function drawMarks(u: uPlot, marks: readonly Mark[], colours: Record<Mark['colou
     ctx.lineTo(x, bbox.top + bbox.height)
     ctx.stroke()
     const width = ctx.measureText(m.title).width
-    const left = Math.min(x - width / 2, ctx.canvas.width - width)
-    if (left > taken) {
+    const left = Math.max(0, Math.min(x - width / 2, ctx.canvas.width - width))
+    const right = left + width + 6 * pixel
+    if (titles.every((other) => right <= other.left || other.right <= left)) {
       ctx.fillText(m.title, left, bbox.top - pixel)
-      taken = left + width + 6 * pixel
+      titles.push({ left, right })
     }
   }
   ctx.restore()
@@ -139,6 +145,7 @@ function seriesOf(lines: readonly Line[]): Pick<uPlot.Options, 'series' | 'bands
       stroke,
       scale: scaleNameOf(l),
       width: 1.5,
+      fill: l.filled ? translucent(stroke) : undefined,
       dash: l.dashed ? [5 * uPlot.pxRatio, 3 * uPlot.pxRatio] : undefined,
       points: { show: false, size: 4, fill: stroke, filter: (u, i) => lonePoints(u.data[i] ?? []) },
     })
@@ -179,9 +186,10 @@ function axesOf(current: () => Drawing): uPlot.Axis[] {
     grid: { stroke: resolved('line'), width: 1 },
     // uPlot asks for a first size before it has the labels.
     size: (_, labels: string[] | null) => Math.max(40, ...(labels ?? []).map((label) => 12 + 7 * label.length)),
-    space: 28,
+    space: 22,
     values: (_, splits) => splits.map(current().format).map((label, i, all) => (label === all[i - 1] ? '' : label)),
   }
+  // eslint-disable-next-line @typescript-eslint/no-unsafe-enum-assignment -- uPlot has no enum at run time.
   const right: uPlot.Axis = { ...left, scale: 'right', side: 1, grid: { show: false } }
   return current().lines.some((l) => l.right) ? [time, left, right] : [time, left]
 }
@@ -194,7 +202,7 @@ export function optionsOf(current: () => Drawing, width: number, onPoint: (u: uP
   return {
     width,
     height: current().height ?? defaultHeight,
-    padding: [fontSize + 5, null, null, null],
+    padding: [fontSize + 5, current().lines.some((l) => l.right) ? 0 : 16, null, null],
     legend: { show: false },
     cursor: {
       sync: { key: 'time' },

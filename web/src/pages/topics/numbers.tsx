@@ -12,7 +12,6 @@ import { ValueChart } from '../../charts/valuechart'
 import { fromBase64, numbersOf, textOf } from '../../format/payload'
 import { Button } from '../../ui/button'
 import { Chip } from '../../ui/chip'
-import { Panel } from '../../ui/panel'
 import { RequestError } from '../../ui/requesterror'
 import { branchOf } from '../streams/filters'
 import { KeepHistory } from '../streams/keephistory'
@@ -53,19 +52,20 @@ export function Numbers({ filter, all }: { filter: string; all: readonly Came[] 
     return null
   }
   const offered = [...new Set([...ranked.slice(0, offeredFields), ...fields])].sort()
-  return <NumbersPanel filter={filter} readings={readings} fields={fields} offered={offered} />
+  return <NumbersChart filter={filter} readings={readings} fields={fields} offered={offered} />
 }
 
-type PanelProps = { filter: string; readings: readonly Reading[]; fields: string[]; offered: string[] }
+type ChartProps = { filter: string; readings: readonly Reading[]; fields: string[]; offered: string[] }
 
-function NumbersPanel({ filter, readings, fields, offered }: PanelProps) {
+function NumbersChart({ filter, readings, fields, offered }: ChartProps) {
   const { range } = useRange()
   const streams = useStreams().data?.items
   const isKept = useMay('payloads:read') && covering(streams ?? [], filter).length > 0
+  const mayPin = useMayEverywhere('config:write')
   const buckets = useBuckets(filter, fields, isKept ? range : undefined)
   const values = buckets.data ?? valuesOnPage(readings, fields, range)
   return (
-    <Panel>
+    <div className="numbers">
       <ValueChart fields={fields} values={values} height={170} />
       <MarkList period={values.period ?? [readings[0]?.time ?? 0, readings.at(-1)?.time ?? 0]} />
       <div className="chart-tools">
@@ -74,16 +74,16 @@ function NumbersPanel({ filter, readings, fields, offered }: PanelProps) {
         <ZoomBar />
         <div className="tools">
           {offered.length > 1 && <FieldChips offered={offered} fields={fields} />}
-          {isKept && <PinButton filter={filter} fields={fields} />}
+          {isKept && mayPin && <PinButton filter={filter} fields={fields} />}
         </div>
         {streams && !isKept && (
           <div className="tools muted">
             <KeepHistory filter={branchOf(filter)}>Keep history</KeepHistory>
-            to see earlier values, and to pin this chart.
+            to see earlier values{mayPin && ', and to pin this chart'}.
           </div>
         )}
       </div>
-    </Panel>
+    </div>
   )
 }
 
@@ -106,12 +106,8 @@ function FieldChips({ offered, fields }: { offered: readonly string[]; fields: r
 }
 
 function PinButton({ filter, fields }: { filter: string; fields: string[] }) {
-  const mayPin = useMayEverywhere('config:write')
   const pinned = usePins().data?.find((p) => p.filter === filter && fieldsText(p.fields ?? []) === fieldsText(fields))
   const { pin, unpin, busy } = usePinning()
-  if (!mayPin) {
-    return null
-  }
   return (
     <Button className="right" busy={busy} onClick={() => (pinned ? unpin(pinned) : pin({ filter, fields }))}>
       {pinned ? 'Unpin from Overview' : 'Pin to Overview'}

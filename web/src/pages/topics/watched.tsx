@@ -73,6 +73,7 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
           </span>
         }
       >
+        <Numbers filter={filter} all={all} />
         <div className="panel-body">
           {shown || retained ? (
             <>
@@ -121,7 +122,6 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
           )}
         </div>
       </Panel>
-      <Numbers filter={filter} all={all} />
       <Panel
         title="Messages"
         aside={
