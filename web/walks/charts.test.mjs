@@ -84,7 +84,7 @@ after(async () => {
 
 test('the rate of a home is a steady line, with a gap and a mark where the broker was down', async () => {
   const rate = chart('Message rate')
-  await shows(rate, /Average over (30 s|[125] min)/)
+  await shows(rate, /Average over [125] min/)
   const truth = periods.reduce((sum, period) => sum + 60 / period, 0)
   for (const time of [stopped - 200, stopped - 15, started + 25, started + 200]) {
     await pointAt(rate, time, 900)

@@ -28,7 +28,13 @@ test('a field of another size gets the right axis', () => {
 
 test('a line bridges neither a long silence nor the time before a start', () => {
   const times = [0, 60, 120, 180, 240, 300, 360, 1360, 1420]
-  expect(gapsOf(times, [], 0)).toEqual([860])
-  expect(gapsOf(times, [100], 0)).toEqual([90, 860])
-  expect(gapsOf(times, [100], 60)).toEqual([860])
+  const silence = { from: 360, to: 1360 }
+  expect(gapsOf(times, [], 0)).toEqual([silence])
+  expect(gapsOf(times, [100], 0)).toEqual([{ from: 60, to: 120 }, silence])
+  expect(gapsOf(times, [100], 60)).toEqual([silence])
+})
+
+test('the points of other topics do not shorten a gap', () => {
+  const readings = [reading('a', 0, { t: 1 }), reading('b', 10, { t: 2 }), reading('a', 100, { t: 3 })]
+  expect(linesOf(seriesOf(readings, ['t']), ['t'], [60], 0).lines[0]?.values).toEqual([1, null, null, 3])
 })

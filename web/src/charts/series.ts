@@ -31,9 +31,11 @@ export function seriesOf(readings: readonly Reading[], fields: readonly string[]
 
 const shortestSilence = 30 // seconds
 
-// gapsOf returns a time within each pause that a line must not bridge: one in which the broker has
+type Pause = { from: number; to: number }
+
+// gapsOf returns each pause that a line must not bridge: one in which the broker has
 // started, or one that is far longer than usual for this series. step is the length of a bucket, or 0.
-export function gapsOf(times: readonly number[], starts: readonly number[], step: number): number[] {
+export function gapsOf(times: readonly number[], starts: readonly number[], step: number): Pause[] {
   const pauses = times.slice(1).map((to, i) => ({ from: times[i] ?? to, to }))
   const lengths = pauses.map((p) => p.to - p.from).sort((a, b) => a - b)
   const usual = lengths[Math.floor(0.9 * (lengths.length - 1))] ?? 0
@@ -41,7 +43,6 @@ export function gapsOf(times: readonly number[], starts: readonly number[], step
   return pauses
     .filter(({ from, to }) => to - from > 1.5 * step)
     .filter(({ from, to }) => isSilence(to - from) || starts.some((start) => from < start && start < to + step))
-    .map(({ from, to }) => (from + to) / 2)
 }
 
 // labelsOf returns the levels in which some topics differ: kitchen for home/kitchen/climate.
@@ -77,15 +78,17 @@ export function linesOf(
 ): { times: number[]; lines: Line[] } {
   const drawn = all.slice(0, maxLines)
   const gaps = drawn.map((s) => gapsOf(s.times, starts, step))
-  const times = [...new Set([...drawn.flatMap((s) => s.times), ...gaps.flat()])].sort((a, b) => a - b)
+  const middles = gaps.flat().map(({ from, to }) => (from + to) / 2)
+  const times = [...new Set([...drawn.flatMap((s) => s.times), ...middles])].sort((a, b) => a - b)
   const labels = labelsOf(drawn.map((s) => s.topic))
   const hasTopics = drawn.some((s) => s.topic !== drawn[0]?.topic)
   const rightFields = rightFieldsOf(drawn, fields)
   const lines = drawn.map((s, i): Line => {
     const aligned = (numbers: readonly number[]) => {
-      const byTime = new Map<number, Value>(s.times.map((time, at) => [time, numbers[at]]))
-      gaps[i]?.forEach((time) => byTime.set(time, null))
-      return times.map((time) => byTime.get(time))
+      const byTime = new Map(s.times.map((time, at) => [time, numbers[at]]))
+      // A gap also has the times of the other lines, or it would be drawn only between two of those.
+      const isInGap = (time: number) => gaps[i]?.some(({ from, to }) => from < time && time < to)
+      return times.map((time): Value => byTime.get(time) ?? (isInGap(time) ? null : undefined))
     }
     const name = [hasTopics && labels[i], (!hasTopics || fields.length > 1) && nameOf(s.field)]
     const extremes = drawn.length <= maxBands ? s.extremes : undefined

@@ -28,6 +28,10 @@ test('a steady high rate is left as it is, and a fleet that sends in step is not
   expect(windowFor([seconds.map((s) => (s % 10 === 0 ? 5000 : 0))], up, 1, 300)).toBe(10)
 })
 
+test('the first messages of one sensor are not taken for a high rate', () => {
+  expect(windowFor([rateOf([10]).slice(0, 15)], up, 1, 60)).toBe(60)
+})
+
 test('a long bucket is its own window', () => {
   expect(windowFor([rateOf(home)], up, 900, 600)).toBe(900)
 })

@@ -6,7 +6,10 @@ type Values = readonly (number | null)[]
 const windows = [1, 2, 5, 10, 30, 60, 120, 300, 600] // seconds
 
 // A line is readable if its ups and downs add up to at most so many times its height.
-const maxRoughness = 12
+const maxRoughness = 6
+
+// A window below a minute must have so many messages at its peak. Else one message would look like a high rate.
+const fewestMessages = 10
 
 // runsOf returns the beginning and the end of each series of indexes at which the broker was up.
 function runsOf(up: readonly boolean[]): [number, number][] {
@@ -58,17 +61,23 @@ function roughnessOf(values: Values): number {
   return (travel / height) * (values.length / numbers.length)
 }
 
+const highestOf = (lines: readonly Values[]) => Math.max(0, ...lines.map((l) => Math.max(0, ...l.map((v) => v ?? 0))))
+
 // windowFor returns the shortest window that makes all lines readable, and else the longest one that is
 // allowed. It is a multiple of the step between two values. All three are in seconds.
 export function windowFor(lines: readonly Values[], up: readonly boolean[], step: number, longest: number): number {
   const allowed = [step, ...windows.filter((w) => w > step && w % step === 0 && w <= longest)]
-  const suits = (seconds: number) => lines.every((l) => roughnessOf(averaged(l, up, seconds / step)) <= maxRoughness)
+  const suits = (seconds: number) => {
+    const smoothed = lines.map((l) => averaged(l, up, seconds / step))
+    const hasEnough = seconds >= 60 || highestOf(smoothed) * seconds >= fewestMessages
+    return hasEnough && smoothed.every((l) => roughnessOf(l) <= maxRoughness)
+  }
   return allowed.find(suits) ?? Math.max(...allowed)
 }
 
 // unitFor returns the unit of time in which the highest of some rates per second is a handy number.
 export function unitFor(lines: readonly Values[]): { name: string; seconds: number } {
-  const highest = Math.max(0, ...lines.map((l) => Math.max(0, ...l.map((v) => v ?? 0))))
+  const highest = highestOf(lines)
   if (highest >= 5) {
     return { name: 's', seconds: 1 }
   }
