@@ -49,7 +49,7 @@ type Chart struct {
 	From   time.Time        `json:"from" doc:"of the first sample"`
 	Step   float64          `json:"step" doc:"seconds between two samples"`
 	Series map[string]Curve `json:"series" doc:"by name; null is a gap"`
-	Starts []Start `json:"starts,omitempty" doc:"the starts of the broker within the range, the oldest first"`
+	Starts []Start          `json:"starts,omitempty" doc:"the starts of the broker within the range, the oldest first"`
 	// Nodes has the newest numbers of each machine of a cluster. Only the stream of events has
 	// them.
 	Nodes   map[string]map[string]float64 `json:"nodes,omitempty" doc:"the latest metrics of each cluster node, in the event stream"`
