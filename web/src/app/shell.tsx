@@ -62,7 +62,7 @@ export function Shell() {
   }, [pathname, searching])
   return (
     <div className="shell">
-      <Top now={now} page={pageAt(pathname)} search={() => setSearching(true)} />
+      <Top page={pageAt(pathname)} search={() => setSearching(true)} />
       <Navigation now={now} />
       {me.tenant && !isFor(me, pageAt(shown)) ? <Navigate to="/clients" replace /> : <Outlet />}
       {searching && <Palette close={() => setSearching(false)} />}

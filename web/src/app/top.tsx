@@ -2,8 +2,6 @@ import { useQuery } from '@tanstack/react-query'
 import { useLocation, Link } from '@tanstack/react-router'
 import { useEffect } from 'react'
 import { body, api } from '../api/client'
-import type { Now } from '../api/history'
-import { rate } from '../format/number'
 import { useCluster } from '../machines/machines'
 import { Go } from '../ui/go'
 import { ManualLink } from '../ui/manuallink'
@@ -11,10 +9,11 @@ import { LiveButton } from './livebutton'
 import { Logo } from './logo'
 import { OperatorMenu } from './operatormenu'
 import type { PageInfo } from './pages'
+import { Pulse } from './pulse'
 import { useTenant } from './session'
 import { useAddress } from './where'
 
-export function Top({ now, page, search }: { now: Now; page: PageInfo; search: () => void }) {
+export function Top({ page, search }: { page: PageInfo; search: () => void }) {
   const { pathname } = useLocation()
   const [{ id, tenant: chosen }] = useAddress()
   const within = pathname === page.to ? undefined : id // such as the client below Clients
@@ -53,18 +52,7 @@ export function Top({ now, page, search }: { now: Now; page: PageInfo; search: (
           Not responding: {missing.join(', ')}
         </Link>
       )}
-      <span className="pulse mono" title="Messages per second">
-        {!tenant && (
-          <span>
-            <b className="in">{rate(now.messages_received ?? 0)}</b> in
-          </span>
-        )}
-        {!tenant && (
-          <span>
-            <b className="out">{rate(now.messages_sent ?? 0)}</b> out
-          </span>
-        )}
-      </span>
+      {tenant ? <span className="pulse" /> : <Pulse />}
       <button type="button" className="pill find" onClick={search}>
         Search <kbd>Ctrl K</kbd>
       </button>

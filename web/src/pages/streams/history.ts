@@ -4,7 +4,7 @@ import type { Stream } from './queries'
 // broker refuse a message, and it is small enough for an SD card.
 export const historyDefinition = (filter: string) => ({
   filters: [filter],
-  keep: 1000,
+  keep: 10_000,
   max_topics: 5000,
   max_age: '7d',
   max_bytes: '256M',
