@@ -27,7 +27,7 @@ RACE_PACKAGES = $(filter-out $(SLOW_WITH_RACE),$(shell go list $(CONCURRENT_CORE
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
 .PHONY: help build test e2e fullsize greedy race racebuild racefull compat lint lintmodules lintci platforms types fmt fuzz \
-	benchcheck compare growth durable second benchmarks conformance interop sinks windows crash chaos simulator simulate release vulncheck installtest kubernetes web webtest check
+	benchcheck compare growth durable second benchmarks conformance interop sinks windows crash chaos simulator simulate release vulncheck installtest kubernetes web webtest pictures check
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
@@ -187,5 +187,14 @@ web: ## build the web console, web/dist (Node.js and npm)
 webtest: build ## test the web console: its code, and bin/unio in a browser; WALKS names some walks (Node.js, npm and Chromium)
 	cd web && npm run lint && npm test
 	cd web && $(if $(WALKS),node --test --test-concurrency=1 $(WALKS:%=walks/%.test.mjs),npm run walk)
+
+# A picture that no walk takes is an error, so that none becomes stale.
+PICTURES ?= docs/images
+pictures: export SHOTS = $(CURDIR)/bin/shots
+pictures: ## run webtest, and replace the screenshots of the manual by those of the walks
+	rm -rf $(SHOTS) && mkdir -p $(SHOTS)
+	$(MAKE) --no-print-directory webtest
+	cd web && node walks/pictures.mjs
+	cp $(patsubst docs/images/%,$(SHOTS)/%,$(wildcard docs/images/*.png)) $(PICTURES)
 
 check: test lint conformance ## run the checks of the gate that need only Go and git
