@@ -81,6 +81,13 @@ func (c *client) refusalReason(connected *broker.Client) string {
 	return ""
 }
 
+// HasClient reports whether there is a client with a user name.
+func (s *Security) HasClient(username string) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.content.clients[username] != nil
+}
+
 // Attributes returns the groups and roles of a client. It returns nil if the client is unknown.
 func (s *Security) Attributes(username string) map[string][]string {
 	s.mu.RLock()

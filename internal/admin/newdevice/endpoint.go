@@ -44,6 +44,7 @@ func (o *operation) addEndpoints(d *AddedDevice, wantedHost string) {
 				"remove the address from the listener lines of the configuration, and restart.")
 		}
 		o.checkRights(d, at)
+		o.checkAnonymous(d, at)
 		at.Snippets = snippetsFor(d, at, plain)
 		d.Endpoints = slices.Insert(d.Endpoints, 0, *at)
 	}

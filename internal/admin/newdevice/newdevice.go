@@ -11,6 +11,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -159,6 +160,11 @@ func (o *operation) checkNameIsFree(name string) error {
 	}
 	if slices.Contains(taken, name) {
 		return problemOf(access.ErrUserExists)
+	}
+	for _, security := range o.Access.Dynamic() {
+		if security != nil && security.HasClient(name) {
+			return problemOf(fmt.Errorf("%w in dynamic security", access.ErrUserExists))
+		}
 	}
 	return nil
 }

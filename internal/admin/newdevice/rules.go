@@ -94,5 +94,21 @@ func (o *operation) checkRights(d *AddedDevice, at *DeviceEndpoint) {
 	}
 }
 
+// checkAnonymous warns if a client needs no login to use the topics of a device.
+func (o *operation) checkAnonymous(d *AddedDevice, at *DeviceEndpoint) {
+	allows := func(action, topicName string) bool {
+		answer, err := o.decide(explain.Question{
+			Action: action, Topic: topicName, ClientID: "not-" + d.Name, Anonymous: true,
+			Listener: at.listener, TLS: at.TLS, CleanStart: true,
+		})
+		return err == nil && answer.Allow
+	}
+	own := stateTopic(d.Name)
+	if allows("connect", "") && (allows("publish", own) || allows("receive", own)) {
+		d.warn("Clients without a login can still use the topics of " + d.Name + ". The guide " +
+			"\"Closing an open broker\" shows how to end that.")
+	}
+}
+
 // stateTopic returns the topic to which the snippets publish.
 func stateTopic(name string) string { return name + "/state" }

@@ -103,6 +103,52 @@ func TestRulesThatWidenOrNarrowADeviceAreReported(t *testing.T) {
 	}
 }
 
+func TestAnonymousClientsThatReachADeviceAreReported(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		option, rules string
+		warns         bool
+	}{
+		{"allow_anonymous true", "", true},
+		{"allow_anonymous true", "allow read anonymous=yes topic=#", true},
+		{"allow_anonymous true", "allow read,write anonymous=yes topic=public/#", false},
+		{"allow_anonymous false", "", false},
+	} {
+		cfg := nodetest.OnPort(t, c.option)
+		s := &site{t, uniotest.Start(t, cfg.Parse(t), nil)}
+		s.setRules(c.rules)
+		got := strings.Join(s.add("kitchen").Warnings, "\n")
+		if strings.Contains(got, "without a login") != c.warns {
+			t.Errorf("%+v: the warnings are %q", c, got)
+		}
+	}
+}
+
+func TestTheNameOfAnotherBackendIsRefused(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	testenv.WriteFile(t, dir+"/passwords", "")
+	s := start(t, "password_file "+dir+"/passwords", "plugin mosquitto_dynamic_security.so",
+		"plugin_opt_config_file "+dir+"/security.json")
+	user := map[string]any{"file": dir + "/passwords", "name": "filed", "password": "secret"}
+	if err := s.Admin.Do(t.Context(), "PUT", "/users", nil, user, nil); err != nil {
+		t.Fatal(err)
+	}
+	create := map[string]any{"commands": []any{
+		map[string]any{"command": "createClient", "username": "dynamic", "password": "secret"},
+	}}
+	if err := s.Admin.Do(t.Context(), "POST", "/dynamic-security", nil, create, nil); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"filed", "dynamic"} {
+		_, err := s.try(newdevice.NewDevice{Name: name})
+		if err == nil || !strings.Contains(err.Error(), "choose another name") {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+	s.add("kitchen")
+}
+
 func TestADeviceDoesNotInheritTheTopicsOfADeletedOne(t *testing.T) {
 	t.Parallel()
 	s := start(t)
