@@ -43,19 +43,21 @@ type SubscribedFilter struct {
 
 type filterPage struct {
 	Body struct {
-		Items   []SubscribedFilter `json:"items"`
-		Next    string             `json:"next,omitempty"`
-		Total   int                `json:"total" doc:"approximate in a cluster with thousands of filters"`
-		Missing []string           `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
+		Items         []SubscribedFilter `json:"items"`
+		Next          string             `json:"next,omitempty"`
+		Total         int                `json:"total" doc:"approximate in a cluster with thousands of filters"`
+		Subscriptions int                `json:"subscriptions" doc:"the subscribers of all these filters, across all pages"`
+		Missing       []string           `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 	}
 }
 
 // filterPart is what one machine knows of a page: its first filters after the cursor.
 type filterPart struct {
-	Rows  []SubscribedFilter
-	Later int // filters after the cursor
-	Total int
-	Some  sketch // of all filters, in a cluster
+	Rows          []SubscribedFilter
+	Later         int // filters after the cursor
+	Total         int
+	Subscriptions int    // of all filters
+	Some          sketch // of all filters, in a cluster
 }
 
 // Subscriber is a client with one of its subscriptions.
@@ -94,17 +96,25 @@ func (s *subscriptions) here(ctx context.Context, q filterQuery) (*filterPart, e
 		}
 		defer leave()
 	}
+	var internal map[string]int
+	if q.ClientsOnly && v == "" {
+		internal = s.internalSubscriptions()
+	}
 	add := func(mounted string, n int) {
 		filter, ok := v.unmountFilter(mounted)
 		if !ok || !strings.Contains(strings.ToLower(filter), text) || v.hides(filter, q.Topic) {
 			return
 		}
-		if v != "" || q.ClientsOnly {
-			if n = len(s.subscribers(v, mounted, q.Whose)); n == 0 {
-				return
-			}
+		if v != "" {
+			n = len(s.subscribers(v, mounted, q.Whose))
+		} else {
+			n -= internal[mounted]
+		}
+		if n <= 0 {
+			return
 		}
 		out.Total++
+		out.Subscriptions += n
 		if inCluster {
 			out.Some.add(filter)
 		}
@@ -130,6 +140,20 @@ func (s *subscriptions) here(ctx context.Context, q filterQuery) (*filterPart, e
 	out.Rows, _ = best.page(0, false)
 	out.Some.finish()
 	return out, nil
+}
+
+// internalSubscriptions counts the broker's own subscriptions by their filters.
+func (s *subscriptions) internalSubscriptions() map[string]int {
+	counts := make(map[string]int)
+	for session := range s.Broker.Sessions() {
+		if !session.Internal() {
+			continue
+		}
+		for _, sub := range session.Subscriptions() {
+			counts[sub.Filter]++
+		}
+	}
+	return counts
 }
 
 // subscribers returns those within a view. A client of the broker may use a tenant's filter, too.
@@ -170,6 +194,9 @@ func (s *subscriptions) list(ctx context.Context, q *filterQuery) (*filterPage, 
 	more := max(later, len(sums)) > best.most
 	rows, next := best.page(q.Offset, more)
 	b.Items, b.Next, b.Missing = make([]SubscribedFilter, 0, len(rows)), next, found.Missing
+	for _, a := range found.All {
+		b.Subscriptions += a.Value.Subscriptions
+	}
 	for _, f := range rows {
 		b.Items = append(b.Items, *f)
 	}
