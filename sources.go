@@ -41,7 +41,7 @@ func (s *Server) sources() api.Sources {
 		Pending: s.notInForce, Incidents: s.incidents,
 		LastSeen: s.lastSeen, Unserved: &s.unserved, Problems: s.problems,
 		Console: s.console, Export: s.export, ProblemsWatched: s.features.watchesProblems,
-		EventLog: s.eventLog, TenantCreated: s.tenants.Created,
+		EventLog: s.eventLog, Roster: s.roster, TenantCreated: s.tenants.Created,
 		ImpactOfReload: s.learning.ImpactOfReload,
 		RemovalsOfReload: func(ctx context.Context, next *config.Config) ([]api.Removal, error) {
 			return s.features.removalsOfReload(ctx, next)
@@ -164,7 +164,8 @@ func (s *Server) fault() error {
 func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 	all = s.features.problems(c)
 	all = append(all, s.tenants.Problems(c)...)
-	all = append(all, api.EventLogProblems(s.eventLog)...)
+	all = append(all, api.EventLogProblems(s.eventLog.Faults())...)
+	all = append(all, api.EventLogProblems(s.roster.Faults())...)
 	for _, text := range s.pendingSettings() {
 		all = append(all, api.Finding{
 			Kind: "settings", Severity: api.SeverityWarning, Count: 1, Text: text, Subject: text,

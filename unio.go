@@ -87,6 +87,7 @@ import (
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 	"github.com/uniomq/unio/internal/observe/otlp"
 	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/roster"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/observe/trace"
 	"github.com/uniomq/unio/internal/observe/unserved"
@@ -152,6 +153,7 @@ type Server struct {
 	timeline *timeline.Timeline
 	lastSeen *lastseen.Log
 	eventLog *eventlog.Log
+	roster   *roster.Roster
 	crashes  *crash.Watch
 	unserved unserved.Uses
 	reasons  *reason.Finder
@@ -235,8 +237,7 @@ func newOn(m engine.Machine, cfg *config.Config, log *slog.Logger, hooks []Hooks
 func (s *Server) make() {
 	log, b := s.log, s.broker
 	s.control, s.lastSeen = control.New(b), lastseen.New(s.timeline)
-	s.eventLog = eventlog.New(
-		eventlog.Options{Log: log, Timeline: s.timeline, Heartbeat: metrics.HistoryFile})
+	s.roster, s.eventLog = newClientHistory(s)
 	s.incidents = incident.New(log)
 	s.cluster = cluster.New(log, b, cluster.Handlers{
 		Describe: func() any { return new(s.sources()).Describe() },
@@ -338,12 +339,33 @@ func (s *Server) make() {
 	s.tenants.OnDelete(operations.ForgetTenant)
 	s.features.routes(s.admin.API, s.nodes)
 	s.parts = part.List{
-		s.eventLog, // it closes last, when all clients have left
+		s.roster, s.eventLog, // they close last, when all clients have left
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
-		part.Starter(s.eventLog.BeginSaving), s.lastSeen,
+		part.Starter(s.eventLog.BeginSaving), part.Starter(s.resumeRoster), s.lastSeen,
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.tenants,
 		s.features.parts(), s.incidents, part.Starter(s.resumeOutages), operations,
 	}
+}
+
+// newClientHistory returns the parts that remember clients across a restart.
+func newClientHistory(s *Server) (*roster.Roster, *eventlog.Log) {
+	clients := roster.New(roster.Options{
+		Log: s.log, Timeline: s.timeline, MountPointOf: eventlog.MountPointOf,
+		HasSession: func(key roster.Key) bool {
+			_, ok := s.broker.Session(key.ID, key.MountPoint)
+			return ok
+		},
+	})
+	return clients, eventlog.New(eventlog.Options{
+		Log: s.log, Timeline: s.timeline, Heartbeat: metrics.HistoryFile,
+		SavedAfter: clients.SavedAfter,
+	})
+}
+
+func (s *Server) resumeRoster() error {
+	lastAlive, _ := s.eventLog.LastRun()
+	s.roster.Resume(lastAlive)
+	return nil
 }
 
 // newLearning returns the feature that learns and tries rules.

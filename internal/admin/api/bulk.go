@@ -25,10 +25,15 @@ type bulkOps struct {
 
 // ClientSelection selects sessions, as the parameters of the list of clients do.
 type ClientSelection struct {
-	Action   string   `json:"action" enum:"disconnect,remove,clear" doc:"close connections, delete sessions, or clear queues"`
+	Action string `json:"action" enum:"disconnect,remove,clear" doc:"close connections, delete sessions, or clear queues"`
+	ClientFilter
+}
+
+// ClientFilter has the parameters of the list of clients, for the body of a request.
+type ClientFilter struct {
 	IDs      []string `json:"ids,omitempty" maxItems:"10000" doc:"client ids; by default all clients that the other fields select"`
 	Q        string   `json:"q,omitempty" maxLength:"1000"`
-	State    string   `json:"state,omitempty" enum:"connected,offline"`
+	State    string   `json:"state,omitempty" enum:"connected,offline,one_time"`
 	User     string   `json:"user,omitempty"`
 	Listener string   `json:"listener,omitempty"`
 	Address  string   `json:"address,omitempty"`
@@ -39,6 +44,14 @@ type ClientSelection struct {
 	QueuedGt int      `json:"queued_gt,omitempty" minimum:"0"`
 	Node     string   `json:"node,omitempty" doc:"only clients on this cluster node"`
 	Tenant   string   `json:"tenant,omitempty" maxLength:"63" doc:"only clients of this tenant. Without it, ids finds only clients that have none"`
+}
+
+func (c *ClientFilter) query() clientQuery {
+	return clientQuery{
+		Paging: Paging{Q: c.Q}, ID: c.IDs, State: c.State, User: c.User, Listener: c.Listener,
+		Address: c.Address, Version: c.Version, Cause: c.Cause, SinceLt: c.SinceLt,
+		SinceGt: c.SinceGt, QueuedGt: c.QueuedGt, Tenant: c.Tenant,
+	}
 }
 
 // RetainedSelection selects retained messages.
@@ -211,11 +224,7 @@ func (b *bulkOps) clients(ctx context.Context, c ClientSelection) (bulk.Work, er
 		return nil, err
 	}
 	admin.Note(ctx, slog.String("selection", string(what)))
-	q := clientQuery{
-		Paging: Paging{Q: c.Q}, State: c.State, User: c.User, Listener: c.Listener,
-		Address: c.Address, Version: c.Version, Cause: c.Cause, SinceLt: c.SinceLt,
-		SinceGt: c.SinceGt, QueuedGt: c.QueuedGt, Tenant: c.Tenant,
-	}
+	q := c.query()
 	f, err := q.filter()
 	if err != nil {
 		return nil, err

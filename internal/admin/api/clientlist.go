@@ -12,9 +12,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/pernode"
-	"github.com/uniomq/unio/internal/observe/eventlog"
-	"github.com/uniomq/unio/internal/observe/reason"
-	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -22,11 +19,13 @@ import (
 type clientQuery struct {
 	Paging
 	pernode.Where
-	Sort string   `query:"sort" default:"id" pattern:"^-?[a-z_]+$" doc:"id, user, address, since, rate_in, rate_out, received, sent, dropped, queued, in_flight or subscriptions; a leading - sorts in descending order"`
+	Sort string   `query:"sort" default:"id" pattern:"^-?[a-z_]+$" doc:"id, user, address, since, last_seen, cause, rate_in, rate_out, received, sent, dropped, queued, in_flight or subscriptions; a leading - sorts in descending order"`
 	ID   []string `query:"id,explode" maxItems:"200" doc:"only these client ids, for refreshing rows"`
 
+	Include string `query:"include" json:",omitempty" enum:"gone,all" doc:"gone: also the offline clients without a session. all: also the one-time clients, such as commands with random ids"`
+
 	Tenant   string `query:"tenant" json:",omitempty" maxLength:"63" doc:"only the clients of this tenant. Without it, id finds only clients that have none"`
-	State    string `query:"state" enum:"connected,offline" doc:"connected, or offline with a persistent session"`
+	State    string `query:"state" enum:"connected,offline,one_time" doc:"offline has only persistent sessions, unless include is set, and never one-time clients"`
 	User     string `query:"user" doc:"the username"`
 	Listener string `query:"listener" doc:"the name of the listener, such as 0.0.0.0:1883"`
 	Address  string `query:"address" doc:"an IP address, or a network such as 10.1.0.0/16"`
@@ -43,6 +42,7 @@ type clientPage struct {
 		Items []Client `json:"items"`
 		Next  string   `json:"next,omitempty" doc:"the cursor for the next page"`
 		Total int      `json:"total" doc:"across all pages"`
+		Gone  int      `json:"gone,omitempty" doc:"how many of the total have no session"`
 		// Facets count the values that other filters leave. A facet ignores its own filter.
 		Facets  map[string]map[string]int `json:"facets"`
 		TookMs  float64                   `json:"took_ms"`
@@ -51,117 +51,15 @@ type clientPage struct {
 	}
 }
 
-// candidate is a session in a pass over all of them.
-type candidate struct {
-	broker.Session
-	client *broker.Client // nil while it is away
-	away   broker.Absence
-	now    time.Time
-
-	eventLog *eventlog.Log
-	// departure is why the client left before the start of the broker. It is nil if the client has
-	// been connected since, or if the reason is not known.
-	departure *timeline.Event
-}
-
-// candidateAt returns a candidate that has no session yet.
-func (s *Sources) candidateAt(now time.Time) *candidate {
-	return &candidate{now: now, eventLog: s.EventLog}
-}
-
-// candidateOf returns a session as the list of clients has it.
-func (s *Sources) candidateOf(session broker.Session, now time.Time) *candidate {
-	c := s.candidateAt(now)
-	c.look(session)
-	return c
-}
-
-// look makes c the candidate for a session.
-func (c *candidate) look(s broker.Session) {
-	c.Session, c.client, c.departure = s, s.Client(), nil
-	if c.client != nil {
-		return
-	}
-	c.away, _ = s.Absence()
-	if !c.away.Restored || c.eventLog == nil || s.Internal() {
-		return
-	}
-	if e := c.eventLog.Departure(s.Key()); e != nil && explainsAbsence(e, c.away.Since) {
-		c.departure = e
-		c.away.Since, c.away.Username = e.Time, e.User
-	}
-}
-
-func (c *candidate) state() string {
-	if c.client != nil {
-		return "connected"
-	}
-	return "offline"
-}
-
-func (c *candidate) since() time.Time {
-	if c.client != nil {
-		return c.client.ConnectedAt()
-	}
-	return c.away.Since
-}
-
-func (c *candidate) user() string {
-	if c.client != nil {
-		return c.client.Username
-	}
-	return c.away.Username
-}
-
-func (c *candidate) listener() string {
-	if c.client != nil {
-		return c.client.Listener
-	}
-	return ""
-}
-
-func (c *candidate) version() string {
-	if c.client != nil {
-		return c.client.Version.String()
-	}
-	return ""
-}
-
-// cause returns why the client is away, if that is known.
-func (c *candidate) cause() string {
-	if c.departure != nil {
-		return c.departure.Cause
-	}
-	if c.client != nil || c.away.Since.IsZero() || c.away.Restored {
-		return ""
-	}
-	return reason.Word(broker.EndCauseOf(c.away.Cause))
-}
-
-// address returns the IP address. It is not valid if there is none.
-func (c *candidate) address() netip.Addr {
-	if c.client == nil {
-		return netip.Addr{}
-	}
-	return c.client.IP()
-}
-
-// queue returns what waits for the client. It returns zero if the store fails, which the log tells.
-func (c *candidate) queue() broker.Queue {
-	q, err := c.Queue()
-	if err != nil {
-		return broker.Queue{}
-	}
-	return q
-}
-
 // sorts are the orders of the list. Each function returns the number or the text that counts.
 var sorts = map[string]func(c *candidate) key{
-	"id":      func(*candidate) key { return key{} },
-	"user":    func(c *candidate) key { return key{Text: c.user()} },
-	"address": func(c *candidate) key { return key{Text: string(c.address().AsSlice())} },
-	"since":   func(c *candidate) key { return key{Number: float64(c.since().Unix())} },
-	"rate_in": func(c *candidate) key { return key{Number: c.Traffic(c.now).ReceivedRate} },
+	"id":        func(*candidate) key { return key{} },
+	"user":      func(c *candidate) key { return key{Text: c.user()} },
+	"address":   func(c *candidate) key { return key{Text: string(c.address().AsSlice())} },
+	"since":     func(c *candidate) key { return key{Number: float64(c.since().Unix())} },
+	"last_seen": (*candidate).lastSeen,
+	"cause":     func(c *candidate) key { return key{Text: c.cause()} },
+	"rate_in":   func(c *candidate) key { return key{Number: c.Traffic(c.now).ReceivedRate} },
 	"rate_out": func(c *candidate) key {
 		return key{Number: c.Traffic(c.now).SentRate}
 	},
@@ -207,7 +105,8 @@ func (q *clientQuery) filter() (*filter, error) {
 	text := strings.ToLower(q.Q)
 	add(text != "", func(c *candidate) bool {
 		return strings.Contains(strings.ToLower(c.ID()), text) ||
-			strings.Contains(strings.ToLower(c.user()), text)
+			strings.Contains(strings.ToLower(c.user()), text) ||
+			c.gone != nil && strings.Contains(c.gone.Host(), text)
 	})
 	add(q.User != "", func(c *candidate) bool { return c.user() == q.User })
 	if q.Address != "" {
@@ -313,6 +212,10 @@ func (l *clients) look(ctx context.Context, q *clientQuery) (found *pass, refres
 	if err != nil {
 		return nil, 0, err
 	}
+	gone, err := l.goneFor(ctx, q) // It may ask other nodes, so it must not have the turn.
+	if err != nil {
+		return nil, 0, err
+	}
 	leave, err := l.enter(ctx)
 	if err != nil {
 		return nil, 0, err
@@ -323,10 +226,11 @@ func (l *clients) look(ctx context.Context, q *clientQuery) (found *pass, refres
 	all := make([]pass, len(parts))
 	for i := range all {
 		all[i] = pass{ctx: ctx, filter: f, order: order, candidate: l.candidateAt(began)}
-		if all[i].best, err = newTop[broker.Session](&q.Paging, down); err != nil {
+		if all[i].best, err = newTop[listed](&q.Paging, down); err != nil {
 			return nil, 0, err
 		}
 	}
+	all[0].runGone(gone)
 	err = runAll(all, parts)
 	return &all[0], max(1000, int(time.Since(began).Milliseconds())*share*len(parts)), err
 }
@@ -350,11 +254,16 @@ func (l *clients) here(ctx context.Context, q *clientQuery) (*clientPage, error)
 	c, out := l.candidateAt(began), &clientPage{}
 	rows, next := found.best.page(q.Offset, found.later > found.best.most)
 	out.Body.Items = make([]Client, 0, len(rows))
-	for _, s := range rows {
-		c.look(s)
+	for _, row := range rows {
+		if row.gone != nil {
+			out.Body.Items = append(out.Body.Items, goneRow(row.gone))
+			continue
+		}
+		c.look(row.session)
 		out.Body.Items = append(out.Body.Items, l.rowOf(c))
 	}
 	out.Body.Next, out.Body.Total, out.Body.Facets = next, found.total, found.facets()
+	out.Body.Gone = found.gone
 	out.Body.TookMs, out.Body.Refresh = float64(time.Since(began).Microseconds())/1000, refresh
 	return out, nil
 }

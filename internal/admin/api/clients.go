@@ -20,7 +20,7 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
-// Client is a client, or the stored session of one that is away.
+// Client is a client, the stored session of one that is away, or a client that is gone.
 type Client struct {
 	ID         string    `json:"id"`
 	Node       string    `json:"node,omitempty" doc:"the cluster node that owns the session; the client may be connected through another node"`
@@ -35,6 +35,9 @@ type Client struct {
 	Listener   string    `json:"listener,omitempty"`
 	Version    string    `json:"version,omitempty" doc:"the MQTT version"`
 	KeepAlive  uint16    `json:"keep_alive,omitempty" doc:"in seconds"`
+
+	Gone    bool `json:"gone,omitempty" doc:"it is offline and has no session; such a client is listed only on request"`
+	OneTime bool `json:"one_time,omitempty" doc:"it is gone, and not expected back"`
 
 	Cause  string `json:"cause,omitempty" doc:"why it disconnected, as one of a few fixed texts"`
 	By     string `json:"by,omitempty" enum:"client,network,broker"`
@@ -66,6 +69,9 @@ type clients struct {
 	Sources
 	turn chan struct{} // holds a value while a pass over all sessions runs
 	all  clientsEverywhere
+
+	gone       goneRequests
+	comparison comparison
 }
 
 // Which names a session. Client ids may contain slashes, so they are no part of the path.
@@ -77,8 +83,9 @@ type Which struct {
 func (l *clients) mount(a *admin.API) {
 	const tag = "Clients"
 	l.addQuestions()
+	l.mountGone(a)
 	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/clients", "list-clients",
-		tag, "List connected clients and offline sessions"), l.list)
+		tag, "List connected clients, offline sessions and, on request, gone clients"), l.list)
 	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/top", "top-clients", tag,
 		"List the top ten clients by inbound rate, outbound rate, queued messages and dropped "+
 			"messages"),
@@ -259,7 +266,11 @@ func (l *clients) remove(ctx context.Context, w *Which) (*struct{}, error) {
 		return nil, err
 	}
 	remove := func() error { return s.Remove(ctx, byOperator(ctx)) }
-	return nil, sessionProblem(part.ChangeSessions(ctx, l.Broker, remove, s))
+	if err := part.ChangeSessions(ctx, l.Broker, remove, s); err != nil {
+		return nil, sessionProblem(err)
+	}
+	l.forgetRemoved(ctx, s)
+	return nil, nil
 }
 
 // sessionProblem says what is wrong with a change of a session.

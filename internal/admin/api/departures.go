@@ -34,7 +34,7 @@ func (l *clients) addDepartures(ctx context.Context, nodes []string, rows ...*Cl
 	var wanted []Which
 	offline := make(map[Which]*Client)
 	for _, row := range rows {
-		if row.State == "offline" {
+		if row.State == "offline" && !row.Gone {
 			w := Which{row.ID, row.MountPoint}
 			wanted, offline[w] = append(wanted, w), row
 		}
@@ -109,9 +109,9 @@ func (c *Client) setDeparture(e *timeline.Event) {
 	c.Since, c.User, c.Cause, c.By, c.Reason = e.Time.UTC(), e.User, e.Cause, e.By, e.Reason
 }
 
-// EventLogProblems returns what is wrong with the file that keeps the events of clients.
-func EventLogProblems(log *eventlog.Log) (all []Finding) {
-	loading, saving := log.Faults()
+// EventLogProblems returns what is wrong with a file that keeps events of clients, given the errors
+// of reading and of writing it.
+func EventLogProblems(loading, saving string) (all []Finding) {
 	if loading != "" {
 		f := Finding{Kind: "store", Severity: SeverityInfo, Count: 1}
 		all = append(all,

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/uniomq/unio/internal/admin/api/clientid"
+	"github.com/uniomq/unio/internal/lib/clientid"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )

@@ -34,6 +34,7 @@ import (
 	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/roster"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/observe/trace"
 	"github.com/uniomq/unio/internal/observe/unserved"
@@ -59,6 +60,7 @@ type Sources struct {
 	Timeline *timeline.Timeline
 	LastSeen *lastseen.Log
 	EventLog *eventlog.Log
+	Roster   *roster.Roster
 	Unserved *unserved.Uses
 	Traces   *trace.Traces
 	Access   *access.Access

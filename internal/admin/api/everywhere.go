@@ -39,6 +39,7 @@ type clientKeys struct {
 	Keys    []key
 	Later   int // sessions after the cursor
 	Total   int
+	Gone    int `json:",omitempty"`
 	Facets  map[string]map[string]int
 	Refresh int
 	// the shards whose sessions the machine has looked at: see broker.Broker.Shards
@@ -95,7 +96,7 @@ func (l *clients) keysHere(ctx context.Context, q clientQuery) (*clientKeys, err
 	}
 	out := &clientKeys{
 		Keys: make([]key, 0, len(p.best.rows)), Later: p.later, Total: p.total,
-		Facets: p.facets(), Refresh: refresh, Version: version,
+		Facets: p.facets(), Gone: p.gone, Refresh: refresh, Version: version,
 	}
 	if _, now := l.Broker.Shards(); now == version {
 		out.Shards = shards
@@ -122,6 +123,7 @@ func (l *clients) rowsHere(_ context.Context, some []Which) (clientRows, error) 
 type place struct {
 	node string
 	Which
+	gone bool
 }
 
 // list returns a page of the clients that the caller may see.
@@ -196,10 +198,11 @@ func (l *clients) gather(
 	b.Facets = map[string]map[string]int{"node": {}}
 	for _, a := range found.All {
 		for _, k := range a.Value.Keys {
-			best.add(k, place{a.Node, Which{k.ID, k.Mount}})
+			best.add(k, place{a.Node, Which{k.ID, k.Mount}, k.Gone})
 		}
 		later += a.Value.Later
 		b.Total += a.Value.Total
+		b.Gone += a.Value.Gone
 		b.Refresh = max(b.Refresh, a.Value.Refresh)
 		b.Facets["node"][a.Node] = a.Value.Total
 		addFacets(b.Facets, a.Value.Facets)
@@ -209,11 +212,7 @@ func (l *clients) gather(
 		}
 	}
 	places, next := best.page(q.Offset, later > best.most)
-	wanted := map[string][]Which{}
-	for _, p := range places {
-		wanted[p.node] = append(wanted[p.node], p.Which)
-	}
-	rows, err := l.all.rows.SendEach(ctx, wanted)
+	rows, err := l.rowsAt(ctx, places)
 	if err != nil {
 		return nil, false, err
 	}
@@ -224,6 +223,29 @@ func (l *clients) gather(
 		whole = whole && a.Value.Version == versions[a.Node]
 	}
 	return out, whole, nil
+}
+
+// rowsAt fetches the rows of some places from their nodes.
+func (l *clients) rowsAt(ctx context.Context, places []place) (*fanout.Answers[clientRows], error) {
+	sessions, gone := map[string][]Which{}, map[string][]Which{}
+	for _, p := range places {
+		if p.gone {
+			gone[p.node] = append(gone[p.node], p.Which)
+		} else {
+			sessions[p.node] = append(sessions[p.node], p.Which)
+		}
+	}
+	rows, err := l.all.rows.SendEach(ctx, sessions)
+	if err != nil || len(gone) == 0 {
+		return rows, err
+	}
+	goneRows, err := l.gone.rows.SendEach(ctx, gone)
+	if err != nil {
+		return nil, err
+	}
+	rows.All = append(rows.All, goneRows.All...)
+	rows.Missing = fanout.Join(rows.Missing, goneRows.Missing)
+	return rows, nil
 }
 
 func addFacets(to, from map[string]map[string]int) {
@@ -244,7 +266,7 @@ func inOrder(places []place, found *fanout.Answers[clientRows]) []Client {
 		for i := range a.Value.Rows {
 			c := &a.Value.Rows[i]
 			c.Node = a.Node
-			known[place{a.Node, Which{c.ID, c.MountPoint}}] = c
+			known[place{a.Node, Which{c.ID, c.MountPoint}, c.Gone}] = c
 		}
 	}
 	rows, at := make([]Client, 0, len(places)), make(map[Which]int, len(places))
@@ -258,6 +280,7 @@ func inOrder(places []place, found *fanout.Answers[clientRows]) []Client {
 		case !twice:
 			at[p.Which] = len(rows)
 			rows = append(rows, *c)
+		case c.Gone && (!rows[i].Gone || rows[i].Since.After(c.Since)): // another node knows more
 		case rows[i].State != "connected": // the session moves to another machine just now
 			rows[i] = *c
 		}

@@ -29,6 +29,7 @@ type lastSeenQuery struct {
 	Tenant string `query:"tenant" maxLength:"63" doc:"only the clients of this tenant, and those that have named it"`
 	Cause  string `query:"cause" maxLength:"100" doc:"such as keep_alive or credentials"`
 	Probes bool   `query:"probes" default:"true" doc:"include connections that look like health checks or port scans"`
+	Event  string `query:"event" enum:"refused,disconnected" doc:"only clients whose last event is of this kind"`
 	Limit  int    `query:"limit" default:"20" minimum:"1" maximum:"200"`
 }
 
@@ -36,6 +37,7 @@ type lastSeenQuery struct {
 type lastSeenFilter struct {
 	Text, Client, Tenant, Cause string
 	SkipProbes                  bool
+	Event                       reason.Event `json:",omitempty"`
 	// Since hides what has happened before the caller's tenant was created, possibly to an earlier
 	// tenant with its name.
 	Since time.Time
@@ -45,7 +47,7 @@ func (f *lastSeenFilter) accepts(e *timeline.Event) bool {
 	isProbe := e.Event == reason.Refused && lastseen.IsProbe(e)
 	return (f.Client == "" || e.Client == f.Client) && (f.Tenant == "" || e.Tenant == f.Tenant) &&
 		(f.Cause == "" || e.Cause == f.Cause) && (!f.SkipProbes || !isProbe) &&
-		!e.First.Before(f.Since)
+		(f.Event == "" || e.Event == f.Event) && !e.First.Before(f.Since)
 }
 
 // maxLastSeen is how many events each node contributes.
@@ -131,6 +133,7 @@ func (l *lastSeen) ask(
 	}
 	f := lastSeenFilter{
 		Text: in.Q, Client: in.Client, Tenant: tenant, Cause: in.Cause, SkipProbes: !in.Probes,
+		Event: reason.Event(in.Event),
 	}
 	if admin.TenantOf(ctx) != "" {
 		if f.Since, err = l.TenantCreated(ctx, tenant); err != nil {

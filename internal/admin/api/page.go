@@ -25,6 +25,8 @@ type key struct {
 	Text   string  `json:"t,omitempty"`
 	ID     string  `json:"i"`
 	Mount  string  `json:"m,omitempty"`
+	// Gone says that the row is that of a gone client. It has no part in the order.
+	Gone bool `json:"g,omitempty"`
 }
 
 func (k *key) compare(o *key) int {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/cores"
+	"github.com/uniomq/unio/internal/observe/roster"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -35,9 +36,10 @@ type pass struct {
 	// candidate is reused for all sessions, because there may be a million.
 	candidate *candidate
 
-	best  *top[broker.Session]
+	best  *top[listed]
 	count [len(facets)]counter
 	total int // sessions that belong to the list
+	gone  int // of these, the clients without a session
 	later int // of these, those after the cursor
 }
 
@@ -48,21 +50,45 @@ func (p *pass) run(sessions iter.Seq[broker.Session]) {
 		if part.IsMailbox(s) || !p.filter.accepts(c, &p.count) {
 			continue
 		}
-		p.total++
+		p.addCandidate()
 		if p.total%1024 == 0 && p.ctx.Err() != nil {
 			return
 		}
-		k := p.order(c)
-		if p.best.hopeless(&k) {
-			p.later++
-			continue
-		}
-		k.ID, k.Mount = s.Key()
-		if p.best.wants(&k) {
-			p.later++
-			p.best.add(k, s)
+	}
+}
+
+// runGone is run for gone clients.
+func (p *pass) runGone(gone []*roster.Client) {
+	for _, c := range gone {
+		p.candidate.lookAtGone(c)
+		if p.filter.accepts(p.candidate, &p.count) {
+			p.addCandidate()
+			p.gone++
 		}
 	}
+}
+
+// addCandidate counts the candidate, and keeps it if it is among the first ones.
+func (p *pass) addCandidate() {
+	c := p.candidate
+	p.total++
+	k := p.order(c)
+	if p.best.hopeless(&k) {
+		p.later++
+		return
+	}
+	k.ID, k.Mount = c.Key()
+	k.Gone = c.gone != nil
+	if p.best.wants(&k) {
+		p.later++
+		p.best.add(k, listed{c.Session, c.gone})
+	}
+}
+
+// listed is a client of a list. It has either a session or gone.
+type listed struct {
+	session broker.Session
+	gone    *roster.Client
 }
 
 // add adds what another pass has found.

@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/roster"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -140,12 +141,13 @@ func (o *Operations) mountForget(a *admin.API) {
 				}
 			}
 			o.tenantTree.Forget(broker.TenantPrefix(name))
+			o.Roster.Forget(func(c *roster.Client) bool { return c.Tenant == name })
 			return struct{}{}, a.DeleteTenant(name)
 		})
 }
 
-// ForgetTenant deletes the operators, keys, traces and last values of a tenant on all nodes, so
-// that a new tenant with its name gets none of them.
+// ForgetTenant deletes the operators, keys, traces, gone clients and last values of a tenant on all
+// nodes, so that a new tenant with its name gets none of them.
 func (o *Operations) ForgetTenant(ctx context.Context, name string) error {
 	found, err := o.forget.Send(admin.WithCaller(ctx, new(admin.Caller)), name, "")
 	if err == nil && len(found.Missing) > 0 {

@@ -25,27 +25,33 @@ type selection struct {
 	sort    string
 	limit   int
 	columns []column
+	// withGone says that the list has clients without a session, too.
+	withGone bool
+	all      bool // the flag --all
 }
 
 // The orders of the list, for the completion of --sort.
 var orders = []string{
-	"id", "user", "address", "since", "rate_in", "rate_out", "received", "sent", "dropped",
-	"queued", "in_flight", "subscriptions",
+	"id", "user", "address", "since", "last_seen", "cause", "rate_in", "rate_out", "received",
+	"sent", "dropped", "queued", "in_flight", "subscriptions",
 }
 
 // clients returns the command "unio clients".
 func (t *target) clients() *cobra.Command {
 	s := &selection{sort: "id", limit: 100, columns: pick("CLIENT", "STATE", "FOR", machineName,
-		"USER", "ADDRESS", "IN/S", "OUT/S", "QUEUED", "DROPPED", whyItLeft)}
+		"USER", "ADDRESS", "IN/S", "OUT/S", "QUEUED", "DROPPED", whyItLeft), withGone: true}
 	var mountPoint string
 	cmd := &cobra.Command{
 		Use:   "clients [ID] [--state STATE] [--sort ORDER] [-q TEXT] [OPTION...]",
 		Short: "List clients, or show the details of one",
 		Long: `Clients lists the clients of a running broker: the connected ones, and the offline
-ones that have a persistent session, with their disconnect reason. With an ID it shows the
-details and the last events of that client, even if it has left or was refused. With -q it also
-lists the matching clients that were refused, or have left without a session. The client of a
-tenant can be named as ID@TENANT. DROPPED counts the messages since the broker started.`,
+ones with their disconnect reason, whether they have a session or not. One-time clients, such as
+commands with random ids, are listed only with --all or -q. JSON has clients without a session
+only with --state offline or --all.
+
+With an ID it shows the details and the last events of that client, even if it has left or was
+refused. With -q it also lists the matching clients that were refused. The client of a tenant can
+be named as ID@TENANT. DROPPED counts the messages since the broker started.`,
 		Example: `  unio clients --sort -rate_in --limit 10  # the top publishers
   unio clients --state offline -q kitchen  # which of these are offline, and why
   unio clients sensor-7                    # the details of one client`,
@@ -68,11 +74,12 @@ tenant can be named as ID@TENANT. DROPPED counts the messages since the broker s
 	}
 	fs := cmd.Flags()
 	fs.SortFlags = false
-	fs.String("state", "", "only clients in this state: connected or offline")
+	fs.String("state", "", "only clients in this state: connected, offline or one_time")
+	fs.BoolVar(&s.all, "all", false, "also list one-time clients, such as commands with random ids")
 	s.addFlags(cmd)
 	fs.StringVar(&mountPoint, "mount-point", "",
 		"the `PREFIX` of the client ID, if its listener has a mount_point")
-	complete(cmd, "state", "connected", "offline")
+	complete(cmd, "state", "connected", "offline", "one_time")
 	return cmd
 }
 
@@ -159,6 +166,20 @@ func (s *selection) query(cmd *cobra.Command) url.Values {
 	return q
 }
 
+// include returns which clients without a session a list has, as the API's parameter. JSON is for
+// scripts, so it has them only if the flags ask for offline clients, or for all.
+func (s *selection) include(query url.Values, asJSON bool) string {
+	switch {
+	case !s.withGone:
+		return ""
+	case s.all, !asJSON && query.Has("q"):
+		return "all"
+	case !asJSON, query.Get("state") == "offline":
+		return "gone"
+	}
+	return ""
+}
+
 func checkLimit(limit int) error {
 	if limit < 1 {
 		return exit.Usage(exit.Invalid, errors.New("expected --limit to be 1 or more"))
@@ -174,6 +195,10 @@ func (t *target) list(cmd *cobra.Command, c *client.Client, s *selection) error 
 	var all []json.RawMessage
 	var missing []string
 	query, total := s.query(cmd), 0
+	gone, err := includeGone(cmd.Context(), c, query, s.include(query, t.asJSON))
+	if err != nil {
+		return err
+	}
 	for more := true; more; {
 		query.Set("limit", strconv.Itoa(min(maxPage, s.limit-len(all))))
 		var page struct {
@@ -193,14 +218,17 @@ func (t *target) list(cmd *cobra.Command, c *client.Client, s *selection) error 
 	if len(missing) > 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), silent(missing))
 	}
+	if gone.Full && query.Get("state") != connected {
+		fmt.Fprintln(cmd.ErrOrStderr(), fullNote(gone))
+	}
 	if t.asJSON {
 		return writeJSON(cmd.OutOrStdout(), all...)
 	}
-	gone, err := lastSeen(cmd, c, s)
-	if err == nil && (len(all) > 0 || len(gone) == 0) {
+	refused, err := refusals(cmd, c, s, query.Has("include"))
+	if err == nil && (len(all) > 0 || len(refused) == 0) {
 		err = s.print(cmd, all, total)
 	}
-	return cmp.Or(err, printLastSeen(cmd, gone))
+	return cmp.Or(err, printLastSeen(cmd, refused))
 }
 
 // silent says which machines of a cluster have not answered.

@@ -14,13 +14,20 @@ type column struct {
 	value func(c *api.Client) cell
 }
 
+func stateOf(c *api.Client) cell {
+	if c.OneTime {
+		return text("one_time")
+	}
+	return text(c.State)
+}
+
 // connected is the state of a client that is not away.
 const connected = "connected"
 
 // columns are all columns that lists of clients may have.
 var columns = []column{
 	{"CLIENT", "id", func(c *api.Client) cell { return text(nameOf(c)) }},
-	{"STATE", "", func(c *api.Client) cell { return text(c.State) }},
+	{"STATE", "", stateOf},
 	{"FOR", "since", func(c *api.Client) cell { return age(c.Since) }},
 	{"AWAY", "since", func(c *api.Client) cell { return age(c.Since) }},
 	{"ENDS IN", "", func(c *api.Client) cell { return endOf(c.Expires) }},
@@ -40,7 +47,7 @@ var columns = []column{
 		return number(count(c.Subscriptions))
 	}},
 	{"DROPPED", "dropped", func(c *api.Client) cell { return loss(c.Traffic.Dropped) }},
-	{whyItLeft, "", func(c *api.Client) cell {
+	{whyItLeft, "cause", func(c *api.Client) cell {
 		if c.State == connected {
 			return cell{}
 		}

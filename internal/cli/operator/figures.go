@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/metrics"
 )
@@ -16,6 +17,7 @@ import (
 type reading struct {
 	at    time.Time
 	stats map[string]metrics.Stat
+	gone  api.GoneClients
 }
 
 func read(ctx context.Context, c *client.Client) (*reading, error) {
@@ -23,11 +25,13 @@ func read(ctx context.Context, c *client.Client) (*reading, error) {
 	if err := c.Do(ctx, http.MethodGet, "/stats", nil, nil, &all); err != nil {
 		return nil, err
 	}
-	r := &reading{time.Now(), make(map[string]metrics.Stat, len(all.Items))}
+	r := &reading{at: time.Now(), stats: make(map[string]metrics.Stat, len(all.Items))}
 	for _, s := range all.Items {
 		r.stats[s.Name] = s
 	}
-	return r, nil
+	var err error
+	r.gone, err = countGone(ctx, c)
+	return r, err
 }
 
 // sum returns the sum of a metric, of only those numbers that have the label if it is not empty.
@@ -73,6 +77,9 @@ type figures struct {
 	CPU           float64  `json:"cpu"`            // 1: one processor is busy
 	Heap          float64  `json:"heap_bytes"`
 	Resident      float64  `json:"resident_bytes,omitzero"` // 0: an older broker does not say it
+
+	// Gone counts the offline clients without a session, which Offline leaves out.
+	Gone api.GoneClients `json:"gone"`
 }
 
 // between returns the figures at a reading, with the rates since the one before.
@@ -85,6 +92,7 @@ func between(was, is *reading) *figures {
 		Uptime:        is.sum("unio_uptime_seconds", ""),
 		Connected:     is.sum("unio_sessions", "connected"),
 		Offline:       is.offline(),
+		Gone:          is.gone,
 		Refused:       rate("unio_connections_refused_total"),
 		Received:      rate("unio_messages_received_total"),
 		Sent:          rate("unio_messages_sent_total"),

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
@@ -13,14 +14,15 @@ import (
 // kick returns the command "unio kick".
 func (t *target) kick() *cobra.Command {
 	m := &many{t: t, path: "/clients"}
-	var remove bool
+	var remove, forgets bool
 	var mountPoint string
 	cmd := &cobra.Command{
-		Use:   "kick {ID... | -q TEXT | OPTION...} [--remove]",
+		Use:   "kick {ID... | -q TEXT | OPTION...} [--remove | --forget]",
 		Short: "Disconnect clients",
 		Long: `Kick closes client connections. Most clients reconnect immediately; 'unio ban' keeps
 them out. With --remove it also deletes their sessions, including subscriptions and queued
-messages.
+messages. With --forget it instead takes clients off the list that have left and have no session,
+such as retired devices.
 
 Name clients by ID, or select them with the options. With options, it shows a sample and
 asks for confirmation. The exit status is 1 if it failed for any client.`,
@@ -36,6 +38,15 @@ asks for confirmation. The exit status is 1 if it failed for any client.`,
 			return nil
 		},
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			if forgets && len(args) == 0 {
+				return m.forgetAll(cmd, c)
+			}
+			if forgets {
+				tenant, _ := broker.SplitTenant(mountPoint)
+				return t.each(cmd, args, "forgotten", func(id string) error {
+					return forgetOne(cmd.Context(), c, id, tenant)
+				})
+			}
 			if len(args) == 0 {
 				return m.kick(cmd, c, remove)
 			}
@@ -53,6 +64,8 @@ asks for confirmation. The exit status is 1 if it failed for any client.`,
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	fs.BoolVar(&remove, "remove", false, "also delete the sessions and their queued messages")
+	fs.BoolVar(&forgets, "forget", false, "forget clients that have left and have no session")
+	cmd.MarkFlagsMutuallyExclusive("remove", "forget")
 	fs.StringVar(&mountPoint, "mount-point", "",
 		"the `PREFIX` of each ID, if the listener has a mount_point")
 	addFilters(cmd)

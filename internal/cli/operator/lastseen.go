@@ -10,13 +10,21 @@ import (
 
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/observe/reason"
 )
 
-// lastSeen returns the clients that were refused or have left, if -q is the only filter.
-func lastSeen(cmd *cobra.Command, c *client.Client, s *selection) ([]api.LastSeen, error) {
+// refusals returns the clients that were refused, if -q is the only filter. Unless the list of
+// clients has the gone ones, which an older broker cannot do, it returns those, too.
+func refusals(
+	cmd *cobra.Command, c *client.Client, s *selection, goneAreListed bool,
+) ([]api.LastSeen, error) {
 	q := s.query(cmd)
-	if q.Del("sort"); len(q) != 1 || !q.Has("q") {
+	q.Del("sort")
+	if len(q) != 1 || !q.Has("q") {
 		return nil, nil
+	}
+	if goneAreListed {
+		q.Set("event", "refused")
 	}
 	var found struct{ Items []api.LastSeen }
 	err := c.Do(cmd.Context(), http.MethodGet, "/last-seen", q, nil, &found)
@@ -32,14 +40,18 @@ func printLastSeen(cmd *cobra.Command, all []api.LastSeen) error {
 	}
 	tab := table{names: []string{"CLIENT", "EVENT", "AGO", "USER", "ADDRESS", "REASON"}}
 	var advice []string
+	title := "Refused:"
 	for _, e := range all {
 		tab.add(text(e.Client), eventName(&e.Event), age(e.Time), text(e.User), text(e.Address),
 			text(e.Reason))
+		if e.Event.Event != reason.Refused {
+			title = "Refused or gone:"
+		}
 		if e.Advice != "" && !slices.Contains(advice, e.Advice) {
 			advice = append(advice, e.Advice)
 		}
 	}
-	fmt.Fprintln(cmd.OutOrStdout(), "\nRefused or gone:")
+	fmt.Fprintln(cmd.OutOrStdout(), "\n"+title)
 	err := tab.print(cmd)
 	for _, line := range advice {
 		fmt.Fprintln(cmd.OutOrStdout(), line)

@@ -18,13 +18,14 @@ import (
 
 // summary is what "unio status" prints.
 type summary struct {
-	Verdict   string         `json:"verdict"`
-	Version   string         `json:"version"`
-	Uptime    float64        `json:"uptime_seconds"`
-	Connected float64        `json:"connected"`
-	Offline   float64        `json:"offline"`
-	Listeners []api.Listener `json:"listeners"`
-	Problems  []api.Finding  `json:"problems"`
+	Verdict   string          `json:"verdict"`
+	Version   string          `json:"version"`
+	Uptime    float64         `json:"uptime_seconds"`
+	Connected float64         `json:"connected"`
+	Offline   float64         `json:"offline"` // Only these offline clients have a session.
+	Gone      api.GoneClients `json:"gone"`
+	Listeners []api.Listener  `json:"listeners"`
+	Problems  []api.Finding   `json:"problems"`
 }
 
 const unhealthy = "unhealthy"
@@ -90,7 +91,7 @@ func summarize(ctx context.Context, c *client.Client) (*summary, error) {
 		}
 	}
 	return &summary{
-		verdict, f.Version, f.Uptime, f.Connected, f.Offline, listeners.Items, problems.Items,
+		verdict, f.Version, f.Uptime, f.Connected, f.Offline, f.Gone, listeners.Items, problems.Items,
 	}, nil
 }
 
@@ -105,7 +106,10 @@ func (s *summary) print(cmd *cobra.Command) error {
 	_, err := fmt.Fprintf(cmd.OutOrStdout(),
 		"Status:    %s\nVersion:   %s, up %s\nListeners: %s\nClients:   %s connected, %s offline\n",
 		s.Verdict, s.Version, long(time.Duration(s.Uptime)*time.Second),
-		strings.Join(places, ", "), count(s.Connected), count(s.Offline))
+		strings.Join(places, ", "), count(s.Connected), offlineCount(s.Offline, s.Gone))
+	if err == nil && s.Gone.Full {
+		_, err = fmt.Fprintln(cmd.OutOrStdout(), fullNote(s.Gone))
+	}
 	if err != nil || len(s.Problems) == 0 {
 		return err
 	}

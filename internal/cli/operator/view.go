@@ -109,8 +109,8 @@ func (v *view) write(s *sheet) {
 		}
 	}
 	s.WriteByte('\n')
-	fact("clients", "%s connected, %s offline, %s/s refused", count(f.Connected), count(f.Offline),
-		rate(f.Refused))
+	fact("clients", "%s connected, %s offline, %s/s refused", count(f.Connected),
+		offlineCount(f.Offline, f.Gone), rate(f.Refused))
 	fact("in", "%s/s, %s/s", rate(f.Received), size(f.ReceivedBytes))
 	fact("out", "%s/s, %s/s", rate(f.Sent), size(f.SentBytes))
 	fact("waiting", "%s, %s, %s in flight, %s queues nearly full", messages(f.Queued),

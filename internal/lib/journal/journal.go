@@ -96,7 +96,15 @@ func (j *Journal[T]) SetLimits(maxBytes int64, maxAge time.Duration) {
 
 // Append adds a batch of records with one write, and syncs the file. After an error, the caller may
 // append the same records again; those without a Label.Key may then be there twice.
-func (j *Journal[T]) Append(records []T, now time.Time) error {
+func (j *Journal[T]) Append(records []T, now time.Time) error { return j.add(records, now, true) }
+
+// AppendWithoutSync is like Append, but leaves it to the system when the records reach the disk.
+// They survive a crash of the process, but a power cut may lose or damage them.
+func (j *Journal[T]) AppendWithoutSync(records []T, now time.Time) error {
+	return j.add(records, now, false)
+}
+
+func (j *Journal[T]) add(records []T, now time.Time, withSync bool) error {
 	if len(records) == 0 || j.readOnly {
 		return nil
 	}
@@ -109,7 +117,7 @@ func (j *Journal[T]) Append(records []T, now time.Time) error {
 		return j.rewrite(batch, now)
 	}
 	j.appendable = false // a write that fails may leave half a record
-	err = appendToFile(j.options.Path, data, j.size)
+	err = appendToFile(j.options.Path, data, j.size, withSync)
 	if errors.Is(err, errChanged) {
 		return j.rewrite(batch, now)
 	}
@@ -170,8 +178,8 @@ func (j *Journal[T]) read(keepRecords bool) ([]line[T], error) {
 // errChanged means that somebody else has removed or changed the file.
 var errChanged = errors.New("the file has changed")
 
-// appendToFile appends data to a file that should have the given size, and syncs it.
-func appendToFile(path string, data []byte, size int64) error {
+// appendToFile appends data to a file that should have the given size.
+func appendToFile(path string, data []byte, size int64, withSync bool) error {
 	f, _, err := files.Append(path, 0o600)
 	if err != nil {
 		return err
@@ -183,7 +191,7 @@ func appendToFile(path string, data []byte, size int64) error {
 	if err == nil {
 		_, err = f.Write(data)
 	}
-	if err == nil {
+	if err == nil && withSync {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())

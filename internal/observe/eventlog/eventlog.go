@@ -3,7 +3,8 @@
 //
 // One goroutine reads the new events from the timeline, and appends them with one write. Clients
 // never wait for it. It writes nothing while nothing happens, soon after the first event, and then
-// at most once in each interval. A crash loses the events since the last write.
+// at most once in each interval. A crash loses the events since the last write, except for the last
+// connect or disconnect of each client, which the roster has.
 //
 // A client whose connection has no end in the journal was connected when the broker ended. The next
 // start adds that end, with the reason that the broker crashed or was shut down.
@@ -48,6 +49,9 @@ type Options struct {
 	// Heartbeat is the name of a file in the folder of the store that a running broker writes
 	// regularly. After a crash, its modification time says when the broker was last alive.
 	Heartbeat string
+	// SavedAfter returns the connects and disconnects after a Seq that were saved elsewhere, the
+	// oldest first. It may be nil.
+	SavedAfter func(seq uint64) []timeline.Event
 }
 
 // Log is a part of a server. It must start before the broker, and close after it.
@@ -119,19 +123,35 @@ func (l *Log) Start() error {
 	l.reportLoad(journalErr)
 	l.reportLoad(importErr)
 
+	saved := eventsOf(records)
+	recovered := l.recoverAfter(saved)
+	for i := range recovered {
+		records = append(records, recordOf(&recovered[i]))
+	}
 	interrupted := missingDisconnects(records, l.lastAlive)
 	if len(records) > 0 && records[len(records)-1].Time.After(l.lastAlive) {
 		l.lastAlive = records[len(records)-1].Time
 	}
 	l.interrupted = clientsOf(l.cfg, interrupted)
-	unsaved := slices.Concat(interrupted, imported)
-	saved := eventsOf(records)
+	unsaved := slices.Concat(recovered, interrupted, imported)
 	l.options.Timeline.SetMemoryLimit(l.cfg.MemoryLimit)
 	l.options.Timeline.Restore(saved)
 	l.savedSeq = l.options.Timeline.Seq()
 	l.options.Timeline.Restore(unsaved)
 	l.departures = lastDepartures(l.cfg, saved, unsaved)
 	return nil
+}
+
+// recoverAfter returns the connects and disconnects that a crash has kept out of the journal.
+func (l *Log) recoverAfter(saved []timeline.Event) []timeline.Event {
+	if l.options.SavedAfter == nil {
+		return nil
+	}
+	var last uint64
+	for i := range saved {
+		last = max(last, saved[i].Seq)
+	}
+	return l.options.SavedAfter(last)
 }
 
 func (l *Log) pathOf(name string) string { return filepath.Join(l.cfg.StorePath(), name) }

@@ -129,6 +129,9 @@ func clip(s string) string {
 	return strings.ToValidUTF8(s[:maxText], "") + "..."
 }
 
+// IsClipped reports whether a text of an event is only the beginning of a longer one.
+func IsClipped(s string) bool { return len(s) >= maxText && strings.HasSuffix(s, "...") }
+
 // shorten returns the reason with texts of at most maxText bytes.
 func shorten(r *reason.Reason) *reason.Reason {
 	if len(r.Text) <= maxText && len(r.Limit) <= maxText {

@@ -40,7 +40,7 @@ func TestSearchFindsAClientWithoutASession(t *testing.T) {
 	s := start(t)
 	s.run("pub", "-i", "garage-door", "-t", "t", "-n")
 	testenv.Until(t, "it is found", func() bool {
-		return strings.Contains(s.ask("clients", "-q", "DOOR"), "Refused or gone")
+		return strings.Contains(s.ask("clients", "-q", "DOOR"), "the client sent DISCONNECT")
 	})
 }
 

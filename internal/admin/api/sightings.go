@@ -1,0 +1,119 @@
+package api
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/internal/observe/roster"
+)
+
+// A client that has moved between nodes is in the rosters of all of them. Only one may list it: the
+// node that has its session, or else the one that has seen it last. So before a node lists its gone
+// clients, it compares them with what the other nodes know.
+
+const (
+	// nestedTimeout bounds a request that a node sends while another node waits for its answer.
+	nestedTimeout = time.Second
+	// A comparison is used for share times as long as it took, but for maxComparisonAge at most.
+	maxComparisonAge = 10 * time.Second
+)
+
+// A sighting is when a node has last seen a client for which it has no session.
+type sighting struct {
+	roster.Key
+	Time time.Time
+}
+
+// A knownClient is the answer to a sighting from a node that has the session, or a later sighting.
+type knownClient struct {
+	sighting
+	SeenLater bool
+}
+
+// comparison is the latest result of listedElsewhere.
+type comparison struct {
+	mu        sync.Mutex
+	elsewhere map[roster.Key]bool // It is replaced, and never changed.
+	expires   time.Time
+}
+
+// listedElsewhere returns the clients of this node's roster that another node lists. It forgets
+// those that another node has seen later.
+func (l *clients) listedElsewhere(ctx context.Context) map[roster.Key]bool {
+	if len(l.Nodes.Peers()) == 0 {
+		return nil
+	}
+	began, last := time.Now(), &l.comparison
+	last.mu.Lock()
+	elsewhere, expires := last.elsewhere, last.expires
+	last.mu.Unlock()
+	if began.Before(expires) {
+		return elsewhere
+	}
+	elsewhere = l.compareSightings(context.WithoutCancel(ctx))
+	last.mu.Lock()
+	defer last.mu.Unlock()
+	last.elsewhere = elsewhere
+	last.expires = time.Now().Add(min(share*time.Since(began), maxComparisonAge))
+	return elsewhere
+}
+
+func (l *clients) compareSightings(ctx context.Context) map[roster.Key]bool {
+	var own []sighting
+	for _, c := range l.Roster.Clients() {
+		if !l.hasSession(c.Key) {
+			own = append(own, sighting{c.Key, c.Time})
+		}
+	}
+	if len(own) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, nestedTimeout)
+	defer cancel()
+	// After a timeout, found still has the answers of the nodes that were in time.
+	found, _ := l.gone.compare.Send(ctx, own, "")
+	if found == nil {
+		return nil
+	}
+	here := l.Nodes.Here()
+	elsewhere, outdated := map[roster.Key]bool{}, map[roster.Key]time.Time{}
+	for _, a := range found.All {
+		if a.Node == here {
+			continue
+		}
+		for _, known := range a.Value {
+			if known.SeenLater {
+				outdated[known.Key] = known.Time
+			} else {
+				elsewhere[known.Key] = true
+			}
+		}
+	}
+	if len(outdated) > 0 {
+		l.Roster.Forget(func(c *roster.Client) bool { return c.Time.Equal(outdated[c.Key]) })
+	}
+	return elsewhere
+}
+
+// compareHere returns those sightings of another node about which this one knows more.
+func (l *clients) compareHere(_ context.Context, all []sighting) (known []knownClient, _ error) {
+	keys := make([]roster.Key, len(all))
+	for i := range all {
+		keys[i] = all[i].Key
+	}
+	seen := make(map[roster.Key]time.Time)
+	for _, c := range l.Roster.Find(keys) {
+		seen[c.Key] = c.Time
+	}
+	for _, s := range all {
+		seenLater := seen[s.Key].After(s.Time)
+		if seenLater {
+			l.Roster.MarkReturning(s.Key)
+		}
+		if seenLater || l.hasSession(s.Key) {
+			known = append(known, knownClient{s, seenLater})
+		}
+	}
+	return known, nil
+}

@@ -1,0 +1,93 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/client"
+)
+
+// countGone counts the clients that have left and have no session. The result is zero, even its
+// limit, if the broker is too old to know them, or if the key may not read clients.
+func countGone(ctx context.Context, c *client.Client) (gone api.GoneClients, err error) {
+	err = c.Do(ctx, http.MethodGet, "/clients/gone", nil, nil, &gone)
+	p, ok := errors.AsType[*client.Problem](err)
+	if ok && (p.Status == http.StatusNotFound || p.Status == http.StatusForbidden) {
+		return api.GoneClients{}, nil
+	}
+	return gone, err
+}
+
+// includeGone sets the parameter include of a query for clients, unless its value is empty or the
+// broker is too old for it. It returns the counts of the gone clients if it has set it.
+func includeGone(
+	ctx context.Context, c *client.Client, query url.Values, include string,
+) (api.GoneClients, error) {
+	if include == "" {
+		return api.GoneClients{}, nil
+	}
+	gone, err := countGone(ctx, c)
+	if gone.Limit > 0 {
+		query.Set("include", include)
+	}
+	return gone, err
+}
+
+// offlineCount returns the number of all offline clients, as text.
+func offlineCount(sessions float64, gone api.GoneClients) string {
+	n := count(sessions + float64(gone.Offline))
+	if gone.Full {
+		return "at least " + n
+	}
+	return n
+}
+
+func fullNote(gone api.GoneClients) string {
+	return fmt.Sprintf("Some offline clients are missing: a broker remembers at most %d without "+
+		"a session. 'unio kick --forget' makes room.", gone.Limit)
+}
+
+// forget has the broker forget the gone clients that a selection has.
+func forget(
+	ctx context.Context, c *client.Client, selection any,
+) (result api.ForgottenClients, err error) {
+	err = c.Do(ctx, http.MethodPost, "/clients/forget", nil, selection, &result)
+	if err == nil && len(result.Missing) > 0 {
+		err = errors.New(silent(result.Missing))
+	}
+	return result, err
+}
+
+// forgetOne forgets the gone client with an id.
+func forgetOne(ctx context.Context, c *client.Client, id, tenant string) error {
+	result, err := forget(ctx, c, api.ClientFilter{IDs: []string{id}, Tenant: tenant})
+	if err == nil && result.Forgotten == 0 {
+		return errors.New("no client with this id has left without a session; " +
+			"--remove deletes a session")
+	}
+	return err
+}
+
+// forgetAll forgets the gone clients that the options select.
+func (m *many) forgetAll(cmd *cobra.Command, c *client.Client) error {
+	if !m.yes {
+		return errors.New("--forget with options needs --yes; 'unio clients --all' with the " +
+			"same options shows the clients first")
+	}
+	m.selection["all"] = true
+	result, err := forget(cmd.Context(), c, m.selection)
+	if err != nil {
+		return err
+	}
+	if m.t.asJSON {
+		return writeJSON(cmd.OutOrStdout(), result)
+	}
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%d forgotten.\n", result.Forgotten)
+	return err
+}

@@ -1,0 +1,70 @@
+//go:build e2e
+
+package integration_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/nodetest"
+	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+	"github.com/uniomq/unio/mqtt"
+)
+
+func TestAfterACrashAllDevicesAreOffline(t *testing.T) {
+	t.Parallel()
+	c := nodetest.OnPort(t, "allow_anonymous true")
+	c.DataDir = c.Dir
+	node := clitest.NewNode(t, c)
+	node.Start()
+	s := siteOf(t, c)
+	awaitSaved := func(name, id string) {
+		t.Helper()
+		testenv.Until(t, name+" has "+id, func() bool {
+			text, _ := os.ReadFile(filepath.Join(c.Parse(t).StorePath(), name)) // It may not exist.
+			return strings.Contains(string(text), id)
+		})
+	}
+	// After this write, the event log waits for a minute.
+	s.run("pub", "-t", "t", "-n")
+	awaitSaved("events.journal", "auto-")
+	for i := range 12 {
+		servertest.MustConnect(t, servertest.Addr(c.Address()), mqtt.Connect{
+			Version: mqtt.V311, ClientID: fmt.Sprint("device-", i), CleanStart: i%2 == 0,
+		})
+	}
+	connected := time.Now()
+	awaitSaved("events.journal.clients", "device-11")
+	t.Logf("the crash comes %v after the last connect", time.Since(connected))
+	node.Kill()
+	node.Start()
+	s.run("pub", "-t", "t", "-n")
+	s.awaitEnd("auto-")
+
+	shows(t, s.ask("status"), "0 connected, 12 offline", "12 of the 12 clients")
+	shows(t, s.ask("status", "--json"), `"offline":6,"gone":{"offline":6,`)
+	offline := s.ask("clients", "--state", "offline")
+	if strings.Count(offline, "the broker crashed") != 12 || strings.Count(offline, "\n") != 13 {
+		t.Errorf("the offline clients are\n%s", offline)
+	}
+	for command, want := range map[string]int{
+		"clients --state offline": 12, "clients": 6, "sessions": 6,
+	} {
+		if got := s.ask(strings.Fields(command + " --json")...); strings.Count(got, "\n") != want {
+			t.Errorf("%s: want %d lines\n%s", command, want, got)
+		}
+	}
+
+	s.ask("kick", "--forget", "device-0")
+	shows(t, s.fail(exit.Failure, "kick", "--forget", "device-1", "-c", s.conf), "--remove")
+	node.Terminate()
+	node.Start()
+	shows(t, s.ask("status"), "0 connected, 11 offline")
+}

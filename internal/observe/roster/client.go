@@ -1,0 +1,114 @@
+package roster
+
+import (
+	"net"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clientid"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// Key identifies a client, as it does a session.
+type Key struct {
+	ID         string `json:"id"`
+	MountPoint string `json:"mount_point,omitempty"`
+}
+
+// A Client is the last connect or disconnect of a client. It is also the record in the file. Once a
+// Roster has it, it never changes.
+type Client struct {
+	Key
+	Seq       uint64    `json:"seq"`
+	Time      time.Time `json:"time"`
+	Connected bool      `json:"connected,omitempty"`
+
+	Tenant   string `json:"tenant,omitempty"`
+	User     string `json:"user,omitempty"`
+	Address  string `json:"address,omitempty"`
+	Listener string `json:"listener,omitempty"`
+
+	Cause  string          `json:"cause,omitempty"`
+	By     string          `json:"by,omitempty"`
+	Reason string          `json:"reason,omitempty"`
+	Code   mqtt.ReasonCode `json:"code,omitempty"`
+
+	// Returning says that the client has connected more than once.
+	Returning bool `json:"returning,omitempty"`
+	// OneTime says that the client is not expected back, so it does not count as offline.
+	OneTime bool `json:"one_time,omitempty"`
+	// Passing says that the client has ended its only connection itself. It becomes OneTime if
+	// many others from its origin have done the same.
+	Passing bool `json:"passing,omitempty"`
+	// Assigned says that the broker has made up the id. Such a client is never saved.
+	Assigned bool `json:"-"`
+	// Forgotten marks a record that removes the client from the file.
+	Forgotten bool `json:"forgotten,omitempty"`
+}
+
+// briefVisit is the longest connection of a health check that just closes its socket.
+const briefVisit = 5 * time.Second
+
+var (
+	causeDisconnect = reason.Word(broker.EndDisconnect)
+	causeClosed     = reason.Word(broker.EndClosed)
+)
+
+func clientOf(e *timeline.Event, mountPoint string) *Client {
+	return &Client{
+		Key: Key{e.Client, mountPoint}, Seq: e.Seq, Time: e.Time.UTC(),
+		Connected: e.Event == reason.Connected,
+		Tenant:    e.Tenant, User: e.User, Address: e.Address, Listener: e.Listener,
+		Cause: e.Cause, By: e.By, Reason: e.Reason, Code: e.Code,
+	}
+}
+
+// event is the reverse of clientOf.
+func (c *Client) event() timeline.Event {
+	e := timeline.Event{
+		Seq: c.Seq, ID: c.Seq, Event: reason.Disconnected, Time: c.Time, First: c.Time, Count: 1,
+		Client: c.ID, Tenant: c.Tenant, User: c.User, Address: c.Address, Listener: c.Listener,
+		Cause: c.Cause, By: c.By, Reason: c.Reason, Code: c.Code,
+	}
+	if c.Connected {
+		e.Event = reason.Connected
+	}
+	return e
+}
+
+// follow decides what kind of client c is, given its previous record, which may be nil.
+func (c *Client) follow(previous *Client, hasAssignedID bool) {
+	if previous != nil {
+		c.Returning = previous.Returning || c.Connected || !previous.Connected
+	}
+	wasBrief := previous != nil && c.Time.Sub(previous.Time) < briefVisit
+	switch {
+	case c.Returning:
+	case hasAssignedID:
+		c.Assigned, c.OneTime = true, true
+	case c.Cause == causeDisconnect && clientid.Stem(c.ID) != c.ID:
+		c.OneTime = true
+	case c.Cause == causeDisconnect, c.Cause == causeClosed && wasBrief:
+		c.Passing = true
+	}
+}
+
+// hasUUID reports whether an id ends like those that the broker assigns.
+func hasUUID(id string) bool {
+	const length, dashes = 36, 4
+	return len(id) >= length && strings.Count(id[len(id)-length:], "-") == dashes
+}
+
+// Host returns the client's IP address. It is empty for a Unix socket.
+func (c *Client) Host() string {
+	host, _, _ := net.SplitHostPort(c.Address)
+	return host
+}
+
+// An origin is where clients come from, and as whom they log in.
+type origin struct{ tenant, host, user string }
+
+func (c *Client) origin() origin { return origin{c.Tenant, c.Host(), c.User} }

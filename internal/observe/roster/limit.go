@@ -1,0 +1,122 @@
+package roster
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/fair"
+)
+
+const (
+	// maxClients is the limit without memory_limit. Otherwise each memoryPerClient bytes of it
+	// allow one client, so that the records fit into half of the file.
+	maxClients      = 10_000
+	memoryPerClient = 20 << 10
+	// oneTimeDivisor gives the one-time clients their own limit, as a part of the other one.
+	oneTimeDivisor = 10
+	// maxPassing is how many passing clients one origin may have before all become one-time.
+	maxPassing = 20
+	// expireEvery is how often a roster without changes is checked for expired clients.
+	expireEvery = time.Minute
+)
+
+// trim removes the clients that have expired or exceed the limits, and sets ranked. Clients with a
+// session get only the room that the others leave, because they are listed anyway. The caller holds
+// mu.
+func (r *Roster) trim() {
+	r.markCrowds()
+	var gone, withSession, oneTime []*Client
+	maxAge := r.cfg.EventHistory.MaxAge
+	for _, c := range slices.SortedFunc(maps.Values(r.clients), byRank) {
+		switch {
+		case !c.Connected && maxAge > 0 && time.Since(c.Time) > maxAge:
+			r.drop(c)
+		case c.OneTime:
+			oneTime = append(oneTime, c)
+		case r.options.HasSession(c.Key):
+			withSession = append(withSession, c)
+		default:
+			gone = append(gone, c)
+		}
+	}
+	limit := r.Limit()
+	gone, displaced := r.keep(gone, limit)
+	for _, c := range displaced {
+		r.displaced[c.Tenant] = true
+	}
+	withSession, _ = r.keep(withSession, limit-len(gone))
+	oneTime, _ = r.keep(oneTime, limit/oneTimeDivisor)
+	r.ranked, r.rankedAt = slices.Concat(gone, withSession, oneTime), time.Now()
+}
+
+// byRank puts the clients that have returned first, and otherwise the newest.
+func byRank(a, b *Client) int {
+	switch {
+	case a.Returning == b.Returning:
+		return cmp.Compare(b.Seq, a.Seq)
+	case a.Returning:
+		return -1
+	}
+	return 1
+}
+
+// markCrowds finds the scripts whose ids change in a way that does not look random.
+func (r *Roster) markCrowds() {
+	passing := make(map[origin]int)
+	for _, c := range r.clients {
+		if c.Passing {
+			passing[c.origin()]++
+		}
+	}
+	for _, old := range r.clients {
+		if old.Passing && !old.OneTime && passing[old.origin()] > maxPassing {
+			c := *old
+			c.OneTime = true
+			r.put(&c)
+		}
+	}
+}
+
+// keep drops all but limit of some ranked clients. The tenant with the most loses its last ones.
+// Among the broker's own clients, the address with the most does.
+func (r *Roster) keep(all []*Client, limit int) (kept, dropped []*Client) {
+	if len(all) <= limit {
+		return all, nil
+	}
+	isOwn := func(c *Client) bool { return c.Tenant == "" }
+	kept = fair.First(all, limit, func(c **Client) string { return (*c).Tenant })
+	kept = slices.DeleteFunc(kept, isOwn)
+	own := slices.DeleteFunc(slices.Clone(all), func(c *Client) bool { return !isOwn(c) })
+	kept = append(kept, fair.First(own, limit-len(kept), sourceOf)...)
+	isKept := make(map[*Client]bool, len(kept))
+	for _, c := range kept {
+		isKept[c] = true
+	}
+	for _, c := range all {
+		if !isKept[c] {
+			r.drop(c)
+			dropped = append(dropped, c)
+		}
+	}
+	return kept, dropped
+}
+
+// sourceOf returns whose room a client takes. Assigned ids share one room, so that they cannot
+// displace a device that has connected only once so far.
+func sourceOf(c **Client) string {
+	if (*c).Assigned {
+		return "(assigned)"
+	}
+	return (*c).Host()
+}
+
+// drop removes a client from memory. The file has limits of its own. If it has the client as
+// connected, the disconnect is still saved, or the next start would blame a crash.
+func (r *Roster) drop(c *Client) {
+	delete(r.clients, c.Key)
+	if !r.savedAsConnected[c.Key] {
+		delete(r.unsaved, c.Key)
+	}
+}

@@ -1,0 +1,212 @@
+// Package roster remembers the last connect or disconnect of each client, so that a client without
+// a session is still listed after it has left. See ADR 152.
+//
+// A [Roster] is an index of the timeline. One goroutine reads the new events every second, and
+// appends the changes to a journal, so clients never wait for it.
+//
+// A roster knows only the clients that this node has served. It does not know which of them have a
+// session: whoever lists them leaves those out.
+package roster
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/internal/part"
+)
+
+// Options are the dependencies of a Roster.
+type Options struct {
+	Log      *slog.Logger
+	Timeline *timeline.Timeline
+	// MountPointOf returns the mount point of the client of an event.
+	MountPointOf func(*config.Config, *timeline.Event) string
+	// HasSession reports whether this node has a session for a client. It must not wait.
+	HasSession func(Key) bool
+}
+
+// Roster is a part of a server. It must start before the event log, and close after the broker.
+type Roster struct {
+	options Options
+	started bool
+	// cfg is the configuration of the start, which decides as it does for the event log.
+	cfg *config.Config
+
+	updating part.Periodic
+	file     file
+
+	mu      sync.Mutex
+	clients map[Key]*Client
+	read    uint64 // The timeline was read up to this Seq.
+	// ranked caches the result of Clients. It is nil after a change.
+	ranked   []*Client
+	rankedAt time.Time
+	// unsaved has the changes that the file lacks. It is nil if there is no file.
+	unsaved map[Key]*Client
+	// savedAsConnected has the clients whose last record in the file is a connect.
+	savedAsConnected map[Key]bool
+	// displaced has the tenants that have lost a gone client to the limit.
+	displaced map[string]bool
+}
+
+// New returns an empty Roster.
+func New(o Options) *Roster {
+	return &Roster{
+		options: o, clients: map[Key]*Client{}, savedAsConnected: map[Key]bool{},
+		displaced: map[string]bool{},
+	}
+}
+
+// Prepare implements part.Part.
+func (r *Roster) Prepare(cfg *config.Config) (part.Prepared, error) {
+	if r.started {
+		return part.Prepared{}, nil
+	}
+	return part.Prepared{Use: func() { r.cfg = cfg }}, nil
+}
+
+// Limit returns how many clients are kept, apart from the one-time clients.
+func (r *Roster) Limit() int { return fair.Share(r.cfg.MemoryLimit, memoryPerClient, maxClients) }
+
+// Clients returns all clients, including those that are connected or have a session. The caller
+// must not change the result.
+func (r *Roster) Clients() []*Client {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.update()
+	if r.ranked == nil || time.Since(r.rankedAt) > expireEvery {
+		r.trim()
+	}
+	return r.ranked
+}
+
+// Find returns the clients that have these keys.
+func (r *Roster) Find(keys []Key) (found []*Client) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.update()
+	for _, key := range keys {
+		if c := r.clients[key]; c != nil {
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+// IsFull reports whether the limit has displaced a client without a session since the start, or
+// since the last Forget. With a tenant it is only about the clients of that tenant.
+func (r *Roster) IsFull(tenant string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.displaced[tenant] || tenant == "" && len(r.displaced) > 0
+}
+
+// Forget removes the clients that matches accepts. A client is back when it next connects or
+// disconnects. matches runs with the lock held.
+func (r *Roster) Forget(matches func(*Client) bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.update()
+	for key, c := range r.clients {
+		if !matches(c) {
+			continue
+		}
+		delete(r.clients, key)
+		delete(r.displaced, c.Tenant)
+		forgotten := *c
+		forgotten.Forgotten = true
+		r.noteChange(&forgotten)
+	}
+}
+
+// MarkReturning notes that a client has also been connected to another node.
+func (r *Roster) MarkReturning(key Key) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if old := r.clients[key]; old != nil && !old.Returning {
+		c := *old
+		c.Returning, c.OneTime, c.Passing = true, false, false
+		r.put(&c)
+	}
+}
+
+// update applies the events that the timeline has got meanwhile. The caller holds mu.
+func (r *Roster) update() {
+	seq := r.options.Timeline.Seq()
+	if seq <= r.read {
+		return
+	}
+	filter := timeline.Filter{
+		Events: []reason.Event{reason.Connected, reason.Disconnected},
+		After:  r.read, Before: seq + 1,
+	}
+	for _, page := range slices.Backward(slices.Collect(r.options.Timeline.Pages(filter))) {
+		for i := range slices.Backward(page) {
+			r.apply(&page[i])
+		}
+	}
+	r.read = seq
+	if len(r.clients) > 2*r.Limit() {
+		r.trim()
+	}
+}
+
+// apply notes a connect or a disconnect. The caller holds mu.
+func (r *Roster) apply(e *timeline.Event) {
+	if e.Listener == broker.LinkListener || timeline.IsClipped(e.Client) {
+		return // Bridges are no clients, and a shortened id does not identify one.
+	}
+	c := clientOf(e, r.options.MountPointOf(r.cfg, e))
+	c.follow(r.clients[c.Key], r.isAssigned(e.Client))
+	r.put(c)
+}
+
+// isAssigned reports whether the broker has made up a client id.
+func (r *Roster) isAssigned(id string) bool {
+	for i := range r.cfg.Listeners {
+		prefix := cmp.Or(r.cfg.Listeners[i].AutoIDPrefix, "auto-")
+		if strings.HasPrefix(id, prefix) && hasUUID(id) {
+			return true
+		}
+	}
+	return false
+}
+
+// put adds or replaces a client. The caller holds mu.
+func (r *Roster) put(c *Client) {
+	r.clients[c.Key] = c
+	r.noteChange(c)
+}
+
+// noteChange has a record saved. The caller holds mu.
+func (r *Roster) noteChange(c *Client) {
+	r.ranked = nil
+	if r.unsaved != nil && !c.Assigned {
+		r.unsaved[c.Key] = c
+	}
+}
+
+// endConnections gives a reason to the clients that still count as connected by an event up to a
+// Seq. Their time becomes at, unless that is earlier. The caller holds mu.
+func (r *Roster) endConnections(upTo uint64, why *reason.Reason, at time.Time) {
+	for _, old := range r.clients {
+		if !old.Connected || old.Seq > upTo {
+			continue
+		}
+		c := *old
+		c.Connected, c.Cause, c.By, c.Reason, c.Code = false, why.Cause, why.By, why.Text, why.Code
+		if at.After(c.Time) {
+			c.Time = at.UTC()
+		}
+		r.put(&c)
+	}
+}

@@ -1,0 +1,238 @@
+package roster
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// run is one run of a broker whose event log never writes, as if each crash came before that.
+// Clients have a session if their id begins with "stored".
+type run struct {
+	*Roster
+	broker.Events
+	t *testing.T
+}
+
+func newConfig(t *testing.T) *config.Config {
+	t.Helper()
+	cfg := config.Default()
+	cfg.Listeners = []config.Listener{{Port: 1883}}
+	cfg.Persistence, cfg.PersistenceLocation = true, t.TempDir()+"/"
+	if err := os.Mkdir(cfg.StorePath(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}
+
+func start(t *testing.T, cfg *config.Config) *run {
+	t.Helper()
+	events, log := timeline.New(), slog.New(slog.DiscardHandler)
+	r := New(Options{
+		Log: log, Timeline: events, MountPointOf: eventlog.MountPointOf,
+		HasSession: func(k Key) bool { return strings.HasPrefix(k.ID, "stored") },
+	})
+	eventLog := eventlog.New(eventlog.Options{Log: log, Timeline: events, SavedAfter: r.SavedAfter})
+	for _, p := range []part.Part{r, eventLog} {
+		prepared, _ := p.Prepare(cfg)
+		prepared.Use()
+		if err := p.Start(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.Resume(time.Time{})
+	r.updating.Stop() // The tests decide when it writes.
+	return &run{r, events.Observe(reason.New(cfg), nil), t}
+}
+
+func client(id string) *broker.Client {
+	return &broker.Client{ID: id, RemoteAddr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7), Port: 5}}
+}
+
+func (r *run) visit(c *broker.Client, cause error) {
+	r.Connected(c)
+	r.Disconnected(c, cause)
+}
+
+// offline returns the clients that are not one-time, each with the cause of its disconnect.
+func (r *run) offline() (all []string) {
+	for _, c := range r.Clients() {
+		if !c.OneTime {
+			all = append(all, c.ID+" "+c.Cause)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+func (r *run) expect(want ...string) {
+	r.t.Helper()
+	if got := r.offline(); !slices.Equal(got, want) {
+		r.t.Errorf("got  %q\nwant %q", got, want)
+	}
+}
+
+func TestCommandsAndHealthChecksAreOneTimeClients(t *testing.T) {
+	t.Parallel()
+	r := start(t, newConfig(t))
+	r.visit(client("garage"), nil)
+	r.expect("garage disconnect")
+	r.visit(client("garage"), nil)
+	r.visit(client("DVES_3F2A11"), nil) // It sleeps between its messages.
+	r.visit(client("shelly-A4CF12"), mqtt.KeepAliveTimeout)
+	for i := range 3000 {
+		r.visit(client(fmt.Sprintf("auto-%08X-0000-4000-8000-000000000000", i)), io.EOF)
+	}
+	r.expect("garage disconnect", "shelly-A4CF12 keep_alive")
+	r.visit(client("DVES_3F2A11"), nil)
+	for i := range 400 {
+		r.visit(client(fmt.Sprintf("mqttjs_%08x", i)), nil)
+		r.visit(client(fmt.Sprint("check-", i, "-x")), io.EOF)
+	}
+	r.expect("DVES_3F2A11 disconnect", "garage disconnect", "shelly-A4CF12 keep_alive")
+	if n := len(r.Clients()); n != 3+maxClients/oneTimeDivisor || r.IsFull("") {
+		t.Errorf("%d clients are kept, and IsFull is %v", n, r.IsFull(""))
+	}
+}
+
+func TestAFloodDisplacesOnlyItselfAndIsReported(t *testing.T) {
+	t.Parallel()
+	r := start(t, newConfig(t))
+	r.visit(client("door"), mqtt.KeepAliveTimeout)
+	for i := range maxClients + 1 {
+		r.visit(client(fmt.Sprint("stored", i)), mqtt.KeepAliveTimeout)
+	}
+	if !slices.Contains(r.offline(), "door keep_alive") || r.IsFull("") {
+		t.Error("clients with a session have taken the room of others")
+	}
+	r.visit(&broker.Client{ID: "pump", Tenant: &broker.Tenant{Name: "quiet"}}, io.ErrClosedPipe)
+	script := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 8)}
+	greedy := &broker.Tenant{Name: "greedy"}
+	for i := range maxClients {
+		id := fmt.Sprint("many", i)
+		r.visit(&broker.Client{ID: id, RemoteAddr: script}, mqtt.KeepAliveTimeout)
+		r.visit(&broker.Client{ID: id, Tenant: greedy}, mqtt.KeepAliveTimeout)
+	}
+	kept := len(r.Clients())
+	devices := r.Find([]Key{{ID: "door"}, {"pump", broker.TenantPrefix("quiet")}})
+	if kept != maxClients || len(devices) != 2 {
+		t.Errorf("%d clients are kept, and these devices: %v", kept, devices)
+	}
+	if !r.IsFull("") || !r.IsFull("greedy") || r.IsFull("quiet") {
+		t.Errorf("the limit is reported for %v", r.displaced)
+	}
+}
+
+func TestACrashASecondAfterAConnectIsItsReason(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	r.visit(client("door"), mqtt.KeepAliveTimeout)
+	r.visit(client("lamp"), mqtt.KeepAliveTimeout)
+	r.visit(client("retired"), mqtt.KeepAliveTimeout)
+	r.updateAndSave()
+	r.Connected(client("door"))
+	r.Forget(func(c *Client) bool { return c.ID == "retired" })
+	r.save(false)
+	for range 2 {
+		r = start(t, cfg)
+		r.expect("door crash", "lamp keep_alive")
+		if last := r.options.Timeline.Events(timeline.Filter{}, 1); last[0].Cause != "crash" {
+			t.Errorf("the timeline ends with %+v", last)
+		}
+		r.save(false)
+	}
+}
+
+func TestADisplacedClientIsNotBlamedOnACrash(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	r.Connected(client("mqttjs_ffffffff"))
+	r.updateAndSave()
+	r.Disconnected(client("mqttjs_ffffffff"), nil)
+	for i := range maxClients / oneTimeDivisor {
+		r.visit(client(fmt.Sprintf("mqttjs_%08x", i)), nil)
+	}
+	r.expect()
+	r.save(false)
+	start(t, cfg).expect()
+}
+
+func TestAClientIsForgottenAfterTheAgeOfTheHistory(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := newConfig(t)
+		r := start(t, cfg)
+		r.visit(client("door"), mqtt.KeepAliveTimeout)
+		r.Connected(client("lamp"))
+		r.expect("door keep_alive", "lamp ")
+		<-time.After(cfg.EventHistory.MaxAge + time.Hour)
+		r.expect("lamp ")
+	})
+}
+
+func TestAFailedWriteIsReportedAndTriedAgain(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	if err := os.Remove(cfg.StorePath()); err != nil {
+		t.Fatal(err)
+	}
+	r.Connected(client("door"))
+	r.updateAndSave()
+	if _, saving := r.Faults(); saving == "" {
+		t.Error("the failure is not reported")
+	}
+	if err := os.Mkdir(cfg.StorePath(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	_ = r.Close(t.Context())
+	start(t, cfg).expect("door shutdown")
+}
+
+func TestTheFileKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := newConfig(t)
+		r := start(t, cfg)
+		device := client("door")
+		device.Tenant, device.Username = &broker.Tenant{Name: "acme"}, "ann"
+		device.Listener = ":1883"
+		r.visit(device, mqtt.KeepAliveTimeout)
+		r.Connected(device)
+		r.visit(client("lamp"), nil)
+		r.visit(client("mqttjs_3fa8b2c1"), nil)
+		r.visit(client("retired"), mqtt.KeepAliveTimeout)
+		r.Forget(func(c *Client) bool { return c.ID == "retired" })
+		r.save(false)
+		path := filepath.Join(cfg.StorePath(), fileName)
+		now, err := os.ReadFile(path)
+		released := golden.Read(t, "clients-1.journal", now)
+		if err != nil || !bytes.Equal(now, released) {
+			t.Errorf("the file is now\n%s%v", now, err)
+		}
+		if err := os.WriteFile(path, released, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		start(t, cfg).expect("door crash", "lamp disconnect")
+	})
+}
