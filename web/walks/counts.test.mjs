@@ -93,7 +93,7 @@ const pages = {
     offline: [2, number('.tile', /(\d+) offline/), clients('state=offline')],
     queued: [14, tile('Queued'), sum('clients', 'queued')],
     retained: [4, tile('Retained'), api('retained')],
-    subscriptions: [10, tile('Subscriptions'), sum('subscriptions', 'subscribers')],
+    subscriptions: [5, tile('Subscriptions'), sum('subscriptions?clients_only=true', 'subscribers')],
   },
   clients: {
     all: [5, chip('All'), clients('')],

@@ -26,6 +26,7 @@ before(async () => {
       own.username,
       '--lan=false',
       '--tenants',
+      '--history',
       '--port',
       broker.port,
       '--tls-port',
@@ -84,7 +85,10 @@ async function pictureForGuide(page, name) {
 }
 
 /** @param {import('playwright-core').Page} page @param {RegExp} name */
-const departed = (page, name) => page.getByRole('region', { name: 'Refused or gone' }).getByRole('row', { name })
+const refused = (page, name) => page.getByRole('region', { name: 'Refused connections' }).getByRole('row', { name })
+
+/** @param {import('playwright-core').Page} page @param {RegExp} name */
+const listed = (page, name) => page.getByRole('grid').getByRole('row', { name })
 
 test('after a shutdown and a crash, the console and the commands say why each device left', async () => {
   await (await broker.connect('phone', own)).endAsync()
@@ -97,9 +101,11 @@ test('after a shutdown and a crash, the console and the commands say why each de
 
   await broker.run()
   await broker.connect('boiler', dev)
-  await broker.connect('thermostat', { ...own, ...withoutSession })
-  const journal = join(broker.folder, 'data', 'mosquitto.db.unio', 'events.journal')
-  await until('the next batch', async () => (await readFile(journal, 'utf8')).includes('thermostat'), 90_000)
+  const thermostat = await broker.connect('thermostat', { ...own, ...withoutSession })
+  await thermostat.publishAsync('hall/temperature', '21.5', { qos: 1 })
+  await (await broker.connect('mqttjs_3fa8b2c1', { ...own, ...withoutSession })).endAsync()
+  const journal = join(broker.folder, 'data', 'mosquitto.db.unio', 'events.journal.clients')
+  await until('the next batch', async () => (await readFile(journal, 'utf8')).includes('"one_time"'))
   broker.clients.forEach((c) => c.on('error', () => {})) // the crash resets their connections
   await broker.halt('SIGKILL')
   await broker.run()
@@ -111,22 +117,35 @@ test('after a shutdown and a crash, the console and the commands say why each de
   assert.match(broker.command(['clients', 'doorbell']), /why it left +the broker was shut down/)
 
   const page = await logInAs(broker.name)
-  await page
-    .getByRole('grid')
-    .getByRole('row', { name: /door .*broker shutdown/ })
-    .waitFor()
-  await page
-    .getByRole('grid')
-    .getByRole('row', { name: /boiler .*broker crash/ })
-    .waitFor()
-  await departed(page, /doorbell .*the broker was shut down/).waitFor()
+  await listed(page, /door .*ago broker shutdown/).waitFor()
+  await listed(page, /boiler .*ago broker crash/).waitFor()
+  await listed(page, /doorbell .*ago broker shutdown/).waitFor()
+  await listed(page, /thermostat .*ago broker crash temperature 21.5/).waitFor()
+  await page.getByRole('button', { name: /^Offline\s*5$/ }).waitFor()
+  await page.getByRole('button', { name: /^One-time\s*1$/ }).waitFor()
+  assert.equal(await listed(page, /mqttjs/).count(), 0)
+  assert.match(broker.command(['status']), /0 connected, 5 offline/)
   await inspect(page, 'departed')
-  await departed(page, /thermostat .*the broker crashed/)
-    .getByRole('link')
-    .click()
+  await listed(page, /thermostat/).click()
+  await page.getByRole('row', { name: /hall\/temperature 21.5/ }).waitFor()
   await page.getByRole('listitem').filter({ hasText: 'the broker crashed' }).waitFor()
   await page.getByRole('listitem').filter({ hasText: 'connected' }).waitFor()
   await inspect(page, 'departed-client')
+  await page.goto(broker.url + '#/')
+  await page.getByRole('link', { name: 'Connected 0 and 5 offline' }).waitFor()
+
+  await page.goto(broker.url + '#/clients?q=door')
+  await page.getByRole('button', { name: 'Act on all 2' }).click()
+  await page.getByText('This leaves out 1 client without a session.').waitFor()
+  await page.getByRole('button', { name: 'Forget them instead' }).click()
+  await page.getByRole('button', { name: 'Forget 1 client' }).click()
+  await listed(page, /doorbell/).waitFor({ state: 'detached' })
+  await page.goto(broker.url + '#/clients/client?id=thermostat')
+  await page.getByRole('button', { name: 'Forget' }).click()
+  await page.getByRole('alertdialog').getByRole('button', { name: 'Forget' }).click()
+  await page.getByText('thermostat was forgotten.').waitFor()
+  assert.match(broker.command(['status']), /0 connected, 3 offline/)
+
   await page.goto(broker.url + '#/tenants?id=acme')
   await page.getByText('dev@acme').first().waitFor()
   await pictureForGuide(page, 'login')
@@ -134,8 +153,8 @@ test('after a shutdown and a crash, the console and the commands say why each de
 
 test('the admin of a tenant sees how its devices log in, and why they were refused', async () => {
   const page = await logInAs('ann@acme')
-  await departed(page, /pump .*refused: wrong password/).waitFor()
-  await departed(page, /valve .*refused: the tenant has no such user/).waitFor()
+  await refused(page, /pump .*refused: wrong password/).waitFor()
+  await refused(page, /valve .*refused: the tenant has no such user/).waitFor()
   assert.doesNotMatch(await page.content(), /zebra|doorbell|\$tenant/)
   await inspect(page, 'tenant-refused')
   await pictureForGuide(page, 'refused')

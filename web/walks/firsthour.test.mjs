@@ -127,7 +127,7 @@ test('a bridge is made and tested; when it breaks it is the verdict, and counts 
   await page.getByText('Bridge, cloud:').waitFor()
   await page.getByText('Unhealthy').waitFor()
   const get = async (path) => (await page.request.get(broker.url + 'api/v1/' + path)).json()
-  const { connected, offline } = (await get('clients')).facets.state
+  const { connected, offline } = (await get('clients?include=gone')).facets.state
   await page.getByRole('link', { name: `Connected ${connected} and ${offline} offline` }).waitFor()
   await page.getByRole('link', { name: new RegExp(`^Retained ${(await get('retained')).items.length} `) }).waitFor()
   await shoot(page, 'verdict')

@@ -5,6 +5,7 @@ import { useProblems } from '../pages/problems/query'
 import { useNarrow } from '../ui/narrow'
 import { groups, isFor, type PageGroup, type PageInfo } from './pages'
 import { useMe } from './session'
+import { useGone } from '../pages/clients/gone'
 import { PageLink } from './pagelink'
 import { More } from './more'
 
@@ -13,10 +14,11 @@ const slow = 30_000 // ms between two looks at the problems
 // useCounts returns a function that tells the number beside the name of a page.
 function useCounts(now: Now): (p: PageInfo) => number | undefined {
   const problems = useProblems(slow)
+  const gone = useGone()?.offline ?? 0
   return (p) => {
     switch (p.to) {
       case '/clients':
-        return now.connections === undefined ? undefined : now.connections + (now.offline_clients ?? 0)
+        return now.connections === undefined ? undefined : now.connections + (now.offline_clients ?? 0) + gone
       case '/problems':
         return problems.data?.items.filter((found) => found.severity !== 'info').length
     }

@@ -23,9 +23,9 @@ async function find(text: string): Promise<Item[]> {
   if (text === '') {
     return []
   }
-  const [clients, gone, topics] = await Promise.all([
-    body(api.GET('/api/v1/clients', { params: { query: { q: text, limit: most } } })),
-    body(api.GET('/api/v1/last-seen', { params: { query: { q: text, limit: most } } })),
+  const [clients, refused, topics] = await Promise.all([
+    body(api.GET('/api/v1/clients', { params: { query: { q: text, include: 'all', limit: most } } })),
+    body(api.GET('/api/v1/last-seen', { params: { query: { q: text, event: 'refused', limit: most } } })),
     body(api.GET('/api/v1/topics/find', { params: { query: { text, limit: most } } })),
   ])
   return [
@@ -35,8 +35,8 @@ async function find(text: string): Promise<Item[]> {
       note: ['client', c.tenant, c.state].filter(Boolean).join(', '),
       go: { to: '/clients/client', search: { id: c.id, mount: c.mount_point } },
     })),
-    ...gone.items.map((e, i) => ({
-      id: `gone ${i}`,
+    ...refused.items.map((e, i) => ({
+      id: `refused ${i}`,
       label: e.client || (e.user ?? e.address ?? ''),
       note: `client, ${e.event}`,
       go: { to: '/clients', search: { q: e.client || text } },

@@ -13,9 +13,11 @@ import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
 import { useClientActs } from '../clients/acts'
 import { ClientState } from '../clients/columns'
-import { LastSeen } from '../clients/lastseen'
+import { Refused } from '../clients/refused'
 import { tenantAt } from '../tenants/mount'
 import { ThingOfClient } from '../things/links'
+import { GonePage } from './gone'
+import { LastValues } from './lastvalues'
 import { Published } from './published'
 import { Queue } from './queue'
 import { Left } from './left'
@@ -47,22 +49,7 @@ export function ClientPage() {
     client.setQueryData<Detail>(['client', id, { mount }], (old) => old && { ...old, ...c })
   })
   if (Problem.is(found.error, 'unknown_client')) {
-    return (
-      <Page title={id} actions={<ThingOfClient id={id} mount={mount} />}>
-        <LastSeen client={id} tenant={tenant} />
-        <Panel>
-          <Empty title="No session">
-            The client is not connected, and the broker keeps no subscriptions or messages for it.
-          </Empty>
-        </Panel>
-        <Published id={id} mount={mount} />
-        {!own && (
-          <Panel title="Timeline">
-            <Events filter={{ client: id, tenant }} />
-          </Panel>
-        )}
-      </Page>
-    )
+    return <GonePage id={id} mount={mount} />
   }
   if (found.data?.internal) {
     return (
@@ -114,10 +101,11 @@ export function ClientPage() {
         {(c) => (
           <>
             {c.state === 'offline' && <Left of={c} />}
-            {c.state === 'offline' && <LastSeen client={id} tenant={tenant} />}
+            {c.state === 'offline' && <Refused client={id} tenant={tenant} />}
             {!own && <Traffic id={id} mount={mount} on={c.state === 'connected'} />}
             <div className="columns">
               <div className="stack">
+                <LastValues id={id} mount={mount} />
                 <Connection of={c} />
                 <Messages of={c} />
                 <Subscriptions of={c} />

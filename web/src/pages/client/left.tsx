@@ -5,7 +5,7 @@ import { secondsSince, span } from '../../format/number'
 import { Panel } from '../../ui/panel'
 
 // Left says why a client is away, and what can be done about it.
-export function Left({ of: c }: { of: Schemas['ClientDetail'] }) {
+export function Left({ of: c }: { of: Schemas['Client'] }) {
   const own = useTenant()
   if (!c.cause) {
     return null

@@ -9,8 +9,9 @@ import { type Action } from '../../ui/actions'
 import { Confirm } from '../../ui/confirm'
 import { say } from '../../ui/toast'
 import type { Client } from './columns'
+import { forget } from './forget'
 
-type Kind = 'disconnect' | 'ban' | 'clear' | 'remove'
+type Kind = 'disconnect' | 'ban' | 'clear' | 'remove' | 'forget'
 
 const minutes = ['10', '60', '1440', ''] as const
 
@@ -23,6 +24,8 @@ async function act(kind: Kind, c: Client, banFor: string, address: boolean) {
       return api.DELETE('/api/v1/client/queue', { params })
     case 'remove':
       return api.DELETE('/api/v1/client', { params })
+    case 'forget':
+      return forget({ ids: [c.id], tenant: c.tenant })
     case 'ban': {
       const until = banFor ? new Date(Date.now() + Number(banFor) * 60_000).toISOString() : undefined
       const host = address ? c.address?.replace(/:\d+$/, '').replace(/^\[|\]$/g, '') : undefined
@@ -38,6 +41,7 @@ const titles: Record<Kind, string> = {
   ban: 'Ban',
   clear: 'Clear the queue of',
   remove: 'Delete the session of',
+  forget: 'Forget',
 }
 
 const done: Record<Kind, string> = {
@@ -45,10 +49,15 @@ const done: Record<Kind, string> = {
   ban: 'was banned',
   clear: 'now has an empty queue',
   remove: 'no longer has a session',
+  forget: 'was forgotten',
 }
 
 // useClientActs returns what an operator can do with one client, and the dialog that asks first.
-export function useClientActs(): { actions: (c: Client) => readonly Action[]; dialog: ReactNode } {
+// onRemoved is called when a client has left the list.
+export function useClientActs(onRemoved?: () => void): {
+  actions: (c: Client) => readonly Action[]
+  dialog: ReactNode
+} {
   const may = useMay('clients:act')
   const own = useTenant()
   const client = useQueryClient()
@@ -62,18 +71,26 @@ export function useClientActs(): { actions: (c: Client) => readonly Action[]; di
       say(`${of.id} ${done[kind]}.`)
       void client.invalidateQueries({ queryKey: ['clients'] })
       void client.invalidateQueries({ queryKey: ['client', of.id] })
+      if (kind === 'forget' || kind === 'remove') {
+        onRemoved?.()
+      }
     },
   })
   const ask = (kind: Kind, of: Client) => () => {
     run.reset()
     setAsked({ kind, of })
   }
-  const actions = (c: Client): readonly Action[] => [
-    { label: 'Disconnect', key: 'x', disabled: !may || c.state !== 'connected', act: ask('disconnect', c) },
-    ...(own ? [] : [{ label: 'Ban', key: 'b', disabled: !may, act: ask('ban', c) }]),
-    { label: 'Clear queue', key: 'c', disabled: !may || c.queued === 0, act: ask('clear', c) },
-    { label: 'Delete session', key: 'Delete', bad: true, disabled: !may, act: ask('remove', c) },
-  ]
+  const ban = (c: Client): readonly Action[] =>
+    own ? [] : [{ label: 'Ban', key: 'b', disabled: !may, act: ask('ban', c) }]
+  const actions = (c: Client): readonly Action[] =>
+    c.gone
+      ? [...ban(c), { label: 'Forget', key: 'Delete', disabled: !may, act: ask('forget', c) }]
+      : [
+          { label: 'Disconnect', key: 'x', disabled: !may || c.state !== 'connected', act: ask('disconnect', c) },
+          ...ban(c),
+          { label: 'Clear queue', key: 'c', disabled: !may || c.queued === 0, act: ask('clear', c) },
+          { label: 'Delete session', key: 'Delete', bad: true, disabled: !may, act: ask('remove', c) },
+        ]
   if (!asked) {
     return { actions, dialog: null }
   }
@@ -109,6 +126,7 @@ export function useClientActs(): { actions: (c: Client) => readonly Action[]; di
       </div>
     ),
     clear: <p>{plural(of.queued, 'queued message')} will be discarded. In-flight messages are kept.</p>,
+    forget: <p>It leaves the list and no longer counts as offline, until it connects again. Its messages stay.</p>,
     remove: (
       <p>
         Its subscriptions{waits} are deleted.{' '}

@@ -9,8 +9,8 @@ import { Field } from '../../ui/field'
 import { Modal } from '../../ui/modal'
 import { Confirm } from '../../ui/confirm'
 import { Loaded } from '../../ui/loaded'
+import { ForgetDialog, useGoneCount, type Selection } from './forget'
 
-type Selection = Omit<Schemas['ClientSelection'], 'action'>
 type ActionName = Schemas['ClientSelection']['action']
 
 const actions: Record<ActionName, { label: string; button: string }> = {
@@ -41,6 +41,11 @@ export function BulkDialog({ selection, close }: { selection: Selection; close: 
       ),
   })
   const job = useJob(start.data)
+  const gone = useGoneCount(selection).data ?? 0
+  const [forgetting, setForgetting] = useState(false)
+  if (forgetting) {
+    return <ForgetDialog selection={selection} close={close} />
+  }
   if (start.data) {
     const id = start.data.id
     return (
@@ -92,6 +97,15 @@ export function BulkDialog({ selection, close }: { selection: Selection; close: 
         <div className="wide">
           <Loaded of={preview}>{(p) => <Examples of={p.examples} count={p.count} />}</Loaded>
         </div>
+        {action === 'remove' && count > 0 && (
+          <p className="wide muted">These clients stay in the list without a session, until you forget them.</p>
+        )}
+        {gone > 0 && (
+          <div className="wide tools">
+            <span className="muted">This leaves out {plural(gone, 'client')} without a session.</span>
+            <Button onClick={() => setForgetting(true)}>Forget them instead</Button>
+          </div>
+        )}
         {start.error && <Button onClick={() => void preview.refetch()}>Refresh preview</Button>}
       </div>
     </Confirm>

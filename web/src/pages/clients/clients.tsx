@@ -5,7 +5,7 @@ import { api, body } from '../../api/client'
 import { useListing } from '../../api/listing'
 import { useMayEverywhere, useTenant } from '../../app/session'
 import { useAddress } from '../../app/where'
-import { short } from '../../format/number'
+import { exact, short } from '../../format/number'
 import { MachineChoice } from '../../machines/choice'
 import { useMachineNames } from '../../machines/machines'
 import { Button } from '../../ui/button'
@@ -19,13 +19,18 @@ import { Suggestion } from '../overview/suggestion'
 import { useClientActs } from './acts'
 import { BulkDialog } from './bulk'
 import { clientColumns, idOf, keyOf, tenantOf, type Client } from './columns'
-import { parseFilter, selectsDeparted } from './filter'
-import { LastSeen } from './lastseen'
+import { parseFilter, selectsRefused, type ClientFilter } from './filter'
+import { useGone } from './gone'
 import { useQueueLimit } from './limit'
+import { Refused } from './refused'
+import { useValues } from './values'
 import { Why } from './why'
 import { Traffic } from './traffic'
 
 const mostTenants = 8 // whose visible rows are refreshed, since each takes a request
+
+// One-time clients would crowd out the devices, so only a search, or their own filter, lists them.
+const withGone = (filter: ClientFilter) => ({ ...filter, include: filter.q ? ('all' as const) : ('gone' as const) })
 
 // useFacets returns how many clients are connected and offline, and why, whatever the list shows of
 // them.
@@ -33,11 +38,19 @@ function useFacets(text: string, node?: string) {
   const filter = { ...parseFilter(text), ...(node && { node }), state: undefined, cause: undefined }
   const found = useQuery({
     queryKey: ['clients', 'facets', filter],
-    queryFn: () => body(api.GET('/api/v1/clients', { params: { query: { ...filter, limit: 1 } } })),
+    queryFn: () => body(api.GET('/api/v1/clients', { params: { query: { ...withGone(filter), limit: 1 } } })),
     refetchInterval: (q) => Math.max(5000, q.state.data?.refresh_after_ms ?? 0),
   })
   const { state, cause } = found.data?.facets ?? {}
-  return found.data && { all: found.data.total, connected: state?.connected, offline: state?.offline, cause }
+  return (
+    found.data && {
+      all: found.data.total,
+      connected: state?.connected,
+      offline: state?.offline,
+      oneTime: state?.one_time,
+      cause,
+    }
+  )
 }
 
 export function Clients() {
@@ -63,23 +76,25 @@ export function Clients() {
   const [selected, setSelected] = useState<ReadonlySet<string>>(new Set())
   const [bulk, setBulk] = useState(false)
   const facets = useFacets(text, node)
-  const { actions, dialog } = useClientActs()
+  const gone = useGone()
+  const oneTime = filter.q ? facets?.oneTime : gone?.one_time
   const list = useListing<Client>({
     name: ['clients', filter, sort],
     keyOf,
     load: (offset, limit) =>
-      body(api.GET('/api/v1/clients', { params: { query: { ...filter, sort, offset, limit } } })),
+      body(api.GET('/api/v1/clients', { params: { query: { ...withGone(filter), sort, offset, limit } } })),
     fresh: async (rows) => {
       const tenants = [...new Set(rows.map((c) => c.tenant))].slice(0, mostTenants)
       const pages = await Promise.all(
         tenants.map((tenant) => {
           const id = rows.filter((c) => c.tenant === tenant).map((c) => c.id)
-          return body(api.GET('/api/v1/clients', { params: { query: { id, tenant, limit: 500 } } }))
+          return body(api.GET('/api/v1/clients', { params: { query: { id, tenant, include: 'all', limit: 500 } } }))
         }),
       )
       return pages.flatMap((p) => p.items)
     },
   })
+  const { actions, dialog } = useClientActs(list.reorder)
   const open = useCallback(
     (c: Client) => void navigate({ to: '/clients/client', search: { id: c.id, mount: c.mount_point } }),
     [navigate],
@@ -90,13 +105,17 @@ export function Clients() {
   if (!own && !withTenants && list.visible.some((c) => c.tenant)) {
     setWithTenants(true)
   }
-  const columns = useMemo(() => clientColumns(limit, inCluster, withTenants), [limit, inCluster, withTenants])
+  const values = useValues()
+  const columns = useMemo(
+    () => clientColumns({ queueLimit: limit, inCluster, withTenants, values }),
+    [limit, inCluster, withTenants, values],
+  )
   const tenants = [...new Set([...selected].map(tenantOf))]
   const by = (order: string) => () => setSearch({ sort: sort === order ? '' : order })
   const count = (n: number | undefined) => (facets ? short(n ?? 0) : undefined)
-  const departed = selectsDeparted(filter) && <LastSeen text={filter.q} tenant={filter.tenant} cause={filter.cause} />
+  const refused = selectsRefused(filter) && <Refused text={filter.q} tenant={filter.tenant} cause={filter.cause} />
   return (
-    <Page title="Clients" note="connections, sessions and disconnect reasons" actions={<AddDeviceLink />} fill>
+    <Page title="Clients" note="all that were seen, and why they left" actions={<AddDeviceLink />} fill>
       {!phone && !own && <Traffic />}
       <div className="tools">
         <input
@@ -116,6 +135,11 @@ export function Clients() {
         <Chip on={state === 'offline'} count={count(facets?.offline)} onClick={show('offline')}>
           Offline
         </Chip>
+        {(Boolean(oneTime) || state === 'one_time') && (
+          <Chip on={state === 'one_time'} count={short(oneTime ?? 0)} onClick={show('one_time')}>
+            One-time
+          </Chip>
+        )}
         <Chip on={sort === '-rate_in'} onClick={by('-rate_in')}>
           Top talkers
         </Chip>
@@ -137,10 +161,21 @@ export function Clients() {
       {(phone ? state === 'offline' || cause : state !== 'connected') && facets?.cause && (
         <Why counts={facets.cause} chosen={cause} choose={(c) => setSearch({ cause: c })} />
       )}
-      {filter.q && departed}
+      {state === 'one_time' && (
+        <p className="muted">
+          These have connected only once, like commands and health checks with random ids. They do not count as offline.
+        </p>
+      )}
+      {gone?.full && (
+        <p className="bad" role="status">
+          Some offline clients are missing: the broker remembers at most {exact(gone.limit)} without a session. Forget
+          the retired ones to make room.
+        </p>
+      )}
+      {filter.q && refused}
       <Listed
         label="Clients"
-        unit="sessions"
+        unit="clients"
         of={list}
         columns={columns}
         rowKey={keyOf}
@@ -168,7 +203,7 @@ export function Clients() {
           )
         }
       />
-      {!filter.q && departed}
+      {!filter.q && refused}
       {dialog}
       {bulk && (
         <BulkDialog

@@ -7,6 +7,7 @@ import { Count } from '../../ui/count'
 import { Bar } from '../../ui/bar'
 import { State } from '../../ui/state'
 import { tenantAt } from '../tenants/mount'
+import { inBrief, textOf, valuesAt, type Value } from './lastvalues'
 
 export type Client = Schemas['Client']
 
@@ -35,6 +36,32 @@ export function ClientState({ of: c }: { of: Client }) {
   )
 }
 
+// LastSeen says that a client is connected, or how long ago it left.
+function LastSeen({ of: c }: { of: Client }) {
+  if (c.state === 'connected') {
+    return (
+      <State kind="on" title={c.since && `Connected since ${dateAndTime(c.since)}`}>
+        now
+      </State>
+    )
+  }
+  const title = [c.since && `Offline since ${dateAndTime(c.since)}`, c.gone ? 'No session' : 'It has a session']
+  return (
+    <State kind={c.queued > 0 ? 'waits' : 'off'} title={title.filter(Boolean).join('. ')}>
+      {c.since ? `${span(secondsSince(c.since))} ago` : 'offline'}
+    </State>
+  )
+}
+
+function LastValues({ of: values }: { of: readonly Value[] }) {
+  const lines = values.slice(0, 10).map((v) => `${v.topic} ${textOf(v)}`)
+  return (
+    <span className="mono muted" title={lines.join('\n')}>
+      {inBrief(values)}
+    </span>
+  )
+}
+
 const queueShown = 1000 // messages that fill the bar, if there is no limit
 
 const machine: Column<Client> = {
@@ -55,34 +82,64 @@ const tenant: Column<Client> = {
   ),
 }
 
-// clientColumns returns the columns of a list. Only in a cluster there is one for the machine.
-export function clientColumns(queueLimit: number, inCluster: boolean, withTenants: boolean): readonly Column<Client>[] {
+type Layout = {
+  queueLimit: number
+  inCluster: boolean
+  withTenants: boolean
+  values?: ReadonlyMap<string, readonly Value[]> // by client id; absent without the right to read them
+}
+
+// clientColumns returns the columns of a list. Only in a cluster there is one for the node.
+export function clientColumns({ queueLimit, inCluster, withTenants, values }: Layout): readonly Column<Client>[] {
   const full = queueLimit || queueShown
   // All columns, with the menu of a row, fit into a window of 1280 pixels.
-  const state = inCluster || withTenants ? 'minmax(130px, 1.8fr)' : 'minmax(230px, 1.8fr)'
+  const least = inCluster || withTenants ? 64 : 124
+  const lastValues: Column<Client> = {
+    id: 'values',
+    title: 'Last values',
+    width: `minmax(${least}px, 1.6fr)`,
+    phone: 'extra',
+    cell: (c) => <LastValues of={valuesAt(values?.get(c.id), c.mount_point)} />,
+  }
   return [
     {
       id: 'id',
       title: 'Client',
-      width: 'minmax(120px, 1.3fr)',
+      width: 'minmax(110px, 1.3fr)',
       sorts: true,
       phone: 'title',
       cell: (c) => <Id of={c.id} />,
     },
     ...(withTenants ? [tenant] : []),
-    { id: 'since', title: 'State', width: state, sorts: true, phone: 'note', cell: (c) => <ClientState of={c} /> },
+    {
+      id: 'last_seen',
+      title: 'Last seen',
+      width: '116px',
+      sorts: true,
+      phone: 'value',
+      cell: (c) => <LastSeen of={c} />,
+    },
+    {
+      id: 'cause',
+      title: 'Why it left',
+      width: `minmax(${least}px, 1.4fr)`,
+      sorts: true,
+      phone: 'note',
+      cell: (c) => <span title={c.reason}>{c.cause && causeWords(c.cause)}</span>,
+    },
+    ...(values ? [lastValues] : []),
     ...(inCluster ? [machine] : []),
     {
       id: 'user',
       title: 'User',
-      width: 'minmax(66px, 0.6fr)',
+      width: 'minmax(60px, 0.6fr)',
       sorts: true,
       cell: (c) => <span className="muted">{c.user}</span>,
     },
     {
       id: 'address',
       title: 'Address',
-      width: 'minmax(110px, 1.2fr)',
+      width: 'minmax(84px, 1.1fr)',
       sorts: true,
       cell: (c) => <span className="mono muted">{c.address}</span>,
     },
@@ -92,7 +149,6 @@ export function clientColumns(queueLimit: number, inCluster: boolean, withTenant
       width: '64px',
       sorts: true,
       number: true,
-      phone: 'value',
       cell: (c) => <Count of={c.traffic.received_rate} text={rate(c.traffic.received_rate)} />,
     },
     {
@@ -106,7 +162,7 @@ export function clientColumns(queueLimit: number, inCluster: boolean, withTenant
     {
       id: 'queued',
       title: 'Queued',
-      width: '104px',
+      width: '92px',
       sorts: true,
       number: true,
       cell: (c) => (
@@ -118,12 +174,15 @@ export function clientColumns(queueLimit: number, inCluster: boolean, withTenant
     },
     {
       id: 'dropped',
-      title: 'Dropped since start',
-      width: '146px',
+      title: 'Dropped',
+      width: '84px',
       sorts: true,
       number: true,
-      phone: 'extra',
-      cell: (c) => <Count of={c.traffic.dropped} text={short(c.traffic.dropped)} loss />,
+      cell: (c) => (
+        <span title="Dropped since the broker started">
+          <Count of={c.traffic.dropped} text={short(c.traffic.dropped)} loss />
+        </span>
+      ),
     },
   ]
 }

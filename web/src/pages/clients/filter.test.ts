@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { parseFilter, selectsDeparted } from './filter'
+import { parseFilter, selectsRefused } from './filter'
 
 test('a filter is names with values, and words', () => {
   expect(parseFilter('plc state:offline queued:>100 since:<10m address:10.1.0.0/16')).toEqual({
@@ -19,7 +19,7 @@ test('what is no filter is a part of the name', () => {
   expect(parseFilter('  ')).toEqual({})
 })
 
-test('departed clients are listed unless the filter asks for what only a session has', () => {
+test('refusals are shown unless the filter asks for what only a session has', () => {
   const texts = ['', 'door', 'state:offline tenant:acme', 'state:connected', 'queued:>5']
-  expect(texts.map((text) => selectsDeparted(parseFilter(text)))).toEqual([true, true, true, false, false])
+  expect(texts.map((text) => selectsRefused(parseFilter(text)))).toEqual([true, true, true, false, false])
 })

@@ -5,7 +5,7 @@ import type { paths } from '../../api/schema'
 
 export type ClientFilter = Omit<
   NonNullable<paths['/api/v1/clients']['get']['parameters']['query']>,
-  'limit' | 'offset' | 'cursor' | 'id' | 'sort'
+  'limit' | 'offset' | 'cursor' | 'id' | 'sort' | 'include'
 >
 
 const units: Record<string, number> = { s: 1, m: 60, h: 3600, d: 86_400 }
@@ -21,7 +21,7 @@ function one(name: string, value: string): ClientFilter | undefined {
   const rest = value.replace(/^[<>]/, '')
   switch (name) {
     case 'state':
-      return value === 'connected' || value === 'offline' ? { state: value } : undefined
+      return value === 'connected' || value === 'offline' || value === 'one_time' ? { state: value } : undefined
     case 'version':
       return value === '3.1' || value === '3.1.1' || value === '5.0' ? { version: value } : undefined
     case 'user':
@@ -61,9 +61,9 @@ export function parseFilter(text: string): ClientFilter {
   return filter
 }
 
-// selectsDeparted reports whether clients without a session are listed for a filter. They can be found
-// by a text, a tenant and a cause.
-export function selectsDeparted(filter: ClientFilter): boolean {
+// selectsRefused reports whether refused connections are shown for a filter. They can be found by a
+// text, a tenant and a cause.
+export function selectsRefused(filter: ClientFilter): boolean {
   const applies = (name: string) => ['tenant', 'cause', 'state'].includes(name)
   return filter.state !== 'connected' && (Boolean(filter.q) || Object.keys(filter).every(applies))
 }

@@ -71,6 +71,11 @@ export function nodesOf(levelAt: (prefix: string) => Level, open: ReadonlySet<st
   return nodes
 }
 
+// withoutSystem leaves out the rows of the broker's own topics.
+export const withoutSystem = (nodes: readonly Node[]): Node[] => nodes.filter((n) => !isSystem(n.topic))
+
+export const isSystem = (topic: string): boolean => topic === '$SYS' || topic.startsWith('$SYS/')
+
 // flatNode returns the row of a topic in the result of a search.
 export const flatNode = (t: Topic): Node => ({ ...t, name: t.topic, depth: 0, open: false, below: 0 })
 

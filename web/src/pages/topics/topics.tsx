@@ -3,6 +3,7 @@ import { useAddress } from '../../app/where'
 import { rate } from '../../format/number'
 import { fromBase64, preview } from '../../format/payload'
 import { Button } from '../../ui/button'
+import { Chip } from '../../ui/chip'
 import { Grid, type Column } from '../../ui/grid'
 import { Count } from '../../ui/count'
 import { Page } from '../../ui/page'
@@ -14,7 +15,7 @@ import { useLastValues } from '../streams/past'
 import { HistoryActions } from './historyactions'
 import { Rewind } from './rewind'
 import { Watched } from './watched'
-import type { Node } from './levels'
+import { isSystem, withoutSystem, type Node } from './levels'
 import { useFound, useOpen, useTree } from './tree'
 import './topics.css'
 import { TopicName } from './topicname'
@@ -38,7 +39,10 @@ function LiveTopics() {
   const { nodes: tree, loading, error } = useTree(open, stored)
   const text = search.q ?? ''
   const found = useFound(wild.test(text) ? '' : text, stored)
-  const nodes = found ?? tree
+  const showsAll = search.show === 'all'
+  // Who searches for the broker's own topics, or has opened one, wants to see them.
+  const withSystem = showsAll || text.startsWith('$') || isSystem(chosen)
+  const nodes = withSystem ? (found ?? tree) : withoutSystem(found ?? tree)
   const columns = useMemo<readonly Column<Node>[]>(
     () => [
       {
@@ -84,6 +88,11 @@ function LiveTopics() {
           <Button onClick={() => choose(text)}>
             Watch <kbd>↵</kbd>
           </Button>
+        )}
+        {tree.some((n) => isSystem(n.topic)) && (
+          <Chip on={showsAll} onClick={() => setSearch({ show: showsAll ? '' : 'all' })}>
+            The broker's own topics
+          </Chip>
         )}
       </div>
       <div className={`split ${chosen && 'chosen'} ${found ? 'found' : ''}`}>

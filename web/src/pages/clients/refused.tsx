@@ -3,14 +3,13 @@ import { Link } from '@tanstack/react-router'
 import { useState } from 'react'
 import { api, body, type Schemas } from '../../api/client'
 import { useTenant } from '../../app/session'
-import { causeAdvice } from '../../format/causes'
 import { dateAndTime, secondsSince, span } from '../../format/number'
 import { Button } from '../../ui/button'
 import { Panel } from '../../ui/panel'
 import { Table } from '../../ui/table'
 import { mountOf } from '../tenants/mount'
 import { LetIn } from './letin'
-import './lastseen.css'
+import './refused.css'
 
 const firstRows = 20
 const mostRows = 200 // the API returns no more
@@ -22,13 +21,13 @@ type Props = {
   cause?: string
 }
 
-// LastSeen lists the clients that were refused, or have left and have no session. If it searches for
-// a text or a client, it also gives advice and shows what looks like a health check.
-export function LastSeen({ text, client, tenant, cause }: Props) {
+// Refused lists the clients whose last connection was refused. If it searches for a text or a client,
+// it also gives advice and shows what looks like a health check.
+export function Refused({ text, client, tenant, cause }: Props) {
   const own = useTenant()
   const [limit, setLimit] = useState(firstRows)
   const searching = Boolean(text) || client !== undefined
-  const query = { q: text, client, tenant, cause, limit, probes: searching }
+  const query = { q: text, client, tenant, cause, limit, probes: searching, event: 'refused' as const }
   const found = useQuery({
     queryKey: ['last-seen', query],
     queryFn: () => body(api.GET('/api/v1/last-seen', { params: { query } })),
@@ -36,7 +35,7 @@ export function LastSeen({ text, client, tenant, cause }: Props) {
     placeholderData: keepPreviousData,
   })
   const isWanted = (e: Schemas['LastSeen']) =>
-    client === undefined || (e.client === client && e.tenant === (own ?? tenant))
+    e.event === 'refused' && (client === undefined || (e.client === client && e.tenant === (own ?? tenant)))
   const items = found.data?.items.filter(isWanted) ?? []
   const aside =
     items.length === firstRows && limit === firstRows ? (
@@ -53,8 +52,8 @@ export function LastSeen({ text, client, tenant, cause }: Props) {
     )
   return (
     items.length > 0 && (
-      <Panel title="Refused or gone" className="last-seen" aside={aside}>
-        <Table label="Refused or gone" head={['Client', 'When', 'User', 'Address', 'Reason', '']}>
+      <Panel title="Refused" className="refused-clients" aside={aside}>
+        <Table label="Refused connections" head={['Client', 'When', 'User', 'Address', 'Reason', '']}>
           {items.map((e, i) => (
             <tr key={e.client ? `${e.tenant ?? ''} ${e.client}` : i}>
               <td className="break">
@@ -77,8 +76,8 @@ export function LastSeen({ text, client, tenant, cause }: Props) {
               </td>
               <td className="mono break">{e.address}</td>
               <td className="break">
-                {e.event === 'refused' ? <span className="bad">refused: {e.reason}</span> : e.reason}
-                {searching && <div className="muted">{e.advice ?? causeAdvice(e.cause ?? '', own)}</div>}
+                <span className="bad">refused: {e.reason}</span>
+                {searching && <div className="muted">{e.advice}</div>}
               </td>
               <td className="acts">{e.cause === 'credentials' && e.user && !e.tenant && <LetIn name={e.user} />}</td>
             </tr>

@@ -1,0 +1,55 @@
+import { Link } from '@tanstack/react-router'
+import { dateAndTime, secondsSince, span } from '../../format/number'
+import { Panel } from '../../ui/panel'
+import { Table } from '../../ui/table'
+import { textOf, valuesAt } from '../clients/lastvalues'
+import { useValues } from '../clients/values'
+import { usePublished } from '../streams/past'
+import { overlapping, useReadableStreams } from '../streams/queries'
+
+const mostRows = 20
+
+// LastValues shows the newest message of each topic to which a client has published, even if it is gone.
+export function LastValues({ id, mount }: { id: string; mount?: string }) {
+  const filter = mount?.endsWith('/') ? mount + '#' : '#'
+  const streams = overlapping(useReadableStreams(), filter).map((s) => s.name)
+  const published = usePublished(streams, id, filter)
+  const known = useValues(filter)
+  if (!known) {
+    return (
+      <Panel title="Last values">
+        <p className="panel-body muted">You need the scope payloads:read to see what this client has published.</p>
+      </Panel>
+    )
+  }
+  const values = valuesAt([...(published.data ?? []), ...(known.get(id) ?? [])], mount)
+  return (
+    <Panel title="Last values" aside={values.length > mostRows && `the newest ${mostRows} topics`}>
+      {values.length > 0 && (
+        <Table label="Last values of each topic" head={['Topic', 'Value', 'When']}>
+          {values.slice(0, mostRows).map((v) => (
+            <tr key={v.topic}>
+              <td className="break">
+                <Link className="mono" to="/topics" search={{ topic: v.topic }}>
+                  {v.topic}
+                </Link>
+              </td>
+              <td className="mono break">{textOf(v)}</td>
+              <td className="muted num" title={v.time && dateAndTime(v.time)}>
+                {v.time && `${span(secondsSince(v.time))} ago`}
+              </td>
+            </tr>
+          ))}
+        </Table>
+      )}
+      {streams.length === 0 && (
+        <p className="panel-body muted">
+          Only retained messages can be shown here. For all other values, the broker needs a history of their topics.
+        </p>
+      )}
+      {streams.length > 0 && values.length === 0 && !published.isPending && (
+        <p className="panel-body muted">None was found in the history or among the retained messages.</p>
+      )}
+    </Panel>
+  )
+}

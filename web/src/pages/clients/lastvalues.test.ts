@@ -1,0 +1,22 @@
+import { expect, test } from 'vitest'
+import { byClient, inBrief, valuesAt } from './lastvalues'
+
+const value = (client: string, topic: string, second: number, text: string) => ({
+  client,
+  topic,
+  time: new Date(second * 1000).toISOString(),
+  payload: btoa(text),
+})
+
+test('a client has the newest value of each of its own topics', () => {
+  const all = byClient([
+    value('door', 'door/state', 1, 'closed'),
+    value('door', 'door/battery', 2, '80'),
+    value('door', 'door/state', 3, 'open'),
+    value('door', '$tenant/acme/door/state', 4, 'ajar'),
+    value('lamp', 'lamp/state', 5, 'on'),
+  ])
+  expect(inBrief(valuesAt(all.get('door'), undefined))).toBe('state open · battery 80')
+  expect(inBrief(valuesAt(all.get('door'), '$tenant/acme/'))).toBe('state ajar')
+  expect(valuesAt(all.get('gate'), undefined)).toEqual([])
+})
