@@ -35,7 +35,7 @@ export function LastValues({ id, mount }: { id: string; mount?: string }) {
                 </Link>
               </td>
               <td className="mono break">{textOf(v)}</td>
-              <td className="muted num" title={v.time && dateAndTime(v.time)}>
+              <td className="muted" title={v.time && dateAndTime(v.time)}>
                 {v.time && `${span(secondsSince(v.time))} ago`}
               </td>
             </tr>

@@ -8,6 +8,7 @@ import { Bar } from '../../ui/bar'
 import { State } from '../../ui/state'
 import { tenantAt } from '../tenants/mount'
 import { inBrief, textOf, valuesAt, type Value } from './lastvalues'
+import './columns.css'
 
 export type Client = Schemas['Client']
 
@@ -56,7 +57,7 @@ function LastSeen({ of: c }: { of: Client }) {
 function LastValues({ of: values }: { of: readonly Value[] }) {
   const lines = values.slice(0, 10).map((v) => `${v.topic} ${textOf(v)}`)
   return (
-    <span className="mono muted" title={lines.join('\n')}>
+    <span className="last-values muted" title={lines.join('\n')}>
       {inBrief(values)}
     </span>
   )
@@ -114,7 +115,7 @@ export function clientColumns({ queueLimit, inCluster, withTenants, values }: La
     {
       id: 'last_seen',
       title: 'Last seen',
-      width: '116px',
+      width: '108px',
       sorts: true,
       phone: 'value',
       cell: (c) => <LastSeen of={c} />,
@@ -139,9 +140,13 @@ export function clientColumns({ queueLimit, inCluster, withTenants, values }: La
     {
       id: 'address',
       title: 'Address',
-      width: 'minmax(84px, 1.1fr)',
+      width: 'minmax(104px, 1.1fr)',
       sorts: true,
-      cell: (c) => <span className="mono muted">{c.address}</span>,
+      cell: (c) => (
+        <span className="mono muted" title={c.address}>
+          {c.address}
+        </span>
+      ),
     },
     {
       id: 'rate_in',
@@ -162,7 +167,7 @@ export function clientColumns({ queueLimit, inCluster, withTenants, values }: La
     {
       id: 'queued',
       title: 'Queued',
-      width: '92px',
+      width: '84px',
       sorts: true,
       number: true,
       cell: (c) => (

@@ -20,3 +20,7 @@ test('a client has the newest value of each of its own topics', () => {
   expect(inBrief(valuesAt(all.get('door'), '$tenant/acme/'))).toBe('state ajar')
   expect(valuesAt(all.get('gate'), undefined)).toEqual([])
 })
+
+test('a JSON object is shown by its fields', () => {
+  expect(inBrief([value('a', 'a/state', 1, '{"temperature":20,"mode":"eco"}')])).toBe('temperature 20, mode eco')
+})

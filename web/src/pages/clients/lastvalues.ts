@@ -38,9 +38,17 @@ export const textOf = (v: Value): string => (v.payload ? preview(fromBase64(v.pa
 
 const mostInBrief = 3
 
-// inBrief returns the first values in one line, each with the last level of its topic.
-export const inBrief = (values: readonly Value[]): string =>
-  values
-    .slice(0, mostInBrief)
-    .map((v) => `${v.topic.split('/').at(-1)} ${textOf(v)}`)
-    .join(' · ')
+// briefOf names a value by the last level of its topic. The fields of a JSON object have their own names.
+function briefOf(v: Value): string {
+  const text = textOf(v)
+  if (text.startsWith('{"')) {
+    return text
+      .replace(/[{}]|"(?!:)/g, '')
+      .replace(/": ?/g, ' ')
+      .replace(/, ?/g, ', ')
+  }
+  return `${v.topic.split('/').at(-1)} ${text}`
+}
+
+// inBrief returns the first values in one line.
+export const inBrief = (values: readonly Value[]): string => values.slice(0, mostInBrief).map(briefOf).join(' · ')
