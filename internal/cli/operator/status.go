@@ -91,7 +91,8 @@ func summarize(ctx context.Context, c *client.Client) (*summary, error) {
 		}
 	}
 	return &summary{
-		verdict, f.Version, f.Uptime, f.Connected, f.Offline, f.Gone, listeners.Items, problems.Items,
+		verdict, f.Version, f.Uptime, f.Connected, f.Offline, f.Gone,
+		listeners.Items, problems.Items,
 	}, nil
 }
 

@@ -77,7 +77,8 @@ func TestOneListHasConnectedOfflineAndGoneClients(t *testing.T) {
 	}
 
 	var preview api.Preview
-	d.do("POST", "/clients/preview", map[string]any{"action": "remove", "state": "offline"}, &preview)
+	selection := map[string]any{"action": "remove", "state": "offline"}
+	d.do("POST", "/clients/preview", selection, &preview)
 	if !slices.Equal(preview.Examples, []string{"boiler"}) {
 		t.Errorf("a bulk action selects %v", preview.Examples)
 	}
