@@ -1,24 +1,17 @@
-import { useHistory, recent } from '../../api/history'
-import { rate } from '../../format/number'
-import { Chart } from '../../ui/chart'
+import { useMarks } from '../../charts/marks'
+import { useMetrics } from '../../charts/metrics'
+import { lastQuarterHour } from '../../charts/range'
+import { RateChart } from '../../charts/ratechart'
 import { Panel } from '../../ui/panel'
 
-const drawn = ['messages_received', 'messages_sent']
+const rates = { messages_received: 'in', messages_sent: 'out' }
 
 export function Traffic() {
-  const { times, series } = useHistory(drawn, recent)
+  const metrics = useMetrics(Object.keys(rates), lastQuarterHour)
+  const { marks } = useMarks()
   return (
     <Panel>
-      <Chart
-        label="Messages per second"
-        times={times}
-        format={rate}
-        height={120}
-        lines={[
-          { name: 'in, messages/s', colour: 'accent', values: series.messages_received ?? [] },
-          { name: 'out', colour: 'out', values: series.messages_sent ?? [] },
-        ]}
-      />
+      <RateChart label="Message rate" metrics={metrics} rates={rates} marks={marks} height={120} />
     </Panel>
   )
 }
