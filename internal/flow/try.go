@@ -137,6 +137,15 @@ func (s *trials) beginTrial(ctx context.Context, tenant string) (release func(),
 
 // newDryRun returns a flow that has only a statement, as a flow of a tenant or of "" would have it.
 func (s *trials) newDryRun(ctx context.Context, tenant, sql, profile string) (*running, error) {
+	return s.compileDryRun(ctx, (*lang.Quota).Parse, tenant, sql, profile)
+}
+
+// A parser is lang.Quota.Parse, or lang.Quota.ParseQuery.
+type parser func(*lang.Quota, string, lang.Profile) (*lang.Statement, error)
+
+func (s *trials) compileDryRun(
+	ctx context.Context, parse parser, tenant, sql, profile string,
+) (*running, error) {
 	quota := new(lang.Quota)
 	if tenant != "" {
 		if len(sql) > tenantDefinition {
@@ -145,7 +154,7 @@ func (s *trials) newDryRun(ctx context.Context, tenant, sql, profile string) (*r
 		quota.Limit = s.current.Load().bounds.compiled()
 	}
 	p, wrong := syntax.ParseProfile(profile)
-	statement, err := quota.Parse(sql, p)
+	statement, err := parse(quota, sql, p)
 	if err := errors.Join(wrong, err); err != nil {
 		return nil, Mistake{err}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/stream"
 	"github.com/uniomq/unio/internal/stream/catalog"
 )
@@ -71,7 +72,7 @@ func (f *running) selection(from, to int64) stream.Selection {
 func (s *trials) TryRange(
 	ctx context.Context, tenant, sql, profile string, r Range,
 ) (*RangeResult, error) {
-	q, err := s.newQuery(ctx, tenant, sql, profile)
+	q, err := s.newQuery(ctx, (*lang.Quota).Parse, tenant, sql, profile)
 	if err != nil {
 		return nil, err
 	}

@@ -82,7 +82,9 @@ func (t *streamTarget) read() *cobra.Command {
 		Use:   "read NAME [OPTION...]",
 		Short: "Print the messages of a stream, oldest first, as JSON lines or CSV",
 		Example: `  unio stream read plant --filter 'plant/+/temp' --from -8h --csv
-  unio stream read plant --sql "SELECT topic FROM 'plant/#' WHERE payload.temp > 30"`,
+  unio stream read plant --sql "SELECT topic FROM 'plant/#' WHERE payload.temp > 30"
+  unio stream read plant --from -7d --csv --sql \
+    "SELECT avg(payload.temp) FROM 'plant/#' GROUP BY topic, time_bucket('1d')"`,
 		Args: exit.Arguments("NAME"),
 		PreRunE: func(*cobra.Command, []string) error {
 			if f.csv && t.asJSON {
@@ -108,7 +110,8 @@ func (t *streamTarget) read() *cobra.Command {
 	fs.StringVar(&f.to, "to", "", "end at this `TIME`")
 	fs.UintVar(&f.last, "last", 0, "only the newest `N` messages")
 	fs.UintVar(&f.perTopic, "per-topic", 0, "only the last `N` messages of each topic of a history")
-	fs.StringVar(&f.sql, "sql", "", "print the results of this `STATEMENT`, as in a flow")
+	fs.StringVar(&f.sql, "sql", "",
+		"print the results of this `STATEMENT`, as in a flow, or its count, min, max and avg")
 	fs.BoolVar(&f.csv, "csv", false, "print CSV")
 	return cmd
 }
@@ -118,6 +121,19 @@ func warnOfCut(cmd *cobra.Command, at string) {
 	if at != "" {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the limits of the stream have removed messages "+
 			"from before %s, so the range is complete only from then on.\n", printable(at))
+	}
+}
+
+// warnOfOmissions says what the aggregates of a statement have left out.
+func warnOfOmissions(cmd *cobra.Command, header http.Header) {
+	if n, _ := strconv.Atoi(header.Get("Unio-Skipped")); n > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: min, max and avg have left out values that are "+
+			"not numbers: %d. For a number in quotes, write float(...).\n", n)
+	}
+	if n, _ := strconv.Atoi(header.Get("Unio-Failed")); n > 0 {
+		first, _ := url.PathUnescape(header.Get("Unio-Failure")) // The broker has escaped it.
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the aggregates leave out %s for which the "+
+			"statement has failed, first on %s\n", messages(n), printable(first))
 	}
 }
 
@@ -136,6 +152,7 @@ func copyPages(cmd *cobra.Command, c *client.Client, path string, query url.Valu
 		n, _ := strconv.Atoi(answer.Header.Get("Unio-Missed")) // It may be absent.
 		missed += n
 		warnOfCut(cmd, answer.Header.Get("Unio-Cut-Before"))
+		warnOfOmissions(cmd, answer.Header)
 		cursor := answer.Header.Get("Unio-Cursor")
 		if cursor == "" {
 			break

@@ -36,6 +36,10 @@ type compiler struct {
 	sparkplug  bool // a call decodes Sparkplug B
 	shadows    bool // a call reads a shadow
 	attributes bool // a name is client_attrs of a message
+
+	isQuery bool // The statement is for stored messages.
+	// groups is set while the columns of a query with aggregates are compiled.
+	groups *aggregation
 }
 
 // alias is a name that the statement itself has given to a value: by AS, or an item of FOREACH.
@@ -63,7 +67,15 @@ func (q *Quota) Parse(text string, profile Profile) (_ *Statement, err error) {
 		return nil, err
 	}
 	c := compiler{text: text, profile: profile, variables: map[string]variable{}, quota: q}
+	return c.finish(tree)
+}
+
+// finish compiles a statement, and returns the first mistake.
+func (c *compiler) finish(tree *syntax.Statement) (*Statement, error) {
 	s := c.statement(tree)
+	if tree.GroupBy != nil {
+		c.fail(tree.GroupBy[0].Expr.Pos(), "GROUP BY %s", onlyInQueries)
+	}
 	if c.err != nil {
 		return nil, c.err
 	}
@@ -221,6 +233,9 @@ func (c *compiler) expression(x syntax.Expr) expression {
 	case *syntax.Name:
 		return c.path(x, nil)
 	case *syntax.Variable:
+		if c.groups != nil {
+			return c.fail(x.Pos(), "@%s %s", x.Name, ungrouped)
+		}
 		v, ok := c.variables[x.Name]
 		if !ok {
 			return c.fail(
@@ -232,7 +247,14 @@ func (c *compiler) expression(x syntax.Expr) expression {
 		}
 		return c.use(x.Pos(), v)
 	case *syntax.Star:
+		if c.groups != nil && c.element == nil {
+			return c.fail(x.Pos(), "* %s", ungrouped)
+		}
 		return c.star()
+	case *operand:
+		return readOperand(x.index)
+	case *operands:
+		return c.operands(x.of)
 	case *syntax.Spread:
 		return c.spread(x)
 	case *syntax.Member:
@@ -298,6 +320,9 @@ func (c *compiler) path(name *syntax.Name, keys []string) expression {
 	}
 	if x := c.named(name.Pos(), path, len(c.names)); x != nil {
 		return x
+	}
+	if c.groups != nil {
+		return c.groupedPath(name.Pos(), path)
 	}
 	if c.profile == syntax.AWS {
 		return members(c.field(name.Pos(), path[0]), keys)
@@ -426,6 +451,9 @@ func members(x expression, keys []string) expression {
 
 // call compiles the call of a function.
 func (c *compiler) call(x *syntax.Call) expression {
+	if special := c.queryCall(x); special != nil {
+		return special
+	}
 	f := function.Find(x.Name, c.profile)
 	switch {
 	case f == nil:
@@ -440,7 +468,7 @@ func (c *compiler) call(x *syntax.Call) expression {
 	var prepared any
 	for i, arg := range x.Args {
 		_, star := arg.(*syntax.Star)
-		if star && f.TakesText(i) && c.element == nil { // the payload as it is
+		if star && f.TakesText(i) && c.element == nil && c.groups == nil { // the bare payload
 			args[i] = func(e *env) value.Value { return e.m.Attribute("payload") }
 			continue
 		}

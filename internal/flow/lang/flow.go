@@ -58,6 +58,8 @@ type Statement struct {
 	incaseSteps, resultSteps int
 	result                   selection
 	whole                    bool // the result is the payload as it is
+
+	aggregation *aggregation // It is nil except in a query with aggregates.
 }
 
 // Topics returns the topic filters of FROM.

@@ -37,6 +37,10 @@ type routes struct {
 	status *fanout.Request[statusQuery, []stream.Status]
 
 	bucketRequests turns.Slots
+	aggregations   turns.Slots
+	paused         pausedQueries
+	// aggregateTime is how long a page of a query with aggregates reads. Tests shorten it.
+	aggregateTime time.Duration
 }
 
 // Owner says whose streams a request is about.
@@ -79,8 +83,9 @@ type newStream struct {
 
 // Routes adds the operations on streams.
 func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
-	s := &routes{Feature: f}
+	s := &routes{Feature: f, aggregateTime: pageTime}
 	s.bucketRequests.SetLimits(maxBucketRequests, 0)
+	s.aggregations.SetLimits(maxAggregations, 0)
 	s.status = fanout.Add(m, "stream-status", s.statusHere)
 	f.Tenants.OnDelete(f.Catalog.RemoveTenant)
 	describe := func(method, path, name, summary string) huma.Operation {

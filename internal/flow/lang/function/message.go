@@ -2,6 +2,7 @@ package function
 
 import (
 	"encoding/base64"
+	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/internal/flow/lang/value"
@@ -31,6 +32,15 @@ var messageFunctions = []Function{
 	},
 	{Name: "contains_topic_match", takes: "at?i", call: hasTopic(topic.Match[string])},
 	{Name: "sql_version", takes: "", call: version},
+}
+
+// NeedsMessage reports whether a function of this name has no result without a message, or without
+// the schemas and shadows that come with one.
+func NeedsMessage(name string) bool {
+	name = strings.ToLower(name)
+	others := []string{"timestamp", "now_timestamp", "now_rfc3339", "get_thing_shadow"}
+	return slices.Contains(others, name) || strings.HasPrefix(name, "schema_") ||
+		slices.ContainsFunc(messageFunctions, func(f Function) bool { return f.Name == name })
 }
 
 func attribute(name string) func(*Env, []value.Value) (value.Value, string) {

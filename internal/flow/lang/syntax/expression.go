@@ -249,6 +249,7 @@ func (p *parser) word(t token) Expr {
 	case t.is("cast") && p.accept("("):
 		return p.cast(at)
 	case p.accept("("):
+		p.hasAggregate = p.hasAggregate || IsAggregate(t.text)
 		return &Call{At: at, Name: t.text, Args: p.until(")")}
 	}
 	switch strings.ToLower(t.text) {

@@ -49,6 +49,8 @@ type parser struct {
 	err   *Error
 	depth int
 	nodes int
+
+	hasAggregate bool
 }
 
 // Parse reads a statement.
@@ -174,6 +176,7 @@ func (p *parser) statement() *Statement {
 	if p.accept("where") {
 		s.Where = p.expression(0)
 	}
+	p.groupBy(&s)
 	return &s
 }
 
@@ -219,7 +222,7 @@ func (p *parser) topics() (all []Topic) {
 func (p *parser) items() (single bool, items []Item) {
 	if p.tok.is("value") && p.valueIsKeyword() {
 		p.advance()
-		return true, []Item{{Expr: p.expression(0)}}
+		return true, []Item{p.item()}
 	}
 	return false, p.list()
 }
@@ -249,7 +252,7 @@ func (p *parser) valueIsKeyword() bool {
 // list reads items with their aliases.
 func (p *parser) list() (items []Item) {
 	for {
-		item := Item{Expr: p.expression(0)}
+		item := p.item()
 		if p.accept("as") {
 			item.Alias = p.alias()
 		} else if p.tok.kind == quoted || p.tok.kind == name && !p.tok.isKeyword() {

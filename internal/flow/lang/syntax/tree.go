@@ -2,7 +2,7 @@ package syntax
 
 import "github.com/uniomq/unio/internal/flow/lang/value"
 
-// Statement is a whole statement: SET ... SELECT or FOREACH ... FROM ... WHERE.
+// Statement is a whole statement: SET ... SELECT or FOREACH ... FROM ... WHERE ... GROUP BY.
 type Statement struct {
 	Set     []Assignment
 	Foreach []Item  // the last one is the array; empty in a SELECT
@@ -11,6 +11,9 @@ type Statement struct {
 	Incase  Expr    // nil if there is none
 	From    []Topic // may be empty in the profile aws
 	Where   Expr    // nil if there is none
+	GroupBy []Item  // These have no aliases.
+	// Aggregates is true if the statement has GROUP BY, or calls a function that IsAggregate.
+	Aggregates bool
 }
 
 // Assignment is one variable of SET.
@@ -23,6 +26,7 @@ type Assignment struct {
 // Item is one result of a SELECT.
 type Item struct {
 	Expr  Expr
+	Text  string   // This is how Expr is written.
 	Alias []string // what stands after AS: a name, and names of inner members; nil without AS
 }
 

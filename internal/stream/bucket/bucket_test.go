@@ -1,0 +1,61 @@
+package bucket
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+)
+
+func TestAFieldIsANumberOrTheStateOfASwitch(t *testing.T) {
+	for _, c := range [][3]string{
+		{"23.5", ".", "23.5"},
+		{"\ufeff -4\n\x00", ".", "-4"},
+		{"ON", ".", "1"},
+		{"off", ".", "0"},
+		{"True", ".", "1"},
+		{`{"a": {"b": [5, {"c": 6}]}}`, "a.b.1.c", "6"},
+		{`{"a": {"x": 1}, "a.b": {"c": 2}}`, "a.b.c", "2"},
+		{`{"POWER": "ON"}`, "POWER", "1"},
+		{`{"open": false}`, "open", "0"},
+		{`{"t": nan, "u": -NaN, "h": 40}`, "h", "40"},
+		{`{"t": 1e999, "h": 40}`, "h", "40"},
+		{`{"t": 1e999}`, "t", ""},
+		{`{"t": 1e308}`, "t", ""},
+		{`{"t": nan}`, "t", ""},
+		{`{"t": "23.5"}`, "t", ""},
+		{`{"t": 1`, "t", ""},
+		{`{"t": 1}`, ".", ""},
+		{"[1]", "1", ""},
+		{"1", "t", ""},
+		{"nan", ".", ""},
+		{"", ".", ""},
+	} {
+		got := ""
+		if number, ok := Decode([]byte(c[0])).Number(c[1]); ok {
+			got = fmt.Sprint(number)
+		}
+		if got != c[2] {
+			t.Errorf("%s of %q: got %q, want %q", c[1], c[0], got, c[2])
+		}
+	}
+}
+
+func TestAGridHasARoundStepAndCoversItsRange(t *testing.T) {
+	const now = 1_767_225_612_345
+	for length, want := range map[int64]int64{
+		0: second, day: 5 * minute, day + 1: 5 * minute, 7 * day: hour, 500 * day: 2 * day,
+	} {
+		if got := NewGrid(now-length, now, 288).Step; got != want {
+			t.Errorf("%d ms: got a step of %d, want %d", length, got, want)
+		}
+	}
+	random := rand.New(rand.NewPCG(1, 0))
+	for range 10_000 {
+		first, n := now-random.Int64N(1<<random.IntN(40)), 1+random.IntN(1000)
+		g := NewGrid(first, now, n)
+		isAligned := g.From%g.Step == 0 && g.To%g.Step == 0
+		if !isAligned || g.From > first+100 || g.To <= now || (g.To-g.From)/g.Step > int64(n+1) {
+			t.Fatalf("%d buckets from %d: %+v", n, first, g)
+		}
+	}
+}

@@ -1,0 +1,215 @@
+package stream
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/internal/stream/bucket"
+	"github.com/uniomq/unio/internal/stream/logspec"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+)
+
+// buckets asks the stream s once.
+func (h *site) buckets(filter string, grid bucket.Grid) (*Buckets, error) {
+	q := BucketQuery{Filter: filter, Fields: []string{bucket.WholePayload}, Grid: grid}
+	return h.Buckets(h.t.Context(), h.Find("", "s"), q, time.Time{})
+}
+
+// naiveBuckets computes buckets from all messages that a reader gets.
+func (h *site) naiveBuckets(filter string, grid bucket.Grid) []bucket.Series {
+	h.t.Helper()
+	numbers := map[string]map[int64][]float64{}
+	r := h.reader(Selection{Filter: filter}, Start{})
+	for end := false; !end; {
+		page, err := r.Next(h.t.Context(), maxPage, false)
+		if err != nil {
+			h.t.Fatal(err)
+		}
+		end = page.End
+		for _, e := range page.Entries {
+			v, err := strconv.ParseFloat(string(e.Message.Payload), 64)
+			if err != nil || e.Time < grid.From || e.Time >= grid.To {
+				continue
+			}
+			name, start := e.Message.Topic, e.Time/grid.Step*grid.Step
+			if numbers[name] == nil {
+				numbers[name] = map[int64][]float64{}
+			}
+			numbers[name][start] = append(numbers[name][start], v)
+		}
+	}
+	all := []bucket.Series{}
+	for _, name := range slices.Sorted(maps.Keys(numbers)) {
+		s := bucket.Series{Topic: name}
+		for _, start := range slices.Sorted(maps.Keys(numbers[name])) {
+			values := numbers[name][start]
+			b := bucket.Bucket{Start: start, Min: slices.Min(values), Max: slices.Max(values)}
+			for _, v := range values {
+				b.Count, b.Sum = b.Count+1, b.Sum+v
+			}
+			s.Buckets = append(s.Buckets, b)
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+func TestBucketsEqualANaiveComputation(t *testing.T) {
+	t.Parallel()
+	for seed, limits := range []string{
+		"", "partitions = 3", "max_bytes = '1M'", "keep = 10000", "keep = 10000\nmax_bytes = '1M'",
+	} {
+		t.Run(limits, func(t *testing.T) {
+			t.Parallel()
+			h := newSite(t, nil, "[stream.s]\nfilters = ['#']\n"+limits)
+			random := rand.New(rand.NewPCG(uint64(seed), 0))
+			began := time.Now().Add(-24 * time.Hour).UnixMilli()
+			at := began
+			for round := range 4 {
+				for range 7000 {
+					at += random.Int64N(2000)
+					payload := fmt.Sprint(float64(random.IntN(2000)-1000) / 8) // Sums are exact.
+					if random.IntN(10) == 0 {
+						payload = "text"
+					}
+					h.publish(fmt.Sprint("t/", random.IntN(4)), payload, at-random.Int64N(5000))
+				}
+				h.publish("t/1", "7777", began+(at-began)/2) // It is late for a closed bucket.
+				check := func(filter string, grid bucket.Grid) {
+					// The trimmer may be at work between the two computations.
+					testenv.Eventually(t, func() error {
+						got, err := h.buckets(filter, grid)
+						want := h.naiveBuckets(filter, grid)
+						if err != nil || len(want) == 0 || !reflect.DeepEqual(got.Series, want) {
+							return fmt.Errorf("seed %d, round %d, %s in %+v: wrong, or %w",
+								seed, round, filter, grid, err)
+						}
+						return nil
+					})
+				}
+				if round == 3 && strings.Contains(limits, "max_bytes") {
+					testenv.Until(t, "the stream is trimmed", func() bool {
+						return h.partition().floor.Load() > 0
+					})
+				}
+				whole := bucket.NewGrid(began, time.Now().UnixMilli(), 300)
+				check("t/1", whole)
+				check("t/+", whole)
+				last := at - random.Int64N(1_000_000)
+				check("t/2", bucket.NewGrid(last-3_000_000, last, 1+random.IntN(200)))
+			}
+		})
+	}
+}
+
+func TestBucketsLoseWhatKeepHasEvicted(t *testing.T) {
+	t.Parallel()
+	h := newSite(t, nil, "[stream.s]\nfilters = ['#']\nkeep = 2")
+	grid := bucket.Grid{From: 0, To: 1 << 50, Step: 1 << 50}
+	for n, want := range []float64{1, 3, 5, 7} {
+		h.publish("t", fmt.Sprint(n+1), 0)
+		got, err := h.buckets("t", grid)
+		if err != nil || got.Series[0].Buckets[0].Sum != want || (got.CutBefore > 0) != (n > 1) {
+			t.Fatalf("after %d messages: got %+v, %v", n+1, got, err)
+		}
+	}
+}
+
+func TestANewStreamOfTheSameNameHasNoOldBuckets(t *testing.T) {
+	t.Parallel()
+	h := newSite(t, nil, "")
+	grid := bucket.Grid{From: 0, To: 1 << 50, Step: 1 << 50}
+	for n := range 2 {
+		definition := logspec.StreamDefinition{Filters: []string{"#"}}
+		if err := h.Catalog.SetStream(t.Context(), "", "s", definition); err != nil {
+			t.Fatal(err)
+		}
+		h.partition()
+		h.publish("t", fmt.Sprint(n), 0)
+		got, err := h.buckets("t", grid)
+		if err != nil || got.Series[0].Buckets[0].Sum != float64(n) {
+			t.Fatalf("stream %d: got %+v, %v", n, got, err)
+		}
+		if err := h.Catalog.DeleteStream(t.Context(), "", "s"); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestPartialBucketsAreMarkedAndARepeatedQueryFinishes(t *testing.T) {
+	t.Parallel()
+	for _, keep := range []string{"", "keep = 10000"} {
+		h := newSite(t, nil, "[stream.s]\nfilters = ['#']\n"+keep)
+		began := time.Now().Add(-24 * time.Hour).UnixMilli()
+		for n := range int64(segmentOrdinals + 100) {
+			h.publish("t", fmt.Sprint(n), began+1000*n)
+		}
+		grid := bucket.NewGrid(began, began+1000*(segmentOrdinals+100), 1000)
+		want := h.naiveBuckets("t", grid)[0].Buckets
+		h.segments.workTime = 0 // Each query reads one message.
+		var got *Buckets
+		for range 101 {
+			var err error
+			got, err = h.buckets("t", grid)
+			if err != nil || got.PartialBefore == 0 {
+				t.Fatalf("%s: got %+v, %v", keep, got, err)
+			}
+		}
+		whole := slices.DeleteFunc(slices.Clone(want),
+			func(b bucket.Bucket) bool { return b.Start < got.PartialBefore })
+		if len(whole) == 0 || !slices.Equal(got.Series[0].Buckets, whole) {
+			t.Errorf("%s: got %+v, want %v", keep, got, whole)
+		}
+		for _, workTime := range []time.Duration{time.Minute, 0} { // The second needs no read.
+			h.segments.workTime = workTime
+			got, err := h.buckets("t", grid)
+			if err != nil || got.PartialBefore != 0 || !slices.Equal(got.Series[0].Buckets, want) {
+				t.Errorf("%s, within %v: the buckets are not whole: %v", keep, workTime, err)
+			}
+		}
+	}
+}
+
+func TestBucketsHaveALimitOfSeries(t *testing.T) {
+	t.Parallel()
+	h := newSite(t, nil, "[stream.s]\nfilters = ['#']\nkeep = 1")
+	grid := bucket.Grid{From: 0, To: 1 << 50, Step: 1 << 50}
+	for n := range maxBucketTopics + 1 {
+		h.publish(fmt.Sprint("text/", n), "x", 0)
+		h.publish(fmt.Sprint("fits/", n%maxSeries), "1", 0)
+		h.publish(fmt.Sprint("more/", n%(maxSeries+1)), "1", 0)
+	}
+	for filter, want := range map[string]error{
+		"fits/+": nil, "more/+": ErrTooManySeries, "text/+": ErrTooManySeries,
+	} {
+		if _, err := h.buckets(filter, grid); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", filter, err, want)
+		}
+	}
+}
+
+func TestAnOwnerOfAnEarlierReleaseGivesNoEmptyBuckets(t *testing.T) {
+	answers := []answer{{Buckets: new(bucketAnswer)}, {}}
+	if _, err := joinBuckets(answers, bucket.Grid{}); !errors.Is(err, ErrUnavailable) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestTheCacheOfSegmentsKeepsToItsShareOfMemory(t *testing.T) {
+	const fitting = 100
+	c := newSegmentCache(func() int64 { return segmentShares * segmentOverhead * fitting })
+	for number := range uint64(10 * fitting) {
+		c.put(segmentKey{number: number}, new(segment))
+		if c.get(segmentKey{}) == nil || len(c.recent)+len(c.older) > fitting {
+			t.Fatalf("after %d: the one in use is gone, or there are too many", number)
+		}
+	}
+}
