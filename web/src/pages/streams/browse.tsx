@@ -14,8 +14,9 @@ import { Table } from '../../ui/table'
 import { TimeField } from '../../ui/timefield'
 import { previewOf } from '../topics/messagelist'
 import type { Came } from '../topics/messages'
+import { Aggregates } from './aggregates'
 import { cutWarning } from './cut'
-import { entriesOf, fetchMessages, messageOf, resultsOf, type Entry, type Selection } from './entries'
+import { entriesOf, fetchResults, messageOf, resultsOf, type Entry, type Selection } from './entries'
 import { Export } from './export'
 import { StoredMessage } from './storedmessage'
 import './streams.css'
@@ -38,13 +39,14 @@ export function Browse({ name, tenant }: { name: string; tenant?: string }) {
         limit: pageSize,
         cursor: pageParam,
       } as const
-      const { text, cursor, cutBefore } = await fetchMessages(name, query, signal)
-      return { entries: sql ? resultsOf(text) : entriesOf(text), cursor, cutBefore }
+      const { text, cursor, cutBefore, aggregated } = await fetchResults(name, query, signal)
+      return { entries: sql ? resultsOf(text) : entriesOf(text), cursor, cutBefore, aggregated }
     },
     getNextPageParam: (page) => page.cursor,
   })
   const entries = useMemo(() => found.data?.pages.flatMap((p) => p.entries) ?? [], [found.data])
   const cutBefore = found.data?.pages[0]?.cutBefore
+  const aggregated = found.data?.pages[0]?.aggregated
   const search = (wanted: Search) => {
     if (JSON.stringify(wanted) === JSON.stringify({ ...selection, order })) {
       void found.refetch()
@@ -62,11 +64,14 @@ export function Browse({ name, tenant }: { name: string; tenant?: string }) {
       )}
       {cutBefore && <p className="panel-body warn">{cutWarning(cutBefore)}</p>}
       {found.isPending && <Loading />}
-      {entries.length > 0 && (sql ? <Results all={entries} /> : <Entries name={name} tenant={tenant} all={entries} />)}
+      {aggregated && <Aggregates key={found.dataUpdatedAt} all={entries} omissions={aggregated} />}
+      {!aggregated &&
+        entries.length > 0 &&
+        (sql ? <Results all={entries} /> : <Entries name={name} tenant={tenant} all={entries} />)}
       {found.isSuccess && entries.length === 0 && (
         <Empty title={found.hasNextPage ? 'No matching message so far' : 'No matching messages'} />
       )}
-      {found.data && (entries.length > 0 || found.hasNextPage) && (
+      {found.data && !aggregated && (entries.length > 0 || found.hasNextPage) && (
         <div className="panel-head muted">
           {plural(entries.length, sql ? 'result' : 'message')} shown
           {found.hasNextPage && (
@@ -122,7 +127,8 @@ function SearchForm({ applied, search }: { applied: Search; search: (wanted: Sea
         label="SQL"
         help={
           <>
-            Optional: a statement in the <ManualLink page="flows-sql.md">SQL of flows</ManualLink>
+            Optional: a statement in the <ManualLink page="flows-sql.md">SQL of flows</ManualLink>, which here can also
+            have <ManualLink page="streams-aggregates.md">count, min, max and avg</ManualLink>
           </>
         }
       >

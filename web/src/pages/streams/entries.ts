@@ -23,7 +23,17 @@ export type Selection = { tenant?: string; filter?: string; client?: string; fro
 type Query = Selection & { order?: 'oldest' | 'newest'; limit?: number; cursor?: string; format?: 'jsonl' | 'csv' }
 
 // A TextPage is a response as it came. It has a cursor if more may follow, and may be empty even then.
-export type TextPage = { text: string; cursor?: string; cutBefore?: string }
+export type TextPage = { text: string; cursor?: string; cutBefore?: string; aggregated?: Omissions }
+
+// Omissions say what the aggregates of a statement have left out.
+export type Omissions = { missed: number; skipped: number; failed: number; failure: string }
+
+const omissionsOf = (headers: Headers): Omissions => ({
+  missed: Number(headers.get('Unio-Missed')),
+  skipped: Number(headers.get('Unio-Skipped')),
+  failed: Number(headers.get('Unio-Failed')),
+  failure: decodeURIComponent(headers.get('Unio-Failure') ?? ''),
+})
 
 const withoutEmpty = <T extends object>(query: T) =>
   Object.fromEntries(Object.entries(query).filter(([, value]) => value)) as T
@@ -32,11 +42,22 @@ const textPageOf = ({ data, response }: { data?: string; response: Response }): 
   text: data ?? '',
   cursor: response.headers.get('Unio-Cursor') ?? undefined,
   cutBefore: response.headers.get('Unio-Cut-Before') ?? undefined,
+  aggregated: response.headers.get('Unio-Aggregated') ? omissionsOf(response.headers) : undefined,
 })
 
 export async function fetchMessages(name: string, query: Query, signal?: AbortSignal): Promise<TextPage> {
   const params = { path: { name }, query: withoutEmpty(query) }
   return textPageOf(await api.GET('/api/v1/streams/{name}/messages', { params, parseAs: 'text', signal }))
+}
+
+// fetchResults is fetchMessages, but goes on to the last page of a statement with aggregates, since
+// the earlier ones are empty.
+export async function fetchResults(name: string, query: Query, signal?: AbortSignal): Promise<TextPage> {
+  let page = await fetchMessages(name, query, signal)
+  while (page.aggregated && page.cursor) {
+    page = await fetchMessages(name, { ...query, cursor: page.cursor }, signal)
+  }
+  return page
 }
 
 export async function fetchState(
