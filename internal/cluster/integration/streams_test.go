@@ -42,6 +42,22 @@ func (m *machine) checkStream(n int, query url.Values) error {
 	}
 }
 
+// expectBuckets expects that the buckets of eight topics count n messages.
+func (m *machine) expectBuckets(n int) {
+	m.t.Helper()
+	var got streams.TopicBuckets
+	err := m.admin.Do(m.t.Context(), "GET", "/buckets", url.Values{"filter": {"t/+"}}, nil, &got)
+	count := int64(0)
+	for _, series := range got.Series {
+		for _, inBucket := range series.Count {
+			count += inBucket
+		}
+	}
+	if err != nil || got.Partial || len(got.Series) != 8 || count != int64(n) {
+		m.t.Errorf("after %d messages the buckets are %+v, %v", n, got, err)
+	}
+}
+
 func TestAStreamIsReadAtEachNodeAndOutlivesOne(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t)
@@ -66,8 +82,12 @@ func TestAStreamIsReadAtEachNodeAndOutlivesOne(t *testing.T) {
 	publish(1, a, b, c)
 	publish(0, a, b, c)
 	publish(2, a, b, c)
+	for _, m := range []*machine{a, b, c} {
+		m.expectBuckets(n)
+	}
 	c.stop()
 	publish(1, a, b)
+	a.expectBuckets(n)
 	for _, query := range []url.Values{
 		{"per_topic": {"50"}}, {"from": {"-1h"}}, {"last": {"1000"}},
 	} {

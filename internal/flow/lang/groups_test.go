@@ -65,12 +65,14 @@ func TestAQueryAggregatesAsInSQL(t *testing.T) {
 		{"topic, count(*) AS n", "GROUP BY topic", `topic,n | "r/a",1 | "r/b",2`},
 		{"count(*)", "group by topic", `topic,count | "r/a",1 | "r/b",2`},
 		{"topic", "GROUP BY 1", `topic | "r/a" | "r/b"`},
-		{"upper(topic) AS u, count(*)", "GROUP BY topic", `topic,u,count | "r/a","R/A",1 | "r/b","R/B",2`},
+		{"upper(topic) AS u, count(*)", "GROUP BY topic",
+			`topic,u,count | "r/a","R/A",1 | "r/b","R/B",2`},
 		{"topic(2) AS room, count(*)", "WHERE room = 'b' GROUP BY room", `room,count | "b",2`},
 		{"count(*)", "GROUP BY time_bucket('1h')", "time_bucket,count | " + hours},
 		{"time_bucket('1h', timestamp) AS h, count(*)", "GROUP BY TIME_BUCKET( '1h',timestamp )",
 			"h,count | " + hours},
-		{"timestamp div 3600000 AS timestamp, count(*)", "GROUP BY 1", "timestamp,count | 0,2 | 1,1"},
+		{"timestamp div 3600000 AS timestamp, count(*)", "GROUP BY 1",
+			"timestamp,count | 0,2 | 1,1"},
 		{"count(*)", "GROUP BY payload.n", "payload.n,count | 9,1 | 10,2"},
 		{"count(*)", "GROUP BY payload.none", "payload.none,count | null,3"},
 		{"max(payload.t) AS hi, hi - min(payload.t) AS span", "", "hi,span | 23,3"},
@@ -189,8 +191,8 @@ func TestAggregatesEqualANaiveComputation(t *testing.T) {
 			start := time.Unix(k.start, 0).UTC().Format(time.RFC3339)
 			want += fmt.Sprintf(" | %q,%q,%d,%s", k.topic, start, counts[k], naiveRow(numbers[k]))
 		}
-		sql := fmt.Sprintf("SELECT count(*) AS n, count(payload.v), min(payload.v), max(payload.v), "+
-			"avg(payload.v) FROM '#' GROUP BY topic, time_bucket('%ds')", period)
+		sql := fmt.Sprintf("SELECT count(*) AS n, count(payload.v), min(payload.v), "+
+			"max(payload.v), avg(payload.v) FROM '#' GROUP BY topic, time_bucket('%ds')", period)
 		if got := aggregate(t, sql, lang.EMQX, all); got != want {
 			t.Fatalf("seed %d:\n got %s\nwant %s", seed, got, want)
 		}
