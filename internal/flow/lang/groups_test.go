@@ -60,19 +60,27 @@ func TestAQueryAggregatesAsInSQL(t *testing.T) {
 	}
 	const hours = `"1970-01-01T00:00:00Z",2 | "1970-01-01T01:00:00Z",1`
 	for _, c := range [][3]string{
-		{"COUNT(*), min(payload.t), max(payload.t), avg(payload.t)", "",
-			"count,min,max,avg | 3,20,23,21.5"},
+		{
+			"COUNT(*), min(payload.t), max(payload.t), avg(payload.t)", "",
+			"count,min,max,avg | 3,20,23,21.5",
+		},
 		{"topic, count(*) AS n", "GROUP BY topic", `topic,n | "r/a",1 | "r/b",2`},
 		{"count(*)", "group by topic", `topic,count | "r/a",1 | "r/b",2`},
 		{"topic", "GROUP BY 1", `topic | "r/a" | "r/b"`},
-		{"upper(topic) AS u, count(*)", "GROUP BY topic",
-			`topic,u,count | "r/a","R/A",1 | "r/b","R/B",2`},
+		{
+			"upper(topic) AS u, count(*)", "GROUP BY topic",
+			`topic,u,count | "r/a","R/A",1 | "r/b","R/B",2`,
+		},
 		{"topic(2) AS room, count(*)", "WHERE room = 'b' GROUP BY room", `room,count | "b",2`},
 		{"count(*)", "GROUP BY time_bucket('1h')", "time_bucket,count | " + hours},
-		{"time_bucket('1h', timestamp) AS h, count(*)", "GROUP BY TIME_BUCKET( '1h',timestamp )",
-			"h,count | " + hours},
-		{"timestamp div 3600000 AS timestamp, count(*)", "GROUP BY 1",
-			"timestamp,count | 0,2 | 1,1"},
+		{
+			"time_bucket('1h', timestamp) AS h, count(*)", "GROUP BY TIME_BUCKET( '1h',timestamp )",
+			"h,count | " + hours,
+		},
+		{
+			"timestamp div 3600000 AS timestamp, count(*)", "GROUP BY 1",
+			"timestamp,count | 0,2 | 1,1",
+		},
 		{"count(*)", "GROUP BY payload.n", "payload.n,count | 9,1 | 10,2"},
 		{"count(*)", "GROUP BY payload.none", "payload.none,count | null,3"},
 		{"max(payload.t) AS hi, hi - min(payload.t) AS span", "", "hi,span | 23,3"},
