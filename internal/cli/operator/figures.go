@@ -79,7 +79,7 @@ type figures struct {
 	Resident      float64  `json:"resident_bytes,omitzero"` // 0: an older broker does not say it
 
 	// Gone counts the offline clients without a session, which Offline leaves out.
-	Gone api.GoneClients `json:"gone"`
+	Gone api.GoneClients `json:"gone,omitzero"`
 }
 
 // between returns the figures at a reading, with the rates since the one before.
