@@ -29,7 +29,7 @@ type outbound struct {
 	inflight     map[uint64]*inflightFrame
 	awaited      map[*transfer]struct{} // Publishers wait for these.
 	lastDrained  time.Time              // This is when a backlog last became shorter.
-	lastLinkDown time.Time              // This is when a link to another node last ended.
+	lastNodeLost time.Time              // This is when removeNode was last called.
 
 	// outbox has the Parcels of the outboxes here. A publisher may wait for one before Relay.
 	outbox      map[parcelID]*transfer
@@ -327,7 +327,6 @@ func (o *outbound) linkUp(to uint64) {
 }
 
 func (o *outbound) linkDown(to uint64) {
-	o.lastLinkDown = time.Now()
 	o.questions = slices.DeleteFunc(o.questions, func(q question) bool { return q.from == to })
 	maps.DeleteFunc(o.inflight, func(_ uint64, f *inflightFrame) bool { return f.to == to })
 	o.restart(o.nodeStreams[to])
@@ -340,6 +339,7 @@ func (o *outbound) hasTransfersTo(node uint64) bool {
 // removeNode ends the transfers to the clean sessions of a lost node. It returns how many messages
 // of shared subscriptions get no other member, because the first may have them [MQTT-4.8.2-5].
 func (o *outbound) removeNode(node uint64) (unconfirmed int64) {
+	o.lastNodeLost = time.Now()
 	s := o.nodeStreams[node]
 	for _, t := range slices.Clone(s.transfers) {
 		switch {

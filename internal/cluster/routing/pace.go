@@ -81,14 +81,14 @@ func (o *outbound) resume(s *stream) {
 	}
 }
 
-// willBurstTime is how long wills are a backlog after a node counts as lost. It covers the time for
-// which the next owner of a stored session waits for the client.
+// willBurstTime is how long wills are a backlog, beyond timeouts.lost. It covers the time for which
+// the next owner of a stored session waits for the client.
 const willBurstTime = 20 * time.Second
 
 // isWillAfterLoss reports whether a transfer is a will that the loss of a node may have caused. All
 // of those fall due together, and have no publisher that acknowledgements could slow down.
 func (o *outbound) isWillAfterLoss(t *transfer) bool {
-	return t.isWill() && time.Since(o.lastLinkDown) < o.view.timeouts.lost+willBurstTime
+	return t.isWill() && time.Since(o.lastNodeLost) < o.view.timeouts.lost+willBurstTime
 }
 
 // outboxPaceTime is how long PaceOutbox applies. It covers the commit that follows the call.
