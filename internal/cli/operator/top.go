@@ -124,7 +124,8 @@ func (w *watch) once(cmd *cobra.Command, rows int, asJSON bool) error {
 	w.view.take(second)
 	if asJSON {
 		if !jsonout.Reshaped(cmd) {
-			w.view.figures.Resident = 0 // The object of --json keeps the fields that it has had.
+			// The object of --json keeps the fields that it has had.
+			w.view.figures.Resident, w.view.figures.Gone = 0, api.GoneClients{}
 		}
 		return writeJSON(cmd.OutOrStdout(), struct {
 			Broker  *figures     `json:"broker"`
