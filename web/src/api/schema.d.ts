@@ -196,6 +196,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/buckets": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Get count, min, max and avg of the numbers in stored messages, over time */
+        get: operations["read-buckets"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/certificates": {
         parameters: {
             query?: never;
@@ -291,8 +308,42 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** List connected clients and offline sessions */
+        /** List connected clients, offline sessions and, on request, gone clients */
         get: operations["list-clients"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/clients/forget": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Forget clients that have left and have no session */
+        post: operations["forget-clients"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/clients/gone": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Count the clients that have left and have no session */
+        get: operations["count-gone-clients"];
         put?: never;
         post?: never;
         delete?: never;
@@ -1187,6 +1238,41 @@ export interface paths {
         /** Rebalance the sessions across the nodes now */
         post: operations["rebalance-nodes"];
         delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/pins": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List the charts that are pinned to the console's Overview */
+        get: operations["list-pins"];
+        put?: never;
+        /** Pin the chart of a topic to Overview, unless it is pinned already */
+        post: operations["pin-chart"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/pins/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Remove a chart from Overview */
+        delete: operations["unpin-chart"];
         options?: never;
         head?: never;
         patch?: never;
@@ -2670,6 +2756,15 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        BucketSeries: {
+            avg: number[];
+            count: number[];
+            field: string;
+            max: number[];
+            min: number[];
+            start: number[];
+            topic: string;
+        };
         Certificate: {
             file?: string;
             listener: string;
@@ -2704,6 +2799,8 @@ export interface components {
             series: {
                 [key: string]: (number | null)[];
             };
+            /** @description the starts of the broker within the range, the oldest first */
+            starts?: components["schemas"]["Start"][];
             /**
              * Format: double
              * @description seconds between two samples
@@ -2729,6 +2826,8 @@ export interface components {
              * @description when an offline client's session expires; absent: never
              */
             expires?: string;
+            /** @description it is offline and has no session; such a client is listed only on request */
+            gone?: boolean;
             id: string;
             /**
              * Format: int64
@@ -2744,6 +2843,8 @@ export interface components {
             mount_point?: string;
             /** @description the cluster node that owns the session; the client may be connected through another node */
             node?: string;
+            /** @description it is gone, and not expected back */
+            one_time?: boolean;
             /**
              * Format: int64
              * @description queued messages
@@ -2795,7 +2896,7 @@ export interface components {
             /** Format: int64 */
             since_lt?: number;
             /** @enum {string} */
-            state?: "connected" | "offline";
+            state?: "connected" | "offline" | "one_time";
             /** @description only clients of this tenant. Without it, ids finds only clients that have none */
             tenant?: string;
             /** @description from the preview of the same selection */
@@ -2829,6 +2930,8 @@ export interface components {
             expires?: string;
             /** @description its subscriptions */
             filters: components["schemas"]["Subscription"][];
+            /** @description it is offline and has no session; such a client is listed only on request */
+            gone?: boolean;
             has_will: boolean;
             id: string;
             /**
@@ -2847,6 +2950,8 @@ export interface components {
             mount_point?: string;
             /** @description the cluster node that owns the session; the client may be connected through another node */
             node?: string;
+            /** @description it is gone, and not expected back */
+            one_time?: boolean;
             /**
              * Format: int64
              * @description how many messages its queue holds; absent without a limit
@@ -2900,6 +3005,11 @@ export interface components {
                     [key: string]: number;
                 };
             };
+            /**
+             * Format: int64
+             * @description how many of the total have no session
+             */
+            gone?: number;
             items: components["schemas"]["Client"][];
             /** @description cluster nodes that did not respond */
             missing?: string[];
@@ -2939,7 +3049,7 @@ export interface components {
             /** Format: int64 */
             since_lt?: number;
             /** @enum {string} */
-            state?: "connected" | "offline";
+            state?: "connected" | "offline" | "one_time";
             /** @description only clients of this tenant. Without it, ids finds only clients that have none */
             tenant?: string;
             user?: string;
@@ -3290,6 +3400,11 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
             next?: string;
+            /**
+             * Format: int64
+             * @description the subscribers of all these filters, across all pages
+             */
+            subscriptions: number;
             /**
              * Format: int64
              * @description approximate in a cluster with thousands of filters
@@ -3702,6 +3817,58 @@ export interface components {
             /** @description cluster nodes that did not respond */
             missing?: string[];
         };
+        ForgetRequest: {
+            address?: string;
+            /** @description is needed without ids, to forget all that the other fields select */
+            all?: boolean;
+            cause?: string;
+            /** @description client ids; by default all clients that the other fields select */
+            ids?: string[];
+            listener?: string;
+            /** @description only clients on this cluster node */
+            node?: string;
+            q?: string;
+            /** Format: int64 */
+            queued_gt?: number;
+            /** Format: int64 */
+            since_gt?: number;
+            /** Format: int64 */
+            since_lt?: number;
+            /** @enum {string} */
+            state?: "connected" | "offline" | "one_time";
+            /** @description only clients of this tenant. Without it, ids finds only clients that have none */
+            tenant?: string;
+            user?: string;
+            /** @enum {string} */
+            version?: "3.1" | "3.1.1" | "5.0";
+        };
+        ForgottenClients: {
+            /** Format: int64 */
+            forgotten: number;
+            /** @description cluster nodes that did not respond, and still list their clients */
+            missing?: string[];
+        };
+        GoneClients: {
+            /** @description the limit has displaced some, so offline is too low */
+            full: boolean;
+            /**
+             * Format: int64
+             * @description how many a node keeps, besides a tenth as many one-time clients
+             */
+            limit: number;
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
+            /**
+             * Format: int64
+             * @description those that are expected back
+             */
+            offline: number;
+            /**
+             * Format: int64
+             * @description those that are not, such as commands with random ids
+             */
+            one_time: number;
+        };
         ImpactRequest: {
             /** @description as in a rules_file; empty: no rules */
             text: string;
@@ -4107,6 +4274,12 @@ export interface components {
             /** @description confines the key to this tenant; by default the caller's */
             tenant?: string;
         };
+        NewPin: {
+            /** @description the paths of numbers in a JSON payload, such as climate.temperature; a dot is the payload itself */
+            fields: string[];
+            /** @description a topic or a topic filter */
+            filter: string;
+        };
         NewReplay: {
             /** @description a filter for the original topics */
             filter?: string;
@@ -4250,6 +4423,18 @@ export interface components {
         PeekedMessages: {
             /** @description at most 20, including those in flight */
             items: components["schemas"]["PeekedMessage"][];
+        };
+        Pin: {
+            /** @description absent without the scope payloads:read */
+            fields?: string[];
+            /** @description the topic, or a filter whose topics are drawn together */
+            filter: string;
+            id: string;
+        };
+        PinList: {
+            items: components["schemas"]["Pin"][];
+            /** @description cluster nodes that did not respond */
+            missing?: string[];
         };
         PlanRequest: {
             token: string;
@@ -4744,6 +4929,12 @@ export interface components {
             password: string;
             token: string;
         };
+        Start: {
+            /** @description the cluster node that has started */
+            node?: string;
+            /** Format: date-time */
+            time: string;
+        };
         Stat: {
             help: string;
             kind: string;
@@ -5138,6 +5329,39 @@ export interface components {
              * @description at least this many have messages
              */
             topics: number;
+        };
+        TopicBuckets: {
+            /**
+             * Format: int64
+             * @description is set if the limits of the stream have removed a part of the range; it is complete from this time on
+             */
+            cut_before?: number;
+            /**
+             * Format: int64
+             * @description the start of the first bucket, in milliseconds since 1970
+             */
+            from: number;
+            /** @description the time ran out: repeat the request, which goes on from there */
+            partial: boolean;
+            /**
+             * Format: int64
+             * @description with partial, the buckets before this time are missing
+             */
+            partial_before?: number;
+            /** @description those that have a number in the range, by topic and field */
+            series: components["schemas"]["BucketSeries"][];
+            /**
+             * Format: int64
+             * @description the length of a bucket, in milliseconds
+             */
+            step: number;
+            /** @description the one that was read */
+            stream: string;
+            /**
+             * Format: int64
+             * @description the end of the last bucket
+             */
+            to: number;
         };
         TopicList: {
             items: components["schemas"]["Topic"][];
@@ -6299,6 +6523,77 @@ export interface operations {
             };
         };
     };
+    "read-buckets": {
+        parameters: {
+            query: {
+                /** @description how many at most; widening the range to whole steps can add one */
+                buckets?: number;
+                /** @description a path into the JSON of a payload, such as ENERGY.Power or values.0; a dot, which is the default, is the payload itself */
+                field?: string[];
+                /** @description a topic, or a topic filter */
+                filter: string;
+                /** @description a time in RFC 3339, or before now such as -15m */
+                from?: string;
+                /** @description by default the one that has most of the range */
+                stream?: string;
+                /** @description those of this tenant; none: the caller's own */
+                tenant?: string;
+                /** @description the same; by default now */
+                to?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TopicBuckets"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     "list-certificates": {
         parameters: {
             query?: {
@@ -6796,6 +7091,8 @@ export interface operations {
                 cursor?: string;
                 /** @description only these client ids, for refreshing rows */
                 id?: string[];
+                /** @description gone: also the offline clients without a session. all: also the one-time clients, such as commands with random ids */
+                include?: "gone" | "all";
                 /** @description the number of rows */
                 limit?: number;
                 /** @description the name of the listener, such as 0.0.0.0:1883 */
@@ -6812,10 +7109,10 @@ export interface operations {
                 since_gt?: number;
                 /** @description connected or offline for less than this many seconds */
                 since_lt?: number;
-                /** @description id, user, address, since, rate_in, rate_out, received, sent, dropped, queued, in_flight or subscriptions; a leading - sorts in descending order */
+                /** @description id, user, address, since, last_seen, cause, rate_in, rate_out, received, sent, dropped, queued, in_flight or subscriptions; a leading - sorts in descending order */
                 sort?: string;
-                /** @description connected, or offline with a persistent session */
-                state?: "connected" | "offline";
+                /** @description offline has only persistent sessions, unless include is set, and never one-time clients */
+                state?: "connected" | "offline" | "one_time";
                 /** @description only the clients of this tenant. Without it, id finds only clients that have none */
                 tenant?: string;
                 /** @description the username */
@@ -6858,6 +7155,113 @@ export interface operations {
             };
             /** @description Unprocessable Entity */
             422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "forget-clients": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ForgetRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ForgottenClients"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "count-gone-clients": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["GoneClients"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -9496,6 +9900,8 @@ export interface operations {
                 cause?: string;
                 /** @description only the client with this id */
                 client?: string;
+                /** @description only clients whose last event is of this kind */
+                event?: "refused" | "disconnected";
                 limit?: number;
                 /** @description include connections that look like health checks or port scans */
                 probes?: boolean;
@@ -10196,6 +10602,169 @@ export interface operations {
             };
             /** @description Forbidden */
             403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "list-pins": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PinList"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "pin-chart": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NewPin"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Pin"];
+                };
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "unpin-chart": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description No Content */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -13424,7 +13993,7 @@ export interface operations {
                 per_topic?: number;
                 /** @description of the statement */
                 profile?: "emqx" | "aws";
-                /** @description a statement as in a flow; each line then has one of its results */
+                /** @description a statement as in a flow; each line then has one of its results. It may have count, min, max, avg and GROUP BY */
                 sql?: string;
                 /** @description those of this tenant; none: the caller's own */
                 tenant?: string;
@@ -13443,9 +14012,13 @@ export interface operations {
             200: {
                 headers: {
                     "Content-Type"?: string;
+                    "Unio-Aggregated"?: string;
                     "Unio-Cursor"?: string;
                     "Unio-Cut-Before"?: string;
+                    "Unio-Failed"?: number;
+                    "Unio-Failure"?: string;
                     "Unio-Missed"?: number;
+                    "Unio-Skipped"?: number;
                     [name: string]: unknown;
                 };
                 content: {
@@ -13649,9 +14222,13 @@ export interface operations {
             200: {
                 headers: {
                     "Content-Type"?: string;
+                    "Unio-Aggregated"?: string;
                     "Unio-Cursor"?: string;
                     "Unio-Cut-Before"?: string;
+                    "Unio-Failed"?: number;
+                    "Unio-Failure"?: string;
                     "Unio-Missed"?: number;
+                    "Unio-Skipped"?: number;
                     [name: string]: unknown;
                 };
                 content: {

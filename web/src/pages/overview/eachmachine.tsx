@@ -14,7 +14,10 @@ export function EachMachine() {
   }
   return (
     <Panel title="Nodes" aside={<Link to="/nodes">Manage nodes</Link>}>
-      <Table label="Nodes" head={['Node', 'Connected', 'Offline sessions', 'In /s', 'Out /s', 'Queued', 'CPU', 'Memory']}>
+      <Table
+        label="Nodes"
+        head={['Node', 'Connected', 'Offline sessions', 'In /s', 'Out /s', 'Queued', 'CPU', 'Memory']}
+      >
         {names.map((name) => {
           const n = numbers[name] ?? {}
           if (missing.includes(name)) {
