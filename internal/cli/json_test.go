@@ -144,6 +144,15 @@ func TestJSONKeepsItsOwnShapes(t *testing.T) {
 	}
 }
 
+func TestABrokerWithoutBridgesHasAnEmptyListOfThem(t *testing.T) {
+	t.Parallel()
+	n := clitest.NewNode(t, nodetest.OnPort(t))
+	n.Start()
+	if out := succeed(t, "bridge", "list", "--json-array", "--config", n.File()); out != "[]\n" {
+		t.Errorf("got %q", out)
+	}
+}
+
 func TestTheTokenOfAClusterIsARecordOnlyWithTheNewerFlags(t *testing.T) {
 	t.Parallel()
 	conf := clitest.File(t, "user root", "persistence true", "persistence_location "+t.TempDir())

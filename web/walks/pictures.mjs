@@ -16,29 +16,29 @@ const readingOf = (room, second) => ({
 })
 
 /**
- * runHome lets the sensors report each second, and returns when they began.
- * @param {Broker} broker @param {import('playwright-core').Page} page @returns {Promise<number>}
+ * startHome lets the sensors report each second, and returns a function that stops them.
+ * @param {Broker} broker @returns {Promise<() => void>}
  */
-async function runHome(broker, page) {
+async function startHome(broker) {
   const hub = await broker.connect('home-assistant')
   await hub.subscribeAsync('home/#', { qos: 1 })
   const cleanSession = { properties: {}, reconnectPeriod: 0 }
   const sensors = await Promise.all(rooms.map((room) => broker.connect(`${room}-sensor`, cleanSession)))
   const meter = await broker.connect('power-meter', cleanSession)
-  const began = Date.now()
-  for (let second = 0; second <= seconds; second++) {
+  let second = 0
+  const timer = setInterval(() => {
+    second++
     for (const [i, sensor] of sensors.entries()) {
       if (rooms[i] === 'garage' && second >= failure) {
         sensor.stream.destroy()
       } else {
-        await sensor.publishAsync(`home/${rooms[i]}`, JSON.stringify(readingOf(i, second)), { qos: 1 })
+        sensor.publish(`home/${rooms[i]}`, JSON.stringify(readingOf(i, second)), { qos: 1 })
       }
     }
     const watts = Math.round(420 + 150 * Math.sin(second / 5) + (second % 30 > 18 ? 900 : 0))
-    await meter.publishAsync('energy/meter', JSON.stringify({ watts }), { qos: 1 })
-    await page.waitForTimeout(Math.max(began + 1000 * (second + 1) - Date.now(), 0))
-  }
-  return began
+    meter.publish('energy/meter', JSON.stringify({ watts }), { qos: 1 })
+  }, 1000)
+  return () => clearInterval(timer)
 }
 
 /** @param {Broker} broker @param {import('playwright-core').Page} page */
@@ -54,17 +54,18 @@ async function takePictures(broker, page) {
   /** @param {string} name */
   const button = (name) => page.getByRole('button', { name, exact: true })
 
-  await call(page, 'streams/history', { filters: ['#'], keep: 1000 }, 'PUT')
-  const began = await runHome(broker, page)
+  const began = Date.now()
+  await page.waitForTimeout(1000 * seconds)
   /** @param {number} second */
   const timeOf = (second) => new Date(began + 1000 * second).toISOString().replace(/\.\d+/, '')
-  const zoom = `from=${timeOf(1)}&to=${timeOf(seconds)}`
+  const zoom = `from=${timeOf(4)}&to=${timeOf(seconds)}`
   await take('clients', 'clients', () => page.getByText('garage-sensor').first().waitFor())
   for (const topic of ['home/%2B', 'energy/meter']) {
     await page.goto(`${broker.url}#/topics?topic=${topic}&${zoom}`)
     await button('Pin to Overview').click()
     await button('Unpin from Overview').waitFor()
   }
+  await page.reload() // This closes the notices about the pins.
   await take('overview', `?${zoom}`, () => page.getByRole('figure', { name: /Values of watts/ }).waitFor())
   await take('topics', `topics?topic=home/kitchen&fields=temperature,humidity&${zoom}`, () =>
     page.getByRole('figure', { name: 'Values of temperature, humidity' }).waitFor(),
@@ -72,9 +73,9 @@ async function takePictures(broker, page) {
   await take('rewind', 'topics?topic=home/garage', async () => {
     await button('Rewind').click()
     const time = page.getByLabel('Time', { exact: true })
-    await time.fill(timeOf(failure + 1).replace(/(:00)?Z$/, ''))
+    await time.fill(timeOf(failure).replace(/(:00)?Z$/, ''))
     await time.blur()
-    await page.getByRole('listitem').filter({ hasText: 'garage-sensor' }).first().waitFor()
+    await page.getByRole('row', { name: /garage.*temperature/ }).waitFor()
   })
   assert.deepEqual(page.troubles, [])
 }
@@ -82,13 +83,17 @@ async function takePictures(broker, page) {
 assert.ok(process.env.SHOTS, 'SHOTS must name a folder for the pictures')
 const broker = await Broker.start('persistence true\npersistence_location FOLDER/')
 const browser = await launch()
+let stopHome = () => {}
 try {
   broker.name = 'ann'
   broker.addOperator()
   const page = await openPage(browser, { viewport: { width: 1280, height: 760 }, timezoneId: 'UTC', locale: 'en-GB' })
   await login(page, broker)
+  await call(page, 'streams/history', { filters: ['#'], keep: 1000 }, 'PUT')
+  stopHome = await startHome(broker)
   await takePictures(broker, page)
 } finally {
+  stopHome()
   await browser.close()
   await broker.stop()
 }

@@ -120,7 +120,8 @@ func (f *flags) ask(cmd *cobra.Command) ([]bridge.Status, error) {
 		case err != nil:
 			return nil, err
 		case len(cfg.Bridges) == 0: // the console may have made some
-			if all, _ := f.askNode(cmd.Context(), cfg); len(all) > 0 {
+			all, err := f.askNode(cmd.Context(), cfg)
+			if len(all) > 0 || err == nil && jsonout.Reshaped(cmd) {
 				return all, nil
 			}
 			return nil, f.lacks(cfg, "")
