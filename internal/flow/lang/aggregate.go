@@ -102,6 +102,7 @@ func (c *compiler) rows(tree *syntax.Statement) (named []syntax.Item) {
 			}
 		}
 		column := c.keep(x)
+		column.read = notingLack(column.read)
 		if item.Alias != nil && c.profile == syntax.EMQX {
 			c.names = append(c.names, alias{item.Alias, column})
 		}
@@ -152,13 +153,18 @@ func (c *compiler) addUnselectedKeys(results []syntax.Item) {
 	for i, key := range a.keys {
 		path, _ := pathOf(key.Expr)
 		_, isCall := key.Expr.(*syntax.Call)
-		if a.single || path == nil && !isCall || slices.ContainsFunc(results, c.sameAs(key)) {
+		isShown := slices.ContainsFunc(results, c.sameAs(key)) ||
+			slices.ContainsFunc(a.keys[:i], c.sameAs(key))
+		if a.single || path == nil && !isCall || isShown {
 			continue
 		}
-		if name := c.columnName(key); !slices.Contains(a.names, name) {
-			a.names = append(a.names, name)
-			a.columns = append(a.columns, c.expression(&operand{index: i}))
+		name := c.columnName(key)
+		if slices.Contains(a.names, name) {
+			c.fail(key.Expr.Pos(), "two keys of GROUP BY are called %s: expected this one among "+
+				"the results, with AS and another name", name)
 		}
+		a.names = append(a.names, name)
+		a.columns = append(a.columns, c.expression(&operand{index: i}))
 	}
 }
 
@@ -172,7 +178,19 @@ func (c *compiler) columnName(item syntax.Item) string {
 
 // readOperand compiles an operand. Groups.Rows has put all of them into Message.Fields.
 func readOperand(index int) expression {
-	return func(e *env) value.Value { return e.m.Fields.Index(int64(index)) }
+	return notingLack(func(e *env) value.Value { return e.m.Fields.Index(int64(index)) })
+}
+
+// notingLack returns an expression that also sets env.lacksInput if x has no value. A failure of x
+// itself does not count.
+func notingLack(x expression) expression {
+	return func(e *env) value.Value {
+		v := x(e)
+		if !v.Defined() && !e.failed() {
+			e.lacksInput = true
+		}
+		return v
+	}
 }
 
 // groupedPath compiles a name outside of the aggregates, which must be a key.

@@ -23,6 +23,10 @@ type env struct {
 	// the first problem that ends the evaluation
 	problem string
 	where   place
+
+	// lacksInput is set when a column of a group has read a key, an aggregate or another column
+	// that has no value.
+	lacksInput bool
 }
 
 // slot keeps a value that is needed more than once, such as that of a variable.

@@ -238,7 +238,7 @@ func compareKeys(a, b value.Value) int {
 }
 
 // Row returns the values of a group's columns as JSON. It uses m only for its memory and budget. A
-// column without a value is null, and so is one that fails because an aggregate has no value.
+// column without a value is null, and so is one that fails after it has read such a value.
 func (g *Groups) Row(m *Message, group *Group) (row []string, err error) {
 	defer value.Contain(&err)
 	a, operands := g.statement.aggregation, group.parseKeys()
@@ -248,13 +248,13 @@ func (g *Groups) Row(m *Message, group *Group) (row []string, err error) {
 	for i, function := range a.functions {
 		operands = append(operands, group.stats[i].result(function))
 	}
-	lacksOperand := slices.ContainsFunc(operands, func(v value.Value) bool { return !v.Defined() })
 	m.Reset()
 	m.Fields = value.OfArray(operands)
 	e := m.begin(&a.context)
 	for _, column := range a.columns {
+		e.lacksInput = false
 		v := column(e)
-		if e.failed() && !lacksOperand {
+		if e.failed() && !e.lacksInput {
 			return nil, e.err()
 		}
 		if e.failed() || !v.Defined() {

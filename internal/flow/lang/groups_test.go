@@ -86,6 +86,12 @@ func TestAQueryAggregatesAsInSQL(t *testing.T) {
 		{"max(payload.t) AS hi, hi - min(payload.t) AS span", "", "hi,span | 23,3"},
 		{"round(avg(payload.n)) AS n", "", "n | 10"},
 		{"count(*), round(avg(payload.t)) AS t", "WHERE payload.t > 99", "count,t | 0,null"},
+		{"avg(payload.none) AS a, round(a) AS r, r + 1 AS s", "", "a,r,s | null,null,null"},
+		{"count(*)", "GROUP BY topic(1), TOPIC(1)", `topic,count | "r",3`},
+		{
+			"topic(2) AS room, count(*)", "GROUP BY topic(1), room",
+			`topic,room,count | "r","a",1 | "r","b",2`,
+		},
 		{"count(*)", "WHERE payload.t > 99 GROUP BY topic", "topic,count"},
 		{"VALUE count(payload.l)", "", " | 2"},
 	} {
@@ -164,11 +170,55 @@ func TestWrongAggregatesAreExplained(t *testing.T) {
 	}
 }
 
+func TestTwoKeysOfOneNameAreRefused(t *testing.T) {
+	for sql, profile := range map[string]lang.Profile{
+		"SELECT avg(payload.t) FROM 'plant/+/+' GROUP BY topic(2), topic(3)": lang.EMQX,
+		"SELECT avg(t) FROM '#' GROUP BY a.id, b.id":                         lang.AWS,
+	} {
+		_, err := new(lang.Quota).ParseQuery(sql, profile)
+		if err == nil || !strings.Contains(err.Error(), "with AS and another name") {
+			t.Errorf("%s: got %v", sql, err)
+		}
+	}
+}
+
+func TestAnAggregateWithoutAValueHidesNoFailureOfAnotherColumn(t *testing.T) {
+	const sql = "SELECT round(avg(payload.t)) AS t, 1 div count(*) AS share FROM '#'"
+	s, err := new(lang.Quota).ParseQuery(sql, lang.EMQX)
+	if err != nil {
+		t.Fatal(err)
+	}
+	groups := s.NewGroups()
+	row, err := groups.Row(new(lang.Message), groups.Sorted(false)[0])
+	if err == nil || !strings.Contains(err.Error(), "zero") {
+		t.Errorf("got %v, %v", row, err)
+	}
+}
+
+func TestGroupByNeedsNoFromInTheProfileAWS(t *testing.T) {
+	all := []reading{{"t", `{"x": 7, "value": 8}`, 1}}
+	for sql, want := range map[string]string{
+		"SELECT count(*) AS n GROUP BY x":  "x,n | 7,1",
+		"SELECT count(*) GROUP BY x":       "x,count | 7,1",
+		"SELECT count(*) group GROUP BY x": "x,group | 7,1",
+		"SELECT value GROUP BY value":      "value | 8",
+	} {
+		if got := aggregate(t, sql, lang.AWS, all); got != want {
+			t.Errorf("%s: got %s, want %s", sql, got, want)
+		}
+	}
+}
+
 func TestTheWordsOfAggregatesRemainNames(t *testing.T) {
-	const sql = "SELECT count, min AS group, avg by FROM 'group' WHERE group > max"
-	s, err := new(lang.Quota).ParseQuery(sql, lang.AWS)
-	if err != nil || s.NewGroups() != nil {
-		t.Errorf("got %v, or groups", err)
+	for _, sql := range []string{
+		"SELECT count, min AS group, avg by FROM 'group' WHERE group > max",
+		"SELECT x group", "SELECT x group, y by", "SELECT x group WHERE by", "SELECT group by",
+		"SELECT x AS group", "SELECT VALUE group",
+	} {
+		s, err := new(lang.Quota).ParseQuery(sql, lang.AWS)
+		if err != nil || s.NewGroups() != nil {
+			t.Errorf("%s: got %v, or groups", sql, err)
+		}
 	}
 }
 

@@ -26,6 +26,17 @@ func (p *parser) groupBy(s *Statement) {
 	}
 }
 
+func (p *parser) atGroupBy() bool { return beginsGroupBy(p.tok, p.lexer) }
+
+// beginsGroupBy tells GROUP BY from the name group. rest has the text after the token.
+func beginsGroupBy(t token, rest lexer) bool {
+	if !t.is("group") {
+		return false
+	}
+	next, _ := rest.next()
+	return next.is("by")
+}
+
 // item reads an expression, and keeps its text.
 func (p *parser) item() Item {
 	first := p.tok.at

@@ -170,7 +170,7 @@ func (p *parser) statement() *Statement {
 	}
 	if p.accept("from") {
 		s.From = p.topics()
-	} else if p.profile != AWS || p.tok.kind != end && !p.tok.is("where") {
+	} else if p.profile != AWS || p.tok.kind != end && !p.tok.is("where") && !p.atGroupBy() {
 		p.fail(p.tok.at, "expected a comma or FROM, not %s", p.tok)
 	}
 	if p.accept("where") {
@@ -231,7 +231,7 @@ func (p *parser) items() (single bool, items []Item) {
 func (p *parser) valueIsKeyword() bool {
 	ahead := p.lexer
 	t, problem := ahead.next()
-	if problem != "" {
+	if problem != "" || beginsGroupBy(t, ahead) {
 		return false
 	}
 	switch {
@@ -255,7 +255,7 @@ func (p *parser) list() (items []Item) {
 		item := p.item()
 		if p.accept("as") {
 			item.Alias = p.alias()
-		} else if p.tok.kind == quoted || p.tok.kind == name && !p.tok.isKeyword() {
+		} else if p.atAlias() {
 			item.Alias = p.alias()
 		}
 		items = append(items, item)
@@ -263,6 +263,11 @@ func (p *parser) list() (items []Item) {
 			return items
 		}
 	}
+}
+
+// atAlias reports whether the current token begins an alias without AS.
+func (p *parser) atAlias() bool {
+	return p.tok.kind == quoted || p.tok.kind == name && !p.tok.isKeyword() && !p.atGroupBy()
 }
 
 func (p *parser) alias() []string {
