@@ -21,6 +21,11 @@ const (
 var ErrTooManySeries = fmt.Errorf("expected at most %d series, and a filter that matches at most "+
 	"%d topics of a history: choose a narrower filter or fewer fields", maxSeries, maxBucketTopics)
 
+// ErrRangeTooLarge means that a BucketQuery takes more than one attempt, and that an owner cannot
+// remember enough to get further with the next one.
+var ErrRangeTooLarge = errors.New("the range has more buckets than the broker can remember: " +
+	"choose a shorter range or fewer series")
+
 var errEarlierRelease = errors.New("the node that has it must be upgraded to compute buckets")
 
 // A BucketQuery asks for the numbers in some fields of the messages of a filter.
@@ -28,6 +33,9 @@ type BucketQuery struct {
 	Filter string      `json:"filter"`
 	Fields []string    `json:"fields"` // They are as for bucket.Payload.Number.
 	Grid   bucket.Grid `json:"grid"`
+	// Payer is the tenant that is charged for the CPU time at each owner, or empty. The caller
+	// charges it for the goroutine that calls Streams.Buckets.
+	Payer string `json:"payer,omitempty"`
 }
 
 // Buckets are the answer to a BucketQuery.
@@ -45,10 +53,13 @@ type bucketAnswer struct {
 	Series        []bucket.Series `json:"series,omitempty"`
 	PartialBefore int64           `json:"partial_before,omitempty"`
 	TooManySeries bool            `json:"too_many_series,omitempty"`
+	// CacheShare is the part of segmentCache.room that the segments of the range take so far.
+	CacheShare float64 `json:"cache_share,omitempty"`
 }
 
 // Buckets asks the owners of a stream until they have read the whole range, or until a deadline has
-// passed. They are asked at least once. The errors are ErrTooManySeries and those of a Reader.
+// passed. They are asked at least once. The errors are ErrTooManySeries, ErrRangeTooLarge and those
+// of a Reader.
 func (s *Streams) Buckets(
 	ctx context.Context, st *catalog.Stream, q BucketQuery, deadline time.Time,
 ) (*Buckets, error) {
@@ -68,11 +79,27 @@ func (s *Streams) Buckets(
 		if err != nil {
 			return nil, err
 		}
+		if found.PartialBefore != 0 && s.outgrowsACache(st, answers) {
+			return nil, ErrRangeTooLarge
+		}
 		if found.PartialBefore == 0 || !time.Now().Before(deadline) {
 			found.CutBefore, err = r.CutBefore(ctx)
 			return found, err
 		}
 	}
+}
+
+// outgrowsACache reports whether the partitions of one node have more segments than it remembers.
+func (s *Streams) outgrowsACache(st *catalog.Stream, answers []answer) bool {
+	shares := make(map[string]float64)
+	for i := range answers {
+		node := s.owners.nodes.Home(st.Logs[i])
+		shares[node] += answers[i].Buckets.CacheShare
+		if shares[node] > 1 {
+			return true
+		}
+	}
+	return false
 }
 
 // joinBuckets returns the buckets that all partitions have finished.

@@ -1,17 +1,24 @@
 package stream
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/peer"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/stream/bucket"
 	"github.com/uniomq/unio/internal/stream/logspec"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -193,6 +200,116 @@ func TestBucketsHaveALimitOfSeries(t *testing.T) {
 		if _, err := h.buckets(filter, grid); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", filter, err, want)
 		}
+	}
+}
+
+func TestOnlyTheSeriesOfTheRangeCount(t *testing.T) {
+	t.Parallel()
+	const devices, active, hour = 200, 8, 3_600_000
+	for _, keep := range []string{"", "keep = 10"} {
+		h := newSite(t, nil, "[stream.s]\nfilters = ['#']\n"+keep)
+		first := time.Now().Add(-24*time.Hour).UnixMilli() / hour * hour
+		for i, count := range []int{active, devices, active, devices} {
+			for n := range count {
+				h.publish(fmt.Sprint("dev/", n), fmt.Sprint(i), first+int64(i)*hour)
+			}
+		}
+		for _, i := range []int64{2, 0, 1, 2, 3} {
+			grid := bucket.Grid{From: first + i*hour, To: first + (i+1)*hour, Step: hour}
+			got, err := h.buckets("dev/+", grid)
+			if i%2 == 1 {
+				if !errors.Is(err, ErrTooManySeries) {
+					t.Errorf("%s, hour %d: got %v", keep, i, err)
+				}
+			} else if err != nil || !reflect.DeepEqual(got.Series, h.naiveBuckets("dev/+", grid)) {
+				t.Errorf("%s, hour %d: got %+v, %v", keep, i, got, err)
+			}
+		}
+	}
+}
+
+func TestARangeThatOutgrowsTheCacheIsNotPartialForEver(t *testing.T) {
+	t.Parallel()
+	for _, partitions := range []string{"", "partitions = 4"} {
+		h := newSite(t, nil, "[stream.s]\nfilters = ['#']\n"+partitions)
+		h.segments.memoryLimit = func() int64 { return segmentShares * 2 * 8000 }
+		const messages = 300 // Each has a bucket of 40 bytes.
+		began := time.Now().Add(-time.Hour).UnixMilli()
+		for n := range int64(messages) {
+			h.publish(fmt.Sprint("t/", n%16), "1", began+1000*n)
+		}
+		grid := bucket.NewGrid(began, began+1000*messages, 1000)
+		h.segments.workTime = 0 // Each query reads one message of each partition.
+		var err error
+		for n := 0; err == nil && n < 10*messages; n++ {
+			_, err = h.buckets("t/+", grid)
+		}
+		if !errors.Is(err, ErrRangeTooLarge) {
+			t.Errorf("%s: got %v", partitions, err)
+		}
+		h.segments.workTime = time.Minute
+		if got, err := h.buckets("t/+", grid); err != nil || got.PartialBefore != 0 {
+			t.Errorf("%s: what is read in one attempt needs no cache, but got %v", partitions, err)
+		}
+	}
+}
+
+func TestATenantInDebtReadsNoSegment(t *testing.T) {
+	t.Parallel()
+	h := newSite(t, nil, "[stream.s]\nfilters = ['#']")
+	budgets := &charge.Accounts{CPUsOf: func(string) int64 { return 1 }}
+	h.segments.budgets, h.segments.workTime = budgets, 0
+	h.publish("t", "1", 0)
+	for range 100 {
+		defer budgets.BeginWork("greedy").End()
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	testenv.Until(t, "the tenant is in debt", func() bool {
+		return budgets.AwaitBudget(ended, "greedy") != nil
+	})
+	grid := bucket.Grid{From: 0, To: 1 << 50, Step: 1 << 50}
+	for _, payer := range []string{"greedy", "quiet"} {
+		q := BucketQuery{Filter: "t", Fields: []string{payer}, Grid: grid, Payer: payer}
+		got, err := h.Buckets(t.Context(), h.Find("", "s"), q, time.Time{})
+		if err != nil || (got.PartialBefore != 0) != (payer == "greedy") {
+			t.Errorf("%s: got %+v, %v", payer, got, err)
+		}
+	}
+}
+
+// silentOwner is a network in which another node owns all partitions, and never answers.
+type silentOwner struct {
+	asked atomic.Int64
+	ended <-chan struct{}
+}
+
+func (*silentOwner) Home(string) string { return "b" }
+
+func (*silentOwner) Peers() []peer.Peer {
+	return []peer.Peer{{ID: 1, Name: "a", Here: true}, {ID: 2, Name: "b", Linked: true}}
+}
+
+func (s *silentOwner) Ask(context.Context, uint64) (net.Conn, error) {
+	s.asked.Add(1)
+	<-s.ended
+	return nil, net.ErrClosed
+}
+
+func TestRemoteBucketsLeaveThePlacesOfPagesFree(t *testing.T) {
+	t.Parallel()
+	network := &silentOwner{ended: t.Context().Done()}
+	o := newOwners(fanout.New(nil, network))
+	var asking sync.WaitGroup
+	t.Cleanup(asking.Wait)
+	for range 2 * remoteBuckets {
+		asking.Go(func() { _, _ = o.askOnce(t.Context(), request{Buckets: new(BucketQuery)}) })
+	}
+	testenv.Until(t, "the owner is asked", func() bool {
+		return network.asked.Load() >= remoteBuckets
+	})
+	if taken := len(o.slots); taken != 0 {
+		t.Errorf("buckets have %d places of pages", taken)
 	}
 }
 

@@ -24,6 +24,9 @@ type request struct {
 	AsksForCut bool `json:",omitempty"`
 	// Buckets, together with Seek, asks only for answer.Buckets. Release 0.4.0 ignores it.
 	Buckets *BucketQuery `json:",omitempty"`
+	// isCharged says that the goroutine which asks is charged for its CPU time already. It does not
+	// travel to another node.
+	isCharged bool
 	// Turn asks only for the position before the message that a reverse reader has passed last.
 	Turn bool `json:",omitempty"`
 
@@ -91,6 +94,8 @@ const (
 	pollTime = fanout.Timeout / 2
 	// remoteReads is how many requests for pages a node has open at other nodes.
 	remoteReads = fanout.IdleConnections
+	// remoteBuckets is the same for buckets. These take far longer, so pages never wait for them.
+	remoteBuckets = 16
 )
 
 var errNotHere = errors.New("no node has opened the partition")
@@ -102,7 +107,8 @@ type owners struct {
 	nodes *fanout.Nodes
 	read  *fanout.Request[request, answer]
 	poll  *fanout.Request[head, head]
-	slots chan struct{} // This semaphore has remoteReads places.
+	// These semaphores have remoteReads and remoteBuckets places.
+	slots, bucketSlots chan struct{}
 
 	ctx     context.Context // It ends at close.
 	cancel  context.CancelFunc
@@ -114,7 +120,7 @@ type owners struct {
 func newOwners(m *fanout.Nodes) *owners {
 	o := &owners{
 		nodes: m, slots: make(chan struct{}, remoteReads),
-		polls: make(map[head]chan struct{}),
+		bucketSlots: make(chan struct{}, remoteBuckets), polls: make(map[head]chan struct{}),
 	}
 	o.ctx, o.cancel = context.WithCancel(context.Background())
 	if m != nil {
@@ -162,7 +168,11 @@ func (o *owners) askOnce(ctx context.Context, q request) (answer, error) {
 	if !o.isElsewhere(q.Log) {
 		return answer{}, errNotHere
 	}
-	leave, err := sharded.Enter(ctx, o.slots)
+	slots := o.slots
+	if q.Buckets != nil {
+		slots = o.bucketSlots
+	}
+	leave, err := sharded.Enter(ctx, slots)
 	if err != nil {
 		return answer{}, err
 	}

@@ -273,7 +273,7 @@ func (r *Reader) askAll(ctx context.Context, of func(number int) request) ([]ans
 	exists := func() bool { return r.s.Catalog.Has(r.stream) }
 	ask := func(number int) (err error) {
 		q := of(number)
-		q.Log = r.stream.Logs[number]
+		q.Log, q.isCharged = r.stream.Logs[number], len(answers) == 1
 		answers[number], err = r.s.owners.ask(ctx, q, exists)
 		return err
 	}

@@ -46,6 +46,9 @@ func (p *partition) answer(ctx context.Context, q *request) (answer, error) {
 		return s.a, err
 	}
 	if q.Buckets != nil {
+		if !q.isCharged {
+			defer p.segments.budgets.BeginWaitingWork(q.Buckets.Payer).End()
+		}
 		s.a.Buckets, err = p.buckets(ctx, q.Buckets)
 		return s.a, err
 	}

@@ -1,10 +1,12 @@
 package stream
 
 import (
+	"math"
 	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/lib/turns"
@@ -32,8 +34,17 @@ type segment struct {
 	after, upTo uint64
 	// indexed is how many messages of the filter the index of a history had between them.
 	indexed int
-	series  []bucket.Series
+	// It has only the buckets that begin at from or later, and before to. These are all, unless
+	// there would be more than maxSegmentSeries.
+	from, to int64
+	series   []bucket.Series
 }
+
+func emptySegment(after uint64) *segment {
+	return &segment{after: after, upTo: after, from: math.MinInt64, to: math.MaxInt64}
+}
+
+func (s *segment) covers(grid bucket.Grid) bool { return s.from <= grid.From && grid.To <= s.to }
 
 // segmentKey has all that the buckets of a segment depend on, except for its messages.
 type segmentKey struct {
@@ -51,6 +62,7 @@ type segmentCache struct {
 	memoryLimit func() int64
 	// readers has a slot for each goroutine that reads a segment. Tenants take turns.
 	readers turns.Slots
+	budgets *charge.Accounts // It is Options.Budgets.
 	// workTime is bucketTime, except in tests.
 	workTime time.Duration
 
@@ -80,9 +92,14 @@ func (c *segmentCache) get(key segmentKey) *segment {
 	return older
 }
 
+// room returns the bytes of one generation. A query can rely on only so much, because it uses its
+// segments in the same order each time.
+func (c *segmentCache) room() int {
+	return max(fair.Share(c.memoryLimit(), segmentShares, maxSegmentBytes)/2, 1)
+}
+
 func (c *segmentCache) put(key segmentKey, s *segment) {
-	room := fair.Share(c.memoryLimit(), segmentShares, maxSegmentBytes) / 2
-	size := s.size(key)
+	room, size := c.room(), s.size(key)
 	if size > room {
 		return
 	}

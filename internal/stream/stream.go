@@ -24,6 +24,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/internal/stream/logset"
@@ -45,6 +46,8 @@ var (
 type Options struct {
 	Catalog *catalog.Catalog
 	Nodes   *fanout.Nodes
+	// Budgets is charged for the CPU time of the buckets of tenants. It may be nil.
+	Budgets *charge.Accounts
 }
 
 // Streams is the part of a server that runs all its streams.
@@ -74,6 +77,7 @@ func New(o Options) *Streams {
 	s.logs = logset.New(o.Catalog.Host, catalog.StreamIDs, catalog.RetiredOwner)
 	s.owners = newOwners(o.Nodes)
 	s.segments = newSegmentCache(o.Catalog.MemoryLimit)
+	s.segments.budgets = o.Budgets
 	s.running.Store(new(map[string]*running))
 	return s
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 )
 
 // maxSegmentSeries is more than maxSeries, because a segment reaches beyond the range of a query.
+// A segment that would have more keeps only the buckets of that range.
 const maxSegmentSeries = 4 * maxSeries
 
 // summary is the work of an owner on one BucketQuery.
@@ -76,6 +76,7 @@ func (s *summary) run(ctx context.Context) (*bucketAnswer, error) {
 		if err != nil {
 			return nil, err
 		}
+		a.CacheShare += float64(seg.size(s.key)) / float64(p.segments.room())
 		if seg.upTo < last {
 			a.PartialBefore, err = s.firstBucketAfter(last)
 			if err != nil {
@@ -132,7 +133,8 @@ func (s *summary) segment(ctx context.Context, number uint64) (*segment, error) 
 	if seg := s.cached(key); seg.upTo >= end || s.hasRead && ctx.Err() != nil {
 		return seg, nil
 	}
-	if cache.readers.Acquire(ctx, s.p.tenant) != nil {
+	if cache.budgets.AwaitBudget(ctx, s.q.Payer) != nil ||
+		cache.readers.Acquire(ctx, s.p.tenant) != nil {
 		return s.cached(key), nil
 	}
 	defer cache.readers.Release(s.p.tenant)
@@ -149,15 +151,17 @@ func (s *summary) segment(ctx context.Context, number uint64) (*segment, error) 
 	return seg, nil
 }
 
-// cached returns a segment of the cache, or an empty one if that has lost messages since.
+// cached returns a segment of the cache, or an empty one if that has lost messages since, or lacks
+// a part of the range.
 func (s *summary) cached(key segmentKey) *segment {
 	after := key.number * segmentOrdinals
 	if s.p.history == nil {
 		after = max(after, s.p.floor.Load())
 	}
 	seg := s.p.segments.get(key)
-	if seg == nil || seg.after != after || seg.indexed != s.index.count(after, seg.upTo) {
-		return &segment{after: after, upTo: after}
+	if seg == nil || seg.after != after || !seg.covers(s.q.Grid) ||
+		seg.indexed != s.index.count(after, seg.upTo) {
+		return emptySegment(after)
 	}
 	return seg
 }
@@ -166,17 +170,27 @@ func (s *summary) cached(key segmentKey) *segment {
 // before ctx ended.
 func (s *summary) extend(ctx context.Context, old *segment, end uint64) (*segment, error) {
 	var table bucket.Table
-	table.Merge(old.series, math.MinInt64, math.MaxInt64)
-	seg := &segment{after: old.after, upTo: end}
+	table.Merge(old.series, old.from, old.to)
+	seg := &segment{after: old.after, upTo: end, from: old.from, to: old.to}
+	isTooMany := false
 	err := s.read(store.Span{After: old.upTo, To: end}, func(d store.Delivery) bool {
-		s.add(&table, d.Message)
+		start := s.q.Grid.StartOf(s.dates.Of(d.Message.Accepted))
+		if seg.from <= start && start < seg.to {
+			s.add(&table, d.Message, start)
+		}
+		if table.Len() > maxSegmentSeries {
+			all := table.Series()
+			table, seg.from, seg.to = bucket.Table{}, s.q.Grid.From, s.q.Grid.To
+			table.Merge(all, seg.from, seg.to)
+			isTooMany = table.Len() > maxSeries
+		}
 		if ctx.Err() != nil {
 			seg.upTo = d.Ordinal
 			return false
 		}
-		return table.Len() <= maxSegmentSeries
+		return !isTooMany
 	})
-	if table.Len() > maxSegmentSeries {
+	if isTooMany {
 		return nil, ErrTooManySeries
 	}
 	seg.series, seg.indexed = table.Series(), s.index.count(seg.after, seg.upTo)
@@ -205,12 +219,12 @@ func (s *summary) read(span store.Span, each func(store.Delivery) bool) error {
 	return nil
 }
 
-// add adds the numbers of a message to a table, if it matches the filter.
-func (s *summary) add(table *bucket.Table, m *store.Message) {
+// add adds the numbers of a message to the buckets that begin at start, if it matches the filter.
+func (s *summary) add(table *bucket.Table, m *store.Message, start int64) {
 	if !topic.Match(s.q.Filter, m.Topic) {
 		return
 	}
-	payload, start := bucket.Decode(m.Payload), s.q.Grid.StartOf(s.dates.Of(m.Accepted))
+	payload := bucket.Decode(m.Payload)
 	for i, field := range s.q.Fields {
 		if number, ok := payload.Number(field); ok {
 			table.Add(m.Topic, i, start, number)

@@ -78,9 +78,15 @@ func (s *routes) buckets(ctx context.Context, in *bucketsQuery) (*bucketsAnswer,
 		return nil, err
 	}
 	q.Filter = st.Mount + q.Filter
+	if caller := admin.CallerOf(ctx); caller != nil {
+		q.Payer = caller.Tenant
+	}
 	found, err := s.Buckets(ctx, st, q, deadline)
 	if errors.Is(err, stream.ErrTooManySeries) {
 		return nil, admin.NewProblem(http.StatusUnprocessableEntity, "too_many_series", err.Error())
+	}
+	if errors.Is(err, stream.ErrRangeTooLarge) {
+		return nil, admin.NewProblem(http.StatusUnprocessableEntity, "range_too_large", err.Error())
 	}
 	if err != nil {
 		return nil, Problem(err)
