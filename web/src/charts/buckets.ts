@@ -1,5 +1,5 @@
 import { useQuery } from '@tanstack/react-query'
-import { api, body } from '../api/client'
+import { api, body, Problem } from '../api/client'
 import { isoTime } from '../api/history'
 import type { Range } from './range'
 import type { Series } from './series'
@@ -11,6 +11,21 @@ export type Values = {
   step: number // the seconds of a bucket, or 0 if each value is that of one message
   cutBefore?: number // the stream has removed earlier messages
   partial?: boolean // the broker has not read the whole range yet
+  partialBefore?: number // with partial, the values before this time are missing
+  stalled?: boolean // with partial, the broker has got no further than in its last answer
+}
+
+// hasStalled reports whether two answers in a row are partial, and the second reaches no further back.
+export function hasStalled(last: Values | null | undefined, next: Values): boolean {
+  if (last?.partialBefore === undefined || next.partialBefore === undefined) return false
+  return next.partialBefore >= last.partialBefore
+}
+
+// pauseAfter returns the milliseconds until the next request. One that gets nowhere still costs the
+// broker seconds of work, so it is repeated rarely.
+export function pauseAfter(values: Values | null | undefined, error: unknown): number {
+  if (values?.stalled || Problem.is(error, 'range_too_large')) return 30_000
+  return values?.partial && !error ? 500 : 5000
 }
 
 async function readBuckets(filter: string, fields: readonly string[], range: Range, signal: AbortSignal) {
@@ -30,6 +45,7 @@ async function readBuckets(filter: string, fields: readonly string[], range: Ran
     step: found.step / 1000,
     cutBefore: found.cut_before && found.cut_before / 1000,
     partial: found.partial,
+    partialBefore: found.partial_before && found.partial_before / 1000,
   }
   return values
 }
@@ -38,10 +54,14 @@ async function readBuckets(filter: string, fields: readonly string[], range: Ran
 export function useBuckets(filter: string, fields: readonly string[], range: Range | undefined) {
   return useQuery({
     queryKey: ['buckets', filter, fields, range],
-    queryFn: ({ signal }) => (range ? readBuckets(filter, fields, range, signal) : null),
+    queryFn: async ({ signal, client, queryKey }): Promise<Values | null> => {
+      if (!range) return null
+      const values = await readBuckets(filter, fields, range, signal)
+      return { ...values, stalled: hasStalled(client.getQueryData<Values>(queryKey), values) }
+    },
     // The chart stays while another range loads, but never shows the lines of other fields.
     placeholderData: (last, query) =>
       JSON.stringify(query?.queryKey[2]) === JSON.stringify(fields) ? last : undefined,
-    refetchInterval: ({ state }) => (state.data?.partial ? 500 : range ? 5000 : false),
+    refetchInterval: ({ state }) => (range ? pauseAfter(state.data, state.error) : false),
   })
 }
