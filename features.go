@@ -242,7 +242,7 @@ func catalogFeature(v *services) feature {
 
 func streamsFeature(v *services) feature {
 	v.streams = stream.New(stream.Options{
-		Catalog: v.catalog, Nodes: v.nodes,
+		Catalog: v.catalog, Nodes: v.nodes, Budgets: v.budgets,
 	})
 	f := streams.Feature{Streams: v.streams, Compile: v.flows.CompileQuery, Tenants: v.tenants}
 	return feature{
