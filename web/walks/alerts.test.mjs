@@ -107,7 +107,7 @@ test('the editor keeps and changes the keys of a flow with state', async (t) => 
   await field('Interval').fill('20s')
   await click('Save')
   await until('the new interval', async () => (await saved()).throttle === '20s')
-  assert.deepEqual(await saved(), { ...flow, throttle: '20s', changes: true, deadband: 0.5 })
+  assert.deepEqual(await saved(), { ...flow, throttle: '20s', changes: true, deadband: 0.5, by_admin: true })
   await field('Pass on').selectOption('window')
   await field('Window').fill('1ms')
   await click('Save')
@@ -118,7 +118,7 @@ test('the editor keeps and changes the keys of a flow with state', async (t) => 
   await page.getByText(/"count":1.*"avg":31.5/).waitFor()
   await click('Save')
   await until('the window', async () => (await saved()).window === '1m')
-  assert.deepEqual(await saved(), { ...flow, window: '1m' })
+  assert.deepEqual(await saved(), { ...flow, window: '1m', by_admin: true })
   assert.deepEqual(page.troubles, [])
 })
 
