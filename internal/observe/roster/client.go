@@ -47,6 +47,9 @@ type Client struct {
 	Assigned bool `json:"-"`
 	// Forgotten marks a record that removes the client from the file.
 	Forgotten bool `json:"forgotten,omitempty"`
+	// Displaced marks a record that is no client. It says that the limit has cost its tenant a
+	// client which was last seen at Time.
+	Displaced bool `json:"displaced,omitempty"`
 }
 
 // briefVisit is the longest connection of a health check that just closes its socket.
@@ -56,6 +59,11 @@ var (
 	causeDisconnect = reason.Word(broker.EndDisconnect)
 	causeClosed     = reason.Word(broker.EndClosed)
 )
+
+// lostEnd is the reason for a disconnect that the timeline has given up before it was read.
+var lostEnd = reason.Reason{
+	Cause: "unknown", Text: "the reason was lost, because too many events came at once",
+}
 
 func clientOf(e *timeline.Event, mountPoint string) *Client {
 	return &Client{
@@ -82,18 +90,32 @@ func (c *Client) event() timeline.Event {
 // follow decides what kind of client c is, given its previous record, which may be nil.
 func (c *Client) follow(previous *Client, hasAssignedID bool) {
 	if previous != nil {
-		c.Returning = previous.Returning || c.Connected || !previous.Connected
+		hadLeft := !previous.Connected && previous.Cause != lostEnd.Cause
+		c.Returning = previous.Returning || c.Connected || hadLeft
 	}
 	wasBrief := previous != nil && c.Time.Sub(previous.Time) < briefVisit
 	switch {
 	case c.Returning:
 	case hasAssignedID:
 		c.Assigned, c.OneTime = true, true
+	case previous == nil: // If this is a disconnect, its connect may not have been the first.
 	case c.Cause == causeDisconnect && clientid.Stem(c.ID) != c.ID:
 		c.OneTime = true
 	case c.Cause == causeDisconnect, c.Cause == causeClosed && wasBrief:
 		c.Passing = true
 	}
+}
+
+// ended returns the record of a connection that has ended at a time, unless that is before its
+// start.
+func (c *Client) ended(why *reason.Reason, at time.Time) *Client {
+	end := *c
+	end.Connected = false
+	end.Cause, end.By, end.Reason, end.Code = why.Cause, why.By, why.Text, why.Code
+	if at.After(c.Time) {
+		end.Time = at.UTC()
+	}
+	return &end
 }
 
 // hasUUID reports whether an id ends like those that the broker assigns.

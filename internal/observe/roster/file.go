@@ -27,6 +27,9 @@ const (
 	// pausePerRecord delays the write after a large one, which bounds the work in a storm of
 	// connects. event_history_interval is the longest pause.
 	pausePerRecord = 5 * time.Millisecond
+	// defaultInterval is that of event_history_interval. Whoever sets a longer one wants to spare a
+	// memory card, so each pause is then that long.
+	defaultInterval = time.Minute
 )
 
 // file is the state of the journal. Except for the faults, it belongs to the goroutine of
@@ -44,11 +47,14 @@ type file struct {
 func (c *Client) label() journal.Label {
 	name := c.MountPoint + "\x00" + c.ID
 	label := journal.Label{
-		Time: c.Time, Key: name, Subject: name, Ongoing: c.Connected,
+		Time: c.Time, Key: name, Subject: name, Ongoing: c.Connected && !c.Forgotten,
 		Owners: [3]string{c.Tenant, c.Host()},
 	}
 	if c.OneTime || c.Forgotten {
 		label.Owners[1] = "(not offline)"
+	}
+	if c.Displaced {
+		label.Owners[1] = "(displaced)"
 	}
 	if c.Returning {
 		label.Owners[2] = "(returning)"
@@ -81,11 +87,12 @@ func (r *Roster) Start() error {
 	r.file.loaded = records
 	for _, c := range records {
 		r.read = max(r.read, c.Seq)
-		if !c.Forgotten {
-			r.clients[c.Key] = new(c)
-		}
-		if c.Connected && !c.Forgotten {
-			r.savedAsConnected[c.Key] = true
+		switch {
+		case c.Forgotten:
+		case c.Displaced:
+			r.displaced[c.Tenant] = new(c)
+		default:
+			r.clients[c.Key], r.saved[c.Key] = new(c), true
 		}
 	}
 	return nil
@@ -96,7 +103,9 @@ func (r *Roster) Start() error {
 // and Resume.
 func (r *Roster) SavedAfter(seq uint64) (events []timeline.Event) {
 	for i := range r.file.loaded {
-		if c := &r.file.loaded[i]; c.Seq > seq {
+		c := &r.file.loaded[i]
+		mayLackEnd := c.Connected && c.Forgotten // The next start would blame a crash.
+		if c.Seq > seq && !mayLackEnd {
 			events = append(events, c.event())
 		}
 	}
@@ -111,6 +120,7 @@ func (r *Roster) Resume(lastAlive time.Time) {
 	lastSaved := r.read
 	r.update()
 	r.endConnections(lastSaved, &reason.Crash, lastAlive) // The event log may have lost some.
+	r.resumed = true
 	r.mu.Unlock()
 	r.file.loaded, r.file.mayWrite = nil, r.file.journal != nil
 	r.updating.Start(updateEvery, r.updateAndSave)
@@ -119,6 +129,10 @@ func (r *Roster) Resume(lastAlive time.Time) {
 func (r *Roster) updateAndSave() {
 	r.mu.Lock()
 	r.update()
+	if time.Since(r.rankedAt) > expireEvery {
+		r.trim()
+	}
+	r.boundUnsaved()
 	r.mu.Unlock()
 	if r.file.mayWrite && !time.Now().Before(r.file.nextWrite) {
 		r.save(false)
@@ -160,43 +174,52 @@ func (r *Roster) save(stopping bool) {
 			r.options.Log.Warn("the list of clients cannot be saved", slog.Any("error", err))
 		}
 		r.file.nextWrite = time.Now().Add(interval)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.boundUnsaved()
 		return
 	}
 	r.file.saveFault.Store(nil)
-	r.file.nextWrite = time.Now().Add(min(interval, time.Duration(len(batch))*pausePerRecord))
+	pause := interval
+	if interval <= defaultInterval {
+		pause = min(interval, time.Duration(len(batch))*pausePerRecord)
+	}
+	r.file.nextWrite = time.Now().Add(pause)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range changed {
 		if r.unsaved[c.Key] == c {
 			delete(r.unsaved, c.Key)
 		}
-		if c.Connected && !c.Forgotten {
-			r.savedAsConnected[c.Key] = true
-		} else {
-			delete(r.savedAsConnected, c.Key)
+		if c.Forgotten {
+			delete(r.saved, c.Key)
 		}
 	}
 }
 
-// unsavedClients returns the changes that the file lacks, the oldest first.
+// unsavedClients returns the changes that the file lacks, the oldest first. They count as saved
+// from now on, because a client may be dropped while they are written.
 func (r *Roster) unsavedClients() []*Client {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.unsaved) > r.Limit() {
 		r.trim()
 	}
+	for key := range r.unsaved {
+		r.saved[key] = true
+	}
 	return slices.SortedFunc(maps.Values(r.unsaved),
 		func(a, b *Client) int { return cmp.Compare(a.Seq, b.Seq) })
 }
 
-// boundUnsaved gives up the records of forgotten clients if they pile up while writes fail. The
-// caller holds mu.
+// boundUnsaved gives up the records of forgotten clients if they pile up while nothing is written.
+// The caller holds mu.
 func (r *Roster) boundUnsaved() {
-	if len(r.unsaved) > 2*r.Limit() {
-		maps.DeleteFunc(r.unsaved, func(_ Key, c *Client) bool { return c.Forgotten })
+	if len(r.unsaved) <= 8*r.Limit() {
+		return
+	}
+	for key, c := range r.unsaved {
+		if c.Forgotten {
+			delete(r.unsaved, key)
+			delete(r.saved, key)
+		}
 	}
 }
 

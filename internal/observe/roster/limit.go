@@ -22,16 +22,15 @@ const (
 	expireEvery = time.Minute
 )
 
-// trim removes the clients that have expired or exceed the limits, and sets ranked. Clients with a
-// session get only the room that the others leave, because they are listed anyway. The caller holds
-// mu.
+// trim removes the clients that have expired or exceed the limits, and sets ranked. Gone clients,
+// clients with a session and one-time clients each have their own room. The caller holds mu.
 func (r *Roster) trim() {
+	r.endLostConnections()
 	r.markCrowds()
 	var gone, withSession, oneTime []*Client
-	maxAge := r.cfg.EventHistory.MaxAge
 	for _, c := range slices.SortedFunc(maps.Values(r.clients), byRank) {
 		switch {
-		case !c.Connected && maxAge > 0 && time.Since(c.Time) > maxAge:
+		case !c.Connected && r.hasExpired(c):
 			r.drop(c)
 		case c.OneTime:
 			oneTime = append(oneTime, c)
@@ -44,11 +43,39 @@ func (r *Roster) trim() {
 	limit := r.Limit()
 	gone, displaced := r.keep(gone, limit)
 	for _, c := range displaced {
-		r.displaced[c.Tenant] = true
+		r.noteDisplaced(c)
 	}
-	withSession, _ = r.keep(withSession, limit-len(gone))
+	withSession, _ = r.keep(withSession, limit)
 	oneTime, _ = r.keep(oneTime, limit/oneTimeDivisor)
 	r.ranked, r.rankedAt = slices.Concat(gone, withSession, oneTime), time.Now()
+}
+
+func (r *Roster) hasExpired(c *Client) bool {
+	maxAge := r.cfg.EventHistory.MaxAge
+	return maxAge > 0 && time.Since(c.Time) > maxAge
+}
+
+// endLostConnections ends the connections of clients that have no session any more. If their
+// disconnect is only on its way, it replaces the record.
+func (r *Roster) endLostConnections() {
+	if !r.resumed {
+		return // The connections of the last run end with that run.
+	}
+	for _, c := range r.clients {
+		if c.Connected && !r.options.HasSession(c.Key) {
+			r.put(c.ended(&lostEnd, time.Now()))
+		}
+	}
+}
+
+// noteDisplaced remembers that the tenant of c lacks a client, until c would have expired.
+func (r *Roster) noteDisplaced(c *Client) {
+	if old := r.displaced[c.Tenant]; old != nil && !c.Time.After(old.Time) {
+		return
+	}
+	mark := &Client{Key: Key{MountPoint: c.Tenant}, Tenant: c.Tenant, Time: c.Time, Displaced: true}
+	r.displaced[c.Tenant] = mark
+	r.noteChange(mark)
 }
 
 // byRank puts the clients that have returned first, and otherwise the newest.
@@ -112,11 +139,13 @@ func sourceOf(c **Client) string {
 	return (*c).Host()
 }
 
-// drop removes a client from memory. The file has limits of its own. If it has the client as
-// connected, the disconnect is still saved, or the next start would blame a crash.
+// drop removes a client from memory and from the file, so that no restart brings back a client that
+// Forget could not see.
 func (r *Roster) drop(c *Client) {
 	delete(r.clients, c.Key)
-	if !r.savedAsConnected[c.Key] {
+	if r.saved[c.Key] {
+		r.noteRemoval(c)
+	} else {
 		delete(r.unsaved, c.Key)
 	}
 }

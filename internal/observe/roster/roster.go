@@ -11,6 +11,7 @@ package roster
 import (
 	"cmp"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -47,22 +48,23 @@ type Roster struct {
 	mu      sync.Mutex
 	clients map[Key]*Client
 	read    uint64 // The timeline was read up to this Seq.
+	resumed bool   // Until then, the timeline has only events of earlier runs.
 	// ranked caches the result of Clients. It is nil after a change.
 	ranked   []*Client
 	rankedAt time.Time
 	// unsaved has the changes that the file lacks. It is nil if there is no file.
 	unsaved map[Key]*Client
-	// savedAsConnected has the clients whose last record in the file is a connect.
-	savedAsConnected map[Key]bool
-	// displaced has the tenants that have lost a gone client to the limit.
-	displaced map[string]bool
+	// saved has the clients that the file may have.
+	saved map[Key]bool
+	// displaced has a mark for each tenant that has lost a gone client to the limit.
+	displaced map[string]*Client
 }
 
 // New returns an empty Roster.
 func New(o Options) *Roster {
 	return &Roster{
-		options: o, clients: map[Key]*Client{}, savedAsConnected: map[Key]bool{},
-		displaced: map[string]bool{},
+		options: o, clients: map[Key]*Client{}, saved: map[Key]bool{},
+		displaced: map[string]*Client{},
 	}
 }
 
@@ -74,7 +76,7 @@ func (r *Roster) Prepare(cfg *config.Config) (part.Prepared, error) {
 	return part.Prepared{Use: func() { r.cfg = cfg }}, nil
 }
 
-// Limit returns how many clients are kept, apart from the one-time clients.
+// Limit returns how many gone clients are kept, apart from the one-time clients.
 func (r *Roster) Limit() int { return fair.Share(r.cfg.MemoryLimit, memoryPerClient, maxClients) }
 
 // Clients returns all clients, including those that are connected or have a session. The caller
@@ -102,29 +104,38 @@ func (r *Roster) Find(keys []Key) (found []*Client) {
 	return found
 }
 
-// IsFull reports whether the limit has displaced a client without a session since the start, or
-// since the last Forget. With a tenant it is only about the clients of that tenant.
+// IsFull reports whether the limit has displaced a client without a session that would still be
+// listed. With a tenant it is only about the clients of that tenant.
 func (r *Roster) IsFull(tenant string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.displaced[tenant] || tenant == "" && len(r.displaced) > 0
+	maps.DeleteFunc(r.displaced, func(_ string, mark *Client) bool { return r.hasExpired(mark) })
+	return r.displaced[tenant] != nil || tenant == "" && len(r.displaced) > 0
 }
 
 // Forget removes the clients that matches accepts. A client is back when it next connects or
-// disconnects. matches runs with the lock held.
+// disconnects. With the last gone client of a tenant, its displaced ones are forgotten, too.
+// matches runs with the lock held.
 func (r *Roster) Forget(matches func(*Client) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.update()
+	hasLost, hasGone := map[string]bool{}, map[string]bool{} // by tenant
 	for key, c := range r.clients {
-		if !matches(c) {
-			continue
+		switch {
+		case matches(c):
+			delete(r.clients, key)
+			r.noteRemoval(c)
+			hasLost[c.Tenant] = true
+		case r.displaced[c.Tenant] != nil && !c.OneTime && !r.options.HasSession(key):
+			hasGone[c.Tenant] = true
 		}
-		delete(r.clients, key)
-		delete(r.displaced, c.Tenant)
-		forgotten := *c
-		forgotten.Forgotten = true
-		r.noteChange(&forgotten)
+	}
+	for tenant, mark := range r.displaced {
+		if hasLost[tenant] && !hasGone[tenant] {
+			delete(r.displaced, tenant)
+			r.noteRemoval(mark)
+		}
 	}
 }
 
@@ -155,7 +166,7 @@ func (r *Roster) update() {
 		}
 	}
 	r.read = seq
-	if len(r.clients) > 2*r.Limit() {
+	if len(r.clients) > 3*r.Limit() {
 		r.trim()
 	}
 }
@@ -166,7 +177,11 @@ func (r *Roster) apply(e *timeline.Event) {
 		return // Bridges are no clients, and a shortened id does not identify one.
 	}
 	c := clientOf(e, r.options.MountPointOf(r.cfg, e))
-	c.follow(r.clients[c.Key], r.isAssigned(e.Client))
+	previous := r.clients[c.Key]
+	if !r.resumed && previous == nil && c.Tenant != "" {
+		return // The event log also has the clients of deleted tenants.
+	}
+	c.follow(previous, r.isAssigned(e.Client))
 	r.put(c)
 }
 
@@ -195,18 +210,19 @@ func (r *Roster) noteChange(c *Client) {
 	}
 }
 
+// noteRemoval has a record removed from the file. The caller holds mu.
+func (r *Roster) noteRemoval(c *Client) {
+	removal := *c
+	removal.Forgotten = true
+	r.noteChange(&removal)
+}
+
 // endConnections gives a reason to the clients that still count as connected by an event up to a
 // Seq. Their time becomes at, unless that is earlier. The caller holds mu.
 func (r *Roster) endConnections(upTo uint64, why *reason.Reason, at time.Time) {
-	for _, old := range r.clients {
-		if !old.Connected || old.Seq > upTo {
-			continue
+	for _, c := range r.clients {
+		if c.Connected && c.Seq <= upTo {
+			r.put(c.ended(why, at))
 		}
-		c := *old
-		c.Connected, c.Cause, c.By, c.Reason, c.Code = false, why.Cause, why.By, why.Text, why.Code
-		if at.After(c.Time) {
-			c.Time = at.UTC()
-		}
-		r.put(&c)
 	}
 }

@@ -25,11 +25,22 @@ import (
 )
 
 // run is one run of a broker whose event log never writes, as if each crash came before that.
-// Clients have a session if their id begins with "stored".
+// Clients have a session while they are connected, or if their id begins with "stored".
 type run struct {
 	*Roster
 	broker.Events
-	t *testing.T
+	t         *testing.T
+	connected map[string]bool
+}
+
+func (r *run) Connected(c *broker.Client) {
+	r.connected[c.ID] = true
+	r.Events.Connected(c)
+}
+
+func (r *run) Disconnected(c *broker.Client, cause error) {
+	delete(r.connected, c.ID)
+	r.Events.Disconnected(c, cause)
 }
 
 func newConfig(t *testing.T) *config.Config {
@@ -43,12 +54,14 @@ func newConfig(t *testing.T) *config.Config {
 	return cfg
 }
 
-func start(t *testing.T, cfg *config.Config) *run {
+// start starts a run. The event log has saved the events of earlier.
+func start(t *testing.T, cfg *config.Config, earlier ...timeline.Event) *run {
 	t.Helper()
+	connected := map[string]bool{}
 	events, log := timeline.New(), slog.New(slog.DiscardHandler)
 	r := New(Options{
 		Log: log, Timeline: events, MountPointOf: eventlog.MountPointOf,
-		HasSession: func(k Key) bool { return strings.HasPrefix(k.ID, "stored") },
+		HasSession: func(k Key) bool { return connected[k.ID] || strings.HasPrefix(k.ID, "stored") },
 	})
 	eventLog := eventlog.New(eventlog.Options{Log: log, Timeline: events, SavedAfter: r.SavedAfter})
 	for _, p := range []part.Part{r, eventLog} {
@@ -58,9 +71,10 @@ func start(t *testing.T, cfg *config.Config) *run {
 			t.Fatal(err)
 		}
 	}
+	events.Restore(earlier)
 	r.Resume(time.Time{})
 	r.updating.Stop() // The tests decide when it writes.
-	return &run{r, events.Observe(reason.New(cfg), nil), t}
+	return &run{r, events.Observe(reason.New(cfg), nil), t, connected}
 }
 
 func client(id string) *broker.Client {
@@ -133,7 +147,7 @@ func TestAFloodDisplacesOnlyItselfAndIsReported(t *testing.T) {
 	}
 	kept := len(r.Clients())
 	devices := r.Find([]Key{{ID: "door"}, {"pump", broker.TenantPrefix("quiet")}})
-	if kept != maxClients || len(devices) != 2 {
+	if kept != 2*maxClients || len(devices) != 2 {
 		t.Errorf("%d clients are kept, and these devices: %v", kept, devices)
 	}
 	if !r.IsFull("") || !r.IsFull("greedy") || r.IsFull("quiet") {
