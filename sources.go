@@ -1,6 +1,7 @@
 package unio
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -164,8 +165,7 @@ func (s *Server) fault() error {
 func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 	all = s.features.problems(c)
 	all = append(all, s.tenants.Problems(c)...)
-	all = append(all, api.EventLogProblems(s.eventLog.Faults())...)
-	all = append(all, api.EventLogProblems(s.roster.Faults())...)
+	all = append(all, s.clientHistoryProblems()...)
 	for _, text := range s.pendingSettings() {
 		all = append(all, api.Finding{
 			Kind: "settings", Severity: api.SeverityWarning, Count: 1, Text: text, Subject: text,
@@ -181,6 +181,15 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 		})
 	}
 	return append(all, new(s.sources()).ConsoleProblems()...)
+}
+
+// clientHistoryProblems reports the event log and the roster as one, because their files share a
+// folder, and so mostly fail together.
+func (s *Server) clientHistoryProblems() []api.Finding {
+	loadingEvents, savingEvents := s.eventLog.Faults()
+	loadingRoster, savingRoster := s.roster.Faults()
+	return api.EventLogProblems(
+		cmp.Or(loadingEvents, loadingRoster), cmp.Or(savingEvents, savingRoster))
 }
 
 func (s *Server) export() (map[string]string, error) {

@@ -212,7 +212,7 @@ func (l *clients) look(ctx context.Context, q *clientQuery) (found *pass, refres
 	if err != nil {
 		return nil, 0, err
 	}
-	gone, err := l.goneFor(ctx, q) // It may ask other nodes, so it must not have the turn.
+	gone, missing, err := l.goneFor(ctx, q) // It may ask other nodes, so it comes before the turn.
 	if err != nil {
 		return nil, 0, err
 	}
@@ -231,6 +231,7 @@ func (l *clients) look(ctx context.Context, q *clientQuery) (found *pass, refres
 		}
 	}
 	all[0].runGone(gone)
+	all[0].missing = missing
 	err = runAll(all, parts)
 	return &all[0], max(1000, int(time.Since(began).Milliseconds())*share*len(parts)), err
 }

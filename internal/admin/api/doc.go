@@ -45,6 +45,7 @@ import (
 // Cluster is what the operations need of a *cluster.Part.
 type Cluster interface {
 	Health() (h cluster.Health, ok bool)
+	Level() int
 	Machines(ctx context.Context) []cluster.Machine
 	Drain(id uint64, over time.Duration) error
 	Resume(id uint64) error

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/store"
 )
 
@@ -39,7 +41,8 @@ type clientKeys struct {
 	Keys    []key
 	Later   int // sessions after the cursor
 	Total   int
-	Gone    int `json:",omitempty"`
+	Gone    int      `json:",omitempty"`
+	Missing []string `json:",omitempty"` // See clients.goneHere.
 	Facets  map[string]map[string]int
 	Refresh int
 	// the shards whose sessions the machine has looked at: see broker.Broker.Shards
@@ -96,7 +99,7 @@ func (l *clients) keysHere(ctx context.Context, q clientQuery) (*clientKeys, err
 	}
 	out := &clientKeys{
 		Keys: make([]key, 0, len(p.best.rows)), Later: p.later, Total: p.total,
-		Facets: p.facets(), Gone: p.gone, Refresh: refresh, Version: version,
+		Facets: p.facets(), Gone: p.gone, Missing: p.missing, Refresh: refresh, Version: version,
 	}
 	if _, now := l.Broker.Shards(); now == version {
 		out.Shards = shards
@@ -158,6 +161,10 @@ func (l *clients) page(ctx context.Context, q *clientQuery) (*clientPage, error)
 	if q.Node == "" && len(l.Nodes.Peers()) == 0 {
 		return l.here(ctx, q)
 	}
+	order := strings.TrimPrefix(q.Sort, "-")
+	if (order == "last_seen" || order == "cause") && l.hasOlderNode() {
+		return nil, admin.Disagreement(fmt.Errorf("cannot sort by %s: %w", order, files.ErrOlder))
+	}
 	for began := time.Now(); ; {
 		out, whole, err := l.gather(ctx, q)
 		if err != nil {
@@ -203,6 +210,7 @@ func (l *clients) gather(
 		later += a.Value.Later
 		b.Total += a.Value.Total
 		b.Gone += a.Value.Gone
+		b.Missing = fanout.Join(b.Missing, a.Value.Missing)
 		b.Refresh = max(b.Refresh, a.Value.Refresh)
 		b.Facets["node"][a.Node] = a.Value.Total
 		addFacets(b.Facets, a.Value.Facets)
@@ -217,7 +225,7 @@ func (l *clients) gather(
 		return nil, false, err
 	}
 	b.Items, b.Next = inOrder(places, rows), next
-	b.Missing = fanout.Join(found.Missing, rows.Missing)
+	b.Missing = fanout.Join(b.Missing, found.Missing, rows.Missing)
 	whole = unseen.Empty() && len(rows.Missing) == 0
 	for _, a := range rows.All {
 		whole = whole && a.Value.Version == versions[a.Node]

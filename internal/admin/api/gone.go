@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/observe/roster"
 )
 
@@ -23,11 +24,21 @@ const (
 	stateOneTime = "one_time"
 )
 
+// goneLevel is the cluster level from which all nodes know gone clients, the orders last_seen and
+// cause, and the sum of subscriptions.
+const goneLevel = 6
+
+// hasOlderNode reports whether the cluster is below goneLevel. Lists and counts then have only
+// sessions, because an older node cannot say which of the gone clients it has.
+func (s *Sources) hasOlderNode() bool {
+	return len(s.Nodes.Peers()) > 0 && s.Cluster.Level() < goneLevel
+}
+
 // GoneClients counts the clients that have left, and have no session.
 type GoneClients struct {
 	Offline int      `json:"offline" doc:"those that are expected back"`
 	OneTime int      `json:"one_time" doc:"those that are not, such as commands with random ids"`
-	Limit   int      `json:"limit" doc:"how many a node keeps, besides a tenth as many one-time clients"`
+	Limit   int      `json:"limit" doc:"how many a node keeps, besides a tenth as many one-time clients; 0 until all nodes of a cluster are upgraded"`
 	Full    bool     `json:"full" doc:"the limit has displaced some, so offline is too low"`
 	Missing []string `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 }
@@ -36,6 +47,16 @@ type GoneClients struct {
 type ForgetRequest struct {
 	ClientFilter
 	All bool `json:"all,omitempty" doc:"is needed without ids, to forget all that the other fields select"`
+
+	MountPoint string `json:"mount_point,omitempty" doc:"only clients with this mount point. Without it, ids finds only clients that have none"`
+}
+
+// selectsMountPoint reports whether the request is for the clients with a mount point.
+func (r *ForgetRequest) selectsMountPoint(mountPoint string) bool {
+	if r.MountPoint != "" {
+		return mountPoint == r.MountPoint
+	}
+	return len(r.IDs) == 0 || mountPoint == broker.TenantPrefix(r.Tenant)
 }
 
 // ForgottenClients is the result of a ForgetRequest.
@@ -53,7 +74,7 @@ type goneRequests struct {
 	compare  *fanout.Request[[]sighting, []knownClient]
 }
 
-func (l *clients) mountGone(a *admin.API) {
+func (l *clients) addGoneRequests() {
 	l.gone = goneRequests{
 		rows:     fanout.Add(l.Nodes, "gone-rows", l.goneRowsHere),
 		count:    fanout.Add(l.Nodes, "count-gone", l.countGoneHere),
@@ -61,6 +82,10 @@ func (l *clients) mountGone(a *admin.API) {
 		forget:   fanout.Add(l.Nodes, "forget-clients", l.forgetHere),
 		compare:  fanout.AddInternal(l.Nodes, "compare-sightings", l.compareHere),
 	}
+}
+
+func (l *clients) mountGone(a *admin.API) {
+	l.addGoneRequests()
 	admin.Add(a, accounts.ReadClients, forTenants(http.MethodGet, "/clients/gone",
 		"count-gone-clients", "Clients", "Count the clients that have left and have no session"),
 		l.countGone)
@@ -70,23 +95,26 @@ func (l *clients) mountGone(a *admin.API) {
 }
 
 // goneHere returns the gone clients that this node lists, as far as the caller may see them.
-func (l *clients) goneHere(ctx context.Context) (gone []*roster.Client, err error) {
+// missing has the nodes that may list some of them, too, but did not answer.
+func (l *clients) goneHere(
+	ctx context.Context,
+) (gone []*roster.Client, missing []string, err error) {
 	own := admin.TenantOf(ctx)
 	var created time.Time // An earlier tenant may have had the same name.
 	if own != "" {
 		created, err = l.TenantCreated(ctx, own)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	elsewhere := l.listedElsewhere(ctx)
 	for _, c := range l.Roster.Clients() {
 		isVisible := own == "" || c.Tenant == own && !c.Time.Before(created)
-		if isVisible && !elsewhere[c.Key] && !l.hasSession(c.Key) {
+		if isVisible && !elsewhere.keys[c.Key] && !l.hasSession(c.Key) {
 			gone = append(gone, c)
 		}
 	}
-	return gone, nil
+	return gone, elsewhere.missingFor(ctx), nil
 }
 
 func (l *clients) hasSession(key roster.Key) bool {
@@ -94,18 +122,20 @@ func (l *clients) hasSession(key roster.Key) bool {
 	return ok
 }
 
-// goneFor returns the gone clients of this node that a query includes. It does not apply filters.
-func (l *clients) goneFor(ctx context.Context, q *clientQuery) ([]*roster.Client, error) {
+// goneFor is goneHere for the clients that a query includes. It does not apply filters.
+func (l *clients) goneFor(
+	ctx context.Context, q *clientQuery,
+) (gone []*roster.Client, missing []string, err error) {
 	withOneTime := q.Include == includeAll || q.State == stateOneTime
-	if q.Include != includeGone && !withOneTime {
-		return nil, nil
+	if q.Include != includeGone && !withOneTime || l.hasOlderNode() {
+		return nil, nil, nil
 	}
-	gone, err := l.goneHere(ctx)
+	gone, missing, err = l.goneHere(ctx)
 	ids := setOf(q.ID)
 	return slices.DeleteFunc(gone, func(c *roster.Client) bool {
 		isOther := len(ids) > 0 && (!ids[c.ID] || c.Tenant != q.Tenant)
 		return isOther || c.OneTime && !withOneTime
-	}), err
+	}), missing, err
 }
 
 func setOf[T comparable](all []T) map[T]bool {
@@ -138,8 +168,10 @@ func (l *clients) goneRowsHere(_ context.Context, some []Which) (out clientRows,
 }
 
 func (l *clients) countGoneHere(ctx context.Context, _ struct{}) (GoneClients, error) {
-	gone, err := l.goneHere(ctx)
-	count := GoneClients{Limit: l.Roster.Limit(), Full: l.Roster.IsFull(admin.TenantOf(ctx))}
+	gone, missing, err := l.goneHere(ctx)
+	count := GoneClients{
+		Limit: l.Roster.Limit(), Full: l.Roster.IsFull(admin.TenantOf(ctx)), Missing: missing,
+	}
 	for _, c := range gone {
 		if c.OneTime {
 			count.OneTime++
@@ -151,6 +183,9 @@ func (l *clients) countGoneHere(ctx context.Context, _ struct{}) (GoneClients, e
 }
 
 func (l *clients) countGone(ctx context.Context, _ *struct{}) (*struct{ Body GoneClients }, error) {
+	if l.hasOlderNode() {
+		return &struct{ Body GoneClients }{}, nil
+	}
 	found, err := l.gone.count.Send(ctx, struct{}{}, "")
 	if err != nil {
 		return nil, err
@@ -159,6 +194,7 @@ func (l *clients) countGone(ctx context.Context, _ *struct{}) (*struct{ Body Gon
 	for _, a := range found.All {
 		sum.Offline += a.Value.Offline
 		sum.OneTime += a.Value.OneTime
+		sum.Missing = fanout.Join(sum.Missing, a.Value.Missing)
 		sum.Limit, sum.Full = max(sum.Limit, a.Value.Limit), sum.Full || a.Value.Full
 	}
 	return &struct{ Body GoneClients }{sum}, nil
@@ -171,7 +207,7 @@ func (l *clients) selectGoneHere(ctx context.Context, by ClientFilter) (keys []W
 	if err != nil {
 		return nil, err
 	}
-	gone, err := l.goneFor(ctx, &q)
+	gone, _, err := l.goneFor(ctx, &q)
 	c := l.candidateAt(time.Now())
 	for _, one := range gone {
 		c.lookAtGone(one)
@@ -195,8 +231,12 @@ func (l *clients) forgetHere(_ context.Context, keys []Which) (struct{}, error) 
 func (l *clients) forget(
 	ctx context.Context, in *struct{ Body ForgetRequest },
 ) (_ *struct{ Body ForgottenClients }, err error) {
-	by := in.Body.ClientFilter
-	if len(by.IDs) == 0 && !in.Body.All {
+	if l.hasOlderNode() {
+		return nil, admin.Disagreement(files.ErrOlder)
+	}
+	request := in.Body
+	by := &request.ClientFilter
+	if len(by.IDs) == 0 && !request.All {
 		return nil, admin.Invalid("body.ids", "expected client ids, or all with the value true")
 	}
 	if viewOf(ctx) != "" && by.Node+by.Listener != "" {
@@ -206,8 +246,8 @@ func (l *clients) forget(
 	if err != nil {
 		return nil, err
 	}
-	admin.Note(ctx, slog.Any("selection", by))
-	selected, err := l.gone.selected.Send(ctx, by, by.Node)
+	admin.Note(ctx, slog.Any("selection", request))
+	selected, err := l.gone.selected.Send(ctx, *by, by.Node)
 	if err != nil {
 		return nil, err
 	}
@@ -215,6 +255,8 @@ func (l *clients) forget(
 	for _, a := range selected.All {
 		keys = append(keys, a.Value...)
 	}
+	keys = slices.DeleteFunc(keys,
+		func(w Which) bool { return !request.selectsMountPoint(w.MountPoint) })
 	done, err := l.gone.forget.Send(ctx, keys, "")
 	if err != nil {
 		return nil, err

@@ -41,6 +41,8 @@ type pass struct {
 	total int // sessions that belong to the list
 	gone  int // of these, the clients without a session
 	later int // of these, those after the cursor
+
+	missing []string // See clients.goneHere.
 }
 
 func (p *pass) run(sessions iter.Seq[broker.Session]) {

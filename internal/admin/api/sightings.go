@@ -31,18 +31,33 @@ type knownClient struct {
 	SeenLater bool
 }
 
+// An overlap has the clients of this node's roster that another node lists. It is never changed.
+type overlap struct {
+	keys map[roster.Key]bool
+	// missing has the nodes that did not answer. Their clients may be listed twice.
+	missing []string
+}
+
+// missingFor returns the missing nodes as the caller may know them.
+func (o overlap) missingFor(ctx context.Context) []string {
+	if viewOf(ctx) != "" && len(o.missing) > 0 {
+		return []string{"(hidden)"}
+	}
+	return o.missing
+}
+
 // comparison is the latest result of listedElsewhere.
 type comparison struct {
 	mu        sync.Mutex
-	elsewhere map[roster.Key]bool // It is replaced, and never changed.
+	elsewhere overlap
 	expires   time.Time
 }
 
-// listedElsewhere returns the clients of this node's roster that another node lists. It forgets
-// those that another node has seen later.
-func (l *clients) listedElsewhere(ctx context.Context) map[roster.Key]bool {
+// listedElsewhere compares this node's roster with the other nodes. It forgets the clients that
+// another node has seen later.
+func (l *clients) listedElsewhere(ctx context.Context) overlap {
 	if len(l.Nodes.Peers()) == 0 {
-		return nil
+		return overlap{}
 	}
 	began, last := time.Now(), &l.comparison
 	last.mu.Lock()
@@ -59,7 +74,7 @@ func (l *clients) listedElsewhere(ctx context.Context) map[roster.Key]bool {
 	return elsewhere
 }
 
-func (l *clients) compareSightings(ctx context.Context) map[roster.Key]bool {
+func (l *clients) compareSightings(ctx context.Context) overlap {
 	var own []sighting
 	for _, c := range l.Roster.Clients() {
 		if !l.hasSession(c.Key) {
@@ -67,14 +82,14 @@ func (l *clients) compareSightings(ctx context.Context) map[roster.Key]bool {
 		}
 	}
 	if len(own) == 0 {
-		return nil
+		return overlap{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, nestedTimeout)
 	defer cancel()
 	// After a timeout, found still has the answers of the nodes that were in time.
 	found, _ := l.gone.compare.Send(ctx, own, "")
 	if found == nil {
-		return nil
+		return overlap{}
 	}
 	here := l.Nodes.Here()
 	elsewhere, outdated := map[roster.Key]bool{}, map[roster.Key]time.Time{}
@@ -93,7 +108,7 @@ func (l *clients) compareSightings(ctx context.Context) map[roster.Key]bool {
 	if len(outdated) > 0 {
 		l.Roster.Forget(func(c *roster.Client) bool { return c.Time.Equal(outdated[c.Key]) })
 	}
-	return elsewhere
+	return overlap{elsewhere, found.Missing}
 }
 
 // compareHere returns those sightings of another node about which this one knows more.

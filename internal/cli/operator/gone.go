@@ -9,12 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
 )
 
 // countGone counts the clients that have left and have no session. The result is zero, even its
-// limit, if the broker is too old to know them, or if the key may not read clients.
+// limit, if a node is too old to know them, or if the key may not read clients.
 func countGone(ctx context.Context, c *client.Client) (gone api.GoneClients, err error) {
 	err = c.Do(ctx, http.MethodGet, "/clients/gone", nil, nil, &gone)
 	p, ok := errors.AsType[*client.Problem](err)
@@ -65,22 +66,25 @@ func forget(
 }
 
 // forgetOne forgets the gone client with an id.
-func forgetOne(ctx context.Context, c *client.Client, id, tenant string) error {
-	result, err := forget(ctx, c, api.ClientFilter{IDs: []string{id}, Tenant: tenant})
+func forgetOne(ctx context.Context, c *client.Client, id, mountPoint string) error {
+	tenant, _ := broker.SplitTenant(mountPoint)
+	result, err := forget(ctx, c, api.ForgetRequest{
+		ClientFilter: api.ClientFilter{IDs: []string{id}, Tenant: tenant}, MountPoint: mountPoint,
+	})
 	if err == nil && result.Forgotten == 0 {
 		return errors.New("no client with this id has left without a session; " +
-			"--remove deletes a session")
+			"--remove deletes a session, and --mount-point names the mount point of its listener")
 	}
 	return err
 }
 
 // forgetAll forgets the gone clients that the options select.
-func (m *many) forgetAll(cmd *cobra.Command, c *client.Client) error {
+func (m *many) forgetAll(cmd *cobra.Command, c *client.Client, mountPoint string) error {
 	if !m.yes {
 		return errors.New("--forget with options needs --yes; 'unio clients --all' with the " +
 			"same options shows the clients first")
 	}
-	m.selection["all"] = true
+	m.selection["all"], m.selection["mount_point"] = true, mountPoint
 	result, err := forget(cmd.Context(), c, m.selection)
 	if err != nil {
 		return err

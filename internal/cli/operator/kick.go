@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 )
@@ -39,12 +38,11 @@ asks for confirmation. The exit status is 1 if it failed for any client.`,
 		},
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			if forgets && len(args) == 0 {
-				return m.forgetAll(cmd, c)
+				return m.forgetAll(cmd, c, mountPoint)
 			}
 			if forgets {
-				tenant, _ := broker.SplitTenant(mountPoint)
 				return t.each(cmd, args, "forgotten", func(id string) error {
-					return forgetOne(cmd.Context(), c, id, tenant)
+					return forgetOne(cmd.Context(), c, id, mountPoint)
 				})
 			}
 			if len(args) == 0 {

@@ -2,9 +2,13 @@ package integration_test
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
@@ -144,4 +148,63 @@ func TestAClientThatHasMovedBetweenNodesIsListedOnce(t *testing.T) {
 	}
 	first.do("POST", "/clients/forget", map[string]any{"ids": []string{"DVES_3F2A11"}}, nil)
 	second.expectListed([]string{"lamp"}, "include", "all")
+}
+
+func TestAClientIsForgottenOnlyAtItsMountPoint(t *testing.T) {
+	t.Parallel()
+	d := startWith(t, servertest.OnSockets(t, "plain", "a", "b"), nil, func(c *config.Config) {
+		c.Listeners[1].MountPoint, c.Listeners[2].MountPoint = "a/", "b/"
+	})
+	for _, address := range d.Addrs()[:3] {
+		servertest.MustConnect(t, address, mqtt.Connect{Version: mqtt.V5, ClientID: "dev"}).
+			Send(&mqtt.Disconnect{})
+	}
+	testenv.Until(t, "all have left", func() bool {
+		return len(d.listed("include", "gone", "state", "offline")) == 3
+	})
+	for _, step := range []struct{ forget, left string }{{"a/", ",b/"}, {"", "b/"}} {
+		selection := map[string]any{"ids": []string{"dev"}}
+		if step.forget != "" {
+			selection["mount_point"] = step.forget
+		}
+		d.do("POST", "/clients/forget", selection, nil)
+		var list struct{ Items []api.Client }
+		d.do("GET", "/clients", nil, &list, "include", "gone")
+		var left []string
+		for _, c := range list.Items {
+			left = append(left, c.MountPoint)
+		}
+		if got := strings.Join(left, ","); got != step.left {
+			t.Errorf("after %q, the mount points are %q, want %q", step.forget, got, step.left)
+		}
+	}
+}
+
+func TestADiskThatTakesNoClientEventsIsOneProblem(t *testing.T) {
+	t.Parallel()
+	d := start(t, func(c *config.Config) {
+		c.Persistence, c.PersistenceLocation = true, t.TempDir()+"/"
+		for _, name := range []string{"events.journal", "events.journal.clients"} {
+			if err := os.MkdirAll(filepath.Join(c.StorePath(), name), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+	d.comeAndGo("door")
+	var problems struct{ Items []api.Finding }
+	count := func(beginning string) (n int) {
+		for _, f := range problems.Items {
+			if strings.HasPrefix(f.Text, beginning) {
+				n++
+			}
+		}
+		return n
+	}
+	testenv.Until(t, "a write has failed", func() bool {
+		d.do("GET", "/problems", nil, &problems)
+		return count("client events cannot be saved") > 0
+	})
+	if count("client events cannot be saved") != 1 || count("some client events") != 1 {
+		t.Errorf("got %+v", problems.Items)
+	}
 }

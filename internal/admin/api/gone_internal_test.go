@@ -1,0 +1,129 @@
+package api
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/peer"
+	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/roster"
+	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/store"
+)
+
+// twoNodes is a cluster of this node and of one that has no clients, and compares no sightings.
+type twoNodes struct {
+	Cluster
+	level int
+	other *fanout.Nodes
+}
+
+func (n *twoNodes) Level() int { return n.level }
+
+func (*twoNodes) Home(string) string { return "" }
+
+func (*twoNodes) Peers() []peer.Peer {
+	return []peer.Peer{
+		{ID: 1, Name: "here", Here: true, Linked: true}, {ID: 2, Name: "other", Linked: true},
+	}
+}
+
+func (n *twoNodes) Ask(context.Context, uint64) (net.Conn, error) {
+	near, far := net.Pipe()
+	go n.other.Serve(far)
+	return near, nil
+}
+
+// withGoneClient returns the operations of a node in twoNodes, which has one gone client.
+func withGoneClient(t *testing.T, level int) *clients {
+	t.Helper()
+	cluster := &twoNodes{level: level, other: fanout.New(nil, nil)}
+	fanout.Add(cluster.other, "count-gone",
+		func(context.Context, struct{}) (GoneClients, error) { return GoneClients{}, nil })
+	fanout.Add(cluster.other, "client-keys",
+		func(context.Context, clientQuery) (*clientKeys, error) {
+			return &clientKeys{Shards: store.AllShards}, nil
+		})
+	cluster.other.Start()
+	t.Cleanup(cluster.other.Close)
+
+	events := timeline.New()
+	events.Restore([]timeline.Event{{Event: reason.Disconnected, Client: "door", Time: time.Now()}})
+	seen := roster.New(roster.Options{
+		Log: slog.New(slog.DiscardHandler), Timeline: events, MountPointOf: eventlog.MountPointOf,
+		HasSession: func(roster.Key) bool { return false },
+	})
+	prepared, _ := seen.Prepare(config.Default())
+	prepared.Use()
+	b, err := broker.New(broker.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = b.Shutdown(context.Background()) })
+	l := &clients{turn: make(chan struct{}, 1), Sources: Sources{
+		Broker: b, Roster: seen, Cluster: cluster, Nodes: fanout.New(nil, cluster),
+	}}
+	t.Cleanup(l.Nodes.Close)
+	l.addQuestions()
+	l.addGoneRequests()
+	return l
+}
+
+// goneAndListed returns the count of gone clients, and the list that includes them.
+func goneAndListed(t *testing.T, l *clients) (GoneClients, *clientPage) {
+	t.Helper()
+	count, err := l.countGone(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := l.page(t.Context(),
+		&clientQuery{Paging: Paging{Limit: 10}, Sort: "id", Include: includeGone})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return count.Body, list
+}
+
+func TestWithAnOlderNodeOnlySessionsAreListedAndCounted(t *testing.T) {
+	t.Parallel()
+	l := withGoneClient(t, 5)
+	count, list := goneAndListed(t, l)
+	if count.Offline != 0 || count.Limit != 0 || list.Body.Total != 0 || list.Body.Missing != nil {
+		t.Errorf("got %+v and %+v", count, list.Body)
+	}
+	_, byTime := l.page(t.Context(), &clientQuery{Paging: Paging{Limit: 10}, Sort: "-last_seen"})
+	_, byCause := l.page(t.Context(), &clientQuery{Paging: Paging{Limit: 10}, Sort: "cause"})
+	_, forgetting := l.forget(t.Context(), &struct{ Body ForgetRequest }{ForgetRequest{All: true}})
+	for i, err := range []error{byTime, byCause, forgetting} {
+		if err == nil || !strings.Contains(err.Error(), "upgrade all nodes first") {
+			t.Errorf("request %d: got %v", i, err)
+		}
+	}
+	s := &subscriptions{Operations: &Operations{Sources: l.Sources}}
+	s.filters = fanout.Add(s.Nodes, "filters", s.here)
+	filters, err := s.list(t.Context(), &filterQuery{Paging: Paging{Limit: 1}})
+	if err != nil || filters.Body.Subscriptions != nil {
+		t.Errorf("the subscriptions are %+v, %v", filters, err)
+	}
+}
+
+func TestANodeThatComparesNoSightingsIsMissing(t *testing.T) {
+	t.Parallel()
+	count, list := goneAndListed(t, withGoneClient(t, goneLevel))
+	want := []string{"other"}
+	if count.Offline != 1 || !slices.Equal(count.Missing, want) {
+		t.Errorf("the count is %+v", count)
+	}
+	if list.Body.Total != 1 || !slices.Equal(list.Body.Missing, want) {
+		t.Errorf("the list is %+v", list.Body)
+	}
+}
