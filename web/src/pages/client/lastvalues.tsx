@@ -1,4 +1,5 @@
 import { Link } from '@tanstack/react-router'
+import { told } from '../../api/client'
 import { dateAndTime, secondsSince, span } from '../../format/number'
 import { Panel } from '../../ui/panel'
 import { Table } from '../../ui/table'
@@ -22,7 +23,9 @@ export function LastValues({ id, mount }: { id: string; mount?: string }) {
       </Panel>
     )
   }
-  const values = valuesAt([...(published.data ?? []), ...(known.get(id) ?? [])], mount)
+  const values = valuesAt([...(published.data ?? []), ...(known.byClient.get(id) ?? [])], mount)
+  const gap = published.error ? `The history could not be read: ${told(published.error)}` : known.gap
+  const isComplete = !gap && !published.isPending && !known.isPending
   return (
     <Panel title="Last values" aside={values.length > mostRows && `the newest ${mostRows} topics`}>
       {values.length > 0 && (
@@ -42,12 +45,17 @@ export function LastValues({ id, mount }: { id: string; mount?: string }) {
           ))}
         </Table>
       )}
+      {gap && (
+        <p className="panel-body muted" role="status">
+          {gap}
+        </p>
+      )}
       {streams.length === 0 && (
         <p className="panel-body muted">
           Only retained messages can be shown here. For all other values, the broker needs a history of their topics.
         </p>
       )}
-      {streams.length > 0 && values.length === 0 && !published.isPending && (
+      {streams.length > 0 && values.length === 0 && isComplete && (
         <p className="panel-body muted">None was found in the history or among the retained messages.</p>
       )}
     </Panel>

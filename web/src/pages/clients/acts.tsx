@@ -25,7 +25,7 @@ async function act(kind: Kind, c: Client, banFor: string, address: boolean) {
     case 'remove':
       return api.DELETE('/api/v1/client', { params })
     case 'forget':
-      return forget({ ids: [c.id], tenant: c.tenant })
+      return forget({ ids: [c.id], tenant: c.tenant, mount_point: c.mount_point })
     case 'ban': {
       const until = banFor ? new Date(Date.now() + Number(banFor) * 60_000).toISOString() : undefined
       const host = address ? c.address?.replace(/:\d+$/, '').replace(/^\[|\]$/g, '') : undefined

@@ -25,7 +25,7 @@ const paces = [10, 100, 1000, 0]
 export function BulkDialog({ selection, close }: { selection: Selection; close: (done: boolean) => void }) {
   const [action, setAction] = useState<ActionName>('disconnect')
   const [pace, setPace] = useState(100)
-  const chosen = { ...selection, action }
+  const chosen = { ...selection, mount_point: undefined, action } // Jobs take no mount point.
   const preview = useQuery({
     queryKey: ['preview', chosen],
     queryFn: () => body(api.POST('/api/v1/clients/preview', { body: chosen })),

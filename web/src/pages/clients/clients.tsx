@@ -16,9 +16,10 @@ import { Page } from '../../ui/page'
 import { Empty } from '../../ui/empty'
 import { AddDeviceLink } from '../device/addlink'
 import { Suggestion } from '../overview/suggestion'
+import { tenantAt } from '../tenants/mount'
 import { useClientActs } from './acts'
 import { BulkDialog } from './bulk'
-import { clientColumns, idOf, keyOf, tenantOf, type Client } from './columns'
+import { clientColumns, idOf, keyOf, mountOf, type Client } from './columns'
 import { parseFilter, selectsRefused, type ClientFilter } from './filter'
 import { useGone } from './gone'
 import { useQueueLimit } from './limit'
@@ -105,12 +106,13 @@ export function Clients() {
   if (!own && !withTenants && list.visible.some((c) => c.tenant)) {
     setWithTenants(true)
   }
-  const values = useValues()
+  const known = useValues()
+  const values = known?.byClient
   const columns = useMemo(
     () => clientColumns({ queueLimit: limit, inCluster, withTenants, values }),
     [limit, inCluster, withTenants, values],
   )
-  const tenants = [...new Set([...selected].map(tenantOf))]
+  const mounts = [...new Set([...selected].map(mountOf))]
   const by = (order: string) => () => setSearch({ sort: sort === order ? '' : order })
   const count = (n: number | undefined) => (facets ? short(n ?? 0) : undefined)
   const refused = selectsRefused(filter) && <Refused text={filter.q} tenant={filter.tenant} cause={filter.cause} />
@@ -150,9 +152,9 @@ export function Clients() {
         {mayAct && (selected.size > 0 || filtered) && (
           <Button
             className="right"
-            disabled={tenants.length > 1}
+            disabled={mounts.length > 1}
             onClick={() => setBulk(true)}
-            title={tenants.length > 1 ? 'Select the clients of one tenant at a time' : undefined}
+            title={mounts.length > 1 ? 'Select the clients of one tenant or mount point at a time' : undefined}
           >
             {selected.size > 0 ? `Act on ${selected.size} selected` : `Act on all ${short(list.total ?? 0)}`}
           </Button>
@@ -170,6 +172,11 @@ export function Clients() {
         <p className="bad" role="status">
           Some offline clients are missing: the broker remembers at most {exact(gone.limit)} without a session. Forget
           the retired ones to make room.
+        </p>
+      )}
+      {known?.gap && !phone && (
+        <p className="muted" role="status">
+          {known.gap}
         </p>
       )}
       {filter.q && refused}
@@ -207,7 +214,11 @@ export function Clients() {
       {dialog}
       {bulk && (
         <BulkDialog
-          selection={selected.size > 0 ? { ids: [...selected].map(idOf), tenant: tenants[0] } : filter}
+          selection={
+            selected.size > 0
+              ? { ids: [...selected].map(idOf), tenant: tenantAt(mounts[0]), mount_point: mounts[0] }
+              : filter
+          }
           close={(done) => {
             setBulk(false)
             if (done) {

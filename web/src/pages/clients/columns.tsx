@@ -6,7 +6,6 @@ import { Id } from '../../ui/id'
 import { Count } from '../../ui/count'
 import { Bar } from '../../ui/bar'
 import { State } from '../../ui/state'
-import { tenantAt } from '../tenants/mount'
 import { inBrief, textOf, valuesAt, type Value } from './lastvalues'
 import './columns.css'
 
@@ -17,7 +16,7 @@ const separator = '\u0000' // no client id has it
 // keyOf names a client in a list. Clients below different mount points may have the same id.
 export const keyOf = (c: Client) => (c.mount_point ? c.id + separator + c.mount_point : c.id)
 export const idOf = (key: string) => key.split(separator)[0] ?? key
-export const tenantOf = (key: string) => tenantAt(key.split(separator)[1])
+export const mountOf = (key: string) => key.split(separator)[1]
 
 // ClientState says for how long a client is connected, or since when it is away, and why.
 export function ClientState({ of: c }: { of: Client }) {

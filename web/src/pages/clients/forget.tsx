@@ -5,7 +5,7 @@ import { Confirm } from '../../ui/confirm'
 import { Loaded } from '../../ui/loaded'
 import { say } from '../../ui/toast'
 
-export type Selection = Omit<Schemas['ClientSelection'], 'action'>
+export type Selection = Omit<Schemas['ClientSelection'], 'action'> & { mount_point?: string }
 
 // forget takes the clients of a selection off the list that have no session. It returns their number.
 export async function forget(selection: Selection): Promise<number> {
@@ -19,12 +19,13 @@ export async function forget(selection: Selection): Promise<number> {
 const mostIds = 200 // that one request for the list may name
 
 // countGone returns how many clients of a selection have no session.
-async function countGone({ ids, ...filter }: Selection): Promise<number> {
+async function countGone({ ids, mount_point, ...filter }: Selection): Promise<number> {
   let count = 0
   for (let from = 0; from === 0 || from < (ids?.length ?? 0); from += mostIds) {
-    const query = { ...filter, id: ids?.slice(from, from + mostIds), include: 'all' as const, limit: 1 }
-    const { gone } = await body(api.GET('/api/v1/clients', { params: { query } }))
-    count += gone ?? 0
+    const query = { ...filter, id: ids?.slice(from, from + mostIds), include: 'all' as const, limit: ids ? 500 : 1 }
+    const { gone, items } = await body(api.GET('/api/v1/clients', { params: { query } }))
+    // The list has an id with all its mount points, but only one of them is forgotten.
+    count += ids ? items.filter((c) => c.gone && c.mount_point === mount_point).length : (gone ?? 0)
   }
   return count
 }

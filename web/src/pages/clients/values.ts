@@ -1,8 +1,9 @@
 import { useQuery } from '@tanstack/react-query'
 import { useMemo } from 'react'
-import { api, body } from '../../api/client'
+import { api, body, told } from '../../api/client'
 import { paced, timed } from '../../api/pace'
 import { useMay } from '../../app/session'
+import { exact, plural } from '../../format/number'
 import { entriesOf, fetchState, messageOf } from '../streams/entries'
 import { useReadableStreams } from '../streams/queries'
 import { byClient, type Value } from './lastvalues'
@@ -12,32 +13,64 @@ const mostFromHistory = 2000
 const mostRetained = 500
 const often = 10_000 // ms
 
-async function readRetained(filter: string, signal: AbortSignal): Promise<Value[]> {
-  const { items } = await body(
+// A Reading has the values of one source, and says why they are not all.
+type Reading = { values: Value[]; gap?: string }
+
+async function readRetained(filter: string, signal: AbortSignal): Promise<Reading> {
+  const { items, missing } = await body(
     api.GET('/api/v1/retained', { params: { query: { filter, limit: mostRetained } }, signal }),
   )
-  return items.map((m) => ({ topic: m.topic, client: m.client, time: m.published, payload: m.payload }))
+  const values = items.map((m) => ({ topic: m.topic, client: m.client, time: m.published, payload: m.payload }))
+  if (missing?.length) {
+    return { values, gap: `These nodes did not respond: ${missing.join(', ')}.` }
+  }
+  const isCut = items.length >= mostRetained
+  return { values, gap: isCut ? `Only the first ${exact(mostRetained)} retained messages were read.` : undefined }
 }
 
-async function readHistory(name: string, signal: AbortSignal): Promise<Value[]> {
+async function readHistory(name: string, signal: AbortSignal): Promise<Reading> {
   const page = await fetchState(name, { limit: mostFromHistory }, signal)
-  return entriesOf(page.text).map((e) => messageOf(name, e))
+  const values = entriesOf(page.text).map((e) => messageOf(name, e))
+  return { values, gap: page.cursor && `Only ${plural(values.length, 'topic')} of the history ${name} could be read.` }
 }
 
-// useValues returns the last message of each topic by the id of its publisher, from the histories and
-// from the retained messages of a filter. It is undefined without the right to read payloads.
-export function useValues(filter = '#'): ReadonlyMap<string, readonly Value[]> | undefined {
+const failed = (source: string) => (error: unknown) => ({
+  values: [],
+  gap: `${source} could not be read: ${told(error)}`,
+})
+
+// readValues reads all sources of last values. One that fails leaves a gap, and the others are used.
+export const readValues = (filter: string, histories: readonly string[], signal: AbortSignal): Promise<Reading[]> =>
+  Promise.all([
+    readRetained(filter, signal).catch(failed('The retained messages')),
+    ...histories.map((name) => readHistory(name, signal).catch(failed(`The history ${name}`))),
+  ])
+
+// Known has the last message of each topic by the id of its publisher, and a note if some may be missing.
+type Known = { byClient: ReadonlyMap<string, readonly Value[]>; gap?: string; isPending: boolean }
+
+// useValues returns what the histories and the retained messages of a filter have. It is undefined
+// without the right to read payloads.
+export function useValues(filter = '#'): Known | undefined {
   const mayRead = useMay('payloads:read')
   const histories = useReadableStreams()
     .filter((s) => s.definition.keep)
     .map((s) => s.name)
   const { data } = useQuery({
     queryKey: ['client values', filter, histories],
-    queryFn: ({ signal }) =>
-      timed(Promise.all([readRetained(filter, signal), ...histories.map((name) => readHistory(name, signal))])),
+    queryFn: ({ signal }) => timed(readValues(filter, histories, signal)),
     enabled: mayRead,
     refetchInterval: paced(often),
     refetchOnWindowFocus: false,
   })
-  return useMemo(() => (mayRead ? byClient(data?.value.flat() ?? []) : undefined), [mayRead, data])
+  const known = useMemo(() => {
+    const readings = data?.value ?? []
+    const gaps = readings.flatMap((r) => r.gap ?? [])
+    return {
+      byClient: byClient(readings.flatMap((r) => r.values)),
+      gap: gaps.length > 0 ? ['Some last values may be missing.', ...gaps].join(' ') : undefined,
+      isPending: !data,
+    }
+  }, [data])
+  return mayRead ? known : undefined
 }

@@ -1,0 +1,31 @@
+import { expect, test, vi } from 'vitest'
+import { readValues } from './values'
+
+vi.mock('../../app/session', () => ({}))
+vi.mock('../streams/queries', () => ({}))
+vi.mock('../../api/client', () => ({
+  told: (error: Error) => error.message,
+  body: (answer: unknown) => answer,
+  api: {
+    GET: (_path: string, { params }: { params: { path?: { name: string } } }) => {
+      if (!params.path) {
+        return Promise.resolve({ items: Array.from({ length: 500 }, (_, i) => ({ topic: `t/${i}` })) })
+      }
+      if (params.path.name === 'broken') {
+        return Promise.reject(new Error('The disk failed.'))
+      }
+      const headers = new Headers(params.path.name === 'large' ? { 'Unio-Cursor': 'more' } : {})
+      return Promise.resolve({ data: '{"topic":"door","payload":"open"}', response: { headers } })
+    },
+  },
+}))
+
+test('a source that fails or is cut says so, and the others keep their values', async () => {
+  const readings = await readValues('#', ['broken', 'large', 'small'], new AbortController().signal)
+  expect(readings.map((r) => [r.values.length, r.gap])).toEqual([
+    [500, 'Only the first 500 retained messages were read.'],
+    [0, 'The history broken could not be read: The disk failed.'],
+    [1, 'Only 1 topic of the history large could be read.'],
+    [1, undefined],
+  ])
+})
