@@ -84,7 +84,7 @@ after(async () => {
 
 test('the rate of a home is a steady line, with a gap and a mark where the broker was down', async () => {
   const rate = chart('Message rate')
-  await shows(rate, /Average over [125] min/)
+  await shows(rate, /last [1-5] min[^]*Average over [125] min/)
   const truth = periods.reduce((sum, period) => sum + 60 / period, 0)
   for (const time of [stopped - 200, stopped - 15, started + 25, started + 200]) {
     await pointAt(rate, time, 900)
@@ -146,6 +146,8 @@ test('the range and the zoom are in the address, and the keyboard reaches both',
 test('a finger zooms, under the Content-Security-Policy', async () => {
   const phone = await loginAs(broker.name, { viewport: { width: 390, height: 800 }, hasTouch: true, isMobile: true })
   await shows(chart('Message rate', phone), /messages\/min \d/)
+  const account = phone.locator('.pill.who')
+  assert.ok(await account.evaluate((e) => e.scrollWidth <= e.clientWidth && e.getBoundingClientRect().right <= 390))
   const { x, y } = await chart('Message rate', phone).locator('.u-over').boundingBox()
   const screen = await phone.context().newCDPSession(phone)
   for (const [type, offset] of [['touchStart', 40], ['touchMove', 90], ['touchMove', 140], ['touchEnd']]) {
@@ -167,7 +169,7 @@ test('drops are charted by cause', async () => {
   for (let i = 0; i < 6; i++) {
     await sensor.publishAsync('news', 'x'.repeat(i < 2 ? 200 : 1), { qos: 1 })
   }
-  await shows(chart('Dropped messages by cause'), /queue full[^]*too large for the client/)
+  await shows(chart('Dropped messages by cause'), /queue full 4\s+too large for the client 2\s+in this range/)
   await chart('Latency').scrollIntoViewIfNeeded()
   await inspect('drops')
 })
@@ -237,4 +239,46 @@ test('a pin is removed, and the audit log says by whom', async () => {
   await button('Unpin garden/soil').click()
   await page.locator('.pinned').waitFor({ state: 'detached' })
   assert.match(broker.output, /Operator walker .*unpin-chart .*filter="home\/\+\/climate": done/)
+})
+
+test('a branch opens, a switch has a chart, and a topic without one says why', async () => {
+  await call(page, 'streams/shed', { filters: ['shed/#'], keep: 10 }, 'PUT')
+  const payloads = [
+    ['lamp', 'OFF'],
+    ['lamp', 'ON'],
+    ['quoted', '{"temp":"21.5"}'],
+    ['huge', '1e308'],
+    ['large', '1e200'],
+  ]
+  for (const [name, payload] of payloads) {
+    await sensor.publishAsync(`shed/${name}`, payload, { qos: 1 })
+  }
+  await open('topics')
+  await page.reload()
+  const choose = (name) => page.getByRole('grid').getByText(name, { exact: true }).click()
+  await choose('shed')
+  await button('Watch shed/#').waitFor()
+  await inspect('branch')
+  await choose('lamp')
+  await shows(chart('Values of the payload'), /value 1\s/)
+  await inspect('switch')
+  await choose('quoted')
+  await page.getByText('Numbers in quotes are text').waitFor()
+  await choose('huge')
+  await page.getByText('Numbers beyond ±1e290 are not charted').waitFor()
+  await choose('large')
+  await shows(chart('Values of the payload'), /value 1e\+200/)
+})
+
+test('a range with too many lines says what to do, and has no chart', async () => {
+  for (let i = 0; i < 40; i++) {
+    await sensor.publishAsync(`shed/pots/${i}`, String(i), { qos: 1 })
+  }
+  await open('topics?topic=shed/pots/%2B')
+  await chart('Values of the payload').waitFor()
+  await button('15 min').click()
+  await page.getByRole('alert').getByText('Choose a narrower filter or fewer fields.').waitFor()
+  assert.equal(await chart('Values of the payload').count(), 0)
+  await button('Latest').click()
+  await chart('Values of the payload').waitFor()
 })

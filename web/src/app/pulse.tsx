@@ -11,11 +11,11 @@ const range = { seconds: 180 }
 export function Pulse() {
   const metrics = useMetrics(series, range)
   const window = metrics.windowFor(series)
-  const perSecond = series.map((name) => metrics.valuesOf(name, window))
+  const perSecond = series.map((name) => metrics.ratesOf(name, window))
   const unit = unitFor(perSecond)
   const [received = 0, sent = 0] = perSecond.map((values) => values.findLast((v) => v !== null) ?? 0)
   return (
-    <span className="pulse mono" title="Messages received and sent">
+    <span className="pulse mono" title={`Messages received and sent, ${metrics.newestOf(window)}`}>
       <span>
         <b className="in">{rate(received * unit.seconds)}</b>/{unit.name} in
       </span>

@@ -1,7 +1,8 @@
 import { leadInOf, useHistory, type Curves } from '../api/history'
 import { span } from '../format/number'
+import { countsOf } from './counts'
 import { periodOf, type Range } from './range'
-import { averaged, windowFor } from './smooth'
+import { averaged, newestWindow, smoothed, windowFor } from './smooth'
 
 // Metrics are series of numbers within a range, ready to be drawn.
 export type Metrics = {
@@ -12,6 +13,12 @@ export type Metrics = {
   windowFor: (names: readonly string[]) => number
   // valuesOf returns a series, averaged over so many seconds.
   valuesOf: (name: string, window: number) => (number | null)[]
+  // ratesOf does the same for a rate.
+  ratesOf: (name: string, window: number) => (number | null)[]
+  // countsOf returns the events of a rate in each step, given the starts of the broker.
+  countsOf: (name: string, starts: readonly number[]) => (number | null)[]
+  // newestOf names the time that the newest average over so many seconds is about.
+  newestOf: (window: number) => string
 }
 
 // metricsOf prepares curves. always names a series that has a number whenever anything was recorded.
@@ -26,6 +33,9 @@ export function metricsOf({ times, step, series }: Curves, range: Range, always:
     step,
     windowFor: (names) => windowFor(names.map(rawOf), up, step, leadInOf(range.seconds)),
     valuesOf: (name, window) => averaged(rawOf(name), up, window / step).slice(first),
+    ratesOf: (name, window) => smoothed(rawOf(name), up, step, window).slice(first),
+    countsOf: (name, starts) => countsOf(rawOf(name), { times, step }, starts).slice(first),
+    newestOf: (window) => (window > 1 ? `last ${span(newestWindow(up, step, window))}` : 'now'),
   }
 }
 

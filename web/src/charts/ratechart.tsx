@@ -13,7 +13,7 @@ type Props = Pick<ChartProps, 'label' | 'height' | 'marks' | 'dated' | 'onZoom'>
 export function RateChart({ metrics, rates, ...rest }: Props) {
   const series = Object.keys(rates)
   const window = metrics.windowFor(series)
-  const perSecond = series.map((name) => metrics.valuesOf(name, window))
+  const perSecond = series.map((name) => metrics.ratesOf(name, window))
   const unit = unitFor(perSecond)
   const lines = Object.values(rates).map((name, i) => ({
     name: i === 0 ? `${name}, messages/${unit.name}` : name,
@@ -28,6 +28,7 @@ export function RateChart({ metrics, rates, ...rest }: Props) {
       period={metrics.period}
       lines={lines}
       format={rate}
+      newest={metrics.newestOf(window)}
       note={averageNote(window)}
     />
   )

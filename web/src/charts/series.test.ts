@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { lonePoints } from '../ui/chartoptions'
-import { gapsOf, labelsOf, linesOf, seriesOf } from './series'
+import { gapsOf, labelsOf, linesOf, seriesOf, valueText } from './series'
 
 const reading = (topic: string, time: number, numbers: Record<string, number>) => ({
   topic,
@@ -37,4 +37,21 @@ test('a line bridges neither a long silence nor the time before a start', () => 
 test('the points of other topics do not shorten a gap', () => {
   const readings = [reading('a', 0, { t: 1 }), reading('b', 10, { t: 2 }), reading('a', 100, { t: 3 })]
   expect(linesOf(seriesOf(readings, ['t']), ['t'], [60], 0).lines[0]?.values).toEqual([1, null, null, 3])
+})
+
+test('fields share an axis with those of their size, in any order', () => {
+  const readings = [0, 1].map((i) => reading('a', i, { temp: 20 + i, hum: 52 + i, pressure: 101_300 + 60 * i }))
+  const onRight = (...fields: string[]) =>
+    linesOf(seriesOf(readings, fields), fields, [], 0)
+      .lines.filter((l) => l.right)
+      .map((l) => l.name)
+  expect(onRight('temp', 'hum', 'pressure')).toEqual(['pressure'])
+  expect(onRight('pressure', 'temp', 'hum')).toEqual(['temp', 'hum'])
+  expect(onRight('temp', 'hum')).toEqual(['hum'])
+  expect(onRight('temp')).toEqual([])
+})
+
+test('a very large number has an exponent', () => {
+  const texts = [21.456, 101_300.126, -1.23456e20, 1e308].map(valueText)
+  expect(texts).toEqual(['21.46', '101300.13', '-1.235e+20', '1e+308'])
 })

@@ -52,19 +52,32 @@ export function labelsOf(topics: readonly string[]): string[] {
   return all.map((levels) => levels.filter((level, i) => !isShared(level, i)).join('/') || levels.join('/'))
 }
 
-// rightFieldsOf returns the fields that need an axis of their own, because a shared one would flatten
-// them or the first field.
+// rightFieldsOf returns the fields of the right axis. If one axis would flatten a field, the fields are
+// parted where their sizes differ by the largest factor, and the group of the first one stays left.
 function rightFieldsOf(all: readonly Series[], fields: readonly string[]): string[] {
-  const [first, ...others] = fields
+  const extents = fields
     .map((field) => ({ field, values: all.filter((s) => s.field === field).flatMap((s) => s.values) }))
     .filter(({ values }) => values.length > 0)
     .map(({ field, values }) => ({ field, min: Math.min(...values), max: Math.max(...values) }))
-  if (!first) {
+  const [first] = extents
+  const height = Math.max(...extents.map((e) => e.max)) - Math.min(...extents.map((e) => e.min))
+  if (!first || extents.every(({ min, max }) => height <= 4 * (max - min))) {
     return []
   }
-  const flattens = ({ min, max }: typeof first) =>
-    Math.max(max, first.max) - Math.min(min, first.min) > 4 * Math.min(max - min, first.max - first.min)
-  return others.filter(flattens).map(({ field }) => field)
+  const sizeOf = ({ min, max }: typeof first) => Math.log1p(Math.max(-min, max))
+  const sizes = extents.map(sizeOf).sort((a, b) => a - b)
+  const jumps = sizes.map((size, i) => size - (sizes[i - 1] ?? size))
+  const smallestLarge = sizes[jumps.indexOf(Math.max(...jumps))] ?? 0
+  const isLarge = (extent: typeof first) => sizeOf(extent) >= smallestLarge
+  return extents.filter((e) => isLarge(e) !== isLarge(first)).map(({ field }) => field)
+}
+
+// valueText keeps all digits before the point as long as they are exact. Small numbers have four.
+export function valueText(n: number): string {
+  if (Math.abs(n) >= 1e15) {
+    return Number(n.toPrecision(4)).toExponential()
+  }
+  return String(Number(Math.abs(n) >= 100 ? n.toFixed(2) : n.toPrecision(4)))
 }
 
 const maxBands = 2 // More would hide each other.
@@ -96,6 +109,7 @@ export function linesOf(
       name: name.filter(Boolean).join(' '),
       ...lookOf(i),
       right: rightFields.includes(s.field),
+      stepped: s.values.every((value) => value === 0 || value === 1),
       values: aligned(s.values),
       band: extremes && { low: aligned(extremes.min), high: aligned(extremes.max) },
     }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { averaged, unitFor, windowFor } from './smooth'
+import { averaged, newestWindow, smoothed, unitFor, windowFor } from './smooth'
 
 const seconds = Array.from({ length: 1200 }, (_, i) => i)
 const up = seconds.map(() => true)
@@ -11,9 +11,9 @@ test('the rate of a home becomes a steady line at its true height', () => {
   const window = windowFor([rate], up, 1, 300)
   const truth = home.reduce((sum, period) => sum + 1 / period, 0)
   expect(window).toBeGreaterThanOrEqual(60)
-  for (const value of averaged(rate, up, window)) {
-    expect(Math.abs((value ?? 0) / truth - 1)).toBeLessThan(0.15)
-  }
+  const errors = smoothed(rate, up, 1, window).map((value) => Math.abs((value ?? 0) / truth - 1))
+  expect(Math.max(...errors.slice(60))).toBeLessThan(0.15)
+  expect(Math.max(...errors.slice(20))).toBeLessThan(0.3)
   expect(unitFor([averaged(rate, up, window)]).name).toBe('min')
 })
 
@@ -39,9 +39,23 @@ test('a long bucket is its own window', () => {
 test('the time in which the broker was down stays a gap, and lowers no average', () => {
   const values = [4, 0, 2, null, null, 8, 6]
   const wasUp = values.map((v) => v !== null)
-  expect(averaged(values, wasUp, 2)).toEqual([2, 2, 1, null, null, 7, 7])
+  expect(averaged(values, wasUp, 2)).toEqual([4, 2, 1, null, null, 8, 7])
 })
 
 test('a second without a measurement of latency is no zero', () => {
   expect(averaged([3, null, null, 5, 1], up, 2)).toEqual([3, 3, null, 5, 3])
+})
+
+test('a burst soon after a start shows nothing before it', () => {
+  const burst = seconds.map((s) => (s === 25 ? 100 : 0))
+  expect(smoothed(burst, up, 1, 300).findIndex(Boolean)).toBe(25)
+})
+
+test('the first message after a start is no spike', () => {
+  expect(Math.max(...smoothed(rateOf([10]), up, 1, 60).map(Number))).toBeLessThan(0.15)
+})
+
+test('the newest average is not said to cover the time before a start', () => {
+  expect(newestWindow(up, 1, 300)).toBe(300)
+  expect(newestWindow(up.with(-46, false), 1, 300)).toBe(45)
 })

@@ -11,6 +11,10 @@ const maxRoughness = 6
 // A window below a minute must have so many messages at its peak. Else one message would look like a high rate.
 const fewestMessages = 10
 
+// A rate is divided by at least so many seconds, unless its window is shorter. Else the first message
+// after a start would look like a high rate.
+const shortestUptime = 20
+
 // runsOf returns the beginning and the end of each series of indexes at which the broker was up.
 function runsOf(up: readonly boolean[]): [number, number][] {
   const runs: [number, number][] = []
@@ -25,10 +29,10 @@ function runsOf(up: readonly boolean[]): [number, number][] {
   return runs
 }
 
-// averaged replaces each value by the average of the numbers among the last so many points. Where the
-// broker was not up stays a gap, and no average reaches across one: the first points after it share
-// the first whole window.
-export function averaged(values: Values, up: readonly boolean[], points: number): (number | null)[] {
+// averaged replaces each value by the average of the numbers among the last so many points, and never
+// looks ahead. Where the broker was not up stays a gap, and no average reaches across one. A sum of
+// fewer numbers than fewest is filled up with zeros.
+export function averaged(values: Values, up: readonly boolean[], points: number, fewest = 1): (number | null)[] {
   const sums = [0]
   const counts = [0]
   for (const [i, value] of values.entries()) {
@@ -40,12 +44,21 @@ export function averaged(values: Values, up: readonly boolean[], points: number)
   for (const [begin, end] of runsOf(up.slice(0, values.length))) {
     for (let i = begin; i < end; i++) {
       const from = Math.max(i + 1 - points, begin)
-      const to = Math.min(from + points, end)
-      const count = between(counts, from, to)
-      result[i] = count > 0 ? between(sums, from, to) / count : null
+      const count = between(counts, from, i + 1)
+      result[i] = count > 0 ? between(sums, from, i + 1) / Math.max(count, fewest) : null
     }
   }
   return result
+}
+
+// smoothed averages a rate over a window. The window and the step between two values are in seconds.
+export const smoothed = (rate: Values, up: readonly boolean[], step: number, window: number): (number | null)[] =>
+  averaged(rate, up, window / step, Math.min(window, shortestUptime) / step)
+
+// newestWindow returns the seconds that the newest average covers, which are fewer soon after a start.
+export function newestWindow(up: readonly boolean[], step: number, window: number): number {
+  const [begin, end] = runsOf(up).at(-1) ?? [0, Infinity]
+  return Math.min(window, Math.max((end - begin) * step, shortestUptime))
 }
 
 // roughnessOf returns the ups and downs that a line would have if it filled its chart, in units of its
@@ -68,9 +81,9 @@ const highestOf = (lines: readonly Values[]) => Math.max(0, ...lines.map((l) => 
 export function windowFor(lines: readonly Values[], up: readonly boolean[], step: number, longest: number): number {
   const allowed = [step, ...windows.filter((w) => w > step && w % step === 0 && w <= longest)]
   const suits = (seconds: number) => {
-    const smoothed = lines.map((l) => averaged(l, up, seconds / step))
-    const hasEnough = seconds >= 60 || highestOf(smoothed) * seconds >= fewestMessages
-    return hasEnough && smoothed.every((l) => roughnessOf(l) <= maxRoughness)
+    const rates = lines.map((l) => smoothed(l, up, step, seconds))
+    const hasEnough = seconds >= 60 || highestOf(rates) * seconds >= fewestMessages
+    return hasEnough && rates.every((l) => roughnessOf(l) <= maxRoughness)
   }
   return allowed.find(suits) ?? Math.max(...allowed)
 }

@@ -8,10 +8,7 @@ import type { Values } from './buckets'
 import { bare } from './fields'
 import { useMarks } from './marks'
 import { useRange } from './range'
-import { linesOf } from './series'
-
-// Large numbers keep all digits before the point, and small ones have four.
-const format = (n: number) => String(Math.abs(n) >= 100 ? Math.round(n * 100) / 100 : Number(n.toPrecision(4)))
+import { linesOf, valueText } from './series'
 
 function noteOf({ series, step, cutBefore, partial }: Values, lines: readonly Line[]): string {
   const shading = lines.some((l) => l.band) ? ', shaded from minimum to maximum' : ''
@@ -43,7 +40,7 @@ export function ValueChart({ fields, values, height, of }: Props) {
       lines={lines}
       period={values.period}
       marks={marks}
-      format={format}
+      format={valueText}
       height={height}
       note={noteOf(values, lines)}
       onZoom={zoom}

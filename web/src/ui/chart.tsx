@@ -11,6 +11,8 @@ export type ChartProps = Drawing & {
   label: string
   note?: ReactNode // how the numbers were computed, or why there are none
   dated?: boolean // the newest value may be old, so the heading has its time
+  newest?: string // the time that the newest value is about, if that is not now
+  summed?: boolean // the values are counts, so the heading has their sums
   onZoom?: (from: number, to: number) => void
 }
 
@@ -35,7 +37,7 @@ function usePlot(place: React.RefObject<HTMLDivElement | null>, p: ChartProps): 
   const plot = useRef<uPlot | undefined>(undefined)
   const [pointed, setPointed] = useState<Pointed>()
   const dark = useDark()
-  const shape = JSON.stringify(p.lines.map((l) => [l.colour, l.dashed, l.filled, l.right, Boolean(l.band)]))
+  const shape = JSON.stringify(p.lines.map((l) => [l.colour, l.dashed, l.filled, l.stepped, l.right, Boolean(l.band)]))
   const newest = useRef(p)
   useEffect(() => {
     newest.current = p
@@ -78,20 +80,24 @@ function valueOf(values: readonly Value[], index: number | undefined, dated = fa
   return values.slice(dated ? 0 : -1 - unfinished).findLast((v) => typeof v === 'number')
 }
 
+const sumOf = (values: readonly Value[]) => values.reduce<number>((sum, v) => sum + (v ?? 0), 0)
+
 const momentOf = (seconds: number) => recentTime(new Date(seconds * 1000).toISOString())
 
 // Chart draws lines over time. Gaps stay gaps. The heading has the numbers of the moment below the
-// pointer, or the newest ones.
+// pointer, or else the newest ones or the sums.
 export function Chart(p: ChartProps) {
   const place = useRef<HTMLDivElement>(null)
   const pointed = usePlot(place, p)
   const time = p.times[pointed?.index ?? p.times.length - 1]
   const marks = pointed?.marks ?? []
+  const showsSums = p.summed && !pointed
+  const moment = time !== undefined && (pointed || p.dated ? momentOf(time) : (p.newest ?? 'now'))
   return (
     <figure className={p.lines.length > 3 ? 'chart crowded' : 'chart'} aria-label={p.label}>
       <figcaption>
         {p.lines.map((l, i) => {
-          const value = valueOf(l.values, pointed?.index, p.dated)
+          const value = showsSums ? sumOf(l.values) : valueOf(l.values, pointed?.index, p.dated)
           return (
             <span key={i} className="break">
               <i className={`key ${l.colour} ${l.dashed ? 'dashed' : ''}`} />
@@ -100,7 +106,7 @@ export function Chart(p: ChartProps) {
             </span>
           )
         })}
-        {time !== undefined && <span className="when">{pointed || p.dated ? momentOf(time) : 'now'}</span>}
+        {moment && <span className="when">{showsSums ? 'in this range' : moment}</span>}
       </figcaption>
       <div className="plot-frame" aria-hidden>
         <div

@@ -10,6 +10,7 @@ export type Line = {
   colour: (typeof palette)[number]
   dashed?: boolean
   filled?: boolean // down to zero, so that it stays visible below an equal line
+  stepped?: boolean // each value holds until the next, as the state of a switch does
   right?: boolean // it has the axis on the right
   values: readonly Value[]
   band?: { low: readonly Value[]; high: readonly Value[] } // shaded around the line
@@ -145,6 +146,7 @@ function seriesOf(lines: readonly Line[]): Pick<uPlot.Options, 'series' | 'bands
       stroke,
       scale: scaleNameOf(l),
       width: 1.5,
+      ...(l.stepped && { paths: uPlot.paths.stepped?.({ align: 1 }) }),
       fill: l.filled ? translucent(stroke) : undefined,
       dash: l.dashed ? [5 * uPlot.pxRatio, 3 * uPlot.pxRatio] : undefined,
       points: { show: false, size: 4, fill: stroke, filter: (u, i) => lonePoints(u.data[i] ?? []) },

@@ -1,7 +1,8 @@
+import { useMarks } from '../../charts/marks'
 import { averageNote, type Metrics } from '../../charts/metrics'
-import { RateChart } from '../../charts/ratechart'
-import { brief, short } from '../../format/number'
+import { brief, exact, rate, short, span } from '../../format/number'
 import { Chart, type ChartProps } from '../../ui/chart'
+import { lookOf } from '../../ui/chartoptions'
 import { Panel } from '../../ui/panel'
 
 // The charts below the tiles. They share their numbers, marks and zoom.
@@ -43,6 +44,7 @@ export function Connections({ metrics, ...rest }: Props) {
         format={short}
         height={height}
         lines={[{ name: 'connected', colour: 'accent', values: metrics.valuesOf('connections', metrics.step) }]}
+        newest={metrics.newestOf(metrics.step)}
         note={averageNote(metrics.step)}
       />
     </Panel>
@@ -72,26 +74,43 @@ export function Latency({ metrics, ...rest }: Props) {
           { name: 'delivery, p99', colour: 'out', values: delivery },
           { name: 'acknowledgement', colour: 'accent', values: acknowledgement },
         ]}
+        newest={metrics.newestOf(window)}
         note={isMeasured ? averageNote(window) : 'No message was delivered or acknowledged in this time'}
       />
     </Panel>
   )
 }
 
-// Drops has a line for each cause that has occurred. Without any it is left out.
+// The history has only averages of older seconds, so a count can have a fraction.
+const count = (n: number) => (n < 10 ? rate(n) : exact(Math.round(n)))
+
+// Drops counts the messages of each cause that has occurred. Without any it is left out.
 export function Drops({ metrics, ...rest }: Props) {
-  const occurred = dropRates.filter(([series]) => metrics.valuesOf(series, metrics.step).some(Boolean))
-  if (occurred.length === 0) {
+  const { marks } = useMarks()
+  const starts = marks.filter((m) => m.isStart).map((m) => m.time)
+  const lines = dropRates
+    .map(([series, name]) => ({ name, values: metrics.countsOf(series, starts) }))
+    .filter(({ values }) => values.some(Boolean))
+    .map((line, i) => ({ ...line, ...lookOf(i), filled: i === 0 }))
+  if (lines.length === 0) {
     return null
   }
   return (
     <Panel title="Dropped messages">
-      <RateChart
+      <Chart
         {...rest}
         label="Dropped messages by cause"
-        metrics={metrics}
-        rates={Object.fromEntries(occurred)}
+        times={metrics.times}
+        period={metrics.period}
+        format={count}
         height={height}
+        lines={lines}
+        note={
+          metrics.step > 1
+            ? `Messages in each ${span(metrics.step)}, computed from average rates`
+            : 'Messages in each second'
+        }
+        summed
       />
     </Panel>
   )

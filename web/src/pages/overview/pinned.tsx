@@ -3,6 +3,7 @@ import { Problem } from '../../api/client'
 import { useMay } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { useBuckets } from '../../charts/buckets'
+import { BucketsError } from '../../charts/bucketserror'
 import { bare, fieldsText } from '../../charts/fields'
 import { usePinning, usePins, type Pin } from '../../charts/pins'
 import type { Range } from '../../charts/range'
@@ -86,7 +87,7 @@ function PinnedChart({ filter, fields, range }: { filter: string; fields: readon
       {!data && !error && <Loading lines={4} />}
       {error && (
         <div className="panel-body">
-          <RequestError error={error} />
+          <BucketsError error={error} />
         </div>
       )}
     </>

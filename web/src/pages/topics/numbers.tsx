@@ -2,36 +2,23 @@ import { useMemo } from 'react'
 import { useMay, useMayEverywhere } from '../../app/session'
 import { useAddress } from '../../app/where'
 import { useBuckets, type Values } from '../../charts/buckets'
-import { bare, fieldsIn, fieldsText, maxFields, nameOf, rankedFields, type Reading } from '../../charts/fields'
+import { BucketsError } from '../../charts/bucketserror'
+import { fieldsIn, fieldsText, maxFields, nameOf, rankedFields, type Reading } from '../../charts/fields'
 import { MarkList } from '../../charts/marklist'
 import { usePinning, usePins } from '../../charts/pins'
 import { periodOf, useRange, type Range } from '../../charts/range'
 import { RangePicker, ZoomBar } from '../../charts/rangepicker'
+import { readingsOf, tooLargeNote, whyNoChart, type Parsed } from '../../charts/readings'
 import { seriesOf } from '../../charts/series'
 import { ValueChart } from '../../charts/valuechart'
-import { fromBase64, numbersOf, textOf } from '../../format/payload'
 import { Button } from '../../ui/button'
 import { Chip } from '../../ui/chip'
-import { RequestError } from '../../ui/requesterror'
 import { branchOf } from '../streams/filters'
 import { KeepHistory } from '../streams/keephistory'
 import { covering, useStreams } from '../streams/queries'
 import type { Came } from './messages'
 
 const offeredFields = 20
-
-// parsed spares the page from parsing all of its messages again whenever one arrives.
-const parsed = new WeakMap<Came, Reading>()
-
-function readingOf(m: Came): Reading {
-  let reading = parsed.get(m)
-  if (!reading) {
-    const numbers = [...numbersOf(textOf(fromBase64(m.payload)))].map(([path, n]) => [path || bare, n] as const)
-    reading = { topic: m.topic, time: Date.parse(m.time) / 1000, numbers: new Map(numbers) }
-    parsed.set(m, reading)
-  }
-  return reading
-}
 
 // valuesOnPage returns the values of the messages that the page has.
 function valuesOnPage(readings: readonly Reading[], fields: readonly string[], range: Range | undefined): Values {
@@ -40,22 +27,23 @@ function valuesOnPage(readings: readonly Reading[], fields: readonly string[], r
   return { series: seriesOf(within, fields), period, step: 0 }
 }
 
-// Numbers draws the numbers in the messages of a topic or a filter, if there are any. The messages
-// come the newest first.
+// Numbers draws the numbers in the messages of a topic or a filter, or says why it cannot. The
+// messages come the newest first.
 export function Numbers({ filter, all }: { filter: string; all: readonly Came[] }) {
-  const readings = useMemo(() => all.map(readingOf).sort((a, b) => a.time - b.time), [all])
+  const readings = useMemo(() => readingsOf(all), [all])
   const ranked = useMemo(() => rankedFields(readings), [readings])
+  const mayRead = useMay('payloads:read')
   const [search] = useAddress()
   const chosen = fieldsIn(search.fields).filter((field) => ranked.includes(field))
   const fields = chosen.length > 0 ? chosen.slice(0, maxFields) : ranked.slice(0, 1)
   if (fields.length === 0) {
-    return null
+    return mayRead && all.length > 0 && <p className="chart-note no-chart">{whyNoChart(readings)}</p>
   }
   const offered = [...new Set([...ranked.slice(0, offeredFields), ...fields])].sort()
   return <NumbersChart filter={filter} readings={readings} fields={fields} offered={offered} />
 }
 
-type ChartProps = { filter: string; readings: readonly Reading[]; fields: string[]; offered: string[] }
+type ChartProps = { filter: string; readings: readonly Parsed[]; fields: string[]; offered: string[] }
 
 function NumbersChart({ filter, readings, fields, offered }: ChartProps) {
   const { range } = useRange()
@@ -64,12 +52,19 @@ function NumbersChart({ filter, readings, fields, offered }: ChartProps) {
   const mayPin = useMayEverywhere('config:write')
   const buckets = useBuckets(filter, fields, isKept ? range : undefined)
   const values = buckets.data ?? valuesOnPage(readings, fields, range)
+  const hasFailed = buckets.isError && !buckets.data
+  const hasTooLarge = readings.some((r) => r.tooLarge.some((field) => fields.includes(field)))
   return (
     <div className="numbers">
-      <ValueChart fields={fields} values={values} height={170} />
-      <MarkList period={values.period ?? [readings[0]?.time ?? 0, readings.at(-1)?.time ?? 0]} />
+      {!hasFailed && (
+        <>
+          <ValueChart fields={fields} values={values} height={170} />
+          <MarkList period={values.period ?? [readings[0]?.time ?? 0, readings.at(-1)?.time ?? 0]} />
+        </>
+      )}
       <div className="chart-tools">
-        {buckets.error && <RequestError error={buckets.error} />}
+        {buckets.error && <BucketsError error={buckets.error} />}
+        {hasTooLarge && <p className="chart-note">{tooLargeNote}</p>}
         <RangePicker latest />
         <ZoomBar />
         <div className="tools">

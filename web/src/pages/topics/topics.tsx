@@ -72,6 +72,13 @@ function LiveTopics() {
     [toggle],
   )
   const choose = (topic: string) => setSearch({ topic, q: '' })
+  const openRow = (n: Node) => {
+    choose(n.topic)
+    if (n.below > 0 && !n.open) {
+      toggle(n.topic + '/')
+    }
+  }
+  const isBranch = tree.some((n) => n.topic === chosen && n.below > 0)
   return (
     <Page title="Topics" note="live messages by topic" actions={<HistoryActions />} fill>
       <div className="tools">
@@ -110,7 +117,7 @@ function LiveTopics() {
             row={(i) => nodes[i]}
             rowKey={(n) => n.topic}
             current={chosen || undefined}
-            open={(n) => choose(n.topic)}
+            open={openRow}
             actions={(n) => [
               { label: 'Watch subtree', act: () => choose(n.topic + '/#') },
               { label: 'Open', key: 'ArrowRight', disabled: n.open || n.below === 0, act: () => toggle(n.topic + '/') },
@@ -122,7 +129,14 @@ function LiveTopics() {
             }
           />
         )}
-        {chosen && <Watched key={chosen} filter={chosen} close={() => setSearch({ topic: '' })} />}
+        {chosen && (
+          <Watched
+            key={chosen}
+            filter={chosen}
+            watchBelow={isBranch ? () => choose(chosen + '/#') : undefined}
+            close={() => setSearch({ topic: '' })}
+          />
+        )}
       </div>
     </Page>
   )

@@ -22,6 +22,9 @@ import { Publish } from './publish'
 import { Numbers } from './numbers'
 import { TellSilence } from './tellsilence'
 
+// Only a topic with others below it has watchBelow.
+type Props = { filter: string; watchBelow?: () => void; close: () => void }
+
 const textIn = (m: Came | undefined) => textOf(fromBase64(m?.payload))
 
 function saveCSV(all: readonly Came[]) {
@@ -39,8 +42,21 @@ function useRetained(filter: string) {
   }).data
 }
 
+// NothingYet stands in for the first message. The messages of a branch are usually below it.
+function NothingYet({ filter, watchBelow }: Omit<Props, 'close'>) {
+  if (!watchBelow) {
+    return <p className="muted">Waiting for a message.</p>
+  }
+  return (
+    <div className="tools muted">
+      The messages are in the topics below this one.
+      <Button onClick={watchBelow}>Watch {filter}/#</Button>
+    </div>
+  )
+}
+
 // Watched shows the messages of a topic or a filter as they come, after those that streams have kept.
-export function Watched({ filter, close }: { filter: string; close: () => void }) {
+export function Watched({ filter, watchBelow, close }: Props) {
   const { all: live, count, lost } = useMessages(filter)
   const past = usePast(filter)
   const all = useMemo(() => withPast(live, past.messages), [live, past.messages])
@@ -117,8 +133,10 @@ export function Watched({ filter, close }: { filter: string; close: () => void }
               )}
               {before && mayRead && <Diff old={shownText(before)} now={shownText(shown)} />}
             </>
+          ) : all.length > 0 ? (
+            <p className="muted">Select a message to see it in full.</p>
           ) : (
-            <p className="muted">{all.length > 0 ? 'Select a message to see it in full.' : 'Waiting for a message.'}</p>
+            <NothingYet filter={filter} watchBelow={watchBelow} />
           )}
         </div>
       </Panel>
