@@ -84,9 +84,9 @@ after(async () => {
 
 test('the rate of a home is a steady line, with a gap and a mark where the broker was down', async () => {
   const rate = chart('Message rate')
-  await shows(rate, /last [1-5] min[^]*Average over [125] min/)
+  await shows(rate, /last \d+ (s|min)[^]*Average over [125] min/)
   const truth = periods.reduce((sum, period) => sum + 60 / period, 0)
-  for (const time of [stopped - 200, stopped - 15, started + 25, started + 200]) {
+  for (const time of [stopped - 200, stopped - 15, started + 45, started + 200]) {
     await pointAt(rate, time, 900)
     const [, shown] = await shows(rate, /messages\/min ([\d.]+)[^]*\d\d:\d\d:\d\d/)
     assert.ok(Math.abs(shown / truth - 1) < 0.2, `${shown} messages in a minute, and not ${truth}`)

@@ -12,8 +12,7 @@ test('the rate of a home becomes a steady line at its true height', () => {
   const truth = home.reduce((sum, period) => sum + 1 / period, 0)
   expect(window).toBeGreaterThanOrEqual(60)
   const errors = smoothed(rate, up, 1, window).map((value) => Math.abs((value ?? 0) / truth - 1))
-  expect(Math.max(...errors.slice(60))).toBeLessThan(0.15)
-  expect(Math.max(...errors.slice(20))).toBeLessThan(0.3)
+  expect(Math.max(...errors.slice(20))).toBeLessThan(0.15)
   expect(unitFor([averaged(rate, up, window)]).name).toBe('min')
 })
 
