@@ -21,6 +21,7 @@ type candidate struct {
 	// those of its methods that a list needs.
 	gone *roster.Client
 
+	roster   *roster.Roster
 	eventLog *eventlog.Log
 	// departure is why the client left before the start of the broker. It is nil if the client has
 	// been connected since, or if the reason is not known.
@@ -29,7 +30,7 @@ type candidate struct {
 
 // candidateAt returns a candidate that has no session yet.
 func (s *Sources) candidateAt(now time.Time) *candidate {
-	return &candidate{now: now, eventLog: s.EventLog}
+	return &candidate{now: now, roster: s.Roster, eventLog: s.EventLog}
 }
 
 // candidateOf returns a session as the list of clients has it.
@@ -109,7 +110,33 @@ func (c *candidate) lastSeen() key {
 	if c.client != nil {
 		seconds += afterAnyDate
 	}
+	if c.cause() == causeKeepAlive { // Only this cause is worth a look into the roster.
+		if disconnect, ok := c.lastDisconnect(); ok {
+			seconds = disconnect.LastSeen().Unix()
+		}
+	}
 	return key{Number: float64(seconds)}
+}
+
+var causeKeepAlive = reason.Word(broker.EndKeepAlive)
+
+// lastDisconnect returns the event by which an offline client has left, if this node knows it.
+func (c *candidate) lastDisconnect() (_ timeline.Event, ok bool) {
+	switch {
+	case c.gone != nil:
+		return c.gone.Event(), true
+	case c.departure != nil:
+		return *c.departure, true
+	case c.roster == nil || c.cause() == "":
+		return timeline.Event{}, false
+	}
+	id, mountPoint := c.Key()
+	found := c.roster.Find([]roster.Key{{ID: id, MountPoint: mountPoint}})
+	if len(found) == 0 {
+		return timeline.Event{}, false
+	}
+	disconnect := found[0].Event()
+	return disconnect, disconnect.Cause == c.cause() && explainsAbsence(&disconnect, c.away.Since)
 }
 
 func (c *candidate) state() string {

@@ -372,6 +372,9 @@ func (l *clients) rowOf(c *candidate) Client {
 		why := l.Reasons.OfEnd(c.away.Cause)
 		out.Cause, out.By, out.Reason = why.Cause, why.By, why.Text
 	}
+	if disconnect, ok := c.lastDisconnect(); ok {
+		out.setLastSeen(&disconnect)
+	}
 	return out
 }
 

@@ -36,6 +36,9 @@ type Client struct {
 	Version    string    `json:"version,omitempty" doc:"the MQTT version"`
 	KeepAlive  uint16    `json:"keep_alive,omitempty" doc:"in seconds"`
 
+	LastSeen    time.Time `json:"last_seen,omitzero" doc:"when an offline client was last heard, if that is known; after a keep alive timeout it is before since"`
+	LastAddress string    `json:"last_address,omitempty" doc:"of an offline client, if it is known"`
+
 	Gone    bool `json:"gone,omitempty" doc:"it is offline and has no session; such a client is listed only on request"`
 	OneTime bool `json:"one_time,omitempty" doc:"it is gone, and not expected back"`
 

@@ -107,6 +107,12 @@ func (l *clients) departuresHere(_ context.Context, wanted []Which) (all []depar
 // setDeparture makes a row say when and why its client left.
 func (c *Client) setDeparture(e *timeline.Event) {
 	c.Since, c.User, c.Cause, c.By, c.Reason = e.Time.UTC(), e.User, e.Cause, e.By, e.Reason
+	c.setLastSeen(e)
+}
+
+// setLastSeen makes a row say when and where its client was last heard.
+func (c *Client) setLastSeen(disconnect *timeline.Event) {
+	c.LastSeen, c.LastAddress = disconnect.LastSeen().UTC(), disconnect.Address
 }
 
 // EventLogProblems returns what is wrong with a file that keeps events of clients, given the errors

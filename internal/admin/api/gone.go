@@ -148,11 +148,13 @@ func setOf[T comparable](all []T) map[T]bool {
 
 // goneRow returns the row of a gone client.
 func goneRow(c *roster.Client) Client {
-	return Client{
+	row := Client{
 		ID: c.ID, MountPoint: c.MountPoint, Tenant: c.Tenant, State: "offline", Since: c.Time,
 		Gone: true, OneTime: c.OneTime, User: c.User, Address: c.Address, Listener: c.Listener,
 		Cause: c.Cause, By: c.By, Reason: c.Reason,
 	}
+	row.setLastSeen(new(c.Event()))
+	return row
 }
 
 func (l *clients) goneRowsHere(_ context.Context, some []Which) (out clientRows, _ error) {

@@ -5,8 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clientid"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/mqtt"
@@ -35,14 +34,13 @@ type Client struct {
 	By     string          `json:"by,omitempty"`
 	Reason string          `json:"reason,omitempty"`
 	Code   mqtt.ReasonCode `json:"code,omitempty"`
+	// KeepAlive is that of timeline.Event.
+	KeepAlive uint16 `json:"keep_alive,omitempty"`
 
 	// Returning says that the client has connected more than once.
 	Returning bool `json:"returning,omitempty"`
 	// OneTime says that the client is not expected back, so it does not count as offline.
 	OneTime bool `json:"one_time,omitempty"`
-	// Passing says that the client has ended its only connection itself. It becomes OneTime if
-	// many others from its origin have done the same.
-	Passing bool `json:"passing,omitempty"`
 	// Assigned says that the broker has made up the id. Such a client is never saved.
 	Assigned bool `json:"-"`
 	// Forgotten marks a record that removes the client from the file.
@@ -52,13 +50,15 @@ type Client struct {
 	Displaced bool `json:"displaced,omitempty"`
 }
 
-// briefVisit is the longest connection of a health check that just closes its socket.
-const briefVisit = 5 * time.Second
-
-var (
-	causeDisconnect = reason.Word(broker.EndDisconnect)
-	causeClosed     = reason.Word(broker.EndClosed)
-)
+// generatedID matches the ids that known tools and libraries make up for each run. An id that only
+// looks random is not among them, because the serial numbers of devices look like that, too.
+var generatedID = lazyregexp.New(`^(?:` + strings.Join([]string{
+	`mosq[-/].{18}`, `mosq(?:pub|sub)[|/]\d+-.*`, // Mosquitto's commands, and ours with MQTT 3.1
+	`(?:mqttjs_|mqttx_|mqtt-explorer-)[0-9a-f]{8}`,
+	`nodered_?[0-9a-f]{16}`,
+	`paho\d{10,}`, `paho/[0-9A-F]{18}`,
+	`bench-[0-9a-f]{8}-\w+`, `unio-migrate-\w{8}`,
+}, "|") + `)$`)
 
 // lostEnd is the reason for a disconnect that the timeline has given up before it was read.
 var lostEnd = reason.Reason{
@@ -70,16 +70,16 @@ func clientOf(e *timeline.Event, mountPoint string) *Client {
 		Key: Key{e.Client, mountPoint}, Seq: e.Seq, Time: e.Time.UTC(),
 		Connected: e.Event == reason.Connected,
 		Tenant:    e.Tenant, User: e.User, Address: e.Address, Listener: e.Listener,
-		Cause: e.Cause, By: e.By, Reason: e.Reason, Code: e.Code,
+		Cause: e.Cause, By: e.By, Reason: e.Reason, Code: e.Code, KeepAlive: e.KeepAlive,
 	}
 }
 
-// event is the reverse of clientOf.
-func (c *Client) event() timeline.Event {
+// Event is the reverse of clientOf.
+func (c *Client) Event() timeline.Event {
 	e := timeline.Event{
 		Seq: c.Seq, ID: c.Seq, Event: reason.Disconnected, Time: c.Time, First: c.Time, Count: 1,
 		Client: c.ID, Tenant: c.Tenant, User: c.User, Address: c.Address, Listener: c.Listener,
-		Cause: c.Cause, By: c.By, Reason: c.Reason, Code: c.Code,
+		Cause: c.Cause, By: c.By, Reason: c.Reason, Code: c.Code, KeepAlive: c.KeepAlive,
 	}
 	if c.Connected {
 		e.Event = reason.Connected
@@ -93,16 +93,9 @@ func (c *Client) follow(previous *Client, hasAssignedID bool) {
 		hadLeft := !previous.Connected && previous.Cause != lostEnd.Cause
 		c.Returning = previous.Returning || c.Connected || hadLeft
 	}
-	wasBrief := previous != nil && c.Time.Sub(previous.Time) < briefVisit
-	switch {
-	case c.Returning:
-	case hasAssignedID:
-		c.Assigned, c.OneTime = true, true
-	case previous == nil: // If this is a disconnect, its connect may not have been the first.
-	case c.Cause == causeDisconnect && clientid.Stem(c.ID) != c.ID:
-		c.OneTime = true
-	case c.Cause == causeDisconnect, c.Cause == causeClosed && wasBrief:
-		c.Passing = true
+	if !c.Returning {
+		c.Assigned = hasAssignedID
+		c.OneTime = hasAssignedID || generatedID.MatchString(c.ID)
 	}
 }
 
@@ -129,8 +122,3 @@ func (c *Client) Host() string {
 	host, _, _ := net.SplitHostPort(c.Address)
 	return host
 }
-
-// An origin is where clients come from, and as whom they log in.
-type origin struct{ tenant, host, user string }
-
-func (c *Client) origin() origin { return origin{c.Tenant, c.Host(), c.User} }

@@ -106,7 +106,7 @@ func (r *Roster) SavedAfter(seq uint64) (events []timeline.Event) {
 		c := &r.file.loaded[i]
 		mayLackEnd := c.Connected && c.Forgotten // The next start would blame a crash.
 		if c.Seq > seq && !mayLackEnd {
-			events = append(events, c.event())
+			events = append(events, c.Event())
 		}
 	}
 	slices.SortFunc(events, func(a, b timeline.Event) int { return cmp.Compare(a.Seq, b.Seq) })

@@ -16,8 +16,6 @@ const (
 	memoryPerClient = 20 << 10
 	// oneTimeDivisor gives the one-time clients their own limit, as a part of the other one.
 	oneTimeDivisor = 10
-	// maxPassing is how many passing clients one origin may have before all become one-time.
-	maxPassing = 20
 	// expireEvery is how often a roster without changes is checked for expired clients.
 	expireEvery = time.Minute
 )
@@ -26,7 +24,6 @@ const (
 // clients with a session and one-time clients each have their own room. The caller holds mu.
 func (r *Roster) trim() {
 	r.endLostConnections()
-	r.markCrowds()
 	var gone, withSession, oneTime []*Client
 	for _, c := range slices.SortedFunc(maps.Values(r.clients), byRank) {
 		switch {
@@ -87,23 +84,6 @@ func byRank(a, b *Client) int {
 		return -1
 	}
 	return 1
-}
-
-// markCrowds finds the scripts whose ids change in a way that does not look random.
-func (r *Roster) markCrowds() {
-	passing := make(map[origin]int)
-	for _, c := range r.clients {
-		if c.Passing {
-			passing[c.origin()]++
-		}
-	}
-	for _, old := range r.clients {
-		if old.Passing && !old.OneTime && passing[old.origin()] > maxPassing {
-			c := *old
-			c.OneTime = true
-			r.put(&c)
-		}
-	}
 }
 
 // keep drops all but limit of some ranked clients. The tenant with the most loses its last ones.

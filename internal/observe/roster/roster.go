@@ -145,7 +145,7 @@ func (r *Roster) MarkReturning(key Key) {
 	defer r.mu.Unlock()
 	if old := r.clients[key]; old != nil && !old.Returning {
 		c := *old
-		c.Returning, c.OneTime, c.Passing = true, false, false
+		c.Returning, c.OneTime = true, false
 		r.put(&c)
 	}
 }

@@ -104,26 +104,63 @@ func (r *run) expect(want ...string) {
 	}
 }
 
-func TestCommandsAndHealthChecksAreOneTimeClients(t *testing.T) {
+func TestOnlyAssignedAndGeneratedIDsAreOneTime(t *testing.T) {
 	t.Parallel()
 	r := start(t, newConfig(t))
-	r.visit(client("garage"), nil)
-	r.expect("garage disconnect")
-	r.visit(client("garage"), nil)
-	r.visit(client("DVES_3F2A11"), nil) // It sleeps between its messages.
-	r.visit(client("shelly-A4CF12"), mqtt.KeepAliveTimeout)
+	r.visit(client("shellyht-6FDA5D"), nil)
+	r.visit(client("ESP_9F3A1C"), io.EOF)
 	for i := range 3000 {
 		r.visit(client(fmt.Sprintf("auto-%08X-0000-4000-8000-000000000000", i)), io.EOF)
 	}
-	r.expect("garage disconnect", "shelly-A4CF12 keep_alive")
-	r.visit(client("DVES_3F2A11"), nil)
-	for i := range 400 {
-		r.visit(client(fmt.Sprintf("mqttjs_%08x", i)), nil)
-		r.visit(client(fmt.Sprint("check-", i, "-x")), io.EOF)
+	for _, id := range []string{
+		"mosq-Zk3vQ81LmXw0aPq7Rt", "mosqpub|4711-pi", "mqttjs_3fa8b2c1", "mqttx_3fa8b2c1",
+		"paho1798939376000000", "nodered_3fa8b2c13fa8b2c1", "bench-3fa8b2c1-p0",
+	} {
+		r.visit(client(id), nil)
 	}
-	r.expect("DVES_3F2A11 disconnect", "garage disconnect", "shelly-A4CF12 keep_alive")
-	if n := len(r.Clients()); n != 3+maxClients/oneTimeDivisor || r.IsFull("") {
+	r.expect("ESP_9F3A1C closed", "shellyht-6FDA5D disconnect")
+	if n := len(r.Clients()); n != 2+maxClients/oneTimeDivisor || r.IsFull("") {
 		t.Errorf("%d clients are kept, and IsFull is %v", n, r.IsFull(""))
+	}
+	r.visit(client("mqttjs_3fa8b2c1"), nil)
+	r.expect("ESP_9F3A1C closed", "mqttjs_3fa8b2c1 disconnect", "shellyht-6FDA5D disconnect")
+}
+
+func TestShortVisitsFromOneAddressHideNoDevice(t *testing.T) {
+	t.Parallel()
+	r := start(t, smallConfig(t))
+	r.visit(client("garage"), nil)
+	r.visit(client("garage"), nil)
+	for i := range 45 {
+		r.visit(client(fmt.Sprint("sensor-", i)), nil)
+	}
+	if got := r.offline(); len(got) != 46 {
+		t.Errorf("only these are offline: %q", got)
+	}
+	for i := range 2 * r.Limit() {
+		r.visit(client(fmt.Sprint("check-", i)), io.EOF)
+	}
+	if !slices.Contains(r.offline(), "garage disconnect") {
+		t.Error("health checks have displaced a device that had returned")
+	}
+}
+
+func TestAClientThatTimedOutWasLastSeenAtItsLastPacket(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	for id, cause := range map[string]error{"silent": mqtt.KeepAliveTimeout, "polite": nil} {
+		device := client(id)
+		device.KeepAlive = 20 * 60
+		r.visit(device, cause)
+	}
+	r.updateAndSave()
+	r = start(t, cfg)
+	for id, want := range map[string]time.Duration{"silent": 30 * time.Minute, "polite": 0} {
+		left := r.Find([]Key{{ID: id}})[0].Event()
+		if got := left.Time.Sub(left.LastSeen()); got != want {
+			t.Errorf("%s was last seen %v before it left, want %v", id, got, want)
+		}
 	}
 }
 

@@ -97,12 +97,13 @@ type who struct {
 	tenant             string
 	addr               netip.AddrPort
 	other              string // an address that is not an IP address
+	keepAlive          uint16
 }
 
 func (w *who) size() int { return len(w.id) + len(w.user) + len(w.tenant) + len(w.other) }
 
 func describe(c *broker.Client) who {
-	w := who{id: clip(c.ID), user: clip(c.Username), listener: c.Listener}
+	w := who{id: clip(c.ID), user: clip(c.Username), listener: c.Listener, keepAlive: c.KeepAlive}
 	w.tenant = clip(c.TenantName())
 	switch a := c.RemoteAddr.(type) {
 	case nil:

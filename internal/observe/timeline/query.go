@@ -4,6 +4,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -41,8 +42,19 @@ type Event struct {
 	Limit  string          `json:"limit,omitempty"`
 	Code   mqtt.ReasonCode `json:"code,omitempty"`
 
+	// KeepAlive is the client's keep alive in seconds. Only a keep alive timeout has it.
+	KeepAlive uint16 `json:"keep_alive,omitempty"`
+
 	// ForTenant is set for a refusal that names a tenant. It does not leave its node.
 	ForTenant reason.ForTenant `json:"-"`
+}
+
+var causeKeepAlive = reason.Word(broker.EndKeepAlive)
+
+// LastSeen returns when the client of a disconnect was last heard. The broker gives up on a silent
+// client only after one and a half times its keep alive.
+func (e *Event) LastSeen() time.Time {
+	return e.Time.Add(-time.Duration(e.KeepAlive) * time.Second * 3 / 2)
 }
 
 // Owner returns for whom the event counts where tenants share the room for events.
@@ -201,6 +213,9 @@ func events(entries []entry) []Event {
 			Address: e.who.address(), Listener: e.who.listener, Topic: e.topic, Several: e.several,
 			Tenant: e.who.tenant, Cause: e.why.Cause, By: e.why.By, Reason: e.why.Text,
 			Option: e.why.Option, Limit: e.why.Limit, Code: e.why.Code,
+		}
+		if e.why.Cause == causeKeepAlive {
+			all[i].KeepAlive = e.who.keepAlive
 		}
 		if e.who.tenant != "" {
 			all[i].ForTenant.Text = e.why.Tenant.Text

@@ -32,6 +32,7 @@ func (t *Timeline) Restore(events []Event) {
 
 func whoOf(e *Event) who {
 	w := who{id: e.Client, user: e.User, listener: e.Listener, tenant: e.Tenant}
+	w.keepAlive = e.KeepAlive
 	var err error
 	if w.addr, err = netip.ParseAddrPort(e.Address); err != nil {
 		w.other = e.Address

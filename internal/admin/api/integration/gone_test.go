@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/api"
@@ -96,6 +97,27 @@ func TestOneListHasConnectedOfflineAndGoneClients(t *testing.T) {
 	d.expectListed([]string{"door"}, "include", "gone")
 }
 
+func TestAnOfflineClientSaysWhenAndWhereItWasLastHeard(t *testing.T) {
+	t.Parallel()
+	n := uniotest.Start(t, nodetest.OnPort(t, "allow_anonymous true").Parse(t), nil)
+	d := &desk{t: t, Server: n.Server, operator: n.Admin}
+	for id, isClean := range map[string]bool{"gone": true, "stored": false} {
+		servertest.MustConnect(t, d.Addrs()[0], mqtt.Connect{
+			Version: mqtt.V311, ClientID: id, CleanStart: isClean, KeepAlive: 1,
+		})
+	}
+	var list struct{ Items []api.Client }
+	testenv.Until(t, "both have timed out", func() bool {
+		d.do("GET", "/clients", nil, &list, "include", "gone", "cause", "keep_alive")
+		return len(list.Items) == 2 && !list.Items[1].LastSeen.IsZero()
+	})
+	for _, c := range list.Items {
+		if c.Since.Sub(c.LastSeen) < time.Second || !strings.HasPrefix(c.LastAddress, "127.") {
+			t.Errorf("got %+v", c)
+		}
+	}
+}
+
 func TestATenantListsAndForgetsOnlyItsGoneClients(t *testing.T) {
 	t.Parallel()
 	d := startTenants(t)
@@ -131,10 +153,10 @@ func TestAClientThatHasMovedBetweenNodesIsListedOnce(t *testing.T) {
 	}
 	first, second := nodes[0], nodes[1]
 	nodetest.AwaitCopies(t, first.operator, len(nodes))
-	for _, id := range []string{"DVES_3F2A11", "lamp"} {
+	for _, id := range []string{"lamp", "mqttjs_3fa8b2c1"} {
 		first.comeAndGo(id)
 	}
-	second.comeAndGo("DVES_3F2A11")
+	second.comeAndGo("mqttjs_3fa8b2c1")
 	second.connectClean("lamp")
 	for _, d := range nodes {
 		testenv.Until(t, "each is listed once", func() bool {
@@ -143,10 +165,10 @@ func TestAClientThatHasMovedBetweenNodesIsListedOnce(t *testing.T) {
 			d.do("GET", "/clients", nil, &p, "include", "all")
 			d.do("GET", "/clients/gone", nil, &gone)
 			return p.Total == 2 && p.Facets["state"]["connected"] == 1 && gone.Offline == 1 &&
-				slices.Equal(p.ids(), []string{"DVES_3F2A11", "lamp"})
+				slices.Equal(p.ids(), []string{"lamp", "mqttjs_3fa8b2c1"})
 		})
 	}
-	first.do("POST", "/clients/forget", map[string]any{"ids": []string{"DVES_3F2A11"}}, nil)
+	first.do("POST", "/clients/forget", map[string]any{"ids": []string{"mqttjs_3fa8b2c1"}}, nil)
 	second.expectListed([]string{"lamp"}, "include", "all")
 }
 
