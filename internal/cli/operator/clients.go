@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/jsonout"
 )
 
 // selection says which clients a list has.
@@ -46,8 +47,8 @@ func (t *target) clients() *cobra.Command {
 		Short: "List clients, or show the details of one",
 		Long: `Clients lists the clients of a running broker: the connected ones, and the offline
 ones with their disconnect reason, whether they have a session or not. One-time clients, such as
-commands with random ids, are listed only with --all or -q. JSON has clients without a session
-only with --state offline or --all.
+commands with random ids, are listed only with --all or -q. --json has clients without a session
+only with --state offline or --all; --jsonl and --json-array have the rows of the table.
 
 With an ID it shows the details and the last events of that client, even if it has left or was
 refused. With -q it also lists the matching clients that were refused. The client of a tenant can
@@ -166,15 +167,15 @@ func (s *selection) query(cmd *cobra.Command) url.Values {
 	return q
 }
 
-// include returns which clients without a session a list has, as the API's parameter. JSON is for
-// scripts, so it has them only if the flags ask for offline clients, or for all.
-func (s *selection) include(query url.Values, asJSON bool) string {
+// include returns which clients without a session a list has, as the API's parameter. Scripts rely on
+// --json, so it has them only if the flags ask for offline clients, or for all.
+func (s *selection) include(query url.Values, plainJSON bool) string {
 	switch {
 	case !s.withGone:
 		return ""
-	case s.all, !asJSON && query.Has("q"):
+	case s.all, !plainJSON && query.Has("q"):
 		return "all"
-	case !asJSON, query.Get("state") == "offline":
+	case !plainJSON, query.Get("state") == "offline":
 		return "gone"
 	}
 	return ""
@@ -195,7 +196,8 @@ func (t *target) list(cmd *cobra.Command, c *client.Client, s *selection) error 
 	var all []json.RawMessage
 	var missing []string
 	query, total := s.query(cmd), 0
-	gone, err := includeGone(cmd.Context(), c, query, s.include(query, t.asJSON))
+	plainJSON := t.asJSON && !jsonout.Reshaped(cmd)
+	gone, err := includeGone(cmd.Context(), c, query, s.include(query, plainJSON))
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -33,7 +34,9 @@ var columns = []column{
 	{"ENDS IN", "", func(c *api.Client) cell { return endOf(c.Expires) }},
 	{machineName, "", func(c *api.Client) cell { return text(c.Node) }},
 	{"USER", "user", func(c *api.Client) cell { return text(c.User) }},
-	{"ADDRESS", "address", func(c *api.Client) cell { return text(c.Address) }},
+	{"ADDRESS", "address", func(c *api.Client) cell {
+		return text(cmp.Or(c.Address, c.LastAddress))
+	}},
 	{"IN/S", "rate_in", func(c *api.Client) cell { return number(rate(c.Traffic.ReceivedRate)) }},
 	{"OUT/S", "rate_out", func(c *api.Client) cell { return number(rate(c.Traffic.SentRate)) }},
 	{"RECEIVED", "received", func(c *api.Client) cell {

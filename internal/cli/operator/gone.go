@@ -54,28 +54,36 @@ func fullNote(gone api.GoneClients) string {
 		"a session. 'unio kick --forget' makes room.", gone.Limit)
 }
 
-// forget has the broker forget the gone clients that a selection has.
+// forget has the broker forget the gone clients that a selection has. It warns of the nodes that
+// have not answered.
 func forget(
-	ctx context.Context, c *client.Client, selection any,
+	cmd *cobra.Command, c *client.Client, selection any,
 ) (result api.ForgottenClients, err error) {
-	err = c.Do(ctx, http.MethodPost, "/clients/forget", nil, selection, &result)
-	if err == nil && len(result.Missing) > 0 {
-		err = errors.New(silent(result.Missing))
+	err = c.Do(cmd.Context(), http.MethodPost, "/clients/forget", nil, selection, &result)
+	for _, node := range result.Missing {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s is not responding. If it lists a client "+
+			"again when it is back, repeat this command.\n", node)
 	}
 	return result, err
 }
 
 // forgetOne forgets the gone client with an id.
-func forgetOne(ctx context.Context, c *client.Client, id, mountPoint string) error {
+func forgetOne(cmd *cobra.Command, c *client.Client, id, mountPoint string) error {
 	tenant, _ := broker.SplitTenant(mountPoint)
-	result, err := forget(ctx, c, api.ForgetRequest{
+	result, err := forget(cmd, c, api.ForgetRequest{
 		ClientFilter: api.ClientFilter{IDs: []string{id}, Tenant: tenant}, MountPoint: mountPoint,
 	})
-	if err == nil && result.Forgotten == 0 {
-		return errors.New("no client with this id has left without a session; " +
-			"--remove deletes a session, and --mount-point names the mount point of its listener")
+	if err != nil || result.Forgotten > 0 {
+		return err
 	}
-	return err
+	var found api.Client
+	err = c.Do(cmd.Context(), http.MethodGet, "/client", which(id, mountPoint), nil, &found)
+	if err == nil && found.State == connected {
+		return fmt.Errorf("%s is connected; only a client that has left can be forgotten",
+			printable(id))
+	}
+	return errors.New("no client with this id has left without a session; " +
+		"--remove deletes a session, and --mount-point names the mount point of its listener")
 }
 
 // forgetAll forgets the gone clients that the options select.
@@ -85,7 +93,7 @@ func (m *many) forgetAll(cmd *cobra.Command, c *client.Client, mountPoint string
 			"same options shows the clients first")
 	}
 	m.selection["all"], m.selection["mount_point"] = true, mountPoint
-	result, err := forget(cmd.Context(), c, m.selection)
+	result, err := forget(cmd, c, m.selection)
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ asks for confirmation. The exit status is 1 if it failed for any client.`,
 			}
 			if forgets {
 				return t.each(cmd, args, "forgotten", func(id string) error {
-					return forgetOne(cmd.Context(), c, id, mountPoint)
+					return forgetOne(cmd, c, id, mountPoint)
 				})
 			}
 			if len(args) == 0 {

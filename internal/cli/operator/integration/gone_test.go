@@ -62,6 +62,10 @@ func TestAfterACrashAllDevicesAreOffline(t *testing.T) {
 		}
 	}
 
+	if got := s.ask("clients", "--jsonl"); strings.Count(got, "\n") != 12 {
+		t.Errorf("--jsonl lacks rows of the table\n%s", got)
+	}
+
 	s.ask("kick", "--forget", "device-0")
 	shows(t, s.fail(exit.Failure, "kick", "--forget", "device-1", "-c", s.conf), "--remove")
 	node.Terminate()
