@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { Broker, freePort, program, until } from './broker.mjs'
-import { flawsOf, launch, openPage, shoot } from './browser.mjs'
+import { clippedOn, flawsOf, launch, openPage, shoot } from './browser.mjs'
 
 const own = { username: 'joe', password: 'secret', reconnectPeriod: 0 }
 const dev = { ...own, username: 'dev@acme' }
@@ -100,7 +100,8 @@ test('after a shutdown and a crash, the console and the commands say why each de
   await broker.halt()
 
   await broker.run()
-  await broker.connect('boiler', dev)
+  const boiler = await broker.connect('boiler', dev)
+  await boiler.publishAsync('boiler/state', '{"id":7,"temp":61}', { qos: 1, retain: true })
   const thermostat = await broker.connect('thermostat', { ...own, ...withoutSession })
   await thermostat.publishAsync('hall/temperature', '21.5', { qos: 1 })
   await (await broker.connect('mqttjs_3fa8b2c1', { ...own, ...withoutSession })).endAsync()
@@ -118,13 +119,17 @@ test('after a shutdown and a crash, the console and the commands say why each de
 
   const page = await logInAs(broker.name)
   await listed(page, /door .*ago broker shutdown/).waitFor()
-  await listed(page, /boiler .*ago broker crash/).waitFor()
+  await listed(page, /boiler .*ago broker crash temp 61, id 7 .*127\.0\.0\.1/).waitFor()
   await listed(page, /doorbell .*ago broker shutdown/).waitFor()
   await listed(page, /thermostat .*ago broker crash temperature 21.5/).waitFor()
   await page.getByRole('button', { name: /^Offline\s*5$/ }).waitFor()
   await page.getByRole('button', { name: /^One-time\s*1$/ }).waitFor()
   assert.equal(await listed(page, /mqttjs/).count(), 0)
   assert.match(broker.command(['status']), /0 connected, 5 offline/)
+  await page.setViewportSize({ width: 1280, height: 800 })
+  await page.getByLabel('Sort by').selectOption('dropped')
+  await page.getByRole('columnheader', { name: 'Dropped' }).waitFor()
+  assert.deepEqual(await clippedOn(page, 'departed'), [])
   await inspect(page, 'departed')
   await listed(page, /thermostat/).click()
   await page.getByRole('row', { name: /hall\/temperature 21.5/ }).waitFor()

@@ -19,11 +19,13 @@ import { Suggestion } from '../overview/suggestion'
 import { tenantAt } from '../tenants/mount'
 import { useClientActs } from './acts'
 import { BulkDialog } from './bulk'
-import { clientColumns, idOf, keyOf, mountOf, type Client } from './columns'
+import { clientColumns, filledBy, idOf, keyOf, mainColumns, mountOf, type Client } from './columns'
 import { parseFilter, selectsRefused, type ClientFilter } from './filter'
+import { fitting, useWidth } from './fit'
 import { useGone } from './gone'
 import { useQueueLimit } from './limit'
 import { Refused } from './refused'
+import { SortChoice } from './sortchoice'
 import { useValues } from './values'
 import { Why } from './why'
 import { Traffic } from './traffic'
@@ -102,16 +104,21 @@ export function Clients() {
   )
   const limit = useQueueLimit()
   const inCluster = useMachineNames().length > 1
-  const [withTenants, setWithTenants] = useState(false) // the column stays once a row has needed it
-  if (!own && !withTenants && list.visible.some((c) => c.tenant)) {
-    setWithTenants(true)
+  const [filled, setFilled] = useState<readonly string[]>([]) // a column stays once a row has needed it
+  const filledNow = filledBy(list.visible, filled)
+  if (filledNow.length > filled.length) {
+    setFilled(filledNow)
   }
-  const known = useValues()
+  const withTenants = !own && filled.includes('tenant')
+  const known = useValues('#', withTenants)
   const values = known?.byClient
-  const columns = useMemo(
+  const allColumns = useMemo(
     () => clientColumns({ queueLimit: limit, inCluster, withTenants, values }),
     [limit, inCluster, withTenants, values],
   )
+  const [width, measure] = useWidth()
+  const sortedBy = sort.replace(/^-/, '')
+  const columns = fitting(allColumns, width, [...mainColumns, 'tenant', sortedBy], filled)
   const mounts = [...new Set([...selected].map(mountOf))]
   const by = (order: string) => () => setSearch({ sort: sort === order ? '' : order })
   const count = (n: number | undefined) => (facets ? short(n ?? 0) : undefined)
@@ -119,7 +126,7 @@ export function Clients() {
   return (
     <Page title="Clients" note="all that were seen, and why they left" actions={<AddDeviceLink />} fill>
       {!phone && !own && <Traffic />}
-      <div className="tools">
+      <div className="tools" ref={measure}>
         <input
           className="input search"
           type="search"
@@ -148,6 +155,9 @@ export function Clients() {
         <Chip on={sort === '-queued'} onClick={by('-queued')}>
           Slow consumers
         </Chip>
+        {!phone && (
+          <SortChoice columns={allColumns} sortedBy={sortedBy} choose={(order) => setSearch({ sort: order })} />
+        )}
         <MachineChoice chosen={node} choose={(name) => setSearch({ node: name })} all="All nodes" />
         {mayAct && (selected.size > 0 || filtered) && (
           <Button
@@ -165,7 +175,8 @@ export function Clients() {
       )}
       {state === 'one_time' && (
         <p className="muted">
-          These have connected only once, like commands and health checks with random ids. They do not count as offline.
+          These have connected only once, with an id that the broker or a known tool has made up. They do not count as
+          offline.
         </p>
       )}
       {gone?.full && (

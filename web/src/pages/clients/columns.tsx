@@ -36,7 +36,7 @@ export function ClientState({ of: c }: { of: Client }) {
   )
 }
 
-// LastSeen says that a client is connected, or how long ago it left.
+// LastSeen says that a client is connected, or how long ago it was last heard.
 function LastSeen({ of: c }: { of: Client }) {
   if (c.state === 'connected') {
     return (
@@ -46,14 +46,22 @@ function LastSeen({ of: c }: { of: Client }) {
     )
   }
   const title = [c.since && `Offline since ${dateAndTime(c.since)}`, c.gone ? 'No session' : 'It has a session']
+  const seen = c.last_seen ?? c.since
   return (
     <State kind={c.queued > 0 ? 'waits' : 'off'} title={title.filter(Boolean).join('. ')}>
-      {c.since ? `${span(secondsSince(c.since))} ago` : 'offline'}
+      {seen ? `${span(secondsSince(seen))} ago` : 'offline'}
     </State>
   )
 }
 
-function LastValues({ of: values }: { of: readonly Value[] }) {
+function LastValues({ of: values, retainedOnly }: { of: readonly Value[]; retainedOnly: boolean }) {
+  if (retainedOnly && values.length === 0) {
+    return (
+      <span className="faint" title="This list does not read the tenant's own histories.">
+        none retained
+      </span>
+    )
+  }
   const lines = values.slice(0, 10).map((v) => `${v.topic} ${textOf(v)}`)
   return (
     <span className="last-values muted" title={lines.join('\n')}>
@@ -67,20 +75,47 @@ const queueShown = 1000 // messages that fill the bar, if there is no limit
 const machine: Column<Client> = {
   id: 'node',
   title: 'Node',
-  width: 'minmax(60px, 0.6fr)',
-  cell: (c) => <span className="muted">{c.node}</span>,
+  width: 'minmax(100px, 0.8fr)',
+  cell: (c) => (
+    <span className="muted" title={c.node}>
+      {c.node}
+    </span>
+  ),
 }
 
 const tenant: Column<Client> = {
   id: 'tenant',
   title: 'Tenant',
-  width: 'minmax(62px, 0.6fr)',
+  width: 'minmax(84px, 0.6fr)',
   cell: (c) => (
     <span className="muted" title={c.tenant}>
       {c.tenant}
     </span>
   ),
 }
+
+const addressOf = (c: Client) => c.address ?? c.last_address
+
+// The list always has these columns.
+export const mainColumns = ['id', 'last_seen', 'cause', 'values']
+
+// These are the values of the other columns, the most important column first.
+const otherColumns: Record<string, (c: Client) => unknown> = {
+  tenant: (c) => c.tenant,
+  node: (c) => c.node,
+  dropped: (c) => c.traffic.dropped,
+  queued: (c) => c.queued,
+  rate_in: (c) => c.traffic.received_rate,
+  address: addressOf,
+  rate_out: (c) => c.traffic.sent_rate,
+  user: (c) => c.user,
+}
+
+// filledBy returns the other columns in which one of some rows has a value, or had one before.
+export const filledBy = (rows: readonly Client[], before: readonly string[] = []): string[] =>
+  Object.entries(otherColumns)
+    .filter(([id, valueOf]) => before.includes(id) || rows.some(valueOf))
+    .map(([id]) => id)
 
 type Layout = {
   queueLimit: number
@@ -89,23 +124,23 @@ type Layout = {
   values?: ReadonlyMap<string, readonly Value[]> // by client id; absent without the right to read them
 }
 
-// clientColumns returns the columns of a list. Only in a cluster there is one for the node.
+// clientColumns returns all columns that a list can have. Only in a cluster there is one for the node.
 export function clientColumns({ queueLimit, inCluster, withTenants, values }: Layout): readonly Column<Client>[] {
   const full = queueLimit || queueShown
-  // All columns, with the menu of a row, fit into a window of 1280 pixels.
-  const least = inCluster || withTenants ? 64 : 124
   const lastValues: Column<Client> = {
     id: 'values',
     title: 'Last values',
-    width: `minmax(${least}px, 1.6fr)`,
+    width: 'minmax(180px, 2fr)',
     phone: 'extra',
-    cell: (c) => <LastValues of={valuesAt(values?.get(c.id), c.mount_point)} />,
+    cell: (c) => (
+      <LastValues of={valuesAt(values?.get(c.id), c.mount_point)} retainedOnly={withTenants && Boolean(c.tenant)} />
+    ),
   }
   return [
     {
       id: 'id',
       title: 'Client',
-      width: 'minmax(110px, 1.3fr)',
+      width: 'minmax(176px, 1.6fr)',
       sorts: true,
       phone: 'title',
       cell: (c) => <Id of={c.id} />,
@@ -122,7 +157,7 @@ export function clientColumns({ queueLimit, inCluster, withTenants, values }: La
     {
       id: 'cause',
       title: 'Why it left',
-      width: `minmax(${least}px, 1.4fr)`,
+      width: 'minmax(196px, 1fr)',
       sorts: true,
       phone: 'note',
       cell: (c) => <span title={c.reason}>{c.cause && causeWords(c.cause)}</span>,
@@ -132,18 +167,22 @@ export function clientColumns({ queueLimit, inCluster, withTenants, values }: La
     {
       id: 'user',
       title: 'User',
-      width: 'minmax(60px, 0.6fr)',
+      width: 'minmax(80px, 0.6fr)',
       sorts: true,
-      cell: (c) => <span className="muted">{c.user}</span>,
+      cell: (c) => (
+        <span className="muted" title={c.user}>
+          {c.user}
+        </span>
+      ),
     },
     {
       id: 'address',
       title: 'Address',
-      width: 'minmax(104px, 1.1fr)',
+      width: 'minmax(126px, 0.6fr)',
       sorts: true,
       cell: (c) => (
-        <span className="mono muted" title={c.address}>
-          {c.address}
+        <span className="mono muted" title={addressOf(c)}>
+          {addressOf(c)?.replace(/:\d+$/, '')}
         </span>
       ),
     },

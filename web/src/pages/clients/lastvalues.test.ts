@@ -24,3 +24,12 @@ test('a client has the newest value of each of its own topics', () => {
 test('a JSON object is shown by its fields', () => {
   expect(inBrief([value('a', 'a/state', 1, '{"temperature":20,"mode":"eco"}')])).toBe('temperature 20, mode eco')
 })
+
+test('measurements come first, and ids and times last', () => {
+  const brief = (text: string) => inBrief([value('a', 'a/state', 1, text)])
+  expect(brief('{"id":7,"ts":1798939376,"seq":4,"battery":100,"temp":19.7}')).toBe(
+    'temp 19.7, battery 100, seq 4, id 7, ts 1798939376',
+  )
+  expect(brief('{ "Time": "12:00", "AM2301": { "Humidity": 40 } }')).toBe('AM2301.Humidity 40, Time 12:00')
+  expect(brief('{"temp":')).toBe('state {"temp":')
+})

@@ -1,3 +1,4 @@
+import { rankedFields } from '../../charts/fields'
 import { fromBase64, preview } from '../../format/payload'
 
 // A Value is a message that a client has published. Its payload is in Base64.
@@ -38,17 +39,45 @@ export const textOf = (v: Value): string => (v.payload ? preview(fromBase64(v.pa
 
 const mostInBrief = 3
 
-// briefOf names a value by the last level of its topic. The fields of a JSON object have their own names.
-function briefOf(v: Value): string {
-  const text = textOf(v)
-  if (text.startsWith('{"')) {
-    return text
-      .replace(/[{}]|"(?!:)/g, '')
-      .replace(/": ?/g, ' ')
-      .replace(/, ?/g, ', ')
+const longestParsed = 16_384 // characters of Base64
+
+// fieldsOf returns the fields of a JSON value by their paths.
+function fieldsOf(value: unknown, path: readonly string[] = []): [string, unknown][] {
+  if (value === null || typeof value !== 'object' || Array.isArray(value)) {
+    return [[path.join('.'), value]]
   }
-  return `${v.topic.split('/').at(-1)} ${text}`
+  return Object.entries(value).flatMap(([name, part]) => fieldsOf(part, [...path, name]))
 }
+
+// ranked orders the fields of one message as a chart would, if each of them changed. That leaves the
+// names to decide, so measurements come first, and ids and times last.
+function ranked(fields: ReadonlyMap<string, unknown>): string[] {
+  const readingAt = (time: number) => ({
+    topic: '',
+    time,
+    numbers: new Map([...fields].map(([path, value]) => [path, time + (typeof value === 'number' ? value : 0)])),
+  })
+  return rankedFields([readingAt(0), readingAt(1)])
+}
+
+// fieldsInBrief returns the fields of a JSON object in one line, or nothing for another payload.
+function fieldsInBrief(v: Value): string | undefined {
+  if (!v.payload || v.payload.length > longestParsed || !textOf(v).startsWith('{')) {
+    return undefined
+  }
+  try {
+    const fields = new Map(fieldsOf(JSON.parse(new TextDecoder().decode(fromBase64(v.payload)))))
+    const shown = (value: unknown) => (typeof value === 'string' ? value : JSON.stringify(value))
+    return ranked(fields)
+      .map((path) => `${path} ${shown(fields.get(path))}`)
+      .join(', ')
+  } catch {
+    return undefined // It only begins like JSON.
+  }
+}
+
+// briefOf names a value by the last level of its topic. The fields of a JSON object have their own names.
+const briefOf = (v: Value): string => fieldsInBrief(v) || `${v.topic.split('/').at(-1)} ${textOf(v)}`
 
 // inBrief returns the first values in one line.
 export const inBrief = (values: readonly Value[]): string => values.slice(0, mostInBrief).map(briefOf).join(' · ')

@@ -21,7 +21,7 @@ vi.mock('../../api/client', () => ({
 }))
 
 test('a source that fails or is cut says so, and the others keep their values', async () => {
-  const readings = await readValues('#', ['broken', 'large', 'small'], new AbortController().signal)
+  const readings = await readValues(['#'], ['broken', 'large', 'small'], new AbortController().signal)
   expect(readings.map((r) => [r.values.length, r.gap])).toEqual([
     [500, 'Only the first 500 retained messages were read.'],
     [0, 'The history broken could not be read: The disk failed.'],

@@ -40,9 +40,13 @@ const failed = (source: string) => (error: unknown) => ({
 })
 
 // readValues reads all sources of last values. One that fails leaves a gap, and the others are used.
-export const readValues = (filter: string, histories: readonly string[], signal: AbortSignal): Promise<Reading[]> =>
+export const readValues = (
+  filters: readonly string[],
+  histories: readonly string[],
+  signal: AbortSignal,
+): Promise<Reading[]> =>
   Promise.all([
-    readRetained(filter, signal).catch(failed('The retained messages')),
+    ...filters.map((filter) => readRetained(filter, signal).catch(failed('The retained messages'))),
     ...histories.map((name) => readHistory(name, signal).catch(failed(`The history ${name}`))),
   ])
 
@@ -50,25 +54,26 @@ export const readValues = (filter: string, histories: readonly string[], signal:
 type Known = { byClient: ReadonlyMap<string, readonly Value[]>; gap?: string; isPending: boolean }
 
 // useValues returns what the histories and the retained messages of a filter have. It is undefined
-// without the right to read payloads.
-export function useValues(filter = '#'): Known | undefined {
+// without the right to read payloads. withTenants adds the topics of tenants, which # does not match.
+export function useValues(filter = '#', withTenants = false): Known | undefined {
+  const filters = withTenants ? [filter, '$tenant/#'] : [filter]
   const mayRead = useMay('payloads:read')
   const histories = useReadableStreams()
     .filter((s) => s.definition.keep)
     .map((s) => s.name)
   const { data } = useQuery({
-    queryKey: ['client values', filter, histories],
-    queryFn: ({ signal }) => timed(readValues(filter, histories, signal)),
+    queryKey: ['client values', filters, histories],
+    queryFn: ({ signal }) => timed(readValues(filters, histories, signal)),
     enabled: mayRead,
     refetchInterval: paced(often),
     refetchOnWindowFocus: false,
   })
   const known = useMemo(() => {
     const readings = data?.value ?? []
-    const gaps = readings.flatMap((r) => r.gap ?? [])
+    const gaps = new Set(readings.flatMap((r) => r.gap ?? []))
     return {
       byClient: byClient(readings.flatMap((r) => r.values)),
-      gap: gaps.length > 0 ? ['Some last values may be missing.', ...gaps].join(' ') : undefined,
+      gap: gaps.size > 0 ? ['Some last values may be missing.', ...gaps].join(' ') : undefined,
       isPending: !data,
     }
   }, [data])
