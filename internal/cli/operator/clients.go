@@ -167,8 +167,8 @@ func (s *selection) query(cmd *cobra.Command) url.Values {
 	return q
 }
 
-// include returns which clients without a session a list has, as the API's parameter. Scripts rely on
-// --json, so it has them only if the flags ask for offline clients, or for all.
+// include returns which clients without a session a list has, as the API's parameter. Scripts rely
+// on --json, so it has them only if the flags ask for offline clients, or for all.
 func (s *selection) include(query url.Values, plainJSON bool) string {
 	switch {
 	case !s.withGone:
