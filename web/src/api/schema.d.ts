@@ -2839,6 +2839,13 @@ export interface components {
              * @description in seconds
              */
             keep_alive?: number;
+            /** @description of an offline client, if it is known */
+            last_address?: string;
+            /**
+             * Format: date-time
+             * @description when an offline client was last heard, if that is known; after a keep alive timeout it is before since
+             */
+            last_seen?: string;
             listener?: string;
             mount_point?: string;
             /** @description the cluster node that owns the session; the client may be connected through another node */
@@ -2946,6 +2953,13 @@ export interface components {
              * @description in seconds
              */
             keep_alive?: number;
+            /** @description of an offline client, if it is known */
+            last_address?: string;
+            /**
+             * Format: date-time
+             * @description when an offline client was last heard, if that is known; after a keep alive timeout it is before since
+             */
+            last_seen?: string;
             listener?: string;
             mount_point?: string;
             /** @description the cluster node that owns the session; the client may be connected through another node */
@@ -3402,9 +3416,9 @@ export interface components {
             next?: string;
             /**
              * Format: int64
-             * @description the subscribers of all these filters, across all pages
+             * @description the subscribers of all these filters, across all pages; absent until all nodes of a cluster are upgraded
              */
-            subscriptions: number;
+            subscriptions?: number;
             /**
              * Format: int64
              * @description approximate in a cluster with thousands of filters
@@ -3825,6 +3839,8 @@ export interface components {
             /** @description client ids; by default all clients that the other fields select */
             ids?: string[];
             listener?: string;
+            /** @description only clients with this mount point. Without it, ids finds only clients that have none */
+            mount_point?: string;
             /** @description only clients on this cluster node */
             node?: string;
             q?: string;
@@ -3853,7 +3869,7 @@ export interface components {
             full: boolean;
             /**
              * Format: int64
-             * @description how many a node keeps, besides a tenth as many one-time clients
+             * @description how many a node keeps, besides a tenth as many one-time clients; 0 until all nodes of a cluster are upgraded
              */
             limit: number;
             /** @description cluster nodes that did not respond */
@@ -4059,6 +4075,8 @@ export interface components {
             first: string;
             /** Format: int64 */
             id: number;
+            /** Format: int32 */
+            keep_alive?: number;
             limit?: string;
             listener?: string;
             node?: string;
@@ -5282,6 +5300,8 @@ export interface components {
             first: string;
             /** Format: int64 */
             id: number;
+            /** Format: int32 */
+            keep_alive?: number;
             limit?: string;
             listener?: string;
             node?: string;
