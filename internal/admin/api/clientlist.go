@@ -226,7 +226,8 @@ func (l *clients) look(ctx context.Context, q *clientQuery) (found *pass, refres
 	all := make([]pass, len(parts))
 	for i := range all {
 		all[i] = pass{ctx: ctx, filter: f, order: order, candidate: l.candidateAt(began)}
-		if all[i].best, err = newTop[listed](&q.Paging, down); err != nil {
+		all[i].best, err = newTop[listed](&q.Paging, down)
+		if err != nil {
 			return nil, 0, err
 		}
 	}
