@@ -88,7 +88,15 @@ const willBurstTime = 20 * time.Second
 // isWillAfterLoss reports whether a transfer is a will that the loss of a node may have caused. All
 // of those fall due together, and have no publisher that acknowledgements could slow down.
 func (o *outbound) isWillAfterLoss(t *transfer) bool {
-	return t.isWill() && time.Since(o.lastNodeLost) < o.view.timeouts.lost+willBurstTime
+	if !t.isWill() {
+		return false
+	}
+	for _, p := range o.view.peers {
+		if !p.downSince.IsZero() { // Its shards may get new owners before it counts as lost.
+			return true
+		}
+	}
+	return time.Since(o.lastNodeLost) < o.view.timeouts.lost+willBurstTime
 }
 
 // outboxPaceTime is how long PaceOutbox applies. It covers the commit that follows the call.
