@@ -102,7 +102,7 @@ func (t *target) addUser() *cobra.Command {
 terminal, its first line is the password.
 
 A system user on the broker's host with the same name as an operator needs no password there.`,
-		Example: "  unio admin user add ann --role viewer",
+		Example: "  echo 'a long password' | unio admin user add eve --role viewer",
 		Args:    exit.Arguments("NAME"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			password, err := ask.Password(cmd.InOrStdin(), cmd.ErrOrStderr())
