@@ -152,6 +152,7 @@ test('a finger zooms, under the Content-Security-Policy', async () => {
   const screen = await phone.context().newCDPSession(phone)
   for (const [type, offset] of [['touchStart', 40], ['touchMove', 90], ['touchMove', 140], ['touchEnd']]) {
     await screen.send('Input.dispatchTouchEvent', { type, touchPoints: offset ? [{ x: x + offset, y: y + 30 }] : [] })
+    await phone.waitForTimeout(200) // A faster drag is a fling, after which Chromium ignores the next tap.
   }
   await button('Reset zoom', phone).tap()
   await until('the way back', () => !parameters(phone).has('from'))
