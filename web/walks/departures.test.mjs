@@ -79,7 +79,8 @@ async function inspect(page, name) {
 async function pictureForGuide(page, name) {
   if (process.env.SHOTS) {
     await page.setViewportSize({ width: 1200, height: 640 })
-    await page.waitForTimeout(500)
+    await page.reload() // This closes the notices of earlier steps.
+    await page.waitForTimeout(1500)
     await page.screenshot({ path: join(process.env.SHOTS, `tenants-${name}.png`) })
   }
 }

@@ -115,6 +115,8 @@ test('a generated flow brings each Sparkplug message into PostgreSQL once', asyn
   await field('Name').fill('press')
   await field('Target').selectOption('db')
   await expect('Create table', 'The table was created')
+  await field('INSERT statement').scrollIntoViewIfNeeded() // The editor draws only what is in view.
+  await field('INSERT statement').getByText('INSERT').waitFor()
   await picture('action', page.getByRole('group', { name: /^Action 1/ }))
   await page.getByLabel('Request a rebirth from the edge node').uncheck() // the flow starts with the birth of the dry run
   await field('INSERT statement').press('Control+End')
