@@ -85,7 +85,7 @@ func mustHash(t *testing.T, text string) *Hash {
 func TestUpgradeHashesOnlyPlainText(t *testing.T) {
 	t.Parallel()
 	h := cheap(t, "x").String()
-	e, path := edit(t, "# c:d\njoe:JOE\nhashed:"+h+"\nno colon\r\nanne : with:colon \n")
+	e, path := edit(t, "# c:d\njoe:JOE!\nhashed:"+h+"\nno colon\r\nanne : with:colon \n")
 	n, err := e.Upgrade(func(password []byte) (*Hash, error) {
 		return NewHash(SHA512, 0, password)
 	})
@@ -93,7 +93,7 @@ func TestUpgradeHashesOnlyPlainText(t *testing.T) {
 		t.Fatalf("Upgrade = %d, %v", n, err)
 	}
 	text := saved(t, e, path)
-	if strings.Contains(text, "JOE") || strings.Contains(text, "with") ||
+	if strings.Contains(text, "JOE!") || strings.Contains(text, "with:") ||
 		!strings.Contains(text, "\nhashed:"+h+"\nno colon\r\n") {
 		t.Errorf("file is\n%s", text)
 	}
@@ -102,7 +102,7 @@ func TestUpgradeHashesOnlyPlainText(t *testing.T) {
 		t.Fatal(err)
 	}
 	for user, password := range map[string]string{
-		"joe": "JOE", "hashed": "x", "anne": "with:colon",
+		"joe": "JOE!", "hashed": "x", "anne": "with:colon",
 	} {
 		if !p.Verify(user, []byte(password)) {
 			t.Errorf("%s is not accepted", user)
