@@ -61,7 +61,9 @@ func start(t *testing.T, cfg *config.Config, earlier ...timeline.Event) *run {
 	events, log := timeline.New(), slog.New(slog.DiscardHandler)
 	r := New(Options{
 		Log: log, Timeline: events, MountPointOf: eventlog.MountPointOf,
-		HasSession: func(k Key) bool { return connected[k.ID] || strings.HasPrefix(k.ID, "stored") },
+		HasSession: func(k Key) bool {
+			return connected[k.ID] || strings.HasPrefix(k.ID, "stored")
+		},
 	})
 	eventLog := eventlog.New(eventlog.Options{Log: log, Timeline: events, SavedAfter: r.SavedAfter})
 	for _, p := range []part.Part{r, eventLog} {

@@ -34,7 +34,7 @@ func TestClientsSaysWhoIsThereAndWhyOthersHaveLeft(t *testing.T) {
 	s.awaitEnd("turned")
 	shows(t, s.ask("clients"),
 		`^CLIENT +STATE +FOR +USER +ADDRESS +IN/S +OUT/S +QUEUED +DROPPED +WHY IT LEFT$`,
-		`^away +offline +\d+s +- +- .* the client sent DISCONNECT$`,
+		`^away +offline +\d+s +- +127\.0\.0\.1:\d+ .* the client sent DISCONNECT$`,
 		`^here/1 +connected +\d+s +- +127.0.0.1:\d+ .* 0$`,
 		`^"turned\\u202e" +offline`)
 	out := s.ask("clients", "--state", "connected", "--sort", "-subscriptions")
