@@ -215,7 +215,11 @@ func TestTheWillsOfALostNodeComeAsFastAsQueuesTakeThem(t *testing.T) {
 				lost.kill(false)
 				defer lost.boot()
 				w.elect()
-				pause(time.Minute)
+				// A backlog waits only for a client that has sent something in the last second.
+				for i := range 120 {
+					d.publish("alive", i, 0, false)
+					pause(time.Second / 2)
+				}
 				if got := len(d.messages()); got != count {
 					t.Errorf("%d of %d wills have come", got, count)
 				}
