@@ -51,7 +51,8 @@ func (v *volume) fill() (free func()) {
 		v.t.Fatal(err)
 	}
 	ballast := filepath.Join(v.dir, "ballast")
-	testenv.WriteFile(v.t, ballast, make([]byte, int64(space.Bavail)*space.Bsize-2<<20))
+	available := space.Bavail * uint64(space.Bsize)
+	testenv.WriteFile(v.t, ballast, make([]byte, available-2<<20))
 	return func() { v.run("rm", ballast) }
 }
 
