@@ -102,6 +102,8 @@ type waits struct {
 	resumed chan struct{}
 	// closed when nothing is read any more; nil: no goroutine waits for that
 	gone chan struct{}
+	// when a backlog began to wait for the client's next packet, see isStuck
+	awaitedSince time.Time
 }
 
 // withWaits returns c.waits, and makes it first if necessary. The caller holds the lock.

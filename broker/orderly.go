@@ -148,8 +148,7 @@ func (b *Broker) Crowded(a *Arrival) bool {
 	})
 }
 
-// crowdedBy is Crowded for one message of the Arrival. A connected client counts only if it has
-// sent something in the last second, so that one which is stuck holds up nobody.
+// crowdedBy is Crowded for one message of the Arrival.
 func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 	bt := b.newBatch()
 	defer bt.finish(nil)
@@ -169,10 +168,26 @@ func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 		}
 		limit := s.Key.queueLimit(bt.o)
 		if c := s.Key.conn.Load(); c != nil {
-			return bt.now.Sub(c.seenAt()) < time.Second && exceeds(c.waiting(), limit, 2)
+			return exceeds(c.waiting(), limit, 2) && !c.isStuck(bt.now)
 		}
 		return s.Key.fillsWhileAway(bt)
 	})
+}
+
+// maxSilence is how long a backlog waits for a client that sends nothing.
+const maxSilence = time.Second
+
+// isStuck reports whether a client with much to take has been silent for too long to hold up
+// others. Silence counts from the first call after its last packet: until then it may have been
+// idle, with nothing to acknowledge.
+func (c *conn) isStuck(now time.Time) bool {
+	c.Lock()
+	defer c.Unlock()
+	w := c.withWaits()
+	if w.awaitedSince.Before(c.seenAt()) {
+		w.awaitedSince = now
+	}
+	return now.Sub(w.awaitedSince) >= maxSilence
 }
 
 // fillsWhileAway reports whether the queue of a stored session is half full but not full, and its

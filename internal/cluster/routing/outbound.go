@@ -29,7 +29,7 @@ type outbound struct {
 	inflight     map[uint64]*inflightFrame
 	awaited      map[*transfer]struct{} // Publishers wait for these.
 	lastDrained  time.Time              // This is when a backlog last became shorter.
-	lastNodeLost time.Time              // This is when removeNode was last called.
+	willBurst    willBurst
 
 	// outbox has the Parcels of the outboxes here. A publisher may wait for one before Relay.
 	outbox      map[parcelID]*transfer
@@ -199,9 +199,10 @@ func (o *outbound) enqueue(t *transfer) {
 // addTo adds a transfer to streams, and sends it in those in which it need not wait.
 func (o *outbound) addTo(streams []*stream, t *transfer) {
 	frames := make([]*inflightFrame, 0, 4)
+	isInBurst := t.isWill() && o.willBurst.add(t.messages(), time.Now())
 	for _, s := range streams {
 		s.transfers = append(s.transfers, t)
-		if o.isInherited(t) || !s.isPaced() && o.isWillAfterLoss(t) {
+		if o.isInherited(t) || isInBurst && !s.isPaced() {
 			s.pace()
 		}
 		if s.isPaced() {
@@ -339,7 +340,6 @@ func (o *outbound) hasTransfersTo(node uint64) bool {
 // removeNode ends the transfers to the clean sessions of a lost node. It returns how many messages
 // of shared subscriptions get no other member, because the first may have them [MQTT-4.8.2-5].
 func (o *outbound) removeNode(node uint64) (unconfirmed int64) {
-	o.lastNodeLost = time.Now()
 	s := o.nodeStreams[node]
 	for _, t := range slices.Clone(s.transfers) {
 		switch {

@@ -81,22 +81,30 @@ func (o *outbound) resume(s *stream) {
 	}
 }
 
-// willBurstTime is how long wills are a backlog, beyond timeouts.lost. It covers the time for which
-// the next owner of a stored session waits for the client.
-const willBurstTime = 20 * time.Second
+// willBurst recognizes wills that fall due together, as when a node fails or stops, or a load
+// balancer drops its connections. They are a backlog, because they have no publisher that
+// acknowledgements could slow down.
+type willBurst struct {
+	second time.Time // The wills are counted from this instant on, for a second.
+	wills  int
+	began  time.Time
+	last   time.Time // This is when there were last more than paceWindow wills in a second.
+}
 
-// isWillAfterLoss reports whether a transfer is a will that the loss of a node may have caused. All
-// of those fall due together, and have no publisher that acknowledgements could slow down.
-func (o *outbound) isWillAfterLoss(t *transfer) bool {
-	if !t.isWill() {
-		return false
+// add counts wills, and reports whether they belong to a burst. A rate that lasts for longer than
+// paceTime is the usual one of a large fleet, and must not slow down its other messages.
+func (b *willBurst) add(wills int, now time.Time) bool {
+	if now.Sub(b.second) >= time.Second {
+		b.second, b.wills = now, 0
 	}
-	for _, p := range o.view.peers {
-		if !p.downSince.IsZero() { // Its shards may get new owners before it counts as lost.
-			return true
+	b.wills += wills
+	if b.wills > paceWindow {
+		if now.Sub(b.last) >= pacePeriod {
+			b.began = now
 		}
+		b.last = now
 	}
-	return time.Since(o.lastNodeLost) < o.view.timeouts.lost+willBurstTime
+	return now.Sub(b.last) < pacePeriod && now.Sub(b.began) < paceTime
 }
 
 // outboxPaceTime is how long PaceOutbox applies. It covers the commit that follows the call.

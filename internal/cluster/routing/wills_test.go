@@ -198,28 +198,51 @@ func TestWillsOutliveTheirNode(t *testing.T) {
 	})
 }
 
-func TestTheWillsOfALostNodeComeAsFastAsQueuesTakeThem(t *testing.T) {
+func TestABurstOfWillsComesAsFastAsQueuesTakeIt(t *testing.T) {
 	const count, limit = 600, 400
-	for _, stored := range []bool{false, true} {
-		t.Run(fmt.Sprint("stored=", stored), func(t *testing.T) {
+	type cause func(w *world, m *machine, sensors []*client.Client)
+	causes := map[string]cause{
+		"the node fails": func(w *world, m *machine, _ []*client.Client) {
+			m.kill(false)
+			w.elect()
+			pause(time.Minute)
+			m.boot()
+		},
+		"the node stops": func(w *world, m *machine, _ []*client.Client) {
+			m.p.node.EndWills(w.t.Context())
+		},
+		"the connections break": func(_ *world, _ *machine, sensors []*client.Client) {
+			for _, c := range sensors {
+				_ = c.Close()
+			}
+		},
+	}
+	for _, c := range []struct {
+		cause  string
+		stored bool
+	}{
+		{"the node fails", false},
+		{"the node fails", true},
+		{"the node stops", false},
+		{"the connections break", false},
+		{"the connections break", true},
+	} {
+		t.Run(fmt.Sprint(c.cause, ", stored=", c.stored), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				lost, there := w.nodes[0], w.nodes[1].p
+				here, there := w.nodes[0], w.nodes[1].p
 				limits := broker.Limits{MaxQueuedMessages: limit}
 				there.b.Reconfigure(broker.Options{Limits: limits})
 				d := w.device(there, "d", true).subscribe("status/#", 1)
 				d.slow = 2 * time.Millisecond
-				for i := range count {
-					id := w.nameAt(lost.p, fmt.Sprint("device", i, "-"))
-					defer sensor{id: id, stored: stored, qos: 1}.connect(t, lost.p).Close()
+				sensors := make([]*client.Client, count)
+				for i := range sensors {
+					id := w.nameAt(here.p, fmt.Sprint("device", i, "-"))
+					sensors[i] = sensor{id: id, stored: c.stored, qos: 1}.connect(t, here.p)
+					defer sensors[i].Close()
 				}
-				lost.kill(false)
-				defer lost.boot()
-				w.elect()
-				// A backlog waits only for a client that has sent something in the last second.
-				for i := range 120 {
-					d.publish("alive", i, 0, false)
-					pause(time.Second / 2)
-				}
+				pause(5 * time.Second) // The subscriber is idle when the burst begins.
+				causes[c.cause](w, here, sensors)
+				pause(10 * time.Second)
 				if got := len(d.messages()); got != count {
 					t.Errorf("%d of %d wills have come", got, count)
 				}
