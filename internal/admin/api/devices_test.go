@@ -1,4 +1,4 @@
-package clientid
+package api
 
 import "testing"
 
@@ -9,7 +9,7 @@ func TestTheStemLacksWhatIsRandom(t *testing.T) {
 		"mosq-Xk3bTq9ZmWp1Lr8sQa": "mosq-", "3fa85f64-5717-4562-b3fc-2c963f66afa6": "",
 		"sensor-12": "sensor-12", "kitchen": "kitchen",
 	} {
-		if got := Stem(id); got != want {
+		if got := stemOf(id); got != want {
 			t.Errorf("%s: got %q, want %q", id, got, want)
 		}
 	}
