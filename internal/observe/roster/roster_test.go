@@ -215,6 +215,48 @@ func TestACrashASecondAfterAConnectIsItsReason(t *testing.T) {
 	}
 }
 
+func TestAPowerCutCostsOnlyWhatWasNotSynced(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	path := filepath.Join(cfg.StorePath(), fileName)
+	saved := func(r *run) []byte {
+		r.update()
+		r.save(false)
+		data, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return data
+	}
+	r := start(t, cfg)
+	r.Connected(client("door"))
+	synced := len(saved(r))
+	r.Disconnected(client("door"), mqtt.KeepAliveTimeout)
+	whole := saved(r)
+	cut := whole[:(synced+len(whole))/2]
+	for name, data := range map[string][]byte{
+		"half a record":            cut,
+		"zeros after half of it":   slices.Concat(cut, make([]byte, len(whole)-len(cut))),
+		"zeros in the place of it": slices.Concat(whole[:synced], make([]byte, len(whole)-synced)),
+	} {
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		r = start(t, cfg)
+		r.expect("door crash")
+		if loading, _ := r.Faults(); loading == "" {
+			t.Errorf("%s: the damage is not reported", name)
+		}
+		r.visit(client("lamp"), mqtt.KeepAliveTimeout)
+		saved(r)
+		r = start(t, cfg)
+		r.expect("door crash", "lamp keep_alive")
+		if loading, _ := r.Faults(); loading != "" {
+			t.Errorf("%s: the file is not repaired: %s", name, loading)
+		}
+	}
+}
+
 func TestADisplacedClientIsNotBlamedOnACrash(t *testing.T) {
 	t.Parallel()
 	cfg := newConfig(t)
