@@ -11,15 +11,12 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/stream/bucket"
 	"github.com/uniomq/unio/topic"
 )
 
-const (
-	// maxPins bounds the document, and the queries that each open Overview sends to the streams.
-	maxPins = 12
-	// maxFieldBytes is the length of the longest path of a field.
-	maxFieldBytes = 200
-)
+// maxPins bounds the document, and the queries that each open Overview sends to the streams.
+const maxPins = 12
 
 // NewPin says what to pin.
 type NewPin struct {
@@ -97,9 +94,9 @@ func (p *NewPin) check() error {
 		return admin.Invalid("body.filter", "expected a topic or a topic filter: "+err.Error())
 	}
 	for i, field := range p.Fields {
-		if field == "" || len(field) > maxFieldBytes {
+		if field == "" || len(field) > bucket.MaxFieldBytes {
 			return admin.Invalid(fmt.Sprintf("body.fields[%d]", i),
-				fmt.Sprintf("expected a dot, or a path of at most %d bytes", maxFieldBytes))
+				fmt.Sprintf("expected a dot, or a path of at most %d bytes", bucket.MaxFieldBytes))
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -21,7 +22,6 @@ const (
 	bucketsTime = 5 * time.Second
 	// maxBucketRequests is how many of them a node works on at once.
 	maxBucketRequests = 16
-	maxFieldBytes     = 256
 )
 
 type bucketsQuery struct {
@@ -112,9 +112,9 @@ func (in *bucketsQuery) parse() (q stream.BucketQuery, _ error) {
 	}
 	q.Filter = in.Filter
 	for _, field := range in.Fields {
-		if field == "" || len(field) > maxFieldBytes {
-			return q, admin.Invalid("query.field", "expected a path of 1 to 256 bytes such as "+
-				"ENERGY.Power, or a dot for the payload itself")
+		if field == "" || len(field) > bucket.MaxFieldBytes {
+			return q, admin.Invalid("query.field", fmt.Sprintf("expected a path of 1 to %d bytes "+
+				"such as ENERGY.Power, or a dot for the payload itself", bucket.MaxFieldBytes))
 		}
 		if !slices.Contains(q.Fields, field) {
 			q.Fields = append(q.Fields, field)

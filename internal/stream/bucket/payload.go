@@ -13,6 +13,9 @@ import (
 // WholePayload is the field that stands for the payload itself.
 const WholePayload = "."
 
+// MaxFieldBytes is the length of the longest path of a field.
+const MaxFieldBytes = 256
+
 const (
 	// maxPayload is the length of the longest payload that is read. It is the same in flows.
 	maxPayload = 1 << 20
