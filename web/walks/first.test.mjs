@@ -27,6 +27,13 @@ test('from the setup link to the first device', async () => {
   await page.getByText('No devices connected').waitFor({ state: 'detached' })
   assert.deepEqual(page.troubles, [])
   await page.context().close()
+
+  const later = await openPage(browser)
+  await later.goto(link)
+  await later.getByRole('heading', { name: 'This setup link is no longer valid' }).waitFor()
+  await later.getByRole('link', { name: 'Log in' }).click()
+  await later.getByRole('button', { name: 'Log in' }).waitFor()
+  await later.context().close()
 })
 
 test('a wrong password is told, and a session that ends leads to the same page', async () => {

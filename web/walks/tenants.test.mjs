@@ -67,16 +67,22 @@ test('an admin creates tenants, and the admin of one finds nothing of the other'
   page.on('response', (a) => a.status() >= 400 && page.troubles.push(`${a.status()} ${a.url()}`))
   await page.getByRole('button', { name: 'Log in' }).click()
   await page.getByRole('heading', { name: 'Clients' }).waitFor()
-  assert.deepEqual(await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').allInnerTexts(), [
+  const menu = page.getByRole('navigation', { name: 'Pages' })
+  await menu.getByRole('link', { name: 'More features' }).click()
+  await page.getByRole('link', { name: 'Open Flows' }).waitFor()
+  assert.deepEqual(await page.getByRole('main').getByRole('heading', { level: 2 }).allInnerTexts(), [
+    'Streams',
+    'Flows',
+  ])
+  assert.deepEqual(await menu.getByRole('link').allInnerTexts(), [
     'Clients',
     'Things',
     'Topics',
     'Retained',
-    'Streams',
     'Subscriptions',
     'Live trace',
     'Tenant',
-    'Flows',
+    'More features',
   ])
   for (const [address, text] of Object.entries({
     'clients?q=sensor': 'acme-user',

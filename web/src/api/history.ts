@@ -1,6 +1,7 @@
 import { keepPreviousData, useQuery, useQueryClient } from '@tanstack/react-query'
 import { useState } from 'react'
 import { useStatsTopic } from '../app/session'
+import { timeAt } from '../format/time'
 import { api, body, type Schemas } from './client'
 import { useLive } from './live'
 
@@ -58,12 +59,10 @@ async function readHistory(names: readonly string[], seconds: number, end: numbe
   const points = Math.ceil((seconds + leadInOf(seconds)) / step)
   // A long bucket is shown before it is complete.
   const to = step * (step > 10 ? Math.ceil((end ?? now) / step) : Math.floor((end ?? now) / step))
-  const query = { series: [...names], from: isoTime(to - points * step), to: isoTime(to), points }
+  const query = { series: [...names], from: timeAt(to - points * step), to: timeAt(to), points }
   const curves = curvesOf(await body(api.GET('/api/v1/history', { params: { query } })))
   return { ...curves, times: curves.times.map((time) => Math.min(time, end ?? now)) }
 }
-
-export const isoTime = (seconds: number): string => new Date(seconds * 1000).toISOString()
 
 // useHistory returns the numbers of so many seconds and their lead-in, up to an end or until now.
 // A short time until now goes on by itself.

@@ -143,6 +143,7 @@ const forTenants = [
   '/traces',
   '/flows',
   '/tenant',
+  '/features',
 ]
 
 // isFor reports whether a page works for an operator.

@@ -3,6 +3,7 @@ import { useNavigate, useParams } from '@tanstack/react-router'
 import { useState } from 'react'
 import { api, body, Problem, told } from '../api/client'
 import { Button } from '../ui/button'
+import { Go } from '../ui/go'
 import { Door } from './door'
 import { firstOperator, FirstOperatorFields } from './firstoperator'
 import { Install } from './install'
@@ -23,10 +24,28 @@ export function Setup() {
   if (plan.isPending) {
     return null
   }
+  if (Problem.is(plan.error, 'setup_over')) {
+    return <UsedLink />
+  }
   if (plan.data && !skipped) {
     return <Install token={token} plan={plan.data} skip={() => setSkipped(true)} />
   }
   return <OnlyOperator token={token} obstacle={plan.error} skipped={skipped} />
+}
+
+// UsedLink is what a bookmark of the setup link leads to.
+function UsedLink() {
+  return (
+    <Door title="This setup link is no longer valid">
+      <p className="muted">
+        It was used already, or it has expired. If you have no login yet, <code>unio admin setup</code> creates a new
+        link.
+      </p>
+      <Go className="button" to="/">
+        Log in
+      </Go>
+    </Door>
+  )
 }
 
 // OnlyOperator creates the first operator, and leaves the broker as it is.

@@ -1,6 +1,6 @@
 import { useQuery } from '@tanstack/react-query'
 import { api, body, Problem } from '../api/client'
-import { isoTime } from '../api/history'
+import { timeAt } from '../format/time'
 import type { Range } from './range'
 import type { Series } from './series'
 
@@ -30,7 +30,7 @@ export function pauseAfter(values: Values | null | undefined, error: unknown): n
 
 async function readBuckets(filter: string, fields: readonly string[], range: Range, signal: AbortSignal) {
   const { seconds, end } = range
-  const period = end === undefined ? { from: `-${seconds}s` } : { from: isoTime(end - seconds), to: isoTime(end) }
+  const period = end === undefined ? { from: `-${seconds}s` } : { from: timeAt(end - seconds), to: timeAt(end) }
   const query = { filter, field: [...fields], ...period }
   const found = await body(api.GET('/api/v1/buckets', { params: { query }, signal }))
   const values: Values = {

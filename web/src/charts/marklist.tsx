@@ -1,7 +1,6 @@
 import { told } from '../api/client'
-import { isoTime } from '../api/history'
 import { plural } from '../format/number'
-import { recentTime } from '../format/time'
+import { recentTime, timeAt } from '../format/time'
 import { useMarks } from './marks'
 import './charts.css'
 
@@ -26,7 +25,7 @@ export function MarkList({ period: [from, to] }: { period: readonly [number, num
       <ul>
         {shown.slice(0, listed).map((m, i) => (
           <li key={i} className="break">
-            <span className="muted">{recentTime(isoTime(m.time))}</span> {m.text}
+            <span className="muted">{recentTime(timeAt(m.time))}</span> {m.text}
           </li>
         ))}
         {shown.length > listed && <li className="muted">These are the last {listed}. Zoom in to see the others.</li>}

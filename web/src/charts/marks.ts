@@ -1,7 +1,7 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { api, body, type Schemas } from '../api/client'
-import { isoTime } from '../api/history'
 import { useTenant } from '../app/session'
+import { timeAt } from '../format/time'
 import { titleOf } from '../pages/problems/query'
 import type { Mark } from '../ui/chartoptions'
 import { periodOf, type Range } from './range'
@@ -30,7 +30,7 @@ function ofIncident(i: Schemas['Incident']): BrokerMark {
 }
 
 async function readMarks(): Promise<BrokerMark[]> {
-  const from = isoTime(periodOf(kept)[0])
+  const from = timeAt(periodOf(kept)[0])
   const [history, incidents] = await Promise.all([
     body(api.GET('/api/v1/history', { params: { query: { series: ['connections'], from, points: 1 } } })),
     body(api.GET('/api/v1/problems/history', { params: { query: { limit: 1000 } } })),

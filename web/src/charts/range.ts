@@ -1,5 +1,5 @@
-import { isoTime } from '../api/history'
 import { useAddress, type Search } from '../app/where'
+import { timeAt } from '../format/time'
 
 // A Range is so many seconds up to an end, in seconds since 1970. Without an end it lasts until now.
 export type Range = { seconds: number; end?: number }
@@ -44,7 +44,7 @@ export function rangeIn({ range: name, from, to }: Search): Chosen {
 // zoomedTo returns the parameters of an address for the whole seconds around a time.
 export function zoomedTo(from: number, to: number): Search {
   const end = Math.ceil(to)
-  return { from: isoTime(Math.min(Math.floor(from), end - shortest)), to: isoTime(end) }
+  return { from: timeAt(Math.min(Math.floor(from), end - shortest)), to: timeAt(end) }
 }
 
 // useRange returns the range of the page's charts, and a function that zooms them.

@@ -1,7 +1,6 @@
 import { useMemo } from 'react'
-import { isoTime } from '../api/history'
 import { span } from '../format/number'
-import { recentTime } from '../format/time'
+import { recentTime, timeAt } from '../format/time'
 import { Chart } from '../ui/chart'
 import type { Line } from '../ui/chartoptions'
 import type { Values } from './buckets'
@@ -17,7 +16,7 @@ function noteOf({ series, step, cutBefore, partial }: Values, lines: readonly Li
     series.length === 0 && !partial ? 'No values in this time' : method,
     series.length > lines.length && `${lines.length} of ${series.length} series are drawn: narrow the filter`,
     partial && 'Older values are still being read',
-    cutBefore && `The history is complete only from ${recentTime(isoTime(cutBefore))}`,
+    cutBefore && `The history is complete only from ${recentTime(timeAt(cutBefore))}`,
   ]
   return sentences.filter(Boolean).join('. ')
 }

@@ -15,6 +15,9 @@ export function fromLocalTime(text: string): string {
   return Number.isNaN(date.getTime()) ? '' : date.toISOString()
 }
 
+// timeAt returns seconds since 1970 in the form of RFC 3339.
+export const timeAt = (seconds: number): string => new Date(seconds * 1000).toISOString()
+
 const dayAndMonth = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })
 
 // recentTime returns the time of day, with the day in front unless it is today.

@@ -17,11 +17,18 @@ async function anyHasItems(lists: readonly List[]): Promise<boolean> {
   return false
 }
 
-// The list of schemas is not among these, because it is never empty.
-const flowParts: readonly List[] = [
-  () => body(api.GET('/api/v1/connectors')),
-  () => body(api.GET('/api/v1/validations')),
-]
+// flowLists returns those lists of the page Flows that an operator may read. The list of schemas is
+// not among them, because it is never empty.
+function flowLists(me: Schemas['Me']): List[] {
+  const lists: List[] = [() => body(api.GET('/api/v1/flows'))]
+  if (me.scopes.includes('config:read')) {
+    lists.push(() => body(api.GET('/api/v1/connectors')))
+  }
+  if (me.scopes.includes('payloads:read') && !me.tenant) {
+    lists.push(() => body(api.GET('/api/v1/validations')))
+  }
+  return lists
+}
 
 // checks has a function for each page that the menu leaves out while its feature is off.
 const checks: Record<string, ((me: Schemas['Me']) => Promise<boolean>) | undefined> = {
@@ -38,8 +45,7 @@ const checks: Record<string, ((me: Schemas['Me']) => Promise<boolean>) | undefin
     ]),
   '/tenants': () => anyHasItems([() => body(api.GET('/api/v1/tenants'))]),
   '/bridges': () => anyHasItems([() => body(api.GET('/api/v1/bridges'))]),
-  '/flows': (me) =>
-    anyHasItems([() => body(api.GET('/api/v1/flows')), ...(me.scopes.includes('config:read') ? flowParts : [])]),
+  '/flows': (me) => anyHasItems(flowLists(me)),
   '/nodes': async () => {
     const { items } = await body(api.GET('/api/v1/nodes'))
     return items.some((node) => node.cluster)
@@ -55,7 +61,7 @@ export type Unused = { pages: readonly PageInfo[]; loading: boolean }
 export function useUnused(): Unused {
   const me = useMe()
   const client = useQueryClient()
-  const optional = me.tenant ? [] : pages.filter((p) => checks[p.to] && isFor(me, p))
+  const optional = pages.filter((p) => checks[p.to] && isFor(me, p))
   const results = useQueries({
     queries: optional.map((p) => ({
       queryKey: ['in use', p.to],

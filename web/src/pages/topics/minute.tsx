@@ -2,10 +2,9 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { api, body } from '../../api/client'
 import { EventLine } from '../../events/eventline'
 import { keyOf } from '../../events/events'
-import { recentTime } from '../../format/time'
+import { recentTime, timeAt } from '../../format/time'
 import { Loaded } from '../../ui/loaded'
 import { Panel } from '../../ui/panel'
-import { timeAt } from './timeslider'
 
 const limit = 100
 

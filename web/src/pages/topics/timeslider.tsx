@@ -1,5 +1,6 @@
 import { useEffect, useEffectEvent, useState, type KeyboardEvent } from 'react'
 import { dateAndTime } from '../../format/number'
+import { timeAt } from '../../format/time'
 import { TimeField } from '../../ui/timefield'
 
 // All times are in seconds since 1970.
@@ -8,7 +9,6 @@ type Props = { time: number; earliest: number; latest: number; onChange: (time: 
 const settleDelay = 150 // ms without a movement, after which the time is reported
 const directions: Record<string, number> = { ArrowLeft: -1, ArrowDown: -1, ArrowRight: 1, ArrowUp: 1 }
 
-export const timeAt = (seconds: number): string => new Date(seconds * 1000).toISOString()
 export const secondsOf = (time: string): number => Math.floor(Date.parse(time) / 1000)
 
 // TimeSlider chooses a time with a slider or a field. An arrow key moves by a second, and with
