@@ -192,8 +192,13 @@ test('a chart has several fields, or the topics of a filter, in buckets of the b
   await call(page, 'streams/climate', { filters: ['home/+/climate'], keep: 1000 }, 'PUT')
   await publishReadings(20)
   await button('pressure').click()
+  const weekAhead = page.waitForResponse(/buckets.*from=-604800s/)
+  await button('24 h').click()
+  await (await weekAhead).finished()
+  await page.route('**/buckets?*', () => {}) // The week must be drawn without a further answer.
   await button('7 d').click()
   await shows(chart('Values of temperature, pressure'), /pressure 101[\d.]+ right axis[^]*Average over 1 h, shaded/)
+  await page.unroute('**/buckets?*')
   assert.equal(parameters().get('fields'), 'temperature,pressure')
   await inspect('fields')
 

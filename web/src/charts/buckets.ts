@@ -1,7 +1,7 @@
-import { useQuery } from '@tanstack/react-query'
+import { queryOptions, useQuery } from '@tanstack/react-query'
 import { api, body, Problem } from '../api/client'
 import { timeAt } from '../format/time'
-import type { Range } from './range'
+import { lastDay, lastWeek, type Range } from './range'
 import type { Series } from './series'
 
 // Values are the series of a topic or a filter. Times are seconds since 1970.
@@ -50,18 +50,31 @@ async function readBuckets(filter: string, fields: readonly string[], range: Ran
   return values
 }
 
-// useBuckets returns the values that a stream has of a range. Without a range it asks for nothing.
-export function useBuckets(filter: string, fields: readonly string[], range: Range | undefined) {
-  return useQuery({
+function bucketsQuery(filter: string, fields: readonly string[], range: Range | undefined) {
+  return queryOptions({
     queryKey: ['buckets', filter, fields, range],
     queryFn: async ({ signal, client, queryKey }): Promise<Values | null> => {
       if (!range) return null
       const values = await readBuckets(filter, fields, range, signal)
       return { ...values, stalled: hasStalled(client.getQueryData<Values>(queryKey), values) }
     },
+  })
+}
+
+// useBuckets returns the values that a stream has of a range. Without a range it asks for nothing.
+export function useBuckets(filter: string, fields: readonly string[], range: Range | undefined) {
+  return useQuery({
+    ...bucketsQuery(filter, fields, range),
     // The chart stays while another range loads, but never shows the lines of other fields.
     placeholderData: (last, query) =>
       JSON.stringify(query?.queryKey[2]) === JSON.stringify(fields) ? last : undefined,
     refetchInterval: ({ state }) => (range ? pauseAfter(state.data, state.error) : false),
   })
+}
+
+// useWeekAhead asks for the last week while a chart shows the last day. The broker reads a range at
+// the first request for it, so the week would otherwise take seven times as long to appear.
+export function useWeekAhead(filter: string, fields: readonly string[], shown: Range | undefined): void {
+  const showsLastDay = shown?.seconds === lastDay.seconds && shown.end === undefined
+  useQuery({ ...bucketsQuery(filter, fields, showsLastDay ? lastWeek : undefined), staleTime: Infinity })
 }

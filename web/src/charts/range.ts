@@ -17,6 +17,8 @@ export const presets = [
 ] as const
 
 export const lastQuarterHour: Range = { seconds: presets[0].seconds }
+export const lastDay: Range = { seconds: day }
+export const lastWeek: Range = { seconds: 7 * day }
 
 const shortest = 5
 const longest = 366 * day

@@ -1,7 +1,7 @@
 import { useMemo } from 'react'
 import { useMay, useMayEverywhere } from '../../app/session'
 import { useAddress } from '../../app/where'
-import { useBuckets, type Values } from '../../charts/buckets'
+import { useBuckets, useWeekAhead, type Values } from '../../charts/buckets'
 import { BucketsError } from '../../charts/bucketserror'
 import { fieldsIn, fieldsText, maxFields, nameOf, rankedFields, type Reading } from '../../charts/fields'
 import { MarkList } from '../../charts/marklist'
@@ -51,6 +51,8 @@ function NumbersChart({ filter, readings, fields, offered }: ChartProps) {
   const isKept = useMay('payloads:read') && covering(streams ?? [], filter).length > 0
   const mayPin = useMayEverywhere('config:write')
   const buckets = useBuckets(filter, fields, isKept ? range : undefined)
+  const isDrawn = isKept && buckets.isSuccess && !buckets.isPlaceholderData && !buckets.data?.partial
+  useWeekAhead(filter, fields, isDrawn ? range : undefined)
   const values = buckets.data ?? valuesOnPage(readings, fields, range)
   const hasFailed = buckets.isError && !buckets.data
   const hasTooLarge = readings.some((r) => r.tooLarge.some((field) => fields.includes(field)))
