@@ -44,6 +44,9 @@ func (p *process) offerSetup(user *account.Account) {
 	installer.Folder, installer.Obstacle = folder, p.setupObstacle(user)
 	installer.Port, installer.ConsolePort = p.cfg.Listeners[0].Port, config.DefaultAdminPort
 	p.server.Installer = installer
+	if advice := installer.UnusedConfiguration(); advice != "" {
+		p.log.Warn("The broker runs without a configuration, but " + advice)
+	}
 }
 
 // setupObstacle returns why the process could not go on with the files of the setup, or nil.

@@ -120,6 +120,7 @@ async function walkToTheChart() {
   start('unio')
   await page.goto(await until('the link', () => /(http\S+\/setup\/\w+)\s/.exec(output)?.[1]))
   await page.getByText(/unio.conf exists already/).waitFor()
+  assert.match(output, /runs without a configuration, but .+unio.conf exists already.* -c .+unio.conf/)
   await look('again')
   await stop()
   assert.equal(await readFile(join(folder, 'unio.conf'), 'utf8'), configuration)

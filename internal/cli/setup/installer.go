@@ -47,6 +47,21 @@ func (i *Installer) Plan() (admin.SetupPlan, error) {
 	}, err
 }
 
+// UnusedConfiguration says how to use the configuration that the folder has already. Without one
+// it returns "".
+func (i *Installer) UnusedConfiguration() string {
+	l, err := layoutOf(i.Folder)
+	if err != nil || !exists(l.conf) {
+		return ""
+	}
+	return l.howToUse()
+}
+
+func (l *layout) howToUse() string {
+	return l.conf + " exists already. To use it, stop the broker, and start it with: " +
+		l.startCommand()
+}
+
 // freeLayout returns the paths, or why the files cannot be written there.
 func (i *Installer) freeLayout() (*layout, error) {
 	l, err := layoutOf(i.Folder)
@@ -54,8 +69,7 @@ func (i *Installer) freeLayout() (*layout, error) {
 		return nil, err
 	}
 	if exists(l.conf) {
-		return nil, fmt.Errorf("%s exists already. To use it, stop the broker, and start it "+
-			"with: %s", l.conf, l.startCommand())
+		return nil, errors.New(l.howToUse())
 	}
 	if i.Obstacle != nil {
 		return nil, i.Obstacle
