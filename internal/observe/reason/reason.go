@@ -103,6 +103,9 @@ func Plain(e Event, cause string) string {
 	if e == Disconnected && cause == Crash.Cause {
 		return Crash.Text
 	}
+	if e == Disconnected && cause == Word(broker.EndAdministrative) {
+		return ends[broker.EndAdministrative] + ", or a cluster moved its session"
+	}
 	for i, text := range refusals {
 		if e == Refused && Word(broker.RefuseCause(i)) == cause {
 			return text

@@ -103,6 +103,14 @@ func TestReasonsOfErrors(t *testing.T) {
 	}
 }
 
+func TestTheMoveOfASessionIsNotPutDownToAnOperatorAlone(t *testing.T) {
+	t.Parallel()
+	why := New(config.Default()).OfEnd(fmt.Errorf("another node: %w", mqtt.UseAnotherServer))
+	if text := why.TenantText(); !strings.Contains(text, "cluster") {
+		t.Errorf("a tenant is told %q", text)
+	}
+}
+
 func TestTheDropOfATenantNamesItsLimit(t *testing.T) {
 	t.Parallel()
 	find := New(config.Default())

@@ -23,7 +23,11 @@ const causes: Record<string, readonly [words: string, advice?: string]> = {
     'Its user, its certificate or the access rules changed. Check what the last reload changed.',
   ],
   expired: ['credentials expired', 'The client needs a new token to reconnect.'],
-  administrative_action: ['disconnected by an operator', 'The Audit page shows who did it.'],
+  administrative_action: [
+    'by an operator or the cluster',
+    'If the reason names an operator, the Audit page has the record. If it names a node, the session has moved, or ' +
+      'the cluster has lost its majority: see the page Nodes.',
+  ],
   shutdown: ['broker shutdown'],
   crash: [
     'broker crash',
