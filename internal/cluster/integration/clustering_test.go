@@ -98,7 +98,7 @@ func (m *machine) nodes() []api.Node {
 func (m *machine) do(method, path string, body, answer any) {
 	m.t.Helper()
 	if err := m.try(method, path, body, answer); err != nil {
-		m.t.Fatal(err)
+		m.t.Fatalf("%s %s: %v\nThe log of the node:\n%s", method, path, err, m.log.String())
 	}
 }
 

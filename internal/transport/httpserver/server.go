@@ -101,6 +101,11 @@ func (s *Server) handle(w http.ResponseWriter, r *http.Request) {
 		}
 	}()
 	s.o.Handler.ServeHTTP(w, r)
+	if c := ConnOf(r.Context()); !c.taken {
+		// net/http sends a short answer only now. If slow work had used up the time for it, the
+		// client would not learn that its change was made.
+		_ = c.SetWriteDeadline(time.Now().Add(s.o.Timeout)) // It fails if the client has left.
+	}
 }
 
 // stateChanged counts net/http's goroutines. Each connection has one from StateNew to StateClosed.

@@ -1,12 +1,15 @@
 package httpserver_test
 
 import (
+	"bufio"
 	"io"
 	"net"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
@@ -149,4 +152,37 @@ func TestCloseWaitsForWhoHasTakenAConnection(t *testing.T) {
 	if s.Close(); !ended {
 		t.Error("the handler runs still")
 	}
+}
+
+func TestWorkThatOutlastsTheTimeoutIsStillAnswered(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 10 * time.Second
+		s := httpserver.New(httpserver.Options{
+			MaxConnections: 1, Timeout: timeout,
+			Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				<-time.After(3 * timeout)
+				w.WriteHeader(http.StatusCreated)
+			}),
+		})
+		defer s.Close()
+		l := memnet.Listen()
+		go func() { _ = s.Serve(l) }()
+		c, err := l.Dial()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := io.WriteString(c, "POST / HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		answer, err := http.ReadResponse(bufio.NewReader(c), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		if answer.StatusCode != http.StatusCreated {
+			t.Errorf("got %s", answer.Status)
+		}
+	})
 }
