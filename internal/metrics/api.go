@@ -3,6 +3,7 @@ package metrics
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -40,16 +41,17 @@ type historyQuery struct {
 	pernode.Where
 	Series []string  `query:"series,explode" doc:"the metric names; all by default"`
 	From   time.Time `query:"from" doc:"by default 15 minutes before the end"`
-	To     time.Time `query:"to" doc:"now by default"`
+	To     time.Time `query:"to" doc:"by default now, with the bucket that is not complete yet"`
 	Points int       `query:"points" default:"300" minimum:"1" maximum:"2000" doc:"maximum count"`
 }
 
 // Chart is an answer about the history.
 type Chart struct {
-	From   time.Time        `json:"from" doc:"of the first sample"`
-	Step   float64          `json:"step" doc:"seconds between two samples"`
-	Series map[string]Curve `json:"series" doc:"by name; null is a gap"`
-	Starts []Start          `json:"starts,omitempty" doc:"the starts of the broker within the range, the oldest first"`
+	From    time.Time        `json:"from" doc:"of the first sample"`
+	Step    float64          `json:"step" doc:"seconds between two samples"`
+	Series  map[string]Curve `json:"series" doc:"by name; null is a gap"`
+	Starts  []Start          `json:"starts,omitempty" doc:"the starts of the broker within the range, the oldest first"`
+	Unknown []string         `json:"unknown,omitempty" doc:"the requested series that do not exist"`
 	// Nodes has the newest numbers of each machine of a cluster. Only the stream of events has
 	// them.
 	Nodes   map[string]map[string]float64 `json:"nodes,omitempty" doc:"the latest metrics of each cluster node, in the event stream"`
@@ -73,21 +75,65 @@ func (Curve) Schema(huma.Registry) *huma.Schema {
 }
 
 func (s *Part) answerHistory(ctx context.Context, in *historyQuery) (*struct{ Body Chart }, error) {
-	names := in.Series
-	if len(names) == 0 {
-		names = s.history.Names()
+	known := s.history.Names()
+	q := chartQuery{in.Series, in.From, in.To, in.Points}
+	if len(q.Names) == 0 {
+		q.Names = known
 	}
-	if in.To.IsZero() {
-		in.To = time.Now()
+	newest := time.Now()
+	if q.To.IsZero() {
+		q.To = newest
 	}
-	if in.From.IsZero() {
-		in.From = in.To.Add(-15 * time.Minute)
+	if q.From.IsZero() {
+		q.From = q.To.Add(-15 * time.Minute)
 	}
-	if in.Node == "" && len(s.cluster.Peers()) == 0 {
-		return &struct{ Body Chart }{s.chart(names, in.From, in.To, in.Points)}, nil
+	isSum := in.Node == "" && len(s.cluster.Peers()) > 0
+	if isSum {
+		newest = newest.Add(-late)
 	}
-	c, _, err := s.cluster.history(ctx, chartQuery{names, in.From, in.To, in.Points}, in.Node)
+	from := q.From
+	if in.To.IsZero() || isSum && q.To.After(newest) {
+		q = s.untilOpenBucket(q, newest)
+	}
+	var c Chart
+	var err error
+	if in.Node == "" && !isSum {
+		c = s.chart(q.Names, q.From, q.To, q.Points)
+	} else {
+		c, _, err = s.cluster.history(ctx, q, in.Node)
+	}
+	c.trim(from, in.Points)
+	for _, name := range in.Series {
+		if !slices.Contains(known, name) {
+			c.Unknown = append(c.Unknown, name)
+		}
+	}
 	return &struct{ Body Chart }{c}, err
+}
+
+// untilOpenBucket returns a query for whole buckets, the last of which has the time newest. That can
+// be one more than q allows. Nodes of any release answer it with the same buckets.
+func (s *Part) untilOpenBucket(q chartQuery, newest time.Time) chartQuery {
+	q.To = newest
+	step := s.history.Step(q.From, q.To, q.Points)
+	if q.From.Unix() >= newest.Unix() {
+		return q
+	}
+	seconds := int64(step / time.Second)
+	begin := max(q.From.Unix(), 0) / seconds * seconds
+	end := endOfStep(newest, step)
+	return chartQuery{q.Names, time.Unix(begin, 0), end, int((end.Unix() - begin) / seconds)}
+}
+
+// trim removes the starts before a time, and the oldest numbers beyond so many points.
+func (c *Chart) trim(from time.Time, points int) {
+	c.Starts = slices.DeleteFunc(c.Starts, func(s Start) bool { return s.Time.Unix() < from.Unix() })
+	surplus := 0
+	for name, curve := range c.Series {
+		surplus = max(len(curve.Numbers)-points, 0)
+		c.Series[name] = Curve{curve.Numbers[surplus:]}
+	}
+	c.From = c.From.Add(time.Duration(float64(surplus)*c.Step) * time.Second)
 }
 
 // Recent returns the numbers of the last seconds, for those who follow them.

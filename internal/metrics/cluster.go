@@ -157,57 +157,15 @@ const late = 2 * time.Second
 func (c *nodes) history(
 	ctx context.Context, q chartQuery, node string,
 ) (Chart, *fanout.Answers[*packedChart], error) {
-	if newest := time.Now().Add(-late); node == "" && q.To.After(newest) {
-		q.To = newest
-	}
-	found, err := c.chart.Send(ctx, q, node)
+	asked := q
+	asked.Names = append(slices.Clone(q.Names), history.Recorded)
+	found, err := c.chart.Send(ctx, asked, node)
 	if err != nil || len(found.All) == 0 {
 		return Chart{Series: map[string]Curve{}}, found, err
 	}
-	first := found.All[0].Value
-	out := Chart{
-		From: first.From, Step: first.Step.Seconds(), Series: make(map[string]Curve),
-		Starts: startsOf(found.All), Missing: found.Missing,
-	}
-	tracks := Tracks(c.features...)
-	for name := range first.Series {
-		sum := first.numbers(name)
-		i := slices.IndexFunc(tracks, func(t Track) bool { return t.Name == name })
-		for _, a := range found.All[1:] {
-			if !a.Value.From.Equal(first.From) || a.Value.Step != first.Step || i < 0 {
-				continue // another version of the broker
-			}
-			for at, n := range a.Value.numbers(name)[:min(len(sum), len(a.Value.Series[name])/4)] {
-				sum[at] = tracks[i].join(joinOf(tracks[i].Metric, c.features), sum[at], n)
-			}
-		}
-		out.Series[name] = Curve{sum}
-	}
+	out := joinCharts(found.All, q.Names, c.features)
+	out.Missing = found.Missing
 	return out, found, nil
-}
-
-// startsOf returns the starts of all nodes, the oldest first.
-func startsOf(answers []fanout.Answer[*packedChart]) (all []Start) {
-	for _, a := range answers {
-		for _, at := range a.Value.Starts {
-			all = append(all, Start{Time: at, Node: a.Node})
-		}
-	}
-	slices.SortStableFunc(all, func(a, b Start) int { return a.Time.Compare(b.Time) })
-	return all
-}
-
-// join makes one number of those of two machines. A gap counts as nothing.
-func (t *Track) join(by Join, a, b float32) float32 {
-	switch {
-	case math.IsNaN(float64(a)):
-		return b
-	case math.IsNaN(float64(b)):
-		return a
-	case t.Quantile > 0:
-		return max(a, b) // the slower machine
-	}
-	return float32(by.of(float64(a), float64(b)))
 }
 
 // ofEach are the series that a Chart has of each machine.
@@ -226,7 +184,7 @@ func (c *nodes) newest(names []string) Chart {
 		return c.recent
 	}
 	chart, found, err := c.history(context.Background(), chartQuery{
-		Names: names, From: now.Add(-late - 2*time.Second), To: now, Points: 2,
+		Names: names, From: now.Add(-late - 2*time.Second), To: now.Add(-late), Points: 2,
 	}, "")
 	if err != nil {
 		return c.recent

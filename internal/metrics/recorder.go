@@ -2,7 +2,9 @@ package metrics
 
 import (
 	"log/slog"
+	"math"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -20,27 +22,53 @@ var levels = []history.Level{
 // HistoryFile is the file of the history in the folder of the store. It is written every minute.
 const HistoryFile = "history"
 
-// saveInterval is the time between two writes to the file.
-const saveInterval = time.Minute
+const (
+	// saveInterval is the longest time between two writes to the file.
+	saveInterval = time.Minute
 
-// recorder writes the history. One goroutine uses it.
+	// The end of a burst of drops is saved at once, because that is what an operator looks for after
+	// a crash. To spare memory cards, there may be earlySaveBurst such writes in a row, and then
+	// one in each earlySaveInterval.
+	earlySaveBurst    = 6
+	earlySaveInterval = 10 * time.Minute
+)
+
+// recorder writes the history. Each second it updates the newest row of every level, so that
+// answers and the file never lack what has happened since a step began. One goroutine uses it.
 type recorder struct {
 	history *history.History
 	sample  func() *sample
 	log     *slog.Logger
 	reader  *reader
-	before  []reading // at the last row, by level
+	last    reading
+	rows    []openRow // by level
 	numbers []float32 // of a row
-	saved   time.Time
-	failed  bool // the last write
+
+	dropTrack     int     // the index of messages_dropped
+	savedDrops    float64 // its counter at the last write
+	saved         time.Time
+	nextEarlySave time.Time // No early write may happen before this time.
+	failed        bool      // the last write
 }
 
+// openRow is the newest row of a level.
+type openRow struct {
+	end       time.Time
+	since     reading   // from which on this process has recorded the row
+	inherited []float32 // what the previous process has recorded of it; nil after the first row
+}
+
+// newHistory returns a history of all tracks. Its last series has the recorded seconds.
 func newHistory(features ...Metric) *history.History {
-	var names []string
-	for _, t := range Tracks(features...) {
+	var names, rates []string
+	r := newReader(features...)
+	for i, t := range r.tracks {
 		names = append(names, t.Name)
+		if r.metrics[i].Kind == Counter {
+			rates = append(rates, t.Name)
+		}
 	}
-	return history.New(names, levels)
+	return history.New(append(names, history.Recorded), levels, rates...)
 }
 
 // open reads the history of an earlier process. folder is that of the store.
@@ -52,56 +80,138 @@ func (r *recorder) open(folder string) {
 
 // run records until stop is closed.
 func (r *recorder) run(stop <-chan struct{}) {
-	now := time.Now()
-	r.history.AddStart(now)
-	r.save() // A run that crashes within its first minute has started, too.
-	first := r.reader.read(r.sample(), now)
-	for range levels {
-		r.before = append(r.before, first)
-	}
-	r.numbers, r.saved = make([]float32, len(r.reader.tracks)), now
-	t := time.NewTimer(clock.UntilBeat(now, time.Second))
+	r.begin(time.Now())
+	t := time.NewTimer(clock.UntilSecond())
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
+			r.tick(time.Now())
+			t.Reset(clock.UntilSecond())
 		case <-stop:
-			r.save()
+			r.finish(time.Now())
 			return
 		}
-		now := time.Now()
-		r.record(now)
-		if now.Sub(r.saved) >= saveInterval {
-			r.saved = now
-			r.save()
-		}
-		t.Reset(clock.UntilSecond())
 	}
 }
 
-// record adds a row to each level whose step is over.
-func (r *recorder) record(now time.Time) {
-	is := r.reader.read(r.sample(), now)
-	for i, l := range levels {
-		was, step := &r.before[i], int64(l.Step/time.Second)
-		steps := now.Unix()/step - was.at.Unix()/step
-		if steps == 0 {
-			continue
+func (r *recorder) begin(now time.Time) {
+	r.last = r.reader.read(r.sample(), now)
+	r.rows = make([]openRow, len(levels))
+	r.numbers = make([]float32, len(r.history.Names()))
+	r.dropTrack = slices.Index(r.history.Names(), "messages_dropped")
+	r.history.AddStart(now)
+	r.save(now) // A run that crashes within its first minute has started, too.
+}
+
+// tick records the second that is over, and saves the history if that is due.
+func (r *recorder) tick(now time.Time) {
+	dropsBefore := r.drops()
+	r.record(now)
+	hasBurstEnded := r.drops() == dropsBefore && r.drops() > r.savedDrops
+	switch {
+	case now.Sub(r.saved) >= saveInterval:
+		r.save(now)
+	case hasBurstEnded && !now.Before(r.nextEarlySave):
+		earliest := now.Add(-(earlySaveBurst - 1) * earlySaveInterval)
+		if r.nextEarlySave.Before(earliest) {
+			r.nextEarlySave = earliest
 		}
-		since := was.at
-		if steps < 0 || steps > mostLate {
-			since = now.Add(-l.Step) // a gap: the machine has slept, or its clock has changed
-		}
-		r.reader.row(was, &is, r.numbers)
-		r.history.Add(i, since, now, r.numbers)
-		*was = is
+		r.nextEarlySave = r.nextEarlySave.Add(earlySaveInterval)
+		r.save(now)
 	}
 }
 
-// mostLate is how many steps may pass until the next row, on a machine with much to do.
+func (r *recorder) drops() float64 { return r.last.numbers[r.dropTrack] }
+
+// mostLate is how many seconds may pass until the next reading, on a machine with much to do. It is
+// not more than the step of the second level.
 const mostLate = 10
 
-func (r *recorder) save() {
+// record adds the time since the last reading to the newest row of each level.
+func (r *recorder) record(now time.Time) {
+	seconds := now.Unix() - r.last.second
+	if seconds == 0 {
+		return
+	}
+	if seconds < 0 || seconds > mostLate {
+		seconds = 1 // A gap remains: the machine has slept, or its clock has changed.
+	}
+	is := r.reader.read(r.sample(), now)
+	is.recorded = r.last.recorded + seconds
+	for i, l := range levels {
+		end := endOfStep(now, l.Step)
+		if !end.Equal(r.rows[i].end) {
+			r.rows[i] = openRow{end: end, since: r.last}
+		}
+		if r.last.recorded == 0 {
+			r.rows[i].inherited = r.history.Row(i, end)
+		}
+		r.update(i, &is, max(l.Step, time.Duration(seconds)*time.Second))
+	}
+	r.last = is
+}
+
+// finish counts the rest of a second towards the last whole one, and saves the history. The gauges
+// stay as they were, because those of a broker that is shutting down would stand for a whole row.
+func (r *recorder) finish(now time.Time) {
+	if r.last.recorded > 0 {
+		is := r.reader.read(r.sample(), now)
+		is.recorded = r.last.recorded
+		for i, m := range r.reader.metrics {
+			if m.Kind == Gauge {
+				is.numbers[i] = r.last.numbers[i]
+			}
+		}
+		for i, l := range levels {
+			if l.Stored {
+				r.update(i, &is, l.Step)
+			}
+		}
+	}
+	r.save(now)
+}
+
+// update writes the open row of a level, up to a reading. A length beyond the level's step also
+// fills the rows before it.
+func (r *recorder) update(level int, is *reading, length time.Duration) {
+	row := &r.rows[level]
+	r.reader.row(&row.since, is, r.numbers)
+	if row.inherited != nil {
+		mergeRows(r.numbers, row.inherited)
+	}
+	r.history.Add(level, row.end.Add(-length), row.end, r.numbers)
+}
+
+// mergeRows makes row the average of itself and another part of the same step. The last number of
+// each is its recorded seconds.
+func mergeRows(row, other []float32) {
+	last := len(row) - 1
+	seconds, otherSeconds := float64(row[last]), float64(other[last])
+	if math.IsNaN(otherSeconds) {
+		return
+	}
+	for i := range last {
+		own, others := float64(row[i]), float64(other[i])
+		switch {
+		case math.IsNaN(own):
+			row[i] = other[i]
+		case !math.IsNaN(others):
+			row[i] = float32((own*seconds + others*otherSeconds) / (seconds + otherSeconds))
+		}
+	}
+	row[last] += other[last]
+}
+
+// endOfStep returns the end of the step that has the last whole second before a time. Steps count
+// from 1970.
+func endOfStep(t time.Time, step time.Duration) time.Time {
+	seconds := int64(step / time.Second)
+	return time.Unix((t.Unix()+seconds-1)/seconds*seconds, 0)
+}
+
+func (r *recorder) save(now time.Time) {
+	r.saved, r.savedDrops = now, r.drops()
 	err := r.history.Save()
 	if err != nil && !r.failed {
 		r.log.Warn("Unable to save the metrics history: " + err.Error())

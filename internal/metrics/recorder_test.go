@@ -161,13 +161,11 @@ func BenchmarkRecord(b *testing.B) {
 	tree.source.queues = &queues{}
 	s := tree.source.newSample()
 	r := &recorder{
-		history: newHistory(), reader: newReader(), numbers: make([]float32, len(Tracks())),
+		history: newHistory(), reader: newReader(),
 		sample: func() *sample { s.takeAll(time.Now()); return &s },
 	}
 	now := time.Now()
-	for range levels {
-		r.before = append(r.before, r.reader.read(r.sample(), now))
-	}
+	r.begin(now)
 	b.ReportAllocs()
 	for b.Loop() {
 		now = now.Add(time.Second)

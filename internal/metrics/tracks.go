@@ -77,7 +77,8 @@ func Tracks(features ...Metric) []Track {
 
 // reading is what all tracks have shown at one moment.
 type reading struct {
-	at         time.Time
+	second     int64               // since 1970
+	recorded   int64               // the seconds that this process has recorded until then
 	numbers    []float64           // by track; NaN: the metric has no numbers now
 	histograms []*broker.Histogram // by track; nil: it is of another kind
 }
@@ -98,7 +99,10 @@ func newReader(features ...Metric) *reader {
 }
 
 func (r *reader) read(s *sample, now time.Time) reading {
-	all := reading{now, make([]float64, len(r.tracks)), make([]*broker.Histogram, len(r.tracks))}
+	all := reading{
+		second: now.Unix(), numbers: make([]float64, len(r.tracks)),
+		histograms: make([]*broker.Histogram, len(r.tracks)),
+	}
 	for i, t := range r.tracks {
 		m := r.metrics[i]
 		if m.histogram != nil {
@@ -119,9 +123,11 @@ func (r *reader) read(s *sample, now time.Time) reading {
 	return all
 }
 
-// row puts what the tracks show between two readings into numbers.
+// row puts what the tracks show between two readings into numbers, and then the recorded seconds.
+// These are whole seconds, so that a rate times them is the count even if a reading was late.
 func (r *reader) row(was, is *reading, numbers []float32) {
-	seconds := is.at.Sub(was.at).Seconds()
+	seconds := float64(is.recorded - was.recorded)
+	numbers[len(r.tracks)] = float32(seconds)
 	for i, t := range r.tracks {
 		n := is.numbers[i]
 		switch r.metrics[i].Kind {

@@ -19,7 +19,8 @@ import (
 // The file of a history begins with a line that names the series. Rows follow, in the order in
 // which they were saved. Each has a checksum, because after a power cut the end may be anything.
 // New rows are appended, so that a memory card is not written more than necessary. When half of the
-// file is old, it is written anew.
+// file is old, it is written anew. A row that has changed since it was saved is appended again, and
+// the later copy counts.
 //
 // A row with the step 0 is a start: its index is the time in seconds, and its numbers are gaps.
 // Releases up to 0.4.0 skip it, as they do each row whose step is that of no level.
@@ -71,7 +72,7 @@ func (h *History) Open(path string) error {
 		h.file.rows = rows // go on with the file
 	}
 	for i := range h.levels {
-		h.levels[i].saved = h.levels[i].last
+		h.levels[i].markSaved()
 	}
 	h.starts.unsaved = 0
 	return nil
@@ -109,7 +110,7 @@ func (h *History) readRows(r io.Reader, names []string) (whole bool, rows int) {
 	}
 }
 
-// Save appends the rows that are new since the last Save to the file. It may wait for a disk, and
+// Save appends the rows that were set since the last Save to the file. It may wait for a disk, and
 // holds no lock meanwhile. Only one goroutine may call it. It does nothing if there is no file.
 func (h *History) Save() error {
 	if h.file.path == "" {
@@ -160,17 +161,17 @@ func (h *History) encode(data []byte, all bool) (_ []byte, rows int) {
 		if !l.Stored || l.first == 0 {
 			continue
 		}
-		from := max(l.first, l.last-int64(l.Rows)+1)
+		from, to := max(l.first, l.last-int64(l.Rows)+1), l.last
 		if !all {
-			from = max(from, l.saved+1)
+			from, to = max(from, l.firstUnsaved), l.lastUnsaved
 		}
-		for index := from; index <= l.last; index++ {
-			if row := l.row(index); row != nil && slices.ContainsFunc(row, isNumber) {
-				data = appendRow(data, l.step, index, row)
+		for index := from; index <= to; index++ {
+			if l.hasNumbers(index) {
+				data = appendRow(data, l.step, index, l.row(index))
 				rows++
 			}
 		}
-		l.saved = l.last
+		l.markSaved()
 	}
 	gaps := slices.Repeat([]float32{gap}, len(h.names))
 	for _, second := range h.starts.takeForFile(all) {

@@ -4,6 +4,9 @@
 //
 // A row that was never added is a gap, and stays one. The package does not guess.
 //
+// A row may cover less than its step, because the process ran only for a part of it, or because the
+// step is not over. The series [Recorded] says how much, so that a rate times it is an exact count.
+//
 // The rows of levels with Level.Stored can also be in a file, see [History.Open].
 //
 // The package reads no clock and starts no goroutine.
@@ -22,9 +25,15 @@ type Level struct {
 	Stored bool          // they can be in a file
 }
 
+// Recorded is the name of the series that has the seconds which the other numbers of a row are
+// about. A row without it, as releases up to 0.4.0 wrote them, is taken to cover its whole step.
+const Recorded = "recorded_seconds"
+
 // History has the same series at each of its levels. Several goroutines may use it.
 type History struct {
-	names []string // of the series
+	names    []string // of the series
+	isRate   []bool   // by series
+	recorded int      // the index of the series Recorded, or -1
 
 	mu     sync.Mutex // guards levels and starts
 	levels []level
@@ -34,9 +43,13 @@ type History struct {
 }
 
 // New returns a history without any rows. The levels come in the order of their steps, the shortest
-// first, and each step is a multiple of the one before.
-func New(names []string, levels []Level) *History {
-	h := &History{names: slices.Clone(names)}
+// first, and each step is a multiple of the one before. rates names the series that count something
+// per second.
+func New(names []string, levels []Level, rates ...string) *History {
+	h := &History{names: slices.Clone(names), recorded: slices.Index(names, Recorded)}
+	for _, name := range names {
+		h.isRate = append(h.isRate, slices.Contains(rates, name))
+	}
 	for _, l := range levels {
 		h.levels = append(h.levels, newLevel(l, len(names)))
 	}
@@ -46,19 +59,36 @@ func New(names []string, levels []Level) *History {
 // Names returns the names of the series.
 func (h *History) Names() []string { return slices.Clone(h.names) }
 
-// Add adds a row with one number for each series; NaN for one that has none. The numbers are those
-// from since to at. If this is longer than a step, the rows between have them, too. It should not
-// be much longer: then nobody knows what has happened in each step.
+// Add sets a row, with one number for each series; NaN for one that has none. The numbers are those
+// from since to at. If this is longer than a step, the rows between have them, too, and share the
+// recorded seconds. It should not be much longer: then nobody knows what has happened in each step.
 func (h *History) Add(l int, since, at time.Time, numbers []float32) {
 	if at.Year() < firstYear {
 		return
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	to := h.levels[l].index(at)
-	for i := min(h.levels[l].index(since)+1, to); i <= to; i++ {
-		h.levels[l].put(i, numbers)
+	level := &h.levels[l]
+	last := level.index(at)
+	first := min(level.index(since)+1, last)
+	for i := first; i <= last; i++ {
+		level.put(i, numbers)
+		if h.recorded >= 0 {
+			level.row(i)[h.recorded] /= float32(last - first + 1)
+		}
 	}
+}
+
+// Row returns a copy of the row of a level that ends at a time. It has gaps if it was never added.
+func (h *History) Row(l int, end time.Time) []float32 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	level := &h.levels[l]
+	numbers := make([]float32, len(h.names))
+	for series := range numbers {
+		numbers[series] = level.at(level.index(end), series)
+	}
+	return numbers
 }
 
 // firstYear is the first year that a clock can show. Some machines begin in 1970, until they have
@@ -79,23 +109,34 @@ type Chart struct {
 // maxPoints is the highest number of points of a Chart.
 const maxPoints = 10_000
 
+// Step returns the time between two numbers that Range returns for the same arguments.
+func (h *History) Step(from, to time.Time, points int) time.Duration {
+	_, step := h.resolution(clamp(to)-clamp(from), points)
+	return time.Duration(step) * time.Second
+}
+
+// resolution returns the coarsest level that suits so many points in so many seconds, and the
+// seconds between two points.
+func (h *History) resolution(seconds int64, points int) (l int, step int64) {
+	seconds = max(seconds, 0)
+	count := int64(min(max(points, 1), maxPoints))
+	for i := range h.levels {
+		if h.levels[i].step <= seconds/count {
+			l = i
+		}
+	}
+	unit := h.levels[l].step
+	return l, unit * max((seconds+unit*count-1)/(unit*count), 1)
+}
+
 // Range returns the numbers of some series after the time from, up to the time to. Each is the
-// average of its step. There are at most so many points, and fewer if the history is not that
-// detailed. Unknown names are left out.
+// average of the recorded seconds of its step, and the series Recorded has their number. There are
+// at most so many points, and fewer if the history is not that detailed. Unknown names are left out.
 func (h *History) Range(names []string, from, to time.Time, points int) Chart {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	begin, end := clamp(from), clamp(to)
-	points = min(max(points, 1), maxPoints)
-	wanted := max(end-begin, 0) / int64(points)
-	finest := 0
-	for i := range h.levels {
-		if h.levels[i].step <= wanted {
-			finest = i
-		}
-	}
-	unit := h.levels[finest].step
-	step := unit * max((max(end-begin, 0)+unit*int64(points)-1)/(unit*int64(points)), 1)
+	finest, step := h.resolution(end-begin, points)
 	first := (begin/step + 1) * step
 	n := 0
 	if end >= first {
@@ -112,7 +153,8 @@ func (h *History) Range(names []string, from, to time.Time, points int) Chart {
 		}
 		all := make(Numbers, n)
 		for i := range all {
-			all[i] = h.average(finest, series, first+int64(i)*step, step)
+			stepEnd := first + int64(i)*step
+			all[i] = h.number(finest, series, stepEnd-step, stepEnd)
 		}
 		c.Series[name] = all
 	}
@@ -121,33 +163,3 @@ func (h *History) Range(names []string, from, to time.Time, points int) Chart {
 
 // clamp returns a time in seconds, and no time that would overflow something.
 func clamp(t time.Time) int64 { return min(max(t.Unix(), 0), 1<<40) }
-
-// average returns the average of a series in the time of length step that ends at end, both in
-// seconds. It uses the first level from l on that knows this time from its beginning. If there is
-// none, the history begins in it, and l has what there is. Before the history begins is a gap, also
-// where a longer row has this time in it. mu is held.
-func (h *History) average(l, series int, end, step int64) float32 {
-	rows := func(l int) (first, last int64) {
-		s := h.levels[l].step
-		first = (end-step)/s + 1
-		return first, max(end/s, first)
-	}
-	first, last := rows(l)
-	for i := l; i < len(h.levels); i++ {
-		from, to := rows(i)
-		if !h.levels[i].knows(from) {
-			continue
-		}
-		// After a restart, only a stored level still knows where the history begins.
-		for finer := l; finer <= i; finer++ {
-			level := &h.levels[finer]
-			knowsBegin := finer == l || level.hasAllRows()
-			if knowsBegin && end <= level.begin() && level.begin() < to*h.levels[i].step {
-				return gap // the row is about what came after the beginning
-			}
-		}
-		l, first, last = i, from, to
-		break
-	}
-	return h.levels[l].average(first, last, series)
-}

@@ -159,6 +159,33 @@ func TestTheClockMayBePutBack(t *testing.T) {
 	expect(t, show(h, -time.Hour, -time.Hour+2*time.Second, 2), "-59m59s+1: -3599 -3598")
 }
 
+func TestAClockThatWasPutBackDoesNotSaveAllLaterRowsAgain(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "history")
+	h := open(t, path, "x", "y")
+	feed(h, 0, 5*time.Minute)
+	save(t, h)
+	before := len(testenv.ReadFile(t, path))
+	h.Add(1, start, start.Add(10*time.Second), []float32{77, 1})
+	save(t, h)
+	if added := len(testenv.ReadFile(t, path)) - before; added != 24 {
+		t.Errorf("%d bytes for one row", added)
+	}
+	expect(t, show(open(t, path, "x", "y"), 0, 20*time.Second, 2), "10s+10: 77 20")
+}
+
+func TestARowOfAnEarlierReleaseCoversItsWholeStep(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "history")
+	h := open(t, path, "x", "y")
+	feed(h, 0, 10*time.Second)
+	save(t, h)
+	h = open(t, path, "x", history.Recorded)
+	h.Add(1, start.Add(10*time.Second), start.Add(20*time.Second), []float32{40, 5})
+	c := h.Range([]string{"x", history.Recorded}, start, start.Add(20*time.Second), 1)
+	expect(t, fmt.Sprint(c.Series), "map[recorded_seconds:[15] x:[20]]")
+}
+
 // open returns a history with a file.
 func open(t *testing.T, path string, names ...string) *history.History {
 	t.Helper()

@@ -2,6 +2,7 @@ package history
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -20,7 +21,8 @@ type level struct {
 	// the first and the last row that were ever put; what is between them and was not put is a gap.
 	// 0: there is none
 	first, last int64
-	saved       int64 // rows up to this one are in the file
+	// The rows that were put since the last save are among these. Both are 0 if there is none.
+	firstUnsaved, lastUnsaved int64
 }
 
 func newLevel(l Level, width int) level {
@@ -38,8 +40,8 @@ func (l *level) knows(i int64) bool {
 	return l.first > 0 && i >= l.first && i > l.last-int64(l.Rows)
 }
 
-// begin returns when the first row begins that was ever put, in seconds.
-func (l *level) begin() int64 { return (l.first - 1) * l.step }
+// oldest returns when the oldest row begins that is still kept, in seconds.
+func (l *level) oldest() int64 { return max(l.first-1, l.last-int64(l.Rows)) * l.step }
 
 // hasAllRows reports whether the ring has never been full, so that no row was overwritten.
 func (l *level) hasAllRows() bool { return l.first > 0 && l.last-l.first+1 < int64(l.Rows) }
@@ -66,23 +68,18 @@ func (l *level) at(i int64, series int) float32 {
 	return gap
 }
 
-// average returns the average of a series in some rows, without the gaps.
-func (l *level) average(first, last int64, series int) float32 {
-	sum, n := 0.0, 0
-	for i := max(first, l.first, l.last-int64(l.Rows)+1); i <= min(last, l.last); i++ {
-		if v := float64(l.at(i, series)); !math.IsNaN(v) {
-			sum, n = sum+v, n+1
-		}
-	}
-	return float32(sum / float64(n)) // NaN if there is none
+// hasNumbers reports whether a row is more than a gap.
+func (l *level) hasNumbers(i int64) bool {
+	return i <= l.last && l.knows(i) && slices.ContainsFunc(l.row(i), isNumber)
 }
 
-// put sets a row. If the clock was put back, the new row replaces the old one.
+// put sets a row. It replaces the old one if its step is not over yet, or the clock was put back.
 func (l *level) put(i int64, numbers []float32) {
 	switch {
 	case l.first == 0 || i <= l.last-int64(l.Rows): // the clock was far ahead
 		clear(l.blocks)
-		l.first, l.last, l.saved = i, i, i-1
+		l.first, l.last = i, i
+		l.markSaved()
 	case i < l.first:
 		l.first = i
 	}
@@ -98,7 +95,13 @@ func (l *level) put(i int64, numbers []float32) {
 		row = l.row(i)
 	}
 	copy(row, numbers)
+	if l.firstUnsaved == 0 || i < l.firstUnsaved {
+		l.firstUnsaved = i
+	}
+	l.lastUnsaved = max(l.lastUnsaved, i)
 }
+
+func (l *level) markSaved() { l.firstUnsaved, l.lastUnsaved = 0, 0 }
 
 // fill makes gaps.
 func fill(numbers []float32) {

@@ -1,6 +1,9 @@
 package history
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // maxStarts is how many starts a History keeps. A further one replaces the oldest.
 const maxStarts = 200
@@ -19,6 +22,13 @@ func (h *History) AddStart(at time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.starts.add(at.Unix())
+	// A level that is not stored begins now, and not with its first row. Until then, a saved row
+	// whose step is not over would be spread into the future.
+	for i := range h.levels {
+		if l := &h.levels[i]; !l.Stored && l.first == 0 {
+			l.put(l.index(at)+1, slices.Repeat([]float32{gap}, l.width))
+		}
+	}
 }
 
 func (s *starts) add(second int64) {
