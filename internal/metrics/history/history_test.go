@@ -186,6 +186,23 @@ func TestARowOfAnEarlierReleaseCoversItsWholeStep(t *testing.T) {
 	expect(t, fmt.Sprint(c.Series), "map[recorded_seconds:[15] x:[20]]")
 }
 
+func TestRowsThatLackARateAddNothingToItsCount(t *testing.T) {
+	t.Parallel()
+	h := history.New([]string{"x", "y", history.Recorded}, levels, "x")
+	h.Add(1, start, start.Add(10*time.Second), []float32{float32(math.NaN()), 1, 10})
+	h.Add(1, start.Add(10*time.Second), start.Add(20*time.Second), []float32{3, 1, 5})
+	c := h.Range([]string{"x", history.Recorded}, start, start.Add(20*time.Second), 1)
+	expect(t, fmt.Sprint(c.Series), "map[recorded_seconds:[15] x:[1]]")
+}
+
+func TestALineEndsWhereItsLastRowWasSaved(t *testing.T) {
+	t.Parallel()
+	h := history.New([]string{"x", history.Recorded}, levels, "x")
+	h.Add(1, start, start.Add(10*time.Second), []float32{1, 10})
+	h.Add(1, start.Add(10*time.Second), start.Add(20*time.Second), []float32{2, 3})
+	expect(t, show(h, 9*time.Second, 15*time.Second, 6), "10s+1: 1 2 2 2 - -")
+}
+
 // open returns a history with a file.
 func open(t *testing.T, path string, names ...string) *history.History {
 	t.Helper()

@@ -17,6 +17,9 @@ func (h *History) number(finest, series int, from, to int64) float32 {
 		return gap
 	case series == h.recorded:
 		return float32(t.seconds)
+	case h.isRate[series]:
+		// Rows of another release may lack the series. Nothing was counted in them.
+		return float32(t.sum / h.tally(finest, h.recorded, from, to).seconds)
 	}
 	return float32(t.sum / t.seconds)
 }
@@ -43,7 +46,8 @@ func (h *History) tally(finest, series int, from, to int64) (total tally) {
 					row = tally{}
 				}
 			}
-			share := float64(min(end, until)-at) / float64(end-begin)
+			filledTo := min(end, h.filledTo(l, index))
+			share := float64(max(min(filledTo, until)-at, 0)) / float64(filledTo-begin)
 			total.sum += share * row.sum
 			total.seconds += share * row.seconds
 			at = end
@@ -51,6 +55,17 @@ func (h *History) tally(finest, series int, from, to int64) (total tally) {
 		finer, finerFrom = l, l.oldest()
 	}
 	return total
+}
+
+// filledTo returns the second at which the numbers of a row end. That is before the end of its step
+// if it is the last row of a run.
+func (h *History) filledTo(l *level, index int64) int64 {
+	isLastOfRun := l.hasNumbers(index-1) && !l.hasNumbers(index+1)
+	if !isLastOfRun || !h.hasRecorded(l, index) {
+		return index * l.step
+	}
+	seconds := int64(l.at(index, h.recorded))
+	return (index-1)*l.step + min(max(seconds, 1), l.step)
 }
 
 func (h *History) hasRecorded(l *level, index int64) bool {
