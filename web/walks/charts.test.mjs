@@ -237,6 +237,20 @@ test('a pinned chart is there for all operators, also after a crash, which is ma
   }
 })
 
+test('each range has the exact drops from before the crash', async () => {
+  for (const [range, bucket] of [
+    ['1 h', '10 s'],
+    ['24 h', '2 min'],
+    ['7 d', '15 min'],
+    ['30 d', '1 h'],
+    ['15 min', 'second'],
+  ]) {
+    await button(range).click()
+    const totals = `queue full 4\\s+too large for the client 2\\s+in this range[^]*Messages in each ${bucket}`
+    await shows(chart('Dropped messages by cause'), new RegExp(totals))
+  }
+})
+
 test('a pin is removed, and the audit log says by whom', async () => {
   await call(page, 'pins', { filter: 'garden/soil', fields: ['.'] })
   await page.reload()

@@ -58,6 +58,8 @@ test('the console of one machine shows and changes all, and names a lost one', a
   await page.getByRole('row', { name: /lamp-near/ }).waitFor()
   await page.goto(here.url + '#/')
   await each.getByText('not responding').waitFor()
+  const rate = page.getByRole('figure', { name: 'Message rate', exact: true })
+  await rate.getByText(/The share of the node .+ is missing/).waitFor()
   await page.goto(here.url + '#/nodes')
   await page.getByText('is lost').waitFor()
   assert.deepEqual(page.troubles, [])

@@ -17,6 +17,11 @@ test('a second that was not recorded yet does not stay a gap', () => {
   expect(joined(old, { times: [12, 13], step: 1, series: { a: [3, 4] } }, 9).series.a).toEqual([null, 2, 3, 4])
 })
 
+test('the nodes that are missing from newer numbers are named', () => {
+  const old = { times: [10], step: 1, series: { a: [2] } }
+  expect(joined(old, { times: [11], step: 1, series: { a: [1] }, missing: ['b'] }, 9).missing).toEqual(['b'])
+})
+
 test('a bucket is as long as the range and the age of the numbers demand', () => {
   const week = 7 * 86_400
   expect([900, 3600, 86_400, week].map((seconds) => stepFor(seconds, seconds))).toEqual([1, 10, 120, 900])

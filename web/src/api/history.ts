@@ -6,14 +6,20 @@ import { api, body, type Schemas } from './client'
 import { useLive } from './live'
 
 // Curves are series of numbers over time, for charts. Times and the step between them are in seconds.
-export type Curves = { times: number[]; step: number; series: Record<string, (number | null)[]> }
+export type Curves = {
+  times: number[]
+  step: number
+  series: Record<string, (number | null)[]>
+  missing?: readonly string[] // the nodes of a cluster whose share some of the numbers lack
+}
 
 const none: Curves = { times: [], step: 1, series: {} }
 
 function curvesOf(c: Schemas['Chart']): Curves {
   const count = Math.max(0, ...Object.values(c.series).map((s) => s.length))
   const from = Date.parse(c.from) / 1000
-  return { times: Array.from({ length: count }, (_, i) => from + i * c.step), step: c.step, series: c.series }
+  const times = Array.from({ length: count }, (_, i) => from + i * c.step)
+  return { times, step: c.step, series: c.series, missing: c.missing ?? undefined }
 }
 
 // joined adds newer numbers at the end, and keeps as long a time as it is asked to. It also fills in
@@ -33,7 +39,7 @@ export function joined(old: Curves, add: Curves, seconds: number): Curves {
     const filled = values.map((value, i) => value ?? more[i - firstShared] ?? null)
     series[name] = [...filled, ...more.slice(from)].slice(drop)
   }
-  return { times: times.slice(drop), step: old.step, series }
+  return { times: times.slice(drop), step: old.step, series, missing: add.missing }
 }
 
 export const recent = 15 * 60 // seconds, for which the broker has a number of each second
@@ -57,8 +63,8 @@ async function readHistory(names: readonly string[], seconds: number, end: numbe
   const now = Date.now() / 1000 + brokerAhead
   const step = stepFor(seconds, end === undefined ? seconds : seconds + now - end)
   const points = Math.ceil((seconds + leadInOf(seconds)) / step)
-  // A long bucket is shown before it is complete.
-  const to = step * (step > 10 ? Math.ceil((end ?? now) / step) : Math.floor((end ?? now) / step))
+  // A bucket of several seconds is shown before it is complete.
+  const to = step * (step > 1 ? Math.ceil((end ?? now) / step) : Math.floor((end ?? now) / step))
   const query = { series: [...names], from: timeAt(to - points * step), to: timeAt(to), points }
   const curves = curvesOf(await body(api.GET('/api/v1/history', { params: { query } })))
   return { ...curves, times: curves.times.map((time) => Math.min(time, end ?? now)) }
@@ -86,7 +92,8 @@ export function useHistory(names: readonly string[], seconds: number, end?: numb
     // Only the broker knows whether it was down in the seconds that the stream has left out.
     const leavesHole = first > last + 1.5
     const endsInFuture = last > first + 5
-    if (leavesHole || endsInFuture) {
+    const hasNodeReturned = past.data?.missing?.some((node) => !add.missing?.includes(node))
+    if (leavesHole || endsInFuture || hasNodeReturned) {
       void past.refetch({ cancelRefetch: false })
     } else {
       client.setQueryData<Curves>(key, (old) => old && joined(old, add, seconds + leadInOf(seconds)))

@@ -1,25 +1,30 @@
-import type { Curves } from '../api/history'
+type Values = readonly (number | null)[]
 
-// The broker's history has rows of so many seconds, and a bucket has only those that are complete.
-const resolutions = [300, 10, 1]
-
-// countsOf turns the rates of buckets into the number of events in each. A bucket ends at its time.
-// Its rate is the average of the seconds that were recorded, which are fewer in the first bucket after
-// a start, and in the newest one.
-export function countsOf(
-  rates: readonly (number | null)[],
-  { times, step }: Pick<Curves, 'times' | 'step'>,
-  starts: readonly number[],
-): (number | null)[] {
-  const resolution = resolutions.find((seconds) => seconds <= step) ?? 1
+// countsOf turns the rates of buckets into the number of events in each, given their recorded seconds.
+// Where buckets are shorter than the rows of the broker's history, they share a row's events. A fraction
+// is then carried over to the next bucket, so that each count is whole and their sum stays exact.
+export function countsOf(rates: Values, recorded: readonly number[]): (number | null)[] {
+  let total = 0
   return rates.map((rate, i) => {
-    if (rate === null || step === 1) {
-      return rate
+    if (rate === null) {
+      return null
     }
-    const time = times[i] ?? 0
-    const begin = times[i - 1] ?? time - step
-    const end = Math.max(time - (time % resolution), begin + resolution)
-    const start = rates[i - 1] === null ? starts.find((s) => begin < s && s < end) : undefined
-    return rate * (end - (start ?? begin))
+    const before = Math.round(total)
+    total += rate * (recorded[i] ?? 0)
+    return Math.round(total) - before
   })
+}
+
+// withWholeEnd returns rates whose last one is about a whole step. A bucket that has just begun borrows
+// the rest from the one before it, or else a single message would look like a high rate.
+export function withWholeEnd(rates: Values, recorded: readonly number[], step: number): Values {
+  const last = rates.findLastIndex((rate) => rate !== null)
+  const own = recorded[last] ?? step
+  const previous = rates[last - 1]
+  if (own >= step || typeof previous !== 'number') {
+    return rates
+  }
+  const borrowed = Math.min(step - own, recorded[last - 1] ?? 0)
+  const whole = ((rates[last] ?? 0) * own + previous * borrowed) / (own + borrowed)
+  return rates.map((rate, i) => (i === last ? whole : rate))
 }

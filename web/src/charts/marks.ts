@@ -7,17 +7,20 @@ import type { Mark } from '../ui/chartoptions'
 import { periodOf, type Range } from './range'
 
 // BrokerMark is a start of the broker, or the beginning of a problem.
-export type BrokerMark = Mark & { isStart: boolean }
+export type BrokerMark = Mark & {
+  isStart: boolean
+  node?: string // that has started, in a cluster
+}
 
 const none: readonly BrokerMark[] = []
 const kept: Range = { seconds: 30 * 86_400 } // by the histories of metrics and problems
 
-function ofStart({ time, node }: Schemas['Start']): BrokerMark {
+export function ofStart({ time, node }: Schemas['Start']): BrokerMark {
   const text = node ? `The node ${node} started` : 'The broker started'
-  return { time: Date.parse(time) / 1000, title: 'Start', text, colour: 'faint', isStart: true }
+  return { time: Date.parse(time) / 1000, title: 'Start', text, colour: 'faint', isStart: true, node }
 }
 
-function ofIncident(i: Schemas['Incident']): BrokerMark {
+export function ofIncident(i: Schemas['Incident']): BrokerMark {
   const title = titleOf(i)
   const who = [i.name, i.client, i.user].find(Boolean)
   return {
@@ -25,9 +28,15 @@ function ofIncident(i: Schemas['Incident']): BrokerMark {
     title,
     text: `${title}${who ? ` (${who})` : ''}: ${i.summary}`,
     colour: i.severity === 'error' || i.cause === 'crash' ? 'bad' : 'warn',
+    isCause: i.cause === 'crash' || i.kind === 'machine',
     isStart: false,
   }
 }
+
+// restartsOf returns when the whole broker has come back. The start of one node of a cluster is none of
+// these times, because the other nodes have gone on receiving messages.
+export const restartsOf = (marks: readonly BrokerMark[]): number[] =>
+  marks.filter((m) => m.isStart && !m.node).map((m) => m.time)
 
 async function readMarks(): Promise<BrokerMark[]> {
   const from = timeAt(periodOf(kept)[0])

@@ -29,7 +29,7 @@ export function RateChart({ metrics, rates, ...rest }: Props) {
       lines={lines}
       format={rate}
       newest={metrics.newestOf(window)}
-      note={averageNote(window)}
+      note={metrics.noted(averageNote(window))}
     />
   )
 }

@@ -5,7 +5,7 @@ import { Chart } from '../ui/chart'
 import type { Line } from '../ui/chartoptions'
 import type { Values } from './buckets'
 import { bare } from './fields'
-import { useMarks } from './marks'
+import { restartsOf, useMarks } from './marks'
 import { useRange } from './range'
 import { linesOf, valueText } from './series'
 
@@ -27,10 +27,10 @@ type Props = { fields: readonly string[]; values: Values; height: number; of?: s
 export function ValueChart({ fields, values, height, of }: Props) {
   const { marks } = useMarks()
   const { zoom } = useRange()
-  const { times, lines } = useMemo(() => {
-    const starts = marks.filter((m) => m.isStart).map((m) => m.time)
-    return linesOf(values.series, fields, starts, values.step)
-  }, [values, fields, marks])
+  const { times, lines } = useMemo(
+    () => linesOf(values.series, fields, restartsOf(marks), values.step),
+    [values, fields, marks],
+  )
   const names = fields.map((field) => (field === bare ? 'the payload' : field)).join(', ')
   return (
     <Chart

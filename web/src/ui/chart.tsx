@@ -3,7 +3,7 @@ import uPlot from 'uplot'
 import 'uplot/dist/uPlot.min.css'
 import { useDark } from '../app/theme'
 import { recentTime } from '../format/time'
-import { dataOf, defaultHeight, optionsOf, type Drawing, type Mark, type Value } from './chartoptions'
+import { byImportance, dataOf, defaultHeight, optionsOf, type Drawing, type Mark, type Value } from './chartoptions'
 import { zoomByDragging } from './chartzoom'
 import './chart.css'
 
@@ -29,7 +29,7 @@ function pointedAt(u: uPlot, marks: readonly Mark[] = []): Pointed | undefined {
   }
   const isOwnPointer = u.over.matches(':hover') // The other charts of the page follow it.
   const near = marks.filter((m) => isOwnPointer && Math.abs(u.valToPos(m.time, 'x') - left) <= markReach)
-  return { index: idx, marks: near }
+  return { index: idx, marks: byImportance(near) }
 }
 
 // usePlot draws into an element, and returns what is below the pointer.

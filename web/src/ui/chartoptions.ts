@@ -25,7 +25,13 @@ export const lookOf = (index: number): Pick<Line, 'colour' | 'dashed'> => ({
 })
 
 // A Mark is something that happened at one time. The title stands beside its line.
-export type Mark = { time: number; title: string; text: string; colour: 'faint' | 'warn' | 'bad' }
+export type Mark = {
+  time: number
+  title: string
+  text: string
+  colour: 'faint' | 'warn' | 'bad'
+  isCause?: boolean // it may explain the marks around it
+}
 
 // Drawing is what a chart shows. All times are seconds since 1970.
 export type Drawing = {
@@ -93,9 +99,15 @@ export function lonePoints(values: ArrayLike<Value>): number[] {
   return own.filter((_, i) => isNumber(i) && !isNumber(i - 1) && !isNumber(i + 1)).map((p) => p.index)
 }
 
-const byUrgency = ['bad', 'warn', 'faint'] as const
+const urgencies = { bad: 2, warn: 1, faint: 0 }
 
-// drawMarks draws a line and a title for each mark. Where two would overlap, the more urgent one stays.
+// byImportance sorts marks: causes first, and then the more urgent ones.
+export function byImportance(marks: readonly Mark[]): Mark[] {
+  const causeOf = (m: Mark) => (m.isCause ? 1 : 0)
+  return [...marks].sort((a, b) => causeOf(b) - causeOf(a) || urgencies[b.colour] - urgencies[a.colour])
+}
+
+// drawMarks draws a line and a title for each mark. Where two would overlap, the more important one stays.
 function drawMarks(u: uPlot, marks: readonly Mark[], colours: Record<Mark['colour'], string>) {
   const { ctx, bbox } = u
   const pixel = uPlot.pxRatio
@@ -107,7 +119,7 @@ function drawMarks(u: uPlot, marks: readonly Mark[], colours: Record<Mark['colou
   ctx.textBaseline = 'bottom'
   ctx.lineWidth = pixel
   ctx.setLineDash([3 * pixel, 3 * pixel])
-  for (const m of byUrgency.flatMap((colour) => marks.filter((m) => m.colour === colour))) {
+  for (const m of byImportance(marks)) {
     const x = Math.round(u.valToPos(m.time, 'x', true))
     if (x < bbox.left || x > bbox.left + bbox.width || lines.some((other) => Math.abs(other - x) < 4 * pixel)) {
       continue

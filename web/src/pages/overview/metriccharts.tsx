@@ -1,6 +1,5 @@
-import { useMarks } from '../../charts/marks'
 import { averageNote, type Metrics } from '../../charts/metrics'
-import { brief, exact, rate, short, span } from '../../format/number'
+import { brief, exact, short, span } from '../../format/number'
 import { Chart, type ChartProps } from '../../ui/chart'
 import { lookOf } from '../../ui/chartoptions'
 import { Panel } from '../../ui/panel'
@@ -45,7 +44,7 @@ export function Connections({ metrics, ...rest }: Props) {
         height={height}
         lines={[{ name: 'connected', colour: 'accent', values: metrics.valuesOf('connections', metrics.step) }]}
         newest={metrics.newestOf(metrics.step)}
-        note={averageNote(metrics.step)}
+        note={metrics.noted(averageNote(metrics.step))}
       />
     </Panel>
   )
@@ -75,21 +74,19 @@ export function Latency({ metrics, ...rest }: Props) {
           { name: 'acknowledgement', colour: 'accent', values: acknowledgement },
         ]}
         newest={metrics.newestOf(window)}
-        note={isMeasured ? averageNote(window) : 'No message was delivered or acknowledged in this time'}
+        note={metrics.noted(isMeasured ? averageNote(window) : 'No message was delivered or acknowledged in this time')}
       />
     </Panel>
   )
 }
 
-// The history has only averages of older seconds, so a count can have a fraction.
-const count = (n: number) => (n < 10 ? rate(n) : exact(Math.round(n)))
+// The axis of a low chart has ticks between whole numbers, which get no label.
+const count = (n: number) => (Number.isInteger(n) ? exact(n) : '')
 
 // Drops counts the messages of each cause that has occurred. Without any it is left out.
 export function Drops({ metrics, ...rest }: Props) {
-  const { marks } = useMarks()
-  const starts = marks.filter((m) => m.isStart).map((m) => m.time)
   const lines = dropRates
-    .map(([series, name]) => ({ name, values: metrics.countsOf(series, starts) }))
+    .map(([series, name]) => ({ name, values: metrics.countsOf(series) }))
     .filter(({ values }) => values.some(Boolean))
     .map((line, i) => ({ ...line, ...lookOf(i), filled: i === 0 }))
   if (lines.length === 0) {
@@ -105,11 +102,7 @@ export function Drops({ metrics, ...rest }: Props) {
         format={count}
         height={height}
         lines={lines}
-        note={
-          metrics.step > 1
-            ? `Messages in each ${span(metrics.step)}, computed from average rates`
-            : 'Messages in each second'
-        }
+        note={metrics.noted(`Messages in each ${metrics.step > 1 ? span(metrics.step) : 'second'}`)}
         summed
       />
     </Panel>
