@@ -111,8 +111,8 @@ func (s *Part) answerHistory(ctx context.Context, in *historyQuery) (*struct{ Bo
 	return &struct{ Body Chart }{c}, err
 }
 
-// untilOpenBucket returns a query for whole buckets, the last of which has the time newest. That can
-// be one more than q allows. Nodes of any release answer it with the same buckets.
+// untilOpenBucket returns a query for whole buckets, the last of which has the time newest. That
+// can be one more than q allows. Nodes of any release answer it with the same buckets.
 func (s *Part) untilOpenBucket(q chartQuery, newest time.Time) chartQuery {
 	q.To = newest
 	step := s.history.Step(q.From, q.To, q.Points)
@@ -127,7 +127,8 @@ func (s *Part) untilOpenBucket(q chartQuery, newest time.Time) chartQuery {
 
 // trim removes the starts before a time, and the oldest numbers beyond so many points.
 func (c *Chart) trim(from time.Time, points int) {
-	c.Starts = slices.DeleteFunc(c.Starts, func(s Start) bool { return s.Time.Unix() < from.Unix() })
+	isEarlier := func(s Start) bool { return s.Time.Unix() < from.Unix() }
+	c.Starts = slices.DeleteFunc(c.Starts, isEarlier)
 	surplus := 0
 	for name, curve := range c.Series {
 		surplus = max(len(curve.Numbers)-points, 0)

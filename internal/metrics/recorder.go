@@ -26,9 +26,9 @@ const (
 	// saveInterval is the longest time between two writes to the file.
 	saveInterval = time.Minute
 
-	// The end of a burst of drops is saved at once, because that is what an operator looks for after
-	// a crash. To spare memory cards, there may be earlySaveBurst such writes in a row, and then
-	// one in each earlySaveInterval.
+	// The end of a burst of drops is saved at once, because that is what an operator looks for
+	// after a crash. To spare memory cards, there may be earlySaveBurst such writes in a row, and
+	// then one in each earlySaveInterval.
 	earlySaveBurst    = 6
 	earlySaveInterval = 10 * time.Minute
 )

@@ -131,7 +131,8 @@ func (h *History) resolution(seconds int64, points int) (l int, step int64) {
 
 // Range returns the numbers of some series after the time from, up to the time to. Each is the
 // average of the recorded seconds of its step, and the series Recorded has their number. There are
-// at most so many points, and fewer if the history is not that detailed. Unknown names are left out.
+// at most so many points, and fewer if the history is not that detailed. Unknown names are left
+// out.
 func (h *History) Range(names []string, from, to time.Time, points int) Chart {
 	h.mu.Lock()
 	defer h.mu.Unlock()
