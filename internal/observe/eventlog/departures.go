@@ -77,7 +77,7 @@ func lastDepartures(cfg *config.Config, lists ...[]timeline.Event) map[session]*
 
 // missingDisconnects returns a disconnect for each connection that has no end in the records. Its
 // time is the last one at which the broker is known to have run.
-func missingDisconnects(records []record, heartbeat time.Time) []timeline.Event {
+func missingDisconnects(records []record, lastAlive time.Time) []timeline.Event {
 	if len(records) == 0 {
 		return nil
 	}
@@ -86,8 +86,8 @@ func missingDisconnects(records []record, heartbeat time.Time) []timeline.Event 
 	if last.Event == stopped {
 		// More clients have left at once than the timeline can hold.
 		why = &reason.Shutdown
-	} else if heartbeat.After(when) {
-		when = heartbeat
+	} else if lastAlive.After(when) {
+		when = lastAlive
 	}
 	open := make(map[string]*record)
 	for i := range records {

@@ -36,6 +36,14 @@ const fileName = "events.journal"
 // checkEvery is how often the timeline is checked for new events while a write is allowed.
 const checkEvery = 2 * time.Second
 
+// maxHeartbeatGap is how long a broker may run without writing Options.Heartbeat. Whatever has
+// changed the store later than that was another process, such as a repair or a failed start.
+const maxHeartbeatGap = 90 * time.Second
+
+// fileClockTick is by how much the modification time of a file may be early, because the system
+// takes it from a coarse clock.
+const fileClockTick = 10 * time.Millisecond
+
 // savedEvents are the kinds of events that are saved.
 var savedEvents = []reason.Event{
 	reason.Connected, reason.Disconnected, reason.Refused, reason.Denied, reason.Limited,
@@ -46,8 +54,9 @@ var savedEvents = []reason.Event{
 type Options struct {
 	Log      *slog.Logger
 	Timeline *timeline.Timeline
-	// Heartbeat is the name of a file in the folder of the store that a running broker writes
-	// regularly. After a crash, its modification time says when the broker was last alive.
+	// Heartbeat is the name of a file in the folder of the store that a running broker writes at its
+	// start and every minute. After a crash, the modification times of this file and of those
+	// beside it say when the broker was last alive.
 	Heartbeat string
 	// SavedAfter returns the connects and disconnects after a Seq that were saved elsewhere, the
 	// oldest first. It may be nil.
@@ -106,7 +115,7 @@ func (l *Log) Prepare(cfg *config.Config) (part.Prepared, error) {
 func (l *Log) Start() error {
 	l.started = true
 	if l.cfg.Persistence {
-		l.lastAlive = l.lastHeartbeat()
+		l.lastAlive = l.lastRunWrite()
 	}
 	if !l.cfg.Persistence || l.cfg.EventHistory.MaxBytes == 0 {
 		return nil
@@ -165,13 +174,26 @@ func (l *Log) reportLoad(err error) {
 	l.loadFault.Store(new(err.Error()))
 }
 
-// lastHeartbeat returns the zero time if there is no heartbeat.
-func (l *Log) lastHeartbeat() time.Time {
-	info, err := os.Stat(l.pathOf(l.options.Heartbeat))
-	if err != nil || info.IsDir() {
+// lastRunWrite returns when the last run has last written to the folder of the store, so no stored
+// message is newer. It returns the zero time if there is no heartbeat.
+func (l *Log) lastRunWrite() time.Time {
+	heartbeat, err := os.Stat(l.pathOf(l.options.Heartbeat))
+	if err != nil || heartbeat.IsDir() {
 		return time.Time{}
 	}
-	return info.ModTime()
+	last := heartbeat.ModTime()
+	deadline := last.Add(maxHeartbeatGap)
+	entries, _ := os.ReadDir(l.cfg.StorePath()) // After an error, the heartbeat has to do.
+	for _, entry := range entries {
+		info, err := entry.Info()
+		if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+			continue // A command that only reads the store touches its empty lock file.
+		}
+		if written := info.ModTime(); written.After(last) && written.Before(deadline) {
+			last = written
+		}
+	}
+	return last.Add(fileClockTick)
 }
 
 // BeginSaving starts the writes. Call it once the store is open: until then the folder may belong

@@ -142,10 +142,43 @@ func TestACrashIsWhyTheConnectedClientsLeft(t *testing.T) {
 		r = start(t, cfg)
 		r.expect("door connected  x1", "lamp connected  x1", "lamp disconnected disconnect x1",
 			"door disconnected crash x1")
-		if e := r.Departure("door", ""); e == nil || !e.Time.Equal(lastAlive) {
+		if e := r.Departure("door", ""); e == nil || !e.Time.Equal(lastAlive.Add(fileClockTick)) {
 			t.Errorf("got %+v", e)
 		}
 		r.crashAfterBatch()
+	}
+}
+
+func TestACrashIsNotBeforeTheLastWriteToTheStore(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	r.Connected(client("door"))
+	r.crashAfterBatch()
+	heartbeat := time.Now().Add(time.Hour).Truncate(time.Second)
+	lastMessage := heartbeat.Add(47 * time.Second)
+	for _, file := range []struct {
+		name, content string
+		written       time.Time
+	}{
+		{"heartbeat", "metrics", heartbeat},
+		{"000002.log", "a message", lastMessage},
+		{"LOCK", "", lastMessage.Add(10 * time.Second)},
+		{"000003.log", "a repair", lastMessage.Add(10 * time.Minute)},
+	} {
+		put(t, cfg, file.name, []byte(file.content))
+		path := filepath.Join(cfg.StorePath(), file.name)
+		if err := os.Chtimes(path, file.written, file.written); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r = start(t, cfg)
+	want := lastMessage.Add(fileClockTick)
+	if e := r.Departure("door", ""); e == nil || !e.LastSeen().Equal(want) {
+		t.Errorf("got %+v, want the time %v", e, want)
+	}
+	if lastAlive, _ := r.LastRun(); !lastAlive.Equal(want) {
+		t.Errorf("the crash was at %v, want %v", lastAlive, want)
 	}
 }
 
