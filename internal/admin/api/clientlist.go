@@ -222,7 +222,7 @@ func (l *clients) look(ctx context.Context, q *clientQuery) (found *pass, refres
 	}
 	defer leave()
 	began := time.Now()
-	parts := l.parts(ctx, q.ID, q.Tenant)
+	parts := l.parts(ctx, q)
 	all := make([]pass, len(parts))
 	for i := range all {
 		all[i] = pass{ctx: ctx, filter: f, order: order, candidate: l.candidateAt(began)}

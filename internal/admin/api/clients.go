@@ -44,7 +44,7 @@ type Client struct {
 
 	Cause  string `json:"cause,omitempty" doc:"why it disconnected, as one of a few fixed texts"`
 	By     string `json:"by,omitempty" enum:"client,network,broker"`
-	Reason string `json:"reason,omitempty" doc:"why it disconnected, in detail"`
+	Reason string `json:"reason,omitempty" doc:"why it disconnected, in detail; without cause, why that is not known"`
 
 	Subscriptions       int     `json:"subscriptions"`
 	SharedSubscriptions int     `json:"shared_subscriptions"`

@@ -24,6 +24,10 @@ type departure struct {
 // sameDeparture is by how much the times of one disconnect may differ in a session and an event.
 const sameDeparture = 100 * time.Millisecond
 
+// reasonOfSilentNode is the Reason of a row whose disconnect none of the responding nodes knows. It
+// names no node, because the operators of tenants get it, too.
+const reasonOfSilentNode = "unknown: a node is not responding"
+
 // addDepartures gives offline clients their last disconnect on any node. It changes nothing without
 // a cluster. If nodes is not empty, it asks only those, so that a node which is known to be silent
 // is not waited for again.
@@ -52,6 +56,12 @@ func (l *clients) addDepartures(ctx context.Context, nodes []string, rows ...*Cl
 			if row := offline[d.Which]; row != nil && row.lacks(&d.Event) {
 				row.setDeparture(&d.Event)
 			}
+		}
+	}
+	isNodeSilent := len(found.All) < len(l.Nodes.Peers())
+	for _, row := range offline {
+		if isNodeSilent && row.Cause == "" {
+			row.Reason = reasonOfSilentNode
 		}
 	}
 }

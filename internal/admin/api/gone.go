@@ -34,6 +34,16 @@ func (s *Sources) hasOlderNode() bool {
 	return len(s.Nodes.Peers()) > 0 && s.Cluster.Level() < goneLevel
 }
 
+// unlinkedNodes returns the names of the other nodes to which this one has no connection.
+func (s *Sources) unlinkedNodes() (names []string) {
+	for _, p := range s.Nodes.Peers() {
+		if !p.Here && !p.Linked {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
 // GoneClients counts the clients that have left, and have no session.
 type GoneClients struct {
 	Offline int      `json:"offline" doc:"those that are expected back"`
@@ -114,7 +124,7 @@ func (l *clients) goneHere(
 			gone = append(gone, c)
 		}
 	}
-	return gone, elsewhere.missingFor(ctx), nil
+	return gone, missingFor(ctx, elsewhere.missing), nil
 }
 
 func (l *clients) hasSession(key roster.Key) bool {
@@ -186,7 +196,9 @@ func (l *clients) countGoneHere(ctx context.Context, _ struct{}) (GoneClients, e
 
 func (l *clients) countGone(ctx context.Context, _ *struct{}) (*struct{ Body GoneClients }, error) {
 	if l.hasOlderNode() {
-		return &struct{ Body GoneClients }{}, nil
+		// The console of a tenant learns only from this answer that a node is down.
+		missing := missingFor(ctx, l.unlinkedNodes())
+		return &struct{ Body GoneClients }{GoneClients{Missing: missing}}, nil
 	}
 	found, err := l.gone.count.Send(ctx, struct{}{}, "")
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,17 +24,18 @@ import (
 // twoNodes is a cluster of this node and of one that has no clients, and compares no sightings.
 type twoNodes struct {
 	Cluster
-	level int
-	other *fanout.Nodes
+	level  int
+	isDown bool // The other node is.
+	other  *fanout.Nodes
 }
 
 func (n *twoNodes) Level() int { return n.level }
 
 func (*twoNodes) Home(string) string { return "" }
 
-func (*twoNodes) Peers() []peer.Peer {
+func (n *twoNodes) Peers() []peer.Peer {
 	return []peer.Peer{
-		{ID: 1, Name: "here", Here: true, Linked: true}, {ID: 2, Name: "other", Linked: true},
+		{ID: 1, Name: "here", Here: true, Linked: true}, {ID: 2, Name: "other", Linked: !n.isDown},
 	}
 }
 
@@ -43,8 +45,9 @@ func (n *twoNodes) Ask(context.Context, uint64) (net.Conn, error) {
 	return near, nil
 }
 
-// withGoneClient returns the operations of a node in twoNodes, which has one gone client.
-func withGoneClient(t *testing.T, level int) *clients {
+// withGoneClient returns the operations of a node in twoNodes, which has one gone client. Each of
+// more adds a request to the other node.
+func withGoneClient(t *testing.T, level int, more ...func(other *fanout.Nodes)) *clients {
 	t.Helper()
 	cluster := &twoNodes{level: level, other: fanout.New(nil, nil)}
 	fanout.Add(cluster.other, "count-gone",
@@ -53,6 +56,9 @@ func withGoneClient(t *testing.T, level int) *clients {
 		func(context.Context, clientQuery) (*clientKeys, error) {
 			return &clientKeys{Shards: store.AllShards}, nil
 		})
+	for _, add := range more {
+		add(cluster.other)
+	}
 	cluster.other.Start()
 	t.Cleanup(cluster.other.Close)
 
@@ -126,4 +132,41 @@ func TestANodeThatComparesNoSightingsIsMissing(t *testing.T) {
 	if list.Body.Total != 1 || !slices.Equal(list.Body.Missing, want) {
 		t.Errorf("the list is %+v", list.Body)
 	}
+}
+
+func TestWithAnOlderNodeTheCountStillSaysThatANodeIsDown(t *testing.T) {
+	t.Parallel()
+	l := withGoneClient(t, 5)
+	l.Cluster.(*twoNodes).isDown = true
+	if count, _ := goneAndListed(t, l); !slices.Equal(count.Missing, []string{"other"}) {
+		t.Errorf("the count is %+v", count)
+	}
+}
+
+func TestAClientThatHasMovedIsListedHereOnlyWhileItsNodeIsDown(t *testing.T) {
+	t.Parallel()
+	var isSlow atomic.Bool
+	l := withGoneClient(t, goneLevel, func(other *fanout.Nodes) {
+		fanout.AddInternal(other, "compare-sightings",
+			func(ctx context.Context, all []sighting) ([]knownClient, error) {
+				if isSlow.Load() {
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}
+				return []knownClient{{all[0], true}}, nil
+			})
+	})
+	expect := func(state string, listed, missing int) {
+		t.Helper()
+		l.comparison.expires = time.Time{}
+		count, list := goneAndListed(t, l)
+		if count.Offline != listed || list.Body.Total != listed || len(count.Missing) != missing {
+			t.Errorf("while the other node is %s: %+v and %+v", state, count, list.Body)
+		}
+	}
+	expect("well", 0, 0)
+	isSlow.Store(true)
+	expect("slow", 0, 1)
+	l.Cluster.(*twoNodes).isDown = true
+	expect("down", 1, 1)
 }

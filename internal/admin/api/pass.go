@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"iter"
+	"slices"
 	"sync"
 
 	"github.com/uniomq/unio/broker"
@@ -14,18 +15,45 @@ import (
 // maxParts is how many goroutines look at the sessions for one list, at most.
 const maxParts = 4
 
-// parts returns the sessions with the client ids, or all if there are none, in a part for each
-// goroutine.
-func (l *clients) parts(
-	ctx context.Context, ids []string, tenant string,
-) []iter.Seq[broker.Session] {
-	if len(ids) > 0 {
-		return []iter.Seq[broker.Session]{l.sessions(ids, tenant)}
+// parts returns the sessions with the client ids of a query, or all if it has none, in a part for
+// each goroutine.
+func (l *clients) parts(ctx context.Context, q *clientQuery) []iter.Seq[broker.Session] {
+	if len(q.ID) > 0 {
+		return []iter.Seq[broker.Session]{l.sessionsAt(q.ID, l.mountPointsOf(q))}
 	}
 	if viewOf(ctx) != "" { // the turn of a tenant is for one processor
 		return l.Broker.SessionParts(1)
 	}
 	return l.Broker.SessionParts(min(cores.Count(), maxParts))
+}
+
+// sessionsAt returns the sessions with one of the client ids and one of the mount points.
+func (l *clients) sessionsAt(ids, mountPoints []string) iter.Seq[broker.Session] {
+	return func(yield func(broker.Session) bool) {
+		for _, id := range ids {
+			for _, mountPoint := range mountPoints {
+				if s, ok := l.Broker.Session(id, mountPoint); ok && !yield(s) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// mountPointsOf returns where the client ids of a query are looked up. With Include it finds gone
+// clients below the mount points of listeners, so it finds the sessions there, too.
+func (l *clients) mountPointsOf(q *clientQuery) []string {
+	all := []string{broker.TenantPrefix(q.Tenant)}
+	if q.Tenant != "" || q.Include == "" {
+		return all
+	}
+	listeners := l.Config().Listeners
+	for i := range listeners {
+		if point := listeners[i].MountPoint; !slices.Contains(all, point) {
+			all = append(all, point)
+		}
+	}
+	return all
 }
 
 // pass looks at one part of the sessions for a list.

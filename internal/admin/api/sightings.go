@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
@@ -10,7 +11,8 @@ import (
 
 // A client that has moved between nodes is in the rosters of all of them. Only one may list it: the
 // node that has its session, or else the one that has seen it last. So before a node lists its gone
-// clients, it compares them with what the other nodes know.
+// clients, it compares them with what the other nodes know. It keeps its own record all the same,
+// and lists that while the other node is down.
 
 const (
 	// nestedTimeout bounds a request that a node sends while another node waits for its answer.
@@ -39,11 +41,11 @@ type overlap struct {
 }
 
 // missingFor returns the missing nodes as the caller may know them.
-func (o overlap) missingFor(ctx context.Context) []string {
-	if viewOf(ctx) != "" && len(o.missing) > 0 {
+func missingFor(ctx context.Context, nodes []string) []string {
+	if viewOf(ctx) != "" && len(nodes) > 0 {
 		return []string{"(hidden)"}
 	}
-	return o.missing
+	return nodes
 }
 
 // comparison is the latest result of listedElsewhere.
@@ -53,8 +55,7 @@ type comparison struct {
 	expires   time.Time
 }
 
-// listedElsewhere compares this node's roster with the other nodes. It forgets the clients that
-// another node has seen later.
+// listedElsewhere compares this node's roster with the other nodes.
 func (l *clients) listedElsewhere(ctx context.Context) overlap {
 	if len(l.Nodes.Peers()) == 0 {
 		return overlap{}
@@ -76,9 +77,13 @@ func (l *clients) listedElsewhere(ctx context.Context) overlap {
 
 func (l *clients) compareSightings(ctx context.Context) overlap {
 	var own []sighting
+	elsewhereBefore := map[roster.Key]bool{}
 	for _, c := range l.Roster.Clients() {
 		if !l.hasSession(c.Key) {
 			own = append(own, sighting{c.Key, c.Time})
+		}
+		if c.Elsewhere {
+			elsewhereBefore[c.Key] = true
 		}
 	}
 	if len(own) == 0 {
@@ -92,21 +97,22 @@ func (l *clients) compareSightings(ctx context.Context) overlap {
 		return overlap{}
 	}
 	here := l.Nodes.Here()
-	elsewhere, outdated := map[roster.Key]bool{}, map[roster.Key]time.Time{}
+	elsewhere, compared := map[roster.Key]bool{}, map[roster.Key]time.Time{}
 	for _, a := range found.All {
 		if a.Node == here {
 			continue
 		}
 		for _, known := range a.Value {
+			elsewhere[known.Key], compared[known.Key] = true, known.Time
 			if known.SeenLater {
-				outdated[known.Key] = known.Time
-			} else {
-				elsewhere[known.Key] = true
+				l.Roster.MarkReturning(known.Key)
 			}
 		}
 	}
-	if len(outdated) > 0 {
-		l.Roster.Forget(func(c *roster.Client) bool { return c.Time.Equal(outdated[c.Key]) })
+	l.Roster.MarkElsewhere(compared)
+	// A node that is down fails at once. One that is only slow may still list its clients.
+	if ctx.Err() != nil {
+		maps.Copy(elsewhere, elsewhereBefore)
 	}
 	return overlap{elsewhere, found.Missing}
 }

@@ -88,8 +88,11 @@ func (v view) redact(rows []Client) {
 }
 
 func (v view) redactOne(c *Client) {
-	if v != "" {
-		c.Node, c.MountPoint, c.Listener = "", "", ""
+	if v == "" {
+		return
+	}
+	c.Node, c.MountPoint, c.Listener = "", "", ""
+	if c.Reason != reasonOfSilentNode {
 		c.Reason = reason.Plain(reason.Disconnected, c.Cause)
 	}
 }

@@ -189,8 +189,10 @@ func printState(fact func(name, format string, values ...any), c *api.ClientDeta
 			c.Since.Local().Format(time.DateTime))
 	}
 	fact("state", "%s", state)
-	if c.Reason != "" {
+	if c.By != "" {
 		fact("why it left", "%s (%s, by the %s)", printable(c.Reason), c.Cause, c.By)
+	} else if c.Reason != "" {
+		fact("why it left", "%s", printable(c.Reason))
 	}
 	switch {
 	case !c.Stored:

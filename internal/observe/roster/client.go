@@ -43,6 +43,9 @@ type Client struct {
 	OneTime bool `json:"one_time,omitempty"`
 	// Assigned says that the broker has made up the id. Such a client is never saved.
 	Assigned bool `json:"-"`
+	// Elsewhere says that another node was found to have the session, or a later record. This
+	// record then matters only while that node is down. The flag is not saved.
+	Elsewhere bool `json:"-"`
 	// Forgotten marks a record that removes the client from the file.
 	Forgotten bool `json:"forgotten,omitempty"`
 	// Displaced marks a record that is no client. It says that the limit has cost its tenant a

@@ -21,18 +21,19 @@ const (
 )
 
 // trim removes the clients that have expired or exceed the limits, and sets ranked. Gone clients,
-// clients with a session and one-time clients each have their own room. The caller holds mu.
+// one-time clients and those that are listed otherwise each have their own room. The caller holds
+// mu.
 func (r *Roster) trim() {
 	r.endLostConnections()
-	var gone, withSession, oneTime []*Client
+	var gone, listedOtherwise, oneTime []*Client
 	for _, c := range slices.SortedFunc(maps.Values(r.clients), byRank) {
 		switch {
 		case !c.Connected && r.hasExpired(c):
 			r.drop(c)
 		case c.OneTime:
 			oneTime = append(oneTime, c)
-		case r.options.HasSession(c.Key):
-			withSession = append(withSession, c)
+		case r.isListedOtherwise(c):
+			listedOtherwise = append(listedOtherwise, c)
 		default:
 			gone = append(gone, c)
 		}
@@ -42,9 +43,15 @@ func (r *Roster) trim() {
 	for _, c := range displaced {
 		r.noteDisplaced(c)
 	}
-	withSession, _ = r.keep(withSession, limit)
+	listedOtherwise, _ = r.keep(listedOtherwise, limit)
 	oneTime, _ = r.keep(oneTime, limit/oneTimeDivisor)
-	r.ranked, r.rankedAt = slices.Concat(gone, withSession, oneTime), time.Now()
+	r.ranked, r.rankedAt = slices.Concat(gone, listedOtherwise, oneTime), time.Now()
+}
+
+// isListedOtherwise reports whether a list has a client without this record, because of its session
+// or of another node.
+func (r *Roster) isListedOtherwise(c *Client) bool {
+	return c.Elsewhere || r.options.HasSession(c.Key)
 }
 
 func (r *Roster) hasExpired(c *Client) bool {

@@ -79,6 +79,24 @@ func TestTheListIsFullUntilTheDisplacedClientsWouldHaveLeftIt(t *testing.T) {
 	})
 }
 
+func TestClientsThatHaveMovedToOtherNodesDoNotFillTheList(t *testing.T) {
+	t.Parallel()
+	r := start(t, smallConfig(t))
+	r.visit(client("door"), nil)
+	for i := range r.Limit() + 10 {
+		mover := client(fmt.Sprint("mover", i))
+		r.visit(mover, nil)
+		record := r.Find([]Key{{ID: mover.ID}})[0]
+		r.MarkElsewhere(map[Key]time.Time{record.Key: record.Time})
+	}
+	if n := len(r.Clients()); n != r.Limit()+1 || r.IsFull("") {
+		t.Errorf("there are %d clients, and IsFull is %v", n, r.IsFull(""))
+	}
+	if len(r.Find([]Key{{ID: "door"}})) == 0 {
+		t.Error("they have displaced a gone client")
+	}
+}
+
 func TestNoClientIsBackAfterAllWereForgotten(t *testing.T) {
 	t.Parallel()
 	cfg := smallConfig(t)

@@ -127,7 +127,7 @@ func (r *Roster) Forget(matches func(*Client) bool) {
 			delete(r.clients, key)
 			r.noteRemoval(c)
 			hasLost[c.Tenant] = true
-		case r.displaced[c.Tenant] != nil && !c.OneTime && !r.options.HasSession(key):
+		case r.displaced[c.Tenant] != nil && !c.OneTime && !r.isListedOtherwise(c):
 			hasGone[c.Tenant] = true
 		}
 	}
@@ -147,6 +147,20 @@ func (r *Roster) MarkReturning(key Key) {
 		c := *old
 		c.Returning, c.OneTime = true, false
 		r.put(&c)
+	}
+}
+
+// MarkElsewhere sets Client.Elsewhere in the records with these keys and times. A newer record has
+// not been compared, and stays as it is.
+func (r *Roster) MarkElsewhere(seen map[Key]time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for key, at := range seen {
+		if old := r.clients[key]; old != nil && !old.Elsewhere && old.Time.Equal(at) {
+			c := *old
+			c.Elsewhere = true
+			r.clients[key], r.ranked = &c, nil
+		}
 	}
 }
 

@@ -202,6 +202,18 @@ func TestAClientIsForgottenOnlyAtItsMountPoint(t *testing.T) {
 	}
 }
 
+func TestAnIDFindsItsSessionsAtAllMountPointsOnRequest(t *testing.T) {
+	t.Parallel()
+	d := startWith(t, servertest.OnSockets(t, "plain", "a", "also-a"), nil, func(c *config.Config) {
+		c.Listeners[1].MountPoint, c.Listeners[2].MountPoint = "a/", "a/"
+	})
+	for _, address := range d.Addrs()[:2] {
+		servertest.MustConnect(t, address, mqtt.Connect{Version: mqtt.V5, ClientID: "twin"})
+	}
+	d.expectListed([]string{"twin"}, "id", "twin")
+	d.expectListed([]string{"twin", "twin"}, "id", "twin", "include", "all")
+}
+
 func TestADiskThatTakesNoClientEventsIsOneProblem(t *testing.T) {
 	t.Parallel()
 	d := start(t, func(c *config.Config) {

@@ -72,3 +72,37 @@ func TestAfterACrashAllDevicesAreOffline(t *testing.T) {
 	node.Start()
 	shows(t, s.ask("status"), "0 connected, 11 offline")
 }
+
+func TestWhileANodeIsDownNoRowIsBlank(t *testing.T) {
+	t.Parallel()
+	nodes := clitest.StartCluster(t, 3, "allow_anonymous true")
+	s, lost := siteOf(t, nodes[0].Config), nodes[1]
+	here := nodes[0].Address()
+	if status, _, errs := clitest.Unio("cluster", "rebalance", "-c", s.conf); status != exit.OK {
+		t.Fatal(errs)
+	}
+	const devices = 24 // Each node owns the sessions of some.
+	for i := range devices {
+		servertest.MustConnect(t, servertest.Addr(lost.Address()),
+			mqtt.Connect{Version: mqtt.V311, ClientID: fmt.Sprint("device-", i)})
+	}
+	s.run("pub", "-i", "mover", "-t", "t", "-n")
+	s.awaitEnd("mover")
+	shows(t, s.ask("clients", "-q", "mover", "--listener", here), "^mover")
+	siteOf(t, lost.Config).run("pub", "-i", "mover", "-t", "t", "-n")
+	testenv.Until(t, "the other node lists the mover", func() bool {
+		return s.ask("clients", "-q", "mover", "--listener", here, "--jsonl") == ""
+	})
+	lost.Kill()
+
+	var rows, warnings string
+	testenv.Until(t, "all are listed as offline", func() bool {
+		_, rows, warnings = clitest.Unio("clients", "--state", "offline", "--jsonl", "-c", s.conf)
+		return strings.Count(rows, "\n") == devices+1
+	})
+	shows(t, warnings, "is not responding")
+	shows(t, rows, `"reason":"unknown: a node is not responding"`, `"id":"mover"`)
+	if strings.Count(rows, `"reason":`) != devices+1 {
+		t.Errorf("some rows have no reason\n%s", rows)
+	}
+}
