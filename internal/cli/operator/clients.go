@@ -14,10 +14,12 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/jsonout"
+	"github.com/uniomq/unio/internal/observe/reason"
 )
 
 // selection says which clients a list has.
@@ -139,6 +141,25 @@ func addFilters(cmd *cobra.Command) {
 	fs.String("node", "", "only clients on this cluster `NODE`")
 	fs.String("machine", "", "the same as --node `NODE`")
 	complete(cmd, "mqtt-version", "3.1", "3.1.1", "5.0")
+	complete(cmd, "cause", disconnectCauses()...)
+}
+
+// disconnectCauses returns the values of --cause.
+func disconnectCauses() (all []string) {
+	for cause := range broker.EndCauses {
+		all = append(all, reason.Word(broker.EndCause(cause)))
+	}
+	return append(all, reason.Crash.Cause, "unknown")
+}
+
+// warnOfUnknownCause names a mistake in --cause. It is no error, because scripts may have it, and a
+// newer broker may know more causes.
+func warnOfUnknownCause(cmd *cobra.Command) {
+	cause, valid := cmd.Flag("cause").Value.String(), disconnectCauses()
+	if cause != "" && !slices.Contains(valid, cause) {
+		warn(cmd, fmt.Sprintf("--cause %q is not a known cause. Expected one of: %s.",
+			cause, strings.Join(valid, ", ")))
+	}
 }
 
 // filters are the flags that choose clients, with the parameters of the API.
@@ -193,6 +214,7 @@ const maxPage = 500
 
 // list prints the clients of a selection. It asks for one page after the other.
 func (t *target) list(cmd *cobra.Command, c *client.Client, s *selection) error {
+	warnOfUnknownCause(cmd)
 	var all []json.RawMessage
 	var missing []string
 	query, total := s.query(cmd), 0
@@ -224,6 +246,7 @@ func (t *target) list(cmd *cobra.Command, c *client.Client, s *selection) error 
 		fmt.Fprintln(cmd.ErrOrStderr(), fullNote(gone))
 	}
 	if t.asJSON {
+		warnOfLimit(cmd, len(all), total)
 		return writeJSON(cmd.OutOrStdout(), all...)
 	}
 	refused, err := refusals(cmd, c, s, query.Has("include"))
@@ -231,6 +254,14 @@ func (t *target) list(cmd *cobra.Command, c *client.Client, s *selection) error 
 		err = s.print(cmd, all, total)
 	}
 	return cmp.Or(err, printLastSeen(cmd, refused))
+}
+
+// warnOfLimit says that --limit has cut a list of clients, for which JSON has no place.
+func warnOfLimit(cmd *cobra.Command, listed, total int) {
+	if listed < total {
+		warn(cmd, fmt.Sprintf("only %d of %d clients are listed. --limit N lists more.",
+			listed, total))
+	}
 }
 
 // silent says which machines of a cluster have not answered.

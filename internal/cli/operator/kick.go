@@ -28,6 +28,7 @@ asks for confirmation. The exit status is 1 if it failed for any client.`,
 		Example: `  unio kick sensor-7
   unio kick --user guest --per-second 50  # all clients of this user, slowly`,
 		PreRunE: func(cmd *cobra.Command, args []string) error {
+			warnOfUnknownCause(cmd)
 			m.selection = map[string]any{}
 			chosen(cmd, func(parameter, value string) { m.selection[parameter] = value })
 			if (len(args) == 0) == (len(m.selection) == 0) {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,15 +31,23 @@ func problemTable(all []api.Finding) *table {
 	return tab
 }
 
+// maxIncidents is how many incidents the broker returns at most.
+const maxIncidents = 1000
+
 // printProblemHistory prints the incidents of all nodes.
 func (t *target) printProblemHistory(cmd *cobra.Command, c *client.Client) error {
 	var history struct {
 		Items   []incident.Incident `json:"items"`
 		Missing []string            `json:"missing,omitempty"`
 	}
-	err := c.Do(cmd.Context(), http.MethodGet, "/problems/history", nil, nil, &history)
+	query := url.Values{"limit": {strconv.Itoa(maxIncidents)}}
+	err := c.Do(cmd.Context(), http.MethodGet, "/problems/history", query, nil, &history)
 	if err != nil {
 		return err
+	}
+	if len(history.Items) == maxIncidents {
+		warn(cmd, fmt.Sprintf("only the newest %d problems are listed. GET "+
+			"/api/v1/problems/history finds older ones by kind or node.", maxIncidents))
 	}
 	if t.asJSON && !jsonout.Reshaped(cmd) {
 		return writeJSON(cmd.OutOrStdout(), history)

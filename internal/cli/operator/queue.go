@@ -50,9 +50,13 @@ func (t *streamTarget) peek() *cobra.Command {
 		Use: "peek NAME", Short: "Show the oldest messages of a queue, without taking them",
 		Args: exit.Arguments("NAME"),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			all, err := t.oldestMessages(cmd, c, args[0], int(wanted))
+			all, err := t.oldestMessages(cmd, c, args[0], int(wanted)+1)
 			if err != nil {
 				return err
+			}
+			if len(all) > int(wanted) {
+				all = all[:wanted]
+				warn(cmd, "the queue has more messages than are listed. --count N lists more.")
 			}
 			if t.asJSON {
 				return writeJSON(cmd.OutOrStdout(), all...)

@@ -99,6 +99,10 @@ func (t *target) listRetained(
 		more = len(page.Items) == maxPage && len(all) < limit
 	}
 	if t.asJSON {
+		if len(all) == limit {
+			warn(cmd, fmt.Sprintf("the list ends at the limit of %d, and there may be more "+
+				"messages. --limit N lists more.", limit))
+		}
 		return writeJSON(cmd.OutOrStdout(), all...)
 	}
 	err := tab.print(cmd)

@@ -54,6 +54,7 @@ memory_limit limits. If standard output is not a terminal, top prints this once.
 			return checkLimit(s.limit)
 		},
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			warnOfUnknownCause(cmd)
 			w := &watch{c: c, query: s.query(cmd), view: v}
 			out, ok := cmd.OutOrStdout().(*os.File)
 			if !ok || t.asJSON || !terminal.Obeys(out) || !terminal.Is(os.Stdin) {
@@ -123,6 +124,12 @@ func (w *watch) once(cmd *cobra.Command, rows int, asJSON bool) error {
 	w.view.take(first)
 	w.view.take(second)
 	if asJSON {
+		if listed, total := len(second.clients.Items), second.clients.Total; listed < maxPage {
+			warnOfLimit(cmd, listed, total)
+		} else if listed < total {
+			warn(cmd, fmt.Sprintf("top lists at most %d clients. 'unio clients --limit %d' lists "+
+				"all.", maxPage, total))
+		}
 		if !jsonout.Reshaped(cmd) {
 			// The object of --json keeps the fields that it has had.
 			w.view.figures.Resident, w.view.figures.Gone = 0, api.GoneClients{}
