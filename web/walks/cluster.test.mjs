@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { Broker, freePort } from './broker.mjs'
-import { launch, login, openPage } from './browser.mjs'
+import { launch, login, openPage, shoot } from './browser.mjs'
 
 const machines = []
 let browser
@@ -13,6 +13,8 @@ before(async () => {
       await Broker.start(`
 persistence true
 persistence_location FOLDER/
+listener ${await freePort()} 127.0.0.1
+tenant_from user:@
 cluster_name walk
 cluster_listener ${port} 127.0.0.1
 ${port === seed ? '' : `cluster_seed 127.0.0.1:${seed}`}
@@ -52,7 +54,22 @@ test('the console of one machine shows and changes all, and names a lost one', a
   await page.getByRole('alertdialog').getByRole('button', { name: 'Disconnect' }).click()
   assert.equal((await told).reasonCode, 0x98)
 
+  here.command(['tenant', 'add', 'acme'])
+  here.command(['admin', 'user', 'add', 'ann@acme', '--role', 'admin', '--tenant', 'acme'], here.password + '\n')
+  const ofTenant = await openPage(browser)
+  await ofTenant.goto(here.url + '#/clients')
+  await ofTenant.getByLabel('Name').fill('ann@acme')
+  await ofTenant.getByLabel('Password').fill(here.password)
+  await ofTenant.getByRole('button', { name: 'Log in' }).click()
+  await ofTenant.getByRole('heading', { name: 'Clients' }).waitFor()
+  assert.equal(await ofTenant.getByText('not responding').count(), 0)
+
   await lost.halt('SIGKILL')
+  await ofTenant.getByRole('banner').getByText('A node is not responding').waitFor()
+  await ofTenant.getByText('Some clients may be missing').waitFor()
+  assert.doesNotMatch(await ofTenant.locator('body').innerText(), /\(hidden\)/)
+  await shoot(ofTenant, 'tenant-node-down')
+  await ofTenant.context().close()
   await page.getByRole('status').filter({ hasText: 'Not responding' }).waitFor()
   await page.goto(here.url + '#/clients')
   await page.getByRole('row', { name: /lamp-near/ }).waitFor()

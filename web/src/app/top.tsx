@@ -2,11 +2,11 @@ import { useQuery } from '@tanstack/react-query'
 import { useLocation, Link } from '@tanstack/react-router'
 import { useEffect } from 'react'
 import { body, api } from '../api/client'
-import { useCluster } from '../machines/machines'
 import { Go } from '../ui/go'
 import { ManualLink } from '../ui/manuallink'
 import { LiveButton } from './livebutton'
 import { Logo } from './logo'
+import { MissingNodes } from './missingnodes'
 import { OperatorMenu } from './operatormenu'
 import type { PageInfo } from './pages'
 import { Pulse } from './pulse'
@@ -18,7 +18,6 @@ export function Top({ page, search }: { page: PageInfo; search: () => void }) {
   const [{ id, tenant: chosen }] = useAddress()
   const within = pathname === page.to ? undefined : id // such as the client below Clients
   const tenant = useTenant()
-  const { missing } = useCluster()
   const nodes = useQuery({
     queryKey: ['nodes'],
     queryFn: () => body(api.GET('/api/v1/nodes')),
@@ -47,11 +46,7 @@ export function Top({ page, search }: { page: PageInfo; search: () => void }) {
           </>
         )}
       </span>
-      {missing.length > 0 && (
-        <Link to="/nodes" className="warn" role="status">
-          Not responding: {missing.join(', ')}
-        </Link>
-      )}
+      <MissingNodes />
       {tenant ? <span className="pulse" /> : <Pulse />}
       <button type="button" className="pill find" onClick={search}>
         Search <kbd>Ctrl K</kbd>

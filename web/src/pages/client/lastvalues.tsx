@@ -4,6 +4,7 @@ import { dateAndTime, secondsSince, span } from '../../format/number'
 import { Panel } from '../../ui/panel'
 import { Table } from '../../ui/table'
 import { textOf, valuesAt } from '../clients/lastvalues'
+import { useMounts } from '../clients/twins'
 import { useValues } from '../clients/values'
 import { usePublished } from '../streams/past'
 import { overlapping, useReadableStreams } from '../streams/queries'
@@ -16,6 +17,7 @@ export function LastValues({ id, mount }: { id: string; mount?: string }) {
   const streams = overlapping(useReadableStreams(), filter).map((s) => s.name)
   const published = usePublished(streams, id, filter)
   const known = useValues(filter)
+  const twinMounts = useMounts([id])?.get(id)
   if (!known) {
     return (
       <Panel title="Last values">
@@ -23,7 +25,7 @@ export function LastValues({ id, mount }: { id: string; mount?: string }) {
       </Panel>
     )
   }
-  const values = valuesAt([...(published.data ?? []), ...(known.byClient.get(id) ?? [])], mount)
+  const values = valuesAt([...(published.data ?? []), ...(known.byClient.get(id) ?? [])], mount, twinMounts)
   const gap = published.error ? `The history could not be read: ${told(published.error)}` : known.gap
   const isComplete = !gap && !published.isPending && !known.isPending
   return (

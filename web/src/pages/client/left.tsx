@@ -8,7 +8,7 @@ import { Panel } from '../../ui/panel'
 export function Left({ of: c }: { of: Schemas['Client'] }) {
   const own = useTenant()
   if (!c.cause) {
-    return null
+    return c.reason && <p className="warn">When and why it left is {c.reason}.</p>
   }
   const advice = causeAdvice(c.cause, own)
   return (

@@ -4,6 +4,8 @@ import { useMay } from '../../app/session'
 import { Button } from '../../ui/button'
 import { Loaded } from '../../ui/loaded'
 import { Panel } from '../../ui/panel'
+import { isFrom } from '../clients/lastvalues'
+import { useMounts } from '../clients/twins'
 import { KeepHistory } from '../streams/keephistory'
 import { usePublished } from '../streams/past'
 import { overlapping, useStreams } from '../streams/queries'
@@ -30,11 +32,15 @@ export function Published({ id, mount }: { id: string; mount?: string }) {
       </Panel>
     )
   }
-  return <PublishedMessages key={id} streams={streams} client={id} filter={filter} />
+  return <PublishedMessages key={id} streams={streams} client={id} mount={mount} filter={filter} />
 }
 
-function PublishedMessages({ streams, client, filter }: { streams: string[]; client: string; filter: string }) {
+type Props = { streams: string[]; client: string; mount?: string; filter: string }
+
+function PublishedMessages({ streams, client, mount, filter }: Props) {
   const found = usePublished(streams, client, filter)
+  const twinMounts = useMounts([client])?.get(client)
+  const own = found.data?.filter((m) => isFrom(m.topic, mount, twinMounts))
   const [chosen, setChosen] = useState<Came>()
   return (
     <Panel
@@ -46,9 +52,7 @@ function PublishedMessages({ streams, client, filter }: { streams: string[]; cli
       }
     >
       <p className="panel-body history-note muted break">
-        {found.data?.length === 0
-          ? 'No recent message of this client was found.'
-          : 'The newest messages in the history.'}{' '}
+        {own?.length === 0 ? 'No recent message of this client was found.' : 'The newest messages in the history.'}{' '}
         Search and export:
         {streams.map((name) => (
           <span key={name}>
@@ -59,9 +63,7 @@ function PublishedMessages({ streams, client, filter }: { streams: string[]; cli
           </span>
         ))}
       </p>
-      <Loaded of={found}>
-        {(messages) => <MessageList all={messages} chosen={chosen} withTopics choose={setChosen} />}
-      </Loaded>
+      <Loaded of={found}>{() => <MessageList all={own ?? []} chosen={chosen} withTopics choose={setChosen} />}</Loaded>
       {chosen && (
         <div className="panel-body">
           <Link className="mono break" to="/topics" search={{ topic: chosen.topic }}>

@@ -26,6 +26,7 @@ import { useGone } from './gone'
 import { useQueueLimit } from './limit'
 import { Refused } from './refused'
 import { SortChoice } from './sortchoice'
+import { useMounts } from './twins'
 import { useValues } from './values'
 import { Why } from './why'
 import { Traffic } from './traffic'
@@ -34,6 +35,8 @@ const mostTenants = 8 // whose visible rows are refreshed, since each takes a re
 
 // One-time clients would crowd out the devices, so only a search, or their own filter, lists them.
 const withGone = (filter: ClientFilter) => ({ ...filter, include: filter.q ? ('all' as const) : ('gone' as const) })
+
+const tellsTwinsApart = (column: string) => column === 'tenant' || column === 'mount'
 
 // useFacets returns how many clients are connected and offline, and why, whatever the list shows of
 // them.
@@ -112,13 +115,14 @@ export function Clients() {
   const withTenants = !own && filled.includes('tenant')
   const known = useValues('#', withTenants)
   const values = known?.byClient
+  const twinMounts = useMounts(list.visible.filter((c) => !c.tenant && values?.has(c.id)).map((c) => c.id))
   const allColumns = useMemo(
-    () => clientColumns({ queueLimit: limit, inCluster, withTenants, values }),
-    [limit, inCluster, withTenants, values],
+    () => clientColumns({ queueLimit: limit, inCluster, withTenants, phone, values, twinMounts }),
+    [limit, inCluster, withTenants, phone, values, twinMounts],
   )
   const [width, measure] = useWidth()
   const sortedBy = sort.replace(/^-/, '')
-  const columns = fitting(allColumns, width, [...mainColumns, 'tenant', sortedBy], filled)
+  const columns = fitting(allColumns, width, [...mainColumns, ...filled.filter(tellsTwinsApart), sortedBy], filled)
   const mounts = [...new Set([...selected].map(mountOf))]
   const by = (order: string) => () => setSearch({ sort: sort === order ? '' : order })
   const count = (n: number | undefined) => (facets ? short(n ?? 0) : undefined)
@@ -177,6 +181,11 @@ export function Clients() {
         <p className="muted">
           These have connected only once, with an id that the broker or a known tool has made up. They do not count as
           offline.
+        </p>
+      )}
+      {Boolean(gone?.missing?.length) && (
+        <p className="warn" role="status">
+          Some clients may be missing or out of date, because a node is not responding.
         </p>
       )}
       {gone?.full && (

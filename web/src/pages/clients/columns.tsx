@@ -7,6 +7,7 @@ import { Count } from '../../ui/count'
 import { Bar } from '../../ui/bar'
 import { State } from '../../ui/state'
 import { inBrief, textOf, valuesAt, type Value } from './lastvalues'
+import type { Mounts } from './twins'
 import './columns.css'
 
 export type Client = Schemas['Client']
@@ -94,6 +95,23 @@ const tenant: Column<Client> = {
   ),
 }
 
+// The mount point of a tenant's client says no more than its tenant.
+const listenerMountOf = (c: Client) => (c.tenant ? undefined : c.mount_point)
+
+const mountPoint: Column<Client> = {
+  id: 'mount',
+  title: 'Mount point',
+  width: 'minmax(100px, 0.6fr)',
+  cell: (c) => (
+    <span className="muted mono" title={listenerMountOf(c)}>
+      {listenerMountOf(c)}
+    </span>
+  ),
+}
+
+// whyItLeft returns the cause in a few words. A row without one may have a reason why it is not known.
+const whyItLeft = (c: Client) => (c.cause ? causeWords(c.cause) : c.reason)
+
 const addressOf = (c: Client) => c.address ?? c.last_address
 
 // The list always has these columns.
@@ -102,6 +120,7 @@ export const mainColumns = ['id', 'last_seen', 'cause', 'values']
 // These are the values of the other columns, the most important column first.
 const otherColumns: Record<string, (c: Client) => unknown> = {
   tenant: (c) => c.tenant,
+  mount: listenerMountOf,
   node: (c) => c.node,
   dropped: (c) => c.traffic.dropped,
   queued: (c) => c.queued,
@@ -121,11 +140,16 @@ type Layout = {
   queueLimit: number
   inCluster: boolean
   withTenants: boolean
+  phone?: boolean
+  twinMounts?: Mounts
   values?: ReadonlyMap<string, readonly Value[]> // by client id; absent without the right to read them
 }
 
 // clientColumns returns all columns that a list can have. Only in a cluster there is one for the node.
-export function clientColumns({ queueLimit, inCluster, withTenants, values }: Layout): readonly Column<Client>[] {
+export function clientColumns(layout: Layout): readonly Column<Client>[] {
+  const { queueLimit, inCluster, withTenants, phone, values, twinMounts } = layout
+  // A phone has no room for the columns that tell clients with the same id apart.
+  const placeOf = (c: Client) => phone && ((withTenants && c.tenant) || listenerMountOf(c))
   const full = queueLimit || queueShown
   const lastValues: Column<Client> = {
     id: 'values',
@@ -133,7 +157,10 @@ export function clientColumns({ queueLimit, inCluster, withTenants, values }: La
     width: 'minmax(180px, 2fr)',
     phone: 'extra',
     cell: (c) => (
-      <LastValues of={valuesAt(values?.get(c.id), c.mount_point)} retainedOnly={withTenants && Boolean(c.tenant)} />
+      <LastValues
+        of={valuesAt(values?.get(c.id), c.mount_point, twinMounts?.get(c.id))}
+        retainedOnly={withTenants && Boolean(c.tenant)}
+      />
     ),
   }
   return [
@@ -146,6 +173,7 @@ export function clientColumns({ queueLimit, inCluster, withTenants, values }: La
       cell: (c) => <Id of={c.id} />,
     },
     ...(withTenants ? [tenant] : []),
+    mountPoint,
     {
       id: 'last_seen',
       title: 'Last seen',
@@ -160,7 +188,7 @@ export function clientColumns({ queueLimit, inCluster, withTenants, values }: La
       width: 'minmax(196px, 1fr)',
       sorts: true,
       phone: 'note',
-      cell: (c) => <span title={c.reason}>{c.cause && causeWords(c.cause)}</span>,
+      cell: (c) => <span title={c.reason}>{[placeOf(c), whyItLeft(c)].filter(Boolean).join(' · ')}</span>,
     },
     ...(values ? [lastValues] : []),
     ...(inCluster ? [machine] : []),

@@ -21,6 +21,19 @@ test('a client has the newest value of each of its own topics', () => {
   expect(valuesAt(all.get('gate'), undefined)).toEqual([])
 })
 
+test('a client does not have the values of its twin below a mount point', () => {
+  const all = [
+    value('twin', 'tw/a', 1, '{"plain":1}'),
+    value('twin', 'site2/tw/a', 2, '{"mounted":2}'),
+    value('twin', 'site2/hall/tw/a', 3, '{"nested":3}'),
+  ]
+  const mounts = ['site2/', 'site2/hall/']
+  expect(inBrief(valuesAt(all, undefined, mounts))).toBe('plain 1')
+  expect(inBrief(valuesAt(all, 'site2/', mounts))).toBe('mounted 2')
+  expect(inBrief(valuesAt(all, 'site2/hall/', mounts))).toBe('nested 3')
+  expect(valuesAt(all, undefined, [])).toHaveLength(3)
+})
+
 test('a JSON object is shown by its fields', () => {
   expect(inBrief([value('a', 'a/state', 1, '{"temperature":20,"mode":"eco"}')])).toBe('temperature 20, mode eco')
 })

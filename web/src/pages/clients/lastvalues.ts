@@ -30,10 +30,19 @@ export function byClient(values: readonly Value[]): Map<string, Value[]> {
   return groups
 }
 
-// valuesAt returns the newest values of a client with a mount point. Clients below other mount points
-// may have the same id.
-export const valuesAt = (values: readonly Value[] | undefined, mount: string | undefined): Value[] =>
-  newestOfEachTopic((values ?? []).filter((v) => (mount ? v.topic.startsWith(mount) : !v.topic.startsWith('$tenant/'))))
+// isFrom reports whether a topic belongs to the client with a mount point, and not to a twin: a client
+// with the same id and another mount point. A message has only the id, so the longest mount point wins.
+export function isFrom(topic: string, mount = '', twinMounts: readonly string[] = []): boolean {
+  const isTwin = (other: string) => other.length > mount.length && topic.startsWith(other)
+  return topic.startsWith(mount) && !['$tenant/', ...twinMounts].some(isTwin)
+}
+
+// valuesAt returns the newest of the values of an id that belong to the client with a mount point.
+export const valuesAt = (
+  values: readonly Value[] | undefined,
+  mount: string | undefined,
+  twinMounts?: readonly string[],
+): Value[] => newestOfEachTopic((values ?? []).filter((v) => isFrom(v.topic, mount, twinMounts)))
 
 export const textOf = (v: Value): string => (v.payload ? preview(fromBase64(v.payload)) : '')
 

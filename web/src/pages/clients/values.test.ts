@@ -7,12 +7,17 @@ vi.mock('../../api/client', () => ({
   told: (error: Error) => error.message,
   body: (answer: unknown) => answer,
   api: {
-    GET: (_path: string, { params }: { params: { path?: { name: string } } }) => {
+    GET: (path: string, { params }: { params: { path?: { name: string } } }) => {
       if (!params.path) {
         return Promise.resolve({ items: Array.from({ length: 500 }, (_, i) => ({ topic: `t/${i}` })) })
       }
       if (params.path.name === 'broken') {
         return Promise.reject(new Error('The disk failed.'))
+      }
+      if (params.path.name === 'shared') {
+        const lines = ['a', 'b'].map((client) => JSON.stringify({ topic: 'lamp/state', client, payload: 'on' }))
+        const data = lines.slice(path.endsWith('/state') ? -1 : 0).join('\n')
+        return Promise.resolve({ data, response: { headers: new Headers() } })
       }
       const headers = new Headers(params.path.name === 'large' ? { 'Unio-Cursor': 'more' } : {})
       return Promise.resolve({ data: '{"topic":"door","payload":"open"}', response: { headers } })
@@ -28,4 +33,9 @@ test('a source that fails or is cut says so, and the others keep their values', 
     [1, 'Only 1 topic of the history large could be read.'],
     [1, undefined],
   ])
+})
+
+test('clients that share a topic each have a value', async () => {
+  const [reading] = await readValues([], ['shared'], new AbortController().signal)
+  expect(reading?.values.map((v) => v.client)).toEqual(['a', 'b'])
 })

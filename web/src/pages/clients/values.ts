@@ -4,12 +4,13 @@ import { api, body, told } from '../../api/client'
 import { paced, timed } from '../../api/pace'
 import { useMay } from '../../app/session'
 import { exact, plural } from '../../format/number'
-import { entriesOf, fetchState, messageOf } from '../streams/entries'
+import { entriesOf, fetchMessages, fetchState, messageOf } from '../streams/entries'
 import { useReadableStreams } from '../streams/queries'
 import { byClient, type Value } from './lastvalues'
 
 // These bound the work of one refresh, however many clients and topics the broker has.
 const mostFromHistory = 2000
+const mostOfOneTopic = 20
 const mostRetained = 500
 const often = 10_000 // ms
 
@@ -22,16 +23,27 @@ async function readRetained(filter: string, signal: AbortSignal): Promise<Readin
   )
   const values = items.map((m) => ({ topic: m.topic, client: m.client, time: m.published, payload: m.payload }))
   if (missing?.length) {
-    return { values, gap: `These nodes did not respond: ${missing.join(', ')}.` }
+    return { values, gap: 'A node did not respond.' }
   }
   const isCut = items.length >= mostRetained
   return { values, gap: isCut ? `Only the first ${exact(mostRetained)} retained messages were read.` : undefined }
 }
 
+// readHistory reads the last message of each topic. Clients may share a topic, so it also reads the
+// messages before that, as far as the bound has room for them.
 async function readHistory(name: string, signal: AbortSignal): Promise<Reading> {
-  const page = await fetchState(name, { limit: mostFromHistory }, signal)
-  const values = entriesOf(page.text).map((e) => messageOf(name, e))
-  return { values, gap: page.cursor && `Only ${plural(values.length, 'topic')} of the history ${name} could be read.` }
+  const valuesOf = (text: string) => entriesOf(text).map((e) => messageOf(name, e))
+  const state = await fetchState(name, { limit: mostFromHistory }, signal)
+  const values = valuesOf(state.text)
+  if (state.cursor) {
+    return { values, gap: `Only ${plural(values.length, 'topic')} of the history ${name} could be read.` }
+  }
+  const perTopic = Math.min(mostOfOneTopic, Math.floor(mostFromHistory / values.length))
+  if (values.length === 0 || perTopic < 2) {
+    return { values }
+  }
+  const deeper = await fetchMessages(name, { per_topic: perTopic, limit: mostFromHistory + 1 }, signal)
+  return { values: deeper.cursor ? values : valuesOf(deeper.text) } // A page that is cut lacks the newest.
 }
 
 const failed = (source: string) => (error: unknown) => ({
@@ -50,7 +62,7 @@ export const readValues = (
     ...histories.map((name) => readHistory(name, signal).catch(failed(`The history ${name}`))),
   ])
 
-// Known has the last message of each topic by the id of its publisher, and a note if some may be missing.
+// Known has the last messages of each topic by the id of their publisher, and a note if some may be missing.
 type Known = { byClient: ReadonlyMap<string, readonly Value[]>; gap?: string; isPending: boolean }
 
 // useValues returns what the histories and the retained messages of a filter have. It is undefined

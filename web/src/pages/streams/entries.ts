@@ -20,7 +20,13 @@ export type Entry = {
 // A Selection says which messages of a stream are wanted. An empty text selects all.
 export type Selection = { tenant?: string; filter?: string; client?: string; from?: string; to?: string; sql?: string }
 
-type Query = Selection & { order?: 'oldest' | 'newest'; limit?: number; cursor?: string; format?: 'jsonl' | 'csv' }
+type Query = Selection & {
+  order?: 'oldest' | 'newest'
+  per_topic?: number
+  limit?: number
+  cursor?: string
+  format?: 'jsonl' | 'csv'
+}
 
 // A TextPage is a response as it came. It has a cursor if more may follow, and may be empty even then.
 export type TextPage = { text: string; cursor?: string; cutBefore?: string; aggregated?: Omissions }
