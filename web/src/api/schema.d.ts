@@ -2806,6 +2806,8 @@ export interface components {
              * @description seconds between two samples
              */
             step: number;
+            /** @description the requested series that do not exist */
+            unknown?: string[];
         };
         CheckRequest: {
             users: components["schemas"]["Login"][];
@@ -2859,7 +2861,7 @@ export interface components {
             queued: number;
             /** Format: int64 */
             queued_bytes: number;
-            /** @description why it disconnected, in detail */
+            /** @description why it disconnected, in detail; without cause, why that is not known */
             reason?: string;
             /** Format: int64 */
             shared_subscriptions: number;
@@ -2983,7 +2985,7 @@ export interface components {
             queued: number;
             /** Format: int64 */
             queued_bytes: number;
-            /** @description why it disconnected, in detail */
+            /** @description why it disconnected, in detail; without cause, why that is not known */
             reason?: string;
             /**
              * Format: int64
@@ -9577,7 +9579,7 @@ export interface operations {
                 points?: number;
                 /** @description the metric names; all by default */
                 series?: string[];
-                /** @description now by default */
+                /** @description by default now, with the bucket that is not complete yet */
                 to?: string;
             };
             header?: never;
