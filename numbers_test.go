@@ -1,13 +1,17 @@
 package unio
 
 import (
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
 	"regexp"
 	"testing"
+	"time"
 
+	"github.com/uniomq/unio/internal/metrics/history"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -45,4 +49,46 @@ func TestMetricsHaveTheNumbersOfAllParts(t *testing.T) {
 			t.Errorf("%s is missing in:\n%s", line, w.Body)
 		}
 	}
+}
+
+func TestTheHistoryHasTheWillsThatAShutdownDrops(t *testing.T) {
+	t.Parallel()
+	cfg := servertest.Configure(t, "persistence true", "persistence_location "+t.TempDir(),
+		"allow_anonymous true", "max_queued_messages 1")
+	s := start(t, cfg, nil)
+	away := servertest.MustConnect(t, s.Addrs()[0],
+		mqtt.Connect{Version: mqtt.V311, ClientID: "away"})
+	away.Subscribe("status", 1)
+	_ = away.Close()
+	testenv.Until(t, "the subscriber has left",
+		func() bool { return s.Broker().Stats().Connections == 0 })
+	device := servertest.MustConnect(t, s.Addrs()[0], mqtt.Connect{
+		Version: mqtt.V311, ClientID: "device", CleanStart: true,
+		Will: &mqtt.Will{Topic: "status", QoS: 1},
+	})
+	device.Publish("status", "online", 1)
+	testenv.Until(t, "the history has a row", func() bool {
+		seconds, _ := recordedDrops(s)
+		return seconds > 0
+	})
+	if err := s.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, drops := recordedDrops(start(t, cfg, nil)); math.Round(drops) != 1 {
+		t.Errorf("the history has %v drops, want 1", drops)
+	}
+}
+
+// recordedDrops returns how many seconds the history of the last day has, and their drops.
+func recordedDrops(s *Server) (seconds, drops float64) {
+	now := time.Now()
+	chart := s.sys.History().Range([]string{history.Recorded, "messages_dropped"},
+		now.Add(-24*time.Hour), now.Add(time.Hour), 100)
+	for i, rate := range chart.Series["messages_dropped"] {
+		if recorded := float64(chart.Series[history.Recorded][i]); recorded > 0 {
+			seconds += recorded
+			drops += float64(rate) * recorded
+		}
+	}
+	return seconds, drops
 }

@@ -339,7 +339,8 @@ func (s *Server) make() {
 	s.tenants.OnDelete(operations.ForgetTenant)
 	s.features.routes(s.admin.API, s.nodes)
 	s.parts = part.List{
-		s.roster, s.eventLog, // they close last, when all clients have left
+		// These close last, when all clients have left.
+		s.roster, s.eventLog, part.Closer(s.sys.RecordLateDrops),
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
 		part.Starter(s.eventLog.BeginSaving), part.Starter(s.resumeRoster), s.lastSeen,
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.tenants,

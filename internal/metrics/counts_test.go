@@ -90,6 +90,21 @@ func (p *process) expectDrops(t *testing.T, shortest time.Duration, want float64
 	}
 }
 
+func TestEachRangeHasTheAverageOfAGauge(t *testing.T) {
+	t.Parallel()
+	p := startProcess(t, t.TempDir(), midnight)
+	p.stats.Connections = 7
+	p.pass(197)
+	p.stats.Connections = 3007
+	p.pass(3)
+	for _, length := range []time.Duration{15 * time.Minute, time.Hour, day, 7 * day, 30 * day} {
+		mean := countOf(p.chartOf(length, 300, "connections"), "connections") / 200
+		if math.Abs(mean-52) > 0.01 {
+			t.Errorf("%v has a mean of %v connections, want 52", length, mean)
+		}
+	}
+}
+
 func TestEachRangeCountsTheDropsAroundARestart(t *testing.T) {
 	t.Parallel()
 	for _, down := range []time.Duration{0, 2 * time.Second, time.Minute, 6 * time.Minute} {

@@ -22,6 +22,7 @@ type Part struct {
 	interval time.Duration // used by Start
 	folder   string        // of the store; empty: nothing is kept; used by Start
 	history  *history.History
+	recorder *recorder     // nil before Start
 	tree     *SysTree      // nil before Start
 	cluster  *nodes        // nil without Routes
 	stop     chan struct{} // closed by Close
@@ -68,6 +69,7 @@ func (s *Part) Start() error {
 	if s.folder != "" {
 		r.open(s.folder)
 	}
+	s.recorder = r
 	s.running.Go(func() { r.run(s.stop) })
 	s.tree.Start()
 	return nil
@@ -91,6 +93,14 @@ func (s *Part) Close(context.Context) error {
 		s.tree.Close()
 	}
 	return nil
+}
+
+// RecordLateDrops adds the messages that were dropped since Close to the history. It must be called
+// after Close, once the broker has stopped.
+func (s *Part) RecordLateDrops() {
+	if s.recorder != nil {
+		s.recorder.recordLateDrops(s.Broker.Stats(), time.Now())
+	}
 }
 
 // History returns the numbers of the last weeks, see Tracks. It must be called after Start.

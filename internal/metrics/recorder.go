@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/metrics/history"
 )
@@ -138,7 +139,7 @@ func (r *recorder) record(now time.Time) {
 		seconds = 1 // A gap remains: the machine has slept, or its clock has changed.
 	}
 	is := r.reader.read(r.sample(), now)
-	is.recorded = r.last.recorded + seconds
+	is.follow(&r.last, seconds)
 	for i, l := range levels {
 		end := endOfStep(now, l.Step)
 		if !end.Equal(r.rows[i].end) {
@@ -152,24 +153,41 @@ func (r *recorder) record(now time.Time) {
 	r.last = is
 }
 
-// finish counts the rest of a second towards the last whole one, and saves the history. The gauges
-// stay as they were, because those of a broker that is shutting down would stand for a whole row.
+// finish counts the rest of a second towards the last whole one, and saves the history.
 func (r *recorder) finish(now time.Time) {
-	if r.last.recorded > 0 {
-		is := r.reader.read(r.sample(), now)
-		is.recorded = r.last.recorded
-		for i, m := range r.reader.metrics {
-			if m.Kind == Gauge {
-				is.numbers[i] = r.last.numbers[i]
-			}
-		}
-		for i, l := range levels {
-			if l.Stored {
-				r.update(i, &is, l.Step)
-			}
+	r.amendLastSecond(r.reader.read(r.sample(), now))
+	r.save(now)
+}
+
+// recordLateDrops adds the messages that were dropped after finish, such as the wills of the clients
+// that a shutdown has disconnected. The other numbers can no longer be read then.
+func (r *recorder) recordLateDrops(stats broker.Stats, now time.Time) {
+	is := r.last
+	is.numbers = slices.Clone(is.numbers)
+	for i, t := range r.reader.tracks {
+		if t.Metric == dropsMetric {
+			is.numbers[i] = t.numberIn(r.reader.metrics[i], &sample{Stats: stats})
 		}
 	}
-	r.save(now)
+	if is.numbers[r.dropTrack] > r.drops() {
+		r.amendLastSecond(is)
+		r.save(now)
+	}
+}
+
+// amendLastSecond replaces the last reading with a later one that adds no time. So the gauges of a
+// broker that is shutting down do not count.
+func (r *recorder) amendLastSecond(is reading) {
+	if r.last.recorded == 0 {
+		return
+	}
+	is.follow(&r.last, 0)
+	for i, l := range levels {
+		if l.Stored {
+			r.update(i, &is, l.Step)
+		}
+	}
+	r.last = is
 }
 
 // update writes the open row of a level, up to a reading. A length beyond the level's step also

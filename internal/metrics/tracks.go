@@ -17,6 +17,8 @@ type Track struct {
 	Quantile float64 // of a histogram
 }
 
+const dropsMetric = "unio_messages_dropped_total"
+
 // Tracks returns the series of the history.
 func Tracks(features ...Metric) []Track {
 	tracks := []Track{
@@ -31,7 +33,7 @@ func Tracks(features ...Metric) []Track {
 		{Name: "messages_received", Metric: "unio_messages_received_total"},
 		{Name: "messages_sent", Metric: "unio_messages_sent_total"},
 		{Name: "messages_unrouted", Metric: "unio_messages_unrouted_total"},
-		{Name: "messages_dropped", Metric: "unio_messages_dropped_total"},
+		{Name: "messages_dropped", Metric: dropsMetric},
 		{Name: "packets_received", Metric: "unio_packets_received_total"},
 		{Name: "packets_sent", Metric: "unio_packets_sent_total"},
 		{Name: "received_bytes", Metric: "unio_received_bytes_total"},
@@ -69,7 +71,7 @@ func Tracks(features ...Metric) []Track {
 	for i := range broker.DropCauses {
 		cause := Word(broker.DropCause(i))
 		tracks = append(tracks, Track{
-			Name: "messages_dropped_" + cause, Metric: "unio_messages_dropped_total", Of: cause,
+			Name: "messages_dropped_" + cause, Metric: dropsMetric, Of: cause,
 		})
 	}
 	return tracks
@@ -81,6 +83,22 @@ type reading struct {
 	recorded   int64               // the seconds that this process has recorded until then
 	numbers    []float64           // by track; NaN: the metric has no numbers now
 	histograms []*broker.Histogram // by track; nil: it is of another kind
+	gauges     []integral          // by track, since the process began to record
+}
+
+// integral is the sum of a gauge's values, one for each second in which it had one.
+type integral struct{ sum, seconds float64 }
+
+// follow makes a reading the one that comes so many seconds after another.
+func (is *reading) follow(was *reading, seconds int64) {
+	is.recorded = was.recorded + seconds
+	copy(is.gauges, was.gauges)
+	for i, n := range is.numbers {
+		if !math.IsNaN(n) {
+			is.gauges[i].sum += n * float64(seconds)
+			is.gauges[i].seconds += float64(seconds)
+		}
+	}
 }
 
 // reader reads tracks from samples.
@@ -102,6 +120,7 @@ func (r *reader) read(s *sample, now time.Time) reading {
 	all := reading{
 		second: now.Unix(), numbers: make([]float64, len(r.tracks)),
 		histograms: make([]*broker.Histogram, len(r.tracks)),
+		gauges:     make([]integral, len(r.tracks)),
 	}
 	for i, t := range r.tracks {
 		m := r.metrics[i]
@@ -109,18 +128,23 @@ func (r *reader) read(s *sample, now time.Time) reading {
 			all.histograms[i] = m.histogram(s)
 			continue
 		}
-		n, found := 0.0, false
-		m.each(s, func(v float64, labels ...string) {
-			if t.Of == "" || slices.Contains(labels, t.Of) {
-				n, found = n+v, true
-			}
-		})
-		if !found {
-			n = math.NaN()
-		}
-		all.numbers[i] = n
+		all.numbers[i] = t.numberIn(m, s)
 	}
 	return all
+}
+
+// numberIn returns what a sample has of the track, whose metric is m, or NaN.
+func (t Track) numberIn(m *Metric, s *sample) float64 {
+	n, found := 0.0, false
+	m.each(s, func(v float64, labels ...string) {
+		if t.Of == "" || slices.Contains(labels, t.Of) {
+			n, found = n+v, true
+		}
+	})
+	if !found {
+		n = math.NaN()
+	}
+	return n
 }
 
 // row puts what the tracks show between two readings into numbers, and then the recorded seconds.
@@ -136,6 +160,8 @@ func (r *reader) row(was, is *reading, numbers []float32) {
 		case Histogram:
 			n = quantile(t.Quantile, was.histograms[i], is.histograms[i])
 		case Gauge:
+			from, to := was.gauges[i], is.gauges[i]
+			n = (to.sum - from.sum) / (to.seconds - from.seconds) // Without a value it is NaN.
 		}
 		numbers[i] = float32(n)
 	}

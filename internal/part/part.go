@@ -117,3 +117,18 @@ func (s Starter) Start() error { return s() }
 
 // Close implements Part.
 func (Starter) Close(context.Context) error { return nil }
+
+// A Closer is a part that consists only of its Close.
+type Closer func()
+
+// Prepare implements Part.
+func (Closer) Prepare(*config.Config) (Prepared, error) { return Prepared{}, nil }
+
+// Start implements Part.
+func (Closer) Start() error { return nil }
+
+// Close implements Part.
+func (c Closer) Close(context.Context) error {
+	c()
+	return nil
+}
