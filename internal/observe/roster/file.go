@@ -24,9 +24,10 @@ const (
 	bytesPerClient = 800
 
 	updateEvery = time.Second
-	// pausePerRecord delays the write after a large one, which bounds the work in a storm of
-	// connects. event_history_interval is the longest pause.
+	// pausePerRecord bounds the work in a lasting storm of connects. The pauses begin only after a
+	// burst of recordBurst records, and event_history_interval is the longest one.
 	pausePerRecord = 5 * time.Millisecond
+	recordBurst    = 10_000
 	// defaultInterval is that of event_history_interval. Whoever sets a longer one wants to spare a
 	// memory card, so each pause is then that long.
 	defaultInterval = time.Minute
@@ -38,7 +39,7 @@ type file struct {
 	journal   *journal.Journal[Client] // It is nil if nothing is saved.
 	loaded    []Client                 // These are the records of the start, until Resume.
 	mayWrite  bool
-	nextWrite time.Time
+	nextWrite time.Time // It lies in the past by the pauses that a burst may leave out.
 
 	loadFault, saveFault atomic.Pointer[string]
 }
@@ -177,11 +178,7 @@ func (r *Roster) save(stopping bool) {
 		return
 	}
 	r.file.saveFault.Store(nil)
-	pause := interval
-	if interval <= defaultInterval {
-		pause = min(interval, time.Duration(len(batch))*pausePerRecord)
-	}
-	r.file.nextWrite = time.Now().Add(pause)
+	r.file.pauseAfter(len(batch), interval)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range changed {
@@ -191,6 +188,18 @@ func (r *Roster) save(stopping bool) {
 		if c.Forgotten {
 			delete(r.saved, c.Key)
 		}
+	}
+}
+
+// pauseAfter sets the time of the next write, after one of so many records.
+func (f *file) pauseAfter(records int, interval time.Duration) {
+	now := time.Now()
+	if earliest := now.Add(-recordBurst * pausePerRecord); f.nextWrite.Before(earliest) {
+		f.nextWrite = earliest
+	}
+	f.nextWrite = f.nextWrite.Add(time.Duration(records) * pausePerRecord)
+	if latest := now.Add(interval); interval > defaultInterval || f.nextWrite.After(latest) {
+		f.nextWrite = latest
 	}
 }
 

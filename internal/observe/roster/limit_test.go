@@ -150,6 +150,37 @@ func TestADisconnectThatComesAfterItsSessionHasEndedIsTheReason(t *testing.T) {
 	r.expect()
 }
 
+func TestAFleetThatConnectsAtOnceIsSavedWithoutAPause(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const perSecond, seconds = 1000, 3
+		cfg := newConfig(t)
+		r := start(t, cfg)
+		for second := range seconds {
+			for i := range perSecond {
+				r.Connected(client(fmt.Sprint("device", second, "-", i)))
+			}
+			r.updateAndSave()
+			<-time.After(updateEvery)
+		}
+		if got := len(start(t, cfg).offline()); got != perSecond*seconds {
+			t.Errorf("%d of %d clients are listed after a crash", got, perSecond*seconds)
+		}
+	})
+}
+
+func TestALastingStormIsSavedWithPauses(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var f file
+		f.pauseAfter(recordBurst, defaultInterval)
+		f.pauseAfter(1000, defaultInterval)
+		if pause := time.Until(f.nextWrite); pause != 1000*pausePerRecord {
+			t.Errorf("the pause is %v", pause)
+		}
+	})
+}
+
 func TestALongerIntervalSparesTheDisk(t *testing.T) {
 	t.Parallel()
 	for interval, want := range map[time.Duration]int{time.Minute: 720, 10 * time.Minute: 6} {
