@@ -2,12 +2,10 @@ package crash
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -20,30 +18,22 @@ const (
 	askedAtOnce = 1000
 )
 
-// A name identifies a client in the timeline.
-type name struct{ tenant, id string }
-
 // absentees are the clients that were connected at a crash, and have not connected since.
 type absentees struct {
 	question *fanout.Request[[]eventlog.Client, []eventlog.Client]
 
 	mu      sync.Mutex
-	missing map[name]eventlog.Client
+	missing map[eventlog.Client]struct{}
 	all     int
 	read    uint64 // The timeline was read up to this Seq.
-}
-
-func nameOf(c eventlog.Client) name {
-	tenant, _ := broker.SplitTenant(c.MountPoint)
-	return name{tenant, c.ID}
 }
 
 func (a *absentees) expect(clients []eventlog.Client, seq uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.missing, a.read = make(map[name]eventlog.Client, len(clients)), seq
+	a.missing, a.read = make(map[eventlog.Client]struct{}, len(clients)), seq
 	for _, c := range clients {
-		a.missing[nameOf(c)] = c
+		a.missing[c] = struct{}{}
 	}
 	a.all = len(a.missing)
 }
@@ -58,7 +48,7 @@ func (a *absentees) count() (missing, all int) {
 func (a *absentees) some(limit int) (clients []eventlog.Client) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for c := range maps.Values(a.missing) {
+	for c := range a.missing {
 		if len(clients) == limit {
 			break
 		}
@@ -71,7 +61,7 @@ func (a *absentees) remove(returned []eventlog.Client) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, c := range returned {
-		delete(a.missing, nameOf(c))
+		delete(a.missing, c)
 	}
 }
 
@@ -90,7 +80,8 @@ func (w *Watch) noteReturnedHere() {
 	}
 	for page := range w.o.Timeline.Pages(since) {
 		for i := range page {
-			delete(a.missing, name{page[i].Tenant, page[i].Client})
+			mountPoint := eventlog.MountPointOf(w.cfg.Load(), &page[i])
+			delete(a.missing, eventlog.Client{ID: page[i].Client, MountPoint: mountPoint})
 		}
 	}
 	a.read = seq

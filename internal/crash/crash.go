@@ -58,6 +58,7 @@ type Watch struct {
 	own     *mark // It is nil unless this run looks after the mark.
 	failure atomic.Pointer[error]
 	last    atomic.Pointer[crash]
+	cfg     atomic.Pointer[config.Config]
 
 	absent   absentees
 	counting part.Periodic
@@ -76,6 +77,7 @@ func New(o Options) *Watch { return &Watch{o: o} }
 // Prepare implements part.Part. The first configuration decides, as for the store.
 func (w *Watch) Prepare(cfg *config.Config) (part.Prepared, error) {
 	return part.Prepared{Use: func() {
+		w.cfg.Store(cfg)
 		if w.started.IsZero() && cfg.Persistence {
 			w.folder = cfg.StorePath()
 		}

@@ -3,14 +3,17 @@ package crash
 import (
 	"errors"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -75,6 +78,26 @@ func TestTheNextStartSaysHowARunHasEnded(t *testing.T) {
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" ||
 			strings.Contains(got, "payload") {
 			t.Errorf("start %d: got %q, want %q", i+2, got, c.want)
+		}
+	}
+}
+
+func TestClientsWithOneIDBelowTwoMountPointsAreMissedEach(t *testing.T) {
+	t.Parallel()
+	cfg := config.Default()
+	cfg.Persistence, cfg.PersistenceLocation = true, t.TempDir()
+	cfg.Listeners = []config.Listener{{Port: 1883}, {Port: 1884, MountPoint: "site/"}}
+	w, _ := run(t, cfg)
+	twins := []eventlog.Client{{ID: "same"}, {ID: "same", MountPoint: "site/"}}
+	w.absent.expect(twins, 0)
+	events := w.o.Timeline.Observe(reason.New(cfg), nil)
+	for i, want := range []int{1, 0} {
+		events.Connected(&broker.Client{
+			ID: "same", Listener: cfg.Listeners[i].Name(), RemoteAddr: new(net.TCPAddr),
+		})
+		w.noteReturnedHere()
+		if missing, all := w.absent.count(); missing != want || all != 2 {
+			t.Errorf("%d of %d are missing, want %d of 2", missing, all, want)
 		}
 	}
 }
