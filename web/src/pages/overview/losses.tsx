@@ -2,6 +2,7 @@ import { useQuery } from '@tanstack/react-query'
 import { Link } from '@tanstack/react-router'
 import { api, body, type Schemas } from '../../api/client'
 import { short } from '../../format/number'
+import { useMachineNames } from '../../machines/machines'
 import { Panel } from '../../ui/panel'
 
 type Loss = { event: string; cause: string; count: number }
@@ -31,17 +32,19 @@ const words: Record<string, string> = { dropped: 'messages dropped', denied: 'de
 
 // Losses is one line with what was dropped, denied and refused. Each leads to the clients.
 export function Losses() {
+  const nodes = useMachineNames()
   const stats = useQuery({
     queryKey: ['stats'],
     queryFn: () => body(api.GET('/api/v1/stats')),
     refetchInterval: 5000,
   })
   const found = stats.data ? lossesOf(stats.data.items) : []
+  const since = nodes.length > 1 ? 'by the running nodes since each started' : 'since startup'
   return (
     <Panel>
       <div className="losses">
         {found.length === 0 ? (
-          <span className="muted">Nothing dropped, denied or refused since startup.</span>
+          <span className="muted">Nothing dropped, denied or refused {since}.</span>
         ) : (
           found.map((l) => (
             <Link key={l.event + l.cause} to="/problems" search={{ part: 'events', event: l.event, cause: l.cause }}>
