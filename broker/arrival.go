@@ -36,10 +36,19 @@ func (a *Arrival) more() []*store.Message {
 }
 
 // A Flusher gives each client the messages of several Arrivals in one write. One goroutine uses it.
-type Flusher struct{ dirty []target }
+type Flusher struct{ round round }
 
 // Flush must follow [Broker.Deliver] soon: until then these clients get nothing.
-func (f *Flusher) Flush() { f.dirty = flushAll(f.dirty) }
+func (f *Flusher) Flush() { f.round.Flush() }
+
+// take moves the targets that bt must flush to f, which also measures their latency.
+func (f *Flusher) take(bt *batch) {
+	if bt.timed && bt.has(publishSent, 3) {
+		f.round.measure(bt)
+	}
+	f.round.dirty = append(f.round.dirty, bt.dirty...)
+	bt.dirty = slices.Delete(bt.dirty, 0, len(bt.dirty))
+}
 
 // Deliver gives a message to sessions of this broker. It calls done when everything is durable, or
 // with the error of the store. It does not wait, and done may be called before it returns.
@@ -98,9 +107,9 @@ func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 	if done == nil {
 		bt.commit.arrival = func(error) {}
 	}
-	if f := a.Flusher; f != nil {
-		f.dirty = append(f.dirty, bt.dirty...)
-		bt.dirty = slices.Delete(bt.dirty, 0, len(bt.dirty))
+	bt.writesArrival = a.Flusher == nil
+	if a.Flusher != nil {
+		a.Flusher.take(bt)
 	}
 	if _, now := m.shards.Get(); now != version {
 		// sessions may have gone while the message was matched

@@ -78,6 +78,8 @@ type batch struct {
 	stripe uint32 // of the counters that the traffic is added to
 	turn   uint32 // number of uses of this batch in this second, see timedBatches
 	timed  bool   // the latencies of this use are measured
+	// writesArrival says that finish writes a message of another node to its subscribers.
+	writesArrival bool
 }
 
 var batches = sync.Pool{New: func() any {
@@ -114,7 +116,9 @@ func (bt *batch) finish(c *conn) {
 	if bt.has(publishReceived, 3) {
 		c.countReceived(bt)
 	}
-	delivers := bt.timed && bt.has(publishReceived, 3) && bt.has(publishSent, 3)
+	hasReceived := bt.writesArrival || bt.has(publishReceived, 3)
+	delivers := bt.timed && hasReceived && bt.has(publishSent, 3)
+	bt.writesArrival = false
 	bt.b.counters.add(&bt.traffic, bt.stripe) // before a client can see the packets
 	if bt.grown > 0 {
 		// What the batch has added to queues and outputs is taken from the memory budget.

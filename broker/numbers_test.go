@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
 )
 
 // TestStatsTellPacketsApart has one client that sends a message to itself at QoS 2, and others
@@ -96,6 +97,31 @@ func TestAQuietBrokerMeasuresTheLatencyOfEachMessage(t *testing.T) {
 		if deliveries != messages || acks != messages {
 			t.Errorf("%d deliveries and %d acknowledgements are measured; want %d of each",
 				deliveries, acks, messages)
+		}
+	})
+}
+
+func TestTheLatencyOfAMessageFromAnotherNodeIsMeasured(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, l := serve(t, broker.Options{})
+		hub, _ := connect(t, l, clean("hub"))
+		hub.subscribe("a")
+		arrive := func(topic string, flusher *broker.Flusher) {
+			message := &store.Message{Topic: topic, Payload: []byte("21.5")}
+			b.Deliver(&broker.Arrival{Message: message, Here: true, Flusher: flusher}, nil)
+		}
+		var flusher broker.Flusher
+		arrive("unsubscribed", nil)
+		arrive("a", nil)
+		hub.message()
+		arrive("a", &flusher)
+		<-time.After(time.Second)
+		flusher.Flush()
+		hub.message()
+		measured := b.Stats().Latencies[broker.DeliveryLatency]
+		if sum(measured) != 2 || measured.Sum != time.Second {
+			t.Errorf("%d deliveries of %v are measured; want 2 of 1s", sum(measured), measured.Sum)
 		}
 	})
 }
