@@ -189,8 +189,9 @@ func (o *Operations) flapping(connects, disconnects eventGroups) []Finding {
 		byClient[[2]string{f.Tenant, f.Client}] = f
 	}
 	for _, events := range connects {
-		if len(events) >= flapping && !o.isInternal(events[0].Client) {
-			add(events, fmt.Sprintf("%d connections in %v", len(events), lately))
+		if keepsReconnecting(events, disconnects) && !o.isInternal(events[0].Client) {
+			text := fmt.Sprintf("%d connections in %.0f minutes", len(events), lately.Minutes())
+			add(events, text)
 		}
 	}
 	for _, events := range disconnects {
@@ -200,6 +201,16 @@ func (o *Operations) flapping(connects, disconnects eventGroups) []Finding {
 		}
 	}
 	return worst(slices.Collect(maps.Values(byClient)))
+}
+
+// keepsReconnecting reports whether a client has too many connections. Those that ended with the
+// broker do not count, because they say nothing about the client.
+func keepsReconnecting(connects []timeline.Event, disconnects eventGroups) bool {
+	e, own := &connects[0], len(connects)
+	for _, cause := range []string{reason.Shutdown.Cause, reason.Crash.Cause} {
+		own -= len(disconnects[[4]string{e.Tenant, e.Client, cause, anonymousOrigin(e)}])
+	}
+	return own >= flapping
 }
 
 // sharesID reports whether takeovers, newest first, point to two devices: three are rapid, or two

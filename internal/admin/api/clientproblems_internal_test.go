@@ -1,6 +1,7 @@
 package api
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -26,6 +27,17 @@ func TestTwoDevicesNeedEvidence(t *testing.T) {
 		}
 		if sharesID(all) != c.want {
 			t.Errorf("%+v", c)
+		}
+	}
+}
+
+func TestRestartsOfTheBrokerMakeNoClientFlap(t *testing.T) {
+	t.Parallel()
+	connects := slices.Repeat([]timeline.Event{{Client: "sensor"}}, flapping)
+	for cause, want := range map[string]bool{"shutdown": false, "crash": false, "closed": true} {
+		disconnects := eventGroups{{"", "sensor", cause, ""}: connects[1:]}
+		if got := keepsReconnecting(connects, disconnects); got != want {
+			t.Errorf("after disconnects with the cause %s, it is %t, want %t", cause, got, want)
 		}
 	}
 }
