@@ -123,8 +123,8 @@ func (w *Watch) follow(earlier mark) *crash {
 	}
 	w.absent.expect(clients, w.o.Timeline.Seq())
 	w.last.Store(c)
-	w.o.Log.Warn(fmt.Sprintf("The last run has not ended in order, and %d clients were "+
-		"connected: %s.", len(clients), c.describe()))
+	w.o.Log.Warn(fmt.Sprintf("The last run has not ended in order: %s. Clients that were "+
+		"connected: %d.", c.describe(), len(clients)))
 	w.counting.Start(countEvery, w.countReturned)
 	return c
 }
