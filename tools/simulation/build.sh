@@ -59,7 +59,10 @@ edit runtime/runtime2.go 's/^var isIdleInSynctest = .*/& waitReasonSyncRWMutexRL
 edit runtime/runtime2.go '/^type g struct/,/^}/s/^}/simulatedProcess *SimulatedProcess }/'
 edit runtime/proc.go 's/newg\.bubble = .*/&; newg.simulatedProcess = callergp.simulatedProcess/'
 begin runtime/proc.go gdestroy 'gp.simulatedProcess = nil'
-edit runtime/proc.go '/^func gopark(/,/^}/s/^}/holdWhilePaused(reason) }/'
+# Any call may be preempted, which a worker of the garbage collector must not be when it wakes up.
+# So only the goroutines of a process make this one.
+hold='if gp.simulatedProcess != nil { holdWhilePaused(reason) }'
+edit runtime/proc.go "/^func gopark(/,/^}/s/^}/$hold }/"
 edit runtime/time.go '/^func time_runtimeNow(/,/^}/s/return sec, nsec, 0/sec, nsec = simulatedDate(); &/'
 edit time/sleep.go 's/, sendTime,/, sendTimeOfProcess(),/'
 edit time/tick.go 's/, sendTime,/, sendTimeOfProcess(),/'
