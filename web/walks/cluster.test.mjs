@@ -70,7 +70,7 @@ test('the console of one machine shows and changes all, and names a lost one', a
   assert.doesNotMatch(await ofTenant.locator('body').innerText(), /\(hidden\)/)
   await shoot(ofTenant, 'tenant-node-down')
   await ofTenant.context().close()
-  await page.getByRole('status').filter({ hasText: 'Not responding' }).waitFor()
+  await page.getByRole('banner').getByRole('status').filter({ hasText: 'Not responding' }).waitFor()
   await page.goto(here.url + '#/clients')
   await page.getByRole('row', { name: /lamp-near/ }).waitFor()
   await page.goto(here.url + '#/')
