@@ -59,7 +59,7 @@ func TestPinsAreBounded(t *testing.T) {
 		"length <= 1000":    {Filter: strings.Repeat("a", 1001), Fields: one},
 		"length >= 1":       {Filter: "a", Fields: []string{}},
 		"length <= 8":       {Filter: "a", Fields: strings.Split("abcdefghi", "")},
-		"at most 200 bytes": {Filter: "a", Fields: []string{strings.Repeat("a", 201)}},
+		"at most 256 bytes": {Filter: "a", Fields: []string{strings.Repeat("a", 257)}},
 	} {
 		err := d.operator.Do(t.Context(), http.MethodPost, "/pins", nil, chart, nil)
 		p, ok := errors.AsType[*adminclient.Problem](err)
