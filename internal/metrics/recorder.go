@@ -159,8 +159,8 @@ func (r *recorder) finish(now time.Time) {
 	r.save(now)
 }
 
-// recordLateDrops adds the messages that were dropped after finish, such as the wills of the clients
-// that a shutdown has disconnected. The other numbers can no longer be read then.
+// recordLateDrops adds the messages that were dropped after finish, such as the wills of the
+// clients that a shutdown has disconnected. The other numbers can no longer be read then.
 func (r *recorder) recordLateDrops(stats broker.Stats, now time.Time) {
 	is := r.last
 	is.numbers = slices.Clone(is.numbers)

@@ -20,12 +20,13 @@ func deviceOf(tenant, id, user, address string) device {
 	return device{tenant: tenant, id: id}
 }
 
-// randomEnd matches the random end of an id: four or more hexadecimal digits with their dashes, as in
-// ESP8266Client-3f2a or a UUID, or a long run of letters and digits, as Mosquitto's clients have.
+// randomEnd matches the random end of an id: four or more hexadecimal digits with their dashes, as
+// in ESP8266Client-3f2a or a UUID, or a long run of letters and digits, as Mosquitto's clients
+// have.
 var randomEnd = lazyregexp.New(`[0-9A-Za-z]{16,}$|[0-9A-Fa-f]{3,}(?:-?[0-9A-Fa-f])+$`)
 
-// stemOf returns an id without an end that looks random. Serial numbers look like that, too, so only
-// ids from one address with the same stem are likely to be of one device.
+// stemOf returns an id without an end that looks random. Serial numbers look like that, too, so
+// only ids from one address with the same stem are likely to be of one device.
 func stemOf(id string) string {
 	if at := randomEnd.FindStringIndex(id); at != nil {
 		return id[:at[0]]

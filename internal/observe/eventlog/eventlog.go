@@ -54,8 +54,8 @@ var savedEvents = []reason.Event{
 type Options struct {
 	Log      *slog.Logger
 	Timeline *timeline.Timeline
-	// Heartbeat is the name of a file in the folder of the store that a running broker writes at its
-	// start and every minute. After a crash, the modification times of this file and of those
+	// Heartbeat is the name of a file in the folder of the store that a running broker writes at
+	// its start and every minute. After a crash, the modification times of this file and of those
 	// beside it say when the broker was last alive.
 	Heartbeat string
 	// SavedAfter returns the connects and disconnects after a Seq that were saved elsewhere, the
