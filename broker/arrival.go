@@ -64,6 +64,7 @@ func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, taken bool) {
 	bt := m.newBatch()
 	defer bt.finish(nil)
+	asked := a.Shards
 	owned, version := m.shards.Get()
 	a.Shards.All(func(shard byte) bool {
 		if !owned.Has(shard) {
@@ -112,8 +113,8 @@ func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 		a.Flusher.take(bt)
 	}
 	if _, now := m.shards.Get(); now != version {
-		// sessions may have gone while the message was matched
-		missing = a.Shards
+		// Sessions may have gone while the message was matched.
+		missing = asked
 	}
 	return missing, taken
 }
