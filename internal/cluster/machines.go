@@ -296,9 +296,10 @@ func (p *Part) set(m replica.Member) error {
 
 // settle proposes a change of the members until it is done. A proposal may get lost.
 func (p *Part) settle(done func([]replica.Member) bool, propose func() error) error {
-	for range 50 {
-		if done(p.replica.Members()) {
-			return nil
+	for began := time.Now(); !done(p.replica.Members()); {
+		hasQuorum := p.hasQuorum(p.replica.Health())
+		if err := whyUnsettled(time.Since(began), p.Timeouts.Agree, hasQuorum); err != nil {
+			return err
 		}
 		if err := propose(); err != nil {
 			return err
@@ -309,7 +310,22 @@ func (p *Part) settle(done func([]replica.Member) bool, propose func() error) er
 			return errors.New("this node is stopping")
 		}
 	}
-	return files.ErrTooFew
+	return nil
+}
+
+// quorumPatience is how long a change of the members waits for a quorum.
+const quorumPatience = 5 * time.Second
+
+// whyUnsettled returns the error for a change that has waited so long, or nil if it may wait on.
+// A cluster that is only slow can still make the change later.
+func whyUnsettled(waited, longest time.Duration, hasQuorum bool) error {
+	switch {
+	case !hasQuorum && waited >= quorumPatience:
+		return files.ErrTooFew
+	case waited >= longest:
+		return files.ErrUncertain
+	}
+	return nil
 }
 
 // nameOf returns the address of a machine, by which operators can tell it from the others.
