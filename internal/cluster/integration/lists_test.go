@@ -81,7 +81,8 @@ func TestAListOverAllMachinesIsCompleteWhileOneGoes(t *testing.T) {
 	testenv.Until(t, "the history has the loss of "+gone, func() bool {
 		var history struct{ Items []incident.Incident }
 		a.do("GET", "/problems", nil, nil)
-		a.do("GET", "/problems/history", nil, &history)
+		// In the history of all nodes, the loss belongs to the one that has noticed it first.
+		a.do("GET", "/problems/history?node="+url.QueryEscape(a.name()), nil, &history)
 		return slices.ContainsFunc(history.Items,
 			func(i incident.Incident) bool { return i.Name == gone && i.Node == a.name() })
 	})
