@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
@@ -88,8 +90,25 @@ func (o *Operations) unrest() []Finding {
 	return all
 }
 
-// eventGroups has events by tenant, client, cause and anonymousOrigin, newest first.
-type eventGroups map[[4]string][]timeline.Event
+// eventGroups has the events of each group, newest first.
+type eventGroups map[eventGroup][]timeline.Event
+
+// An eventGroup is what the events have in common that count towards one finding.
+type eventGroup struct {
+	tenant, client, cause, anonymousOrigin string
+	// mountPoint is set only for connects and disconnects, because a problem does not name it.
+	mountPoint string
+}
+
+func groupOf(cfg *config.Config, e *timeline.Event) eventGroup {
+	group := eventGroup{
+		tenant: e.Tenant, client: e.Client, cause: e.Cause, anonymousOrigin: anonymousOrigin(e),
+	}
+	if e.Event == reason.Connected || e.Event == reason.Disconnected {
+		group.mountPoint = eventlog.MountPointOf(cfg, e)
+	}
+	return group
+}
 
 // recent returns the events of the last minutes.
 func (o *Operations) recent(events []reason.Event) map[reason.Event]eventGroups {
@@ -97,11 +116,12 @@ func (o *Operations) recent(events []reason.Event) map[reason.Event]eventGroups 
 	for _, event := range events {
 		all[event] = eventGroups{}
 	}
+	cfg := o.Config()
 	filter := timeline.Filter{Events: events, PerTenant: eventsOfTenant}
 	for _, e := range o.Timeline.Events(filter, eventsToSee) {
 		if time.Since(e.Time) < lately && e.Cause != deniedDrop && !isLog(e.Client) {
-			key := [4]string{e.Tenant, e.Client, e.Cause, anonymousOrigin(&e)}
-			all[e.Event][key] = append(all[e.Event][key], e)
+			group := groupOf(cfg, &e)
+			all[e.Event][group] = append(all[e.Event][group], e)
 		}
 	}
 	return all
@@ -188,8 +208,8 @@ func (o *Operations) flapping(connects, disconnects eventGroups) []Finding {
 		f.Text, f.Count = text, len(events)
 		byClient[[2]string{f.Tenant, f.Client}] = f
 	}
-	for _, events := range connects {
-		if keepsReconnecting(events, disconnects) && !o.isInternal(events[0].Client) {
+	for group, events := range connects {
+		if keepsReconnecting(group, len(events), disconnects) && !o.isInternal(group.client) {
 			text := fmt.Sprintf("%d connections in %.0f minutes", len(events), lately.Minutes())
 			add(events, text)
 		}
@@ -205,12 +225,12 @@ func (o *Operations) flapping(connects, disconnects eventGroups) []Finding {
 
 // keepsReconnecting reports whether a client has too many connections. Those that ended with the
 // broker do not count, because they say nothing about the client.
-func keepsReconnecting(connects []timeline.Event, disconnects eventGroups) bool {
-	e, own := &connects[0], len(connects)
+func keepsReconnecting(group eventGroup, connects int, disconnects eventGroups) bool {
 	for _, cause := range []string{reason.Shutdown.Cause, reason.Crash.Cause} {
-		own -= len(disconnects[[4]string{e.Tenant, e.Client, cause, anonymousOrigin(e)}])
+		group.cause = cause
+		connects -= len(disconnects[group])
 	}
-	return own >= flapping
+	return connects >= flapping
 }
 
 // sharesID reports whether takeovers, newest first, point to two devices: three are rapid, or two

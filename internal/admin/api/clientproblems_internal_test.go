@@ -35,8 +35,9 @@ func TestRestartsOfTheBrokerMakeNoClientFlap(t *testing.T) {
 	t.Parallel()
 	connects := slices.Repeat([]timeline.Event{{Client: "sensor"}}, flapping)
 	for cause, want := range map[string]bool{"shutdown": false, "crash": false, "closed": true} {
-		disconnects := eventGroups{{"", "sensor", cause, ""}: connects[1:]}
-		if got := keepsReconnecting(connects, disconnects); got != want {
+		disconnects := eventGroups{{client: "sensor", cause: cause}: connects[1:]}
+		got := keepsReconnecting(eventGroup{client: "sensor"}, len(connects), disconnects)
+		if got != want {
 			t.Errorf("after disconnects with the cause %s, it is %t, want %t", cause, got, want)
 		}
 	}

@@ -140,7 +140,7 @@ func TestASlowCheckDoesNotRestWhileFlowsSelectProblems(t *testing.T) {
 
 func TestTheLogOfAStreamIsNoClient(t *testing.T) {
 	t.Parallel()
-	o := &Operations{Sources: Sources{Timeline: timeline.New()}}
+	o := &Operations{Sources: Sources{Timeline: timeline.New(), Config: config.Default}}
 	events := o.Timeline.Observe(reason.New(config.Default()), nil)
 	for _, id := range []string{broker.LogIDs + "stream/history/0", "boiler"} {
 		events.Dropped(id, broker.DropStoreFull, "t")
@@ -153,7 +153,7 @@ func TestTheLogOfAStreamIsNoClient(t *testing.T) {
 func TestDropsOfAFullStoreAreAnnouncedOnlyWhileTheyGoOn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		o := &Operations{Sources: Sources{Timeline: timeline.New()}}
+		o := &Operations{Sources: Sources{Timeline: timeline.New(), Config: config.Default}}
 		events := o.Timeline.Observe(reason.New(config.Default()), nil)
 		events.Dropped("boiler", broker.DropStoreFull, "t")
 		for _, isOver := range []bool{false, true} {

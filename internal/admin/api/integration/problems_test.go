@@ -47,6 +47,24 @@ func TestProblemsNameSharedIDsAndTopicsOfOtherBrokers(t *testing.T) {
 	d.awaitProblem("unsupported", "warning", "$delayed/")
 }
 
+func TestEqualIDsBelowSeveralMountPointsDoNotFlapTogether(t *testing.T) {
+	t.Parallel()
+	d := startWith(t, servertest.OnSockets(t, "plain", "a", "b"), nil, func(c *config.Config) {
+		c.Listeners[1].MountPoint, c.Listeners[2].MountPoint = "a/", "b/"
+	})
+	for _, address := range slices.Repeat(d.Addrs()[:3], 2) {
+		servertest.MustConnect(t, address, mqtt.Connect{Version: mqtt.V5, ClientID: "steady"}).
+			Send(&mqtt.Disconnect{})
+	}
+	for range 5 {
+		d.comeAndGo("restless")
+	}
+	d.awaitProblem("flapping", "warning", "5 connections")
+	if found := d.problems("flapping"); len(found) != 1 || found[0].Client != "restless" {
+		t.Errorf("the problems are %+v", found)
+	}
+}
+
 func TestAFailingFlowIsAnError(t *testing.T) {
 	t.Parallel()
 	d := start(t, func(cfg *config.Config) {
