@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/roster"
 )
 
@@ -43,7 +44,7 @@ type overlap struct {
 // missingFor returns the missing nodes as the caller may know them.
 func missingFor(ctx context.Context, nodes []string) []string {
 	if viewOf(ctx) != "" && len(nodes) > 0 {
-		return []string{"(hidden)"}
+		return []string{fanout.HiddenName}
 	}
 	return nodes
 }

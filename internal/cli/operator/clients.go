@@ -19,6 +19,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/jsonout"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/reason"
 )
 
@@ -267,11 +268,15 @@ func warnOfLimit(cmd *cobra.Command, listed, total int) {
 // silent says which machines of a cluster have not answered.
 func silent(missing []string) string {
 	if len(missing) > 1 {
-		return fmt.Sprintf("%s are not responding. Data that only these nodes have is missing.",
-			strings.Join(missing, " and "))
+		return nodeNames(missing...) + " are not responding. " +
+			"Data that only these nodes have is missing."
 	}
-	return fmt.Sprintf("%s is not responding. Data that only this node has is missing.",
-		strings.Join(missing, " and "))
+	return nodeNames(missing...) + " is not responding. Data that only this node has is missing."
+}
+
+// nodeNames names missing nodes in a sentence, also for a tenant, who is not told their names.
+func nodeNames(missing ...string) string {
+	return strings.ReplaceAll(strings.Join(missing, " and "), fanout.HiddenName, "a node")
 }
 
 func (s *selection) print(cmd *cobra.Command, all []json.RawMessage, total int) error {

@@ -62,7 +62,7 @@ func forget(
 	err = c.Do(cmd.Context(), http.MethodPost, "/clients/forget", nil, selection, &result)
 	for _, node := range result.Missing {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s is not responding. If it lists a client "+
-			"again when it is back, repeat this command.\n", node)
+			"again when it is back, repeat this command.\n", nodeNames(node))
 	}
 	return result, err
 }

@@ -54,7 +54,7 @@ func (t *target) printProblemHistory(cmd *cobra.Command, c *client.Client) error
 	}
 	for _, node := range history.Missing {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s is not responding, so its history is missing\n",
-			node)
+			nodeNames(node))
 	}
 	if t.asJSON {
 		return writeJSON(cmd.OutOrStdout(), history.Items...)

@@ -105,7 +105,7 @@ func (v *view) write(s *sheet) {
 		fmt.Fprintf(s, ", up %s, %s", long(time.Duration(f.Uptime)*time.Second),
 			v.last.at.Format(time.TimeOnly))
 		if missing := v.clients.Missing; len(missing) > 0 {
-			s.paint(", without "+strings.Join(missing, " and "), trouble)
+			s.paint(", without "+nodeNames(missing...), trouble)
 		}
 	}
 	s.WriteByte('\n')

@@ -91,3 +91,11 @@ func TestStatusNamesANodeThatTheCountOfClientsLacks(t *testing.T) {
 		t.Errorf("got %q", errs)
 	}
 }
+
+func TestATenantIsToldOfAMissingNodeWithoutItsName(t *testing.T) {
+	t.Parallel()
+	_, errs := runAt(t, `{"missing":["(hidden)"]}`, (*target).status)
+	if !strings.HasPrefix(errs, "Warning: a node is not responding") {
+		t.Errorf("got %q", errs)
+	}
+}

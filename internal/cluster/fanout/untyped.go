@@ -201,10 +201,13 @@ func (q *untypedRequest) search(
 	return out, "", unlessMissing(notHere, missing)
 }
 
+// HiddenName stands for the name of a node in what the operators of tenants get.
+const HiddenName = "(hidden)"
+
 // nameFor returns the name of a missing node. The operators of tenants learn no names.
 func (m *Nodes) nameFor(ctx context.Context, name string) string {
 	if m.operators.TenantOf(ctx) != "" {
-		return "(hidden)"
+		return HiddenName
 	}
 	return name
 }
