@@ -215,6 +215,10 @@ func run(o options) (*report, error) {
 		if err := t.start(w); err != nil {
 			return nil, err
 		}
+		// On a slow machine, all rounds could otherwise be over before the first message.
+		if n == 0 && !holdsWithin(patience, func() bool { return r.deliveries() > 0 }) {
+			return nil, errors.Join(errors.New("the clients do not begin"), t.end(w))
+		}
 		time.Sleep(time.Duration(random.Int64N(int64(o.round))) + 10*time.Millisecond)
 		if err := t.crash(w); errors.Is(err, errGivenUp) {
 			return r, nil

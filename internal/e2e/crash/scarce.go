@@ -98,13 +98,7 @@ func (c *cramped) crash(w *world) error {
 	if c.round++; c.o.verbose {
 		fmt.Println(time.Now().Format(time.TimeOnly), next.name)
 	}
-	var err error
-	if c.round == 1 && !holdsWithin(patience, func() bool { return w.r.deliveries() > 0 }) {
-		err = errors.New("the clients do not begin")
-	}
-	if err == nil {
-		err = next.happen(c, w)
-	}
+	err := next.happen(c, w)
 	if err == nil {
 		err = testenv.Poll(patience, c.hasPID)
 	}
