@@ -8,8 +8,9 @@ here=$(cd "$(dirname "$0")" && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 from=$(go env GOROOT)/src
-mkdir "$work/runtime" "$work/time"
+mkdir "$work/runtime" "$work/sync" "$work/time"
 cp "$here/runtime.go.in" "$work/runtime/simulation.go"
+cp "$here/sync.go.in" "$work/sync/simulation.go"
 cp "$here/time.go.in" "$work/time/simulation.go"
 
 # edit FILE SCRIPT applies a script of sed, and fails if that changes nothing.
@@ -67,6 +68,10 @@ edit runtime/time.go '/^func time_runtimeNow(/,/^}/s/return sec, nsec, 0/sec, ns
 edit time/sleep.go 's/, sendTime,/, sendTimeOfProcess(),/'
 edit time/tick.go 's/, sendTime,/, sendTimeOfProcess(),/'
 begin time/sleep.go AfterFunc 'f = inSameProcess(f)'
+
+# A process may hold up a goroutine that takes a lock, as a busy machine would.
+begin sync/mutex.go '(m \*Mutex) Lock' 'mayBePreempted()'
+begin sync/rwmutex.go '(rw \*RWMutex) RLock' 'mayBePreempted()'
 
 {
 	printf '{"Replace": {'

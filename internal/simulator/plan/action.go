@@ -151,7 +151,7 @@ func allActions() []Action {
 // AllTraits returns each name that Plan.Traits may return.
 func AllTraits() []string {
 	all := []string{
-		"alone", "cluster", "bridge", "tls", "partitioned",
+		"alone", "cluster", "bridge", "tls", "partitioned", "preemption",
 		"tiny-limits", "delayed", "presence", "shadows", "tenants",
 		"mount-point", "shared", "history", string(Stream), string(Queue), string(Create),
 	}
@@ -176,7 +176,7 @@ func (p *Plan) NeedsPatchedRuntime() bool {
 			}
 		}
 	}
-	return p.Setup.SyncTime > 0 || p.Setup.Secret
+	return p.Setup.SyncTime > 0 || p.Setup.Secret || p.Setup.Preemption > 0
 }
 
 // waitsUnderLock reports whether an action may make the nodes of a cluster wait for the network

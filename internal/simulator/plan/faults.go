@@ -59,6 +59,13 @@ func (g *generator) drawFaults() {
 	}
 }
 
+// drawPreemption makes the machines of half of the plans busy.
+func (g *generator) drawPreemption() {
+	if !g.options.Stock {
+		g.Setup.Preemption = Duration(oneOf(g, 0, 0, 500*time.Microsecond, 5*time.Millisecond))
+	}
+}
+
 func (g *generator) drawTrigger(node int, met need) trigger {
 	meet := func(n need, is bool) {
 		if is {

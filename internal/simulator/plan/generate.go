@@ -46,6 +46,7 @@ func Generate(seed uint64, o Options) *Plan {
 	g.drawClients()
 	g.drawRushes()
 	g.drawLastWords()
+	g.drawPreemption()
 	g.sortSteps()
 	return g.Plan
 }

@@ -32,6 +32,8 @@ type Setup struct {
 	Latency     Duration `json:"latency"`
 	SyncTime    Duration `json:"sync_time,omitempty"`
 	WebhookTime Duration `json:"webhook_time,omitempty"` // The webhook needs it for each request.
+	// Preemption is the longest time for which a goroutine of a server is held up at a lock.
+	Preemption Duration `json:"preemption,omitempty"`
 	// RollCall publishes on each topic once all faults are over.
 	RollCall bool `json:"roll_call,omitempty"`
 
@@ -244,6 +246,7 @@ func (p *Plan) Traits() []string {
 	add("bridge", len(s.Bridge) > 0)
 	add("partitioned", s.Partitioned)
 	add("tls", s.Secret)
+	add("preemption", s.Preemption > 0)
 	add("tiny-limits", s.MaxQueued > 0)
 	add("delayed", s.Delayed)
 	add("presence", s.Presence)

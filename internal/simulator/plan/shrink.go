@@ -141,6 +141,7 @@ func (sh *shrinker) dropFeatures() {
 	sh.try(func(p *Plan) {
 		p.Setup.Presence, p.Setup.Secret, p.Setup.Partitioned = false, false, false
 	})
+	sh.try(func(p *Plan) { p.Setup.Preemption = 0 })
 	sh.try(func(p *Plan) {
 		p.Setup.MaxQueued, p.Setup.MaxInflight, p.Setup.DropOldest = 0, 0, false
 	})

@@ -62,8 +62,8 @@ func (s *Setup) validate() error {
 		return fmt.Errorf("sites: %w", err)
 	}
 	switch {
-	case min(s.Latency, s.SyncTime, s.WebhookTime) < 0:
-		return errors.New("latency, sync_time and webhook_time: expected no negative time")
+	case min(s.Latency, s.SyncTime, s.WebhookTime, s.Preemption) < 0:
+		return errors.New("latency, sync_time, webhook_time, preemption: expected no negative time")
 	case min(s.MaxQueued, s.MaxInflight) < 0:
 		return errors.New("max_queued and max_inflight: expected no negative number")
 	case len(s.Bridge) > 0 && len(s.Sites) < 2:

@@ -5,7 +5,8 @@ package process
 import "time"
 
 // Patched reports whether the program has the simulator's runtime. Without it, processes cannot be
-// paused and have no clocks, and virtual time stops while a goroutine waits for a mutex.
+// paused or preempted and have no clocks, and virtual time stops while a goroutine waits for a
+// mutex.
 const Patched = false
 
 // A Process is a set of goroutines.
@@ -19,6 +20,9 @@ func (*Process) Enter() {}
 
 // Pause keeps all goroutines of the process from running for a time.
 func (*Process) Pause(time.Duration) {}
+
+// Preempt makes the goroutines of the process wait now and then before they take a lock.
+func (*Process) Preempt(time.Duration) {}
 
 func seedRuntime(uint64) {}
 

@@ -88,9 +88,14 @@ func (a *adminClient) call(method, path string, in, out any) error {
 
 // metrics returns the sum of each metric over all its labels. The samples with the label cause are
 // also summed under "NAME:CAUSE".
-func (a *adminClient) metrics() (map[string]float64, error) {
-	// The answer takes no virtual time, unless the node is paused or waits for its disk.
-	body, _, err := a.fetch("GET /metrics", nil, time.Millisecond)
+func (n *node) metrics() (map[string]float64, error) {
+	preemption := time.Duration(n.world.plan.Setup.Preemption)
+	if r := n.current(); r != nil {
+		r.process.Preempt(0)
+		defer r.process.Preempt(preemption)
+	}
+	// The answer waits only for locks, unless the node is paused or waits for its disk.
+	body, _, err := n.api.fetch("GET /metrics", nil, time.Millisecond+preemption)
 	sums := make(map[string]float64)
 	for line := range strings.Lines(string(body)) {
 		if !strings.HasPrefix(line, "unio_") {
@@ -113,7 +118,7 @@ func (n *node) saveCounters() {
 	if r == nil {
 		return
 	}
-	metrics, err := n.api.metrics()
+	metrics, err := n.metrics()
 	if err != nil {
 		n.loseCounters(r.began)
 	}

@@ -187,7 +187,7 @@ func (w *world) unfinished() (open history.Complaint) {
 		if open.Text != "" || !n.isEnlisted() {
 			continue
 		}
-		metrics, err := n.api.metrics()
+		metrics, err := n.metrics()
 		i := slices.IndexFunc(backlogs, func(name string) bool { return metrics[name] > 0 })
 		if i >= 0 {
 			open.Subject, open.Node = backlogs[i], n.index

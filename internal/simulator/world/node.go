@@ -120,6 +120,7 @@ func (n *node) launch(delay time.Duration) {
 		process: process.New(n.clockOffset), stack: n.host.NewStack(), stop: stop,
 		began: n.world.now(), started: make(chan struct{}), exited: make(chan struct{}),
 	}
+	r.process.Preempt(time.Duration(n.world.plan.Setup.Preemption))
 	n.run = r
 	go func() {
 		defer close(r.exited)
@@ -208,7 +209,8 @@ func (n *node) endProcess(powerCut time.Duration) {
 		return
 	}
 	// A drop is counted after its transaction's sync, which may have waited for the one before.
-	n.loseCounters(n.world.now() - 2*time.Duration(n.world.plan.Setup.SyncTime))
+	setup := &n.world.plan.Setup
+	n.loseCounters(n.world.now() - 2*time.Duration(setup.SyncTime+setup.Preemption))
 	if powerCut > 0 {
 		r.stack.CutPower(powerCut)
 	} else {
