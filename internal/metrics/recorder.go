@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/metrics/history"
@@ -45,11 +47,11 @@ type recorder struct {
 	rows    []openRow // by level
 	numbers []float32 // of a row
 
-	dropTrack     int     // the index of messages_dropped
-	savedDrops    float64 // its counter at the last write
-	saved         time.Time
-	nextEarlySave time.Time // No early write may happen before this time.
-	failed        bool      // the last write
+	dropTrack  int     // the index of messages_dropped
+	savedDrops float64 // its counter at the last write
+	saved      time.Time
+	earlySaves *rate.Limiter
+	failed     bool // the last write
 }
 
 // openRow is the newest row of a level.
@@ -101,6 +103,7 @@ func (r *recorder) begin(now time.Time) {
 	r.rows = make([]openRow, len(levels))
 	r.numbers = make([]float32, len(r.history.Names()))
 	r.dropTrack = slices.Index(r.history.Names(), "messages_dropped")
+	r.earlySaves = rate.NewLimiter(rate.Every(earlySaveInterval), earlySaveBurst)
 	r.history.AddStart(now)
 	r.save(now) // A run that crashes within its first minute has started, too.
 }
@@ -113,12 +116,7 @@ func (r *recorder) tick(now time.Time) {
 	switch {
 	case now.Sub(r.saved) >= saveInterval:
 		r.save(now)
-	case hasBurstEnded && !now.Before(r.nextEarlySave):
-		earliest := now.Add(-(earlySaveBurst - 1) * earlySaveInterval)
-		if r.nextEarlySave.Before(earliest) {
-			r.nextEarlySave = earliest
-		}
-		r.nextEarlySave = r.nextEarlySave.Add(earlySaveInterval)
+	case hasBurstEnded && r.earlySaves.AllowN(now, 1):
 		r.save(now)
 	}
 }
