@@ -161,6 +161,16 @@ func (w *world) isFromCrashingClient(d *history.Delivery) bool {
 	return publisher != nil && publisher.Crashes && publisher.Persistent
 }
 
+// repeatsDelayedMessages reports whether a client in a crash loop has a delayed message that it
+// sends again at each start. Some copies of that always wait.
+func (w *world) repeatsDelayedMessages() (repeats bool) {
+	isDelayed := func(f *flight) bool { return f.message.Delay > 0 && f.message.QoS == 1 }
+	w.eachClient(func(c *client) {
+		repeats = repeats || c.Crashes && c.Persistent && slices.ContainsFunc(c.inFlight, isDelayed)
+	})
+	return repeats
+}
+
 // unfinished describes some work that is under way. The text is empty if there is none.
 func (w *world) unfinished() (open history.Complaint) {
 	now := w.now()
@@ -188,6 +198,9 @@ func (w *world) unfinished() (open history.Complaint) {
 			continue
 		}
 		metrics, err := n.metrics()
+		if w.repeatsDelayedMessages() {
+			delete(metrics, "unio_delayed_messages")
+		}
 		i := slices.IndexFunc(backlogs, func(name string) bool { return metrics[name] > 0 })
 		if i >= 0 {
 			open.Subject, open.Node = backlogs[i], n.index
