@@ -26,6 +26,8 @@ type Arrival struct {
 	More *[]*store.Message
 	// Flusher writes the message to connected clients; nil: Deliver does.
 	Flusher *Flusher
+	// Except has the shards whose stored sessions do not get a message at QoS 0 in spite of Here.
+	Except store.ShardSet
 }
 
 func (a *Arrival) more() []*store.Message {
@@ -159,11 +161,14 @@ func (cm *commit) repeats(c *store.Command) bool {
 }
 
 // excludes reports whether the Arrival of the batch is not for a session.
-// A stored session gets QoS 1 and 2 by its shard, and everything else goes by Arrival.Here.
 func (bt *batch) excludes(sub *subscriber) bool {
 	a, ref := bt.arrival, sub.Ref()
-	if ref != 0 && bt.message.qos > 0 {
+	switch {
+	case ref == 0:
+		return !a.Here
+	case bt.message.qos > 0:
 		return !a.Shards.Has(ref.Shard())
+	default:
+		return !a.Here || a.Except.Has(ref.Shard())
 	}
-	return !a.Here
 }

@@ -226,7 +226,7 @@ func (c *coordinator) loseShard(shard byte) {
 	for _, filter := range own {
 		c.routes.removeOwn(filter, to)
 	}
-	c.feeds.stored[shard] = nil
+	c.feeds.loseShard(shard)
 	c.updateRecords()
 }
 

@@ -46,6 +46,7 @@
 //     a stored session gets one number in its outbox, in the transaction that stores its packet
 //     id. Each destination notes the highest number of each source in the step that delivers. And
 //     what an earlier connection or an earlier epoch has left undone is never committed later.
+//   - A message at QoS 0 reaches a shard only at the owner that its sender knew (confirm.go).
 //   - A retained message never replaces one with a later stamp.
 //   - Of two connections with one client id, that with the higher claim number remains.
 //   - A will is published at most once, and never after the messages of a later connection.

@@ -43,6 +43,7 @@ type feedLink struct {
 	unsent        store.ShardSet
 	inflightBytes int    // This many bytes of feeds were sent since the last frameAsk.
 	awaitedAnswer uint64 // The next feed follows the answer with this number, unless it is 0.
+	confirmations confirmations
 }
 
 // feedWindow is how many bytes of feeds may be on their way to a node, and one feed more.
@@ -117,7 +118,9 @@ func (f *feeds) unsubscribe(filter string, to destination) {
 
 // linkUp begins to send the feeds of all shards of this node to another one.
 func (f *feeds) linkUp(to uint64) {
-	f.links[to] = &feedLink{to: to, unsent: store.AllShards}
+	f.links[to] = &feedLink{
+		to: to, unsent: store.AllShards, confirmations: newConfirmations(f.view),
+	}
 	f.flush(f.links[to])
 }
 
@@ -126,6 +129,13 @@ func (f *feeds) linkDown(to uint64) { delete(f.links, to) }
 func (f *feeds) gainShard(shard byte) {
 	f.partitioned[shard] = f.partitionOf(shard)
 	f.sendToAll(shard)
+}
+
+func (f *feeds) loseShard(shard byte) {
+	f.stored[shard] = nil
+	for _, l := range f.links {
+		l.confirmations.reset(shard)
+	}
 }
 
 // sendToAll sends the feed of a shard to all other nodes.
@@ -155,6 +165,7 @@ func (f *feeds) flush(l *feedLink) {
 		l.unsent.Remove(shard)
 		frame := f.shardFrame(shard)
 		f.view.send(l.to, frame)
+		l.confirmations.request(f.view, l.to, shard)
 		l.inflightBytes += len(frame)
 		if l.inflightBytes >= feedWindow {
 			l.awaitedAnswer, l.inflightBytes = f.view.lastAsk.Add(1), 0
@@ -163,9 +174,14 @@ func (f *feeds) flush(l *feedLink) {
 	}
 }
 
-// learnAnswer sends more feeds if an answer says that a node has handled the earlier ones.
+// learnAnswer handles an answer that says that a node has handled some feeds.
 func (f *feeds) learnAnswer(from, number uint64) {
-	if l := f.links[from]; l != nil && l.awaitedAnswer == number {
+	l := f.links[from]
+	if l == nil {
+		return
+	}
+	l.confirmations.learnAnswer(number)
+	if l.awaitedAnswer == number {
 		l.awaitedAnswer = 0
 		f.flush(l)
 	}

@@ -92,7 +92,7 @@ func (in *inbound) receiveOwn(o *outbound, number uint64) {
 }
 
 // receiveCast gives a message at QoS 0 to the broker. The caller holds no lock.
-func (in *inbound) receiveCast(d *wire.Decoder, out *broker.Flusher) error {
+func (in *inbound) receiveCast(from uint64, d *wire.Decoder, out *broker.Flusher) error {
 	p, err := broker.DecodeParcel(d.P)
 	if err != nil {
 		return err
@@ -103,6 +103,9 @@ func (in *inbound) receiveCast(d *wire.Decoder, out *broker.Flusher) error {
 	a := &broker.Arrival{
 		Message: p.Message, Shards: p.Shards, Here: slices.Contains(p.Nodes, in.view.id),
 		Group: p.Group, Retain: p.Retain, Flusher: out,
+	}
+	if p.Group == "" { // A shared subscription has only one destination.
+		a.Except = in.feeds.unconfirmedBy(from)
 	}
 	in.view.broker.Deliver(a, func(err error) {
 		if err == nil && a.Retain && a.Shards.Has(store.ShardOf(a.Message.Topic)) {

@@ -306,3 +306,29 @@ func TestAStoppingNodeTellsItsProxiedClients(t *testing.T) {
 		}
 	})
 }
+
+func TestALateMessageAtQoS0DoesNotFollowASession(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		sender, former, next := w.nodes[0].p, w.nodes[1].p, w.nodes[2].p
+		from := w.device(sender, "from", false)
+		moving := w.device(former, "moving", true).subscribe("t", 0)
+		staying := w.device(next, "staying", false).subscribe("t", 0)
+
+		w.net.mu.Lock()
+		slowLink := sender.port.out[next.port.id]
+		w.net.mu.Unlock()
+		slowLink.delay.Store(int64(time.Second))
+		from.publish("t", 0, 0, false)
+		pause(100 * time.Millisecond)
+		slowLink.delay.Store(0)
+		w.handOver(moving.ClientID(), next)
+		from.publish("t", 1, 0, false)
+		pause(time.Second)
+
+		for _, d := range []*device{moving, staying} {
+			if !slices.Equal(d.messages(), upTo(2)) {
+				t.Errorf("%s has got %v", d.ClientID(), d.messages())
+			}
+		}
+	})
+}

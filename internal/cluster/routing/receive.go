@@ -71,7 +71,7 @@ func (r receiver) receive(frame []byte) error {
 		r.inbound.receiveOwn(r.outbound, d.Uint())
 		return d.Err()
 	case frameCast:
-		return r.inbound.receiveCast(d, r.out)
+		return r.inbound.receiveCast(r.from, d, r.out)
 	case frameReply:
 		return r.receiveReply(d)
 	case frameShard, framePartition, frameLost, frameLive, frameListeners, frameOwnerless,

@@ -1,23 +1,11 @@
 package check
 
-import (
-	"github.com/uniomq/unio/internal/simulator/history"
-	"github.com/uniomq/unio/internal/simulator/plan"
-)
+import "github.com/uniomq/unio/internal/simulator/history"
 
 // knownFaults has the faults of the server that are not mended yet, so that a campaign can go on
 // past them. Each predicate is as narrow as a client can tell, and has a plan with its name in
 // testdata/simulation. Who mends a fault removes its predicate, and keeps its plan.
-var knownFaults = []predicate{
-	// A message at QoS 0 does not say for which shards a node gets it. If it is delayed until a log
-	// has moved to that node, the log stores it a second time.
-	{"late-qos-0-follows-a-move", rules(duplicate), func(m *model, v *violation) bool {
-		return v.meets(func(o *history.Object, p *publication) bool {
-			return p.qos == 0 && o.Kind != plan.Flow && m.setup.IsCluster(o.Site) &&
-				!m.calm(o.Site, p.earliest, p.latest)
-		})
-	}},
-}
+var knownFaults []predicate
 
 // meets reports whether a condition holds for one of the streams, queues and flows that the
 // violation's message has passed through, and for the publication that this one was to take.

@@ -1,0 +1,64 @@
+package routing
+
+import (
+	"slices"
+
+	"github.com/uniomq/unio/store"
+)
+
+// confirmations says of which shards the node at the other end of a link knows that they are here.
+//
+// A message at QoS 0 does not name its shards. One that was sent before a shard came here has also
+// gone to the former owner, so the sessions of that shard must not get it again. The new owner
+// therefore asks for an answer after the shard's feed. A link keeps the order of its frames, so the
+// messages that precede the answer are those of a sender that knew no better.
+type confirmations struct {
+	// unconfirmed also has the shards that are not here, because the broker opens the sessions of
+	// a shard before the view learns of the gain.
+	unconfirmed store.ShardSet
+	asks        [store.Shards]uint64 // These are the numbers of the open requests, or 0.
+}
+
+// newConfirmations returns the state of a new link. The shards that are here need no confirmation,
+// because their former owners had lost them before anything was sent over this link.
+func newConfirmations(v *view) confirmations {
+	c := confirmations{unconfirmed: store.AllShards}
+	for shard := range store.AllShards.All {
+		if v.owns(shard) {
+			c.unconfirmed.Remove(shard)
+		}
+	}
+	return c
+}
+
+// request asks a node for the confirmation of a shard, if that is needed. It follows the feed.
+func (c *confirmations) request(v *view, to uint64, shard byte) {
+	if c.unconfirmed.Has(shard) && c.asks[shard] == 0 {
+		c.asks[shard] = v.lastAsk.Add(1)
+		v.send(to, numberFrame(frameAsk, c.asks[shard]))
+	}
+}
+
+func (c *confirmations) learnAnswer(number uint64) {
+	if shard := slices.Index(c.asks[:], number); shard >= 0 {
+		c.unconfirmed.Remove(byte(shard))
+		c.asks[shard] = 0
+	}
+}
+
+// reset forgets the confirmation of a shard that has left.
+func (c *confirmations) reset(shard byte) {
+	c.unconfirmed.Add(shard)
+	c.asks[shard] = 0
+}
+
+// unconfirmedBy returns the shards of which a node does not know that they are here. The caller
+// holds no lock.
+func (f *feeds) unconfirmedBy(node uint64) (shards store.ShardSet) {
+	f.do(func() {
+		if l := f.links[node]; l != nil {
+			shards = l.confirmations.unconfirmed
+		}
+	})
+	return shards
+}
