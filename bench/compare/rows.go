@@ -67,7 +67,7 @@ func fleetScenarios(idle int) []scenario {
 			name: grouped(idle) + " idle connections with a subscription each",
 			args: args("idle --connections " + strconv.Itoa(idle)), settle: "--for",
 			metrics: []metric{
-				memory("per connection, after 12 seconds", "hold"),
+				memory("per connection, after 16 seconds", "hold"),
 				cpu("to connect and subscribe", "connect"),
 			},
 		},
@@ -131,7 +131,7 @@ func layerScenarios(idle int) []scenario {
 		return scenario{
 			name: grouped(idle) + " idle connections, " + name, needs: layer,
 			args: args("idle --connections " + strconv.Itoa(idle)), settle: "--for",
-			metrics: []metric{memory("per connection, after 12 seconds", "hold")},
+			metrics: []metric{memory("per connection, after 16 seconds", "hold")},
 		}
 	}
 	return []scenario{
@@ -155,7 +155,7 @@ func batchedScenarios(many int) []scenario {
 			args: args("wildcards --filters " + strconv.Itoa(many)), settle: "--settle",
 			metrics: []metric{
 				perMessage, cpu("per subscription", "subscribe"),
-				memory("per filter, after 12 seconds", "subscribe"),
+				memory("per filter, after 16 seconds", "subscribe"),
 			},
 		},
 		{
@@ -163,7 +163,7 @@ func batchedScenarios(many int) []scenario {
 			args: args("retained -n " + strconv.Itoa(many)), settle: "--settle",
 			metrics: []metric{
 				cpu("to store", "store"), cpu("to send", "send"),
-				memory("per message, after 12 seconds", "store"),
+				memory("per message, after 16 seconds", "store"),
 			},
 		},
 		{

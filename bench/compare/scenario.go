@@ -171,12 +171,13 @@ func (l *lab) duration(length time.Duration) time.Duration {
 	return max(length, time.Second)
 }
 
-// settleTime returns how long a broker has to free memory before that is measured.
+// settleTime returns how long a broker has to free memory before that is measured. Unio does so
+// within ten seconds of its last work, which is to note the new clients a second or two after them.
 func (l *lab) settleTime() time.Duration {
 	if l.quick {
 		return time.Second
 	}
-	return 12 * time.Second
+	return 16 * time.Second
 }
 
 const (

@@ -12,14 +12,14 @@ const suiteText = "\n## Open MQTT Benchmark Suite\n\nThese are the cases of the 
 	"fit:\nsinglenode-conn-tcp-1M-5K, singlenode-p2p-50K-50K-50K-50K and " +
 	"singlenode-sharedsub-50K-500-50K-50K.\n\nThe suite runs each case for 30 minutes. Here " +
 	"messages flow for two seconds, or one in the case of 250K, and\nthe 10,000 connections are " +
-	"held for 12 seconds after the 100 seconds in which they connect. That case runs\nonce, for " +
+	"held for 16 seconds after the 100 seconds in which they connect. That case runs\nonce, for " +
 	"all brokers at the same time, and each of its clients has a subscription. The load comes " +
 	"from `unio\nbench` on the same machine, with other topic names. Where one core cannot send " +
 	"or receive 250,000 messages a\nsecond, the latency is that of the backlog.\n\n"
 
 // suiteScenarios returns the cases of the Open MQTT Benchmark Suite that fit 20,000 descriptors.
 func suiteScenarios(quick bool) []scenario {
-	connections, hold := 10_000, "12s"
+	connections, hold := 10_000, "16s"
 	if quick {
 		connections, hold = 100, "1s"
 	}
