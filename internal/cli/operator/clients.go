@@ -268,15 +268,29 @@ func warnOfLimit(cmd *cobra.Command, listed, total int) {
 // silent says which machines of a cluster have not answered.
 func silent(missing []string) string {
 	if len(missing) > 1 {
-		return nodeNames(missing...) + " are not responding. " +
-			"Data that only these nodes have is missing."
+		return notResponding(missing) + ". Data that only these nodes have is missing."
 	}
-	return nodeNames(missing...) + " is not responding. Data that only this node has is missing."
+	return notResponding(missing) + ". Data that only this node has is missing."
+}
+
+// notResponding begins a sentence about some missing nodes.
+func notResponding(missing []string) string {
+	if len(missing) > 1 {
+		return nodeNames(missing...) + " are not responding"
+	}
+	return nodeNames(missing...) + " is not responding"
 }
 
 // nodeNames names missing nodes in a sentence, also for a tenant, who is not told their names.
 func nodeNames(missing ...string) string {
-	return strings.ReplaceAll(strings.Join(missing, " and "), fanout.HiddenName, "a node")
+	switch {
+	case !slices.Contains(missing, fanout.HiddenName):
+		return strings.Join(missing, " and ")
+	case len(missing) == 1:
+		return "a node"
+	default:
+		return fmt.Sprintf("%d nodes", len(missing))
+	}
 }
 
 func (s *selection) print(cmd *cobra.Command, all []json.RawMessage, total int) error {

@@ -99,3 +99,14 @@ func TestATenantIsToldOfAMissingNodeWithoutItsName(t *testing.T) {
 		t.Errorf("got %q", errs)
 	}
 }
+
+func TestTheGapsOfARecordDoNotNameHiddenNodes(t *testing.T) {
+	t.Parallel()
+	var errs strings.Builder
+	cmd := new(cobra.Command)
+	cmd.SetErr(&errs)
+	warnOfGaps(cmd, []string{"(hidden)", "(hidden)"}, 0, nil)
+	if !strings.HasPrefix(errs.String(), "Warning: 2 nodes are not responding") {
+		t.Errorf("got %q", errs.String())
+	}
+}
