@@ -52,9 +52,12 @@ var (
 )
 
 func fleetScenarios(idle int) []scenario {
+	fleet := timed("1000 pairs, 5 messages/s each, QoS 0", "one-to-one --pairs 1000 --rate 5000",
+		perMessage, p99Latency)
+	// One garbage collection follows the connects, and would decide the p99 of so short a run.
+	fleet.warmUp = 3 * time.Second
 	return []scenario{
-		timed("1000 pairs, 5 messages/s each, QoS 0", "one-to-one --pairs 1000 --rate 5000",
-			perMessage, p99Latency),
+		fleet,
 		timed("100 pairs, 10 messages/s each, QoS 1", "one-to-one -q 1 --rate 1000", p99Latency),
 		rateScenario(1000),
 		timed("200 pairs, one message in flight each, QoS 0", "one-to-one --pairs 200 --window 1",
