@@ -90,13 +90,16 @@ func (s *Bridges) forgetOld() error {
 	wanted := s.sessions()
 	old := make(map[string]string)
 	err := s.broker.Store().Scan(store.Range{Table: table}, func(id string, name []byte) bool {
-		if !wanted[id] && !s.o.Retired.Has(id) {
+		if !wanted[id] {
 			old[id] = string(name)
 		}
 		return true
 	})
 	errs := []error{err}
 	for id, name := range old {
+		if s.o.Retired.Confirm(id) {
+			continue
+		}
 		if err := nameVersion.Check([]byte(name)); err != nil {
 			errs = append(errs, fmt.Errorf("the mailbox %s in the store: %w", id, err))
 			continue

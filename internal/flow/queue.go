@@ -219,7 +219,7 @@ func (s *mailboxes) forgetOld() error {
 	for id, ofCluster := range old {
 		name, _, _ := strings.Cut(strings.TrimPrefix(id, mailboxIDs), "/")
 		switch {
-		case now.flows[name].keeps(id) || s.o.Retired.Has(id):
+		case now.flows[name].keeps(id) || s.o.Retired.Confirm(id):
 		case s.clustered || ofCluster: // this machine may be the one that lacks something
 			s.o.Log.Warn("Messages may be queued in the " +
 				"session " + id + ", but this node has no such " +

@@ -177,6 +177,18 @@ func (k *Keeper) Has(id string) bool {
 	return found
 }
 
+// Confirm is like Has, for an owner that has found no definition of the mailbox. It also parks a
+// retired mailbox, because a crash may have come between its record and its parking.
+func (k *Keeper) Confirm(id string) (isRetired bool) {
+	if !k.Has(id) {
+		return false
+	}
+	if session, exists := k.broker.Session(id, ""); exists {
+		_ = session.Park() // It fails only if the session has ended or moved.
+	}
+	return true
+}
+
 func (k *Keeper) find(id string) (m Mailbox, found bool, _ error) {
 	data, found, err := k.broker.Store().Get(format.RetiredTable, id)
 	if err != nil || !found {
@@ -253,12 +265,18 @@ func (k *Keeper) forget(id string) error {
 	})
 }
 
-// List returns the retired mailboxes that this node owns.
+// List returns the retired mailboxes that this node owns. The record of a mailbox is written first,
+// but it is listed only once it is parked, because until then a client can take its id.
 func (k *Keeper) List() ([]Mailbox, error) {
 	all, err := k.records()
 	return slices.DeleteFunc(all, func(m Mailbox) bool {
-		return !k.exists(m.ID) || k.isReturning(m.ID)
+		return !k.isParked(m.ID) || k.isReturning(m.ID)
 	}), err
+}
+
+func (k *Keeper) isParked(id string) bool {
+	session, exists := k.broker.Session(id, "")
+	return exists && session.Parked()
 }
 
 func (k *Keeper) exists(id string) bool {

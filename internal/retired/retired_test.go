@@ -110,6 +110,35 @@ func TestAMailboxGetsMessagesFromItsRevivalOn(t *testing.T) {
 	expectAfterPublish(2)
 }
 
+func TestAMailboxIsListedOnlyOnceItIsParked(t *testing.T) {
+	t.Parallel()
+	b := brokertest.Start(t, broker.Options{Store: memory.New()}, memnet.Listen())
+	k := New(slog.New(slog.DiscardHandler), b)
+	c, err := b.Consume(t.Context(), mailbox)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Close(false)
+	session, _ := b.Session(id, "")
+	if k.Confirm(id) || session.Parked() {
+		t.Fatal("a mailbox without a record counts as retired")
+	}
+
+	// This is how far Retire has come while it waits for the disk, and what a crash then leaves.
+	if err := k.record(Mailbox{Owner: Owner{Flow, "totals"}, ID: id}, session); err != nil {
+		t.Fatal(err)
+	}
+	if all, err := k.List(); len(all) != 0 || err != nil {
+		t.Errorf("before it is parked, the list is %v: %v", all, err)
+	}
+	if !k.Confirm(id) || !session.Parked() {
+		t.Error("Confirm has not parked it")
+	}
+	if all, err := k.List(); len(all) != 1 || err != nil {
+		t.Errorf("after it is parked, the list is %v: %v", all, err)
+	}
+}
+
 func TestTheRecordKeepsItsFormat(t *testing.T) {
 	t.Parallel()
 	golden.Document(t, "retired", format.Retired, func(text []byte) ([]byte, error) {
