@@ -268,13 +268,13 @@ func warnOfLimit(cmd *cobra.Command, listed, total int) {
 // silent says which machines of a cluster have not answered.
 func silent(missing []string) string {
 	if len(missing) > 1 {
-		return notResponding(missing) + ". Data that only these nodes have is missing."
+		return notResponding(missing...) + ". Data that only these nodes have is missing."
 	}
-	return notResponding(missing) + ". Data that only this node has is missing."
+	return notResponding(missing...) + ". Data that only this node has is missing."
 }
 
 // notResponding begins a sentence about some missing nodes.
-func notResponding(missing []string) string {
+func notResponding(missing ...string) string {
 	if len(missing) > 1 {
 		return nodeNames(missing...) + " are not responding"
 	}

@@ -61,8 +61,8 @@ func forget(
 ) (result api.ForgottenClients, err error) {
 	err = c.Do(cmd.Context(), http.MethodPost, "/clients/forget", nil, selection, &result)
 	for _, node := range result.Missing {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s is not responding. If it lists a client "+
-			"again when it is back, repeat this command.\n", nodeNames(node))
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s. If it lists a client again when it is "+
+			"back, repeat this command.\n", notResponding(node))
 	}
 	return result, err
 }

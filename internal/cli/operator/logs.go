@@ -121,7 +121,7 @@ func (r *logReader) ask(
 		return nil, err
 	}
 	if len(page.Missing) > 0 {
-		return nil, errors.New(notResponding(page.Missing))
+		return nil, errors.New(notResponding(page.Missing...))
 	}
 	return page.Items, nil
 }

@@ -53,8 +53,8 @@ func (t *target) printProblemHistory(cmd *cobra.Command, c *client.Client) error
 		return writeJSON(cmd.OutOrStdout(), history)
 	}
 	for _, node := range history.Missing {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s is not responding, so its history is missing\n",
-			nodeNames(node))
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s, so its history is missing\n",
+			notResponding(node))
 	}
 	if t.asJSON {
 		return writeJSON(cmd.OutOrStdout(), history.Items...)

@@ -198,7 +198,7 @@ func warnOfGaps(cmd *cobra.Command, missingNodes []string, missed int64, gaps []
 		warn(cmd, sentence)
 	}
 	if len(missingNodes) > 0 {
-		warn(cmd, notResponding(missingNodes)+", so some clients are left out.")
+		warn(cmd, notResponding(missingNodes...)+", so some clients are left out.")
 	}
 	if missed > 0 {
 		warn(cmd, fmt.Sprintf("%d requests did not fit into the record.", missed))

@@ -109,8 +109,7 @@ func (s *summary) print(cmd *cobra.Command) error {
 		s.Verdict, s.Version, long(time.Duration(s.Uptime)*time.Second),
 		strings.Join(places, ", "), count(s.Connected), offlineCount(s.Offline, s.Gone))
 	for _, node := range s.Gone.Missing {
-		warn(cmd, nodeNames(node)+
-			" is not responding, so the count of offline clients may be wrong.")
+		warn(cmd, notResponding(node)+", so the count of offline clients may be wrong.")
 	}
 	if err == nil && s.Gone.Full {
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), fullNote(s.Gone))
