@@ -19,8 +19,9 @@ RACE_TEST = CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -count=1 -race -vet=o
 	-exec 'env CGO_ENABLED=0'
 CONCURRENT_CORE = ./broker/... ./internal/cluster/... ./internal/things/... ./internal/tenant/... \
 	./internal/limit ./internal/flow ./internal/stream ./internal/transport/...
-# With the detector, these take 20 minutes of CPU time together with store/disk. The slice race has them.
-SLOW_WITH_RACE = %/internal/cluster/routing %/internal/cluster/replica %/internal/things
+# With the detector, these and store/disk each take minutes. The slice race has them.
+SLOW_WITH_RACE = %/internal/cluster/integration %/internal/cluster/routing %/internal/cluster/replica \
+	%/internal/things
 RACE_PACKAGES = $(filter-out $(SLOW_WITH_RACE),$(shell go list $(CONCURRENT_CORE)))
 
 .DEFAULT_GOAL := help
