@@ -54,7 +54,7 @@ var (
 func fleetScenarios(idle int) []scenario {
 	fleet := timed("1000 pairs, 5 messages/s each, QoS 0", "one-to-one --pairs 1000 --rate 5000",
 		perMessage, p99Latency)
-	// One garbage collection follows the connects, and would decide the p99 of so short a run.
+	// A garbage collection may follow the connects, and can decide the p99 of so short a run.
 	fleet.warmUp = 3 * time.Second
 	return []scenario{
 		fleet,
