@@ -491,10 +491,12 @@ func (p *Part) Start() error {
 	if p.replica.Stalled() != nil {
 		patience = p.Timeouts.Grace // the groups may have no leader without this machine
 	}
+	timeout := time.After(patience)
 	select {
 	case <-p.node.Ready():
+		p.awaitRetained(timeout)
 		err = p.agree()
-	case <-time.After(patience):
+	case <-timeout:
 		p.log.Warn(
 			fmt.Sprintf(
 				"cluster %s: no quorum. Until more nodes are up, clients get no persistent "+
@@ -518,6 +520,19 @@ func (p *Part) Start() error {
 		return err
 	}
 	return cmp.Or(context.Cause(p.sound), err)
+}
+
+// awaitRetained waits for the retained messages of the shards that are between two owners. A
+// subscription that is made before they have arrived never gets them.
+func (p *Part) awaitRetained(timeout <-chan time.Time) {
+	select {
+	case <-p.node.Informed():
+	case <-timeout:
+		p.log.Warn(fmt.Sprintf("cluster %s: some shards have no owner. Until they have one, new "+
+			"subscriptions get none of their retained messages here", p.cfg.Cluster.Name))
+	case <-p.removed:
+	case <-p.sound.Done():
+	}
 }
 
 // Patience returns how long the requests of operators should wait for the start. It is 0 without a

@@ -123,6 +123,10 @@ func (n *Node) Suspend(cause error, stalled bool) { n.suspend(cause, stalled) }
 // Clients should not connect earlier.
 func (n *Node) Ready() <-chan struct{} { return n.coordinator.ready }
 
+// Informed returns a channel that is closed when the node has got the retained messages of all
+// shards. That can be later than Ready, because the record of a shard has only its filters.
+func (n *Node) Informed() <-chan struct{} { return n.coordinator.informed }
+
 // Close ends the Node. Messages that have not arrived fail: see Flush.
 func (n *Node) Close() {
 	close(n.view.stop)
