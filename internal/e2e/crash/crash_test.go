@@ -42,7 +42,7 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 
 func play(t *testing.T, o options) {
 	t.Parallel()
-	o.round = 300 * time.Millisecond
+	o.round, o.logs = 300*time.Millisecond, true
 	r, err := run(o)
 	if err != nil {
 		t.Fatal(err)
