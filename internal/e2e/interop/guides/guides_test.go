@@ -35,6 +35,12 @@ func TestGuidesWorkAsTheySay(t *testing.T) {
 	}
 	testenv.File(t, streamModule, "libnginx-mod-stream")
 	testenv.File(t, "/usr/bin/aws", "awscli")
+	// The guide to embedding builds offline, in a workspace. That reads the go.mod of every
+	// requirement, also of those that only tests of other packages need.
+	if out, err := exec.CommandContext(t.Context(), "go", "mod", "download").
+		CombinedOutput(); err != nil {
+		t.Fatalf("go mod download: %v: %s", err, out)
+	}
 	pages, err := filepath.Glob("../../../../docs/guides/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no guides: %v", err)
