@@ -1,7 +1,7 @@
 apiVersion: v2
 name: unio
 description: An MQTT broker, as a cluster of one, three or five nodes
-version: 0.4.0
+version: 0.5.0
 appVersion: latest
 kubeVersion: ">=1.30.0-0" # for the sleep action of preStop
 home: https://github.com/uniomq/unio
