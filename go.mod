@@ -2,6 +2,8 @@ module github.com/uniomq/unio
 
 go 1.26.0
 
+toolchain go1.26.8
+
 // packages of npm may contain Go
 ignore ./web/node_modules
 

@@ -4,6 +4,8 @@ module github.com/uniomq/unio/bench/peers
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require github.com/mochi-mqtt/server/v2 v2.7.9
 
 require (

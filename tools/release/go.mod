@@ -2,6 +2,8 @@ module github.com/uniomq/unio/tools/release
 
 go 1.26.4
 
+toolchain go1.26.8
+
 tool (
 	github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod
 	github.com/goreleaser/goreleaser/v2

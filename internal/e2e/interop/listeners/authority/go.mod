@@ -4,6 +4,8 @@ module github.com/uniomq/unio/internal/e2e/interop/listeners/authority
 
 go 1.26.0
 
+toolchain go1.26.8
+
 tool (
 	github.com/letsencrypt/pebble/v2/cmd/pebble
 	github.com/letsencrypt/pebble/v2/cmd/pebble-challtestsrv
