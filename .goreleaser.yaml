@@ -35,7 +35,7 @@ builds:
     skip: '{{ ne (envOrDefault "FEW" "") "" }}'
     targets:
       - linux_arm64
-      - linux_arm_7
+      - linux_arm_6
       - linux_386
       - darwin_amd64
       - darwin_arm64
