@@ -28,7 +28,7 @@ RACE_PACKAGES = $(filter-out $(SLOW_WITH_RACE),$(shell go list $(CONCURRENT_CORE
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
 .PHONY: help build test e2e fullsize greedy race racebuild racefull compat lint lintmodules lintci platforms types fmt fuzz \
-	benchcheck compare growth durable second benchmarks conformance interop sinks windows crash chaos simulator simulate release vulncheck installtest kubernetes web webtest pictures check
+	benchcheck compare growth durable second benchmarks conformance interop sinks crash chaos simulator simulate release vulncheck installtest shipped kubernetes web webtest pictures check
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
@@ -76,7 +76,7 @@ lintmodules: ## lint the other modules
 		(cd $$m && $$lint run --config $(CURDIR)/.golangci.yml --new-from-rev $(SIDE_SINCE) ./...) || exit 1; done
 
 lintci: ## check the scripts and workflows of CI (shellcheck and actionlint)
-	shellcheck -x .ci/run .ci/long tools/e2e.sh
+	shellcheck -x .ci/run .ci/long tools/e2e.sh $(wildcard packaging/shipped/*.sh)
 	actionlint
 
 platforms: ## vet what is built for other systems and processors
@@ -124,9 +124,6 @@ sinks: ## hold all sinks to their contract, with long outages (micromamba, and t
 	go test -count=1 -tags e2e -timeout 1h -v ./internal/e2e/interop/flows -conda $(SERVERS) -doubts \
 		-burst 1000 -outage 35s -seeds 5 -load 2 $(SINKS)
 
-windows: ## run the Windows build and its service under Wine (Debian's wine and gcc-mingw-w64-x86-64)
-	tools/windows.sh
-
 simulator: ## build bin/simulator, with a runtime that makes simulations repeatable
 	tools/simulation/build.sh bin/simulator
 
@@ -165,7 +162,7 @@ chaos: ## make trouble for a cluster, for TIME (5m) with each of SEEDS (20) seed
 
 release: export COMMIT_DATE = $(shell git log -1 --format=%cI)
 release: export SOURCE_DATE_EPOCH = $(shell git log -1 --format=%ct)
-release: ## build all files of a release into bin/release and bin/packages: that of the tag in git, or a trial with VERSION=X
+release: ## build all files of a release into bin/release and bin/packages: that of the tag in git, or a trial with VERSION=X (Debian's nsis)
 	@snapshot=--snapshot; \
 	if [ -z "$$VERSION$$(git status --porcelain)" ] && git describe --tags --exact-match; then snapshot=; fi; \
 	$(RELEASE_TOOL) goreleaser release --clean --skip=publish,announce $$snapshot
@@ -178,6 +175,9 @@ vulncheck: ## look for known vulnerabilities in the code that the command can re
 installtest: ## check that releases are reproducible, and test the manifests, the deb and the image (the packages of .ci/long; root)
 	go test -C deploy ./...
 	packaging/release_test.sh
+
+shipped: ## install and use each file of a release, under Wine, systemd and qemu (the packages of .ci/long; root)
+	packaging/shipped/run.sh
 
 kubernetes: ## install the chart and the manifest on a Kubernetes control plane, and run their pods (the programs of .ci/long; root)
 	go test -C deploy -count=1 -tags e2e -timeout 25m ./...

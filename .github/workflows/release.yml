@@ -58,6 +58,8 @@ jobs:
         with:
           go-version: "1.26"
           check-latest: true
+      - name: Install NSIS, which builds the Windows installer
+        run: sudo apt-get update -q && sudo apt-get install -q -y nsis
       - run: make release
       - uses: sigstore/cosign-installer@v4.1.2
       - name: Sign the checksums, which cover each archive and package
