@@ -225,7 +225,7 @@ export function Clients() {
           ) : (
             <Empty title="No client is connected">
               <p>Try it from a terminal on the broker's host:</p>
-              <Suggestion command="sub" rest="-t '#' -v" />
+              <Suggestion command="sub" rest='-t "#" -v' />
             </Empty>
           )
         }

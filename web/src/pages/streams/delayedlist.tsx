@@ -86,7 +86,8 @@ function NoneWaiting({ enabled }: { enabled: boolean }) {
       <p>
         This <ManualLink page="delayed.md">delayed message</ManualLink> is published after five minutes:
       </p>
-      <Suggestion command="pub" rest="-q 1 -t '$delayed/300/home/light' -m off" />
+      {/* A dollar sign alone in double quotes is literal in both sh and cmd. */}
+      <Suggestion command="pub" rest='-q 1 -t "$"delayed/300/home/light -m off' />
     </Empty>
   )
 }

@@ -99,7 +99,7 @@ export function Subscriptions() {
             <Empty title="No subscribers for this topic" />
           ) : (
             <Empty title={search.q ? 'No matching filters' : 'No subscriptions yet'}>
-              <Suggestion command="sub" rest="-t 'home/#' -v" />
+              <Suggestion command="sub" rest='-t "home/#" -v' />
             </Empty>
           )
         }
