@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // AppendLines appends whole lines to a file, and syncs them. If the last line of the file has no
@@ -36,21 +37,32 @@ func AppendLines(path string, lines []byte) error {
 
 // appendWhole takes back the part of a write that has fit onto a full disk. Otherwise a line that
 // somebody appends later would be joined to it.
-func appendWhole(f appendFile, lines []byte) error {
+func appendWhole(f AppendFile, lines []byte) error {
 	n, err := f.Write(lines)
 	if err == nil || n == 0 {
 		return err
 	}
 	end, undoErr := f.Seek(0, io.SeekCurrent)
 	if undoErr == nil {
-		undoErr = f.Truncate(end - int64(n))
+		undoErr = TakeBack(f, end-int64(n))
 	}
 	return errors.Join(err, undoErr)
 }
 
-// appendFile is an *os.File. A test makes its writes fail.
-type appendFile interface {
+// TakeBack shortens a file that is open for appending to size bytes.
+func TakeBack(f AppendFile, size int64) error {
+	if runtime.GOOS == "windows" {
+		// A handle for appending has no right to truncate. The name still leads to the same file,
+		// because Windows does not rename or remove a file that package os has open.
+		return os.Truncate(f.Name(), size)
+	}
+	return f.Truncate(size)
+}
+
+// AppendFile is an *os.File. A test makes its writes fail.
+type AppendFile interface {
 	io.WriteSeeker
+	Name() string
 	Truncate(size int64) error
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -29,27 +28,5 @@ func TestAnEditDuringAReplacementStays(t *testing.T) {
 	err = ReplaceUnchanged(path, []byte("new"), before)
 	if text := string(testenv.ReadFile(t, path)); err != nil || text != "new" {
 		t.Errorf("without an edit, the file has %q: %v", text, err)
-	}
-}
-
-// fullFile has room for two more bytes.
-type fullFile struct{ *os.File }
-
-func (f fullFile) Write(p []byte) (int, error) {
-	n, _ := f.File.Write(p[:2])
-	return n, syscall.ENOSPC
-}
-
-func TestAnAppendThatDoesNotFitLeavesNothing(t *testing.T) {
-	t.Parallel()
-	path := testenv.WriteFile(t, filepath.Join(t.TempDir(), "users"), "old\n")
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = errors.Join(appendWhole(fullFile{f}, []byte("a new line\n")), f.Close())
-	text := string(testenv.ReadFile(t, path))
-	if !errors.Is(err, syscall.ENOSPC) || text != "old\n" {
-		t.Errorf("the file has %q: %v", text, err)
 	}
 }

@@ -99,7 +99,8 @@ func (a *action) Send(_ context.Context, all []sink.Record) error {
 			err = a.f.Sync()
 		}
 		if err != nil {
-			err = errors.Join(err, a.f.Truncate(size)) // the lines come again, so none stays
+			// The lines come again, so none of them stays.
+			err = errors.Join(err, files.TakeBack(a.f, size))
 		}
 	}
 	if err != nil {
