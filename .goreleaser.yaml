@@ -84,10 +84,15 @@ brews:
       bash_completion.install "completions/unio"
       zsh_completion.install "completions/_unio"
       fish_completion.install "completions/unio.fish"
-      (etc/"unio").install "examples/unio.conf" unless (etc/"unio/unio.conf").exist?
+      [etc/"unio/conf.d", var/"unio", var/"log"].each(&:mkpath)
+      conf = "packaging/unio.homebrew.conf"
+      inreplace conf, "@ETC@", etc.to_s
+      inreplace conf, "@VAR@", var.to_s
+      (etc/"unio").install conf => "unio.conf" unless (etc/"unio/unio.conf").exist?
     service: |
       run [opt_bin/"unio", "-c", etc/"unio/unio.conf"]
       keep_alive true
+      error_log_path var/"log/unio.log"
     test: |
       assert_match version.to_s, shell_output("#{bin}/unio version")
 
