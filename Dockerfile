@@ -5,7 +5,9 @@
 # Mosquitto's image has this base, so scripts and health checks find the same shell and tools.
 FROM alpine:3.23 AS base
 
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+# Only BuildKit sets BUILDPLATFORM, TARGETOS and TARGETARCH. Docker's older builder gets the
+# defaults, and builds for the processor that it runs on.
+FROM --platform=${BUILDPLATFORM:-linux} golang:1.26 AS build
 ARG TARGETOS TARGETARCH VERSION
 WORKDIR /src
 COPY . .
