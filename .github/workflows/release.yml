@@ -33,6 +33,9 @@ jobs:
   long:
     needs: settings
     uses: ./.github/workflows/long.yml
+  systems:
+    needs: settings
+    uses: ./.github/workflows/systems.yml
   vulnerabilities:
     runs-on: ubuntu-24.04
     steps:
@@ -44,7 +47,7 @@ jobs:
       - run: make vulncheck
 
   files:
-    needs: [gate, long, vulnerabilities]
+    needs: [gate, long, systems, vulnerabilities]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -67,11 +70,12 @@ jobs:
       - uses: actions/attest@v4
         with:
           subject-checksums: bin/release/SHA256SUMS
-      - name: Upload the archives and packages to a draft
+      - name: Upload the archives, the packages, and the files for Homebrew and winget to a draft
         run: >
           gh release create "$GITHUB_REF_NAME" --draft --title "Unio ${GITHUB_REF_NAME#v}"
           --notes "CHANGELOG.md lists the changes."
           bin/release/*.tar.gz bin/release/*.zip bin/packages/*
+          bin/release/homebrew/unio.rb bin/release/winget/manifests/u/Unio/unio/*/*.yaml
           bin/release/SHA256SUMS bin/release/SHA256SUMS.sigstore.json
         env:
           GH_REPO: ${{ vars.RELEASE_REPOSITORY || github.repository }}
@@ -173,12 +177,12 @@ jobs:
           sed -i -e "s|^  repository: .*|  repository: $REGISTRY/unio|" \
             -e "s|^  tag: .*|  tag: $VERSION|" deploy/helm/unio/values.yaml
           helm package deploy/helm/unio --version "$VERSION" --app-version "$VERSION"
-          helm push "unio-$VERSION.tgz" "oci://$REGISTRY/charts" 2>&1 | tee pushed.txt
+          helm push "unio-chart-$VERSION.tgz" "oci://$REGISTRY" 2>&1 | tee pushed.txt
           digest=$(grep -o -m 1 'sha256:[0-9a-f]*' pushed.txt)
           echo "digest=$digest" >>"$GITHUB_OUTPUT"
       - uses: ./.github/actions/sign-image
         with:
-          name: ${{ env.REGISTRY }}/charts/unio
+          name: ${{ env.REGISTRY }}/unio-chart
           digest: ${{ steps.push.outputs.digest }}
 
   publish:

@@ -1,5 +1,6 @@
 apiVersion: v2
-name: unio
+# A registry keeps the chart under this name, beside the image unio.
+name: unio-chart
 description: An MQTT broker, as a cluster of one, three or five nodes
 version: 0.5.0
 appVersion: latest
