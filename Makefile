@@ -42,8 +42,12 @@ test: ## run the quick tests, which need only Go
 e2e: ## run the tests that need other programs, root or many processes (the packages that .ci/long installs)
 	tools/e2e.sh
 
+# A cluster has an older level until its last node is upgraded, and routing then takes other paths.
+# The test that is skipped there checks a promise that begins with level 6.
 fullsize: ## run the randomized and exhaustive tests at full size, without the race detector
 	go test -count=1 -vet=off -tags e2e -timeout 30m $$(grep -rl --include='*_test.go' 'testenv\.Sample' . | xargs -n1 dirname | sort -u)
+	go test -count=1 -vet=off -tags e2e -timeout 30m ./internal/cluster/routing -level 5 \
+		-skip TestAnInheritedMessageReplacesNoNewerRetainedOne
 
 GREED ?= 60s
 greedy: ## run a greedy tenant beside a quiet one for GREED, and the same on the public broker; then measure the quiet one's p99
@@ -137,6 +141,7 @@ simulate: simulator ## run whole servers in virtual time with new seeds for TIME
 crash: build ## kill the broker ROUNDS (100) times, then cut its power, fill its disk and exhaust its descriptors: nothing acknowledged may be lost
 	go run ./internal/e2e/crash -rounds $(ROUNDS)
 	go run ./internal/e2e/crash -rounds $(ROUNDS) -jumps
+	go run ./internal/e2e/crash -rounds $(ROUNDS) -sync never
 	go run ./internal/e2e/crash -rounds $(ROUNDS) -bridge
 	go run ./internal/e2e/crash -rounds $(ROUNDS) -power
 	go run ./internal/e2e/crash -rounds $(ROUNDS) -power -relay

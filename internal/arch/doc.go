@@ -6,7 +6,8 @@
 // They also hold the exported API (api.txt), the size of the broker's two largest types, that tests
 // can be replayed from a seed, and that users read the numbers of releases. In all but the older
 // packages (statements.txt), they keep side effects out of the headers of if and switch statements,
-// and cmp.Or away from errors.
+// and cmp.Or away from errors. The gate or a slice must use each target, script, build tag and flag
+// of a test, apart from those in unrun.txt.
 //
 // The lists are complete lists of what is allowed. A test fails if something is missing in a list,
 // and also if a line is no longer needed. A change that has to break a rule must edit a list, so
