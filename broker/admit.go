@@ -76,7 +76,7 @@ func (c *conn) checkMessage(bt *batch, o *Options, p *mqtt.Publish) mqtt.ReasonC
 			return reason(err, mqtt.NotAuthorized)
 		}
 	}
-	if n := o.MaxMessageSize; n > 0 && len(p.Payload) > int(n) {
+	if n := o.MaxMessageSize; n > 0 && int64(len(p.Payload)) > int64(n) {
 		c.dropIncoming(DropOversize, p.Topic)
 		if p.QoS > 0 && c.wantsReasons() {
 			// the code alone means "try again later" to a bridge

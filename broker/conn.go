@@ -241,7 +241,8 @@ const maxPending = 1024
 // too slow for what the client sends, or the client does not take its answers. The caller holds the
 // lock.
 func (c *conn) overloaded() bool {
-	return c.pending() > maxPending || c.Load() > 2*c.b.options.Load().MaxBufferedBytes ||
+	return c.pending() > maxPending ||
+		int64(c.Load()) > 2*int64(c.b.options.Load().MaxBufferedBytes) ||
 		c.Meter != nil && c.charges().isOverdrawn(c.Buffered())
 }
 

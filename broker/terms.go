@@ -25,7 +25,8 @@ func (t *terms) wantsReasons() bool { return t.version == mqtt.V5 && !t.terse }
 func (t *terms) takeLimits(p *mqtt.Properties) {
 	t.maxPacket, t.receiveMaximum = mqtt.MaxPacketSize, math.MaxUint16
 	if p.Has(mqtt.PropMaximumPacketSize) {
-		t.maxPacket = p.MaximumPacketSize
+		// No packet is larger, and this size fits an int of 32 bits.
+		t.maxPacket = min(p.MaximumPacketSize, mqtt.MaxPacketSize)
 	}
 	if p.Has(mqtt.PropReceiveMaximum) {
 		t.receiveMaximum = p.ReceiveMaximum

@@ -77,7 +77,7 @@ func (who *identity) checkWill(o *Options, w *mqtt.Will) error {
 		return fmt.Errorf("will: %w", err)
 	}
 	switch {
-	case o.MaxMessageSize > 0 && len(w.Payload) > int(o.MaxMessageSize):
+	case o.MaxMessageSize > 0 && int64(len(w.Payload)) > int64(o.MaxMessageSize):
 		return byOption("message_size_limit", o.MaxMessageSize, errWillTooLarge)
 	case w.QoS > byte(who.ns.MaxQoS):
 		return byOption("max_qos", who.ns.MaxQoS, errWillQoS) // [MQTT-3.2.2-12]

@@ -143,8 +143,8 @@ func (r *Reader) read() error {
 	}
 	// The buffer doubles, up to the limit. It always grows by the size of a fixed header, so that
 	// Next can learn the size of a packet that exceeds the limit.
-	size := max(min(max(firstRead, 2*len(r.unread)), int(r.limit)),
-		len(r.unread)+packetsize.MaxHeader)
+	limit := int(min(r.limit, mqtt.MaxPacketSize))
+	size := max(min(max(firstRead, 2*len(r.unread)), limit), len(r.unread)+packetsize.MaxHeader)
 	if err := r.memory.Hold(r.connectSize + size); err != nil {
 		return err
 	}

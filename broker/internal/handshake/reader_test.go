@@ -3,6 +3,7 @@ package handshake
 import (
 	"bytes"
 	"errors"
+	"math"
 	"net"
 	"slices"
 	"testing"
@@ -37,6 +38,14 @@ func TestThePacketsOfAHandshakeShareOneLimit(t *testing.T) {
 	}
 	if _, err := r.Next(); !errors.Is(err, mqtt.PacketTooLarge) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestTheLargestLimitLeavesRoomToRead(t *testing.T) {
+	t.Parallel()
+	r := readerOf(t, []byte{0x10}, math.MaxUint32)
+	if err := r.read(); err != nil || r.bufferSize != firstRead {
+		t.Errorf("the buffer has %d bytes, want %d: %v", r.bufferSize, firstRead, err)
 	}
 }
 

@@ -44,7 +44,7 @@ func (e *Engine) pick() *loop {
 	if len(e.loops.all) == 0 {
 		return nil
 	}
-	return e.loops.all[int(e.loops.next.Add(1))%len(e.loops.all)]
+	return e.loops.all[e.loops.next.Add(1)%uint32(len(e.loops.all))]
 }
 
 // Close ends the event loops. All connections must have ended before.
