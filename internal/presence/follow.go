@@ -171,7 +171,7 @@ func (p *Part) Problems(*admin.Caller) (all []api.Finding) {
 		}
 	}
 	if n := p.events.lost.Load() + p.states.lost.Load(); n > 0 {
-		warn(int(n), "presence: messages were dropped, for lack of room or by a validation")
+		warn(api.CountOf(n), "presence: messages were dropped, for lack of room or by a validation")
 	}
 	return all
 }

@@ -151,7 +151,7 @@ func (b *bulkOps) beginClients(ctx context.Context, in *clientApproval) (*jobAns
 		}
 		part := clientOrder{o.Selection, Approval{Token: p.Token}}
 		if all := o.Approval.PerSecond; all > 0 {
-			part.Approval.PerSecond = max(all*p.Count/max(total, 1), 1)
+			part.Approval.PerSecond = shareOfPace(all, p.Count, total)
 		}
 		orders[node] = part
 	}
@@ -281,4 +281,11 @@ func (b *bulkOps) listJobs(ctx context.Context, in *pernode.Where) (*admin.Items
 		return nil, err
 	}
 	return pernode.Merge(found, func(j *Job, node string) { j.Node = node }), nil
+}
+
+// shareOfPace returns how many clients a node may handle in a second, if it has count of the total
+// clients of a job. The result is at least 1.
+func shareOfPace(perSecond, count, total int) int {
+	share := int64(perSecond) * int64(count) / int64(max(total, 1))
+	return max(int(share), 1)
 }

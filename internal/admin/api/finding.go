@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -59,6 +60,10 @@ type Finding struct {
 // IsSecondary reports whether a finding deserves no notification of its own, because it is
 // expected, follows from another problem, is over, or is told otherwise.
 func (f *Finding) IsSecondary() bool { return f.expected || f.implied || f.over || f.ToldOtherwise }
+
+// CountOf converts a counter for Finding.Count. Where an int has 32 bits, the result stays at the
+// largest one instead of wrapping.
+func CountOf(n int64) int { return int(min(n, math.MaxInt)) }
 
 // The causes of problems that are not from the timeline.
 const (

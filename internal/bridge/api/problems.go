@@ -33,8 +33,9 @@ func (f Feature) Problems(*admin.Caller) (all []adminapi.Finding) {
 		}
 		if b.Ignored > 0 {
 			all = append(all, adminapi.Finding{
-				Kind: "bridge", Name: b.Name, Address: b.Address, Count: int(b.Ignored),
-				Unit: adminapi.UnitDropped, Severity: adminapi.SeverityWarning,
+				Kind: "bridge", Name: b.Name, Address: b.Address,
+				Count: adminapi.CountOf(b.Ignored),
+				Unit:  adminapi.UnitDropped, Severity: adminapi.SeverityWarning,
 				Text: "it has dropped messages of the remote broker that match no topic line: " +
 					"add a line, or end the old subscription with 'cleansession true'",
 			})
@@ -64,10 +65,11 @@ func troubleOf(b *bridge.Status) (found adminapi.Finding, ok bool) {
 	case b.Cause != "" && b.State != bridge.Connected && b.State != bridge.Idle:
 		return outageOf(b), true
 	case b.Rejected > 0:
-		found.Count, found.Unit, found.Subject = int(b.Rejected), adminapi.UnitDropped, "rejected"
+		found.Count, found.Unit = adminapi.CountOf(b.Rejected), adminapi.UnitDropped
+		found.Subject = "rejected"
 		found.Text = b.Address + " has rejected messages since startup"
 	case unauthorized > 0:
-		found.Count, found.Unit = int(unauthorized), adminapi.UnitDropped
+		found.Count, found.Unit = adminapi.CountOf(unauthorized), adminapi.UnitDropped
 		found.Text = "it has dropped messages that the rules do not allow: see local_username"
 	default:
 		return found, false

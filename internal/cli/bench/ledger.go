@@ -79,7 +79,7 @@ func (b *ownBook) arrive(publisher, seq uint32) verdict {
 }
 
 func (b *ownBook) lost(publisher, sent uint32) int {
-	if i := publisher - b.first; int(i) < len(b.ledgers) {
+	if i := publisher - b.first; i < uint32(len(b.ledgers)) {
 		return b.ledgers[i].lost(sent)
 	}
 	return 0

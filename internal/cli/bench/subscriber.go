@@ -141,7 +141,7 @@ func (s *subscriber) judge(m *mqtt.Publish) (publisher int, v verdict, err error
 		return int(s.first), fresh, nil
 	}
 	p, seq := stamp(m.Payload)
-	if int(p) >= len(s.r.publishers) || !s.several && p != s.first ||
+	if p >= uint32(len(s.r.publishers)) || !s.several && p != s.first ||
 		int32(s.r.publishers[p].seq.Load()-seq) <= 0 {
 		return 0, 0, fmt.Errorf("message %d of publisher %d on %s, which was never sent",
 			seq, p, m.Topic)

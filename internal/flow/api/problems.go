@@ -48,7 +48,7 @@ func (f Feature) lostEventsOf(tenant string) []adminapi.Finding {
 		return nil
 	}
 	return []adminapi.Finding{{
-		Kind: "flow", Severity: adminapi.SeverityWarning, Count: int(n),
+		Kind: "flow", Severity: adminapi.SeverityWarning, Count: adminapi.CountOf(n),
 		Unit: adminapi.UnitDropped,
 		Text: "events were dropped, because the tenant's share of the event buffer was full",
 	}}
@@ -138,7 +138,8 @@ func ofFlow(s *flow.Status) (all []adminapi.Finding) {
 			adminapi.Finding{Severity: adminapi.SeverityError, Count: 1, Text: s.Problem})
 	}
 	if s.Paused && s.Source != nil {
-		warn(int(s.Source.Lag), adminapi.UnitQueued, "it is paused: its records wait in Kafka")
+		warn(adminapi.CountOf(s.Source.Lag), adminapi.UnitQueued,
+			"it is paused: its records wait in Kafka")
 	} else if s.Paused {
 		queued := 0
 		for _, a := range s.Actions {
@@ -170,7 +171,7 @@ func ofFlow(s *flow.Status) (all []adminapi.Finding) {
 				cut.Stream+" had removed some from before "+cut.Before.Format(time.RFC3339))
 		}
 		for _, cause := range slices.Sorted(maps.Keys(a.Dropped)) {
-			warn(int(a.Dropped[cause]), adminapi.UnitDropped,
+			warn(adminapi.CountOf(a.Dropped[cause]), adminapi.UnitDropped,
 				"action "+a.Name+" has dropped messages since it started: "+cause)
 		}
 	}
@@ -186,7 +187,7 @@ func (f Feature) failedValidations(c *admin.Caller) (all []adminapi.Finding) {
 				severity = adminapi.SeverityError
 			}
 			failed := adminapi.Finding{
-				Kind: "flow", Severity: severity, Count: int(v.HookErrors),
+				Kind: "flow", Severity: severity, Count: adminapi.CountOf(v.HookErrors),
 				Unit: adminapi.UnitTimes, Last: v.HookFailed,
 			}
 			all = append(all,
@@ -197,7 +198,7 @@ func (f Feature) failedValidations(c *admin.Caller) (all []adminapi.Finding) {
 		}
 		text := "messages fail the validation " + v.Name + " (on_failure: " + v.OnFailure + ")"
 		found := adminapi.Finding{
-			Kind: "flow", Severity: adminapi.SeverityWarning, Count: int(v.Invalid),
+			Kind: "flow", Severity: adminapi.SeverityWarning, Count: adminapi.CountOf(v.Invalid),
 			Unit: adminapi.UnitMessages, Last: v.LastFailed, Text: text, Subject: text,
 		}
 		if c.May(accounts.ReadPayloads) {

@@ -41,8 +41,8 @@ func problemsOf(s stream.Status) (all []adminapi.Finding) {
 	addLoss := func(n stream.Count, text string) {
 		if n.N > 0 && clock.Now().Sub(n.Last) < lossShown {
 			all = append(all, adminapi.Finding{
-				Severity: adminapi.SeverityWarning, Count: int(n.N), Unit: adminapi.UnitDropped,
-				Since: n.First, Last: n.Last, Text: text,
+				Severity: adminapi.SeverityWarning, Count: adminapi.CountOf(n.N),
+				Unit: adminapi.UnitDropped, Since: n.First, Last: n.Last, Text: text,
 			})
 		}
 	}

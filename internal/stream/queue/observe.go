@@ -100,7 +100,7 @@ func (q *ownedStatus) findings() (all []adminapi.Finding) {
 	add := func(severity string, count int64, unit, text string) {
 		if count > 0 {
 			all = append(all, adminapi.Finding{
-				Severity: severity, Count: int(count), Unit: unit, Text: text,
+				Severity: severity, Count: adminapi.CountOf(count), Unit: unit, Text: text,
 				Important: text == adminapi.HasDeadLetters,
 			})
 		}
