@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/session"
+	"github.com/uniomq/unio/internal/lib/errno"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -124,7 +125,7 @@ func (c *conn) finish(cause error, report bool) {
 // lost reports whether err says only that the connection does not exist any more.
 func lost(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) ||
-		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
+		errno.Is(err, syscall.ECONNRESET, syscall.EPIPE) ||
 		errors.Is(err, netio.ErrRestRead)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/netio"
+	"github.com/uniomq/unio/internal/lib/errno"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -39,9 +40,8 @@ func (l *listener) localAddr(of net.Addr) net.Addr {
 // isResourceError reports whether accept failed because the system is short of something, or
 // because the client has gone. A later accept can succeed.
 func isResourceError(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) ||
-		errors.Is(err, syscall.ENOBUFS) ||
-		errors.Is(err, syscall.ENOMEM) || errors.Is(err, syscall.ECONNABORTED)
+	return errno.Is(err,
+		syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED)
 }
 
 // accept starts a new connection. If a limit is reached, it closes nc and returns nil. The first

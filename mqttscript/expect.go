@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/errno"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -239,7 +240,7 @@ func (x *run) expectEOF(c *client) error {
 // isEnd reports whether the broker ended the connection between two packets. A reset also
 // counts as an end, because a broker that closes with unread bytes causes one.
 func isEnd(err error) bool {
-	return endText(err) == "EOF" || errors.Is(err, syscall.ECONNRESET)
+	return endText(err) == "EOF" || errno.Is(err, syscall.ECONNRESET)
 }
 
 // close ends the connection without DISCONNECT. It waits until the broker has seen the

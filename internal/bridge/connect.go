@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/errno"
 	"github.com/uniomq/unio/internal/transport/client"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -89,7 +90,7 @@ func (b *bridge) attemptVersion(ctx context.Context) error {
 // wasClosed reports whether the last connection, which has ended with err, was closed before
 // CONNACK.
 func (b *bridge) wasClosed(err error) bool {
-	return !b.accepted && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))
+	return !b.accepted && (errors.Is(err, io.EOF) || errno.Is(err, syscall.ECONNRESET))
 }
 
 // connect runs one connection, until its end.

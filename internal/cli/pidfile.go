@@ -9,10 +9,10 @@ import (
 	"log/slog"
 	"os"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/uniomq/unio/internal/cli/account"
+	"github.com/uniomq/unio/internal/lib/errno"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -36,7 +36,7 @@ func openPID(path string, user *account.Account) (*pidFile, error) {
 		return nil, nil
 	}
 	p := &pidFile{path: path, stop: make(chan struct{})}
-	if err := p.open(user); err != nil && !noSpace(err) {
+	if err := p.open(user); err != nil && !errno.IsDiskFull(err) {
 		p.remove()
 		return nil, fmt.Errorf("pid_file: %w", err)
 	}
@@ -58,10 +58,6 @@ func (p *pidFile) open(user *account.Account) (err error) {
 	return nil
 }
 
-func noSpace(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
-
 // write replaces the content of the file by the id of this process. On a full disk it warns, and
 // tries again each second until remove.
 func (p *pidFile) write(log *slog.Logger) error {
@@ -69,12 +65,12 @@ func (p *pidFile) write(log *slog.Logger) error {
 		return nil
 	}
 	err := p.try()
-	if !noSpace(err) {
+	if !errno.IsDiskFull(err) {
 		return err
 	}
 	log.Warn(files.Explain(err).Error() + ". The file will be written when there is disk space.")
 	p.retrying.Go(func() {
-		for noSpace(err) {
+		for errno.IsDiskFull(err) {
 			select {
 			case <-time.After(time.Second):
 				err = p.try()

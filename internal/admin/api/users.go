@@ -18,6 +18,7 @@ import (
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/lib/errno"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -182,11 +183,11 @@ func userProblem(err error) error {
 		return admin.NotFound("unknown_file", err.Error())
 	case wrong:
 		return conflict("mistakes", mistakes.Error())
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
+	case errors.Is(err, fs.ErrPermission), errno.Is(err, syscall.EROFS):
 		return conflict("not_writable", "the broker may not write the file: "+err.Error()+
 			". Move it to the broker's data directory, such as /var/lib/unio, and give it to the "+
 			"broker's user. Or use 'unio passwd' and 'unio reload'")
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case errno.IsDiskFull(err):
 		return conflict("not_writable", "the disk of the file is full: "+err.Error()+
 			". Free some space, and repeat the request")
 	case errors.Is(err, files.ErrChanged):

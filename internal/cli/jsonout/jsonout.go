@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/errno"
 )
 
 // The names of the flags.
@@ -125,7 +126,7 @@ func runReshaped(cmd *cobra.Command, run func() error) error {
 		outputErr = errors.Join(outputErr, records.finish())
 	}
 	switch {
-	case outputErr == nil || errors.Is(outputErr, syscall.EPIPE): // The reader has seen enough.
+	case outputErr == nil || errno.Is(outputErr, syscall.EPIPE): // The reader has seen enough.
 		return runErr
 	case runErr == nil || errors.Is(runErr, exit.ErrReported):
 		return exit.Failed(fmt.Errorf("print JSON: %w", outputErr))

@@ -19,6 +19,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/jsonout"
+	"github.com/uniomq/unio/internal/lib/errno"
 	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/observe/trace"
 )
@@ -106,7 +107,7 @@ func (r *tracing) run(cmd *cobra.Command, c *client.Client) error {
 // write writes the records of the trace until it or ctx ends.
 func (r *tracing) write(ctx context.Context, cmd *cobra.Command, c *client.Client) error {
 	err := r.copy(ctx, cmd, c)
-	if ctx.Err() != nil || errors.Is(err, syscall.EPIPE) {
+	if ctx.Err() != nil || errno.Is(err, syscall.EPIPE) {
 		return nil // the user has seen enough
 	}
 	return err

@@ -6,19 +6,29 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"syscall"
+
+	"github.com/uniomq/unio/internal/lib/errno"
 )
 
 // Explain adds to an error of the file system what the operator can do about it.
 func Explain(err error) error {
 	hint := ""
+	isWindows := runtime.GOOS == "windows"
 	switch dir := missingFolder(err); {
+	case dir != "" && isWindows:
+		hint = "the folder " + dir + " does not exist: create it"
 	case dir != "":
 		hint = "the folder " + dir + " does not exist: mkdir -p " + dir
-	case errors.Is(err, syscall.EROFS):
+	case errno.Is(err, syscall.EROFS):
 		hint = "this file system is read-only; mount it writable, or choose another folder"
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case errno.IsDiskFull(err) && isWindows:
+		hint = "free some space, or choose a folder on another disk"
+	case errno.IsDiskFull(err):
 		hint = "free some space, or choose a folder on another disk; 'df -h' shows the free space"
+	case errors.Is(err, fs.ErrPermission) && isWindows:
+		hint = "run this as an administrator, or choose a folder of your own"
 	case errors.Is(err, fs.ErrPermission) && !privileged():
 		hint = "use sudo, or change the owner of the file or of its folder"
 	default:

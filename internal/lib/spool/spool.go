@@ -18,13 +18,12 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"runtime"
 	"sync"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/uniomq/unio/internal/lib/errno"
 	"github.com/uniomq/unio/internal/lib/quota"
 )
 
@@ -275,13 +274,10 @@ func remedy(err error) string {
 
 // noRoom reports whether an operation has failed for lack of space or of descriptors.
 func noRoom(err error) bool {
-	const handleDiskFull, diskFull = syscall.Errno(39), syscall.Errno(112) // of Windows
 	if _, ok := errors.AsType[final](err); ok {
 		return false
 	}
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
-		quota.Exhausted(err) ||
-		runtime.GOOS == "windows" && (errors.Is(err, handleDiskFull) || errors.Is(err, diskFull))
+	return errno.IsDiskFull(err) || quota.Exhausted(err)
 }
 
 // final is the error of an operation that must not be repeated. After a failed sync the system may

@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clip"
+	"github.com/uniomq/unio/internal/lib/errno"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -115,7 +116,7 @@ func ending(cause error) string {
 
 func isClosedByClient(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+		errno.Is(err, syscall.ECONNRESET, syscall.EPIPE)
 }
 
 const disallowedFeature = "used disallowed feature (QoS too high, retain not supported, or bad " +

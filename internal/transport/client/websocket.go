@@ -13,6 +13,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/errno"
 )
 
 // WebSocketError is the error of a failed WebSocket handshake.
@@ -64,7 +65,7 @@ func refusal(response *http.Response, err error) error {
 	switch {
 	case response != nil && response.StatusCode != http.StatusSwitchingProtocols:
 		return fmt.Errorf("the server answered %s", response.Status)
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+	case errors.Is(err, io.EOF), errno.Is(err, syscall.ECONNRESET):
 		return errors.New("the server closed the connection without an answer")
 	case request != nil:
 		return request.Err
