@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/lib/namedpipe"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
@@ -170,8 +171,14 @@ func (s *Server) identify(r *http.Request) (*Caller, *Problem) {
 	return c, nil
 }
 
-// peer identifies the process at the other end of a Unix socket.
+// peer identifies the process at the other end of a Unix socket or a named pipe.
 func (s *Server) peer(conn *httpserver.Conn, c *Caller) (*Caller, *Problem) {
+	if name, isPipe := namedpipe.UserOf(conn.Bottom()); isPipe {
+		// Windows lets only the broker's user and administrators open the pipe.
+		c.Via, c.Name = "socket", name
+		c.Scopes, c.byUID = accounts.Admin.Scopes(), true
+		return c, nil
+	}
 	uid, err := peerUser(conn)
 	if err != nil {
 		return nil, NewProblem(http.StatusForbidden, "unknown_peer",

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"runtime"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -17,7 +18,9 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/errno"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/namedpipe"
 	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
@@ -38,6 +41,12 @@ func (e *Error) Error() string {
 		what, option = "for operators ", "admin_listener"
 	}
 	switch {
+	case runtime.GOOS == "windows":
+		if errno.Is(cause, syscall.EADDRINUSE) {
+			hint = " (another program listens there: 'netstat -abno' shows which one. Stop it, " +
+				"for example with 'net stop mosquitto', or choose another port with '" + option +
+				" PORT')"
+		}
 	case errors.Is(cause, fs.ErrPermission):
 		hint = " (ports below 1024 need the capability CAP_NET_BIND_SERVICE)"
 	case errors.Is(cause, syscall.EADDRINUSE):
@@ -213,6 +222,9 @@ func open(
 				fmt.Sprintf("Using the service manager's socket on path %s.", l.Path))
 			return []net.Listener{s}, nil
 		}
+		if l.Protocol == config.AdminAPI && namedpipe.IsPath(l.Path) {
+			return openPipe(l, log)
+		}
 		return openUnix(l, log)
 	}
 	addresses, err := addressesOf(l)
@@ -315,8 +327,21 @@ func (a address) listen(on network.Network, l config.Listener) (net.Listener, er
 // noSuchAddress reports whether the system does not have an address, or does not support its
 // address family.
 func noSuchAddress(err error) bool {
-	return errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT) ||
-		errors.Is(err, syscall.EPROTONOSUPPORT)
+	return errno.Is(err, syscall.EADDRNOTAVAIL, syscall.EAFNOSUPPORT, syscall.EPROTONOSUPPORT)
+}
+
+// openPipe opens a named pipe of Windows for operators.
+func openPipe(l config.Listener, log *slog.Logger) ([]net.Listener, error) {
+	if l.SocketMode != 0 {
+		return nil, &Error{l.Path, true, errors.New("socket_mode is not for a named pipe")}
+	}
+	log.Log(context.Background(), mosqlog.LevelInformation,
+		fmt.Sprintf("Opening named pipe %s.", l.Path))
+	pipe, err := namedpipe.Listen(l.Path)
+	if err != nil {
+		return nil, &Error{l.Path, true, err}
+	}
+	return []net.Listener{pipe}, nil
 }
 
 // openUnix opens a Unix socket. It first removes the socket file that an earlier run may have left.

@@ -19,6 +19,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/errno"
+	"github.com/uniomq/unio/internal/lib/namedpipe"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -81,7 +83,8 @@ func New(o Options) (*Client, error) {
 	failed := ErrNoBroker
 	for _, path := range paths {
 		dir := filepath.Dir(path)
-		if o.Socket == "" && dir != systemFolder() { // that one belongs to the broker's user
+		// The system's folder belongs to the broker's user, and a pipe has no folder.
+		if o.Socket == "" && dir != systemFolder() && !namedpipe.IsPath(path) {
 			if err := check(dir); err != nil {
 				if !errors.Is(err, fs.ErrNotExist) {
 					failed = ErrForeign
@@ -89,14 +92,16 @@ func New(o Options) (*Client, error) {
 				continue
 			}
 		}
-		c, err := net.Dial("unix", path)
+		c, err := dial(context.Background(), path)
 		switch {
 		case err == nil:
 			_ = c.Close()
 			return overSocket(path, o.authorization()), nil
 		case errors.Is(err, fs.ErrPermission):
 			failed = ErrNotAllowed
-		case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ECONNREFUSED):
+		case errors.Is(err, namedpipe.ErrForeign):
+			failed = err
+		case !errors.Is(err, fs.ErrNotExist) && !errno.Is(err, syscall.ECONNREFUSED):
 			return nil, err
 		}
 	}
@@ -106,7 +111,7 @@ func New(o Options) (*Client, error) {
 func overSocket(path, authorization string) *Client {
 	t := &http.Transport{
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", path)
+			return dial(ctx, path)
 		},
 		ResponseHeaderTimeout: headerTimeout,
 	}

@@ -3,11 +3,15 @@
 package client
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strconv"
+
+	"github.com/uniomq/unio/internal/lib/namedpipe"
 )
 
 // socketName is the name of the Unix socket in its folder.
@@ -37,10 +41,10 @@ func folder() string {
 }
 
 // DefaultSocket returns the path of the Unix socket for a broker whose configuration names none. It
-// makes the folder. On Windows there is none, because nothing tells who asks there.
+// makes the folder. On Windows it returns the path of a named pipe.
 func DefaultSocket() (string, error) {
 	if runtime.GOOS == "windows" {
-		return "", nil
+		return namedpipe.UsualPaths()[0], nil
 	}
 	dir := folder()
 	mode := os.FileMode(0o700)
@@ -66,8 +70,19 @@ func check(dir string) error {
 	return err
 }
 
+// dial connects to a Unix socket or a named pipe.
+func dial(ctx context.Context, path string) (net.Conn, error) {
+	if namedpipe.IsPath(path) {
+		return namedpipe.Dial(ctx, path)
+	}
+	return new(net.Dialer).DialContext(ctx, "unix", path)
+}
+
 // Sockets returns where a running broker may have its socket.
 func Sockets() []string {
+	if runtime.GOOS == "windows" {
+		return namedpipe.UsualPaths()
+	}
 	own, system := filepath.Join(folder(), socketName), filepath.Join(systemFolder(), socketName)
 	if own == system {
 		return []string{own}

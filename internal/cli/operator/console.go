@@ -62,7 +62,8 @@ func loginLink(ctx context.Context, c *client.Client, name []string) (*admin.One
 }
 
 func hasDisplay() bool {
-	desktop := runtime.GOOS == "darwin" || os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") != ""
+	desktop := runtime.GOOS == "darwin" || runtime.GOOS == "windows" ||
+		os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") != ""
 	return desktop && os.Getenv("SSH_CONNECTION") == ""
 }
 

@@ -91,12 +91,12 @@ func (t *target) connect() (*client.Client, error) {
 	case err == nil && cfg != nil && o.Socket == "" && runsOther(c, cfg, t.configFile):
 		err = fmt.Errorf("the broker at the default admin socket does not run with %s. Give each "+
 			"broker its own socket with 'admin_listener 0 PATH'", t.configFile)
-	case errors.Is(err, client.ErrNoBroker) && runtime.GOOS == "windows":
-		err = errors.New("on Windows, use --url and an API key to reach the admin " +
-			"listener") // no sockets
 	case errors.Is(err, client.ErrNoBroker) && o.Socket == "":
 		err = fmt.Errorf("%w. If one is running, its configuration may name another socket: -c "+
 			"FILE finds it", err)
+	case errors.Is(err, client.ErrNotAllowed) && runtime.GOOS == "windows":
+		err = fmt.Errorf("%w. Run this in a terminal that you have opened with 'Run as "+
+			"administrator', or use --url and an API key", err)
 	case errors.Is(err, client.ErrNotAllowed):
 		err = fmt.Errorf("%w. Run this as root or as the broker's user, or use --url and an API "+
 			"key", err)
