@@ -17,7 +17,7 @@ jobs:
         # Many tests of the other packages need Linux.
         include:
           - runner: windows-2025
-            packages: ./mqtt/... ./mqttscript/... ./topic/... ./store/wire
+            packages: ./mqtt/... ./mqttscript/... ./topic/... ./store/wire ./internal/lib/errno ./internal/lib/namedpipe ./internal/lib/terminal
           - runner: macos-15
             packages: ./mqtt/... ./mqttscript/... ./topic/... ./store/... ./broker/... ./config/...
     runs-on: ${{ matrix.runner }}
@@ -57,7 +57,7 @@ jobs:
           unio sub -t smoke -C 1 -W 10 | grep kept
           stop
 
-      - name: The Windows service starts, answers and stops
+      - name: The Windows service starts, answers, survives a kill and stops
         if: runner.os == 'Windows'
         timeout-minutes: 3
         shell: pwsh
@@ -69,6 +69,10 @@ jobs:
           net start unio
           unio status
           unio pub -t smoke -m served -q 1
+          taskkill /f /im unio.exe
+          while (-not (Get-NetTCPConnection -State Listen | Where-Object LocalPort -eq 9883)) { Start-Sleep 1 }
+          Start-Sleep 5
+          unio status
           net stop unio
           unio service uninstall
 

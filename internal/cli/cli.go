@@ -10,11 +10,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/advise"
 	"github.com/uniomq/unio/internal/cli/bridges"
 	"github.com/uniomq/unio/internal/cli/cert"
@@ -51,11 +49,7 @@ func (p Program) command() *cobra.Command {
 	root.AddCommand(bridges.Command(load), flows.Command(operator.FlowList(load)), setup.Command())
 	root.AddCommand(operator.Commands(load)...)
 	serveApp := func(c *cobra.Command, file string, problems []string, ready func()) error {
-		f := &flags{
-			configFile: file, problems: problems,
-			adminSocket: sync.OnceValues(client.DefaultSocket),
-		}
-		return serve(c.Context(), c, p, f, ready)
+		return serve(c.Context(), c, p, &flags{configFile: file, problems: problems}, ready)
 	}
 	root.AddCommand(homeassistant.Command(load, serveApp))
 	group(root)

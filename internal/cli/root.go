@@ -23,16 +23,29 @@ type flags struct {
 	daemon     bool
 	keyLog     string
 	problems   []string // They become Config.Problems.
-	// adminSocket returns the Unix socket for operators if the configuration names none. It is the
-	// same after the process has changed its user.
-	adminSocket func() (string, error)
+	// isWindowsService is true if the service manager of Windows has started the broker.
+	isWindowsService bool
+	// defaultSocket has the result of adminSocket.
+	defaultSocket struct {
+		once sync.Once
+		path string
+		err  error
+	}
 	// installer is nil unless the console may set up the broker.
 	installer *setup.Installer
 }
 
+// adminSocket returns the socket for operators if the configuration names none. It is the same
+// after the process has changed its user.
+func (f *flags) adminSocket() (string, error) {
+	socket := &f.defaultSocket
+	socket.once.Do(func() { socket.path, socket.err = client.DefaultSocket() })
+	return socket.path, socket.err
+}
+
 // newRoot returns the command unio with its subcommands.
 func newRoot(program Program) *cobra.Command {
-	f := flags{adminSocket: sync.OnceValues(client.DefaultSocket)}
+	var f flags
 	root := &cobra.Command{
 		Use:   "unio [-c FILE] [-d] [-p PORT] [-q] [-v] [--test-config]",
 		Short: "unio is an MQTT broker for MQTT 3.1, 3.1.1 and 5.0.",

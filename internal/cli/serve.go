@@ -39,7 +39,7 @@ type process struct {
 func serve(ctx context.Context, cmd *cobra.Command, program Program, f *flags, ready func()) error {
 	// This comes before the first listener is open: as soon as clients can connect, a signal must
 	// be able to stop the broker.
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
+	ctx, stop := untilSignal(ctx, f)
 	defer stop()
 	signals, reloads := awaitSignals(), awaitReloads()
 
@@ -90,6 +90,15 @@ func serve(ctx context.Context, cmd *cobra.Command, program Program, f *flags, r
 	_ = notify("STOPPING=1")
 	log.Info("unio version " + version + " terminating")
 	return p.finish(err)
+}
+
+// untilSignal returns a context that ends at a signal to stop. A Windows service takes no signals,
+// because Go turns the end of any user's session into SIGTERM.
+func untilSignal(ctx context.Context, f *flags) (context.Context, context.CancelFunc) {
+	if f.isWindowsService {
+		return context.WithCancel(ctx)
+	}
+	return signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 }
 
 // followLoad lets a broker with a light load run on one core. A node of a cluster keeps all cores,

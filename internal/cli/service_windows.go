@@ -9,19 +9,32 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/windows"
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/mgr"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/migrate/installation"
 )
 
 const (
-	// serviceName is the name of the broker's Windows service.
-	serviceName = "unio"
+	serviceName = installation.ServiceName
 	// servicePatience is how long a start or a stop may take. Both take long with a large store,
 	// which is opened or written to the disk.
 	servicePatience = 2 * time.Minute
+	// stderrFile is the file in the installer's folder for logs that gets the standard error.
+	stderrFile = "stderr.log"
+	// failuresKept is how long the service manager counts a failure, for the next pause.
+	failuresKept = 10 * time.Minute
 )
+
+// restarts are the pauses before the service starts again after a failure. The last one repeats.
+var restarts = []mgr.RecoveryAction{
+	{Type: mgr.ServiceRestart, Delay: time.Second},
+	{Type: mgr.ServiceRestart, Delay: 5 * time.Second},
+	{Type: mgr.ServiceRestart, Delay: time.Minute},
+}
 
 // windowsService implements svc.Handler: the service manager starts and stops the broker through
 // it.
@@ -62,7 +75,7 @@ func (w windowsService) Execute(
 
 // serviceCommand returns the command "unio service".
 func serviceCommand(program Program) *cobra.Command {
-	var f flags
+	f := flags{isWindowsService: true}
 	cmd := &cobra.Command{
 		Use:   "service {install [-c FILE] | uninstall | start | stop | run [-c FILE]}",
 		Short: "Run the broker as a Windows service",
@@ -71,13 +84,25 @@ func serviceCommand(program Program) *cobra.Command {
 		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 		ValidArgs: []string{"install", "uninstall", "start", "stop", "run"},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			places, hasInstaller := installation.OfInstaller()
+			if hasInstaller && f.configFile == "" {
+				f.configFile = places.ConfigFile()
+			}
 			if args[0] == "run" {
 				return svc.Run(serviceName,
 					windowsService{run: func(ctx context.Context, ready func()) error {
+						if hasInstaller {
+							redirectStderr(filepath.Join(places.Log, stderrFile))
+						}
 						return serve(ctx, cmd, program, &f, ready)
 					}})
 			}
-			if err := controlService(args[0], f.configFile); err != nil {
+			err := controlService(args[0], f.configFile)
+			if errors.Is(err, windows.ERROR_ACCESS_DENIED) {
+				err = errors.New("only an administrator may do this; open the terminal with " +
+					"'Run as administrator'")
+			}
+			if err != nil {
 				return exit.With(exit.Failure, fmt.Errorf("service %s: %w", args[0], err))
 			}
 			return nil
@@ -86,6 +111,17 @@ func serviceCommand(program Program) *cobra.Command {
 	cmd.Flags().StringVarP(&f.configFile, "config-file", "c", "",
 		"the `FILE` that the service reads its configuration from; log_dest should name a file there")
 	return cmd
+}
+
+// redirectStderr appends the standard error to a file. A service has no other place for a mistake
+// in its configuration, or for the trace of a crash. Without the file the broker runs all the same.
+func redirectStderr(path string) {
+	file, _, err := files.Append(path, 0o600)
+	if err != nil {
+		return
+	}
+	os.Stderr = file
+	_ = windows.SetStdHandle(windows.STD_ERROR_HANDLE, windows.Handle(file.Fd()))
 }
 
 func controlService(action, file string) error {
@@ -139,7 +175,24 @@ func installService(manager *mgr.Mgr, file string) error {
 	if err != nil {
 		return err
 	}
-	return s.Close()
+	defer s.Close()
+	if err := restartAfterFailures(s); err != nil {
+		return errors.Join(err, s.Delete())
+	}
+	return nil
+}
+
+// restartAfterFailures has the service started again after a crash, and after it has ended with an
+// error, as when its address is not there yet while Windows starts.
+func restartAfterFailures(s *mgr.Service) error {
+	if err := s.SetRecoveryActions(restarts, uint32(failuresKept.Seconds())); err != nil {
+		return fmt.Errorf("set the restart after a crash: %w", err)
+	}
+	err := s.SetRecoveryActionsOnNonCrashFailures(true)
+	if err != nil && !errors.Is(err, windows.ERROR_INVALID_LEVEL) { // Wine lacks this setting.
+		return fmt.Errorf("set the restart after an error: %w", err)
+	}
+	return nil
 }
 
 // awaitService waits until the service has reached the state to. While it is on its way there, its
@@ -154,7 +207,7 @@ func awaitService(s *mgr.Service, way, to svc.State) error {
 			return nil
 		case status.State == svc.Stopped:
 			return fmt.Errorf(
-				"it stopped with status %d; see its log, or run unio --test-config",
+				"it stopped with status %d; see its log, or run unio -c FILE --test-config",
 				status.ServiceSpecificExitCode)
 		case status.State != way && to == svc.Running, time.Now().After(end):
 			return errors.New("it did not reach that state")

@@ -26,11 +26,9 @@ import (
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/cli/operator"
+	"github.com/uniomq/unio/internal/migrate/installation"
 	"github.com/uniomq/unio/store/disk"
 )
-
-// defaultConfig is the configuration that a package installs.
-const defaultConfig = "/etc/unio/unio.conf"
 
 // adminTimeout is how long list waits for the admin listener if it can also ask at the store.
 const adminTimeout = 5 * time.Second
@@ -57,8 +55,8 @@ what works. Drop removes a message that holds up the others.`,
 		DisableFlagsInUseLine: true,
 		RunE:                  exit.NoSubcommand,
 	}
-	cmd.PersistentFlags().StringVarP(&f.configFile, "config-file", "c", defaultConfig,
-		"the broker's configuration `FILE`")
+	cmd.PersistentFlags().StringVarP(&f.configFile, "config-file", "c",
+		installation.System().ConfigFile(), "the broker's configuration `FILE`")
 	cmd.AddCommand(f.list(), f.test(), f.drop())
 	return cmd
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -16,14 +17,13 @@ import (
 	"github.com/uniomq/unio/internal/cli/cert"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/host"
+	"github.com/uniomq/unio/internal/migrate/installation"
 )
-
-const packageConfig = "/etc/unio/unio.conf"
 
 // layout has the paths of an installation.
 type layout struct {
 	conf, certs, data string
-	service           bool // conf adds to packageConfig
+	service           bool // conf adds to the package's configuration
 	// packageFlows is the flow_file that another file of the service names, or empty.
 	packageFlows string
 	// packageStore is the persistence_location of the service, or empty.
@@ -41,7 +41,7 @@ func exists(path string) bool {
 }
 
 func layoutOf(dir string) (*layout, error) {
-	if dir == "" && exists("/usr/lib/systemd/system/unio.service") {
+	if dir == "" && installation.HasPackage() {
 		return serviceLayout()
 	}
 	dir, err := filepath.Abs(dir)
@@ -55,26 +55,32 @@ func layoutOf(dir string) (*layout, error) {
 }
 
 func serviceLayout() (*layout, error) {
-	if os.Geteuid() != 0 {
+	if runtime.GOOS != "windows" && os.Geteuid() != 0 {
 		return nil, errors.New("this host has Unio's package: 'sudo unio init' sets up the " +
 			"service, and 'unio init --dir FOLDER' a broker of your own")
 	}
-	l := &layout{
-		conf: "/etc/unio/conf.d/init.conf", certs: "/etc/unio/certs", data: "/var/lib/unio",
-		service: true,
-	}
+	places := installation.System()
+	packageConfig, included := places.ConfigFile(), filepath.Join(places.Config, "conf.d")
 	cfg, err := config.Load(packageConfig)
-	if err == nil && !cfg.LocalOnly && cfg.Origin("listener", 0).File != l.conf {
-		err = fmt.Errorf("%s has listeners already: edit it, or use --dir for a separate broker",
-			packageConfig)
+	if err != nil {
+		return nil, files.Explain(err)
 	}
-	if err == nil && cfg.FlowFile != "" && cfg.Origin("flow_file", -1).File != l.conf {
+	l := &layout{
+		conf: filepath.Join(included, "init.conf"), certs: filepath.Join(places.Config, "certs"),
+		data: places.Data, service: true, packageStore: cfg.PersistenceLocation,
+	}
+	if !cfg.LocalOnly && cfg.Origin("listener", 0).File != l.conf {
+		return nil, fmt.Errorf(
+			"%s has listeners already: edit it, or use --dir for a separate broker", packageConfig)
+	}
+	if cfg.Origin("include_dir", -1).File == "" {
+		return nil, fmt.Errorf("%s would not read the new file: add the line 'include_dir %s'",
+			packageConfig, included)
+	}
+	if cfg.FlowFile != "" && cfg.Origin("flow_file", -1).File != l.conf {
 		l.packageFlows = cfg.FlowFile
 	}
-	if err == nil {
-		l.packageStore = cfg.PersistenceLocation
-	}
-	return l, err
+	return l, nil
 }
 
 // existing returns the files that write may change.

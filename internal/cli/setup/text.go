@@ -3,9 +3,12 @@ package setup
 import (
 	"fmt"
 	"os"
+	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/uniomq/unio/internal/lib/terminal"
+	"github.com/uniomq/unio/internal/migrate/installation"
 )
 
 func (l *layout) configuration(a *answers) string {
@@ -74,13 +77,21 @@ func (l *layout) startCommand() string {
 func (l *layout) nextSteps(a *answers) string {
 	program := terminal.Quote(os.Args[0])
 	start := l.startCommand()
-	if l.service {
+	switch {
+	case l.service && runtime.GOOS == "windows":
+		start = strings.Join(installation.WindowsRestart(), "\n  ")
+	case l.service:
 		start, program = "sudo systemctl restart unio", "sudo unio"
 	}
 	notes, to := "", fmt.Sprint("-p ", a.port)
 	if a.tls {
 		notes = "Devices that use TLS need " + l.cert("ca.crt") + ".\n"
 		to = fmt.Sprintf("-p %d --cafile %s", a.tlsPort, terminal.Quote(l.cert("ca.crt")))
+	}
+	if a.lan && l.service && runtime.GOOS == "windows" {
+		notes += "Other devices also need a rule of the firewall:\n  netsh advfirewall firewall " +
+			`add rule name=Unio dir=in action=allow profile=private,domain program="` +
+			filepath.Join(installation.System().Config, "unio.exe") + "\"\n"
 	}
 	if a.tenants {
 		notes += "Add tenants in the console. Their users log in as USER@TENANT.\n"

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -22,13 +23,11 @@ import (
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/inspect"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/migrate"
 	"github.com/uniomq/unio/internal/migrate/installation"
 	"github.com/uniomq/unio/store/disk"
 )
-
-// mosquittoConf is the configuration of a Mosquitto that a package has installed.
-const mosquittoConf = "/etc/mosquitto/mosquitto.conf"
 
 // takeover is one takeover of a whole Mosquitto installation.
 type takeover struct {
@@ -241,8 +240,12 @@ func (t *takeover) notePacketSize() {
 func (t *takeover) hindrances() []error {
 	var all []error
 	if pid := installation.Running(t.file); pid != 0 {
+		command := "systemctl stop mosquitto"
+		if runtime.GOOS == "windows" {
+			command = "net stop mosquitto"
+		}
 		stop := fmt.Sprintf("Mosquitto runs as process %d, and writes its data when it stops; "+
-			"stop it first: systemctl stop mosquitto", pid)
+			"stop it first: %s", pid, command)
 		if t.dryRun {
 			t.note(stop)
 		} else {
@@ -311,8 +314,11 @@ func (t *takeover) write() error {
 }
 
 func (t *takeover) sayWhatNext() {
-	start := "unio -c " + t.plan.To.ConfigFile()
-	if t.to == "" {
+	start := "unio -c " + terminal.Quote(t.plan.To.ConfigFile())
+	switch _, hasInstaller := installation.OfInstaller(); {
+	case t.to == "" && hasInstaller:
+		start = strings.Join(installation.WindowsRestart(), ", then ")
+	case t.to == "" && runtime.GOOS != "windows":
 		start = "systemctl enable unio && systemctl restart unio, or " + start
 	}
 	fmt.Fprintf(t.out, `

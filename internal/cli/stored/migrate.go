@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/migrate"
+	"github.com/uniomq/unio/internal/migrate/installation"
 	"github.com/uniomq/unio/internal/migrate/mosquittodb"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -45,7 +46,7 @@ func migrateCommand(load Load) *cobra.Command {
   unio migrate --from aws --to URL --key FILE [--only KINDS] [--check] [--replace] [--delete]`,
 		Short: "Migrate from an installed Mosquitto, or from AWS IoT Core",
 		Long: `Migrate creates a Unio configuration from Mosquitto's configuration FILE, by default
-` + mosquittoConf + `, with copies of its password, ACL and other files, and
+` + installation.MosquittoConfig() + `, with copies of its password, ACL and other files, and
 imports Mosquitto's stored data. It never changes Mosquitto's files. If a Unio file is in
 the way, nothing is written, unless --replace is given to rename it.
 
@@ -88,7 +89,7 @@ and can be repeated until the devices have moved.`,
 			case m.configFile != "" || m.folder != "":
 				return m.run(cmd, args)
 			}
-			return m.installation(cmd, append(args, mosquittoConf)[0])
+			return m.installation(cmd, append(args, installation.MosquittoConfig())[0])
 		},
 	}
 	flags := cmd.Flags()

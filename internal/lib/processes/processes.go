@@ -1,5 +1,5 @@
 // Package processes finds the processes of this machine, with their arguments. It can do so only on
-// Linux, whose /proc it reads.
+// Linux, whose /proc it reads. On Windows it finds the process of a service.
 package processes
 
 import (

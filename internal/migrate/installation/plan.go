@@ -14,25 +14,6 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
-// Places are the folders that a broker uses, and its user.
-type Places struct {
-	Config, Data, Log string
-	User              string // "" for that of Mosquitto's configuration
-}
-
-// System returns the folders of a broker that is a service of this machine.
-func System() Places {
-	return Places{Config: "/etc/unio", Data: "/var/lib/unio", Log: "/var/log/unio"}
-}
-
-// Below returns folders that are all in one folder.
-func Below(dir string) Places {
-	return Places{Config: dir, Data: filepath.Join(dir, "data"), Log: filepath.Join(dir, "log")}
-}
-
-// ConfigFile returns the path of the configuration.
-func (p Places) ConfigFile() string { return filepath.Join(p.Config, "unio.conf") }
-
 // A File is a file to create.
 type File struct {
 	Path   string
