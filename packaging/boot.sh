@@ -1,8 +1,9 @@
 #!/bin/sh
-# Boots systemd for install_test.sh. It runs FOLDER/installed.sh as a service, writes its output to
-# FOLDER/log, and powers off. The caller has given this process namespaces of its own.
+# Boots systemd for machine.sh. It runs COMMAND as a service, writes its output to FOLDER/log,
+# creates FOLDER/succeeded if it did, and powers off. The caller has given this process namespaces
+# of its own.
 set -e
-folder=$1
+folder=$1 command=$2
 
 mount --make-rprivate /
 mount -t tmpfs tmpfs /mnt
@@ -29,7 +30,8 @@ cat >etc/systemd/system/installed.service <<-EOF
 	[Service]
 	Type=oneshot
 	WorkingDirectory=/test
-	ExecStart=/test/installed.sh
+	ExecStart=$command
+	ExecStart=/bin/touch /test/succeeded
 	ExecStopPost=/bin/systemctl poweroff --force --force
 	StandardOutput=append:/test/log
 	StandardError=inherit
