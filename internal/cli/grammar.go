@@ -5,6 +5,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/uniomq/unio/internal/cli/jsonout"
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 // applyGrammar gives all commands the rules that they have in common. The tests in grammar_test.go
@@ -13,6 +14,15 @@ func applyGrammar(root *cobra.Command) {
 	root.SetGlobalNormalizationFunc(acceptConfig)
 	acceptDays(root)
 	jsonout.Extend(root)
+	translateExamples(root)
+}
+
+// translateExamples writes the examples of a command and its subcommands for this system's shell.
+func translateExamples(cmd *cobra.Command) {
+	cmd.Example = terminal.Examples(cmd.Example)
+	for _, sub := range cmd.Commands() {
+		translateExamples(sub)
+	}
 }
 
 // acceptConfig makes --config another spelling of --config-file, which is Mosquitto's name.

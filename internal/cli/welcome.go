@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/ask"
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 // welcome says how clients connect. The lines are for people, so they go to terminals and to the
@@ -17,17 +18,19 @@ func (p *process) welcome() {
 	if os.Getenv("JOURNAL_STREAM") != "" && p.cfg.Log.File == "" {
 		log = p.log.Logger
 	}
-	for _, line := range welcomeLines(p.cfg, os.Args[0]) {
+	program := terminal.Quote(os.Args[0])
+	for _, line := range welcomeLines(p.cfg, program) {
 		log.Info(line)
 	}
 	at := p.server.ConsoleURL()
 	if at == "" {
 		return
 	}
-	next := "run '" + os.Args[0] + " console' for a login link."
+	command := program + " console"
 	if p.flags.configFile != "" {
-		next = "run '" + os.Args[0] + " console -c " + p.flags.configFile + "' for a login link."
+		command += " -c " + terminal.Quote(p.flags.configFile)
 	}
+	next := "run '" + command + "' for a login link."
 	log = p.log.Logger
 	// The link is a secret, and others may read the log.
 	if link := p.server.SetupLink(); link != "" && ask.IsTerminal(os.Stderr) {
@@ -37,7 +40,7 @@ func (p *process) welcome() {
 }
 
 // welcomeLines returns the addresses of the broker, and a command that connects to one of them.
-// program is the name by which the user has called unio.
+// program is the name by which the user has called unio, quoted for the shell.
 func welcomeLines(cfg *config.Config, program string) []string {
 	var places []string
 	try := ""
@@ -94,7 +97,7 @@ func connectFlags(l *config.Listener) string {
 	flags := ""
 	switch {
 	case l.Port == 0:
-		flags = " --unix " + l.Path
+		flags = " --unix " + terminal.Quote(l.Path)
 	case l.Address != "" && l.Address != "127.0.0.1":
 		flags = " -h " + l.Address
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 func TestWelcomeNamesACommandThatConnects(t *testing.T) {
@@ -20,6 +21,10 @@ func TestWelcomeNamesACommandThatConnects(t *testing.T) {
 			"10.0.0.1:1883.", `u sub -h 10.0.0.1 -u NAME -P PASSWORD -t "#" -v`,
 		},
 		{"allow_anonymous true\nlistener 0 /s", "/s.", `u sub --unix /s -t "#" -v`},
+		{
+			"allow_anonymous true\nlistener 0 /a&b",
+			"/a&b.", "u sub --unix " + terminal.Quote("/a&b") + ` -t "#" -v`,
+		},
 		{
 			"allow_anonymous true\nlistener 8080\nprotocol websockets\n" +
 				"listener 8883\ncertfile c\nkeyfile k",

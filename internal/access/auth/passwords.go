@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/config/mistake"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 // Passwords are the users of a password file. They do not change, so any number of goroutines may
@@ -35,7 +36,8 @@ func LoadPasswords(path string) (*Passwords, error) {
 	if err != nil {
 		msg := "the password file cannot be read: " + err.Error()
 		if errors.Is(err, fs.ErrNotExist) {
-			msg += "; 'unio passwd -c " + path + " USER' creates it with its first user"
+			msg += "; 'unio passwd -c " + terminal.Quote(path) +
+				" USER' creates it with its first user"
 		}
 		return nil, mistake.Errors{{File: path, Msg: msg}}
 	}

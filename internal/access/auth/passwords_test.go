@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/config/mistake"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 // cheap hashes a password with one iteration, so that checks are fast.
@@ -119,6 +120,16 @@ func TestUnreadablePasswordFileIsAnError(t *testing.T) {
 			!strings.Contains(err.Error(), path+": the password file cannot be read") {
 			t.Errorf("LoadPasswords(%s) = %v, %v", path, p, err)
 		}
+	}
+}
+
+func TestCommandThatCreatesAMissingPasswordFileIsQuoted(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "my users")
+	_, err := LoadPasswords(path)
+	want := "unio passwd -c " + terminal.Quote(path) + " USER"
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %s", err, want)
 	}
 }
 

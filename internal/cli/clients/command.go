@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -116,7 +117,7 @@ func (c *clientConfig) usage(w io.Writer) {
 	fmt.Fprintf(w, "%s %s\n\nUsage: %s %s\n\nOptions (defaults in parentheses):\n%s",
 		c.name, what, c.name, synopsis, c.flagSet().FlagUsages())
 	if c.name != c.tool.linkName() {
-		fmt.Fprintf(w, "\nExamples:\n%s\n", c.tool.example())
+		fmt.Fprintf(w, "\nExamples:\n%s\n", terminal.Examples(c.tool.example()))
 	}
 }
 
