@@ -22,7 +22,7 @@ type DeviceSnippet struct {
 var templates embed.FS
 
 var kinds = []DeviceSnippet{
-	{Kind: "mosquitto_pub", Title: "mosquitto_pub", Help: "Run this in a shell."},
+	{Kind: "mosquitto_pub", Title: "mosquitto_pub", Help: "Run this in a shell, or in cmd."},
 	{Kind: "arduino", Title: "Arduino", Help: "This sketch is for an ESP32, and needs the library " +
 		"PubSubClient. Fill in your Wi-Fi."},
 	{Kind: "esphome", Title: "ESPHome", Help: "Add this to the device's YAML file. Unless Home " +
@@ -91,5 +91,18 @@ func render(kind string, d *AddedDevice, at *DeviceEndpoint) string {
 		"@NAME@", d.Name, "@PASSWORD@", d.Password, "@TOPIC@", stateTopic(d.Name),
 		"@HOST@", at.Host, "@PORT@", strconv.Itoa(int(at.Port)), "@CA@", ca,
 		"@CA_IN_YAML@", strings.ReplaceAll(ca, "\n", "\n    "), "@CA_IN_JSON@", strconv.Quote(ca),
+		"@CA_BY_ECHO@", echoCommands(ca, "unio-ca.crt"),
 	).Replace(text.String())
+}
+
+// echoCommands returns commands that write a PEM block to a file in both sh and cmd, because the
+// operator's system need not be the broker's. cmd ends each line with a space, which PEM allows.
+func echoCommands(block, file string) string {
+	var commands []string
+	redirect := " > "
+	for line := range strings.SplitSeq(block, "\n") {
+		commands = append(commands, "echo "+line+redirect+file)
+		redirect = " >> "
+	}
+	return strings.Join(commands, "\n")
 }
