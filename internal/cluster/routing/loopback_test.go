@@ -41,7 +41,11 @@ func (c *chance) intN(n int) int {
 }
 
 // within returns a time below d.
-func (c *chance) within(d time.Duration) time.Duration { return time.Duration(c.intN(int(d))) }
+func (c *chance) within(d time.Duration) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Duration(c.r.Int64N(int64(d)))
+}
 
 // orders has the logs of all shards, and chooses their owners. It loses, repeats and reorders what
 // is proposed, as long as no process has it.
