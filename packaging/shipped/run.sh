@@ -8,8 +8,12 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-tests_on_32_bits=(./broker ./broker/internal/... ./mqtt ./store/wire ./internal/cli/bench)
-tests_on_windows=(./internal/lib/errno ./internal/lib/namedpipe)
+tests_on_32_bits=(. ./broker/... ./mqtt ./topic ./config ./store/... ./internal/access/acl
+	./internal/access/auth ./internal/admin/api ./internal/cli/bench ./internal/cluster/routing
+	./internal/flow ./internal/flow/lang/... ./internal/migrate/mosquittodb ./internal/stream
+	./internal/transport/websocket)
+tests_on_windows=(./internal/flow/lang/function ./internal/lib/errno ./internal/lib/files
+	./internal/lib/namedpipe ./internal/lib/terminal)
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -44,7 +48,7 @@ test_on_32_bits() {
 }
 
 test_on_windows() {
-	GOOS=windows go test -vet=off -c -o "$work/tests/" "${tests_on_windows[@]}"
+	GOOS=windows go test -trimpath -vet=off -c -o "$work/tests/" "${tests_on_windows[@]}"
 	in_machine "the Go tests on Windows" wine_tests.sh "$work/tests"
 }
 

@@ -2,7 +2,7 @@
 # Starts Wine, and has the journey's steps that all files for Windows share. They use the variable
 # folder, which is the path of the program's folder on this machine.
 
-export WINEPREFIX=/root/wine WINEDEBUG=-all WINEDLLOVERRIDES=mscoree,mshtml= LANG=C.UTF-8
+export WINEPREFIX=$HOME/wine WINEDEBUG=-all WINEDLLOVERRIDES=mscoree,mshtml= LANG=C.UTF-8
 drive_c=$WINEPREFIX/drive_c
 
 # Wine shuts down, with its services, when the last ordinary program has ended. So one stays open.

@@ -6,6 +6,9 @@ export HOME=/root
 source wine.sh
 start_wine
 for program in tests/*.exe; do
+	tests=.
+	# The other tests of this package leave files, which Go cannot remove under Wine 8.
+	[ "$program" != tests/files.test.exe ] || tests=TestAnAppendThatDoesNotFitLeavesNothing
 	echo "$program"
-	wine "$program" -test.timeout 5m
+	wine "$program" -test.timeout 5m -test.run $tests
 done

@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 // recoverCluster returns the command "unio cluster recover".
@@ -68,7 +69,7 @@ func (t *target) beginAgain(cmd *cobra.Command, cfg *config.Config, force bool) 
 Nothing was changed. Start every node that is not responding but still has its disk, or its data
 will not be used. If the rest are lost for good, run:
   unio cluster recover -c %s --force
-`, t.configFile)
+`, terminal.Quote(t.configFile))
 		return err
 	case !force:
 		return nil
