@@ -93,6 +93,10 @@ func serviceCommand(program Program) *cobra.Command {
 					windowsService{run: func(ctx context.Context, ready func()) error {
 						if hasInstaller {
 							redirectStderr(filepath.Join(places.Log, stderrFile))
+							// Relative paths then mean what they do in Unio's command prompt.
+							if err := os.Chdir(places.Config); err != nil {
+								return complain(exit.Failure, err)
+							}
 						}
 						return serve(ctx, cmd, program, &f, ready)
 					}})
@@ -140,6 +144,10 @@ func controlService(action, file string) error {
 	defer s.Close()
 	switch action {
 	case "uninstall":
+		// Windows would remove a running service only when it ends.
+		if err := stopService(s); err != nil && !errors.Is(err, windows.ERROR_SERVICE_NOT_ACTIVE) {
+			return err
+		}
 		return s.Delete()
 	case "start":
 		if err := s.Start(); err != nil {
@@ -147,11 +155,15 @@ func controlService(action, file string) error {
 		}
 		return awaitService(s, svc.StartPending, svc.Running)
 	default: // stop
-		if _, err := s.Control(svc.Stop); err != nil {
-			return err
-		}
-		return awaitService(s, svc.StopPending, svc.Stopped)
+		return stopService(s)
 	}
+}
+
+func stopService(s *mgr.Service) error {
+	if _, err := s.Control(svc.Stop); err != nil {
+		return err
+	}
+	return awaitService(s, svc.StopPending, svc.Stopped)
 }
 
 func installService(manager *mgr.Mgr, file string) error {

@@ -4,13 +4,13 @@
 source processor.sh
 program=/opt/${file%.tar.gz}/unio
 
-unio() { emulated "$program" "$@"; }
+unio() { "${emulator[@]}" "$program" "$@"; }
 
 has_started() { grep -q ' running$' broker.log; }
 
 start() {
 	: >broker.log
-	unio "$@" 2>>broker.log &
+	"${emulator[@]}" "$program" "$@" 2>>broker.log &
 	eventually has_started
 }
 

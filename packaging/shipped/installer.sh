@@ -12,14 +12,24 @@ menu="$drive_c/ProgramData/Microsoft/Windows/Start Menu/Programs/Unio"
 setup() {
 	local status=0 words
 	read -r -a words <<<"${*:2}"
-	wine "${file:?}" /S "${words[@]}" >setup.log || status=$?
+	WINEDEBUG=-all,+process wine "${file:?}" /S "${words[@]}" >setup.log 2>programs.log || status=$?
 	cat setup.log
 	expect "the installer's status" $status "$1"
+}
+
+# granted prints the names that the last installer has asked icacls to open to all users. Wine has
+# no permissions that could show the result.
+granted() {
+	sed -n 's/.*cmdline.*icacls.exe.*\\\([^\\]*\)\\" \/grant \*S-1-5-32-545.*/\1/p' programs.log |
+		LC_ALL=C sort -u | xargs
 }
 
 install() {
 	start_wine
 	setup 0 "/D=$windows_folder"
+	grep -q 'icacls.*/inheritance:r' programs.log || fail "the folder is not protected"
+	expect "what all users may read" "$(granted)" \
+		"LICENSE.txt NOTICE.txt THIRD-PARTY-LICENSES.txt uninstall-unio.exe unio.exe"
 	expect "the service" "$(state_of unio)" RUNNING
 	net stop unio
 	grep -q ' terminating' "$folder/log/unio.log"
@@ -45,7 +55,12 @@ uninstall() {
 check_upgrade() {
 	say "an upgrade keeps the configuration and the data"
 	echo "# of the user" >>"$folder/unio.conf"
+	cp "$folder/unio.exe" new.exe
+	net stop unio
+	echo "an older release" >>"$folder/unio.exe"
+	net start unio
 	setup 0
+	cmp "$folder/unio.exe" new.exe
 	expect "the retained message" "$(retained)" 21.5
 	grep "of the user" "$folder/unio.conf"
 	setup 2 '/D=C:\elsewhere'
@@ -58,8 +73,10 @@ check_reinstall() {
 	setup 2 '/D=C:\windows'
 	grep "has other files" setup.log
 	setup 0 /NOSERVICE
-	expect "the service" "$(state_of unio)" ""
 	setup 0
+	expect "the service after an upgrade" "$(state_of unio)" ""
+	unio service install
+	net start unio
 	expect "the retained message" "$(retained)" 21.5
 	grep "of the user" "$folder/unio.conf"
 }
@@ -70,7 +87,13 @@ check_mistake() {
 	echo nonsense >"$folder/conf.d/mistake.conf"
 	if unio service start; then fail "it starts with a broken configuration"; fi
 	grep 'mistake.conf:1' "$folder/log/stderr.log"
-	rm "$folder/conf.d/mistake.conf"
+	if unio status 2>status.log; then fail "a stopped broker has a status"; fi
+	grep "net start unio" status.log
+
+	say "relative paths count from the folder"
+	echo "pid_file unio.pid" >"$folder/conf.d/mistake.conf"
+	net start unio
+	[ -s "$folder/unio.pid" ] || fail "the service runs in another folder"
 }
 
 # install_mosquitto makes the files with Debian's Mosquitto, and a service that has its name.
@@ -85,11 +108,13 @@ install_mosquitto() {
 	kill $broker
 	wait $broker
 	sed 's/$/\r/' >"$home/mosquitto.conf" <<-'END'
-		listener 1883
-		password_file C:\Program Files\mosquitto\passwd
+		include_dir conf.d
+		password_file passwd
 		persistence true
 		persistence_location C:\Program Files\mosquitto\
 	END
+	mkdir "$home/conf.d"
+	echo "listener 1884 127.0.0.1" >"$home/conf.d/other.conf"
 	x86_64-w64-mingw32-gcc -o "$home/mosquitto.exe" mosquitto_service.c
 	wine sc create mosquitto start= auto binPath= 'C:\Program Files\mosquitto\mosquitto.exe'
 	net start mosquitto
@@ -111,7 +136,9 @@ check_moving() {
 	unio migrate
 	unio service install
 	net start unio
-	expect "Mosquitto's message" "$(mosquitto_sub -u bob -P hidden -t kept -C 1 -W 30)" "of Mosquitto"
+	local message
+	message=$(mosquitto_sub -p 1884 -u bob -P hidden -t kept -C 1 -W 30)
+	expect "Mosquitto's message" "$message" "of Mosquitto"
 }
 
 check_more() {

@@ -23,7 +23,7 @@ case $file in
 *.zip) source zip.sh ;;
 *) fail "there is no journey for $file" ;;
 esac
-trap 'echo "FAILED in ${BASH_SOURCE[0]}:$LINENO: $BASH_COMMAND"; show_logs || true' ERR
+trap 'echo "FAILED: $BASH_COMMAND, in ${FUNCNAME[*]} at lines $LINENO ${BASH_LINENO[*]}"; show_logs || true' ERR
 
 # browser PATH JSON sends a request as the console does, with the cookie of its session.
 browser() {

@@ -3,7 +3,7 @@
 
 source processor.sh
 
-unio() { emulated /usr/bin/unio "$@"; }
+unio() { "${emulator[@]}" /usr/bin/unio "$@"; }
 
 # allow_processor lifts only those limits of the unit that another processor's program cannot obey.
 allow_processor() {

@@ -12,8 +12,8 @@ install() {
 }
 
 set_up() {
-	unio service stop
 	unio service uninstall
+	eventually is_free 1883
 	echo "a password" | unio init --user joe --dir 'C:\broker'
 	unio service install -c 'C:\broker\unio.conf'
 	net start unio

@@ -72,6 +72,11 @@ Var Outcome     ; The text of the last page.
 	${EndIf}
 !macroend
 
+; Publish lets every user read and run one file of the folder.
+!macro Publish name
+	!insertmacro Run '"$SYSDIR\icacls.exe" "$INSTDIR\${name}" /grant ${USERS_SID}:RX'
+!macroend
+
 ; ElevatedShortcut makes a shortcut in the Start menu that asks for an administrator's rights. NSIS
 ; has no option for this, so the macro sets the flag RunAsUser in the header of the file.
 !macro ElevatedShortcut name program arguments
@@ -210,8 +215,11 @@ Section "Unio" ProgramSection
 	File /oname=sbom.cdx.json "${SBOM}"
 	WriteUninstaller "$INSTDIR\${UNINSTALLER}"
 	; Every user may run the program, for `unio pub` or a broker of their own, and read the licences.
-	!insertmacro Run '"$SYSDIR\icacls.exe" "$INSTDIR\*.exe" /grant ${USERS_SID}:RX'
-	!insertmacro Run '"$SYSDIR\icacls.exe" "$INSTDIR\*.txt" /grant ${USERS_SID}:R'
+	!insertmacro Publish unio.exe
+	!insertmacro Publish ${UNINSTALLER}
+	!insertmacro Publish LICENSE.txt
+	!insertmacro Publish NOTICE.txt
+	!insertmacro Publish THIRD-PARTY-LICENSES.txt
 
 	CreateDirectory "$INSTDIR\conf.d"
 	CreateDirectory "$INSTDIR\data"
@@ -262,6 +270,12 @@ Function .onInit
 	ClearErrors
 	${GetOptions} $0 /NOSERVICE $1
 	${IfNot} ${Errors}
+		!insertmacro UnselectSection ${ServiceSection}
+	${EndIf}
+	; An upgrade adds no service by itself.
+	!insertmacro ServiceState $0 unio
+	${If} $0 = ${SERVICE_MISSING}
+	${AndIf} ${FileExists} "$INSTDIR\${UNINSTALLER}"
 		!insertmacro UnselectSection ${ServiceSection}
 	${EndIf}
 FunctionEnd

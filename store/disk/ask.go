@@ -255,7 +255,8 @@ func Ask(dir, question string) ([]byte, error) {
 // ask asks a question. The caller reads the answer, and then calls end.
 func ask(dir, question string) (answer *bufio.Reader, end func(), err error) {
 	if !askable {
-		return nil, nil, fmt.Errorf("%s: %w: on Windows, stop it first", dir, ErrNoBackups)
+		return nil, nil, fmt.Errorf("%s: %w: on Windows, stop it first, or run "+
+			"'unio db backup' without -c and --store", dir, ErrNoBackups)
 	}
 	var c net.Conn
 	err = shortened(dir, func(dir string) (err error) {

@@ -19,6 +19,8 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/jsonout"
+	"github.com/uniomq/unio/internal/lib/processes"
+	"github.com/uniomq/unio/internal/migrate/installation"
 )
 
 // Commands returns the commands. load returns the configuration in a file, exactly as the broker
@@ -91,6 +93,9 @@ func (t *target) connect() (*client.Client, error) {
 	case err == nil && cfg != nil && o.Socket == "" && runsOther(c, cfg, t.configFile):
 		err = fmt.Errorf("the broker at the default admin socket does not run with %s. Give each "+
 			"broker its own socket with 'admin_listener 0 PATH'", t.configFile)
+	case errors.Is(err, client.ErrNoBroker) && isServiceStopped():
+		err = fmt.Errorf("%w. The service is stopped: 'net start unio' starts it, and its log "+
+			"says why it has ended", err)
 	case errors.Is(err, client.ErrNoBroker) && o.Socket == "":
 		err = fmt.Errorf("%w. If one is running, its configuration may name another socket: -c "+
 			"FILE finds it", err)
@@ -102,6 +107,12 @@ func (t *target) connect() (*client.Client, error) {
 			"key", err)
 	}
 	return c, exit.Failed(err)
+}
+
+// isServiceStopped reports whether Windows has Unio's service, and does not run it.
+func isServiceStopped() bool {
+	process, isInstalled := processes.OfService(installation.ServiceName)
+	return isInstalled && process == 0
 }
 
 // warnOfIgnoredKey tells a user who has set UNIO_KEY that the command does not run with the rights

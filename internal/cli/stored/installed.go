@@ -47,7 +47,11 @@ type takeover struct {
 // --check it only says what it would do.
 func (m *migration) installation(cmd *cobra.Command, file string) error {
 	t := &takeover{migration: m, file: file, out: cmd.OutOrStdout(), errOut: cmd.ErrOrStderr()}
-	if err := t.read(); err != nil {
+	read := t.read
+	if _, hasInstaller := installation.OfInstaller(); hasInstaller && m.to == "" {
+		read = t.readInMosquittosFolder
+	}
+	if err := read(); err != nil {
 		return exit.Failed(files.Explain(err))
 	}
 	hindrances := t.hindrances()
@@ -75,6 +79,27 @@ func (m *migration) installation(cmd *cobra.Command, file string) error {
 	}
 	_, wrong := look(cfg, path)
 	return t.remaining(config.Errors(nil).Add(err, "", 0, "").Add(wrong, "", 0, ""))
+}
+
+// readInMosquittosFolder is like read, but takes the relative paths of the configuration from its
+// folder, where users of Windows start Mosquitto. The current one is Unio's.
+func (t *takeover) readInMosquittosFolder() error {
+	current, err := os.Getwd()
+	if err != nil {
+		return err
+	}
+	for _, path := range []*string{&t.file, &t.source} {
+		if *path == "" {
+			continue
+		}
+		if *path, err = filepath.Abs(*path); err != nil {
+			return err
+		}
+	}
+	if os.Chdir(filepath.Dir(t.file)) != nil {
+		return t.read() // It says that the file is missing.
+	}
+	return errors.Join(t.read(), os.Chdir(current))
 }
 
 // read reads everything of Mosquitto, and plans what to write.
