@@ -114,7 +114,10 @@ install_mosquitto() {
 		persistence_location C:\Program Files\mosquitto\
 	END
 	mkdir "$home/conf.d"
-	echo "listener 1884 127.0.0.1" >"$home/conf.d/other.conf"
+	openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=localhost \
+		-keyout "$home/tls.key" -out "$home/tls.crt" 2>/dev/null
+	printf '%s\n' "listener 1884 127.0.0.1" "listener 8884 127.0.0.1" "certfile tls.crt" \
+		"keyfile tls.key" >"$home/conf.d/other.conf"
 	x86_64-w64-mingw32-gcc -o "$home/mosquitto.exe" mosquitto_service.c
 	wine sc create mosquitto start= auto binPath= 'C:\Program Files\mosquitto\mosquitto.exe'
 	net start mosquitto
@@ -130,6 +133,8 @@ check_moving() {
 	grep "Mosquitto's service" setup.log
 	expect "the service" "$(state_of unio)" ""
 	unio migrate --check
+	unio migrate --check --to 'C:\trial' >migrate.log
+	grep -F 'C:\trial\conf.d\other.conf' migrate.log
 	if unio migrate 2>migrate.log; then fail "it migrates while Mosquitto runs"; fi
 	grep "net stop mosquitto" migrate.log
 	net stop mosquitto

@@ -94,8 +94,8 @@ func (t *target) connect() (*client.Client, error) {
 		err = fmt.Errorf("the broker at the default admin socket does not run with %s. Give each "+
 			"broker its own socket with 'admin_listener 0 PATH'", t.configFile)
 	case errors.Is(err, client.ErrNoBroker) && isServiceStopped():
-		err = fmt.Errorf("%w. The service is stopped: 'net start unio' starts it, and its log "+
-			"says why it has ended", err)
+		err = fmt.Errorf("%w. The service is stopped: 'net start unio' starts it. Why it has "+
+			"ended is in its log, or in stderr.log beside that", err)
 	case errors.Is(err, client.ErrNoBroker) && o.Socket == "":
 		err = fmt.Errorf("%w. If one is running, its configuration may name another socket: -c "+
 			"FILE finds it", err)

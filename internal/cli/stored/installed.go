@@ -48,7 +48,7 @@ type takeover struct {
 func (m *migration) installation(cmd *cobra.Command, file string) error {
 	t := &takeover{migration: m, file: file, out: cmd.OutOrStdout(), errOut: cmd.ErrOrStderr()}
 	read := t.read
-	if _, hasInstaller := installation.OfInstaller(); hasInstaller && m.to == "" {
+	if _, hasInstaller := installation.OfInstaller(); hasInstaller {
 		read = t.readInMosquittosFolder
 	}
 	if err := read(); err != nil {
@@ -88,7 +88,7 @@ func (t *takeover) readInMosquittosFolder() error {
 	if err != nil {
 		return err
 	}
-	for _, path := range []*string{&t.file, &t.source} {
+	for _, path := range []*string{&t.file, &t.source, &t.to} {
 		if *path == "" {
 			continue
 		}

@@ -167,6 +167,12 @@ func (p *Plan) convertValue(option, word, value string) (string, error) {
 		return p.copy(value, p.To.Config, Private)
 	case "config_file": // the broker changes this file
 		return p.copy(value, p.To.Data, Changed)
+	case "cafile", "capath", "certfile", "keyfile", "crlfile", "http_dir",
+		"bridge_cafile", "bridge_capath", "bridge_certfile", "bridge_keyfile":
+		// These files stay where they are, and Unio's service starts in another folder.
+		if !filepath.IsAbs(value) && exists(value) {
+			return filepath.Abs(value)
+		}
 	case "user":
 		if p.To.User != "" && p.To.User != value {
 			p.note("the broker's user is %s, not %s, because Unio's service starts as this user",

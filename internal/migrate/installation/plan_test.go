@@ -199,3 +199,14 @@ func TestIncludeDirInAnIncludedFileIsLeftOut(t *testing.T) {
 		t.Errorf("files: %v", p.Files)
 	}
 }
+
+func TestARelativePathStillNamesTheFileThatStays(t *testing.T) {
+	folder := t.TempDir()
+	t.Chdir(folder)
+	servertest.Write(t, "cert.pem", "")
+	p, _ := planned(t, "certfile cert.pem", "keyfile missing.pem")
+	want := "certfile " + filepath.Join(folder, "cert.pem") + "\nkeyfile missing.pem\n"
+	if got := string(p.Files[0].Text); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
