@@ -75,6 +75,12 @@ func (c *cursor) next() { c.skip(c.it.Next()) }
 
 func (c *cursor) seek(key []byte) { c.skip(c.it.SeekGE(key)) }
 
+// toLastOf moves from a key of a session to its last one, and reports whether the cursor is valid.
+func (c *cursor) toLastOf(ref store.Ref) bool {
+	c.skip(c.it.SeekLT(refKey(nil, c.kind, ref+1)))
+	return c.valid
+}
+
 // skip goes on to the next key of the kind, which may be in a later shard. found says whether the
 // iterator is at a key.
 func (c *cursor) skip(found bool) {

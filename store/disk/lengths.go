@@ -81,23 +81,45 @@ func (ls *lengths) forget(shard byte) {
 
 // readLengths completes the lengths of a shard from the disk.
 func (s *Store) readLengths(shard byte) error {
-	c, err := newShardCursor(s.db, shard, kindEntry)
+	entries, err := newShardCursor(s.db, shard, kindEntry)
 	if err != nil {
 		return err
 	}
-	for c.valid && s.stopped() == nil {
-		ref := refOf(c.it.Key())
-		sent, last, err := ends(s.db, ref)
-		if err != nil {
-			return errors.Join(err, c.close())
-		}
-		s.machine.lengths.enter(ref, waiting(sent, last))
-		c.seek(refKey(nil, kindEntry, ref+1))
+	sent, err := newShardCursor(s.db, shard, kindProgress)
+	if err != nil {
+		return errors.Join(err, entries.close())
 	}
-	err = c.close()
+	for err == nil && entries.valid && s.stopped() == nil {
+		err = s.machine.lengths.readQueue(entries, sent)
+	}
+	err = errors.Join(err, entries.close(), sent.close())
 	sh := &s.machine.lengths[shard]
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	sh.isComplete = err == nil && !c.valid
+	sh.isComplete = err == nil && !entries.valid
 	return err
+}
+
+// readQueue enters the queue at whose first entry a cursor is, and moves on to the next queue. What
+// it reads may be outdated, but then the committer has entered the queue already.
+func (ls *lengths) readQueue(entries, progresses *cursor) error {
+	ref := refOf(entries.it.Key())
+	var sent progress
+	err := progresses.of(ref, func(_, value []byte) (err error) {
+		sent, err = decodeProgress(value)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if !entries.toLastOf(ref) {
+		return nil // The cursor has the error.
+	}
+	last, err := endOfQueue(entries.it, sent)
+	if err != nil {
+		return err
+	}
+	ls.enter(ref, waiting(sent, last))
+	entries.next()
+	return nil
 }

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -43,4 +44,41 @@ func TestTheLengthsOfQueuesAreInMemory(t *testing.T) {
 	expect(ref, 3)
 	commitNow(t, s, func(tx *store.Tx) { tx.Remove(ref) })
 	expect(ref, 0)
+}
+
+func TestTheLengthsOfManyQueuesInAShardAreReadAtTheStart(t *testing.T) {
+	t.Parallel()
+	fs := vfs.NewCrashableMem()
+	s := openLazy(t, fs)
+	m, waits := &store.Message{Topic: "a", QoS: 1}, map[store.Ref]int{}
+	for i := 0; len(waits) < 16; i++ {
+		a := store.Attach{ClientID: strconv.Itoa(i), Keep: true, Expiry: store.ExpiryNever}
+		if store.ShardOf(store.Key(a.ClientID, "")) != 0 {
+			continue
+		}
+		attached := make(chan store.Ref, 1)
+		s.Attach(t.Context(), a, func(at store.Attached, _ error) { attached <- at.Ref })
+		ref, queued := <-attached, len(waits)/4
+		sent := min(len(waits)%4, queued)
+		commitNow(t, s, func(tx *store.Tx) {
+			for range queued {
+				tx.Enqueue(ref, store.Delivery{Message: m, QoS: 1}, store.Limit{})
+			}
+		})
+		if sent > 0 {
+			commitNow(t, s, func(tx *store.Tx) { tx.SetSent(ref, uint64(sent)) })
+		}
+		waits[ref] = queued - sent
+	}
+	if err := s.Sync(); err != nil {
+		t.Fatal(err)
+	}
+	s = openLazy(t, fs.CrashClone(vfs.CrashCloneCfg{}))
+	<-s.counted
+	for ref, messages := range waits {
+		want := store.Waiting{Messages: messages, Bytes: int64(messages) * m.Size()}
+		if got, known := s.machine.lengths.find(ref); !known || got != want {
+			t.Errorf("session %d: got %+v, known: %v; want %+v", ref, got, known, want)
+		}
+	}
 }

@@ -52,15 +52,23 @@ func ends(db pebble.Reader, ref store.Ref) (sent, last progress, err error) {
 		return sent, last, err
 	}
 	last = sent
-	if it.Last() && ordinalOf(it.Key()) > last.ordinal {
-		e, err := decodeEntry(ref, ordinalOf(it.Key()), it.Value(), false)
-		if err != nil {
-			err = damaged(it.Key(), err)
-			return sent, last, errors.Join(err, it.Close())
-		}
-		last = progress{ordinal: e.ordinal, total: e.total, id: e.id}
+	if it.Last() {
+		last, err = endOfQueue(it, sent)
 	}
-	return sent, last, it.Close()
+	return sent, last, errors.Join(err, it.Close())
+}
+
+// endOfQueue returns how far a queue goes. The iterator is at its last entry.
+func endOfQueue(it *pebble.Iterator, sent progress) (progress, error) {
+	key := it.Key()
+	if ordinalOf(key) <= sent.ordinal {
+		return sent, nil
+	}
+	e, err := decodeEntry(refOf(key), ordinalOf(key), it.Value(), false)
+	if err != nil {
+		return sent, damaged(key, err)
+	}
+	return progress{ordinal: e.ordinal, total: e.total, id: e.id}, nil
 }
 
 // Waiting implements store.Store.
