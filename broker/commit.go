@@ -41,6 +41,7 @@ type commit struct {
 	then          func(error)      // called with err at the end; may be nil
 	arrival       func(error)      // the same for Broker.Deliver
 	paced         bool             // then waits until other brokers have room: see Unit.Backlog
+	isLazy        bool             // See Unit.Lazy.
 	applied       bool             // the store has called tx.Applied
 	queued        []*subscriber    // the session of each Enqueue in tx, in the same order
 	retained      []retaining      // the retained messages that tx sets or clears
@@ -110,7 +111,7 @@ func (bt *batch) commitNow(c *conn) {
 		bt.moveJourneys(cm)
 	}
 	// If no client caused the transaction (c is nil), no client would repeat it after a crash.
-	cm.tx.Wait = len(bt.acks) > 0 || c == nil && !cm.onlyNotes(store.SetSent)
+	cm.tx.Wait = len(bt.acks) > 0 || c == nil && !cm.isLazy && !cm.onlyNotes(store.SetSent)
 	// What only changes logs may be synced later, which spares flash disks. What only notes sent
 	// and settled deliveries may wait until the store has other work.
 	cm.tx.Patient = cm.forLogs == len(cm.tx.Commands)
@@ -359,7 +360,7 @@ func (cm *commit) free() {
 	cm.staged, cm.arrival, cm.trims, cm.changesLedger = nil, nil, nil, false
 	cm.b, cm.c, cm.owedPubacks, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.committedAt = false, nil, time.Time{}, time.Time{}
-	cm.term, cm.forLogs, cm.paced = nil, 0, false
+	cm.term, cm.forLogs, cm.paced, cm.isLazy = nil, 0, false, false
 	cm.failed.Store(nil)
 	commits.Put(cm)
 }

@@ -160,6 +160,9 @@ type Unit struct {
 	// Sync says that no crash may bring the deliveries of Settle back once done is called, nor
 	// those of earlier Units. Otherwise a Unit that only settles does not wait for the disk.
 	Sync bool
+	// Lazy says that nobody was promised this Unit, like a retained message at QoS 0. Commit may
+	// then call done before the Unit is durable, and a crash may lose all of it.
+	Lazy bool
 }
 
 // Commit does the work of a Unit. It calls done with nil when all of it is durable, or with the
@@ -241,6 +244,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 		}
 	}
 	bt.commit.then, bt.commit.term = done, c.mailbox.term
+	bt.commit.isLazy = u.Lazy && !u.Sync
 	return nil
 }
 

@@ -44,7 +44,8 @@ func (l *ledger) take() []entry {
 
 // TestCommitsWithoutAWaitingClientAreDurable checks changes for which no client gets an
 // acknowledgement: a will, a message of the embedding program, the end of a connection, and the end
-// of a session. They must be durable, too. Only a message that a client sends at QoS 0 need not be.
+// of a session. They must be durable, too. Only a message that a client sends at QoS 0 need not be,
+// and a lazy Unit.
 func TestCommitsWithoutAWaitingClientAreDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kept := &ledger{Store: memory.New()}
@@ -84,6 +85,15 @@ func TestCommitsWithoutAWaitingClientAreDurable(t *testing.T) {
 		})
 		check("a message at QoS 0", store.Retain, false, func() {
 			watch.send(&mqtt.Publish{Topic: []byte("r"), Payload: []byte("1"), Retain: true})
+		})
+		consumer := consume(t, b, broker.MailboxOptions{ID: "$flow/a", Stored: true})
+		defer consumer.Close(false)
+		values := []store.Value{{Table: "t", Key: "$flow/a"}}
+		check("a lazy Unit", store.Put, false, func() {
+			commit(t, consumer, broker.Unit{Put: values, Lazy: true})
+		})
+		check("the next Unit", store.Put, true, func() {
+			commit(t, consumer, broker.Unit{Put: values})
 		})
 	})
 }

@@ -42,6 +42,12 @@ func (allowAll) Authorize(broker.Access) bool { return true }
 // begin starts a broker that the test ends. A test that starts several uses the same folder.
 func begin(t testing.TB, dir, file string) *site {
 	t.Helper()
+	return beginWith(t, dir, file, func(s *disk.Store) store.Store { return s })
+}
+
+// beginWith is like begin, and gives the broker what wrap makes of the store.
+func beginWith(t testing.TB, dir, file string, wrap func(*disk.Store) store.Store) *site {
+	t.Helper()
 	s := &site{t: t, dir: dir, broker: broker.Make()}
 	var err error
 	if s.store, err = disk.Open(filepath.Join(dir, "db"), disk.Options{}); err != nil {
@@ -54,7 +60,7 @@ func begin(t testing.TB, dir, file string) *site {
 		Alone:      func(f func() error) error { return f() },
 	})
 	s.load(file)
-	o := broker.Options{Store: s.store}
+	o := broker.Options{Store: wrap(s.store)}
 	s.flows.AddHooks(&o)
 	err = s.broker.Start(o)
 	if err != nil {

@@ -348,8 +348,8 @@ func (s *stageRun) giveUpFailed() {
 	s.failed = nil
 }
 
-// commit commits the next Unit, and waits until it is durable. After an error the Table is ahead of
-// the store, so the run must end.
+// commit commits the next Unit, and waits until the store has it. After an error the Table is ahead
+// of the store, so the run must end.
 func (s *stageRun) commit() error {
 	u, waiters := s.nextUnit()
 	began := time.Now()
@@ -386,12 +386,14 @@ func (s *stageRun) nextUnit() (u broker.Unit, waiters []chan<- error) {
 	defer s.mu.Unlock()
 	s.countKeys()
 	waiters, s.awaitingSave = s.awaitingSave, nil
-	isDue := s.mustSave || len(waiters) > 0 || time.Since(s.lastSave) >= saveInterval ||
-		s.table.Pending() >= s.batchBytes
+	isUrgent := s.mustSave || len(waiters) > 0 || s.table.Pending() >= s.batchBytes
+	isDue := isUrgent || time.Since(s.lastSave) >= saveInterval
 	if !isDue || !s.table.HasUnsaved() {
 		return u, waiters
 	}
 	s.lastSave = time.Now()
+	// A sync each second would wear a flash disk. While the disk is full, the stage must wait.
+	u.Lazy = !isUrgent && s.r.f.s.o.Broker.HasRoom()
 	put, deleted := s.table.Save()
 	u.Put = []store.Value{{Table: format.FlowStateTable, Key: put.Name, Data: put.Data}}
 	for _, name := range deleted {
