@@ -25,6 +25,16 @@ type Sink interface {
 	WriteLine(level slog.Level, line []byte) error
 }
 
+// A TextSink is a Sink that ignores the level, and can write several lines in one call.
+type TextSink interface {
+	Sink
+	WriteLines(text []byte) error
+}
+
+// maxWrite is how many bytes of whole lines a TextSink gets at once. A pipe does not mix a write of
+// this size with those of other processes.
+const maxWrite = 4096
+
 // Queue is a Sink that never waits. Several goroutines may use it.
 type Queue struct {
 	sink  Sink
@@ -168,18 +178,32 @@ func (q *Queue) take(b *batch) (missing int, closed bool) {
 // write writes lines. It returns how many of them failed, and whether the last one was written.
 func (q *Queue) write(b *batch) (failed int, wrote bool, cause error) {
 	start := 0
-	for _, l := range b.lines {
-		if l.done != nil {
-			close(l.done)
+	for rest := b.lines; len(rest) > 0; {
+		if rest[0].done != nil {
+			close(rest[0].done)
+			rest = rest[1:]
 			continue
 		}
-		err := q.sink.WriteLine(l.level, b.text[start:l.end])
+		n, err := q.writeSome(b.text, start, rest)
 		if wrote = err == nil; !wrote {
-			failed++
+			failed += n
 			cause = err
 		}
-		start = l.end
+		start, rest = rest[n-1].end, rest[n:]
 	}
 	clear(b.lines)
 	return failed, wrote, cause
+}
+
+// writeSome makes one call of the sink for the first n lines, which begin in text at start.
+func (q *Queue) writeSome(text []byte, start int, lines []line) (n int, _ error) {
+	sink, takesSeveral := q.sink.(TextSink)
+	if !takesSeveral {
+		return 1, q.sink.WriteLine(lines[0].level, text[start:lines[0].end])
+	}
+	n = 1
+	for n < len(lines) && lines[n].done == nil && lines[n].end-start <= maxWrite {
+		n++
+	}
+	return n, sink.WriteLines(text[start:lines[n-1].end])
 }

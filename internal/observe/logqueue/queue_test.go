@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -169,6 +170,36 @@ func TestAnOwnerLeavesRoomForTheOthers(t *testing.T) {
 		last := s.lines[len(s.lines)-1]
 		if !strings.HasPrefix(last, "INFO quiet") || l.lines+len(s.lines) != 2002 {
 			t.Errorf("%d lines are lost, and the last of %d is %.20s", l.lines, len(s.lines), last)
+		}
+	})
+}
+
+// textSink keeps the text of each call.
+type textSink struct{ sink }
+
+func (s *textSink) WriteLines(text []byte) error { return s.WriteLine(slog.LevelInfo, text) }
+
+func TestWaitingLinesShareAWriteThatAPipeKeepsWhole(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := textSink{sink{stall: make(chan struct{})}}
+		var l losses
+		q := logqueue.New(&s, l.add)
+		short, long := strings.Repeat("s", 1999)+"\n", strings.Repeat("l", 4999)+"\n"
+		for _, line := range []string{"first\n", short, short, short, long, short} {
+			_ = q.WriteLine(slog.LevelInfo, []byte(line))
+			synctest.Wait()
+		}
+		close(s.stall)
+		if err := q.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		want := []string{"first\n", short + short, short, long, short}
+		for i := range want {
+			want[i] = "INFO " + want[i]
+		}
+		if !slices.Equal(s.lines, want) || l.lines != 0 {
+			t.Errorf("got the writes %.20q, and lost %d lines", s.lines, l.lines)
 		}
 	})
 }

@@ -38,6 +38,9 @@ type handler struct {
 	log *Log
 }
 
+// WritesText spares a mosqlog.Observer the fields that only JSON has.
+func (h handler) WritesText() bool { return h.log.handler.WritesText() }
+
 // WithAttrs implements slog.Handler.
 func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return handler{h.Handler.WithAttrs(attrs), h.log}

@@ -19,7 +19,12 @@ func appendMessage(line []byte, s string) []byte {
 // They could end a line (U+2028), change the direction of the text (U+202E), or hide in a name
 // (U+200B).
 func appendClean(line []byte, s string) []byte {
-	for i := 0; i < len(s); {
+	plain := 0
+	for plain < len(s) && s[plain] >= ' ' && s[plain] < 0x7F {
+		plain++
+	}
+	line = append(line, s[:plain]...)
+	for i := plain; i < len(s); {
 		r, size := utf8.DecodeRuneInString(s[i:])
 		switch {
 		case r < ' ', r >= 0x7F && r < 0xA0:

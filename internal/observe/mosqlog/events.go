@@ -87,9 +87,11 @@ func (o *Observer) opened(remote, local net.Addr) {
 	if !o.logsConnections() {
 		return
 	}
-	line := fmt.Sprintf("New connection on %s.", local)
+	var line string
 	if addr, ok := local.(*net.TCPAddr); ok {
-		line = fmt.Sprintf("New connection from %s on port %d.", peer(remote), addr.Port)
+		line = "New connection from " + peer(remote) + " on port " + strconv.Itoa(addr.Port) + "."
+	} else {
+		line = fmt.Sprintf("New connection on %s.", local)
 	}
 	o.event(LevelNotice, &broker.Client{RemoteAddr: remote}, &reason.Reason{Event: reason.Opened},
 		"", line)

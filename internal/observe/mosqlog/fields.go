@@ -3,6 +3,7 @@ package mosqlog
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clip"
@@ -16,13 +17,33 @@ const (
 	maxField     = 1024
 )
 
-// event logs a line about an event of a client. In JSON it has the details as fields. If something
-// has gone wrong, the fields client, reason, option and limit are always there, even if they are
-// empty, so that a program can rely on them.
+// A textHandler is a slog.Handler that can tell whether it hides the fields of an event.
+type textHandler interface{ WritesText() bool }
+
+// event logs a line about an event of a client. Each connection has three such lines, so it does
+// not look for its caller, and makes no field that the log would hide.
 func (o *Observer) event(
 	level slog.Level, c *broker.Client, r *reason.Reason, topic, line string,
 ) {
-	attrs := append(make([]slog.Attr, 0, 12), field("event", string(r.Event)))
+	if !o.takes(level) {
+		return
+	}
+	record := slog.NewRecord(time.Now(), level, clip.Middle(line, maxEventLine), 0)
+	record.AddAttrs(field("event", string(r.Event)))
+	handler := o.log.Handler()
+	if text, tells := handler.(textHandler); !tells || !text.WritesText() {
+		addFields(&record, c, r, topic)
+	} else if c != nil && c.Tenant != nil {
+		record.AddAttrs(Tenant(c.TenantName())) // The line counts for its tenant.
+	}
+	_ = handler.Handle(context.Background(), record) // The log reports its lost lines itself.
+}
+
+// addFields adds the details of an event, as JSON has them. If something has gone wrong, the fields
+// client, reason, option and limit are always there, even if they are empty, so that a program can
+// rely on them.
+func addFields(record *slog.Record, c *broker.Client, r *reason.Reason, topic string) {
+	attrs := make([]slog.Attr, 0, 12)
 	known := describe(c)
 	if r.Cause == "" {
 		attrs = appendKnown(attrs, known[:]...)
@@ -33,8 +54,7 @@ func (o *Observer) event(
 		attrs = append(attrs, field("reason", r.Text), field("option", r.Option),
 			field("limit", r.Limit))
 	}
-	attrs = appendKnown(attrs, field("topic", topic))
-	o.log.LogAttrs(context.Background(), level, clip.Middle(line, maxEventLine), attrs...)
+	record.AddAttrs(appendKnown(attrs, field("topic", topic))...)
 }
 
 // describe returns the fields that say who a client is.

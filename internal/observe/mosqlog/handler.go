@@ -85,8 +85,11 @@ func Lines(w io.Writer) Sink { return lines{w} }
 
 type lines struct{ w io.Writer }
 
-func (l lines) WriteLine(_ slog.Level, line []byte) error {
-	_, err := l.w.Write(line)
+func (l lines) WriteLine(_ slog.Level, line []byte) error { return l.WriteLines(line) }
+
+// WriteLines implements logqueue.TextSink.
+func (l lines) WriteLines(text []byte) error {
+	_, err := l.w.Write(text)
 	return err
 }
 
@@ -130,6 +133,9 @@ func (h *Handler) Enabled(_ context.Context, level slog.Level) bool {
 	s := h.out.state.Load()
 	return len(s.sinks) > 0 && s.log.Types&logType(level) != 0
 }
+
+// WritesText reports whether the lines are in Mosquitto's format, and not JSON.
+func (h *Handler) WritesText() bool { return !h.out.state.Load().log.JSON }
 
 // Handle writes one line with the time, the message and the attributes. Errors and warnings begin
 // with "Error: " or "Warning: ". Control characters are escaped, because a client could otherwise
