@@ -351,7 +351,7 @@ func (s *Server) make() {
 // newClientHistory returns the parts that remember clients across a restart.
 func newClientHistory(s *Server) (*roster.Roster, *eventlog.Log) {
 	clients := roster.New(roster.Options{
-		Log: s.log, Timeline: s.timeline, MountPointOf: eventlog.MountPointOf,
+		Log: s.log, Timeline: s.timeline, MountPoint: eventlog.MountPoint,
 		HasSession: func(key roster.Key) bool {
 			_, ok := s.broker.Session(key.ID, key.MountPoint)
 			return ok

@@ -81,9 +81,13 @@ func (o *Operations) unrest() []Finding {
 	if len(newest) == 0 || time.Since(newest[0].Time) >= lately {
 		return nil // this spares an idle broker the copy of its timeline
 	}
+	// A fleet that has just connected is not copied. Three takeovers also make this many events.
+	visits := o.recent(timeline.Filter{
+		Events: []reason.Event{reason.Connected, reason.Disconnected}, MinOfClient: flapping,
+	})
+	all := o.flapping(visits[reason.Connected], visits[reason.Disconnected])
 	repeats := []reason.Event{reason.Dropped, reason.Denied, reason.Limited, reason.Refused}
-	recent := o.recent(append(repeats, reason.Connected, reason.Disconnected))
-	all := o.flapping(recent[reason.Connected], recent[reason.Disconnected])
+	recent := o.recent(timeline.Filter{Events: repeats})
 	for _, event := range repeats {
 		all = append(all, o.repeated(recent[event])...)
 	}
@@ -110,14 +114,14 @@ func groupOf(cfg *config.Config, e *timeline.Event) eventGroup {
 	return group
 }
 
-// recent returns the events of the last minutes.
-func (o *Operations) recent(events []reason.Event) map[reason.Event]eventGroups {
+// recent returns the events of the last minutes that a filter selects.
+func (o *Operations) recent(filter timeline.Filter) map[reason.Event]eventGroups {
 	all := map[reason.Event]eventGroups{}
-	for _, event := range events {
+	for _, event := range filter.Events {
 		all[event] = eventGroups{}
 	}
 	cfg := o.Config()
-	filter := timeline.Filter{Events: events, PerTenant: eventsOfTenant}
+	filter.PerTenant = eventsOfTenant
 	for _, e := range o.Timeline.Events(filter, eventsToSee) {
 		if time.Since(e.Time) < lately && e.Cause != deniedDrop && !isLog(e.Client) {
 			group := groupOf(cfg, &e)

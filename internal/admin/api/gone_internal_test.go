@@ -65,7 +65,7 @@ func withGoneClient(t *testing.T, level int, more ...func(other *fanout.Nodes)) 
 	events := timeline.New()
 	events.Restore([]timeline.Event{{Event: reason.Disconnected, Client: "door", Time: time.Now()}})
 	seen := roster.New(roster.Options{
-		Log: slog.New(slog.DiscardHandler), Timeline: events, MountPointOf: eventlog.MountPointOf,
+		Log: slog.New(slog.DiscardHandler), Timeline: events, MountPoint: eventlog.MountPoint,
 		HasSession: func(roster.Key) bool { return false },
 	})
 	prepared, _ := seen.Prepare(config.Default())

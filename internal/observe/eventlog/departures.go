@@ -48,11 +48,16 @@ func clientsOf(cfg *config.Config, ends []timeline.Event) (all []Client) {
 
 // MountPointOf returns the mount point of the client of an event.
 func MountPointOf(cfg *config.Config, e *timeline.Event) string {
-	if e.Tenant != "" {
-		return broker.TenantPrefix(e.Tenant)
+	return MountPoint(cfg, e.Tenant, e.Listener)
+}
+
+// MountPoint returns the mount point of a client with a tenant, which may be empty, at a listener.
+func MountPoint(cfg *config.Config, tenant, listener string) string {
+	if tenant != "" {
+		return broker.TenantPrefix(tenant)
 	}
 	for i := range cfg.Listeners {
-		if l := &cfg.Listeners[i]; l.MountPoint != "" && l.Name() == e.Listener {
+		if l := &cfg.Listeners[i]; l.MountPoint != "" && l.Name() == listener {
 			return l.MountPoint
 		}
 	}

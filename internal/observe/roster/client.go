@@ -2,10 +2,8 @@ package roster
 
 import (
 	"net"
-	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/mqtt"
@@ -17,8 +15,7 @@ type Key struct {
 	MountPoint string `json:"mount_point,omitempty"`
 }
 
-// A Client is the last connect or disconnect of a client. It is also the record in the file. Once a
-// Roster has it, it never changes.
+// A Client is the last connect or disconnect of a client. It is also the record in the file.
 type Client struct {
 	Key
 	Seq       uint64    `json:"seq"`
@@ -53,31 +50,7 @@ type Client struct {
 	Displaced bool `json:"displaced,omitempty"`
 }
 
-// generatedID matches the ids that known tools and libraries make up for each run. An id that only
-// looks random is not among them, because the serial numbers of devices look like that, too.
-var generatedID = lazyregexp.New(`^(?:` + strings.Join([]string{
-	`mosq[-/].{18}`, `mosq(?:pub|sub)[|/]\d+-.*`, // Mosquitto's commands, and ours with MQTT 3.1
-	`(?:mqttjs_|mqttx_|mqtt-explorer-)[0-9a-f]{8}`,
-	`nodered_?[0-9a-f]{16}`,
-	`paho\d{10,}`, `paho/[0-9A-F]{18}`,
-	`bench-[0-9a-f]{8}-\w+`, `unio-migrate-\w{8}`,
-}, "|") + `)$`)
-
-// lostEnd is the reason for a disconnect that the timeline has given up before it was read.
-var lostEnd = reason.Reason{
-	Cause: "unknown", Text: "the reason was lost, because too many events came at once",
-}
-
-func clientOf(e *timeline.Event, mountPoint string) *Client {
-	return &Client{
-		Key: Key{e.Client, mountPoint}, Seq: e.Seq, Time: e.Time.UTC(),
-		Connected: e.Event == reason.Connected,
-		Tenant:    e.Tenant, User: e.User, Address: e.Address, Listener: e.Listener,
-		Cause: e.Cause, By: e.By, Reason: e.Reason, Code: e.Code, KeepAlive: e.KeepAlive,
-	}
-}
-
-// Event is the reverse of clientOf.
+// Event returns the connect or disconnect.
 func (c *Client) Event() timeline.Event {
 	e := timeline.Event{
 		Seq: c.Seq, ID: c.Seq, Event: reason.Disconnected, Time: c.Time, First: c.Time, Count: 1,
@@ -88,36 +61,6 @@ func (c *Client) Event() timeline.Event {
 		e.Event = reason.Connected
 	}
 	return e
-}
-
-// follow decides what kind of client c is, given its previous record, which may be nil.
-func (c *Client) follow(previous *Client, hasAssignedID bool) {
-	if previous != nil {
-		hadLeft := !previous.Connected && previous.Cause != lostEnd.Cause
-		c.Returning = previous.Returning || c.Connected || hadLeft
-	}
-	if !c.Returning {
-		c.Assigned = hasAssignedID
-		c.OneTime = hasAssignedID || generatedID.MatchString(c.ID)
-	}
-}
-
-// ended returns the record of a connection that has ended at a time, unless that is before its
-// start.
-func (c *Client) ended(why *reason.Reason, at time.Time) *Client {
-	end := *c
-	end.Connected = false
-	end.Cause, end.By, end.Reason, end.Code = why.Cause, why.By, why.Text, why.Code
-	if at.After(c.Time) {
-		end.Time = at.UTC()
-	}
-	return &end
-}
-
-// hasUUID reports whether an id ends like those that the broker assigns.
-func hasUUID(id string) bool {
-	const length, dashes = 36, 4
-	return len(id) >= length && strings.Count(id[len(id)-length:], "-") == dashes
 }
 
 // Host returns the client's IP address. It is empty for a Unix socket.

@@ -83,7 +83,7 @@ func (r *Roster) Start() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !errors.Is(err, format.ErrNewer) {
-		r.file.journal, r.unsaved = j, map[Key]*Client{}
+		r.file.journal, r.unsaved = j, map[hash]*record{}
 	}
 	r.file.loaded = records
 	for _, c := range records {
@@ -91,9 +91,9 @@ func (r *Roster) Start() error {
 		switch {
 		case c.Forgotten:
 		case c.Displaced:
-			r.displaced[c.Tenant] = new(c)
+			r.displaced[c.Tenant] = recordOf(&c)
 		default:
-			r.clients[c.Key], r.saved[c.Key] = new(c), true
+			r.clients[c.hash()], r.saved[c.hash()] = recordOf(&c), true
 		}
 	}
 	return nil
@@ -164,8 +164,8 @@ func (r *Roster) save(stopping bool) {
 	}
 	batch, write := make([]Client, len(changed)), r.file.journal.AppendWithoutSync
 	for i, c := range changed {
-		batch[i] = *c
-		if stopping || c.Connected && !c.Returning {
+		batch[i] = c.describe()
+		if stopping || c.IsConnect() && !c.returning {
 			write = r.file.journal.Append
 		}
 	}
@@ -182,11 +182,12 @@ func (r *Roster) save(stopping bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range changed {
-		if r.unsaved[c.Key] == c {
-			delete(r.unsaved, c.Key)
+		key := c.key().hash()
+		if r.unsaved[key] == c {
+			delete(r.unsaved, key)
 		}
-		if c.Forgotten {
-			delete(r.saved, c.Key)
+		if c.forgotten {
+			delete(r.saved, key)
 		}
 	}
 }
@@ -205,7 +206,7 @@ func (f *file) pauseAfter(records int, interval time.Duration) {
 
 // unsavedClients returns the changes that the file lacks, the oldest first. They count as saved
 // from now on, because a client may be dropped while they are written.
-func (r *Roster) unsavedClients() []*Client {
+func (r *Roster) unsavedClients() []*record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.unsaved) > r.Limit() {
@@ -215,7 +216,7 @@ func (r *Roster) unsavedClients() []*Client {
 		r.saved[key] = true
 	}
 	return slices.SortedFunc(maps.Values(r.unsaved),
-		func(a, b *Client) int { return cmp.Compare(a.Seq, b.Seq) })
+		func(a, b *record) int { return cmp.Compare(a.Seq, b.Seq) })
 }
 
 // boundUnsaved gives up the records of forgotten clients if they pile up while nothing is written.
@@ -225,7 +226,7 @@ func (r *Roster) boundUnsaved() {
 		return
 	}
 	for key, c := range r.unsaved {
-		if c.Forgotten {
+		if c.forgotten {
 			delete(r.unsaved, key)
 			delete(r.saved, key)
 		}

@@ -20,17 +20,17 @@ const (
 	expireEvery = time.Minute
 )
 
-// trim removes the clients that have expired or exceed the limits, and sets ranked. Gone clients,
-// one-time clients and those that are listed otherwise each have their own room. The caller holds
-// mu.
-func (r *Roster) trim() {
+// trim removes the clients that have expired or exceed the limits, and returns the others. Gone
+// clients, one-time clients and those that are listed otherwise each have their own room. The
+// caller holds mu.
+func (r *Roster) trim() []*record {
 	r.endLostConnections()
-	var gone, listedOtherwise, oneTime []*Client
+	var gone, listedOtherwise, oneTime []*record
 	for _, c := range slices.SortedFunc(maps.Values(r.clients), byRank) {
 		switch {
-		case !c.Connected && r.hasExpired(c):
+		case !c.IsConnect() && r.hasExpired(c):
 			r.drop(c)
-		case c.OneTime:
+		case c.oneTime:
 			oneTime = append(oneTime, c)
 		case r.isListedOtherwise(c):
 			listedOtherwise = append(listedOtherwise, c)
@@ -45,18 +45,19 @@ func (r *Roster) trim() {
 	}
 	listedOtherwise, _ = r.keep(listedOtherwise, limit)
 	oneTime, _ = r.keep(oneTime, limit/oneTimeDivisor)
-	r.ranked, r.rankedAt = slices.Concat(gone, listedOtherwise, oneTime), time.Now()
+	r.ranked, r.rankedAt = nil, time.Now()
+	return slices.Concat(gone, listedOtherwise, oneTime)
 }
 
 // isListedOtherwise reports whether a list has a client without this record, because of its session
 // or of another node.
-func (r *Roster) isListedOtherwise(c *Client) bool {
-	return c.Elsewhere || r.options.HasSession(c.Key)
+func (r *Roster) isListedOtherwise(c *record) bool {
+	return c.elsewhere || r.options.HasSession(c.key())
 }
 
-func (r *Roster) hasExpired(c *Client) bool {
+func (r *Roster) hasExpired(c *record) bool {
 	maxAge := r.cfg.EventHistory.MaxAge
-	return maxAge > 0 && time.Since(c.Time) > maxAge
+	return maxAge > 0 && time.Since(c.Time()) > maxAge
 }
 
 // endLostConnections ends the connections of clients that have no session any more. If their
@@ -66,28 +67,30 @@ func (r *Roster) endLostConnections() {
 		return // The connections of the last run end with that run.
 	}
 	for _, c := range r.clients {
-		if c.Connected && !r.options.HasSession(c.Key) {
+		if c.IsConnect() && !r.options.HasSession(c.key()) {
 			r.put(c.ended(&lostEnd, time.Now()))
 		}
 	}
 }
 
 // noteDisplaced remembers that the tenant of c lacks a client, until c would have expired.
-func (r *Roster) noteDisplaced(c *Client) {
-	if old := r.displaced[c.Tenant]; old != nil && !c.Time.After(old.Time) {
+func (r *Roster) noteDisplaced(c *record) {
+	if old := r.displaced[c.Tenant()]; old != nil && !c.Time().After(old.Time()) {
 		return
 	}
-	mark := &Client{Key: Key{MountPoint: c.Tenant}, Tenant: c.Tenant, Time: c.Time, Displaced: true}
-	r.displaced[c.Tenant] = mark
+	mark := recordOf(&Client{
+		Key: Key{MountPoint: c.Tenant()}, Tenant: c.Tenant(), Time: c.Time(), Displaced: true,
+	})
+	r.displaced[c.Tenant()] = mark
 	r.noteChange(mark)
 }
 
 // byRank puts the clients that have returned first, and otherwise the newest.
-func byRank(a, b *Client) int {
+func byRank(a, b *record) int {
 	switch {
-	case a.Returning == b.Returning:
+	case a.returning == b.returning:
 		return cmp.Compare(b.Seq, a.Seq)
-	case a.Returning:
+	case a.returning:
 		return -1
 	}
 	return 1
@@ -95,16 +98,16 @@ func byRank(a, b *Client) int {
 
 // keep drops all but limit of some ranked clients. The tenant with the most loses its last ones.
 // Among the broker's own clients, the address with the most does.
-func (r *Roster) keep(all []*Client, limit int) (kept, dropped []*Client) {
+func (r *Roster) keep(all []*record, limit int) (kept, dropped []*record) {
 	if len(all) <= limit {
 		return all, nil
 	}
-	isOwn := func(c *Client) bool { return c.Tenant == "" }
-	kept = fair.First(all, limit, func(c **Client) string { return (*c).Tenant })
+	isOwn := func(c *record) bool { return c.Tenant() == "" }
+	kept = fair.First(all, limit, func(c **record) string { return (*c).Tenant() })
 	kept = slices.DeleteFunc(kept, isOwn)
-	own := slices.DeleteFunc(slices.Clone(all), func(c *Client) bool { return !isOwn(c) })
+	own := slices.DeleteFunc(slices.Clone(all), func(c *record) bool { return !isOwn(c) })
 	kept = append(kept, fair.First(own, limit-len(kept), sourceOf)...)
-	isKept := make(map[*Client]bool, len(kept))
+	isKept := make(map[*record]bool, len(kept))
 	for _, c := range kept {
 		isKept[c] = true
 	}
@@ -119,20 +122,21 @@ func (r *Roster) keep(all []*Client, limit int) (kept, dropped []*Client) {
 
 // sourceOf returns whose room a client takes. Assigned ids share one room, so that they cannot
 // displace a device that has connected only once so far.
-func sourceOf(c **Client) string {
-	if (*c).Assigned {
+func sourceOf(c **record) string {
+	if (*c).assigned {
 		return "(assigned)"
 	}
-	return (*c).Host()
+	return (*c).IP().String()
 }
 
 // drop removes a client from memory and from the file, so that no restart brings back a client that
 // Forget could not see.
-func (r *Roster) drop(c *Client) {
-	delete(r.clients, c.Key)
-	if r.saved[c.Key] {
+func (r *Roster) drop(c *record) {
+	key := c.key().hash()
+	delete(r.clients, key)
+	if r.saved[key] {
 		r.noteRemoval(c)
 	} else {
-		delete(r.unsaved, c.Key)
+		delete(r.unsaved, key)
 	}
 }

@@ -10,9 +10,9 @@ package roster
 
 import (
 	"cmp"
+	"hash/maphash"
 	"log/slog"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,8 +29,8 @@ import (
 type Options struct {
 	Log      *slog.Logger
 	Timeline *timeline.Timeline
-	// MountPointOf returns the mount point of the client of an event.
-	MountPointOf func(*config.Config, *timeline.Event) string
+	// MountPoint returns the mount point of a client.
+	MountPoint func(cfg *config.Config, tenant, listener string) string
 	// HasSession reports whether this node has a session for a client. It must not wait.
 	HasSession func(Key) bool
 }
@@ -46,25 +46,33 @@ type Roster struct {
 	file     file
 
 	mu      sync.Mutex
-	clients map[Key]*Client
+	clients map[hash]*record
 	read    uint64 // The timeline was read up to this Seq.
 	resumed bool   // Until then, the timeline has only events of earlier runs.
 	// ranked caches the result of Clients. It is nil after a change.
 	ranked   []*Client
 	rankedAt time.Time
 	// unsaved has the changes that the file lacks. It is nil if there is no file.
-	unsaved map[Key]*Client
+	unsaved map[hash]*record
 	// saved has the clients that the file may have.
-	saved map[Key]bool
+	saved map[hash]bool
 	// displaced has a mark for each tenant that has lost a gone client to the limit.
-	displaced map[string]*Client
+	displaced map[string]*record
 }
+
+// A hash stands for a Key in the maps of a Roster, where it needs a quarter of the room. It has 64
+// bits and a random seed, so no two clients have the same one.
+type hash uint64
+
+var seed = maphash.MakeSeed()
+
+func (k Key) hash() hash { return hash(maphash.Comparable(seed, k)) }
 
 // New returns an empty Roster.
 func New(o Options) *Roster {
 	return &Roster{
-		options: o, clients: map[Key]*Client{}, saved: map[Key]bool{},
-		displaced: map[string]*Client{},
+		options: o, clients: map[hash]*record{}, saved: map[hash]bool{},
+		displaced: map[string]*record{},
 	}
 }
 
@@ -86,7 +94,11 @@ func (r *Roster) Clients() []*Client {
 	defer r.mu.Unlock()
 	r.update()
 	if r.ranked == nil || time.Since(r.rankedAt) > expireEvery {
-		r.trim()
+		kept := r.trim()
+		r.ranked = make([]*Client, len(kept))
+		for i, c := range kept {
+			r.ranked[i] = new(c.describe())
+		}
 	}
 	return r.ranked
 }
@@ -97,8 +109,8 @@ func (r *Roster) Find(keys []Key) (found []*Client) {
 	defer r.mu.Unlock()
 	r.update()
 	for _, key := range keys {
-		if c := r.clients[key]; c != nil {
-			found = append(found, c)
+		if c := r.clients[key.hash()]; c != nil {
+			found = append(found, new(c.describe()))
 		}
 	}
 	return found
@@ -109,7 +121,7 @@ func (r *Roster) Find(keys []Key) (found []*Client) {
 func (r *Roster) IsFull(tenant string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.displaced, func(_ string, mark *Client) bool { return r.hasExpired(mark) })
+	maps.DeleteFunc(r.displaced, func(_ string, mark *record) bool { return r.hasExpired(mark) })
 	return r.displaced[tenant] != nil || tenant == "" && len(r.displaced) > 0
 }
 
@@ -123,12 +135,12 @@ func (r *Roster) Forget(matches func(*Client) bool) {
 	hasLost, hasGone := map[string]bool{}, map[string]bool{} // by tenant
 	for key, c := range r.clients {
 		switch {
-		case matches(c):
+		case matches(new(c.describe())):
 			delete(r.clients, key)
 			r.noteRemoval(c)
-			hasLost[c.Tenant] = true
-		case r.displaced[c.Tenant] != nil && !c.OneTime && !r.isListedOtherwise(c):
-			hasGone[c.Tenant] = true
+			hasLost[c.Tenant()] = true
+		case r.displaced[c.Tenant()] != nil && !c.oneTime && !r.isListedOtherwise(c):
+			hasGone[c.Tenant()] = true
 		}
 	}
 	for tenant, mark := range r.displaced {
@@ -143,9 +155,9 @@ func (r *Roster) Forget(matches func(*Client) bool) {
 func (r *Roster) MarkReturning(key Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if old := r.clients[key]; old != nil && !old.Returning {
+	if old := r.clients[key.hash()]; old != nil && !old.returning {
 		c := *old
-		c.Returning, c.OneTime = true, false
+		c.returning, c.oneTime = true, false
 		r.put(&c)
 	}
 }
@@ -156,10 +168,10 @@ func (r *Roster) MarkElsewhere(seen map[Key]time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for key, at := range seen {
-		if old := r.clients[key]; old != nil && !old.Elsewhere && old.Time.Equal(at) {
+		if old := r.clients[key.hash()]; old != nil && !old.elsewhere && old.Time().Equal(at) {
 			c := *old
-			c.Elsewhere = true
-			r.clients[key], r.ranked = &c, nil
+			c.elsewhere = true
+			r.clients[key.hash()], r.ranked = &c, nil
 		}
 	}
 }
@@ -170,14 +182,8 @@ func (r *Roster) update() {
 	if seq <= r.read {
 		return
 	}
-	filter := timeline.Filter{
-		Events: []reason.Event{reason.Connected, reason.Disconnected},
-		After:  r.read, Before: seq + 1,
-	}
-	for _, page := range slices.Backward(slices.Collect(r.options.Timeline.Pages(filter))) {
-		for i := range slices.Backward(page) {
-			r.apply(&page[i])
-		}
+	for _, visit := range r.options.Timeline.Visits(r.read, seq) {
+		r.apply(visit)
 	}
 	r.read = seq
 	if len(r.clients) > 3*r.Limit() {
@@ -186,16 +192,16 @@ func (r *Roster) update() {
 }
 
 // apply notes a connect or a disconnect. The caller holds mu.
-func (r *Roster) apply(e *timeline.Event) {
-	if e.Listener == broker.LinkListener || timeline.IsClipped(e.Client) {
+func (r *Roster) apply(v timeline.Visit) {
+	if v.Listener() == broker.LinkListener || timeline.IsClipped(v.Client()) {
 		return // Bridges are no clients, and a shortened id does not identify one.
 	}
-	c := clientOf(e, r.options.MountPointOf(r.cfg, e))
-	previous := r.clients[c.Key]
-	if !r.resumed && previous == nil && c.Tenant != "" {
+	c := &record{Visit: v, mountPoint: r.options.MountPoint(r.cfg, v.Tenant(), v.Listener())}
+	previous := r.clients[c.key().hash()]
+	if !r.resumed && previous == nil && c.Tenant() != "" {
 		return // The event log also has the clients of deleted tenants.
 	}
-	c.follow(previous, r.isAssigned(e.Client))
+	c.follow(previous, r.isAssigned(c.Client()))
 	r.put(c)
 }
 
@@ -211,23 +217,23 @@ func (r *Roster) isAssigned(id string) bool {
 }
 
 // put adds or replaces a client. The caller holds mu.
-func (r *Roster) put(c *Client) {
-	r.clients[c.Key] = c
+func (r *Roster) put(c *record) {
+	r.clients[c.key().hash()] = c
 	r.noteChange(c)
 }
 
 // noteChange has a record saved. The caller holds mu.
-func (r *Roster) noteChange(c *Client) {
+func (r *Roster) noteChange(c *record) {
 	r.ranked = nil
-	if r.unsaved != nil && !c.Assigned {
-		r.unsaved[c.Key] = c
+	if r.unsaved != nil && !c.assigned {
+		r.unsaved[c.key().hash()] = c
 	}
 }
 
 // noteRemoval has a record removed from the file. The caller holds mu.
-func (r *Roster) noteRemoval(c *Client) {
+func (r *Roster) noteRemoval(c *record) {
 	removal := *c
-	removal.Forgotten = true
+	removal.forgotten = true
 	r.noteChange(&removal)
 }
 
@@ -235,7 +241,7 @@ func (r *Roster) noteRemoval(c *Client) {
 // Seq. Their time becomes at, unless that is earlier. The caller holds mu.
 func (r *Roster) endConnections(upTo uint64, why *reason.Reason, at time.Time) {
 	for _, c := range r.clients {
-		if c.Connected && c.Seq <= upTo {
+		if c.IsConnect() && c.Seq <= upTo {
 			r.put(c.ended(why, at))
 		}
 	}

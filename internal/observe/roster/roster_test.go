@@ -60,7 +60,7 @@ func start(t *testing.T, cfg *config.Config, earlier ...timeline.Event) *run {
 	connected := map[string]bool{}
 	events, log := timeline.New(), slog.New(slog.DiscardHandler)
 	r := New(Options{
-		Log: log, Timeline: events, MountPointOf: eventlog.MountPointOf,
+		Log: log, Timeline: events, MountPoint: eventlog.MountPoint,
 		HasSession: func(k Key) bool {
 			return connected[k.ID] || strings.HasPrefix(k.ID, "stored")
 		},

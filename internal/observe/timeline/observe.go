@@ -95,9 +95,9 @@ func (t *Timeline) WouldDeny(a broker.Access, rule func() string) {
 type who struct {
 	id, user, listener string
 	tenant             string
-	addr               netip.AddrPort
 	other              string // an address that is not an IP address
-	keepAlive          uint16
+	ip                 netip.Addr
+	port, keepAlive    uint16
 }
 
 func (w *who) size() int { return len(w.id) + len(w.user) + len(w.tenant) + len(w.other) }
@@ -108,7 +108,7 @@ func describe(c *broker.Client) who {
 	switch a := c.RemoteAddr.(type) {
 	case nil:
 	case *net.TCPAddr:
-		w.addr = a.AddrPort()
+		w.ip, w.port = a.AddrPort().Addr(), uint16(a.Port)
 	default:
 		w.other = clip(a.String())
 	}
@@ -116,8 +116,8 @@ func describe(c *broker.Client) who {
 }
 
 func (w *who) address() string {
-	if w.addr.IsValid() {
-		return netip.AddrPortFrom(w.addr.Addr().Unmap(), w.addr.Port()).String()
+	if w.ip.IsValid() {
+		return netip.AddrPortFrom(w.ip.Unmap(), w.port).String()
 	}
 	return w.other
 }

@@ -82,6 +82,8 @@ type Filter struct {
 	From, To time.Time
 	// PerTenant, unless it is 0, makes Events leave out all but so many events of each tenant.
 	PerTenant int `json:"-"`
+	// MinOfClient makes Events leave out the clients that have fewer events, of all kinds.
+	MinOfClient int `json:"-"`
 }
 
 // selection is a Filter that is ready to use.
@@ -193,7 +195,7 @@ func (t *Timeline) some(
 		if e.seq <= s.After {
 			return found, to, false
 		}
-		if s.has(e) && s.count(e) {
+		if s.has(e) && t.hasEvents(e.key, s.MinOfClient) && s.count(e) {
 			found = append(found, *e)
 		}
 		to, i = place{i, e.seq}, e.links[which].older
@@ -201,26 +203,35 @@ func (t *Timeline) some(
 	return found, to, true
 }
 
+// hasEvents reports whether the client with a key has at least n events.
+func (t *Timeline) hasEvents(key uint64, n int) bool {
+	return n == 0 || int(t.clients[key].n) >= n
+}
+
 // events describes entries. It does so without the lock, because it takes much longer than to copy
 // them.
 func events(entries []entry) []Event {
 	all := make([]Event, len(entries))
 	for i := range entries {
-		e := &entries[i]
-		all[i] = Event{
-			Seq: e.seq, ID: e.id, Event: e.why.Event, Time: time.Unix(0, e.last),
-			First: time.Unix(0, e.first), Count: e.count, Client: e.who.id, User: e.who.user,
-			Address: e.who.address(), Listener: e.who.listener, Topic: e.topic, Several: e.several,
-			Tenant: e.who.tenant, Cause: e.why.Cause, By: e.why.By, Reason: e.why.Text,
-			Option: e.why.Option, Limit: e.why.Limit, Code: e.why.Code,
-		}
-		if e.why.Cause == causeKeepAlive {
-			all[i].KeepAlive = e.who.keepAlive
-		}
-		if e.who.tenant != "" {
-			all[i].ForTenant.Text = e.why.Tenant.Text
-			all[i].ForTenant.Exists = e.isRefusalOfTenant()
-		}
+		all[i] = entries[i].event()
 	}
 	return all
+}
+
+func (e *entry) event() Event {
+	event := Event{
+		Seq: e.seq, ID: e.id, Event: e.why.Event, Time: time.Unix(0, e.last),
+		First: time.Unix(0, e.first), Count: e.count, Client: e.who.id, User: e.who.user,
+		Address: e.who.address(), Listener: e.who.listener, Topic: e.topic, Several: e.several,
+		Tenant: e.who.tenant, Cause: e.why.Cause, By: e.why.By, Reason: e.why.Text,
+		Option: e.why.Option, Limit: e.why.Limit, Code: e.why.Code,
+	}
+	if e.why.Cause == causeKeepAlive {
+		event.KeepAlive = e.who.keepAlive
+	}
+	if e.who.tenant != "" {
+		event.ForTenant.Text = e.why.Tenant.Text
+		event.ForTenant.Exists = e.isRefusalOfTenant()
+	}
+	return event
 }

@@ -33,10 +33,11 @@ func (t *Timeline) Restore(events []Event) {
 func whoOf(e *Event) who {
 	w := who{id: e.Client, user: e.User, listener: e.Listener, tenant: e.Tenant}
 	w.keepAlive = e.KeepAlive
-	var err error
-	if w.addr, err = netip.ParseAddrPort(e.Address); err != nil {
+	address, err := netip.ParseAddrPort(e.Address)
+	if err != nil {
 		w.other = e.Address
 	}
+	w.ip, w.port = address.Addr(), address.Port()
 	return w
 }
 

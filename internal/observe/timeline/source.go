@@ -31,9 +31,9 @@ var bucketNames = func() (names [256]string) {
 // sources. The user of a refused client is not proven, so it does not count.
 func bucketOf(e *entry) uint8 {
 	if e.why.Event == reason.Refused {
-		return hashSource(e.who.addr.Addr(), "")
+		return hashSource(e.who.ip, "")
 	}
-	return hashSource(e.who.addr.Addr(), e.who.user)
+	return hashSource(e.who.ip, e.who.user)
 }
 
 // hashSource is FNV-1a.
@@ -53,7 +53,7 @@ func hashSource(address netip.Addr, user string) uint8 {
 // largest source, or a refusal of the same address if that is older still.
 func (t *Timeline) ownVictim() int32 {
 	victim := t.ownEvents.oldestOfLargest()
-	bucket := hashSource(t.at(victim).who.addr.Addr(), "")
+	bucket := hashSource(t.at(victim).who.ip, "")
 	refusal := t.refusals.chains[bucketNames[bucket]].oldest
 	if refusal != 0 && t.at(refusal).seq < t.at(victim).seq {
 		return refusal

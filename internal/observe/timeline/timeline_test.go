@@ -340,3 +340,16 @@ func TestAShutdownIsWhyASessionLeavesAStoppingNode(t *testing.T) {
 		"stopped disconnected shutdown broker the node that owned the session was shut down",
 		"moved disconnected administrative_action broker rebalanced")
 }
+
+func TestAFilterCanLeaveOutTheClientsWithFewEvents(t *testing.T) {
+	t.Parallel()
+	tl := New()
+	e, quiet, busy := tl.Observe(find, why), client("quiet"), client("busy")
+	e.Connected(quiet)
+	e.Connected(busy)
+	e.Subscribed(busy, "x", 0)
+	connects := Filter{Events: []reason.Event{reason.Connected}, MinOfClient: 2}
+	if got := tl.Events(connects, 10); len(got) != 1 || got[0].Client != "busy" {
+		t.Errorf("got:\n%s", show(got))
+	}
+}

@@ -1,0 +1,86 @@
+package roster
+
+import (
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
+)
+
+// A record is a Client as a Roster keeps it. Each connection has one, so it is small. It never
+// changes once the Roster has it. Client explains its flags.
+type record struct {
+	timeline.Visit
+	mountPoint string
+
+	returning, oneTime, assigned, elsewhere, forgotten, displaced bool
+}
+
+func recordOf(c *Client) *record {
+	return &record{
+		Visit: timeline.VisitOf(new(c.Event())), mountPoint: c.MountPoint,
+		returning: c.Returning, oneTime: c.OneTime, forgotten: c.Forgotten, displaced: c.Displaced,
+	}
+}
+
+func (c *record) key() Key { return Key{c.Client(), c.mountPoint} }
+
+// describe is the reverse of recordOf.
+func (c *record) describe() Client {
+	e := c.Event()
+	return Client{
+		Key: c.key(), Seq: e.Seq, Time: e.Time.UTC(), Connected: c.IsConnect(),
+		Tenant: e.Tenant, User: e.User, Address: e.Address, Listener: e.Listener,
+		Cause: e.Cause, By: e.By, Reason: e.Reason, Code: e.Code, KeepAlive: e.KeepAlive,
+		Returning: c.returning, OneTime: c.oneTime, Assigned: c.assigned, Elsewhere: c.elsewhere,
+		Forgotten: c.forgotten, Displaced: c.displaced,
+	}
+}
+
+// generatedID matches the ids that known tools and libraries make up for each run. An id that only
+// looks random is not among them, because the serial numbers of devices look like that, too.
+var generatedID = lazyregexp.New(`^(?:` + strings.Join([]string{
+	`mosq[-/].{18}`, `mosq(?:pub|sub)[|/]\d+-.*`, // Mosquitto's commands, and ours with MQTT 3.1
+	`(?:mqttjs_|mqttx_|mqtt-explorer-)[0-9a-f]{8}`,
+	`nodered_?[0-9a-f]{16}`,
+	`paho\d{10,}`, `paho/[0-9A-F]{18}`,
+	`bench-[0-9a-f]{8}-\w+`, `unio-migrate-\w{8}`,
+}, "|") + `)$`)
+
+// lostEnd is the reason for a disconnect that the timeline has given up before it was read.
+var lostEnd = reason.Reason{
+	Cause: "unknown", Text: "the reason was lost, because too many events came at once",
+}
+
+// follow decides what kind of client c is, given its previous record, which may be nil.
+func (c *record) follow(previous *record, hasAssignedID bool) {
+	if previous != nil {
+		hadLeft := !previous.IsConnect() && previous.Cause() != lostEnd.Cause
+		c.returning = previous.returning || c.IsConnect() || hadLeft
+	}
+	if c.returning {
+		return
+	}
+	c.assigned = hasAssignedID
+	if previous != nil {
+		c.oneTime = hasAssignedID || previous.oneTime
+	} else {
+		c.oneTime = hasAssignedID || generatedID.MatchString(c.Client())
+	}
+}
+
+// ended returns the record of a connection that has ended at a time, unless that is before its
+// start.
+func (c *record) ended(why *reason.Reason, at time.Time) *record {
+	end := *c
+	end.Visit = c.Ended(why, at)
+	return &end
+}
+
+// hasUUID reports whether an id ends like those that the broker assigns.
+func hasUUID(id string) bool {
+	const length, dashes = 36, 4
+	return len(id) >= length && strings.Count(id[len(id)-length:], "-") == dashes
+}
