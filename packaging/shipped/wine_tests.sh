@@ -10,5 +10,5 @@ for program in tests/*.exe; do
 	# The other tests of this package leave files, which Go cannot remove under Wine 8.
 	[ "$program" != tests/files.test.exe ] || tests=TestAnAppendThatDoesNotFitLeavesNothing
 	echo "$program"
-	wine "$program" -test.timeout 5m -test.run $tests
+	wine "$program" -test.timeout 1m -test.run $tests
 done

@@ -4,6 +4,7 @@ import (
 	"net"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/lib/errno"
 )
@@ -50,7 +51,13 @@ func TestAConnectionThatIsReset(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = server.Close()
-	_, err = client.Read(make([]byte, 1))
+	// Wine ends the stream before it resets the connection, so only a write notices that.
+	if err := client.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	for err == nil {
+		_, err = client.Write(make([]byte, 1))
+	}
 	if !errno.Is(err, syscall.ECONNRESET) {
 		t.Errorf("%v is not ECONNRESET", err)
 	}

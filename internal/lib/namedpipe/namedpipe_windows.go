@@ -61,6 +61,10 @@ func UsualPaths() []string {
 // Listen makes a pipe. If another broker has it, the error is syscall.EADDRINUSE. The addresses of
 // the listener and its connections are those of a Unix socket with the pipe's path.
 func Listen(path string) (net.Listener, error) {
+	// Windows would only say that access is denied, and Wine would let two listeners share it.
+	if answers(path) {
+		return nil, syscall.EADDRINUSE
+	}
 	user, err := ownUser()
 	if err != nil {
 		return nil, err
@@ -70,9 +74,6 @@ func Listen(path string) (net.Listener, error) {
 	pipes, err := winio.ListenPipe(path, &winio.PipeConfig{
 		SecurityDescriptor: rights, InputBufferSize: bufferSize, OutputBufferSize: bufferSize,
 	})
-	if err != nil && answers(path) {
-		return nil, syscall.EADDRINUSE
-	}
 	if err != nil {
 		return nil, err
 	}

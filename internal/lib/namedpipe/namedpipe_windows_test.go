@@ -68,8 +68,11 @@ func TestOnlyItsUserTheSystemAndAdministratorsMayOpenAPipe(t *testing.T) {
 func TestTheListenerLearnsWhoHasConnected(t *testing.T) {
 	path := prefix + rand.Text()
 	connections := accept(t, must(Listen(path)))
-	client := must(Dial(t.Context(), path))
-	defer client.Close()
+	// Under Wine, a client that comes before the first call of Accept is never accepted.
+	for range 2 {
+		client := must(Dial(t.Context(), path))
+		t.Cleanup(func() { _ = client.Close() })
+	}
 
 	name, isPipe := UserOf(<-connections)
 	if want := must(user.Current()).Username; !isPipe || name != want {

@@ -8,8 +8,8 @@ import (
 	"github.com/uniomq/unio/internal/lib/processes"
 )
 
-// Running returns the process id of a Mosquitto that runs with a configuration, or 0. It finds one only
-// on Linux, or as a service of Windows.
+// Running returns the process id of a Mosquitto that runs with a configuration, or 0. It finds one
+// only on Linux, or as a service of Windows.
 func Running(configFile string) int {
 	conf, err := os.Stat(configFile)
 	if err != nil {
