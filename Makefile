@@ -28,7 +28,7 @@ RACE_PACKAGES = $(filter-out $(SLOW_WITH_RACE),$(shell go list $(CONCURRENT_CORE
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
 .PHONY: help build test e2e fullsize greedy race racebuild racefull compat lint lintmodules lintci platforms types fmt fuzz \
-	benchcheck compare growth durable second benchmarks conformance interop sinks crash chaos simulator simulate release vulncheck installtest shipped kubernetes web webtest pictures check
+	ledger benchcheck compare growth durable second benchmarks conformance interop sinks crash chaos simulator simulate release vulncheck installtest shipped kubernetes web webtest pictures check
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
@@ -95,6 +95,9 @@ fmt: ## format the code
 
 fuzz: ## run each fuzz target for FUZZTIME (20s)
 	tools/fuzz.sh $(FUZZTIME)
+
+ledger: ## count what the server needs for each basic operation, and fail if that has grown (valgrind and strace); LEDGER=-quick needs only Go
+	go run ./bench/ledger $(LEDGER)
 
 benchcheck: ## compare benchmarks with bench/baseline.txt: more allocations, or much more time, is a failure
 	bench/check.sh
