@@ -168,6 +168,8 @@ func (c *coordinator) linkDown(to uint64) {
 	c.inbound.linkDown(to)
 	c.outbound.linkDown(to)
 	c.records.linkDown(to)
+	// TODO: If only this link is cut, the owner goes on acknowledging retained messages, and new
+	// subscriptions here get the old ones. They should be pending, as for a partitioned shard.
 	for shard := range store.Shards {
 		if v.owner(byte(shard)) == to {
 			c.markUnfed(byte(shard))
