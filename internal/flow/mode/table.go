@@ -106,6 +106,7 @@ func (t *Table) Add(at int64, inputs []Input) error {
 			e = t.insert(string(in.Key))
 		}
 		before := e.size()
+		// TODO: With changes, a repeated value is not saved, so last_seen goes back in a crash.
 		e.lastSeen = max(e.lastSeen, at)
 		t.noteHint(in)
 		switch {
