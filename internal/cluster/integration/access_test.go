@@ -107,6 +107,7 @@ func TestWhoMayDoWhatIsTheSameOnAllMachines(t *testing.T) {
 	}
 
 	// a machine that was off must not let in who is gone
+	a.await(a, toleratesOneFailure)
 	c.stop()
 	dynamic(a, map[string]any{"command": "deleteClient", "username": "dora"})
 	a.do(http.MethodDelete, "/users?name=ann&file="+filepath.Join(a.dir, "passwd"), nil, nil)

@@ -162,6 +162,10 @@ func (m *machine) ask(id string, p mqtt.Packet) (answer mqtt.Packet, present boo
 
 func hasAll(n *api.Node) bool { return n.Copies == 100 }
 
+// toleratesOneFailure reports whether all of three nodes have their votes. Until then, the first
+// node is a majority by itself, and the others are none.
+func toleratesOneFailure(n *api.Node) bool { return n.Cluster.Tolerates == 1 }
+
 // A session goes on when the first machine comes back with an empty disk, and when it is drained,
 // removed and stopped.
 func TestAMachineIsReplaced(t *testing.T) {
@@ -306,6 +310,7 @@ func trio(t *testing.T, secret string, lines ...string) (a, b, c *machine) {
 	for _, m := range []*machine{b, c} {
 		a.await(m, hasAll)
 	}
+	a.await(a, toleratesOneFailure)
 	return a, b, c
 }
 
