@@ -1,7 +1,6 @@
 package unio
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,9 +39,9 @@ func (s *Server) sources() api.Sources {
 		Config: s.inForce.Load, CheckFiles: CheckFiles,
 		Read: s.readConfig, Reload: s.reloadConfig,
 		Pending: s.notInForce, Incidents: s.incidents,
-		LastSeen: s.lastSeen, Unserved: &s.unserved, Problems: s.problems,
+		Unserved: &s.unserved, Problems: s.problems,
 		Console: s.console, Export: s.export, ProblemsWatched: s.features.watchesProblems,
-		EventLog: s.eventLog, Roster: s.roster, TenantCreated: s.tenants.Created,
+		EventLog: s.eventLog, TenantCreated: s.tenants.Created,
 		ImpactOfReload: s.learning.ImpactOfReload,
 		RemovalsOfReload: func(ctx context.Context, next *config.Config) ([]api.Removal, error) {
 			return s.features.removalsOfReload(ctx, next)
@@ -165,7 +164,7 @@ func (s *Server) fault() error {
 func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 	all = s.features.problems(c)
 	all = append(all, s.tenants.Problems(c)...)
-	all = append(all, s.clientHistoryProblems()...)
+	all = append(all, api.EventLogProblems(s.eventLog.Faults())...)
 	for _, text := range s.pendingSettings() {
 		all = append(all, api.Finding{
 			Kind: "settings", Severity: api.SeverityWarning, Count: 1, Text: text, Subject: text,
@@ -181,15 +180,6 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 		})
 	}
 	return append(all, new(s.sources()).ConsoleProblems()...)
-}
-
-// clientHistoryProblems reports the event log and the roster as one, because their files share a
-// folder, and so mostly fail together.
-func (s *Server) clientHistoryProblems() []api.Finding {
-	loadingEvents, savingEvents := s.eventLog.Faults()
-	loadingRoster, savingRoster := s.roster.Faults()
-	return api.EventLogProblems(
-		cmp.Or(loadingEvents, loadingRoster), cmp.Or(savingEvents, savingRoster))
 }
 
 func (s *Server) export() (map[string]string, error) {

@@ -81,13 +81,12 @@ import (
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/incident"
-	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 	"github.com/uniomq/unio/internal/observe/otlp"
 	"github.com/uniomq/unio/internal/observe/reason"
-	"github.com/uniomq/unio/internal/observe/roster"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/observe/trace"
 	"github.com/uniomq/unio/internal/observe/unserved"
@@ -151,9 +150,7 @@ type Server struct {
 	broker   *broker.Broker
 	control  *control.Endpoints
 	timeline *timeline.Timeline
-	lastSeen *lastseen.Log
 	eventLog *eventlog.Log
-	roster   *roster.Roster
 	crashes  *crash.Watch
 	unserved unserved.Uses
 	reasons  *reason.Finder
@@ -236,8 +233,7 @@ func newOn(m engine.Machine, cfg *config.Config, log *slog.Logger, hooks []Hooks
 // make makes the parts.
 func (s *Server) make() {
 	log, b := s.log, s.broker
-	s.control, s.lastSeen = control.New(b), lastseen.New(s.timeline)
-	s.roster, s.eventLog = newClientHistory(s)
+	s.control, s.eventLog = control.New(b), newEventLog(s)
 	s.incidents = incident.New(log)
 	s.cluster = cluster.New(log, b, cluster.Handlers{
 		Describe: func() any { return new(s.sources()).Describe() },
@@ -340,33 +336,23 @@ func (s *Server) make() {
 	s.features.routes(s.admin.API, s.nodes)
 	s.parts = part.List{
 		// These close last, when all clients have left.
-		s.roster, s.eventLog, part.Closer(s.sys.RecordLateDrops),
+		s.eventLog, part.Closer(s.sys.RecordLateDrops),
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
-		part.Starter(s.eventLog.BeginSaving), part.Starter(s.resumeRoster), s.lastSeen,
+		part.Starter(s.eventLog.BeginSaving),
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.tenants,
 		s.features.parts(), s.incidents, part.Starter(s.resumeOutages), operations,
 	}
 }
 
-// newClientHistory returns the parts that remember clients across a restart.
-func newClientHistory(s *Server) (*roster.Roster, *eventlog.Log) {
-	clients := roster.New(roster.Options{
-		Log: s.log, Timeline: s.timeline, MountPoint: eventlog.MountPoint,
+// newEventLog returns the part that remembers clients across a restart.
+func newEventLog(s *Server) *eventlog.Log {
+	return eventlog.New(eventlog.Options{
+		Log: s.log, Timeline: s.timeline, Heartbeat: metrics.HistoryFile,
 		HasSession: func(key roster.Key) bool {
 			_, ok := s.broker.Session(key.ID, key.MountPoint)
 			return ok
 		},
 	})
-	return clients, eventlog.New(eventlog.Options{
-		Log: s.log, Timeline: s.timeline, Heartbeat: metrics.HistoryFile,
-		SavedAfter: clients.SavedAfter,
-	})
-}
-
-func (s *Server) resumeRoster() error {
-	lastAlive, _ := s.eventLog.LastRun()
-	s.roster.Resume(lastAlive)
-	return nil
 }
 
 // newLearning returns the feature that learns and tries rules.

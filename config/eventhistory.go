@@ -40,8 +40,9 @@ var eventHistorySize = Option{
 	Name: "event_history_size", Kind: Number, Max: 64_000_000, Unit: "bytes", Default: "8000000",
 	Fixed: true,
 	Doc: "The largest size of the file that keeps the connects, disconnects, refusals and drops " +
-		"of clients across restarts, at least 100000. The file also stays within a 32nd of " +
-		"memory_limit. It needs persistence true. With 0, no events are saved.",
+		"of clients across restarts, at least 100000. It also stays within a 32nd of " +
+		"memory_limit. The list of offline clients adds to it. It needs persistence true. " +
+		"With 0, no events are saved.",
 	set: func(t *target, v value) error {
 		if v.number > 0 && v.number < minEventHistory {
 			return expected("0, or at least %d bytes", minEventHistory)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
@@ -20,18 +20,18 @@ const (
 
 // absentees are the clients that were connected at a crash, and have not connected since.
 type absentees struct {
-	question *fanout.Request[[]eventlog.Client, []eventlog.Client]
+	question *fanout.Request[[]roster.Key, []roster.Key]
 
 	mu      sync.Mutex
-	missing map[eventlog.Client]struct{}
+	missing map[roster.Key]struct{}
 	all     int
 	read    uint64 // The timeline was read up to this Seq.
 }
 
-func (a *absentees) expect(clients []eventlog.Client, seq uint64) {
+func (a *absentees) expect(clients []roster.Key, seq uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.missing, a.read = make(map[eventlog.Client]struct{}, len(clients)), seq
+	a.missing, a.read = make(map[roster.Key]struct{}, len(clients)), seq
 	for _, c := range clients {
 		a.missing[c] = struct{}{}
 	}
@@ -45,7 +45,7 @@ func (a *absentees) count() (missing, all int) {
 }
 
 // some returns missing clients. The order of a map makes them other ones each time.
-func (a *absentees) some(limit int) (clients []eventlog.Client) {
+func (a *absentees) some(limit int) (clients []roster.Key) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for c := range a.missing {
@@ -57,7 +57,7 @@ func (a *absentees) some(limit int) (clients []eventlog.Client) {
 	return clients
 }
 
-func (a *absentees) remove(returned []eventlog.Client) {
+func (a *absentees) remove(returned []roster.Key) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, c := range returned {
@@ -80,8 +80,7 @@ func (w *Watch) noteReturnedHere() {
 	}
 	for page := range w.o.Timeline.Pages(since) {
 		for i := range page {
-			mountPoint := eventlog.MountPointOf(w.cfg.Load(), &page[i])
-			delete(a.missing, eventlog.Client{ID: page[i].Client, MountPoint: mountPoint})
+			delete(a.missing, roster.KeyOf(w.cfg.Load(), &page[i]))
 		}
 	}
 	a.read = seq
@@ -104,7 +103,7 @@ func (w *Watch) countReturned() {
 
 // findConnected removes those of some clients that are connected. It returns false if a node has
 // not responded, and the others should wait for the next count.
-func (w *Watch) findConnected(wanted []eventlog.Client) bool {
+func (w *Watch) findConnected(wanted []roster.Key) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if !w.o.AsksNodes() {
@@ -123,8 +122,8 @@ func (w *Watch) findConnected(wanted []eventlog.Client) bool {
 }
 
 func (w *Watch) connectedHere(
-	_ context.Context, wanted []eventlog.Client,
-) (found []eventlog.Client, _ error) {
+	_ context.Context, wanted []roster.Key,
+) (found []roster.Key, _ error) {
 	for _, c := range wanted {
 		if s, ok := w.o.Broker.Session(c.ID, c.MountPoint); ok && s.Client() != nil {
 			found = append(found, c)

@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/testkit/golden"
@@ -88,7 +89,7 @@ func TestClientsWithOneIDBelowTwoMountPointsAreMissedEach(t *testing.T) {
 	cfg.Persistence, cfg.PersistenceLocation = true, t.TempDir()
 	cfg.Listeners = []config.Listener{{Port: 1883}, {Port: 1884, MountPoint: "site/"}}
 	w, _ := run(t, cfg)
-	twins := []eventlog.Client{{ID: "same"}, {ID: "same", MountPoint: "site/"}}
+	twins := []roster.Key{{ID: "same"}, {ID: "same", MountPoint: "site/"}}
 	w.absent.expect(twins, 0)
 	events := w.o.Timeline.Observe(reason.New(cfg), nil)
 	for i, want := range []int{1, 0} {

@@ -106,7 +106,7 @@ test('after a shutdown and a crash, the console and the commands say why each de
   const thermostat = await broker.connect('thermostat', { ...own, ...withoutSession })
   await thermostat.publishAsync('hall/temperature', '21.5', { qos: 1 })
   await (await broker.connect('mqttjs_3fa8b2c1', { ...own, ...withoutSession })).endAsync()
-  const journal = join(broker.folder, 'data', 'mosquitto.db.unio', 'events.journal.clients')
+  const journal = join(broker.folder, 'data', 'mosquitto.db.unio', 'events.journal')
   await until('the next batch', async () => (await readFile(journal, 'utf8')).includes('"one_time"'))
   broker.clients.forEach((c) => c.on('error', () => {})) // the crash resets their connections
   await broker.halt('SIGKILL')

@@ -6,8 +6,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
-	"github.com/uniomq/unio/internal/observe/roster"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
 
@@ -30,7 +30,7 @@ type candidate struct {
 
 // candidateAt returns a candidate that has no session yet.
 func (s *Sources) candidateAt(now time.Time) *candidate {
-	return &candidate{now: now, roster: s.Roster, eventLog: s.EventLog}
+	return &candidate{now: now, roster: s.EventLog.Roster, eventLog: s.EventLog}
 }
 
 // candidateOf returns a session as the list of clients has it.

@@ -14,8 +14,8 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/fair"
-	"github.com/uniomq/unio/internal/observe/eventlog"
-	"github.com/uniomq/unio/internal/observe/lastseen"
+	"github.com/uniomq/unio/internal/observe/eventlog/lastseen"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/store"
@@ -109,7 +109,7 @@ func groupOf(cfg *config.Config, e *timeline.Event) eventGroup {
 		tenant: e.Tenant, client: e.Client, cause: e.Cause, anonymousOrigin: anonymousOrigin(e),
 	}
 	if e.Event == reason.Connected || e.Event == reason.Disconnected {
-		group.mountPoint = eventlog.MountPointOf(cfg, e)
+		group.mountPoint = roster.KeyOf(cfg, e).MountPoint
 	}
 	return group
 }
@@ -199,7 +199,7 @@ func (o *Operations) severityOf(e *timeline.Event) string {
 	case e.Cause == reason.Word(broker.DropQueueFull),
 		e.Cause == reason.Word(broker.DropStoreFull):
 		return SeverityError
-	case e.Event == reason.Refused && (lastseen.IsProbe(e) || o.LastSeen.Returned(e)):
+	case e.Event == reason.Refused && (lastseen.IsProbe(e) || o.EventLog.LastSeen.Returned(e)):
 		return SeverityInfo
 	}
 	return SeverityWarning

@@ -6,7 +6,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
@@ -104,7 +104,7 @@ func (l *clients) departuresHere(_ context.Context, wanted []Which) (all []depar
 		}
 		last := l.EventLog.Departure(w.ID, w.MountPoint)
 		events := l.Timeline.Events(filter, 1)
-		if len(events) > 0 && eventlog.MountPointOf(cfg, &events[0]) == w.MountPoint {
+		if len(events) > 0 && roster.KeyOf(cfg, &events[0]).MountPoint == w.MountPoint {
 			last = &events[0]
 		}
 		if last != nil {

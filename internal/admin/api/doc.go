@@ -31,10 +31,8 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/incident"
-	"github.com/uniomq/unio/internal/observe/lastseen"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/observe/reason"
-	"github.com/uniomq/unio/internal/observe/roster"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/observe/trace"
 	"github.com/uniomq/unio/internal/observe/unserved"
@@ -59,9 +57,7 @@ type Sources struct {
 	Broker   *broker.Broker
 	Reasons  *reason.Finder
 	Timeline *timeline.Timeline
-	LastSeen *lastseen.Log
 	EventLog *eventlog.Log
-	Roster   *roster.Roster
 	Unserved *unserved.Uses
 	Traces   *trace.Traces
 	Access   *access.Access

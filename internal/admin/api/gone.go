@@ -12,7 +12,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/files"
-	"github.com/uniomq/unio/internal/observe/roster"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 )
 
 // A client is gone if it has left, and no node has a session for it. The roster remembers it.
@@ -118,7 +118,7 @@ func (l *clients) goneHere(
 		}
 	}
 	elsewhere := l.listedElsewhere(ctx)
-	for _, c := range l.Roster.Clients() {
+	for _, c := range l.EventLog.Roster.Clients() {
 		isVisible := own == "" || c.Tenant == own && !c.Time.Before(created)
 		if isVisible && !elsewhere.keys[c.Key] && !l.hasSession(c.Key) {
 			gone = append(gone, c)
@@ -172,7 +172,7 @@ func (l *clients) goneRowsHere(_ context.Context, some []Which) (out clientRows,
 	for i, w := range some {
 		keys[i] = roster.Key(w)
 	}
-	for _, c := range l.Roster.Find(keys) {
+	for _, c := range l.EventLog.Roster.Find(keys) {
 		out.Rows = append(out.Rows, goneRow(c))
 	}
 	_, out.Version = l.Broker.Shards()
@@ -182,7 +182,7 @@ func (l *clients) goneRowsHere(_ context.Context, some []Which) (out clientRows,
 func (l *clients) countGoneHere(ctx context.Context, _ struct{}) (GoneClients, error) {
 	gone, missing, err := l.goneHere(ctx)
 	count := GoneClients{
-		Limit: l.Roster.Limit(), Full: l.Roster.IsFull(admin.TenantOf(ctx)), Missing: missing,
+		Limit: l.EventLog.Roster.Limit(), Full: l.EventLog.Roster.IsFull(admin.TenantOf(ctx)), Missing: missing,
 	}
 	for _, c := range gone {
 		if c.OneTime {
@@ -234,7 +234,7 @@ func (l *clients) selectGoneHere(ctx context.Context, by ClientFilter) (keys []W
 
 func (l *clients) forgetHere(_ context.Context, keys []Which) (struct{}, error) {
 	wanted := setOf(keys)
-	l.Roster.Forget(func(c *roster.Client) bool {
+	l.EventLog.Roster.Forget(func(c *roster.Client) bool {
 		return wanted[Which(c.Key)] && !l.hasSession(c.Key)
 	})
 	return struct{}{}, nil

@@ -15,8 +15,8 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/peer"
 	"github.com/uniomq/unio/internal/observe/eventlog"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
-	"github.com/uniomq/unio/internal/observe/roster"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/store"
 )
@@ -64,8 +64,8 @@ func withGoneClient(t *testing.T, level int, more ...func(other *fanout.Nodes)) 
 
 	events := timeline.New()
 	events.Restore([]timeline.Event{{Event: reason.Disconnected, Client: "door", Time: time.Now()}})
-	seen := roster.New(roster.Options{
-		Log: slog.New(slog.DiscardHandler), Timeline: events, MountPoint: eventlog.MountPoint,
+	seen := eventlog.New(eventlog.Options{
+		Log: slog.New(slog.DiscardHandler), Timeline: events,
 		HasSession: func(roster.Key) bool { return false },
 	})
 	prepared, _ := seen.Prepare(config.Default())
@@ -76,7 +76,7 @@ func withGoneClient(t *testing.T, level int, more ...func(other *fanout.Nodes)) 
 	}
 	t.Cleanup(func() { _ = b.Shutdown(context.Background()) })
 	l := &clients{turn: make(chan struct{}, 1), Sources: Sources{
-		Broker: b, Roster: seen, Cluster: cluster, Nodes: fanout.New(nil, cluster),
+		Broker: b, EventLog: seen, Cluster: cluster, Nodes: fanout.New(nil, cluster),
 	}}
 	t.Cleanup(l.Nodes.Close)
 	l.addQuestions()

@@ -11,8 +11,8 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/observe/eventlog"
-	"github.com/uniomq/unio/internal/observe/lastseen"
+	"github.com/uniomq/unio/internal/observe/eventlog/lastseen"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
@@ -77,7 +77,7 @@ func (o *Operations) mountLastSeen(a *admin.API) {
 func (l *lastSeen) here(ctx context.Context, f lastSeenFilter) ([]timeline.Event, error) {
 	own := admin.TenantOf(ctx)
 	f.Tenant = cmp.Or(own, f.Tenant)
-	found := l.LastSeen.Find(f.Text, maxLastSeen, func(e *timeline.Event) bool {
+	found := l.EventLog.LastSeen.Find(f.Text, maxLastSeen, func(e *timeline.Event) bool {
 		return f.accepts(e) && !l.hasOfflineSession(e)
 	})
 	if own != "" {
@@ -94,7 +94,7 @@ func (l *lastSeen) hasOfflineSession(e *timeline.Event) bool {
 	if e.Event != reason.Disconnected {
 		return false
 	}
-	s, ok := l.Broker.Session(e.Client, eventlog.MountPointOf(l.Config(), e))
+	s, ok := l.Broker.Session(e.Client, roster.KeyOf(l.Config(), e).MountPoint)
 	return ok && l.candidateOf(s, time.Now()).cause() != ""
 }
 
@@ -153,7 +153,7 @@ func (o *Operations) notListed(ctx context.Context, all []timeline.Event) ([]Las
 	}
 	var wanted []Which
 	for _, e := range all {
-		wanted = append(wanted, Which{e.Client, eventlog.MountPointOf(o.Config(), &e)})
+		wanted = append(wanted, Which(roster.KeyOf(o.Config(), &e)))
 	}
 	found, err := o.list.all.rows.Send(ctx, wanted, "")
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/observe/roster"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 )
 
 // A client that has moved between nodes is in the rosters of all of them. Only one may list it: the
@@ -79,7 +79,7 @@ func (l *clients) listedElsewhere(ctx context.Context) overlap {
 func (l *clients) compareSightings(ctx context.Context) overlap {
 	var own []sighting
 	elsewhereBefore := map[roster.Key]bool{}
-	for _, c := range l.Roster.Clients() {
+	for _, c := range l.EventLog.Roster.Clients() {
 		if !l.hasSession(c.Key) {
 			own = append(own, sighting{c.Key, c.Time})
 		}
@@ -106,11 +106,11 @@ func (l *clients) compareSightings(ctx context.Context) overlap {
 		for _, known := range a.Value {
 			elsewhere[known.Key], compared[known.Key] = true, known.Time
 			if known.SeenLater {
-				l.Roster.MarkReturning(known.Key)
+				l.EventLog.Roster.MarkReturning(known.Key)
 			}
 		}
 	}
-	l.Roster.MarkElsewhere(compared)
+	l.EventLog.Roster.MarkElsewhere(compared)
 	// A node that is down fails at once. One that is only slow may still list its clients.
 	if ctx.Err() != nil {
 		maps.Copy(elsewhere, elsewhereBefore)
@@ -125,13 +125,13 @@ func (l *clients) compareHere(_ context.Context, all []sighting) (known []knownC
 		keys[i] = all[i].Key
 	}
 	seen := make(map[roster.Key]time.Time)
-	for _, c := range l.Roster.Find(keys) {
+	for _, c := range l.EventLog.Roster.Find(keys) {
 		seen[c.Key] = c.Time
 	}
 	for _, s := range all {
 		seenLater := seen[s.Key].After(s.Time)
 		if seenLater {
-			l.Roster.MarkReturning(s.Key)
+			l.EventLog.Roster.MarkReturning(s.Key)
 		}
 		if seenLater || l.hasSession(s.Key) {
 			known = append(known, knownClient{s, seenLater})

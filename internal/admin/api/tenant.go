@@ -12,8 +12,8 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
-	"github.com/uniomq/unio/internal/observe/roster"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -144,7 +144,7 @@ func (o *Operations) mountForget(a *admin.API) {
 				}
 			}
 			o.tenantTree.Forget(broker.TenantPrefix(name))
-			o.Roster.Forget(func(c *roster.Client) bool { return c.Tenant == name })
+			o.EventLog.Roster.Forget(func(c *roster.Client) bool { return c.Tenant == name })
 			return struct{}{}, a.DeleteTenant(name)
 		})
 }

@@ -31,8 +31,11 @@ type Options[T any] struct {
 	// Name and Version identify the format in the first line of the file. Name is one word.
 	Name    string
 	Version format.Version
-	// MaxBytes bounds the size of the file.
+	// MaxBytes bounds the size of the file, apart from the rows.
 	MaxBytes int64
+	// MaxRowBytes is the room for the current rows: see Label.Row. They may add one and a half
+	// times their size to the file, so that it is not written anew more often as they grow.
+	MaxRowBytes int64
 	// MaxAge is how long a record is kept. With 0, only MaxBytes removes records.
 	MaxAge time.Duration
 	// Label describes a record.
@@ -46,10 +49,18 @@ type Label struct {
 	// Key identifies a record that may be appended again with newer content. The later record then
 	// replaces the earlier one. Records with an empty Key are never replaced.
 	Key string
+	// Seq gives a record its place, if the caller does not append them in their order. With 0, a
+	// record follows all that were appended before it.
+	Seq uint64
 	// Subject names what a series of records is about, and Ongoing says that this record describes
 	// a state of the subject. Such a record does not expire until a later record has its Subject.
 	Subject string
 	Ongoing bool
+	// Row names a row of a table that the caller keeps in the journal. The last record with that
+	// name is the current row, unless it DeletesRow. Current rows have a room of their own, so the
+	// other records cannot displace them.
+	Row        string
+	DeletesRow bool
 	// Owners say whose room the record takes, from the widest group to the narrowest, such as a
 	// tenant, an address and a client. In a full journal, the group with the most bytes loses its
 	// oldest records, at each of these levels. Unused levels are empty.
@@ -65,12 +76,13 @@ type Journal[T any] struct {
 	// appendable is set while the file is known to have a header and only whole records.
 	appendable bool
 	size       int64     // of the file, in bytes
+	rowBytes   int64     // what the rows added, when the file was last read or written anew
 	oldest     time.Time // the earliest Label.Time in the file
 }
 
-// Open reads a journal, and returns its records in the order in which they were appended. It leaves
-// out those that were replaced, or have expired at the time now. It writes nothing, and a missing
-// file is an empty journal.
+// Open reads a journal, and returns its records in their order: see Label.Seq. It leaves out
+// those that were replaced, or have expired at the time now. It writes nothing, and a missing file
+// is an empty journal.
 //
 // The Journal and the records can be used even if there is an error, which the caller should
 // report. After [ErrDamaged], the next Append repairs the file. After format.ErrNewer, the file is
@@ -79,9 +91,11 @@ func Open[T any](options Options[T], now time.Time) (*Journal[T], []T, error) {
 	j := &Journal[T]{options: options}
 	lines, err := j.read(true)
 	j.readOnly = errors.Is(err, format.ErrNewer)
+	lines = inOrder(lines)
 	renewOngoing(lines, now)
 	j.oldest = oldestTime(lines, now)
 	lines = j.current(lines, now)
+	j.rowBytes = min(sizeOfRows(lines), options.MaxRowBytes)
 	records := make([]T, len(lines))
 	for i := range lines {
 		records[i] = *lines[i].record
@@ -113,7 +127,8 @@ func (j *Journal[T]) add(records []T, now time.Time, withSync bool) error {
 		return err
 	}
 	data := join(nil, batch)
-	if !j.appendable || j.size+int64(len(data)) > j.options.MaxBytes || j.isOverdue(now) {
+	isFull := j.size+int64(len(data)) > j.options.MaxBytes+j.rowBytes*3/2
+	if !j.appendable || isFull || j.isOverdue(now) {
 		return j.rewrite(batch, now)
 	}
 	j.appendable = false // a write that fails may leave half a record
@@ -145,16 +160,17 @@ func (j *Journal[T]) rewrite(batch []line[T], now time.Time) error {
 		return err
 	}
 	header := j.header()
-	lines = append(lines, batch...)
+	lines = inOrder(append(lines, batch...))
 	renewOngoing(lines, now)
 	lines = j.current(lines, now)
-	lines = fairShare(lines, j.options.MaxBytes/2-int64(len(header)))
+	lines = fit(lines, j.options.MaxBytes/2-int64(len(header)), j.options.MaxRowBytes)
 	data := join(header, lines)
 	j.appendable = false
 	if err := files.Replace(j.options.Path, data); err != nil {
 		return err
 	}
 	j.appendable, j.size, j.oldest = true, int64(len(data)), oldestTime(lines, now)
+	j.rowBytes = max(j.size-j.options.MaxBytes/2, 0)
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strconv"
 )
 
@@ -19,8 +20,12 @@ const usualLineSize = 128
 type line[T any] struct {
 	record *T // nil unless the line was read for Open
 	label  Label
+	place  uint64 // see inOrder
 	text   []byte // without the line break
 }
+
+// size returns the bytes that the line takes in the file.
+func (l *line[T]) size() int64 { return int64(len(l.text)) + 1 }
 
 func (j *Journal[T]) header() []byte {
 	return fmt.Appendf(nil, "unio %s %d\n", j.options.Name, j.options.Version)
@@ -41,6 +46,11 @@ func (j *Journal[T]) encode(records []T) ([]line[T], error) {
 
 // join appends the text of the lines to data.
 func join[T any](data []byte, lines []line[T]) []byte {
+	var size int64
+	for i := range lines {
+		size += lines[i].size()
+	}
+	data = slices.Grow(data, int(size))
 	for i := range lines {
 		data = append(append(data, lines[i].text...), '\n')
 	}

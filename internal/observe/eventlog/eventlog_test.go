@@ -7,14 +7,17 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/testkit/golden"
@@ -26,7 +29,22 @@ type run struct {
 	*Log
 	broker.Events
 	t *testing.T
+	// sessions has the ids of the connected clients.
+	sessions *sync.Map
 }
+
+func (r *run) Connected(c *broker.Client) {
+	r.sessions.Store(c.ID, true)
+	r.Events.Connected(c)
+}
+
+func (r *run) Disconnected(c *broker.Client, cause error) {
+	r.sessions.Delete(c.ID)
+	r.Events.Disconnected(c, cause)
+}
+
+// save does a full write.
+func (r *run) save() { r.reportSave(r.writer.saveAll(r.Roster.Update(), false)) }
 
 func newConfig(t *testing.T) *config.Config {
 	t.Helper()
@@ -41,15 +59,21 @@ func newConfig(t *testing.T) *config.Config {
 // load starts a Log that does not save yet.
 func load(t *testing.T, cfg *config.Config) *run {
 	t.Helper()
-	events := timeline.New()
-	l := New(Options{Log: slog.New(slog.DiscardHandler), Timeline: events, Heartbeat: "heartbeat"})
+	events, sessions := timeline.New(), new(sync.Map)
+	l := New(Options{
+		Log: slog.New(slog.DiscardHandler), Timeline: events, Heartbeat: "heartbeat",
+		HasSession: func(key roster.Key) bool {
+			_, ok := sessions.Load(key.ID)
+			return ok
+		},
+	})
 	p, _ := l.Prepare(cfg)
 	p.Use()
 	if err := l.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(l.saving.Stop)
-	return &run{l, events.Observe(reason.New(cfg), nil), t}
+	t.Cleanup(l.updating.Stop)
+	return &run{l, events.Observe(reason.New(cfg), nil), t, sessions}
 }
 
 func start(t *testing.T, cfg *config.Config) *run {
@@ -65,8 +89,8 @@ func (r *run) shutDown() { _ = r.Close(r.t.Context()) }
 
 // crashAfterBatch ends the run as kill -9 does, just after a write.
 func (r *run) crashAfterBatch() {
-	r.saving.Stop()
-	r.save(false)
+	r.updating.Stop()
+	r.save()
 }
 
 // expect checks the timeline, the oldest event first.
@@ -88,6 +112,9 @@ func client(id string) *broker.Client {
 	}
 }
 
+// assignedID returns an id as the broker makes them up. The roster does not save such clients.
+func assignedID(n int) string { return fmt.Sprintf("auto-%08X-0000-4000-8000-000000000000", n) }
+
 func journalOf(cfg *config.Config) []byte {
 	data, _ := os.ReadFile(filepath.Join(cfg.StorePath(), fileName)) // it may not exist
 	return data
@@ -104,13 +131,13 @@ func TestEventsSurviveARestartWithTheirCounts(t *testing.T) {
 	t.Parallel()
 	cfg := newConfig(t)
 	r := start(t, cfg)
-	r.saving.Stop()
+	r.updating.Stop()
 	r.Connected(client("door"))
 	r.Subscribed(client("door"), "a", 0)
 	r.Disconnected(client("door"), mqtt.KeepAliveTimeout)
 	r.Refused(client("lamp"), mqtt.NotAuthorized)
 	r.Dropped("door", broker.DropQueueFull, "a")
-	r.save(false)
+	r.save()
 	r.Dropped("door", broker.DropQueueFull, "a")
 	r.shutDown()
 	for range 2 {
@@ -215,9 +242,8 @@ func TestAQuietBrokerWritesNothingAndABusyOneOnceAMinute(t *testing.T) {
 			t.Fatalf("the journal has %s", data)
 		}
 		writes, size := 0, 0
-		for range 58 {
-			r.Connected(client("door"))
-			r.Disconnected(client("door"), mqtt.KeepAliveTimeout)
+		for i := range 58 {
+			r.visit(client(assignedID(i)), mqtt.KeepAliveTimeout)
 			time.Sleep(5 * time.Second)
 			synctest.Wait()
 			if now := len(journalOf(cfg)); now != size {
@@ -236,22 +262,23 @@ func TestAFloodLeavesThePastOfOthersInTheJournal(t *testing.T) {
 	cfg := newConfig(t)
 	cfg.EventHistory.MaxBytes = 100_000
 	r := start(t, cfg)
-	r.saving.Stop()
-	r.Disconnected(client("door"), nil)
+	r.updating.Stop()
+	door := assignedID(10_000)
+	r.Disconnected(client(door), nil)
 	greedy := &broker.Tenant{Name: "greedy"}
 	for round := range 3 {
 		for i := range 2000 {
-			id := fmt.Sprint(round, "-", i)
+			id := assignedID(round*2000 + i)
 			script, device := client(id), client(id)
 			script.Username, device.Tenant = "script", greedy
 			r.Disconnected(script, nil)
 			r.Disconnected(device, nil)
 			r.Refused(client(id), mqtt.NotAuthorized)
 		}
-		r.save(false)
+		r.save()
 	}
 	r.shutDown()
-	if size := len(journalOf(cfg)); size > 100_000 || start(t, cfg).Departure("door", "") == nil {
+	if size := len(journalOf(cfg)); size > 100_000 || start(t, cfg).Departure(door, "") == nil {
 		t.Errorf("the journal has %d bytes, and may lack the door", size)
 	}
 }
@@ -282,12 +309,12 @@ func TestAFailedWriteIsReportedAndTriedAgain(t *testing.T) {
 	t.Parallel()
 	cfg := newConfig(t)
 	r := start(t, cfg)
-	r.saving.Stop()
+	r.updating.Stop()
 	if err := os.Remove(cfg.StorePath()); err != nil {
 		t.Fatal(err)
 	}
 	r.Refused(client("door"), mqtt.NotAuthorized)
-	r.save(false)
+	r.save()
 	if _, saving := r.Faults(); saving == "" {
 		t.Error("the failure is not reported")
 	}
@@ -322,6 +349,8 @@ func TestTheLastSeenFileMovesIntoTheJournal(t *testing.T) {
 	})
 }
 
+var checksums = regexp.MustCompile(`(?m)^[0-9a-f]{8} `)
+
 func TestTheJournalKeepsItsFormat(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -336,7 +365,9 @@ func TestTheJournalKeepsItsFormat(t *testing.T) {
 		r.Dropped("lamp", broker.DropQueueFull, "a/b")
 		r.shutDown()
 		released := golden.Read(t, "events-1.journal", journalOf(cfg))
-		if now := journalOf(cfg); !bytes.Equal(now, released) {
+		const entry = `,"roster":{"mount_point":"$tenant/acme/"}`
+		now := bytes.Replace(journalOf(cfg), []byte(entry), nil, 1)
+		if !bytes.Equal(checksums.ReplaceAll(now, nil), checksums.ReplaceAll(released, nil)) {
 			t.Errorf("the journal is now\n%s", now)
 		}
 		put(t, cfg, fileName, released)

@@ -1,12 +1,15 @@
 package eventlog
 
 import (
+	"cmp"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/journal"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/mqtt"
@@ -44,6 +47,42 @@ type record struct {
 	Code         mqtt.ReasonCode `json:"code,omitempty"`
 	TenantReason string          `json:"tenant_reason,omitempty"`
 	TenantExists bool            `json:"tenant_exists,omitempty"`
+
+	// Roster is set if the event was the last one of its client, and so is its entry in the roster.
+	// When that entry changes without an event, the record is appended again.
+	Roster *listing `json:"roster,omitempty"`
+}
+
+// A listing is what a roster.Entry has beyond a record.
+type listing struct {
+	MountPoint string `json:"mount_point,omitempty"`
+	KeepAlive  uint16 `json:"keep_alive,omitempty"`
+	Returning  bool   `json:"returning,omitempty"`
+	OneTime    bool   `json:"one_time,omitempty"`
+	Forgotten  bool   `json:"forgotten,omitempty"`
+}
+
+func recordOfEntry(e *roster.Entry) record {
+	r := recordOf(&e.Event)
+	r.Roster = &listing{e.MountPoint, e.KeepAlive, e.Returning, e.OneTime, e.Forgotten}
+	return r
+}
+
+// entriesOf returns the entries of the roster among the records.
+func entriesOf(records []record) (entries []roster.Entry) {
+	for i := range records {
+		l := records[i].Roster
+		if l == nil {
+			continue
+		}
+		e := records[i].event()
+		e.KeepAlive = l.KeepAlive
+		entries = append(entries, roster.Entry{
+			Event: e, MountPoint: l.MountPoint,
+			Returning: l.Returning, OneTime: l.OneTime, Forgotten: l.Forgotten,
+		})
+	}
+	return entries
 }
 
 func recordOf(e *timeline.Event) record {
@@ -73,12 +112,26 @@ func (r *record) event() timeline.Event {
 	return e
 }
 
-// eventsOf returns the events of clients among the records.
+// inOrder returns the records that are events of clients, in the order in which those happened.
+func inOrder(records []record) []record {
+	records = slices.DeleteFunc(records,
+		func(r record) bool { return r.Event == stopped || r.Event == roster.Displaced })
+	sortBySeq(records)
+	return records
+}
+
+func sortBySeq(records []record) {
+	slices.SortStableFunc(records, func(a, b record) int { return cmp.Compare(a.Seq, b.Seq) })
+}
+
+// eventsOf returns the events of the result of inOrder. It leaves out the ends of connections that
+// only the roster has assumed, which have the Seq of their connect.
 func eventsOf(records []record) []timeline.Event {
 	events := make([]timeline.Event, 0, len(records))
 	for i := range records {
-		if records[i].Event != stopped {
-			events = append(events, records[i].event())
+		r := &records[i]
+		if i == 0 || r.Seq != records[i-1].Seq || r.Client != records[i-1].Client {
+			events = append(events, r.event())
 		}
 	}
 	return events
@@ -96,7 +149,7 @@ func (r *record) label() journal.Label {
 	e := r.event()
 	host, _, _ := net.SplitHostPort(r.Address)
 	label := journal.Label{
-		Time: r.Time, Key: fmt.Sprint(e.ID, " ", e.First.UnixNano()),
+		Time: r.Time, Seq: r.Seq, Key: fmt.Sprint(e.ID, " ", e.First.UnixNano()),
 		Owners: [3]string{e.Owner(), host + " " + r.User, r.Client},
 	}
 	if r.Event == reason.Refused {
@@ -105,6 +158,12 @@ func (r *record) label() journal.Label {
 	}
 	if r.Event == reason.Connected || r.Event == reason.Disconnected {
 		label.Subject, label.Ongoing = r.connection(), r.Event == reason.Connected
+	}
+	if r.Roster != nil {
+		label.Row, label.DeletesRow = r.Roster.MountPoint+"\x00"+r.Client, r.Roster.Forgotten
+	}
+	if r.Event == roster.Displaced {
+		label.Key = label.Row // It has no number.
 	}
 	return label
 }

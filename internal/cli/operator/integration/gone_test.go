@@ -25,23 +25,24 @@ func TestAfterACrashAllDevicesAreOffline(t *testing.T) {
 	node := clitest.NewNode(t, c)
 	node.Start()
 	s := siteOf(t, c)
-	awaitSaved := func(name, id string) {
+	journal := filepath.Join(c.Parse(t).StorePath(), "events.journal")
+	awaitSaved := func(id string) {
 		t.Helper()
-		testenv.Until(t, name+" has "+id, func() bool {
-			text, _ := os.ReadFile(filepath.Join(c.Parse(t).StorePath(), name)) // It may not exist.
+		testenv.Until(t, "the journal has "+id, func() bool {
+			text, _ := os.ReadFile(journal) // It may not exist.
 			return strings.Contains(string(text), id)
 		})
 	}
-	// After this write, the event log waits for a minute.
+	// After this write, all events but the last of each client wait for a minute.
 	s.run("pub", "-t", "t", "-n")
-	awaitSaved("events.journal", "auto-")
+	awaitSaved("auto-")
 	for i := range 12 {
 		servertest.MustConnect(t, servertest.Addr(c.Address()), mqtt.Connect{
 			Version: mqtt.V311, ClientID: fmt.Sprint("device-", i), CleanStart: i%2 == 0,
 		})
 	}
 	connected := time.Now()
-	awaitSaved("events.journal.clients", "device-11")
+	awaitSaved("device-11")
 	t.Logf("the crash comes %v after the last connect", time.Since(connected))
 	node.Kill()
 	node.Start()

@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/observe/timeline"
 )
 
 const (
 	// maxClients is the limit without memory_limit. Otherwise each memoryPerClient bytes of it
-	// allow one client, so that the records fit into half of the file.
+	// allow one client, so that its entries in the event log can be read at a start.
 	maxClients      = 10_000
 	memoryPerClient = 20 << 10
 	// oneTimeDivisor gives the one-time clients their own limit, as a part of the other one.
@@ -78,8 +79,9 @@ func (r *Roster) noteDisplaced(c *record) {
 	if old := r.displaced[c.Tenant()]; old != nil && !c.Time().After(old.Time()) {
 		return
 	}
-	mark := recordOf(&Client{
-		Key: Key{MountPoint: c.Tenant()}, Tenant: c.Tenant(), Time: c.Time(), Displaced: true,
+	mark := recordOf(&Entry{
+		Event:      timeline.Event{Event: Displaced, Tenant: c.Tenant(), Time: c.Time()},
+		MountPoint: c.Tenant(),
 	})
 	r.displaced[c.Tenant()] = mark
 	r.noteChange(mark)

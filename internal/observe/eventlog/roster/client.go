@@ -4,6 +4,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/mqtt"
@@ -15,39 +17,50 @@ type Key struct {
 	MountPoint string `json:"mount_point,omitempty"`
 }
 
-// A Client is the last connect or disconnect of a client. It is also the record in the file.
+// KeyOf returns the key of the client of an event.
+func KeyOf(cfg *config.Config, e *timeline.Event) Key {
+	return Key{e.Client, mountPointAt(cfg, e.Tenant, e.Listener)}
+}
+
+// mountPointAt returns the mount point of a client at a listener. The tenant may be empty.
+func mountPointAt(cfg *config.Config, tenant, listener string) string {
+	if tenant != "" {
+		return broker.TenantPrefix(tenant)
+	}
+	for i := range cfg.Listeners {
+		if l := &cfg.Listeners[i]; l.MountPoint != "" && l.Name() == listener {
+			return l.MountPoint
+		}
+	}
+	return ""
+}
+
+// A Client is the last connect or disconnect of a client.
 type Client struct {
 	Key
-	Seq       uint64    `json:"seq"`
-	Time      time.Time `json:"time"`
-	Connected bool      `json:"connected,omitempty"`
+	Seq       uint64
+	Time      time.Time
+	Connected bool
 
-	Tenant   string `json:"tenant,omitempty"`
-	User     string `json:"user,omitempty"`
-	Address  string `json:"address,omitempty"`
-	Listener string `json:"listener,omitempty"`
+	Tenant   string
+	User     string
+	Address  string
+	Listener string
 
-	Cause  string          `json:"cause,omitempty"`
-	By     string          `json:"by,omitempty"`
-	Reason string          `json:"reason,omitempty"`
-	Code   mqtt.ReasonCode `json:"code,omitempty"`
+	Cause  string
+	By     string
+	Reason string
+	Code   mqtt.ReasonCode
 	// KeepAlive is that of timeline.Event.
-	KeepAlive uint16 `json:"keep_alive,omitempty"`
+	KeepAlive uint16
 
 	// Returning says that the client has connected more than once.
-	Returning bool `json:"returning,omitempty"`
+	Returning bool
 	// OneTime says that the client is not expected back, so it does not count as offline.
-	OneTime bool `json:"one_time,omitempty"`
-	// Assigned says that the broker has made up the id. Such a client is never saved.
-	Assigned bool `json:"-"`
+	OneTime bool
 	// Elsewhere says that another node was found to have the session, or a later record. This
 	// record then matters only while that node is down. The flag is not saved.
-	Elsewhere bool `json:"-"`
-	// Forgotten marks a record that removes the client from the file.
-	Forgotten bool `json:"forgotten,omitempty"`
-	// Displaced marks a record that is no client. It says that the limit has cost its tenant a
-	// client which was last seen at Time.
-	Displaced bool `json:"displaced,omitempty"`
+	Elsewhere bool
 }
 
 // Event returns the connect or disconnect.

@@ -3,19 +3,15 @@
 package lastseen
 
 import (
-	"context"
 	"net"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
-	"github.com/uniomq/unio/internal/part"
 )
 
 // limits has how many clients are kept, by their last event. Strangers can cause only refusals.
@@ -24,43 +20,27 @@ var limits = map[reason.Event]int{reason.Refused: 1024, reason.Disconnected: 409
 // maxOfTenant is how many clients of one tenant are kept.
 const maxOfTenant = 1024
 
-// updateEvery is how often the timeline is read while nobody asks, since it forgets events.
-const updateEvery = 5 * time.Minute
-
-// Log is a part of a server.
-type Log struct {
+// An Index has the last events. Any number of goroutines may use it.
+type Index struct {
 	timeline *timeline.Timeline
-	updating part.Periodic
 
 	mu     sync.Mutex
 	events []timeline.Event // the newest first; replaced, never changed
 	read   uint64           // the last Seq from the timeline
 }
 
-// New returns an empty Log.
-func New(t *timeline.Timeline) *Log {
-	return &Log{timeline: t}
+// New returns an empty Index.
+func New(t *timeline.Timeline) *Index {
+	return &Index{timeline: t}
 }
 
-// Prepare implements part.Part.
-func (*Log) Prepare(*config.Config) (part.Prepared, error) { return part.Prepared{}, nil }
-
-// Start implements part.Part.
-func (l *Log) Start() error {
-	l.updating.Start(updateEvery, func() { l.update() })
-	return nil
-}
-
-// Close implements part.Part.
-func (l *Log) Close(context.Context) error {
-	l.updating.Stop()
-	return nil
-}
+// Update reads the timeline. Call it every few minutes, since the timeline forgets events.
+func (l *Index) Update() { l.update() }
 
 // Find returns the last events of the clients whose id, user name or address contains a text, the
 // newest first. Clients that have connected again are left out, and so are the events that accept
 // rejects, unless it is nil.
-func (l *Log) Find(
+func (l *Index) Find(
 	text string, limit int, accept func(*timeline.Event) bool,
 ) (found []timeline.Event) {
 	text = strings.ToLower(text)
@@ -78,7 +58,7 @@ func (l *Log) Find(
 }
 
 // Returned reports whether the client of an event was accepted after it.
-func (l *Log) Returned(e *timeline.Event) bool {
+func (l *Index) Returned(e *timeline.Event) bool {
 	f := timeline.Filter{
 		Client: e.Client, Tenant: e.Tenant, Events: []reason.Event{reason.Connected}, After: e.Seq,
 	}
@@ -109,7 +89,7 @@ func addressOf(e *timeline.Event) string {
 }
 
 // update adds what the timeline has got meanwhile, and returns all.
-func (l *Log) update() []timeline.Event {
+func (l *Index) update() []timeline.Event {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	seq := l.timeline.Seq()

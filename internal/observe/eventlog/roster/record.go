@@ -10,32 +10,25 @@ import (
 )
 
 // A record is a Client as a Roster keeps it. Each connection has one, so it is small. It never
-// changes once the Roster has it. Client explains its flags.
+// changes once the Roster has it. Client and Entry explain its flags.
 type record struct {
 	timeline.Visit
 	mountPoint string
 
-	returning, oneTime, assigned, elsewhere, forgotten, displaced bool
-}
-
-func recordOf(c *Client) *record {
-	return &record{
-		Visit: timeline.VisitOf(new(c.Event())), mountPoint: c.MountPoint,
-		returning: c.Returning, oneTime: c.OneTime, forgotten: c.Forgotten, displaced: c.Displaced,
-	}
+	returning, oneTime, elsewhere, forgotten bool
+	// assigned says that the broker has made up the id. Such a client is never saved.
+	assigned bool
 }
 
 func (c *record) key() Key { return Key{c.Client(), c.mountPoint} }
 
-// describe is the reverse of recordOf.
 func (c *record) describe() Client {
 	e := c.Event()
 	return Client{
 		Key: c.key(), Seq: e.Seq, Time: e.Time.UTC(), Connected: c.IsConnect(),
 		Tenant: e.Tenant, User: e.User, Address: e.Address, Listener: e.Listener,
 		Cause: e.Cause, By: e.By, Reason: e.Reason, Code: e.Code, KeepAlive: e.KeepAlive,
-		Returning: c.returning, OneTime: c.oneTime, Assigned: c.assigned, Elsewhere: c.elsewhere,
-		Forgotten: c.forgotten, Displaced: c.displaced,
+		Returning: c.returning, OneTime: c.oneTime, Elsewhere: c.elsewhere,
 	}
 }
 

@@ -1,8 +1,8 @@
 // Package roster remembers the last connect or disconnect of each client, so that a client without
 // a session is still listed after it has left. See ADR 152.
 //
-// A [Roster] is an index of the timeline. One goroutine reads the new events every second, and
-// appends the changes to a journal, so clients never wait for it.
+// A [Roster] is an index of the timeline. It has no goroutine and no file: the event log
+// updates it every second, and saves its changes, so clients never wait for it.
 //
 // A roster knows only the clients that this node has served. It does not know which of them have a
 // session: whoever lists them leaves those out.
@@ -11,7 +11,6 @@ package roster
 import (
 	"cmp"
 	"hash/maphash"
-	"log/slog"
 	"maps"
 	"strings"
 	"sync"
@@ -20,30 +19,20 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/fair"
-	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
-	"github.com/uniomq/unio/internal/part"
 )
 
 // Options are the dependencies of a Roster.
 type Options struct {
-	Log      *slog.Logger
 	Timeline *timeline.Timeline
-	// MountPoint returns the mount point of a client.
-	MountPoint func(cfg *config.Config, tenant, listener string) string
 	// HasSession reports whether this node has a session for a client. It must not wait.
 	HasSession func(Key) bool
 }
 
-// Roster is a part of a server. It must start before the event log, and close after the broker.
+// A Roster lists clients. Any number of goroutines may use it.
 type Roster struct {
 	options Options
-	started bool
-	// cfg is the configuration of the start, which decides as it does for the event log.
-	cfg *config.Config
-
-	updating part.Periodic
-	file     file
+	cfg     *config.Config
 
 	mu      sync.Mutex
 	clients map[hash]*record
@@ -76,13 +65,8 @@ func New(o Options) *Roster {
 	}
 }
 
-// Prepare implements part.Part.
-func (r *Roster) Prepare(cfg *config.Config) (part.Prepared, error) {
-	if r.started {
-		return part.Prepared{}, nil
-	}
-	return part.Prepared{Use: func() { r.cfg = cfg }}, nil
-}
+// Configure sets the configuration. Call it before all other methods.
+func (r *Roster) Configure(cfg *config.Config) { r.cfg = cfg }
 
 // Limit returns how many gone clients are kept, apart from the one-time clients.
 func (r *Roster) Limit() int { return fair.Share(r.cfg.MemoryLimit, memoryPerClient, maxClients) }
@@ -176,6 +160,18 @@ func (r *Roster) MarkElsewhere(seen map[Key]time.Time) {
 	}
 }
 
+// Update reads the timeline and removes expired clients. It returns the last Seq that it has read.
+func (r *Roster) Update() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.update()
+	if time.Since(r.rankedAt) > expireEvery {
+		r.trim()
+	}
+	r.boundUnsaved()
+	return r.read
+}
+
 // update applies the events that the timeline has got meanwhile. The caller holds mu.
 func (r *Roster) update() {
 	seq := r.options.Timeline.Seq()
@@ -196,7 +192,7 @@ func (r *Roster) apply(v timeline.Visit) {
 	if v.Listener() == broker.LinkListener || timeline.IsClipped(v.Client()) {
 		return // Bridges are no clients, and a shortened id does not identify one.
 	}
-	c := &record{Visit: v, mountPoint: r.options.MountPoint(r.cfg, v.Tenant(), v.Listener())}
+	c := &record{Visit: v, mountPoint: mountPointAt(r.cfg, v.Tenant(), v.Listener())}
 	previous := r.clients[c.key().hash()]
 	if !r.resumed && previous == nil && c.Tenant() != "" {
 		return // The event log also has the clients of deleted tenants.
@@ -235,14 +231,4 @@ func (r *Roster) noteRemoval(c *record) {
 	removal := *c
 	removal.forgotten = true
 	r.noteChange(&removal)
-}
-
-// endConnections gives a reason to the clients that still count as connected by an event up to a
-// Seq. Their time becomes at, unless that is earlier. The caller holds mu.
-func (r *Roster) endConnections(upTo uint64, why *reason.Reason, at time.Time) {
-	for _, c := range r.clients {
-		if c.IsConnect() && c.Seq <= upTo {
-			r.put(c.ended(why, at))
-		}
-	}
 }

@@ -1,0 +1,175 @@
+package eventlog
+
+import (
+	"errors"
+	"io/fs"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/journal"
+	"github.com/uniomq/unio/internal/observe/eventlog/lastseen"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/internal/observe/timeline"
+)
+
+const (
+	// pausePerEntry bounds the work in a lasting storm of connects. The pauses begin only after a
+	// burst of entryBurst entries, and they do not delay the write of each interval.
+	pausePerEntry = 5 * time.Millisecond
+	entryBurst    = 10_000
+	// defaultInterval is that of event_history_interval. Whoever sets a longer one wants to spare a
+	// memory card, so the roster's entries then wait for it, too.
+	defaultInterval = time.Minute
+)
+
+// savedEvents are the kinds of events that are saved.
+var savedEvents = []reason.Event{
+	reason.Connected, reason.Disconnected, reason.Refused, reason.Denied, reason.Limited,
+	reason.Dropped, reason.Fault, reason.WouldDeny,
+}
+
+// A writer appends to the journal. A full write has all that the file lacks. The writes between two
+// full ones have only the changes of the roster.
+type writer struct {
+	journal  *journal.Journal[record]
+	roster   *roster.Roster
+	timeline *timeline.Timeline
+	interval time.Duration // It is the shortest time between two full writes.
+	maxBytes int64
+
+	// The journal has the events up to savedSeq, and the later ones in savedEarly.
+	savedSeq   uint64
+	savedEarly map[uint64]bool
+	// lastFullWrite is zero if the next one is due.
+	lastFullWrite time.Time
+	// pausedUntil lies in the past by the pauses that a burst of entries may leave out.
+	pausedUntil time.Time
+	needsStop   bool // The journal has records after its last stop record.
+	// superseded has the files of earlier releases that are removed after the next full write.
+	superseded []string
+	err        error // It is the result of the last write.
+}
+
+// supersede has a file removed once the journal has its content, given the error of reading it.
+func (w *writer) supersede(path string, readErr error) {
+	if !errors.Is(readErr, fs.ErrNotExist) && !errors.Is(readErr, format.ErrNewer) {
+		w.superseded = append(w.superseded, path)
+	}
+}
+
+// saveWhatIsDue returns the error of the last write, which may be an earlier one. The roster must
+// have read the timeline up to seq.
+func (w *writer) saveWhatIsDue(seq uint64) error {
+	switch {
+	case time.Since(w.lastFullWrite).Round(time.Second) >= w.interval:
+		return w.saveAll(seq, false)
+	case w.err == nil && w.interval <= defaultInterval && !time.Now().Before(w.pausedUntil):
+		w.err = w.roster.Save(w.appendEntries)
+	}
+	return w.err
+}
+
+// appendEntries appends changes of the roster. To spare memory cards, it syncs only for a client
+// that is new and still connected. The other records survive a crash of the process anyway, and the
+// system writes them to the disk soon.
+func (w *writer) appendEntries(entries []roster.Entry) error {
+	write := w.journal.AppendWithoutSync
+	if slices.ContainsFunc(entries, isNewAndConnected) {
+		write = w.journal.Append
+	}
+	return w.withEntries(entries, func(batch []record) error {
+		w.needsStop = w.needsStop || len(batch) > 0
+		return write(batch, time.Now())
+	})
+}
+
+func isNewAndConnected(e roster.Entry) bool {
+	return e.Event.Event == reason.Connected && !e.Returning
+}
+
+// withEntries has the records of entries written. It keeps their events out of the next full write,
+// unless this one fails, and extends the pause.
+func (w *writer) withEntries(entries []roster.Entry, write func([]record) error) error {
+	if w.savedEarly == nil && len(entries) > 0 {
+		w.savedEarly = make(map[uint64]bool, len(entries))
+	}
+	batch := make([]record, len(entries))
+	for i := range entries {
+		batch[i] = recordOfEntry(&entries[i])
+		w.savedEarly[entries[i].Seq] = true
+	}
+	w.pauseAfter(len(entries))
+	err := write(batch)
+	if err != nil {
+		for i := range entries {
+			delete(w.savedEarly, entries[i].Seq)
+		}
+	}
+	return err
+}
+
+// pauseAfter extends the pause of the roster's entries, after a write with so many of them.
+func (w *writer) pauseAfter(entries int) {
+	now := time.Now()
+	w.pausedUntil = later(w.pausedUntil, now.Add(-entryBurst*pausePerEntry))
+	w.pausedUntil = w.pausedUntil.Add(time.Duration(entries) * pausePerEntry)
+	if latest := now.Add(w.interval); w.pausedUntil.After(latest) {
+		w.pausedUntil = latest
+	}
+}
+
+// saveAll does a full write, of the events up to seq. The roster must have read them. After an
+// error, the next one tries again with those that are still in the timeline.
+func (w *writer) saveAll(seq uint64, stopping bool) error {
+	write := func(ofRoster []record) error {
+		batch := append(w.unsavedRecords(seq), ofRoster...)
+		sortBySeq(batch)
+		if len(batch) > 0 {
+			w.needsStop, w.lastFullWrite = true, time.Now()
+		}
+		if stopping && w.needsStop {
+			batch = append(batch, record{Event: stopped, Time: time.Now().UTC()})
+		}
+		return w.journal.Append(batch, time.Now())
+	}
+	w.err = w.roster.Save(func(all []roster.Entry) error { return w.withEntries(all, write) })
+	if w.err != nil {
+		return w.err
+	}
+	w.savedSeq = seq
+	maps.DeleteFunc(w.savedEarly, func(early uint64, _ bool) bool { return early <= seq })
+	if len(w.savedEarly) == 0 {
+		w.savedEarly = nil
+	}
+	w.superseded = slices.DeleteFunc(w.superseded,
+		func(path string) bool { return files.Remove(path) == nil })
+	return nil
+}
+
+// unsavedRecords returns the events after savedSeq and up to seq, the newest first. If they are
+// more than half of the journal can hold, the sources with the most events lose their oldest ones.
+func (w *writer) unsavedRecords(seq uint64) (batch []record) {
+	if seq == w.savedSeq {
+		return nil
+	}
+	const recordSize = 200 // in bytes, about
+	maxRecords := int(w.maxBytes / 2 / recordSize)
+	filter := timeline.Filter{Events: savedEvents, After: w.savedSeq, Before: seq + 1}
+	for page := range w.timeline.Pages(filter) {
+		batch = slices.Grow(batch, len(page))
+		for i := range page {
+			e := &page[i]
+			isHealthCheck := e.Event == reason.Refused && lastseen.IsProbe(e)
+			if !isHealthCheck && !w.savedEarly[e.Seq] {
+				batch = append(batch, recordOf(e))
+			}
+		}
+		batch = fair.First(batch, maxRecords, (*record).source)
+	}
+	return batch
+}
