@@ -34,6 +34,7 @@ func Listen(
 		_ = raw.Control(func(fd uintptr) { sysNoDelay(int(fd), true) })
 	}
 	s.attempt = s.tryAccept
+	s.table.note(0, raw)
 	s.local, _ = l.Addr().(*net.TCPAddr)
 	return s, nil
 }
@@ -52,6 +53,7 @@ type socketListener struct {
 
 	mu       sync.Mutex // held during Accept; guards the fields below
 	caughtUp bool       // the connections from before TCP_NODELAY are accepted
+	table    tableGrower
 	// These are the results of tryAccept.
 	fd   int
 	from syscall.RawSockaddrInet6 // also has room for an IPv4 address
@@ -60,7 +62,11 @@ type socketListener struct {
 
 // Close closes the listener. An Accept that waits returns an error.
 func (s *socketListener) Close() error {
-	return errors.Join(s.TCPListener.Close(), s.file.Close())
+	err := errors.Join(s.TCPListener.Close(), s.file.Close())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.table.growing.Wait()
+	return err
 }
 
 // Accept returns a *socket. It makes its system calls without telling Go's scheduler, which would
@@ -80,6 +86,7 @@ func (s *socketListener) Accept() (net.Conn, error) {
 			Err: os.NewSyscallError("accept4", err),
 		}
 	}
+	s.table.note(fd, s.raw)
 	// The system call is saved if the socket has inherited the right setting from the listener.
 	if on := s.noDelay(); on != s.inherited || on && !s.caughtUp {
 		sysNoDelay(fd, on)
