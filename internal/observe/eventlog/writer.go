@@ -3,7 +3,6 @@ package eventlog
 import (
 	"errors"
 	"io/fs"
-	"maps"
 	"slices"
 	"time"
 
@@ -44,7 +43,7 @@ type writer struct {
 
 	// The journal has the events up to savedSeq, and the later ones in savedEarly.
 	savedSeq   uint64
-	savedEarly map[uint64]bool
+	savedEarly []uint64
 	// lastFullWrite is zero if the next one is due.
 	lastFullWrite time.Time
 	// pausedUntil lies in the past by the pauses that a burst of entries may leave out.
@@ -95,20 +94,15 @@ func isNewAndConnected(e roster.Entry) bool {
 // withEntries has the records of entries written. It keeps their events out of the next full write,
 // unless this one fails, and extends the pause.
 func (w *writer) withEntries(entries []roster.Entry, write func([]record) error) error {
-	if w.savedEarly == nil && len(entries) > 0 {
-		w.savedEarly = make(map[uint64]bool, len(entries))
-	}
-	batch := make([]record, len(entries))
+	batch, savedBefore := make([]record, len(entries)), len(w.savedEarly)
 	for i := range entries {
 		batch[i] = recordOfEntry(&entries[i])
-		w.savedEarly[entries[i].Seq] = true
+		w.savedEarly = append(w.savedEarly, entries[i].Seq)
 	}
 	w.pauseAfter(len(entries))
 	err := write(batch)
 	if err != nil {
-		for i := range entries {
-			delete(w.savedEarly, entries[i].Seq)
-		}
+		w.savedEarly = w.savedEarly[:savedBefore]
 	}
 	return err
 }
@@ -142,7 +136,7 @@ func (w *writer) saveAll(seq uint64, stopping bool) error {
 		return w.err
 	}
 	w.savedSeq = seq
-	maps.DeleteFunc(w.savedEarly, func(early uint64, _ bool) bool { return early <= seq })
+	w.savedEarly = slices.DeleteFunc(w.savedEarly, func(early uint64) bool { return early <= seq })
 	if len(w.savedEarly) == 0 {
 		w.savedEarly = nil
 	}
@@ -159,13 +153,15 @@ func (w *writer) unsavedRecords(seq uint64) (batch []record) {
 	}
 	const recordSize = 200 // in bytes, about
 	maxRecords := int(w.maxBytes / 2 / recordSize)
+	savedEarly := slices.Sorted(slices.Values(w.savedEarly))
 	filter := timeline.Filter{Events: savedEvents, After: w.savedSeq, Before: seq + 1}
 	for page := range w.timeline.Pages(filter) {
 		batch = slices.Grow(batch, len(page))
 		for i := range page {
 			e := &page[i]
 			isHealthCheck := e.Event == reason.Refused && lastseen.IsProbe(e)
-			if !isHealthCheck && !w.savedEarly[e.Seq] {
+			_, isSaved := slices.BinarySearch(savedEarly, e.Seq)
+			if !isHealthCheck && !isSaved {
 				batch = append(batch, recordOf(e))
 			}
 		}

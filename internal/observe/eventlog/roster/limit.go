@@ -136,7 +136,7 @@ func sourceOf(c **record) string {
 func (r *Roster) drop(c *record) {
 	key := c.key().hash()
 	delete(r.clients, key)
-	if r.saved[key] {
+	if c.inFile {
 		r.noteRemoval(c)
 	} else {
 		delete(r.unsaved, key)

@@ -3,24 +3,27 @@ package roster
 import (
 	"strings"
 	"time"
+	"unique"
 
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
 
-// A record is a Client as a Roster keeps it. Each connection has one, so it is small. It never
-// changes once the Roster has it. Client and Entry explain its flags.
+// A record is a Client as a Roster keeps it. Each connection has one, so it is small. Only inFile
+// changes once the Roster has it. Client and Entry explain its other flags.
 type record struct {
 	timeline.Visit
-	mountPoint string
+	mountPoint unique.Handle[string]
 
 	returning, oneTime, elsewhere, forgotten bool
 	// assigned says that the broker has made up the id. Such a client is never saved.
 	assigned bool
+	// inFile says that the file may have an entry of the client. Roster.mu guards it.
+	inFile bool
 }
 
-func (c *record) key() Key { return Key{c.Client(), c.mountPoint} }
+func (c *record) key() Key { return Key{c.Client(), c.mountPoint.Value()} }
 
 func (c *record) describe() Client {
 	e := c.Event()

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unique"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
@@ -43,8 +44,6 @@ type Roster struct {
 	rankedAt time.Time
 	// unsaved has the changes that the file lacks. It is nil if there is no file.
 	unsaved map[hash]*record
-	// saved has the clients that the file may have.
-	saved map[hash]bool
 	// displaced has a mark for each tenant that has lost a gone client to the limit.
 	displaced map[string]*record
 }
@@ -60,8 +59,7 @@ func (k Key) hash() hash { return hash(maphash.Comparable(seed, k)) }
 // New returns an empty Roster.
 func New(o Options) *Roster {
 	return &Roster{
-		options: o, clients: map[hash]*record{}, saved: map[hash]bool{},
-		displaced: map[string]*record{},
+		options: o, clients: map[hash]*record{}, displaced: map[string]*record{},
 	}
 }
 
@@ -192,10 +190,14 @@ func (r *Roster) apply(v timeline.Visit) {
 	if v.Listener() == broker.LinkListener || timeline.IsClipped(v.Client()) {
 		return // Bridges are no clients, and a shortened id does not identify one.
 	}
-	c := &record{Visit: v, mountPoint: mountPointAt(r.cfg, v.Tenant(), v.Listener())}
-	previous := r.clients[c.key().hash()]
+	c := &record{Visit: v, mountPoint: unique.Make(mountPointAt(r.cfg, v.Tenant(), v.Listener()))}
+	key := c.key().hash()
+	previous := r.clients[key]
 	if !r.resumed && previous == nil && c.Tenant() != "" {
 		return // The event log also has the clients of deleted tenants.
+	}
+	if last := cmp.Or(previous, r.unsaved[key]); last != nil { // The latter is a removal.
+		c.inFile = last.inFile
 	}
 	c.follow(previous, r.isAssigned(c.Client()))
 	r.put(c)

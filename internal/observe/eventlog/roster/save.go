@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"time"
+	"unique"
 
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
@@ -26,15 +27,15 @@ type Entry struct {
 
 func recordOf(e *Entry) *record {
 	return &record{
-		Visit: timeline.VisitOf(&e.Event), mountPoint: e.MountPoint,
-		returning: e.Returning, oneTime: e.OneTime, forgotten: e.Forgotten,
+		Visit: timeline.VisitOf(&e.Event), mountPoint: unique.Make(e.MountPoint),
+		returning: e.Returning, oneTime: e.OneTime, forgotten: e.Forgotten, inFile: true,
 	}
 }
 
 // entry is the reverse of recordOf.
 func (c *record) entry() Entry {
 	return Entry{
-		Event: c.Event(), MountPoint: c.mountPoint,
+		Event: c.Event(), MountPoint: c.mountPoint.Value(),
 		Returning: c.returning, OneTime: c.oneTime, Forgotten: c.forgotten,
 	}
 }
@@ -65,9 +66,8 @@ func (r *Roster) restore(e *Entry) *record {
 		r.displaced[e.Tenant] = c
 	case e.Forgotten:
 		delete(r.clients, key)
-		delete(r.saved, key)
 	default:
-		r.clients[key], r.saved[key] = c, true
+		r.clients[key] = c
 	}
 	return c
 }
@@ -100,12 +100,8 @@ func (r *Roster) Save(write func([]Entry) error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range changed {
-		key := c.key().hash()
-		if r.unsaved[key] == c {
+		if key := c.key().hash(); r.unsaved[key] == c {
 			delete(r.unsaved, key)
-		}
-		if c.forgotten {
-			delete(r.saved, key)
 		}
 	}
 	if len(r.unsaved) == 0 && len(changed) > 0 {
@@ -125,8 +121,11 @@ func (r *Roster) unsavedClients() []*record {
 	if len(r.unsaved) > r.Limit() {
 		r.trim()
 	}
-	for key := range r.unsaved {
-		r.saved[key] = true
+	for key, c := range r.unsaved {
+		c.inFile = true
+		if listed := r.clients[key]; listed != nil {
+			listed.inFile = true // MarkElsewhere may have made a copy.
+		}
 	}
 	return slices.SortedFunc(maps.Values(r.unsaved),
 		func(a, b *record) int { return cmp.Compare(a.Seq, b.Seq) })
@@ -138,10 +137,5 @@ func (r *Roster) boundUnsaved() {
 	if len(r.unsaved) <= 8*r.Limit() {
 		return
 	}
-	for key, c := range r.unsaved {
-		if c.forgotten {
-			delete(r.unsaved, key)
-			delete(r.saved, key)
-		}
-	}
+	maps.DeleteFunc(r.unsaved, func(_ hash, c *record) bool { return c.forgotten })
 }
