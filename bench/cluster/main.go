@@ -87,11 +87,15 @@ func idle(fl *fleet) error {
 	if err := errors.Join(fl.join(""), fl.join(""), fl.join(""), fl.balance()); err != nil {
 		return err
 	}
-	const idle = 10 * time.Second
-	before := fl.cpu()
-	time.Sleep(idle)
-	fmt.Printf("\nThree idle nodes need %.1f %% of a core together, and %.0f MB each.\n",
-		100*float64(fl.cpu()-before)/float64(idle), fl.all[1].resident()/1e6)
+	const period = 10 * time.Second
+	percents := make(samples, 5)
+	for i := range percents {
+		before := fl.cpu()
+		time.Sleep(period)
+		percents[i] = 100 * float64(fl.cpu()-before) / float64(period)
+	}
+	fmt.Printf("\nThree idle nodes need %s %% of a core together, in %d periods of %v, and %.0f MB "+
+		"each.\n", percents, len(percents), period, fl.all[1].resident()/1e6)
 	return nil
 }
 
@@ -135,7 +139,7 @@ func (f *figures) growth(fl *fleet) error {
 	six := fl.live()
 	f.three, f.six = three/float64(*sessions), six/float64(*sessions)
 	fmt.Printf("\n## %d devices\n\nEach has a session with its own filter and a queued message, "+
-		"and a retained message of 64 bytes:\n%.2f GB in total. None is connected.\n\n"+
+		"and a retained message of 64 bytes:\n%.2f GB in total. None is connected. The figures are from one run.\n\n"+
 		"| | |\n|---|--:|\n| time for a new node to copy all data | %.1f s |\n"+
 		"| p99 at QoS 1, 1000 messages/s | %.1f ms |\n| the same during the copy | %.1f ms |\n"+
 		"| mean live heap with 1, 2, 3 and 6 nodes | %.0f, %.0f, %.0f and %.0f MB |\n",

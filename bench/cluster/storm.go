@@ -110,7 +110,7 @@ func storms(nodeCounts, sizes []int) error {
 		"data, so all devices are foreign to it. CPU microseconds and bytes of live heap are per "+
 		"device\nand node, without those of the idle node. Then each device gets a command, and "+
 		"the first node is killed.\nThe heap of an idle node varies by a few MB, so a small figure "+
-		"for it can be far off, or negative.\n\n"+
+		"for it can be far off, or negative. Each row is one run.\n\n"+
 		"| Nodes | Devices | CPU: own node | other nodes | foreign | Heap: own node | other nodes "+
 		"| foreign | CPU of a command, all nodes | Seconds until all wills |\n"+
 		"|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n", atOnce)

@@ -85,7 +85,7 @@ func columns() []column {
 // table prints the cost of each row in each column.
 func (f *figures) table() error {
 	fmt.Printf("\n## Messages and connections\n\nCPU microseconds per message or connection, "+
-		"summed over all nodes; medians of %d rounds. Clusters\nhave three replicas. Clients "+
+		"summed over all nodes; medians of %d rounds, with their range.\nClusters have three replicas. Clients "+
 		"connect to the first node, which proxies the persistent sessions of\nthe others. Message "+
 		"rows have 100 pairs, 64 bytes and windows of 20; retained messages have one\npublisher, "+
 		"or 1,000 with one message in flight. Unio syncs before it acknowledges, and its links "+
@@ -105,7 +105,7 @@ func (f *figures) table() error {
 					lines[2+i] += " |" // It lacks MQTT 5.0, and refuses so many subscriptions here.
 					continue
 				}
-				micros, err := fl.cost(&r)
+				samples, err := fl.cost(&r)
 				if err != nil && c.name != nats {
 					return fmt.Errorf("%s: %w", r.name, err)
 				}
@@ -114,8 +114,8 @@ func (f *figures) table() error {
 					lines[2+i] += " failed |"
 					continue
 				}
-				lines[2+i] += fmt.Sprintf(" %.1f |", micros)
-				f.micros[cell{r.name, c.name}] = micros
+				lines[2+i] += fmt.Sprintf(" %s |", samples)
+				f.micros[cell{r.name, c.name}] = samples.median()
 			}
 			return nil
 		})
@@ -146,19 +146,28 @@ func (f *figures) printFactors() {
 		factors...)
 }
 
-// cost returns the median CPU time of a row, in microseconds.
-func (fl *fleet) cost(r *row) (float64, error) {
-	all := make([]float64, *rounds)
+// samples are the results of the rounds of one measurement.
+type samples []float64
+
+func (s samples) median() float64 { return slices.Sorted(slices.Values(s))[len(s)/2] }
+
+// String returns the median and the range.
+func (s samples) String() string {
+	return fmt.Sprintf("%.1f (%.1f to %.1f)", s.median(), slices.Min(s), slices.Max(s))
+}
+
+// cost returns the CPU times of a row, in microseconds.
+func (fl *fleet) cost(r *row) (samples, error) {
+	all := make(samples, *rounds)
 	for i := range all {
 		micros, err := fl.costOnce(r)
 		if err != nil {
-			return 0, err
+			return nil, err
 		}
 		all[i] = micros
 		time.Sleep(time.Second) // for the disconnects and compactions of that load
 	}
-	slices.Sort(all)
-	return all[len(all)/2], nil
+	return all, nil
 }
 
 func (fl *fleet) costOnce(r *row) (float64, error) {
