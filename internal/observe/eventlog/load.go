@@ -54,7 +54,8 @@ func (l *Log) Start() error {
 	l.reportLoad(err)
 	w.supersede(l.pathOf(lastSeenName), err)
 
-	w.savedSeq = l.restore(records, clients, lastSeen)
+	w.moved = unknownTo(records, clients)
+	w.savedSeq = l.restore(records, w.moved, lastSeen)
 	if !errors.Is(journalErr, format.ErrNewer) {
 		l.writer = w
 	}
@@ -68,7 +69,7 @@ func (l *Log) restore(records, clients []record, lastSeen []timeline.Event) (sav
 	if last := len(records) - 1; last >= 0 && records[last].Event == stopped {
 		why, endedAt = &reason.Shutdown, records[last].Time
 	}
-	entries, movedEntries := entriesOf(records), entriesOf(clients)
+	entries := append(entriesOf(records), entriesOf(clients)...)
 	stopSeq := lastSeq(records)
 	records = inOrder(append(records, clients...))
 	if last := len(records) - 1; last >= 0 {
@@ -85,10 +86,10 @@ func (l *Log) restore(records, clients []record, lastSeen []timeline.Event) (sav
 	savedSeq = l.options.Timeline.Seq()
 	l.options.Timeline.Restore(unsaved)
 	rosterSeq := savedSeq
-	if len(entries)+len(movedEntries) == 0 {
+	if len(entries) == 0 {
 		rosterSeq = 0 // Release 0.4.0 had no roster, so it begins with the events.
 	}
-	l.Roster.Restore(entries, movedEntries, rosterSeq)
+	l.Roster.Restore(entries, rosterSeq)
 	l.lastEnd, l.restoredSeq = why, l.options.Timeline.Seq()
 
 	l.lastAlive = later(l.lastAlive, endedAt)

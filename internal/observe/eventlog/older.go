@@ -92,3 +92,24 @@ func readClients(path string, maxAge time.Duration) (records []record, err error
 	}
 	return records, err
 }
+
+// unknownTo leaves out the records of that journal for whose events the event log has entries. They
+// stem from a return to 0.5.0, which has made them from the events alone. It keeps removals.
+func unknownTo(records, clients []record) []record {
+	if len(clients) == 0 {
+		return nil
+	}
+	type event struct {
+		row  string
+		time int64
+	}
+	isKnown := make(map[event]bool)
+	for i := range records {
+		if r := &records[i]; r.Roster != nil {
+			isKnown[event{r.row(), r.Time.UnixNano()}] = true
+		}
+	}
+	return slices.DeleteFunc(clients, func(c record) bool {
+		return !c.Roster.Forgotten && isKnown[event{c.row(), c.Time.UnixNano()}]
+	})
+}

@@ -75,10 +75,8 @@ func entriesOf(records []record) (entries []roster.Entry) {
 		if l == nil {
 			continue
 		}
-		e := records[i].event()
-		e.KeepAlive = l.KeepAlive
 		entries = append(entries, roster.Entry{
-			Event: e, MountPoint: l.MountPoint,
+			Event: records[i].event(), MountPoint: l.MountPoint,
 			Returning: l.Returning, OneTime: l.OneTime, Forgotten: l.Forgotten,
 		})
 	}
@@ -108,6 +106,9 @@ func (r *record) event() timeline.Event {
 	}
 	if r.Count > 1 {
 		e.ID, e.First, e.Count = r.ID, r.First, r.Count
+	}
+	if r.Roster != nil {
+		e.KeepAlive = r.Roster.KeepAlive
 	}
 	return e
 }
@@ -160,13 +161,16 @@ func (r *record) label() journal.Label {
 		label.Subject, label.Ongoing = r.connection(), r.Event == reason.Connected
 	}
 	if r.Roster != nil {
-		label.Row, label.DeletesRow = r.Roster.MountPoint+"\x00"+r.Client, r.Roster.Forgotten
+		label.Row, label.DeletesRow = r.row(), r.Roster.Forgotten
 	}
 	if r.Event == roster.Displaced {
 		label.Key = label.Row // It has no number.
 	}
 	return label
 }
+
+// row names the client of an entry of the roster.
+func (r *record) row() string { return r.Roster.MountPoint + "\x00" + r.Client }
 
 // source names the tenant of a record or, if it has none, where its client comes from.
 func (r *record) source() string {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/journal"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
@@ -238,6 +239,10 @@ func TestTheFileOfTheClientsMovesIntoTheJournal(t *testing.T) {
 				if n := len(r.Roster.Clients()); n != 3 {
 					t.Errorf("there are %d clients with the one-time client", n)
 				}
+				connects := timeline.Filter{Events: []reason.Event{reason.Connected}, After: 2}
+				if n := len(r.options.Timeline.Events(connects, 9)); n != 1 {
+					t.Errorf("the timeline has %d connects from the file", n)
+				}
 				if _, err := os.Stat(r.pathOf(clientsName)); err == nil {
 					t.Error("the file is still there")
 				}
@@ -267,12 +272,15 @@ func TestAConnectOrDisconnectIsWrittenOnce(t *testing.T) {
 		"lamp connected  x1", "lamp disconnected disconnect x1")
 }
 
-func TestAConnectThatIsWrittenAfterItsDisconnectDoesNotOutliveIt(t *testing.T) {
+func TestEventsThatAreWrittenOutOfOrderExpire(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := newConfig(t)
 		r := startPaused(t, cfg)
 		r.visit(client("door"), nil)
+		r.Connected(client("door"))
+		r.saveEntries()
+		r.Disconnected(client("door"), nil)
 		r.saveEntries()
 		r.save()
 		<-time.After(cfg.EventHistory.MaxAge + time.Hour)
@@ -307,6 +315,33 @@ func TestAFullJournalKeepsTheRosterAsItIs(t *testing.T) {
 	}
 }
 
+// openInFileOrder returns the connections that have no end for a reader that does not sort.
+func openInFileOrder(t *testing.T, cfg *config.Config) []timeline.Event {
+	t.Helper()
+	_, records, err := journal.Open(journal.Options[record]{
+		Path: filepath.Join(cfg.StorePath(), fileName), Name: "events", Version: version,
+		Label: func(r *record) journal.Label { return journal.Label{Key: r.label().Key} },
+	}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return missingDisconnects(records, &reason.Crash, time.Now())
+}
+
+func TestAReturnToTheLastReleaseBringsNoForgottenClientBack(t *testing.T) {
+	t.Parallel()
+	clients := golden.Read(t, "clients-1.journal", nil)
+	synctest.Test(t, func(t *testing.T) { // The events have the time of those in the file.
+		cfg := newConfig(t)
+		r := startPaused(t, cfg)
+		r.visit(client("lamp"), nil)
+		r.Roster.Forget(func(*roster.Client) bool { return true })
+		r.shutDown()
+		put(t, cfg, clientsName, clients)
+		startPaused(t, cfg).expectListed("door crash")
+	})
+}
+
 func TestACrashAfterAnyWriteLeavesTheListAsItWas(t *testing.T) {
 	t.Parallel()
 	random := testenv.Random(t)
@@ -331,6 +366,11 @@ func TestACrashAfterAnyWriteLeavesTheListAsItWas(t *testing.T) {
 			r.save()
 		default:
 			r.saveEntries()
+			for _, open := range openInFileOrder(t, cfg) {
+				if connected[open.Client] == nil {
+					t.Fatalf("release 0.5.0 would blame a crash for %s", open.Client)
+				}
+			}
 			want := r.offline()
 			for i := range want {
 				if strings.HasSuffix(want[i], " ") {

@@ -49,7 +49,8 @@ type writer struct {
 	// pausedUntil lies in the past by the pauses that a burst of entries may leave out.
 	pausedUntil time.Time
 	needsStop   bool // The journal has records after its last stop record.
-	// superseded has the files of earlier releases that are removed after the next full write.
+	// The next full write has the records in moved, and then removes the files in superseded.
+	moved      []record
 	superseded []string
 	err        error // It is the result of the last write.
 }
@@ -82,9 +83,36 @@ func (w *writer) appendEntries(entries []roster.Entry) error {
 		write = w.journal.Append
 	}
 	return w.withEntries(entries, func(batch []record) error {
-		w.needsStop = w.needsStop || len(batch) > 0
+		if len(batch) == 0 {
+			return nil
+		}
+		batch = append(batch, w.takeConnects(entries)...)
+		sortBySeq(batch)
+		w.needsStop = true
 		return write(batch, time.Now())
 	})
+}
+
+// takeConnects returns the unsaved connects that belong to disconnects, and keeps them out of the
+// next full write. Earlier releases go by the order of the file, so they would take a connect after
+// its disconnect for one that a crash has ended.
+func (w *writer) takeConnects(entries []roster.Entry) (connects []record) {
+	savedEarly := slices.Sorted(slices.Values(w.savedEarly))
+	filter := timeline.Filter{Events: []reason.Event{reason.Connected}, After: w.savedSeq}
+	for i := range entries {
+		end := &entries[i].Event
+		if end.Event != reason.Disconnected || end.Seq <= w.savedSeq {
+			continue
+		}
+		filter.Client, filter.Tenant, filter.Before = end.Client, end.Tenant, end.Seq
+		for _, connect := range w.timeline.Events(filter, 1) {
+			if _, isSaved := slices.BinarySearch(savedEarly, connect.Seq); !isSaved {
+				connects = append(connects, recordOf(&connect))
+				w.savedEarly = append(w.savedEarly, connect.Seq)
+			}
+		}
+	}
+	return connects
 }
 
 func isNewAndConnected(e roster.Entry) bool {
@@ -121,7 +149,7 @@ func (w *writer) pauseAfter(entries int) {
 // error, the next one tries again with those that are still in the timeline.
 func (w *writer) saveAll(seq uint64, stopping bool) error {
 	write := func(ofRoster []record) error {
-		batch := append(w.unsavedRecords(seq), ofRoster...)
+		batch := slices.Concat(w.moved, w.unsavedRecords(seq), ofRoster)
 		sortBySeq(batch)
 		if len(batch) > 0 {
 			w.needsStop, w.lastFullWrite = true, time.Now()
@@ -135,7 +163,7 @@ func (w *writer) saveAll(seq uint64, stopping bool) error {
 	if w.err != nil {
 		return w.err
 	}
-	w.savedSeq = seq
+	w.savedSeq, w.moved = seq, nil
 	w.savedEarly = slices.DeleteFunc(w.savedEarly, func(early uint64) bool { return early <= seq })
 	if len(w.savedEarly) == 0 {
 		w.savedEarly = nil

@@ -40,23 +40,19 @@ func (c *record) entry() Entry {
 	}
 }
 
-// Restore applies the entries of earlier runs, each list in the order in which it was saved. Those
-// of unsaved are saved again. From then on, the Roster notes its changes for Save. It does not read
-// the timeline up to the Seq read.
-func (r *Roster) Restore(saved, unsaved []Entry, read uint64) {
+// Restore applies the entries of earlier runs, in their order. From then on, the Roster notes its
+// changes for Save. It does not read the timeline up to the Seq read.
+func (r *Roster) Restore(entries []Entry, read uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.read, r.unsaved = read, map[hash]*record{}
-	for i := range saved {
-		r.restore(&saved[i])
-	}
-	for i := range unsaved {
-		r.noteChange(r.restore(&unsaved[i]))
+	for i := range entries {
+		r.restore(&entries[i])
 	}
 }
 
 // restore applies an entry. The caller holds mu.
-func (r *Roster) restore(e *Entry) *record {
+func (r *Roster) restore(e *Entry) {
 	c := recordOf(e)
 	key, isMark := c.key().hash(), e.Event.Event == Displaced
 	switch {
@@ -69,7 +65,6 @@ func (r *Roster) restore(e *Entry) *record {
 	default:
 		r.clients[key] = c
 	}
-	return c
 }
 
 // Resume reads the timeline, which has the last run up to a Seq. It gives a reason and a time to
