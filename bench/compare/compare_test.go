@@ -61,11 +61,11 @@ func TestMedianLeavesOutWhatWentWrong(t *testing.T) {
 func someLines() []line {
 	m := cpu("per message", "publish")
 	return []line{
-		{"ahead <&>", m, map[string]float64{"unio": 1, "a": 4, "b": 3}},
-		{"behind", m, map[string]float64{"unio": 6, "a": 4}},
-		{"even", m, map[string]float64{"unio": 1, "a": 0.96}},
-		{"alone", m, map[string]float64{"unio": 1}},
-		{"without us", m, map[string]float64{"a": 1}},
+		{"ahead <&>", m, map[string]float64{"unio": 1, "a": 4, "b": 3}, nil},
+		{"behind", m, map[string]float64{"unio": 6, "a": 4}, nil},
+		{"even", m, map[string]float64{"unio": 1, "a": 0.96}, nil},
+		{"alone", m, map[string]float64{"unio": 1}, nil},
+		{"without us", m, map[string]float64{"a": 1}, nil},
 	}
 }
 
@@ -89,6 +89,23 @@ func TestReportSaysWhereUnioLoses(t *testing.T) {
 		if !strings.Contains(text, want) {
 			t.Errorf("the report lacks %q:\n%s", want, text)
 		}
+	}
+}
+
+func TestALatencyIsLostOnlyBeyondTheSpreadOfTheRounds(t *testing.T) {
+	t.Parallel()
+	ln := line{"pairs", p99Latency, map[string]float64{"unio": 50, "a": 20}, map[string]span{
+		"unio": middleHalf([]float64{90, 10, 20, 30, 40, 50, 60, 70, 80}), "a": {10, 30},
+	}}
+	if got, want := ln.cell("unio"), "50.0 (30.0 to 70.0)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := losses([]line{ln}); !strings.HasPrefix(got, "None") {
+		t.Errorf("with overlapping halves: %s", got)
+	}
+	ln.middles["a"] = span{10, 29}
+	if got := losses([]line{ln}); !strings.HasPrefix(got, "- pairs") {
+		t.Errorf("with separate halves: %s", got)
 	}
 }
 

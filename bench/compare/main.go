@@ -46,7 +46,7 @@ type settings struct {
 	peers, only, before                 string
 	given, configs                      []string // of -broker and -config
 	out, resultsDir, again              string
-	rounds, longRounds                  int
+	rounds, longRounds, latencyRounds   int
 	brokerCore, loadCore                int
 	log                                 io.Writer
 }
@@ -86,6 +86,8 @@ func main() {
 		"with -results, measure the scenarios whose names contain `TEXT` again")
 	flag.IntVar(&s.rounds, "rounds", 3, "how often to repeat everything")
 	flag.IntVar(&s.longRounds, "long-rounds", 3, "how often at most to repeat the long loads")
+	flag.IntVar(&s.latencyRounds, "latency-rounds", 9,
+		"how often at least to repeat the loads of README.md with a p99, except the long ones")
 	flag.IntVar(&s.brokerCore, "broker-core", 0, "pin brokers to this `CORE`")
 	flag.IntVar(&s.loadCore, "load-core", 1, "pin the load to this `CORE`")
 	flag.Parse()
@@ -140,7 +142,7 @@ func (s *settings) complete(arguments []string) error {
 			"leave out -all, -results and -broker")
 	}
 	if s.quick && s.before == "" {
-		s.rounds = 1
+		s.rounds, s.latencyRounds = 1, 1
 	}
 	switch {
 	case s.before != "" || s.peers == "" && len(s.given) > 0:

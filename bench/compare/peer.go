@@ -54,6 +54,8 @@ type running struct {
 	peer    *peer
 	needs   features
 	startup time.Duration // how long it took until it accepted connections
+	// loadEnv is that of the scenario.
+	loadEnv []string
 }
 
 const (

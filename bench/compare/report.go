@@ -16,6 +16,18 @@ type line struct {
 	scenario string
 	metric   metric
 	medians  map[string]float64
+	// middles has the middle half of the rounds, for a p99.
+	middles map[string]span
+}
+
+// A span is a range of figures.
+type span struct{ low, high float64 }
+
+// middleHalf returns the range from the first to the third quartile of some values.
+func middleHalf(values []float64) span {
+	slices.Sort(values)
+	quarter := (len(values) - 1) / 4
+	return span{values[quarter], values[len(values)-1-quarter]}
 }
 
 // compare runs the scenarios of README.md, and writes this page with its charts.
@@ -47,10 +59,14 @@ func (l *lab) lines(all []scenario) []line {
 			continue
 		}
 		for _, m := range s.metrics {
-			ln := line{s.name, m, map[string]float64{}}
+			ln := line{s.name, m, map[string]float64{}, map[string]span{}}
 			for _, p := range l.peers {
 				if v, ok := l.value(s, p, m); ok {
 					ln.medians[p.name] = v
+				}
+				values := valuesOf(l.outcomes(s, p, &m), m)
+				if s.repeat == latencyRounds && m.chart == chartLatency && len(values) > 1 {
+					ln.middles[p.name] = middleHalf(values)
 				}
 			}
 			lines = append(lines, ln)
@@ -143,14 +159,16 @@ func figure(v float64) string {
 const marker = "<!-- make compare writes the rest of this page -->\n"
 
 const methodText = "\n## Method\n\n`make compare` starts each broker anew for each run of [unio " +
-	"bench](../bench.md). Figures are medians, and\nlower is better. The last column is the best " +
-	"other broker's figure divided by Unio's. A dash is a [failed\nrun](#failed-runs), one too " +
-	"short to measure, or one that the broker's configuration does not support. A run\nfails if " +
-	"a message is lost, reordered, or duplicated at QoS 0 or 2. TLS is 1.3 with a P-256 key; the " +
-	"load\ngenerator offers X25519MLKEM768. Memory is from one run, of all brokers at the same " +
-	"time. A flooding publisher\nshares the load's core, with `SCHED_IDLE`. The row of `unio " +
-	"pub` compares it with the installed\n`mosquitto_pub`; both publish to Unio. The long loads " +
-	"are the reconnect storm and the cases of the Open MQTT\nBenchmark Suite.\n\n"
+	"bench](../bench.md). Figures are medians, and\nlower is better. A p99 has nine rounds or " +
+	"more, and the range of their middle half; it is not lost if that overlaps\nwith the other " +
+	"broker's. The last column is the best other broker's figure divided by Unio's. A dash is a " +
+	"[failed\nrun](#failed-runs), one too short to measure, or one that the broker's " +
+	"configuration does not support. A run\nfails if a message is lost, reordered, or duplicated " +
+	"at QoS 0 or 2. TLS is 1.3 with a P-256 key; the load\ngenerator offers X25519MLKEM768, " +
+	"except in the row of X25519. Memory is from one run, of all brokers at the same time. A " +
+	"flooding\npublisher shares the load's core, with `SCHED_IDLE`. The row of `unio pub` " +
+	"compares it with the installed\n`mosquitto_pub`; both publish to Unio. The long loads are " +
+	"the reconnect storm and the cases of the Open MQTT\nBenchmark Suite.\n\n"
 
 const fleetText = "\n## Fleet load\n\nMany clients, each of which sends one message at a time. A " +
 	"pair is a publisher and its subscriber.\n\n"
@@ -189,11 +207,7 @@ func (l *lab) table(lines []line) string {
 	for _, ln := range lines {
 		fmt.Fprintf(&b, "| %s | %s, %s |", ln.scenario, ln.metric.name, ln.metric.unit)
 		for _, p := range l.peers {
-			if v, ok := ln.medians[p.name]; ok {
-				fmt.Fprintf(&b, " %s |", ln.metric.format(v))
-			} else {
-				b.WriteString(" - |")
-			}
+			fmt.Fprintf(&b, " %s |", ln.cell(p.name))
 		}
 		if name, ratio, ok := ln.best(); ok {
 			fmt.Fprintf(&b, " %.2f (%s) |\n", ratio, name)
@@ -202,6 +216,24 @@ func (l *lab) table(lines []line) string {
 		}
 	}
 	return b.String()
+}
+
+// cell returns the figure of a broker, as a table shows it.
+func (ln *line) cell(broker string) string {
+	v, ok := ln.medians[broker]
+	if !ok {
+		return "-"
+	}
+	if middle, ok := ln.middles[broker]; ok {
+		return fmt.Sprintf("%s (%s to %s)", figure(v), figure(middle.low), figure(middle.high))
+	}
+	return ln.metric.format(v)
+}
+
+// isWithinSpread reports whether Unio's middle half reaches down into that of another broker.
+func (ln *line) isWithinSpread(other string) bool {
+	ours, ok := ln.middles["unio"]
+	return ok && ours.low <= ln.middles[other].high
 }
 
 // best returns the best broker besides Unio, and its figure as a multiple of Unio's.
@@ -219,7 +251,7 @@ func (ln *line) best() (name string, ratio float64, ok bool) {
 }
 
 // losses lists the figures in which another broker is better than Unio by more than 5 %. Smaller
-// differences are noise.
+// differences are noise, and so are those within the spread of the rounds.
 func losses(lines []line) string {
 	const noise = 0.95
 	var b strings.Builder
@@ -227,7 +259,7 @@ func losses(lines []line) string {
 	for _, ln := range lines {
 		name, ratio, ok := ln.best()
 		compared = compared || ok
-		if ok && ratio < noise {
+		if ok && ratio < noise && !ln.isWithinSpread(name) {
 			fmt.Fprintf(&b, "- %s, %s: %s needs %s %s, Unio %s (%.2f times as much)\n",
 				ln.scenario, ln.metric.name, name,
 				figure(ln.medians[name]), ln.metric.unit, figure(ln.medians["unio"]), 1/ratio)

@@ -13,8 +13,9 @@ import (
 type repetition uint8
 
 const (
-	everyRound repetition = iota
-	longRounds            // as often as the flag -long-rounds says
+	everyRound    repetition = iota
+	longRounds               // as often as the flag -long-rounds says
+	latencyRounds            // at least as often as the flag -latency-rounds says
 	once
 	// onceTogether is for a load that mostly waits. All brokers run it at the same time.
 	onceTogether
@@ -33,6 +34,8 @@ func (l *lab) roundsOf(s *scenario, p *peer) []int {
 		last = 1
 	case s.repeat == longRounds:
 		last = min(last, l.longRounds)
+	case s.repeat == latencyRounds:
+		last = max(last, l.latencyRounds)
 	}
 	var rounds []int
 	if s.settle != "" {
@@ -64,7 +67,7 @@ func (s *scenario) in(round int) *scenario {
 
 // measureAll measures the runs of the scenarios that are not in the results yet.
 func (l *lab) measureAll(ctx context.Context, all []scenario, peers []*peer) error {
-	for round := memoryRound; round <= l.rounds; round++ {
+	for round := memoryRound; round <= max(l.rounds, l.latencyRounds); round++ {
 		for i := range all {
 			s := &all[i]
 			if !strings.Contains(s.name, l.only) {

@@ -23,8 +23,14 @@ func sections(quick bool) []section {
 	if quick {
 		many, idle = 5000, 1000
 	}
+	fleet := slices.Concat(fleetScenarios(idle), latencyScenarios(), layerScenarios(idle))
+	for i, s := range fleet {
+		if slices.ContainsFunc(s.metrics, func(m metric) bool { return m.chart == chartLatency }) {
+			fleet[i].repeat = latencyRounds
+		}
+	}
 	return []section{
-		{fleetText, slices.Concat(fleetScenarios(idle), latencyScenarios(), layerScenarios(idle))},
+		{fleetText, fleet},
 		{batchedText, slices.Concat(batchedScenarios(many), sizeScenarios())},
 		{stormText, []scenario{stormScenario(quick)}},
 		{suiteText, suiteScenarios(quick)},
@@ -54,8 +60,6 @@ var (
 func fleetScenarios(idle int) []scenario {
 	fleet := timed("1000 pairs, 5 messages/s each, QoS 0", "one-to-one --pairs 1000 --rate 5000",
 		perMessage, p99Latency)
-	// A garbage collection may follow the connects, and can decide the p99 of so short a run.
-	fleet.warmUp = 3 * time.Second
 	return []scenario{
 		fleet,
 		timed("100 pairs, 10 messages/s each, QoS 1", "one-to-one -q 1 --rate 1000", p99Latency),
@@ -137,8 +141,11 @@ func layerScenarios(idle int) []scenario {
 			metrics: []metric{memory("per connection, after 16 seconds", "hold")},
 		}
 	}
+	// A broker whose TLS library knows ML-KEM pays for it in the other rows.
+	classic := connect("TLS with X25519", withTLS, "")
+	classic.loadEnv = []string{"GODEBUG=tlsmlkem=0"}
 	return []scenario{
-		connect("WebSocket", withWebSocket, ""), connect("TLS", withTLS, ""),
+		connect("WebSocket", withWebSocket, ""), connect("TLS", withTLS, ""), classic,
 		connect("resumed TLS", withTLS, "--resume"),
 		hold("WebSocket", withWebSocket), hold("TLS", withTLS),
 	}

@@ -49,6 +49,8 @@ type scenario struct {
 	stored bool             // A broker that has persistence uses it.
 	by     func(*peer) bool // selects the brokers that run the scenario; nil: all
 
+	loadEnv []string // is added to the environment of unio bench
+
 	// beside is another run of unio bench at the same time. It must have reached besidePhase.
 	beside, besidePhase string
 	// run replaces the run of unio bench, and starts the broker itself. It may be nil.
@@ -144,6 +146,7 @@ func (l *lab) measure(ctx context.Context, p *peer, s *scenario) outcome {
 		return outcome{err: err}
 	}
 	defer r.halt()
+	r.loadEnv = s.loadEnv
 	if s.beside != "" {
 		end, err := l.background(ctx, r, s.beside, s.besidePhase)
 		if err != nil {
@@ -193,7 +196,9 @@ func (l *lab) load(
 	defer cancel()
 	a = slices.Concat([]string{"-c", strconv.Itoa(l.loadCore), l.unio, "bench"}, a, r.target())
 	a = append(a, "--pid", strconv.Itoa(r.pid), "--json", "--quiet", "--patience", "5s")
-	out, err := exec.CommandContext(ctx, "taskset", a...).Output()
+	cmd := exec.CommandContext(ctx, "taskset", a...)
+	cmd.Env = append(cmd.Environ(), r.loadEnv...)
+	out, err := cmd.Output()
 	var report bench.Report
 	if len(out) > 0 {
 		if jsonErr := json.Unmarshal(out, &report); jsonErr != nil {
