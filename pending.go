@@ -15,7 +15,7 @@ func (s *Server) notInForce() []string {
 // pendingSettings is notInForce without the features, which report their own problems.
 func (s *Server) pendingSettings() []string {
 	return slices.Concat(*s.pending.Load(), s.cluster.Files.Pending(),
-		s.listening.Unloaded(), s.admin.Unloaded())
+		s.listening.Unloaded(), s.admin.Unloaded(), s.access.HiddenFiles())
 }
 
 // needingRestart returns the differences between the configuration of the start and cfg that a

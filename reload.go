@@ -87,7 +87,7 @@ func (s *Server) reload(cfg *config.Config) error {
 	s.pending.Store(&pending)
 	s.inForce.Store(cfg)
 	next.Use()
-	for _, text := range s.features.pending() {
+	for _, text := range append(s.features.pending(), s.access.HiddenFiles()...) {
 		s.log.Warn(text)
 	}
 	return nil

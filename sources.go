@@ -79,7 +79,7 @@ func (s *Server) askEndpoint(c *broker.Client, topic string, payload []byte) ([]
 }
 
 // changeUsers changes a password file, and disconnects clients whose login is not valid any more.
-func (s *Server) changeUsers(file string, change func(auth.UserEditor) error) error {
+func (s *Server) changeUsers(file string, change func(*auth.Editor) error) error {
 	if file == access.ConsoleFile {
 		return s.console.ChangeUsers(change)
 	}
@@ -90,9 +90,13 @@ func (s *Server) changeUsers(file string, change func(auth.UserEditor) error) er
 			return err
 		}
 	}
+	if !s.running.Load() {
+		return errNotRunning // A queued change would be made later.
+	}
+	queued := s.access.QueueUserChange(file, change)
 	return s.change(func() error {
-		err := s.access.ChangeUsers(file, change)
-		if err == nil {
+		hasChanged, err := s.access.ChangeUsers(queued)
+		if hasChanged {
 			s.review.Users(s.inForce.Load().ExplainToClient)
 		}
 		return err
@@ -165,6 +169,12 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 	all = s.features.problems(c)
 	all = append(all, s.tenants.Problems(c)...)
 	all = append(all, api.EventLogProblems(s.eventLog.Faults())...)
+	if text := s.engine.ImportProblem(); text != "" {
+		all = append(all, api.Finding{
+			Kind: "store", Severity: api.SeverityWarning, Count: 1, Text: text,
+			Subject: "mosquitto.db",
+		})
+	}
 	for _, text := range s.pendingSettings() {
 		all = append(all, api.Finding{
 			Kind: "settings", Severity: api.SeverityWarning, Count: 1, Text: text, Subject: text,

@@ -140,12 +140,6 @@ func (a *Access) Start() error {
 // Close implements part.Part. No clients may log in any more.
 func (a *Access) Close(context.Context) error {
 	a.watching.Stop()
-	a.passwords.close()
-	for _, s := range a.Dynamic() {
-		if s != nil {
-			s.Close()
-		}
-	}
 	a.Authenticator.Close()
 	a.Operators.Close()
 	return nil

@@ -223,7 +223,7 @@ func (c *Console) SetRules(text string, previous *string) error {
 }
 
 // ChangeUsers is Access.ChangeUsers for the users of the Console.
-func (c *Console) ChangeUsers(change func(auth.UserEditor) error) error {
+func (c *Console) ChangeUsers(change func(*auth.Editor) error) error {
 	return c.edit(func(m *managed) error {
 		e := auth.EditText(ConsoleFile, []byte(m.Users))
 		if err := change(e); err != nil {

@@ -73,7 +73,7 @@ func (d *dynamicSecurity) replace(file ruleFile, next *acl.Rules) {
 // ShareUsers is ChangeUsers for all machines of a cluster. shared is false if they do not share the
 // file.
 func (a *Access) ShareUsers(
-	path string, change func(auth.UserEditor) error,
+	path string, change func(*auth.Editor) error,
 ) (shared bool, err error) {
 	return a.shared.Change(path, func(text []byte) ([]byte, error) {
 		e := auth.EditText(path, text)

@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"maps"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -97,6 +98,24 @@ func (a *Access) StaleFiles() (paths []string) {
 	}
 	slices.Sort(paths)
 	return paths
+}
+
+// HiddenFiles describes the files in force whose later versions the broker cannot see.
+func (a *Access) HiddenFiles() (texts []string) {
+	paths := slices.Collect(maps.Keys(a.loaded.Load().byPath))
+	for _, s := range a.Dynamic() {
+		if s != nil {
+			paths = append(paths, s.Path())
+		}
+	}
+	slices.Sort(paths)
+	for _, path := range slices.Compact(paths) {
+		if files.IsReplacedBehindMount(path) {
+			texts = append(texts, path+" was replaced outside of its mount, so the broker still "+
+				"sees the old file: restart the container, and mount the folder instead of the file")
+		}
+	}
+	return texts
 }
 
 // hintAtStaleFile adds staleHint to what the password file has said about a refused client.

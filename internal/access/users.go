@@ -3,8 +3,6 @@ package access
 import (
 	"errors"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
 
 	"github.com/uniomq/unio/internal/access/auth"
@@ -18,39 +16,65 @@ var ErrNoPasswordFile = errors.New("the configuration names no such password_fil
 type passwordFiles struct {
 	log *slog.Logger
 
-	// mu guards the fields below. It is held while a file is changed, so no login takes it.
-	mu        sync.Mutex
-	users     map[string]*auth.Passwords // The key of each map is the path.
-	loaded    map[string]*loadedFile
-	rewriters map[string]*files.Rewriter
-	// rewritten has the stamps before and after the last rewrite, which both mean the same users.
-	rewritten map[string][2]stamp
+	// mu guards the fields below. No login takes it.
+	mu      sync.Mutex
+	waiting []*UserChange
+	users   map[string]*auth.Passwords // The key of each map is the path.
+	loaded  map[string]*loadedFile
 }
 
-// ChangeUsers changes a password file as unio passwd does, and uses it at once. Nothing else is
-// read again, so the rules that somebody is writing at the moment do not come into force. If the
-// file would have a mistake, it stays as it is, and the error is a mistake.Errors. An error of
-// change is returned as it is.
+// A UserChange is a change of a password file. Changes that wait at the same time share one rewrite
+// of their file.
+type UserChange struct {
+	path string
+	edit func(*auth.Editor) error
+	err  error // It is the result, once the change no longer waits.
+}
+
+// QueueUserChange adds a change that the next call of ChangeUsers makes. edit may be called more
+// than once, and must change nothing if it fails.
+func (a *Access) QueueUserChange(path string, edit func(*auth.Editor) error) *UserChange {
+	return a.passwords.queue(path, edit)
+}
+
+// ChangeUsers makes the queued changes as unio passwd does, and uses the files at once. Nothing
+// else is read again, so the rules that somebody is writing at the moment do not come into force.
+// It returns the result of one change, which an earlier call may have made. If its file would have
+// a mistake, it stays as it is, and the error is a mistake.Errors. An error of edit is returned as
+// it is.
 //
-// The caller must then call Review.Users, and must not use another configuration meanwhile.
-func (a *Access) ChangeUsers(path string, change func(auth.UserEditor) error) error {
-	old, next, err := a.passwords.change(path, change)
-	if err == nil {
+// Calls must not overlap with each other or with the use of another configuration. If hasChanged is
+// true, the caller must then call Review.Users.
+func (a *Access) ChangeUsers(own *UserChange) (hasChanged bool, err error) {
+	a.passwords.changeQueued(func(old, next *auth.Passwords) {
 		a.Authenticator.ReplacePasswords(old, next)
+		hasChanged = true
+	})
+	return hasChanged, own.err
+}
+
+// AlgorithmOf returns the algorithm for new hashes in a password file that is in force.
+func (a *Access) AlgorithmOf(path string) auth.Algorithm {
+	if users, _ := a.passwords.inForce(path); users != nil {
+		return users.Algorithm()
 	}
-	return err
+	return auth.PBKDF2 // The change will be refused.
 }
 
 // Users returns the users of a password file as it is on the disk.
 func (a *Access) Users(path string) (*auth.Passwords, error) {
-	p := &a.passwords
-	p.mu.Lock()
-	users, f := p.users[path], p.loaded[path]
-	p.mu.Unlock()
+	users, f := a.passwords.inForce(path)
 	if users != nil && *f.loaded.Load() == stampOf(path) {
 		return users, nil
 	}
 	return auth.LoadPasswords(path)
+}
+
+// inForce returns the users of a file, or nil.
+func (p *passwordFiles) inForce(path string) (*auth.Passwords, *loadedFile) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.users[path], p.loaded[path]
 }
 
 // use puts the files of a configuration in force.
@@ -61,14 +85,39 @@ func (p *passwordFiles) use(
 	defer p.mu.Unlock()
 	p.users, p.loaded = users, loaded.byPath
 	for path, inForce := range users {
-		if inForce == nil {
+		if _, isShared := shared.Read(path); isShared || inForce == nil {
 			continue
 		}
-		p.followRewrite(path)
-		if _, isShared := shared.Read(path); !isShared && inForce.HasAppendedChanges() {
-			p.planRewrite(path, 0)
+		if !inForce.HasAppendedChanges() {
+			continue
+		}
+		if err := p.fold(path); err != nil {
+			p.log.Warn("The password file could not be rewritten, so other programs do not see " +
+				"its last changes: " + err.Error())
 		}
 	}
+}
+
+// fold replaces the changes that release 0.5.0 has appended to a file by ordinary lines. It is
+// called with mu held.
+func (p *passwordFiles) fold(path string) error {
+	unlock, err := files.Lock(path)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	isInForce := stampOf(path) == *p.loaded[path].loaded.Load()
+	e, err := auth.OpenEditor(path)
+	if err != nil {
+		return err
+	}
+	if err := e.Save(); err != nil {
+		return err
+	}
+	if isInForce {
+		p.loaded[path].use(stampOf(path))
+	}
+	return nil
 }
 
 // replace notes other users for a file, and returns the earlier ones. They are nil if the file is
@@ -83,143 +132,79 @@ func (p *passwordFiles) replace(path string, next *auth.Passwords) (old *auth.Pa
 	return old
 }
 
-// change begins again if another program, which takes no lock, has changed the file meanwhile.
-func (p *passwordFiles) change(
-	path string, change func(auth.UserEditor) error,
-) (old, next *auth.Passwords, err error) {
+func (p *passwordFiles) queue(path string, edit func(*auth.Editor) error) *UserChange {
+	c := &UserChange{path: path, edit: edit}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiting = append(p.waiting, c)
+	return c
+}
+
+// changeQueued makes all changes that wait, and calls replaced for each file that has changed.
+func (p *passwordFiles) changeQueued(replaced func(old, next *auth.Passwords)) {
+	ofFile := map[string][]*UserChange{}
+	p.mu.Lock()
+	for _, c := range p.waiting {
+		ofFile[c.path] = append(ofFile[c.path], c)
+	}
+	p.waiting = nil
+	p.mu.Unlock()
+	for path, changes := range ofFile {
+		if old, next := p.change(path, changes); next != nil {
+			replaced(old, next)
+		}
+	}
+}
+
+// change sets the result of each change. next is nil if the file is as it was. It begins again if
+// another program, which takes no lock, has changed the file meanwhile.
+func (p *passwordFiles) change(path string, changes []*UserChange) (old, next *auth.Passwords) {
 	const attempts = 5
-	for range attempts {
-		old, next, err = p.tryChange(path, change)
+	old, loaded := p.inForce(path)
+	err := ErrNoPasswordFile
+	for i := 0; i < attempts && old != nil; i++ {
+		next, err = rewrite(path, changes)
 		if !errors.Is(err, files.ErrChanged) {
 			break
 		}
 	}
-	return old, next, err
+	for _, c := range changes {
+		if c.err == nil {
+			c.err = err
+		}
+	}
+	if next != nil {
+		p.replace(path, next)
+		loaded.use(stampOf(path))
+	}
+	return old, next
 }
 
-func (p *passwordFiles) tryChange(
-	path string, change func(auth.UserEditor) error,
-) (old, next *auth.Passwords, err error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	old = p.users[path]
-	if old == nil {
-		return nil, nil, ErrNoPasswordFile
-	}
+// rewrite writes a file with those of the changes that succeed.
+func rewrite(path string, changes []*UserChange) (*auth.Passwords, error) {
 	unlock, err := files.Lock(path)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer unlock()
-	now, isEdited := stampOf(path), false
-	if now.size >= files.LargeSize && now == *p.loaded[path].loaded.Load() {
-		next, isEdited, err = amendUsers(path, old, change)
-		p.planRewrite(path, now.size)
-	} else {
-		next, err = editUsers(path, change)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	p.users[path] = next
-	if !isEdited {
-		p.loaded[path].use(stampOf(path))
-	}
-	return old, next, nil
-}
-
-// amendUsers appends a change. isEdited says that another program has changed the file meanwhile.
-func amendUsers(
-	path string, old *auth.Passwords, change func(auth.UserEditor) error,
-) (next *auth.Passwords, isEdited bool, err error) {
-	a := old.Amend()
-	if err := change(a); err != nil {
-		return nil, false, err
-	}
-	next, err = a.Save(path)
-	if err != nil || !files.HasWriter(path) {
-		return next, false, err
-	}
-	// That program may write back what it has read before. A change that stands twice acts once.
-	if err := files.AwaitWriters(path); err != nil {
-		return nil, true, err
-	}
-	next, err = a.Save(path)
-	return next, true, err
-}
-
-func editUsers(path string, change func(auth.UserEditor) error) (*auth.Passwords, error) {
 	e, err := auth.OpenEditor(path)
 	if err != nil {
 		return nil, err
 	}
-	if err := change(e); err != nil {
-		return nil, err
+	hasChanged := false
+	for _, c := range changes {
+		c.err = c.edit(e)
+		hasChanged = hasChanged || c.err == nil
+	}
+	if !hasChanged {
+		return nil, nil //nolint:nilnil // Each change has its own error.
 	}
 	next, err := e.Passwords()
 	if err != nil {
 		return nil, err
 	}
-	return next, e.Save()
-}
-
-// planRewrite is called with mu held.
-func (p *passwordFiles) planRewrite(path string, size int64) {
-	if p.rewriters == nil {
-		p.rewriters, p.rewritten = map[string]*files.Rewriter{}, map[string][2]stamp{}
-	}
-	if p.rewriters[path] == nil {
-		p.rewriters[path] = &files.Rewriter{Rewrite: func() error {
-			err := p.rewrite(path)
-			if err != nil {
-				p.log.Warn("The password file could not be rewritten, so other programs do not " +
-					"see its last changes yet: " + err.Error())
-			}
-			return err
-		}}
-	}
-	p.rewriters[path].Plan(size)
-}
-
-// rewrite replaces the appended changes of a file by ordinary lines.
-func (p *passwordFiles) rewrite(path string) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	unlock, err := files.Lock(path)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	before := stampOf(path)
-	if before == (stamp{}) || before == p.rewritten[path][1] {
-		return nil
-	}
-	e, err := auth.OpenEditor(path)
-	if err != nil || !e.HasFolded() {
-		return err
-	}
 	if err := e.Save(); err != nil {
-		return err
+		return nil, err
 	}
-	p.rewritten[path] = [2]stamp{before, stampOf(path)}
-	p.followRewrite(path)
-	return nil
-}
-
-// followRewrite keeps a rewritten file from counting as stale. It is called with mu held.
-func (p *passwordFiles) followRewrite(path string) {
-	stamps, ok := p.rewritten[path]
-	if f := p.loaded[path]; ok && f != nil && *f.loaded.Load() == stamps[0] {
-		f.use(stamps[1])
-	}
-}
-
-// close completes all files. They are whole for Unio also if that fails, which the log tells.
-func (p *passwordFiles) close() {
-	p.mu.Lock()
-	rewriters := slices.Collect(maps.Values(p.rewriters))
-	p.mu.Unlock()
-	for _, r := range rewriters {
-		_ = r.Close()
-	}
+	return next, nil
 }

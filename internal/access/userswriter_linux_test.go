@@ -10,18 +10,12 @@ import (
 
 // mosquitto_passwd takes no lock. It truncates the file, and fills it again.
 func TestAChangeWaitsForAProgramThatRewritesTheFileInPlace(t *testing.T) {
-	withLargeFile(t, func(f *largeFile) {
+	withFile(t, func(f *passwordFile) {
 		text := f.text()
 		other, err := os.OpenFile(f.path, os.O_RDWR|os.O_TRUNC, 0)
 		f.check(err)
 		changed := make(chan error)
-		go func() {
-			_, _, err := f.change(f.path, func(e auth.UserEditor) error {
-				_, err := e.Set("eve", f.hash)
-				return err
-			})
-			changed <- err
-		}()
+		go func() { changed <- f.edit(f.adding("eve")) }()
 		synctest.Wait()
 		_, err = other.WriteString(text)
 		f.check(err)
@@ -31,18 +25,19 @@ func TestAChangeWaitsForAProgramThatRewritesTheFileInPlace(t *testing.T) {
 	})
 }
 
-func TestAnAppendedChangeOutlastsAProgramThatHasReadTheFileBefore(t *testing.T) {
-	withLargeFile(t, func(f *largeFile) {
+func TestAChangeOutlastsAProgramThatHasReadTheFileBefore(t *testing.T) {
+	withFile(t, func(f *passwordFile) {
 		text := f.text()
 		var other *os.File
 		changed := make(chan error)
 		go func() {
-			_, _, err := f.change(f.path, func(e auth.UserEditor) (err error) {
+			changed <- f.edit(func(e *auth.Editor) (err error) {
 				e.Delete("bob")
-				other, err = os.OpenFile(f.path, os.O_RDWR, 0)
+				if other == nil {
+					other, err = os.OpenFile(f.path, os.O_RDWR, 0)
+				}
 				return err
 			})
-			changed <- err
 		}()
 		synctest.Wait()
 		f.check(other.Truncate(0))
@@ -50,7 +45,6 @@ func TestAnAppendedChangeOutlastsAProgramThatHasReadTheFileBefore(t *testing.T) 
 		f.check(err)
 		f.check(other.Close())
 		f.check(<-changed)
-		f.close()
 		f.expectLines("ann")
 	})
 }

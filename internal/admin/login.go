@@ -144,6 +144,13 @@ func (s *Server) login(ctx context.Context, name, password string) error {
 
 // NewHash hashes a new password when it is the turn of the request, among all logins.
 func (a *API) NewHash(ctx context.Context, password string) (*auth.Hash, error) {
+	return a.NewHashWith(ctx, auth.Argon2id, password)
+}
+
+// NewHashWith is NewHash for a file that decides the algorithm.
+func (a *API) NewHashWith(
+	ctx context.Context, algorithm auth.Algorithm, password string,
+) (*auth.Hash, error) {
 	from, _ := ctx.Value(clientKey{}).(net.Addr)
-	return a.o.Gate.NewHash(ctx, &broker.Client{RemoteAddr: from}, auth.Argon2id, []byte(password))
+	return a.o.Gate.NewHash(ctx, &broker.Client{RemoteAddr: from}, algorithm, []byte(password))
 }

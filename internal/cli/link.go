@@ -18,7 +18,11 @@ func Arguments(argv []string) []string {
 		// aliases of subcommands; their messages show the alias
 		return append([]string{name}, argv[1:]...)
 	case "mosquitto_passwd":
-		return append([]string{"passwd"}, argv[1:]...)
+		if len(argv) == 1 {
+			return []string{"passwd"}
+		}
+		// Mosquitto must be able to read the hashes, unless a later -H asks for others.
+		return append([]string{"passwd", "-H", "sha512-pbkdf2"}, argv[1:]...)
 	case "mosquitto_signal":
 		return append([]string{"signal"}, argv[1:]...)
 	}

@@ -17,9 +17,10 @@ func TestNameOfTheProgramChoosesTheTool(t *testing.T) {
 	for name, want := range map[string][]string{
 		"/usr/bin/mosquitto_pub": {"mosquitto_pub", "-x"},
 		"mosquitto_sub.exe":      {"mosquitto_sub", "-x"},
-		"./mosquitto_rr":         {"mosquitto_rr", "-x"}, "mosquitto_passwd": {"passwd", "-x"},
-		"mosquitto_signal": {"signal", "-x"},
-		"mosquitto":        {"-x"}, "unio": {"-x"}, "": {"-x"},
+		"./mosquitto_rr":         {"mosquitto_rr", "-x"},
+		"mosquitto_passwd":       {"passwd", "-H", "sha512-pbkdf2", "-x"},
+		"mosquitto_signal":       {"signal", "-x"},
+		"mosquitto":              {"-x"}, "unio": {"-x"}, "": {"-x"},
 	} {
 		if got := cli.Arguments([]string{name, "-x"}); !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", name, got, want)

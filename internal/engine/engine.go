@@ -7,7 +7,9 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"os"
 	"sync"
+	"sync/atomic"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
@@ -49,9 +51,11 @@ type Engine struct {
 	cfg     *config.Config // in force
 	first   *config.Config // with which the store was opened
 	started bool
-	store   *disk.Store  // nil: nothing is kept
-	path    string       // of store
-	memory  quota.Memory // by which store was sized
+	// hasImportNote says that the store had one at the start: see ImportProblem.
+	hasImportNote atomic.Bool
+	store         *disk.Store  // nil: nothing is kept
+	path          string       // of store
+	memory        quota.Memory // by which store was sized
 	// nil: the broker is alone
 	replicator disk.Replicator
 }
@@ -125,6 +129,8 @@ func (e *Engine) Start() error {
 		return err
 	}
 	e.first, e.started = e.cfg, true
+	_, err = os.Stat(importNotePath(e.cfg))
+	e.hasImportNote.Store(err == nil && e.store != nil)
 	return nil
 }
 

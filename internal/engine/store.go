@@ -22,16 +22,9 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 		return nil, nil
 	}
 	path := cfg.StorePath()
-	if _, err := os.Stat(path); os.IsNotExist(err) {
-		if _, err := os.Stat(cfg.MosquittoDB()); err == nil {
-			e.o.Log.Warn(fmt.Sprintf("%s was written by Mosquitto and is not read; unio migrate "+
-				"imports it", cfg.MosquittoDB()))
-		}
-		if _, err := os.Stat(cfg.SQLiteFile); cfg.SQLiteFile != "" && err == nil {
-			e.o.Log.Warn(cfg.SQLiteFile +
-				" was written by Mosquitto's plugin and cannot be read: its sessions and " +
-				"retained messages are missing")
-		}
+	var imported *importNote
+	if e.o.Machine.FS == nil && isNew(path) {
+		imported = e.takeOver(cfg)
 	}
 	st, err := disk.Open(path, disk.Options{
 		Sync: StoreSync(cfg), Interval: cfg.SyncInterval, Log: e.o.Log, Failed: e.o.Failed,
@@ -50,6 +43,9 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 		return nil, err // not a nil *disk.Store in an interface
 	}
 	e.store, e.path, e.memory = st, path, quota.Memory(cfg.MemoryLimit)
+	if imported != nil {
+		e.keepNote(cfg, imported)
+	}
 	if err := e.o.Machine.listenForBackups(st); err != nil {
 		e.o.Log.Warn(err.Error() + "; unio db backup works only while the broker is stopped")
 	}

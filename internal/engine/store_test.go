@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
@@ -100,4 +101,15 @@ func TestAVolumeWithoutRoomForTheStoreGivesAWarning(t *testing.T) {
 			t.Errorf("persistence_reserve %s: got %q, want %q", reserve, got, want)
 		}
 	}
+}
+
+func TestTheNoteOfAnImportKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	golden.Document(t, "mosquitto-import", importNoteVersion, func(text []byte) ([]byte, error) {
+		var note importNote
+		if err := importNoteVersion.Unmarshal(text, &note); err != nil {
+			return nil, err
+		}
+		return importNoteVersion.Marshal(note)
+	})
 }

@@ -2,7 +2,7 @@
 // reports what it could not take over.
 //
 // [Plan] does the conversion. It reads and writes no files. The caller reads Mosquitto's file with
-// package mosquittodb, and passes the result of Plan to disk.Import.
+// [ReadFile], and passes the result of Plan to disk.Import.
 //
 // The two brokers differ in two points:
 //

@@ -25,8 +25,7 @@ type Editor struct {
 	path  string
 	lines []string // each with its line end; the last one may have none
 
-	hasFolded bool
-	read      fs.FileInfo // It describes the file before OpenEditor read it, and is nil otherwise.
+	read fs.FileInfo // It describes the file before OpenEditor read it, and is nil otherwise.
 }
 
 // NewEditor returns an Editor for a file without users. Save creates or replaces the file.
@@ -60,13 +59,23 @@ func EditText(path string, text []byte) *Editor {
 	e := NewEditor(path)
 	e.lines = slices.Collect(strings.Lines(string(text)))
 	if bytes.Contains(text, []byte(changePrefix)) {
-		e.lines, e.hasFolded = foldChanges(e.lines), true
+		e.lines = foldChanges(e.lines)
 	}
 	return e
 }
 
-// HasFolded reports whether the file had appended changes, which are ordinary lines here.
-func (e *Editor) HasFolded() bool { return e.hasFolded }
+// Algorithm returns the algorithm for new hashes: see Passwords.Algorithm. Plain text and what else
+// is no hash do not count.
+func (e *Editor) Algorithm() Algorithm {
+	for _, line := range e.lines {
+		if _, rest, kind := splitLine(line); kind == lineUser && !strings.HasPrefix(rest, "$7$") {
+			if h, err := parseLineHash(rest); err == nil && !h.isReadByMosquitto() {
+				return Argon2id
+			}
+		}
+	}
+	return PBKDF2
+}
 
 // CheckName returns an error if a user name cannot be in a password file.
 func CheckName(name string) error {

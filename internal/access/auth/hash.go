@@ -20,9 +20,9 @@ import (
 // Algorithm is a password hash algorithm.
 type Algorithm uint8
 
-// The algorithms of password files. New hashes should use the zero value.
+// The algorithms of password files.
 const (
-	Argon2id Algorithm = iota // "$argon2id$...", read by Mosquitto 2.1 and later
+	Argon2id Algorithm = iota // "$argon2id$...", which the releases of Mosquitto do not read
 	// "$7$...", PBKDF2 with HMAC-SHA-512, read by Mosquitto 2.0 and later
 	PBKDF2
 	SHA512     // "$6$...", one round of SHA-512, read by all versions of Mosquitto
@@ -123,6 +123,11 @@ func NewHash(a Algorithm, iterations int, password []byte) (*Hash, error) {
 	var err error
 	h.sum, err = h.hash(password)
 	return h, err
+}
+
+// isReadByMosquitto reports whether the hash has one of the two forms that Mosquitto writes.
+func (h *Hash) isReadByMosquitto() bool {
+	return h.scheme == nil && h.goAuth == "" && (h.algorithm == PBKDF2 || h.algorithm == SHA512)
 }
 
 // Matches reports whether the password is the one that was hashed. It returns false for the empty

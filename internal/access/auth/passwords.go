@@ -22,7 +22,7 @@ type Passwords struct {
 	users    map[string]*Hash
 	dummy    *Hash // checked for unknown users; nil if the file has no users
 	warnings []mistake.Warning
-	// hasChanges says that the file has appended changes: see amendment.go.
+	// hasChanges says that the file has appended changes: see appended.go.
 	hasChanges bool
 
 	sorting sync.Once
@@ -80,6 +80,16 @@ func (p *Passwords) Memory() (bytes int64) {
 		bytes = max(bytes, int64(h.memory)<<10)
 	}
 	return bytes
+}
+
+// Algorithm returns the algorithm for new hashes. A file that Mosquitto can read stays so.
+func (p *Passwords) Algorithm() Algorithm {
+	for _, h := range p.users {
+		if !h.isReadByMosquitto() {
+			return Argon2id
+		}
+	}
+	return PBKDF2
 }
 
 // maxName is the longest user name in MQTT, in bytes.

@@ -1,34 +1,21 @@
 package dynsec_test
 
 import (
+	"fmt"
 	"strings"
+	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/uniomq/unio/internal/access/dynsec"
-	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
-// withLargeFile runs a test in virtual time, after ann was created and old was deleted.
-func withLargeFile(t *testing.T, test func(*testing.T, *bench)) {
+// withAppendedChanges returns a file as release 0.5.0 has left it, after ann was created and old
+// was deleted.
+func withAppendedChanges(t *testing.T) string {
 	t.Helper()
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		text := `{"clients": [{"username": "admin"}, {"username": "old"}], "groups": [], ` +
-			`"roles": [{"rolename": "r", "textdescription": "` +
-			strings.Repeat("x", files.LargeSize) + `"}]}`
-		b := open(t, text)
-		defer b.Close()
-		b.request(`{"command": "addClientRole", "username": "ann", "rolename": "r"},
-			{"command": "createClient", "username": "ann", "password": "a secret"}`)
-		b.request(`{"command": "deleteClient", "username": "old"}`)
-		if !strings.HasPrefix(b.read(), text) {
-			t.Fatal("a large file was rewritten at once")
-		}
-		test(t, b)
-	})
+	return `{"clients": [{"username": "old"}], "groups": [], "roles": []}` + "\n" +
+		string(testenv.ReadFile(t, "testdata/changes-1.txt"))
 }
 
 func expectChanges(t *testing.T, text string) {
@@ -55,102 +42,77 @@ func (b *bench) restarted() string {
 	return string(s.Text())
 }
 
-func TestALargeFileIsCompleteWithinSeconds(t *testing.T) {
-	withLargeFile(t, func(t *testing.T, b *bench) {
-		<-time.After(2 * time.Second)
-		b.expectCompleteFile()
-		expectChanges(t, b.read())
-	})
-}
-
-func TestALargeFileIsCompleteAfterAStop(t *testing.T) {
-	withLargeFile(t, func(t *testing.T, b *bench) {
-		b.Close()
-		b.expectCompleteFile()
-		expectChanges(t, b.read())
-	})
-}
-
-func TestNoCrashUndoesOrRepeatsAChange(t *testing.T) {
-	withLargeFile(t, func(t *testing.T, b *bench) {
-		text, want := b.read(), string(b.Text())
-		if strings.Contains(text, "a secret") {
-			t.Error("an appended change has a password")
-		}
-		for _, torn := range []string{"", "/", "//un", `//unio-change {"version": 1, "comm`} {
-			b.write(text + torn)
-			if b.restarted() != want {
-				t.Errorf("a crash after %q changes the content", torn)
-			}
-		}
-		b.write(strings.ReplaceAll(text, "\n", "\r\n"))
-		if b.restarted() != want {
-			t.Error("other line ends change the content")
-		}
-	})
-}
-
-func TestAnEditAndTheAppendedChangesBothSurviveAReload(t *testing.T) {
-	withLargeFile(t, func(t *testing.T, b *bench) {
-		b.write(strings.Replace(b.read(), `"groups": []`, `"groups": [{"groupname": "edited"}]`, 1))
-		<-time.After(10 * time.Second)
-		r, _, err := b.Reread()
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.Use()
-		<-time.After(2 * time.Second)
-		b.expectCompleteFile()
-		expectChanges(t, b.read())
-		if !strings.Contains(b.read(), `"edited"`) {
-			t.Error("the edit is lost")
-		}
-	})
-}
-
-func TestAppendedChangesKeepTheirFormat(t *testing.T) {
+func TestALargeFileIsCompleteWhenARequestIsAnswered(t *testing.T) {
 	t.Parallel()
-	b := open(t, `{"clients": [{"username": "old"}], "groups": [], "roles": []}`)
-	b.write(b.read() + "\n" + string(testenv.ReadFile(t, "testdata/changes-1.txt")))
-	text := b.restarted()
-	expectChanges(t, text)
-	if !strings.Contains(text, "$7$101$") {
-		t.Errorf("the password is missing in %s", text)
-	}
+	b := open(t, `{"clients": [{"username": "old"}], "groups": [], `+
+		`"roles": [{"rolename": "r", "textdescription": "`+strings.Repeat("x", 5<<20)+`"}]}`)
+	b.request(`{"command": "createClient", "username": "ann", "password": "a secret"}`)
+	b.request(`{"command": "deleteClient", "username": "old"}`)
+	b.expectCompleteFile()
+	expectChanges(t, b.read())
 }
 
-func (b *bench) reread() {
-	b.t.Helper()
-	r, _, err := b.Reread()
+func TestRequestsThatWaitShareOneWrite(t *testing.T) {
+	t.Parallel()
+	b := open(t, empty)
+	reload, _, err := b.Reread() // No request is handled until it ends.
 	if err != nil {
-		b.t.Fatal(err)
+		t.Fatal(err)
 	}
-	r.Use()
+	const requests = 5
+	var answered sync.WaitGroup
+	for i := range requests {
+		answered.Go(func() {
+			b.Handle(admin, fmt.Appendf(nil,
+				`{"commands": [{"command": "createClient", "username": "user%d"}]}`, i))
+		})
+	}
+	testenv.Until(t, "all requests wait", func() bool { return b.Waiting() == requests })
+	reload.Discard()
+	answered.Wait()
+	b.expectCompleteFile()
+	if n := strings.Count(b.read(), `"user`) - strings.Count(b.read(), `"username"`); n != requests ||
+		b.changes != 1 {
+		t.Errorf("the file has %d new clients after %d changes of the rules", n, b.changes)
+	}
 }
 
-func TestACopyHasWhatWasAnsweredBeforeItAndNothingElse(t *testing.T) {
-	withLargeFile(t, func(t *testing.T, b *bench) {
-		copied, want := b.read(), string(b.Text())
-		b.request(`{"command": "deleteClient", "username": "ann"}`)
-		b.Close()
-		b.write(copied)
+func TestAppendedChangesAreReadAfterAnyCrash(t *testing.T) {
+	t.Parallel()
+	b, text := open(t, empty), withAppendedChanges(t)
+	b.write(text)
+	want := b.restarted()
+	expectChanges(t, want)
+	if !strings.Contains(want, `"iterations": 101`) {
+		t.Errorf("the password is missing in %s", want)
+	}
+	for _, torn := range []string{"/", "//un", `//unio-change {"version": 1, "comm`} {
+		b.write(text + torn)
 		if b.restarted() != want {
-			t.Error("the copy has another content")
+			t.Errorf("a crash after %q changes the content", torn)
 		}
-	})
+	}
+	b.write("\ufeff" + strings.ReplaceAll(text, "\n", "\r\n"))
+	if b.restarted() != want {
+		t.Error("a byte order mark and other line ends change the content")
+	}
 }
 
-func TestAFileThatLacksChangesIsReported(t *testing.T) {
-	withLargeFile(t, func(t *testing.T, b *bench) {
-		b.write(b.read() + "\n")
-		<-time.After(2 * time.Second)
-		if b.Unwritable() == nil {
-			t.Error("nothing says that the file lacks the changes")
-		}
-		b.reread()
-		<-time.After(time.Minute)
-		if err := b.Unwritable(); err != nil {
-			t.Error(err)
-		}
-	})
+func TestAppendedChangesAreRewrittenAtAStartAndAtAReload(t *testing.T) {
+	t.Parallel()
+	b := open(t, withAppendedChanges(t))
+	b.expectCompleteFile()
+	expectChanges(t, b.read())
+
+	b.write(strings.Replace(withAppendedChanges(t), `[]`, `[{"groupname": "edited"}]`, 1))
+	reload, _, err := b.Reread()
+	if err != nil {
+		t.Fatal(err)
+	}
+	reload.Use()
+	b.expectCompleteFile()
+	expectChanges(t, b.read())
+	if !strings.Contains(b.read(), `"edited"`) {
+		t.Error("the edit is lost")
+	}
 }

@@ -106,13 +106,3 @@ func (s *Security) Valid(c *broker.Client, proof any) bool {
 	own := s.content.clients[c.Username]
 	return own != nil && own.hash != nil && own.hash.String() == proof && own.refusalReason(c) == ""
 }
-
-// fileAlgorithm returns the algorithm for new hashes. It depends on the format of the file.
-func (s *Security) fileAlgorithm() auth.Algorithm {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	if s.content.triples {
-		return auth.PBKDF2
-	}
-	return auth.Argon2id
-}

@@ -26,17 +26,17 @@ type hashed struct {
 	err error
 }
 
-// hash computes the hashes of all passwords in the commands, in the format of the file. No lock may
+// hash computes the hashes of all passwords in the commands, as Mosquitto can read them. No lock may
 // be held, because each hash may have to wait for its turn.
 func (r *request) hash(commands []*value) {
-	r.algorithm, r.hashes = r.fileAlgorithm(), map[*value]hashed{}
+	r.hashes = map[*value]hashed{}
 	for _, v := range commands {
 		name, _ := v.str("command")
 		if cmd := findCommand(name); cmd == nil || cmd.kind != writesPassword {
 			continue
 		}
 		if password, ok := v.str("password"); ok && password != "" {
-			h, err := r.options.Gate.NewHash(context.Background(), r.client, r.algorithm,
+			h, err := r.options.Gate.NewHash(context.Background(), r.client, auth.PBKDF2,
 				[]byte(password))
 			r.hashes[v] = hashed{h, err}
 		}

@@ -63,14 +63,14 @@ type Security struct {
 	rules   atomic.Pointer[acl.Rules]
 	decoy   auth.Decoy // for the passwords of unknown clients
 
+	waitingMu sync.Mutex
+	waiting   []*request // They are handled by whoever gets the lock requests next.
+
 	// requests is held by a goroutine that changes the content, from the first change until the
 	// file is written.
 	requests sync.Mutex
 	written  []byte // what was last read from the file or written to it; guarded by requests
 	unsaved  bool   // the content differs from the file; guarded by requests
-	// needsRewrite says that written has appended changes. It is guarded by requests.
-	needsRewrite bool
-	rewriter     files.Rewriter
 	// unwritable is the error of the last attempt to write the file, or nil.
 	unwritable atomic.Pointer[error]
 
@@ -109,12 +109,11 @@ func Open(o Options) (*Security, []mistake.Warning, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s.needsRewrite = !shared && hasChanges(data)
 	s.fixedRules()
 	s.use(c)
-	s.written, s.rewriter.Rewrite = data, s.rewrite
-	if !o.OnlyReads && s.rewrite() != nil {
-		s.rewriter.Plan(int64(len(data)))
+	s.written = data
+	if !o.OnlyReads && !shared {
+		s.foldChanges()
 	}
 	return s, warnings, nil
 }
@@ -207,10 +206,7 @@ func (r *Reread) Use() {
 	if r.content != nil {
 		r.security.use(r.content)
 		r.security.noteWritten(r.data)
-		r.security.needsRewrite = hasChanges(r.data)
-	}
-	if r.security.needsRewrite {
-		r.security.rewriter.Plan(int64(len(r.data)))
+		r.security.foldChanges()
 	}
 }
 
@@ -221,6 +217,8 @@ func (r *Reread) Discard() { r.security.requests.Unlock() }
 func (s *Security) write() error {
 	data := s.Text()
 	if err := files.Replace(s.options.Path, data); err != nil {
+		s.unsaved = true
+		s.unwritable.Store(&err)
 		return err
 	}
 	s.noteWritten(data)
@@ -229,7 +227,7 @@ func (s *Security) write() error {
 
 // noteWritten is called when the file has all changes. The caller holds s.requests.
 func (s *Security) noteWritten(data []byte) {
-	s.written, s.unsaved, s.needsRewrite = data, false, false
+	s.written, s.unsaved = data, false
 	s.unwritable.Store(nil)
 }
 

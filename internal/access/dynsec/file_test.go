@@ -92,10 +92,10 @@ func TestNewPasswordsHaveTheFormatOfTheFile(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		whole: `"salt": "`,
-		strings.ReplaceAll(whole, triple, encoded): `"encoded_password": "$argon2id$`,
+		strings.ReplaceAll(whole, triple, encoded): `"encoded_password": "$7$1000$`,
 		// only Mosquitto 2.1 can read this file anyway
-		strings.Replace(whole, triple, encoded, 1):    `"encoded_password": "$argon2id$`,
-		`{"clients":[{"username":"ann"}],"roles":[]}`: `"encoded_password": "$argon2id$`,
+		strings.Replace(whole, triple, encoded, 1):    `"encoded_password": "$7$1000$`,
+		`{"clients":[{"username":"ann"}],"roles":[]}`: `"salt": "`,
 	} {
 		b := open(t, text)
 		b.do("deleteClient username=ann", "createClient username=ann password=new")

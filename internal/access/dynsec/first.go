@@ -142,11 +142,11 @@ func newPassword() string {
 }
 
 func addFirst(g Gate, c *content, username, name, password string, roles ...string) error {
-	h, err := g.NewHash(context.Background(), &broker.Client{}, auth.Argon2id, []byte(password))
+	h, err := g.NewHash(context.Background(), &broker.Client{}, auth.PBKDF2, []byte(password))
 	if err != nil {
 		return errors.New("the first password cannot be hashed: " + err.Error())
 	}
-	own := &client{username: username, name: new(name), hash: h}
+	own := &client{username: username, name: new(name), hash: h, triple: true}
 	for _, r := range roles {
 		c.roles[r].grantTo(own, noPriority)
 	}

@@ -1,6 +1,7 @@
 package dynsec
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -17,12 +18,11 @@ type loader struct {
 	content  *content
 	warnings []mistake.Warning
 	mistakes mistake.Errors
-	encoded  bool // at least one hash has the format of Mosquitto 2.1
 }
 
 // load parses a file with its appended changes. The error is a mistake.Errors.
 func load(path string, data []byte) (*content, []mistake.Warning, error) {
-	document, changes := cutChanges(data)
+	document, changes := cutChanges(bytes.TrimPrefix(data, []byte("\ufeff")))
 	c, warnings, err := loadDocument(path, document)
 	if err == nil && len(changes) > 0 {
 		executeChanges(changes, c)
@@ -61,7 +61,6 @@ func loadDocument(path string, data []byte) (*content, []mistake.Warning, error)
 			l.warn(tree.get("anonymousGroup"), "ignored: there is no group %q", name)
 		}
 	}
-	l.content.triples = l.content.triples && !l.encoded
 	if len(l.mistakes) > 0 {
 		return nil, nil, l.mistakes
 	}
@@ -220,10 +219,9 @@ func (l *loader) password(v *value, c *client) {
 		if !hasPassword || !hasSalt || iterations <= 0 {
 			return // the client has no password yet, so it cannot log in
 		}
-		encoded, c.triple, l.content.triples =
-			fmt.Sprintf("$7$%d$%s$%s", iterations, salt, password), true, true
+		encoded, c.triple = fmt.Sprintf("$7$%d$%s$%s", iterations, salt, password), true
 	}
-	l.encoded = l.encoded || isEncoded
+	l.content.triples = l.content.triples && !isEncoded
 	var err error
 	if c.hash, err = auth.ParseHash(encoded); err != nil {
 		l.warn(v, "client %q: nobody can log in: %v", c.username, err)

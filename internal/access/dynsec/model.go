@@ -18,13 +18,14 @@ type content struct {
 	defaults    [numDefaults]bool
 	changeIndex int64
 	// triples means that hashes are written as password, salt and iterations, the format that
-	// Mosquitto 2.0 reads.
+	// Mosquitto 2.0 reads. Only a file that has the format of 2.1 gets more of that.
 	triples bool
 }
 
 func newContent() *content {
 	return &content{
 		clients: map[string]*client{}, groups: map[string]*group{}, roles: map[string]*role{},
+		triples: true,
 	}
 }
 

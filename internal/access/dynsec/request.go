@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/access/auth"
-	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -117,8 +115,8 @@ type request struct {
 	// old says that the request was executed before, and foreign that another machine got it
 	old, foreign bool
 
-	algorithm auth.Algorithm    // for new hashes
-	hashes    map[*value]hashed // the hashes of the passwords in the commands
+	commands []*value          // It is set while the request waits.
+	hashes   map[*value]hashed // the hashes of the passwords in the commands
 }
 
 // Handle handles a request and returns the answer. The caller calls then after it has sent the
@@ -137,20 +135,11 @@ func (s *Security) Handle(c *broker.Client, payload []byte) (response []byte, th
 	if s.isShared() && slices.ContainsFunc(commands, changes) {
 		return r.share(commands)
 	}
-	s.requests.Lock()
-	defer s.requests.Unlock()
-	// Meanwhile a reload may have read a file with the other format.
-	for r.algorithm != s.fileAlgorithm() {
-		s.requests.Unlock()
-		r.hash(commands)
-		s.requests.Lock()
-	}
-	for _, v := range commands {
-		if !r.one(v) {
-			break
-		}
-	}
-	r.finish(commands)
+	r.commands = commands
+	s.waitingMu.Lock()
+	s.waiting = append(s.waiting, r)
+	s.waitingMu.Unlock()
+	s.handleWaiting()
 	return encode(r.answers, ""), r.disconnect
 }
 
@@ -226,38 +215,53 @@ func (r *request) run(cmd *command, v *value) (data any, fail string) {
 	return cmd.run(r, v)
 }
 
-// finish applies the changes and writes the file. If the file cannot be written, the changes stay
-// in force until the broker ends, and their commands are answered with an error. The next request
+// handleWaiting executes the requests that wait, and writes the file once for all of them. It
+// returns when all earlier requests are done. If the file cannot be written, the changes stay in
+// force until the broker ends, and their commands are answered with an error. The next request
 // tries to write the file again.
-func (r *request) finish(commands []*value) {
-	if r.changed {
-		r.enforce()
+func (s *Security) handleWaiting() {
+	s.requests.Lock()
+	defer s.requests.Unlock()
+	s.waitingMu.Lock()
+	batch := s.waiting
+	s.waiting = nil
+	s.waitingMu.Unlock()
+	changed := false
+	for _, r := range batch {
+		r.runAll(r.commands)
+		changed = changed || r.changed
 	}
-	err := r.save(commands)
-	if err == nil {
+	if changed {
+		s.enforce()
+	}
+	if len(batch) == 0 || !changed && !s.unsaved {
 		return
 	}
-	r.unwritable.Store(&err)
-	r.options.Log.Error("Dynamic security: the file could not be written, so the changes last " +
-		"only until the broker stops: " + err.Error())
+	if err := s.write(); err != nil {
+		s.options.Log.Error("Dynamic security: the file could not be written, so the changes " +
+			"last only until the broker stops: " + err.Error())
+		for _, r := range batch {
+			r.failChanges()
+		}
+	}
+}
+
+// runAll executes commands up to one that ends the request.
+func (r *request) runAll(commands []*value) {
+	for _, v := range commands {
+		if !r.one(v) {
+			break
+		}
+	}
+}
+
+// failChanges turns the answers to the commands that have changed something into errors.
+func (r *request) failChanges() {
 	for i := range r.answers.Responses {
 		if a := &r.answers.Responses[i]; a.changed {
 			a.Error, a.Data = internalError, nil
 		}
 	}
-}
-
-// save makes the changes durable, also those that an earlier request has failed to save.
-func (r *request) save(commands []*value) error {
-	if !r.changed && !r.unsaved {
-		return nil
-	}
-	isLarge := len(r.written) >= files.LargeSize
-	if isLarge && !r.unsaved && r.appendChanges(r, commands) == nil {
-		return nil
-	}
-	r.unsaved = true
-	return r.write()
 }
 
 // enforce puts the rules of the present content in force.

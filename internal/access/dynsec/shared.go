@@ -114,11 +114,7 @@ func (r *request) execute(data []byte) {
 			"node: " + err.Error())
 		return
 	}
-	for _, v := range commands {
-		if !r.one(v) {
-			break
-		}
-	}
+	r.runAll(commands)
 }
 
 // fromShared is the opposite of toShare.

@@ -99,7 +99,7 @@ type Sources struct {
 		w http.ResponseWriter, r *http.Request, listener string, client net.Addr,
 	) (*transport.Visitor, error)
 	// ChangeUsers changes a password file of the configuration, and uses it.
-	ChangeUsers func(file string, change func(auth.UserEditor) error) error
+	ChangeUsers func(file string, change func(*auth.Editor) error) error
 
 	Config     func() *config.Config // in force
 	CheckFiles func(*config.Config) ([]config.Warning, error)

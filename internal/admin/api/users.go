@@ -131,16 +131,19 @@ func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) er
 	if err := auth.CheckName(b.Name); err != nil {
 		return admin.Invalid("body.name", err.Error())
 	}
+	algorithm := auth.Argon2id
 	if b.File == access.ConsoleFile {
 		if err := s.checkConsoleUser(b.Name); err != nil {
 			return err
 		}
+	} else {
+		algorithm = s.Access.AlgorithmOf(b.File)
 	}
-	h, err := a.NewHash(ctx, b.Password)
+	h, err := a.NewHashWith(ctx, algorithm, b.Password)
 	if err != nil {
 		return err
 	}
-	return userProblem(s.ChangeUsers(b.File, func(e auth.UserEditor) error {
+	return userProblem(s.ChangeUsers(b.File, func(e *auth.Editor) error {
 		added, err := e.Set(b.Name, h)
 		admin.Note(ctx, slog.Bool("added", added))
 		return err
@@ -162,7 +165,7 @@ func (s *Sources) checkConsoleUser(name string) error {
 
 func (s *Sources) deleteUser(ctx context.Context, in *fileUserName) (*struct{}, error) {
 	admin.Note(ctx, slog.String("file", in.File), slog.String("user", in.Name))
-	return nil, userProblem(s.ChangeUsers(in.File, func(e auth.UserEditor) error {
+	return nil, userProblem(s.ChangeUsers(in.File, func(e *auth.Editor) error {
 		if !e.Delete(in.Name) {
 			return admin.NotFound("unknown_user", "the file has no such user")
 		}

@@ -121,7 +121,7 @@ func (f *Feature) createLogins(ctx context.Context, in *createRequest) (*struct{
 		}
 		hashes[i] = hash
 	}
-	return nil, problemOf(f.console.ChangeUsers(func(e auth.UserEditor) error {
+	return nil, problemOf(f.console.ChangeUsers(func(e *auth.Editor) error {
 		for i, l := range logins {
 			if _, err := e.Set(l.Name, hashes[i]); err != nil {
 				return err

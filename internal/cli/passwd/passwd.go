@@ -49,8 +49,8 @@ func Command() *cobra.Command {
 prompts for the password twice. The file - is standard output, with -c only. A running
 broker uses the file after 'unio reload'.
 
-Files with argon2id hashes are for Unio and Mosquitto 2.1; for Mosquitto 2.0 use
--H sha512-pbkdf2.`,
+A file that Mosquitto can read stays so: it gets sha512-pbkdf2 hashes. Any other file
+and a new one get argon2id hashes, which only Unio reads.`,
 		Example: `  unio passwd -c passwords ann  # create the file, with one user
   unio passwd passwords bob     # add a user, or change the password
   unio passwd -D passwords bob  # delete the user`,
@@ -77,7 +77,7 @@ Files with argon2id hashes are for Unio and Mosquitto 2.1; for Mosquitto 2.0 use
 	fs.BoolVarP(&p.remove, "delete", "D", false, "delete the user")
 	fs.BoolVarP(&p.upgrade, "upgrade", "U", false,
 		"hash the plain-text passwords in the file")
-	fs.StringVarP(&p.hash, "hash", "H", auth.Argon2id.String(),
+	fs.StringVarP(&p.hash, "hash", "H", "",
 		"hash with `HASH`: argon2id, sha512-pbkdf2, sha512; scram for an auth_scram_file")
 	fs.IntVarP(&p.iterations, "iterations", "I", auth.DefaultIterations,
 		"`NUMBER` of iterations for sha512-pbkdf2 or scram; 10000 by default for scram")
@@ -121,7 +121,7 @@ func (p *call) check(args []string) error {
 	if p.iterations < 1 {
 		return errors.New("number of iterations must be > 0")
 	}
-	if p.hash != scramHash {
+	if p.hash != scramHash && p.hash != "" {
 		var err error
 		if p.algorithm, err = auth.ParseAlgorithm(p.hash); err != nil {
 			return err
@@ -152,6 +152,9 @@ func (p *call) upgradeFile(path string) error {
 	e, err := p.open(path)
 	if err != nil {
 		return err
+	}
+	if p.hash == "" {
+		p.algorithm = e.Algorithm()
 	}
 	hash := func(password []byte) (*auth.Hash, error) {
 		return auth.NewHash(p.algorithm, p.iterations, password)
@@ -207,6 +210,9 @@ func (p *call) setPassword(args []string) error {
 	if len(password) > ask.MaxPassword {
 		return fmt.Errorf("password must be less than %d characters long", ask.MaxPassword+1)
 	}
+	if p.hash == "" && !toStdout {
+		p.algorithm = algorithmOf(path)
+	}
 	h, err := p.hashed(password)
 	if err != nil {
 		return err
@@ -243,6 +249,15 @@ func (p *call) setPassword(args []string) error {
 	}
 	fmt.Fprintf(p.out, "%s password for user %s\n", what, user)
 	return nil
+}
+
+// algorithmOf returns the algorithm for a file that may not exist.
+func algorithmOf(path string) auth.Algorithm {
+	e, err := auth.OpenEditor(path)
+	if err != nil {
+		return auth.Argon2id
+	}
+	return e.Algorithm()
 }
 
 func (p *call) hashed(password []byte) (fmt.Stringer, error) {

@@ -26,6 +26,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/migrate"
 	"github.com/uniomq/unio/internal/migrate/installation"
+	"github.com/uniomq/unio/internal/transport/certs"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -48,7 +49,7 @@ type takeover struct {
 func (m *migration) installation(cmd *cobra.Command, file string) error {
 	t := &takeover{migration: m, file: file, out: cmd.OutOrStdout(), errOut: cmd.ErrOrStderr()}
 	read := t.read
-	if _, hasInstaller := installation.OfInstaller(); hasInstaller {
+	if _, hasInstaller := installation.OfInstaller(); hasInstaller || hasFilesBeside(file) {
 		read = t.readInMosquittosFolder
 	}
 	if err := read(); err != nil {
@@ -81,8 +82,29 @@ func (m *migration) installation(cmd *cobra.Command, file string) error {
 	return t.remaining(config.Errors(nil).Add(err, "", 0, "").Add(wrong, "", 0, ""))
 }
 
+// hasFilesBeside reports whether a configuration names a file by a relative path that leads to it
+// only from the configuration's own folder. Mosquitto is then started there.
+func hasFilesBeside(file string) bool {
+	cfg, _ := config.Check(file) // Its mistakes are reported later.
+	for _, l := range cfg.Listeners {
+		for _, path := range []string{
+			l.PasswordFile, l.ACLFile, l.TLS.CertFile, l.TLS.PSKFile, l.DynamicSecurity.ConfigFile,
+		} {
+			if path == "" || filepath.IsAbs(path) {
+				continue
+			}
+			_, here := os.Stat(path)
+			_, beside := os.Stat(filepath.Join(filepath.Dir(file), path))
+			if here != nil && beside == nil {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // readInMosquittosFolder is like read, but takes the relative paths of the configuration from its
-// folder, where users of Windows start Mosquitto. The current one is Unio's.
+// folder. Users of Windows always start Mosquitto there.
 func (t *takeover) readInMosquittosFolder() error {
 	current, err := os.Getwd()
 	if err != nil {
@@ -195,8 +217,8 @@ func (t *takeover) readStored() error {
 	if t.cfg.PersistenceLocation == "" {
 		t.plan.Add("persistence_location " + t.plan.To.Data + string(filepath.Separator))
 	}
-	db, err := readMosquittoDB(t.source)
-	if errors.Is(err, errNothingStored) {
+	db, err := migrate.ReadFile(t.source)
+	if errors.Is(err, migrate.ErrNothingStored) {
 		t.note("there is no " + t.source + ": no stored data is migrated. Mosquitto writes this " +
 			"file when it stops. If it is elsewhere, name it with --db")
 		return nil
@@ -207,7 +229,7 @@ func (t *takeover) readStored() error {
 	for i := range db.Messages {
 		t.largest = max(t.largest, len(db.Messages[i].Payload))
 	}
-	if t.content, t.report, err = migrate.Plan(db, planOptions(t.cfg)); err != nil {
+	if t.content, t.report, err = migrate.Plan(db, migrate.OptionsOf(t.cfg)); err != nil {
 		return fmt.Errorf("%s: %w", t.source, err)
 	}
 	return nil
@@ -228,14 +250,18 @@ func (t *takeover) addNotes() {
 	if t.cfg.Origin("max_packet_size", -1).File == "" {
 		t.notePacketSize()
 	}
-	passwords, certificates := false, false
-	for _, l := range t.cfg.Listeners {
-		passwords = passwords || l.PasswordFile != ""
-		certificates = certificates || l.TLS.CertFile != ""
+	if t.cfg.MaxInflightMessages > 0 {
+		t.note(fmt.Sprintf("Unio sends a client no more while it has not acknowledged %d "+
+			"messages; Mosquitto 2.0 does not always wait. If a client acknowledges in larger "+
+			"batches, raise max_inflight_messages, or its queue fills up",
+			t.cfg.MaxInflightMessages))
 	}
-	if passwords {
-		t.note("Mosquitto 2.0 cannot read passwords set by 'unio passwd', unless you add -H " +
-			"sha512-pbkdf2. Do so while you may want to go back")
+	certificates := false
+	for _, l := range t.cfg.Listeners {
+		certificates = certificates || l.TLS.CertFile != ""
+		if l.TLS.CertFile != "" && l.TLS.Version != "tlsv1.3" {
+			t.noteSuites(&l)
+		}
 	}
 	if certificates {
 		t.note(
@@ -245,6 +271,14 @@ func (t *takeover) addNotes() {
 		t.note(t.cfg.SQLiteFile +
 			" cannot be read: its sessions and retained messages are not migrated")
 	}
+}
+
+// noteSuites tells about the cipher suites that Mosquitto accepts at a listener, and Unio does not.
+func (t *takeover) noteSuites(l *config.Listener) {
+	t.note(fmt.Sprintf("listener %s refuses older devices whose cipher suites have no forward "+
+		"secrecy, such as AES128-SHA, unless ciphers names these. With an RSA certificate, the "+
+		"line 'ciphers %s' admits them. Suites with DHE or CCM, and AES256-SHA256, are not "+
+		"available", l.Name(), certs.OlderDevices))
 }
 
 // notePacketSize tells about the default of max_packet_size. It raises the limit if a stored

@@ -1,24 +1,18 @@
 package stored
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/migrate"
 	"github.com/uniomq/unio/internal/migrate/installation"
-	"github.com/uniomq/unio/internal/migrate/mosquittodb"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -146,11 +140,11 @@ func (m *migration) takeOver(cmd *cobra.Command, cfg *config.Config, dir string)
 	if err := disk.CheckEmpty(dir); err != nil {
 		return explain(err)
 	}
-	db, err := readMosquittoDB(m.source)
+	db, err := migrate.ReadFile(m.source)
 	if err != nil {
 		return err
 	}
-	content, report, err := migrate.Plan(db, planOptions(cfg))
+	content, report, err := migrate.Plan(db, migrate.OptionsOf(cfg))
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.source, err)
 	}
@@ -178,44 +172,4 @@ func importAll(dir string, c *disk.Content, o disk.NewFolder, errOut io.Writer) 
 	}
 	defer p.Clear()
 	return disk.Import(dir, c, o)
-}
-
-var errNothingStored = errors.New(
-	"there is no such file; Mosquitto writes it at shutdown, with persistence true")
-
-func readMosquittoDB(path string) (_ *mosquittodb.DB, err error) {
-	f, err := files.Open(path) // Mosquitto's user may have replaced it
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s: %w", path, errNothingStored)
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // it was only read
-	db, err := mosquittodb.Read(bufio.NewReaderSize(f, 1<<20))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return db, nil
-}
-
-func planOptions(cfg *config.Config) migrate.Options {
-	o := migrate.Options{Now: time.Now()}
-	if cfg == nil {
-		return o
-	}
-	o.MaxExpiry = cfg.PersistentClientExpiration
-	listener := func(port uint16, of func(config.Listener) string) string {
-		for _, l := range cfg.Listeners {
-			if l.Port == port {
-				return of(l)
-			}
-		}
-		return ""
-	}
-	o.Listener = func(port uint16) string { return listener(port, unio.ListenerName) }
-	o.MountPoint = func(port uint16) string {
-		return listener(port, func(l config.Listener) string { return l.MountPoint })
-	}
-	return o
 }

@@ -5,22 +5,16 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"syscall"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
-// fullFile has room for two more bytes.
-type fullFile struct{ *os.File }
-
-func (f fullFile) Write(p []byte) (int, error) {
-	n, _ := f.File.Write(p[:2])
-	return n, syscall.ENOSPC
-}
+// strictFile is a file that is open for appending.
+type strictFile struct{ *os.File }
 
 // Truncate refuses as Windows does with a handle for appending. Wine allows it.
-func (f fullFile) Truncate(size int64) error {
+func (f strictFile) Truncate(size int64) error {
 	if runtime.GOOS == "windows" {
 		return os.ErrPermission
 	}
@@ -37,9 +31,9 @@ func TestAnAppendThatDoesNotFitLeavesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = errors.Join(appendWhole(fullFile{f}, []byte("a new line\n")), f.Close())
-	text := string(testenv.ReadFile(t, path))
-	if !errors.Is(err, syscall.ENOSPC) || text != "old\n" {
+	_, err = f.WriteString("half a li")
+	err = errors.Join(err, TakeBack(strictFile{f}, int64(len("old\n"))), f.Close())
+	if text := string(testenv.ReadFile(t, path)); err != nil || text != "old\n" {
 		t.Errorf("the file has %q: %v", text, err)
 	}
 }

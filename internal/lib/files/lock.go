@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -18,27 +19,16 @@ const (
 // cannot be opened, or the system has no such locks, it locks nothing: the caller's next step meets
 // the first problem anyway.
 func Lock(path string) (unlock func(), err error) {
-	err = poll(path, func() (ok bool) {
-		unlock, ok = tryLock(path)
-		return ok
-	})
-	return unlock, err
-}
-
-// AwaitWriters waits while HasWriter is true, as long as Lock would.
-func AwaitWriters(path string) error {
-	return poll(path, func() bool { return !HasWriter(path) })
-}
-
-// poll calls isFree until it reports that nobody else is changing a file.
-func poll(path string, isFree func() bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), lockPatience)
 	defer cancel()
-	for !isFree() {
-		if !clock.Sleep(ctx, lockPoll) {
-			return fmt.Errorf("another program has been changing %s for %v; try again later",
+	for {
+		if unlock, ok := tryLock(path); ok {
+			return unlock, nil
+		}
+		// Two callers that have both given way must not meet again.
+		if !clock.Sleep(ctx, lockPoll+rand.N(lockPoll)) {
+			return nil, fmt.Errorf("another program has been changing %s for %v; try again later",
 				path, lockPatience)
 		}
 	}
-	return nil
 }

@@ -15,10 +15,11 @@ import (
 // it is created, and only its owner may read it.
 //
 // The new file has the mode of the old one, and also its owner and group if the process is allowed
-// to set them. If path is a link, the file that it leads to is replaced; root follows only its own
-// links. In two cases the file cannot be replaced: if it is a mount point, as in some containers,
-// or if the process may write to the file, but not to its folder. Then its content is overwritten,
-// which is not a single step.
+// to set them. On Linux it also has its ACL and extended attributes. If path is a link, the file
+// that it leads to is replaced; root follows only its own links. The file cannot be replaced if it
+// is a mount point, as in some containers, if the process may write to the file but not to its
+// folder, or if its ACL cannot be copied. Then its content is overwritten, which is not a single
+// step.
 func Replace(path string, data []byte) error {
 	return systemCalls{os.Rename, (*os.File).Chown, privileged()}.replace(path, data)
 }
@@ -89,13 +90,30 @@ func (s systemCalls) replace(path string, data []byte) error {
 		return fmt.Errorf("%s is not a regular file", path)
 	}
 	err = s.renameNew(path, data, old)
-	if old == nil || !errors.Is(err, syscall.EBUSY) && !errors.Is(err, fs.ErrPermission) {
+	if old == nil || !cannotBeReplaced(err) {
 		return err
 	}
 	if also := s.overwrite(path, data); also != nil {
 		return fmt.Errorf("%w; and %w", err, also)
 	}
 	return nil
+}
+
+// errACL means that a new file cannot get the ACL of the old one, as in a container that does not
+// know the users in it.
+var errACL = errors.New("the ACL cannot be copied")
+
+// cannotBeReplaced reports whether an error of renameNew leaves it open to overwrite the file.
+func cannotBeReplaced(err error) bool {
+	return errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EROFS) ||
+		errors.Is(err, fs.ErrPermission) || errors.Is(err, errACL)
+}
+
+// IsReplacedBehindMount reports whether path is the mount of a single file that somebody has
+// replaced or removed outside. The mount then shows the old file for good.
+func IsReplacedBehindMount(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular() && linkCount(info) == 0 && isMountPoint(path)
 }
 
 // resolve returns the file that path leads to. Root follows only its own links.
@@ -142,6 +160,9 @@ func (s systemCalls) renameNew(path string, data []byte, old fs.FileInfo) error 
 	_, err = f.Write(data)
 	if err == nil && old != nil {
 		err = s.makeAlike(f, old)
+	}
+	if err == nil && old != nil {
+		err = copyAttributes(f, path)
 	}
 	if err == nil {
 		err = f.Sync()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -28,5 +29,15 @@ func TestAnEditDuringAReplacementStays(t *testing.T) {
 	err = ReplaceUnchanged(path, []byte("new"), before)
 	if text := string(testenv.ReadFile(t, path)); err != nil || text != "new" {
 		t.Errorf("without an edit, the file has %q: %v", text, err)
+	}
+}
+
+func TestAFileInAReadOnlyFolderIsOverwritten(t *testing.T) {
+	t.Parallel()
+	path := testenv.WriteFile(t, filepath.Join(t.TempDir(), "users"), "older")
+	refuse := func(string, string) error { return syscall.EROFS }
+	err := systemCalls{rename: refuse, chown: (*os.File).Chown}.replace(path, []byte("new"))
+	if text := string(testenv.ReadFile(t, path)); err != nil || text != "new" {
+		t.Errorf("the file has %q: %v", text, err)
 	}
 }

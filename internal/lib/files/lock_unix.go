@@ -15,7 +15,7 @@ func tryLock(path string) (unlock func(), ok bool) {
 		return func() {}, true
 	}
 	unlock = func() { _ = f.Close() } // Nothing was written.
-	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	err = lockOpen(f)
 	if errors.Is(err, syscall.EWOULDBLOCK) ||
 		err == nil && (!hasName(f, path) || HasWriter(path)) {
 		unlock()

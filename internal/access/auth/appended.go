@@ -3,14 +3,11 @@ package auth
 import (
 	"fmt"
 	"hash/crc32"
-	"maps"
 	"slices"
 	"strings"
-
-	"github.com/uniomq/unio/internal/lib/files"
 )
 
-// A large password file is not rewritten for each change. The change is appended as a comment:
+// Release 0.5.0 appended each change of a large password file as a comment:
 //
 //	#unio-change CHECKSUM BEFORE USER:HASH
 //
@@ -24,12 +21,6 @@ const (
 	// deletedHash is the hash of a change that deletes its user.
 	deletedHash = "-"
 )
-
-// A UserEditor changes the users of a password file. An *Editor and an *Amendment are UserEditors.
-type UserEditor interface {
-	Set(user string, h fmt.Stringer) (added bool, err error)
-	Delete(user string) (existed bool)
-}
 
 // change is the new hash of a user, or deletedHash.
 type change struct{ user, hash, before string }
@@ -138,48 +129,4 @@ func foldChanges(lines []string) []string {
 		add(user)
 	}
 	return folded
-}
-
-// An Amendment changes a password file without reading or rewriting it.
-type Amendment struct {
-	next  *Passwords
-	lines []byte
-}
-
-// Amend begins to change the file that has these users.
-func (p *Passwords) Amend() *Amendment {
-	return &Amendment{next: &Passwords{
-		users: maps.Clone(p.users), dummy: p.dummy, warnings: p.warnings, hasChanges: p.hasChanges,
-	}}
-}
-
-// Set implements UserEditor.
-func (a *Amendment) Set(user string, h fmt.Stringer) (added bool, err error) {
-	if err := CheckName(user); err != nil {
-		return false, err
-	}
-	added = !a.next.Has(user)
-	return added, a.add(user, h.String())
-}
-
-// Delete implements UserEditor.
-func (a *Amendment) Delete(user string) (existed bool) {
-	return a.next.Has(user) && a.add(user, deletedHash) == nil
-}
-
-func (a *Amendment) add(user, hash string) error {
-	c := change{user: user, hash: hash, before: a.next.before(user)}
-	if _, err := a.next.apply(c); err != nil {
-		return err
-	}
-	a.lines = append(a.lines, c.line()...)
-	return nil
-}
-
-// Save appends the changes to the file, and returns the users that it then has.
-func (a *Amendment) Save(path string) (*Passwords, error) {
-	if a.next.dummy == nil {
-		a.next.chooseDummy()
-	}
-	return a.next, files.AppendLines(path, a.lines)
 }

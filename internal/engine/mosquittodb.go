@@ -1,0 +1,127 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/migrate"
+	"github.com/uniomq/unio/store/disk"
+)
+
+// A new store takes over the mosquitto.db beside it. A file in the store says how that went, so
+// that Problems can show a failure, or a later change. Deleting the file dismisses both.
+const (
+	importNoteName                   = "mosquitto-import.json"
+	importNoteVersion format.Version = 1
+)
+
+// An importNote describes the mosquitto.db that a store has begun with.
+type importNote struct {
+	Size     int64     `json:"size"`
+	Modified time.Time `json:"modified"`
+	Error    string    `json:"error,omitempty"`
+}
+
+func importNotePath(cfg *config.Config) string {
+	return filepath.Join(cfg.StorePath(), importNoteName)
+}
+
+// isNew reports whether a store does not exist yet. Root may have made its folder for the broker's
+// user.
+func isNew(path string) bool {
+	entries, err := os.ReadDir(path)
+	return errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0
+}
+
+// takeOver creates a new store from Mosquitto's data. It returns nil if there is none, or if it may
+// not be imported. After a failure the store does not exist yet.
+func (e *Engine) takeOver(cfg *config.Config) *importNote {
+	if _, err := os.Stat(cfg.SQLiteFile); cfg.SQLiteFile != "" && err == nil {
+		e.o.Log.Warn(cfg.SQLiteFile +
+			" was written by Mosquitto's plugin and cannot be read: its sessions and " +
+			"retained messages are missing")
+	}
+	source := cfg.MosquittoDB()
+	info, err := os.Stat(source)
+	if err != nil {
+		return nil
+	}
+	if e.replicator != nil {
+		e.o.Log.Warn(source + " was written by Mosquitto and is not read; unio migrate imports it")
+		return nil
+	}
+	note := &importNote{Size: info.Size(), Modified: info.ModTime().UTC()}
+	report, err := e.importFile(cfg)
+	if err != nil {
+		note.Error = err.Error()
+		e.o.Log.Error("Mosquitto's data is not imported, so the broker starts empty: " + note.Error)
+		return note
+	}
+	var text strings.Builder
+	_, _ = report.WriteTo(&text) // A Builder does not fail.
+	log := e.o.Log.Info
+	if !report.IsWhole() {
+		log = e.o.Log.Warn
+	}
+	log("Imported " + source + ", and left it as it is. " +
+		strings.Join(strings.Fields(strings.ReplaceAll(text.String(), "\n   ", "; ")), " "))
+	return note
+}
+
+func (e *Engine) importFile(cfg *config.Config) (*migrate.Report, error) {
+	db, err := migrate.ReadFile(cfg.MosquittoDB())
+	if err != nil {
+		return nil, err
+	}
+	content, report, err := migrate.Plan(db, migrate.OptionsOf(cfg))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", cfg.MosquittoDB(), err)
+	}
+	folder := disk.NewFolder{Sync: StoreSync(cfg), Progress: e.o.Progress}
+	return report, disk.Import(cfg.StorePath(), content, folder)
+}
+
+// keepNote writes the note of an import into the store, which is open.
+func (e *Engine) keepNote(cfg *config.Config, note *importNote) {
+	text, err := importNoteVersion.Marshal(note)
+	if err == nil {
+		err = files.Replace(importNotePath(cfg), text)
+	}
+	if err != nil {
+		e.o.Log.Warn("Problems cannot tell about " + cfg.MosquittoDB() + ": " + err.Error())
+	}
+}
+
+// ImportProblem says what the store lacks of Mosquitto's data, or returns "".
+func (e *Engine) ImportProblem() string {
+	if !e.hasImportNote.Load() {
+		return ""
+	}
+	cfg := e.first
+	path, source := importNotePath(cfg), cfg.MosquittoDB()
+	var note importNote
+	text, err := files.Read(path, files.MaxSecret)
+	if err != nil || importNoteVersion.Unmarshal(text, &note) != nil {
+		return ""
+	}
+	info, err := os.Stat(source)
+	remedy := fmt.Sprintf("To start again from that file, stop the broker and move %s away. To "+
+		"dismiss this, delete %s", cfg.StorePath(), path)
+	switch {
+	case note.Error != "":
+		return "Mosquitto's sessions and retained messages were not imported: " + note.Error +
+			". " + remedy
+	case err == nil && (info.Size() != note.Size || !info.ModTime().Equal(note.Modified)):
+		return source + " has changed since it was imported, so the broker lacks what Mosquitto " +
+			"has stored since. " + remedy
+	}
+	return ""
+}
