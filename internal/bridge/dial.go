@@ -69,7 +69,7 @@ func newDialer(
 				ALPN: protocols,
 			},
 			SystemAuthorities: t.UseOSCerts, AnyName: t.Insecure, RequireOCSP: t.RequireOCSP,
-			Texts: cfg.files,
+			Texts: cfg.files, Host: a.Host,
 		})
 		if err != nil {
 			return nil, err

@@ -120,6 +120,9 @@ func (r *Report) Skipped() int {
 	return n
 }
 
+// IsWhole reports whether all that Mosquitto had is taken over.
+func (r *Report) IsWhole() bool { return r.Skipped() == 0 && len(r.allNotes()) == 0 }
+
 // WriteTo writes the report as text.
 func (r *Report) WriteTo(w io.Writer) (int64, error) {
 	var b strings.Builder

@@ -62,10 +62,18 @@ func (o *Operations) slowClients(ctx context.Context) ([]Finding, error) {
 		if isLog(c.ID) {
 			continue
 		}
+		text := fmt.Sprintf("%d messages are queued, and the limit is %d", c.Queued, most)
+		// A client that reads all that it is sent is not slow, but waits for more.
+		if window := int(o.Config().MaxInflightMessages); window > 0 && c.InFlight == window &&
+			c.Buffered == 0 && c.State == "connected" {
+			text += fmt.Sprintf("; it has not acknowledged the last %d, so no more are sent. If it "+
+				"acknowledges in batches, raise max_inflight_messages above the size of a batch",
+				window)
+		}
 		all = append(all, Finding{
 			Kind: "slow", Client: clip.End(c.ID, clip.Name), Tenant: c.Tenant, Count: c.Queued,
 			Unit: UnitQueued, User: clip.End(c.User, clip.Name), Address: hostOf(c.Address),
-			Text: fmt.Sprintf("%d messages are queued, and the limit is %d", c.Queued, most),
+			Text: text,
 		})
 	}
 	return worst(all), nil

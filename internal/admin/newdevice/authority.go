@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/transport/certs"
 )
 
 // readCertificates returns the certificates of a PEM file, and none if it cannot be read.
@@ -17,6 +18,7 @@ func readCertificates(path string) (all []*x509.Certificate) {
 	if err != nil {
 		return nil
 	}
+	text = certs.WithoutBOM(text)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
 			all = append(all, certificate)

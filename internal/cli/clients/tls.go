@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -157,11 +158,11 @@ func (t *tlsConfig) config(host string) (*tls.Config, error) {
 	if cfg.CipherSuites, err = cipherSuites(t.ciphers); err != nil {
 		return nil, err
 	}
-	if cfg.RootCAs, err = t.authorities(); err != nil {
+	if err := t.trust(cfg, host); err != nil {
 		return nil, err
 	}
 	if t.cert != "" {
-		pair, err := tls.LoadX509KeyPair(t.cert, t.key)
+		pair, err := loadPair(t.cert, t.key)
 		if err != nil {
 			return nil, failed(
 				"Error: Unable to load client certificate \"%s\" with key \"%s\": %v.", t.cert,
@@ -178,42 +179,78 @@ func (t *tlsConfig) config(host string) (*tls.Config, error) {
 	return cfg, nil
 }
 
-// authorities returns the certificates of the trusted authorities. nil stands for those of the
-// system.
-func (t *tlsConfig) authorities() (*x509.CertPool, error) {
-	if t.caFile == "" && t.caPath == "" {
-		return nil, nil
+func loadPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := os.ReadFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
 	}
-	pool := certs.NewPool(t.osCerts)
+	key, err := os.ReadFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(certs.WithoutBOM(cert), certs.WithoutBOM(key))
+}
+
+// authorities are those that the user has named.
+type authorities struct {
+	named, withSystem *x509.CertPool
+	notes             []string // They describe what was not used.
+}
+
+// add adds the certificates of a file, and reports whether there were any.
+func (a *authorities) add(name string, pem []byte) bool {
+	certs.AddAuthorities(a.withSystem, pem)
+	found, notes := certs.AddAuthorities(a.named, pem)
+	for _, note := range notes {
+		a.notes = append(a.notes, name+": "+note)
+	}
+	return found
+}
+
+// trust makes cfg trust the authorities of the flags. Without any, those of the system count.
+func (t *tlsConfig) trust(cfg *tls.Config, host string) error {
+	if t.caFile == "" && t.caPath == "" {
+		return nil
+	}
+	a := &authorities{named: certs.NewPool(false), withSystem: certs.NewPool(t.osCerts)}
 	if t.caFile != "" {
 		pem, err := os.ReadFile(t.caFile)
 		if err != nil {
-			return nil, failed("Error: Problem setting TLS options: File not found.")
+			return failed("Error: Problem setting TLS options: File not found.")
 		}
-		if !pool.AppendCertsFromPEM(pem) {
-			return nil, failed("Error: Unable to load CA certificates, check cafile \"%s\".",
-				t.caFile)
+		if !a.add(t.caFile, pem) {
+			return failed("Error: Unable to load CA certificates, check cafile \"%s\".", t.caFile)
 		}
 	}
 	if t.caPath != "" {
-		found, err := addFolder(pool, t.caPath)
+		found, err := a.addFolder(t.caPath)
 		if err == nil && !found && t.caFile == "" && !t.osCerts {
 			err = errors.New("expected PEM certificates named *.pem, *.crt, *.cer, or by c_rehash")
 		}
 		if err != nil {
-			return nil, failed("Error: Unable to load CA certificates, check capath \"%s\": %v.",
+			return failed("Error: Unable to load CA certificates, check capath \"%s\": %v.",
 				t.caPath, err)
 		}
 	}
-	return pool, nil
+	cfg.RootCAs = a.withSystem
+	certs.AcceptCommonName(cfg, host, a.named)
+	verify := cfg.VerifyConnection
+	cfg.VerifyConnection = func(s tls.ConnectionState) error {
+		err := verify(s)
+		if err != nil && len(a.notes) > 0 {
+			return fmt.Errorf("%w; %s", err, strings.Join(a.notes, "; "))
+		}
+		return err
+	}
+	return nil
 }
 
-// addFolder adds the certificates of a folder to pool, and reports whether there were any. It skips
-// files that it cannot read, such as a private key or a link that leads nowhere.
-func addFolder(pool *x509.CertPool, folder string) (found bool, err error) {
+// addFolder adds the certificates of a folder, and reports whether there were any. It skips files
+// that it cannot read, such as a private key or a link that leads nowhere.
+func (a *authorities) addFolder(folder string) (found bool, err error) {
 	names, err := certs.Folder(folder)
 	for _, name := range names {
-		if pem, err := os.ReadFile(name); err == nil && pool.AppendCertsFromPEM(pem) {
+		if pem, err := os.ReadFile(name); err == nil && a.add(name, pem) {
 			found = true
 		}
 	}

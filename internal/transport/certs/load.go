@@ -64,7 +64,7 @@ func (l *loader) load(o *Options, acme *acmeManager) (*state, error) {
 				"the CPU time that it takes with a P-256 key; 'unio cert' makes such keys")
 		}
 	}
-	authorities, err := l.authorities(o)
+	authorities, err := l.authorities(o, signsClients)
 	if err != nil {
 		return nil, err
 	}
@@ -172,59 +172,57 @@ func withoutFile(err error) error {
 
 func date(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// authorities reads the certificates of cafile and capath.
-func (l *loader) authorities(o *Options) ([]*x509.Certificate, error) {
-	var out []*x509.Certificate
+// authorities reads the certificates of cafile and capath that are trusted for a purpose.
+func (l *loader) authorities(o *Options, p purpose) ([]*x509.Certificate, error) {
+	var out, rejected []*x509.Certificate
 	known := map[[sha256.Size]byte]bool{}
-	add := func(option, file string, certs []*x509.Certificate, skipped []error) {
-		for _, err := range skipped {
-			l.warn(option, file, err.Error())
-		}
-		for _, c := range certs {
+	add := func(option, file string, b *bundle) {
+		l.warn(option, file, b.notes()...)
+		for _, c := range b.certs {
 			if sum := sha256.Sum256(c.Raw); !known[sum] {
 				known[sum] = true
 				out = append(out, c)
 				l.noteCertificate(Authority, option, file, c)
 			}
 		}
+		rejected = append(rejected, b.rejected...)
 	}
 	if o.CAFile != "" {
 		content, err := l.read("cafile", o.CAFile)
 		if err != nil {
 			return nil, err
 		}
-		certs, skipped, err := certificates(content)
+		b, err := readBundle(content, p)
 		if err != nil {
 			return nil, &OptionError{"cafile", o.CAFile, err}
 		}
-		add("cafile", o.CAFile, certs, skipped)
+		add("cafile", o.CAFile, b)
 	}
 	if o.CAPath != "" {
 		files, err := l.list("capath", o.CAPath)
 		if err != nil {
 			return nil, err
 		}
-		before := len(known)
 		for _, file := range files {
-			var certs []*x509.Certificate
-			var skipped []error
+			b := new(bundle)
 			content, err := l.read("capath", file)
 			if err == nil {
-				certs, skipped, err = certificates(content)
+				b, err = readBundle(content, p)
 			}
 			if l.ctx.Err() != nil {
 				return nil, err
 			}
-			if err != nil { // a bad file does not prevent the use of the other files
-				skipped = append(skipped, withoutFile(err))
+			if err != nil && len(b.notes()) == 0 { // A bad file does not keep the others from use.
+				l.warn("capath", file, withoutFile(err).Error())
 			}
-			add("capath", file, certs, skipped)
+			add("capath", file, b)
 		}
-		if len(known) == before && o.CAFile == "" {
-			return nil, &OptionError{
-				"capath", o.CAPath,
-				errors.New("no certificate in it; want PEM files named *.pem, *.crt or *.cer"),
-			}
+	}
+	out = withoutAnyOf(out, rejected)
+	if len(out) == 0 && o.CAPath != "" {
+		return nil, &OptionError{
+			"capath", o.CAPath,
+			errors.New("no certificate in it; want PEM files named *.pem, *.crt or *.cer"),
 		}
 	}
 	return out, nil

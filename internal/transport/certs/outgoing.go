@@ -24,6 +24,9 @@ type ClientOptions struct {
 	SystemAuthorities bool
 	// AnyName accepts a server whose certificate is for another name.
 	AnyName bool
+	// Host, if it is set, is the name of the server, which may be the common name of its
+	// certificate: see AcceptCommonName.
+	Host string
 	// RequireOCSP refuses a server that does not prove, by a response of its authority (OCSP), that
 	// its certificate is not revoked.
 	RequireOCSP bool
@@ -44,10 +47,11 @@ func ClientConfig(ctx context.Context, o ClientOptions) (*tls.Config, []Warning,
 		}
 		config.Certificates = []tls.Certificate{*pair}
 	}
-	authorities, err := l.authorities(&o.Options)
+	authorities, err := l.authorities(&o.Options, signsServers)
 	if err != nil {
 		return nil, nil, err
 	}
+	named := x509.NewCertPool()
 	if len(authorities) > 0 {
 		config.RootCAs = x509.NewCertPool()
 		if o.SystemAuthorities {
@@ -57,10 +61,14 @@ func ClientConfig(ctx context.Context, o ClientOptions) (*tls.Config, []Warning,
 		}
 		for _, c := range authorities {
 			config.RootCAs.AddCert(c)
+			named.AddCert(c)
 		}
 	}
-	if o.AnyName {
+	switch {
+	case o.AnyName:
 		AcceptAnyName(config)
+	case o.Host != "" && len(authorities) > 0:
+		AcceptCommonName(config, o.Host, named)
 	}
 	if o.RequireOCSP {
 		checkChain := config.VerifyConnection
@@ -105,13 +113,21 @@ func checkOCSP(s tls.ConnectionState, now time.Time) error {
 func AcceptAnyName(config *tls.Config) {
 	config.InsecureSkipVerify = true // VerifyConnection does the remaining checks
 	config.VerifyConnection = func(s tls.ConnectionState) error {
-		o := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
-		for _, c := range s.PeerCertificates[1:] {
-			o.Intermediates.AddCert(c)
-		}
-		_, err := s.PeerCertificates[0].Verify(o)
+		_, err := s.PeerCertificates[0].Verify(verifyOptions(config, s))
 		return err
 	}
+}
+
+// verifyOptions returns the options with which config verifies the chain of a server.
+func verifyOptions(config *tls.Config, s tls.ConnectionState) x509.VerifyOptions {
+	o := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
+	if config.Time != nil {
+		o.CurrentTime = config.Time()
+	}
+	for _, c := range s.PeerCertificates[1:] {
+		o.Intermediates.AddCert(c)
+	}
+	return o
 }
 
 // ErrNoAuthorities is the error of Trusting for a text without certificates.
@@ -122,7 +138,8 @@ var ErrNoAuthorities = errors.New("expected PEM certificates")
 func Trusting(pem []byte) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if pem != nil {
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(pem) {
+		config.RootCAs = x509.NewCertPool()
+		if found, _ := AddAuthorities(config.RootCAs, pem); !found {
 			return nil, ErrNoAuthorities
 		}
 	}
@@ -139,7 +156,7 @@ func ForHost(name string) *tls.Config {
 func TrustingAlso(pem []byte) *tls.Config {
 	config := ForHost("")
 	config.RootCAs = NewPool(true)
-	config.RootCAs.AppendCertsFromPEM(pem)
+	AddAuthorities(config.RootCAs, pem)
 	return config
 }
 

@@ -28,13 +28,15 @@ func (l *loader) pair(o *Options) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	chain, skipped, err := certificates(content)
-	if err == nil && len(skipped) > 0 {
-		err = skipped[0]
+	read, err := readBundle(content, nil)
+	if err == nil && len(read.unreadable) > 0 {
+		err = read.unreadable[0]
 	}
 	if err != nil {
 		return nil, &OptionError{"certfile", o.CertFile, err}
 	}
+	chain := read.certs
+	l.warn("certfile", o.CertFile, read.passedOver...)
 	if content, err = l.read("keyfile", o.KeyFile); err != nil {
 		return nil, err
 	}

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"hash"
@@ -104,65 +102,4 @@ func Folder(folder string) ([]string, error) {
 		return nil, fmt.Errorf("it holds more than %d files", MaxFolderFiles)
 	}
 	return files, nil
-}
-
-// blocks returns the PEM blocks in content that have one of the given types.
-func blocks(content []byte, types ...string) []*pem.Block {
-	var out []*pem.Block
-	for {
-		var b *pem.Block
-		if b, content = pem.Decode(content); b == nil {
-			return out
-		}
-		if slices.Contains(types, b.Type) {
-			out = append(out, b)
-		}
-	}
-}
-
-// The types of PEM blocks. Old software writes some of them.
-var (
-	certificateTypes = []string{"CERTIFICATE", "X509 CERTIFICATE"}
-	keyTypes         = []string{
-		"PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY", "ENCRYPTED PRIVATE KEY",
-	}
-)
-
-// certificates parses all PEM certificates in content. skipped has an error for each certificate
-// that cannot be parsed.
-func certificates(content []byte) (certs []*x509.Certificate, skipped []error, err error) {
-	for i, b := range blocks(content, certificateTypes...) {
-		c, err := x509.ParseCertificate(b.Bytes)
-		if err != nil {
-			skipped = append(skipped,
-				fmt.Errorf("certificate %d in it cannot be read: %w", i+1, err))
-			continue
-		}
-		certs = append(certs, c)
-	}
-	switch {
-	case len(certs) > 0:
-		return certs, skipped, nil
-	case len(skipped) > 0:
-		return nil, nil, skipped[0]
-	}
-	return nil, nil, fmt.Errorf("no certificate in it; want PEM, \"-----BEGIN CERTIFICATE-----\"%s",
-		hint(content))
-}
-
-// hint says what content seems to be, if it is not what was expected.
-func hint(content []byte) string {
-	switch {
-	case content[0] == 0x30: // a SEQUENCE
-		return "; it looks like DER, which \"openssl x509 -inform DER\" turns into PEM"
-	case len(blocks(content, keyTypes...)) > 0:
-		return "; it holds a private key"
-	case len(blocks(content, certificateTypes...)) > 0:
-		return "; it holds a certificate"
-	case len(blocks(content, "X509 CRL")) > 0:
-		return "; it holds a revocation list"
-	case len(blocks(content, "CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST")) > 0:
-		return "; it holds a request that an authority has yet to sign"
-	}
-	return ""
 }

@@ -63,7 +63,7 @@ func revocationLists(content []byte) ([]*revocationList, error) {
 	for _, b := range blocks(content, "X509 CRL") {
 		encoded = append(encoded, b.Bytes)
 	}
-	if len(encoded) == 0 && content[0] == 0x30 {
+	if len(encoded) == 0 && isDER(content) {
 		encoded = append(encoded, content) // DER
 	}
 	if len(encoded) == 0 {
@@ -71,9 +71,13 @@ func revocationLists(content []byte) ([]*revocationList, error) {
 			"no revocation list in it; want PEM, \"-----BEGIN X509 CRL-----\", or DER%s",
 			hint(content))
 	}
+	if len(encoded) < bytes.Count(content, []byte(beginning+"X509 CRL")) {
+		return nil, errors.New("a revocation list in it is damaged; want BEGIN and END on lines " +
+			"of their own, and only Base64 between them")
+	}
 	var lists []*revocationList
 	for i, der := range encoded {
-		parsed, err := x509.ParseRevocationList(der)
+		parsed, err := parseRevocationList(der)
 		if err == nil {
 			err = checkScope(parsed)
 		}
@@ -89,6 +93,28 @@ func revocationLists(content []byte) ([]*revocationList, error) {
 		lists = append(lists, list)
 	}
 	return lists, nil
+}
+
+// parseRevocationList also parses a list of version 1, which crypto/x509 refuses. Such a list is
+// one of version 2 without that number and without extensions.
+func parseRevocationList(der []byte) (*x509.RevocationList, error) {
+	var list struct{ Signed, Algorithm, Signature asn1.RawValue }
+	_, err := asn1.Unmarshal(der, &list)
+	if err != nil || bytes.HasPrefix(list.Signed.Bytes, []byte{asn1.TagInteger}) {
+		return x509.ParseRevocationList(der)
+	}
+	signed, version2 := list.Signed.FullBytes, []byte{asn1.TagInteger, 1, 1}
+	list.Signed.Bytes, list.Signed.FullBytes = append(version2, list.Signed.Bytes...), nil
+	numbered, err := asn1.Marshal(list)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := x509.ParseRevocationList(numbered)
+	if err != nil {
+		return nil, err
+	}
+	parsed.Raw, parsed.RawTBSRevocationList = der, signed
+	return parsed, nil
 }
 
 var (
@@ -159,11 +185,14 @@ func (l *loader) noteRevocations(file string, list *x509.RevocationList) {
 	if err != nil {
 		issuer = list.Issuer.String()
 	}
-	l.infos = append(l.infos, Info{
+	info := Info{
 		Use: Revocations, File: file, Subject: issuer, Issuer: issuer, NotBefore: list.ThisUpdate,
 		NotAfter: list.NextUpdate,
-		Serial:   fmt.Sprintf("%X", list.Number),
-	})
+	}
+	if list.Number != nil {
+		info.Serial = fmt.Sprintf("%X", list.Number)
+	}
+	l.infos = append(l.infos, info)
 	switch {
 	case !list.NextUpdate.IsZero() && l.now.After(list.NextUpdate):
 		l.warn("crlfile", file,

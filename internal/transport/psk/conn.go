@@ -27,6 +27,8 @@ type Conn struct {
 	done         atomic.Bool // the handshake has succeeded, and state, in and out are set
 	state        State
 	key          []byte // on the server's side: the key that the client has
+	// recordSize is the most plaintext in a record to a client. It is 0 on the client's side.
+	recordSize int
 
 	// Fields for reading. They belong to the goroutine that reads; during the handshake, to the one
 	// that calls HandshakeContext.

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
+
+	"github.com/uniomq/unio/internal/transport/recordsize"
 )
 
 // protocolMQTT is the only protocol that a server chooses by ALPN.
@@ -54,7 +56,7 @@ func (c *Conn) answerHello(s *schedule) (*ecdh.PrivateKey, error) {
 	if err := checkVersion(&hello); err != nil {
 		return nil, err
 	}
-	s.clientRandom = hello.random
+	s.clientRandom, c.recordSize = hello.random, recordsize.OfHello(body)
 	var group groupID
 	if s.suite, group, err = c.server.pick(&hello); err != nil {
 		return nil, err

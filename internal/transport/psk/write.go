@@ -1,6 +1,7 @@
 package psk
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -126,7 +127,7 @@ func (c *Conn) write(w io.Writer, p []byte) (n int, err error) {
 			return n, nil
 		}
 		if n < len(p) {
-			chunk := p[n:min(n+maxPlaintext, len(p))]
+			chunk := p[n:min(n+cmp.Or(c.recordSize, maxPlaintext), len(p))]
 			c.seal(recordApplicationData, chunk)
 			n += len(chunk)
 		}

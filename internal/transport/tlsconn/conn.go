@@ -1,16 +1,21 @@
 package tlsconn
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/uniomq/unio/internal/transport/certs"
+	"github.com/uniomq/unio/internal/transport/recordsize"
 )
 
 // Conn is the server's side of a TLS connection. One goroutine at a time may read, and one may
@@ -22,9 +27,8 @@ type Conn struct {
 	closing atomic.Bool // close_notify was sent, or an attempt was made
 }
 
-// chunk is the number of bytes of plaintext that are encrypted at a time: the most that fits into
-// one record (RFC 8446, 5.1).
-const chunk = 16 << 10
+// chunk is the number of bytes of plaintext that are encrypted at a time.
+const chunk = recordsize.Max
 
 // closeTimeout limits the time that Close waits to write close_notify to the socket.
 const closeTimeout = time.Second
@@ -110,7 +114,7 @@ func explain(err error, alert tls.AlertError) error {
 		if alert != 0 && strings.Contains(err.Error(), "bad record MAC") {
 			err = fmt.Errorf("remote error: %w", alert)
 		}
-		return fmt.Errorf("TLS handshake: %w", err)
+		return fmt.Errorf("TLS handshake: %w", certs.ExplainSuites(err))
 	}
 	const connect = 0x10 // the first byte of CONNECT
 	speaks := "something else"
@@ -227,10 +231,15 @@ func (c *Conn) Write(p []byte) (int, error) {
 // encrypt encrypts the beginning of p into records, which wait in link. It returns how many bytes
 // of p they hold.
 func (c *Conn) encrypt(p []byte) (int, error) {
-	if len(p) == 0 {
-		return 0, nil
+	total := 0
+	for part := range slices.Chunk(p[:min(len(p), chunk)], int(cmp.Or(c.link.recordSize, chunk))) {
+		n, err := c.tls.Write(part)
+		total += n
+		if err != nil {
+			return total, err
+		}
 	}
-	return c.tls.Write(p[:min(len(p), chunk)])
+	return total, nil
 }
 
 // TryWrite first writes the data that earlier calls left in memory, then p, without waiting. sock's

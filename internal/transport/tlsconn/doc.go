@@ -22,6 +22,8 @@
 // socket. While it reads, crypto/tls sometimes writes by itself: the answer to a key update, or an
 // alert. These bytes stay in memory until the next write, or until Read has to wait for data.
 //
+// A client that asks for small records gets them: see package recordsize.
+//
 // An idle Conn holds the state of crypto/tls. That includes the buffer of crypto/tls for raw input,
 // which is as large as the largest record so far: 2 to 20 kB. The buffers of this package are
 // pooled, and a Conn holds one only while its socket is full.

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/uniomq/unio/internal/transport/recordsize"
 )
 
 // link is the net.Conn that crypto/tls reads from and writes to.
@@ -33,6 +36,10 @@ type link struct {
 	// the last alert that came without encryption; 0 for none; only the handshake's goroutine uses
 	// it
 	alert tls.AlertError
+	// recordSize is the most plaintext in a record to the client. It is 0 until its ClientHello has
+	// arrived, of which hello has the beginning meanwhile.
+	recordSize uint16
+	hello      []byte
 
 	// held by the goroutine that writes to the socket; locked before mu; guards sending
 	flushing sync.Mutex
@@ -104,8 +111,29 @@ func (l *link) read(p []byte) (int, error) {
 		if tooMuch := l.count(n); tooMuch != nil {
 			return 0, tooMuch
 		}
+		l.readHello(p[:n])
 	}
 	return n, err
+}
+
+// maxHello bounds the bytes in which a request for small records is looked for. No device with a
+// small buffer sends more.
+const maxHello = 2 << 10
+
+// readHello sets recordSize, once the bytes of the handshake that have arrived tell it.
+func (l *link) readHello(p []byte) {
+	if l.recordSize != 0 {
+		return
+	}
+	if l.hello != nil {
+		p = append(l.hello, p...)
+	}
+	size, isKnown := recordsize.OfRecords(p)
+	if isKnown || len(p) > maxHello {
+		l.recordSize, l.hello = uint16(size), nil
+	} else {
+		l.hello = slices.Clone(p)
+	}
 }
 
 // maxHandshake is the largest number of bytes of a client's handshake. crypto/tls accepts 64 KiB

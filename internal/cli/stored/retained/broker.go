@@ -49,7 +49,7 @@ func At(address string, o Options) (*Broker, error) {
 	b := &Broker{filters: o.Filters}
 	b.dialer.Address = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), ports[u.Scheme]))
 	if u.Scheme == "mqtts" {
-		if b.dialer.TLS, err = trusting(o.CAFile); err != nil {
+		if b.dialer.TLS, err = trusting(o.CAFile, u.Hostname()); err != nil {
 			return nil, err
 		}
 	}
@@ -66,7 +66,7 @@ func At(address string, o Options) (*Broker, error) {
 	return b, err
 }
 
-func trusting(caFile string) (*tls.Config, error) {
+func trusting(caFile, host string) (*tls.Config, error) {
 	if caFile == "" {
 		return &tls.Config{MinVersion: tls.VersionTLS12}, nil
 	}
@@ -74,7 +74,12 @@ func trusting(caFile string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return certs.Trusting(text)
+	config, err := certs.Trusting(text)
+	if err != nil {
+		return nil, err
+	}
+	certs.AcceptCommonName(config, host, config.RootCAs)
+	return config, nil
 }
 
 // String returns the host and the port.
