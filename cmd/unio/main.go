@@ -7,12 +7,15 @@
 package main
 
 import (
+	"net"
 	"os"
+	"runtime"
 	"runtime/debug"
 
 	_ "github.com/uniomq/unio/cmd/unio/internal/firstgc" // Short commands collect no garbage.
 	"github.com/uniomq/unio/docs"
 	"github.com/uniomq/unio/internal/cli"
+	"github.com/uniomq/unio/internal/lib/mdns"
 )
 
 // version is set by the linker when a release is built: -ldflags "-X main.version=1.2.3". Without
@@ -23,6 +26,9 @@ func main() {
 	if version == "" {
 		info, _ := debug.ReadBuildInfo() // it is nil if the binary has none
 		version = buildVersion(info)
+	}
+	if runtime.GOOS == "linux" { // Go asks the resolvers of macOS and Windows, which know .local.
+		net.DefaultResolver.Dial = mdns.Dial
 	}
 	program := cli.Program{Version: version, Manual: docs.Handler}
 	os.Exit(program.Main(cli.Arguments(os.Args), os.Stdout, os.Stderr))
