@@ -410,6 +410,9 @@ func (s *Server) hooks(cfg *config.Config) broker.Options {
 	if cfg.ExplainToClient {
 		o.Explain = func(a broker.Access) string { return s.access.Why(a).Text }
 	}
+	if !cfg.RefuseDeniedWill {
+		o.DropsDeniedWill = s.access.IsDeniedAsInMosquitto
+	}
 	for i := range s.program {
 		s.program[i].addTo(&o)
 	}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/uniomq/unio/broker/internal/ledger"
@@ -61,7 +62,9 @@ func (who *identity) newWill(
 	}
 	a.Topic, a.Size = o.delays.Target([]byte(w.Topic)), len(w.Payload)
 	isAllowed, err := who.authorizeWill(ws.environment, a)
-	if err != nil && who.ns.DropDeniedWill {
+	isDenied := errors.Is(err, errDenied[ActionWill])
+	if err != nil && who.ns.DropDeniedWill ||
+		isDenied && o.DropsDeniedWill != nil && o.DropsDeniedWill(a) {
 		ws.lose(who.client.tenantKey(), DropUnauthorized, w.Topic)
 		return nil, nil
 	}

@@ -170,6 +170,8 @@ type Config struct {
 	EnableControlAPI bool
 	// ExplainToClient tells 5.0 clients which access rule denied their request.
 	ExplainToClient bool
+	// RefuseDeniedWill refuses a client whose will the ACL file or dynamic security denies.
+	RefuseDeniedWill bool
 
 	// Warnings are the things that the file asks for and Unio does not do, in the order of the
 	// file.

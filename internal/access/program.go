@@ -75,3 +75,9 @@ func (a *Access) Why(q broker.Access) *reason.Reason {
 	}
 	return reason.OfDenial(q.Action, text, option, file)
 }
+
+// IsDeniedAsInMosquitto reports whether an ACL file or dynamic security has denied something.
+func (a *Access) IsDeniedAsInMosquitto(q broker.Access) bool {
+	option := a.Why(q).Option
+	return option == "acl_file" || option == "plugin_opt_config_file"
+}
