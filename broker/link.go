@@ -187,6 +187,9 @@ type Peer struct {
 	Lost func(p *mqtt.Publish) bool
 	// MaxQoS, if it is set, returns the highest QoS for a message from the store. It must not wait.
 	MaxQoS func(m *store.Message) byte
+	// ResendsRetained, if it is set, selects the retained messages that are sent although the other
+	// broker has kept the session. It must not wait.
+	ResendsRetained func(topic string) bool
 	// Outgoing is called for each PUBLISH to the other broker. It may change p, for example its
 	// topic. The changes must be valid until the next call. It must not wait.
 	Outgoing func(p *mqtt.Publish)
@@ -249,6 +252,9 @@ type peer struct {
 	answers  answers
 
 	subscribed atomic.Bool // all SUBSCRIBEs are answered
+	// queueEnd is the ordinal of the last message that was queued before the connection, until that
+	// has been sent. The lock of the connection guards it.
+	queueEnd uint64
 
 	sending
 	receiving
@@ -516,7 +522,7 @@ func (c linkConn) takeMailbox() error {
 		}
 		id = before(id)
 	}
-	c.expectRetained()
+	c.expectRetained(waiting)
 	c.Lock()
 	c.joinTraces()
 	c.phase.Enter(session.Live)
@@ -562,23 +568,6 @@ func (b *Broker) forgetStates(ref store.Ref, received map[uint16]uint64) {
 			return
 		}
 	}
-}
-
-// expectRetained makes the connection send the retained messages that the subscriptions match. If
-// the other broker has kept the session, it has got those of old subscriptions through the queue,
-// but for messages at QoS 0.
-func (c linkConn) expectRetained() {
-	pe := c.peer
-	box := &pe.link.mailbox
-	c.Lock()
-	defer c.Unlock()
-	for _, s := range box.o.Filters {
-		if o := mqtt.SubscribeOptions(s.Options); o.RetainHandling() == 0 {
-			cur := c.searchRetained(s.Filter, o, s.ID)
-			cur.OnlyQoS0 = pe.sessionPresent && !box.fresh[s.Filter]
-		}
-	}
-	box.fresh = nil
 }
 
 // freeID returns a packet id that no message in flight has, and that none gets soon. Ids below it

@@ -109,6 +109,7 @@ func (c linkConn) handlePublish(frame []byte, bt *batch) error {
 			return err
 		}
 	}
+	takeResentMark(p) // Another kind of broker may have retained it.
 	// A message is taken if it needs no routing: Incoming or an Interceptor has consumed it.
 	code, taken := mqtt.Success, true
 	switch {

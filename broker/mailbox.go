@@ -34,8 +34,9 @@ type mailbox struct {
 	// ordinals: of the newest delivery in the queue, and of the last one that has left it
 	newest, taken atomic.Uint64
 	full          atomic.Bool // the mailbox counts in capacity.fullMailboxes
-	// new subscriptions, whose retained messages the other broker has not got; only for a Link
-	fresh map[string]bool
+	// untransferred has the filters of a Link whose retained messages the other broker has not all
+	// got. While the Link has a connection, the lock of that guards it.
+	untransferred map[string]bool
 }
 
 // MailboxOptions describe the session of a [Consumer] or of a [Link].
@@ -253,13 +254,17 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 		// A Link sends the retained messages of new subscriptions to the other broker. After
 		// parking, which had removed the subscriptions, all of them are new.
 		if (!ok || wasParked) && m.consumer == nil {
-			if m.fresh == nil {
-				m.fresh = make(map[string]bool)
-			}
-			m.fresh[s.Filter] = true
+			m.beginTransfer(s.Filter)
 		}
 		if !ok || has.Options != s.Options || has.ID != s.ID {
 			bt.subscribe(m.sub, s)
+		}
+	}
+	if m.consumer == nil && m.log == nil && m.o.Stored {
+		isNew := len(m.untransferred) > 0
+		m.recallTransfer()
+		if isNew {
+			m.stageTransfer(bt)
 		}
 	}
 	// Without a cluster there is no other broker to wait for.

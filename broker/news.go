@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +22,7 @@ const (
 )
 
 // mayBeNoNews reports whether m is a will, a replay, or the clearing of a retained topic. A replay
-// is a retained message that a bridge gets again after it has subscribed.
+// is a retained message that a bridge gets again after it has subscribed, or sends again.
 func (m *message) mayBeNoNews() bool {
 	return m.origin == store.OriginWill || m.origin == store.OriginReplay ||
 		m.retain && len(m.payload) == 0
@@ -114,4 +115,29 @@ func (c linkConn) isReplay(bt *batch, p *mqtt.Publish) bool {
 		delete(a.topics, string(p.Topic))
 	}
 	return isEqual
+}
+
+// resentProperty is the user property with which a Link marks the retained messages that it sends
+// at a connect. Earlier versions of MQTT than 5.0 have no place for it.
+const resentProperty = "unio-resent"
+
+// takeResentMark removes that mark from a message, and reports whether it had one.
+func takeResentMark(p *mqtt.Publish) bool {
+	props := &p.Properties
+	if !p.Retain || !props.Has(mqtt.PropUser) {
+		return false
+	}
+	before := len(props.User)
+	props.User = slices.DeleteFunc(props.User,
+		func(u mqtt.UserProperty) bool { return string(u.Name) == resentProperty })
+	return len(props.User) < before
+}
+
+// routeResent is routePublish for a message that had the mark. It is a replay if it equals the
+// retained message. If another node has that one, it counts as news.
+func (c *conn) routeResent(bt *batch, p *mqtt.Publish, digest uint64) error {
+	has := c.b.Retained().Local().Get(string(p.Topic))
+	bt.isReplay = has != nil && bytes.Equal(has.Payload, p.Payload)
+	defer func() { bt.isReplay = false }()
+	return c.routePublish(bt, p, digest)
 }

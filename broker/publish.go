@@ -42,6 +42,7 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 		c.addAck(bt, p, digest, mqtt.QuotaExceeded)
 		return nil
 	}
+	isResent := takeResentMark(p)
 	code, taken := c.admit(bt, p)
 	// Before 5.0 a refusal looks like success. So if no decision could be made, the connection
 	// ends, and the client sends the message again.
@@ -51,6 +52,9 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 	if code.Failed() || taken {
 		c.addAck(bt, p, digest, code)
 		return nil
+	}
+	if isResent {
+		return c.routeResent(bt, p, digest)
 	}
 	return c.routePublish(bt, p, digest)
 }

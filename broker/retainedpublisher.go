@@ -68,7 +68,8 @@ func (st *sessionTable) source(m *store.Message) *Client {
 	}
 	partial := partialClient(m)
 	// A Link without a user name may do everything, so its messages stay allowed.
-	byBridge := m.Origin == store.OriginBridge || m.Origin == store.OriginReplay
+	byBridge := m.Origin == store.OriginBridge ||
+		m.Origin == store.OriginReplay && listener == LinkListener
 	partial.Trusted = byBridge && m.Username == ""
 	return partial
 }

@@ -81,7 +81,7 @@ func (c *conn) takeBacklog() (left []*backlog.Cursor) {
 // for the search. The caller holds the lock of c.
 func (c *conn) sendRetained(bt *batch) {
 	bl := c.backlog()
-	if !bl.IsReady(c.cursor) {
+	if !bl.IsReady(c.cursor) || c.ns.role.defersRetained(c) {
 		return
 	}
 	if bl.AwaitsSuback() && c.b.mode.sharesStore() {
@@ -92,6 +92,7 @@ func (c *conn) sendRetained(bt *batch) {
 	*out = retainedOutput{c: c, bt: bt, maxCommands: bt.commands() + chunk}
 	if isDone := bl.Send(out, &bt.search); isDone {
 		c.waits.backlog = nil // An idle connection does not keep its memory.
+		c.ns.role.sentRetained(bt)
 	}
 	*out = retainedOutput{}
 }
@@ -115,7 +116,7 @@ func (o *retainedOutput) Take(cursor *backlog.Cursor, e *retained.Entry) bool {
 	if !isWanted {
 		return true
 	}
-	o.delivery = cursor.Delivery(e.Message, qos)
+	o.delivery = cursor.Delivery(o.c.ns.role.retainedCopy(e.Message), qos)
 	if o.c.sub.Ref() != 0 && qos > 0 {
 		return o.enqueue()
 	}
@@ -204,7 +205,7 @@ func (c *conn) wantsRetained(bt *batch, s *backlog.Cursor, e *retained.Entry) (q
 		return 0, false
 	}
 	qos, ok = c.ns.role.wants(m, bt.o.deliveryQoS(m.QoS, s.Options))
-	if !ok || s.OnlyQoS0 && qos > 0 {
+	if !ok || s.IsTransferred && qos > 0 && !c.ns.role.resends(m) {
 		return 0, false
 	}
 	if !bt.mayStillPublish(m, c.client) {
@@ -243,6 +244,9 @@ func pumpStaged(bt *batch, staged []stagedRetained) {
 // queueRest puts the retained messages that were not sent yet into the queue of the session, as far
 // as the queue has space. It is called when the connection has ended.
 func (c *conn) queueRest(bt *batch, left []*backlog.Cursor) {
+	if c.ns.role.hello() != nil {
+		return // The next connection of a Link sends them.
+	}
 	limit := cmp.Or(bt.o.MaxQueuedMessages, restSteps)
 	bt.search.Steps = restSteps
 	defer func() { bt.search.Steps = searchSteps }()

@@ -30,6 +30,14 @@ type role interface {
 	pulled(ordinal uint64)
 	// wants reports whether a retained message is sent, and at which QoS.
 	wants(m *store.Message, qos byte) (byte, bool)
+	// resends reports whether it is sent although the other side has had its changes.
+	resends(m *store.Message) bool
+	// retainedCopy returns it as it is sent.
+	retainedCopy(m *store.Message) *store.Message
+	// defersRetained reports whether retained messages must wait. Then pump is called later.
+	// sentRetained says that all are sent or queued.
+	defersRetained(c *conn) bool
+	sentRetained(bt *batch)
 	// prepare adapts a PUBLISH, and reports whether it can be sent. left says that it was.
 	prepare(p *mqtt.Publish) bool
 	left(bt *batch, d *store.Delivery, size int)
@@ -47,5 +55,9 @@ func (*server) outbound(*batch, *store.Delivery) (_, _ bool)  { return false, fa
 func (*server) resume(*store.Delivery)                        {}
 func (*server) pulled(uint64)                                 {}
 func (*server) wants(_ *store.Message, qos byte) (byte, bool) { return qos, true }
+func (*server) resends(*store.Message) bool                   { return false }
+func (*server) retainedCopy(m *store.Message) *store.Message  { return m }
+func (*server) defersRetained(*conn) bool                     { return false }
+func (*server) sentRetained(*batch)                           {}
 func (*server) prepare(*mqtt.Publish) bool                    { return true }
 func (*server) left(*batch, *store.Delivery, int)             {}

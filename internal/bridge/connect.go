@@ -149,7 +149,8 @@ func (b *bridge) peer(address string, m manner) broker.Peer {
 		Connect: b.connectPacket(m == withBit), Username: b.cfg.LocalUsername,
 		MaxPacketSize: b.cfg.MaxPacketSize, MaxRate: b.cfg.MaxMessageRate, Fits: b.fits,
 		Incoming: b.incoming, Lost: b.hasNoPlace, Outgoing: newOutgoing(b),
-		MaxQoS: func(m *store.Message) byte { return b.topics.maxQoS(m.Topic) },
+		ResendsRetained: b.resendsRetained,
+		MaxQoS:          func(m *store.Message) byte { return b.topics.maxQoS(m.Topic) },
 		Accepted: func(ack *mqtt.Connack) error {
 			if m == probing {
 				return errProbed

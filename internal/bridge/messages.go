@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -62,6 +63,14 @@ func newOutgoing(b *bridge) func(p *mqtt.Publish) {
 		}
 		p.Retain = p.Retain && b.cfg.OutgoingRetain
 	}
+}
+
+// resendsRetained reports whether a retained message is sent at each connect. One that the other
+// broker may also send is not, because it could replace a newer value there.
+func (b *bridge) resendsRetained(name string) bool {
+	return !slices.ContainsFunc(b.topics, func(l config.BridgeTopic) bool {
+		return l.In && topic.Match(l.Local+l.Pattern, name)
+	})
 }
 
 // fits reports whether a message to the other broker is within the limits of the bridge.

@@ -46,6 +46,7 @@ func remember(s store.Store, id, name string, has bool) error {
 	} else {
 		tx.Delete(table, id)
 		tx.Delete(format.BridgeTopicsTable, id)
+		tx.Delete(format.BridgeTransferTable, id)
 	}
 	s.Commit(tx)
 	return <-done
@@ -78,7 +79,7 @@ func (s *Bridges) EffectsOf(
 		}
 		if !slices.ContainsFunc(next.Bridges, hasItsQueue) {
 			all = append(all,
-				retired.Effect{Owner: ownerOf(b.Name), Retires: []string{b.LocalClientID}})
+				retired.Effect{Owner: ownerOf(b.Name), Retires: []string{s.queueOf(b)}})
 		}
 	}
 	return all, nil

@@ -82,7 +82,10 @@ type Bridges struct {
 	inactive map[string]error // of made
 	wanted   []*settings      // of cfg and made
 	running  map[string]*bridge
-	changed  bool // a connected bridge will get another configuration after its connection
+	// earlierIDs has, by default local client id, the one under which the bridge has its queue. Only
+	// Start sets it.
+	earlierIDs map[string]string
+	changed    bool // a connected bridge will get another configuration after its connection
 }
 
 // New returns the bridges of a server.
@@ -122,6 +125,7 @@ func (s *Bridges) change(edit func()) {
 	edit()
 	s.wanted = nil
 	for _, b := range s.cfg.Bridges {
+		b.LocalClientID = s.queueOf(&b)
 		s.wanted = append(s.wanted, &settings{Bridge: b, room: roomOf(&b, s.cfg)})
 	}
 	s.planManaged(keys)
@@ -170,6 +174,9 @@ func (s *Bridges) Start() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.started = true
+	if err := s.findEarlierIDs(); err != nil {
+		return err
+	}
 	if err := s.forgetOld(); err != nil {
 		return err
 	}

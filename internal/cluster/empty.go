@@ -28,6 +28,7 @@ import (
 var bookkeepingTables = []string{
 	format.ClockTable, format.FlowMailboxTable, format.FlowEditTable, format.BridgeMailboxTable,
 	format.BridgeTopicsTable, format.FlowBackfillTable, format.LogTable, format.RetiredTable,
+	format.BridgeTransferTable,
 }
 
 // documentTables have the documents with what operators have created.

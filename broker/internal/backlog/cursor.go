@@ -17,8 +17,8 @@ type Subscription struct {
 	ID      uint32
 	// Serial is the number of the newest retained message that the client has not got live.
 	Serial uint64
-	// OnlyQoS0 says that the session has got the other messages through its queue.
-	OnlyQoS0 bool
+	// IsTransferred says that the session has got the messages at QoS 1 and 2 through its queue.
+	IsTransferred bool
 }
 
 // Delivery returns the delivery of a retained message to the subscription [MQTT-3.3.1-8].

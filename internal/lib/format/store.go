@@ -42,6 +42,10 @@ const (
 	BridgeTopicsTable = "bridge/topics"
 	BridgeTopics      = Version(1)
 
+	// The values have the filters whose retained messages the other broker has not all got yet.
+	BridgeTransferTable = "bridge/transfers"
+	BridgeTransfer      = Version(1)
+
 	// The document of streams and queues is in ConsoleTable, under the key "streams".
 	Streams = Version(1)
 
@@ -89,7 +93,7 @@ func Tables() map[string]func(data []byte) error {
 		FlowBackfillTable: FlowBackfill.checkJSON,
 		FlowBirthTable:    FlowBirth.checkJSON, ConsoleTable: Console.checkJSON,
 		LogTable: Log.checkJSON, FlowSourceTable: FlowSource.checkJSON,
-		RetiredTable: Retired.checkJSON,
+		RetiredTable: Retired.checkJSON, BridgeTransferTable: BridgeTransfer.checkJSON,
 	}
 }
 
