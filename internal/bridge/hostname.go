@@ -44,7 +44,7 @@ func (s *Bridges) findEarlierIDs() error {
 	return err
 }
 
-// choose returns the id of the queue that was in use last. Earlier releases have retired the others.
+// choose returns the id of the queue that was in use last. The others have been retired.
 func (s *Bridges) choose(own string, ids []string) string {
 	chosen := ids[0]
 	for _, id := range ids {

@@ -82,8 +82,8 @@ type Bridges struct {
 	inactive map[string]error // of made
 	wanted   []*settings      // of cfg and made
 	running  map[string]*bridge
-	// earlierIDs has, by default local client id, the one under which the bridge has its queue. Only
-	// Start sets it.
+	// earlierIDs has, by default local client id, the one under which the bridge has its queue.
+	// Only Start sets it.
 	earlierIDs map[string]string
 	changed    bool // a connected bridge will get another configuration after its connection
 }

@@ -40,10 +40,12 @@ func TestOnlyValuesThatGoOutAloneAreSentAgainToAKeptSession(t *testing.T) {
 	edge, hub := begin(t), begin(t)
 	edge.retain("both/1 edge")
 	edge.retain("out/1 edge")
-	edge.configure(to(hub, "x", 4, config.BridgeTopic{Pattern: "both/#", In: true, Out: true, QoS: 1},
+	edge.configure(to(hub, "x", 4,
+		config.BridgeTopic{Pattern: "both/#", In: true, Out: true, QoS: 1},
 		config.BridgeTopic{Pattern: "out/#", Out: true, QoS: 1}))
 	hub.expect("both/1 edge", "out/1 edge")
-	testenv.Until(t, "all is acknowledged", func() bool { return edge.bridges.List()[0].Queue == 0 })
+	testenv.Until(t, "all is acknowledged",
+		func() bool { return edge.bridges.List()[0].Queue == 0 })
 	hub.drop("remote.x")
 	hub.expect("out/1 edge")
 	edge.publish("out/2", "next", 1)

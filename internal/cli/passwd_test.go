@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testkit/clitest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // unioPasswd runs "unio passwd" in this process, without input.
@@ -57,6 +58,20 @@ func accepts(t *testing.T, file string, want map[string]string) {
 	}
 	if p.Len() != len(want) {
 		t.Errorf("%d users, want %d", p.Len(), len(want))
+	}
+}
+
+func TestPasswdKeepsAFileReadableToMosquitto(t *testing.T) {
+	t.Parallel()
+	for first, want := range map[string]string{
+		"sha512": "\nbob:$7$", "sha512-pbkdf2": "\nbob:$7$", "argon2id": "\nbob:$argon2id$",
+	} {
+		file := filepath.Join(t.TempDir(), "passwd")
+		unioPasswd("-cb", "-H", first, file, "ann", "one")
+		unioPasswd("-b", file, "bob", "two")
+		if text := string(testenv.ReadFile(t, file)); !strings.Contains(text, want) {
+			t.Errorf("after a hash of the kind %s, the file has %q", first, text)
+		}
 	}
 }
 

@@ -26,8 +26,8 @@ type hashed struct {
 	err error
 }
 
-// hash computes the hashes of all passwords in the commands, as Mosquitto can read them. No lock may
-// be held, because each hash may have to wait for its turn.
+// hash computes the hashes of all passwords in the commands, as Mosquitto can read them. No lock
+// may be held, because each hash may have to wait for its turn.
 func (r *request) hash(commands []*value) {
 	r.hashes = map[*value]hashed{}
 	for _, v := range commands {

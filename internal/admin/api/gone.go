@@ -182,7 +182,8 @@ func (l *clients) goneRowsHere(_ context.Context, some []Which) (out clientRows,
 func (l *clients) countGoneHere(ctx context.Context, _ struct{}) (GoneClients, error) {
 	gone, missing, err := l.goneHere(ctx)
 	count := GoneClients{
-		Limit: l.EventLog.Roster.Limit(), Full: l.EventLog.Roster.IsFull(admin.TenantOf(ctx)), Missing: missing,
+		Limit: l.EventLog.Roster.Limit(), Missing: missing,
+		Full: l.EventLog.Roster.IsFull(admin.TenantOf(ctx)),
 	}
 	for _, c := range gone {
 		if c.OneTime {

@@ -93,7 +93,8 @@ func TestMosquittoTakesItsPasswordsBackAfterACrash(t *testing.T) {
 	passwords := filepath.Join(h.dir, "passwd")
 	// Release 0.5.0 appended the changes of a file of this size.
 	testenv.WriteFile(t, passwords, strings.Repeat("#"+strings.Repeat("-", 98)+"\n", 50_000))
-	testenv.WriteFile(t, filepath.Join(h.dir, "acl"), "user ann\ntopic door\nuser eve\ntopic door\n")
+	const acl = "user ann\ntopic door\nuser eve\ntopic door\n"
+	testenv.WriteFile(t, filepath.Join(h.dir, "acl"), acl)
 	h.run("mosquitto_passwd", "-b", passwords, "ann", "ann's secret")
 	h.run("mosquitto_passwd", "-b", passwords, "old", "old's secret")
 
@@ -172,7 +173,10 @@ func TestANewStoreBeginsWithMosquittosData(t *testing.T) {
 	retainInMosquitto := func(payload string) {
 		mosquitto := h.startMosquitto()
 		c, _ := h.login("ann", nil)
-		c.PublishPacket(mqtt.Publish{Topic: []byte("t"), Payload: []byte(payload), QoS: 1, Retain: true})
+		p := mqtt.Publish{Topic: []byte("t"), Payload: []byte(payload), QoS: 1, Retain: true}
+		if code := c.PublishPacket(p); code.Failed() {
+			t.Fatal(code)
+		}
 		if err := mosquitto.Stop(); err != nil {
 			t.Fatal(err)
 		}

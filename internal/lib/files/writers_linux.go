@@ -52,7 +52,8 @@ func isInheritedForWriting(f *os.File) bool {
 		return false
 	}
 	for fd := range uintptr(shellDescriptors) {
-		if unix.Fstat(int(fd), &found) != nil || found.Dev != wanted.Dev || found.Ino != wanted.Ino {
+		err := unix.Fstat(int(fd), &found)
+		if err != nil || found.Dev != wanted.Dev || found.Ino != wanted.Ino {
 			continue
 		}
 		// After an error the descriptor was closed meanwhile, and -1 has FD_CLOEXEC.

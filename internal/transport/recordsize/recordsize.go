@@ -4,7 +4,11 @@
 // one. crypto/tls cannot confirm such a request, but the devices do not depend on that.
 package recordsize
 
-import "golang.org/x/crypto/cryptobyte"
+import (
+	"slices"
+
+	"golang.org/x/crypto/cryptobyte"
+)
 
 // Max is the most plaintext that any record has, in bytes (RFC 8446, 5.1).
 const Max = 16 << 10
@@ -56,7 +60,7 @@ func OfRecords(sent []byte) (size int, isKnown bool) {
 			break
 		}
 		if message == nil {
-			message = fragment[:len(fragment):len(fragment)] // Usually nothing is appended.
+			message = slices.Clip(fragment) // Usually nothing is appended.
 		} else {
 			message = append(message, fragment...)
 		}

@@ -47,6 +47,20 @@ func TestProblemsNameSharedIDsAndTopicsOfOtherBrokers(t *testing.T) {
 	d.awaitProblem("unsupported", "warning", "$delayed/")
 }
 
+func TestAClientThatAcknowledgesInBatchesIsToldOfItsWindow(t *testing.T) {
+	t.Parallel()
+	d := start(t, func(c *config.Config) { c.MaxInflightMessages, c.MaxQueuedMessages = 2, 10 })
+	collector := d.connect("collector")
+	collector.Subscribe("t", 1)
+	sensor := d.connect("sensor")
+	for range 12 {
+		sensor.Publish("t", "x", 1)
+	}
+	collector.Message()
+	collector.Message()
+	d.awaitProblem("slow", "warning", "raise max_inflight_messages")
+}
+
 func TestEqualIDsBelowSeveralMountPointsDoNotFlapTogether(t *testing.T) {
 	t.Parallel()
 	d := startWith(t, servertest.OnSockets(t, "plain", "a", "b"), nil, func(c *config.Config) {
