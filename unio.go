@@ -411,7 +411,7 @@ func (s *Server) hooks(cfg *config.Config) broker.Options {
 		o.Explain = func(a broker.Access) string { return s.access.Why(a).Text }
 	}
 	if !cfg.RefuseDeniedWill {
-		o.DropsDeniedWill = s.access.IsDeniedAsInMosquitto
+		o.AcceptsDeniedWill = s.access.IsDeniedAsInMosquitto
 	}
 	for i := range s.program {
 		s.program[i].addTo(&o)

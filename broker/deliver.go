@@ -432,7 +432,7 @@ func (c *conn) pullStored(bt *batch) {
 // time. The caller holds the lock of c.
 // [MQTT-4.3.3-6]
 func (c *conn) sendStored(bt *batch, d *store.Delivery) bool {
-	c.ns.role.resume(d)
+	isNeeded := c.ns.role.resume(d)
 	if d.State == store.Released { // [MQTT-4.4.0-1] PUBREL again, with the original packet id
 		c.sess.Sent(d, 0, store.Released)
 		bt.count(inFlight, 1)
@@ -445,7 +445,7 @@ func (c *conn) sendStored(bt *batch, d *store.Delivery) bool {
 	if c.client.Tenant != nil && d.State == store.Queued {
 		c.b.ledger.Dequeued(c.sub, d.Message)
 	}
-	sent := c.sendKept(bt, d)
+	sent := isNeeded && c.sendKept(bt, d)
 	if !sent {
 		feedsOf(c).finished(d.Ordinal, ErrNotDelivered)
 	}

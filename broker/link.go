@@ -137,6 +137,12 @@ func (l *Link) DropOldest(ctx context.Context, ordinal uint64) (bool, error) {
 	if !found || d.Ordinal != ordinal { // The other broker has accepted it at the last moment.
 		return false, nil
 	}
+	if d.Retain && len(d.Message.Payload) > 0 {
+		m.transfer.leaveOut(d.Message)
+		bt := b.newBatch()
+		m.stageTransfer(bt)
+		bt.finish(nil)
+	}
 	if err := m.settleAndWait(ordinal); err != nil {
 		return false, err
 	}
@@ -255,6 +261,8 @@ type peer struct {
 	// queueEnd is the ordinal of the last message that was queued before the connection, until that
 	// has been sent. The lock of the connection guards it.
 	queueEnd uint64
+	// copies has the topics whose retained messages this connection has just put into the queue.
+	copies map[string]bool
 
 	sending
 	receiving
@@ -694,15 +702,16 @@ func (pe *peer) prepare(p *mqtt.Publish) bool {
 }
 
 // wants lowers the QoS of a retained message to the other broker's maximum, and reports whether the
-// mailbox's Match accepts the message.
+// mailbox's Match accepts the message, and no operator has dropped it.
 func (pe *peer) wants(m *store.Message, qos byte) (byte, bool) {
-	match := pe.link.mailbox.o.Match
-	return min(qos, pe.maxQoS), match == nil || match(m, new(Memo))
+	box := &pe.link.mailbox
+	isMatched := box.o.Match == nil || box.o.Match(m, new(Memo))
+	return min(qos, pe.maxQoS), isMatched && !box.transfer.leavesOut(m)
 }
 
-// resume changes a delivery from the store to what the other broker still needs. The caller holds
-// the lock of the connection.
-func (pe *peer) resume(d *store.Delivery) {
+// resume changes a delivery from the store to what the other broker still needs, and reports
+// whether it needs it at all. The caller holds the lock of the connection.
+func (pe *peer) resume(d *store.Delivery) bool {
 	if d.State == store.Released && !pe.sessionPresent {
 		d.State = store.Sent // The other broker has lost the message, so PUBLISH is sent again.
 	}
@@ -714,10 +723,15 @@ func (pe *peer) resume(d *store.Delivery) {
 		pe.earlier--
 		pe.noteUnanswered()
 	}
+	if pe.isOutdatedCopy(d) {
+		pe.session.Skip(d)
+		return false
+	}
 	d.QoS = min(d.QoS, pe.maxQoS)
 	if pe.MaxQoS != nil && d.State != store.Released {
 		d.QoS = min(d.QoS, pe.MaxQoS(d.Message))
 	}
+	return true
 }
 
 // acknowledged reports a refusal of a message in flight to Rejected, or to Unannounced if the

@@ -154,6 +154,9 @@ func (pe *peer) pumps(c *conn, bt *batch) bool {
 // not left yet. held says that d must wait for a retry, a limit or, with MaxRate, for the messages
 // that wait before it.
 func (pe *peer) outbound(bt *batch, d *store.Delivery) (early, held bool) {
+	if bt.message.retain {
+		delete(pe.copies, string(bt.message.topic))
+	}
 	d.QoS = min(d.QoS, pe.maxQoS)
 	return !pe.ready, pe.holds(bt, d.QoS) || pe.MaxRate > 0 && pe.session.Waiting() > 0
 }

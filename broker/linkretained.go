@@ -1,55 +1,70 @@
 package broker
 
 import (
-	"maps"
+	"bytes"
 	"slices"
 
+	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
-// A Link sends the retained messages of its filters after the messages that have waited for the
-// connection. If the other broker has kept the session, it has got their changes through the queue.
-// Then a Link sends only those at QoS 0, those that Peer.ResendsRetained selects, and those of the
-// filters whose first transfer has not ended. The store has these filters.
+// A Link sends copies of the retained messages of its filters, after the messages that have waited
+// for the connection. If the other broker has kept the session, it has got their changes through
+// the queue. Then a Link sends only those at QoS 0, those that Peer.ResendsRetained selects, and
+// the rest of a first transfer.
 
-// A transfer is a value of format.BridgeTransferTable.
+// A transfer says which retained messages the other broker of a Link still needs, and which it must
+// not get. It is a value of format.BridgeTransferTable. While the Link has a connection, the lock
+// of that guards it.
 type transfer struct {
-	Filters []string `json:"filters"`
+	// Filters has, by filter, the position from which its first transfer goes on.
+	Filters map[string]string `json:"filters,omitempty"`
+	// Dropped has, by topic, the size of a payload that an operator has dropped. A copy of that
+	// size or more would block the Link again.
+	Dropped map[string]int `json:"dropped,omitempty"`
 }
 
-// recallTransfer adds to m.untransferred what the store has.
+// begin notes that the other broker needs all retained messages of a filter.
+func (t *transfer) begin(filter string) {
+	if t.Filters == nil {
+		t.Filters = make(map[string]string)
+	}
+	t.Filters[filter] = ""
+}
+
+// leaveOut notes that an operator has dropped a retained message.
+func (t *transfer) leaveOut(m *store.Message) {
+	if t.Dropped == nil {
+		t.Dropped = make(map[string]int)
+	}
+	t.Dropped[m.Topic] = len(m.Payload)
+}
+
+func (t *transfer) leavesOut(m *store.Message) bool {
+	size, isDropped := t.Dropped[m.Topic]
+	return isDropped && len(m.Payload) >= size
+}
+
+// recallTransfer sets m.transfer to what the store has.
 func (m *mailbox) recallTransfer() {
-	var t transfer
 	// A store reports its own failure, and a start checks the format.
-	data, found, _ := m.b.store.Get(format.BridgeTransferTable, m.o.ID)
-	if found && format.BridgeTransfer.Unmarshal(data, &t) == nil {
-		for _, filter := range t.Filters {
-			m.beginTransfer(filter)
-		}
+	if data, found, _ := m.b.store.Get(format.BridgeTransferTable, m.o.ID); found {
+		_ = format.BridgeTransfer.Unmarshal(data, &m.transfer)
 	}
 }
 
-// beginTransfer notes that the other broker needs all retained messages of a filter.
-func (m *mailbox) beginTransfer(filter string) {
-	if m.untransferred == nil {
-		m.untransferred = make(map[string]bool)
-	}
-	m.untransferred[filter] = true
-}
-
-// stageTransfer has m.untransferred stored.
+// stageTransfer has m.transfer stored.
 func (m *mailbox) stageTransfer(bt *batch) {
 	if !m.o.Stored {
 		return
 	}
-	if len(m.untransferred) == 0 {
+	if len(m.transfer.Filters)+len(m.transfer.Dropped) == 0 {
 		bt.stage().Delete(format.BridgeTransferTable, m.o.ID)
 		return
 	}
-	data, err := format.BridgeTransfer.Marshal(transfer{slices.Sorted(maps.Keys(m.untransferred))})
-	if err == nil {
+	if data, err := format.BridgeTransfer.Marshal(m.transfer); err == nil {
 		// If the id is too long for a key, only a restart in the transfer is not made up for.
 		_ = bt.stage().Put(format.BridgeTransferTable, m.o.ID, data)
 	}
@@ -67,19 +82,19 @@ func (c linkConn) expectRetained(hasQueue bool) {
 	if hasQueue {
 		pe.queueEnd = box.newest.Load()
 	}
-	isNew := false
 	for _, s := range box.o.Filters {
 		o := mqtt.SubscribeOptions(s.Options)
 		if o.RetainHandling() != 0 {
 			continue
 		}
-		if !pe.sessionPresent && !box.untransferred[s.Filter] {
-			box.beginTransfer(s.Filter)
-			isNew = true
+		if !pe.sessionPresent {
+			box.transfer.begin(s.Filter)
 		}
-		c.searchRetained(s.Filter, o, s.ID).IsTransferred = !box.untransferred[s.Filter]
+		from, isOpen := box.transfer.Filters[s.Filter]
+		cursor := c.searchRetained(s.Filter, o, s.ID)
+		cursor.IsTransferred, cursor.TransferredUntil = !isOpen, from
 	}
-	if isNew {
+	if !pe.sessionPresent && len(box.transfer.Filters) > 0 {
 		box.stageTransfer(bt)
 	}
 }
@@ -101,23 +116,56 @@ func (pe *peer) resends(m *store.Message) bool {
 	return pe.ResendsRetained != nil && pe.ResendsRetained(m.Topic)
 }
 
-// sentRetained ends the transfer. The messages are sent or in the queue.
-func (pe *peer) sentRetained(bt *batch) {
-	if box := &pe.link.mailbox; len(box.untransferred) > 0 {
-		box.untransferred = nil
+// sentRetained notes how far the first transfers have come.
+func (pe *peer) sentRetained(bt *batch, searches *backlog.Backlog) {
+	clear(pe.copies)
+	box := &pe.link.mailbox
+	hasMoved := false
+	for filter, from := range box.transfer.Filters {
+		switch position, isOpen := searches.Untransferred(filter); {
+		case !isOpen:
+			delete(box.transfer.Filters, filter)
+			hasMoved = true
+		// Without a store, the messages in flight are lost with the connection.
+		case position != from && box.o.Stored:
+			box.transfer.Filters[filter] = position
+			hasMoved = true
+		}
+	}
+	if hasMoved {
 		box.stageTransfer(bt)
 	}
 }
 
-// retainedCopy gives a retained message the mark of a message that is sent again: see news.go.
-func (pe *peer) retainedCopy(m *store.Message) *store.Message {
-	if pe.Connect.Version < mqtt.V5 {
-		return m
-	}
+// resentMark is the encoded property of a copy: see news.go.
+var resentMark = func() []byte {
 	var mark mqtt.Properties
 	mark.User = []mqtt.UserProperty{{Name: []byte(resentProperty)}}
 	mark.Set(mqtt.PropUser)
+	return mark.AppendForwarded(nil)
+}()
+
+func (pe *peer) retainedCopy(m *store.Message, isQueued bool) *store.Message {
+	if isQueued {
+		if pe.copies == nil {
+			pe.copies = make(map[string]bool)
+		}
+		pe.copies[m.Topic] = true
+	}
 	marked := *m
-	marked.Properties = mark.AppendForwarded(slices.Clip(m.Properties))
+	marked.Properties = slices.Concat(m.Properties, resentMark)
 	return &marked
+}
+
+// isOutdatedCopy reports whether a delivery from the queue is a copy that must not be sent: an
+// operator has dropped its message, a newer one at QoS 0 has overtaken it, or an earlier connection
+// has left it.
+func (pe *peer) isOutdatedCopy(d *store.Delivery) bool {
+	m := d.Message
+	if d.State == store.Released || !bytes.HasSuffix(m.Properties, resentMark) {
+		return false
+	}
+	// The other broker may know the packet id of a delivery in any other state.
+	isUnsent := d.State == store.Queued && !d.Uncertain
+	return pe.link.mailbox.transfer.leavesOut(m) || isUnsent && !pe.copies[m.Topic]
 }

@@ -34,9 +34,7 @@ type mailbox struct {
 	// ordinals: of the newest delivery in the queue, and of the last one that has left it
 	newest, taken atomic.Uint64
 	full          atomic.Bool // the mailbox counts in capacity.fullMailboxes
-	// untransferred has the filters of a Link whose retained messages the other broker has not all
-	// got. While the Link has a connection, the lock of that guards it.
-	untransferred map[string]bool
+	transfer      transfer    // Only a Link uses it.
 }
 
 // MailboxOptions describe the session of a [Consumer] or of a [Link].
@@ -249,23 +247,24 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 			bt.unsubscribe(m.sub, filter)
 		}
 	}
+	isLink, hasNew := m.consumer == nil && m.log == nil, false
+	if isLink && m.o.Stored {
+		m.recallTransfer()
+	}
 	for _, s := range m.o.subscriptions() {
 		has, ok := m.b.router.find(m.sub, s.Filter)
 		// A Link sends the retained messages of new subscriptions to the other broker. After
 		// parking, which had removed the subscriptions, all of them are new.
-		if (!ok || wasParked) && m.consumer == nil {
-			m.beginTransfer(s.Filter)
+		if (!ok || wasParked) && isLink {
+			m.transfer.begin(s.Filter)
+			hasNew = true
 		}
 		if !ok || has.Options != s.Options || has.ID != s.ID {
 			bt.subscribe(m.sub, s)
 		}
 	}
-	if m.consumer == nil && m.log == nil && m.o.Stored {
-		isNew := len(m.untransferred) > 0
-		m.recallTransfer()
-		if isNew {
-			m.stageTransfer(bt)
-		}
+	if hasNew {
+		m.stageTransfer(bt)
 	}
 	// Without a cluster there is no other broker to wait for.
 	if !m.b.mode.announce(bt, false) {

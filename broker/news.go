@@ -32,7 +32,10 @@ func (m *message) mayBeNoNews() bool {
 func (m *message) isNoNewsFor(s *topic.Subscription[*subscriber]) bool {
 	isOfFlow := strings.HasPrefix(s.Key.key, flowIDs)
 	if m.origin == store.OriginReplay {
-		return isOfFlow || isLog(s)
+		// What a bridge has sent again goes over no further one, where it would lose its mark.
+		box := s.Key.mailbox.Load()
+		isOfLink := box != nil && box.consumer == nil
+		return isOfFlow || isLog(s) || isOfLink && m.listener != LinkListener
 	}
 	return isOfFlow && s.ID == SignsOfLife
 }

@@ -43,9 +43,10 @@ type Options struct {
 	// Explain returns why the Authorizer denied something. A v5 client gets the text as reason
 	// string. Nil or "": no reason string.
 	Explain func(Access) string
-	// DropsDeniedWill, if it is set, is asked about a will that the Authorizer has denied in
-	// CONNECT. If it returns true, the broker acts as with ListenerOptions.DropDeniedWill.
-	DropsDeniedWill func(Access) bool
+	// AcceptsDeniedWill, if it is set, is asked about a will that the Authorizer has denied in
+	// CONNECT. If it returns true, the client is accepted. The will is dropped when it is due, unless
+	// the Authorizer allows it by then.
+	AcceptsDeniedWill func(Access) bool
 	// GoroutinePerConnection makes the broker read each connection in its own goroutine on Linux,
 	// too. This costs some kilobytes for each connection. Without it, a few goroutines read all
 	// sockets on Linux. The connections of a SocketListener are always read that way.

@@ -87,12 +87,13 @@ func (c *conn) sendRetained(bt *batch) {
 	if bl.AwaitsSuback() && c.b.mode.sharesStore() {
 		return // Until SUBACK, messages that were routed without the subscription may be retained.
 	}
+	c.ns.role.sentRetained(bt, bl)
 	out := &bt.retainedOutput
 	chunk := chunkOf(c.sub.queueLimit(bt.o))
 	*out = retainedOutput{c: c, bt: bt, maxCommands: bt.commands() + chunk}
 	if isDone := bl.Send(out, &bt.search); isDone {
 		c.waits.backlog = nil // An idle connection does not keep its memory.
-		c.ns.role.sentRetained(bt)
+		c.ns.role.sentRetained(bt, bl)
 	}
 	*out = retainedOutput{}
 }
@@ -116,8 +117,9 @@ func (o *retainedOutput) Take(cursor *backlog.Cursor, e *retained.Entry) bool {
 	if !isWanted {
 		return true
 	}
-	o.delivery = cursor.Delivery(o.c.ns.role.retainedCopy(e.Message), qos)
-	if o.c.sub.Ref() != 0 && qos > 0 {
+	isQueued := o.c.sub.Ref() != 0 && qos > 0
+	o.delivery = cursor.Delivery(o.c.ns.role.retainedCopy(e.Message, isQueued), qos)
+	if isQueued {
 		return o.enqueue()
 	}
 	return o.send()
@@ -205,7 +207,7 @@ func (c *conn) wantsRetained(bt *batch, s *backlog.Cursor, e *retained.Entry) (q
 		return 0, false
 	}
 	qos, ok = c.ns.role.wants(m, bt.o.deliveryQoS(m.QoS, s.Options))
-	if !ok || s.IsTransferred && qos > 0 && !c.ns.role.resends(m) {
+	if !ok || qos > 0 && s.HasTransferred(m.Topic) && !c.ns.role.resends(m) {
 		return 0, false
 	}
 	if !bt.mayStillPublish(m, c.client) {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -25,19 +26,20 @@ type role interface {
 	// outbound adapts a new delivery. It reports whether the delivery must wait for the end of the
 	// handshake, and whether it must wait for its turn.
 	outbound(bt *batch, d *store.Delivery) (early, held bool)
-	// resume adapts a stored delivery. pulled says how far the store was read.
-	resume(d *store.Delivery)
+	// resume adapts a stored delivery, and reports whether it is still needed. pulled says how far
+	// the store was read.
+	resume(d *store.Delivery) bool
 	pulled(ordinal uint64)
 	// wants reports whether a retained message is sent, and at which QoS.
 	wants(m *store.Message, qos byte) (byte, bool)
 	// resends reports whether it is sent although the other side has had its changes.
 	resends(m *store.Message) bool
-	// retainedCopy returns it as it is sent.
-	retainedCopy(m *store.Message) *store.Message
+	// retainedCopy returns it as it is sent or queued.
+	retainedCopy(m *store.Message, isQueued bool) *store.Message
 	// defersRetained reports whether retained messages must wait. Then pump is called later.
-	// sentRetained says that all are sent or queued.
+	// sentRetained says that all that the searches have found so far are sent.
 	defersRetained(c *conn) bool
-	sentRetained(bt *batch)
+	sentRetained(bt *batch, searches *backlog.Backlog)
 	// prepare adapts a PUBLISH, and reports whether it can be sent. left says that it was.
 	prepare(p *mqtt.Publish) bool
 	left(bt *batch, d *store.Delivery, size int)
@@ -52,12 +54,13 @@ func (*server) hello() *mqtt.Connect                          { return nil }
 func (*server) pumps(*conn, *batch) bool                      { return true }
 func (*server) holds(*batch, byte) bool                       { return false }
 func (*server) outbound(*batch, *store.Delivery) (_, _ bool)  { return false, false }
-func (*server) resume(*store.Delivery)                        {}
+func (*server) resume(*store.Delivery) bool                   { return true }
 func (*server) pulled(uint64)                                 {}
 func (*server) wants(_ *store.Message, qos byte) (byte, bool) { return qos, true }
 func (*server) resends(*store.Message) bool                   { return false }
-func (*server) retainedCopy(m *store.Message) *store.Message  { return m }
 func (*server) defersRetained(*conn) bool                     { return false }
-func (*server) sentRetained(*batch)                           {}
+func (*server) sentRetained(*batch, *backlog.Backlog)         {}
 func (*server) prepare(*mqtt.Publish) bool                    { return true }
 func (*server) left(*batch, *store.Delivery, int)             {}
+
+func (*server) retainedCopy(m *store.Message, _ bool) *store.Message { return m }

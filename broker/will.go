@@ -63,8 +63,10 @@ func (who *identity) newWill(
 	a.Topic, a.Size = o.delays.Target([]byte(w.Topic)), len(w.Payload)
 	isAllowed, err := who.authorizeWill(ws.environment, a)
 	isDenied := errors.Is(err, errDenied[ActionWill])
-	if err != nil && who.ns.DropDeniedWill ||
-		isDenied && o.DropsDeniedWill != nil && o.DropsDeniedWill(a) {
+	if isDenied && o.AcceptsDeniedWill != nil && o.AcceptsDeniedWill(a) {
+		return ws.keep(who.client, &w), nil // acceptWill decides again when it is due.
+	}
+	if err != nil && who.ns.DropDeniedWill {
 		ws.lose(who.client.tenantKey(), DropUnauthorized, w.Topic)
 		return nil, nil
 	}

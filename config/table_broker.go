@@ -369,7 +369,7 @@ var globalOptions = []Option{
 		"Also queues QoS 0 messages for offline clients.",
 		func(c *Config) *bool { return &c.QueueQoS0Messages }),
 	brokerBool("refuse_denied_will", "false", "Refuses a client whose will is denied by acl_file "+
-		"or dynamic security. Otherwise the client is accepted without its will, as in Mosquitto.",
+		"or dynamic security. Otherwise it is accepted, as in Mosquitto, and the will is dropped.",
 		func(c *Config) *bool { return &c.RefuseDeniedWill }),
 	brokerBool("retain_available", "true",
 		"Supports retained messages. With false, a client that publishes one is disconnected.",

@@ -111,8 +111,7 @@ func (a *Access) HiddenFiles() (texts []string) {
 	slices.Sort(paths)
 	for _, path := range slices.Compact(paths) {
 		if files.IsReplacedBehindMount(path) {
-			texts = append(texts, path+" was replaced outside of its mount, so the broker still "+
-				"sees the old file: restart the container, and mount the folder instead of the file")
+			texts = append(texts, path+" "+files.ErrBehindMount.Error())
 		}
 	}
 	return texts

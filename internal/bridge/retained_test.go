@@ -119,6 +119,19 @@ func TestAFlowOfTheHubLeavesOutOnlyEqualValuesThatAreSentAgain(t *testing.T) {
 	}
 }
 
+func TestAnEqualValueThatIsSentAgainCrossesNoFurtherBridge(t *testing.T) {
+	t.Parallel()
+	edge, middle, hub := begin(t), begin(t), begin(t)
+	out := config.BridgeTopic{Pattern: "z/#", Out: true, QoS: 1}
+	middle.retain("z/1 same")
+	middle.configure(to(hub, "y", 5, out))
+	hub.expect("z/1 same")
+	edge.retain("z/1 same")
+	edge.retain("z/2 new")
+	edge.configure(to(middle, "x", 5, out))
+	hub.expect("z/2 new")
+}
+
 func TestABridgeKeepsItsQueueUnderANewHostName(t *testing.T) {
 	t.Parallel()
 	edge, hub := begin(t), begin(t)

@@ -51,11 +51,11 @@ type Engine struct {
 	cfg     *config.Config // in force
 	first   *config.Config // with which the store was opened
 	started bool
-	// hasImportNote says that the store had one at the start: see ImportProblem.
-	hasImportNote atomic.Bool
-	store         *disk.Store  // nil: nothing is kept
-	path          string       // of store
-	memory        quota.Memory // by which store was sized
+	// hasMosquittoDB says that one was beside the store at the start: see ImportProblem.
+	hasMosquittoDB atomic.Bool
+	store          *disk.Store  // nil: nothing is kept
+	path           string       // of store
+	memory         quota.Memory // by which store was sized
 	// nil: the broker is alone
 	replicator disk.Replicator
 }
@@ -129,8 +129,8 @@ func (e *Engine) Start() error {
 		return err
 	}
 	e.first, e.started = e.cfg, true
-	_, err = os.Stat(importNotePath(e.cfg))
-	e.hasImportNote.Store(err == nil && e.store != nil)
+	_, err = os.Stat(e.cfg.MosquittoDB())
+	e.hasMosquittoDB.Store(err == nil && e.store != nil && e.replicator == nil)
 	return nil
 }
 

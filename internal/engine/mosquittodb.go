@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 )
 
 // A new store takes over the mosquitto.db beside it. A file in the store says how that went, so
-// that Problems can show a failure, or a later change. Deleting the file dismisses both.
+// that Problems can show a failure, or a later change. Moving mosquitto.db away dismisses both.
 const (
 	importNoteName                   = "mosquitto-import.json"
 	importNoteVersion format.Version = 1
@@ -71,8 +72,9 @@ func (e *Engine) takeOver(cfg *config.Config) *importNote {
 	if !report.IsWhole() {
 		log = e.o.Log.Warn
 	}
+	oneLine := strings.NewReplacer(":\n", ": ", ".\n", ". ", "\n\n", ". ", "\n ", "; ")
 	log("Imported " + source + ", and left it as it is. " +
-		strings.Join(strings.Fields(strings.ReplaceAll(text.String(), "\n   ", "; ")), " "))
+		strings.Join(strings.Fields(oneLine.Replace(text.String())), " "))
 	return note
 }
 
@@ -102,26 +104,40 @@ func (e *Engine) keepNote(cfg *config.Config, note *importNote) {
 
 // ImportProblem says what the store lacks of Mosquitto's data, or returns "".
 func (e *Engine) ImportProblem() string {
-	if !e.hasImportNote.Load() {
+	if !e.hasMosquittoDB.Load() {
 		return ""
 	}
 	cfg := e.first
-	path, source := importNotePath(cfg), cfg.MosquittoDB()
-	var note importNote
-	text, err := files.Read(path, files.MaxSecret)
-	if err != nil || importNoteVersion.Unmarshal(text, &note) != nil {
+	source, folder := cfg.MosquittoDB(), cfg.StorePath()
+	info, err := os.Stat(source)
+	if err != nil {
 		return ""
 	}
-	info, err := os.Stat(source)
+	var note importNote
+	text, err := files.Read(importNotePath(cfg), files.MaxSecret)
+	hasNote := err == nil && importNoteVersion.Unmarshal(text, &note) == nil
 	remedy := fmt.Sprintf("To start again from that file, stop the broker and move %s away. To "+
-		"dismiss this, delete %s", cfg.StorePath(), path)
+		"dismiss this, rename %s", folder, source)
 	switch {
 	case note.Error != "":
 		return "Mosquitto's sessions and retained messages were not imported: " + note.Error +
 			". " + remedy
-	case err == nil && (info.Size() != note.Size || !info.ModTime().Equal(note.Modified)):
+	case hasNote && (info.Size() != note.Size || !info.ModTime().Equal(note.Modified)):
 		return source + " has changed since it was imported, so the broker lacks what Mosquitto " +
 			"has stored since. " + remedy
+	case !hasNote && hasOlderFile(folder, info.ModTime()):
+		return source + " is newer than the store, so the broker lacks what Mosquitto has stored " +
+			"since. " + remedy
 	}
 	return ""
+}
+
+// hasOlderFile reports whether a folder has a file that was last written before a time. A store
+// keeps one from its creation.
+func hasOlderFile(folder string, than time.Time) bool {
+	entries, _ := os.ReadDir(folder) // The store reports its own failures.
+	return slices.ContainsFunc(entries, func(entry fs.DirEntry) bool {
+		info, err := entry.Info()
+		return err == nil && info.Mode().IsRegular() && info.ModTime().Before(than)
+	})
 }

@@ -40,6 +40,9 @@ func OptionsOf(cfg *config.Config) Options {
 		return o
 	}
 	o.MaxExpiry = cfg.PersistentClientExpiration
+	for i := range cfg.Bridges {
+		o.Bridges = append(o.Bridges, cfg.Bridges[i].LocalClientID)
+	}
 	listener := func(port uint16, of func(config.Listener) string) string {
 		for _, l := range cfg.Listeners {
 			if l.Port == port {

@@ -41,6 +41,9 @@ type Options struct {
 	// MaxExpiry is the longest time that a session is kept after its client has disconnected
 	// (persistent_client_expiration). 0: no limit.
 	MaxExpiry time.Duration
+	// Bridges has the local client ids of the bridges. Their sessions never end, although Mosquitto
+	// 2.0 stores them without an expiry interval.
+	Bridges []string
 }
 
 // Plan returns the content for a new store that takes over db, and a report about what was taken
@@ -137,6 +140,10 @@ func (p *plan) readClients() error {
 	for i := range p.db.Clients {
 		in := &p.db.Clients[i]
 		expires, ends := p.expires(in)
+		expiry := in.Expiry
+		if slices.Contains(p.o.Bridges, in.ID) {
+			expires, ends, expiry = time.Time{}, false, store.ExpiryNever
+		}
 		switch {
 		case in.ID == "":
 			p.report.skip(sessionsUnnamed, strconv.FormatInt(in.Offset, 10))
@@ -153,7 +160,7 @@ func (p *plan) readClients() error {
 			}
 		default:
 			s := &session{Session: disk.Session{LastID: in.LastID}}
-			s.ClientID, s.Expiry, s.ExpiresAt = in.ID, in.Expiry, expires
+			s.ClientID, s.Expiry, s.ExpiresAt = in.ID, expiry, expires
 			if in.Port != 0 && p.o.MountPoint != nil {
 				s.MountPoint = p.o.MountPoint(in.Port)
 			}

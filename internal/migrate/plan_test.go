@@ -77,6 +77,20 @@ func client(id string) mosquittodb.Client {
 	return mosquittodb.Client{ID: id, Expiry: mosquittodb.ExpiryNever, LastID: 20}
 }
 
+func TestTheQueueOfABridgeNeedsNoExpiryInterval(t *testing.T) {
+	t.Parallel()
+	db := &mosquittodb.DB{
+		Version: 6, Clients: []mosquittodb.Client{{ID: "local.up"}, {ID: "gone"}},
+		Messages: []mosquittodb.Message{message(1, "t", "m", 1)},
+		Deliveries: []mosquittodb.Delivery{{
+			ClientID: "local.up", Message: 1, Direction: mosquittodb.Out, QoS: 1,
+			State: mosquittodb.Queued,
+		}},
+	}
+	c, _ := planned(t, db, migrate.Options{Bridges: []string{"local.up"}})
+	equal(t, queues(c), "local.up: m/q1/queued")
+}
+
 func TestQueueKeepsOrderStatesAndPacketIDs(t *testing.T) {
 	t.Parallel()
 	db := &mosquittodb.DB{Version: 6, Clients: []mosquittodb.Client{client("c")}}

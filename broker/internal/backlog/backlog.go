@@ -76,6 +76,20 @@ func (b *Backlog) Find(filter string) *Cursor {
 	return b.byFilter[filter]
 }
 
+// Untransferred returns the position of the first message of a filter that neither its search nor
+// an earlier one has reached. It returns false if the search has ended.
+func (b *Backlog) Untransferred(filter string) (position string, isOpen bool) {
+	c := b.Find(filter)
+	if c == nil {
+		return "", false
+	}
+	position, more := c.position.Position()
+	if !more || c.HasTransferred(position) {
+		return c.TransferredUntil, true
+	}
+	return position, true
+}
+
 // MarkEnding records that the client has unsubscribed from a filter, and reports whether messages
 // for it may be left. They are still sent until End. So a client that sends SUBSCRIBE and
 // UNSUBSCRIBE together gets them. b may be nil.

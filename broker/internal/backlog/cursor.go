@@ -18,7 +18,14 @@ type Subscription struct {
 	// Serial is the number of the newest retained message that the client has not got live.
 	Serial uint64
 	// IsTransferred says that the session has got the messages at QoS 1 and 2 through its queue.
-	IsTransferred bool
+	// Otherwise that holds only for those before the position TransferredUntil, which may be empty.
+	IsTransferred    bool
+	TransferredUntil string
+}
+
+// HasTransferred reports whether the session has got a topic's message, if that has QoS 1 or 2.
+func (s *Subscription) HasTransferred(name string) bool {
+	return s.IsTransferred || s.TransferredUntil != "" && topic.Compare(name, s.TransferredUntil) < 0
 }
 
 // Delivery returns the delivery of a retained message to the subscription [MQTT-3.3.1-8].

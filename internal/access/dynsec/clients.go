@@ -50,7 +50,7 @@ func (r *request) setHash(c *client, v *value) (fail string) {
 		r.options.Log.Error("Dynamic security: a password cannot be hashed: " + h.err.Error())
 		return internalError
 	}
-	c.hash, c.triple, c.unreadable = h.Hash, r.content.triples, ""
+	c.hash, c.triple, c.unreadable = h.Hash, true, ""
 	return ""
 }
 

@@ -88,25 +88,17 @@ func TestFileIsWrittenAsItWasRead(t *testing.T) {
 	}
 }
 
-func TestNewPasswordsHaveTheFormatOfTheFile(t *testing.T) {
+func TestNewPasswordsHaveTheFormatOfMosquitto20(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]string{
-		whole: `"salt": "`,
-		strings.ReplaceAll(whole, triple, encoded): `"encoded_password": "$7$1000$`,
-		// only Mosquitto 2.1 can read this file anyway
-		strings.Replace(whole, triple, encoded, 1):    `"encoded_password": "$7$1000$`,
-		`{"clients":[{"username":"ann"}],"roles":[]}`: `"salt": "`,
+	for _, text := range []string{
+		whole, strings.ReplaceAll(whole, triple, encoded),
+		`{"clients":[{"username":"ann"},{"username":"joe"}],"roles":[]}`,
 	} {
 		b := open(t, text)
-		b.do("deleteClient username=ann", "createClient username=ann password=new")
-		var ann string
-		for part := range strings.SplitSeq(b.read(), "{") {
-			if strings.Contains(part, `"username": "ann"`) {
-				ann += part
-			}
-		}
-		if !strings.Contains(b.read(), want) {
-			t.Errorf("no %s in %s", want, b.read())
+		b.do("deleteClient username=ann", "deleteClient username=joe",
+			"createClient username=ann password=new")
+		if got := b.read(); !strings.Contains(got, `"salt": "`) || strings.Contains(got, "encoded") {
+			t.Errorf("the file has %s", got)
 		}
 		again := open(t, b.read())
 		again.check(user("ann", "a"), "new", auth.Allow)

@@ -221,7 +221,6 @@ func (l *loader) password(v *value, c *client) {
 		}
 		encoded, c.triple = fmt.Sprintf("$7$%d$%s$%s", iterations, salt, password), true
 	}
-	l.content.triples = l.content.triples && !isEncoded
 	var err error
 	if c.hash, err = auth.ParseHash(encoded); err != nil {
 		l.warn(v, "client %q: nobody can log in: %v", c.username, err)

@@ -17,15 +17,11 @@ type content struct {
 	anonymous   *group // nil if there is none
 	defaults    [numDefaults]bool
 	changeIndex int64
-	// triples means that hashes are written as password, salt and iterations, the format that
-	// Mosquitto 2.0 reads. Only a file that has the format of 2.1 gets more of that.
-	triples bool
 }
 
 func newContent() *content {
 	return &content{
 		clients: map[string]*client{}, groups: map[string]*group{}, roles: map[string]*role{},
-		triples: true,
 	}
 }
 
@@ -36,7 +32,7 @@ type client struct {
 	description *string
 	disabled    bool
 	hash        *auth.Hash // nil if the client has no usable password
-	triple      bool       // hash is written as a triple
+	triple      bool       // The hash has three fields, which Mosquitto 2.0 reads, too.
 	roles       []grant    // in the order in which they decide
 	groups      []membership
 	unreadable  string // an encoded password with an unknown hash; it is kept in the file

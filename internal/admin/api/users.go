@@ -193,6 +193,8 @@ func userProblem(err error) error {
 	case errno.IsDiskFull(err):
 		return conflict("not_writable", "the disk of the file is full: "+err.Error()+
 			". Free some space, and repeat the request")
+	case errors.Is(err, files.ErrBehindMount):
+		return conflict("not_writable", err.Error())
 	case errors.Is(err, files.ErrChanged):
 		return conflict("not_writable", err.Error()+". Repeat the request")
 	case errors.Is(err, fs.ErrNotExist):

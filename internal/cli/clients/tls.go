@@ -219,7 +219,8 @@ func (t *tlsConfig) trust(cfg *tls.Config, host string) error {
 			return failed("Error: Problem setting TLS options: File not found.")
 		}
 		if !a.add(t.caFile, pem) {
-			return failed("Error: Unable to load CA certificates, check cafile \"%s\".", t.caFile)
+			return failed("Error: Unable to load CA certificates, check cafile \"%s\".%s", t.caFile,
+				strings.Join(append([]string{""}, a.notes...), "\n"))
 		}
 	}
 	if t.caPath != "" {

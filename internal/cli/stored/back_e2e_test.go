@@ -143,6 +143,27 @@ func TestMosquittoTakesItsDynamicSecurityBackAfterACrash(t *testing.T) {
 	h.expectRights("allowed denied refused", "eve", "joe", "old")
 }
 
+func TestADeniedWillIsPublishedOnlyIfItIsGrantedMeanwhile(t *testing.T) {
+	t.Parallel()
+	h := newHome(t, "acl_file DIR/acl", "allow_anonymous true")
+	acl := filepath.Join(h.dir, "acl")
+	testenv.WriteFile(t, acl, "pattern read #\n")
+	h.unio.Start()
+	watcher, _ := h.login("watcher", nil)
+	watcher.Subscribe("gone/#", 0)
+	ann, _ := h.login("ann", &mqtt.Will{Topic: "gone/ann"})
+	bob, _ := h.login("bob", &mqtt.Will{Topic: "gone/bob"})
+	testenv.WriteFile(t, acl, "pattern read #\nuser bob\ntopic gone/bob\n")
+	h.ask(h.unio.Admin(), http.MethodPost, "/config/reload", nil, nil)
+	for _, c := range []*servertest.Client{ann, bob} {
+		c.Send(&mqtt.Disconnect{Reason: mqtt.DisconnectWithWill})
+	}
+	got := append([]*mqtt.Publish{watcher.Message()}, watcher.Ping()...)
+	if len(got) != 1 || string(got[0].Topic) != "gone/bob" {
+		t.Errorf("the watcher gets %v", got)
+	}
+}
+
 func TestADeniedWillRefusesOnRequestAndUnderARulesFile(t *testing.T) {
 	t.Parallel()
 	for _, lines := range [][]string{
@@ -160,7 +181,7 @@ func (h *home) importProblem() string {
 	var problems struct{ Items []api.Finding }
 	h.ask(h.unio.Admin(), http.MethodGet, "/problems", nil, &problems)
 	for _, f := range problems.Items {
-		if strings.Contains(f.Text, "mosquitto-import.json") {
+		if f.Kind == "store" {
 			return f.Text
 		}
 	}
@@ -209,9 +230,13 @@ func TestANewStoreBeginsWithMosquittosData(t *testing.T) {
 	if err := os.Remove(source + ".unio/mosquitto-import.json"); err != nil {
 		t.Fatal(err)
 	}
+	expectInUnio("first", "is newer than the store")
+	whole := testenv.ReadFile(t, source)
+	if err := os.Remove(source); err != nil {
+		t.Fatal(err)
+	}
 	expectInUnio("first", "")
 
-	whole := testenv.ReadFile(t, source)
 	testenv.WriteFile(t, source, whole[:len(whole)-3])
 	if err := os.RemoveAll(source + ".unio"); err != nil {
 		t.Fatal(err)

@@ -171,7 +171,13 @@ func (t *takeover) read() error {
 func (t *takeover) check() {
 	var err error
 	t.cfg, err = config.Check(t.file)
-	_, wrong := unio.CheckFiles(t.cfg) // its warnings are not about what differs
+	warnings, wrong := unio.CheckFiles(t.cfg)
+	for _, w := range warnings {
+		// Mosquitto may use a CA that Unio cannot. The other warnings are not about what differs.
+		if strings.HasSuffix(w.Option, "cafile") || strings.HasSuffix(w.Option, "capath") {
+			t.note(w.String())
+		}
+	}
 	t.mistakes = t.mistakes.Add(err, "", 0, "").Add(wrong, "", 0, "")
 	t.mistakes = slices.DeleteFunc(t.mistakes,
 		func(e *config.Error) bool { return t.plan.Replaces(e.File, e.Line) })
@@ -259,7 +265,8 @@ func (t *takeover) addNotes() {
 	certificates := false
 	for _, l := range t.cfg.Listeners {
 		certificates = certificates || l.TLS.CertFile != ""
-		if l.TLS.CertFile != "" && l.TLS.Version != "tlsv1.3" {
+		hasRemedy := strings.Contains(l.TLS.Ciphers, certs.OlderDevices)
+		if l.TLS.CertFile != "" && l.TLS.Version != "tlsv1.3" && !hasRemedy {
 			t.noteSuites(&l)
 		}
 	}

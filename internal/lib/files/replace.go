@@ -3,10 +3,13 @@ package files
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/uniomq/unio/internal/lib/errno"
 )
 
 // Replace replaces the content of a file in one step: it writes a new file next to the old one,
@@ -89,14 +92,18 @@ func (s systemCalls) replace(path string, data []byte) error {
 	if old != nil && !old.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file", path)
 	}
+	if IsReplacedBehindMount(path) {
+		return fmt.Errorf("%s %w", path, ErrBehindMount)
+	}
 	err = s.renameNew(path, data, old)
 	if old == nil || !cannotBeReplaced(err) {
 		return err
 	}
-	if also := s.overwrite(path, data); also != nil {
-		return fmt.Errorf("%w; and %w", err, also)
+	also := s.overwrite(path, data, old.Size())
+	if also == nil || errno.IsDiskFull(also) {
+		return also
 	}
-	return nil
+	return fmt.Errorf("%w; and %w", err, also)
 }
 
 // errACL means that a new file cannot get the ACL of the old one, as in a container that does not
@@ -108,6 +115,11 @@ func cannotBeReplaced(err error) bool {
 	return errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EROFS) ||
 		errors.Is(err, fs.ErrPermission) || errors.Is(err, errACL)
 }
+
+// ErrBehindMount follows the name of a file for which IsReplacedBehindMount holds. A change of it
+// would be lost with the mount.
+var ErrBehindMount = errors.New("was replaced outside of its mount, so the broker still sees the " +
+	"old file: restart the container, and mount the folder instead of the file")
 
 // IsReplacedBehindMount reports whether path is the mount of a single file that somebody has
 // replaced or removed outside. The mount then shows the old file for good.
@@ -189,7 +201,7 @@ func (s systemCalls) makeAlike(f *os.File, old fs.FileInfo) error {
 }
 
 // overwrite replaces the content of a file without replacing the file.
-func (s systemCalls) overwrite(path string, data []byte) error {
+func (s systemCalls) overwrite(path string, data []byte, size int64) error {
 	flags := os.O_WRONLY
 	if s.root {
 		flags |= noFollow
@@ -198,11 +210,26 @@ func (s systemCalls) overwrite(path string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err = f.Write(data); err == nil {
-		err = f.Truncate(int64(len(data)))
-	}
-	if err == nil {
+	if err = writeOver(f, data, size); err == nil {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
+}
+
+type overwritable interface {
+	io.WriterAt
+	Truncate(size int64) error
+}
+
+// writeOver gives new content to a file that has size bytes. It writes the part beyond those first,
+// so a full disk leaves the old content as it is.
+func writeOver(f overwritable, data []byte, size int64) error {
+	common := min(size, int64(len(data)))
+	if _, err := f.WriteAt(data[common:], common); err != nil {
+		return errors.Join(err, f.Truncate(size))
+	}
+	if _, err := f.WriteAt(data[:common], 0); err != nil {
+		return err
+	}
+	return f.Truncate(int64(len(data)))
 }

@@ -41,3 +41,31 @@ func TestAFileInAReadOnlyFolderIsOverwritten(t *testing.T) {
 		t.Errorf("the file has %q: %v", text, err)
 	}
 }
+
+// fileOnFullDisk cannot grow by more than one byte.
+type fileOnFullDisk struct {
+	*os.File
+	limit int64
+}
+
+func (f fileOnFullDisk) WriteAt(data []byte, offset int64) (int, error) {
+	n, err := f.File.WriteAt(data[:min(int64(len(data)), f.limit-offset)], offset)
+	if n < len(data) {
+		err = syscall.ENOSPC
+	}
+	return n, err
+}
+
+func TestAFullDiskLeavesAnOverwrittenFileAsItWas(t *testing.T) {
+	t.Parallel()
+	path := testenv.WriteFile(t, filepath.Join(t.TempDir(), "users"), "old")
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	err = writeOver(fileOnFullDisk{f, 4}, []byte("new and longer"), 3)
+	if text := string(testenv.ReadFile(t, path)); !errors.Is(err, syscall.ENOSPC) || text != "old" {
+		t.Errorf("the file has %q: %v", text, err)
+	}
+}

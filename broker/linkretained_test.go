@@ -1,0 +1,99 @@
+package broker_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/disk"
+)
+
+// withRetained returns a Link whose broker has retained "old" on the topics z/000, z/001 and so on.
+func withRetained(t *testing.T, count int) (*broker.Broker, *broker.Link) {
+	t.Helper()
+	onDisk, err := disk.Open(t.TempDir(), disk.Options{Sync: disk.SyncNever})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, _ := serve(t, broker.Options{Store: onDisk})
+	for i := range count {
+		inject(t, b,
+			&store.Message{Topic: numbered(i), Payload: []byte("old"), QoS: 1, Retain: true})
+	}
+	return b, openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#")})
+}
+
+func numbered(i int) string { return fmt.Sprintf("z/%03d", i) }
+
+// oneAtATime returns a CONNACK that allows one message in flight.
+func oneAtATime(hasSession bool) mqtt.Connack {
+	ack := mqtt.Connack{SessionPresent: hasSession}
+	ack.Properties.ReceiveMaximum = 1
+	ack.Properties.Set(mqtt.PropReceiveMaximum)
+	return ack
+}
+
+func (r *otherBroker) takeOld(i int) {
+	r.t.Helper()
+	r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: r.receive(numbered(i), "old").PacketID})
+}
+
+func TestACopyDoesNotFollowANewerMessageAtQoS0(t *testing.T) {
+	t.Parallel()
+	b, link := withRetained(t, 3)
+	r := accept(t, link, asBridge, oneAtATime(false))
+	first := r.receive(numbered(0), "old")
+	inject(t, b, &store.Message{Topic: numbered(1), Payload: []byte("new"), Retain: true})
+	r.receive(numbered(1), "new")
+	r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: first.PacketID})
+	r.takeOld(2)
+	r.leave()
+}
+
+func TestAFirstTransferGoesOnNearTheInterruption(t *testing.T) {
+	t.Parallel()
+	const values, cutAt, chunk = 200, 70, 64
+	b, link := withRetained(t, values)
+	r := accept(t, link, asBridge, oneAtATime(false))
+	for i := range cutAt {
+		r.takeOld(i)
+	}
+	r.receive(numbered(cutAt), "old")
+	r.leave()
+	link.Close(false)
+
+	link = openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#")})
+	r = accept(t, link, asBridge, oneAtATime(true))
+	r.takeOld(cutAt)
+	for i := chunk; i < values; i++ {
+		r.takeOld(i)
+	}
+	r.sync()
+	r.leave()
+}
+
+func TestARetainedMessageThatAnOperatorHasDroppedIsNotSentAgain(t *testing.T) {
+	t.Parallel()
+	b, link := withRetained(t, 1)
+	r := accept(t, link, asBridge, mqtt.Connack{})
+	r.receive(numbered(0), "old")
+	r.leave()
+	r = accept(t, link, asBridge, mqtt.Connack{})
+	for range 2 { // The copy of the first connection is still in the queue.
+		r.receive(numbered(0), "old")
+	}
+	r.leave()
+	oldest, _ := link.Oldest()
+	if isDropped, err := link.DropOldest(t.Context(), oldest.Ordinal); !isDropped || err != nil {
+		t.Fatal(isDropped, err)
+	}
+	link.Close(false)
+
+	link = openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#")})
+	r = accept(t, link, asBridge, oneAtATime(false))
+	inject(t, b, &store.Message{Topic: "z/next", Payload: []byte("live"), QoS: 1})
+	r.receive("z/next", "live")
+	r.leave()
+}
