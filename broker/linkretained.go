@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"hash/crc32"
 	"slices"
 
 	"github.com/uniomq/unio/broker/internal/backlog"
@@ -21,9 +22,9 @@ import (
 type transfer struct {
 	// Filters has, by filter, the position from which its first transfer goes on.
 	Filters map[string]string `json:"filters,omitempty"`
-	// Dropped has, by topic, the size of a payload that an operator has dropped. A copy of that
-	// size or more would block the Link again.
-	Dropped map[string]int `json:"dropped,omitempty"`
+	// Dropped has, by topic, the CRC-32 of a payload that an operator has dropped. A copy of it
+	// could block the Link again.
+	Dropped map[string]uint32 `json:"dropped,omitempty"`
 }
 
 // begin notes that the other broker needs all retained messages of a filter.
@@ -37,14 +38,29 @@ func (t *transfer) begin(filter string) {
 // leaveOut notes that an operator has dropped a retained message.
 func (t *transfer) leaveOut(m *store.Message) {
 	if t.Dropped == nil {
-		t.Dropped = make(map[string]int)
+		t.Dropped = make(map[string]uint32)
 	}
-	t.Dropped[m.Topic] = len(m.Payload)
+	t.Dropped[m.Topic] = crc32.ChecksumIEEE(m.Payload)
 }
 
 func (t *transfer) leavesOut(m *store.Message) bool {
-	size, isDropped := t.Dropped[m.Topic]
-	return isDropped && len(m.Payload) >= size
+	sum, isDropped := t.Dropped[m.Topic]
+	return isDropped && crc32.ChecksumIEEE(m.Payload) == sum
+}
+
+// forgetDropped ends leaveOut for the topic of a retained message that is being sent.
+func (m *mailbox) forgetDropped(bt *batch, d *store.Delivery) {
+	if len(m.transfer.Dropped) == 0 || !d.Retain {
+		return
+	}
+	name := string(bt.message.topic)
+	if d.Message != nil {
+		name = d.Message.Topic
+	}
+	if _, isDropped := m.transfer.Dropped[name]; isDropped {
+		delete(m.transfer.Dropped, name)
+		m.stageTransfer(bt)
+	}
 }
 
 // recallTransfer sets m.transfer to what the store has.
@@ -92,7 +108,8 @@ func (c linkConn) expectRetained(hasQueue bool) {
 		}
 		from, isOpen := box.transfer.Filters[s.Filter]
 		cursor := c.searchRetained(s.Filter, o, s.ID)
-		cursor.IsTransferred, cursor.TransferredUntil = !isOpen, from
+		cursor.IsTransferred = !isOpen
+		cursor.BeginAt(from)
 	}
 	if !pe.sessionPresent && len(box.transfer.Filters) > 0 {
 		box.stageTransfer(bt)
@@ -100,7 +117,12 @@ func (c linkConn) expectRetained(hasQueue bool) {
 }
 
 // defersRetained keeps retained messages behind the queue, whose older values would replace them.
+// They also wait for the answers to earlier copies, so the queue never has many of those.
 func (pe *peer) defersRetained(c *conn) bool {
+	hasCopy := func(f flight) bool { return isCopy(f.Message) }
+	if c.sub.Ref() != 0 && slices.ContainsFunc(pe.flights, hasCopy) {
+		return true
+	}
 	if c.cursor >= pe.queueEnd {
 		return false
 	}
@@ -120,6 +142,7 @@ func (pe *peer) resends(m *store.Message) bool {
 func (pe *peer) sentRetained(bt *batch, searches *backlog.Backlog) {
 	clear(pe.copies)
 	box := &pe.link.mailbox
+	box.roomForCopies.Store(0)
 	hasMoved := false
 	for filter, from := range box.transfer.Filters {
 		switch position, isOpen := searches.Untransferred(filter); {
@@ -145,12 +168,15 @@ var resentMark = func() []byte {
 	return mark.AppendForwarded(nil)
 }()
 
+func isCopy(m *store.Message) bool { return bytes.HasSuffix(m.Properties, resentMark) }
+
 func (pe *peer) retainedCopy(m *store.Message, isQueued bool) *store.Message {
 	if isQueued {
 		if pe.copies == nil {
 			pe.copies = make(map[string]bool)
 		}
 		pe.copies[m.Topic] = true
+		pe.link.mailbox.roomForCopies.Store(int32(len(pe.copies)))
 	}
 	marked := *m
 	marked.Properties = slices.Concat(m.Properties, resentMark)
@@ -162,7 +188,7 @@ func (pe *peer) retainedCopy(m *store.Message, isQueued bool) *store.Message {
 // has left it.
 func (pe *peer) isOutdatedCopy(d *store.Delivery) bool {
 	m := d.Message
-	if d.State == store.Released || !bytes.HasSuffix(m.Properties, resentMark) {
+	if d.State == store.Released || !isCopy(m) {
 		return false
 	}
 	// The other broker may know the packet id of a delivery in any other state.

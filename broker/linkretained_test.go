@@ -80,11 +80,6 @@ func TestARetainedMessageThatAnOperatorHasDroppedIsNotSentAgain(t *testing.T) {
 	r := accept(t, link, asBridge, mqtt.Connack{})
 	r.receive(numbered(0), "old")
 	r.leave()
-	r = accept(t, link, asBridge, mqtt.Connack{})
-	for range 2 { // The copy of the first connection is still in the queue.
-		r.receive(numbered(0), "old")
-	}
-	r.leave()
 	oldest, _ := link.Oldest()
 	if isDropped, err := link.DropOldest(t.Context(), oldest.Ordinal); !isDropped || err != nil {
 		t.Fatal(isDropped, err)
@@ -95,5 +90,46 @@ func TestARetainedMessageThatAnOperatorHasDroppedIsNotSentAgain(t *testing.T) {
 	r = accept(t, link, asBridge, oneAtATime(false))
 	inject(t, b, &store.Message{Topic: "z/next", Payload: []byte("live"), QoS: 1})
 	r.receive("z/next", "live")
+	r.leave()
+}
+
+func TestAnInterruptedTransferSendsItsBeginningLast(t *testing.T) {
+	t.Parallel()
+	const values, chunk = 70, 64
+	_, link := withRetained(t, values)
+	peer := asBridge
+	peer.ResendsRetained = func(string) bool { return true }
+	r := accept(t, link, peer, oneAtATime(false))
+	for i := range chunk {
+		r.takeOld(i)
+	}
+	r.receive(numbered(chunk), "old")
+	r.leave()
+	r = accept(t, link, peer, oneAtATime(true))
+	r.takeOld(chunk)
+	for i := range values {
+		r.takeOld((chunk + i) % values)
+	}
+	r.sync()
+	r.leave()
+}
+
+func TestCopiesTakeNoRoomFromOtherMessages(t *testing.T) {
+	t.Parallel()
+	const limit = 10
+	b, link := withRetained(t, 30)
+	link.Close(false)
+	link = openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#"), MaxMessages: limit})
+	r := accept(t, link, asBridge, oneAtATime(false))
+	r.receive(numbered(0), "old")
+	r.leave()
+	for i := range limit {
+		inject(t, b, &store.Message{Topic: "z/live", Payload: fmt.Append(nil, i), QoS: 1})
+	}
+	r = accept(t, link, asBridge, oneAtATime(true))
+	r.takeOld(0)
+	for i := range limit {
+		r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: r.receive("z/live", fmt.Sprint(i)).PacketID})
+	}
 	r.leave()
 }

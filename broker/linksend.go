@@ -124,6 +124,7 @@ func (pe *peer) count() {
 // of d is d.Message or, if that is nil, bt.message.
 func (pe *peer) left(bt *batch, d *store.Delivery, size int) {
 	pe.count()
+	pe.link.mailbox.forgetDropped(bt, d)
 	if pe.Sent != nil {
 		pe.Sent(size)
 	}

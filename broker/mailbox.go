@@ -34,7 +34,11 @@ type mailbox struct {
 	// ordinals: of the newest delivery in the queue, and of the last one that has left it
 	newest, taken atomic.Uint64
 	full          atomic.Bool // the mailbox counts in capacity.fullMailboxes
-	transfer      transfer    // Only a Link uses it.
+
+	// Only a Link uses these. The copies of retained messages in its queue take no room from other
+	// messages.
+	transfer      transfer
+	roomForCopies atomic.Int32
 }
 
 // MailboxOptions describe the session of a [Consumer] or of a [Link].
@@ -400,6 +404,9 @@ func (m *mailbox) limit(o *Options) store.Limit {
 	}
 	if n := m.o.MaxBytes; n != 0 {
 		l.Bytes = max(n, 0)
+	}
+	if l.Messages > 0 {
+		l.Messages += int(m.roomForCopies.Load())
 	}
 	return l
 }

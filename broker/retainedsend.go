@@ -207,7 +207,7 @@ func (c *conn) wantsRetained(bt *batch, s *backlog.Cursor, e *retained.Entry) (q
 		return 0, false
 	}
 	qos, ok = c.ns.role.wants(m, bt.o.deliveryQoS(m.QoS, s.Options))
-	if !ok || qos > 0 && s.HasTransferred(m.Topic) && !c.ns.role.resends(m) {
+	if !ok || qos > 0 && s.IsTransferred && !c.ns.role.resends(m) {
 		return 0, false
 	}
 	if !bt.mayStillPublish(m, c.client) {

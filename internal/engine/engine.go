@@ -53,6 +53,7 @@ type Engine struct {
 	started bool
 	// hasMosquittoDB says that one was beside the store at the start: see ImportProblem.
 	hasMosquittoDB atomic.Bool
+	mosquittoSum   atomic.Pointer[checksum]
 	store          *disk.Store  // nil: nothing is kept
 	path           string       // of store
 	memory         quota.Memory // by which store was sized

@@ -1,8 +1,11 @@
 package engine
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -26,9 +29,34 @@ const (
 
 // An importNote describes the mosquitto.db that a store has begun with.
 type importNote struct {
-	Size     int64     `json:"size"`
-	Modified time.Time `json:"modified"`
-	Error    string    `json:"error,omitempty"`
+	SHA256 string `json:"sha256"`
+	Error  string `json:"error,omitempty"`
+}
+
+// A checksum is that of mosquitto.db, as it was at a time of modification.
+type checksum struct {
+	modified time.Time
+	sha256   string
+}
+
+// sumOf returns the checksum of mosquitto.db, or "" if it cannot be read. It reads the file again
+// only after a modification.
+func (e *Engine) sumOf(path string, info fs.FileInfo) string {
+	if known := e.mosquittoSum.Load(); known != nil && known.modified.Equal(info.ModTime()) {
+		return known.sha256
+	}
+	f, err := files.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = f.Close() }() // It was only read.
+	hash := sha256.New()
+	if _, err := io.Copy(hash, f); err != nil {
+		return ""
+	}
+	sum := &checksum{info.ModTime(), hex.EncodeToString(hash.Sum(nil))}
+	e.mosquittoSum.Store(sum)
+	return sum.sha256
 }
 
 func importNotePath(cfg *config.Config) string {
@@ -59,7 +87,7 @@ func (e *Engine) takeOver(cfg *config.Config) *importNote {
 		e.o.Log.Warn(source + " was written by Mosquitto and is not read; unio migrate imports it")
 		return nil
 	}
-	note := &importNote{Size: info.Size(), Modified: info.ModTime().UTC()}
+	note := &importNote{SHA256: e.sumOf(source, info)}
 	report, err := e.importFile(cfg)
 	if err != nil {
 		note.Error = err.Error()
@@ -122,7 +150,7 @@ func (e *Engine) ImportProblem() string {
 	case note.Error != "":
 		return "Mosquitto's sessions and retained messages were not imported: " + note.Error +
 			". " + remedy
-	case hasNote && (info.Size() != note.Size || !info.ModTime().Equal(note.Modified)):
+	case hasNote && e.sumOf(source, info) != note.SHA256:
 		return source + " has changed since it was imported, so the broker lacks what Mosquitto " +
 			"has stored since. " + remedy
 	case !hasNote && hasOlderFile(folder, info.ModTime()):

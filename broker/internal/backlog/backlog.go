@@ -76,18 +76,14 @@ func (b *Backlog) Find(filter string) *Cursor {
 	return b.byFilter[filter]
 }
 
-// Untransferred returns the position of the first message of a filter that neither its search nor
-// an earlier one has reached. It returns false if the search has ended.
+// Untransferred returns the position from which the transfer of a filter goes on. It returns false
+// if that has ended.
 func (b *Backlog) Untransferred(filter string) (position string, isOpen bool) {
 	c := b.Find(filter)
-	if c == nil {
+	if c == nil || c.IsTransferred {
 		return "", false
 	}
-	position, more := c.position.Position()
-	if !more || c.HasTransferred(position) {
-		return c.TransferredUntil, true
-	}
-	return position, true
+	return c.position.Position()
 }
 
 // MarkEnding records that the client has unsubscribed from a filter, and reports whether messages

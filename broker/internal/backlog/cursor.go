@@ -18,14 +18,7 @@ type Subscription struct {
 	// Serial is the number of the newest retained message that the client has not got live.
 	Serial uint64
 	// IsTransferred says that the session has got the messages at QoS 1 and 2 through its queue.
-	// Otherwise that holds only for those before the position TransferredUntil, which may be empty.
-	IsTransferred    bool
-	TransferredUntil string
-}
-
-// HasTransferred reports whether the session has got a topic's message, if that has QoS 1 or 2.
-func (s *Subscription) HasTransferred(name string) bool {
-	return s.IsTransferred || s.TransferredUntil != "" && topic.Compare(name, s.TransferredUntil) < 0
+	IsTransferred bool
 }
 
 // Delivery returns the delivery of a retained message to the subscription [MQTT-3.3.1-8].
@@ -40,6 +33,32 @@ type Cursor struct {
 	number   int   // This is Backlog.begun, with this search.
 	isEnding bool  // The client has unsubscribed, and has not got UNSUBACK yet.
 	page     *page // It has the next messages, from position on, and may be nil.
+	// A search that has begun at start ends with the names before it, when it has wrapped.
+	start      string
+	hasWrapped bool
+}
+
+// BeginAt makes a new search go on with an interrupted transfer, from a result of
+// Backlog.Untransferred. It does nothing for an empty position.
+func (c *Cursor) BeginAt(position string) {
+	if c.start = position; position != "" {
+		c.position.Back(position)
+	}
+}
+
+// wrap turns to the names before the start, if there may be any, and reports whether it has.
+func (c *Cursor) wrap() bool {
+	if c.start == "" || c.hasWrapped {
+		return false
+	}
+	c.position, c.page = topic.NewCursor(c.Filter), nil
+	c.hasWrapped, c.IsTransferred = true, true
+	return true
+}
+
+// hasPassed reports whether the search has found a name before it has wrapped.
+func (c *Cursor) hasPassed(name string) bool {
+	return c.hasWrapped && topic.Compare(name, c.start) >= 0
 }
 
 // page has messages of other brokers.

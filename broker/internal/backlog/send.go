@@ -63,7 +63,7 @@ func (b *Backlog) Send(out Output, w *Work) (isDone bool) {
 			return false
 		case !hasSpace || !more && b.isStaged:
 			i++ // The cursor stays until the store has reported that the queue had space.
-		case !more:
+		case !more && !c.wrap():
 			b.remove(i)
 		}
 	}
@@ -77,7 +77,8 @@ func (b *Backlog) offer(out Output, c *Cursor, found []*retained.Entry) (hasSpac
 	from := out.Commands()
 	for _, e := range found {
 		// A topic is skipped if the client has got a newer message for it since this search began.
-		if b.newer[e.Message.Topic] < c.number && !out.Take(c, e) {
+		isDue := b.newer[e.Message.Topic] < c.number && !c.hasPassed(e.Message.Topic)
+		if isDue && !out.Take(c, e) {
 			c.back(e.Message.Topic)
 			hasSpace = false
 			break

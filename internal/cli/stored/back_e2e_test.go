@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/client"
@@ -224,6 +225,10 @@ func TestANewStoreBeginsWithMosquittosData(t *testing.T) {
 	if sum(t, source) != before {
 		t.Error("mosquitto.db was changed")
 	}
+	if err := os.Chtimes(source, time.Now(), time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	expectInUnio("first", "")
 
 	retainInMosquitto("second")
 	expectInUnio("first", "has changed since it was imported")
