@@ -150,6 +150,9 @@ func (pe *peer) pumps(c *conn, bt *batch) bool {
 	return pe.ready
 }
 
+// TODO: A retained message at QoS 0 overtakes one of its topic that waits in the queue, so the
+// other broker keeps the older value until the next connect.
+
 // outbound lowers the QoS of d to the other broker's maximum. early says that the SUBSCRIBEs have
 // not left yet. held says that d must wait for a retry, a limit or, with MaxRate, for the messages
 // that wait before it.

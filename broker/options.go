@@ -44,8 +44,8 @@ type Options struct {
 	// string. Nil or "": no reason string.
 	Explain func(Access) string
 	// AcceptsDeniedWill, if it is set, is asked about a will that the Authorizer has denied in
-	// CONNECT. If it returns true, the client is accepted. The will is dropped when it is due, unless
-	// the Authorizer allows it by then.
+	// CONNECT. If it returns true, the client is accepted. The will is dropped when it is due,
+	// unless the Authorizer allows it by then.
 	AcceptsDeniedWill func(Access) bool
 	// GoroutinePerConnection makes the broker read each connection in its own goroutine on Linux,
 	// too. This costs some kilobytes for each connection. Without it, a few goroutines read all
