@@ -109,6 +109,8 @@ func (c linkConn) expectRetained(hasQueue bool) {
 		from, isOpen := box.transfer.Filters[s.Filter]
 		cursor := c.searchRetained(s.Filter, o, s.ID)
 		cursor.IsTransferred = !isOpen
+		// TODO: Only a first transfer goes on, so a later one never ends on a link that keeps
+		// dropping. And a first one leaves out a value whose change a full queue has dropped.
 		cursor.BeginAt(from)
 	}
 	if !pe.sessionPresent && len(box.transfer.Filters) > 0 {
