@@ -41,7 +41,8 @@ type Cursor struct {
 // BeginAt makes a new search go on with an interrupted transfer, from a result of
 // Backlog.Untransferred. It does nothing for an empty position.
 func (c *Cursor) BeginAt(position string) {
-	if c.start = position; position != "" {
+	c.start = position
+	if position != "" {
 		c.position.Back(position)
 	}
 }
