@@ -139,6 +139,9 @@ func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) er
 	} else {
 		algorithm = s.Access.AlgorithmOf(b.File)
 	}
+	if algorithm == auth.PBKDF2 && strings.HasSuffix(b.Password, "\x00") {
+		return admin.Invalid("body.password", "expected a password that does not end in NUL")
+	}
 	h, err := a.NewHashWith(ctx, algorithm, b.Password)
 	if err != nil {
 		return err
