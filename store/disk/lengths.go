@@ -112,14 +112,21 @@ func (ls *lengths) readQueue(entries, progresses *cursor) error {
 	if err != nil {
 		return err
 	}
-	if !entries.toLastOf(ref) {
-		return nil // The cursor has the error.
-	}
 	last, err := endOfQueue(entries.it, sent)
 	if err != nil {
 		return err
 	}
-	ls.enter(ref, waiting(sent, last))
+	// A seek costs many steps, and most queues of a fleet have one entry.
 	entries.next()
+	if entries.valid && refOf(entries.it.Key()) == ref && entries.toLastOf(ref) {
+		if last, err = endOfQueue(entries.it, sent); err != nil {
+			return err
+		}
+		entries.next()
+	}
+	if err := errors.Join(entries.err, entries.it.Error()); err != nil {
+		return err
+	}
+	ls.enter(ref, waiting(sent, last))
 	return nil
 }
