@@ -1,7 +1,7 @@
 package newdevice
 
 import (
-	"cmp"
+	"crypto/x509"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -20,6 +20,7 @@ type DeviceEndpoint struct {
 	Snippets []DeviceSnippet `json:"snippets" nullable:"false"`
 
 	listener string
+	leaf     *x509.Certificate // It is nil if the broker's certificate is not known.
 }
 
 // addEndpoints adds where and how a device connects. wantedHost may be empty.
@@ -31,8 +32,9 @@ func (o *operation) addEndpoints(d *AddedDevice, wantedHost string) {
 		if l == nil {
 			continue
 		}
-		at := &DeviceEndpoint{
-			Host: cmp.Or(wantedHost, hostOf(l)), Port: l.Port, TLS: withTLS, listener: l.Name(),
+		at := &DeviceEndpoint{Host: wantedHost, Port: l.Port, TLS: withTLS, listener: l.Name()}
+		if wantedHost == "" {
+			at.Host = hostOf(l, o.Config().Admin.Hosts)
 		}
 		if withTLS {
 			useCertificate(d, at, &l.TLS, wantedHost == "")
@@ -72,25 +74,29 @@ func bestListener(all []config.Listener, withTLS bool) (best *config.Listener) {
 	return best
 }
 
+func isAddress(name string) bool {
+	_, err := netip.ParseAddr(name)
+	return err == nil
+}
+
 func isLoopback(name string) bool {
 	address, err := netip.ParseAddr(name)
 	return name == "localhost" || err == nil && address.IsLoopback()
 }
 
-// hostOf returns the address of a listener. For one on all addresses, it prefers IPv4, which every
-// device has.
-func hostOf(l *config.Listener) string {
+// hostOf returns the address of a listener. For one on all addresses, it prefers an address among
+// adminHosts, which is how a broker in a container knows its host.
+func hostOf(l *config.Listener, adminHosts []string) string {
 	bound, err := netip.ParseAddr(l.Address)
 	if l.Address != "" && (err != nil || !bound.IsUnspecified()) {
 		return l.Address
 	}
-	addresses, _ := host.Addresses() // Without any, the loopback address is left.
-	for _, address := range addresses {
-		if !strings.Contains(address, ":") {
-			return address
+	for _, name := range adminHosts {
+		if isAddress(name) && !strings.Contains(name, "%") {
+			return name
 		}
 	}
-	return append(addresses, "127.0.0.1")[0]
+	return host.Preferred()
 }
 
 // useCertificate adds the CA to an endpoint. If mayRename is true, it also replaces a host that the
@@ -109,10 +115,12 @@ func useCertificate(d *AddedDevice, at *DeviceEndpoint, files *config.TLS, mayRe
 	}
 	at.CA = rootOf(chain, files)
 	leaf := chain[0]
+	at.leaf = leaf
 	if leaf.VerifyHostname(at.Host) == nil {
 		return
 	}
-	if i := slices.IndexFunc(leaf.DNSNames, validHost.MatchString); i >= 0 && mayRename {
+	isName := func(name string) bool { return validHost.MatchString(name) && !isAddress(name) }
+	if i := slices.IndexFunc(leaf.DNSNames, isName); i >= 0 && mayRename {
 		at.Host = leaf.DNSNames[i]
 		return
 	}

@@ -1,7 +1,14 @@
 package newdevice
 
 import (
+	"crypto/rsa"
+	"crypto/sha1"
+	"crypto/x509"
 	"embed"
+	"encoding/binary"
+	"fmt"
+	"math/big"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -48,15 +55,15 @@ func snippetsFor(d *AddedDevice, at, plain *DeviceEndpoint) (all []DeviceSnippet
 		target := at
 		switch {
 		case !at.TLS:
+		case s.Kind == "tasmota" && tasmotaFingerprint(at.leaf) != "":
+			s.Help += " TLS needs a firmware that has it, as those for the ESP32 do."
 		case s.Kind == "tasmota" && plain != nil:
 			target = plain
-			s.Help += " It connects without TLS, because Tasmota's console cannot add a CA."
+			s.Help += " It connects without TLS. " + tasmotaNeeds
 		case s.Kind == "tasmota":
-			s.Help += " Its firmware must support TLS, and trust the CA of this broker."
-		case at.CA == "" && (s.Kind == "arduino" || s.Kind == "esphome"):
-			s.Help += " Also fill in the root certificate of the broker's CA."
-		case s.Kind == "esphome":
-			s.Help += " TLS needs an ESP32 with the framework esp-idf."
+			s.Help += " It connects only if its firmware trusts this broker's CA. " + tasmotaNeeds
+		case s.Kind == "arduino" || s.Kind == "esphome":
+			s.Help += helpForESP32(s.Kind, at)
 		}
 		s.Text = render(s.Kind, d, target)
 		all = append(all, s)
@@ -64,12 +71,52 @@ func snippetsFor(d *AddedDevice, at, plain *DeviceEndpoint) (all []DeviceSnippet
 	return all
 }
 
+const tasmotaNeeds = "For TLS with a CA of your own, Tasmota needs a broker with an RSA key of " +
+	"2048 bits: 'unio cert server --rsa' makes one."
+
+// tasmotaFingerprint returns the SHA-1 by which Tasmota recognizes the key of a certificate, or ""
+// if it cannot use that key.
+func tasmotaFingerprint(leaf *x509.Certificate) string {
+	const maxBits = 2048
+	if leaf == nil {
+		return ""
+	}
+	key, isRSA := leaf.PublicKey.(*rsa.PublicKey)
+	if !isRSA || key.N.BitLen() > maxBits {
+		return ""
+	}
+	var hashed []byte
+	exponent := big.NewInt(int64(key.E))
+	for _, part := range [][]byte{[]byte("ssh-rsa"), exponent.Bytes(), key.N.Bytes()} {
+		hashed = binary.BigEndian.AppendUint32(hashed, uint32(len(part)))
+		hashed = append(hashed, part...)
+	}
+	return fmt.Sprintf("% X", sha1.Sum(hashed))
+}
+
+// helpForESP32 returns what TLS needs on a board with mbedTLS.
+func helpForESP32(kind string, at *DeviceEndpoint) (help string) {
+	if at.CA == "" {
+		help += " Also fill in the root certificate of the broker's CA."
+	} else if kind == "esphome" {
+		help += " TLS needs an ESP32 with the framework esp-idf."
+	}
+	if at.leaf != nil && isAddress(at.Host) && !slices.Contains(at.leaf.DNSNames, at.Host) {
+		help += " Boards with mbedTLS 2 refuse the broker's certificate, because " + at.Host +
+			" is not among its DNS names. For an IPv4 address that it has, 'unio cert renew' " +
+			"mends that."
+	}
+	return help
+}
+
 // render fills in the template of a kind. The name, the password and the host have no character
 // that is special within the quotes of a template.
 func render(kind string, d *AddedDevice, at *DeviceEndpoint) string {
 	template, _ := templates.ReadFile("snippets/" + kind + ".txt") // A test renders each kind.
+	fingerprint := tasmotaFingerprint(at.leaf)
 	conditions := map[string]bool{
 		"[plain]": !at.TLS, "[tls]": at.TLS,
+		"[rsa]": fingerprint != "", "[no-rsa]": at.TLS && fingerprint == "",
 		"[ca]": at.CA != "", "[public]": at.TLS && at.CA == "",
 	}
 	var text strings.Builder
@@ -91,7 +138,7 @@ func render(kind string, d *AddedDevice, at *DeviceEndpoint) string {
 		"@NAME@", d.Name, "@PASSWORD@", d.Password, "@TOPIC@", stateTopic(d.Name),
 		"@HOST@", at.Host, "@PORT@", strconv.Itoa(int(at.Port)), "@CA@", ca,
 		"@CA_IN_YAML@", strings.ReplaceAll(ca, "\n", "\n    "), "@CA_IN_JSON@", strconv.Quote(ca),
-		"@CA_BY_ECHO@", echoCommands(ca, "unio-ca.crt"),
+		"@CA_BY_ECHO@", echoCommands(ca, "unio-ca.crt"), "@FINGERPRINT@", fingerprint,
 	).Replace(text.String())
 }
 

@@ -21,6 +21,7 @@ type call struct {
 	dir         folder
 	out, errOut io.Writer
 	now         time.Time
+	rsa         bool // A new key is of RSA.
 }
 
 // Command returns the command "unio cert".
@@ -49,7 +50,7 @@ authority (CA). The first call creates the CA. All files are in one directory:
 }
 
 func (c *call) serverCommand() *cobra.Command {
-	cmd := c.subcommand("server NAME... [-d FOLDER]", c.server)
+	cmd := c.subcommand("server NAME... [-d FOLDER] [--rsa]", c.server)
 	cmd.Short = "Create a server certificate for a broker"
 	cmd.Long = `Server creates a broker's certificate. List all host names and IP addresses that
 clients use to connect. The first one also names the files. If the files exist, the
@@ -57,6 +58,7 @@ certificate is replaced by one with these names, and the key is kept.
 
 If root runs the command, both files are readable by the broker's user.`
 	cmd.Example = "  unio cert server broker.lan 192.168.1.10"
+	cmd.Flags().BoolVar(&c.rsa, "rsa", false, "make an RSA key, which Tasmota needs")
 	return cmd
 }
 

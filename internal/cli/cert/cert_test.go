@@ -168,3 +168,27 @@ func TestMistakesAreExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIPv4AddressIsAlsoADNSNameForMbedTLS(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	made(t, dir, "pi", "server", "pi", "192.0.2.1", "::1")
+	p := made(t, dir, "pi", "renew", "pi")
+	if got := strings.Join(p.Cert.DNSNames, " "); got != "pi 192.0.2.1" {
+		t.Errorf("the DNS names are %s", got)
+	}
+}
+
+func TestRSAIsForNewKeysOnly(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	p := made(t, dir, "new", "server", "new", "--rsa")
+	verify(t, dir, p, x509.ExtKeyUsageServerAuth, "new")
+	if p.Cert.PublicKeyAlgorithm != x509.RSA {
+		t.Errorf("the key is %v", p.Cert.PublicKeyAlgorithm)
+	}
+	made(t, dir, "old", "server", "old")
+	if _, err := run(dir, "server", "old", "--rsa"); err == nil {
+		t.Error("--rsa is ignored for a key that exists")
+	}
+}

@@ -48,14 +48,14 @@ func (f folder) add(name string, p *pki.Pair) error {
 	if err := os.MkdirAll(string(f), 0o755); err != nil {
 		return err
 	}
-	if err := create(f.key(name), key, 0o600); err != nil {
+	if err := Create(f.key(name), key, 0o600); err != nil {
 		return err
 	}
-	return create(f.crt(name), p.CertPEM(), 0o644)
+	return Create(f.crt(name), p.CertPEM(), 0o644)
 }
 
-// create writes a file that does not exist yet.
-func create(path string, data []byte, mode fs.FileMode) error {
+// Create writes a file that does not exist yet.
+func Create(path string, data []byte, mode fs.FileMode) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err

@@ -2,6 +2,8 @@ package cert
 
 import (
 	"crypto"
+	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
@@ -22,6 +24,8 @@ const (
 	// authorityLife ends before 2038, because some small devices know no later time. Clients'
 	// certificates are valid as long: it is hard to replace them.
 	authorityLife = 3650 * day
+	// rsaBits is the largest size that Tasmota's usual builds accept.
+	rsaBits = 2048
 )
 
 // authority returns the authority of the folder. If there is none, it makes one.
@@ -80,7 +84,11 @@ func (c *call) issue(
 	}
 	old, err := c.dir.load(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		p, err := c.sign(t, life, nil, ca)
+		key, err := c.newKey()
+		if err != nil {
+			return false, err
+		}
+		p, err := c.sign(t, life, key, ca)
 		if err != nil {
 			return false, err
 		}
@@ -93,7 +101,19 @@ func (c *call) issue(
 		return false, fmt.Errorf("%s exists and has a different purpose: choose another name, or "+
 			"another directory with --dir", c.dir.crt(name))
 	}
+	if c.rsa && old.Cert.PublicKeyAlgorithm != x509.RSA {
+		return false, fmt.Errorf("%s is no RSA key, and keys are never replaced: remove it and %s, "+
+			"and repeat the command", c.dir.key(name), c.dir.crt(name))
+	}
 	return false, c.replace(name, t, life, old, ca)
+}
+
+// newKey returns a new RSA key if one is asked for, and otherwise nil for the usual kind.
+func (c *call) newKey() (crypto.Signer, error) {
+	if !c.rsa {
+		return nil, nil
+	}
+	return rsa.GenerateKey(rand.Reader, rsaBits)
 }
 
 // renew gives certificates a new end.
@@ -119,6 +139,7 @@ func (c *call) renew(names []string) error {
 		}
 		t := *old.Cert
 		t.SerialNumber, t.SignatureAlgorithm = nil, x509.UnknownSignatureAlgorithm
+		nameAddresses(&t)
 		if err := c.replace(fileName(name), &t, life, old, ca); err != nil {
 			return err
 		}

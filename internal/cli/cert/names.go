@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,10 +45,21 @@ func serverTemplate(names []string) (*x509.Certificate, error) {
 				"address, such as broker.lan or 192.168.1.10, not %q", name))
 		}
 	}
+	nameAddresses(t)
 	if len(names[0]) <= maxName {
 		t.Subject = pkix.Name{CommonName: names[0]}
 	}
 	return t, nil
+}
+
+// nameAddresses adds the IPv4 addresses of a certificate to its DNS names, because mbedTLS 2, which
+// most ESP32 boards have, looks only there.
+func nameAddresses(t *x509.Certificate) {
+	for _, ip := range t.IPAddresses {
+		if ip.To4() != nil && !slices.Contains(t.DNSNames, ip.String()) {
+			t.DNSNames = append(t.DNSNames, ip.String())
+		}
+	}
 }
 
 // IsHostName reports whether a certificate can have a name.
