@@ -30,6 +30,8 @@ const (
 	// A crash is shown for shownFor, and for shownAtMost while some of its clients are missing.
 	shownFor    = time.Hour
 	shownAtMost = 24 * time.Hour
+	// returnTime is how long the notification of a crash waits for missing clients.
+	returnTime = time.Minute
 	// A series has crashes with runs of less than shortRun between them. From loopLength crashes
 	// on, it is a loop.
 	shortRun   = 10 * time.Minute
@@ -199,7 +201,8 @@ func (w *Watch) Problems(caller *admin.Caller) []api.Finding {
 	return []api.Finding{{
 		Kind: "broker", Severity: api.SeverityWarning, Cause: api.CauseCrash, Text: text,
 		Count: missing, Unit: api.UnitClients, Since: c.at, Important: true,
-		Subject: fmt.Sprint(c.series.First.UnixNano(), min(c.series.Crashes, loopLength)),
+		Premature: missing > 0 && !c.isLoop() && time.Since(w.started) < returnTime,
+		Subject:   fmt.Sprint(c.series.First.UnixNano(), min(c.series.Crashes, loopLength)),
 	}}
 }
 

@@ -113,3 +113,24 @@ func TestTheMarkKeepsItsFormat(t *testing.T) {
 		return markVersion.Marshal(m)
 	})
 }
+
+func TestTheNotificationOfACrashWaitsForItsClients(t *testing.T) {
+	t.Parallel()
+	cfg := config.Default()
+	cfg.Persistence, cfg.PersistenceLocation = true, t.TempDir()
+	run(t, cfg)
+	w, _ := run(t, cfg)
+	waits := func() bool { return w.Problems(new(admin.Caller))[0].IsSecondary() }
+	if waits() {
+		t.Error("it waits although nobody is missing")
+	}
+	w.absent.expect([]roster.Key{{ID: "lamp"}}, 0)
+	if !waits() {
+		t.Error("it does not wait")
+	}
+	w.counting.Stop()
+	w.started = w.started.Add(-returnTime)
+	if waits() {
+		t.Error("it waits for ever")
+	}
+}

@@ -172,6 +172,7 @@ func findingOf(kind string, events []timeline.Event) Finding {
 
 func (o *Operations) repeated(groups eventGroups) (all []Finding) {
 	for _, events := range groups {
+		events = withoutProbes(events)
 		e := &events[0]
 		f := findingOf(string(e.Event), events)
 		f.Severity = o.severityOf(e)
@@ -200,6 +201,16 @@ func (o *Operations) repeated(groups eventGroups) (all []Finding) {
 	}
 	o.markLockedOut(all)
 	return worst(all)
+}
+
+// withoutProbes keeps the health checks of a host from hiding its failed handshakes. If all events
+// are probes, it returns them.
+func withoutProbes(events []timeline.Event) []timeline.Event {
+	isProbe := func(e timeline.Event) bool { return e.Event == reason.Refused && lastseen.IsProbe(&e) }
+	if !slices.ContainsFunc(events, func(e timeline.Event) bool { return !isProbe(e) }) {
+		return events
+	}
+	return slices.DeleteFunc(events, isProbe)
 }
 
 func (o *Operations) severityOf(e *timeline.Event) string {

@@ -18,14 +18,14 @@ import (
 
 // Finding is something that an operator should look at.
 type Finding struct {
-	Kind     string    `json:"kind" enum:"slow,flapping,denied,dropped,refused,limited,certificate,store,machine,broker,bridge,flow,settings,unsupported,stream,queue"`
+	Kind     string    `json:"kind" enum:"slow,flapping,denied,dropped,refused,limited,certificate,store,machine,broker,bridge,flow,settings,unsupported,stream,queue,missing"`
 	Severity string    `json:"severity" enum:"error,warning,info"`
 	Name     string    `json:"name,omitempty" doc:"of the bridge, the flow, the stream or queue, the listener or the cluster node"`
 	Client   string    `json:"client,omitempty"`
 	Tenant   string    `json:"tenant,omitempty" doc:"of the client"`
 	User     string    `json:"user,omitempty" doc:"the username of the client"`
 	Address  string    `json:"address,omitempty" doc:"of the client, or of a bridge's remote broker"`
-	Cause    string    `json:"cause,omitempty" doc:"as in the timeline, or crash, anonymous or silent"`
+	Cause    string    `json:"cause,omitempty" doc:"as in the timeline, or crash, anonymous, silent or lost"`
 	Text     string    `json:"text"`
 	Summary  string    `json:"summary,omitempty" doc:"replaces text with one sentence, if text quotes an error"`
 	Detail   string    `json:"detail,omitempty" doc:"the original error, if summary does not contain it"`
@@ -48,6 +48,8 @@ type Finding struct {
 	NeedsLog bool `json:"-"`
 	// ToldOtherwise is set if a flow of the operator reports the problem, as for a silent sensor.
 	ToldOtherwise bool `json:"-"`
+	// Premature is set while it is too early to say how bad the problem is.
+	Premature bool `json:"-"`
 	// expected is set for a state that a cluster passes through when it starts. The history records
 	// it as information.
 	expected bool
@@ -58,8 +60,10 @@ type Finding struct {
 }
 
 // IsSecondary reports whether a finding deserves no notification of its own, because it is
-// expected, follows from another problem, is over, or is told otherwise.
-func (f *Finding) IsSecondary() bool { return f.expected || f.implied || f.over || f.ToldOtherwise }
+// expected, follows from another problem, is over, is told otherwise, or is premature.
+func (f *Finding) IsSecondary() bool {
+	return f.expected || f.implied || f.over || f.ToldOtherwise || f.Premature
+}
 
 // CountOf converts a counter for Finding.Count. Where an int has 32 bits, the result stays at the
 // largest one instead of wrapping.
@@ -148,8 +152,8 @@ func (f *Finding) problem() incident.Problem {
 
 // kinds are the kinds of findings in the order of a list.
 var kinds = []string{
-	"machine", "store", "broker", "bridge", "flow", "stream", "certificate", "settings", "slow",
-	"flapping", "dropped", "denied", "limited", "refused", "unsupported",
+	"machine", "store", "broker", "bridge", "flow", "stream", "missing", "certificate", "settings",
+	"slow", "flapping", "dropped", "denied", "limited", "refused", "unsupported",
 }
 
 // severities are the severities of findings, the worst first.

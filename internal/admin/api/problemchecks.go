@@ -44,7 +44,7 @@ type check struct {
 
 // problemChecks are all checks of a node.
 type problemChecks struct {
-	node, queues, events, cluster *check
+	node, queues, events, outages, cluster *check
 
 	created time.Time
 	stop    context.CancelFunc // nil before start
@@ -70,10 +70,11 @@ func (o *Operations) newProblemChecks(a *admin.API) *problemChecks {
 	checks := &problemChecks{
 		node:    newCheck("node", 10*time.Second, ofNode),
 		events:  newCheck("events", 10*time.Second, ofEvents),
+		outages: newCheck("outages", 10*time.Second, o.missingClients),
 		queues:  newCheck("queues", 30*time.Second, o.slowClients),
 		cluster: newCheck("cluster", 30*time.Second, o.ofCluster),
 	}
-	checks.cluster.asksNodes = true
+	checks.cluster.asksNodes, checks.outages.asksNodes = true, true
 	checks.node.isUrgent, checks.cluster.isUrgent = o.ProblemsWatched, o.ProblemsWatched
 	checks.created = time.Now()
 	return checks
@@ -84,7 +85,7 @@ func (p *problemChecks) start() {
 	ctx := admin.WithCaller(context.Background(),
 		&admin.Caller{Scopes: []accounts.Scope{accounts.ReadPayloads}})
 	ctx, p.stop = context.WithCancel(ctx)
-	for _, c := range []*check{p.node, p.queues, p.events, p.cluster} {
+	for _, c := range []*check{p.node, p.queues, p.events, p.outages, p.cluster} {
 		p.running.Go(func() { c.repeat(ctx) })
 	}
 }
@@ -98,7 +99,7 @@ func (p *problemChecks) close() {
 
 // ofThisNode runs all checks but that of the cluster.
 func (p *problemChecks) ofThisNode(ctx context.Context) (all []Finding, _ error) {
-	for _, c := range []*check{p.node, p.queues, p.events} {
+	for _, c := range []*check{p.node, p.queues, p.events, p.outages} {
 		found, err := c.run(ctx)
 		if err != nil {
 			return nil, err
@@ -144,7 +145,8 @@ func (o *Operations) LatestProblems() (all []Finding) {
 		all = o.endings()
 		rank(all)
 	}
-	for _, c := range []*check{o.checks.cluster, o.checks.node, o.checks.queues, o.checks.events} {
+	p := o.checks
+	for _, c := range []*check{p.cluster, p.node, p.queues, p.events, p.outages} {
 		if found := c.latest.Load(); found != nil {
 			all = append(all, *found...)
 		}

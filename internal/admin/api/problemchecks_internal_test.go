@@ -29,6 +29,7 @@ func TestProblemsAreRecordedWhileNobodyAsksAndSlowChecksRest(t *testing.T) {
 		}
 		slowRuns := 0
 		checks := &problemChecks{
+			outages: newCheck("outages", func(context.Context) []Finding { return nil }),
 			node: newCheck("node", func(context.Context) []Finding {
 				if time.Since(began) >= time.Minute {
 					return nil

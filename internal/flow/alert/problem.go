@@ -94,7 +94,7 @@ func asTenantSees(f api.Finding) (tenant string, _ api.Finding) {
 	}
 	tenant, f.Tenant = f.Tenant, ""
 	switch f.Kind {
-	case "slow", "flapping", "unsupported":
+	case "slow", "flapping", "unsupported", "missing":
 	case "denied", "dropped", "refused", "limited":
 		f.Text = cmp.Or(reason.Plain(reason.Event(f.Kind), f.Cause), f.Kind+": "+f.Cause)
 		f.Summary, f.Detail = "", ""

@@ -20,9 +20,10 @@ func (l *Log) Departure(clientID, mountPoint string) *timeline.Event {
 }
 
 // LastRun returns when the broker is last known to have run before this start, or the zero time. It
-// also returns the clients that were connected if that run has crashed.
+// also returns the clients that were connected if that run has crashed, and are expected back. Call
+// it after BeginSaving.
 func (l *Log) LastRun() (lastAlive time.Time, connected []roster.Key) {
-	return l.lastAlive, l.interrupted
+	return l.lastAlive, slices.DeleteFunc(slices.Clone(l.interrupted), l.Roster.IsOneTime)
 }
 
 // clientsOf leaves out the ids that the broker has made up, because those never return, and the

@@ -60,11 +60,12 @@ type listing struct {
 	Returning  bool   `json:"returning,omitempty"`
 	OneTime    bool   `json:"one_time,omitempty"`
 	Forgotten  bool   `json:"forgotten,omitempty"`
+	Sleeps     bool   `json:"sleeps,omitempty"`
 }
 
 func recordOfEntry(e *roster.Entry) record {
 	r := recordOf(&e.Event)
-	r.Roster = &listing{e.MountPoint, e.KeepAlive, e.Returning, e.OneTime, e.Forgotten}
+	r.Roster = &listing{e.MountPoint, e.KeepAlive, e.Returning, e.OneTime, e.Forgotten, e.Sleeps}
 	return r
 }
 
@@ -77,7 +78,7 @@ func entriesOf(records []record) (entries []roster.Entry) {
 		}
 		entries = append(entries, roster.Entry{
 			Event: records[i].event(), MountPoint: l.MountPoint,
-			Returning: l.Returning, OneTime: l.OneTime, Forgotten: l.Forgotten,
+			Returning: l.Returning, OneTime: l.OneTime, Forgotten: l.Forgotten, Sleeps: l.Sleeps,
 		})
 	}
 	return entries

@@ -30,7 +30,7 @@ const (
 // A Problem is something that is wrong, and whom it concerns.
 type Problem struct {
 	Key      string    `json:"key" doc:"is the same whenever this problem occurs"`
-	Kind     string    `json:"kind" enum:"slow,flapping,denied,dropped,refused,limited,certificate,store,machine,broker,bridge,flow,settings,unsupported,stream,queue"`
+	Kind     string    `json:"kind" enum:"slow,flapping,denied,dropped,refused,limited,certificate,store,machine,broker,bridge,flow,settings,unsupported,stream,queue,missing"`
 	Severity string    `json:"severity" enum:"error,warning,info"`
 	Name     string    `json:"name,omitempty" doc:"of the bridge, the flow, the listener or the cluster node"`
 	Client   string    `json:"client,omitempty"`

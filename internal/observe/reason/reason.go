@@ -79,6 +79,9 @@ var Shutdown = Reason{
 	Text: ends[broker.EndShutdown], Code: mqtt.ServerShuttingDown,
 }
 
+// NothingSent is in the text of a failed handshake with a health check or a port scan.
+const NothingSent = "the client closed the connection before it sent anything"
+
 // OfDenial returns the reason for what the rules of a file deny. option is the option that names
 // the file.
 func OfDenial(a broker.Action, text, option, file string) *Reason {

@@ -72,6 +72,18 @@ func (v *Visit) Cause() string { return v.why.Cause }
 // Client returns that of Event.
 func (v *Visit) Client() string { return v.who.id }
 
+// User returns that of Event.
+func (v *Visit) User() string { return v.who.user }
+
+// LastSeen returns that of Event.
+func (v *Visit) LastSeen() time.Time {
+	e := Event{Time: v.Time()}
+	if v.Cause() == causeKeepAlive {
+		e.KeepAlive = v.who.keepAlive
+	}
+	return e.LastSeen()
+}
+
 // Tenant returns that of Event.
 func (v *Visit) Tenant() string { return v.who.tenant }
 

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/errno"
+	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/transport/certs"
 	"github.com/uniomq/unio/internal/transport/recordsize"
 )
@@ -82,7 +84,12 @@ func (c *Conn) HandshakeContext(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := c.tls.HandshakeContext(ctx); err != nil {
+	err := c.tls.HandshakeContext(ctx)
+	hasHungUp := errors.Is(err, io.EOF) || errno.Is(err, syscall.ECONNRESET)
+	if hasHungUp && c.link.arrived == 0 {
+		return fmt.Errorf("TLS handshake: %s (%w)", reason.NothingSent, err)
+	}
+	if err != nil {
 		return explain(err, c.link.alert)
 	}
 	if c.tls.ConnectionState().NegotiatedProtocol == challengeProtocol {

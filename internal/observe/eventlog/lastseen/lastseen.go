@@ -75,6 +75,9 @@ func IsProbe(e *timeline.Event) bool {
 		ip := net.ParseIP(addressOf(e))
 		return ip == nil || ip.IsLoopback()
 	}
+	if e.Cause == reason.Word(broker.RefuseHandshake) {
+		return strings.Contains(e.Reason, reason.NothingSent)
+	}
 	return e.Cause == reason.Word(broker.RefuseClosed) ||
 		e.Cause == reason.Word(broker.RefuseTimeout)
 }

@@ -1,7 +1,9 @@
 package lastseen
 
 import (
+	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"testing"
 
@@ -9,6 +11,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
+	"github.com/uniomq/unio/internal/transport/tlsconn"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -69,5 +72,23 @@ func TestAScriptWithRandomIDsDoesNotDisplaceADevice(t *testing.T) {
 	}
 	if found := l.Find("door", 5, nil); len(found) != 1 {
 		t.Errorf("found %+v", found)
+	}
+}
+
+func TestOnlyATLSConnectionWithoutAnyDataIsAProbe(t *testing.T) {
+	t.Parallel()
+	for sent, want := range map[string]bool{"": true, "\x16\x03": false} {
+		client, server := net.Pipe()
+		go func() {
+			if sent != "" {
+				_, _ = io.WriteString(client, sent)
+			}
+			_ = client.Close()
+		}()
+		err := tlsconn.Server(server, new(tls.Config)).HandshakeContext(t.Context())
+		e := timeline.Event{Cause: reason.Word(broker.RefuseHandshake), Reason: err.Error()}
+		if IsProbe(&e) != want {
+			t.Errorf("after %q: %v", sent, err)
+		}
 	}
 }

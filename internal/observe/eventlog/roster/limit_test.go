@@ -2,6 +2,7 @@ package roster
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"testing"
 	"time"
@@ -57,7 +58,7 @@ func TestClientsThatHaveMovedToOtherNodesDoNotFillTheList(t *testing.T) {
 	r.visit(client("door"), nil)
 	for i := range r.Limit() + 10 {
 		mover := client(fmt.Sprint("mover", i))
-		r.visit(mover, nil)
+		r.visit(mover, io.EOF)
 		record := r.Find([]Key{{ID: mover.ID}})[0]
 		r.MarkElsewhere(map[Key]time.Time{record.Key: record.Time})
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 	"unique"
 
-	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
@@ -17,6 +16,9 @@ type record struct {
 	mountPoint unique.Handle[string]
 
 	returning, oneTime, elsewhere, forgotten bool
+	// wasBrief says that the last connection was lost right after it began, and sleeps that the one
+	// before was, too.
+	wasBrief, sleeps bool
 	// assigned says that the broker has made up the id. Such a client is never saved.
 	assigned bool
 	// inFile says that the file may have an entry of the client. Roster.mu guards it.
@@ -35,16 +37,6 @@ func (c *record) describe() Client {
 	}
 }
 
-// generatedID matches the ids that known tools and libraries make up for each run. An id that only
-// looks random is not among them, because the serial numbers of devices look like that, too.
-var generatedID = lazyregexp.New(`^(?:` + strings.Join([]string{
-	`mosq[-/].{18}`, `mosq(?:pub|sub)[|/]\d+-.*`, // Mosquitto's commands, and ours with MQTT 3.1
-	`(?:mqttjs_|mqttx_|mqtt-explorer-)[0-9a-f]{8}`,
-	`nodered_?[0-9a-f]{16}`,
-	`paho\d{10,}`, `paho/[0-9A-F]{18}`,
-	`bench-[0-9a-f]{8}-\w+`, `unio-migrate-\w{8}`,
-}, "|") + `)$`)
-
 // lostEnd is the reason for a disconnect that the timeline has given up before it was read.
 var lostEnd = reason.Reason{
 	Cause: "unknown", Text: "the reason was lost, because too many events came at once",
@@ -55,6 +47,7 @@ func (c *record) follow(previous *record, hasAssignedID bool) {
 	if previous != nil {
 		hadLeft := !previous.IsConnect() && previous.Cause() != lostEnd.Cause
 		c.returning = previous.returning || c.IsConnect() || hadLeft
+		c.noteSleep(previous)
 	}
 	if c.returning {
 		return

@@ -46,6 +46,8 @@ type Roster struct {
 	unsaved map[hash]*record
 	// displaced has a mark for each tenant that has lost a gone client to the limit.
 	displaced map[string]*record
+	// series has the series of one-time clients, by seriesKey.
+	series map[hash]*series
 }
 
 // A hash stands for a Key in the maps of a Roster, where it needs a quarter of the room. It has 64
@@ -60,6 +62,7 @@ func (k Key) hash() hash { return hash(maphash.Comparable(seed, k)) }
 func New(o Options) *Roster {
 	return &Roster{
 		options: o, clients: map[hash]*record{}, displaced: map[string]*record{},
+		series: map[hash]*series{},
 	}
 }
 
@@ -200,6 +203,7 @@ func (r *Roster) apply(v timeline.Visit) {
 		c.inFile = last.inFile
 	}
 	c.follow(previous, r.isAssigned(c.Client()))
+	r.followSeries(c, previous)
 	r.put(c)
 }
 

@@ -109,7 +109,7 @@ func TestShortVisitsFromOneAddressHideNoDevice(t *testing.T) {
 	r.visit(client("garage"), nil)
 	r.visit(client("garage"), nil)
 	for i := range 45 {
-		r.visit(client(fmt.Sprint("sensor-", i)), nil)
+		r.visit(client(fmt.Sprint("sensor-", i)), io.EOF)
 	}
 	if got := r.offline(); len(got) != 46 {
 		t.Errorf("only these are offline: %q", got)

@@ -21,6 +21,8 @@ type Entry struct {
 	MountPoint string
 	// Returning and OneTime are those of Client.
 	Returning, OneTime bool
+	// Sleeps says that the client goes to sleep without DISCONNECT, so it is in no Outage.
+	Sleeps bool
 	// Forgotten says that the client is no longer listed. Its event has still happened.
 	Forgotten bool
 }
@@ -29,6 +31,7 @@ func recordOf(e *Entry) *record {
 	return &record{
 		Visit: timeline.VisitOf(&e.Event), mountPoint: unique.Make(e.MountPoint),
 		returning: e.Returning, oneTime: e.OneTime, forgotten: e.Forgotten, inFile: true,
+		wasBrief: e.Sleeps, sleeps: e.Sleeps,
 	}
 }
 
@@ -36,7 +39,7 @@ func recordOf(e *Entry) *record {
 func (c *record) entry() Entry {
 	return Entry{
 		Event: c.Event(), MountPoint: c.mountPoint.Value(),
-		Returning: c.returning, OneTime: c.oneTime, Forgotten: c.forgotten,
+		Returning: c.returning, OneTime: c.oneTime, Forgotten: c.forgotten, Sleeps: c.sleeps,
 	}
 }
 
@@ -49,6 +52,7 @@ func (r *Roster) Restore(entries []Entry, read uint64) {
 	for i := range entries {
 		r.restore(&entries[i])
 	}
+	r.restoreSeries()
 }
 
 // restore applies an entry. The caller holds mu.
@@ -75,7 +79,9 @@ func (r *Roster) Resume(lastRun uint64, why *reason.Reason, at time.Time) {
 	r.update()
 	for _, c := range r.clients {
 		if c.IsConnect() && c.Seq <= lastRun {
-			r.put(c.ended(why, at))
+			end := c.ended(why, at)
+			r.endWithBroker(end, c.Seq)
+			r.put(end)
 		}
 	}
 	r.resumed = true

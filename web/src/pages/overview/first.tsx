@@ -4,6 +4,7 @@ import { api, body } from '../../api/client'
 import type { Now } from '../../api/history'
 import { ManualLink } from '../../ui/manuallink'
 import { Panel } from '../../ui/panel'
+import { useGone } from '../clients/gone'
 import { AddDeviceLink } from '../device/addlink'
 import { Command } from './command'
 import { commandFor, portOf } from './suggestion'
@@ -11,9 +12,10 @@ import { commandFor, portOf } from './suggestion'
 const isLocal = (name: string): boolean => !portOf(name) || /^(127\.|\[::1]|localhost:)/.test(name)
 
 // FirstSteps leads somebody who has just started the broker to the first message. It leaves when
-// there is a client.
+// the broker has had a device.
 export function FirstSteps({ now }: { now: Now }) {
-  const fresh = now.connections === 0 && !now.offline_clients
+  const gone = useGone()
+  const fresh = now.connections === 0 && !now.offline_clients && gone?.offline === 0
   const listeners = useQuery({
     queryKey: ['listeners'],
     queryFn: () => body(api.GET('/api/v1/listeners')),

@@ -52,6 +52,14 @@ export function FindingRow({ of: p }: { of: Finding }) {
             {' · '}
           </>
         )}
+        {p.kind === 'missing' && (
+          <>
+            <Link to="/clients" search={{ q: 'state:offline' }}>
+              Clients
+            </Link>
+            {' · '}
+          </>
+        )}
         {p.kind === 'settings' && p.cause === 'anonymous' && p.name && <OpenListener name={p.name} />}
         <ManualLink page={remedyPage(p)}>What to do</ManualLink>
       </td>

@@ -24,6 +24,7 @@ export const kinds: Record<Finding['kind'], string> = {
   unsupported: 'Unsupported topic',
   stream: 'Stream',
   queue: 'Queue',
+  missing: 'Missing clients',
 }
 
 const causes = new Map([

@@ -22,6 +22,7 @@ const pages: Record<Subject['kind'], string> = {
   unsupported: 'console.md#problems',
   stream: 'streams.md',
   queue: 'queues.md',
+  missing: 'console.md#missing-clients',
 }
 
 // remedyPage returns the place in the manual that says what to do about a problem.
