@@ -19,7 +19,7 @@ COPY --from=build /image /
 # Docker mounts the shorter path first. So a volume that the user mounts at /mosquitto/data covers
 # this one, whereas a volume declared there would cover the user's at /data.
 VOLUME ["/data", "/log"]
-EXPOSE 1883 8883
+EXPOSE 1883 8883 9883
 HEALTHCHECK --start-period=30s CMD ["/docker-healthcheck.sh"]
 ENTRYPOINT ["/docker-entrypoint.sh"]
 # The broker begins as root, gives /data to its user, and becomes that user: PUID and PGID, or 1883.

@@ -423,7 +423,9 @@ var globalOptions = []Option{
 		Name: "user", Kind: Text, Default: defaultUser,
 		Doc: "The system user that the broker runs as if root starts it. The broker changes to " +
 			"this user and its groups before it accepts connections. The environment variables " +
-			"PUID and PGID override the user and the group. If the default user mosquitto does " +
+			"PUID and PGID override the user and the group. Without this option and PUID, a " +
+			"broker whose configuration and store belong to one ordinary user runs as that user. " +
+			"If the default user mosquitto does " +
 			"not exist, the broker runs as the user nobody, but any other user that does not " +
 			"exist is an error. With the value root, the broker stays root.",
 		set: func(t *target, v value) error {

@@ -1,13 +1,17 @@
 #!/bin/sh
 # Boots systemd for machine.sh. It runs COMMAND as a service, writes its output to FOLDER/log,
 # creates FOLDER/succeeded if it did, and powers off. The caller has given this process namespaces
-# of its own.
+# of its own. If FOLDER/disk is a mount point, it keeps the machine's files for the next boot.
 set -e
 folder=$1 command=$2
 
 mount --make-rprivate /
-mount -t tmpfs tmpfs /mnt
-mkdir /mnt/upper /mnt/work /mnt/root
+if mountpoint -q "$folder/disk"; then
+	mount --bind "$folder/disk" /mnt
+else
+	mount -t tmpfs tmpfs /mnt
+fi
+mkdir -p /mnt/upper /mnt/work /mnt/root
 mount -t overlay overlay -o lowerdir=/,upperdir=/mnt/upper,workdir=/mnt/work /mnt/root
 cd /mnt/root
 mount -t proc proc proc

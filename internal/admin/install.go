@@ -14,7 +14,7 @@ import (
 
 // An Installer gives a broker without a configuration its first one. Its errors are for operators.
 type Installer interface {
-	// Plan returns what Install would do, or why it cannot.
+	// Plan returns what Install would do, or why it cannot. Remote is set even then.
 	Plan() (SetupPlan, error)
 	// Install writes the files, and replaces none. After an error it leaves nothing behind.
 	Install(SetupPlan, SetupChoices) error
@@ -25,9 +25,13 @@ type Installer interface {
 // SetupPlan says what setting up a broker does. The request has no influence on it.
 type SetupPlan struct {
 	Folder  string `json:"folder" doc:"gets unio.conf, certs and data"`
-	Command string `json:"command" doc:"starts the broker with these files"`
+	Command string `json:"command" doc:"starts the broker with these files; empty in a container"`
 	Port    uint16 `json:"port" doc:"for MQTT"`
 	TLSPort uint16 `json:"tls_port" doc:"for MQTT over TLS"`
+
+	ServiceCommand string `json:"service_command,omitempty" doc:"makes the broker a service, if the host has systemd"`
+	ConsoleURL     string `json:"console_url,omitempty" doc:"where the console is if it is opened to the network"`
+	Remote         bool   `json:"remote,omitempty" doc:"the setup is offered on the network, at console_url"`
 }
 
 // SetupChoices are the answers of the person who sets up a broker.
@@ -35,6 +39,7 @@ type SetupChoices struct {
 	Operator string // the name of the first admin
 	Password *auth.Hash
 	Network  bool // Devices on other hosts may connect.
+	Console  bool // Browsers on other hosts may open the console.
 }
 
 // ProxyHeaders show that a request has only its last hop on this host. The type is exported
@@ -58,6 +63,7 @@ type installRequest struct {
 		Name     string `json:"name" minLength:"1" maxLength:"1000"`
 		Password string `json:"password" minLength:"8" maxLength:"1000"`
 		Network  bool   `json:"network,omitempty" doc:"accept devices from other hosts"`
+		Console  bool   `json:"console,omitempty" doc:"serve the console to other hosts, over TLS"`
 	}
 }
 
@@ -81,7 +87,7 @@ func (a *API) addInstallation() {
 		})
 	Add(a, public, Describe(http.MethodPost, "/setup/broker", "setup-broker", tag,
 		"Write a configuration with the first admin, and restart with it. It needs the token of "+
-			"a setup link, and works only over loopback"), a.install)
+			"a setup link. Without --remote-setup it works only over loopback"), a.install)
 }
 
 // setupPlan returns the plan, or why this request cannot set up the broker.
@@ -93,8 +99,10 @@ func (a *API) setupPlan(ctx context.Context, via ProxyHeaders, token string) (Se
 		return SetupPlan{}, NewProblem(http.StatusConflict, "configured",
 			"the broker has a configuration already")
 	}
+	plan, err := a.o.Installer().Plan()
 	peer, isTCP := httpserver.ConnOf(ctx).RemoteAddr().(*net.TCPAddr)
-	if !isTCP || !peer.IP.IsLoopback() || via != (ProxyHeaders{}) {
+	isLocal := isTCP && peer.IP.IsLoopback() && via == ProxyHeaders{}
+	if !isLocal && !plan.Remote {
 		return SetupPlan{}, NewProblem(http.StatusForbidden, "not_local",
 			"only a browser on the broker's host may do so, directly or through an SSH tunnel")
 	}
@@ -102,13 +110,13 @@ func (a *API) setupPlan(ctx context.Context, via ProxyHeaders, token string) (Se
 		return SetupPlan{}, cannotSetUp(errors.New("the broker has operators, who would be " +
 			"lost. Restart it, and open the new link"))
 	}
-	plan, err := a.o.Installer().Plan()
 	return plan, cannotSetUp(err)
 }
 
 func (a *API) install(ctx context.Context, in *installRequest) (*installed, error) {
 	b := &in.Body
-	Note(ctx, slog.String("user", b.Name), slog.Bool("network", b.Network))
+	Note(ctx, slog.String("user", b.Name), slog.Bool("network", b.Network),
+		slog.Bool("console", b.Console))
 	plan, err := a.setupPlan(ctx, in.ProxyHeaders, b.Token)
 	if err != nil {
 		return nil, err
@@ -122,7 +130,7 @@ func (a *API) install(ctx context.Context, in *installRequest) (*installed, erro
 		return nil, err
 	}
 	installer := a.o.Installer()
-	choices := SetupChoices{Operator: b.Name, Password: hash, Network: b.Network}
+	choices := SetupChoices{Operator: b.Name, Password: hash, Network: b.Network, Console: b.Console}
 	err = a.o.Accounts.SetUpAfter(b.Token, b.Name, hash,
 		func() error { return cannotSetUp(installer.Install(plan, choices)) })
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -21,6 +23,8 @@ type Part struct {
 	*API
 	accounts  *accounts.Accounts
 	listening *transport.Listening
+	// linkHost is the first name of admin_host. It is nil if there is none.
+	linkHost atomic.Pointer[string]
 }
 
 // NewPart returns a part whose API has only the operations about accounts. failed is called with
@@ -83,6 +87,7 @@ func (p *Part) prepare(cfg *config.Config) (use func(), warnings []config.Warnin
 	}
 	return func() {
 		useAccounts()
+		p.linkHost.Store(firstName(cfg.Admin.Hosts))
 		p.Use(Settings{
 			Hosts: append(host.Names(), cfg.Admin.Hosts...), Locked: cfg.Admin.SettingsLocked,
 			FrameAncestors: cfg.Admin.FrameAncestors, Provider: provider,
@@ -177,13 +182,34 @@ func (p *Part) site() (at string, isLocal bool) {
 			scheme = "https"
 		}
 		ip := net.ParseIP(host)
-		if ip != nil && ip.IsUnspecified() {
+		switch {
+		case ip.IsUnspecified() && l.TLS.On():
+			host = p.hostOnNetwork()
+		case ip.IsUnspecified(): // Without TLS, no link may send a secret over the network.
 			host = "localhost"
 		}
 		at = scheme + "://" + net.JoinHostPort(host, strconv.Itoa(int(l.Port)))
-		if host == "localhost" || ip != nil && ip.IsLoopback() {
+		if host == "localhost" || ip.IsLoopback() || ip.IsUnspecified() {
 			return at, true
 		}
 	}
 	return at, false
+}
+
+// hostOnNetwork returns the name or address by which browsers on other hosts come.
+func (p *Part) hostOnNetwork() string {
+	if name := p.linkHost.Load(); name != nil {
+		return *name
+	}
+	return host.Preferred()
+}
+
+// firstName returns the first host that is no pattern of a certificate, or nil.
+func firstName(hosts []string) *string {
+	for _, name := range hosts {
+		if !strings.Contains(name, "*") {
+			return &name
+		}
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,13 +12,18 @@ import (
 )
 
 // become changes the user of the process, if user is not nil. Before that it gives the user the
-// files that root created.
+// files that root created. If that has changed the owner of a folder, the change of the user is
+// final only after keepUser.
 func (p *process) become(user *account.Account) error {
 	if user != nil {
 		if err := p.giveTo(user); err != nil {
 			return err
 		}
-		if err := user.Become(); err != nil {
+		change := user.Become
+		if len(p.lentFolders) > 0 {
+			change = user.Try
+		}
+		if err := change(); err != nil {
 			return fmt.Errorf("user: change to %s: %w", user.Name, err)
 		}
 		p.log.Info("Info: running unio as user: " + user.Name + ".")
@@ -26,7 +32,6 @@ func (p *process) become(user *account.Account) error {
 				account.FallbackUser + " instead.")
 		}
 		p.warnUnreadable()
-		p.warnFixed()
 	}
 	if os.Geteuid() == 0 {
 		if user == nil && p.cfg.User == account.UsualUser {
@@ -35,6 +40,38 @@ func (p *process) become(user *account.Account) error {
 		p.log.Warn("Unio should not be run as root.")
 	}
 	return nil
+}
+
+// keepUser gives up root for good, after the start has succeeded.
+func (p *process) keepUser(user *account.Account) error {
+	if user == nil {
+		return nil
+	}
+	if len(p.lentFolders) > 0 {
+		if err := user.Keep(); err != nil {
+			return fmt.Errorf("user: change to %s: %w", user.Name, err)
+		}
+	}
+	p.warnFixed()
+	return nil
+}
+
+// takeFoldersBack restores the owners of the folders after a start has failed, and the server has
+// closed all its files.
+func (p *process) takeFoldersBack(user *account.Account) {
+	if len(p.lentFolders) == 0 {
+		return
+	}
+	err := user.Revert()
+	for _, takeBack := range p.lentFolders {
+		err = errors.Join(err, takeBack())
+	}
+	if err != nil {
+		p.log.Error("The data may still belong to " + user.Name + ": " + err.Error())
+		return
+	}
+	p.log.Warn("Root has started the broker as the user " + user.Name + ", who does not own its " +
+		"data. No owner was changed. The option user names another one.")
 }
 
 // giveTo changes the owner of the files and Unix sockets that root created: they now belong to the
@@ -57,7 +94,11 @@ func (p *process) giveTo(user *account.Account) error {
 		}
 	}
 	for _, dir := range p.server.Folders() {
-		if err := files.GiveFolder(dir, user.Owner()); err != nil {
+		takeBack, err := files.LendFolder(dir, user.Owner())
+		if takeBack != nil {
+			p.lentFolders = append(p.lentFolders, takeBack)
+		}
+		if err != nil {
 			// the user may still be able to write there
 			p.log.Warn("Cannot change the owner of the " +
 				"directory " + dir + " to " + user.Name + ": " + err.Error())

@@ -3,9 +3,11 @@
 package cli_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -59,5 +61,87 @@ func TestMappedRootStaysRootUnlessAUserIsAskedFor(t *testing.T) {
 		if p.Status() == 0 || !strings.Contains(p.Text(), "change ") {
 			t.Errorf("expected a failure to change the user:\n%s", p.Text())
 		}
+	}
+}
+
+// brokerOfAnn returns the configuration and the store of a broker in the private folder of the
+// user 54321.
+func brokerOfAnn(t *testing.T, lines ...string) (conf, store string) {
+	t.Helper()
+	home := openFolder(t)
+	conf, store = filepath.Join(home, "unio.conf"), filepath.Join(home, "mosquitto.db.unio")
+	lines = append(lines, fmt.Sprintf("listener %d 127.0.0.1", testenv.FreePort(t)),
+		"persistence true", "persistence_location "+home, "admin_listener off")
+	testenv.WriteFile(t, conf, strings.Join(lines, "\n"))
+	err := errors.Join(os.Chown(home, ann, ann), os.Chown(conf, ann, ann), os.Chmod(home, 0o700))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return conf, store
+}
+
+const ann = 54321
+
+func expectUser(t *testing.T, p *clitest.Process, uid int) {
+	t.Helper()
+	status := contentOf(t, fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
+	if !strings.Contains(status, fmt.Sprintf("Uid:\t%[1]d\t%[1]d\t%[1]d\t%[1]d\n", uid)) {
+		t.Errorf("the broker is not wholly the user %d:\n%s", uid, status)
+	}
+}
+
+func TestRootRunsABrokerAsTheUserWhoOwnsIt(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	conf, store := brokerOfAnn(t)
+	for range 2 { // The first start creates the store.
+		p := clitest.Run(t, "-c", conf)
+		p.Await("running$")
+		expectUser(t, p, ann)
+		p.Terminate()
+		if owner := clitest.Owner(t, store); owner != ann {
+			t.Errorf("the store belongs to %d", owner)
+		}
+	}
+}
+
+func TestAStartThatFailsChangesNoOwner(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	conf, store := brokerOfAnn(t)
+	failAsAnotherUser := func() {
+		cmd := exec.Command(clitest.Binary, "-c", conf)
+		cmd.Env = append(os.Environ(), "PUID=54322") // This user cannot enter the folder.
+		p := clitest.Launch(t, cmd)
+		if p.Status() == 0 || !strings.Contains(p.Text(), "No owner was changed") {
+			t.Errorf("expected a failure:\n%s", p.Text())
+		}
+		all, _ := filepath.Glob(filepath.Join(store, "*"))
+		for _, path := range append(all, store) {
+			if owner := clitest.Owner(t, path); owner != ann {
+				t.Errorf("%s belongs to %d", path, owner)
+			}
+		}
+	}
+	failAsAnotherUser()
+	p := clitest.Run(t, "-c", conf)
+	p.Await("running$")
+	p.Terminate()
+	failAsAnotherUser()
+}
+
+func TestABrokerThatWasGivenItsStoreCannotBeRootAgain(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	conf, store := brokerOfAnn(t)
+	chmod(t, filepath.Dir(conf), 0o777)
+	cmd := exec.Command(clitest.Binary, "-c", conf)
+	cmd.Env = append(os.Environ(), "PUID=54322")
+	p := clitest.Launch(t, cmd)
+	p.Await("running$")
+	expectUser(t, p, 54322)
+	p.Terminate()
+	if owner := clitest.Owner(t, store); owner != 54322 {
+		t.Errorf("the store belongs to %d", owner)
 	}
 }

@@ -5,60 +5,124 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/account"
+	"github.com/uniomq/unio/internal/cli/ask"
+	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/setup"
+	"github.com/uniomq/unio/internal/lib/files"
 )
+
+// setupHostVariable is --remote-setup for a container. Its value is the name or address of the
+// container's host, which the broker cannot find out.
+const setupHostVariable = "UNIO_SETUP_HOST"
 
 // serveWithSetup is serve for the command unio. A broker without a configuration can be set up in
 // the console. It then stops, and the same process starts again with the new files.
 func serveWithSetup(cmd *cobra.Command, program Program, f *flags) error {
-	if f.configFile == "" {
-		untilSetUp, stop := context.WithCancel(context.Background())
-		defer stop()
-		f.installer = &setup.Installer{Stop: stop}
-		err := serve(untilSetUp, cmd, program, f, func() {})
-		if err != nil || untilSetUp.Err() == nil {
-			return err
-		}
-		f.configFile, f.ports, f.installer = f.installer.ConfigFile(), nil, nil
+	setupHost := os.Getenv(setupHostVariable)
+	if f.remoteSetup && (f.configFile != "" || f.testConfig || f.daemon) {
+		return exit.Usage(exit.Invalid, errors.New("--remote-setup is for a broker that has no "+
+			"configuration yet: expected it without -c, -d and --test-config"))
 	}
-	return serve(context.Background(), cmd, program, f, func() {})
-}
-
-// offerSetup lets the console set up the broker, if that was started without a configuration. user
-// is the account that the process will change to, or nil.
-func (p *process) offerSetup(user *account.Account) {
-	installer := p.flags.installer
-	if installer == nil {
-		return
+	if f.configFile != "" || f.testConfig {
+		f.ignoresSetupHost = setupHost != ""
+		return serve(context.Background(), cmd, program, f, func() {})
 	}
 	folder, err := os.Getwd()
 	if err != nil {
-		p.log.Warn("The console cannot set up this broker: " + err.Error())
-		return
+		folder = "." // Nothing can be written there, and the console says so.
 	}
-	installer.Folder, installer.Obstacle = folder, p.setupObstacle(user)
-	installer.Port, installer.ConsolePort = p.cfg.Listeners[0].Port, config.DefaultAdminPort
-	p.server.Installer = installer
-	if advice := installer.UnusedConfiguration(); advice != "" {
-		p.log.Warn("The broker runs without a configuration, but " + advice)
+	installer := &setup.Installer{
+		Folder: folder, Remote: f.remoteSetup || setupHost != "", Host: setupHost,
 	}
+	isAttended := programName(os.Args[0]) != "mosquitto" && !f.daemon &&
+		ask.IsTerminal(os.Stdin) && ask.IsTerminal(os.Stderr)
+	mayContinue := installer.Remote || isAttended && cmd.Flags().NFlag() == 0
+	if mayContinue && isOwn(installer.ConfigFile()) {
+		fmt.Fprintf(os.Stderr, "This folder has a broker, so unio goes on with %s.\n",
+			installer.ConfigFile())
+		f.configFile = installer.ConfigFile()
+		return serve(context.Background(), cmd, program, f, func() {})
+	}
+	f.isBrief = (isAttended || installer.Remote) && !f.verbose
+	if isAttended || installer.Remote {
+		if err := leaveRoot(f, folder); err != nil {
+			return complain(exit.Failure, err)
+		}
+	}
+	isSetUp, err := serveUntilSetUp(cmd, program, f, installer)
+	if !isSetUp {
+		return err
+	}
+	f.configFile, f.ports, f.installer, f.isBrief = installer.ConfigFile(), nil, nil, false
+	return serve(context.Background(), cmd, program, f, func() {})
+}
+
+// serveUntilSetUp runs a broker without a configuration, and reports whether it has one now.
+func serveUntilSetUp(
+	cmd *cobra.Command, program Program, f *flags, installer *setup.Installer,
+) (isSetUp bool, _ error) {
+	untilSetUp, stop := context.WithCancel(context.Background())
+	defer stop()
+	installer.Stop, installer.Obstacle = stop, setupObstacle(f)
+	if installer.Remote {
+		removeCertificate, err := installer.PrepareRemote()
+		if err != nil {
+			return false, complain(exit.Failure, fmt.Errorf("cannot offer the setup: %w", err))
+		}
+		defer removeCertificate()
+	}
+	f.installer = installer
+	err := serve(untilSetUp, cmd, program, f, func() {})
+	return err == nil && untilSetUp.Err() != nil, err
+}
+
+// isOwn reports whether only the user who has typed the command can have written a file. Under sudo
+// that is root, or the user who has called it.
+func isOwn(path string) bool {
+	caller, err := strconv.Atoi(os.Getenv("SUDO_UID"))
+	if os.Geteuid() == 0 && err == nil && files.IsPrivateTo(path, caller) {
+		return true
+	}
+	return files.IsPrivateTo(path, os.Geteuid())
+}
+
+// leaveRoot makes a process of root one of the user who will own the files of the setup. It does so
+// before anything is opened, so that the broker can open it all again after the setup.
+func leaveRoot(f *flags, folder string) error {
+	const firstOrdinaryPort = 1024
+	if os.Geteuid() != 0 || len(f.ports) > 0 && slices.Min(f.ports) < firstOrdinaryPort {
+		return nil
+	}
+	user, err := account.OfFolder(folder)
+	if user == nil {
+		return err
+	}
+	socket := &f.defaultSocket
+	socket.once.Do(func() { socket.path, socket.err = client.SocketForSetup(user.Owner()) })
+	if err := user.Become(); err != nil {
+		return fmt.Errorf("change to %s: %w", user.Name, err)
+	}
+	return nil
 }
 
 // setupObstacle returns why the process could not go on with the files of the setup, or nil.
-func (p *process) setupObstacle(user *account.Account) error {
+func setupObstacle(f *flags) error {
 	const advice = "'unio init' writes the same files"
 	switch {
-	case user != nil:
-		return fmt.Errorf("root has started the broker, which therefore runs as %s, and writes no "+
-			"configuration. Start it as an ordinary user; or %s", user.Name, advice)
-	case p.flags.daemon || os.Getenv("NOTIFY_SOCKET") != "" || len(p.server.Sockets) > 0:
+	case os.Geteuid() == 0:
+		return errors.New("the page writes nothing as root. Start the broker on a terminal, in a " +
+			"folder of an ordinary user; or " + advice)
+	case f.daemon || os.Getenv("NOTIFY_SOCKET") != "" || os.Getenv("LISTEN_FDS") != "":
 		return errors.New("the broker runs as a daemon or a service; " + advice)
-	case len(p.flags.ports) > 1:
+	case len(f.ports) > 1:
 		return errors.New("the broker was started with several ports. Start it with one; or " +
 			advice)
 	case os.Getenv("MOSQUITTO_PERSISTENCE_LOCATION") != "":
@@ -68,12 +132,24 @@ func (p *process) setupObstacle(user *account.Account) error {
 	return nil
 }
 
-// firstStep says what the setup link does.
-func (p *process) firstStep() string {
-	if p.server.Installer != nil {
-		if _, err := p.server.Installer.Plan(); err == nil {
-			return "set up this broker"
-		}
+// offerSetup lets the console set up the broker, if that was started without a configuration.
+func (p *process) offerSetup() {
+	installer := p.flags.installer
+	if installer == nil {
+		return
 	}
-	return "create its first admin"
+	installer.Port, installer.ConsolePort = p.cfg.Listeners[0].Port, config.DefaultAdminPort
+	p.server.Installer = installer
+	if advice := installer.UnusedConfiguration(); advice != "" {
+		p.log.Warn("The broker runs without a configuration, but " + advice)
+	}
+}
+
+// canBeSetUp reports whether the setup link leads to a configuration, and not only to an operator.
+func (p *process) canBeSetUp() bool {
+	if p.server.Installer == nil {
+		return false
+	}
+	_, err := p.server.Installer.Plan()
+	return err == nil
 }

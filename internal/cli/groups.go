@@ -11,7 +11,7 @@ var groups = []struct {
 	title    string
 	commands []string
 }{
-	{"Get started:", []string{"init", "console", "user", "home-assistant"}},
+	{"Get started:", []string{"init", "console", "user", "service", "home-assistant"}},
 	{"Monitor and manage a running broker:", []string{
 		"top", "clients", "sessions", "kick", "ban", "retained", "trace", "admin", "bridge",
 		"tenant", "thing", "cluster", "signal", "health", "status", "reload", "stream", "queue",

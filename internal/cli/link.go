@@ -12,7 +12,7 @@ func Arguments(argv []string) []string {
 	if len(argv) == 0 {
 		return nil
 	}
-	name := strings.TrimSuffix(filepath.Base(argv[0]), ".exe")
+	name := programName(argv[0])
 	switch name {
 	case "mosquitto_pub", "mosquitto_sub", "mosquitto_rr", "mosquitto_ctrl":
 		// aliases of subcommands; their messages show the alias
@@ -28,3 +28,6 @@ func Arguments(argv []string) []string {
 	}
 	return argv[1:]
 }
+
+// programName returns the name by which the binary was started.
+func programName(path string) string { return strings.TrimSuffix(filepath.Base(path), ".exe") }

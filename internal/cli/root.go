@@ -23,6 +23,12 @@ type flags struct {
 	daemon     bool
 	keyLog     string
 	problems   []string // They become Config.Problems.
+	// remoteSetup offers the setup to a browser on another host.
+	remoteSetup bool
+	// ignoresSetupHost is true if setupHostVariable is set for a broker that has a configuration.
+	ignoresSetupHost bool
+	// isBrief is true if a person starts a broker that has no configuration.
+	isBrief bool
 	// isWindowsService is true if the service manager of Windows has started the broker.
 	isWindowsService bool
 	// defaultSocket has the result of adminSocket.
@@ -52,7 +58,8 @@ func newRoot(program Program) *cobra.Command {
 		Long: `unio is an MQTT broker for MQTT 3.1, 3.1.1 and 5.0.
 
 Without a configuration file it listens on port 1883 on localhost only and
-accepts all clients. The file has the syntax of mosquitto.conf(5).
+accepts all clients. The file has the syntax of mosquitto.conf(5). Without arguments
+and on a terminal, it reads the unio.conf of the current folder, if that is yours.
 
 'unio init' writes a configuration with LAN access, a user, TLS and persistence.
 The web console is at http://127.0.0.1:9883, and 'unio console' logs you in.`,
@@ -79,6 +86,8 @@ The web console is at http://127.0.0.1:9883, and 'unio console' logs you in.`,
 		"check the configuration and exit: status 0 or 3; with -v show it, each value with its origin")
 	fs.StringVar(&f.keyLog, "tls-keylog", "",
 		"write the keys of TLS connections to `FILE`, to decrypt the traffic")
+	fs.BoolVar(&f.remoteSetup, "remote-setup", false,
+		"print a link with which a browser on another host sets up a broker in this folder")
 	return root
 }
 

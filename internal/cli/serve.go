@@ -32,6 +32,9 @@ type process struct {
 	server  *unio.Server
 	pid     *pidFile
 	reloads *reloads
+	// lentFolders has a function for each folder that the start has given to the broker's user,
+	// which takes it back.
+	lentFolders []func() error
 }
 
 // serve runs the broker until SIGTERM or SIGINT, or until ctx ends. It calls ready when clients are
@@ -53,7 +56,7 @@ func serve(ctx context.Context, cmd *cobra.Command, program Program, f *flags, r
 	if err != nil {
 		return complain(startStatus(err), err)
 	}
-	log, err := unio.OpenLog(cfg.Log)
+	log, err := unio.OpenLog(f.logOfStart(cfg))
 	if err != nil {
 		return complain(exit.Invalid, err)
 	}
@@ -71,6 +74,9 @@ func serve(ctx context.Context, cmd *cobra.Command, program Program, f *flags, r
 		return nil
 	} else if err != nil {
 		return err
+	}
+	if f.isBrief {
+		p.logFully()
 	}
 	log.Info("unio version " + version + " running")
 	p.welcome()
@@ -146,7 +152,7 @@ func (p *process) start(ctx context.Context) error {
 		return report(p.log.Logger, exit.Failure,
 			fmt.Errorf("sockets of the service manager: %w", err))
 	}
-	p.offerSetup(user)
+	p.offerSetup()
 	if err := p.server.Listen(); err != nil {
 		return report(p.log.Logger, exit.Failure, err)
 	}
@@ -157,18 +163,23 @@ func (p *process) start(ctx context.Context) error {
 		err = p.become(user)
 	}
 	if err == nil {
-		if err = p.server.StartContext(ctx); errors.Is(err, context.Canceled) {
-			return err // by a signal, while it waited for its cluster
-		}
+		err = p.server.StartContext(ctx)
 	}
 	if err == nil { // an earlier error must not change the file of a broker that runs
 		err = p.pid.write(p.log.Logger)
 	}
-	if err != nil {
-		return errors.Join(report(p.log.Logger, exit.Failure, err),
+	if err == nil {
+		err = p.keepUser(user)
+	}
+	if err == nil {
+		return nil
+	}
+	if !errors.Is(err, context.Canceled) { // A signal may end the wait for a cluster.
+		err = errors.Join(report(p.log.Logger, exit.Failure, err),
 			p.server.Shutdown(context.Background()))
 	}
-	return nil
+	p.takeFoldersBack(user)
+	return err
 }
 
 // checkDescriptors returns an error if the limit of open files leaves no room for clients, and logs
@@ -243,6 +254,12 @@ func configure(f *flags) (*config.Config, error) {
 	}
 	cfg.UsePorts(f.ports...)
 	cfg.Problems = f.problems
+	if f.ignoresSetupHost {
+		cfg.Warnings = append(cfg.Warnings, config.Warning{
+			File: f.configFile, Option: setupHostVariable,
+			Msg: "has no effect, because the broker has a configuration",
+		})
+	}
 	switch {
 	case f.quiet:
 		cfg.SetLogTypes(config.LogNone)
@@ -255,6 +272,9 @@ func configure(f *flags) (*config.Config, error) {
 			config.Warning{Option: "admin_listener", Msg: err.Error()})
 	}
 	cfg.AddAdminDefaults(socket)
+	if f.installer != nil {
+		f.installer.OpenConsole(cfg)
+	}
 	return cfg, nil
 }
 

@@ -75,3 +75,21 @@ func TestTheLogInAPipeNamesTheConsoleWithoutASecret(t *testing.T) {
 		`Next, run '\S+ console -c \S+' for a login link\.$`)
 	p.Terminate()
 }
+
+func TestWithoutArgumentsATerminalGoesOnWithTheBrokerOfTheFolder(t *testing.T) {
+	t.Chdir(t.TempDir())
+	port := testenv.FreePort(t)
+	testenv.WriteFile(t, "unio.conf",
+		fmt.Sprintf("listener %d 127.0.0.1\nuser root\nadmin_listener off", port))
+	c := clitest.OnTerminal(t)
+	c.Await("unio goes on with ")
+	c.Await(fmt.Sprintf("Clients can connect to 127.0.0.1:%d.", port))
+}
+
+func TestTheSetupLinkHasALineOfItsOwn(t *testing.T) {
+	t.Parallel()
+	c := clitest.OnTerminal(t, "-c", clitest.File(t,
+		fmt.Sprintf("listener %d 127.0.0.1", testenv.FreePort(t)),
+		fmt.Sprintf("admin_listener %d 127.0.0.1", testenv.FreePort(t))))
+	c.Await("open this link within an hour:\r\n\r\n  http://127.0.0.1:")
+}

@@ -65,6 +65,8 @@ list the other statuses of these commands. docs/tools.md has those of all comman
   PUID, PGID                      the ids of the user and the group that the broker runs
                                   as if root starts it; overrides user in the
                                   configuration
+  UNIO_SETUP_HOST                 --remote-setup for a container: the name or address of
+                                  its host
 
 The other commands:
 

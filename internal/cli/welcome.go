@@ -1,14 +1,38 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cli/ask"
+	"github.com/uniomq/unio/internal/cli/shell"
 	"github.com/uniomq/unio/internal/lib/terminal"
 )
+
+// logOfStart returns the log that a broker begins with. A person who starts a broker for the first
+// time needs its link, and not Mosquitto's lines about sockets.
+func (f *flags) logOfStart(cfg *config.Config) config.Log {
+	log := cfg.Log
+	if f.isBrief {
+		log.Types &= config.LogError | config.LogWarning
+	}
+	return log
+}
+
+// logFully ends the log of logOfStart.
+func (p *process) logFully() {
+	destinations, err := p.log.Open(p.cfg.Log)
+	if err == nil {
+		err = p.log.Use(destinations)
+	}
+	if err != nil {
+		p.log.Error("open the log: " + err.Error())
+	}
+}
 
 // welcome says how clients connect. The lines are for people, so they go to terminals and to the
 // journal of systemd, but not to a file or a pipe, which programs may read. Only the last line,
@@ -18,7 +42,7 @@ func (p *process) welcome() {
 	if os.Getenv("JOURNAL_STREAM") != "" && p.cfg.Log.File == "" {
 		log = p.log.Logger
 	}
-	program := terminal.Quote(os.Args[0])
+	program := shell.Program()
 	for _, line := range welcomeLines(p.cfg, program) {
 		log.Info(line)
 	}
@@ -26,17 +50,53 @@ func (p *process) welcome() {
 	if at == "" {
 		return
 	}
+	// The link is a secret, and others may read the log.
+	isWatched := ask.IsTerminal(os.Stderr) && p.cfg.Log.Stderr && !p.flags.quiet && !isDaemon()
+	if link := p.server.SetupLink(); link != "" && (isWatched || p.offersRemoteSetup()) {
+		p.show(p.invitation(link))
+		return
+	}
 	command := program + " console"
 	if p.flags.configFile != "" {
 		command += " -c " + terminal.Quote(p.flags.configFile)
 	}
-	next := "run '" + command + "' for a login link."
-	log = p.log.Logger
-	// The link is a secret, and others may read the log.
-	if link := p.server.SetupLink(); link != "" && ask.IsTerminal(os.Stderr) {
-		log, next = p.log.OnTerminals, p.firstStep()+" within an hour, at "+link
+	p.log.Info("The web console is at " + at + ". Next, run '" + command + "' for a login link.")
+}
+
+func (p *process) offersRemoteSetup() bool {
+	return p.flags.installer != nil && p.flags.installer.Remote
+}
+
+// invitation returns the text around a setup link.
+func (p *process) invitation(link string) string {
+	purpose := "create the first admin of the web console"
+	canBeSetUp := p.canBeSetUp()
+	if canBeSetUp {
+		purpose = "set up this broker"
 	}
-	log.Info("The web console is at " + at + ". Next, " + next)
+	text := "\nTo " + purpose + ", open this link within an hour:\n\n  " + link + "\n\n"
+	if p.offersRemoteSetup() {
+		return text + "The browser warns, because the broker has made its own certificate. Its " +
+			"SHA-256 fingerprint is\n" + p.flags.installer.Fingerprint() + "\n\n"
+	}
+	tunnel := shell.Tunnel(link)
+	if tunnel == "" {
+		return text
+	}
+	text += tunnel + "\n"
+	if canBeSetUp {
+		text += "Or press Ctrl-C, and get a link for your network: " + shell.Program() +
+			" --remote-setup\n"
+	}
+	return text + "\n"
+}
+
+// show writes a text to the standard error as it is, after the lines that the log has so far.
+func (p *process) show(text string) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = p.log.Flush(ctx) // If the log is slow, the text only comes early.
+	fmt.Fprint(os.Stderr, text)
 }
 
 // welcomeLines returns the addresses of the broker, and a command that connects to one of them.

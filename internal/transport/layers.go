@@ -288,6 +288,9 @@ func (ls *layerStack) wrap(
 	if servesWebSockets(conf) {
 		l = &httpListener{Listener: l, layers: ls, broker: b}
 	}
+	if conf.Protocol == config.AdminAPI && ls.certs != nil && conf.ProxyProtocol == 0 {
+		l = redirectingListener{l}
+	}
 	switch {
 	case ls.certs != nil:
 		l = tlsconn.NewListener(l, ls.certs.Config())

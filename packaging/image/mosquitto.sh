@@ -24,4 +24,14 @@ if [ "$(id -u)" = 0 ]; then
 	chown -R "${PUID:-1883}:${PGID:-${PUID:-1883}}" "$data" 2>/dev/null
 fi
 
+# Unless the user has a configuration, the console writes one into the data volume.
+if cmp -s "$config" /usr/share/unio/mosquitto.conf; then
+	if [ -e /data/unio.conf ]; then
+		unset UNIO_SETUP_HOST
+		exec /usr/bin/mosquitto -c /data/unio.conf
+	elif [ -n "${UNIO_SETUP_HOST-}" ]; then
+		cd /data && exec /usr/bin/mosquitto
+	fi
+fi
+
 exec /usr/bin/mosquitto "$@"

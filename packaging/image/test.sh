@@ -142,6 +142,23 @@ configure "${persistent[@]}"
 start
 [ -d "$work/data/mosquitto.db.unio" ]
 
+service "UNIO_SETUP_HOST offers the setup, and the next container goes on with its files"
+environment=$(list UNIO_SETUP_HOST=192.0.2.7) volumes=(data:/data)
+start
+until link=$(grep -Eo 'https://192.0.2.7:9883/#/setup/\w+' "$work/log"); do sleep 0.1; done
+broker=$(runc state "$name" | jq .pid)
+grep -Pq '^Uid:(\t1883){4}$' "/proc/$broker/status"
+nsenter --target "$broker" --net curl --fail --silent --insecure --json \
+	'{"token": "'"${link##*/}"'", "name": "ann", "password": "a long password", "network": true, "console": true}' \
+	https://127.0.0.1:9883/api/v1/setup/broker
+until grep -q 'The web console is at https://192.0.2.7:9883' "$work/log"; do sleep 0.1; done
+healthy
+inside unio user add plug --for tasmota | grep 'MqttHost 192.0.2.7;' >/dev/null
+stop
+environment='[]'
+start
+inside unio console | grep -q '^https://192.0.2.7:9883/#/login/'
+
 service "the first start imports what Mosquitto has stored"
 printf '%s\n' 'listener 1883' 'allow_anonymous true' 'user root' 'persistence true' \
 	"persistence_location $work/data/" >"$work/original.conf"

@@ -79,7 +79,7 @@ async function prepare() {
 
 async function walkToTheChart() {
   start('unio')
-  const link = await until('the link', () => /set up this broker .* at (http\S+\/setup\/\w+)\s/.exec(output)?.[1])
+  const link = await until('the link', () => /set up this broker, open .*\s+(http\S+\/setup\/\w+)\s/.exec(output)?.[1])
   clicks++
   await page.goto(link)
   await page.getByLabel('Password').fill(password)
@@ -117,6 +117,7 @@ async function walkToTheChart() {
 
   await stop()
   const configuration = await readFile(join(folder, 'unio.conf'), 'utf8')
+  await chmod(join(folder, 'unio.conf'), 0o660) // Others could now have written it.
   start('unio')
   await page.goto(await until('the link', () => /(http\S+\/setup\/\w+)\s/.exec(output)?.[1]))
   await page.getByText(/unio.conf exists already/).waitFor()

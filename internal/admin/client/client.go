@@ -83,8 +83,9 @@ func New(o Options) (*Client, error) {
 	failed := ErrNoBroker
 	for _, path := range paths {
 		dir := filepath.Dir(path)
-		// The system's folder belongs to the broker's user, and a pipe has no folder.
-		if o.Socket == "" && dir != systemFolder() && !namedpipe.IsPath(path) {
+		// The system's folders belong to the broker's user, and a pipe has no folder.
+		isOfSystem := dir == systemFolder() || dir == setupFolder()
+		if o.Socket == "" && !isOfSystem && !namedpipe.IsPath(path) {
 			if err := check(dir); err != nil {
 				if !errors.Is(err, fs.ErrNotExist) {
 					failed = ErrForeign

@@ -9,8 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 
+	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/namedpipe"
 )
 
@@ -23,6 +25,22 @@ func systemFolder() string {
 		return "/run/unio"
 	}
 	return "/var/run/unio"
+}
+
+// setupFolder is where a broker has its socket that root has started for its setup. Such a broker
+// opens the socket a second time, when it is no longer root.
+func setupFolder() string { return filepath.Join(systemFolder(), "setup") }
+
+// SocketForSetup is DefaultSocket for root, if the broker will be another user when it opens it.
+func SocketForSetup(user files.Owner) (string, error) {
+	err := os.MkdirAll(setupFolder(), 0o755)
+	if err == nil {
+		err = files.Give(setupFolder(), user)
+	}
+	if err != nil {
+		return "", fmt.Errorf("the folder for the admin socket: %w", err)
+	}
+	return filepath.Join(setupFolder(), socketName), nil
 }
 
 // folder returns the folder for the socket of a broker that this user starts: that of the service
@@ -84,8 +102,9 @@ func Sockets() []string {
 		return namedpipe.UsualPaths()
 	}
 	own, system := filepath.Join(folder(), socketName), filepath.Join(systemFolder(), socketName)
-	if own == system {
-		return []string{own}
+	all := slices.Compact([]string{own, system})
+	if _, err := os.Stat(setupFolder()); err == nil {
+		all = append(all, filepath.Join(setupFolder(), socketName))
 	}
-	return []string{own, system}
+	return all
 }

@@ -1,5 +1,6 @@
 // Package account finds the user that the broker runs as after root has started it. The option user
-// names that user, or the environment variables PUID and PGID do.
+// names that user, or the environment variables PUID and PGID do. Otherwise it is the user who owns
+// the configuration and the store.
 package account
 
 import (
@@ -7,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/user"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -44,13 +46,67 @@ func Of(cfg *config.Config) (*Account, error) {
 		return nil, nil
 	}
 	at, puid, pgid := cfg.Origin("user", -1), os.Getenv("PUID"), os.Getenv("PGID")
+	isNamed := at != config.Origin{} || cfg.User != UsualUser || puid != ""
+	if uid := commonOwner(cfg); !isNamed && uid != 0 {
+		return ofOwner(uid, pgid)
+	}
 	account, err := named(cfg.User, puid, pgid)
 	if err != nil {
 		return nil, config.Errors{{File: at.String(), Option: "user", Msg: err.Error()}}
 	}
-	asked := at != config.Origin{} || cfg.User != UsualUser || puid != "" || pgid != ""
-	if !asked && unmapped(account.UID) {
+	if !isNamed && pgid == "" && unmapped(account.UID) {
 		return nil, nil
+	}
+	return account, nil
+}
+
+// OfFolder returns the user for whom root sets up a broker in a folder: that of PUID, or the
+// folder's owner. It returns nil if that is root.
+func OfFolder(dir string) (*Account, error) {
+	puid, pgid := os.Getenv("PUID"), os.Getenv("PGID")
+	if puid == "" {
+		owner, _ := files.OwnerOf(dir) // It is root after an error.
+		if owner.UID == 0 {
+			return nil, nil
+		}
+		return ofOwner(owner.UID, pgid)
+	}
+	account, err := named("", puid, pgid)
+	if err != nil || account.UID == 0 {
+		return nil, err
+	}
+	return account, nil
+}
+
+// commonOwner returns the id of the user who owns both the store and the file that configures it.
+// It returns root's if there is no such user. Until the first start, Mosquitto's database or the
+// folder stands for the store.
+func commonOwner(cfg *config.Config) int {
+	configurer, ok := files.OwnerOf(cfg.Origin("persistence", -1).File)
+	if !ok || !cfg.Persistence {
+		return 0
+	}
+	store := cfg.StorePath()
+	for _, path := range []string{store, cfg.MosquittoDB(), filepath.Dir(store)} {
+		owner, exists := files.OwnerOf(path)
+		switch {
+		case exists && owner.UID == configurer.UID:
+			return owner.UID
+		case exists:
+			return 0
+		}
+	}
+	return 0
+}
+
+// ofOwner returns the user who owns a file. pgid may name another group.
+func ofOwner(uid int, pgid string) (*Account, error) {
+	account, err := named("", strconv.Itoa(uid), pgid)
+	if err != nil {
+		return nil, err
+	}
+	if known, err := user.LookupId(strconv.Itoa(uid)); err == nil {
+		account.Name = known.Username
 	}
 	return account, nil
 }

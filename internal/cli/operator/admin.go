@@ -16,6 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/cli/shell"
 )
 
 // admin returns the command "unio admin".
@@ -80,8 +81,8 @@ password, and becomes an admin. It works once.`,
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), link.URL); err != nil {
 				return err
 			}
-			if os.Getenv("SSH_CONNECTION") != "" {
-				suggestTunnel(cmd, link.URL)
+			if tunnel := shell.Tunnel(link.URL); tunnel != "" && os.Getenv("SSH_CONNECTION") != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), tunnel)
 			}
 			return nil
 		}),

@@ -1,24 +1,18 @@
 package operator
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
-	"os"
-	"os/user"
-	"runtime"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/lib/host"
+	"github.com/uniomq/unio/internal/cli/shell"
 )
 
 // console returns the command "unio console".
@@ -43,8 +37,8 @@ Run it on the broker's host, as root or as the broker's user.`,
 				return writeJSON(cmd.OutOrStdout(), link)
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), link.URL)
-			if !hasDisplay() {
-				suggestTunnel(cmd, link.URL)
+			if tunnel := shell.Tunnel(link.URL); tunnel != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), tunnel)
 			}
 			return err
 		}),
@@ -59,27 +53,4 @@ func loginLink(ctx context.Context, c *client.Client, name []string) (*admin.One
 		err = c.Do(ctx, http.MethodPost, "/setup-link", nil, nil, link)
 	}
 	return link, err
-}
-
-func hasDisplay() bool {
-	desktop := runtime.GOOS == "darwin" || runtime.GOOS == "windows" ||
-		os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") != ""
-	return desktop && os.Getenv("SSH_CONNECTION") == ""
-}
-
-// suggestTunnel says how a browser on another machine gets to a link.
-func suggestTunnel(cmd *cobra.Command, link string) {
-	u, err := url.Parse(link)
-	if err != nil || u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
-		return
-	}
-	to := append(host.Names(), "HOST")[0]
-	if ends := strings.Fields(os.Getenv("SSH_CONNECTION")); len(ends) == 4 {
-		to = ends[2] // the address by which the user has come
-	}
-	if me, err := user.Current(); err == nil {
-		to = cmp.Or(os.Getenv("SUDO_USER"), me.Username) + "@" + to
-	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "For a browser on your own machine, first run there: "+
-		"ssh -L %s:%s %s\n", u.Port(), u.Host, to)
 }

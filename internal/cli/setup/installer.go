@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/host"
 )
 
 // The TLS listener gets the first free one of tlsPortChoices ports that begin at firstTLSPort.
@@ -28,6 +30,13 @@ type Installer struct {
 	Obstacle error
 	// Stop ends the running broker, so that its process can start the one with the files.
 	Stop func()
+	// Remote offers the setup on the network, after PrepareRemote.
+	Remote bool
+	// Host is the name or address of a container's host. It is empty outside of containers.
+	Host string
+
+	// certs is a temporary folder with the CA and the certificate of a remote setup.
+	certs string
 }
 
 var _ admin.Installer = (*Installer)(nil)
@@ -37,14 +46,18 @@ func (i *Installer) ConfigFile() string { return filepath.Join(i.Folder, "unio.c
 
 // Plan implements admin.Installer.
 func (i *Installer) Plan() (admin.SetupPlan, error) {
+	plan := admin.SetupPlan{Folder: i.Folder, Port: i.Port, Remote: i.Remote}
 	l, err := i.freeLayout()
 	if err != nil {
-		return admin.SetupPlan{}, err
+		return plan, err
 	}
-	tlsPort, err := i.freeTLSPort()
-	return admin.SetupPlan{
-		Folder: i.Folder, Command: l.startCommand(), Port: i.Port, TLSPort: tlsPort,
-	}, err
+	name := cmp.Or(i.Host, host.Preferred())
+	plan.ConsoleURL = "https://" + net.JoinHostPort(name, strconv.Itoa(int(i.ConsolePort)))
+	if i.Host == "" {
+		plan.Command, plan.ServiceCommand = l.startCommand(), l.serviceCommand()
+	}
+	plan.TLSPort, err = i.freeTLSPort()
+	return plan, err
 }
 
 // UnusedConfiguration says how to use the configuration that the folder has already. Without one
@@ -108,8 +121,12 @@ func (i *Installer) Install(plan admin.SetupPlan, choices admin.SetupChoices) er
 	a := &answers{
 		lan: choices.Network, tls: true, features: features{history: true},
 		port: plan.Port, tlsPort: plan.TLSPort, consolePort: i.ConsolePort,
+		lanConsole: choices.Console, names: i.names(),
 	}
 	created, err := l.claim()
+	if err == nil {
+		err = i.writeCertificate(l, a)
+	}
 	if err == nil {
 		err = l.writeFirstFiles(a, choices)
 	}
@@ -143,11 +160,8 @@ func (l *layout) claim() (created []string, _ error) {
 	return append(created, l.conf), conf.Close()
 }
 
-// writeFirstFiles is write for a broker that has an operator, and no MQTT user yet.
+// writeFirstFiles is write for a broker that has a certificate and an operator, and no MQTT user.
 func (l *layout) writeFirstFiles(a *answers, choices admin.SetupChoices) error {
-	if err := l.issue(a); err != nil {
-		return err
-	}
 	users, err := auth.OpenOrNewEditor(l.passwords())
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"strings"
@@ -71,5 +72,42 @@ func TestAFailedInstallationLeavesNothingBehind(t *testing.T) {
 	err := install(t, folder, "no:name", false)
 	if entries, _ := os.ReadDir(folder); err == nil || len(entries) > 0 {
 		t.Errorf("got %v, and the folder has %v", err, entries)
+	}
+}
+
+func TestARemoteSetupKeepsItsCertificateAndOpensOnlyTheConsole(t *testing.T) {
+	t.Parallel()
+	installer := &Installer{Folder: t.TempDir(), ConsolePort: 3, Remote: true, Host: "192.0.2.7"}
+	remove, err := installer.PrepareRemote()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer remove()
+	before := config.Default()
+	before.AddAdminDefaults("")
+	installer.OpenConsole(before)
+	offered := before.Admin.Listeners[0]
+	if offered.Address != "0.0.0.0" || !before.LocalOnly {
+		t.Errorf("during the setup: %+v", before)
+	}
+	hash, err := auth.NewHash(auth.Argon2id, 0, []byte("a long password"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = installer.Install(admin.SetupPlan{Port: 1, TLSPort: 2},
+		admin.SetupChoices{Operator: "ann", Password: hash, Console: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	after, err := config.Load(installer.ConfigFile())
+	if err != nil {
+		t.Fatal(err)
+	}
+	kept := testenv.ReadFile(t, after.Admin.Listeners[0].TLS.CertFile)
+	if !bytes.Equal(kept, testenv.ReadFile(t, offered.TLS.CertFile)) {
+		t.Error("the browser would get another certificate")
+	}
+	if _, err := installer.PrepareRemote(); err == nil {
+		t.Error("the setup is offered twice")
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -36,8 +35,8 @@ func Command() *cobra.Command {
 		Short: "Write a configuration with LAN access, a user, TLS and persistence",
 		Long: `Init asks a few questions, and writes a configuration, a password file and a TLS
 certificate for this host's names and addresses. With --user it asks only for the password. If
-standard input is not a terminal, its first line is the password. The last questions are about
-tenants, things, the private hosts that flows may reach, and a history of messages.
+standard input is not a terminal, its first line is the password. Only flags switch on
+tenants, things, and the private hosts that flows may reach.
 
 If Unio is installed as a package, it sets up the service, and needs root. Otherwise the files go
 into the current directory. It asks before it changes a file.`,
@@ -91,29 +90,8 @@ func (a *answers) run(cmd *cobra.Command) error {
 	if err := l.write(a, prompts); err != nil {
 		return files.Explain(err)
 	}
-	if interactive {
-		if err := a.chooseFeatures(cmd, l); err != nil {
-			return err
-		}
-	}
 	_, err = io.WriteString(cmd.OutOrStdout(), l.nextSteps(a))
 	return err
-}
-
-// chooseFeatures asks the last questions, and writes the configuration again. A working one exists
-// by then, so a script that leaves after the password still gets its broker.
-func (a *answers) chooseFeatures(cmd *cobra.Command, l *layout) error {
-	prompts := cmd.ErrOrStderr()
-	in := &optionalInput{
-		terminal: cmd.InOrStdin(), prompts: prompts, timeout: time.After(firstAnswerTimeout),
-	}
-	if err := a.features.interview(in, prompts, cmd.Flags(), a.user); err != nil {
-		return err
-	}
-	if err := l.writeConfiguration(a, prompts); err != nil {
-		return files.Explain(err)
-	}
-	return nil
 }
 
 // interview asks about the listeners and the first user, unless flags have the answers.
@@ -133,6 +111,7 @@ func (a *answers) interview(cmd *cobra.Command) (err error) {
 		a.user, err = ask.Line(in, prompts, "Name of the first MQTT user [device]: ")
 	}
 	a.user = cmp.Or(a.user, "device")
+	a.history = a.history || !cmd.Flags().Changed("history")
 	return err
 }
 

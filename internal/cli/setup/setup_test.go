@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"io"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
@@ -109,52 +107,5 @@ func TestAHistoryLeavesTheFlowFileOfAnEarlierRunInForce(t *testing.T) {
 	asked := testenv.ReadFile(t, filepath.Join(cfg.PersistenceLocation, seed.FileName))
 	if string(asked) != historyText {
 		t.Errorf("the next start gets\n%s", asked)
-	}
-}
-
-// keyboard gives one line for each read, as a terminal does. An empty text is Ctrl-D. After the
-// last line it waits until the test ends.
-type keyboard struct {
-	t     *testing.T
-	lines []string
-}
-
-func (k *keyboard) Read(p []byte) (int, error) {
-	if len(k.lines) == 0 {
-		<-k.t.Context().Done()
-		return 0, io.ErrClosedPipe
-	}
-	line := k.lines[0]
-	k.lines = k.lines[1:]
-	if line == "" {
-		return 0, io.EOF
-	}
-	return copy(p, line), nil
-}
-
-func TestTheLastQuestionsNeedNoAnswer(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		lines []string
-		want  features
-	}{
-		"a person": {
-			[]string{"y\n", "y\n", "db:5432\n", "db, 10.0.0.0/8\n", "none\n", "y\n"},
-			features{
-				tenants: true, things: true, history: true, flowHosts: []string{"db", "10.0.0.0/8"},
-			},
-		},
-		"a script that ends its input": {[]string{""}, features{flowHosts: []string{}}},
-		"a script that only waits":     {nil, features{flowHosts: []string{}}},
-	} {
-		in := &optionalInput{terminal: &keyboard{t, c.lines}, prompts: io.Discard}
-		if c.lines == nil {
-			in.timeout = time.After(0)
-		}
-		var got features
-		err := got.interview(in, io.Discard, Command().Flags(), "ann")
-		if err != nil || !reflect.DeepEqual(got, c.want) {
-			t.Errorf("%s: %+v, %v", name, got, err)
-		}
 	}
 }

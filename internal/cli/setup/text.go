@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/uniomq/unio/internal/cli/shell"
+	"github.com/uniomq/unio/internal/cli/systemd"
 	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/migrate/installation"
 )
@@ -71,17 +73,28 @@ func (l *layout) configuration(a *answers) string {
 func (l *layout) staysRoot() bool { return !l.service && os.Geteuid() == 0 }
 
 func (l *layout) startCommand() string {
-	return terminal.Quote(os.Args[0]) + " -c " + terminal.Quote(l.conf)
+	return shell.Program() + " -c " + terminal.Quote(l.conf)
+}
+
+// serviceCommand returns the command that makes the broker a service, or "" if there is none.
+func (l *layout) serviceCommand() string {
+	if !systemd.IsRunning() || installation.HasPackage() {
+		return ""
+	}
+	return shell.ProgramAsRoot() + " service install -c " + terminal.Quote(l.conf)
 }
 
 func (l *layout) nextSteps(a *answers) string {
-	program := terminal.Quote(os.Args[0])
+	program := shell.Program()
 	start := l.startCommand()
 	switch {
 	case l.service && runtime.GOOS == "windows":
 		start = strings.Join(installation.WindowsRestart(), "\n  ")
 	case l.service:
 		start, program = "sudo systemctl restart unio", "sudo unio"
+	}
+	if command := l.serviceCommand(); command != "" {
+		start += "\nOr run it as a service, now and at each boot:\n  " + command
 	}
 	notes, to := "", fmt.Sprint("-p ", a.port)
 	if a.tls {

@@ -17,6 +17,29 @@ type Owner struct {
 	Groups   []int // the other groups of the user
 }
 
+// OwnerOf returns the user and the group that a file belongs to. ok is false if the file cannot be
+// looked at, or if the system has no user ids.
+func OwnerOf(path string) (_ Owner, ok bool) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return Owner{}, false
+	}
+	uid, gid, ok := owner(info)
+	return Owner{UID: uid, GID: gid}, ok
+}
+
+// IsPrivateTo reports whether a path is a regular file of a user that nobody else may write. A link
+// is none, because another user may have made it.
+func IsPrivateTo(path string, uid int) bool {
+	const writableByOthers = 0o022
+	info, err := os.Lstat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	ownerID, _, ok := owner(info)
+	return ok && ownerID == uid && info.Mode().Perm()&writableByOthers == 0
+}
+
 // mayWrite reports whether the user may create files in a folder.
 func (o Owner) mayWrite(folder fs.FileInfo) bool {
 	const writeAndEnter = 0o3
@@ -130,6 +153,24 @@ func GiveFolder(dir string, to Owner) error {
 		return err
 	}
 	return GiveTree(dir, to)
+}
+
+// LendFolder is GiveFolder, and also returns a function with which root takes the folder back. It
+// then belongs to its earlier owner, or a new one to the owner of its parent. The function is nil
+// if no owner has changed.
+func LendFolder(dir string, to Owner) (takeBack func() error, err error) {
+	top := filepath.Clean(dir) // This becomes the highest folder that is missing, if any is.
+	earlier, existed := OwnerOf(top)
+	for ok := existed; !ok && filepath.Dir(top) != top; {
+		if earlier, ok = OwnerOf(filepath.Dir(top)); !ok {
+			top = filepath.Dir(top)
+		}
+	}
+	err = GiveFolder(dir, to)
+	if now, ok := OwnerOf(top); !ok || now.UID == earlier.UID && err == nil {
+		return nil, err
+	}
+	return func() error { return GiveTree(top, earlier) }, err
 }
 
 // makeFolder creates a folder for a user, and the missing folders above it.

@@ -69,3 +69,20 @@ func TestAFullDiskLeavesAnOverwrittenFileAsItWas(t *testing.T) {
 		t.Errorf("the file has %q: %v", text, err)
 	}
 }
+
+func TestAFileIsPrivateIfOnlyItsOwnerCanHaveWrittenIt(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "unio.conf")
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	me := os.Geteuid()
+	if IsPrivateTo(path, me+1) || IsPrivateTo(link(t, path), me) {
+		t.Error("the file of another user, or a link, is private")
+	}
+	for mode, want := range map[os.FileMode]bool{0o644: true, 0o664: false, 0o646: false} {
+		if err := os.Chmod(path, mode); err != nil || IsPrivateTo(path, me) != want {
+			t.Errorf("with the mode %o, expected %v: %v", mode, want, err)
+		}
+	}
+}

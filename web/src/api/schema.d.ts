@@ -1944,7 +1944,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Write a configuration with the first admin, and restart with it. It needs the token of a setup link, and works only over loopback */
+        /** Write a configuration with the first admin, and restart with it. It needs the token of a setup link. Without --remote-setup it works only over loopback */
         post: operations["setup-broker"];
         delete?: never;
         options?: never;
@@ -3430,7 +3430,7 @@ export interface components {
         Finding: {
             /** @description of the client, or of a bridge's remote broker */
             address?: string;
-            /** @description as in the timeline, or crash, anonymous or silent */
+            /** @description as in the timeline, or crash, anonymous, silent or lost */
             cause?: string;
             client?: string;
             /**
@@ -3443,7 +3443,7 @@ export interface components {
             /** @description is set for errors, and for the warnings that the default of Notify me includes */
             important?: boolean;
             /** @enum {string} */
-            kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported" | "stream" | "queue";
+            kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported" | "stream" | "queue" | "missing";
             /** Format: date-time */
             last?: string;
             /** @description of the bridge, the flow, the stream or queue, the listener or the cluster node */
@@ -3933,7 +3933,7 @@ export interface components {
             /** @description is the same whenever this problem occurs */
             key: string;
             /** @enum {string} */
-            kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported" | "stream" | "queue";
+            kind: "slow" | "flapping" | "denied" | "dropped" | "refused" | "limited" | "certificate" | "store" | "machine" | "broker" | "bridge" | "flow" | "settings" | "unsupported" | "stream" | "queue" | "missing";
             /** @description of the bridge, the flow, the listener or the cluster node */
             name?: string;
             /** @description the cluster node that recorded it */
@@ -3966,6 +3966,8 @@ export interface components {
             missing?: string[];
         };
         InstallRequest: {
+            /** @description serve the console to other hosts, over TLS */
+            console?: boolean;
             name: string;
             /** @description accept devices from other hosts */
             network?: boolean;
@@ -4929,8 +4931,10 @@ export interface components {
             url?: string;
         };
         SetupPlan: {
-            /** @description starts the broker with these files */
+            /** @description starts the broker with these files; empty in a container */
             command: string;
+            /** @description where the console is if it is opened to the network */
+            console_url?: string;
             /** @description gets unio.conf, certs and data */
             folder: string;
             /**
@@ -4938,6 +4942,10 @@ export interface components {
              * @description for MQTT
              */
             port: number;
+            /** @description the setup is offered on the network, at console_url */
+            remote?: boolean;
+            /** @description makes the broker a service, if the host has systemd */
+            service_command?: string;
             /**
              * Format: int32
              * @description for MQTT over TLS

@@ -35,12 +35,19 @@ async function logInAfterRestart(operator: Credentials): Promise<Schemas['Me']> 
 // Install writes the first configuration of a broker, and logs in when the broker runs with it.
 export function Install({ token, plan, skip }: { token: string; plan: Plan; skip: () => void }) {
   const [operator, setOperator] = useState(firstOperator)
-  const [network, setNetwork] = useState(false)
+  const remote = plan.remote ?? false
+  const [network, setNetwork] = useState(remote)
+  const [openConsole, setOpenConsole] = useState(remote)
+  // The page can follow the restart only if the console stays at its address.
+  const moves = openConsole !== remote
   const login = useMutation({ mutationFn: () => logInAfterRestart(operator) })
   const install = useMutation({
-    mutationFn: () => api.POST('/api/v1/setup/broker', { body: { token, ...operator, network } }),
-    onSuccess: () => login.mutate(),
+    mutationFn: () => api.POST('/api/v1/setup/broker', { body: { token, ...operator, network, console: openConsole } }),
+    onSuccess: () => moves || login.mutate(),
   })
+  if (install.isSuccess && moves) {
+    return <Moved plan={plan} toNetwork={openConsole} />
+  }
   if (install.isSuccess) {
     return <Installed plan={plan} me={login.data} error={login.error} />
   }
@@ -62,7 +69,14 @@ export function Install({ token, plan, skip }: { token: string; plan: Plan; skip
           <Check label="Accept devices from the network" checked={network} onChange={setNetwork} />
           <p className="faint">
             This opens the ports {plan.port} and {plan.tls_port} (TLS) to other hosts. Without it, only programs on this
-            host can connect. The console stays local.
+            host can connect.
+          </p>
+        </div>
+        <div className="field">
+          <Check label="Open this console to the network" checked={openConsole} onChange={setOpenConsole} />
+          <p className="faint">
+            It is then at <span className="break">{plan.console_url}</span>, with a certificate that browsers ask about
+            once.
           </p>
         </div>
         {install.error && <RequestError error={install.error} />}
@@ -73,6 +87,44 @@ export function Install({ token, plan, skip }: { token: string; plan: Plan; skip
       <Button kind="quiet" onClick={skip}>
         Only look around, and save nothing
       </Button>
+    </Door>
+  )
+}
+
+// NextStart shows how the broker is started from now on. A container needs no command.
+function NextStart({ plan }: { plan: Plan }) {
+  return (
+    <>
+      {plan.command && (
+        <>
+          <p>From now on, start it with this command:</p>
+          <Lines text={plan.command} what="the command" />
+        </>
+      )}
+      {plan.service_command && (
+        <>
+          <p>Or stop it with Ctrl-C, and make it a service that starts at each boot:</p>
+          <Lines text={plan.service_command} what="the command for the service" />
+        </>
+      )}
+    </>
+  )
+}
+
+// Moved says where the console is, if the setup has changed that.
+function Moved({ plan, toNetwork }: { plan: Plan; toNetwork: boolean }) {
+  return (
+    <Door title="This broker is set up">
+      <NextStart plan={plan} />
+      {toNetwork ? (
+        <a className="button main" href={plan.console_url}>
+          Log in at {plan.console_url}
+        </a>
+      ) : (
+        <p>
+          The console is now only on the broker&apos;s host. <code>unio console</code> there shows the way to it.
+        </p>
+      )}
     </Door>
   )
 }
@@ -88,8 +140,7 @@ function Installed({ plan, me, error }: { plan: Plan; me?: Schemas['Me']; error:
   }
   return (
     <Door title={me ? 'This broker is set up' : 'The broker is restarting'}>
-      <p>From now on, start it with this command:</p>
-      <Lines text={plan.command} what="the command" />
+      <NextStart plan={plan} />
       {error && <RequestError error={error} />}
       {me && (
         <>

@@ -1,0 +1,70 @@
+package systemd
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"unicode"
+)
+
+// marker is the first line of a unit that Install has written.
+const marker = "# Written by 'unio service install'. Make your changes with: systemctl edit unio\n"
+
+// unitText has no sandbox, unlike the unit of the package: the broker must find its files wherever
+// it has found them on the terminal.
+const unitText = marker + `[Unit]
+Description=Unio MQTT broker
+Wants=network-online.target
+After=network-online.target
+# An address may appear long after the boot, so the service never gives up.
+StartLimitIntervalSec=0
+
+[Service]
+Type=notify
+User=%s
+WorkingDirectory=%s
+ExecStart=%s -c %s
+ExecReload=/bin/kill -HUP $MAINPID
+WatchdogSec=30
+Restart=on-failure
+RestartSec=2
+# Status 3 and 13 mean a mistake in the configuration. Another start would fail as well.
+RestartPreventExitStatus=3 13
+LimitNOFILE=1048576
+TimeoutStartSec=5min
+RuntimeDirectory=unio
+AmbientCapabilities=CAP_NET_BIND_SERVICE
+NoNewPrivileges=yes
+
+[Install]
+WantedBy=multi-user.target
+`
+
+// A unit describes the service.
+type unit struct {
+	user       string // It is a name or a number.
+	program    string
+	configFile string // It is an absolute path.
+}
+
+// text returns the file for systemd.
+func (u *unit) text() (string, error) {
+	if strings.ContainsFunc(u.configFile, unicode.IsControl) {
+		return "", errors.New("expected a path without line breaks and other control characters")
+	}
+	// The slash keeps systemd from dropping a blank at the end, or joining the next line.
+	folder := strings.TrimSuffix(filepath.Dir(u.configFile), "/") + "/"
+	return fmt.Sprintf(unitText, u.user, strings.ReplaceAll(folder, "%", "%%"), u.program,
+		quote(u.configFile)), nil
+}
+
+// runs reports whether the text of a unit has the same configuration.
+func (u *unit) runs(text string) bool {
+	return strings.Contains(text, " -c "+quote(u.configFile)+"\n")
+}
+
+// quote returns an argument of ExecStart. See systemd.syntax(7) and systemd.service(5).
+func quote(word string) string {
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "%", "%%", "$", "$$").Replace(word) + `"`
+}
