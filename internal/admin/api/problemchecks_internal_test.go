@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
+	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/observe/incident"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
@@ -173,4 +174,37 @@ func TestADenialHasItsTopic(t *testing.T) {
 	if len(found) != 1 || found[0].Topic != "a/b" {
 		t.Errorf("the problems are %+v", found)
 	}
+}
+
+// shortCluster is a cluster that lacks replicas.
+type shortCluster struct{ Cluster }
+
+func (*shortCluster) Health() (cluster.Health, bool) {
+	var h cluster.Health
+	h.Quorum, h.Underreplicated = true, 1
+	return h, true
+}
+
+func (*shortCluster) Machines(context.Context) []cluster.Machine { return nil }
+
+func TestAnErrorOfTheClusterIsNotDatedAtTheNoteOfItsForming(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var o Operations
+		o.Cluster, o.Incidents = new(shortCluster), incident.New(slog.New(slog.DiscardHandler))
+		o.checks = o.newProblemChecks(nil)
+		ctx := admin.WithCaller(t.Context(),
+			&admin.Caller{Scopes: []accounts.Scope{accounts.ReadPayloads}})
+		for range 2 {
+			if _, err := o.checks.cluster.run(ctx); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(formingTime)
+		}
+		all := newestIncidents(o.Incidents.List(), 10)
+		if len(all) != 2 || all[0].Severity != SeverityError || all[1].Severity != SeverityInfo ||
+			all[0].Since.Sub(all[1].Since) != formingTime {
+			t.Errorf("the history is %+v", all)
+		}
+	})
 }

@@ -116,8 +116,13 @@ func (o *Operations) ofCluster(ctx context.Context) (all []Finding, _ error) {
 	independent := withAllReplicas.Problems(running)
 	for _, text := range h.Problems(running) {
 		subject, _, _ := strings.Cut(text, ", ") // what follows depends on the circumstances
+		subject = subjectOf(subject)
+		if isForming {
+			// The note is an entry of its own in the history, so that it does not date an error.
+			subject += " while the cluster forms"
+		}
 		all = append(all, Finding{
-			Kind: "machine", Text: text, Subject: subjectOf(subject), Count: 1, expected: isForming,
+			Kind: "machine", Text: text, Subject: subject, Count: 1, expected: isForming,
 			implied: hasLostNode && !slices.Contains(independent, text),
 		})
 	}
