@@ -203,6 +203,29 @@ func TestALineEndsWhereItsLastRowWasSaved(t *testing.T) {
 	expect(t, show(h, 9*time.Second, 15*time.Second, 6), "10s+1: 1 2 2 2 - -")
 }
 
+func TestALineEndsAtACrashThoughTheNextRunBeginsSoon(t *testing.T) {
+	t.Parallel()
+	for restart, want := range map[time.Duration]string{
+		17 * time.Second: "10s+1: 1 2 2 2 - - - - 2 2 2 2 2 2",
+		22 * time.Second: "10s+1: 1 2 2 2 - - - - - - - - - 2",
+	} {
+		h := history.New([]string{"x", history.Recorded}, levels, "x")
+		h.Add(1, start, start.Add(10*time.Second), []float32{1, 10})
+		h.Add(1, start.Add(10*time.Second), start.Add(20*time.Second), []float32{2, 3})
+		h.AddStart(start.Add(restart))
+		for at := restart; at < 30*time.Second; at += time.Second {
+			h.Add(0, start.Add(at), start.Add(at+time.Second), []float32{2, 1})
+			begin := start.Add(at.Truncate(10 * time.Second))
+			end, seconds := begin.Add(10*time.Second), float32(1)
+			if before := h.Row(1, end)[1]; before > 0 {
+				seconds += before
+			}
+			h.Add(1, begin, end, []float32{2, seconds})
+		}
+		expect(t, show(h, 9*time.Second, 23*time.Second, 14), want)
+	}
+}
+
 // open returns a history with a file.
 func open(t *testing.T, path string, names ...string) *history.History {
 	t.Helper()

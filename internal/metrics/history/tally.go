@@ -46,7 +46,7 @@ func (h *History) tally(finest, series int, from, to int64) (total tally) {
 					row = tally{}
 				}
 			}
-			filledTo := min(end, h.filledTo(l, index))
+			filledTo := h.filledTo(l, index, end, row.seconds)
 			share := float64(max(min(filledTo, until)-at, 0)) / float64(filledTo-begin)
 			total.sum += share * row.sum
 			total.seconds += share * row.seconds
@@ -57,15 +57,17 @@ func (h *History) tally(finest, series int, from, to int64) (total tally) {
 	return total
 }
 
-// filledTo returns the second at which the numbers of a row end. That is before the end of its step
-// if it is the last row of a run.
-func (h *History) filledTo(l *level, index int64) int64 {
-	isLastOfRun := l.hasNumbers(index-1) && !l.hasNumbers(index+1)
-	if !isLastOfRun || !h.hasRecorded(l, index) {
-		return index * l.step
+// filledTo returns the second at which the numbers of a row end. Up to the second end, the row has
+// so many seconds. They end sooner if they are the last of a run, which a gap or a start follows.
+func (h *History) filledTo(l *level, index, end int64, seconds float64) int64 {
+	begin := (index - 1) * l.step
+	if int64(seconds) >= end-begin || !h.hasRecorded(l, index) || !l.hasNumbers(index-1) {
+		return end
 	}
-	seconds := int64(l.at(index, h.recorded))
-	return (index-1)*l.step + min(max(seconds, 1), l.step)
+	if l.hasNumbers(index+1) && len(h.starts.between(end, (index+1)*l.step-1)) == 0 {
+		return end
+	}
+	return begin + max(int64(seconds), 1)
 }
 
 func (h *History) hasRecorded(l *level, index int64) bool {
