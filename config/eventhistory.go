@@ -28,8 +28,9 @@ var eventHistoryAge = Option{
 var eventHistoryInterval = Option{
 	Name: "event_history_interval", Kind: Number, Min: 2, Max: 86400, Unit: "seconds",
 	Default: "60", Fixed: true,
-	Doc: "The shortest time between two writes of client events. A crash loses the events since " +
-		"the last write. A longer interval spares an SD card.",
+	Doc: "The time between two writes of client events. A crash loses the events since the last " +
+		"write. Up to 60, the first of a series of dropped messages is written sooner. A longer " +
+		"interval spares an SD card.",
 	set: func(t *target, v value) error {
 		t.cfg.EventHistory.Interval = time.Duration(v.number) * time.Second
 		return nil

@@ -6,6 +6,7 @@
 // journal in the folder of the store, and writes nothing while nothing happens. The last connect or
 // disconnect of a client is also its entry in the roster, and is written within a second. The other
 // events are written soon after the first one, and then at most once in each interval.
+// Only the first of a series of dropped messages does not wait for that.
 //
 // A client whose connection has no end in the journal was connected when the broker ended. The next
 // start adds that end, with the reason that the broker crashed or was shut down.

@@ -257,6 +257,43 @@ func TestAQuietBrokerWritesNothingAndABusyOneOnceAMinute(t *testing.T) {
 	})
 }
 
+func TestTheFirstDropIsSavedAtOnceAndFurtherOnesOnceAMinute(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := newConfig(t)
+		r := start(t, cfg)
+		r.Connected(client("slow"))
+		time.Sleep(5*time.Second + updateEvery/2)
+		var writes []int
+		size := len(journalOf(cfg))
+		for second := range 130 {
+			r.Dropped("slow", broker.DropQueueFull, "t")
+			time.Sleep(time.Second)
+			if now := len(journalOf(cfg)); now != size {
+				writes, size = append(writes, second), now
+			}
+		}
+		if !slices.Equal(writes, []int{0, 60, 120}) {
+			t.Errorf("written in the seconds %v", writes)
+		}
+		r.shutDown()
+	})
+}
+
+func TestADropThatRepeatsDuringAWriteIsSaved(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := start(t, cfg)
+	r.updating.Stop()
+	r.Dropped("slow", broker.DropQueueFull, "t")
+	seq := r.Roster.Update()
+	r.Dropped("slow", broker.DropQueueFull, "t")
+	r.reportSave(r.writer.saveAll(seq, false))
+	load(t, cfg).expect("slow dropped queue_full x2")
+	r.save()
+	load(t, cfg).expect("slow dropped queue_full x2")
+}
+
 func TestAFloodLeavesThePastOfOthersInTheJournal(t *testing.T) {
 	t.Parallel()
 	cfg := newConfig(t)

@@ -38,7 +38,7 @@ type writer struct {
 	journal  *journal.Journal[record]
 	roster   *roster.Roster
 	timeline *timeline.Timeline
-	interval time.Duration // It is the shortest time between two full writes.
+	interval time.Duration // It is the time between two full writes: but see isFirstDropUnsaved.
 	maxBytes int64
 
 	// The journal has the events up to savedSeq, and the later ones in savedEarly.
@@ -46,6 +46,7 @@ type writer struct {
 	savedEarly []uint64
 	// lastFullWrite is zero if the next one is due.
 	lastFullWrite time.Time
+	hasSavedDrop  bool // The last full write had a dropped message.
 	// pausedUntil lies in the past by the pauses that a burst of entries may leave out.
 	pausedUntil time.Time
 	needsStop   bool // The journal has records after its last stop record.
@@ -66,13 +67,23 @@ func (w *writer) supersede(path string, readErr error) {
 // have read the timeline up to seq.
 func (w *writer) saveWhatIsDue(seq uint64) error {
 	switch {
-	case time.Since(w.lastFullWrite).Round(time.Second) >= w.interval:
+	case time.Since(w.lastFullWrite).Round(time.Second) >= w.interval, w.isFirstDropUnsaved():
 		return w.saveAll(seq, false)
 	case w.err == nil && w.interval <= defaultInterval && !time.Now().Before(w.pausedUntil):
 		w.err = w.roster.Save(w.appendEntries)
 	}
 	return w.err
 }
+
+// isFirstDropUnsaved reports whether messages have begun to be dropped since the last full write.
+// They may be the last sign before a crash, so they do not wait for the interval. That adds at most
+// one write to each interval.
+func (w *writer) isFirstDropUnsaved() bool {
+	return w.timeline.LastDrop() > w.savedSeq && !w.hasSavedDrop && w.err == nil &&
+		w.interval <= defaultInterval
+}
+
+func isDrop(r record) bool { return r.Event == reason.Dropped }
 
 // appendEntries appends changes of the roster. To spare memory cards, it syncs only for a client
 // that is new and still connected. The other records survive a crash of the process anyway, and the
@@ -153,6 +164,7 @@ func (w *writer) saveAll(seq uint64, stopping bool) error {
 		sortBySeq(batch)
 		if len(batch) > 0 {
 			w.needsStop, w.lastFullWrite = true, time.Now()
+			w.hasSavedDrop = slices.ContainsFunc(batch, isDrop)
 		}
 		if stopping && w.needsStop {
 			batch = append(batch, record{Event: stopped, Time: time.Now().UTC()})
@@ -182,14 +194,16 @@ func (w *writer) unsavedRecords(seq uint64) (batch []record) {
 	const recordSize = 200 // in bytes, about
 	maxRecords := int(w.maxBytes / 2 / recordSize)
 	savedEarly := slices.Sorted(slices.Values(w.savedEarly))
-	filter := timeline.Filter{Events: savedEvents, After: w.savedSeq, Before: seq + 1}
+	filter := timeline.Filter{Events: savedEvents, After: w.savedSeq}
 	for page := range w.timeline.Pages(filter) {
 		batch = slices.Grow(batch, len(page))
 		for i := range page {
 			e := &page[i]
 			isHealthCheck := e.Event == reason.Refused && lastseen.IsProbe(e)
 			_, isSaved := slices.BinarySearch(savedEarly, e.Seq)
-			if !isHealthCheck && !isSaved {
+			// Each further drop renumbers its event, so in a flood that is always after seq.
+			isTooNew := e.Seq > seq && e.Event != reason.Dropped
+			if !isHealthCheck && !isSaved && !isTooNew {
 				batch = append(batch, recordOf(e))
 			}
 		}

@@ -185,7 +185,13 @@ func (t *Timeline) note(c *broker.Client, why *reason.Reason, topic string) {
 	if !t.repeats(&h) {
 		t.add(&h, c)
 	}
+	if why.Event == reason.Dropped {
+		t.lastDrop.Store(t.seq)
+	}
 }
+
+// LastDrop returns the Seq of the last event about a dropped message in this run, or 0.
+func (t *Timeline) LastDrop() uint64 { return t.lastDrop.Load() }
 
 // denied is like note, for a denial. To find the reason takes some microseconds, so it does that
 // only for a new event, and without the lock.

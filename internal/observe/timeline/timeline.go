@@ -51,6 +51,8 @@ type Timeline struct {
 	seed   maphash.Seed
 	// stopping is set by BeginShutdown.
 	stopping atomic.Bool
+	// lastDrop is what LastDrop returns. It changes only with mu held.
+	lastDrop atomic.Uint64
 
 	mu    sync.Mutex // held for some microseconds at most; guards everything below
 	seq   uint64     // the number of the last event
