@@ -150,7 +150,8 @@ type Absence struct {
 	Username string
 	Expires  time.Time // when the session ends; zero: never
 	// Restored says that the client left before this broker got the session from the store. Cause
-	// and Username are then not known, and Since only if the session expires.
+	// and Username are then not known, and Since only if the session expires, or if this broker
+	// has taken it over from one at which the client was still connected.
 	Restored bool
 }
 

@@ -366,6 +366,9 @@ func (st *sessionTable) restore(s store.Session) error {
 	left := &away{restored: true}
 	// In a cluster the client may still be connected, and come with a ticket.
 	left.moving.Store(st.mode.sharesStore())
+	if !s.AbandonedAt.IsZero() {
+		left.since = clock.Instant(s.AbandonedAt)
+	}
 	left.resumeExpiry(s.ExpiresAt, seconds(s.Expiry))
 	sub.setRef(s.Ref)
 	st.ledger.MarkUncertain(sub)

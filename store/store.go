@@ -195,6 +195,9 @@ type Session struct {
 	ExpiresAt     time.Time // zero: never
 	Subscriptions []Subscription
 	Will          *Will // not yet published; nil: none
+	// AbandonedAt is set if the client was connected when an earlier owner in a cluster lost the
+	// session. It is when the present owner got it.
+	AbandonedAt time.Time
 }
 
 // Will is a will message. It is immutable.

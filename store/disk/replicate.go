@@ -267,8 +267,15 @@ type change struct {
 // open makes the broker recover a shard. After that the shard can be used.
 func (s *Store) open(g *group, shard byte, epoch uint64) {
 	c := change{shard: shard, gained: true, epoch: epoch}
-	for _, sess := range s.machine.shards[shard].byRef {
-		c.sessions = append(c.sessions, sess.kept())
+	sh := &s.machine.shards[shard]
+	for _, sess := range sh.byRef {
+		kept := sess.kept()
+		// TODO: Keep this time for a session that never expires. A message for it clears crashed,
+		// so the owner after this one has no time. That needs a field in the session's record.
+		if sess.crashed {
+			kept.AbandonedAt = sh.state.since
+		}
+		c.sessions = append(c.sessions, kept)
 	}
 	slices.SortFunc(c.sessions, func(a, b store.Session) int {
 		return int(int64(a.Ref.Number()) - int64(b.Ref.Number()))

@@ -50,10 +50,16 @@ func (c *candidate) look(s broker.Session) {
 	if !c.away.Restored || c.eventLog == nil || s.Internal() {
 		return
 	}
-	if e := c.eventLog.Departure(s.Key()); e != nil && explainsAbsence(e, c.away.Since) {
+	if e := c.eventLog.Departure(s.Key()); e != nil && c.isExplainedBy(e) {
 		c.departure = e
 		c.away.Since, c.away.Username = e.Time, e.User
 	}
+}
+
+// isExplainedBy reports whether a disconnect may be the last one of an offline session.
+func (c *candidate) isExplainedBy(disconnect *timeline.Event) bool {
+	// A restored session without an expiry has at most the time of its last move.
+	return c.away.Restored && c.away.Expires.IsZero() || explainsAbsence(disconnect, c.away.Since)
 }
 
 // lookAtGone makes c the candidate for a gone client.

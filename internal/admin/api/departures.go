@@ -50,15 +50,15 @@ func (l *clients) addDepartures(ctx context.Context, nodes []string, rows ...*Cl
 	if err != nil {
 		return // the request has ended
 	}
+	isNodeSilent := len(found.All) < len(l.Nodes.Peers())
 	for _, answer := range found.All {
 		for i := range answer.Value {
 			d := &answer.Value[i]
-			if row := offline[d.Which]; row != nil && row.lacks(&d.Event) {
+			if row := offline[d.Which]; row != nil && row.lacks(&d.Event, isNodeSilent) {
 				row.setDeparture(&d.Event)
 			}
 		}
 	}
-	isNodeSilent := len(found.All) < len(l.Nodes.Peers())
 	for _, row := range offline {
 		if isNodeSilent && row.Cause == "" {
 			row.Reason = reasonOfSilentNode
@@ -67,9 +67,11 @@ func (l *clients) addDepartures(ctx context.Context, nodes []string, rows ...*Cl
 }
 
 // lacks reports whether a disconnect says more about an offline client than its row does.
-func (c *Client) lacks(disconnect *timeline.Event) bool {
+func (c *Client) lacks(disconnect *timeline.Event, isNodeSilent bool) bool {
 	if c.Cause == "" {
-		return explainsAbsence(disconnect, c.Since)
+		// A session without an expiry has at most the time of its last move. An older disconnect
+		// is better, unless a silent node may know a later one.
+		return c.Expires.IsZero() && !isNodeSilent || explainsAbsence(disconnect, c.Since)
 	}
 	return disconnect.Time.Sub(c.Since) > sameDeparture
 }

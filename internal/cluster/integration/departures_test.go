@@ -3,8 +3,10 @@ package integration_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -37,4 +39,36 @@ func TestWhyAClientLeftSurvivesItsNodeLosingTheSession(t *testing.T) {
 	c.stop() // the others take its sessions
 	c.start()
 	testenv.Eventually(t, allSayWhy)
+}
+
+// offlineRows returns the rows of the offline sessions, once there are so many.
+func (m *machine) offlineRows(count int) []api.Client {
+	m.t.Helper()
+	var page struct{ Items []api.Client }
+	testenv.Until(m.t, "all sessions are offline", func() bool {
+		page.Items = nil
+		return m.try("GET", "/clients?state=offline", nil, &page) == nil && len(page.Items) == count
+	})
+	return page.Items
+}
+
+func TestSessionsThatNeverExpireHaveATimeWhileTheirNodeIsDown(t *testing.T) {
+	t.Parallel()
+	a, b, c := three(t)
+	balance(a, b, c)
+	const clients = 40
+	for i := range clients {
+		p := mqtt.Connect{Version: mqtt.V311, ClientID: fmt.Sprint("sensor-", i)}
+		testenv.Until(t, "the client is accepted", func() bool {
+			_, ack := servertest.Connect(t, c.Addrs()[0], p)
+			return ack.Reason == mqtt.Success
+		})
+	}
+	before := time.Now().Add(-time.Second)
+	c.stop()
+	for _, row := range a.offlineRows(clients) {
+		if row.Since.Before(before) {
+			t.Errorf("got %+v", row)
+		}
+	}
 }
