@@ -44,8 +44,11 @@ func relayInput(p *relay.Proxy, data []byte, r netio.Round) (work func() error, 
 // endProxy closes the proxy of a connection that has ended. It does not report a connection that
 // has moved from here, because that was reported at the move.
 func (c *conn) endProxy(p *relay.Proxy) {
-	p.Close()
 	cause := c.closeCause()
+	if endOf(cause) == EndAdministrative {
+		p.SendAway()
+	}
+	p.Close()
 	if !errors.Is(cause, relay.ErrOwnerLost) {
 		cause = relay.ErrForwarded
 	}

@@ -627,6 +627,7 @@ func (p *Part) Close(ctx context.Context) error {
 	for shard := range store.Shards {
 		p.store.Lose(byte(shard))
 	}
+	p.stopTrunks(ctx)
 	p.mesh.Close()
 	p.node.Close()
 	p.end()

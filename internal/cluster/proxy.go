@@ -8,14 +8,26 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/mux"
 	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/observe/reason"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // muxLevel is the level from which on proxied clients share connections.
 const muxLevel = 3
+
+// EndsLevel is the level from which a node tells the owners of sessions when it ends proxied
+// connections itself. Only then does a connection that breaks without that point to a crash.
+const EndsLevel = 7
+
+// stopPatience is how long a node that stops waits until the owners know that.
+const stopPatience = time.Second
 
 // way is one run of another node, and the node that relays to it, if any.
 type way struct{ node, via uint64 }
@@ -56,7 +68,41 @@ func (p *Part) Forward(ctx context.Context, node uint64, f *broker.Forwarded) (n
 		p.trunks.CompareAndDelete(w, t)
 		return nil, err
 	}
-	return st, nil
+	return &proxiedStream{st, p}, nil
+}
+
+// proxiedStream leads from the node that has a client's socket to the owner of its session.
+type proxiedStream struct {
+	*mux.Stream
+	part *Part
+}
+
+// SendAway does nothing while the owner may be too old for it.
+func (s *proxiedStream) SendAway() {
+	if s.part.Level() >= EndsLevel {
+		s.Stream.SendAway()
+	}
+}
+
+// stopTrunks ends the proxied connections, and tells the owners of their sessions why.
+func (p *Part) stopTrunks(ctx context.Context) {
+	if p.Level() < EndsLevel {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, stopPatience)
+	defer cancel()
+	var stopping sync.WaitGroup
+	for _, found := range p.trunks.Range {
+		t := found.(*trunk)
+		select {
+		case <-t.dialled:
+			if t.err == nil {
+				stopping.Go(func() { t.session.Stop(ctx) })
+			}
+		default: // It has no clients yet.
+		}
+	}
+	stopping.Wait()
 }
 
 func (p *Part) runTrunk(t *trunk, w way, machine uint64) {
@@ -82,21 +128,48 @@ func (p *Part) dialTrunk(node, machine uint64) (net.Conn, error) {
 
 // serveClients serves the other end of a trunk.
 func (p *Part) serveClients(conn net.Conn) {
-	p.trunkEnded(conn, mux.New(conn).Run(func(request []byte, st *mux.Stream) {
+	var entry atomic.Uint64 // This machine has the sockets of the clients. It is 0 until one comes.
+	session := mux.New(conn)
+	session.Explain = func(err error) error { return p.explainEnd(entry.Load(), err) }
+	p.trunkEnded(conn, session.Run(func(request []byte, st *mux.Stream) {
 		go func() { // hooks may wait
 			var f broker.Forwarded
 			if json.Unmarshal(request, &f) != nil {
 				_ = st.Close()
 				return
 			}
+			if entry.Load() == 0 {
+				entry.CompareAndSwap(0, p.mesh.Machine(f.Node))
+			}
 			p.b.AcceptForwarded(&f, st)
 		}()
 	}))
 }
 
+// explainEnd returns why a connection has ended that the machine entry has proxied, given the error
+// of its stream.
+func (p *Part) explainEnd(entry uint64, err error) error {
+	members, name := p.Members(), ""
+	for i := range members {
+		if members[i].ID == entry {
+			name = nameOf(&members[i], members)
+		}
+	}
+	switch {
+	case errors.Is(err, mux.ErrSentAway):
+		return fmt.Errorf("%s is drained, or cannot serve it: %w", reason.Proxy(name),
+			mqtt.UseAnotherServer)
+	case errors.Is(err, mux.ErrStopped):
+		return fmt.Errorf("%s was shut down: %w", reason.Proxy(name), mqtt.ServerShuttingDown)
+	case p.Level() >= EndsLevel:
+		return reason.ProxyLostError{Node: name}
+	}
+	return err
+}
+
 func (p *Part) trunkEnded(conn net.Conn, err error) {
 	if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) &&
-		!errors.Is(err, io.ErrClosedPipe) {
+		!errors.Is(err, io.ErrClosedPipe) && !errors.Is(err, mux.ErrStopped) {
 		p.log.Info(fmt.Sprintf("cluster: the connection for proxied clients with %s has ended: %v",
 			conn.RemoteAddr(), err))
 	}

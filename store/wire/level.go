@@ -22,9 +22,11 @@ import (
 //	   once, and the store names the connections that move
 //	6  connections, wills and retained messages carry numbers from their birth, and the store has
 //	   the latest ones; the nodes compare their clocks and measure their round trips
+//	7  a node tells the owners of sessions when it stops, or sends proxied clients away; after a
+//	   crash it asks them which clients it has proxied
 //
 // A test builds a program that knows one more, by the linker's flag -X.
-var newest = "6"
+var newest = "7"
 
 // Newest returns the highest level that this program knows.
 func Newest() int {

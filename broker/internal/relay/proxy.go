@@ -230,6 +230,14 @@ func (p *Proxy) Closing() (mayDisconnect bool) {
 	return p.sent.open()
 }
 
+// SendAway tells the owner, if it can be told, that this broker and not the client has ended the
+// connection. Close must follow.
+func (p *Proxy) SendAway() {
+	if owner, ok := p.owner.(interface{ SendAway() }); ok {
+		owner.SendAway()
+	}
+}
+
 // Close is the last call, when nothing is read from the client any more.
 func (p *Proxy) Close() {
 	p.table.remove(p.number)

@@ -197,7 +197,7 @@ func (c *candidate) cause() string {
 	if c.client != nil || c.away.Since.IsZero() || c.away.Restored {
 		return ""
 	}
-	return reason.Word(broker.EndCauseOf(c.away.Cause))
+	return reason.CauseOfEnd(c.away.Cause)
 }
 
 // address returns the IP address. It is not valid if there is none.

@@ -81,7 +81,9 @@ func (c *Client) lacks(disconnect *timeline.Event, isNodeSilent bool) bool {
 // however, the expiry begins only with the next start.
 func explainsAbsence(disconnect *timeline.Event, since time.Time) bool {
 	const tolerance = 5 * time.Second
-	return disconnect.Cause == reason.Crash.Cause || disconnect.Time.After(since.Add(-tolerance))
+	// The crash of a proxy has a code. The owner of the session has noticed it at once.
+	isOwnCrash := disconnect.Cause == reason.Crash.Cause && disconnect.Code == reason.Crash.Code
+	return isOwnCrash || disconnect.Time.After(since.Add(-tolerance))
 }
 
 func (l *clients) askForDepartures(

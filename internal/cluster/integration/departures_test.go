@@ -72,3 +72,29 @@ func TestSessionsThatNeverExpireHaveATimeWhileTheirNodeIsDown(t *testing.T) {
 		}
 	}
 }
+
+func TestAProxiedClientLeavesWithTheCauseOfItsNode(t *testing.T) {
+	t.Parallel()
+	for cause, end := range map[string]func(*machine){
+		"shutdown": (*machine).stop,
+		"administrative_action": func(m *machine) {
+			id := m.await(m, func(*api.Node) bool { return true })
+			m.do("POST", "/nodes/"+id+"/drain", map[string]any{"seconds": 0}, nil)
+		},
+	} {
+		t.Run(cause, func(t *testing.T) {
+			t.Parallel()
+			owner := newMachine(t, "", "")
+			owner.start()
+			entry := newMachine(t, owner.address(), "")
+			entry.lines = []string{"cluster_data false"}
+			entry.start()
+			conn, _ := entry.connect("sensor")
+			conn.Ping()
+			end(entry)
+			if row := owner.offlineRows(1)[0]; row.Cause != cause || row.By != "broker" {
+				t.Errorf("got %+v", row)
+			}
+		})
+	}
+}

@@ -2,6 +2,7 @@ package mux
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -93,6 +94,8 @@ func TestEachEventResumesAParkedReader(t *testing.T) {
 		io.EOF:                 func(_, far *Stream) { _ = far.Close() },
 		net.ErrClosed:          func(near, _ *Stream) { _ = near.Close() },
 		ErrBroken:              func(_, far *Stream) { _ = far.s.conn.Close() },
+		ErrSentAway:            func(_, far *Stream) { far.SendAway() },
+		ErrStopped:             func(_, far *Stream) { far.s.Stop(context.Background()) },
 		os.ErrDeadlineExceeded: func(near, _ *Stream) { _ = near.SetDeadline(time.Unix(1, 0)) },
 	} {
 		withPair(t, func(t *testing.T, p *pair) {
@@ -168,7 +171,12 @@ func TestTheFramesKeepTheirFormat(t *testing.T) {
 	_, _ = st.Read(make([]byte, window))
 	_ = st.Close()
 	s.control(frameBeat, 0, 0)
-	golden.Level(t, "streams", []string{fmt.Sprintf("%q", s.queue)})
+	level3 := fmt.Sprintf("%q", s.queue)
+	st, _ = s.Open(nil)
+	s.queue = nil
+	st.SendAway()
+	s.control(frameStop, 0, 0)
+	golden.Level(t, "streams", []string{level3, fmt.Sprintf("%q", s.queue)})
 }
 
 func TestAConnectionCarriesMoreStreamsThanThereArePorts(t *testing.T) {

@@ -8,7 +8,9 @@ package mux
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -24,6 +26,9 @@ const (
 	frameCredit = 'C' // the sender has read size more bytes
 	frameClose  = 'X' // of both directions
 	frameBeat   = 'B'
+	// These begin with cluster level 7.
+	frameSendAway = 'A' // is frameClose for Stream.SendAway
+	frameStop     = 'S' // asks the other side to end the session: see Session.Stop
 )
 
 // Sizes in bytes.
@@ -46,8 +51,18 @@ const (
 // ErrBroken is the error of streams whose Session has ended.
 var ErrBroken = fmt.Errorf("the connection between the nodes has ended: %w", syscall.ECONNRESET)
 
+// The errors of streams that the other node has ended for reasons of its own.
+var (
+	ErrSentAway = errors.New("the other node has sent the client away")
+	ErrStopped  = errors.New("the other node stops")
+)
+
 // A Session is one side of a connection.
 type Session struct {
+	// Explain replaces ErrBroken, ErrSentAway and ErrStopped before streams get them. It may be set
+	// before Run, and must not wait.
+	Explain func(error) error
+
 	conn       net.Conn
 	more, room chan struct{} // have a value after the queue has grown, and was taken
 	turn       chan struct{} // has a value while a writer waits for room
@@ -62,7 +77,8 @@ type Session struct {
 // New returns a Session. Run must follow.
 func New(conn net.Conn) *Session {
 	return &Session{
-		conn: conn, streams: make(map[uint64]*Stream), ended: make(chan struct{}),
+		Explain: func(err error) error { return err },
+		conn:    conn, streams: make(map[uint64]*Stream), ended: make(chan struct{}),
 		more: make(chan struct{}, 1), room: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 	}
 }
@@ -78,12 +94,27 @@ func (s *Session) Run(accept func(request []byte, st *Stream)) error {
 	s.streams, s.queue = nil, nil
 	s.mu.Unlock()
 	close(s.ended)
+	cause := ErrBroken
+	if errors.Is(err, ErrStopped) {
+		cause = ErrStopped
+	}
+	cause = s.Explain(cause)
 	for _, st := range all {
-		st.end(ErrBroken)
+		st.end(cause)
 	}
 	_ = s.conn.Close()
 	writer.Wait()
 	return err
+}
+
+// Stop ends all streams, with ErrStopped at the other side. It waits until that side has closed the
+// connection, or ctx has ended.
+func (s *Session) Stop(ctx context.Context) {
+	s.control(frameStop, 0, 0)
+	select {
+	case <-s.ended:
+	case <-ctx.Done():
+	}
 }
 
 // Open opens a stream. It does not wait for the other side.
@@ -129,7 +160,8 @@ func signal(c chan struct{}) {
 func (s *Session) control(kind byte, id uint64, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.put(kind, id, size, nil); kind == frameClose {
+	s.put(kind, id, size, nil)
+	if kind == frameClose || kind == frameSendAway {
 		delete(s.streams, id)
 	}
 }
@@ -209,13 +241,18 @@ func (s *Session) read(accept func([]byte, *Stream)) error {
 				return err
 			}
 			_, _ = r.Discard(len(p)) // they are buffered
-		case kind != frameCredit && kind != frameClose && kind != frameBeat || size > window:
+		case kind == frameStop:
+			return ErrStopped
+		case kind != frameCredit && kind != frameClose && kind != frameSendAway &&
+			kind != frameBeat || size > window:
 			return fmt.Errorf("unexpected frame %q of size %d for stream %d", kind, size, id)
 		case st == nil: // this side has closed it
 		case kind == frameCredit:
 			st.grant(int(size))
 		case kind == frameClose:
 			st.end(io.EOF)
+		case kind == frameSendAway:
+			st.end(s.Explain(ErrSentAway))
 		}
 	}
 }

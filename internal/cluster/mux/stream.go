@@ -191,15 +191,22 @@ func (st *Stream) end(err error) {
 
 // Close implements net.Conn. The other side still gets what was written.
 func (st *Stream) Close() error {
+	st.closeWith(frameClose)
+	return nil
+}
+
+// SendAway is Close, but the other side reads ErrSentAway instead of io.EOF.
+func (st *Stream) SendAway() { st.closeWith(frameSendAway) }
+
+func (st *Stream) closeWith(frame byte) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if !st.closed {
 		st.closed, st.in, st.err = true, nil, net.ErrClosed
-		st.s.control(frameClose, st.id, 0)
+		st.s.control(frame, st.id, 0)
 		st.wakeReader()
 		signal(st.write.changed)
 	}
-	return nil
 }
 
 // SetDeadline implements net.Conn.

@@ -142,7 +142,7 @@ func (f *Finder) OfEnd(err error) *Reason {
 		return &goodbye
 	}
 	cause := broker.EndCauseOf(err)
-	r := &Reason{Event: Disconnected, Cause: Word(cause), By: cause.By()}
+	r := &Reason{Event: Disconnected, Cause: CauseOfEnd(err), By: cause.By()}
 	f.explain(r, err, ends[cause])
 	return r
 }

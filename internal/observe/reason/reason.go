@@ -67,7 +67,7 @@ type ForTenant struct {
 func (r *Reason) TenantText() string { return cmp.Or(r.Tenant.Text, Plain(r.Event, r.Cause)) }
 
 // Crash is the reason why the clients left that were connected when the broker ended without a
-// shutdown. Only the next start can tell, so package broker has no EndCause for it.
+// shutdown. Only the next start or another node can tell, so package broker has no EndCause for it.
 var Crash = Reason{
 	Event: Disconnected, Cause: "crash", By: "broker",
 	Text: "the broker crashed, was killed or lost power",
