@@ -243,7 +243,8 @@ func (s *Server) make() {
 	s.cluster.Network, s.cluster.FS = s.machine.Network, s.machine.FS
 	s.crashes = crash.New(crash.Options{
 		Log: log, Broker: b, Timeline: s.timeline, EventLog: s.eventLog,
-		AsksNodes: func() bool { return s.cluster.Level() >= crash.Level },
+		AsksNodes:  func() bool { return s.cluster.Level() >= crash.Level },
+		AsksOwners: func() bool { return s.cluster.Level() >= cluster.EndsLevel },
 	})
 	s.access = access.New(log, b, s.control, s.cluster.Files)
 	for i := range s.program {

@@ -38,6 +38,17 @@ func (a *absentees) expect(clients []roster.Key, seq uint64) {
 	a.all = len(a.missing)
 }
 
+// add expects more clients.
+func (a *absentees) add(clients []roster.Key) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	before := len(a.missing)
+	for _, c := range clients {
+		a.missing[c] = struct{}{}
+	}
+	a.all += len(a.missing) - before
+}
+
 func (a *absentees) count() (missing, all int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -92,6 +103,7 @@ func (w *Watch) countReturned() {
 	if !w.isShown() {
 		return
 	}
+	w.expectProxied()
 	w.noteReturnedHere()
 	missing, _ := w.absent.count()
 	for wanted := range slices.Chunk(w.absent.some(missing), askedAtOnce) {

@@ -49,6 +49,8 @@ type Options struct {
 	EventLog *eventlog.Log
 	// AsksNodes reports whether all nodes of the cluster can be asked for their clients.
 	AsksNodes func() bool
+	// AsksOwners reports whether they can also be asked for the clients that this node has proxied.
+	AsksOwners func() bool
 }
 
 // Watch is a part of a server. It must start after the store is open, and before the flows, which
@@ -63,6 +65,7 @@ type Watch struct {
 	cfg     atomic.Pointer[config.Config]
 
 	absent   absentees
+	owners   owners
 	counting part.Periodic
 }
 
@@ -180,9 +183,10 @@ func (w *Watch) Close(context.Context) error {
 	return nil
 }
 
-// Routes adds the question by which a node finds its clients on the others.
+// Routes adds the questions by which a node finds its clients on the others.
 func (w *Watch) Routes(_ *admin.API, m *fanout.Nodes) {
 	w.absent.question = fanout.AddInternal(m, "connected-clients", w.connectedHere)
+	w.addOwners(m)
 }
 
 // Problems returns the crash before this start, for as long as it is shown. It does not wait.

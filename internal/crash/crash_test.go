@@ -25,7 +25,7 @@ func run(t *testing.T, cfg *config.Config) (w *Watch, text string) {
 	t.Helper()
 	w = New(Options{
 		Log: slog.New(slog.DiscardHandler), Timeline: timeline.New(),
-		EventLog: eventlog.New(eventlog.Options{}),
+		EventLog: eventlog.New(eventlog.Options{}), AsksOwners: func() bool { return false },
 	})
 	p, err := w.Prepare(cfg)
 	if err != nil {
