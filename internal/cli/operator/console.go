@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/shell"
@@ -47,10 +49,18 @@ Run it on the broker's host, as root or as the broker's user.`,
 
 func loginLink(ctx context.Context, c *client.Client, name []string) (*admin.OneTimeLink, error) {
 	link := new(admin.OneTimeLink)
-	err := c.Do(ctx, http.MethodPost, "/login-link", url.Values{"name": name}, nil, link)
-	p, ok := errors.AsType[*client.Problem](err)
-	if ok && p.Code == "unknown_account" && len(name) == 0 {
-		err = c.Do(ctx, http.MethodPost, "/setup-link", nil, nil, link)
+	if len(name) == 0 {
+		// Asking for the login link of an admin who does not exist would be audited as a refusal.
+		var operators struct{ Items []admin.Account }
+		if err := c.Do(ctx, http.MethodGet, "/accounts", nil, nil, &operators); err != nil {
+			return nil, err
+		}
+		hasAdmin := slices.ContainsFunc(operators.Items, func(a admin.Account) bool {
+			return accounts.User{Role: a.Role, Tenant: a.Tenant}.ManagesAll()
+		})
+		if !hasAdmin {
+			return link, c.Do(ctx, http.MethodPost, "/setup-link", nil, nil, link)
+		}
 	}
-	return link, err
+	return link, c.Do(ctx, http.MethodPost, "/login-link", url.Values{"name": name}, nil, link)
 }

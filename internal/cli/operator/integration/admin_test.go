@@ -5,11 +5,14 @@ package integration_test
 import (
 	"encoding/json"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/testkit/clitest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
 // typed runs a command with a line on its standard input, and returns what it prints.
@@ -40,6 +43,25 @@ func TestSetupPrintsALinkForABrowser(t *testing.T) {
 		t.Errorf("the link is answered by %s", answer.Status)
 	}
 	shows(t, s.ask("admin", "user", "list"), `^NAME +ROLE +SINCE$`, `^ann +admin +2`)
+}
+
+func TestTheFirstConsoleLinkLeavesNoRefusalInTheAudit(t *testing.T) {
+	t.Parallel()
+	audit := filepath.Join(t.TempDir(), "audit")
+	s := start(t, "audit_log "+audit)
+	s.typed(0, "longenough", "admin", "user", "add", "vic", "--role", "viewer")
+	shows(t, s.typed(0, "", "console"), `/#/setup/\w+$`)
+	s.typed(0, "longenough", "admin", "user", "add", "ann", "--role", "admin")
+	shows(t, s.typed(0, "", "console"), `/#/login/\w+$`)
+	var records string
+	testenv.Until(t, "the login link is recorded", func() bool {
+		text, _ := os.ReadFile(audit) // The broker may not have created it yet.
+		records = string(text)
+		return strings.Count(records, `"user":"ann"`) == 2
+	})
+	if strings.Contains(records, `"status":404`) {
+		t.Errorf("the audit log has a refusal:\n%s", records)
+	}
 }
 
 func TestOperatorsAreManagedFromATerminal(t *testing.T) {
