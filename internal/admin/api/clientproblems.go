@@ -231,9 +231,13 @@ func (o *Operations) flapping(connects, disconnects eventGroups) []Finding {
 		f.Text, f.Count = text, len(events)
 		byClient[[2]string{f.Tenant, f.Client}] = f
 	}
+	ends := mostFrequentEnds(disconnects)
 	for group, events := range connects {
 		if keepsReconnecting(group, len(events), disconnects) && !o.isInternal(group.client) {
 			text := fmt.Sprintf("%d connections in %.0f minutes", len(events), lately.Minutes())
+			if end := ends[group]; len(end) > 0 {
+				text += "; most frequent cause: " + end[0].Reason
+			}
 			add(events, text)
 		}
 	}
@@ -246,10 +250,30 @@ func (o *Operations) flapping(connects, disconnects eventGroups) []Finding {
 	return worst(slices.Collect(maps.Values(byClient)))
 }
 
+// mostFrequentEnds returns for each client the disconnects with its most frequent cause, or with
+// the latest of several such causes. The keys have no cause, like those of connects.
+func mostFrequentEnds(disconnects eventGroups) eventGroups {
+	all := eventGroups{}
+	for group, events := range disconnects {
+		if slices.Contains(endsWithBroker, group.cause) {
+			continue
+		}
+		group.cause = ""
+		most := all[group]
+		if len(events) > len(most) || len(events) == len(most) && events[0].Seq > most[0].Seq {
+			all[group] = events
+		}
+	}
+	return all
+}
+
+// endsWithBroker are the causes of disconnects that say nothing about the client.
+var endsWithBroker = []string{reason.Shutdown.Cause, reason.Crash.Cause}
+
 // keepsReconnecting reports whether a client has too many connections. Those that ended with the
-// broker do not count, because they say nothing about the client.
+// broker do not count.
 func keepsReconnecting(group eventGroup, connects int, disconnects eventGroups) bool {
-	for _, cause := range []string{reason.Shutdown.Cause, reason.Crash.Cause} {
+	for _, cause := range endsWithBroker {
 		group.cause = cause
 		connects -= len(disconnects[group])
 	}

@@ -79,6 +79,18 @@ func TestEqualIDsBelowSeveralMountPointsDoNotFlapTogether(t *testing.T) {
 	}
 }
 
+func TestFlappingNamesTheMostFrequentCause(t *testing.T) {
+	t.Parallel()
+	d := start(t, nil)
+	for range 4 {
+		d.connectClean("restless").Close()
+		testenv.Until(t, "it has left", func() bool { return len(d.listed("id", "restless")) == 0 })
+	}
+	d.comeAndGo("restless")
+	d.awaitProblem("flapping", "warning", "5 connections in 10 minutes; most frequent cause: "+
+		"the client closed the connection without DISCONNECT")
+}
+
 func TestAFailingFlowIsAnError(t *testing.T) {
 	t.Parallel()
 	d := start(t, func(cfg *config.Config) {
