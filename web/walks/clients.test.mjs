@@ -71,6 +71,18 @@ test('one of 10,000 clients is found, its end is explained, and it is disconnect
   await page.context().close()
 })
 
+test('the rows have the room of a laptop', async () => {
+  const page = await openPage(browser, { viewport: { width: 1280, height: 720 } })
+  await login(page, broker)
+  await page.goto(broker.url + '#/clients')
+  const row = page.getByRole('row', { name: /attic-sensor-3/ })
+  await row.waitFor()
+  const list = await page.locator('.grid-scroll').boundingBox()
+  const rows = list.height / (await row.boundingBox()).height - 1 // The head is as high as a row.
+  assert.ok(rows >= 12, `${rows} rows are visible`)
+  await page.context().close()
+})
+
 test('rows stay where they are when the order changes', async () => {
   const page = await openPage(browser)
   await login(page, broker)

@@ -29,7 +29,6 @@ import { SortChoice } from './sortchoice'
 import { useMounts } from './twins'
 import { useValues } from './values'
 import { Why } from './why'
-import { Traffic } from './traffic'
 
 const mostTenants = 8 // whose visible rows are refreshed, since each takes a request
 
@@ -129,7 +128,6 @@ export function Clients() {
   const refused = selectsRefused(filter) && <Refused text={filter.q} tenant={filter.tenant} cause={filter.cause} />
   return (
     <Page title="Clients" note="all that were seen, and why they left" actions={<AddDeviceLink />} fill>
-      {!phone && !own && <Traffic />}
       <div className="tools" ref={measure}>
         <input
           className="input search"
