@@ -108,3 +108,22 @@ test('a viewer sees no payloads, and cannot act', async () => {
   assert.equal(await page.getByText('a secret').count(), 0)
   await page.context().close()
 })
+
+test('a user is found by a part of the name, and what is off has no tab', async () => {
+  const page = await openPage(browser)
+  await login(page, broker)
+  const hash = '$7$101$' + 'A'.repeat(16) + '$' + 'A'.repeat(86) + '=='
+  const lines = Array.from({ length: 301 }, (_, i) => `Sensor-${i}:${hash}\n`)
+  await writeFile(join(broker.folder, 'passwords'), lines.join(''))
+  broker.command(['reload'])
+  await page.goto(broker.url + '#/access')
+  await page.getByLabel('Search users').fill('sensor-217')
+  await until('one row', async () => (await page.locator('tbody tr').count()) === 1)
+  await page.getByRole('cell', { name: 'Sensor-217' }).waitFor()
+  const tabs = await page.locator('.tabs a').allInnerTexts()
+  assert.deepEqual(tabs, ['Users', 'Rules', 'Simulate', 'Bans', 'Operators', 'API keys'])
+  await page.goto(broker.url + '#/access?part=groups')
+  await page.getByText('Dynamic security is disabled').waitFor()
+  assert.deepEqual(page.troubles, [])
+  await page.context().close()
+})

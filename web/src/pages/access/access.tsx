@@ -8,6 +8,7 @@ import { Operators } from './operators'
 import { Roles } from './roles'
 import { Rules } from './rules'
 import { Groups } from './groups'
+import { useSecurity } from './security'
 import { SecurityClients } from './securityclients'
 import { Simulate } from './simulate'
 import { Users } from './users'
@@ -27,13 +28,23 @@ const parts = {
 
 type Part = keyof typeof parts
 
-// Access has who may connect, what they may do, and who may use this console.
+const ofDynamicSecurity: readonly Part[] = ['clients', 'groups', 'roles']
+const ofAdmins: readonly Part[] = ['operators', 'keys']
+
+// Access has who may connect, what they may do, and who may use this console. While dynamic security
+// is off, only an address leads to its parts, which then say how to turn it on.
 export function Access() {
   const [search] = useAddress()
   const admin = useMay('accounts')
   const part: Part = search.part && search.part in parts ? (search.part as Part) : 'users'
   const Shown = parts[part][1]
-  const names = (Object.keys(parts) as Part[]).filter((p) => admin || (p !== 'operators' && p !== 'keys'))
+  const security = useSecurity('roles')
+  const hasDynamicSecurity = security.data !== undefined || (security.isError && !security.off)
+  const hidden = [
+    ...(admin ? [] : ofAdmins),
+    ...(hasDynamicSecurity ? [] : ofDynamicSecurity.filter((p) => p !== part)),
+  ]
+  const names = (Object.keys(parts) as Part[]).filter((p) => !hidden.includes(p))
   return (
     <Page title="Access" note="authentication and authorization">
       <Tabs

@@ -8,6 +8,7 @@ import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
 import { Table } from '../../ui/table'
 import { Members } from './members'
+import { NameSearch } from './namesearch'
 import { Off } from './off'
 import { useRun, useSecurity } from './security'
 import { SecurityClientDialog } from './securityclientdialog'
@@ -31,56 +32,60 @@ export function SecurityClients() {
           all.length === 0 ? (
             <Empty title="No clients" />
           ) : (
-            <Table label="Dynamic clients" head={['Username', 'Roles', 'Groups', '']}>
-              {all.map(({ username, disabled, ...c }) => (
-                <tr key={username}>
-                  <td className="break">
-                    <State kind={disabled ? 'off' : 'on'}>
-                      {username}
-                      {disabled && ' (disabled)'}
-                    </State>
-                  </td>
-                  <td>
-                    <Members
-                      what="role"
-                      may={may}
-                      have={(c.roles ?? []).map((r) => r.rolename)}
-                      others={(roles.data ?? []).map((r) => r.rolename)}
-                      add={(rolename) => run({ command: 'addClientRole', username, rolename })}
-                      remove={(rolename) => run({ command: 'removeClientRole', username, rolename })}
-                    />
-                  </td>
-                  <td>
-                    <Members
-                      what="group"
-                      may={may}
-                      have={(c.groups ?? []).map((g) => g.groupname)}
-                      others={(groups.data ?? []).map((g) => g.groupname)}
-                      add={(groupname) => run({ command: 'addGroupClient', username, groupname })}
-                      remove={(groupname) => run({ command: 'removeGroupClient', username, groupname })}
-                    />
-                  </td>
-                  <td className="acts">
-                    {may && (
-                      <>
-                        <Button kind="quiet" onClick={() => setEditing(username)}>
-                          Password
-                        </Button>
-                        <Button
-                          kind="quiet"
-                          onClick={() => run({ command: disabled ? 'enableClient' : 'disableClient', username })}
-                        >
-                          {disabled ? 'Enable' : 'Disable'}
-                        </Button>
-                        <Button kind="quiet" onClick={() => setDeleting(username)}>
-                          Delete
-                        </Button>
-                      </>
-                    )}
-                  </td>
-                </tr>
-              ))}
-            </Table>
+            <NameSearch label="Search dynamic clients" of={all} nameOf={(c) => c.username}>
+              {(matching) => (
+                <Table label="Dynamic clients" head={['Username', 'Roles', 'Groups', '']}>
+                  {matching.map(({ username, disabled, ...c }) => (
+                    <tr key={username}>
+                      <td className="break">
+                        <State kind={disabled ? 'off' : 'on'}>
+                          {username}
+                          {disabled && ' (disabled)'}
+                        </State>
+                      </td>
+                      <td>
+                        <Members
+                          what="role"
+                          may={may}
+                          have={(c.roles ?? []).map((r) => r.rolename)}
+                          others={(roles.data ?? []).map((r) => r.rolename)}
+                          add={(rolename) => run({ command: 'addClientRole', username, rolename })}
+                          remove={(rolename) => run({ command: 'removeClientRole', username, rolename })}
+                        />
+                      </td>
+                      <td>
+                        <Members
+                          what="group"
+                          may={may}
+                          have={(c.groups ?? []).map((g) => g.groupname)}
+                          others={(groups.data ?? []).map((g) => g.groupname)}
+                          add={(groupname) => run({ command: 'addGroupClient', username, groupname })}
+                          remove={(groupname) => run({ command: 'removeGroupClient', username, groupname })}
+                        />
+                      </td>
+                      <td className="acts">
+                        {may && (
+                          <>
+                            <Button kind="quiet" onClick={() => setEditing(username)}>
+                              Password
+                            </Button>
+                            <Button
+                              kind="quiet"
+                              onClick={() => run({ command: disabled ? 'enableClient' : 'disableClient', username })}
+                            >
+                              {disabled ? 'Enable' : 'Disable'}
+                            </Button>
+                            <Button kind="quiet" onClick={() => setDeleting(username)}>
+                              Delete
+                            </Button>
+                          </>
+                        )}
+                      </td>
+                    </tr>
+                  ))}
+                </Table>
+              )}
+            </NameSearch>
           )
         }
       </Loaded>

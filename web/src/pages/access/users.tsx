@@ -8,6 +8,7 @@ import { Panel } from '../../ui/panel'
 import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
 import { Table } from '../../ui/table'
+import { NameSearch } from './namesearch'
 import { placesOf } from './places'
 import { UserDialog } from './userdialog'
 
@@ -44,26 +45,30 @@ export function Users() {
               )}
             </Empty>
           ) : (
-            <Table label="Users" head={['User', 'File', '']}>
-              {items.map((u) => (
-                <tr key={u.file + u.name}>
-                  <td className="break">{u.name}</td>
-                  <td className="mono muted break">{u.file}</td>
-                  <td className="acts">
-                    {may && (
-                      <>
-                        <Button kind="quiet" onClick={() => setEditing(u)}>
-                          Password
-                        </Button>
-                        <Button kind="quiet" onClick={() => setDeleting(u)}>
-                          Delete
-                        </Button>
-                      </>
-                    )}
-                  </td>
-                </tr>
-              ))}
-            </Table>
+            <NameSearch label="Search users" of={items} nameOf={(u) => u.name}>
+              {(matching) => (
+                <Table label="Users" head={['User', 'File', '']}>
+                  {matching.map((u) => (
+                    <tr key={u.file + u.name}>
+                      <td className="break">{u.name}</td>
+                      <td className="mono muted break">{u.file}</td>
+                      <td className="acts">
+                        {may && (
+                          <>
+                            <Button kind="quiet" onClick={() => setEditing(u)}>
+                              Password
+                            </Button>
+                            <Button kind="quiet" onClick={() => setDeleting(u)}>
+                              Delete
+                            </Button>
+                          </>
+                        )}
+                      </td>
+                    </tr>
+                  ))}
+                </Table>
+              )}
+            </NameSearch>
           )
         }
       </Loaded>
