@@ -98,6 +98,28 @@ test('rows stay where they are when the order changes', async () => {
   await page.context().close()
 })
 
+test('the page of a slow subscriber begins with the diagnosis', async () => {
+  const page = await openPage(browser)
+  await login(page, broker)
+  const camera = await broker.connect('camera')
+  for (const [qos, diagnosis] of [
+    [0, 'further QoS 0 messages are dropped'],
+    [1, 'This queue holds at most 1,000 messages'],
+  ]) {
+    const viewer = await broker.connect(`viewer-${qos}`)
+    await viewer.subscribeAsync(`frames/${qos}`, { qos })
+    viewer.stream.unpipe().pause()
+    for (let i = 0; i < 2500; i++) {
+      await camera.publishAsync(`frames/${qos}`, Buffer.alloc(10_000), { qos })
+    }
+    await page.goto(`${broker.url}#/clients/client?id=viewer-${qos}`)
+    await page.locator('main > .panel').first().getByText(diagnosis).waitFor()
+    await page.locator('.page-head .state.bad').getByText('too slow').waitFor()
+  }
+  assert.deepEqual(page.troubles, [])
+  await page.context().close()
+})
+
 test('many clients are disconnected at once', async () => {
   const page = await openPage(browser)
   await login(page, broker)

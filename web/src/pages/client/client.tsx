@@ -9,6 +9,7 @@ import { Button } from '../../ui/button'
 import { Actions } from '../../ui/actions'
 import { Page } from '../../ui/page'
 import { Panel } from '../../ui/panel'
+import { State } from '../../ui/state'
 import { Loaded } from '../../ui/loaded'
 import { Empty } from '../../ui/empty'
 import { useClientActs } from '../clients/acts'
@@ -21,6 +22,7 @@ import { LastValues } from './lastvalues'
 import { Published } from './published'
 import { Queue } from './queue'
 import { Left } from './left'
+import { isSlow, Slow } from './slow'
 import { Subscriptions } from './subscriptions'
 import { Traffic } from './traffic'
 import { Connection } from './connection'
@@ -68,7 +70,10 @@ export function ClientPage() {
   return (
     <Page
       title={<span className="mono">{id || '(empty)'}</span>}
-      note={found.data && <ClientState of={found.data} />}
+      note={
+        found.data &&
+        (isSlow(found.data) ? <State kind="bad">connected, but too slow</State> : <ClientState of={found.data} />)
+      }
       actions={
         found.data && (
           <>
@@ -100,6 +105,7 @@ export function ClientPage() {
       <Loaded of={found}>
         {(c) => (
           <>
+            {isSlow(c) && <Slow of={c} />}
             {c.state === 'offline' && <Left of={c} />}
             {c.state === 'offline' && <Refused client={id} tenant={tenant} />}
             {!own && <Traffic id={id} mount={mount} on={c.state === 'connected'} />}

@@ -24,10 +24,11 @@ export function Queue({ of: c }: { of: Schemas['ClientDetail'] }) {
     enabled: waits && c.stored,
     refetchInterval: 3000,
   })
+  const remedy = c.state === 'offline' && <QueueRemedy of={c} /> // A connected client has it at the top.
   if (!waits || !c.stored) {
     return (
       <Panel title="Queue">
-        <QueueRemedy of={c} />
+        {remedy}
         <Empty title={waits ? `${plural(c.queued, 'message')} in memory` : 'No queued messages'} />
       </Panel>
     )
@@ -41,7 +42,7 @@ export function Queue({ of: c }: { of: Schemas['ClientDetail'] }) {
         </span>
       }
     >
-      <QueueRemedy of={c} />
+      {remedy}
       <Loaded of={found}>
         {({ items }) => (
           <Table label="Queue" head={['Topic', 'QoS', 'State', 'Payload']}>
