@@ -261,6 +261,21 @@ test('a pin is removed, and the audit log says by whom', async () => {
   assert.match(broker.output, /Operator walker .*unpin-chart .*filter="home\/\+\/climate": done/)
 })
 
+test("the drops of a client are marked on Overview, but not on a topic's chart", async () => {
+  await sensor.publishAsync('news', 'x', { qos: 1 })
+  await until('the problem', async () => {
+    const { items } = await call(page, 'problems/history', undefined, 'GET')
+    return items.some((problem) => problem.kind === 'dropped')
+  })
+  await page.reload()
+  await page.locator('.mark-list summary').click()
+  await shows(page.locator('.mark-list'), /Dropped messages/)
+  await open('topics?topic=home/kitchen/climate&range=1h')
+  await page.locator('.numbers .mark-list summary').click()
+  await shows(page.locator('.mark-list'), /Crash: the broker crashed/)
+  assert.doesNotMatch(await page.locator('.mark-list').innerText(), /Dropped/)
+})
+
 test('a branch opens, a switch has a chart, and a topic without one says why', async () => {
   await call(page, 'streams/shed', { filters: ['shed/#'], keep: 10 }, 'PUT')
   const payloads = [

@@ -6,9 +6,11 @@ import './charts.css'
 
 const listed = 20
 
+type Props = { period: readonly [number, number]; forValues?: boolean }
+
 // MarkList says in words what the marks of a period are, for those who cannot point at them.
-export function MarkList({ period: [from, to] }: { period: readonly [number, number] }) {
-  const { marks, error } = useMarks()
+export function MarkList({ period: [from, to], forValues }: Props) {
+  const { marks, error } = useMarks({ forValues })
   if (error) {
     return <p className="mark-list warn">Starts and problems cannot be marked: {told(error)}</p>
   }

@@ -9,11 +9,14 @@ import { periodOf, type Range } from './range'
 // BrokerMark is a start of the broker, or the beginning of a problem.
 export type BrokerMark = Mark & {
   isStart: boolean
+  isOfClient?: boolean // It is the problem of one client or connection.
   node?: string // that has started, in a cluster
 }
 
 const none: readonly BrokerMark[] = []
 const kept: Range = { seconds: 30 * 86_400 } // by the histories of metrics and problems
+
+const kindsOfClients = new Set(['slow', 'flapping', 'denied', 'dropped', 'refused', 'limited', 'unsupported'])
 
 export function ofStart({ time, node }: Schemas['Start']): BrokerMark {
   const text = node ? `The node ${node} started` : 'The broker started'
@@ -30,6 +33,7 @@ export function ofIncident(i: Schemas['Incident']): BrokerMark {
     colour: i.severity === 'error' || i.cause === 'crash' ? 'bad' : 'warn',
     isCause: i.cause === 'crash' || i.kind === 'machine',
     isStart: false,
+    isOfClient: kindsOfClients.has(i.kind),
   }
 }
 
@@ -48,11 +52,15 @@ async function readMarks(): Promise<BrokerMark[]> {
   return [...(history.starts ?? []).map(ofStart), ...problems.map(ofIncident)].sort((a, b) => a.time - b.time)
 }
 
+const withoutClients = (marks: BrokerMark[]) => marks.filter((m) => !m.isOfClient)
+
 // useMarks returns the marks of the last month, the oldest first. The operators of a tenant get none.
-export function useMarks(): { marks: readonly BrokerMark[]; error: Error | null } {
+// forValues leaves out the problems of single clients, which do not explain the values of a topic.
+export function useMarks({ forValues = false } = {}): { marks: readonly BrokerMark[]; error: Error | null } {
   const { data, error } = useQuery({
     queryKey: ['marks'],
     queryFn: readMarks,
+    select: forValues ? withoutClients : undefined,
     enabled: !useTenant(),
     placeholderData: keepPreviousData,
     refetchInterval: 30_000,

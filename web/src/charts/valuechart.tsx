@@ -25,7 +25,7 @@ type Props = { fields: readonly string[]; values: Values; height: number; of?: s
 
 // ValueChart draws fields of a topic, or of the topics of a filter. of names that if the page has several.
 export function ValueChart({ fields, values, height, of }: Props) {
-  const { marks } = useMarks()
+  const { marks } = useMarks({ forValues: true })
   const { zoom } = useRange()
   const { times, lines } = useMemo(
     () => linesOf(values.series, fields, restartsOf(marks), values.step),

@@ -61,7 +61,7 @@ function NumbersChart({ filter, readings, fields, offered }: ChartProps) {
       {!hasFailed && (
         <>
           <ValueChart fields={fields} values={values} height={170} />
-          <MarkList period={values.period ?? [readings[0]?.time ?? 0, readings.at(-1)?.time ?? 0]} />
+          <MarkList forValues period={values.period ?? [readings[0]?.time ?? 0, readings.at(-1)?.time ?? 0]} />
         </>
       )}
       <div className="chart-tools">
