@@ -317,3 +317,25 @@ test('a range with too many lines says what to do, and has no chart', async () =
   await button('Latest').click()
   await chart('Values of the payload').waitFor()
 })
+
+test('after a burst, the heading has the same rate in each range', async () => {
+  await Promise.all(Array.from({ length: 900 }, () => sensor.publishAsync('burst', '', { qos: 1 })))
+  await open('')
+  const seconds = { s: 1, min: 60, h: 3600 }
+  for (const [range, note] of [
+    ['24 h', /Average over (2|10) min/],
+    ['7 d', /Average over 15 min/],
+    ['30 d', /Average over 1 h/],
+  ]) {
+    await button(range).click()
+    await shows(chart('Message rate'), note)
+    await until(`the present rate in ${range}`, async () => {
+      const text = await page.locator('body').innerText()
+      const [, top, topUnit] = /([\d.]+)\/(s|min|h) in/.exec(text) ?? []
+      const [, unit, heading, thousands] =
+        /in, messages\/(s|min|h) ([\d.]+)(k?)/.exec(text.replaceAll(/(?<=\d),/g, '')) ?? []
+      const perSecond = (heading * (thousands ? 1000 : 1)) / seconds[unit]
+      return Math.abs(perSecond / (top / seconds[topUnit]) - 1) < 0.1
+    })
+  }
+})

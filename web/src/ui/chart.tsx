@@ -97,7 +97,8 @@ export function Chart(p: ChartProps) {
     <figure className={p.lines.length > 3 ? 'chart crowded' : 'chart'} aria-label={p.label}>
       <figcaption>
         {p.lines.map((l, i) => {
-          const value = showsSums ? sumOf(l.values) : valueOf(l.values, pointed?.index, p.dated)
+          const values = pointed ? l.values : (l.latest ?? l.values)
+          const value = showsSums ? sumOf(values) : valueOf(values, pointed?.index, p.dated)
           return (
             <span key={i} className="break">
               <i className={`key ${l.colour} ${l.dashed ? 'dashed' : ''}`} />

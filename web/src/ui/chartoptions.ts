@@ -13,6 +13,7 @@ export type Line = {
   stepped?: boolean // each value holds until the next, as the state of a switch does
   right?: boolean // it has the axis on the right
   values: readonly Value[]
+  latest?: readonly Value[] // The heading takes its newest number from these, and not from values.
   band?: { low: readonly Value[]; high: readonly Value[] } // shaded around the line
 }
 

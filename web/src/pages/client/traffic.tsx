@@ -3,7 +3,7 @@ import { useState } from 'react'
 import type { Schemas } from '../../api/client'
 import { useLive } from '../../api/live'
 import { metricsOf } from '../../charts/metrics'
-import { RateChart } from '../../charts/ratechart'
+import { Rates } from '../../charts/ratechart'
 import { Panel } from '../../ui/panel'
 
 // A Point has the totals of a client's messages at a time.
@@ -44,7 +44,7 @@ export function Traffic({ id, mount, on }: { id: string; mount?: string; on: boo
   const watched = { seconds: Math.max(points.length, shortest) }
   return (
     <Panel>
-      <RateChart
+      <Rates
         label="Message rate of this client"
         metrics={metricsOf(curves, watched, 'in')}
         rates={{ in: 'from client', out: 'to client' }}
