@@ -1,6 +1,7 @@
 import { queryOptions, useQuery } from '@tanstack/react-query'
 import { api, body, Problem } from '../api/client'
 import { timeAt } from '../format/time'
+import { mountOf, tenantOfFilter } from '../pages/tenants/mount'
 import { lastDay, lastWeek, type Range } from './range'
 import type { Series } from './series'
 
@@ -28,14 +29,35 @@ export function pauseAfter(values: Values | null | undefined, error: unknown): n
   return values?.partial && !error ? 500 : 5000
 }
 
+type Query = { filter: string; field: string[]; from: string; to?: string }
+
+// fetchBuckets asks the operator's own streams, and for the topics of a tenant then those of the tenant.
+// mount is what the topics of the answer lack.
+async function fetchBuckets(query: Query, signal: AbortSignal) {
+  const ask = (tenant?: string) => {
+    const mount = mountOf(tenant) ?? ''
+    const params = { query: { ...query, tenant, filter: query.filter.slice(mount.length) } }
+    return body(api.GET('/api/v1/buckets', { params, signal })).then((found) => ({ found, mount }))
+  }
+  try {
+    return await ask()
+  } catch (error) {
+    const tenant = tenantOfFilter(query.filter)
+    if (!tenant || !Problem.is(error, 'no_stream')) {
+      throw error
+    }
+    return ask(tenant)
+  }
+}
+
 async function readBuckets(filter: string, fields: readonly string[], range: Range, signal: AbortSignal) {
   const { seconds, end } = range
   const period = end === undefined ? { from: `-${seconds}s` } : { from: timeAt(end - seconds), to: timeAt(end) }
   const query = { filter, field: [...fields], ...period }
-  const found = await body(api.GET('/api/v1/buckets', { params: { query }, signal }))
+  const { found, mount } = await fetchBuckets(query, signal)
   const values: Values = {
     series: found.series.map(({ topic, field, start, avg, min, max }) => ({
-      topic,
+      topic: mount + topic,
       field,
       times: start.map((time) => time / 1000),
       values: avg,

@@ -7,14 +7,14 @@ import { textOf, valuesAt } from '../clients/lastvalues'
 import { useMounts } from '../clients/twins'
 import { useValues } from '../clients/values'
 import { usePublished } from '../streams/past'
-import { overlapping, useReadableStreams } from '../streams/queries'
+import { useReadableSources } from '../streams/queries'
 
 const mostRows = 20
 
 // LastValues shows the newest message of each topic to which a client has published, even if it is gone.
 export function LastValues({ id, mount }: { id: string; mount?: string }) {
   const filter = mount?.endsWith('/') ? mount + '#' : '#'
-  const streams = overlapping(useReadableStreams(), filter).map((s) => s.name)
+  const streams = useReadableSources(filter)
   const published = usePublished(streams, id, filter)
   const known = useValues(filter)
   const twinMounts = useMounts([id])?.get(id)

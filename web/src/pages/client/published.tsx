@@ -8,7 +8,8 @@ import { isFrom } from '../clients/lastvalues'
 import { useMounts } from '../clients/twins'
 import { KeepHistory } from '../streams/keephistory'
 import { usePublished } from '../streams/past'
-import { overlapping, useStreams } from '../streams/queries'
+import { overlapping, useSources, type Source } from '../streams/queries'
+import { SourceLinks } from '../streams/sourcelinks'
 import { StoredMessage } from '../streams/storedmessage'
 import { MessageList } from '../topics/messagelist'
 import type { Came } from '../topics/messages'
@@ -16,12 +17,12 @@ import type { Came } from '../topics/messages'
 // Published lists the newest messages of a client that streams have kept.
 export function Published({ id, mount }: { id: string; mount?: string }) {
   const mayRead = useMay('payloads:read')
-  const all = useStreams().data?.items
+  const filter = mount?.endsWith('/') ? mount + '#' : '#'
+  const all = useSources(filter)
   if (!mayRead || !all || id === '') {
     return null
   }
-  const filter = mount?.endsWith('/') ? mount + '#' : '#'
-  const streams = overlapping(all, filter).map((s) => s.name)
+  const streams = overlapping(all, filter)
   if (streams.length === 0) {
     return (
       <Panel title="Published">
@@ -35,7 +36,7 @@ export function Published({ id, mount }: { id: string; mount?: string }) {
   return <PublishedMessages key={id} streams={streams} client={id} mount={mount} filter={filter} />
 }
 
-type Props = { streams: string[]; client: string; mount?: string; filter: string }
+type Props = { streams: Source[]; client: string; mount?: string; filter: string }
 
 function PublishedMessages({ streams, client, mount, filter }: Props) {
   const found = usePublished(streams, client, filter)
@@ -54,14 +55,7 @@ function PublishedMessages({ streams, client, mount, filter }: Props) {
       <p className="panel-body history-note muted break">
         {own?.length === 0 ? 'No recent message of this client was found.' : 'The newest messages in the history.'}{' '}
         Search and export:
-        {streams.map((name) => (
-          <span key={name}>
-            {' '}
-            <Link to="/streams/stream" search={{ name, client, filter }}>
-              {name}
-            </Link>
-          </span>
-        ))}
+        <SourceLinks of={streams} filter={filter} client={client} />
       </p>
       <Loaded of={found}>{() => <MessageList all={own ?? []} chosen={chosen} withTopics choose={setChosen} />}</Loaded>
       {chosen && (

@@ -20,7 +20,7 @@ export type Entry = {
 // A Selection says which messages of a stream are wanted. An empty text selects all.
 export type Selection = { tenant?: string; filter?: string; client?: string; from?: string; to?: string; sql?: string }
 
-type Query = Selection & {
+export type Query = Selection & {
   order?: 'oldest' | 'newest'
   per_topic?: number
   limit?: number

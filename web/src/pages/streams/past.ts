@@ -1,33 +1,46 @@
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useEffect, useState } from 'react'
 import { useLiveState } from '../../api/live'
+import { mountOf } from '../tenants/mount'
 import { kept, type Came } from '../topics/messages'
-import { fetchMessages, fetchState, lastOfEachTopic, messageOf, readPages, type Selection } from './entries'
+import { fetchMessages, fetchState, lastOfEachTopic, messageOf, readPages, type Query } from './entries'
 import { joinMessages } from './join'
-import { overlapping, useReadableStreams, type Stream } from './queries'
+import { useReadableSources, useReadableStreams, type Source, type Stream } from './queries'
 
 // These hooks read from streams what happened before the page was opened.
 
 const none: readonly Came[] = []
 const megabyte = 1 << 20
 
+const keysOf = (sources: readonly Source[]) => sources.map((s) => [s.name, s.tenant])
+
+// readSource reads the first pages of a query, up to its limit.
+async function readSource({ name, tenant }: Source, query: Query & { filter: string }, signal: AbortSignal) {
+  const mount = mountOf(tenant) ?? ''
+  const filter = query.filter.slice(mount.length)
+  const { entries, incomplete } = await readPages(
+    (cursor) => fetchMessages(name, { ...query, tenant, filter, cursor }, signal),
+    { pages: 3, characters: 4 * megabyte, entries: query.limit },
+  )
+  return { messages: entries.map((e) => messageOf(mount + name, { ...e, topic: mount + e.topic })), incomplete }
+}
+
 // readNewest returns the newest messages of some streams, the newest first, and each only once.
-async function readNewest(streams: readonly string[], selection: Selection, limit: number, signal: AbortSignal) {
+async function readNewest(
+  streams: readonly Source[],
+  selection: { filter: string; client?: string },
+  limit: number,
+  signal: AbortSignal,
+) {
   let messages: Came[] = []
-  for (const name of streams) {
-    const { entries } = await readPages(
-      (cursor) => fetchMessages(name, { ...selection, order: 'newest', limit, cursor }, signal),
-      { pages: 3, characters: 4 * megabyte, entries: limit },
-    )
-    messages = joinMessages(
-      messages,
-      entries.map((e) => messageOf(name, e)),
-    )
+  for (const source of streams) {
+    const found = await readSource(source, { ...selection, order: 'newest', limit }, signal)
+    messages = joinMessages(messages, found.messages)
   }
   return messages.slice(0, limit)
 }
 
-export type Past = { streams: string[]; messages: readonly Came[]; loading: boolean; error: Error | null }
+export type Past = { streams: Source[]; messages: readonly Came[]; loading: boolean; error: Error | null }
 
 // Live messages begin a little after the page has opened, and a stream shows a message only once it
 // is on disk. A second read after this many milliseconds gets the messages in between.
@@ -35,10 +48,10 @@ const secondRead = 2000
 
 // usePast returns the newest stored messages of a filter.
 export function usePast(filter: string): Past {
-  const streams = overlapping(useReadableStreams(), filter).map((s) => s.name)
+  const streams = useReadableSources(filter)
   const enabled = streams.length > 0
   const { data, isPending, error, refetch } = useQuery({
-    queryKey: ['past', filter, streams],
+    queryKey: ['past', filter, keysOf(streams)],
     enabled,
     gcTime: 0,
     refetchOnWindowFocus: false,
@@ -56,9 +69,9 @@ export function usePast(filter: string): Past {
 }
 
 // usePublished returns the newest stored messages of a client.
-export const usePublished = (streams: readonly string[], client: string, filter: string) =>
+export const usePublished = (streams: readonly Source[], client: string, filter: string) =>
   useQuery({
-    queryKey: ['published', client, filter, streams],
+    queryKey: ['published', client, filter, keysOf(streams)],
     queryFn: ({ signal }) => readNewest(streams, { client, filter }, 50, signal),
   })
 

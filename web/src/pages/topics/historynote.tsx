@@ -1,14 +1,14 @@
-import { Link } from '@tanstack/react-router'
 import { told } from '../../api/client'
 import { exact } from '../../format/number'
 import { branchOf } from '../streams/filters'
 import { KeepHistory } from '../streams/keephistory'
 import type { Past } from '../streams/past'
-import { covering, useStreams } from '../streams/queries'
+import { covering, useSources } from '../streams/queries'
+import { SourceLinks } from '../streams/sourcelinks'
 
 // HistoryNote says which streams the earlier messages of a filter are from, or offers to keep them.
 export function HistoryNote({ filter, past }: { filter: string; past: Past }) {
-  const streams = useStreams().data?.items
+  const streams = useSources(filter)
   if (!streams) {
     return null
   }
@@ -24,14 +24,7 @@ export function HistoryNote({ filter, past }: { filter: string; past: Past }) {
       {past.streams.length > 0 && !past.loading && (
         <p className="break">
           {exact(past.messages.length)} from the history. Search and export:
-          {past.streams.map((name) => (
-            <span key={name}>
-              {' '}
-              <Link to="/streams/stream" search={{ name, filter }}>
-                {name}
-              </Link>
-            </span>
-          ))}
+          <SourceLinks of={past.streams} filter={filter} />
         </p>
       )}
       {covered && past.streams.length === 0 && <span>Viewing the history requires the operator role.</span>}

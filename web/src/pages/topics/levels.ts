@@ -87,3 +87,6 @@ export function searchStored(messages: readonly TappedMessage[], text: string): 
     .map(storedTopic)
     .sort(byTopic)
 }
+
+// isOfTenants reports whether a topic is in the branch that has the topics of all tenants.
+export const isOfTenants = (topic: string): boolean => topic === '$tenant' || topic.startsWith('$tenant/')

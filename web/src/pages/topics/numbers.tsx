@@ -15,7 +15,7 @@ import { Button } from '../../ui/button'
 import { Chip } from '../../ui/chip'
 import { branchOf } from '../streams/filters'
 import { KeepHistory } from '../streams/keephistory'
-import { covering, useStreams } from '../streams/queries'
+import { covering, useSources } from '../streams/queries'
 import type { Came } from './messages'
 
 const offeredFields = 20
@@ -47,7 +47,7 @@ type ChartProps = { filter: string; readings: readonly Parsed[]; fields: string[
 
 function NumbersChart({ filter, readings, fields, offered }: ChartProps) {
   const { range } = useRange()
-  const streams = useStreams().data?.items
+  const streams = useSources(filter)
   const isKept = useMay('payloads:read') && covering(streams ?? [], filter).length > 0
   const mayPin = useMayEverywhere('config:write')
   const buckets = useBuckets(filter, fields, isKept ? range : undefined)

@@ -15,7 +15,7 @@ import { useLastValues } from '../streams/past'
 import { HistoryActions } from './historyactions'
 import { Rewind } from './rewind'
 import { Watched } from './watched'
-import { isSystem, withoutSystem, type Node } from './levels'
+import { isOfTenants, isSystem, withoutSystem, type Node } from './levels'
 import { useFound, useOpen, useTree } from './tree'
 import './topics.css'
 import { TopicName } from './topicname'
@@ -42,7 +42,10 @@ function LiveTopics() {
   const showsAll = search.show === 'all'
   // Who searches for the broker's own topics, or has opened one, wants to see them.
   const withSystem = showsAll || text.startsWith('$') || isSystem(chosen)
-  const nodes = withSystem ? (found ?? tree) : withoutSystem(found ?? tree)
+  const withTenants = Boolean(search.tenants) || isOfTenants(chosen)
+  const rows = found ?? tree.filter((n) => withTenants || !isOfTenants(n.topic))
+  const nodes = withSystem ? rows : withoutSystem(rows)
+  const hasTenants = tree.some((n) => isOfTenants(n.topic))
   const columns = useMemo<readonly Column<Node>[]>(
     () => [
       {
@@ -101,6 +104,14 @@ function LiveTopics() {
             The broker's own topics
           </Chip>
         )}
+        {hasTenants && (
+          <Chip
+            on={withTenants}
+            onClick={() => setSearch(withTenants ? { tenants: '', topic: '' } : { tenants: 'all' })}
+          >
+            The topics of tenants
+          </Chip>
+        )}
       </div>
       <div className={`split ${chosen && 'chosen'} ${found ? 'found' : ''}`}>
         {error ? (
@@ -108,7 +119,13 @@ function LiveTopics() {
         ) : loading ? (
           <Loading lines={8} />
         ) : nodes.length === 0 ? (
-          <Panel>{found ? <Empty title="No matching topics" /> : <Silence />}</Panel>
+          <Panel>
+            {found || hasTenants ? (
+              <Empty title={found ? 'No matching topics' : 'No messages outside the tenants'} />
+            ) : (
+              <Silence />
+            )}
+          </Panel>
         ) : (
           <Grid
             label="Topics"
