@@ -473,3 +473,26 @@ test('without persistence, the button says what is missing', async (t) => {
   assert.deepEqual(other.troubles, [])
   await other.context().close()
 })
+
+test('last values are found behind many messages and many topics', async () => {
+  await call(page, 'streams/fleet', { filters: ['fleet/#'], keep: 100, max_topics: 5000 }, 'PUT')
+  const [quiet, busy] = [await broker.connect('truck-quiet'), await broker.connect('truck-busy')]
+  await quiet.publishAsync('fleet/state', 'parked', { qos: 1 })
+  for (let i = 0; i < 2100; i++) {
+    await busy.publishAsync(i < 30 ? 'fleet/state' : `fleet/parcels/${i}`, 'loaded', { qos: i % 100 === 99 ? 1 : 0 })
+  }
+  const scanner = await broker.connect('scanner')
+  await scanner.publishAsync('fleet/battery', 'low', { qos: 1 })
+  for (let i = 0; i < 60; i++) {
+    await scanner.publishAsync('fleet/scan', String(i), { qos: 1 })
+  }
+  for (let i = 0; i < 30; i++) {
+    await busy.publishAsync('fleet/battery', 'full', { qos: 1 })
+  }
+  await open('clients?q=truck')
+  await page.reload()
+  await page.getByRole('row', { name: /truck-quiet.*state parked/ }).waitFor()
+  await open('clients/client?id=scanner')
+  await page.getByRole('row', { name: 'fleet/battery low' }).waitFor()
+  assert.deepEqual(page.troubles, [])
+})

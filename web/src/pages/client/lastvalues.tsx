@@ -6,7 +6,7 @@ import { Table } from '../../ui/table'
 import { textOf, valuesAt } from '../clients/lastvalues'
 import { useMounts } from '../clients/twins'
 import { useValues } from '../clients/values'
-import { usePublished } from '../streams/past'
+import { useLastOfClient, usePublished } from '../streams/past'
 import { useReadableSources } from '../streams/queries'
 
 const mostRows = 20
@@ -16,6 +16,7 @@ export function LastValues({ id, mount }: { id: string; mount?: string }) {
   const filter = mount?.endsWith('/') ? mount + '#' : '#'
   const streams = useReadableSources(filter)
   const published = usePublished(streams, id, filter)
+  const last = useLastOfClient(streams, id, filter)
   const known = useValues(filter)
   const twinMounts = useMounts([id])?.get(id)
   if (!known) {
@@ -25,9 +26,12 @@ export function LastValues({ id, mount }: { id: string; mount?: string }) {
       </Panel>
     )
   }
-  const values = valuesAt([...(published.data ?? []), ...(known.byClient.get(id) ?? [])], mount, twinMounts)
-  const gap = published.error ? `The history could not be read: ${told(published.error)}` : known.gap
-  const isComplete = !gap && !published.isPending && !known.isPending
+  const found = [published.data, last.data?.messages, known.byClient.get(id)].flatMap((part) => part ?? [])
+  const values = valuesAt(found, mount, twinMounts)
+  const error = published.error ?? last.error
+  const cut = last.data?.incomplete ? 'Some last values may be missing. The history is too large to search.' : known.gap
+  const gap = error ? `The history could not be read: ${told(error)}` : cut
+  const isComplete = !gap && !published.isPending && !last.isPending && !known.isPending
   return (
     <Panel title="Last values" aside={values.length > mostRows && `the newest ${mostRows} topics`}>
       {values.length > 0 && (

@@ -27,7 +27,7 @@ import { useQueueLimit } from './limit'
 import { Refused } from './refused'
 import { SortChoice } from './sortchoice'
 import { useMounts } from './twins'
-import { useValues } from './values'
+import { useSearchedValues, useValues } from './values'
 import { Why } from './why'
 
 const mostTenants = 8 // whose visible rows are refreshed, since each takes a request
@@ -113,7 +113,10 @@ export function Clients() {
   }
   const withTenants = !own && filled.includes('tenant')
   const known = useValues('#', withTenants)
-  const values = known?.byClient
+  const values = useSearchedValues(
+    known,
+    list.visible.filter((c) => own || !c.tenant).map((c) => c.id),
+  )
   const twinMounts = useMounts(list.visible.filter((c) => !c.tenant && values?.has(c.id)).map((c) => c.id))
   const allColumns = useMemo(
     () => clientColumns({ queueLimit: limit, inCluster, withTenants, phone, values, twinMounts }),

@@ -25,12 +25,12 @@ vi.mock('../../api/client', () => ({
   },
 }))
 
-test('a source that fails or is cut says so, and the others keep their values', async () => {
+test('a source that fails says so, as do retained messages that are cut, and the others keep their values', async () => {
   const readings = await readValues(['#'], ['broken', 'large', 'small'], new AbortController().signal)
   expect(readings.map((r) => [r.values.length, r.gap])).toEqual([
     [500, 'Only the first 500 retained messages were read.'],
     [0, 'The history broken could not be read: The disk failed.'],
-    [1, 'Only 1 topic of the history large could be read.'],
+    [1, undefined],
     [1, undefined],
   ])
 })

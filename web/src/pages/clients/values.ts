@@ -1,9 +1,9 @@
-import { useQuery } from '@tanstack/react-query'
+import { useQueries, useQuery } from '@tanstack/react-query'
 import { useMemo } from 'react'
 import { api, body, told } from '../../api/client'
 import { paced, timed } from '../../api/pace'
 import { useMay } from '../../app/session'
-import { exact, plural } from '../../format/number'
+import { exact } from '../../format/number'
 import { entriesOf, fetchMessages, fetchState, messageOf } from '../streams/entries'
 import { useReadableStreams } from '../streams/queries'
 import { byClient, type Value } from './lastvalues'
@@ -12,6 +12,7 @@ import { byClient, type Value } from './lastvalues'
 const mostFromHistory = 2000
 const mostOfOneTopic = 20
 const mostRetained = 500
+const mostSearched = 3 // messages of one client, which is what its row shows
 const often = 10_000 // ms
 
 // A Reading has the values of one source, and says why they are not all.
@@ -30,16 +31,14 @@ async function readRetained(filter: string, signal: AbortSignal): Promise<Readin
 }
 
 // readHistory reads the last message of each topic. Clients may share a topic, so it also reads the
-// messages before that, as far as the bound has room for them.
+// messages before that, as far as the bound has room for them. For a client that this misses there are
+// useSearchedValues and useLastOfClient.
 async function readHistory(name: string, signal: AbortSignal): Promise<Reading> {
   const valuesOf = (text: string) => entriesOf(text).map((e) => messageOf(name, e))
   const state = await fetchState(name, { limit: mostFromHistory }, signal)
   const values = valuesOf(state.text)
-  if (state.cursor) {
-    return { values, gap: `Only ${plural(values.length, 'topic')} of the history ${name} could be read.` }
-  }
   const perTopic = Math.min(mostOfOneTopic, Math.floor(mostFromHistory / values.length))
-  if (values.length === 0 || perTopic < 2) {
+  if (state.cursor || values.length === 0 || perTopic < 2) {
     return { values }
   }
   const deeper = await fetchMessages(name, { per_topic: perTopic, limit: mostFromHistory + 1 }, signal)
@@ -62,6 +61,11 @@ export const readValues = (
     ...histories.map((name) => readHistory(name, signal).catch(failed(`The history ${name}`))),
   ])
 
+const useHistories = () =>
+  useReadableStreams()
+    .filter((s) => s.definition.keep)
+    .map((s) => s.name)
+
 // Known has the last messages of each topic by the id of their publisher, and a note if some may be missing.
 type Known = { byClient: ReadonlyMap<string, readonly Value[]>; gap?: string; isPending: boolean }
 
@@ -70,9 +74,7 @@ type Known = { byClient: ReadonlyMap<string, readonly Value[]>; gap?: string; is
 export function useValues(filter = '#', withTenants = false): Known | undefined {
   const filters = withTenants ? [filter, '$tenant/#'] : [filter]
   const mayRead = useMay('payloads:read')
-  const histories = useReadableStreams()
-    .filter((s) => s.definition.keep)
-    .map((s) => s.name)
+  const histories = useHistories()
   const { data } = useQuery({
     queryKey: ['client values', filters, histories],
     queryFn: ({ signal }) => timed(readValues(filters, histories, signal)),
@@ -90,4 +92,38 @@ export function useValues(filter = '#', withTenants = false): Known | undefined 
     }
   }, [data])
   return mayRead ? known : undefined
+}
+
+// A search may read a whole history, so each one waits for the one before it.
+let lastSearch: Promise<unknown> = Promise.resolve()
+
+function searchFor(client: string, histories: readonly string[], signal: AbortSignal): Promise<Value[]> {
+  const search = lastSearch.then(async () => {
+    const values: Value[] = []
+    for (const name of histories) {
+      const { text } = await fetchMessages(name, { client, order: 'newest', limit: mostSearched }, signal)
+      values.push(...entriesOf(text).map((e) => messageOf(name, e)))
+    }
+    return values
+  })
+  lastSearch = search.catch(() => undefined)
+  return search
+}
+
+// useSearchedValues adds to what is known the newest messages of those clients that have none in it.
+export function useSearchedValues(known: Known | undefined, ids: readonly string[]): Known['byClient'] | undefined {
+  const histories = useHistories()
+  const maySearch = known && !known.isPending && histories.length > 0
+  const missing = maySearch ? [...new Set(ids)].filter((id) => id !== '' && !known.byClient.has(id)) : []
+  const found = useQueries({
+    queries: missing.map((id) => ({
+      queryKey: ['searched values', id, histories],
+      queryFn: ({ signal }: { signal: AbortSignal }) => timed(searchFor(id, histories, signal)),
+      staleTime: often,
+      refetchInterval: paced(often),
+      refetchOnWindowFocus: false,
+    })),
+    combine: (results) => results.flatMap((r) => r.data?.value ?? []),
+  })
+  return useMemo(() => known && new Map([...byClient(found), ...known.byClient]), [known, found])
 }

@@ -75,6 +75,20 @@ export const usePublished = (streams: readonly Source[], client: string, filter:
     queryFn: ({ signal }) => readNewest(streams, { client, filter }, 50, signal),
   })
 
+// useLastOfClient returns the last message that a client has published to each topic of some histories.
+export function useLastOfClient(sources: readonly Source[], client: string, filter: string) {
+  const histories = client === '' ? [] : sources.filter((s) => s.definition.keep)
+  return useQuery({
+    queryKey: ['last of client', client, filter, keysOf(histories)],
+    refetchOnWindowFocus: false,
+    queryFn: async ({ signal }) => {
+      const query = { client, filter, per_topic: 1, limit: 1000 }
+      const parts = await Promise.all(histories.map((source) => readSource(source, query, signal)))
+      return { messages: parts.flatMap((p) => p.messages), incomplete: parts.some((p) => p.incomplete) }
+    },
+  })
+}
+
 // readState returns the last message of each topic at a time. effort multiplies the budget.
 async function readState(streams: readonly string[], at: string | undefined, effort: number, signal: AbortSignal) {
   const parts = await Promise.all(
