@@ -32,8 +32,9 @@ function numbersOf(end, step) {
 /**
  * writePastWeek writes a history in which the broker was down from one second since 1970 to another.
  * @param {string} path @param {[number, number]} down
+ * @param {(end: number, step: number) => number[]} numbersAt returns a row, in the order of names.
  */
-export async function writePastWeek(path, [stopped, started]) {
+export async function writePastWeek(path, [stopped, started], numbersAt = numbersOf) {
   const now = Math.floor(Date.now() / 1000)
   const rows = [Buffer.from(`unio history 1 ${names.join(' ')}\n`), rowOf(0, started, [])]
   for (const [step, seconds] of [
@@ -42,7 +43,7 @@ export async function writePastWeek(path, [stopped, started]) {
   ]) {
     for (let index = Math.ceil((now - seconds) / step); index * step <= now; index++) {
       if (index * step <= stopped || index * step > started) {
-        rows.push(rowOf(step, index, numbersOf(index * step, step)))
+        rows.push(rowOf(step, index, numbersAt(index * step, step)))
       }
     }
   }

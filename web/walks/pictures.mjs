@@ -1,9 +1,10 @@
-// Runs a small home for a minute, and takes the pictures of README.md and docs/console.md: console-*.png in
-// the folder SHOTS. `make pictures` runs it after the walks, which take those of the guides.
+// Takes the pictures of README.md and docs/console.md: console-*.png in the folder SHOTS. Overview shows a day
+// of a home, and the others a minute. `make pictures` runs it after the walks, which take those of the guides.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { Broker } from './broker.mjs'
 import { call, launch, login, openPage } from './browser.mjs'
+import { livePastDay, timezoneId } from './pastday.mjs'
 
 const rooms = ['attic', 'bath', 'garage', 'kitchen', 'office']
 const seconds = 60
@@ -41,15 +42,20 @@ async function startHome(broker) {
   return () => clearInterval(timer)
 }
 
+/** @param {import('playwright-core').Page} page @param {string} name */
+async function snap(page, name) {
+  await page.mouse.move(0, 0)
+  await page.waitForTimeout(1500)
+  await page.screenshot({ path: join(process.env.SHOTS, `console-${name}.png`) })
+}
+
 /** @param {Broker} broker @param {import('playwright-core').Page} page */
 async function takePictures(broker, page) {
   /** @param {string} name @param {string} address @param {() => Promise<void>} prepare */
   async function take(name, address, prepare) {
     await page.goto(broker.url + '#/' + address)
     await prepare()
-    await page.mouse.move(0, 0)
-    await page.waitForTimeout(1500)
-    await page.screenshot({ path: join(process.env.SHOTS, `console-${name}.png`) })
+    await snap(page, name)
   }
   /** @param {string} name */
   const button = (name) => page.getByRole('button', { name, exact: true })
@@ -60,13 +66,6 @@ async function takePictures(broker, page) {
   const timeOf = (second) => new Date(began + 1000 * second).toISOString().replace(/\.\d+/, '')
   const zoom = `from=${timeOf(4)}&to=${timeOf(seconds)}`
   await take('clients', 'clients', () => page.getByText('garage-sensor').first().waitFor())
-  for (const topic of ['home/%2B', 'energy/meter']) {
-    await page.goto(`${broker.url}#/topics?topic=${topic}&${zoom}`)
-    await button('Pin to Overview').click()
-    await button('Unpin from Overview').waitFor()
-  }
-  await page.reload() // This closes the notices about the pins.
-  await take('overview', `?${zoom}`, () => page.getByRole('figure', { name: /Values of watts/ }).waitFor())
   await take('topics', `topics?topic=home/kitchen&fields=temperature,humidity&${zoom}`, () =>
     page.getByRole('figure', { name: 'Values of temperature, humidity' }).waitFor(),
   )
@@ -77,23 +76,54 @@ async function takePictures(broker, page) {
     await time.blur()
     await page.getByRole('row', { name: /garage.*temperature/ }).waitFor()
   })
-  assert.deepEqual(page.troubles, [])
+}
+
+/** @param {Broker} broker @param {import('playwright-core').Page} page */
+async function showMinute(broker, page) {
+  await call(page, 'streams/history', { filters: ['#'], keep: 1000 }, 'PUT')
+  const stopHome = await startHome(broker)
+  await takePictures(broker, page).finally(stopHome)
+}
+
+/** @param {Broker} broker @param {import('playwright-core').Page} page */
+async function showDay(broker, page) {
+  await call(page, 'streams/history', { filters: ['home/#', 'energy/#'], keep: 1000 }, 'PUT')
+  await call(page, 'pins', { filter: 'home/+', fields: ['temperature'] })
+  await call(page, 'pins', { filter: 'energy/meter', fields: ['watts'] })
+  await page.goto('about:blank')
+  await page.context().clearCookies()
+  const stopHome = await livePastDay(broker)
+  try {
+    await page.waitForTimeout(1000 * seconds) // The present rate is that of the last minute.
+    await login(page, broker)
+    await page.getByRole('button', { name: '24 h' }).click()
+    await page
+      .getByRole('figure', { name: /Values of watts/ })
+      .getByText('Average over 5 min')
+      .waitFor()
+    await snap(page, 'overview')
+    await page.getByText('Healthy').waitFor()
+  } finally {
+    stopHome()
+  }
 }
 
 assert.ok(process.env.SHOTS, 'SHOTS must name a folder for the pictures')
-const broker = await Broker.start('persistence true\npersistence_location FOLDER/')
-const browser = await launch()
-let stopHome = () => {}
-try {
-  broker.name = 'ann'
-  broker.addOperator()
-  const page = await openPage(browser, { viewport: { width: 1280, height: 760 }, timezoneId: 'UTC', locale: 'en-GB' })
-  await login(page, broker)
-  await call(page, 'streams/history', { filters: ['#'], keep: 1000 }, 'PUT')
-  stopHome = await startHome(broker)
-  await takePictures(broker, page)
-} finally {
-  stopHome()
-  await browser.close()
-  await broker.stop()
+for (const [show, zone] of [
+  [showDay, timezoneId],
+  [showMinute, 'UTC'],
+]) {
+  const broker = await Broker.start('persistence true\npersistence_location FOLDER/')
+  const browser = await launch()
+  try {
+    broker.name = 'ann'
+    broker.addOperator()
+    const page = await openPage(browser, { viewport: { width: 1280, height: 760 }, timezoneId: zone, locale: 'en-GB' })
+    await login(page, broker)
+    await show(broker, page)
+    assert.deepEqual(page.troubles, [])
+  } finally {
+    await browser.close()
+    await broker.stop()
+  }
 }
