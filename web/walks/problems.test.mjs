@@ -84,7 +84,7 @@ test('the broker of unio init accepts the command that the console suggests', as
   const words = suggested
     .replace('NAME', user.username)
     .replace('PASSWORD', user.password)
-    .replaceAll("'", '')
+    .replaceAll('"', '')
     .split(' ')
   execFileSync(program, [...words.slice(1), '-E'])
 })
