@@ -206,7 +206,9 @@ func (o *Operations) repeated(groups eventGroups) (all []Finding) {
 // withoutProbes keeps the health checks of a host from hiding its failed handshakes. If all events
 // are probes, it returns them.
 func withoutProbes(events []timeline.Event) []timeline.Event {
-	isProbe := func(e timeline.Event) bool { return e.Event == reason.Refused && lastseen.IsProbe(&e) }
+	isProbe := func(e timeline.Event) bool {
+		return e.Event == reason.Refused && lastseen.IsProbe(&e)
+	}
 	if !slices.ContainsFunc(events, func(e timeline.Event) bool { return !isProbe(e) }) {
 		return events
 	}

@@ -14,7 +14,10 @@ func TestAnOutageSaysWhatItsClientsShare(t *testing.T) {
 		{Address: "10.1.2.4:1", Listener: "1883", User: "a", Cause: "keep_alive"},
 		{Address: "10.1.2.5:1", Listener: "1883", User: "b", Cause: "keep_alive"},
 	}}
-	const want = "its keep alive. They share the network 10.1.2.0/24, the listener 1883"
+	outage.Clients = append(outage.Clients, outage.Clients[2],
+		roster.Client{Address: "192.0.2.1:1", Listener: "1883", Cause: "closed"})
+	const want = "its keep alive. What they share: the network 10.1.2.0/24 (4 of them), the " +
+		"listener 1883"
 	if f := findingOfOutage(outage); !strings.HasSuffix(f.Text, want) || !f.Important {
 		t.Errorf("got %+v", f)
 	}

@@ -27,7 +27,10 @@ var generatedID = lazyregexp.New(`^(?:` + strings.Join([]string{
 // seriesLength is how many clients a series needs before they are one-time.
 const seriesLength = 3
 
-var causeGoodbye = reason.Word(broker.EndDisconnect)
+var (
+	causeGoodbye = reason.Word(broker.EndDisconnect)
+	causeSilence = reason.Word(broker.EndKeepAlive)
+)
 
 // A series has the clients of one user and address that have connected once, never together, and
 // have left with DISCONNECT and without a session.
@@ -126,10 +129,13 @@ func (r *Roster) endWithBroker(c *record, began uint64) {
 	if s == nil || s.length < seriesLength || s.last.Seq > began {
 		return
 	}
-	id, last := c.Client(), s.last.Client()
-	if len(id) == len(last) && id[:len(id)/2] == last[:len(id)/2] {
-		c.oneTime = true
-	}
+	c.oneTime = c.oneTime || areSimilar(c.Client(), s.last.Client())
+}
+
+// areSimilar reports whether two ids begin alike for half of their length.
+func areSimilar(a, b string) bool {
+	half := max(len(a), len(b)) / 2
+	return min(len(a), len(b)) >= half && a[:half] == b[:half]
 }
 
 // restoreSeries finds the series of earlier runs again. The caller holds mu.

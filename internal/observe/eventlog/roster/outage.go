@@ -1,7 +1,10 @@
 package roster
 
 import (
+	"cmp"
+	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -14,8 +17,12 @@ const (
 	awayAtMost  = 24 * time.Hour
 	// sameTime is by how much the last signs of life may differ in one outage.
 	sameTime = time.Minute
-	// briefConnection is how long a sensor stays connected that wakes up only to report.
-	briefConnection = 10 * time.Second
+	// awakeAtMost is how long a sensor stays connected that wakes up only to report.
+	awakeAtMost = time.Minute
+	// fewest is how many clients an outage has at least.
+	fewest = 3
+	// maxOutages is how many outages of one tenant and cause are told apart.
+	maxOutages = 8
 )
 
 // CauseLost stands for all causes that a failure of the power or of the network can have.
@@ -37,41 +44,75 @@ var outageCauses = map[string]string{
 // An Outage has many clients of one tenant that have left together for one cause, and stay away.
 type Outage struct {
 	Tenant, Cause string
-	Clients       []Client
+	// Number tells it apart from the other open outages of its tenant and cause.
+	Number  int
+	Began   time.Time
+	Clients []Client
 }
 
-// noteSleep recognizes a sensor that goes to sleep without DISCONNECT.
-func (c *record) noteSleep(previous *record) {
-	if c.IsConnect() || !previous.IsConnect() {
-		c.wasBrief, c.sleeps = previous.wasBrief, previous.sleeps
-		return
-	}
-	isShort := c.LastSeen().Sub(previous.Time()) < briefConnection
-	c.wasBrief = isShort && outageCauses[c.Cause()] == CauseLost
-	c.sleeps = c.wasBrief && previous.wasBrief
+// openOutages remembers when the outages have happened. So an outage lasts while its clients are
+// missing, whoever else comes or goes.
+type openOutages struct {
+	mu sync.Mutex
+	// moments has the time of each outage by its Number, or zero.
+	moments map[outageKind]*[maxOutages]time.Time
 }
+
+type outageKind struct{ tenant, cause string }
+
+// noteSleep recognizes a sensor that goes to sleep without DISCONNECT: it was lost before, and has
+// stayed only briefly since.
+func (c *record) noteSleep(previous *record) {
+	switch {
+	case c.IsConnect() && outageCauses[previous.Cause()] == CauseLost:
+		absence := c.Time().Sub(previous.LastSeen())
+		c.sleep = uint16(min(max(absence.Seconds(), 0), math.MaxUint16))
+	case !c.IsConnect() && previous.IsConnect():
+		if c.LastSeen().Sub(previous.Time()) < awakeAtMost {
+			c.sleep = previous.sleep
+		}
+	}
+}
+
+// isMissing reports whether a client has left against its will, and is overdue.
+func (c *record) isMissing(now time.Time) bool {
+	if c.IsConnect() || c.oneTime || c.elsewhere || outageCauses[c.Cause()] == "" {
+		return false
+	}
+	away, sleep := now.Sub(c.Time()), time.Duration(c.sleep)*time.Second
+	return away >= awayAtLeast && away <= awayAtMost && now.Sub(c.LastSeen()) >= 2*sleep
+}
+
+// earliestFailure and Time are the ends of the period in which a missing client has failed.
+func (c *record) earliestFailure() time.Time { return c.LastSeen().Add(-sameTime) }
 
 // attendance has the clients of one tenant that are expected to be there.
 type attendance struct {
 	connected int
 	leftAt    []time.Time
 	missing   map[string][]*record // by Outage.Cause
+	// newest has the latest first connection from the users and addresses of the missing clients.
+	newest map[hash]*record
 }
 
 // Outages returns the present outages. connections is how many the broker has, which may be more
-// than a roster keeps. The clients that isElsewhere accepts are not missing. It may be nil.
+// than a roster keeps. The clients that isElsewhere accepts are not missing.
 func (r *Roster) Outages(connections int, isElsewhere func(Key) bool) (all []Outage) {
 	tenants, listed := r.attendances()
+	open := &r.outages
+	open.mu.Lock()
+	defer open.mu.Unlock()
+	earlier := open.moments
+	open.moments = map[outageKind]*[maxOutages]time.Time{}
 	for tenant, a := range tenants {
 		a.connected += max(connections-listed, 0)
 		slices.SortFunc(a.leftAt, time.Time.Compare)
 		for cause, missing := range a.missing {
-			if isElsewhere != nil {
-				missing = slices.DeleteFunc(missing, func(c *record) bool { return isElsewhere(c.key()) })
-			}
-			if together := a.leftTogether(missing, r.Limit()); together != nil {
-				all = append(all, Outage{tenant, cause, together})
-			}
+			missing = slices.DeleteFunc(missing,
+				func(c *record) bool { return a.isBack(c) || isElsewhere(c.key()) })
+			kind := outageKind{tenant, cause}
+			open.moments[kind] = cmp.Or(earlier[kind], new([maxOutages]time.Time))
+			all = append(all, a.outages(kind, open.moments[kind], missing, r.Limit())...)
 		}
 	}
 	return all
@@ -87,68 +128,115 @@ func (r *Roster) attendances() (tenants map[string]*attendance, connections int)
 	for _, c := range r.clients {
 		if c.IsConnect() {
 			connections++
-			continue
 		}
-		cause, away := outageCauses[c.Cause()], now.Sub(c.Time())
-		isExpected := !c.oneTime && !c.sleeps && !c.elsewhere
-		if cause == "" || !isExpected || away < awayAtLeast || away > awayAtMost {
+		if !c.isMissing(now) {
 			continue
 		}
 		if tenants[c.Tenant()] == nil {
-			tenants[c.Tenant()] = &attendance{missing: map[string][]*record{}}
+			tenants[c.Tenant()] = &attendance{
+				missing: map[string][]*record{}, newest: map[hash]*record{},
+			}
 		}
-		a := tenants[c.Tenant()]
+		a, cause := tenants[c.Tenant()], outageCauses[c.Cause()]
 		a.missing[cause] = append(a.missing[cause], c)
+		a.newest[seriesKey(c)] = nil
 	}
 	if len(tenants) == 0 {
 		return nil, connections
 	}
 	for _, c := range r.clients {
-		switch a := tenants[c.Tenant()]; {
-		case a == nil || c.oneTime:
-		case c.IsConnect():
-			a.connected++
-		default:
-			a.leftAt = append(a.leftAt, c.Time())
+		if a := tenants[c.Tenant()]; a != nil {
+			a.count(c)
 		}
 	}
 	return tenants, connections
 }
 
-// leftTogether returns those of the missing clients that share the time of their failure with many.
-//
-// A client has failed between its last sign of life and its disconnect. So each has a period, and
-// an outage is a moment that lies in many periods. If there is such a moment, then the end of one
-// of those periods is one, too.
-func (a *attendance) leftTogether(missing []*record, limit int) (together []Client) {
-	beginOf := func(c *record) time.Time { return c.LastSeen().Add(-sameTime) }
+func (a *attendance) count(c *record) {
+	if !c.IsConnect() {
+		if !c.oneTime {
+			a.leftAt = append(a.leftAt, c.Time())
+		}
+		return
+	}
+	a.connected++
+	newest, isWanted := a.newest[seriesKey(c)]
+	if isWanted && !c.returning && (newest == nil || c.Seq > newest.Seq) {
+		a.newest[seriesKey(c)] = c
+	}
+}
+
+// isBack reports whether a device that makes up its ids has connected again with another one.
+func (a *attendance) isBack(c *record) bool {
+	next := a.newest[seriesKey(c)]
+	if next == nil || c.returning || !next.Time().After(c.LastSeen()) {
+		return false
+	}
+	return areSimilar(c.Client(), next.Client()) || c.assigned && next.assigned ||
+		generatedID.MatchString(c.Client()) && next.oneTime
+}
+
+// outages gives the missing clients to the known moments, and looks for new ones among the rest.
+func (a *attendance) outages(
+	kind outageKind, moments *[maxOutages]time.Time, missing []*record, limit int,
+) (all []Outage) {
+	gather := func(number int) {
+		o := Outage{Tenant: kind.tenant, Cause: kind.cause, Number: number, Began: moments[number]}
+		missing = slices.DeleteFunc(missing, func(c *record) bool {
+			isPart := !o.Began.Before(c.earliestFailure()) && !o.Began.After(c.Time())
+			if isPart {
+				o.Clients = append(o.Clients, c.describe())
+			}
+			return isPart
+		})
+		if len(o.Clients) < fewest {
+			moments[number] = time.Time{}
+			return
+		}
+		all = append(all, o)
+	}
+	var unused []int
+	for number, moment := range moments {
+		if moment.IsZero() {
+			unused = append(unused, number)
+		} else {
+			gather(number)
+		}
+	}
+	for _, number := range unused {
+		moments[number] = a.worstMoment(missing, limit)
+		if moments[number].IsZero() {
+			break
+		}
+		gather(number)
+	}
+	return all
+}
+
+// worstMoment returns the time that lies in the periods of most clients, if these are many, and
+// otherwise zero. The end of one of the periods is always such a time.
+func (a *attendance) worstMoment(missing []*record, limit int) (worst time.Time) {
 	begins, ends := make([]time.Time, len(missing)), make([]time.Time, len(missing))
 	for i, c := range missing {
-		begins[i], ends[i] = beginOf(c), c.Time()
+		begins[i], ends[i] = c.earliestFailure(), c.Time()
 	}
 	slices.SortFunc(begins, time.Time.Compare)
 	slices.SortFunc(ends, time.Time.Compare)
-	var moments []time.Time
+	most := 0
 	for _, end := range ends {
 		failed := countBefore(begins, end) - countBefore(ends, end)
 		present := a.connected + len(a.leftAt) - countBefore(a.leftAt, end)
-		if areMany(failed, present) || failed >= limit/2 {
-			moments = append(moments, end)
+		if failed > most && (areMany(failed, present) || failed >= limit/2) {
+			most, worst = failed, end
 		}
 	}
-	for _, c := range missing {
-		next := countBefore(moments, beginOf(c))
-		if next < len(moments) && !moments[next].After(c.Time()) {
-			together = append(together, c.describe())
-		}
-	}
-	return together
+	return worst
 }
 
 // areMany reports whether the failed clients are at least three and half of those that were
 // present, or at least ten and a tenth.
 func areMany(failed, present int) bool {
-	return failed >= 3 && 2*failed >= present || failed >= 10 && 10*failed >= present
+	return failed >= fewest && 2*failed >= present || failed >= 10 && 10*failed >= present
 }
 
 // countBefore returns how many of some sorted times are before t.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,9 +19,20 @@ func device(n int) *broker.Client {
 	return c
 }
 
+func (r *run) outagesNow() []Outage {
+	return r.Outages(len(r.connected), func(Key) bool { return false })
+}
+
+// leave disconnects the devices from first to before end.
+func (r *run) leave(first, end int, cause error) {
+	for n := first; n < end; n++ {
+		r.Disconnected(device(n), cause)
+	}
+}
+
 // missing returns how many clients are in outages.
 func (r *run) missing() (n int) {
-	for _, outage := range r.Outages(len(r.connected), nil) {
+	for _, outage := range r.outagesNow() {
 		n += len(outage.Clients)
 	}
 	return n
@@ -84,13 +96,35 @@ func TestAnOutageBeginsAfterAWhileAndEndsWithTheReturn(t *testing.T) {
 		for n := range 46 {
 			r.Connected(device(n))
 		}
-		if atOnce != 0 || later != 50 || r.missing() != 0 {
-			t.Errorf("%d, then %d, then %d are missing", atOnce, later, r.missing())
+		few := r.missing()
+		r.Connected(device(46))
+		r.Connected(device(47))
+		if atOnce != 0 || later != 50 || few != 4 || r.missing() != 0 {
+			t.Errorf("%d, %d, %d and %d are missing", atOnce, later, few, r.missing())
 		}
 	})
 }
 
-func TestSensorsThatSleepWithoutAGoodbyeAreNoOutage(t *testing.T) {
+func TestALaterOutageIsAnotherOne(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := fleet(t, 300)
+		r.leave(0, 40, io.EOF)
+		<-time.After(87 * time.Second)
+		r.missing()
+		r.leave(40, 240, io.EOF)
+		<-time.After(awayAtLeast)
+		got := ""
+		for _, o := range r.outagesNow() {
+			got += fmt.Sprintf("%d has %d; ", o.Number, len(o.Clients))
+		}
+		if got != "0 has 40; 1 has 200; " {
+			t.Errorf("the outage %s", got)
+		}
+	})
+}
+
+func TestSensorsThatSleepWithoutAGoodbyeAreMissedOnlyWhenOverdue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, newConfig(t))
@@ -98,14 +132,58 @@ func TestSensorsThatSleepWithoutAGoodbyeAreNoOutage(t *testing.T) {
 			for n := range 10 {
 				r.Connected(device(n))
 			}
-			<-time.After(92 * time.Second)
-			for n := range 10 {
-				r.Disconnected(device(n), mqtt.KeepAliveTimeout)
-			}
+			<-time.After(110 * time.Second) // They are awake for 20 seconds.
+			r.leave(0, 10, mqtt.KeepAliveTimeout)
 			<-time.After(10 * time.Minute)
 		}
-		if got := r.missing(); got != 0 {
+		asleep := r.missing()
+		<-time.After(15 * time.Minute)
+		if asleep != 0 || r.missing() != 10 {
+			t.Errorf("%d are missing, and later %d", asleep, r.missing())
+		}
+	})
+}
+
+func TestARouterThatFlapsAndThenDiesIsAnOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := fleet(t, 10)
+		for range 2 {
+			r.leave(0, 10, io.EOF)
+			<-time.After(4 * time.Second)
+			for n := range 10 {
+				r.Connected(device(n))
+			}
+			<-time.After(4 * time.Second)
+		}
+		r.leave(0, 10, io.EOF)
+		<-time.After(awayAtLeast)
+		if got := r.missing(); got != 10 {
 			t.Errorf("%d are missing", got)
 		}
 	})
+}
+
+func TestDevicesThatMakeUpTheirIDsAreMissedUntilTheyHaveNewOnes(t *testing.T) {
+	t.Parallel()
+	for _, form := range []string{"ESP8266Client-%x", "nodered_%016x"} {
+		synctest.Test(t, func(t *testing.T) {
+			r := start(t, newConfig(t))
+			at := func(host byte, id int) *broker.Client {
+				address := &net.TCPAddr{IP: net.IPv4(192, 0, 2, host), Port: 5}
+				return &broker.Client{ID: fmt.Sprintf(form, id+int(host)), RemoteAddr: address}
+			}
+			for host := range byte(6) {
+				r.visit(at(host, 0xA00), mqtt.KeepAliveTimeout)
+			}
+			<-time.After(awayAtLeast)
+			lost := r.missing()
+			for host := range byte(6) {
+				r.Connected(at(host, 0xB000))
+			}
+			if lost != 6 || r.missing() != 0 {
+				t.Errorf("%s: %d are missing, and then %d", form, lost, r.missing())
+			}
+		})
+	}
 }

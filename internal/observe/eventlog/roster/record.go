@@ -16,13 +16,12 @@ type record struct {
 	mountPoint unique.Handle[string]
 
 	returning, oneTime, elsewhere, forgotten bool
-	// wasBrief says that the last connection was lost right after it began, and sleeps that the one
-	// before was, too.
-	wasBrief, sleeps bool
 	// assigned says that the broker has made up the id. Such a client is never saved.
 	assigned bool
 	// inFile says that the file may have an entry of the client. Roster.mu guards it.
 	inFile bool
+	// sleep is for how many seconds the client has slept last time: see noteSleep.
+	sleep uint16
 }
 
 func (c *record) key() Key { return Key{c.Client(), c.mountPoint.Value()} }
@@ -58,6 +57,8 @@ func (c *record) follow(previous *record, hasAssignedID bool) {
 	} else {
 		c.oneTime = hasAssignedID || generatedID.MatchString(c.Client())
 	}
+	// A program that ends closes its connection. What falls silent is a device, whatever its id.
+	c.oneTime = c.oneTime && c.Cause() != causeSilence
 }
 
 // ended returns the record of a connection that has ended at a time, unless that is before its

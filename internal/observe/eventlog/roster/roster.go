@@ -48,6 +48,8 @@ type Roster struct {
 	displaced map[string]*record
 	// series has the series of one-time clients, by seriesKey.
 	series map[hash]*series
+
+	outages openOutages
 }
 
 // A hash stands for a Key in the maps of a Roster, where it needs a quarter of the room. It has 64

@@ -21,8 +21,8 @@ type Entry struct {
 	MountPoint string
 	// Returning and OneTime are those of Client.
 	Returning, OneTime bool
-	// Sleeps says that the client goes to sleep without DISCONNECT, so it is in no Outage.
-	Sleeps bool
+	// Sleep is for how many seconds the client usually sleeps without DISCONNECT, or 0.
+	Sleep uint16
 	// Forgotten says that the client is no longer listed. Its event has still happened.
 	Forgotten bool
 }
@@ -31,7 +31,7 @@ func recordOf(e *Entry) *record {
 	return &record{
 		Visit: timeline.VisitOf(&e.Event), mountPoint: unique.Make(e.MountPoint),
 		returning: e.Returning, oneTime: e.OneTime, forgotten: e.Forgotten, inFile: true,
-		wasBrief: e.Sleeps, sleeps: e.Sleeps,
+		sleep: e.Sleep,
 	}
 }
 
@@ -39,7 +39,7 @@ func recordOf(e *Entry) *record {
 func (c *record) entry() Entry {
 	return Entry{
 		Event: c.Event(), MountPoint: c.mountPoint.Value(),
-		Returning: c.returning, OneTime: c.oneTime, Forgotten: c.forgotten, Sleeps: c.sleeps,
+		Returning: c.returning, OneTime: c.oneTime, Forgotten: c.forgotten, Sleep: c.sleep,
 	}
 }
 

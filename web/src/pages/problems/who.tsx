@@ -44,7 +44,7 @@ export function Who({ of: p }: { of: Subject }) {
       {p.kind === 'machine' && <Link to="/nodes">{p.name ?? 'the cluster'}</Link>}
       {p.address && <div className="mono muted">{p.address}</div>}
       {further.length > 0 && <div className="muted">{further.join(', ')}</div>}
-      {further.length === 0 && !p.client && !p.name && !p.address && p.kind !== 'machine' && (
+      {further.length === 0 && !p.client && !p.name && !p.address && p.kind !== 'machine' && p.kind !== 'missing' && (
         <span className="muted">the broker</span>
       )}
     </>
