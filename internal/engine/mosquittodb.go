@@ -150,6 +150,9 @@ func (e *Engine) ImportProblem() string {
 	case note.Error != "":
 		return "Mosquitto's sessions and retained messages were not imported: " + note.Error +
 			". " + remedy
+	case hasNote && e.sumOf(source, info) == "":
+		return source + " cannot be read, so it is unknown whether Mosquitto has stored more since " +
+			"it was imported. " + remedy
 	case hasNote && e.sumOf(source, info) != note.SHA256:
 		return source + " has changed since it was imported, so the broker lacks what Mosquitto " +
 			"has stored since. " + remedy
