@@ -424,7 +424,8 @@ var globalOptions = []Option{
 		Doc: "The system user that the broker runs as if root starts it. The broker changes to " +
 			"this user and its groups before it accepts connections. The environment variables " +
 			"PUID and PGID override the user and the group. Without this option and PUID, a " +
-			"broker whose configuration and store belong to one ordinary user runs as that user. " +
+			"broker whose configuration and store belong to one ordinary user runs as that user, " +
+			"unless it is started under the name mosquitto. " +
 			"If the default user mosquitto does " +
 			"not exist, the broker runs as the user nobody, but any other user that does not " +
 			"exist is an error. With the value root, the broker stays root.",

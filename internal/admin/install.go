@@ -130,7 +130,9 @@ func (a *API) install(ctx context.Context, in *installRequest) (*installed, erro
 		return nil, err
 	}
 	installer := a.o.Installer()
-	choices := SetupChoices{Operator: b.Name, Password: hash, Network: b.Network, Console: b.Console}
+	choices := SetupChoices{
+		Operator: b.Name, Password: hash, Network: b.Network, Console: b.Console,
+	}
 	err = a.o.Accounts.SetUpAfter(b.Token, b.Name, hash,
 		func() error { return cannotSetUp(installer.Install(plan, choices)) })
 	if err != nil {

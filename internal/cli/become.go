@@ -70,7 +70,7 @@ func (p *process) takeFoldersBack(user *account.Account) {
 		p.log.Error("The data may still belong to " + user.Name + ": " + err.Error())
 		return
 	}
-	p.log.Warn("Root has started the broker as the user " + user.Name + ", who does not own its " +
+	p.log.Warn("Root has started the broker as " + user.Name + ", who does not own its " +
 		"data. No owner was changed. The option user names another one.")
 }
 

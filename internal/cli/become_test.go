@@ -145,3 +145,34 @@ func TestABrokerThatWasGivenItsStoreCannotBeRootAgain(t *testing.T) {
 		t.Errorf("the store belongs to %d", owner)
 	}
 }
+
+func TestUnderTheNameMosquittoTheOwnerOfTheFilesDoesNotCount(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	conf, store := brokerOfAnn(t)
+	chmod(t, filepath.Dir(conf), 0o777)
+	cmd := exec.Command(clitest.Binary, "-c", conf)
+	cmd.Args[0] = "mosquitto"
+	p := clitest.Launch(t, cmd)
+	p.Await("running$")
+	p.Terminate()
+	if clitest.Owner(t, store) == ann {
+		t.Error("it has run as the owner")
+	}
+}
+
+func TestAContainerThatIsSetUpGoesOnAtItsNextStart(t *testing.T) {
+	t.Parallel()
+	testenv.Root(t)
+	conf, _ := brokerOfAnn(t)
+	cmd := exec.Command(clitest.Binary)
+	cmd.Dir, cmd.Env = filepath.Dir(conf), append(os.Environ(), "UNIO_SETUP_HOST=192.0.2.7")
+	// The namespace keeps the admin socket of root apart from those of other tests.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	cmd.Path, cmd.Args = "/bin/sh",
+		[]string{"sh", "-c", `mount -t tmpfs tmpfs /run && exec "$0"`, clitest.Binary}
+	p := clitest.Launch(t, cmd)
+	p.Await("running$")
+	expectUser(t, p, ann)
+	p.Terminate()
+}

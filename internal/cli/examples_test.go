@@ -37,6 +37,7 @@ var onlyParsed = map[string]string{
 	"unio test":    "needs a broker at the default port",
 	"unio passwd":  "asks for a password",
 	"unio migrate": "needs an installed Mosquitto",
+	"unio service": "changes the machine",
 }
 
 func TestTheExamplesOfTheHelpWorkAsPrinted(t *testing.T) {
@@ -53,7 +54,7 @@ func TestTheExamplesOfTheHelpWorkAsPrinted(t *testing.T) {
 			continue
 		}
 		args := shell(t, `unio() { printf '%s\n' "$@" >&2; }
-			aws() { :; }; wireshark() { :; }; pidof() { echo 1; };`+example)
+			sudo() { "$@"; }; aws() { :; }; wireshark() { :; }; pidof() { echo 1; };`+example)
 		if err := parse(strings.Split(strings.TrimSpace(args), "\n")); err != nil {
 			t.Errorf("%s: %v", example, err)
 		}

@@ -42,21 +42,24 @@ func serveWithSetup(cmd *cobra.Command, program Program, f *flags) error {
 	installer := &setup.Installer{
 		Folder: folder, Remote: f.remoteSetup || setupHost != "", Host: setupHost,
 	}
-	isAttended := programName(os.Args[0]) != "mosquitto" && !f.daemon &&
+	isAttended := !isMosquitto() && !f.daemon &&
 		ask.IsTerminal(os.Stdin) && ask.IsTerminal(os.Stderr)
 	mayContinue := installer.Remote || isAttended && cmd.Flags().NFlag() == 0
-	if mayContinue && isOwn(installer.ConfigFile()) {
+	continues := mayContinue && isOwn(installer.ConfigFile())
+	if !continues && (isAttended || installer.Remote) {
+		if err := leaveRoot(f, folder); err != nil {
+			return complain(exit.Failure, err)
+		}
+		// A container starts as root again, and is now the user who has written the file.
+		continues = installer.Remote && isOwn(installer.ConfigFile())
+	}
+	if continues {
 		fmt.Fprintf(os.Stderr, "This folder has a broker, so unio goes on with %s.\n",
 			installer.ConfigFile())
 		f.configFile = installer.ConfigFile()
 		return serve(context.Background(), cmd, program, f, func() {})
 	}
 	f.isBrief = (isAttended || installer.Remote) && !f.verbose
-	if isAttended || installer.Remote {
-		if err := leaveRoot(f, folder); err != nil {
-			return complain(exit.Failure, err)
-		}
-	}
 	isSetUp, err := serveUntilSetUp(cmd, program, f, installer)
 	if !isSetUp {
 		return err
@@ -71,6 +74,10 @@ func serveUntilSetUp(
 ) (isSetUp bool, _ error) {
 	untilSetUp, stop := context.WithCancel(context.Background())
 	defer stop()
+	// serve does not say whether a signal has come together with the setup.
+	signalled, release := untilSignal(context.Background(), f)
+	defer release()
+	context.AfterFunc(signalled, release) // A second signal ends the process at once.
 	installer.Stop, installer.Obstacle = stop, setupObstacle(f)
 	if installer.Remote {
 		removeCertificate, err := installer.PrepareRemote()
@@ -80,8 +87,9 @@ func serveUntilSetUp(
 		defer removeCertificate()
 	}
 	f.installer = installer
+	defer context.AfterFunc(signalled, stop)()
 	err := serve(untilSetUp, cmd, program, f, func() {})
-	return err == nil && untilSetUp.Err() != nil, err
+	return err == nil && untilSetUp.Err() != nil && signalled.Err() == nil, err
 }
 
 // isOwn reports whether only the user who has typed the command can have written a file. Under sudo
@@ -116,8 +124,10 @@ func leaveRoot(f *flags, folder string) error {
 // setupObstacle returns why the process could not go on with the files of the setup, or nil.
 func setupObstacle(f *flags) error {
 	const advice = "'unio init' writes the same files"
+	// There is no such user for the root of a user namespace, who has no rights of root.
+	nextUser, _ := account.Of(config.Default()) // The start reports an error.
 	switch {
-	case os.Geteuid() == 0:
+	case nextUser != nil:
 		return errors.New("the page writes nothing as root. Start the broker on a terminal, in a " +
 			"folder of an ordinary user; or " + advice)
 	case f.daemon || os.Getenv("NOTIFY_SOCKET") != "" || os.Getenv("LISTEN_FDS") != "":

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 )
@@ -31,3 +32,6 @@ func Arguments(argv []string) []string {
 
 // programName returns the name by which the binary was started.
 func programName(path string) string { return strings.TrimSuffix(filepath.Base(path), ".exe") }
+
+// isMosquitto reports whether this process stands in for Mosquitto's broker.
+func isMosquitto() bool { return programName(os.Args[0]) == "mosquitto" }

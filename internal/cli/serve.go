@@ -119,7 +119,11 @@ func (p *process) followLoad() (stop func()) {
 // start starts the broker; when it returns nil, clients are served. All that needs root comes
 // first: the process stops being root before it serves the first client.
 func (p *process) start(ctx context.Context) error {
-	user, err := account.Of(p.cfg)
+	accountOf := account.Of
+	if isMosquitto() {
+		accountOf = account.AsMosquitto
+	}
+	user, err := accountOf(p.cfg)
 	if err == nil {
 		err = p.giveLogs(user)
 	}

@@ -47,7 +47,7 @@ func (c *redirectingConn) Read(p []byte) (int, error) {
 	rest := io.LimitReader(c.Conn, httpserver.MaxHeaderBytes)
 	request, err := http.ReadRequest(bufio.NewReader(io.MultiReader(bytes.NewReader(p[:n]), rest)))
 	if err == nil {
-		err = answerWithoutTLS(request).Write(c.Conn)
+		err = answerWithoutTLS(c.Conn, request)
 	}
 	return 0, errors.Join(errPlainHTTP, err)
 }
@@ -57,7 +57,7 @@ func (c *redirectingConn) NetConn() net.Conn { return c.Conn }
 
 // answerWithoutTLS redirects only what has no secret. A program that followed a redirect would go
 // on sending its key in the clear.
-func answerWithoutTLS(r *http.Request) *http.Response {
+func answerWithoutTLS(w io.Writer, r *http.Request) error {
 	const text = "This port speaks TLS. Use https:// instead of http://.\n"
 	answer := &http.Response{
 		StatusCode: http.StatusBadRequest, ProtoMajor: 1, ProtoMinor: 1, Close: true, Request: r,
@@ -69,5 +69,5 @@ func answerWithoutTLS(r *http.Request) *http.Response {
 		answer.StatusCode = http.StatusTemporaryRedirect
 		answer.Header.Set("Location", "https://"+r.Host+r.URL.RequestURI())
 	}
-	return answer
+	return answer.Write(w)
 }

@@ -12,7 +12,7 @@ import (
 func TestAnAdminListenerWithTLSRedirectsOnlyRequestsWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	for request, want := range map[string]string{
-		"GET /manual/?q=a HTTP/1.1\r\nHost: pi:9883\r\n\r\n":            "https://pi:9883/manual/?q=a",
+		"GET /?q=a HTTP/1.1\r\nHost: pi:9883\r\n\r\n":                   "https://pi:9883/?q=a",
 		"GET / HTTP/1.1\r\nHost: pi\r\nAuthorization: Bearer k\r\n\r\n": "",
 		"POST /api/v1/login HTTP/1.1\r\nHost: pi\r\n\r\n":               "",
 	} {

@@ -34,7 +34,7 @@ func (o *operation) addEndpoints(d *AddedDevice, wantedHost string) {
 		}
 		at := &DeviceEndpoint{Host: wantedHost, Port: l.Port, TLS: withTLS, listener: l.Name()}
 		if wantedHost == "" {
-			at.Host = hostOf(l, o.Config().Admin.Hosts)
+			at.Host = hostOf(l, o.Config())
 		}
 		if withTLS {
 			useCertificate(d, at, &l.TLS, wantedHost == "")
@@ -84,15 +84,22 @@ func isLoopback(name string) bool {
 	return name == "localhost" || err == nil && address.IsLoopback()
 }
 
-// hostOf returns the address of a listener. For one on all addresses, it prefers an address among
-// adminHosts, which is how a broker in a container knows its host.
-func hostOf(l *config.Listener, adminHosts []string) string {
+// hostOf returns the address of a listener. For one on all addresses, it prefers an admin_host that
+// is meant for devices too, which is how a broker in a container knows its host.
+func hostOf(l *config.Listener, cfg *config.Config) string {
 	bound, err := netip.ParseAddr(l.Address)
 	if l.Address != "" && (err != nil || !bound.IsUnspecified()) {
 		return l.Address
 	}
-	for _, name := range adminHosts {
-		if isAddress(name) && !strings.Contains(name, "%") {
+	var certified []string
+	if secure := bestListener(cfg.Listeners, true); secure != nil {
+		if chain := readCertificates(secure.TLS.CertFile); len(chain) > 0 {
+			certified = chain[0].DNSNames
+		}
+	}
+	for _, name := range cfg.Admin.Hosts {
+		isCertified := validHost.MatchString(name) && slices.Contains(certified, name)
+		if isCertified || isAddress(name) && !strings.Contains(name, "%") {
 			return name
 		}
 	}
@@ -121,9 +128,15 @@ func useCertificate(d *AddedDevice, at *DeviceEndpoint, files *config.TLS, mayRe
 	}
 	isName := func(name string) bool { return validHost.MatchString(name) && !isAddress(name) }
 	if i := slices.IndexFunc(leaf.DNSNames, isName); i >= 0 && mayRename {
+		if name := leaf.DNSNames[i]; !strings.Contains(name, ".") {
+			d.warn(fmt.Sprintf("The broker's certificate is not valid for %s, so the snippets with "+
+				"TLS have the name %s, which devices may not find. %s", at.Host, name, reissue))
+		}
 		at.Host = leaf.DNSNames[i]
 		return
 	}
 	d.warn(fmt.Sprintf("The broker's certificate is not valid for %s, so devices will refuse TLS. "+
-		"'unio cert server' issues another one.", at.Host))
+		"%s", at.Host, reissue))
 }
+
+const reissue = "In the broker's folder, 'unio cert server' issues one for the host's addresses."

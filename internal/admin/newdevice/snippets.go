@@ -72,7 +72,8 @@ func snippetsFor(d *AddedDevice, at, plain *DeviceEndpoint) (all []DeviceSnippet
 }
 
 const tasmotaNeeds = "For TLS with a CA of your own, Tasmota needs a broker with an RSA key of " +
-	"2048 bits: 'unio cert server --rsa' makes one."
+	"2048 bits. In the broker's folder, remove certs/server.crt and certs/server.key, and run " +
+	"'unio cert server --rsa'."
 
 // tasmotaFingerprint returns the SHA-1 by which Tasmota recognizes the key of a certificate, or ""
 // if it cannot use that key.
@@ -103,8 +104,8 @@ func helpForESP32(kind string, at *DeviceEndpoint) (help string) {
 	}
 	if at.leaf != nil && isAddress(at.Host) && !slices.Contains(at.leaf.DNSNames, at.Host) {
 		help += " Boards with mbedTLS 2 refuse the broker's certificate, because " + at.Host +
-			" is not among its DNS names. For an IPv4 address that it has, 'unio cert renew' " +
-			"mends that."
+			" is not among its DNS names. For an IPv4 address, 'unio cert server' in the " +
+			"broker's folder mends that."
 	}
 	return help
 }

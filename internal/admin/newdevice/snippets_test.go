@@ -48,7 +48,7 @@ func TestTasmotaGetsTLSOnlyWithAKeyThatItCanUse(t *testing.T) {
 func TestTheSketchSaysIfMbedTLSWillRefuseTheAddress(t *testing.T) {
 	t.Parallel()
 	at := &DeviceEndpoint{Host: "192.168.1.20", TLS: true, leaf: new(x509.Certificate)}
-	if help := helpForESP32("arduino", at); !strings.Contains(help, "unio cert renew") {
+	if help := helpForESP32("arduino", at); !strings.Contains(help, "unio cert server") {
 		t.Errorf("without the DNS name: %s", help)
 	}
 	at.leaf.DNSNames = []string{at.Host}

@@ -41,14 +41,20 @@ const (
 // Of returns the user that the process must change to. It returns nil if the process keeps its
 // user: because it does not run as root, because the configuration says "user root", or because
 // nobody has asked for a user and the user namespace does not map the default one.
-func Of(cfg *config.Config) (*Account, error) {
+func Of(cfg *config.Config) (*Account, error) { return of(cfg, commonOwner(cfg)) }
+
+// AsMosquitto is Of by Mosquitto's rules, for which it does not matter who owns the files.
+func AsMosquitto(cfg *config.Config) (*Account, error) { return of(cfg, 0) }
+
+// of is Of. owner is the id of the user to prefer to the default one, or 0 for none.
+func of(cfg *config.Config, owner int) (*Account, error) {
 	if os.Geteuid() != 0 {
 		return nil, nil
 	}
 	at, puid, pgid := cfg.Origin("user", -1), os.Getenv("PUID"), os.Getenv("PGID")
 	isNamed := at != config.Origin{} || cfg.User != UsualUser || puid != ""
-	if uid := commonOwner(cfg); !isNamed && uid != 0 {
-		return ofOwner(uid, pgid)
+	if !isNamed && owner != 0 {
+		return ofOwner(owner, pgid)
 	}
 	account, err := named(cfg.User, puid, pgid)
 	if err != nil {
@@ -80,23 +86,23 @@ func OfFolder(dir string) (*Account, error) {
 
 // commonOwner returns the id of the user who owns both the store and the file that configures it.
 // It returns root's if there is no such user. Until the first start, Mosquitto's database or the
-// folder stands for the store.
+// nearest folder stands for the store.
 func commonOwner(cfg *config.Config) int {
 	configurer, ok := files.OwnerOf(cfg.Origin("persistence", -1).File)
 	if !ok || !cfg.Persistence {
 		return 0
 	}
-	store := cfg.StorePath()
-	for _, path := range []string{store, cfg.MosquittoDB(), filepath.Dir(store)} {
-		owner, exists := files.OwnerOf(path)
-		switch {
-		case exists && owner.UID == configurer.UID:
-			return owner.UID
-		case exists:
-			return 0
+	keeper, exists := files.OwnerOf(cfg.StorePath())
+	for path := cfg.MosquittoDB(); !exists; path = filepath.Dir(path) {
+		keeper, exists = files.OwnerOf(path)
+		if path == filepath.Dir(path) {
+			break
 		}
 	}
-	return 0
+	if keeper.UID != configurer.UID {
+		return 0
+	}
+	return keeper.UID
 }
 
 // ofOwner returns the user who owns a file. pgid may name another group.

@@ -50,11 +50,15 @@ authority (CA). The first call creates the CA. All files are in one directory:
 }
 
 func (c *call) serverCommand() *cobra.Command {
-	cmd := c.subcommand("server NAME... [-d FOLDER] [--rsa]", c.server)
+	cmd := c.subcommand("server [NAME...] [-d FOLDER] [--rsa]", c.server)
+	cmd.Args = cobra.ArbitraryArgs
 	cmd.Short = "Create a server certificate for a broker"
 	cmd.Long = `Server creates a broker's certificate. List all host names and IP addresses that
 clients use to connect. The first one also names the files. If the files exist, the
 certificate is replaced by one with these names, and the key is kept.
+
+Without names, it makes server.crt, the certificate of 'unio init' and of the set-up. That
+gets the present names and addresses of this host, in addition to those that it has.
 
 If root runs the command, both files are readable by the broker's user.`
 	cmd.Example = "  unio cert server broker.lan 192.168.1.10"

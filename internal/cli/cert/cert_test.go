@@ -149,7 +149,7 @@ func TestMistakesAreExplained(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ args, want string }{
-		{"server", "expected a name"},
+		{"client", "expected a name"},
 		{"server mqtt://broker", `expected a host name or an IP address, such as`},
 		{"server a ../b", `not "../b"`},
 		{"server 1.2.3.256", `not "1.2.3.256"`},
@@ -190,5 +190,20 @@ func TestRSAIsForNewKeysOnly(t *testing.T) {
 	made(t, dir, "old", "server", "old")
 	if _, err := run(dir, "server", "old", "--rsa"); err == nil {
 		t.Error("--rsa is ignored for a key that exists")
+	}
+}
+
+func TestWithoutNamesTheHostsCertificateKeepsItsNamesAndItsKey(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := IssueServer(dir, hostFile, []string{"hub.example", "192.0.2.1"}); err != nil {
+		t.Fatal(err)
+	}
+	old, p := load(t, dir, hostFile), made(t, dir, hostFile, "server")
+	for _, name := range []string{"hub.example", "192.0.2.1", "localhost"} {
+		verify(t, dir, p, x509.ExtKeyUsageServerAuth, name)
+	}
+	if !bytes.Equal(old.Cert.RawSubjectPublicKeyInfo, p.Cert.RawSubjectPublicKeyInfo) {
+		t.Error("the key has changed")
 	}
 }

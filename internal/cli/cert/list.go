@@ -94,10 +94,7 @@ func (f folder) certificate(name string) (*x509.Certificate, error) {
 
 func describe(name string, cert *x509.Certificate) listed {
 	l := listed{
-		Name: name, Kind: "server", Names: slices.Clone(cert.DNSNames), NotAfter: cert.NotAfter,
-	}
-	for _, address := range cert.IPAddresses {
-		l.Names = append(l.Names, address.String())
+		Name: name, Kind: "server", Names: namesOf(cert), NotAfter: cert.NotAfter,
 	}
 	if len(l.Names) == 0 {
 		l.Names = []string{cert.Subject.CommonName}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/cli/account"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/host"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/lib/terminal"
 )
@@ -65,6 +66,42 @@ func nameAddresses(t *x509.Certificate) {
 // IsHostName reports whether a certificate can have a name.
 func IsHostName(name string) bool { return hostName.MatchString(name) }
 
+// hostFile is the name of the files that have the certificate for this host.
+const hostFile = "server"
+
+// IssueForHost is IssueServer for the names and addresses of this host, and some more.
+func IssueForHost(dir string, more []string) error {
+	names, err := withHostNames(more)
+	if err != nil {
+		return err
+	}
+	return IssueServer(dir, hostFile, names)
+}
+
+// withHostNames appends the names and addresses of this host that are missing.
+func withHostNames(names []string) ([]string, error) {
+	addresses, err := host.Addresses()
+	own := slices.DeleteFunc(host.Names(), func(name string) bool { return !IsHostName(name) })
+	names = slices.Clone(names)
+	for _, name := range slices.Concat(own, addresses, []string{"localhost", "127.0.0.1", "::1"}) {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+// namesOf returns the names and addresses of a certificate, each once.
+func namesOf(c *x509.Certificate) []string {
+	names := slices.DeleteFunc(slices.Clone(c.DNSNames), func(name string) bool {
+		return slices.ContainsFunc(c.IPAddresses, net.ParseIP(name).Equal)
+	})
+	for _, ip := range c.IPAddresses {
+		names = append(names, ip.String())
+	}
+	return names
+}
+
 // IssueServer writes NAME.crt and NAME.key for a server, and the CA if dir has none.
 func IssueServer(dir, name string, hosts []string) error {
 	t, err := serverTemplate(hosts)
@@ -77,21 +114,12 @@ func IssueServer(dir, name string, hosts []string) error {
 
 // server makes the certificate of a server.
 func (c *call) server(names []string) error {
-	t, err := serverTemplate(names)
-	if err != nil {
-		return err
+	if len(names) == 0 {
+		return c.thisHost()
 	}
 	file := fileName(names[0])
-	added, err := c.issue(file, t, serverLife)
-	if err != nil {
+	if err := c.issueShared(file, names); err != nil {
 		return err
-	}
-	if added {
-		for _, path := range []string{c.dir.crt(file), c.dir.key(file)} {
-			if err := account.Share(path, c.errOut); err != nil {
-				return err
-			}
-		}
 	}
 	abs, err := filepath.Abs(string(c.dir))
 	if err != nil {
@@ -109,6 +137,42 @@ Then a client connects like this:
   unio pub -h %s -p 8883 --cafile %s -t greetings -m hello
 `, folder(abs).crt(file), folder(abs).key(file),
 		strings.Replace(names[0], "*", "broker", 1), terminal.Quote(folder(abs).crt(authority)))
+	return nil
+}
+
+// thisHost makes the certificate of IssueForHost again. It keeps the names that it has.
+func (c *call) thisHost() error {
+	var earlier []string
+	if old, err := c.dir.load(hostFile); err == nil { // issue reports an error.
+		earlier = namesOf(old.Cert)
+	}
+	names, err := withHostNames(earlier)
+	if err != nil {
+		return err
+	}
+	if err := c.issueShared(hostFile, names); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.out, "It is for %s. A broker with this file uses it at once.\n",
+		strings.Join(names, ", "))
+	return nil
+}
+
+// issueShared makes the certificate of a server, and lets the broker's user read new files.
+func (c *call) issueShared(file string, names []string) error {
+	t, err := serverTemplate(names)
+	if err != nil {
+		return err
+	}
+	added, err := c.issue(file, t, serverLife)
+	if err != nil || !added {
+		return err
+	}
+	for _, path := range []string{c.dir.crt(file), c.dir.key(file)} {
+		if err := account.Share(path, c.errOut); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/uniomq/unio/internal/cli/ask"
 	"github.com/uniomq/unio/internal/cli/cert"
 	"github.com/uniomq/unio/internal/lib/files"
-	"github.com/uniomq/unio/internal/lib/host"
 	"github.com/uniomq/unio/internal/migrate/installation"
 )
 
@@ -141,12 +140,4 @@ func (l *layout) usersWith(a *answers) (*auth.Editor, error) {
 	return users, err
 }
 
-func (l *layout) issue(a *answers) error {
-	addresses, err := host.Addresses()
-	if err != nil {
-		return err
-	}
-	own := slices.DeleteFunc(host.Names(), func(name string) bool { return !cert.IsHostName(name) })
-	return cert.IssueServer(l.certs, "server",
-		slices.Concat(a.names, own, addresses, []string{"localhost", "127.0.0.1", "::1"}))
-}
+func (l *layout) issue(a *answers) error { return cert.IssueForHost(l.certs, a.names) }

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -50,16 +51,20 @@ func install(load func(string) (*config.Config, error), configFile string, out i
 	if err := replace(unitPath, []byte(text), 0o644); err != nil {
 		return files.Explain(err)
 	}
-	if err := start(); err != nil {
+	if err := start(cfg); err != nil {
 		return err
+	}
+	sudo := ""
+	if u.user == "root" {
+		sudo = "sudo "
 	}
 	_, err = fmt.Fprintf(out, `The broker runs as the service unio, and starts at each boot.
 It runs %s as the user %s, with %s.
 
-  unio status            shows how it is doing
-  unio console           prints a link to the web console
-  journalctl -u unio -f  follows its log
-`, u.program, u.user, u.configFile)
+  %[4]sunio status            shows how it is doing
+  %[4]sunio console           prints a link to the web console
+  %[4]sjournalctl -u unio -f  follows its log
+`, u.program, u.user, u.configFile, sudo)
 	return err
 }
 
@@ -85,6 +90,10 @@ func describe(
 		return nil, nil, exit.With(exit.OfConfig(err), err)
 	}
 	u := &unit{user: strconv.Itoa(owner.UID), program: programPath, configFile: path}
+	u.dataFolder, err = filepath.Abs(filepath.Dir(cfg.StorePath()))
+	if err != nil {
+		return nil, nil, err
+	}
 	if known, err := user.LookupId(u.user); err == nil {
 		u.user = known.Username
 	}
@@ -109,7 +118,14 @@ func checkNoOtherBroker(u *unit, cfg *config.Config) error {
 		return errors.New("the service runs another configuration, as 'systemctl cat unio' " +
 			"shows. To replace it, first run 'sudo unio service uninstall'")
 	}
-	if systemctl("is-active", "--quiet", unitName) == nil {
+	hasUsualPort := slices.ContainsFunc(cfg.Listeners,
+		func(l config.Listener) bool { return l.Port == config.DefaultPort })
+	// A Mosquitto that runs shows by itself which ports it has.
+	if hasUsualPort && is("enabled", "mosquitto") && !is("active", "mosquitto") {
+		return errors.New("the service mosquitto is stopped, but could take port 1883 at the next " +
+			"boot. Run 'sudo systemctl disable mosquitto', and repeat this command")
+	}
+	if is("active", unitName) {
 		return nil // It has the ports itself.
 	}
 	for _, l := range cfg.Listeners {
@@ -163,7 +179,7 @@ func replace(path string, content []byte, mode fs.FileMode) error {
 }
 
 // start enables and starts the service. Its error has the reason from the journal.
-func start() error {
+func start(cfg *config.Config) error {
 	if err := errors.Join(systemctl("daemon-reload"), systemctl("enable", unitName)); err != nil {
 		return err
 	}
@@ -173,6 +189,9 @@ func start() error {
 	}
 	journal := exec.Command("journalctl", "--unit", unitName, since, "--output=cat", "--no-pager")
 	lines, _ := journal.CombinedOutput() // Its own error is among them.
+	if cfg.Log.File != "" {
+		lines = fmt.Appendf(lines, "The broker's own lines are in %s.", cfg.Log.File)
+	}
 	return fmt.Errorf("the service is installed, but has not started. Mend the cause, and run "+
 		"'sudo systemctl restart unio'. Its log says:\n%s", lines)
 }

@@ -104,6 +104,9 @@ func uninstall(out io.Writer) error {
 	return systemctl("daemon-reload")
 }
 
+// is reports whether a unit is in a state, such as active.
+func is(state, unit string) bool { return systemctl("is-"+state, "--quiet", unit) == nil }
+
 func systemctl(args ...string) error {
 	output, err := exec.Command("systemctl", args...).CombinedOutput()
 	if err != nil {

@@ -17,6 +17,7 @@ const unitText = marker + `[Unit]
 Description=Unio MQTT broker
 Wants=network-online.target
 After=network-online.target
+RequiresMountsFor=%s
 # An address may appear long after the boot, so the service never gives up.
 StartLimitIntervalSec=0
 
@@ -46,25 +47,29 @@ type unit struct {
 	user       string // It is a name or a number.
 	program    string
 	configFile string // It is an absolute path.
+	dataFolder string // It is one, too.
 }
 
 // text returns the file for systemd.
 func (u *unit) text() (string, error) {
-	if strings.ContainsFunc(u.configFile, unicode.IsControl) {
+	if strings.ContainsFunc(u.configFile+u.dataFolder, unicode.IsControl) {
 		return "", errors.New("expected a path without line breaks and other control characters")
 	}
 	// The slash keeps systemd from dropping a blank at the end, or joining the next line.
 	folder := strings.TrimSuffix(filepath.Dir(u.configFile), "/") + "/"
-	return fmt.Sprintf(unitText, u.user, strings.ReplaceAll(folder, "%", "%%"), u.program,
-		quote(u.configFile)), nil
+	return fmt.Sprintf(unitText, quote(u.dataFolder), u.user, strings.ReplaceAll(folder, "%", "%%"),
+		u.program, quoteArgument(u.configFile)), nil
 }
 
 // runs reports whether the text of a unit has the same configuration.
 func (u *unit) runs(text string) bool {
-	return strings.Contains(text, " -c "+quote(u.configFile)+"\n")
+	return strings.Contains(text, " -c "+quoteArgument(u.configFile)+"\n")
 }
 
-// quote returns an argument of ExecStart. See systemd.syntax(7) and systemd.service(5).
+// quote returns a word of a list. See systemd.syntax(7).
 func quote(word string) string {
-	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "%", "%%", "$", "$$").Replace(word) + `"`
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "%", "%%").Replace(word) + `"`
 }
+
+// quoteArgument is quote for ExecStart, which also expands variables.
+func quoteArgument(word string) string { return strings.ReplaceAll(quote(word), "$", "$$") }
