@@ -12,6 +12,9 @@ import (
 )
 
 // missingClients returns a finding for each group of clients that have left together.
+//
+// TODO: Judge the clients of all nodes together. Today each node has a warning with its own share,
+// and a notification has the count of one of them.
 func (o *Operations) missingClients(ctx context.Context) (all []Finding, _ error) {
 	clients, connections := o.EventLog.Roster, int(o.Broker.Stats().Connections)
 	outages := clients.Outages(connections, func(roster.Key) bool { return false })
