@@ -106,6 +106,8 @@ func (w *Watch) countReturned() {
 	w.expectProxied()
 	w.noteReturnedHere()
 	missing, _ := w.absent.count()
+	isStillAway := func(c roster.Key) bool { return !w.o.EventLog.Roster.IsSucceeded(c) }
+	w.absent.remove(slices.DeleteFunc(w.absent.some(missing), isStillAway))
 	for wanted := range slices.Chunk(w.absent.some(missing), askedAtOnce) {
 		if !w.findConnected(wanted) {
 			return

@@ -402,7 +402,7 @@ func TestTheJournalKeepsItsFormat(t *testing.T) {
 		r.Dropped("lamp", broker.DropQueueFull, "a/b")
 		r.shutDown()
 		released := golden.Read(t, "events-1.journal", journalOf(cfg))
-		const entry = `,"roster":{"mount_point":"$tenant/acme/"}`
+		const entry = `,"roster":{"mount_point":"$tenant/acme/","patience":1}`
 		now := bytes.Replace(journalOf(cfg), []byte(entry), nil, 1)
 		if !bytes.Equal(checksums.ReplaceAll(now, nil), checksums.ReplaceAll(released, nil)) {
 			t.Errorf("the journal is now\n%s", now)

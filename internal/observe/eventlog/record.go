@@ -60,12 +60,12 @@ type listing struct {
 	Returning  bool   `json:"returning,omitempty"`
 	OneTime    bool   `json:"one_time,omitempty"`
 	Forgotten  bool   `json:"forgotten,omitempty"`
-	Sleep      uint16 `json:"sleep,omitempty"`
+	Patience   uint16 `json:"patience,omitempty"`
 }
 
 func recordOfEntry(e *roster.Entry) record {
 	r := recordOf(&e.Event)
-	r.Roster = &listing{e.MountPoint, e.KeepAlive, e.Returning, e.OneTime, e.Forgotten, e.Sleep}
+	r.Roster = &listing{e.MountPoint, e.KeepAlive, e.Returning, e.OneTime, e.Forgotten, e.Patience}
 	return r
 }
 
@@ -78,7 +78,7 @@ func entriesOf(records []record) (entries []roster.Entry) {
 		}
 		entries = append(entries, roster.Entry{
 			Event: records[i].event(), MountPoint: l.MountPoint,
-			Returning: l.Returning, OneTime: l.OneTime, Forgotten: l.Forgotten, Sleep: l.Sleep,
+			Returning: l.Returning, OneTime: l.OneTime, Forgotten: l.Forgotten, Patience: l.Patience,
 		})
 	}
 	return entries

@@ -2,7 +2,6 @@ package roster
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -17,8 +16,6 @@ const (
 	awayAtMost  = 24 * time.Hour
 	// sameTime is by how much the last signs of life may differ in one outage.
 	sameTime = time.Minute
-	// awakeAtMost is how long a sensor stays connected that wakes up only to report.
-	awakeAtMost = time.Minute
 	// fewest is how many clients an outage has at least.
 	fewest = 3
 	// maxOutages is how many outages of one tenant and cause are told apart.
@@ -60,27 +57,14 @@ type openOutages struct {
 
 type outageKind struct{ tenant, cause string }
 
-// noteSleep recognizes a sensor that goes to sleep without DISCONNECT: it was lost before, and has
-// stayed only briefly since.
-func (c *record) noteSleep(previous *record) {
-	switch {
-	case c.IsConnect() && outageCauses[previous.Cause()] == CauseLost:
-		absence := c.Time().Sub(previous.LastSeen())
-		c.sleep = uint16(min(max(absence.Seconds(), 0), math.MaxUint16))
-	case !c.IsConnect() && previous.IsConnect():
-		if c.LastSeen().Sub(previous.Time()) < awakeAtMost {
-			c.sleep = previous.sleep
-		}
-	}
-}
-
 // isMissing reports whether a client has left against its will, and is overdue.
 func (c *record) isMissing(now time.Time) bool {
 	if c.IsConnect() || c.oneTime || c.elsewhere || outageCauses[c.Cause()] == "" {
 		return false
 	}
-	away, sleep := now.Sub(c.Time()), time.Duration(c.sleep)*time.Second
-	return away >= awayAtLeast && away <= awayAtMost && now.Sub(c.LastSeen()) >= 2*sleep
+	away, patience := now.Sub(c.Time()), time.Duration(c.patience)*time.Second
+	isOverdue := c.patience != endless && now.Sub(c.LastSeen()) >= patience
+	return isOverdue && away >= awayAtLeast && away <= awayAtMost
 }
 
 // earliestFailure and Time are the ends of the period in which a missing client has failed.
@@ -91,8 +75,6 @@ type attendance struct {
 	connected int
 	leftAt    []time.Time
 	missing   map[string][]*record // by Outage.Cause
-	// newest has the latest first connection from the users and addresses of the missing clients.
-	newest map[hash]*record
 }
 
 // Outages returns the present outages. connections is how many the broker has, which may be more
@@ -109,7 +91,7 @@ func (r *Roster) Outages(connections int, isElsewhere func(Key) bool) (all []Out
 		slices.SortFunc(a.leftAt, time.Time.Compare)
 		for cause, missing := range a.missing {
 			missing = slices.DeleteFunc(missing,
-				func(c *record) bool { return a.isBack(c) || isElsewhere(c.key()) })
+				func(c *record) bool { return isElsewhere(c.key()) })
 			kind := outageKind{tenant, cause}
 			open.moments[kind] = cmp.Or(earlier[kind], new([maxOutages]time.Time))
 			all = append(all, a.outages(kind, open.moments[kind], missing, r.Limit())...)
@@ -133,47 +115,24 @@ func (r *Roster) attendances() (tenants map[string]*attendance, connections int)
 			continue
 		}
 		if tenants[c.Tenant()] == nil {
-			tenants[c.Tenant()] = &attendance{
-				missing: map[string][]*record{}, newest: map[hash]*record{},
-			}
+			tenants[c.Tenant()] = &attendance{missing: map[string][]*record{}}
 		}
 		a, cause := tenants[c.Tenant()], outageCauses[c.Cause()]
 		a.missing[cause] = append(a.missing[cause], c)
-		a.newest[seriesKey(c)] = nil
 	}
 	if len(tenants) == 0 {
 		return nil, connections
 	}
 	for _, c := range r.clients {
-		if a := tenants[c.Tenant()]; a != nil {
-			a.count(c)
+		switch a := tenants[c.Tenant()]; {
+		case a == nil:
+		case c.IsConnect():
+			a.connected++
+		case !c.oneTime && c.patience != endless:
+			a.leftAt = append(a.leftAt, c.Time())
 		}
 	}
 	return tenants, connections
-}
-
-func (a *attendance) count(c *record) {
-	if !c.IsConnect() {
-		if !c.oneTime {
-			a.leftAt = append(a.leftAt, c.Time())
-		}
-		return
-	}
-	a.connected++
-	newest, isWanted := a.newest[seriesKey(c)]
-	if isWanted && !c.returning && (newest == nil || c.Seq > newest.Seq) {
-		a.newest[seriesKey(c)] = c
-	}
-}
-
-// isBack reports whether a device that makes up its ids has connected again with another one.
-func (a *attendance) isBack(c *record) bool {
-	next := a.newest[seriesKey(c)]
-	if next == nil || c.returning || !next.Time().After(c.LastSeen()) {
-		return false
-	}
-	return areSimilar(c.Client(), next.Client()) || c.assigned && next.assigned ||
-		generatedID.MatchString(c.Client()) && next.oneTime
 }
 
 // outages gives the missing clients to the known moments, and looks for new ones among the rest.

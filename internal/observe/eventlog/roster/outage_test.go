@@ -187,3 +187,50 @@ func TestDevicesThatMakeUpTheirIDsAreMissedUntilTheyHaveNewOnes(t *testing.T) {
 		})
 	}
 }
+
+func TestOneNewIDBehindNATStandsForOnlyOneLostDevice(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := fleet(t, 20)
+		r.Connected(device(20)) // The others have been silent for a while, but have not timed out.
+		r.leave(0, 20, mqtt.KeepAliveTimeout)
+		r.Connected(device(21))
+		<-time.After(awayAtLeast)
+		if got := r.missing(); got != 18 || len(r.offline()) != 22 {
+			t.Errorf("%d are missing, and %d are listed", got, len(r.offline()))
+		}
+	})
+}
+
+func TestADeviceWithManyIDsIsMissedOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, newConfig(t))
+		for n := range 7 {
+			r.visit(device(n), io.EOF)
+			<-time.After(2 * time.Second)
+		}
+		<-time.After(time.Hour)
+		if r.missing() != 0 || !r.IsSucceeded(Key{ID: "device-5"}) ||
+			r.IsSucceeded(Key{ID: "device-6"}) {
+			t.Errorf("%d are missing", r.missing())
+		}
+	})
+}
+
+func TestOneLongOutageMakesNoSleeperOfASteadyDevice(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := fleet(t, 10)
+		r.leave(0, 10, io.EOF)
+		<-time.After(3 * time.Hour)
+		for n := range 10 {
+			r.Connected(device(n))
+		}
+		r.leave(0, 10, io.EOF)
+		<-time.After(awayAtLeast)
+		if got := r.missing(); got != 10 {
+			t.Errorf("%d are missing", got)
+		}
+	})
+}

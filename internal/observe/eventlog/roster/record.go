@@ -20,8 +20,8 @@ type record struct {
 	assigned bool
 	// inFile says that the file may have an entry of the client. Roster.mu guards it.
 	inFile bool
-	// sleep is for how many seconds the client has slept last time: see noteSleep.
-	sleep uint16
+	// patience is for how many seconds the client may be away before it is missing.
+	patience uint16
 }
 
 func (c *record) key() Key { return Key{c.Client(), c.mountPoint.Value()} }
@@ -46,7 +46,7 @@ func (c *record) follow(previous *record, hasAssignedID bool) {
 	if previous != nil {
 		hadLeft := !previous.IsConnect() && previous.Cause() != lostEnd.Cause
 		c.returning = previous.returning || c.IsConnect() || hadLeft
-		c.noteSleep(previous)
+		c.learnPatience(previous)
 	}
 	if c.returning {
 		return

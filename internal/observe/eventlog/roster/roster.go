@@ -47,7 +47,8 @@ type Roster struct {
 	// displaced has a mark for each tenant that has lost a gone client to the limit.
 	displaced map[string]*record
 	// series has the series of one-time clients, by seriesKey.
-	series map[hash]*series
+	series     map[hash]*series
+	succession succession
 
 	outages openOutages
 }
@@ -206,6 +207,7 @@ func (r *Roster) apply(v timeline.Visit) {
 	}
 	c.follow(previous, r.isAssigned(c.Client()))
 	r.followSeries(c, previous)
+	r.followSuccession(c)
 	r.put(c)
 }
 

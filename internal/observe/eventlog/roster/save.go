@@ -21,8 +21,8 @@ type Entry struct {
 	MountPoint string
 	// Returning and OneTime are those of Client.
 	Returning, OneTime bool
-	// Sleep is for how many seconds the client usually sleeps without DISCONNECT, or 0.
-	Sleep uint16
+	// Patience is for how many seconds the client may be away before it is missing.
+	Patience uint16
 	// Forgotten says that the client is no longer listed. Its event has still happened.
 	Forgotten bool
 }
@@ -31,7 +31,7 @@ func recordOf(e *Entry) *record {
 	return &record{
 		Visit: timeline.VisitOf(&e.Event), mountPoint: unique.Make(e.MountPoint),
 		returning: e.Returning, oneTime: e.OneTime, forgotten: e.Forgotten, inFile: true,
-		sleep: e.Sleep,
+		patience: e.Patience,
 	}
 }
 
@@ -39,7 +39,7 @@ func recordOf(e *Entry) *record {
 func (c *record) entry() Entry {
 	return Entry{
 		Event: c.Event(), MountPoint: c.mountPoint.Value(),
-		Returning: c.returning, OneTime: c.oneTime, Forgotten: c.forgotten, Sleep: c.sleep,
+		Returning: c.returning, OneTime: c.oneTime, Forgotten: c.forgotten, Patience: c.patience,
 	}
 }
 
@@ -81,6 +81,7 @@ func (r *Roster) Resume(lastRun uint64, why *reason.Reason, at time.Time) {
 		if c.IsConnect() && c.Seq <= lastRun {
 			end := c.ended(why, at)
 			r.endWithBroker(end, c.Seq)
+			r.followSuccession(end)
 			r.put(end)
 		}
 	}
