@@ -71,7 +71,7 @@ func (p *process) takeFoldersBack(user *account.Account) {
 		return
 	}
 	p.log.Warn("Root has started the broker as " + user.Name + ", who does not own its " +
-		"data. No owner was changed. The option user names another one.")
+		"data. No owner was changed. Instead of chown, name the owner in the option user.")
 }
 
 // giveTo changes the owner of the files and Unix sockets that root created: they now belong to the

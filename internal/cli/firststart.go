@@ -26,13 +26,12 @@ const setupHostVariable = "UNIO_SETUP_HOST"
 // serveWithSetup is serve for the command unio. A broker without a configuration can be set up in
 // the console. It then stops, and the same process starts again with the new files.
 func serveWithSetup(cmd *cobra.Command, program Program, f *flags) error {
-	setupHost := os.Getenv(setupHostVariable)
+	f.setupHost = os.Getenv(setupHostVariable)
 	if f.remoteSetup && (f.configFile != "" || f.testConfig || f.daemon) {
 		return exit.Usage(exit.Invalid, errors.New("--remote-setup is for a broker that has no "+
 			"configuration yet: expected it without -c, -d and --test-config"))
 	}
 	if f.configFile != "" || f.testConfig {
-		f.ignoresSetupHost = setupHost != ""
 		return serve(context.Background(), cmd, program, f, func() {})
 	}
 	folder, err := os.Getwd()
@@ -40,7 +39,7 @@ func serveWithSetup(cmd *cobra.Command, program Program, f *flags) error {
 		folder = "." // Nothing can be written there, and the console says so.
 	}
 	installer := &setup.Installer{
-		Folder: folder, Remote: f.remoteSetup || setupHost != "", Host: setupHost,
+		Folder: folder, Remote: f.remoteSetup || f.setupHost != "", Host: f.setupHost,
 	}
 	isAttended := !isMosquitto() && !f.daemon &&
 		ask.IsTerminal(os.Stdin) && ask.IsTerminal(os.Stderr)
@@ -60,24 +59,24 @@ func serveWithSetup(cmd *cobra.Command, program Program, f *flags) error {
 		return serve(context.Background(), cmd, program, f, func() {})
 	}
 	f.isBrief = (isAttended || installer.Remote) && !f.verbose
-	isSetUp, err := serveUntilSetUp(cmd, program, f, installer)
+	// One context for both runs, so that no signal is lost between them.
+	ctx, release := untilSignal(context.Background(), f)
+	defer release()
+	context.AfterFunc(ctx, release) // A second signal ends the process at once.
+	isSetUp, err := serveUntilSetUp(ctx, cmd, program, f, installer)
 	if !isSetUp {
 		return err
 	}
 	f.configFile, f.ports, f.installer, f.isBrief = installer.ConfigFile(), nil, nil, false
-	return serve(context.Background(), cmd, program, f, func() {})
+	return serve(ctx, cmd, program, f, func() {})
 }
 
 // serveUntilSetUp runs a broker without a configuration, and reports whether it has one now.
 func serveUntilSetUp(
-	cmd *cobra.Command, program Program, f *flags, installer *setup.Installer,
+	ctx context.Context, cmd *cobra.Command, program Program, f *flags, installer *setup.Installer,
 ) (isSetUp bool, _ error) {
-	untilSetUp, stop := context.WithCancel(context.Background())
+	untilSetUp, stop := context.WithCancel(ctx)
 	defer stop()
-	// serve does not say whether a signal has come together with the setup.
-	signalled, release := untilSignal(context.Background(), f)
-	defer release()
-	context.AfterFunc(signalled, release) // A second signal ends the process at once.
 	installer.Stop, installer.Obstacle = stop, setupObstacle(f)
 	if installer.Remote {
 		removeCertificate, err := installer.PrepareRemote()
@@ -87,9 +86,8 @@ func serveUntilSetUp(
 		defer removeCertificate()
 	}
 	f.installer = installer
-	defer context.AfterFunc(signalled, stop)()
 	err := serve(untilSetUp, cmd, program, f, func() {})
-	return err == nil && untilSetUp.Err() != nil && signalled.Err() == nil, err
+	return err == nil && untilSetUp.Err() != nil && ctx.Err() == nil, err
 }
 
 // isOwn reports whether only the user who has typed the command can have written a file. Under sudo

@@ -25,8 +25,8 @@ type flags struct {
 	problems   []string // They become Config.Problems.
 	// remoteSetup offers the setup to a browser on another host.
 	remoteSetup bool
-	// ignoresSetupHost is true if setupHostVariable is set for a broker that has a configuration.
-	ignoresSetupHost bool
+	// setupHost is the value of setupHostVariable.
+	setupHost string
 	// isBrief is true if a person starts a broker that has no configuration.
 	isBrief bool
 	// isWindowsService is true if the service manager of Windows has started the broker.

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -258,10 +259,11 @@ func configure(f *flags) (*config.Config, error) {
 	}
 	cfg.UsePorts(f.ports...)
 	cfg.Problems = f.problems
-	if f.ignoresSetupHost {
+	if f.setupHost != "" && f.installer == nil && !slices.Contains(cfg.Admin.Hosts, f.setupHost) {
 		cfg.Warnings = append(cfg.Warnings, config.Warning{
 			File: f.configFile, Option: setupHostVariable,
-			Msg: "has no effect, because the broker has a configuration",
+			Msg: "has no effect, because the broker has a configuration. The option admin_host " +
+				"there names the host for links and snippets",
 		})
 	}
 	switch {

@@ -27,7 +27,6 @@ fi
 # Unless the user has a configuration, the console writes one into the data volume.
 if cmp -s "$config" /usr/share/unio/mosquitto.conf; then
 	if [ -e /data/unio.conf ]; then
-		unset UNIO_SETUP_HOST
 		exec /usr/bin/mosquitto -c /data/unio.conf
 	elif [ -n "${UNIO_SETUP_HOST-}" ]; then
 		cd /data && exec /usr/bin/mosquitto

@@ -72,8 +72,7 @@ func snippetsFor(d *AddedDevice, at, plain *DeviceEndpoint) (all []DeviceSnippet
 }
 
 const tasmotaNeeds = "For TLS with a CA of your own, Tasmota needs a broker with an RSA key of " +
-	"2048 bits. In the broker's folder, remove certs/server.crt and certs/server.key, and run " +
-	"'unio cert server --rsa'."
+	"2048 bits. In the broker's folder, 'unio cert server --rsa' makes one."
 
 // tasmotaFingerprint returns the SHA-1 by which Tasmota recognizes the key of a certificate, or ""
 // if it cannot use that key.

@@ -2,8 +2,8 @@
 // signs, for servers and for clients.
 //
 // All files of an authority are in one folder: NAME.crt is a certificate, and NAME.key its key. The
-// command never replaces a key. So a broker that uses the files always has a certificate that fits
-// its key.
+// command replaces a key only for --rsa. So otherwise a broker that uses the files always has a
+// certificate that fits its key.
 package cert
 
 import (
@@ -21,7 +21,7 @@ type call struct {
 	dir         folder
 	out, errOut io.Writer
 	now         time.Time
-	rsa         bool // A new key is of RSA.
+	rsa         bool // The key must be of RSA.
 }
 
 // Command returns the command "unio cert".
@@ -57,12 +57,12 @@ func (c *call) serverCommand() *cobra.Command {
 clients use to connect. The first one also names the files. If the files exist, the
 certificate is replaced by one with these names, and the key is kept.
 
-Without names, it makes server.crt, the certificate of 'unio init' and of the set-up. That
-gets the present names and addresses of this host, in addition to those that it has.
+Without names, it makes server.crt again, the certificate of 'unio init' and of the set-up.
+That gets the present names and addresses of this host, in addition to those that it has.
 
 If root runs the command, both files are readable by the broker's user.`
 	cmd.Example = "  unio cert server broker.lan 192.168.1.10"
-	cmd.Flags().BoolVar(&c.rsa, "rsa", false, "make an RSA key, which Tasmota needs")
+	cmd.Flags().BoolVar(&c.rsa, "rsa", false, "use an RSA key, which Tasmota needs; it replaces another kind")
 	return cmd
 }
 

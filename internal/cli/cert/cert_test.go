@@ -2,6 +2,7 @@ package cert
 
 import (
 	"bytes"
+	"crypto/rsa"
 	"crypto/x509"
 	"io"
 	"os"
@@ -149,7 +150,7 @@ func TestMistakesAreExplained(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ args, want string }{
-		{"client", "expected a name"},
+		{"server", "expected a name"},
 		{"server mqtt://broker", `expected a host name or an IP address, such as`},
 		{"server a ../b", `not "../b"`},
 		{"server 1.2.3.256", `not "1.2.3.256"`},
@@ -179,7 +180,7 @@ func TestAnIPv4AddressIsAlsoADNSNameForMbedTLS(t *testing.T) {
 	}
 }
 
-func TestRSAIsForNewKeysOnly(t *testing.T) {
+func TestRSAReplacesOnlyAnotherKindOfKey(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	p := made(t, dir, "new", "server", "new", "--rsa")
@@ -187,9 +188,14 @@ func TestRSAIsForNewKeysOnly(t *testing.T) {
 	if p.Cert.PublicKeyAlgorithm != x509.RSA {
 		t.Errorf("the key is %v", p.Cert.PublicKeyAlgorithm)
 	}
+	again := made(t, dir, "new", "server", "new", "--rsa")
+	if !p.Key.(*rsa.PrivateKey).Equal(again.Key) {
+		t.Error("the key of RSA is replaced")
+	}
 	made(t, dir, "old", "server", "old")
-	if _, err := run(dir, "server", "old", "--rsa"); err == nil {
-		t.Error("--rsa is ignored for a key that exists")
+	p = made(t, dir, "old", "server", "old", "--rsa")
+	if p.Cert.PublicKeyAlgorithm != x509.RSA {
+		t.Errorf("the key is still %v", p.Cert.PublicKeyAlgorithm)
 	}
 }
 

@@ -102,10 +102,29 @@ func (c *call) issue(
 			"another directory with --dir", c.dir.crt(name))
 	}
 	if c.rsa && old.Cert.PublicKeyAlgorithm != x509.RSA {
-		return false, fmt.Errorf("%s is no RSA key, and keys are never replaced: remove it and %s, "+
-			"and repeat the command", c.dir.key(name), c.dir.crt(name))
+		return false, c.replaceKey(name, t, life, ca)
 	}
 	return false, c.replace(name, t, life, old, ca)
+}
+
+// replaceKey replaces a certificate and its key. A running broker keeps the old pair until both
+// files fit each other.
+func (c *call) replaceKey(
+	name string, t *x509.Certificate, life time.Duration, ca *pki.Pair,
+) error {
+	key, err := c.newKey()
+	if err != nil {
+		return err
+	}
+	next := &pki.Pair{Key: key}
+	text, err := next.KeyPEM()
+	if err != nil {
+		return err
+	}
+	if err := files.Replace(c.dir.key(name), text); err != nil {
+		return err
+	}
+	return c.replace(name, t, life, next, ca)
 }
 
 // newKey returns a new RSA key if one is asked for, and otherwise nil for the usual kind.

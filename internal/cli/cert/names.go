@@ -3,8 +3,10 @@ package cert
 import (
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"path/filepath"
 	"slices"
@@ -142,18 +144,23 @@ Then a client connects like this:
 
 // thisHost makes the certificate of IssueForHost again. It keeps the names that it has.
 func (c *call) thisHost() error {
-	var earlier []string
-	if old, err := c.dir.load(hostFile); err == nil { // issue reports an error.
-		earlier = namesOf(old.Cert)
+	old, err := c.dir.load(hostFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return exit.Usage(exit.Invalid, fmt.Errorf("expected a name, because there is no %s to "+
+			"make again. Run this in the broker's folder, or name its certificates with --dir",
+			c.dir.crt(hostFile)))
 	}
-	names, err := withHostNames(earlier)
+	if err != nil {
+		return err
+	}
+	names, err := withHostNames(namesOf(old.Cert))
 	if err != nil {
 		return err
 	}
 	if err := c.issueShared(hostFile, names); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.out, "It is for %s. A broker with this file uses it at once.\n",
+	fmt.Fprintf(c.out, "It is for %s. A broker with this file needs no restart.\n",
 		strings.Join(names, ", "))
 	return nil
 }

@@ -18,9 +18,9 @@ import (
 // why the folder cannot be set up. The result removes the temporary files.
 func (i *Installer) PrepareRemote() (remove func(), _ error) {
 	isName := cert.IsHostName(i.Host) && !strings.Contains(i.Host, "*")
-	if i.Host != "" && !isName && net.ParseIP(i.Host) == nil {
-		return nil, fmt.Errorf("expected the name or address of this host, such as 192.168.1.20, "+
-			"without a port, not %q", i.Host)
+	if i.Host != "" && !isName && net.ParseIP(i.Host).To4() == nil {
+		return nil, fmt.Errorf("expected the name or IPv4 address of this host, such as "+
+			"192.168.1.20, without a port, not %q", i.Host)
 	}
 	if _, err := i.freeLayout(); err != nil {
 		return nil, err

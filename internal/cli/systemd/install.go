@@ -94,6 +94,9 @@ func describe(
 	if err != nil {
 		return nil, nil, err
 	}
+	if linked, err := filepath.EvalSymlinks(u.dataFolder); err == nil {
+		u.dataFolder = linked
+	}
 	if known, err := user.LookupId(u.user); err == nil {
 		u.user = known.Username
 	}

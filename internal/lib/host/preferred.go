@@ -11,6 +11,9 @@ import (
 // machines on this host.
 var virtualNames = []string{"docker", "br-", "veth", "virbr", "podman", "cni", "lxc", "vmnet"}
 
+// tunnelNames are the same for VPNs, some of which pass for Ethernet.
+var tunnelNames = []string{"tun", "tap", "wg", "zt", "tailscale"}
+
 // A candidate is an address of an interface that is up.
 type candidate struct {
 	ip net.IP
@@ -54,9 +57,10 @@ func best(all []candidate, routed net.IP) string {
 		return "127.0.0.1"
 	}
 	rank := func(c candidate) int {
-		isVirtual := slices.ContainsFunc(virtualNames,
-			func(prefix string) bool { return strings.HasPrefix(c.on.Name, prefix) })
-		isTunnel := c.on.Flags&net.FlagPointToPoint != 0
+		isNamed := func(prefix string) bool { return strings.HasPrefix(c.on.Name, prefix) }
+		isVirtual := slices.ContainsFunc(virtualNames, isNamed)
+		isTunnel := c.on.Flags&net.FlagPointToPoint != 0 ||
+			slices.ContainsFunc(tunnelNames, isNamed)
 		switch {
 		case c.ip.Equal(routed) && !isTunnel:
 			return 0

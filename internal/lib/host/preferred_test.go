@@ -22,6 +22,7 @@ func TestThePreferredAddressIsThatOfTheLocalNetwork(t *testing.T) {
 		{[]candidate{loopback, docker, other, lan}, "192.168.1.20", "192.168.1.20"},
 		{[]candidate{docker, unplugged, vpn, version6, lan}, "", "192.168.1.20"},
 		{[]candidate{vpn, lan}, "10.8.0.2", "192.168.1.20"},
+		{[]candidate{at("tap0", "10.8.0.2", up), lan}, "10.8.0.2", "192.168.1.20"},
 		{[]candidate{docker, vpn}, "10.8.0.2", "10.8.0.2"},
 		{[]candidate{docker, version6}, "", "2001:db8::1"},
 		{[]candidate{loopback, unplugged}, "", "127.0.0.1"},
