@@ -97,12 +97,12 @@ async function walkToTheChart() {
   await click(button('Create the login'))
   await page.getByText('Waiting for kitchen to connect').waitFor()
   const snippet = await page.getByRole('group', { name: 'the snippet' }).innerText()
-  assert.match(snippet, new RegExp(`BEGIN CERTIFICATE[^]*-h '${address}' -p 8883`))
+  assert.match(snippet, new RegExp(`BEGIN CERTIFICATE[^]*-h "${address}" -p 8883`))
   clicks++ // Copy
   await look('paste')
 
   const paste = (/** @type {string} */ text) => spawnSync('sh', ['-c', text], { cwd: home }).status
-  assert.notEqual(paste(snippet.replace("-P '", "-P 'mistyped")), 0)
+  assert.notEqual(paste(snippet.replace('-P "', '-P "mistyped')), 0)
   await page.getByText('kitchen was refused').waitFor()
   await look('refused')
   for (const temperature of ['21.5', '21.9', '22.4', '22.1']) {
