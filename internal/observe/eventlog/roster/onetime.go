@@ -72,8 +72,6 @@ func (r *Roster) followSeries(c, previous *record) {
 	case c.oneTime || !previous.IsConnect():
 	case c.Cause() == causeGoodbye && r.resumed && !r.options.HasSession(c.key()):
 		r.extendSeries(c, previous.Seq)
-	default:
-		r.endWithBroker(c, previous.Seq)
 	}
 }
 
@@ -117,25 +115,6 @@ func (r *Roster) seriesOf(c *record) *series {
 	}
 	r.series[key] = new(series)
 	return r.series[key]
-}
-
-// endWithBroker judges a client that could not say goodbye, because the broker has ended first. It
-// is the next of its series if its id also looks like the last one. The caller holds mu.
-func (r *Roster) endWithBroker(c *record, began uint64) {
-	if c.returning || c.Cause() != reason.Crash.Cause && c.Cause() != reason.Shutdown.Cause {
-		return
-	}
-	s := r.series[seriesKey(c)]
-	if s == nil || s.length < seriesLength || s.last.Seq > began {
-		return
-	}
-	c.oneTime = c.oneTime || areSimilar(c.Client(), s.last.Client())
-}
-
-// areSimilar reports whether two ids begin alike for half of their length.
-func areSimilar(a, b string) bool {
-	half := max(len(a), len(b)) / 2
-	return min(len(a), len(b)) >= half && a[:half] == b[:half]
 }
 
 // restoreSeries finds the series of earlier runs again. The caller holds mu.

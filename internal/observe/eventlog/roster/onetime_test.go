@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/observe/reason"
 )
 
@@ -51,7 +52,7 @@ func TestAClientThatReturnsEndsItsSeries(t *testing.T) {
 	r.expect("a disconnect", "d disconnect")
 }
 
-func TestASeriesOutlastsACrash(t *testing.T) {
+func TestACrashHidesNobodyAndASeriesOutlastsIt(t *testing.T) {
 	t.Parallel()
 	cfg := newConfig(t)
 	r := start(t, cfg)
@@ -69,8 +70,15 @@ func TestASeriesOutlastsACrash(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	for range seq { // The new timeline goes on after the numbers of the old one.
+		next.Dropped("other", broker.DropQueueFull, "a")
+	}
 	next.Resume(seq, &reason.Crash, time.Now())
-	next.expect("freezer crash")
+	next.visit(client(monitorID(4)), nil)
+	next.expect("freezer crash", monitorID(3)+" crash")
+	if !next.IsSucceeded(Key{ID: monitorID(3)}) {
+		t.Error("the report of the crash misses the monitor")
+	}
 	if next.IsOneTime(Key{ID: "freezer"}) || !next.IsOneTime(Key{ID: "mqttjs_3fa8b2c1"}) {
 		t.Error("IsOneTime differs from the list")
 	}

@@ -128,7 +128,7 @@ func TestSensorsThatSleepWithoutAGoodbyeAreMissedOnlyWhenOverdue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, newConfig(t))
-		for range 2 {
+		for range habit + 1 {
 			for n := range 10 {
 				r.Connected(device(n))
 			}
@@ -230,6 +230,32 @@ func TestOneLongOutageMakesNoSleeperOfASteadyDevice(t *testing.T) {
 		r.leave(0, 10, io.EOF)
 		<-time.After(awayAtLeast)
 		if got := r.missing(); got != 10 {
+			t.Errorf("%d are missing", got)
+		}
+	})
+}
+
+func TestDevicesThatRebootWithNewIDsBeforeTheirTimeoutAreNotMissing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, newConfig(t))
+		board := func(n int, boot rune) *broker.Client {
+			c := client(fmt.Sprintf("ESP8266Client-%c%03x", boot, n))
+			c.KeepAlive, c.RemoteAddr = 15, &net.TCPAddr{IP: net.IPv4(192, 0, 2, byte(n))}
+			return c
+		}
+		for _, boot := range "ab" {
+			for n := range 200 {
+				r.Connected(board(n, boot))
+			}
+			<-time.After(2 * time.Second)
+		}
+		<-time.After(18500 * time.Millisecond)
+		for n := range 200 {
+			r.Disconnected(board(n, 'a'), mqtt.KeepAliveTimeout)
+		}
+		<-time.After(awayAtLeast)
+		if got := r.missing(); got != 0 {
 			t.Errorf("%d are missing", got)
 		}
 	})

@@ -3,6 +3,7 @@ package roster
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -14,25 +15,30 @@ import (
 const (
 	// awakeAtMost is how long a sensor stays connected that wakes up only to report.
 	awakeAtMost = 30 * time.Second
-	// together is how soon after the last packet of a client a new id must be another device.
-	together = 10 * time.Second
+	// habit is after how many brief connections the next absence counts as sleep.
+	habit = 2
 	// endless is the patience with an id that another one has succeeded.
 	endless = math.MaxUint16
 	// maxArrivals is how many of the latest new ids can succeed one whose loss is noticed later.
-	maxArrivals = 64
+	maxArrivals = 512
 	// maxLost is how many lost ids of one user and address wait for a successor.
-	maxLost = 16
+	maxLost = 64
 )
 
-// learnPatience gives a client that connects only briefly twice the time of its last absence. After
-// its first brief connection it has one second, and after a long one none.
+// learnPatience gives a client that connects only briefly twice the time of its last absence. Until
+// that is a habit, it counts the brief connections, which are a patience of a second or two.
 func (c *record) learnPatience(previous *record) {
+	wasLost := outageCauses[previous.Cause()] == CauseLost
 	switch {
-	case c.IsConnect() && previous.patience > 0 && outageCauses[previous.Cause()] == CauseLost:
+	case c.IsConnect() && wasLost && previous.patience >= habit:
 		absence := c.Time().Sub(previous.LastSeen())
-		c.patience = uint16(min(max(2*absence.Seconds(), 1), endless-1))
-	case !c.IsConnect() && previous.IsConnect() && c.LastSeen().Sub(previous.Time()) < awakeAtMost:
-		c.patience = max(previous.patience, 1)
+		c.patience = uint16(min(max(2*absence.Seconds(), habit), endless-1))
+	case c.IsConnect() && wasLost:
+		c.patience = previous.patience
+	case outageCauses[c.Cause()] == CauseLost && previous.IsConnect():
+		if c.LastSeen().Sub(previous.Time()) < awakeAtMost {
+			c.patience = max(previous.patience, min(previous.patience+1, habit))
+		}
 	}
 }
 
@@ -62,11 +68,9 @@ func (r *Roster) followSuccession(c *record) {
 			s.arrivals[s.next], s.next = c, (s.next+1)%maxArrivals
 		}
 	case !c.oneTime && (outageCauses[c.Cause()] == CauseLost || c.Cause() == reason.Crash.Cause):
-		for i, arrival := range s.arrivals {
-			if arrival != nil && arrival.succeeds(c) {
-				s.arrivals[i], c.patience = nil, endless
-				return
-			}
+		if c.Cause() == causeSilence && s.takeArrivalFor(c) {
+			c.patience = endless
+			return
 		}
 		if s.lost == nil || len(s.lost) >= r.Limit() {
 			s.lost = map[hash][]*record{}
@@ -74,6 +78,29 @@ func (r *Roster) followSuccession(c *record) {
 		earlier := s.lost[seriesKey(c)]
 		s.lost[seriesKey(c)] = append(earlier[max(len(earlier)+1-maxLost, 0):], c)
 	}
+}
+
+// takeArrivalFor removes a new id that has come while a client was silent, and reports whether
+// there was one.
+func (s *succession) takeArrivalFor(silent *record) bool {
+	for i, arrival := range s.arrivals {
+		if arrival != nil && arrival.succeeds(silent) && !arrival.isNeighbourOf(silent) {
+			s.arrivals[i] = nil
+			return true
+		}
+	}
+	return false
+}
+
+// isNeighbourOf reports whether a connect is rather that of another device, which was connected
+// together with a client that has fallen silent. Numbered devices come within seconds.
+func (c *record) isNeighbourOf(silent *record) bool {
+	const digits = "0123456789"
+	within := time.Second / 2
+	if strings.TrimRight(c.Client(), digits) == strings.TrimRight(silent.Client(), digits) {
+		within = 10 * time.Second
+	}
+	return c.Time().Before(silent.LastSeen().Add(within))
 }
 
 // succeedLost reports whether a new id succeeds a lost one, and notes that. The caller holds mu.
@@ -103,10 +130,15 @@ func (c *record) succeeds(lost *record) bool {
 	if c.IP() != lost.IP() || c.User() != lost.User() || c.mountPoint != lost.mountPoint {
 		return false
 	}
-	wasTogether := c.Seq < lost.Seq && !c.Time().After(lost.LastSeen().Add(together))
-	if wasTogether || c.Client() == lost.Client() {
+	if c.Client() == lost.Client() {
 		return false
 	}
 	return areSimilar(c.Client(), lost.Client()) ||
 		c.oneTime && (lost.assigned || generatedID.MatchString(lost.Client()))
+}
+
+// areSimilar reports whether two ids begin alike for half of their length.
+func areSimilar(a, b string) bool {
+	half := max(len(a), len(b)) / 2
+	return min(len(a), len(b)) >= half && a[:half] == b[:half]
 }

@@ -80,7 +80,6 @@ func (r *Roster) Resume(lastRun uint64, why *reason.Reason, at time.Time) {
 	for _, c := range r.clients {
 		if c.IsConnect() && c.Seq <= lastRun {
 			end := c.ended(why, at)
-			r.endWithBroker(end, c.Seq)
 			r.followSuccession(end)
 			r.put(end)
 		}
