@@ -78,7 +78,8 @@ func entriesOf(records []record) (entries []roster.Entry) {
 		}
 		entries = append(entries, roster.Entry{
 			Event: records[i].event(), MountPoint: l.MountPoint,
-			Returning: l.Returning, OneTime: l.OneTime, Forgotten: l.Forgotten, Patience: l.Patience,
+			Returning: l.Returning, OneTime: l.OneTime, Forgotten: l.Forgotten,
+			Patience: l.Patience,
 		})
 	}
 	return entries

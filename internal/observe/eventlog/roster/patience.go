@@ -104,6 +104,9 @@ func (c *record) isNeighbourOf(silent *record) bool {
 }
 
 // succeedLost reports whether a new id succeeds a lost one, and notes that. The caller holds mu.
+//
+// TODO: Take this back if the new id says goodbye. Behind NAT, a monitor whose ids look like those
+// of the devices hides one lost device with each visit.
 func (r *Roster) succeedLost(c *record) bool {
 	if len(r.succession.lost) == 0 {
 		return false
