@@ -6,7 +6,7 @@
 //
 //	go run ./bench/ledger                       # checks all figures (valgrind and strace)
 //	go run ./bench/ledger -quick                # checks those that need only Go
-//	go run ./bench/ledger -update -only connect # writes the figures of some rows
+//	go run ./bench/ledger -update -only connect # writes the figures of one row
 //	go run ./bench/ledger -source FOLDER        # checks another checkout against this file
 package main
 
@@ -19,7 +19,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -36,14 +35,14 @@ const (
 type options struct {
 	quick, update bool
 	source, file  string
-	only          regexp.Regexp
+	only          string
 }
 
 func main() {
 	var o options
 	flag.BoolVar(&o.quick, "quick", false, "only the figures that are cheap and exact")
 	flag.BoolVar(&o.update, "update", false, "write the figures to the file instead of checking them")
-	flag.TextVar(&o.only, "only", regexp.MustCompile(""), "only the rows that match `REGEXP`")
+	flag.StringVar(&o.only, "only", "", "only these `ROWS`, with commas between their names")
 	flag.StringVar(&o.source, "source", ".", "measure the checkout in `FOLDER`")
 	flag.StringVar(&o.file, "file", "bench/ledger/ledger.txt", "the `FILE` with the figures")
 	flag.Parse()
@@ -72,7 +71,7 @@ func run(o *options) error {
 	l := &lab{source: source, work: work}
 	wanted := selected(l.measurements(), o)
 	if len(wanted) == 0 {
-		return fmt.Errorf("-only: no row matches %q", o.only.String())
+		return fmt.Errorf("-only: no row is named %q", o.only)
 	}
 	l.binary, err = build(ctx, source, work)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -102,7 +103,8 @@ func (l *lab) perOperation(ctx context.Context, one load, s setting) (figures, e
 // selected returns the measurements that the flags ask for.
 func selected(all []measurement, o *options) []measurement {
 	return slices.DeleteFunc(all, func(m measurement) bool {
-		return o.quick && !m.isCheap || !o.only.MatchString(m.row)
+		isWanted := o.only == "" || slices.Contains(strings.Split(o.only, ","), m.row)
+		return o.quick && !m.isCheap || !isWanted
 	})
 }
 
