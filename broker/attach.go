@@ -22,6 +22,9 @@ func (c *conn) attach(ctx context.Context, in *login) error {
 	if err := in.ticket.check(c); err != nil {
 		return err
 	}
+	if err := c.checkClientID(ctx, in); err != nil {
+		return err
+	}
 	rechecks := c.b.rechecks.Load()
 	charges, err := c.openCharges(in)
 	defer func() {
@@ -53,6 +56,15 @@ func (c *conn) attach(ctx context.Context, in *login) error {
 	c.useSession(held.sub, stored, charges.limits)
 	c.goLive(&in.connack, in.ticket, held.isNew, rechecks)
 	return nil
+}
+
+// checkClientID asks Options.CheckClientID, unless the connection has moved here with its session.
+func (c *conn) checkClientID(ctx context.Context, in *login) error {
+	check := c.b.options.Load().CheckClientID
+	if check == nil || in.ticket != nil {
+		return nil
+	}
+	return authError(check(ctx, c.client, c.ns.MountPoint))
 }
 
 // openSession resumes or creates a session in the store and in the cluster. It is the last step at

@@ -119,6 +119,7 @@ func (a *away) clone() *away {
 	c := &away{
 		will: a.will, unsaved: a.unsaved, recorded: a.recorded, due: a.due, since: a.since,
 		cause: a.cause, username: a.username, counted: a.counted, restored: a.restored,
+		knowsUser: a.knowsUser,
 	}
 	c.moving.Store(a.moving.Load())
 	c.tally.Store(a.tally.Load())

@@ -47,6 +47,10 @@ type Options struct {
 	// CONNECT. If it returns true, the client is accepted. The will is dropped when it is due,
 	// unless the Authorizer allows it by then.
 	AcceptsDeniedWill func(Access) bool
+	// CheckClientID, if it is set, may refuse a client that has logged in, before it ends, resumes
+	// or replaces any session. It may wait until ctx ends. A broker that is alone asks again while
+	// nobody else can get the existing session. The error is as for an Authenticator.
+	CheckClientID func(ctx context.Context, c *Client, mountPoint string) error
 	// GoroutinePerConnection makes the broker read each connection in its own goroutine on Linux,
 	// too. This costs some kilobytes for each connection. Without it, a few goroutines read all
 	// sockets on Linux. The connections of a SocketListener are always read that way.

@@ -132,6 +132,18 @@ func (s Session) Client() *Client {
 	return nil
 }
 
+// Username returns that of the client which has the session, or had it last. It is empty for an
+// anonymous client. isKnown is false if the store has kept the session without it.
+func (s Session) Username() (name string, isKnown bool) {
+	if c := s.Client(); c != nil {
+		return c.Username, true
+	}
+	if away := s.sub.away.Load(); away != nil {
+		return away.username, away.knowsUser
+	}
+	return "", false
+}
+
 // Expiry returns the Session Expiry Interval of the connected client, in seconds, or 0.
 func (s Session) Expiry() uint32 {
 	c := s.sub.conn.Load()
@@ -150,8 +162,9 @@ type Absence struct {
 	Username string
 	Expires  time.Time // when the session ends; zero: never
 	// Restored says that the client left before this broker got the session from the store. Cause
-	// and Username are then not known, and Since only if the session expires, or if this broker
-	// has taken it over from one at which the client was still connected.
+	// is then not known, and Username only if the store has kept it. Since is known only if the
+	// session expires, or if this broker has taken it over from one at which the client was still
+	// connected.
 	Restored bool
 }
 

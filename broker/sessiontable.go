@@ -101,6 +101,12 @@ func (st *sessionTable) admit(
 	if err := c.checkCurrent(ctx); err != nil { // The wait for the session may have been long.
 		return err
 	}
+	// Nobody can change the session now. In a cluster this would be too late, after the claim.
+	if !held.isNew && !st.mode.sharesStore() {
+		if err := c.checkClientID(ctx, in); err != nil {
+			return err
+		}
+	}
 	entry := ExistingSession
 	// A ticket shows that another broker has accepted the connection. A CONNECT that has waited
 	// while a later one got the session must not take it back.
@@ -176,7 +182,8 @@ func (st *sessionTable) attachStore(c *conn, held heldSession) (store.Attached, 
 	}
 	a := store.Attach{
 		ClientID: c.client.ID, MountPoint: c.ns.MountPoint, Clean: held.isNew, Keep: c.expiry > 0,
-		Expiry: c.expiry, Now: clock.Now(), Owner: sub,
+		Expiry: c.expiry, Now: clock.Now(), Owner: sub, Username: c.client.Username,
+		KnowsUser: true,
 	}
 	if away := sub.away.Load(); away != nil && !away.due.IsZero() {
 		a.Now = time.Time{} // it has not expired, even if the store has a date from before a jump
@@ -245,7 +252,7 @@ func (st *sessionTable) leave(sub *subscriber, c *conn) {
 		st.wills.publishWill(w, sub)
 		w = nil
 	}
-	left := &away{since: now, cause: c.endCause(), username: c.client.Username}
+	left := &away{since: now, cause: c.endCause(), username: c.client.Username, knowsUser: true}
 	left.moving.Store(c.handedOver())
 	if t := c.sess.Tally(); t != nil {
 		left.tally.Store(t)
@@ -363,7 +370,7 @@ func (st *sessionTable) restore(s store.Session) error {
 	}
 	st.counters.sessions.Add(1)
 	sub.hasSlot = true
-	left := &away{restored: true}
+	left := &away{restored: true, username: s.Username, knowsUser: s.KnowsUser}
 	// In a cluster the client may still be connected, and come with a ticket.
 	left.moving.Store(st.mode.sharesStore())
 	if !s.AbandonedAt.IsZero() {

@@ -58,6 +58,8 @@ type away struct {
 	will     *will // the delayed will; nil: none
 	unsaved  bool  // the store must get the deadlines again
 	restored bool  // see Absence.Restored
+	// knowsUser is false if the session was restored without its username.
+	knowsUser bool
 	// the last connection may come with a ticket; any goroutine may clear it
 	moving atomic.Bool
 	// due in the store, in nanoseconds since 1970, if it is from another run or broker; otherwise 0

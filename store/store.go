@@ -169,6 +169,10 @@ type Attach struct {
 	Will       *Will     // the will of this connection, nil: none
 	Now        time.Time // a session that has expired by now is not resumed; zero: none has
 	Owner      any       // the store gives it to the wake function of Start
+	// Username is that of the client, and empty for an anonymous one. It counts only with
+	// KnowsUser. A store may keep both for the Session that it recovers.
+	Username  string
+	KnowsUser bool
 }
 
 // ExpiryNever is the Session Expiry Interval of a session that does not expire.
@@ -198,6 +202,9 @@ type Session struct {
 	// AbandonedAt is set if the client was connected when an earlier owner in a cluster lost the
 	// session. It is when the present owner got it.
 	AbandonedAt time.Time
+	// Username and KnowsUser are those of the last Attach, if the store has kept them.
+	Username  string
+	KnowsUser bool
 }
 
 // Will is a will message. It is immutable.

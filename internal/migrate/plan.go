@@ -161,6 +161,8 @@ func (p *plan) readClients() error {
 		default:
 			s := &session{Session: disk.Session{LastID: in.LastID}}
 			s.ClientID, s.Expiry, s.ExpiresAt = in.ID, expiry, expires
+			// Older files have no usernames, so an empty one need not be an anonymous client's.
+			s.Username, s.KnowsUser = in.Username, in.Username != ""
 			if in.Port != 0 && p.o.MountPoint != nil {
 				s.MountPoint = p.o.MountPoint(in.Port)
 			}

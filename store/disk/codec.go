@@ -99,6 +99,9 @@ const (
 	flagWill
 	flagWillExpiry
 	flagEpoch // the epoch of an attached session is known; older versions have not stored it
+	// flagUser says that the username is known. It is that of the will, or else ends the record.
+	// So releases that do not know this flag still read the record.
+	flagUser
 )
 
 // appendSession appends the record of a session, without its subscriptions and its queue.
@@ -113,6 +116,9 @@ func appendSession(b []byte, s *session) []byte {
 			flags |= flagWillExpiry
 		}
 	}
+	if s.knowsUser {
+		flags |= flagUser
+	}
 	b = binary.AppendUvarint(append(b, flags), uint64(s.expiry))
 	b = binary.AppendUvarint(wire.AppendTime(b, s.expires), s.uncertain)
 	if s.attached {
@@ -120,9 +126,9 @@ func appendSession(b []byte, s *session) []byte {
 	}
 	b = wire.AppendText(b, s.key)
 	if s.will != nil {
-		b = wire.AppendWill(b, s.will)
+		return wire.AppendWill(b, s.will)
 	}
-	return b
+	return append(b, s.username...)
 }
 
 func decodeSession(ref store.Ref, p []byte) (*session, error) {
@@ -138,6 +144,9 @@ func decodeSession(ref store.Ref, p []byte) (*session, error) {
 	s.key = d.Text()
 	if flags&flagWill != 0 {
 		s.will = d.Will(flags&flagWillExpiry != 0)
+		s.setUser(s.will.Message.Username, flags&flagUser != 0)
+	} else {
+		s.setUser(string(d.P), flags&flagUser != 0)
 	}
 	return s, d.Err()
 }

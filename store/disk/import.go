@@ -206,6 +206,7 @@ func (w *importer) session(in *Session) error {
 		key: key, ref: w.newID(store.ShardOf(key)), expiry: in.Expiry, expires: in.ExpiresAt,
 		will: in.Will,
 	}
+	s.setUser(in.Username, in.KnowsUser)
 	w.value = appendSession(w.value[:0], s)
 	w.set(refKey(nil, kindSession, s.ref), w.value)
 	for _, sub := range in.Subscriptions {

@@ -107,6 +107,7 @@ func (m *machine) attach(g *group, a *store.Attach, at *store.Attached) (*sessio
 	at.Ref = sess.ref
 	sess.attached, sess.epoch, sess.expires, sess.expiry, sess.will =
 		true, sh.state.epoch, time.Time{}, a.Expiry, a.Will
+	sess.setUser(a.Username, a.KnowsUser)
 	g.sync = true
 	return sess, m.writeSession(g.batch, sess)
 }

@@ -117,7 +117,11 @@ func (g *group) finish(p *parted) {
 	}
 }
 
+// usernamesLevel is the level from which the replicas of a session have its username.
+const usernamesLevel = 7
+
 func (s *Store) proposeAttach(g *group, a *attach) {
+	a.KnowsUser = a.KnowsUser && s.level.Load() >= usernamesLevel
 	shard := store.ShardOf(store.Key(a.ClientID, a.MountPoint))
 	own := s.owned[shard]
 	switch {

@@ -11,12 +11,14 @@ import (
 // session is what the store knows of each stored session without reading the disk. Only the
 // committer uses it.
 type session struct {
-	key      string // store.Key
-	ref      store.Ref
-	expires  time.Time // zero: never, or attached
-	expiry   uint32
-	epoch    uint64 // of the shard when the session was attached
-	attached bool
+	key       string // store.Key
+	ref       store.Ref
+	expires   time.Time // zero: never, or attached
+	epoch     uint64    // of the shard when the session was attached
+	username  string    // It counts only with knowsUser.
+	expiry    uint32
+	attached  bool
+	knowsUser bool
 	// was attached when the epoch of the shard ended, and no command has changed it since
 	crashed     bool
 	mayHaveKeys bool   // may have other keys than its own record: see machine.remove
@@ -36,7 +38,16 @@ func (s *session) kept() store.Session {
 	id, point := store.SplitKey(s.key)
 	return store.Session{
 		Ref: s.ref, ClientID: id, MountPoint: point, Expiry: s.expiry, ExpiresAt: s.expires,
-		Will: s.will,
+		Will: s.will, Username: s.username, KnowsUser: s.knowsUser,
+	}
+}
+
+// setUser must be called after the will is set. A record with a will has the username only there.
+func (s *session) setUser(name string, isKnown bool) {
+	s.username = ""
+	s.knowsUser = isKnown && (s.will == nil || s.will.Message.Username == name)
+	if s.knowsUser {
+		s.username = name
 	}
 }
 

@@ -212,11 +212,12 @@ func (d *Decoder) enqueue(c *store.Command, last *store.Message) {
 // data reads a copy of what AppendText has written. It is not nil.
 func (d *Decoder) data() []byte { return append([]byte{}, d.Bytes(d.Uint())...) }
 
-// AppendAttach appends a request for a session, without its owner.
+// AppendAttach appends a request for a session, without its owner. Only programs that know level 7
+// can read a request with KnowsUser.
 func AppendAttach(b []byte, a *store.Attach) []byte {
 	var flags byte
 	for i, set := range [...]bool{
-		a.Clean, a.Keep, a.Will != nil, a.Will != nil && a.Will.HasExpiry,
+		a.Clean, a.Keep, a.Will != nil, a.Will != nil && a.Will.HasExpiry, a.KnowsUser,
 	} {
 		if set {
 			flags |= 1 << i
@@ -224,6 +225,9 @@ func AppendAttach(b []byte, a *store.Attach) []byte {
 	}
 	b = AppendText(AppendText(append(b, version, flags), a.ClientID), a.MountPoint)
 	b = AppendTime(binary.AppendUvarint(b, uint64(a.Expiry)), a.Now)
+	if a.KnowsUser {
+		b = AppendText(b, a.Username)
+	}
 	if a.Will == nil {
 		return b
 	}
@@ -241,7 +245,10 @@ func (d *Decoder) Attach() (store.Attach, error) {
 	}
 	a := store.Attach{
 		Clean: flags&1 != 0, Keep: flags&2 != 0, ClientID: d.Text(), MountPoint: d.Text(),
-		Expiry: uint32(d.Uint()), Now: d.Time(),
+		Expiry: uint32(d.Uint()), Now: d.Time(), KnowsUser: flags&16 != 0,
+	}
+	if a.KnowsUser {
+		a.Username = d.Text()
 	}
 	if flags&4 != 0 {
 		size := d.Bytes(4)

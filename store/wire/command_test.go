@@ -185,6 +185,8 @@ func TestAMessageWithAnUnknownFlagIsRefused(t *testing.T) {
 func TestRequestsForSessions(t *testing.T) {
 	for _, a := range []store.Attach{
 		{ClientID: "c", Now: at},
+		{ClientID: "c", Now: at, KnowsUser: true},
+		{ClientID: "c", Now: at, KnowsUser: true, Username: "ann"},
 		{
 			ClientID: "c", MountPoint: "m/", Clean: true, Keep: true, Expiry: 77, Now: at,
 			Will: &store.Will{

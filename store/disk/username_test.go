@@ -1,0 +1,57 @@
+package disk
+
+import (
+	"encoding/hex"
+	"strings"
+	"testing"
+
+	"github.com/uniomq/unio/internal/testkit/golden"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/wire"
+)
+
+func sessionsWithUsernames() (all []*session) {
+	will := &store.Will{Message: &store.Message{Topic: "w", Username: "ann"}}
+	for _, s := range []session{
+		{username: "ann", knowsUser: true},
+		{knowsUser: true},
+		{username: "ann", knowsUser: true, will: will},
+		{},
+		{will: will},
+	} {
+		s.key = "c"
+		all = append(all, &s)
+	}
+	return all
+}
+
+func TestTheUsernamesOfSessionsKeepTheirFormat(t *testing.T) {
+	t.Parallel()
+	sessions := sessionsWithUsernames()
+	var now strings.Builder
+	for _, s := range sessions {
+		a := store.Attach{ClientID: "c", Username: s.username, KnowsUser: s.knowsUser, Will: s.will}
+		now.WriteString(hex.EncodeToString(appendSession(nil, s)) + " " +
+			hex.EncodeToString(wire.AppendAttach(nil, &a)) + "\n")
+	}
+	stored := string(golden.Read(t, "usernames-level7.txt", []byte(now.String())))
+	if stored != now.String() {
+		t.Errorf("the records and requests are now\n%s", now.String())
+	}
+	for _, want := range sessions {
+		got, err := decodeSession(0, appendSession(nil, want))
+		if err != nil || got.username != want.username || got.knowsUser != want.knowsUser {
+			t.Errorf("got %+v, %v; want %+v", got, err, want)
+		}
+	}
+}
+
+// A replica that has restarted has only the record, and must later write what the others do.
+func TestAUsernameThatTheRecordCannotHaveIsNotKnown(t *testing.T) {
+	t.Parallel()
+	s := &session{will: &store.Will{Message: &store.Message{Username: "ann"}}}
+	s.setUser("bob", true)
+	if s.knowsUser || s.username != "" {
+		t.Errorf("got %+v", s)
+	}
+}
