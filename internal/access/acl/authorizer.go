@@ -134,12 +134,29 @@ func (r *rights) denies(q *broker.Access) (by *set, rule *Rule) {
 			return &r.granted.set, rule
 		}
 	}
+	isDecided := q.Client.Granted || len(r.sets) == 0
 	for i := range r.sets {
-		if allow, rule := r.sets[i].decide(q); !allow && r.sets[i].binds(says, rule != nil) {
-			return &r.sets[i], rule
+		s := &r.sets[i]
+		allow, rule := s.decide(q)
+		if s.passesOn(q, rule != nil) {
+			continue
 		}
+		if !allow && s.binds(says, rule != nil) {
+			return s, rule
+		}
+		isDecided = true
+	}
+	if !isDecided && !broker.WithoutRules(*q) {
+		return &r.sets[0], nil
 	}
 	return nil, nil
+}
+
+// passesOn reports whether "default pass" leaves a request to the client's other rules, or to
+// broker.WithoutRules if there are none. byRule says that a rule matches the request.
+func (s *set) passesOn(q *broker.Access, byRule bool) bool {
+	m := &s.rules.model
+	return m.passes && !byRule && m.Allow.has(q.Action)
 }
 
 // binds reports whether a denial counts after a Grant has said something. byRule is false if the

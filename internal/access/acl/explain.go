@@ -84,8 +84,14 @@ func (a *Authorizer) Explain(q broker.Access) (allow bool, why []Explanation) {
 	if g := r.granted; g != nil && says != SaysNothing {
 		why = append(why, g.explainSay(q, says))
 	}
+	denier, _ := r.denies(&q)
 	for i := range r.sets {
-		if e := r.sets[i].explain(&q); e.Allow || r.sets[i].binds(says, e.Rule != nil) {
+		s := &r.sets[i]
+		e := s.explain(&q)
+		if s != denier && !e.Allow && s.passesOn(&q, e.Rule != nil) {
+			e.Allow, e.Reason = true, "no rule matched, default pass"
+		}
+		if e.Allow || s.binds(says, e.Rule != nil) {
 			why = append(why, e)
 		}
 	}

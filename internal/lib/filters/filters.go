@@ -55,3 +55,26 @@ func Overlaps(a, b string) bool {
 		a, b = restA, restB
 	}
 }
+
+// Intersection returns the filter that matches exactly the topics that both filters match. ok is
+// false if there are none.
+func Intersection(a, b string) (both string, ok bool) {
+	if !Overlaps(a, b) {
+		return "", false
+	}
+	ofA, ofB := strings.Split(a, "/"), strings.Split(b, "/")
+	var levels []string
+	for i := range min(len(ofA), len(ofB)) {
+		switch {
+		case ofA[i] == "#":
+			return strings.Join(append(levels, ofB[i:]...), "/"), true
+		case ofB[i] == "#":
+			return strings.Join(append(levels, ofA[i:]...), "/"), true
+		case ofA[i] == "+":
+			levels = append(levels, ofB[i])
+		default:
+			levels = append(levels, ofA[i])
+		}
+	}
+	return strings.Join(levels, "/"), true
+}
