@@ -344,6 +344,9 @@ func (t *takeover) describe() {
 	fmt.Fprintln(t.out, "New files:")
 	for _, f := range t.plan.Files {
 		fmt.Fprintf(t.out, "- %s, from %s\n", f.Path, f.From)
+		if f.Link != "" {
+			fmt.Fprintf(t.out, "- %s, a link to it\n", f.Link)
+		}
 	}
 	if t.content != nil {
 		fmt.Fprintf(t.out, "- %s, from %s\n", t.store, t.source)

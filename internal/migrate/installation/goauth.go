@@ -143,10 +143,10 @@ func (p *Plan) replacePlugin(s goauth.Setup, result goauth.Result) {
 	out := []string{"# " + s.Plugin.Name + " " + s.Plugin.Value}
 	for _, l := range result.Lines {
 		if l.Text != nil {
-			l.Value = p.free(filepath.Join(p.To.Config, l.Value))
-			p.Files = append(p.Files, File{
-				Path: l.Value, From: l.From, Text: l.Text, Access: Private, Option: l.Option,
-			})
+			f := p.fileFor(l.Option, l.Value)
+			f.From, f.Text, f.Option = l.From, l.Text, l.Option
+			p.Files = append(p.Files, f)
+			l.Value = f.Path
 		}
 		out = append(out, l.Option+" "+l.Value)
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/uniomq/unio/config"
@@ -21,6 +22,8 @@ type File struct {
 	Text   []byte
 	Access Access
 	Option string // the option that names it, if it is converted from a plugin
+	// Link is empty, or the path of a symbolic link to the file.
+	Link string
 }
 
 // Access says who may use a file.
@@ -163,10 +166,8 @@ func (p *Plan) convertValue(option, word, value string) (string, error) {
 			return "", nil
 		}
 		return p.include(value)
-	case "password_file", "acl_file", "psk_file", "password_init_file":
-		return p.copy(value, p.To.Config, Private)
-	case "config_file": // the broker changes this file
-		return p.copy(value, p.To.Data, Changed)
+	case "password_file", "acl_file", "psk_file", "password_init_file", "config_file":
+		return p.copy(value, option)
 	case "cafile", "capath", "certfile", "keyfile", "crlfile", "http_dir",
 		"bridge_cafile", "bridge_capath", "bridge_certfile", "bridge_keyfile":
 		// These files stay where they are, and Unio's service starts in another folder.
@@ -200,6 +201,21 @@ func (p *Plan) convertValue(option, word, value string) (string, error) {
 	return value, nil
 }
 
+// fileFor returns the place of a new file that an option names. A service may write only to its
+// data folder, so the files that the broker changes are there. People and their scripts look for
+// passwords and ACLs beside the configuration, so those get a link, except on Windows.
+func (p *Plan) fileFor(option, name string) File {
+	isLinked := option == "password_file" || option == "acl_file"
+	if !isLinked && option != "config_file" {
+		return File{Path: p.free(filepath.Join(p.To.Config, name)), Access: Private}
+	}
+	f := File{Path: p.free(filepath.Join(p.To.Data, name)), Access: Changed}
+	if isLinked && runtime.GOOS != "windows" {
+		f.Link = p.free(filepath.Join(p.To.Config, name))
+	}
+	return f
+}
+
 // include plans all files of a folder.
 func (p *Plan) include(dir string) (string, error) {
 	to := p.free(filepath.Join(p.To.Config, filepath.Base(dir)))
@@ -221,8 +237,8 @@ func (p *Plan) include(dir string) (string, error) {
 	return to, nil
 }
 
-// copy plans a copy of a file in a folder, and returns its path.
-func (p *Plan) copy(from, dir string, access Access) (string, error) {
+// copy plans a copy of the file that an option names, and returns its path.
+func (p *Plan) copy(from, option string) (string, error) {
 	if to := p.copies[from]; to != "" {
 		return to, nil
 	}
@@ -230,12 +246,13 @@ func (p *Plan) copy(from, dir string, access Access) (string, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
 	}
-	to := p.free(filepath.Join(dir, filepath.Base(from)))
-	p.copies[from] = to
+	f := p.fileFor(option, filepath.Base(from))
+	f.From, f.Text = from, text
+	p.copies[from] = f.Path
 	if text != nil {
-		p.Files = append(p.Files, File{Path: to, From: from, Text: text, Access: access})
+		p.Files = append(p.Files, f)
 	}
-	return to, nil
+	return f.Path, nil
 }
 
 // free returns path, or a similar path if another file of the plan has this one.

@@ -32,8 +32,10 @@ func (p *Plan) InTheWay() []string {
 		}
 	}
 	for _, f := range p.Files {
-		if exists(f.Path) && !slices.Contains(paths, filepath.Dir(f.Path)) {
-			paths = append(paths, f.Path)
+		for _, path := range []string{f.Path, f.Link} {
+			if exists(path) && !slices.Contains(paths, filepath.Dir(path)) {
+				paths = append(paths, path)
+			}
 		}
 	}
 	return paths
@@ -90,6 +92,7 @@ func (p *Plan) Write(owner *files.Owner) (undo func(), err error) {
 	}
 	for _, f := range p.Files {
 		w.file(f)
+		w.link(f)
 	}
 	if w.err != nil {
 		undo()
@@ -138,6 +141,16 @@ func (w *writer) file(f File) {
 	w.made = append(w.made, f.Path)
 	_, err = file.Write(f.Text)
 	w.err = errors.Join(err, w.admit(file, f.Access), file.Sync(), file.Close())
+}
+
+func (w *writer) link(f File) {
+	if w.err != nil || f.Link == "" {
+		return
+	}
+	w.err = os.Symlink(f.Path, f.Link)
+	if w.err == nil {
+		w.made = append(w.made, f.Link)
+	}
 }
 
 // admit lets others use a new file. The broker's user gets only what the broker changes: with the
