@@ -2,6 +2,7 @@ package unio
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"slices"
 	"strconv"
@@ -33,21 +34,28 @@ func (s *Server) LiftBan(address, user string) bool {
 func (s *Server) Explain(q Question) (*Answer, error) {
 	a, err := explain.By(s.inForce.Load(), s.access, s.broker, q)
 	if err == nil && a.Allow && a.Action == broker.ActionConnect.String() {
-		if err := s.full(a); err != nil {
+		if err := s.admits(a); err != nil {
 			a.Refuse(err)
 		}
 	}
 	return a, err
 }
 
-// full returns an error if there is no room now for the client of a question.
-func (s *Server) full(a *Answer) error {
+// admits returns an error if the client of a question may not have its client id now, or if there
+// is no room for it.
+func (s *Server) admits(a *Answer) error {
 	cfg := s.inForce.Load()
 	i := slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool {
 		return l.Name() == a.Listener
 	})
-	known, ok := s.broker.Session(a.Client,
-		cmp.Or(broker.TenantPrefix(a.Tenant), cfg.Listeners[i].MountPoint))
+	mountPoint := cmp.Or(broker.TenantPrefix(a.Tenant), cfg.Listeners[i].MountPoint)
+	if a.Tenant == "" {
+		client := &broker.Client{ID: a.Client, Username: a.Username}
+		if err := s.deviceIDs.Check(context.Background(), client, mountPoint); err != nil {
+			return err
+		}
+	}
+	known, ok := s.broker.Session(a.Client, mountPoint)
 	if ok && known.Client() != nil {
 		return nil // the new connection takes the place of the old one
 	}

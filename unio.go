@@ -162,6 +162,7 @@ type Server struct {
 	access    *access.Access
 	review    *access.Review
 	console   *access.Console
+	deviceIDs *newdevice.ClientIDs
 	learning  *learnapi.Feature
 	engine    *engine.Engine
 	cluster   *cluster.Part
@@ -265,6 +266,10 @@ func (s *Server) make() {
 	}, b, s.fail)
 	s.nodes = fanout.New(s.admin.API, s.cluster)
 	pernode.ShareSessions(s.admin.API, s.nodes)
+	s.deviceIDs = newdevice.NewClientIDs(newdevice.ClientIDOptions{
+		Broker: b, Nodes: s.nodes, Roster: s.eventLog.Roster, IsDevice: s.console.IsDevice,
+		ClusterLevel: s.cluster.Level,
+	})
 	values, keys := sharded.New(b, s.nodes), &keyring.Ring{Cluster: s.cluster}
 	s.tenants = tenant.New(tenant.Options{
 		Log: log, Broker: b, Authorizer: s.access.Judge(), Gate: s.access.Gate,
@@ -397,6 +402,7 @@ func (s *Server) hooks(cfg *config.Config) broker.Options {
 		Interceptors: []broker.Interceptor{s.unserved.Beside(s.control)},
 		Follower:     s.spans.Follower(),
 		HoldTenant:   s.tenants.HoldForWill, Restored: s.console.Load,
+		CheckClientID: s.deviceIDs.Check,
 		AutoSubscribe: s.access.Authorizer.SubscriptionsOf, SharedStrategies: cfg.SharedStrategies,
 		TenantResponseTopics: cfg.TenantResponseTopics,
 		Sender:               senderOptions(cfg, s.cluster.Level),

@@ -8,11 +8,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/access/devicelines"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/part"
@@ -29,6 +31,9 @@ const (
 var (
 	ErrChanged    = errors.New("somebody else has changed the rules: copy your text, and reload")
 	ErrUserExists = errors.New("a user with this name exists")
+	ErrNoUser     = errors.New("there is no user with this name")
+	ErrRulesFull  = errors.New("the console's rules are full. For many devices, one rule does: " +
+		"allow read,write topic=%u/#")
 	ErrNoListener = errors.New("no listener takes users from the console: the listeners have " +
 		"several password files, or only other authentication")
 )
@@ -40,7 +45,13 @@ type Console struct {
 	upgraded func() error
 	document *state.Document
 	current  atomic.Pointer[managed]
-	explain  bool // explain_to_client
+	devices  atomic.Pointer[map[string]bool] // These have lines in the current rules.
+	explain  bool                            // explain_to_client
+
+	// editingFiles is held while a device is added or removed, which takes several steps.
+	editingFiles sync.Mutex
+	isStarted    atomic.Bool
+	yielding     sync.WaitGroup
 }
 
 // managed is the content of the Document: the texts of a password file and a rules file.
@@ -57,6 +68,7 @@ func NewConsole(r *Review, alone func(func() error) error, upgraded func() error
 	c := &Console{review: r, alone: alone, upgraded: upgraded}
 	local := state.Value{Store: r.broker.Store, Table: format.ConsoleTable, Key: Document}
 	c.document = state.New(r.access.shared, state.Named(Document), local, c.Use)
+	r.usersChanged = c.yieldToFiles
 	return c
 }
 
@@ -105,11 +117,21 @@ func (c *Console) Start() error {
 			c.review.log.Warn("Other nodes lack the console's users and rules: " + err.Error())
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	c.isStarted.Store(true)
+	return c.alone(func() error {
+		c.yieldToFiles()
+		return nil
+	})
 }
 
 // Close implements part.Part.
-func (*Console) Close(context.Context) error { return nil }
+func (c *Console) Close(context.Context) error {
+	c.yielding.Wait()
+	return nil
+}
 
 // Use puts another Document in force, and checks the connected clients again.
 func (c *Console) Use(text []byte) error {
@@ -139,7 +161,9 @@ func (c *Console) compile(text []byte) (use func(), _ error) {
 	if users.Len() == 0 {
 		users = nil
 	}
+	devices := devicelines.Names(m.Rules)
 	return func() {
+		c.devices.Store(&devices)
 		a := c.review.access
 		a.extra = users
 		a.Authenticator.SetExtra(users)
@@ -235,33 +259,15 @@ func (c *Console) ChangeUsers(change func(*auth.Editor) error) error {
 	})
 }
 
-// AddUser adds a user, and changes the rules in the same step. So the user never exists without
-// its rules. An error of changeRules is returned as it is.
-func (c *Console) AddUser(
-	name string, h *auth.Hash, changeRules func(text string) (string, error),
-) error {
-	return c.edit(func(m *managed) error {
-		users := auth.EditText(ConsoleFile, []byte(m.Users))
-		added, err := users.Set(name, h)
-		if err != nil {
-			return err
-		}
-		if !added {
-			return ErrUserExists
-		}
-		rules, err := changeRules(m.Rules)
-		if err != nil {
-			return err
-		}
-		m.Users, m.Rules = string(users.Text()), rules
-		_, _, err = compileRules(rules)
-		return err
-	})
-}
-
 func (c *Console) edit(change func(*managed) error) error {
 	if err := c.upgraded(); err != nil {
 		return err
 	}
-	return state.Edit(c.document, managedJSON, change)
+	return state.Edit(c.document, managedJSON, func(m *managed) error {
+		if err := change(m); err != nil {
+			return err
+		}
+		m.Rules = c.withoutNeedlessLines(m)
+		return nil
+	})
 }

@@ -245,7 +245,7 @@ func (a *Access) MadeFiles() []string {
 type dynsecBackend struct{ s *dynsec.Security }
 
 // Name implements auth.Backend.
-func (*dynsecBackend) Name() string { return "dynamic_security" }
+func (*dynsecBackend) Name() string { return DynamicSecurityName }
 
 // Check implements auth.Backend.
 func (b *dynsecBackend) Check(ctx context.Context, r *auth.Request) (auth.Answer, error) {

@@ -77,7 +77,7 @@ func (c *Console) LocksOut(cfg *config.Config) (func(*broker.Client, bool) strin
 
 // needsPassword reports whether a backend is known to accept nobody without a password.
 func needsPassword(backend string) bool {
-	return backend == auth.PasswordFileName || backend == new(dynsecBackend).Name()
+	return backend == auth.PasswordFileName || backend == DynamicSecurityName
 }
 
 // UserNames returns the users of the console and of the password files of a configuration, sorted.

@@ -19,6 +19,9 @@ type Review struct {
 	broker *broker.Broker
 	access *Access
 
+	// usersChanged is called whenever other users may have come into force.
+	usersChanged func()
+
 	running sync.WaitGroup
 
 	mu     sync.Mutex // guards the fields below
@@ -28,7 +31,7 @@ type Review struct {
 
 // NewReview returns a Review of the clients of b. a authenticates and authorizes them.
 func NewReview(log *slog.Logger, b *broker.Broker, a *Access) *Review {
-	return &Review{log: log, broker: b, access: a}
+	return &Review{log: log, broker: b, access: a, usersChanged: func() {}}
 }
 
 // Prepare implements part.Part.
@@ -53,6 +56,7 @@ func (r *Review) Close(context.Context) error {
 
 // Users disconnects the clients whose login is not valid any more, after ChangeUsers.
 func (r *Review) Users(explain bool) {
+	r.usersChanged()
 	r.broker.RecheckLogins()
 	r.disconnectInvalid(explain)
 }
@@ -61,9 +65,7 @@ func (r *Review) Users(explain bool) {
 // about a client. These checks continue after use has returned.
 func (r *Review) use(explain bool) {
 	r.access.Audit.Write("reload")
-	r.broker.RecheckLogins()
-	r.disconnectInvalid(explain)
-	r.recheckRules()
+	r.Rules(explain)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.closed {

@@ -3,6 +3,7 @@ package access
 import (
 	"errors"
 	"log/slog"
+	"maps"
 	"sync"
 
 	"github.com/uniomq/unio/internal/access/auth"
@@ -75,6 +76,23 @@ func (p *passwordFiles) inForce(path string) (*auth.Passwords, *loadedFile) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.users[path], p.loaded[path]
+}
+
+// all returns the users of each file.
+func (p *passwordFiles) all() map[string]*auth.Passwords {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(p.users)
+}
+
+// with returns a file that has a user, or "".
+func (p *passwordFiles) with(name string) (path string) {
+	for path, users := range p.all() {
+		if users != nil && users.Has(name) {
+			return path
+		}
+	}
+	return ""
 }
 
 // use puts the files of a configuration in force.

@@ -39,8 +39,8 @@ func Command(version string) *cobra.Command { return Program{Version: version}.c
 func (p Program) command() *cobra.Command {
 	version := p.Version
 	root := newRoot(p)
-	root.AddCommand(testCommand(), passwd.Command(), cert.Command(), explainCommand(),
-		signalCommand(), serviceCommand(p))
+	root.AddCommand(testCommand(), passwd.Command(operator.PlacesOfUser), cert.Command(),
+		explainCommand(), signalCommand(), serviceCommand(p))
 	root.AddCommand(topics()...)
 	root.SetHelpCommand(helpCommand())
 	root.AddCommand(versionCommand(version), healthCommand(), advise.Command())

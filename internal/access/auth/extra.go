@@ -12,6 +12,13 @@ func (a *Authenticator) SetExtra(extra *Passwords) {
 	a.Set(o)
 }
 
+// TakesExtra reports whether the extra users may log in at a listener.
+func (a *Authenticator) TakesExtra(listener string) bool {
+	g := a.use()
+	defer g.users.Done()
+	return g.listener(listener).TakesExtra
+}
+
 // addExtra replaces the extra users of the chain. They share the backend of the password file, so
 // that each login computes one hash, and its time does not tell who exists.
 func (l *Listener) addExtra(extra *Passwords, gate *Gate) {

@@ -65,6 +65,12 @@ type fileUserName struct {
 	Name string `query:"name" required:"true"`
 }
 
+type userName struct {
+	Name string `query:"name" required:"true" maxLength:"65535"`
+}
+
+type userPlaces struct{ Body *access.UserPlaces }
+
 // mountUsers adds what is about the users of password files.
 func (s *Sources) mountUsers(a *admin.API) {
 	const tag, path = "Users", "/users"
@@ -78,6 +84,11 @@ func (s *Sources) mountUsers(a *admin.API) {
 		})
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodDelete, path, "delete-user", tag,
 		"Delete a user from a password file, and disconnect the clients"), s.deleteUser)
+	admin.Add(a, accounts.ReadAccess, admin.Describe(http.MethodGet, path+"/places", "find-user",
+		tag, "Ask the console, the files and the backends which of them have a username"),
+		func(ctx context.Context, in *userName) (*userPlaces, error) {
+			return &userPlaces{s.Console.FindUser(ctx, s.Config(), in.Name)}, nil
+		})
 }
 
 func (s *Sources) users(_ context.Context, q *fileUsersQuery) (*fileUsers, error) {
@@ -119,10 +130,7 @@ func (s *Sources) passwords(file string) (*auth.Passwords, error) {
 	if file == access.ConsoleFile {
 		return auth.ParsePasswords(file, []byte(s.Console.Users()))
 	}
-	if text, shared := s.Files.Read(file); shared {
-		return auth.ParsePasswords(file, text)
-	}
-	return s.Access.Users(file)
+	return s.Access.CurrentUsers(file)
 }
 
 func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) error {
@@ -133,7 +141,7 @@ func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) er
 	}
 	algorithm := auth.Argon2id
 	if b.File == access.ConsoleFile {
-		if err := s.checkConsoleUser(b.Name); err != nil {
+		if err := s.checkConsoleUser(ctx, b.Name); err != nil {
 			return err
 		}
 	} else {
@@ -153,27 +161,45 @@ func (s *Sources) setUser(ctx context.Context, a *admin.API, in *newFileUser) er
 	}))
 }
 
-// checkConsoleUser refuses a user who could not log in.
-func (s *Sources) checkConsoleUser(name string) error {
+// checkConsoleUser refuses a user who could not log in, and a new one who would lock out another.
+func (s *Sources) checkConsoleUser(ctx context.Context, name string) error {
 	if !s.Console.TakesUsers() {
 		return admin.NewProblem(http.StatusConflict, "no_listener", access.ErrNoListener.Error())
 	}
-	for _, file := range s.files("password_file") {
-		if p, err := s.passwords(file); err == nil && p.Has(name) {
-			return admin.Invalid("body.name", file+" has this user: change it there")
+	isNew := !s.Console.HasUser(name)
+	for _, place := range s.Console.FindUser(ctx, s.Config(), name).Places {
+		decides := place.Backend == auth.PasswordFileName && place.File != access.ConsoleFile
+		if decides || isNew {
+			return admin.Invalid("body.name", place.String()+" has this user: change it there")
 		}
 	}
 	return nil
 }
 
+// deleteUser also deletes what the console has for the name of a file's user. Its rules as a device
+// would otherwise stay, and an older password would be valid again.
 func (s *Sources) deleteUser(ctx context.Context, in *fileUserName) (*struct{}, error) {
 	admin.Note(ctx, slog.String("file", in.File), slog.String("user", in.Name))
-	return nil, userProblem(s.ChangeUsers(in.File, func(e *auth.Editor) error {
-		if !e.Delete(in.Name) {
-			return admin.NotFound("unknown_user", "the file has no such user")
+	unknown := admin.NotFound("unknown_user", "the file has no such user")
+	if in.File != access.ConsoleFile {
+		err := s.ChangeUsers(in.File, func(e *auth.Editor) error {
+			if !e.Delete(in.Name) {
+				return unknown
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, userProblem(err)
 		}
-		return nil
-	}))
+	}
+	err := s.Console.RemoveUser(in.Name)
+	switch {
+	case !errors.Is(err, access.ErrNoUser):
+		return nil, userProblem(err)
+	case in.File == access.ConsoleFile:
+		return nil, unknown
+	}
+	return nil, nil
 }
 
 // userProblem says why a password file cannot be read or changed.

@@ -45,8 +45,7 @@ func (o *operation) addEndpoints(d *AddedDevice, wantedHost string) {
 			d.warn("Only programs on the broker's host can connect. For devices on the network, " +
 				"remove the address from the listener lines of the configuration, and restart.")
 		}
-		o.checkRights(d, at)
-		o.checkAnonymous(d, at)
+		o.checkFirstMessage(d, at)
 		at.Snippets = snippetsFor(d, at, plain)
 		d.Endpoints = slices.Insert(d.Endpoints, 0, *at)
 	}

@@ -1,6 +1,6 @@
 // Package newdevice has the operation behind "Add a device" and "unio user add". It creates a
 // console user with console rules that confine it to its own topics, and returns what to paste into
-// the device.
+// the device. [ClientIDs] keeps such a device away from the sessions of other users.
 //
 // Names have only letters, digits and three signs, and the broker chooses the password. Tasmota's
 // console has no quoting and ESPHome expands $ even within quotes, so no other text is safe in all
@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/access"
@@ -32,7 +33,7 @@ type NewDevice struct {
 	Name   string   `json:"name" maxLength:"1000" doc:"the username, and the first level of the device's topics: a letter, and up to 31 letters, digits and _.-"`
 	Topics []string `json:"topics,omitempty" maxItems:"20" doc:"further topic filters that it may publish and subscribe to"`
 	Host   string   `json:"host,omitempty" maxLength:"253" doc:"the name or address at which the device reaches the broker; by default an address of the broker"`
-	Force  bool     `json:"force,omitempty" doc:"create it even if that locks out clients whose usernames are not checked so far"`
+	Force  bool     `json:"force,omitempty" doc:"create it even if that locks out clients whose usernames are not checked so far, or a backend does not answer whether it has the name"`
 }
 
 // AddedDevice is a login that was just created.
@@ -42,6 +43,7 @@ type AddedDevice struct {
 	Topics    []string         `json:"topics" nullable:"false" doc:"the filters that it may use, beginning with its own"`
 	Created   time.Time        `json:"created"`
 	Endpoints []DeviceEndpoint `json:"endpoints" nullable:"false" doc:"at most one with TLS, which comes first, and one without"`
+	Files     []string         `json:"files,omitempty" doc:"the ACL and rules files that have got lines for the device"`
 	Warnings  []string         `json:"warnings" nullable:"false"`
 }
 
@@ -89,7 +91,8 @@ func (o *operation) add(ctx context.Context, d *NewDevice) (*AddedDevice, error)
 	if err := o.upgraded(); err != nil {
 		return nil, problemOf(err)
 	}
-	if err := o.checkNameIsFree(d.Name); err != nil {
+	doubts, err := o.checkNameIsFree(ctx, d)
+	if err != nil {
 		return nil, err
 	}
 	beginsChecks := o.acceptsAnyUsername()
@@ -100,20 +103,25 @@ func (o *operation) add(ctx context.Context, d *NewDevice) (*AddedDevice, error)
 	}
 	added := &AddedDevice{
 		Name: d.Name, Password: rand.Text()[:passwordLength], Created: time.Now().UTC(),
-		Topics: append([]string{d.Name + "/#"}, d.Topics...), Warnings: []string{},
+		Topics: append([]string{d.Name + "/#"}, d.Topics...), Warnings: doubts,
 	}
 	hash, err := o.admin.NewHash(ctx, added.Password)
 	if err != nil {
 		return nil, err
 	}
-	err = o.Console.AddUser(d.Name, hash, func(rules string) (string, error) {
-		return withDevice(rules, d.Name, added.Topics)
+	clients := o.clientsOf(d.Name)
+	changedFiles, err := o.Console.AddDevice(&access.Device{
+		Name: d.Name, Hash: hash, Filters: added.Topics, Clients: clients,
 	})
 	if err != nil {
 		return nil, problemOf(err)
 	}
 	// No error may follow, because the password would be lost.
+	added.Files = changedFiles
+	admin.Note(ctx, slog.Any("files", changedFiles))
 	o.addEndpoints(added, d.Host)
+	o.checkRights(added, clients)
+	o.checkOthers(added)
 	if beginsChecks {
 		added.warn("This is the broker's first user. From now on, it checks the password of " +
 			"every client that sends a username.")
@@ -149,37 +157,47 @@ func (d *NewDevice) check() error {
 	return nil
 }
 
-func (o *operation) checkNameIsFree(name string) error {
+// checkNameIsFree returns warnings about the backends that have not told whether they have a name.
+func (o *operation) checkNameIsFree(ctx context.Context, d *NewDevice) (doubts []string, _ error) {
 	if !o.Console.TakesUsers() {
-		return admin.NewProblem(http.StatusConflict, "no_listener", access.ErrNoListener.Error()+
-			". Create the login where the others are")
+		return nil, admin.NewProblem(http.StatusConflict, "no_listener",
+			access.ErrNoListener.Error()+". Create the login where the others are")
 	}
-	taken, err := o.Console.UserNames(o.Config())
-	if err != nil {
-		return admin.NewProblem(http.StatusConflict, "mistakes", err.Error())
+	found := o.Console.FindUser(ctx, o.Config(), d.Name)
+	if len(found.Places) > 0 {
+		return nil, problemOf(fmt.Errorf("%w in %s", access.ErrUserExists, found))
 	}
-	if slices.Contains(taken, name) {
-		return problemOf(access.ErrUserExists)
+	const effect = "A user with the same name there would be locked out, or confined like the device"
+	doubts = []string{}
+	if len(found.Unasked) > 0 {
+		doubts = append(doubts, fmt.Sprintf("These backends cannot be asked whether they have the "+
+			"name %s: %s. %s.", d.Name, strings.Join(found.Unasked, ", "), effect))
 	}
-	for _, security := range o.Access.Dynamic() {
-		if security != nil && security.HasClient(name) {
-			return problemOf(fmt.Errorf("%w in dynamic security", access.ErrUserExists))
-		}
+	if len(found.Failed) == 0 {
+		return doubts, nil
 	}
-	return nil
+	failure := fmt.Sprintf("whether the name is free could not be asked of %s. %s",
+		strings.Join(found.Failed, "; "), effect)
+	if !d.Force {
+		return nil, admin.NewProblem(http.StatusConflict, "would_lock_out", failure)
+	}
+	return append(doubts, "The device was added, although "+failure+"."), nil
 }
 
 // problemOf converts an error of the Console to the error that the API sends.
 func problemOf(err error) error {
+	_, isOfFile := errors.AsType[*access.FileError](err)
 	switch {
 	case errors.Is(err, access.ErrUserExists):
 		return admin.NewProblem(http.StatusConflict, "name_taken", err.Error()+
-			": choose another name, or delete that user in the console under Access").
+			": choose another name, or delete that user under Access or with 'unio user remove'").
 			WithField("body.name")
-	case errors.Is(err, errRulesFull):
+	case errors.Is(err, access.ErrRulesFull):
 		return admin.NewProblem(http.StatusConflict, "too_many", err.Error())
 	case admin.Disagreement(err) != nil:
 		return admin.Disagreement(err)
+	case isOfFile:
+		return admin.NewProblem(http.StatusConflict, "not_writable", err.Error())
 	}
 	return err
 }

@@ -1,27 +1,24 @@
 package newdevice
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
+	"net"
 	"strings"
 	"unicode"
 
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/explain"
+	"github.com/uniomq/unio/internal/lib/filters"
 	"github.com/uniomq/unio/topic"
 )
 
-const (
-	maxRules  = 256 << 10 // bytes; the console cannot save a longer text
-	maxFilter = 200       // bytes
-)
+// maxFilter is the size of the longest further topic, in bytes.
+const maxFilter = 200
 
-var errRulesFull = errors.New("the console's rules are full. For many devices, one rule does: " +
-	"allow read,write topic=%u/#")
-
-// othersKeepTheirRights begins a text of rules, which would otherwise deny what it does not allow.
-// "default allow" would open all topics to a token, and close the HTTP API.
-const othersKeepTheirRights = "default pass  # Clients without a line here keep their rights.\n"
+const findTheRule = " In the console, Simulate under Access shows which rule decides."
 
 func checkFilter(filter string) error {
 	if len(filter) > maxFilter || strings.ContainsFunc(filter, unicode.IsControl) {
@@ -37,77 +34,119 @@ func checkFilter(filter string) error {
 	return nil
 }
 
-// withDevice returns rules that also confine a user to some filters. The new lines come last, so
-// that the operator's own lines decide first. They replace those of an earlier device of the name.
-func withDevice(rules, name string, filters []string) (string, error) {
-	mark := "  # device " + name
-	var text strings.Builder
-	if strings.TrimSpace(rules) == "" {
-		text.WriteString(othersKeepTheirRights)
+// clientAt returns a client of a listener. Without a name it is anonymous.
+func clientAt(l *config.Listener, name string) *broker.Client {
+	c := &broker.Client{
+		ID: name, Username: name, HasUsername: name != "", Listener: l.Name(), CleanStart: true,
+		LocalAddr: &net.TCPAddr{Port: int(l.Port)},
 	}
-	for line := range strings.Lines(rules) {
-		line = strings.TrimRight(line, "\r\n")
-		if !strings.HasSuffix(line, mark) {
-			text.WriteString(line + "\n")
-		}
+	if l.TLS.On() {
+		c.Transport = &broker.Transport{TLS: "TLSv1.3"}
 	}
-	values := make([]string, len(filters))
-	for i, filter := range filters {
-		values[i] = acl.Quote(strings.ReplaceAll(filter, "%", "%%"))
-	}
-	// A tenant may have a user of the same name.
-	who := "user=" + acl.Quote(name) + " tenant!=*"
-	fmt.Fprintf(&text, "allow read,write %s topic=%s%s\n", who, strings.Join(values, ","), mark)
-	// With "combine deny", a denial of the same priority would beat the line above.
-	fmt.Fprintf(&text, "deny read,write %s priority=-1%s\n", who, mark)
-	if text.Len() > maxRules {
-		return "", errRulesFull
-	}
-	return text.String(), nil
+	return c
 }
 
-// allows reports whether the rules in force let a device do something at an endpoint.
-func (o *operation) allows(d *AddedDevice, at *DeviceEndpoint, action, topicName string) bool {
+// clientsOf returns a device as a client of each listener that takes its password, and at which its
+// topics have their own names.
+func (o *operation) clientsOf(name string) (clients []*broker.Client) {
+	listeners := o.Config().Listeners
+	for i := range listeners {
+		l := &listeners[i]
+		if takesPasswords(l) && l.MountPoint == "" && o.Access.Authenticator.TakesExtra(l.Name()) {
+			clients = append(clients, clientAt(l, name))
+		}
+	}
+	return clients
+}
+
+// takesPasswords reports whether a listener has MQTT clients that its transport does not name.
+func takesPasswords(l *config.Listener) bool {
+	return l.Protocol < config.HTTPAPI && !l.IdentityAsUsername && !l.SubjectAsUsername
+}
+
+// checkFirstMessage warns if the snippets of an endpoint would be denied. Unlike checkRights, it
+// also asks the backends that have ACLs.
+func (o *operation) checkFirstMessage(d *AddedDevice, at *DeviceEndpoint) {
 	answer, err := o.decide(explain.Question{
-		Action: action, Topic: topicName, ClientID: d.Name, Username: d.Name,
+		Action: "publish", Topic: stateTopic(d.Name), ClientID: d.Name, Username: d.Name,
 		Listener: at.listener, TLS: at.TLS, CleanStart: true,
 	})
-	return err == nil && answer.Allow
+	if err != nil || !answer.Allow {
+		d.warn(fmt.Sprintf("Other rules may keep %s from publishing to %s at port %d.%s",
+			d.Name, stateTopic(d.Name), at.Port, findTheRule))
+	}
 }
 
-// checkRights warns if other rules give a device less or more than its own topics.
-func (o *operation) checkRights(d *AddedDevice, at *DeviceEndpoint) {
-	const advice = " In the console, Simulate under Access shows which rule decides."
-	if !o.allows(d, at, "publish", stateTopic(d.Name)) {
-		d.warn(fmt.Sprintf("Other rules may keep %s from publishing to %s at port %d.%s",
-			d.Name, stateTopic(d.Name), at.Port, advice))
+// checkRights warns if the rules of any listener give a device less or more than its own topics.
+func (o *operation) checkRights(d *AddedDevice, clients []*broker.Client) {
+	var less, more []string
+	authorizer := o.Access.Authorizer
+	for _, c := range clients {
+		for _, rules := range authorizer.InForce().RulesAt(c.Listener) {
+			less = append(less, deniedOf(rules.For(c), d.Topics)...)
+		}
+		more = append(more, acl.Beyond(authorizer.Reachable(c, []string{acl.AllTopics}), d.Topics)...)
 	}
-	foreign := stateTopic("not-" + d.Name)
-	for _, filter := range d.Topics {
-		if topic.Match(filter, foreign) {
-			return
+	if len(less) > 0 {
+		d.warn(fmt.Sprintf("Other rules may keep %s from using %s.%s", d.Name, less[0], findTheRule))
+	}
+	if len(more) > 0 {
+		d.warn(fmt.Sprintf("An earlier line of the console's rules lets %s use other topics, too, "+
+			"such as %s.%s", d.Name, cmp.Or(more[0], "#"), findTheRule))
+	}
+}
+
+// deniedOf returns the parts of some filters that rules may deny.
+func deniedOf(rules *acl.Decider, own []string) (denied []string) {
+	for _, filter := range own {
+		isGranted, exceptions := rules.Coverage(filter)
+		if !isGranted {
+			denied = append(denied, filter)
+		}
+		denied = append(denied, exceptions...)
+	}
+	return denied
+}
+
+// checkOthers warns of the listeners at which a client needs no login to use the topics of a device.
+func (o *operation) checkOthers(d *AddedDevice) {
+	var open []string
+	listeners := o.Config().Listeners
+	for i := range listeners {
+		if l := &listeners[i]; o.isOpen(l, d) {
+			open = append(open, l.Name())
 		}
 	}
-	if o.allows(d, at, "publish", foreign) || o.allows(d, at, "subscribe", foreign) {
-		d.warn("An earlier line of the console's rules lets " + d.Name + " use other topics, too." +
-			advice)
+	if len(open) > 0 {
+		d.warn(fmt.Sprintf("Clients without a login can still use the topics of %s, at %s. The "+
+			"guide \"Closing an open broker\" shows how to end that.", d.Name,
+			strings.Join(open, " and ")))
 	}
 }
 
-// checkAnonymous warns if a client needs no login to use the topics of a device.
-func (o *operation) checkAnonymous(d *AddedDevice, at *DeviceEndpoint) {
-	allows := func(action, topicName string) bool {
-		answer, err := o.decide(explain.Question{
-			Action: action, Topic: topicName, ClientID: "not-" + d.Name, Anonymous: true,
-			Listener: at.listener, TLS: at.TLS, CleanStart: true,
-		})
-		return err == nil && answer.Allow
+// isOpen reports whether a client without a login may use some of a device's own topics at a
+// listener. One that checks no passwords lets it claim any username, also that of the device.
+func (o *operation) isOpen(l *config.Listener, d *AddedDevice) bool {
+	own, isVisible := filters.Intersection(d.Topics[0], below(l.MountPoint))
+	if !isVisible || !takesPasswords(l) || l.TLS.RequireCertificate || l.TLS.PSKHint != "" {
+		return false
 	}
-	own := stateTopic(d.Name)
-	if allows("connect", "") && (allows("publish", own) || allows("receive", own)) {
-		d.warn("Clients without a login can still use the topics of " + d.Name + ". The guide " +
-			"\"Closing an open broker\" shows how to end that.")
+	for _, name := range []string{"", d.Name, "not-" + d.Name} {
+		c := clientAt(l, name)
+		decision, _ := o.Access.Authenticator.Foresee(c)
+		// A backend that is asked about an anonymous client may leave it to allow_anonymous.
+		mayEnter := decision != nil && decision.Allowed ||
+			decision == nil && name == "" && l.AllowAnonymous
+		if mayEnter && len(o.Access.Authorizer.Reachable(c, []string{own})) > 0 {
+			return true
+		}
 	}
+	return false
+}
+
+// below returns a filter with all topics below the whole levels of a mount point.
+func below(mountPoint string) string {
+	return mountPoint[:strings.LastIndexByte(mountPoint, '/')+1] + "#"
 }
 
 // stateTopic returns the topic to which the snippets publish.

@@ -35,9 +35,10 @@ func userCommand(t *target) *cobra.Command {
 				})
 		}),
 	}
-	return group("user", "Add a device with a login, and list MQTT users",
+	return group("user", "Add, list, change and remove the logins of devices",
 		`User manages the logins of devices and other MQTT clients. For the people who use the
-console, see 'unio admin user'.`, addDeviceCommand(t), list)
+console, see 'unio admin user'.`, addDeviceCommand(t), list, userPasswordCommand(t),
+		removeUserCommand(t))
 }
 
 // deviceAdder has the flags of "unio user add".
@@ -93,7 +94,7 @@ refused meanwhile.`,
 	fs.DurationVar(&a.wait, "wait", 0,
 		"wait this `TIME` for the first message; 10m on a terminal, and otherwise 0")
 	fs.BoolVar(&a.request.Force, "force", false,
-		"create the broker's first user even if that locks out clients")
+		"create it even if that may lock out other clients")
 	return cmd
 }
 
@@ -125,8 +126,11 @@ func (a *deviceAdder) print(cmd *cobra.Command, d *newdevice.AddedDevice) error 
 	notes := cmd.ErrOrStderr()
 	fmt.Fprintf(notes, "Created the user %s, who may use %s.\nIts password is shown only now: %s\n",
 		d.Name, printable(strings.Join(d.Topics, ", ")), d.Password)
+	for _, file := range d.Files {
+		fmt.Fprintf(notes, "Added its lines to %s.\n", printable(file))
+	}
 	for _, warning := range d.Warnings {
-		fmt.Fprintln(notes, "Warning:", warning)
+		fmt.Fprintln(notes, "Warning:", printable(warning))
 	}
 	if len(d.Endpoints) == 0 {
 		return nil

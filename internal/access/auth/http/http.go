@@ -170,6 +170,14 @@ func (b *Backend) Connections() int { return cmp.Or(max(b.o.Connections, 0), Def
 // be asked again, because the password is not known any more.
 func (b *Backend) Valid(_ *broker.Client, proof any) bool { return proof == b }
 
+// FindUser implements auth.Directory. A server answers only about a name with its password.
+func (b *Backend) FindUser(context.Context, *broker.Client) (bool, error) {
+	if b.o.URL == "" {
+		return false, nil
+	}
+	return false, auth.ErrNoDirectory
+}
+
 // Check asks the server.
 func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, error) {
 	if b.o.URL == "" {

@@ -81,6 +81,14 @@ func (b *WithACL) Check(ctx context.Context, r *auth.Request) (auth.Answer, erro
 	return b.Backend.Check(ctx, r)
 }
 
+// FindUser implements auth.Directory.
+func (b *WithACL) FindUser(ctx context.Context, c *broker.Client) (bool, error) {
+	if !b.checksLogins {
+		return false, nil
+	}
+	return b.Backend.FindUser(ctx, c)
+}
+
 // HasACL implements auth.Source.
 func (*WithACL) HasACL() bool { return true }
 

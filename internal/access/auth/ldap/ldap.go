@@ -265,19 +265,34 @@ func (b *Backend) Recheck(ctx context.Context, c *broker.Client, proof any) (boo
 	if b.dn != nil && b.o.BindDN == "" {
 		return b.dn.Expand(func(byte) string { return ldap.EscapeDN(c.Username) }) == dn, nil
 	}
-	found, err := use(ctx, b.pool, func(conn *ldap.Conn) (string, error) {
-		if b.dn == nil {
-			return b.find(conn, c.Username)
+	found, err := b.entryOf(ctx, c.Username)
+	return err == nil && found == dn, err
+}
+
+// FindUser implements auth.Directory.
+func (b *Backend) FindUser(ctx context.Context, c *broker.Client) (bool, error) {
+	if b.dn != nil && b.o.BindDN == "" {
+		return false, auth.ErrNoDirectory
+	}
+	found, err := b.entryOf(ctx, c.Username)
+	return err == nil && found != "", err
+}
+
+// entryOf searches for the entry of a user, and returns its name, or "" if there is none.
+func (b *Backend) entryOf(ctx context.Context, user string) (string, error) {
+	return use(ctx, b.pool, func(conn *ldap.Conn) (string, error) {
+		dn, err := b.find(conn, user)
+		if err != nil || b.dn == nil {
+			return dn, err
 		}
 		if err := b.bind(conn); err != nil {
 			return "", err
 		}
-		_, err := conn.Search(ldap.NewSearchRequest(dn, ldap.ScopeBaseObject,
+		_, err = conn.Search(ldap.NewSearchRequest(dn, ldap.ScopeBaseObject,
 			ldap.NeverDerefAliases, 0, 0, false, "(objectClass=*)", []string{"1.1"}, nil))
 		if ldap.IsErrorWithCode(err, ldap.LDAPResultNoSuchObject) {
 			return "", nil
 		}
 		return dn, err
 	})
-	return err == nil && found == dn, err
 }

@@ -175,6 +175,15 @@ func (b *Backend) Recheck(ctx context.Context, c *broker.Client, proof any) (boo
 		auth.KeepsTenant(c, b.attributes(values)), err
 }
 
+// FindUser implements auth.Directory.
+func (b *Backend) FindUser(ctx context.Context, c *broker.Client) (bool, error) {
+	if !b.answers("user") {
+		return false, nil
+	}
+	values, err := b.user(ctx, c)
+	return err == nil && values[0] != "", err
+}
+
 // user returns the values of the user's fields. The value of a missing field is empty.
 func (b *Backend) user(ctx context.Context, c *broker.Client) ([]string, error) {
 	if b.goAuth {

@@ -38,6 +38,12 @@ func (b *Backend) Valid(c *broker.Client, proof any) bool {
 	return known && proof == now.String()
 }
 
+// FindUser implements auth.Directory.
+func (b *Backend) FindUser(_ context.Context, c *broker.Client) (bool, error) {
+	_, known := b.file.users[c.Username]
+	return known, nil
+}
+
 // Exchange begins an enhanced authentication with SCRAM-SHA-256 or SCRAM-SHA-512. For other methods
 // it returns nil.
 func (b *Backend) Exchange(_ context.Context, _ *broker.Client, method string) auth.Exchange {

@@ -125,6 +125,12 @@ func (g *GoAuth) Recheck(ctx context.Context, c *broker.Client, proof any) (bool
 	return err == nil && proof == auth.Stored{Hash: hash}.Proof(), err
 }
 
+// FindUser implements auth.Directory.
+func (g *GoAuth) FindUser(ctx context.Context, c *broker.Client) (bool, error) {
+	hash, err := g.users.first(ctx, c)
+	return hash != "", err
+}
+
 // HasUser is for a Query that counts users instead of returning a hash.
 func (g *GoAuth) HasUser(ctx context.Context, c *broker.Client) (bool, error) {
 	return g.users.counts(ctx, c)

@@ -163,6 +163,18 @@ func (b *Backend) Recheck(ctx context.Context, c *broker.Client, proof any) (boo
 	return err == nil && proof == stored.Proof() && auth.KeepsTenant(c, attributes), err
 }
 
+// FindUser implements auth.Directory.
+func (b *Backend) FindUser(ctx context.Context, c *broker.Client) (bool, error) {
+	if b.users == nil {
+		return false, nil
+	}
+	_, _, err := b.user(ctx, c)
+	if errors.Is(err, sql.ErrNoRows) || isUnstorable(err, b.users, c) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // user returns the hash and the attributes of a user. The error is sql.ErrNoRows if the user is
 // unknown.
 func (b *Backend) user(

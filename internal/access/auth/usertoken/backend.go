@@ -38,6 +38,9 @@ var (
 // Name returns Name.
 func (*Backend) Name() string { return Name }
 
+// FindUser implements auth.Directory. The usernames of this backend are tokens, so it has none.
+func (*Backend) FindUser(context.Context, *broker.Client) (bool, error) { return false, nil }
+
 // client returns c as the database sees it.
 func (t Token) client(c *broker.Client) *broker.Client {
 	return &broker.Client{ID: c.ID, Username: t.User, HasUsername: true}

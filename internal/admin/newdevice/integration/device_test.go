@@ -20,13 +20,26 @@ import (
 type site struct {
 	*testing.T
 	*uniotest.Node
+	config *nodetest.Config
 }
 
 func start(t *testing.T, lines ...string) *site {
 	t.Helper()
 	c := nodetest.OnPort(t, "allow_anonymous true", "auth_ban_delay 0")
 	c.Lines, c.DataDir = append(c.Lines, lines...), c.Dir
-	return &site{t, uniotest.Start(t, c.Parse(t), nil)}
+	return run(t, c)
+}
+
+func run(t *testing.T, c *nodetest.Config) *site {
+	t.Helper()
+	return &site{t, uniotest.Start(t, c.Parse(t), nil), c}
+}
+
+func (s *site) check(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
 }
 
 func (s *site) try(request newdevice.NewDevice) (*newdevice.AddedDevice, error) {
@@ -92,8 +105,11 @@ func TestADeviceGetsItsOwnTopicsAndOthersKeepTheirRights(t *testing.T) {
 func TestRulesThatWidenOrNarrowADeviceAreReported(t *testing.T) {
 	t.Parallel()
 	for rules, want := range map[string]string{
-		"allow read topic=#":                  "use other topics, too",
-		"default allow\ndeny write topic=+/#": "keep kitchen from publishing",
+		"allow read topic=#":                      "use other topics, too",
+		"default allow\ndeny write topic=+/#":     "keep kitchen from publishing",
+		"allow write topic=lock/set retain=no":    "other topics, too, such as lock/set",
+		"allow read topic=$SYS/#":                 "other topics, too, such as $SYS/#",
+		"default allow\ndeny receive topic=+/set": "keep kitchen from using kitchen/set",
 	} {
 		s := start(t)
 		s.setRules(rules)
@@ -112,15 +128,34 @@ func TestAnonymousClientsThatReachADeviceAreReported(t *testing.T) {
 		{"allow_anonymous true", "", true},
 		{"allow_anonymous true", "allow read anonymous=yes topic=#", true},
 		{"allow_anonymous true", "allow read,write anonymous=yes topic=public/#", false},
+		{"allow_anonymous true", "allow write anonymous=yes topic=+/set", true},
+		{"allow_anonymous true", "allow write anonymous=yes topic=%c/#", true},
+		{"allow_anonymous true", "allow read address=192.0.2.0/24 topic=#", true},
 		{"allow_anonymous false", "", false},
 	} {
-		cfg := nodetest.OnPort(t, c.option)
-		s := &site{t, uniotest.Start(t, cfg.Parse(t), nil)}
+		s := run(t, nodetest.OnPort(t, c.option))
 		s.setRules(c.rules)
 		got := strings.Join(s.add("kitchen").Warnings, "\n")
 		if strings.Contains(got, "without a login") != c.warns {
 			t.Errorf("%+v: the warnings are %q", c, got)
 		}
+	}
+}
+
+func TestAnOpenListenerThatNoSnippetUsesIsReported(t *testing.T) {
+	t.Parallel()
+	dir, open := t.TempDir(), testenv.FreePort(t)
+	s := run(t, &nodetest.Config{
+		Dir: dir, AdminSocket: testenv.ShortDir(t) + "/admin",
+		Lines: []string{
+			"per_listener_settings true", fmt.Sprintf("listener %d 127.0.0.1", testenv.FreePort(t)),
+			"password_file " + testenv.WriteFile(t, dir+"/passwords", ""),
+			fmt.Sprintf("listener %d 127.0.0.1", open), "protocol websockets", "allow_anonymous true",
+		},
+	})
+	got := strings.Join(s.add("kitchen").Warnings, "\n")
+	if !strings.Contains(got, fmt.Sprintf("topics of kitchen, at 127.0.0.1:%d.", open)) {
+		t.Errorf("the warnings are %q", got)
 	}
 }
 

@@ -1,0 +1,147 @@
+package newdevice
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
+	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+)
+
+// askingLevel is the cluster level from which all nodes answer whose a client id is.
+const askingLevel = 7
+
+// ownerPoll is how often a login asks again while no node has the shard of its client id.
+const ownerPoll = 200 * time.Millisecond
+
+var plainID = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9_.:-]{0,99}$`)
+
+var errNoOwner = fmt.Errorf("no node can tell whose its client id is: %w", mqtt.ServerUnavailable)
+
+// ClientIDOptions are the dependencies of ClientIDs.
+type ClientIDOptions struct {
+	Broker   *broker.Broker
+	Nodes    *fanout.Nodes
+	Roster   *roster.Roster
+	IsDevice func(username string) bool
+	// ClusterLevel is called only in a cluster.
+	ClusterLevel func() int
+}
+
+// ClientIDs decides which client ids an added device may use. Its name is always its own, and those
+// of other devices never are. Any other id must have no session of another user.
+type ClientIDs struct {
+	o       ClientIDOptions
+	holders *fanout.Request[roster.Key, holder]
+}
+
+// holder is what a node knows about a client id.
+type holder struct {
+	// IsHeld says that the node has a session with the id, and knows whose it is.
+	IsHeld bool   `json:"held,omitempty"`
+	User   string `json:"user,omitempty"`
+	// OwnsShard says that the node would have a stored session with the id.
+	OwnsShard bool `json:"owns_shard,omitempty"`
+}
+
+// NewClientIDs must be called before the Nodes start.
+func NewClientIDs(o ClientIDOptions) *ClientIDs {
+	ids := &ClientIDs{o: o}
+	ids.holders = fanout.AddInternal(o.Nodes, "client-id-holder",
+		func(_ context.Context, key roster.Key) (holder, error) { return ids.holderOrOwner(key), nil })
+	return ids
+}
+
+// Check is for broker.Options.CheckClientID. Its error tells the operator whose the id is.
+func (ids *ClientIDs) Check(ctx context.Context, c *broker.Client, mountPoint string) error {
+	if c.Tenant != nil || c.ID == c.Username || !ids.o.IsDevice(c.Username) {
+		return nil
+	}
+	if ids.o.IsDevice(c.ID) {
+		return fmt.Errorf("the client id belongs to the device %s. Give %s its own name as client "+
+			"id or, if it has replaced that device, run 'unio user remove %[1]s' and 'unio kick "+
+			"--remove %[1]s': %[3]w", c.ID, c.Username, mqtt.NotAuthorized)
+	}
+	holders, err := ids.find(ctx, roster.Key{ID: c.ID, MountPoint: mountPoint})
+	other := slices.IndexFunc(holders, func(h holder) bool { return h.IsHeld && h.User != c.Username })
+	if other < 0 {
+		return err
+	}
+	whose := "an anonymous client"
+	if user := holders[other].User; user != "" {
+		whose = fmt.Sprintf("the user %.100q", user)
+	}
+	return fmt.Errorf("the client id belongs to %s. Give %s its own name as client id or, if it "+
+		"has replaced that client, run 'unio kick --remove %s': %w", whose, c.Username,
+		shown(c.ID), mqtt.NotAuthorized)
+}
+
+// shown returns a client id for a suggested command, or a placeholder if it would be syntax there.
+func shown(id string) string {
+	if !plainID.MatchString(id) {
+		return "ID"
+	}
+	return id
+}
+
+// find returns what the nodes know about a client id. A node that does not answer can have only a
+// connection, which it would not hear about either. But without the owner of the id's shard, a
+// stored session might be overlooked, so find waits for one.
+func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error) {
+	if len(ids.o.Nodes.Peers()) == 0 || ids.o.ClusterLevel() < askingLevel {
+		return []holder{ids.holderHere(key)}, nil
+	}
+	patience := time.Now().Add(fanout.Timeout)
+	for {
+		answers, err := ids.holders.Send(ctx, key, "")
+		if err != nil {
+			return nil, errNoOwner
+		}
+		var all []holder
+		for _, answer := range answers.All {
+			all = append(all, answer.Value)
+		}
+		if slices.ContainsFunc(all, func(h holder) bool { return h.OwnsShard }) {
+			return all, nil
+		}
+		if time.Now().After(patience) || !clock.Sleep(ctx, ownerPoll) {
+			return all, errNoOwner
+		}
+	}
+}
+
+// holderOrOwner is the answer to another node. The shard must not move while the session is looked
+// up, or both nodes might lack it.
+func (ids *ClientIDs) holderOrOwner(key roster.Key) holder {
+	shard := store.ShardOf(store.Key(key.ID, key.MountPoint))
+	before, _ := ids.o.Broker.Shards()
+	h := ids.holderHere(key)
+	after, _ := ids.o.Broker.Shards()
+	h.OwnsShard = before.Has(shard) && after.Has(shard)
+	return h
+}
+
+// holderHere returns whose session this node has. One that an earlier release has stored has no
+// username, so the client that the node has last seen with the id counts.
+func (ids *ClientIDs) holderHere(key roster.Key) holder {
+	session, exists := ids.o.Broker.Session(key.ID, key.MountPoint)
+	if !exists {
+		return holder{}
+	}
+	if user, isKnown := session.Username(); isKnown {
+		return holder{IsHeld: true, User: user}
+	}
+	if _, isAway := session.Absence(); isAway {
+		if seen := ids.o.Roster.Find([]roster.Key{key}); len(seen) > 0 {
+			return holder{IsHeld: true, User: seen[0].User}
+		}
+	}
+	return holder{}
+}
