@@ -1,6 +1,8 @@
 package trace
 
 import (
+	"slices"
+
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -75,11 +77,7 @@ func maskAuth(p *mqtt.Properties) {
 // complete returns a frame whose header fits its length. It changes a PUBLISH whose payload was cut
 // into one with the shorter payload.
 func complete(frame []byte) []byte {
-	head := 1
-	for head < len(frame)-1 && frame[head]&0x80 != 0 {
-		head++
-	}
-	body := frame[min(head+1, len(frame)):]
+	body := bodyOf(frame)
 	whole := append(make([]byte, 0, len(frame)), frame[0])
 	for n := len(body); ; n >>= 7 {
 		if n < 0x80 {
@@ -89,16 +87,52 @@ func complete(frame []byte) []byte {
 	}
 }
 
-// withoutPayload removes the payload from a recorded frame.
+// bodyOf returns what follows the fixed header of a frame.
+func bodyOf(frame []byte) []byte {
+	head := 1
+	for head < len(frame)-1 && frame[head]&0x80 != 0 {
+		head++
+	}
+	return frame[min(head+1, len(frame)):]
+}
+
+// withoutPayload returns a recorded frame without its payload, and with its user properties and
+// correlation data covered. It does not change the frame.
 func withoutPayload(frame []byte, v mqtt.Version) []byte {
-	p, err := mqtt.Decode(v, complete(frame))
+	decoded := complete(frame) // The properties of the packet refer to this copy.
+	p, err := mqtt.Decode(v, decoded)
 	if err != nil {
 		return nil
+	}
+	coverData(propertiesOf(p))
+	if connect, ok := p.(*mqtt.Connect); ok && connect.Will != nil {
+		coverData(&connect.Will.Properties)
 	}
 	m, isPublish := p.(*mqtt.Publish)
 	if !isPublish {
 		frame, _ = appendMasked(nil, p, v, 0)
 		return frame
 	}
-	return frame[:len(frame)-len(m.Payload)]
+	body := bodyOf(decoded)
+	header := frame[:len(frame)-len(body)] // It has the size of the whole packet.
+	return slices.Concat(header, body[:len(body)-len(m.Payload)])
+}
+
+// coverData overwrites the properties that carry an application's data with asterisks. Their
+// lengths stay, so that the sizes in a trace remain right. p may be nil.
+func coverData(p *mqtt.Properties) {
+	if p == nil {
+		return
+	}
+	cover(p.CorrelationData)
+	for _, u := range p.User {
+		cover(u.Name)
+		cover(u.Value)
+	}
+}
+
+func cover(data []byte) {
+	for i := range data {
+		data[i] = '*'
+	}
 }

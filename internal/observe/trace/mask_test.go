@@ -121,6 +121,40 @@ func TestPayloadsAreRecordedAsFarAsAsked(t *testing.T) {
 	}
 }
 
+func TestHidingPayloadsHidesTheDataInProperties(t *testing.T) {
+	t.Parallel()
+	const mark = "private"
+	var ofMessage mqtt.Properties
+	ofMessage.AddUser(mark, mark)
+	ofMessage.SetCorrelationData([]byte(mark))
+	ofMessage.SetContentType("text/plain")
+	traces, at := serve(t, broker.Options{})
+	ids := []int{
+		begin(t, traces, trace.Request{}),
+		begin(t, traces, trace.Request{Payload: trace.WholePayload}),
+	}
+	p := anna("a")
+	p.Properties.AddUser(mark, mark)
+	p.Will = &mqtt.Will{Topic: "w", Properties: ofMessage}
+	c := connect(t, at, p)
+	c.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t"}}}, 1)
+	c.ask(&mqtt.Publish{Topic: []byte("t"), Payload: make([]byte, 200), Properties: ofMessage}, 1)
+	for _, id := range ids {
+		for _, f := range formats {
+			hidden := written(t, traces, id, f, trace.Reading{HidePayload: true})
+			if strings.Contains(hidden, mark) || !strings.Contains(hidden, "text/plain") {
+				t.Errorf("%s without payloads is %q", f, hidden)
+			}
+			if f == trace.JSON && strings.Count(hidden, `"payload_size":200`) != 2 {
+				t.Errorf("the sizes have changed: %s", hidden)
+			}
+			if whole := written(t, traces, id, f, trace.Reading{}); !strings.Contains(whole, mark) {
+				t.Errorf("%s with payloads is %q", f, whole)
+			}
+		}
+	}
+}
+
 func TestEachPacketCanBeReadAgain(t *testing.T) {
 	t.Parallel()
 	for _, v := range []mqtt.Version{mqtt.V31, mqtt.V311, mqtt.V5} {

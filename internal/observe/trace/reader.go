@@ -15,7 +15,8 @@ type Reading struct {
 	// reader loses the oldest of them, see Reader.Lost. It is for those who look at what happens
 	// now.
 	Behind int
-	// HidePayload leaves out payloads even if they were recorded.
+	// HidePayload leaves out payloads even if they were recorded, and covers user properties and
+	// correlation data.
 	HidePayload bool
 }
 
