@@ -172,34 +172,42 @@ func (s *Flows) Letters(flow string, after uint64, limit int) (all []Letter, las
 	return all, last, err
 }
 
+var errLettersLackPayloads = errors.New("the dead letters have no payload, because the flow had " +
+	"no user who may read it: delete them")
+
 // Retry gives the messages of all dead letters of a flow to their actions again, and returns their
-// number. A letter stays if its action is gone, or if a newer version has written it.
+// number. A letter stays if its action is gone, if a newer version has written it, or if it lacks a
+// payload that the flow would use.
 func (s *Flows) Retry(ctx context.Context, flow string) (int, error) {
 	f, err := s.find(flow)
 	if err != nil {
 		return 0, err
 	}
-	stay, gone := 0, ""
+	stay := 0
+	var whyStay error
 	n, err := f.dead.take(ctx, func(m *store.Message) []*store.Message {
 		letter, err := readLetter(m)
 		if err != nil && !errors.Is(err, format.ErrNewer) {
 			return nil
 		}
-		if err == nil && f.stage == nil && letter.Action == flowfile.StageName &&
-			!f.hasAction(letter.Action) {
-			return []*store.Message{f.unprocessed(letter.message(f.mount))}
-		}
 		to := m.Topic
-		if err == nil && f.hasAction(letter.Action) {
+		switch {
+		case err != nil:
+		case letter.LacksPayload && (f.Mode == nil || f.Mode.Silence == 0):
+			stay, whyStay = stay+1, errLettersLackPayloads
+		case f.hasAction(letter.Action):
 			to = f.retryTopic(letter.Action)
-		} else if err == nil {
-			stay, gone = stay+1, letter.Action
+		case f.stage == nil && letter.Action == flowfile.StageName:
+			return []*store.Message{f.unprocessed(letter.message(f.mount))}
+		default:
+			stay++
+			whyStay = fmt.Errorf("the flow no longer has the action %s of its dead letters: give "+
+				"an action this name, or delete them", letter.Action)
 		}
 		return []*store.Message{{Topic: to, Payload: m.Payload, QoS: 1, Origin: store.OriginFlow}}
 	})
 	if err == nil && stay > 0 && stay == n {
-		err = Mistake{fmt.Errorf("the flow no longer has the action %s of its dead letters: give "+
-			"an action this name, or delete them", gone)}
+		err = Mistake{whyStay}
 	}
 	return max(n-stay, 0), err
 }

@@ -57,6 +57,7 @@ func (s *editor) SetFlow(name string, d Definition) error {
 		if _, isRule := m.TopicRules[name]; isRule {
 			return errIsTopicRule
 		}
+		m.noteWatching(name)
 		m.Flows[name] = d
 		_, err := s.checkSaved(m, name, file, t)
 		return err
@@ -118,6 +119,7 @@ func (m *managed) deleteFlow(name string, file *source) error {
 		delete(m.Crashes, connectorCrashKey(Qualified(ownerOf(name), id)))
 	}
 	delete(m.TopicRules, name)
+	delete(m.Watched, name)
 	return state.Remove(m.Flows, name, file.Flows[name] != nil)
 }
 
@@ -173,6 +175,7 @@ func (s *editor) SetConnectorAs(isAdmin bool, name string, keys Keys) error {
 				return Mistake{fmt.Errorf("the flow %s: %w", shortName(user), err)}
 			}
 			release()
+			m.noteWatching(user)
 			d := m.Flows[user]
 			d.ByAdmin = d.ByAdmin && isAdmin
 			m.Flows[user] = d

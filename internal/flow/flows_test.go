@@ -48,6 +48,19 @@ func begin(t testing.TB, dir, file string) *site {
 // beginWith is like begin, and gives the broker what wrap makes of the store.
 func beginWith(t testing.TB, dir, file string, wrap func(*disk.Store) store.Store) *site {
 	t.Helper()
+	return beginSite(t, dir, file, wrap, allowAll{})
+}
+
+// beginWithRules is like begin without a file, and has rules for the users of flows.
+func beginWithRules(t testing.TB, dir string, rules broker.Authorizer) *site {
+	t.Helper()
+	return beginSite(t, dir, "", func(s *disk.Store) store.Store { return s }, rules)
+}
+
+func beginSite(
+	t testing.TB, dir, file string, wrap func(*disk.Store) store.Store, rules broker.Authorizer,
+) *site {
+	t.Helper()
 	s := &site{t: t, dir: dir, broker: broker.Make()}
 	var err error
 	if s.store, err = disk.Open(filepath.Join(dir, "db"), disk.Options{}); err != nil {
@@ -56,7 +69,7 @@ func beginWith(t testing.TB, dir, file string, wrap func(*disk.Store) store.Stor
 	s.flows = flow.New(flow.Options{
 		Log: slog.New(slog.DiscardHandler), Broker: s.broker, Changed: func() {},
 		Client:     func(string, string) (*broker.Client, string) { return nil, "" },
-		Authorizer: allowAll{},
+		Authorizer: rules,
 		Alone:      func(f func() error) error { return f() },
 	})
 	s.load(file)

@@ -56,6 +56,8 @@ type keptLetter struct {
 	ClientAttrs string `json:"clientAttrs,omitempty"`
 	// Result is what the action has got from the stage of its flow, for a retry.
 	Result []byte `json:"result,omitempty"`
+	// LacksPayload is set if the flow had no right to the payload and the properties.
+	LacksPayload bool `json:"lacksPayload,omitempty"`
 }
 
 // letterVersion is that of a stored Letter.
@@ -84,6 +86,8 @@ func (w *worker) giveUp(j *job, kind int, cause error) {
 	}
 }
 
+const payloadLeftOut = " (the payload is left out, because the flow has no user who may read it)"
+
 func (w *worker) write(j *job, cause error, toErrorAction bool) {
 	r := w.r
 	letter := Letter{
@@ -95,6 +99,11 @@ func (w *worker) write(j *job, cause error, toErrorAction bool) {
 	}
 	if j.result != nil && j.result.err == nil && !j.result.isWhole {
 		letter.Payload = j.result.text()
+	}
+	lacksPayload := j.result == nil && !r.mayKeepPayload(j.m)
+	if lacksPayload {
+		letter.Payload, letter.Properties = []byte{}, nil
+		letter.Failures[0].Message += payloadLeftOut
 	}
 	plain, err := json.Marshal(letter) // an error action may have a column for each field
 	if err != nil {
@@ -108,14 +117,14 @@ func (w *worker) write(j *job, cause error, toErrorAction bool) {
 	if r.f.Failed != nil && toErrorAction {
 		w.tellErrorAction(j, dead)
 	}
-	kept := keptLetter{Letter: letter}
+	kept := keptLetter{Letter: letter, LacksPayload: lacksPayload}
 	if r.f.needsAttributes() {
 		kept.ClientAttrs = j.m.Attributes()
 	}
 	if j.result != nil {
 		kept.Result = j.result.encoded
 	}
-	if kept.ClientAttrs != "" || kept.Result != nil {
+	if kept.ClientAttrs != "" || kept.Result != nil || kept.LacksPayload {
 		plain, _ = json.Marshal(kept) // it has worked above
 	}
 	stored := *dead

@@ -52,6 +52,9 @@ type managed struct {
 	Connectors map[string]Keys       `json:"connectors"`
 	Sealed     map[string]sealed     `json:"sealed,omitempty"`
 	Paused     map[string]bool       `json:"paused,omitempty"` // also flows of the file
+	// Watched has the flows that may have watched topics without a user before they were changed.
+	// Their queues may still have messages from that time.
+	Watched map[string]bool `json:"watched,omitempty"`
 	// Crashes has the times of the last two crashes of an action or a connector: see crash.go.
 	Crashes map[string][]int64 `json:"crashes,omitempty"`
 
@@ -86,10 +89,18 @@ func newManaged() *managed {
 		Connectors:  map[string]Keys{},
 		Sealed:      map[string]sealed{},
 		Paused:      map[string]bool{},
+		Watched:     map[string]bool{},
 		Crashes:     map[string][]int64{},
 		Schemas:     map[string]SchemaDefinition{},
 		Validations: map[string]ValidationDefinition{},
 		TopicRules:  map[string]storedRule{},
+	}
+}
+
+// noteWatching updates Watched. It is called before a flow or one of its connectors is changed.
+func (m *managed) noteWatching(flow string) {
+	if d := m.Flows[flow]; d.ByAdmin && d.Silence != "" {
+		m.Watched[flow] = true
 	}
 }
 

@@ -53,6 +53,26 @@ func (d *Definition) needsNoUser(compiled *flowfile.Flow) bool {
 	return d != nil && d.ByAdmin && compiled.OnlyNotifies
 }
 
+// watchesWithoutUser reports whether the flow gets messages for which nobody has checked a right.
+// It may use their topics, and nothing else.
+func (f *running) watchesWithoutUser() bool {
+	return f.definition.needsNoUser(f.Flow) && f.OnlyWatchesTopics
+}
+
+// mayKeepPayload reports whether a dead letter may have the payload of a message. It may not if the
+// flow can have queued the message without a user, unless it now has a user who may read it.
+func (r *runner) mayKeepPayload(m *store.Message) bool {
+	f := r.f
+	if !f.s.current.Load().managed.Watched[f.name] {
+		return !f.watchesWithoutUser() || !r.isStage()
+	}
+	if f.definition.needsNoUser(f.Flow) {
+		return strings.HasPrefix(m.Topic, lang.ProblemTopics)
+	}
+	// The second case is a topic that the user may read, and that the flow no longer selects.
+	return f.mayRead(m) || f.may(broker.ActionSubscribe, m) && f.may(broker.ActionReceive, m)
+}
+
 // subscribedFilters returns the filters for which the user needs the right to subscribe.
 func (f *running) subscribedFilters() []string {
 	if f.Source != nil || f.definition.needsNoUser(f.Flow) {

@@ -321,6 +321,9 @@ func (s *stageRun) readInputs(j *job) error {
 	if passes, err := w.check(j); !passes {
 		return err
 	}
+	if s.r.f.watchesWithoutUser() { // Whether SELECT fails, and why, would tell about the payload.
+		return s.inputs.ReadTopic(s.r.f.Flow, &w.message)
+	}
 	if err := s.inputs.Read(s.r.f.Flow, j.m, &w.message); err != nil || len(s.inputs.All) > 0 {
 		return err
 	}

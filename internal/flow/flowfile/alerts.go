@@ -28,4 +28,5 @@ func (f *Flow) noteAlerts() {
 	// A key or a condition would tell what is in the messages.
 	ignoresContent := reportsSilence && f.Mode.KeysByTopic() && f.Statement.Always()
 	f.OnlyNotifies = reachPeople && !f.NeedsShadows() && (readsProblems || ignoresContent)
+	f.OnlyWatchesTopics = f.OnlyNotifies && !readsProblems
 }

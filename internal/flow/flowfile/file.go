@@ -61,6 +61,9 @@ type Flow struct {
 	// OnlyNotifies is true if the flow sends nothing but problems, or the names of silent topics,
 	// and only to notifiers and webhooks.
 	OnlyNotifies bool
+	// OnlyWatchesTopics is true for such a flow unless it selects only problems. It needs the
+	// topics of its messages, and not their payloads.
+	OnlyWatchesTopics bool
 }
 
 // NeedsShadows reports whether the statement or a template reads a shadow.

@@ -65,6 +65,18 @@ func (in *Inputs) Read(f *Flow, m *store.Message, decoded *lang.Message) error {
 	})
 }
 
+// ReadTopic is Read without the statement, for a flow with Flow.OnlyWatchesTopics. Each message is
+// a sign of life of its topic.
+func (in *Inputs) ReadTopic(f *Flow, decoded *lang.Message) error {
+	key, err := f.Mode.keyOf(decoded)
+	if err != nil {
+		return err
+	}
+	in.buffer = mode.AppendKey(in.buffer[:0], key)
+	in.All = append(in.All[:0], mode.Input{Key: in.buffer})
+	return nil
+}
+
 // complete adds what depends on the result. keyErr says why the message itself has no key.
 func (in *Inputs) complete(
 	m *Mode, next mode.Input, keyErr error, o lang.Output,
