@@ -26,6 +26,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/cli/operator"
+	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/migrate/installation"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -187,10 +188,11 @@ func (f *flags) print(cmd *cobra.Command, all []bridge.Status) error {
 		}
 		return nil
 	}
+	out := terminal.Escaping(cmd.OutOrStdout()) // A cause may quote the remote broker.
 	if f.asJSON {
-		return json.NewEncoder(cmd.OutOrStdout()).Encode(all)
+		return json.NewEncoder(out).Encode(all)
 	}
-	w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tSTATE\tSINCE\tADDRESS\tQUEUE\tAGE\tSENT\tRECEIVED\tDROPPED\tCAUSE")
 	for _, s := range all {
 		dropped := s.Rejected

@@ -17,6 +17,7 @@ import (
 
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/lib/errno"
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 // The names of the flags.
@@ -72,7 +73,7 @@ func isOn(cmd *cobra.Command, flag string) bool {
 
 // Write writes a record as one line.
 func Write(w io.Writer, record any) error {
-	e := json.NewEncoder(w)
+	e := json.NewEncoder(terminal.Escaping(w))
 	e.SetEscapeHTML(false)
 	return e.Encode(record)
 }

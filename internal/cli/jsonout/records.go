@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+
+	"github.com/uniomq/unio/internal/lib/terminal"
 )
 
 // recordWriter writes JSON values as lines, or as the items of an array with one item per line. It
@@ -17,7 +19,7 @@ type recordWriter struct {
 }
 
 func newRecordWriter(w io.Writer, asArray bool) *recordWriter {
-	return &recordWriter{out: bufio.NewWriter(w), asArray: asArray}
+	return &recordWriter{out: bufio.NewWriter(terminal.Escaping(w)), asArray: asArray}
 }
 
 // copyFrom writes each JSON value in r as a record. Keys keep their order, and numbers their

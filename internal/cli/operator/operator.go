@@ -20,6 +20,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/lib/processes"
+	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/internal/migrate/installation"
 )
 
@@ -179,7 +180,7 @@ func (t *target) asks(
 
 // writeJSON writes each value as one line.
 func writeJSON[T any](w io.Writer, all ...T) error {
-	out := bufio.NewWriter(w)
+	out := bufio.NewWriter(terminal.Escaping(w))
 	for _, v := range all {
 		if err := jsonout.Write(out, v); err != nil {
 			return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/terminal"
 	streams "github.com/uniomq/unio/internal/stream/api"
 )
 
@@ -145,7 +146,7 @@ func copyPages(cmd *cobra.Command, c *client.Client, path string, query url.Valu
 		if err != nil {
 			return err
 		}
-		_, err = io.Copy(cmd.OutOrStdout(), answer.Body)
+		_, err = io.Copy(terminal.Escaping(cmd.OutOrStdout()), answer.Body)
 		if err := errors.Join(err, answer.Body.Close()); err != nil {
 			return err
 		}

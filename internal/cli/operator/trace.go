@@ -121,7 +121,7 @@ func (r *tracing) copy(ctx context.Context, cmd *cobra.Command, c *client.Client
 	}
 	defer records.Close()
 	if r.file == "" {
-		_, err = io.Copy(cmd.OutOrStdout(), records)
+		_, err = io.Copy(terminal.Escaping(cmd.OutOrStdout()), records)
 		return err
 	}
 	f, err := os.OpenFile(r.file, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) // others' data

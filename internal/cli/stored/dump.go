@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
@@ -58,7 +59,8 @@ components.`,
 			for _, a := range args {
 				d.kinds[a] = true
 			}
-			return f.read(func(r *disk.Reader) error { return d.run(cmd.OutOrStdout(), r) })
+			out := terminal.Escaping(cmd.OutOrStdout())
+			return f.read(func(r *disk.Reader) error { return d.run(out, r) })
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object per line, with full "+

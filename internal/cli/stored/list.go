@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/internal/cli/exit"
+	"github.com/uniomq/unio/internal/lib/terminal"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -65,7 +66,8 @@ func listCommand(f *storeFlags) *cobra.Command {
 		Short: "List the sessions with their subscription and message counts",
 		Args:  exit.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.read(func(r *disk.Reader) error { return list(cmd.OutOrStdout(), r, asJSON) })
+			out := terminal.Escaping(cmd.OutOrStdout())
+			return f.read(func(r *disk.Reader) error { return list(out, r, asJSON) })
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object per line")

@@ -1,5 +1,6 @@
 // Package terminal says whether a file is a terminal and what it can show. It shows there how far
-// some work is, or gives a program the whole screen.
+// some work is, or gives a program the whole screen. It keeps the text of others from controlling
+// the terminal.
 package terminal
 
 import (
