@@ -59,8 +59,6 @@ type feature struct {
 	effectsOf func(context.Context, *config.Config) ([]retired.Effect, error)
 	// previewRemovals counts the messages that such effects remove. Only one feature has it.
 	previewRemovals func(context.Context, []retired.Effect) ([]api.Removal, error)
-	// redact removes from a line of the log what may quote a payload.
-	redact func(line string) string
 }
 
 // A featureList has the features of a server. A method with the name of a feature's field calls
@@ -249,13 +247,4 @@ func (l featureList) removalsOfReload(
 	}
 	i := slices.IndexFunc(l, func(f feature) bool { return f.previewRemovals != nil })
 	return l[i].previewRemovals(ctx, all)
-}
-
-func (l featureList) redact(line string) string {
-	for _, f := range l {
-		if f.redact != nil {
-			line = f.redact(line)
-		}
-	}
-	return line
 }

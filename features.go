@@ -208,7 +208,6 @@ func flowsFeature(v *services) feature {
 		reserves:      f.Reserves,
 		memoryUsers:   f.MemoryUsers,
 		effectsOf:     f.EffectsOf,
-		redact:        f.Redact,
 	}
 }
 

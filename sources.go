@@ -29,7 +29,7 @@ func (s *Server) sources() api.Sources {
 		Version:   s.version,
 		Listeners: s.listening.Listeners, CertificateEnds: s.listening.CertificateEnds,
 		Certificates: s.listening.Certificates,
-		Redact:       s.features.redact, Reserved: s.features.reserves,
+		Reserved:     s.features.reserves,
 		TenantClient: s.tenantClientOf,
 		Log: func(after uint64, limit int) []logs.Line {
 			return logs.Recent(s.log, after, limit)

@@ -76,8 +76,6 @@ type Sources struct {
 	Listeners       func() []config.Listener
 	CertificateEnds func(fn func(listener string, end time.Time))
 	Certificates    func() []transport.Certificate
-	// Redact removes from a line of the log what may quote a payload.
-	Redact func(line string) string
 	// TenantClient returns a client of a tenant, for its limits.
 	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
 	// TenantCreated returns when a tenant was created. Its error is one for the operator.

@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/errortext"
 	"github.com/uniomq/unio/internal/observe/incident"
+	"github.com/uniomq/unio/internal/observe/logs"
 )
 
 // Finding is something that an operator should look at.
@@ -40,6 +41,9 @@ type Finding struct {
 	// Subject tells the problem apart from others of the same kind about the same client, bridge or
 	// flow. It must stay the same while the problem lasts. By default it is taken from Text.
 	Subject string `json:"-"`
+	// TextWithoutPayload is set if the texts may quote a payload. It replaces them in events, and
+	// for callers without the scope payloads:read.
+	TextWithoutPayload string `json:"-"`
 	// Outage lets a bridge or an action of a flow continue the problem after a restart.
 	Outage incident.Outage `json:"-"`
 	// Topic is that of the newest denial. Notifications name it, since they have no timeline.
@@ -106,6 +110,21 @@ func (f Finding) Quoting(what, errorText string) Finding {
 		f.Summary, f.Detail = what+": "+sentence, errorText
 	}
 	return f
+}
+
+// QuotingPayload is Quoting for an error that may quote a payload, such as that of a target.
+func (f Finding) QuotingPayload(what, errorText string) Finding {
+	f.TextWithoutPayload = what + ": " + logs.NotShown
+	return f.Quoting(what, errorText)
+}
+
+// hidePayloads removes from findings all that may quote a payload.
+func hidePayloads(all []Finding) {
+	for i := range all {
+		if f := &all[i]; f.TextWithoutPayload != "" {
+			f.Text, f.Summary, f.Detail, f.Outage.Error = f.TextWithoutPayload, "", "", ""
+		}
+	}
 }
 
 // key identifies the problem from one check to the next.

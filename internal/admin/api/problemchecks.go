@@ -138,8 +138,8 @@ func (o *Operations) problemsHere(ctx context.Context) ([]Finding, error) {
 	}
 }
 
-// LatestProblems returns what the checks of this node have found in their last runs. It does not
-// wait, also if a check does.
+// LatestProblems returns what the checks of this node have found in their last runs, as a caller
+// without the scope payloads:read would see it. It does not wait, also if a check does.
 func (o *Operations) LatestProblems() (all []Finding) {
 	if o.Broker.Stalled() != nil { // The check of the node may be waiting for that disk.
 		all = o.endings()
@@ -151,6 +151,7 @@ func (o *Operations) LatestProblems() (all []Finding) {
 			all = append(all, *found...)
 		}
 	}
+	hidePayloads(all)
 	return all
 }
 
@@ -217,6 +218,9 @@ func (c *check) run(ctx context.Context) ([]Finding, error) {
 	}
 	if hasTurn && seesAll {
 		c.logChanges(c.latest.Swap(new(slices.Clone(found))), found)
+	}
+	if !caller.May(accounts.ReadPayloads) {
+		hidePayloads(found)
 	}
 	return found, nil
 }

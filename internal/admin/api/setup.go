@@ -58,7 +58,7 @@ func (s *Sources) mountSetup(a *admin.API) {
 			mayRead := admin.CallerOf(ctx).May(accounts.ReadPayloads)
 			return pernode.Merge(found, func(l *logs.Line, _ string) {
 				if !mayRead {
-					l.Text = s.Redact(l.Text)
+					l.Text = logs.WithoutPayload(l.Text)
 				}
 			}), nil
 		})

@@ -181,7 +181,7 @@ func (a *Alerts) Problems(c *admin.Caller) (all []api.Finding) {
 		if flow.OfTenant(u.Flow) {
 			found.Severity = api.SeverityWarning
 		}
-		all = append(all, found.Quoting(what, u.Cause))
+		all = append(all, found.QuotingPayload(what, u.Cause))
 	}
 	return all
 }

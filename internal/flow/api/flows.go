@@ -14,7 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/lib/errortext"
-	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -166,32 +166,25 @@ func (s *routes) listFlows() func(context.Context, *flowsQuery) (*admin.Items[fl
 	}
 }
 
-// notShown replaces an error of a statement or of a target, because it may quote a payload.
-const notShown = "(not shown without the scope payloads:read)"
-
-func hideQuotes(f *flow.Status) {
-	if before, _, namesField := strings.Cut(f.Hint, ": "); namesField { // It may be from a payload.
-		f.Hint = before + ": " + notShown
+// hintWithoutPayload returns a hint without the name of its field, which may be from a payload.
+func hintWithoutPayload(hint string) string {
+	if before, _, namesField := strings.Cut(hint, ": "); namesField {
+		return before + ": " + logs.NotShown
 	}
+	return hint
+}
+
+// hideQuotes removes the errors of statements and targets, because they may quote a payload.
+func hideQuotes(f *flow.Status) {
+	f.Hint = hintWithoutPayload(f.Hint)
 	for i := range f.Actions {
 		a := &f.Actions[i]
 		for _, text := range []*string{&a.Cause, &a.Summary, &a.LastFailure} {
 			if *text != "" {
-				*text = notShown
+				*text = logs.NotShown
 			}
 		}
 	}
-}
-
-// aboutMessage matches a line of the log about a flow or a validation, up to its error.
-var aboutMessage = lazyregexp.New(`\b(?:Flow|Validation) .*?: `)
-
-// Redact returns a line of the log without such an error.
-func (Feature) Redact(line string) string {
-	if at := aboutMessage.FindStringIndex(line); at != nil {
-		return line[:at[1]] + notShown
-	}
-	return line
 }
 
 func joinFlow(to, other *flow.Status) {

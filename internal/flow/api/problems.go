@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/admin"
-	"github.com/uniomq/unio/internal/admin/accounts"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/lib/clip"
@@ -32,7 +31,7 @@ func (f Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 			Text: "not active, from the console: " + err.Error(), Subject: err.Error(),
 		})
 	}
-	return slices.Concat(all, f.ofFlows(c, f.List()), f.failedValidations(c))
+	return slices.Concat(all, f.ofFlows(c, f.List()), f.failedValidations())
 }
 
 // ResumeOutages continues the outages that lasted when the broker stopped.
@@ -56,9 +55,6 @@ func (f Feature) lostEventsOf(tenant string) []adminapi.Finding {
 
 func (f Feature) ofFlows(c *admin.Caller, flows []flow.Status) (all []adminapi.Finding) {
 	for _, s := range flows {
-		if !c.May(accounts.ReadPayloads) {
-			hideQuotes(&s)
-		}
 		for _, found := range append(ofFlow(&s), f.silentKeys(c, &s)...) {
 			found.Kind, found.Name = "flow", s.Name
 			if found.Subject == hasLetters {
@@ -95,22 +91,20 @@ func (f Feature) silentKeys(c *admin.Caller, s *flow.Status) []adminapi.Finding 
 		return nil
 	}
 	text := fmt.Sprintf("%d of its %d keys are silent", s.Keys.Silent, s.Keys.Count)
-	if c.May(accounts.ReadPayloads) {
-		// After an error the flow has just moved, and the count has to do.
-		keys, _ := f.ListKeys(flow.Qualified(c.Tenant, s.Name),
-			flow.KeyQuery{State: "silent", Limit: namedKeys})
-		names := make([]string, len(keys))
-		for i, k := range keys {
-			names[i] = clip.End(k.Key, clip.Name)
-		}
-		if len(names) < s.Keys.Silent {
-			names = append(names, "and others")
-		}
-		text += ": " + strings.Join(names, ", ")
+	// After an error the flow has just moved, and the count has to do.
+	keys, _ := f.ListKeys(flow.Qualified(c.Tenant, s.Name),
+		flow.KeyQuery{State: "silent", Limit: namedKeys})
+	names := make([]string, len(keys))
+	for i, k := range keys {
+		names[i] = clip.End(k.Key, clip.Name)
+	}
+	if len(names) < s.Keys.Silent {
+		names = append(names, "and others")
 	}
 	return []adminapi.Finding{{
 		Severity: adminapi.SeverityWarning, Cause: adminapi.CauseSilent, Count: s.Keys.Silent,
-		Text: text, Subject: adminapi.CauseSilent, ToldOtherwise: true,
+		Text: text + ": " + strings.Join(names, ", "), TextWithoutPayload: text,
+		Subject: adminapi.CauseSilent, ToldOtherwise: true,
 	}}
 }
 
@@ -155,6 +149,7 @@ func ofFlow(s *flow.Status) (all []adminapi.Finding) {
 	if s.Hint != "" {
 		all = append(all, adminapi.Finding{
 			Severity: adminapi.SeverityInfo, Count: 1, Text: s.Hint, Subject: "hint",
+			TextWithoutPayload: hintWithoutPayload(s.Hint),
 		})
 	}
 	for _, a := range s.Actions {
@@ -164,7 +159,7 @@ func ofFlow(s *flow.Status) (all []adminapi.Finding) {
 				Since: a.Since, Subject: "failing " + a.Name,
 				Outage: incident.Outage{Action: a.Name, Error: a.Cause},
 			}
-			all = append(all, failing.Quoting("action "+a.Name+" is failing", a.Cause))
+			all = append(all, failing.QuotingPayload("action "+a.Name+" is failing", a.Cause))
 		}
 		if cut := a.CutBackfill; cut != nil && time.Since(cut.Began) < time.Hour {
 			warn(1, "", "action "+a.Name+" has not got all earlier messages: the stream "+
@@ -179,7 +174,7 @@ func ofFlow(s *flow.Status) (all []adminapi.Finding) {
 }
 
 // failedValidations returns the validations that a message has failed in the last 10 minutes.
-func (f Feature) failedValidations(c *admin.Caller) (all []adminapi.Finding) {
+func (f Feature) failedValidations() (all []adminapi.Finding) {
 	for _, v := range f.Validations() {
 		if v.HookFailing || time.Since(v.HookFailed) < 10*time.Minute {
 			severity := adminapi.SeverityWarning
@@ -191,23 +186,19 @@ func (f Feature) failedValidations(c *admin.Caller) (all []adminapi.Finding) {
 				Unit: adminapi.UnitTimes, Last: v.HookFailed,
 			}
 			all = append(all,
-				failed.Quoting("the hook of the validation "+v.Name+" failed", v.HookError))
+				failed.QuotingPayload("the hook of the validation "+v.Name+" failed", v.HookError))
 		}
 		if time.Since(v.LastFailed) > 10*time.Minute {
 			continue
 		}
 		text := "messages fail the validation " + v.Name + " (on_failure: " + v.OnFailure + ")"
-		found := adminapi.Finding{
+		all = append(all, adminapi.Finding{
 			Kind: "flow", Severity: adminapi.SeverityWarning, Count: adminapi.CountOf(v.Invalid),
-			Unit: adminapi.UnitMessages, Last: v.LastFailed, Text: text, Subject: text,
-		}
-		if c.May(accounts.ReadPayloads) {
-			found.Text += ", last on " + v.LastFailure
-			found.Summary = "messages fail the validation " + v.Name + ": on_failure is " +
-				v.OnFailure
-			found.Detail = "last on " + v.LastFailure
-		}
-		all = append(all, found)
+			Unit: adminapi.UnitMessages, Last: v.LastFailed, Subject: text,
+			Text: text + ", last on " + v.LastFailure, TextWithoutPayload: text,
+			Summary: "messages fail the validation " + v.Name + ": on_failure is " + v.OnFailure,
+			Detail:  "last on " + v.LastFailure,
+		})
 	}
 	return all
 }

@@ -47,6 +47,8 @@ func (s *topicSink) close() {
 func (s *topicSink) run() {
 	for m := range s.lines {
 		if publish := s.publish.Load(); publish != nil {
+			// The right to subscribe to the log is no right to the messages of other topics.
+			m.Payload = []byte(WithoutPayload(string(m.Payload)))
 			// an error is not logged, because that line would have to be published, too
 			_ = (*publish)(&m)
 		}

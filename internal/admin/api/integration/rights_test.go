@@ -27,11 +27,14 @@ import (
 // What the broker of startMarked has in all payloads, and in all secrets.
 const markedPayload, markedSecret = "PAYLOADMARK1", "SECRETMARK"
 
+// payloadMark matches markedPayload, also in Base64.
+var payloadMark = regexp.MustCompile(markedPayload + "|" +
+	base64.StdEncoding.EncodeToString([]byte(markedPayload)))
+
 const markedConfig = `persistence true
 persistence_location DIR
 log_dest file DIR/log
 flow_file DIR/flows
-otlp_endpoint http://ann:SECRET@TARGET/refuse?key=SECRET
 auth_sql_query x
 auth_sql_url postgres://ann@TARGET/db?sslmode=disable&password=SECRET
 auth_http_url http://TARGET/refuse?SECRET
@@ -62,8 +65,9 @@ sql = 'SELECT * FROM "invalid" WHERE int(payload) > 1'
 `
 
 // startMarked starts a broker that has a payload and a secret wherever it can keep one. Its client,
-// topic, flow and trace are all named 1. The targets of the flow quote what they get.
-func startMarked(t *testing.T) *desk {
+// topic, flow and trace are all named 1. The targets of the flow quote what they get. moreConfig and
+// moreFlows are added to its files.
+func startMarked(t *testing.T, moreConfig, moreFlows string) *desk {
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if r.URL.Path == "/busy" {
@@ -76,9 +80,9 @@ func startMarked(t *testing.T) *desk {
 	dir := t.TempDir()
 	fill := strings.NewReplacer("DIR", dir, "SECRET", markedSecret,
 		"TARGET", target.Listener.Addr().String()).Replace
-	servertest.Write(t, filepath.Join(dir, "flows"), fill(markedFlows))
+	servertest.Write(t, filepath.Join(dir, "flows"), fill(markedFlows+moreFlows))
 	servertest.Write(t, filepath.Join(dir, "passwd"), "ann:"+servertest.SecretHash+"\n")
-	cfg := servertest.Configure(t, fill(markedConfig))
+	cfg := servertest.Configure(t, fill(markedConfig+moreConfig))
 	log, err := unio.OpenLog(cfg.Log)
 	if err != nil {
 		t.Fatal(err)
@@ -161,7 +165,7 @@ func (o *operation) url() string {
 // are no operations.
 func TestEachOperationKeepsToItsRights(t *testing.T) {
 	t.Parallel()
-	d := startMarked(t)
+	d := startMarked(t, "otlp_endpoint http://ann:SECRET@TARGET/refuse?key=SECRET\n", "")
 	all, _ := d.describe()
 	all = slices.DeleteFunc(all, func(o operation) bool {
 		return o.Scope == "" || o.Scope == string(accounts.ManageAccounts) // no key may
@@ -182,8 +186,6 @@ func (d *desk) showsNoMarks(all []operation) {
 			paths = append(paths, o.url())
 		}
 	}
-	payload := regexp.MustCompile(markedPayload + "|" +
-		base64.StdEncoding.EncodeToString([]byte(markedPayload)))
 	_, whole := d.keyWithout("")
 	_, blind := d.keyWithout(accounts.ReadPayloads)
 	shown := 0
@@ -192,10 +194,10 @@ func (d *desk) showsNoMarks(all []operation) {
 		if i := strings.Index(body, markedSecret); i >= 0 {
 			d.t.Errorf("%s shows a secret: %s", path, body[max(i-200, 0):i])
 		}
-		if payload.MatchString(body) {
+		if payloadMark.MatchString(body) {
 			shown++
 		}
-		if _, body := d.read(blind, "GET", path); payload.MatchString(body) {
+		if _, body := d.read(blind, "GET", path); payloadMark.MatchString(body) {
 			d.t.Errorf("%s shows a payload: %.1000q", path, body)
 		}
 	}
