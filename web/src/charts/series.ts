@@ -58,7 +58,11 @@ function rightFieldsOf(all: readonly Series[], fields: readonly string[]): strin
   const extents = fields
     .map((field) => ({ field, values: all.filter((s) => s.field === field).flatMap((s) => s.values) }))
     .filter(({ values }) => values.length > 0)
-    .map(({ field, values }) => ({ field, min: Math.min(...values), max: Math.max(...values) }))
+    .map(({ field, values }) => ({
+      field,
+      min: values.reduce((a, b) => Math.min(a, b)),
+      max: values.reduce((a, b) => Math.max(a, b)),
+    }))
   const [first] = extents
   const height = Math.max(...extents.map((e) => e.max)) - Math.min(...extents.map((e) => e.min))
   if (!first || extents.every(({ min, max }) => height <= 4 * (max - min))) {

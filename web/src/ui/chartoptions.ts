@@ -81,15 +81,27 @@ function periodOf({ period, times }: Drawing): [number, number] {
   return first < last ? [first, last] : [last - 30, last + 30]
 }
 
+// uPlot adds a step to each tick until it reaches the end of the axis. That never ends if the step is
+// lost in rounding. So values count as equal unless they differ by this part of their size.
+const leastDifference = 1e-12
+
+// An axis ends near this value at the latest, so that its length is finite.
+const largestValue = 1e300
+
+const bounded = (n: number) => Math.min(Math.max(n, -largestValue), largestValue)
+
 // scaleOf returns the ends of an axis. Its bounds are null if there are no numbers.
-function scaleOf(min: number | null, max: number | null, free = false): [number, number] {
-  if (min === null || max === null) {
+function scaleOf(least: number | null, most: number | null, free = false): [number, number] {
+  if (least === null || most === null) {
     return [0, 1]
   }
+  const min = bounded(least)
+  const max = bounded(most)
   if (!free) {
     return [0, max > 0 ? 1.15 * max : 1]
   }
-  const room = max > min ? 0.15 * (max - min) : Math.max(0.05 * Math.abs(max), 0.5)
+  const differ = max - min > leastDifference * Math.abs(max)
+  const room = differ ? 0.15 * (max - min) : Math.max(0.05 * Math.abs(max), 0.5)
   return [min - room, max + room]
 }
 
