@@ -65,8 +65,8 @@ sql = 'SELECT * FROM "invalid" WHERE int(payload) > 1'
 `
 
 // startMarked starts a broker that has a payload and a secret wherever it can keep one. Its client,
-// topic, flow and trace are all named 1. The targets of the flow quote what they get. moreConfig and
-// moreFlows are added to its files.
+// topic, flow and trace are all named 1. The targets of the flow quote what they get. moreConfig
+// and moreFlows are added to its files.
 func startMarked(t *testing.T, moreConfig, moreFlows string) *desk {
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
