@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/store"
 )
 

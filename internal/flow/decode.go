@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/internal/flow/lang/schema"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // sparkplugSchema is the name of the one schema that is built in.

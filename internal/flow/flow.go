@@ -13,9 +13,9 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang"
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	kafkasource "github.com/uniomq/unio/internal/flow/source"
 	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/store"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/lang/schema"
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )

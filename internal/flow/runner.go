@@ -16,9 +16,9 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang"
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/backoff"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/store"
 )
 

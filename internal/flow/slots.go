@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/internal/flow/lang"
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // workerSlots limit how many messages cause work at once. All work begins with a brief budget. If

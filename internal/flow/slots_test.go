@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/uniomq/unio/internal/flow/lang"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // With a small memory_limit one message has a slot. Brief work needs none, and the end of a flow

@@ -14,7 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/jsonout"
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // evaluation is one call of "unio flow eval".

@@ -12,9 +12,9 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/schema"
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/amount"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/internal/flow/lang"
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/flow/mode"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/store"
 )
 

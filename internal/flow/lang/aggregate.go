@@ -7,8 +7,8 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang/function"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/lib/amount"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // A query with aggregates is compiled in two parts. Its Statement turns a message into operands:

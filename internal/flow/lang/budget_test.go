@@ -9,7 +9,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang/function"
 	"github.com/uniomq/unio/internal/flow/lang/schema"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/mqtt"
 )
 

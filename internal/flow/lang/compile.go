@@ -7,7 +7,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang/function"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // compiler turns the tree of a statement into functions, and decides what its names mean.

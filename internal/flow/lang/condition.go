@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // truth is the value of a condition.

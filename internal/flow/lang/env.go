@@ -5,7 +5,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang/function"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // expression returns the value of a part of a statement.

@@ -2,7 +2,7 @@ package lang
 
 import (
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 func (c *compiler) index(x *syntax.Index) expression {

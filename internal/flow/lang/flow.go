@@ -22,7 +22,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/topic"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // payload is as long as many messages are: 200 bytes.

@@ -9,7 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/uniomq/unio/internal/flow/lang/schema"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/mqtt"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang/function"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/topic"
 )
 

@@ -3,7 +3,7 @@ package lang
 import (
 	"strings"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // A Quota counts the memory that several compiled texts keep together, besides what grows with

@@ -1,6 +1,6 @@
 package lang
 
-import "github.com/uniomq/unio/internal/flow/lang/value"
+import "github.com/uniomq/unio/internal/lib/value"
 
 // EmitValue calls emit with a result that was computed earlier, as Run would have for the message.
 // hasPayload says that m still has its payload, so a statement that selects the payload as it is

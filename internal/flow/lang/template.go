@@ -6,8 +6,8 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // Template is a text with placeholders, which stand for values of a result: ${payload.temp}.

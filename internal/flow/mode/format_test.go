@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/store"
 )

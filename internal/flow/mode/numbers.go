@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // maxNumberText is the longest text that is taken for a number.

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // Packed is a value in a binary form: a tag, and then its content. Unlike JSON it keeps strings

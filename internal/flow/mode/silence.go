@@ -1,6 +1,6 @@
 package mode
 
-import "github.com/uniomq/unio/internal/flow/lang/value"
+import "github.com/uniomq/unio/internal/lib/value"
 
 // entry.since is when the period of an active key has begun, or when a silent key was reported.
 

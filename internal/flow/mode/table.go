@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // A Table has the state of all keys of a flow. Only one goroutine may use it at a time.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 

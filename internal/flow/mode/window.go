@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // entry.state has the open windows of a key, oldest first: the start of each, and its aggregate as

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/uniomq/unio/internal/flow/lang"
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // maxRecordBytes is the largest record whose contents are stored.

@@ -1,7 +1,7 @@
 package function
 
 import (
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 var arrayFunctions = []Function{

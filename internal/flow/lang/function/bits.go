@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 var bitFunctions = []Function{

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // AppendText appends a value as text, as it stands in templates and results of ||. In the profile

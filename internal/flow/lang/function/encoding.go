@@ -14,8 +14,8 @@ import (
 	"io"
 	"strings"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/lib/cores"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 var encodingFunctions = []Function{

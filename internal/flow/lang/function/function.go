@@ -13,7 +13,7 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang/schema"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // MaxText is the length of the longest text that a function returns, in bytes.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/topic"
 )
 

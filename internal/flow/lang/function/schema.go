@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/uniomq/unio/internal/flow/lang/schema"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 var schemaFunctions = []Function{

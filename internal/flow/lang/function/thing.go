@@ -1,8 +1,8 @@
 package function
 
 import (
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 var thingFunctions = []Function{

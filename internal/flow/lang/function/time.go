@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 var timeFunctions = []Function{

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // avroFormat is a schema of Avro. The library reads the schema. Payloads are read and written here,

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/avro"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 func (f *avroFormat) encode(b *value.Budget, v value.Value, _ string) ([]byte, error) {

@@ -3,7 +3,7 @@ package schema
 import (
 	"github.com/fxamacker/cbor/v2"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // CBOR is the Schema that each payload in CBOR (RFC 8949) fits, up to 32 levels.

@@ -15,8 +15,8 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/lib/cores"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // jsonFormat is a JSON Schema. The library has no limits, and a call gives it no context. So

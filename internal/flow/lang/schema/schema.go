@@ -11,7 +11,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // Schema says what a payload consists of. Several goroutines may use it.

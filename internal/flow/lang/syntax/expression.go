@@ -4,7 +4,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // The powers of operators: what has a higher one takes its operands first.

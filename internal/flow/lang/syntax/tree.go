@@ -1,6 +1,6 @@
 package syntax
 
-import "github.com/uniomq/unio/internal/flow/lang/value"
+import "github.com/uniomq/unio/internal/lib/value"
 
 // Statement is a whole statement: SET ... SELECT or FOREACH ... FROM ... WHERE ... GROUP BY.
 type Statement struct {

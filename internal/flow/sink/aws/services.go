@@ -15,8 +15,8 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/escape"
-	"github.com/uniomq/unio/internal/flow/lang/value"
 	"github.com/uniomq/unio/internal/flow/sink"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // destination is what the actions of all services have.

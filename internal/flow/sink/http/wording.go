@@ -7,7 +7,7 @@ import (
 	"unicode"
 
 	"github.com/uniomq/unio/internal/flow/lang"
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // testText is the message that an operator sends to try a connector.

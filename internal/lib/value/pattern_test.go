@@ -3,7 +3,7 @@ package value_test
 import (
 	"testing"
 
-	"github.com/uniomq/unio/internal/flow/lang/value"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 func TestABoundOnTheLengthMakesNoPatternExpensive(t *testing.T) {
