@@ -31,7 +31,7 @@ var errEarlierRelease = errors.New("the node that has it must be upgraded to com
 // A BucketQuery asks for the numbers in some fields of the messages of a filter.
 type BucketQuery struct {
 	Filter string      `json:"filter"`
-	Fields []string    `json:"fields"` // They are as for bucket.Payload.Number.
+	Fields []string    `json:"fields"` // They are as for bucket.Numbers.
 	Grid   bucket.Grid `json:"grid"`
 	// Payer is the tenant that is charged for the CPU time at each owner, or empty. The caller
 	// charges it for the goroutine that calls Streams.Buckets.
@@ -46,6 +46,8 @@ type Buckets struct {
 	PartialBefore int64
 	// CutBefore is as for Reader.CutBefore.
 	CutBefore int64
+	// Skipped is the number of messages that Series lacks because of an error of bucket.Numbers.
+	Skipped int64
 }
 
 // bucketAnswer is what the owner of one partition answers to a BucketQuery.
@@ -53,6 +55,8 @@ type bucketAnswer struct {
 	Series        []bucket.Series `json:"series,omitempty"`
 	PartialBefore int64           `json:"partial_before,omitempty"`
 	TooManySeries bool            `json:"too_many_series,omitempty"`
+	// Skipped has at most one series, whose buckets count the messages for Buckets.Skipped.
+	Skipped []bucket.Series `json:"skipped,omitempty"`
 	// CacheShare is the part of segmentCache.room that the segments of the range take so far.
 	CacheShare float64 `json:"cache_share,omitempty"`
 }
@@ -115,13 +119,14 @@ func joinBuckets(answers []answer, grid bucket.Grid) (*Buckets, error) {
 			found.PartialBefore = max(found.PartialBefore, a.PartialBefore)
 		}
 	}
-	var table bucket.Table
+	var table, skipped bucket.Table
 	for i := range answers {
 		table.Merge(answers[i].Buckets.Series, found.PartialBefore, grid.To)
+		skipped.Merge(answers[i].Buckets.Skipped, found.PartialBefore, grid.To)
 		if table.Len() > maxSeries {
 			return nil, ErrTooManySeries
 		}
 	}
-	found.Series = table.Series()
+	found.Series, found.Skipped = table.Series(), skipped.Count()
 	return found, nil
 }

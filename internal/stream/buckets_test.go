@@ -69,6 +69,37 @@ func (h *site) naiveBuckets(filter string, grid bucket.Grid) []bucket.Series {
 	return all
 }
 
+func TestAPayloadBeyondItsShareOfTheMemoryIsSkippedAndCounted(t *testing.T) {
+	t.Parallel()
+	h := newSite(t, nil, "[stream.s]\nfilters = ['#']\npartitions = 2")
+	now := time.Now().UnixMilli()
+	large := `{"n":1,"all":[` + strings.Repeat("0,", 500_000) + "0]}"
+	h.publish("t/1", large, now-7_200_000) // It is before the range.
+	h.publish("other", large, now)
+	for _, name := range []string{"t/1", "t/2", "t/3"} {
+		h.publish(name, large, now)
+	}
+	h.publish("t/1", `{"n":2}`, now)
+	q := BucketQuery{
+		Filter: "t/+", Fields: []string{"n"}, Grid: bucket.NewGrid(now-3_600_000, now, 60),
+	}
+	// The second request is answered from the cache.
+	for _, c := range []struct{ memoryLimit, counted, skipped int64 }{
+		{64e6, 1, 3}, {64e6, 1, 3}, {1e9, 4, 0},
+	} {
+		h.segments.memoryLimit = func() int64 { return c.memoryLimit }
+		found, err := h.Buckets(t.Context(), h.Find("", "s"), q, time.Now().Add(testenv.Patience))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var table bucket.Table
+		table.Merge(found.Series, q.Grid.From, q.Grid.To)
+		if table.Count() != c.counted || found.Skipped != c.skipped {
+			t.Errorf("%+v: got %d numbers, and %d skipped", c, table.Count(), found.Skipped)
+		}
+	}
+}
+
 func TestBucketsEqualANaiveComputation(t *testing.T) {
 	t.Parallel()
 	for seed, limits := range []string{

@@ -10,6 +10,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/internal/stream/bucket"
 )
 
@@ -25,6 +26,11 @@ const (
 	segmentShares, maxSegmentBytes = 32, 16 << 20
 	// segmentOverhead is about the memory of a segment without its series and its key's texts.
 	segmentOverhead = 256
+	// To parse a payload, a reader has one share of memory_limit, as a tenant's flow has. No payload
+	// needs more than maxPayloadBytes.
+	payloadShares, maxPayloadBytes = 32, 16 << 20
+	// All readers together have one of readerShares of memory_limit.
+	readerShares = 8
 	// bucketTime is how long an owner works on one request for buckets.
 	bucketTime = time.Second
 )
@@ -38,6 +44,8 @@ type segment struct {
 	// there would be more than maxSegmentSeries.
 	from, to int64
 	series   []bucket.Series
+	// skipped is as bucketAnswer.Skipped.
+	skipped []bucket.Series
 }
 
 func emptySegment(after uint64) *segment {
@@ -55,6 +63,8 @@ type segmentKey struct {
 	fields string
 	step   int64
 	number uint64
+	// payloadBytes is the memory for parsing one payload. It decides which ones are skipped.
+	payloadBytes int64
 }
 
 // segmentCache has the segments of all partitions of a node. Any goroutine may use it.
@@ -73,11 +83,22 @@ type segmentCache struct {
 }
 
 func newSegmentCache(memoryLimit func() int64) *segmentCache {
-	c := &segmentCache{
+	return &segmentCache{
 		memoryLimit: memoryLimit, workTime: bucketTime, recent: make(map[segmentKey]*segment),
 	}
-	c.readers.SetLimits(max(cores.Count()/2, 1), 0)
-	return c
+}
+
+// divideMemory returns the memory that a reader may use to parse one payload. It makes a slot in
+// readers for every other core, as far as the current memory_limit allows, and at least one.
+func (c *segmentCache) divideMemory() (payloadBytes int64) {
+	limit := c.memoryLimit()
+	each := max(fair.Share(limit, payloadShares, maxPayloadBytes), value.BriefBytes)
+	readers := cores.Count() / 2
+	if limit > 0 {
+		readers = fair.Share(limit, readerShares*each, readers)
+	}
+	c.readers.SetLimits(max(readers, 1), 0)
+	return int64(each)
 }
 
 // get returns nil if the cache lacks the segment.
@@ -117,5 +138,6 @@ func (c *segmentCache) put(key segmentKey, s *segment) {
 }
 
 func (s *segment) size(key segmentKey) int {
-	return segmentOverhead + len(key.filter) + len(key.fields) + bucket.Size(s.series)
+	return segmentOverhead + len(key.filter) + len(key.fields) +
+		bucket.Size(s.series) + bucket.Size(s.skipped)
 }

@@ -40,6 +40,7 @@ func (p *partition) buckets(ctx context.Context, q *BucketQuery) (*bucketAnswer,
 	s.key = segmentKey{
 		log: p.id, epoch: p.epoch, clock: s.dates,
 		filter: q.Filter, fields: fmt.Sprintf("%q", q.Fields), step: q.Grid.Step,
+		payloadBytes: p.segments.divideMemory(),
 	}
 	s.key.clock.Now = 0
 	a, err := s.run(ctx)
@@ -68,7 +69,7 @@ func (s *summary) run(ctx context.Context) (*bucketAnswer, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.segments.workTime)
 	defer cancel()
-	var table bucket.Table
+	var table, skipped bucket.Table
 	a := new(bucketAnswer)
 	for last := s.lastUpTo(span.To); last > span.After; {
 		number := (last - 1) / segmentOrdinals
@@ -85,12 +86,13 @@ func (s *summary) run(ctx context.Context) (*bucketAnswer, error) {
 			break
 		}
 		table.Merge(seg.series, grid.From, grid.To)
+		skipped.Merge(seg.skipped, grid.From, grid.To)
 		if table.Len() > maxSeries {
 			return nil, ErrTooManySeries
 		}
 		last = s.lastUpTo(number * segmentOrdinals)
 	}
-	a.Series = table.Series()
+	a.Series, a.Skipped = table.Series(), skipped.Series()
 	return a, nil
 }
 
@@ -169,14 +171,17 @@ func (s *summary) cached(key segmentKey) *segment {
 // extend returns a segment that also has the messages up to an ordinal, or those that were read
 // before ctx ended.
 func (s *summary) extend(ctx context.Context, old *segment, end uint64) (*segment, error) {
-	var table bucket.Table
+	var table, skipped bucket.Table
 	table.Merge(old.series, old.from, old.to)
+	skipped.Merge(old.skipped, old.from, old.to)
 	seg := &segment{after: old.after, upTo: end, from: old.from, to: old.to}
 	isTooMany := false
 	err := s.read(store.Span{After: old.upTo, To: end}, func(d store.Delivery) bool {
 		start := s.q.Grid.StartOf(s.dates.Of(d.Message.Accepted))
 		if seg.from <= start && start < seg.to {
-			s.add(&table, d.Message, start)
+			if err := s.add(&table, d.Message, start); err != nil {
+				skipped.Add("", 0, start, 0)
+			}
 		}
 		if table.Len() > maxSegmentSeries {
 			all := table.Series()
@@ -194,6 +199,7 @@ func (s *summary) extend(ctx context.Context, old *segment, end uint64) (*segmen
 		return nil, ErrTooManySeries
 	}
 	seg.series, seg.indexed = table.Series(), s.index.count(seg.after, seg.upTo)
+	seg.skipped = skipped.Series()
 	return seg, err
 }
 
@@ -220,16 +226,16 @@ func (s *summary) read(span store.Span, each func(store.Delivery) bool) error {
 }
 
 // add adds the numbers of a message to the buckets that begin at start, if it matches the filter.
-func (s *summary) add(table *bucket.Table, m *store.Message, start int64) {
+// The error is that of bucket.Numbers.
+func (s *summary) add(table *bucket.Table, m *store.Message, start int64) error {
 	if !topic.Match(s.q.Filter, m.Topic) {
-		return
+		return nil
 	}
-	payload := bucket.Decode(m.Payload)
-	for i, field := range s.q.Fields {
-		if number, ok := payload.Number(field); ok {
-			table.Add(m.Topic, i, start, number)
-		}
+	numbers, err := bucket.Numbers(m.Payload, s.q.Fields, s.key.payloadBytes)
+	for _, number := range numbers {
+		table.Add(m.Topic, number.Field, start, number.Value)
 	}
+	return err
 }
 
 // topicOrdinals has the ascending ordinals of each of some topics of a history, at one moment.

@@ -44,6 +44,7 @@ type TopicBuckets struct {
 	Partial       bool           `json:"partial" doc:"the time ran out: repeat the request, which goes on from there"`
 	PartialBefore int64          `json:"partial_before,omitempty" doc:"with partial, the buckets before this time are missing"`
 	CutBefore     int64          `json:"cut_before,omitempty" doc:"is set if the limits of the stream have removed a part of the range; it is complete from this time on"`
+	Skipped       int64          `json:"skipped,omitempty" doc:"how many messages are left out, because their payloads are too large or too complex to parse"`
 }
 
 // BucketSeries has one item in each array for each bucket that is not empty, oldest first.
@@ -95,7 +96,7 @@ func (s *routes) buckets(ctx context.Context, in *bucketsQuery) (*bucketsAnswer,
 		Stream: st.Name, From: q.Grid.From, To: q.Grid.To, Step: q.Grid.Step,
 		Series:  make([]BucketSeries, 0, len(found.Series)),
 		Partial: found.PartialBefore != 0, PartialBefore: found.PartialBefore,
-		CutBefore: found.CutBefore,
+		CutBefore: found.CutBefore, Skipped: found.Skipped,
 	}
 	for _, series := range found.Series {
 		name := strings.TrimPrefix(series.Topic, st.Mount)

@@ -51,6 +51,16 @@ type seriesKey struct {
 // Len returns the number of series.
 func (t *Table) Len() int { return len(t.series) }
 
+// Count returns how many numbers all buckets have together.
+func (t *Table) Count() (count int64) {
+	for _, buckets := range t.series {
+		for _, b := range buckets {
+			count += b.Count
+		}
+	}
+	return count
+}
+
 // Add adds a number to the bucket that begins at start.
 func (t *Table) Add(topic string, field int, start int64, number float64) {
 	t.merge(seriesKey{topic, field}, Bucket{start, 1, number, number, number})

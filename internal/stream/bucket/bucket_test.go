@@ -3,6 +3,7 @@ package bucket
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 )
 
@@ -19,6 +20,9 @@ func TestAFieldIsANumberOrTheStateOfASwitch(t *testing.T) {
 		{`{"open": false}`, "open", "0"},
 		{`{"t": nan, "u": -NaN, "h": 40}`, "h", "40"},
 		{`{"t": 1e999, "h": 40}`, "h", "40"},
+		{"{\"t\": 21, \"unit\": \"\xb0C\"}", "t", "21"},
+		{`{"t": 1, "t": 2}`, "t", "2"},
+		{`{"a.b": null, "a": {"b": 3}}`, "a.b", "3"},
 		{`{"t": 1e999}`, "t", ""},
 		{`{"t": 1e308}`, "t", ""},
 		{`{"t": nan}`, "t", ""},
@@ -30,12 +34,29 @@ func TestAFieldIsANumberOrTheStateOfASwitch(t *testing.T) {
 		{"nan", ".", ""},
 		{"", ".", ""},
 	} {
+		numbers, err := Numbers([]byte(c[0]), []string{c[1]}, 0)
+		if err != nil {
+			t.Errorf("%q: %v", c[0], err)
+		}
 		got := ""
-		if number, ok := Decode([]byte(c[0])).Number(c[1]); ok {
-			got = fmt.Sprint(number)
+		if len(numbers) > 0 {
+			got = fmt.Sprint(numbers[0].Value)
 		}
 		if got != c[2] {
 			t.Errorf("%s of %q: got %q, want %q", c[1], c[0], got, c[2])
+		}
+	}
+}
+
+func TestAPayloadBeyondTheLimitsOfFlowsIsAnError(t *testing.T) {
+	for name, rest := range map[string]string{
+		"too many values": "[" + strings.Repeat("0,", 500_000) + "0]",
+		"too long":        `"` + strings.Repeat("x", 1<<20) + `"`,
+		"too deep":        strings.Repeat("[", 200) + strings.Repeat("]", 200),
+	} {
+		numbers, err := Numbers([]byte(`{"t":1,"rest":`+rest+"}"), []string{"t"}, 4<<20)
+		if err == nil || len(numbers) > 0 {
+			t.Errorf("%s: got %v, %v", name, numbers, err)
 		}
 	}
 }

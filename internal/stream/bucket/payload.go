@@ -1,13 +1,11 @@
 package bucket
 
 import (
-	"bytes"
-	"encoding/json"
 	"math"
 	"strconv"
 	"strings"
 
-	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/value"
 )
 
 // WholePayload is the field that stands for the payload itself.
@@ -16,58 +14,67 @@ const WholePayload = "."
 // MaxFieldBytes is the length of the longest path of a field.
 const MaxFieldBytes = 256
 
-const (
-	// maxPayload is the length of the longest payload that is read. It is the same in flows.
-	maxPayload = 1 << 20
-	// maxNumber is the largest magnitude that counts, so that no sum overflows.
-	maxNumber = 1e290
-)
+// maxNumber is the largest magnitude that counts, so that no sum overflows.
+const maxNumber = 1e290
 
-// nanValue finds what C and Python print for a failed measurement, in the place of a value.
-var nanValue = lazyregexp.New(`(?i)([:,\[]\s*)-?nan\b`)
-
-// A Payload is the decoded payload of a message.
-type Payload struct{ root any }
-
-// Decode reads a payload as flows do: it ignores a byte order mark and trailing NUL bytes, and
-// takes nan for null. A payload that is not JSON is a text.
-func Decode(payload []byte) Payload {
-	if len(payload) > maxPayload {
-		return Payload{}
-	}
-	payload = bytes.TrimRight(bytes.TrimPrefix(payload, []byte("\ufeff")), "\x00")
-	payload = bytes.TrimSpace(payload)
-	var p Payload
-	if json.Unmarshal(payload, &p.root) == nil || p.root != nil {
-		return p // A number that is too large is an error, but the other fields are there.
-	}
-	if bytes.HasPrefix(payload, []byte("{")) || bytes.HasPrefix(payload, []byte("[")) {
-		repaired := nanValue.ReplaceAllString(string(payload), "${1}null")
-		_ = json.Unmarshal([]byte(repaired), &p.root) // After an error the payload has no fields.
-		return p
-	}
-	if len(payload) <= len("false") {
-		p.root = string(payload)
-	}
-	return p
+// A Number is the value of a field in one payload.
+type Number struct {
+	Field int // This is an index into the fields that were asked for.
+	Value float64
 }
 
-// Number returns the value of a field, which is WholePayload, or keys and indexes from 0 with dots
-// between them. The states of a switch are 1 and 0. ok is false for all other values.
-func (p Payload) Number(field string) (number float64, ok bool) {
-	found := p.root
-	if field != WholePayload {
-		found = find(p.root, field)
+// Numbers returns the values of those fields of a payload that are a number, or the state of a
+// switch, which is 1 or 0. A field is WholePayload, or keys and indexes from 0 with dots between
+// them. A payload that is not JSON is a text.
+//
+// It has the parser and the budget of flows, and byteLimit is value.Budget.ByteLimit. There is an
+// error only if the payload is beyond their limits.
+func Numbers(payload []byte, fields []string, byteLimit int64) (_ []Number, err error) {
+	defer value.Contain(&err)
+	budget := &value.Budget{ByteLimit: byteLimit}
+	root, err := parse(budget, payload)
+	if err != nil {
+		return nil, err
 	}
-	switch v := found.(type) {
-	case float64:
-		return v, math.Abs(v) <= maxNumber
-	case bool:
-		return switchState(strconv.FormatBool(v))
-	case string:
-		return switchState(v)
+	var numbers []Number
+	for i, field := range fields {
+		found := root
+		if field != WholePayload {
+			found = find(budget, root, field)
+		}
+		if number, ok := numberOf(found); ok {
+			numbers = append(numbers, Number{Field: i, Value: number})
+		}
 	}
-	return 0, false
+	return numbers, nil
+}
+
+func parse(budget *value.Budget, payload []byte) (value.Value, error) {
+	// One byte beyond the limit is enough for the parser to refuse it.
+	text := string(payload[:min(len(payload), value.MaxDocument+1)])
+	if len(text) <= value.MaxDocument {
+		text = strings.TrimRight(strings.TrimPrefix(text, "\ufeff"), "\x00")
+		// A unit in Latin-1, such as °C, must not hide the number beside it.
+		text = strings.ToValidUTF8(strings.TrimSpace(text), "?")
+	}
+	var document value.Document
+	if document.ParsePayload(budget, text) {
+		return document.Root(), nil
+	}
+	if document.Exceeds() {
+		return value.Value{}, document.Err()
+	}
+	return value.OfText(text), nil
+}
+
+func numberOf(v value.Value) (number float64, ok bool) {
+	switch {
+	case v.IsNumber():
+		return v.Float(), math.Abs(v.Float()) <= maxNumber
+	case v.Kind() == value.Bool:
+		return switchState(strconv.FormatBool(v.Bool()))
+	}
+	return switchState(v.Text())
 }
 
 func switchState(text string) (state float64, ok bool) {
@@ -77,36 +84,36 @@ func switchState(text string) (state float64, ok bool) {
 	return 0, strings.EqualFold(text, "off") || strings.EqualFold(text, "false")
 }
 
-// find returns the value at a path, or nil. A key may have dots itself, so each dot is tried as the
-// end of the first key.
-func find(v any, path string) any {
-	if found := child(v, path); found != nil {
+// find returns the value at a path, or undefined. A key may have dots itself, so each dot is tried
+// as the end of the first key.
+func find(budget *value.Budget, v value.Value, path string) value.Value {
+	if found := child(budget, v, path); found.Defined() {
 		return found
 	}
 	for i := range len(path) {
 		if path[i] != '.' {
 			continue
 		}
-		inner := child(v, path[:i])
-		if inner == nil {
+		inner := child(budget, v, path[:i])
+		if !inner.Defined() {
 			continue
 		}
-		if found := find(inner, path[i+1:]); found != nil {
+		if found := find(budget, inner, path[i+1:]); found.Defined() {
 			return found
 		}
 	}
-	return nil
+	return value.Value{}
 }
 
-// child returns a member of an object or an item of an array, or nil.
-func child(v any, key string) any {
-	switch v := v.(type) {
-	case map[string]any:
-		return v[key]
-	case []any:
-		if i, err := strconv.ParseUint(key, 10, 31); err == nil && int(i) < len(v) {
-			return v[i]
-		}
+// child returns a member of an object or an item of an array, or undefined.
+func child(budget *value.Budget, v value.Value, key string) value.Value {
+	budget.Spend(1) // Get and Index count nothing for a few members or items.
+	if v.Kind() != value.Array {
+		return budget.Get(v, key)
 	}
-	return nil
+	index, err := strconv.ParseUint(key, 10, 31)
+	if err != nil {
+		return value.Value{}
+	}
+	return budget.Index(v, int64(index))
 }
