@@ -31,7 +31,7 @@ func stampOf(path string) stamp {
 type loadedFile struct {
 	path   string
 	loaded atomic.Pointer[stamp]
-	stale  atomic.Bool // the last result of check, for event loops
+	stale  atomic.Bool // the last result of check, for event loops and logins
 }
 
 func (f *loadedFile) use(s stamp) {
@@ -117,11 +117,12 @@ func (a *Access) HiddenFiles() (texts []string) {
 	return texts
 }
 
-// hintAtStaleFile adds staleHint to what the password file has said about a refused client.
+// hintAtStaleFile adds staleHint to what the password file has said about a refused client. It
+// touches no file, because each login would keep a thread for as long as the volume hangs.
 func (a *Access) hintAtStaleFile(c *broker.Client, d *auth.Decision) {
 	f := a.loaded.Load().passwords[c.Listener]
 	for i, s := range d.Said {
-		if s.Backend == auth.PasswordFileName && c.HasUsername && f != nil && f.check() {
+		if s.Backend == auth.PasswordFileName && c.HasUsername && f != nil && f.stale.Load() {
 			d.Said[i].Answer.Reason += staleHint
 		}
 	}
