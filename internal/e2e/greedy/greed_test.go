@@ -64,6 +64,9 @@ var tenantActs = []act{
 	{"shadows", (*greed).floodShadows},
 	{"aws_api", (*greed).floodAWS},
 	{"HTTP", (*greed).occupyHTTP},
+	{"charts", (*greed).askForCharts},
+	{"search", (*greed).searchManual},
+	{"console logins", (*greed).guessOperators},
 }
 
 // start begins to be greedy. stop ends that, and closes all connections.

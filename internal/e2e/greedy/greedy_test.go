@@ -15,6 +15,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/uniomq/unio/docs"
+	"github.com/uniomq/unio/internal/cli"
 	"github.com/uniomq/unio/internal/testkit/clitest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -23,7 +25,13 @@ import (
 
 var greedTime = flag.Duration("greed", 0, "how long the greedy user runs; 0 skips the tests")
 
-func TestMain(m *testing.M) { os.Exit(clitest.Main(m)) }
+// TestMain gives the broker the manual, which that of clitest.Main lacks.
+func TestMain(m *testing.M) {
+	os.Exit(clitest.MainWith(m, func() {
+		program := cli.Program{Version: "greedy", Manual: docs.Handler}
+		os.Exit(program.Main(cli.Arguments(os.Args), os.Stdout, os.Stderr))
+	}))
+}
 
 // scene is a broker with its two users.
 type scene struct {

@@ -145,6 +145,8 @@ func (q *quiet) doChores(text string) error {
 		func() error { return expect(c, "quiet/api", text) },
 		func() error { return q.ask("GET", "/clients", nil, new(any)) },
 		func() error { return q.postTopic("quiet", []byte(text)) },
+		func() error { return q.search("retained messages") },
+		func() error { return q.logInToConsole(operatorPassword) },
 	} {
 		if err := chore(); err != nil {
 			return err

@@ -23,6 +23,9 @@ import (
 
 const memoryLimit = 128_000_000
 
+// The broker for tenants has this operator of its own.
+const operatorName, operatorPassword = "operator", "the password"
+
 type object = map[string]any
 
 // site is a broker in a process of its own.
@@ -39,19 +42,27 @@ func freeAddress(t testing.TB) (address, listener string) {
 	return fmt.Sprint("127.0.0.1:", port), fmt.Sprint(port, " 127.0.0.1")
 }
 
-// startTenants starts a broker for tenants that has no limit lines for them.
+// tenantRules lets tenants have streams, which they cannot by default, and sets no other limit.
+const tenantRules = "limit per=tenant stream_bytes=10M\ndefault allow\n"
+
+// startTenants starts a broker for tenants that have the default limits.
 func startTenants(t testing.TB) *site {
 	s := &site{TB: t}
 	var admin, aws, http string
 	s.admin, admin = freeAddress(t)
 	s.aws, aws = freeAddress(t)
 	s.http, http = freeAddress(t)
+	rules := testenv.WriteFile(t, filepath.Join(t.TempDir(), "rules"), tenantRules)
 	s.config = nodetest.OnPort(t, "tenant_from user:@", "things true", "allow_anonymous true",
 		fmt.Sprint("memory_limit ", memoryLimit), "tenant_allow_hosts 127.0.0.1",
 		"admin_listener "+admin, "listener "+aws, "protocol aws_api",
-		"listener "+http, "protocol http_api", "http_topics true")
+		"listener "+http, "protocol http_api", "http_topics true", "rules_file "+rules)
 	s.config.DataDir, s.mqtt = s.config.Dir, s.config.Address()
 	s.start()
+	root, err := client.New(client.Options{Socket: s.config.AdminSocket})
+	s.check(err)
+	operator := object{"name": operatorName, "password": operatorPassword, "role": "admin"}
+	s.check(root.Do(s.Context(), "POST", "/accounts", nil, operator, nil))
 	return s
 }
 

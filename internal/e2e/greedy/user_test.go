@@ -58,7 +58,12 @@ func (u *user) ask(method, path string, body, answer any) error {
 // send sends a request from the user's address. It returns an error unless that succeeds.
 func (u *user) send(r *http.Request) error {
 	transport := &http.Transport{DialContext: u.from.DialContext, DisableKeepAlives: true}
-	response, err := (&http.Client{Transport: transport, Timeout: testenv.Patience}).Do(r)
+	sender := &http.Client{
+		Transport: transport, Timeout: testenv.Patience,
+		// A broker without a manual redirects to the internet, where no load may go.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	response, err := sender.Do(r)
 	if err != nil {
 		return err
 	}
