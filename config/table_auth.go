@@ -19,7 +19,8 @@ var authOptions = []Option{
 	brokerNumber("auth_hash_memory", 0, 1<<40, "bytes", "0", "How much memory all password "+
 		"checks that run at the same time may use. 0 means 32 MiB, or an eighth of memory_limit "+
 		"if that is less. Further logins wait for their turn. A password hash that needs more "+
-		"than this memory is checked while no other one is.",
+		"than this memory is checked while no other one is. Logins to the console are apart "+
+		"from this: one of them is checked at a time.",
 		func(c *Config) *int64 { return &c.HashMemory }),
 	brokerNumber("auth_ban_attempts", 0, 1000, "attempts", "20", "How many different wrong "+
 		"credentials within auth_ban_window lead to a ban of the address or the username; 0 "+

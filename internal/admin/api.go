@@ -75,6 +75,8 @@ type API struct {
 	tenants  Tenants        // nil: there are none
 	starting *starting      // nil: it serves at once
 	renewing sync.WaitGroup // of requests to the identity provider
+
+	loginBudget, searchBudget *publicBudget
 }
 
 // New returns an API that has only the operations about accounts. Add all others before the first
@@ -98,6 +100,7 @@ func New(o Options) *API {
 	}
 	a.settings.Store(&Settings{})
 	a.shares = newShares(o.Budgets)
+	a.loginBudget, a.searchBudget = newPublicBudget("logins"), newPublicBudget("searches")
 	a.records.tenantLines = newTenantLines()
 	c := huma.DefaultConfig("Unio", "")
 	c.OpenAPIPath, c.DocsPath, c.SchemasPath = "", "", "" // see addPages

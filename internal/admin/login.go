@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/transport/httpserver"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // Me is who has asked.
@@ -45,9 +47,8 @@ func (a *API) addLogin() {
 		func(ctx context.Context, in *credentials) (*session, error) {
 			Note(ctx, slog.String("user", in.Body.Name))
 			u, _ := a.o.Accounts.User(in.Body.Name)
-			if err := serverOf(ctx).login(ctx, in.Body.Name, in.Body.Password); err != nil {
-				return nil, NewProblem(http.StatusUnauthorized, "login_failed",
-					"the name or the password is wrong, or there were too many attempts")
+			if p := serverOf(ctx).login(ctx, in.Body.Name, in.Body.Password); p != nil {
+				return nil, p
 			}
 			return a.begin(ctx, u)
 		})
@@ -127,8 +128,15 @@ func (a *API) arrived(ctx context.Context) {
 	}
 }
 
-// login checks a password, with the same protection from guessing as for MQTT clients.
-func (s *Server) login(ctx context.Context, name, password string) error {
+// login checks a password, with the same protection from guessing as for MQTT clients, but
+// within a budget of its own.
+func (s *Server) login(ctx context.Context, name, password string) *Problem {
+	budget := s.api.loginBudget
+	release, p := budget.admit(ctx)
+	if p != nil {
+		return p
+	}
+	defer release()
 	c := &broker.Client{
 		ID: "admin", Listener: s.name, Username: name, HasUsername: true,
 		RemoteAddr: ctx.Value(clientKey{}).(net.Addr),
@@ -139,7 +147,15 @@ func (s *Server) login(ctx context.Context, name, password string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return s.api.o.Login(ctx, c, []byte(password))
+	err := s.api.o.Login(auth.WithOwnTurns(ctx, budget.takeTurn), c, []byte(password))
+	if errors.Is(err, mqtt.ServerBusy) {
+		return budget.noTurn()
+	}
+	if err != nil {
+		return NewProblem(http.StatusUnauthorized, "login_failed",
+			"the name or the password is wrong, or there were too many attempts")
+	}
+	return nil
 }
 
 // NewHash hashes a new password when it is the turn of the request, among all logins.

@@ -81,6 +81,10 @@ func (a *API) addManual() {
 			http.Redirect(w, r, publishedManual+r.URL.EscapedPath(), http.StatusFound)
 			return
 		}
+		if r.URL.Path == "/search" || r.URL.Path == "/search.json" {
+			a.searchBudget.serve(a.o.Manual(), w, r)
+			return
+		}
 		a.o.Manual().ServeHTTP(w, r)
 	}
 	a.mux.Handle("GET /manual/", http.StripPrefix("/manual", http.HandlerFunc(serve)))

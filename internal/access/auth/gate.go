@@ -97,6 +97,23 @@ func (g *Gate) SetMemory(bytes, heapLimit int64) {
 	g.memory.Store(max(bytes, 1))
 }
 
+// turnKey is the context key of the function of WithOwnTurns.
+type turnKey struct{}
+
+// WithOwnTurns returns a context whose hashes wait for takeTurn instead of a turn at the Gate. So
+// they neither wait for those of MQTT clients, nor hold them up. takeTurn must bound them.
+func WithOwnTurns(
+	ctx context.Context, takeTurn func(context.Context) (leave func(), _ error),
+) context.Context {
+	return context.WithValue(ctx, turnKey{}, takeTurn)
+}
+
+// ownTurnsOf returns the function of WithOwnTurns, or nil.
+func ownTurnsOf(ctx context.Context) func(context.Context) (func(), error) {
+	takeTurn, _ := ctx.Value(turnKey{}).(func(context.Context) (func(), error))
+	return takeTurn
+}
+
 // Matches waits for its turn and then checks the client's password with h.Matches. The error is or
 // wraps mqtt.ServerBusy.
 func (g *Gate) Matches(ctx context.Context, r *Request, h *Hash) (bool, error) {
@@ -119,7 +136,10 @@ func (g *Gate) Matches(ctx context.Context, r *Request, h *Hash) (bool, error) {
 	}
 	defer g.compute(r.Client, h.memory)()
 	ok := h.Matches(r.Password)
-	if g.matched.Store(ok); !ok {
+	if ownTurnsOf(ctx) == nil {
+		g.matched.Store(ok)
+	}
+	if !ok {
 		g.refused.put(pair, Answer{}, time.Now())
 		return false, nil
 	}
@@ -171,6 +191,13 @@ func (g *Gate) Held() int64 { return g.held.Load() }
 func (g *Gate) enter(
 	ctx context.Context, c *broker.Client, memory uint32,
 ) (leave func(), err error) {
+	if takeTurn := ownTurnsOf(ctx); takeTurn != nil {
+		leave, err = takeTurn(ctx)
+		if err != nil {
+			return nil, errNoTurn
+		}
+		return leave, nil
+	}
 	bytes := int64(memory) << 10
 	weight := min(max(g.minWeight, bytes*gateRoom/g.memory.Load()), gateRoom)
 	came := time.Now()

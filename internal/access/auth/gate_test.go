@@ -101,6 +101,30 @@ func occupy(t *testing.T, g *Gate) (leave func()) {
 	return leave
 }
 
+func TestALoginWithOwnTurnsIsApartFromThoseOfClients(t *testing.T) {
+	t.Parallel()
+	g := NewGate()
+	a := New(Options{Listener: Listener{Passwords: passwords(t, "joe")}, Gate: g})
+	g.matched.Store(true)
+	defer occupy(t, g)()
+	patient, cancel := context.WithTimeout(t.Context(), testenv.Patience)
+	defer cancel()
+	turnsTaken := 0
+	ctx := WithOwnTurns(patient, func(context.Context) (func(), error) {
+		return func() { turnsTaken++ }, nil
+	})
+	if err := a.Authenticate(ctx, named("joe"), []byte("JOE")); err != nil {
+		t.Fatalf("while the gate is full: %v", err)
+	}
+	err := a.Authenticate(ctx, named("joe"), []byte("wrong"))
+	if !errors.Is(err, mqtt.NotAuthorized) || turnsTaken != 2 {
+		t.Errorf("a wrong password: %v, after %d turns", err, turnsTaken)
+	}
+	if !g.matched.Load() {
+		t.Error("the wrong password has taken the spare processor from the clients")
+	}
+}
+
 // TestAddressesTakeTurns checks that a client does not wait for a hundred earlier guesses of
 // another address, but only for one.
 func TestAddressesTakeTurns(t *testing.T) {

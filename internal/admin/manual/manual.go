@@ -13,7 +13,6 @@ import (
 	"bytes"
 	_ "embed"
 	"html"
-	"io"
 	"io/fs"
 	"net/http"
 	"path"
@@ -69,6 +68,9 @@ func (m *Manual) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case name == "search":
 		query := r.URL.Query().Get("q")
 		results := &page{title: "Search", html: m.searchResults(query)}
+		if len(query) > maxQuery {
+			query = "" // The page would grow with it.
+		}
 		m.writePage(w, http.StatusOK, frame{name: name, page: results, query: query})
 	case name == "search.json":
 		m.writeSearchJSON(w, r.URL.Query().Get("q"))
@@ -112,8 +114,8 @@ func (f frame) root() string { return "./" + strings.Repeat("../", strings.Count
 func (m *Manual) writePage(w http.ResponseWriter, status int, f frame) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	text := strings.NewReplacer("{root}", f.root(), "{title}", html.EscapeString(f.page.title),
-		"{query}", html.EscapeString(f.query), "{menu}", m.menu(f), "{body}", f.page.html).
-		Replace(pageHTML)
-	_, _ = io.WriteString(w, text) // It fails if the client has disconnected.
+	parts := strings.NewReplacer("{root}", f.root(), "{title}", html.EscapeString(f.page.title),
+		"{query}", html.EscapeString(f.query), "{menu}", m.menu(f), "{body}", f.page.html)
+	// Anyone may ask for a page, so it is sent without a copy.
+	_, _ = parts.WriteString(w, pageHTML) // It fails if the client has disconnected.
 }

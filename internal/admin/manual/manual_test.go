@@ -167,3 +167,11 @@ func TestAQueryStaysText(t *testing.T) {
 		}
 	}
 }
+
+func TestThePageOfASearchDoesNotGrowWithTheQuery(t *testing.T) {
+	t.Parallel()
+	query := strings.Repeat("x", 100_000)
+	if _, body := get("/search?q=" + query); len(body) > len(query) {
+		t.Errorf("the page has %d bytes", len(body))
+	}
+}
