@@ -26,8 +26,8 @@ const (
 	segmentShares, maxSegmentBytes = 32, 16 << 20
 	// segmentOverhead is about the memory of a segment without its series and its key's texts.
 	segmentOverhead = 256
-	// To parse a payload, a reader has one share of memory_limit, as a tenant's flow has. No payload
-	// needs more than maxPayloadBytes.
+	// To parse a payload, a reader has one share of memory_limit, as a tenant's flow has. No
+	// payload needs more than maxPayloadBytes.
 	payloadShares, maxPayloadBytes = 32, 16 << 20
 	// All readers together have one of readerShares of memory_limit.
 	readerShares = 8

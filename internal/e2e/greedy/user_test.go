@@ -61,7 +61,9 @@ func (u *user) send(r *http.Request) error {
 	sender := &http.Client{
 		Transport: transport, Timeout: testenv.Patience,
 		// A broker without a manual redirects to the internet, where no load may go.
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		CheckRedirect: func(*http.Request, []*http.Request) error {
+			return http.ErrUseLastResponse
+		},
 	}
 	response, err := sender.Do(r)
 	if err != nil {
