@@ -2511,6 +2511,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/users/places": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Ask the console, the files and the backends which of them have a username */
+        get: operations["find-user"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/validation-definitions": {
         parameters: {
             query?: never;
@@ -2624,6 +2641,8 @@ export interface components {
             created: string;
             /** @description at most one with TLS, which comes first, and one without */
             endpoints: components["schemas"]["DeviceEndpoint"][];
+            /** @description the ACL and rules files that have got lines for the device */
+            files?: string[];
             name: string;
             /** @description shown only now */
             password: string;
@@ -4269,7 +4288,7 @@ export interface components {
             why?: string;
         };
         NewDevice: {
-            /** @description create it even if that locks out clients whose usernames are not checked so far */
+            /** @description create it even if that locks out clients whose usernames are not checked so far, or a backend does not answer whether it has the name */
             force?: boolean;
             /** @description the name or address at which the device reaches the broker; by default an address of the broker */
             host?: string;
@@ -5382,6 +5401,11 @@ export interface components {
             series: components["schemas"]["BucketSeries"][];
             /**
              * Format: int64
+             * @description how many messages are left out, because their payloads are too large or too complex to parse
+             */
+            skipped?: number;
+            /**
+             * Format: int64
              * @description the length of a bucket, in milliseconds
              */
             step: number;
@@ -5605,6 +5629,21 @@ export interface components {
         };
         UserOfTenant: {
             name: string;
+        };
+        UserPlace: {
+            /** @description password_file, dynamic_security, or another name of auth_chain */
+            backend: string;
+            /** @description the file of the first two, or (console) */
+            file?: string;
+        };
+        UserPlaces: {
+            /** @description the console's rules have the lines of an added device with this name */
+            device: boolean;
+            /** @description the backends that have not answered, each with its error */
+            failed: string[];
+            places: components["schemas"]["UserPlace"][];
+            /** @description the backends that tell nothing about a name without its password */
+            unasked: string[];
         };
         UsersOfTenant: {
             items: components["schemas"]["UserOfTenant"][];
@@ -16555,6 +16594,64 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "find-user": {
+        parameters: {
+            query: {
+                name: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserPlaces"];
+                };
             };
             /** @description Unauthorized */
             401: {

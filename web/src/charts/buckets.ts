@@ -11,6 +11,7 @@ export type Values = {
   period?: readonly [from: number, to: number]
   step: number // the seconds of a bucket, or 0 if each value is that of one message
   cutBefore?: number // the stream has removed earlier messages
+  skipped?: number // so many messages were too large or too complex to parse
   partial?: boolean // the broker has not read the whole range yet
   partialBefore?: number // with partial, the values before this time are missing
   stalled?: boolean // with partial, the broker has got no further than in its last answer
@@ -66,6 +67,7 @@ async function readBuckets(filter: string, fields: readonly string[], range: Ran
     period: [found.from / 1000, found.to / 1000],
     step: found.step / 1000,
     cutBefore: found.cut_before && found.cut_before / 1000,
+    skipped: found.skipped,
     partial: found.partial,
     partialBefore: found.partial_before && found.partial_before / 1000,
   }

@@ -8,7 +8,7 @@ export function RequestError({ error }: { error: unknown }) {
       <ErrorText sentence={error.summary} original={error.message} />
     </div>
   ) : (
-    <p className="bad break" role="alert">
+    <p className="bad break keep-lines" role="alert">
       {told(error)}
     </p>
   )
