@@ -358,9 +358,13 @@ func (g *greed) writeFlows(random *rand.Rand) error {
 			"payload": `{"all":[0` + strings.Repeat(",1", size(random, 400_000)) + "]}",
 		}, nil)
 	}
-	action := object{"topic": "$results/${n}", "retain": random.IntN(2) == 0}
+	retains := random.IntN(2) == 0
+	var actions []object
+	for _, name := range []string{"a", "b", "c", "d"} {
+		actions = append(actions, object{"name": name, "topic": "$results/${n}", "retain": retains})
+	}
 	return g.ask("PUT", fmt.Sprint("/flows/f", random.IntN(6)),
-		object{"sql": statement, "actions": []object{action, action, action, action}}, nil)
+		object{"sql": statement, "actions": actions}, nil)
 }
 
 func (g *greed) writeConnectors(random *rand.Rand) error {
