@@ -50,7 +50,9 @@ func (s *Server) admits(a *Answer) error {
 	})
 	mountPoint := cmp.Or(broker.TenantPrefix(a.Tenant), cfg.Listeners[i].MountPoint)
 	if a.Tenant == "" {
-		client := &broker.Client{ID: a.Client, Username: a.Username}
+		client := &broker.Client{
+			ID: a.Client, Username: a.Username, HasUsername: true, Listener: a.Listener,
+		}
 		if err := s.deviceIDs.Check(context.Background(), client, mountPoint); err != nil {
 			return err
 		}

@@ -268,7 +268,7 @@ func (s *Server) make() {
 	pernode.ShareSessions(s.admin.API, s.nodes)
 	s.deviceIDs = newdevice.NewClientIDs(newdevice.ClientIDOptions{
 		Broker: b, Nodes: s.nodes, Roster: s.eventLog.Roster, IsDevice: s.console.IsDevice,
-		ClusterLevel: s.cluster.Level,
+		Rules: s.access.Authorizer, ClusterLevel: s.cluster.Level,
 	})
 	values, keys := sharded.New(b, s.nodes), &keyring.Ring{Cluster: s.cluster}
 	s.tenants = tenant.New(tenant.Options{
@@ -335,7 +335,7 @@ func (s *Server) make() {
 	s.sys.Routes(s.admin.API, s.nodes)
 	s.tenants.Routes(s.admin.API)
 	upgradedFully := logset.Host{Broker: b, Cluster: s.cluster}.UpgradedFully
-	newdevice.Mount(s.admin.API, s.sources(), s.Explain, upgradedFully)
+	newdevice.Mount(s.admin.API, s.sources(), s.deviceIDs, s.Explain, upgradedFully)
 	operations = api.Mount(s.admin.API, s.sources())
 	s.admin.UseTenants(tenantsOfOperators{s.tenants})
 	s.tenants.OnDelete(operations.ForgetTenant)

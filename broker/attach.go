@@ -58,10 +58,11 @@ func (c *conn) attach(ctx context.Context, in *login) error {
 	return nil
 }
 
-// checkClientID asks Options.CheckClientID, unless the connection has moved here with its session.
+// checkClientID asks Options.CheckClientID, unless the connection has moved here with its session,
+// or the broker has made up the id.
 func (c *conn) checkClientID(ctx context.Context, in *login) error {
 	check := c.b.options.Load().CheckClientID
-	if check == nil || in.ticket != nil {
+	if check == nil || in.ticket != nil || in.connect.ClientID == "" {
 		return nil
 	}
 	return authError(check(ctx, c.client, c.ns.MountPoint))

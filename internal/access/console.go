@@ -32,6 +32,7 @@ var (
 	ErrChanged    = errors.New("somebody else has changed the rules: copy your text, and reload")
 	ErrUserExists = errors.New("a user with this name exists")
 	ErrNoUser     = errors.New("there is no user with this name")
+	ErrLinesStay  = errors.New("the login is deleted, but not the device's lines")
 	ErrRulesFull  = errors.New("the console's rules are full. For many devices, one rule does: " +
 		"allow read,write topic=%u/#")
 	ErrNoListener = errors.New("no listener takes users from the console: the listeners have " +

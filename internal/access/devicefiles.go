@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/devicelines"
@@ -43,8 +44,14 @@ func (c *Console) allowInFiles(d *Device) (changed []ruleFile, _ error) {
 			continue
 		}
 		err := c.changeRules(file, func(text string) string {
+			if strings.Contains(text, lines) { // Another node is adding the same device.
+				return text
+			}
 			return devicelines.Append(text, lines)
 		})
+		if errors.Is(err, files.ErrTooFew) {
+			return changed, err
+		}
 		if err != nil {
 			return changed, &FileError{Path: file.path, Lines: lines, Err: err}
 		}
@@ -77,9 +84,8 @@ func (c *Console) missingLines(d *Device, file ruleFile, rules *acl.Rules) strin
 	return devicelines.Allowing(d.Name, missing)
 }
 
-// removeFromFiles takes the lines of a device out of some files. Those that must stay grant nothing
-// without a login, so a warning is enough.
-func (c *Console) removeFromFiles(name string, from []ruleFile) {
+// removeFromFiles takes the lines of a device out of some files.
+func (c *Console) removeFromFiles(name string, from []ruleFile) (failures error) {
 	for _, file := range from {
 		remove := devicelines.Remove
 		if file.option == aclOption {
@@ -87,10 +93,11 @@ func (c *Console) removeFromFiles(name string, from []ruleFile) {
 		}
 		err := c.changeRules(file, func(text string) string { return remove(text, name) })
 		if err != nil {
-			c.review.log.Warn(fmt.Sprintf("The lines of the device %s could not be taken out of %s: "+
-				"%v", name, file.path, files.Explain(err)))
+			err = fmt.Errorf("%s cannot be changed: %w", file.path, files.Explain(err))
 		}
+		failures = errors.Join(failures, err)
 	}
+	return failures
 }
 
 // changeRules changes an ACL or rules file, on all nodes of a cluster, and uses it at once.
@@ -144,11 +151,24 @@ func (a *Access) rewriteRules(file ruleFile, change func(text string) string) (*
 	if err != nil {
 		return nil, err
 	}
+	if err := checkWritable(path); err != nil {
+		return nil, err
+	}
 	if err := files.ReplaceUnchanged(path, next, before); err != nil {
 		return nil, err
 	}
 	loaded.use(stampOf(path))
 	return parsed.Compile(), nil
+}
+
+// checkWritable refuses a file that is kept from the broker, although its folder would let the
+// broker replace it.
+func checkWritable(path string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }
 
 // ruleFiles returns the ACL and rules files in force.

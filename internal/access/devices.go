@@ -44,7 +44,7 @@ func (c *Console) AddDevice(d *Device) (changedFiles []string, err error) {
 	}
 	// After these two errors the user may exist, and need the lines.
 	if err != nil && !errors.Is(err, ErrUserExists) && !errors.Is(err, files.ErrUncertain) {
-		c.removeFromFiles(d.Name, changed)
+		err = errors.Join(err, c.removeFromFiles(d.Name, changed))
 	}
 	for _, file := range changed {
 		changedFiles = append(changedFiles, file.path)
@@ -77,6 +77,9 @@ func (c *Console) HasUser(name string) bool {
 // RemoveUser removes the console's password of a name, and the lines of a device with that name.
 // The lines stay while a password file has the name, because they confine that user. The error is
 // ErrNoUser if there was nothing to remove.
+//
+// If it is ErrLinesStay, the password is gone, but a file still grants the name its topics. The
+// console's lines then stay too, so another call can finish the work.
 func (c *Console) RemoveUser(name string) error {
 	c.editingFiles.Lock()
 	defer c.editingFiles.Unlock()
@@ -86,28 +89,35 @@ func (c *Console) RemoveUser(name string) error {
 	}
 	err := c.edit(func(m *managed) error {
 		users := auth.EditText(ConsoleFile, []byte(m.Users))
-		users.Delete(name)
+		hadPassword := users.Delete(name)
 		m.Users = string(users.Text())
-		if endsDevice {
-			// edit takes the new line out again if the broker still checks passwords.
-			m.Rules = devicelines.KeepOut(devicelines.Remove(m.Rules, name), name)
+		if endsDevice && hadPassword {
+			// edit takes this line out again if the broker has a password file.
+			m.Rules = devicelines.KeepOut(m.Rules, name)
 		}
 		return nil
 	})
-	if err == nil && endsDevice {
-		c.removeFromFiles(name, c.review.access.dynamic.ruleFiles().sorted())
+	if err != nil || !endsDevice {
+		return err
 	}
-	return err
+	if err := c.removeFromFiles(name, c.review.access.dynamic.ruleFiles().sorted()); err != nil {
+		return fmt.Errorf("%w: %w. Delete the lines that are marked \"# device %s\", run 'unio "+
+			"reload', and then 'unio user remove %[3]s'", ErrLinesStay, err, name)
+	}
+	return c.edit(func(m *managed) error {
+		m.Rules = devicelines.Remove(m.Rules, name)
+		return nil
+	})
 }
 
-// withoutNeedlessLines returns the rules without the lines that keep removed devices out, if the
-// broker checks passwords and so refuses those anyway.
+// withoutNeedlessLines returns the rules without the lines that keep removed devices out, as far as
+// their passwords are always checked, or their names have users again. A broker that has only the
+// console's users accepts any username once the last one is gone.
 func (c *Console) withoutNeedlessLines(m *managed) string {
-	hasFiles := len(c.review.access.passwords.all()) > 0
-	if strings.TrimSpace(m.Users) == "" && !hasFiles && c.TakesUsers() {
-		return m.Rules
-	}
-	return devicelines.WithoutKeepOuts(m.Rules)
+	alwaysChecks := len(c.review.access.passwords.all()) > 0 || !c.TakesUsers()
+	return devicelines.WithoutKeepOuts(m.Rules, func(name string) bool {
+		return alwaysChecks || strings.Contains("\n"+m.Users, "\n"+name+":")
+	})
 }
 
 // yieldToFiles deletes the console's password of each name that a password file has. The file

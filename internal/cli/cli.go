@@ -6,10 +6,12 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -39,7 +41,7 @@ func Command(version string) *cobra.Command { return Program{Version: version}.c
 func (p Program) command() *cobra.Command {
 	version := p.Version
 	root := newRoot(p)
-	root.AddCommand(testCommand(), passwd.Command(operator.PlacesOfUser), cert.Command(),
+	root.AddCommand(testCommand(), passwd.Command(placesOfUser), cert.Command(),
 		explainCommand(), signalCommand(), serviceCommand(p))
 	root.AddCommand(topics()...)
 	root.SetHelpCommand(helpCommand())
@@ -55,6 +57,15 @@ func (p Program) command() *cobra.Command {
 	group(root)
 	applyGrammar(root)
 	return root
+}
+
+// placesOfUser looks for the configuration of a password file's broker in the file's folder, in the
+// one above it, and in the current one.
+func placesOfUser(ctx context.Context, passwordFile, name string) string {
+	const conf = "unio.conf"
+	folder := filepath.Dir(passwordFile)
+	return operator.PlacesOfUser(ctx, load, name, filepath.Join(folder, conf),
+		filepath.Join(folder, "..", conf), conf, "")
 }
 
 // Main runs the command and returns its exit status. The arguments are those that follow the

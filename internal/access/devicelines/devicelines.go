@@ -68,15 +68,18 @@ func Confine(rules, name string, filters []string) string {
 }
 
 // KeepOut returns the console's rules with a line that refuses a removed device. It is for a broker
-// that checks no passwords, and so would accept the device's old login as it does any other.
+// that may stop checking passwords, and would then accept the old login as it does any other.
 func KeepOut(rules, name string) string {
 	return appendToConsole(rules, fmt.Sprintf("deny connect %s  %s%s\n", who(name), removedMark,
 		name))
 }
 
-// WithoutKeepOuts returns the console's rules without the lines of KeepOut.
-func WithoutKeepOuts(rules string) string {
-	return without(rules, func(line string) bool { return marked(line, removedMark) != "" })
+// WithoutKeepOuts returns the console's rules without the lines of KeepOut for some names.
+func WithoutKeepOuts(rules string, isNeedless func(name string) bool) string {
+	return without(rules, func(line string) bool {
+		name := marked(line, removedMark)
+		return name != "" && isNeedless(name)
+	})
 }
 
 func appendToConsole(rules, lines string) string {

@@ -209,6 +209,8 @@ func userProblem(err error) error {
 	}
 	mistakes, wrong := errors.AsType[config.Errors](err)
 	switch {
+	case errors.Is(err, access.ErrLinesStay):
+		return conflict("not_writable", err.Error())
 	case admin.Disagreement(err) != nil:
 		return admin.Disagreement(err)
 	case errors.Is(err, access.ErrNoPasswordFile):

@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/topic"
 )
 
 // askingLevel is the cluster level from which all nodes answer whose a client id is.
@@ -30,6 +31,7 @@ type ClientIDOptions struct {
 	Broker   *broker.Broker
 	Nodes    *fanout.Nodes
 	Roster   *roster.Roster
+	Rules    broker.Authorizer
 	IsDevice func(username string) bool
 	// ClusterLevel is called only in a cluster.
 	ClusterLevel func() int
@@ -47,6 +49,10 @@ type holder struct {
 	// IsHeld says that the node has a session with the id, and knows whose it is.
 	IsHeld bool   `json:"held,omitempty"`
 	User   string `json:"user,omitempty"`
+	// Filters are some subscriptions of a session whose user is not known.
+	Filters []string `json:"filters,omitempty"`
+	// IsInternal says that a bridge or a flow has the id.
+	IsInternal bool `json:"internal,omitempty"`
 	// OwnsShard says that the node would have a stored session with the id.
 	OwnsShard bool `json:"owns_shard,omitempty"`
 }
@@ -70,17 +76,48 @@ func (ids *ClientIDs) Check(ctx context.Context, c *broker.Client, mountPoint st
 			"--remove %[1]s': %[3]w", c.ID, c.Username, mqtt.NotAuthorized)
 	}
 	holders, err := ids.find(ctx, roster.Key{ID: c.ID, MountPoint: mountPoint})
-	other := slices.IndexFunc(holders, func(h holder) bool { return h.IsHeld && h.User != c.Username })
-	if other < 0 {
+	whose := ids.otherOwner(c, holders)
+	if whose == "" {
 		return err
-	}
-	whose := "an anonymous client"
-	if user := holders[other].User; user != "" {
-		whose = fmt.Sprintf("the user %.100q", user)
 	}
 	return fmt.Errorf("the client id belongs to %s. Give %s its own name as client id or, if it "+
 		"has replaced that client, run 'unio kick --remove %s': %w", whose, c.Username,
 		shown(c.ID), mqtt.NotAuthorized)
+}
+
+// otherOwner names whose session the nodes have, or returns "" if it may be the client's own. An
+// earlier release has stored sessions without their users. Such a session is not the device's if
+// the device could not have made its subscriptions.
+func (ids *ClientIDs) otherOwner(c *broker.Client, holders []holder) string {
+	isForeign := func(filter string) bool {
+		group, rest, _ := topic.SplitShare(filter)
+		return !ids.o.Rules.Authorize(broker.Access{
+			Client: c, Action: broker.ActionSubscribe, Topic: []byte(rest), Share: group,
+		})
+	}
+	for _, h := range holders {
+		switch {
+		case h.IsInternal:
+			return "a bridge or a flow"
+		case slices.ContainsFunc(h.Filters, isForeign):
+			return "a session with subscriptions that the device may not have"
+		case h.IsHeld && h.User == "":
+			return "an anonymous client"
+		case h.IsHeld && h.User != c.Username:
+			return fmt.Sprintf("the user %.100q", h.User)
+		}
+	}
+	return ""
+}
+
+// warnOfTakeover tells the operator if the name of a new device is the id of another client.
+func (ids *ClientIDs) warnOfTakeover(ctx context.Context, d *AddedDevice, c *broker.Client) {
+	holders, _ := ids.find(ctx, roster.Key{ID: d.Name}) // The device exists already.
+	if whose := ids.otherOwner(c, holders); whose != "" {
+		d.warn(fmt.Sprintf("The client id %s belongs to %s so far, which the device would displace, "+
+			"or be refused for. Unless it replaces that client, remove it and choose another name.",
+			d.Name, whose))
+	}
 }
 
 // shown returns a client id for a suggested command, or a placeholder if it would be syntax there.
@@ -95,7 +132,7 @@ func shown(id string) string {
 // connection, which it would not hear about either. But without the owner of the id's shard, a
 // stored session might be overlooked, so find waits for one.
 func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error) {
-	if len(ids.o.Nodes.Peers()) == 0 || ids.o.ClusterLevel() < askingLevel {
+	if len(ids.o.Nodes.Peers()) == 0 {
 		return []holder{ids.holderHere(key)}, nil
 	}
 	patience := time.Now().Add(fanout.Timeout)
@@ -108,7 +145,8 @@ func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error
 		for _, answer := range answers.All {
 			all = append(all, answer.Value)
 		}
-		if slices.ContainsFunc(all, func(h holder) bool { return h.OwnsShard }) {
+		hasOwner := slices.ContainsFunc(all, func(h holder) bool { return h.OwnsShard })
+		if hasOwner || ids.o.ClusterLevel() < askingLevel {
 			return all, nil
 		}
 		if time.Now().After(patience) || !clock.Sleep(ctx, ownerPoll) {
@@ -128,20 +166,31 @@ func (ids *ClientIDs) holderOrOwner(key roster.Key) holder {
 	return h
 }
 
-// holderHere returns whose session this node has. One that an earlier release has stored has no
-// username, so the client that the node has last seen with the id counts.
-func (ids *ClientIDs) holderHere(key roster.Key) holder {
+// maxFilters is how many subscriptions of a session a node tells.
+const maxFilters = 100
+
+// holderHere returns whose session this node has. If the session was stored without its username,
+// the client that the node has last seen with the id counts.
+func (ids *ClientIDs) holderHere(key roster.Key) (h holder) {
 	session, exists := ids.o.Broker.Session(key.ID, key.MountPoint)
 	if !exists {
-		return holder{}
+		return h
+	}
+	if session.Internal() {
+		return holder{IsInternal: true}
 	}
 	if user, isKnown := session.Username(); isKnown {
 		return holder{IsHeld: true, User: user}
 	}
-	if _, isAway := session.Absence(); isAway {
-		if seen := ids.o.Roster.Find([]roster.Key{key}); len(seen) > 0 {
-			return holder{IsHeld: true, User: seen[0].User}
-		}
+	if _, isAway := session.Absence(); !isAway {
+		return h // A login has just begun the session.
 	}
-	return holder{}
+	if seen := ids.o.Roster.Find([]roster.Key{key}); len(seen) > 0 {
+		return holder{IsHeld: true, User: seen[0].User}
+	}
+	all := session.Subscriptions()
+	for _, s := range all[:min(len(all), maxFilters)] {
+		h.Filters = append(h.Filters, s.Filter)
+	}
+	return h
 }

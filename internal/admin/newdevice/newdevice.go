@@ -59,6 +59,7 @@ var (
 type operation struct {
 	api.Sources
 	admin          *admin.API
+	ids            *ClientIDs
 	decide         func(explain.Question) (*explain.Answer, error)
 	upgraded       func() error
 	uncheckedNames *fanout.Request[struct{}, []string]
@@ -67,10 +68,10 @@ type operation struct {
 // Mount adds the operation. decide answers a question by the rules in force. upgraded returns an
 // error while a node of the cluster could not read the rules of a device.
 func Mount(
-	a *admin.API, s api.Sources, decide func(explain.Question) (*explain.Answer, error),
-	upgraded func() error,
+	a *admin.API, s api.Sources, ids *ClientIDs,
+	decide func(explain.Question) (*explain.Answer, error), upgraded func() error,
 ) {
-	o := &operation{Sources: s, admin: a, decide: decide, upgraded: upgraded}
+	o := &operation{Sources: s, admin: a, ids: ids, decide: decide, upgraded: upgraded}
 	o.uncheckedNames = fanout.Add(s.Nodes, "unchecked-usernames", o.uncheckedNamesHere)
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPost, "/devices", "add-device",
 		"Users", "Create a login with rights to its own topics, and get what to paste"),
@@ -121,7 +122,11 @@ func (o *operation) add(ctx context.Context, d *NewDevice) (*AddedDevice, error)
 	admin.Note(ctx, slog.Any("files", changedFiles))
 	o.addEndpoints(added, d.Host)
 	o.checkRights(added, clients)
+	o.checkMountPoints(added)
 	o.checkOthers(added)
+	if len(clients) > 0 {
+		o.ids.warnOfTakeover(ctx, added, clients[0])
+	}
 	if beginsChecks {
 		added.warn("This is the broker's first user. From now on, it checks the password of " +
 			"every client that sends a username.")
@@ -190,7 +195,7 @@ func problemOf(err error) error {
 	switch {
 	case errors.Is(err, access.ErrUserExists):
 		return admin.NewProblem(http.StatusConflict, "name_taken", err.Error()+
-			": choose another name, or delete that user under Access or with 'unio user remove'").
+			": choose another name, or delete that user first").
 			WithField("body.name")
 	case errors.Is(err, access.ErrRulesFull):
 		return admin.NewProblem(http.StatusConflict, "too_many", err.Error())

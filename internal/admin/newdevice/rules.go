@@ -96,6 +96,16 @@ func (o *operation) checkRights(d *AddedDevice, clients []*broker.Client) {
 	}
 }
 
+// checkMountPoints warns of the listeners that take a device's password, but move its topics.
+func (o *operation) checkMountPoints(d *AddedDevice) {
+	for _, l := range o.Config().Listeners {
+		if l.MountPoint != "" && takesPasswords(&l) && o.Access.Authenticator.TakesExtra(l.Name()) {
+			d.warn(fmt.Sprintf("At %s, %s is denied its topics, because they begin with the mount "+
+				"point %s there.", l.Name(), d.Name, l.MountPoint))
+		}
+	}
+}
+
 // deniedOf returns the parts of some filters that rules may deny.
 func deniedOf(rules *acl.Decider, own []string) (denied []string) {
 	for _, filter := range own {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/client"
@@ -114,7 +115,7 @@ func (u *userChange) apply(
 	found *access.UserPlaces, done string, inFile func(file string) error, command map[string]any,
 ) error {
 	if len(found.Places) == 0 {
-		return fmt.Errorf("the broker has no user %q%s", u.name, doubtsOf(found))
+		return fmt.Errorf("the broker has no user %q, apart from those of tenants%s", u.name, doubtsOf(found))
 	}
 	var failures error
 	isDynamicDone := false
@@ -170,18 +171,22 @@ func findUser(ctx context.Context, c *client.Client, name string) (*access.UserP
 // locateTimeout is how long PlacesOfUser waits for a broker.
 const locateTimeout = 2 * time.Second
 
-// PlacesOfUser asks the broker at the usual sockets where a username has a login, and returns that
-// as a part of a sentence. It is empty if there is no such place, or no broker answers.
-func PlacesOfUser(ctx context.Context, name string) string {
+// PlacesOfUser asks a running broker where a username has a login, and returns that as a part of a
+// sentence. It tries the broker of each configuration file, where "" is that at the usual sockets.
+// The result is empty if there is no such place, or no broker answers.
+func PlacesOfUser(
+	ctx context.Context, load func(string) (*config.Config, error), name string, files ...string,
+) string {
 	ctx, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
-	c, err := new(target).connect()
-	if err != nil {
-		return ""
+	for _, file := range files {
+		c, err := (&target{load: load, configFile: file}).connect()
+		if err != nil {
+			continue
+		}
+		if found, err := findUser(ctx, c, name); err == nil {
+			return found.String()
+		}
 	}
-	found, err := findUser(ctx, c, name)
-	if err != nil {
-		return ""
-	}
-	return found.String()
+	return ""
 }

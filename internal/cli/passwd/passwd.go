@@ -35,13 +35,13 @@ type call struct {
 	algorithm                      auth.Algorithm
 	in                             io.Reader
 	out, errOut                    io.Writer
-	placesOf                       func(name string) string
+	placesOf                       func(file, name string) string
 }
 
 // Command returns the command "unio passwd", which edits password files. Its flags, texts and exit
-// statuses are those of mosquitto_passwd. placesOf returns where a running broker has a username,
-// or "".
-func Command(placesOf func(ctx context.Context, name string) string) *cobra.Command {
+// statuses are those of mosquitto_passwd. placesOf returns where the running broker that uses a
+// file has a username, or "".
+func Command(placesOf func(ctx context.Context, file, name string) string) *cobra.Command {
 	var p call
 	cmd := &cobra.Command{
 		Use: `passwd [-H HASH] [-I ITERATIONS] [-c | -D] FILE USERNAME
@@ -60,7 +60,7 @@ and a new one get argon2id hashes, which only Unio reads.`,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.in, p.out, p.errOut = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
-			p.placesOf = func(name string) string { return placesOf(cmd.Context(), name) }
+			p.placesOf = func(file, name string) string { return placesOf(cmd.Context(), file, name) }
 			if len(args) == 0 && cmd.Flags().NFlag() == 0 {
 				// an error would be about the terminal; the exit status reports the wrong usage
 				_ = cmd.Help()
@@ -181,16 +181,16 @@ func (p *call) deleteUser(path, user string) error {
 	}
 	if !e.Delete(user) {
 		fmt.Fprintf(p.errOut, "Warning: User %s not found in password file.\n", user)
-		p.sayWhere(user)
+		p.sayWhere(path, user)
 		return exit.Reported(exit.Failure)
 	}
 	return p.save(e, path)
 }
 
 // sayWhere helps to delete a user who is not in the file.
-func (p *call) sayWhere(user string) {
+func (p *call) sayWhere(path, user string) {
 	where := "An added device is in the console, and other users may be in dynamic security"
-	if places := p.placesOf(user); places != "" {
+	if places := p.placesOf(path, user); places != "" {
 		where = "The running broker has this user in " + places
 	}
 	fmt.Fprintf(p.errOut, "%s. 'unio user remove' deletes a user from all of the broker's places.\n",

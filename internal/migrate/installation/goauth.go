@@ -146,7 +146,7 @@ func (p *Plan) replacePlugin(s goauth.Setup, result goauth.Result) {
 			f := p.fileFor(l.Option, l.Value)
 			f.From, f.Text, f.Option = l.From, l.Text, l.Option
 			p.Files = append(p.Files, f)
-			l.Value = f.Path
+			l.Value = f.name()
 		}
 		out = append(out, l.Option+" "+l.Value)
 	}

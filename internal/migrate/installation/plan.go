@@ -4,6 +4,7 @@
 package installation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -203,18 +204,24 @@ func (p *Plan) convertValue(option, word, value string) (string, error) {
 
 // fileFor returns the place of a new file that an option names. A service may write only to its
 // data folder, so the files that the broker changes are there. People and their scripts look for
-// passwords and ACLs beside the configuration, so those get a link, except on Windows.
+// passwords and ACLs beside the configuration, so these have a link there, except on Windows.
 func (p *Plan) fileFor(option, name string) File {
-	isLinked := option == "password_file" || option == "acl_file"
-	if !isLinked && option != "config_file" {
-		return File{Path: p.free(filepath.Join(p.To.Config, name)), Access: Private}
+	in := func(folder string) string { return p.free(filepath.Join(folder, name)) }
+	isOfUsers := option == "password_file" || option == "acl_file"
+	switch {
+	case !isOfUsers && option != "config_file":
+		return File{Path: in(p.To.Config), Access: Private}
+	case !isOfUsers || runtime.GOOS == "windows":
+		return File{Path: in(p.To.Data), Access: Changed}
+	case filepath.Dir(p.To.Data) == p.To.Config: // No service keeps the broker out of this folder.
+		return File{Path: in(p.To.Config), Access: Changed}
 	}
-	f := File{Path: p.free(filepath.Join(p.To.Data, name)), Access: Changed}
-	if isLinked && runtime.GOOS != "windows" {
-		f.Link = p.free(filepath.Join(p.To.Config, name))
-	}
-	return f
+	return File{Path: in(p.To.Data), Link: in(p.To.Config), Access: Changed}
 }
+
+// name returns the path by which the configuration names a file. That is the link, because some
+// editors replace a link with the edited file.
+func (f *File) name() string { return cmp.Or(f.Link, f.Path) }
 
 // include plans all files of a folder.
 func (p *Plan) include(dir string) (string, error) {
@@ -248,11 +255,11 @@ func (p *Plan) copy(from, option string) (string, error) {
 	}
 	f := p.fileFor(option, filepath.Base(from))
 	f.From, f.Text = from, text
-	p.copies[from] = f.Path
+	p.copies[from] = f.name()
 	if text != nil {
 		p.Files = append(p.Files, f)
 	}
-	return f.Path, nil
+	return f.name(), nil
 }
 
 // free returns path, or a similar path if another file of the plan has this one.

@@ -48,10 +48,10 @@ func TestLinesNameTheFilesOfUnio(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"# password_file M/passwd":              "# password_file M/passwd",
-		"  password_file   M/passwd":            "password_file U/data/passwd",
-		"acl_file M/missing":                    "acl_file U/data/missing",
+		"  password_file   M/passwd":            "password_file U/passwd",
+		"acl_file M/missing":                    "acl_file U/missing",
 		"plugin_opt_config_file M/dynsec.json":  "plugin_opt_config_file U/data/dynsec.json",
-		"auth_opt_password_file M/passwd":       "auth_opt_password_file U/data/passwd",
+		"auth_opt_password_file M/passwd":       "auth_opt_password_file U/passwd",
 		"persistence_location M/":               "persistence_location U/data/",
 		"log_dest file M/mosquitto.log":         "log_dest file U/log/unio.log",
 		"log_dest stderr":                       "log_dest stderr",
@@ -66,7 +66,7 @@ func TestLinesNameTheFilesOfUnio(t *testing.T) {
 		"include_dir M/missing":                 "include_dir M/missing",
 		// two files with the same name
 		"password_file M/passwd\nacl_file M/site/passwd": "" +
-			"password_file U/data/passwd\nacl_file U/data/passwd-2",
+			"password_file U/passwd\nacl_file U/passwd-2",
 	} {
 		p, short := planned(t, strings.Split(line, "\n")...)
 		if got := short(string(p.Files[0].Text)); got != want+"\n" {
@@ -122,6 +122,31 @@ func TestAFileThatAnotherUserHasReplacedIsNotCopied(t *testing.T) {
 	}
 }
 
+func TestAServiceGetsItsPasswordsInItsDataFolder(t *testing.T) {
+	t.Parallel()
+	from, to := t.TempDir(), installation.Places{Config: t.TempDir(), Data: t.TempDir(), Log: t.TempDir()}
+	servertest.Write(t, from+"/passwd", "ann:x\n")
+	servertest.Write(t, from+"/mosquitto.conf", "password_file "+from+"/passwd\n")
+	p, err := installation.New(from+"/mosquitto.conf", to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := string(p.Files[0].Text); got != "password_file "+to.Config+"/passwd\n" {
+		t.Errorf("the configuration has %q", got)
+	}
+	undo, err := p.Write(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if target, err := os.Readlink(to.Config + "/passwd"); target != to.Data+"/passwd" {
+		t.Errorf("the link leads to %q, %v", target, err)
+	}
+	undo()
+	if left := p.InTheWay(); len(left) > 0 {
+		t.Errorf("left behind: %q", left)
+	}
+}
+
 func TestTheServiceHasItsOwnUser(t *testing.T) {
 	t.Parallel()
 	conf := filepath.Join(t.TempDir(), "mosquitto.conf")
@@ -144,7 +169,7 @@ func TestWriteCreatesEverythingOrNothing(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"unio.conf": "# Made by 'unio migrate' from M/mosquitto.conf, which was not changed.\n" +
-			"max_qos 0\ninclude_dir U/conf.d\npassword_file U/data/passwd\n",
+			"max_qos 0\ninclude_dir U/conf.d\npassword_file U/passwd\n",
 		"conf.d/a.conf": "max_qos 1\n", "passwd": "ann:x\n",
 	} {
 		text, err := os.ReadFile(filepath.Join(p.To.Config, name))
@@ -159,7 +184,7 @@ func TestWriteCreatesEverythingOrNothing(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, info, err)
 		}
 	}
-	if err := p.CheckFree(); err == nil || strings.Count(err.Error(), "already exists") != 4 {
+	if err := p.CheckFree(); err == nil || strings.Count(err.Error(), "already exists") != 3 {
 		t.Errorf("got %v", err)
 	}
 	undo()
@@ -172,7 +197,7 @@ func TestWriteCreatesEverythingOrNothing(t *testing.T) {
 	empty()
 
 	last := p.Files[len(p.Files)-1]
-	if err := os.WriteFile(last.Link, nil, 0o600); err != nil {
+	if err := os.WriteFile(last.Path, nil, 0o600); err != nil {
 		// so that the last file cannot be created
 		t.Fatal(err)
 	}
@@ -184,7 +209,7 @@ func TestWriteCreatesEverythingOrNothing(t *testing.T) {
 	if text, err := os.ReadFile(main); err != nil || string(text) != "of the package" {
 		t.Errorf("the configuration that was there has %q, %v", text, err)
 	}
-	for _, path := range []string{last.Link, main} {
+	for _, path := range []string{last.Path, main} {
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,8 @@ import (
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/disk"
 )
 
 // as returns the CONNECT of a device, or of an anonymous client for nil. Unless it is clean, the
@@ -109,6 +111,38 @@ func TestADeviceTakesItsNameOverAndOtherLoginsTakeAnyID(t *testing.T) {
 	}
 	s.enter(as(kitchen, "kitchen", false))
 	s.expectRefusal(kitchen, "own", "an anonymous client")
+}
+
+func TestASessionThatWasStoredWithoutItsUserIsKnownByItsSubscriptions(t *testing.T) {
+	t.Parallel()
+	c := nodetest.OnPort(t, "allow_anonymous true")
+	c.DataDir = c.Dir
+	content := new(disk.Content)
+	for id, filter := range map[string]string{"own": "kitchen/set", "other": "lock/set"} {
+		content.Sessions = append(content.Sessions, disk.Session{Session: store.Session{
+			ClientID: id, Expiry: store.ExpiryNever,
+			Subscriptions: []store.Subscription{{Filter: filter, Options: 1}},
+		}})
+	}
+	if err := disk.Import(c.Parse(t).StorePath(), content, disk.NewFolder{}); err != nil {
+		t.Fatal(err)
+	}
+	s := run(t, c)
+	kitchen := s.add("kitchen")
+	s.expectRefusal(kitchen, "other", "a session with subscriptions")
+	if _, connack := servertest.Connect(t, s.Addrs()[0], as(kitchen, "own", false)); !connack.SessionPresent {
+		t.Errorf("got %+v", connack)
+	}
+}
+
+func TestANameThatIsTheIDOfAnotherClientIsReported(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.leaveCommand(as(nil, "hub", false), "hub/set")
+	got := strings.Join(s.add("hub").Warnings, "\n")
+	if !strings.Contains(got, "The client id hub belongs to an anonymous client") {
+		t.Errorf("the warnings are %q", got)
+	}
 }
 
 func startCluster(t *testing.T, lines ...string) (nodes []*site) {

@@ -79,14 +79,17 @@ func TestTheNameOfADatabaseIsRefusedAndBackendsThatCannotTellAreNamed(t *testing
 func TestARemovedDeviceStaysOutOfABrokerThatChecksNoPasswordsAnyMore(t *testing.T) {
 	t.Parallel()
 	s := start(t)
-	d := s.add("kitchen")
+	d, last := s.add("kitchen"), s.add("lock")
 	c := s.connect(d.Name, d.Password)
 	s.deleteUser("(console)", "kitchen")
 	servertest.Expect[*mqtt.Disconnect](c)
+	s.deleteUser("(console)", "lock")
+	s.expectLogin(last.Name, last.Password, mqtt.NotAuthorized)
 	s.expectLogin(d.Name, d.Password, mqtt.NotAuthorized)
 	s.expectLogin("legacy", "unchecked", mqtt.Success)
 
 	s.check(s.setUser("(console)", "kitchen"))
+	s.check(s.setUser("(console)", "lock"))
 	s.expectLogin("kitchen", "secret", mqtt.Success)
 	if rules := s.rules(); rules != "" {
 		t.Errorf("the rules are %q", rules)
@@ -167,4 +170,24 @@ func TestAFileThatCannotBeChangedRefusesTheDeviceUntilItHasThePrintedLines(t *te
 		t.Errorf("%q are changed", d.Files)
 	}
 	s.expectRights(s.connect(d.Name, d.Password), map[string]bool{"kitchen/state": true})
+}
+
+func TestARemovalSaysThatAFileHasKeptTheLines(t *testing.T) {
+	t.Parallel()
+	file := testenv.WriteFile(t, t.TempDir()+"/acl", "")
+	s := start(t, "acl_file "+file)
+	d := s.add("kitchen")
+	testenv.WriteFile(t, file, "user joe\n"+string(testenv.ReadFile(t, file)))
+	query := url.Values{"file": {"(console)"}, "name": {"kitchen"}}
+	err := s.Admin.Do(t.Context(), "DELETE", "/users", query, nil, nil)
+	if err == nil || !strings.Contains(err.Error(), file+" cannot be changed") {
+		t.Errorf("got %v", err)
+	}
+	s.expectLogin(d.Name, d.Password, mqtt.NotAuthorized)
+
+	s.check(s.Reload(s.config.Parse(t)))
+	s.deleteUser("(console)", "kitchen")
+	if got := string(testenv.ReadFile(t, file)); got != "user joe\n" {
+		t.Errorf("the file has %q", got)
+	}
 }
