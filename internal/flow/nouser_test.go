@@ -113,3 +113,28 @@ func TestALetterKeepsAPayloadThatTheNewUserMayRead(t *testing.T) {
 		t.Errorf("the letter has %q", letter.Payload)
 	}
 }
+
+// TestAFlowThatCouldPassOnAPayloadNeedsTheRightToRead has each way in which a flow for silence can
+// use the content of a message. Without a user, such a flow is an anonymous client.
+func TestAFlowThatCouldPassOnAPayloadNeedsTheRightToRead(t *testing.T) {
+	t.Parallel()
+	s, watching, _ := watchWithoutUser(t, "SELECT payload AS p FROM 'secret/+'")
+	for name, edit := range map[string]func(*flow.Definition){
+		"WHERE": func(d *flow.Definition) { d.SQL += " WHERE payload = 'a'" },
+		"INCASE": func(d *flow.Definition) {
+			d.SQL = "FOREACH payload.a DO item INCASE item = 'a' FROM 'secret/+'"
+		},
+		"a key":             func(d *flow.Definition) { d.Key = "payload" },
+		"a field as key":    func(d *flow.Definition) { d.Key = "p" },
+		"an error webhook":  func(d *flow.Definition) { d.ErrorAction = d.Actions[0] },
+		"an error topic":    func(d *flow.Definition) { d.ErrorAction = flow.Keys{"topic": "e"} },
+		"an action's topic": func(d *flow.Definition) { d.Actions = []flow.Keys{{"topic": "e"}} },
+	} {
+		d := watching
+		edit(&d)
+		err := s.flows.SetFlow("f", d)
+		if !strings.Contains(fmt.Sprint(err), "the user without a name may not") {
+			t.Errorf("the flow with %s has the error %v", name, err)
+		}
+	}
+}
