@@ -76,6 +76,7 @@ func (l *ledger) merge(all []entry) {
 		if known, ok := l.entries[e.ID]; ok && !e.Changed.After(known.Changed) {
 			continue
 		}
+		e.problem = e.withoutPayload()
 		if e.Resolved && e.Owed == 0 {
 			e.Finding = api.Finding{}
 		}
@@ -186,7 +187,7 @@ func (l *ledger) isRaised(id string) bool {
 // raised returns the entry for a problem that begins.
 func (l *ledger) raised(p problem, now time.Time) entry {
 	earlier, ok := l.entries[p.ID]
-	e := entry{problem: p, Changed: after(earlier.Changed, now)}
+	e := entry{problem: p.withoutPayload(), Changed: after(earlier.Changed, now)}
 	if ok && now.Sub(earlier.Changed) < relapseTime {
 		e.Relapses = min(earlier.Relapses+1, maxRelapses)
 	}

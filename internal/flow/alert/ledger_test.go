@@ -317,3 +317,40 @@ func TestStrangersDoNotTakeThePlaceOfALockedOutDevice(t *testing.T) {
 		t.Errorf("the important events have the causes %q", got)
 	}
 }
+
+func TestAProblemFromAnEarlierReleaseLosesWhatMayQuoteAPayload(t *testing.T) {
+	t.Parallel()
+	for want, rest := range map[string]string{
+		"action a is failing":                 ": the server responded 403: MARK",
+		"the hook of the validation v failed": ": MARK",
+		"messages fail the validation v":      " (on_failure: drop), last on a: MARK",
+	} {
+		old := problem{ID: "1", Finding: api.Finding{
+			Kind: "flow", Severity: "error", Text: want + rest, Summary: "MARK", Detail: "MARK",
+		}}
+		fromFile, fromNode := newAnnouncer(), newAnnouncer()
+		fromFile.merge([]entry{{problem: old, Changed: fromFile.now}})
+		fromFile.run(roundsToResolve)
+		fromNode.runWith(roundsToRaise, []problem{old})
+		for _, a := range []*announcer{fromFile, fromNode} {
+			fields := a.announced[0].event().Fields
+			if fields["text"] != want || strings.Contains(fmt.Sprint(fields), "MARK") {
+				t.Errorf("the event is %v", fields)
+			}
+		}
+	}
+}
+
+func TestAProblemOfAFlowKeepsItsCauseUntilItIsResolved(t *testing.T) {
+	t.Parallel()
+	const text = "action a is failing: 192.0.2.1:80 refuses the connection"
+	a := newAnnouncer()
+	a.run(roundsToRaise, api.Finding{Kind: "flow", Severity: "error", Text: text})
+	a.run(roundsToResolve)
+	for _, e := range a.announced {
+		if e.Finding.Text != text {
+			t.Errorf("the text is %q", e.Finding.Text)
+		}
+	}
+	a.expect(t, "+flow -flow")
+}

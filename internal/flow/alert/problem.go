@@ -28,12 +28,24 @@ type problem struct {
 
 	// AsError is the ID that the problem would have as an error. It is empty for an error.
 	AsError string `json:"as_error,omitempty"`
+	// QuotesNoPayload is missing in the files and reports of releases up to 0.5.0.
+	QuotesNoPayload bool `json:"quotes_no_payload,omitempty"`
+}
+
+// withoutPayload cuts the error off a problem that an earlier release has found in a flow or a
+// validation, because it may quote a payload.
+func (p problem) withoutPayload() problem {
+	if f := &p.Finding; f.Kind == "flow" && !p.QuotesNoPayload {
+		what, _, _ := strings.Cut(f.Text, ": ")
+		f.Text, f.Summary, f.Detail = strings.TrimSuffix(what, " (on_failure"), "", ""
+	}
+	return p
 }
 
 // newProblem gives a finding its identity. Its text is no part of that, because texts have numbers
 // and errors that change. subject tells apart problems that have no other difference.
 func newProblem(owner string, f api.Finding, subject string) problem {
-	p := problem{ID: identity(owner, &f, f.Severity, subject), Owner: owner}
+	p := problem{ID: identity(owner, &f, f.Severity, subject), Owner: owner, QuotesNoPayload: true}
 	if f.Severity != api.SeverityError {
 		p.AsError = identity(owner, &f, api.SeverityError, subject)
 	}
