@@ -13,8 +13,8 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/errortext"
+	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/observe/incident"
-	"github.com/uniomq/unio/internal/observe/logs"
 )
 
 // Finding is something that an operator should look at.
@@ -114,8 +114,28 @@ func (f Finding) Quoting(what, errorText string) Finding {
 
 // QuotingPayload is Quoting for an error that may quote a payload, such as that of a target.
 func (f Finding) QuotingPayload(what, errorText string) Finding {
-	f.TextWithoutPayload = what + ": " + logs.NotShown
+	f.TextWithoutPayload = what + ": " + causeWithoutPayload(errorText)
 	return f.Quoting(what, errorText)
+}
+
+// These match only the beginning of an error, because a quoted payload can imitate any other part.
+var (
+	// connectionError matches the errors of the network, of TLS and of a login at PostgreSQL.
+	connectionError = lazyregexp.New(`^(?:(?:dial|read|write) (?:tcp|udp|unix)|tls: |x509: |` +
+		`net/http: TLS handshake timeout|context deadline exceeded|failed to connect to )`)
+	// httpStatus matches the error of a web server up to its body.
+	httpStatus = lazyregexp.New(`^the server responded \d{3}[ A-Za-z-]*`)
+)
+
+// causeWithoutPayload returns the part of a target's error that cannot come from a message.
+func causeWithoutPayload(errorText string) string {
+	if connectionError.MatchString(errorText) {
+		return errortext.Sentence(errorText)
+	}
+	if at := httpStatus.FindStringIndex(errorText); at != nil {
+		return errorText[:at[1]]
+	}
+	return "the page Problems shows the error to those who may read payloads"
 }
 
 // hidePayloads removes from findings all that may quote a payload.
