@@ -52,8 +52,8 @@ type Access struct {
 	program program
 	shared  files.Shared
 
-	loaded   atomic.Pointer[loadedFiles]
-	watching part.Periodic
+	loaded  atomic.Pointer[loadedFiles]
+	watcher fileWatcher
 
 	outcomes   outcomes
 	extra      *auth.Passwords // the users of the Console; nil: none
@@ -114,6 +114,7 @@ func (a *Access) Prepare(cfg *config.Config) (part.Prepared, error) {
 		a.use(s, build)
 		a.passwords.use(s.users, loaded, a.shared)
 		a.loaded.Store(loaded)
+		a.checkMounts()
 	}
 	warnings := append(s.warnings, largeHashes(s.users, cfg.MemoryLimit)...)
 	return part.Prepared{Warnings: warnings, Use: use, Discard: discard}, nil
@@ -133,13 +134,13 @@ func largeHashes(users map[string]*auth.Passwords, limit int64) (warnings []conf
 
 // Start implements part.Part.
 func (a *Access) Start() error {
-	a.watching.Start(time.Second, func() { a.StaleFiles() })
+	a.watcher.Start(time.Second, a.checkFiles)
 	return nil
 }
 
 // Close implements part.Part. No clients may log in any more.
 func (a *Access) Close(context.Context) error {
-	a.watching.Stop()
+	go a.watcher.Stop() // It may be waiting for a volume that hangs, and it writes no file.
 	a.Authenticator.Close()
 	a.Operators.Close()
 	return nil

@@ -6,11 +6,13 @@ import (
 	"os"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/part"
 )
 
 // staleHint is added to a refusal by a file that is not in force as it is on the disk.
@@ -31,7 +33,7 @@ func stampOf(path string) stamp {
 type loadedFile struct {
 	path   string
 	loaded atomic.Pointer[stamp]
-	stale  atomic.Bool // the last result of check, for event loops and logins
+	stale  atomic.Bool // It is the last result of check.
 }
 
 func (f *loadedFile) use(s stamp) {
@@ -40,10 +42,13 @@ func (f *loadedFile) use(s stamp) {
 }
 
 func (f *loadedFile) check() bool {
+	loaded := f.loaded.Load()
 	now := stampOf(f.path)
-	stale := now != stamp{} && now != *f.loaded.Load()
-	f.stale.Store(stale)
-	return stale
+	f.stale.Store(now != stamp{} && now != *loaded)
+	if f.loaded.Load() != loaded { // The broker has changed the file itself meanwhile.
+		f.stale.Store(false)
+	}
+	return f.stale.Load()
 }
 
 // follow accepts a change that the cluster has written, and has put in force itself.
@@ -89,19 +94,47 @@ func stampFiles(cfg *config.Config) *loadedFiles {
 	return all
 }
 
-// StaleFiles returns the files that have changed since they were loaded.
-func (a *Access) StaleFiles() (paths []string) {
-	for path, f := range a.loaded.Load().byPath {
-		if f.follow(a.shared); f.check() {
-			paths = append(paths, path)
-		}
-	}
-	slices.Sort(paths)
-	return paths
+// A fileWatcher checks the files in force each second. Nothing else touches them unless an operator
+// asks for a reload or an edit, so a volume that hangs holds up only this goroutine.
+type fileWatcher struct {
+	part.Periodic
+	checking    atomic.Pointer[fileCheck] // It is nil between two rounds.
+	behindMount atomic.Pointer[[]string]  // See files.IsReplacedBehindMount.
 }
 
-// HiddenFiles describes the files in force whose later versions the broker cannot see.
-func (a *Access) HiddenFiles() (texts []string) {
+type fileCheck struct {
+	path  string
+	began time.Time
+}
+
+// maxFileCheck is how long the check of one file may take before that is a problem.
+const maxFileCheck = 5 * time.Second
+
+// checkFiles is one round of the fileWatcher.
+func (a *Access) checkFiles() {
+	defer a.watcher.checking.Store(nil)
+	var behindMount []string
+	for _, path := range a.pathsInForce() {
+		a.watcher.checking.Store(&fileCheck{path, time.Now()})
+		if f := a.loaded.Load().byPath[path]; f != nil {
+			f.follow(a.shared)
+			f.check()
+		}
+		if files.IsReplacedBehindMount(path) {
+			behindMount = append(behindMount, path)
+		}
+	}
+	a.watcher.behindMount.Store(&behindMount)
+}
+
+// checkMounts lets a reload report a file that was replaced since the last round of the watcher.
+func (a *Access) checkMounts() {
+	isVisible := func(path string) bool { return !files.IsReplacedBehindMount(path) }
+	a.watcher.behindMount.Store(new(slices.DeleteFunc(a.pathsInForce(), isVisible)))
+}
+
+// pathsInForce returns the loaded files and those of dynamic security, sorted.
+func (a *Access) pathsInForce() []string {
 	paths := slices.Collect(maps.Keys(a.loaded.Load().byPath))
 	for _, s := range a.Dynamic() {
 		if s != nil {
@@ -109,10 +142,31 @@ func (a *Access) HiddenFiles() (texts []string) {
 		}
 	}
 	slices.Sort(paths)
-	for _, path := range slices.Compact(paths) {
-		if files.IsReplacedBehindMount(path) {
+	return slices.Compact(paths)
+}
+
+// StaleFiles returns the files that the watcher has found changed since they were loaded.
+func (a *Access) StaleFiles() (paths []string) {
+	for path, f := range a.loaded.Load().byPath {
+		if f.stale.Load() {
+			paths = append(paths, path)
+		}
+	}
+	slices.Sort(paths)
+	return paths
+}
+
+// HiddenFiles describes the files in force whose later versions the broker cannot see, because of
+// their mount or a volume that hangs. It touches no file.
+func (a *Access) HiddenFiles() (texts []string) {
+	if paths := a.watcher.behindMount.Load(); paths != nil {
+		for _, path := range *paths {
 			texts = append(texts, path+" "+files.ErrBehindMount.Error())
 		}
+	}
+	if c := a.watcher.checking.Load(); c != nil && time.Since(c.began) > maxFileCheck {
+		texts = append(texts, "the volume of "+c.path+" does not respond, so a reload or a "+
+			"change of this file would hang: what the broker has loaded stays in force")
 	}
 	return texts
 }

@@ -3,10 +3,14 @@ package access
 import (
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
@@ -39,8 +43,71 @@ func TestALoginTouchesNoFile(t *testing.T) {
 	if refusalHasHint() {
 		t.Error("the login has looked at the file")
 	}
-	a.StaleFiles() // The watcher does this each second.
+	a.checkFiles() // The watcher does this each second.
 	if !refusalHasHint() {
 		t.Error("the refusal lacks what the watcher has found")
 	}
+}
+
+// hangingVolume holds up each check of a file while hangs is set, until thaw is closed.
+type hangingVolume struct {
+	files.Alone
+	hangs atomic.Bool
+	held  atomic.Int64
+	thaw  chan struct{}
+}
+
+func (v *hangingVolume) Read(string) ([]byte, bool) {
+	if v.hangs.Load() {
+		v.held.Add(1)
+		<-v.thaw
+	}
+	return nil, false
+}
+
+// TestOnlyTheWatcherWaitsForAVolumeThatHangs runs in virtual time, where a call that waits for the
+// volume is a deadlock.
+func TestOnlyTheWatcherWaitsForAVolumeThatHangs(t *testing.T) {
+	t.Parallel()
+	path := testenv.WriteFile(t, filepath.Join(t.TempDir(), "passwd"), "")
+	synctest.Test(t, func(t *testing.T) {
+		cfg := config.Default()
+		cfg.Listeners = []config.Listener{{Port: 1883}}
+		cfg.Listeners[0].PasswordFile = path
+		volume := &hangingVolume{thaw: make(chan struct{})}
+		defer close(volume.thaw)
+		a := Check(volume)
+		prepared, err := a.Prepare(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		prepared.Use()
+		if err := a.Start(); err != nil {
+			t.Fatal(err)
+		}
+		expectProblems := func(after time.Duration, want string) {
+			t.Helper()
+			clock.Sleep(t.Context(), after)
+			got := strings.Join(append(a.StaleFiles(), a.HiddenFiles()...), "\n")
+			if before, _, _ := strings.Cut(got, ","); before != want {
+				t.Errorf("the problems are %q, want %q", got, want)
+			}
+		}
+
+		volume.hangs.Store(true)
+		expectProblems(2*time.Second, "")
+		expectProblems(time.Minute, "the volume of "+path+" does not respond")
+		if n := volume.held.Load(); n != 1 {
+			t.Errorf("%d calls wait for the volume", n)
+		}
+		volume.hangs.Store(false)
+		volume.thaw <- struct{}{}
+		expectProblems(time.Second, "")
+
+		volume.hangs.Store(true)
+		expectProblems(2*time.Second, "")
+		if err := a.Close(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
 }
