@@ -187,9 +187,9 @@ func cut(text string, length, room int) string {
 }
 
 // printable returns a text that cannot change what a terminal shows around it. Client ids and
-// topics may have any character, also one that moves the cursor.
+// topics may have any character, also one that moves the cursor, and payloads any byte.
 func printable(s string) string {
-	if strings.TrimSpace(s) == s && strings.IndexFunc(s, isHidden) < 0 {
+	if utf8.ValidString(s) && strings.TrimSpace(s) == s && strings.IndexFunc(s, isHidden) < 0 {
 		return s
 	}
 	return strconv.Quote(s)
