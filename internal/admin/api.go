@@ -100,7 +100,8 @@ func New(o Options) *API {
 	}
 	a.settings.Store(&Settings{})
 	a.shares = newShares(o.Budgets)
-	a.loginBudget, a.searchBudget = newPublicBudget("logins"), newPublicBudget("searches")
+	a.loginBudget = newPublicBudget("logins", loginCoreShare)
+	a.searchBudget = newPublicBudget("searches", searchCoreShare)
 	a.records.tenantLines = newTenantLines()
 	c := huma.DefaultConfig("Unio", "")
 	c.OpenAPIPath, c.DocsPath, c.SchemasPath = "", "", "" // see addPages

@@ -14,8 +14,9 @@ import (
 const (
 	// maxOpenPerAddress is how many requests one address may have open in a publicBudget.
 	maxOpenPerAddress = 8
-	// The work of a publicBudget may take one part in publicCoreShare of the time of one core.
-	publicCoreShare = 4
+	// Searches may take a quarter of the time of one core. Logins may take half, because a hash
+	// takes longer than a search, and each waiting address delays the others by one.
+	searchCoreShare, loginCoreShare = 4, 2
 	// publicCredit lets a few requests in a row go without a pause.
 	publicCredit = 200 * time.Millisecond
 	// maxPublicDebt bounds the pause after slow work, such as building the index of the search.
@@ -23,19 +24,20 @@ const (
 )
 
 // A publicBudget limits one kind of expensive work that callers without a login can cause. One
-// piece of it runs at a time, with pauses that leave most of that core to MQTT. Addresses take
-// turns, so a flood delays another address by two pieces at most.
+// piece of it runs at a time, with pauses that leave the rest of that core to MQTT. Addresses take
+// turns, so the flood of one address delays another by two pieces at most.
 type publicBudget struct {
-	what    string // It names the requests in a refusal, such as "searches".
-	open    turns.Slots
-	working turns.Slots
+	what      string // It names the requests in a refusal, such as "searches".
+	coreShare int    // The work may take one part in so many of the time of one core.
+	open      turns.Slots
+	working   turns.Slots
 	// paid is the time at which the share of a core will have paid for all work so far. It belongs
 	// to whoever has the slot in working.
 	paid time.Time
 }
 
-func newPublicBudget(what string) *publicBudget {
-	b := &publicBudget{what: what}
+func newPublicBudget(what string, coreShare int) *publicBudget {
+	b := &publicBudget{what: what, coreShare: coreShare}
 	b.open.SetLimits(0, maxOpenPerAddress)
 	b.working.SetLimits(1, 0)
 	return b
@@ -69,7 +71,7 @@ func (b *publicBudget) takeTurn(ctx context.Context) (leave func(), _ error) {
 	began := time.Now()
 	return func() {
 		took := time.Since(began)
-		debt := max(b.paid.Sub(began), 0) + publicCoreShare*took
+		debt := max(b.paid.Sub(began), 0) + time.Duration(b.coreShare)*took
 		b.paid = began.Add(min(debt, took+maxPublicDebt))
 		b.working.Release(address)
 	}, nil
