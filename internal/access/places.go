@@ -72,10 +72,13 @@ func (c *Console) FindUser(ctx context.Context, cfg *config.Config, name string)
 			found.note(UserPlace{DynamicSecurityName, s.Path()}, s.HasClient(name), nil)
 		}
 	}
-	for _, f := range a.Authenticator.FindUser(ctx, name, auth.PasswordFileName, DynamicSecurityName) {
+	others := a.Authenticator.FindUser(ctx, name, auth.PasswordFileName, DynamicSecurityName)
+	for _, f := range others {
 		found.note(UserPlace{Backend: f.Backend}, f.Exists, f.Err)
 	}
-	takesNames := func(l config.Listener) bool { return l.IdentityAsUsername || l.SubjectAsUsername }
+	takesNames := func(l config.Listener) bool {
+		return l.IdentityAsUsername || l.SubjectAsUsername
+	}
 	if slices.ContainsFunc(cfg.Listeners, takesNames) {
 		found.note(UserPlace{Backend: auth.TransportName}, false, auth.ErrNoDirectory)
 	}

@@ -62,10 +62,11 @@ func (a *Access) AlgorithmOf(path string) auth.Algorithm {
 	return auth.PBKDF2 // The change will be refused.
 }
 
-// Users returns the users of a password file as it is on the disk.
+// Users returns the users of a password file as it is on the disk. It reads the file only if the
+// watcher has seen it change, so that requests do not pile up while its volume hangs.
 func (a *Access) Users(path string) (*auth.Passwords, error) {
 	users, f := a.passwords.inForce(path)
-	if users != nil && *f.loaded.Load() == stampOf(path) {
+	if users != nil && !f.stale.Load() {
 		return users, nil
 	}
 	return auth.LoadPasswords(path)

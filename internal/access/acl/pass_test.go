@@ -95,7 +95,8 @@ func TestDefaultPassChangesNothingForOthers(t *testing.T) {
 	}
 	for range 500 {
 		o := drawOptions(t, r)
-		with := Options{Rules: []*Rules{console}, Listeners: map[string][]*Rules{}, Tenants: o.Tenants}
+		with := o
+		with.Rules, with.Listeners = []*Rules{console}, map[string][]*Rules{}
 		for listener, rules := range o.Listeners {
 			with.Listeners[listener] = append(slices.Clone(rules), console)
 		}
@@ -128,13 +129,16 @@ func TestWhatAClientMayDoIsReachable(t *testing.T) {
 			if q.Action == broker.ActionConnect || filterActions.has(q.Action) {
 				continue
 			}
-			isAllowed := z.Authorize(q) && z.Authorize(broker.Access{Client: c, Action: broker.ActionConnect})
+			connect := broker.Access{Client: c, Action: broker.ActionConnect}
+			isAllowed := z.Authorize(q) && z.Authorize(connect)
 			if q.Action == broker.ActionReceive {
 				subscribe := q
 				subscribe.Action = broker.ActionSubscribe
 				isAllowed = isAllowed && z.Authorize(subscribe)
 			}
-			supposed := &broker.Client{Username: c.Username, HasUsername: c.HasUsername, Listener: c.Listener}
+			supposed := &broker.Client{
+				Username: c.Username, HasUsername: c.HasUsername, Listener: c.Listener,
+			}
 			open := z.Reachable(supposed, []string{AllTopics})
 			if isAllowed && !slices.ContainsFunc(open, func(filter string) bool {
 				return filter == AllTopics || topic.Match(filter, string(q.Topic))

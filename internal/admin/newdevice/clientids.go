@@ -60,8 +60,7 @@ type holder struct {
 // NewClientIDs must be called before the Nodes start.
 func NewClientIDs(o ClientIDOptions) *ClientIDs {
 	ids := &ClientIDs{o: o}
-	ids.holders = fanout.AddInternal(o.Nodes, "client-id-holder",
-		func(_ context.Context, key roster.Key) (holder, error) { return ids.holderOrOwner(key), nil })
+	ids.holders = fanout.AddInternal(o.Nodes, "client-id-holder", ids.answer)
 	return ids
 }
 
@@ -155,15 +154,15 @@ func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error
 	}
 }
 
-// holderOrOwner is the answer to another node. The shard must not move while the session is looked
-// up, or both nodes might lack it.
-func (ids *ClientIDs) holderOrOwner(key roster.Key) holder {
+// answer tells a node what this one knows. The shard must not move while the session is looked up,
+// or both nodes might lack it.
+func (ids *ClientIDs) answer(_ context.Context, key roster.Key) (holder, error) {
 	shard := store.ShardOf(store.Key(key.ID, key.MountPoint))
 	before, _ := ids.o.Broker.Shards()
 	h := ids.holderHere(key)
 	after, _ := ids.o.Broker.Shards()
 	h.OwnsShard = before.Has(shard) && after.Has(shard)
-	return h
+	return h, nil
 }
 
 // maxFilters is how many subscriptions of a session a node tells.

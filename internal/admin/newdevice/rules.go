@@ -85,10 +85,12 @@ func (o *operation) checkRights(d *AddedDevice, clients []*broker.Client) {
 		for _, rules := range authorizer.InForce().RulesAt(c.Listener) {
 			less = append(less, deniedOf(rules.For(c), d.Topics)...)
 		}
-		more = append(more, acl.Beyond(authorizer.Reachable(c, []string{acl.AllTopics}), d.Topics)...)
+		reachable := authorizer.Reachable(c, []string{acl.AllTopics})
+		more = append(more, acl.Beyond(reachable, d.Topics)...)
 	}
 	if len(less) > 0 {
-		d.warn(fmt.Sprintf("Other rules may keep %s from using %s.%s", d.Name, less[0], findTheRule))
+		d.warn(fmt.Sprintf("Other rules may keep %s from using %s.%s", d.Name, less[0],
+			findTheRule))
 	}
 	if len(more) > 0 {
 		d.warn(fmt.Sprintf("An earlier line of the console's rules lets %s use other topics, too, "+
@@ -118,7 +120,7 @@ func deniedOf(rules *acl.Decider, own []string) (denied []string) {
 	return denied
 }
 
-// checkOthers warns of the listeners at which a client needs no login to use the topics of a device.
+// checkOthers warns of the listeners at which a client needs no login to use a device's topics.
 func (o *operation) checkOthers(d *AddedDevice) {
 	var open []string
 	listeners := o.Config().Listeners

@@ -75,7 +75,8 @@ func (u *userChange) remove() error {
 		return err
 	}
 	if len(found.Places) == 0 && found.Device { // Its lines have outlived its login.
-		found.Places = []access.UserPlace{{Backend: auth.PasswordFileName, File: access.ConsoleFile}}
+		console := access.UserPlace{Backend: auth.PasswordFileName, File: access.ConsoleFile}
+		found.Places = append(found.Places, console)
 	}
 	inFile := func(file string) error {
 		query := url.Values{"file": {file}, "name": {u.name}}

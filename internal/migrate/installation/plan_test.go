@@ -124,7 +124,8 @@ func TestAFileThatAnotherUserHasReplacedIsNotCopied(t *testing.T) {
 
 func TestAServiceGetsItsPasswordsInItsDataFolder(t *testing.T) {
 	t.Parallel()
-	from, to := t.TempDir(), installation.Places{Config: t.TempDir(), Data: t.TempDir(), Log: t.TempDir()}
+	from := t.TempDir()
+	to := installation.Places{Config: t.TempDir(), Data: t.TempDir(), Log: t.TempDir()}
 	servertest.Write(t, from+"/passwd", "ann:x\n")
 	servertest.Write(t, from+"/mosquitto.conf", "password_file "+from+"/passwd\n")
 	p, err := installation.New(from+"/mosquitto.conf", to)

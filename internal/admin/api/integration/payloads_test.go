@@ -134,7 +134,7 @@ func TestAMarkedPayloadGoesOnlyWhereItMay(t *testing.T) {
 	}
 	device := servertest.MustConnect(t, d.Addrs()[0], connect)
 	for _, topic := range []string{"feature", "hooked", "$delayed/900/feature"} {
-		device.PublishPacket(mqtt.Publish{
+		_ = device.PublishPacket(mqtt.Publish{
 			Topic: []byte(topic), Payload: []byte(markedPayload), QoS: 0,
 			Properties: markedProperties(true),
 		})

@@ -130,7 +130,8 @@ func TestASessionThatWasStoredWithoutItsUserIsKnownByItsSubscriptions(t *testing
 	s := run(t, c)
 	kitchen := s.add("kitchen")
 	s.expectRefusal(kitchen, "other", "a session with subscriptions")
-	if _, connack := servertest.Connect(t, s.Addrs()[0], as(kitchen, "own", false)); !connack.SessionPresent {
+	_, connack := servertest.Connect(t, s.Addrs()[0], as(kitchen, "own", false))
+	if !connack.SessionPresent {
 		t.Errorf("got %+v", connack)
 	}
 }

@@ -150,7 +150,8 @@ func TestAnOpenListenerThatNoSnippetUsesIsReported(t *testing.T) {
 		Lines: []string{
 			"per_listener_settings true", fmt.Sprintf("listener %d 127.0.0.1", testenv.FreePort(t)),
 			"password_file " + testenv.WriteFile(t, dir+"/passwords", ""),
-			fmt.Sprintf("listener %d 127.0.0.1", open), "protocol websockets", "allow_anonymous true",
+			fmt.Sprintf("listener %d 127.0.0.1", open), "protocol websockets",
+			"allow_anonymous true",
 		},
 	})
 	got := strings.Join(s.add("kitchen").Warnings, "\n")

@@ -71,7 +71,8 @@ func TestTheNameOfADatabaseIsRefusedAndBackendsThatCannotTellAreNamed(t *testing
 		t.Error("the console takes the name of the database")
 	}
 	s.expectLogin("ann", "secret", mqtt.Success)
-	if got := strings.Join(s.add("kitchen").Warnings, "\n"); !strings.Contains(got, "kitchen: jwt.") {
+	got := strings.Join(s.add("kitchen").Warnings, "\n")
+	if !strings.Contains(got, "kitchen: jwt.") {
 		t.Errorf("the warnings are %q", got)
 	}
 }
