@@ -60,7 +60,9 @@ and a new one get argon2id hashes, which only Unio reads.`,
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p.in, p.out, p.errOut = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
-			p.placesOf = func(file, name string) string { return placesOf(cmd.Context(), file, name) }
+			p.placesOf = func(file, name string) string {
+				return placesOf(cmd.Context(), file, name)
+			}
 			if len(args) == 0 && cmd.Flags().NFlag() == 0 {
 				// an error would be about the terminal; the exit status reports the wrong usage
 				_ = cmd.Help()
