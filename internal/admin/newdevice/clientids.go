@@ -49,8 +49,13 @@ type holder struct {
 	// IsHeld says that the node has a session with the id, and knows whose it is.
 	IsHeld bool   `json:"held,omitempty"`
 	User   string `json:"user,omitempty"`
-	// Filters are some subscriptions of a session whose user is not known.
-	Filters []string `json:"filters,omitempty"`
+	// IsOrphan says that the node has a session that was stored without its user. Filters are some
+	// of its subscriptions.
+	IsOrphan bool     `json:"orphan,omitempty"`
+	Filters  []string `json:"filters,omitempty"`
+	// LastSeen is when the node has last had a client with the id, and LastUser is its user.
+	LastSeen time.Time `json:"last_seen,omitzero"`
+	LastUser string    `json:"last_user,omitempty"`
 	// IsInternal says that a bridge or a flow has the id.
 	IsInternal bool `json:"internal,omitempty"`
 	// OwnsShard says that the node would have a stored session with the id.
@@ -85,8 +90,9 @@ func (ids *ClientIDs) Check(ctx context.Context, c *broker.Client, mountPoint st
 }
 
 // otherOwner names whose session the nodes have, or returns "" if it may be the client's own. An
-// earlier release has stored sessions without their users. Such a session is not the device's if
-// the device could not have made its subscriptions.
+// earlier release has stored sessions without their users. Such a session is that of the client
+// that any node has last seen with the id. If there is none, it is not the device's if the device
+// could not have made its subscriptions.
 func (ids *ClientIDs) otherOwner(c *broker.Client, holders []holder) string {
 	isForeign := func(filter string) bool {
 		group, rest, _ := topic.SplitShare(filter)
@@ -95,6 +101,12 @@ func (ids *ClientIDs) otherOwner(c *broker.Client, holders []holder) string {
 		})
 	}
 	for _, h := range holders {
+		if h.IsOrphan {
+			last := slices.MaxFunc(holders, byLastSeen)
+			if !last.LastSeen.IsZero() {
+				h = holder{IsHeld: true, User: last.LastUser}
+			}
+		}
 		switch {
 		case h.IsInternal:
 			return "a bridge or a flow"
@@ -108,6 +120,8 @@ func (ids *ClientIDs) otherOwner(c *broker.Client, holders []holder) string {
 	}
 	return ""
 }
+
+func byLastSeen(a, b holder) int { return a.LastSeen.Compare(b.LastSeen) }
 
 // warnOfTakeover tells the operator if the name of a new device is the id of another client.
 func (ids *ClientIDs) warnOfTakeover(ctx context.Context, d *AddedDevice, c *broker.Client) {
@@ -168,9 +182,11 @@ func (ids *ClientIDs) answer(_ context.Context, key roster.Key) (holder, error) 
 // maxFilters is how many subscriptions of a session a node tells.
 const maxFilters = 100
 
-// holderHere returns whose session this node has. If the session was stored without its username,
-// the client that the node has last seen with the id counts.
+// holderHere returns whose session this node has.
 func (ids *ClientIDs) holderHere(key roster.Key) (h holder) {
+	if seen := ids.o.Roster.Find([]roster.Key{key}); len(seen) > 0 {
+		h.LastSeen, h.LastUser = seen[0].Time, seen[0].User
+	}
 	session, exists := ids.o.Broker.Session(key.ID, key.MountPoint)
 	if !exists {
 		return h
@@ -184,9 +200,7 @@ func (ids *ClientIDs) holderHere(key roster.Key) (h holder) {
 	if _, isAway := session.Absence(); !isAway {
 		return h // A login has just begun the session.
 	}
-	if seen := ids.o.Roster.Find([]roster.Key{key}); len(seen) > 0 {
-		return holder{IsHeld: true, User: seen[0].User}
-	}
+	h.IsOrphan = true
 	all := session.Subscriptions()
 	for _, s := range all[:min(len(all), maxFilters)] {
 		h.Filters = append(h.Filters, s.Filter)
