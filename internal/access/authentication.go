@@ -100,6 +100,9 @@ func Check(shared files.Shared) *Access {
 
 // Prepare implements part.Part.
 func (a *Access) Prepare(cfg *config.Config) (part.Prepared, error) {
+	if err := a.watcher.checkVolumes(slowFileCheck); err != nil {
+		return part.Prepared{}, err
+	}
 	build, loaded := a.maker.Begin(cfg), stampFiles(cfg)
 	s, err := loadSecurity(cfg, build, a.dynamic.opener())
 	if err != nil {

@@ -101,8 +101,9 @@ func (c *Console) RemoveUser(name string) error {
 		return err
 	}
 	if err := c.removeFromFiles(name, c.review.access.dynamic.ruleFiles().sorted()); err != nil {
-		return fmt.Errorf("%w: %w. Delete the lines that are marked \"# device %s\", run 'unio "+
-			"reload', and then 'unio user remove %[3]s'", ErrLinesStay, err, name)
+		return fmt.Errorf("%w: %w. Make the file writable, or delete the device's rules in it: in "+
+			"an ACL file \"user %s\" with its topics, or else the lines that end in \"# device "+
+			"%[3]s\". Then run 'unio reload' and 'unio user remove %[3]s'", ErrLinesStay, err, name)
 	}
 	return c.edit(func(m *managed) error {
 		m.Rules = devicelines.Remove(m.Rules, name)

@@ -2,6 +2,8 @@ package access
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -107,8 +109,26 @@ type fileCheck struct {
 	began time.Time
 }
 
-// maxFileCheck is how long the check of one file may take before that is a problem.
-const maxFileCheck = 5 * time.Second
+const (
+	// slowFileCheck is how long the check of one file may take before changes are refused.
+	slowFileCheck = time.Second
+	// maxFileCheck is how long it may take before that is a problem.
+	maxFileCheck = 5 * time.Second
+)
+
+// ErrVolumeHangs is the error of a reload or an edit that would wait for a volume.
+var ErrVolumeHangs = errors.New("does not respond")
+
+// checkVolumes returns ErrVolumeHangs while the check of a file has lasted for longer than limit.
+// A change that waited for the volume would hold up all other changes, and the broker's stop.
+func (w *fileWatcher) checkVolumes(limit time.Duration) error {
+	c := w.checking.Load()
+	if c == nil || time.Since(c.began) <= limit {
+		return nil
+	}
+	return fmt.Errorf("the volume of %s %w, so reloads and changes of files are refused: what the "+
+		"broker has loaded stays in force", c.path, ErrVolumeHangs)
+}
 
 // checkFiles is one round of the fileWatcher.
 func (a *Access) checkFiles() {
@@ -164,9 +184,8 @@ func (a *Access) HiddenFiles() (texts []string) {
 			texts = append(texts, path+" "+files.ErrBehindMount.Error())
 		}
 	}
-	if c := a.watcher.checking.Load(); c != nil && time.Since(c.began) > maxFileCheck {
-		texts = append(texts, "the volume of "+c.path+" does not respond, so a reload or a "+
-			"change of this file would hang: what the broker has loaded stays in force")
+	if err := a.watcher.checkVolumes(maxFileCheck); err != nil {
+		texts = append(texts, err.Error())
 	}
 	return texts
 }

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"errors"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -97,6 +99,13 @@ func TestOnlyTheWatcherWaitsForAVolumeThatHangs(t *testing.T) {
 		volume.hangs.Store(true)
 		expectProblems(2*time.Second, "")
 		expectProblems(time.Minute, "the volume of "+path+" does not respond")
+		if _, err := a.Prepare(cfg); !errors.Is(err, ErrVolumeHangs) {
+			t.Errorf("a reload gives %v", err)
+		}
+		change := a.QueueUserChange(path, func(*auth.Editor) error { return nil })
+		if _, err := a.ChangeUsers(change); !errors.Is(err, ErrVolumeHangs) {
+			t.Errorf("a change of users gives %v", err)
+		}
 		if n := volume.held.Load(); n != 1 {
 			t.Errorf("%d calls wait for the volume", n)
 		}

@@ -47,6 +47,10 @@ func (a *Access) QueueUserChange(path string, edit func(*auth.Editor) error) *Us
 // Calls must not overlap with each other or with the use of another configuration. If hasChanged is
 // true, the caller must then call Review.Users.
 func (a *Access) ChangeUsers(own *UserChange) (hasChanged bool, err error) {
+	if err := a.watcher.checkVolumes(slowFileCheck); err != nil {
+		a.passwords.refuseQueued(err)
+		return false, own.err
+	}
 	a.passwords.changeQueued(func(old, next *auth.Passwords) {
 		a.Authenticator.ReplacePasswords(old, next)
 		hasChanged = true
@@ -157,6 +161,16 @@ func (p *passwordFiles) queue(path string, edit func(*auth.Editor) error) *UserC
 	defer p.mu.Unlock()
 	p.waiting = append(p.waiting, c)
 	return c
+}
+
+// refuseQueued gives an error to all changes that wait.
+func (p *passwordFiles) refuseQueued(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.waiting {
+		c.err = err
+	}
+	p.waiting = nil
 }
 
 // changeQueued makes all changes that wait, and calls replaced for each file that has changed.

@@ -91,11 +91,11 @@ func serve(ctx context.Context, cmd *cobra.Command, program Program, f *flags, r
 	err = p.server.Wait(ctx)
 	stopFollowing()
 	stop() // a second signal ends the process at once
+	log.Info("unio version " + version + " terminating")
 	stopSignals()
 	stopWatchdog()
 	// an error does no harm: the service manager also sees that the process ends
 	_ = notify("STOPPING=1")
-	log.Info("unio version " + version + " terminating")
 	return p.finish(err)
 }
 

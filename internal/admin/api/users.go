@@ -219,12 +219,13 @@ func userProblem(err error) error {
 		return conflict("mistakes", mistakes.Error())
 	case errors.Is(err, fs.ErrPermission), errno.Is(err, syscall.EROFS):
 		return conflict("not_writable", "the broker may not write the file: "+err.Error()+
-			". Move it to the broker's data directory, such as /var/lib/unio, and give it to the "+
-			"broker's user. Or use 'unio passwd' and 'unio reload'")
+			". Move it to the broker's data directory, such as /var/lib/unio, give it to the "+
+			"broker's user, and leave a link in its place ('sed -i' replaces such a link with a "+
+			"file). Or use 'unio passwd' and 'unio reload'")
 	case errno.IsDiskFull(err):
 		return conflict("not_writable", "the disk of the file is full: "+err.Error()+
 			". Free some space, and repeat the request")
-	case errors.Is(err, files.ErrBehindMount):
+	case errors.Is(err, files.ErrBehindMount), errors.Is(err, access.ErrVolumeHangs):
 		return conflict("not_writable", err.Error())
 	case errors.Is(err, files.ErrChanged):
 		return conflict("not_writable", err.Error()+". Repeat the request")

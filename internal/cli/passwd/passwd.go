@@ -191,7 +191,8 @@ func (p *call) deleteUser(path, user string) error {
 
 // sayWhere helps to delete a user who is not in the file.
 func (p *call) sayWhere(path, user string) {
-	where := "An added device is in the console, and other users may be in dynamic security"
+	where := "No running broker was found that has this user. An added device is in the console, " +
+		"and other users may be in dynamic security"
 	if places := p.placesOf(path, user); places != "" {
 		where = "The running broker has this user in " + places
 	}
