@@ -101,7 +101,7 @@ func (c *Console) RemoveUser(name string) error {
 		return err
 	}
 	if err := c.removeFromFiles(name, c.review.access.dynamic.ruleFiles().sorted()); err != nil {
-		return fmt.Errorf("%w: %w. Make the file writable, or delete the device's rules in it: in "+
+		return fmt.Errorf("%w: %w. Remove that cause, or delete the device's rules in the file: in "+
 			"an ACL file \"user %s\" with its topics, or else the lines that end in \"# device "+
 			"%[3]s\". Then run 'unio reload' and 'unio user remove %[3]s'", ErrLinesStay, err, name)
 	}

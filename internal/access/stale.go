@@ -121,13 +121,16 @@ var ErrVolumeHangs = errors.New("does not respond")
 
 // checkVolumes returns ErrVolumeHangs while the check of a file has lasted for longer than limit.
 // A change that waited for the volume would hold up all other changes, and the broker's stop.
+//
+// TODO: A change that begins in the first two seconds of a hang still does that. Read the files
+// before a change takes its turn, and this check can go.
 func (w *fileWatcher) checkVolumes(limit time.Duration) error {
 	c := w.checking.Load()
 	if c == nil || time.Since(c.began) <= limit {
 		return nil
 	}
-	return fmt.Errorf("the volume of %s %w, so reloads and changes of files are refused: what the "+
-		"broker has loaded stays in force", c.path, ErrVolumeHangs)
+	return fmt.Errorf("the volume of %s %w, so reloads and changes of files are refused until "+
+		"it does: what the broker has loaded stays in force", c.path, ErrVolumeHangs)
 }
 
 // checkFiles is one round of the fileWatcher.

@@ -93,6 +93,9 @@ func (ids *ClientIDs) Check(ctx context.Context, c *broker.Client, mountPoint st
 // earlier release has stored sessions without their users. Such a session is that of the client
 // that any node has last seen with the id. If there is none, it is not the device's if the device
 // could not have made its subscriptions.
+//
+// TODO: The node that remembers the client may be down. A refusal would then also lock a device
+// out of its own session, so store the users of such sessions once the cluster's level is raised.
 func (ids *ClientIDs) otherOwner(c *broker.Client, holders []holder) string {
 	isForeign := func(filter string) bool {
 		group, rest, _ := topic.SplitShare(filter)
