@@ -47,6 +47,7 @@ func Generate(seed uint64, o Options) *Plan {
 	g.drawRushes()
 	g.drawLastWords()
 	g.drawPreemption()
+	g.Setup.SmallSizes = oneOf(g, 0, g.Uint64N(1e9))
 	g.sortSteps()
 	return g.Plan
 }

@@ -34,6 +34,9 @@ type Setup struct {
 	WebhookTime Duration `json:"webhook_time,omitempty"` // The webhook needs it for each request.
 	// Preemption is the longest time for which a goroutine of a server is held up at a lock.
 	Preemption Duration `json:"preemption,omitempty"`
+	// SmallSizes is the seed from which the servers get small windows, batches and logs. With 0 they
+	// have their usual ones.
+	SmallSizes uint64 `json:"small_sizes,omitempty"`
 	// RollCall publishes on each topic once all faults are over.
 	RollCall bool `json:"roll_call,omitempty"`
 
