@@ -380,6 +380,9 @@ func (st *sessionTable) restore(s store.Session) error {
 	sub.setRef(s.Ref)
 	st.ledger.MarkUncertain(sub)
 	sub.restoreMeter(st.ledger.Memory, &s)
+	// The store does not have the client's version. One copy for overlapping filters is right for
+	// all versions, unless the subscriptions differ in more than their QoS.
+	sub.isBeforeV5.Store(!slices.ContainsFunc(s.Subscriptions, needsOwnCopy))
 	for _, f := range s.Subscriptions {
 		st.router.subscribe(sub, f)
 	}
@@ -393,6 +396,13 @@ func (st *sessionTable) restore(s store.Session) error {
 		st.setTimer(sub, left.next())
 	}
 	return nil
+}
+
+// needsOwnCopy reports whether a subscription has an identifier, or an option of MQTT 5.0 that a
+// bridge of an earlier version does not get too.
+func needsOwnCopy(s store.Subscription) bool {
+	options := mqtt.SubscribeOptions(s.Options)
+	return s.ID != 0 || options.NoLocal() != options.RetainAsPublished()
 }
 
 // stageRemoval has the store remove a session after beginRemoval. The channel gets the result of

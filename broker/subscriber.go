@@ -23,7 +23,7 @@ type subscriber struct {
 	// nil: the session belongs to a client, not to the program
 	mailbox atomic.Pointer[mailbox]
 
-	isBeforeV5 atomic.Bool // the client last used a version before 5.0
+	isBeforeV5 atomic.Bool // the client last used a version before 5.0, or may have
 	state      sessiontable.State
 	hasSlot    bool // the session counts for MaxSessions; only the holder of the session may use it
 	// nil: the client is connected. Only the holder of the session changes it
