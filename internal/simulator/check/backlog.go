@@ -79,20 +79,13 @@ func anyPublication(*publication) bool { return true }
 
 // bridgeMayOverflow reports whether the bridge's queue for a crossing may have been full.
 func (a *audience) bridgeMayOverflow(crossed *publication) bool {
-	from, room := a.calmBefore(crossed.earliest)-while, a.maxQueued()
-	if crossed.latest == never {
-		from = -never
-	}
-	until := crossed.parent.latest
-	if a.setup.DropOldest {
-		until = crossed.latest
-	}
+	room, until := a.maxQueued(), a.queuedUntil(crossed)
 	retainedTopics := make(map[place]bool)
 	for _, other := range a.publications {
 		if other.route != byBridge || other.site != crossed.site || other.earliest > until {
 			continue
 		}
-		if other.earliest >= from {
+		if a.crossedBy(other) >= crossed.earliest {
 			room--
 		}
 		if other.retain && other != crossed {
@@ -100,10 +93,47 @@ func (a *audience) bridgeMayOverflow(crossed *publication) bool {
 		}
 	}
 	// After a fault the bridge subscribes again, and the retained messages go through its queue.
-	if !a.allCalm(crossed.earliest, until) {
+	if !a.bridgeIsCalm(crossed.earliest, until) {
 		room -= len(retainedTopics)
 	}
 	return room < 0
+}
+
+// queuedUntil returns by when the queue of the bridge must have dropped a crossing, if it has.
+func (a *audience) queuedUntil(crossed *publication) time.Duration {
+	if a.setup.DropOldest {
+		return a.crossedBy(crossed)
+	}
+	return crossed.parent.latest
+}
+
+// crossedBy returns when a message must have left the queue of the bridge. That needs a time in
+// which nothing is disturbed. A queue with a limit may hold the bridge up even then.
+func (a *audience) crossedBy(crossed *publication) time.Duration {
+	if by, isKnown := a.crossings[crossed]; isKnown {
+		return by
+	}
+	by, parent := never, crossed.parent
+	if !a.hasSmallQueue() {
+		queued := parent.latest
+		if queued == never && parent.route == direct && !parent.message.IsWill {
+			queued = min(parent.message.LastSent+a.transit(parent.message), never)
+		}
+		by = a.afterCalm(queued, while)
+	}
+	a.crossings[crossed] = by
+	return by
+}
+
+// afterCalm returns the end of the first period of a length, from a time on, in which nothing at
+// all was disturbed.
+func (tl *timeline) afterCalm(from, length time.Duration) time.Duration {
+	for _, d := range tl.Disturbances { // They are sorted by their beginnings.
+		if period := aftermath(d); period.Overlaps(from, from+length) {
+			from = period.To
+		}
+	}
+	return min(from+length, never)
 }
 
 // mayBeDroppedOnTheWay reports whether one of the exceptions for features may apply to a

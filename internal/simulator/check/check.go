@@ -3,6 +3,8 @@
 // The checks are strict, and know nothing of exceptions. Each violation that they find is then held
 // against two lists of named predicates: the exceptions that the manual documents (exceptions.go),
 // and the faults that are known and not mended yet (known.go). What matches neither is a failure.
+// An exception has a beginning, an end and an amount, and a loss is paid for with a drop that the
+// server has counted (payment.go). What a check does not ask for at all is counted as waived.
 //
 // A client never knows exactly when a server has acted, so the model works with bounds. It asks for
 // a message only if the server must have had it in time, and objects to one only if the server
@@ -61,6 +63,7 @@ type violation struct {
 	connection   *history.Connection
 	// delivery has arrived wrongly, and earlier is the first one of the same message.
 	delivery, earlier *history.Delivery
+	copies            int // So many deliveries of the message have come, with this one.
 	object            *history.Object
 	complaint         *history.Complaint
 	knownFault        string        // Judge sets it.
@@ -81,8 +84,8 @@ type Verdict struct {
 	// Failures and Known have the first violation of each name.
 	Failures []Failure `json:"failures,omitempty"`
 	Known    []Failure `json:"known,omitempty"`
-	// Counts say how often each exception and each known fault has matched, and how much was
-	// checked.
+	// Counts say how often each exception and each known fault has matched, how much was checked,
+	// and which duties were waived.
 	Counts map[string]int `json:"counts"`
 }
 
@@ -91,6 +94,7 @@ const (
 	CheckedPrefix   = "checked: "
 	ExceptionPrefix = "exception: "
 	KnownPrefix     = "known fault: "
+	WaivedPrefix    = "waived: "
 )
 
 // checks has all checks.
@@ -108,12 +112,12 @@ func Judge(h *history.History) Verdict {
 		check(m)
 	}
 	slices.SortStableFunc(m.violations, func(a, b *violation) int {
-		return cmp.Compare(a.at, b.at)
+		return cmp.Or(cmp.Compare(a.paysLate(), b.paysLate()), cmp.Compare(a.at, b.at))
 	})
 	verdict := Verdict{Counts: m.counts}
 	for _, v := range m.violations {
 		v.knownFault = firstMatch(knownFaults, m, v)
-		if name := firstMatch(allExceptions, m, v); name != "" {
+		if name := m.excuse(v); name != "" {
 			m.counts[ExceptionPrefix+name]++
 		} else if v.knownFault != "" {
 			m.counts[KnownPrefix+v.knownFault]++
@@ -127,6 +131,14 @@ func Judge(h *history.History) Verdict {
 
 // allExceptions has the drops last, so that they spend no counter on what has another cause.
 var allExceptions = slices.Concat(exceptions, drops)
+
+// excuse returns the name of the exception that applies to a violation, or "".
+func (m *model) excuse(v *violation) string {
+	if v.rule == duplicate && v.copies > m.mostCopies(v) {
+		return ""
+	}
+	return firstMatch(allExceptions, m, v)
+}
 
 // predicate recognizes some violations.
 type predicate struct {
@@ -190,4 +202,7 @@ func (m *model) report(v violation, format string, args ...any) {
 }
 
 // count notes that a check had something to judge.
-func (m *model) count(what string) { m.counts[CheckedPrefix+what]++ }
+func (tl *timeline) count(what string) { tl.counts[CheckedPrefix+what]++ }
+
+// waive notes that a check has not asked for something, because a server may have had a reason.
+func (tl *timeline) waive(duty string) { tl.counts[WaivedPrefix+duty]++ }

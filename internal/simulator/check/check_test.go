@@ -121,7 +121,7 @@ func TestEachKindOfFaultIsFound(t *testing.T) {
 		"a green status": {func(s *scene) {
 			s.Probes = []history.Probe{{
 				At: 40 * time.Second, Connection: s.publisher,
-				Healthy: true,
+				IsAnswered: true,
 			}}
 		}, greenWhileBroken},
 		"a drop that is true and counted": {func(s *scene) {

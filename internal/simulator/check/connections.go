@@ -76,6 +76,8 @@ func (m *model) checkServed(v violation) {
 		v.rule = notServed
 		m.report(v, "%s %s without a cause (CONNACK %v, DISCONNECT %v)",
 			c.ID, conn.Ending, conn.Code, conn.Reason)
+	default:
+		m.waive("a connection that was refused or closed in a disturbance")
 	}
 	for _, r := range conn.Requests {
 		isPlain := !strings.HasPrefix(r.Filter, "$") || strings.HasPrefix(r.Filter, "$share/")
@@ -129,25 +131,6 @@ func (m *model) checkPresence() {
 				},
 					"presence says to %s that it is %t that %s is connected", watcher.client.ID, isShown, c.ID)
 			}
-		}
-	}
-}
-
-// checkStatus judges what nodes have said of themselves while their clients have waited.
-func (m *model) checkStatus() {
-	for _, p := range m.Probes {
-		m.count("a status while a client waits")
-		c := p.Connection.Client
-		// A hook belongs to the program that embeds the server, and is no part of its status. Nor
-		// is a socket that a power cut has left behind.
-		isOwnFault := !m.had(p.Since, p.At, plan.SlowHook) &&
-			m.aliveUntil(p.Connection) >= min(p.Connection.Left, p.At)
-		if p.Healthy && isOwnFault {
-			m.report(violation{
-				rule: greenWhileBroken, at: p.At, since: p.Since, site: c.Site,
-				connection: p.Connection,
-			}, "node%d is healthy, while %s has waited %.0f s for %s",
-				p.Connection.Node, c.ID, (p.At - p.Since).Seconds(), p.Waiting)
 		}
 	}
 }

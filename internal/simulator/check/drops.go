@@ -5,22 +5,53 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
 	"github.com/uniomq/unio/internal/stream/pace"
 )
 
 // The counters of drops, as history.Site has them.
 const (
-	queueFull   = "unio_messages_dropped_total:queue_full"
-	bufferFull  = "unio_messages_dropped_total:buffer_full"
-	expired     = "unio_messages_dropped_total:expired"
-	queueDrops  = "unio_work_queue_dropped_total"
-	unconfirmed = "unio_work_queue_unconfirmed_total"
-	bridgeDrops = "unio_bridge_messages_dropped_total"
+	queueFull    = "unio_messages_dropped_total:queue_full"
+	bufferFull   = "unio_messages_dropped_total:buffer_full"
+	expired      = "unio_messages_dropped_total:expired"
+	queueDrops   = "unio_work_queue_dropped_total"
+	unconfirmed  = "unio_work_queue_unconfirmed_total"
+	streamDrops  = "unio_stream_dropped_total"
+	delayedDrops = "unio_delayed_outcomes_total:dropped"
+	bridgeDrops  = "unio_bridge_messages_dropped_total"
 )
 
 // drops has the exceptions for which a server counts each message. One applies only if its cause
 // may be true, and if the counter has risen far enough.
 var drops = []predicate{
+	// bridges.md: the queue of a bridge, or its session at the remote broker, is full.
+	{"bridge-queue-full", rules(lost), func(m *model, v *violation) bool {
+		for p := v.publication; p != nil; p = p.parent {
+			if p.route == byBridge && !m.hasArrived(p) && m.bridgeMayOverflow(p) &&
+				m.payOnce(v, payment{publication: p.parent}, m.queuedUntil(p), queueFull, bufferFull) {
+				return true
+			}
+		}
+		return false
+	}},
+	// streams.md: the stream of a tenant misses what comes while the disk is full.
+	{"stream-drops", rules(lost), func(m *model, v *violation) bool {
+		return v.meets(func(o *history.Object, p *publication) bool {
+			return o.Kind == plan.Stream && o.Space.IsTenant() &&
+				m.couldNotStore(p.earliest, p.latest) &&
+				m.payOnce(v, payment{p, o}, p.latest, streamDrops)
+		})
+	}},
+	// delayed.md: a full queue refuses a message that is due.
+	{"delayed-refused", rules(lost), func(m *model, v *violation) bool {
+		p := v.publication.came(byDelay)
+		if p == nil {
+			return false
+		}
+		queue := m.smallQueueFor(p)
+		return queue != nil && m.payOnce(v, payment{p, queue}, p.latest, delayedDrops)
+	}},
 	// reasons.md: a message expires while it is queued.
 	{"expired", rules(lost), func(m *model, v *violation) bool {
 		p := v.publication
@@ -73,31 +104,6 @@ func (a *audience) backlogTime(s *session, p *publication) time.Duration {
 		cmp.Or(s.client.ReceiveMaximum, defaultWindow))
 	rounds := a.longestQueue(s, p, anyPublication) / window
 	return time.Duration(rounds*tripsPerMessage) * time.Duration(a.setup.Latency)
-}
-
-// counter is a metric of a site.
-type counter struct {
-	site int
-	name string
-}
-
-// spend reports whether one of some counters has risen far enough to explain one more violation. It
-// is also true if nobody could read them at that time. A violation that a known fault may
-// explain as well takes nothing from the counters, which the other violations need.
-func (m *model) spend(v *violation, names ...string) bool {
-	if m.Sites[v.site].WasUnwatched(v.publication.earliest, m.droppedBy(v)) {
-		return true
-	}
-	for _, name := range names {
-		c := counter{v.site, name}
-		if m.spent[c] < m.Sites[v.site].Counters[name] {
-			if v.knownFault == "" {
-				m.spent[c]++
-			}
-			return true
-		}
-	}
-	return false
 }
 
 // mayLoseToGlance reports whether the workers at QoS 0 may have taken one more job of a queue.

@@ -12,33 +12,8 @@ import (
 func rules(all ...history.Rule) []history.Rule { return all }
 
 // exceptions has what the manual allows, and a user would not call a fault. Each comment names the
-// page. The drops from the queues of sessions are in drops.go.
+// page. The losses that a server counts are in drops.go.
 var exceptions = []predicate{
-	// bridges.md: the queue of a bridge, or its session at the remote broker, is full.
-	{"bridge-queue-full", rules(lost), func(m *model, v *violation) bool {
-		for p := v.publication; p != nil; p = p.parent {
-			if p.route != byBridge || !m.bridgeMayOverflow(p) {
-				continue
-			}
-			// It spends nothing, because each subscriber misses the message that was dropped once.
-			site := m.Sites[p.parent.site]
-			isCounted := site.Counters[queueFull]+site.Counters[bufferFull] > 0
-			if isCounted || site.WasUnwatched(p.earliest, v.at) {
-				return true
-			}
-		}
-		return false
-	}},
-	// streams.md: the stream of a tenant misses what comes while the disk is full.
-	{"stream-drops", rules(lost), func(m *model, v *violation) bool {
-		return v.meets(func(o *history.Object, p *publication) bool {
-			site := m.Sites[o.Site]
-			isCounted := site.Counters["unio_stream_dropped_total"] > 0
-			return o.Kind == plan.Stream && o.Space.IsTenant() &&
-				m.couldNotStore(p.earliest, p.latest) &&
-				(isCounted || site.WasUnwatched(p.earliest, p.latest))
-		})
-	}},
 	// streams.md: in a cluster, a definition of a file is in force once its owner has opened it.
 	{"file-not-open-yet", rules(lost, wrongResult), func(m *model, v *violation) bool {
 		return v.meets(func(o *history.Object, p *publication) bool {
@@ -52,15 +27,13 @@ var exceptions = []predicate{
 				p.earliest < m.calmAfter(o.Site, loaded+moment)
 		})
 	}},
-	// delayed.md: a full queue refuses a message that is due.
-	{"delayed-refused", rules(lost), func(m *model, v *violation) bool {
-		p := v.publication.came(byDelay)
-		return p != nil && m.smallQueueFor(p) != nil
-	}},
 	// cluster.md: deadlines follow the clocks of most nodes, also if these are wrong.
 	{
 		"most-clocks-wrong", rules(lost, lostSession, history.Unfinished),
-		func(m *model, v *violation) bool { return hasDeadline(v) && m.wrongClocks() > 1 },
+		func(m *model, v *violation) bool {
+			return hasDeadline(v) && m.setup.IsCluster(v.site) &&
+				m.nodesHit(-never, v.at, plan.WrongClock) > 1
+		},
 	},
 
 	// MQTT: CONNECTs that have no answer yet have no order. A starting broker reads all at once.
@@ -126,27 +99,15 @@ var exceptions = []predicate{
 	}},
 	// streams-mqtt.md and queues.md: a client is disconnected when its stream or queue is deleted.
 	{"object-deleted", rules(notServed, duplicate, outOfOrder), func(m *model, v *violation) bool {
-		return v.connection != nil && m.hadEver(v.at, plan.Delete, plan.EmptyFlowFile) &&
-			slices.ContainsFunc(v.connection.Requests,
-				func(r *history.Request) bool { return r.Filter[0] == '$' })
+		return v.connection != nil && m.readsRemovedObject(v)
 	}},
 	// retired.md: what is retired is deleted if the disk needs the room.
 	{"retired-gives-way", rules(lost), func(m *model, v *violation) bool {
-		return v.meets(func(o *history.Object, p *publication) bool {
-			return slices.ContainsFunc(o.Absences, func(absence history.Period) bool {
-				return p.earliest <= absence.To && m.had(absence.From, absence.To, fullDisks...)
-			})
-		})
+		return m.wasRetiredDuring(v, plan.DiskFull)
 	}},
 	// bridges.md: a replay counts as news if a second fault interrupts or delays the answers.
 	{"replay-in-doubt", rules(duplicate), func(m *model, v *violation) bool {
-		faults := 0
-		for _, d := range m.Disturbances {
-			if d.Do != plan.Create {
-				faults++
-			}
-		}
-		return v.isReplay() && faults > 1
+		return v.isReplay() && m.hadFaultsTogether(v.publication.earliest)
 	}},
 	// bridges.md: a replay is news if it differs from the local retained message.
 	{"replay-of-other-value", rules(duplicate), func(m *model, v *violation) bool {
@@ -159,7 +120,7 @@ var exceptions = []predicate{
 	{"bridged-queue-deleted", rules(history.RedAfterHeal), func(m *model, v *violation) bool {
 		return v.complaint.Subject == "bridge" &&
 			slices.ContainsFunc(m.Objects, func(o *history.Object) bool {
-				return m.isBridged(o) && (o.Deleted != never || len(o.Absences) > 0)
+				return m.isBridged(o) && o.Deleted <= v.at
 			})
 	}},
 	// queues.md: before MQTT 5.0, a message that a full queue refuses gets no acknowledgement. The
@@ -210,7 +171,7 @@ var exceptions = []predicate{
 	{
 		"copy-replaces-absent-node", rules(history.Crash, history.RedAfterHeal),
 		func(m *model, v *violation) bool {
-			return m.wasClonedWhileAway() && (strings.Contains(v.text, "join --force") ||
+			return m.wasClonedWhileAway(v.at) && (strings.Contains(v.text, "join --force") ||
 				strings.Contains(v.text, "is not responding"))
 		},
 	},
@@ -231,13 +192,12 @@ var exceptions = []predicate{
 			(!o.StoreQoS0 || m.had(v.since, v.at, processEnds...))
 	}},
 
-	// cluster-reference.md, exception 1: messages at QoS 0 of an old connection may be late, and so
-	// may unacknowledged ones from a node that was paused.
+	// cluster-reference.md, exception 1: unacknowledged messages from a node that was paused may be
+	// late. The checks ask for no order between the connections of a client at QoS 0.
 	{"cluster-1-order", rules(outOfOrder), func(m *model, v *violation) bool {
 		old := v.publication.message
 		return m.setup.IsCluster(v.publication.publisher().Site) && !old.IsWill &&
-			(old.QoS == 0 && old.Connection != v.other.message.Connection ||
-				!old.Acknowledged() && m.had(old.Sent, old.Sent+moment, plan.Pause))
+			!old.Acknowledged() && m.had(old.Sent, old.Sent+moment, plan.Pause)
 	}},
 	// Exception 1 also covers two CONNECTs that arrive at different nodes at nearly the same time.
 	// The will of the earlier one may then follow the messages of the later one.
@@ -256,11 +216,18 @@ var exceptions = []predicate{
 		return m.setup.IsCluster(v.site) && m.followsWronglyDated(v.connection)
 	}},
 	// Exception 2: a persistent session at QoS 0 misses messages while it moves, and may get one
-	// twice after a failover. Sessions move back gradually after any disturbance.
+	// twice after a failover. Sessions move back soon after a disturbance.
 	{"cluster-2-qos-0", rules(lost, duplicate, outOfOrder), func(m *model, v *violation) bool {
 		sub := v.subscription
-		return sub != nil && sub.session.client.Persistent && sub.qosOf(v.publication) == 0 &&
-			m.setup.IsCluster(v.site) && !m.calm(v.site, -never, v.at)
+		p := v.publication
+		if sub == nil || !sub.session.client.Persistent || sub.qosOf(p) > 0 ||
+			!m.setup.IsCluster(v.site) {
+			return false
+		}
+		if v.rule == lost {
+			return m.mayHaveMoved(sub.session, p.earliest)
+		}
+		return !m.calm(v.site, p.earliest-lateMoves, v.at)
 	}},
 	// Exception 3: a message at QoS 2 may arrive a second time during a failover.
 	{"cluster-3-shared", rules(duplicate), func(m *model, v *violation) bool {
@@ -273,6 +240,43 @@ var exceptions = []predicate{
 		return v.connection != nil && m.setup.IsCluster(v.site) &&
 			m.hadUnheardCleanStart(v.connection)
 	}},
+}
+
+// wasRetiredDuring reports whether the message of a violation was in an object that the flow file
+// has lacked during some action.
+func (tl *timeline) wasRetiredDuring(v *violation, action plan.Action) bool {
+	return v.meets(func(o *history.Object, p *publication) bool {
+		return slices.ContainsFunc(o.Absences, func(absence history.Period) bool {
+			return p.earliest <= absence.To && tl.had(absence.From, absence.To, action)
+		})
+	})
+}
+
+// readsRemovedObject reports whether the client of a violation has subscribed to a stream or a
+// queue that was removed while the connection, or the message, was under way.
+func (a *audience) readsRemovedObject(v *violation) bool {
+	began := v.connection.Sent
+	if v.publication != nil {
+		began = min(began, v.publication.earliest)
+	}
+	isRemoved := func(sub *subscription) bool {
+		o := sub.object
+		return o != nil && (o.Deleted <= v.at && began <= a.calmAfter(o.Site, o.Deleted) ||
+			slices.ContainsFunc(o.Absences, func(absence history.Period) bool {
+				return absence.Overlaps(began-history.Recovery, v.at)
+			}))
+	}
+	return slices.ContainsFunc(a.sessions, func(s *session) bool {
+		return s.client == v.connection.Client && slices.ContainsFunc(s.subscriptions, isRemoved)
+	})
+}
+
+// hadFaultsTogether reports whether a fault has begun in the aftermath of another one, which has
+// lasted beyond a time.
+func (tl *timeline) hadFaultsTogether(after time.Duration) bool {
+	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		return after <= aftermath(d).To && tl.faultsIn(d.From, d.From) > 1
+	})
 }
 
 // cameDuringEdit reports whether a message of a violation was on its way while its flow was edited.
@@ -310,17 +314,18 @@ func (a *audience) mayHaveInherited(v *violation) bool {
 	})
 }
 
-// wasClonedWhileAway reports whether a copy of a node has started while no other node could reach
-// the original.
-func (tl *timeline) wasClonedWhileAway() bool {
+// wasClonedWhileAway reports whether a copy of a node has started before a time, while no other
+// node could reach the original.
+func (tl *timeline) wasClonedWhileAway(before time.Duration) bool {
 	absences := slices.Concat(processEnds, []plan.Action{plan.Pause, plan.Isolate, plan.SlowNode})
 	for _, clone := range tl.Disturbances {
 		isAway := func(d *history.Disturbance) bool {
-			hitsNode := d.Node == clone.Node || d.Do == plan.KillAll || d.Do == plan.Blackout
+			hitsNode := d.Node == clone.Node || slices.Contains(siteEnds, d.Do)
 			return d != clone && hitsNode && slices.Contains(absences, d.Do) &&
 				d.Overlaps(clone.From-moment, clone.From+5*time.Second)
 		}
-		if clone.Do == plan.ClonedDisk && slices.ContainsFunc(tl.Disturbances, isAway) {
+		isClone := clone.Do == plan.ClonedDisk && clone.From <= before
+		if isClone && slices.ContainsFunc(tl.Disturbances, isAway) {
 			return true
 		}
 	}

@@ -1,11 +1,58 @@
 package check
 
-import "github.com/uniomq/unio/internal/simulator/history"
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+)
 
 // knownFaults has the faults of the server that are not mended yet, so that a campaign can go on
 // past them. Each predicate is as narrow as a client can tell, and has a plan with its name in
 // testdata/simulation. Who mends a fault removes its predicate, and keeps its plan.
-var knownFaults []predicate
+var knownFaults = []predicate{
+	// The second clearing changes nothing, and is acknowledged before the first one is synced.
+	{"second-clear-is-not-synced", rules(staleRetained), func(m *model, v *violation) bool {
+		second := v.other.message
+		isFirst := func(p *publication) bool {
+			return p.message.Clears && p.qos == 0 && (second.Sent-p.message.Sent).Abs() < moment
+		}
+		return second.Clears && slices.ContainsFunc(m.byTopic[v.other.place], isFirst) &&
+			m.had(second.Sent, second.Sent+moment, processEnds...)
+	}},
+	// Only sessions are protected against a date that is implausibly far ahead.
+	{"clock-ahead-deletes", rules(lost, missingRetained), func(m *model, v *violation) bool {
+		p := v.publication
+		wasInLog := v.meets(func(o *history.Object, _ *publication) bool {
+			return o.Kind != plan.Flow
+		})
+		return (wasInLog || p.message.Lifetime > 0) && m.had(p.earliest, v.at, plan.BootAhead)
+	}},
+	// A node that has started long before the others never sends the retained messages of their
+	// shards to the subscriptions that it has by then.
+	{"first-node-lacks-retained", rules(missingRetained), func(m *model, v *violation) bool {
+		sub := v.subscription
+		return slices.ContainsFunc(m.disturbances(v.site, sub.requested, sub.requested),
+			func(d *history.Disturbance) bool {
+				return d.Do == plan.Blackout && time.Duration(d.Amount) > 30*time.Second
+			})
+	}},
+	// The last node that stops has nobody to give the wills of its clean sessions to.
+	{
+		"last-node-loses-wills", rules(lost, staleRetained, missingRetained, wrongResult),
+		func(m *model, v *violation) bool {
+			will := cmp.Or(v.other, v.publication).message
+			ended := will.Connection.Ended
+			return will.IsWill && !will.Connection.Persistent && m.had(ended, ended, plan.StopAll)
+		},
+	},
+	// A disk that is nearly full deletes what is retired, although that frees nothing.
+	{"retired-frees-nothing", rules(lost), func(m *model, v *violation) bool {
+		return m.wasRetiredDuring(v, plan.DiskNearlyFull)
+	}},
+}
 
 // meets reports whether a condition holds for one of the streams, queues and flows that the
 // violation's message has passed through, and for the publication that this one was to take.

@@ -19,16 +19,19 @@ const (
 type model struct {
 	*audience
 	violations []*violation
-	counts     map[string]int
 	spent      map[counter]float64 // It has the drops that have excused a violation so far.
+	paid       map[payment]bool
+	// moves has for each session the times at which a move has explained a loss at QoS 0.
+	moves map[*session][]time.Duration
 
 	done map[*history.Object]map[arrival][]*history.Delivery // It is a cache: see jobsDone.
 }
 
 func newModel(h *history.History) *model {
+	tl := &timeline{History: h, setup: &h.Plan.Setup, counts: make(map[string]int)}
 	return &model{
-		audience: newAudience(newFanOut(&timeline{History: h, setup: &h.Plan.Setup})),
-		counts:   make(map[string]int), spent: make(map[counter]float64),
+		audience: newAudience(newFanOut(tl)), spent: make(map[counter]float64),
+		paid: make(map[payment]bool), moves: make(map[*session][]time.Duration),
 		done: make(map[*history.Object]map[arrival][]*history.Delivery),
 	}
 }

@@ -31,6 +31,8 @@ func (m *model) checkObjects() {
 	}
 }
 
+const notOwed = "a message that a stream, a queue or a flow need not have taken"
+
 // owes reports whether an object must have taken a publication, also if its server has crashed.
 func owes(o *history.Object, p *publication) bool { return p.qos > 0 && mustTake(o, p) }
 
@@ -60,7 +62,11 @@ func (m *model) checkStream(o *history.Object, inputs []*publication) {
 	for _, p := range inputs {
 		key := p.arrivalIn(o.Space)
 		isTrimmed := o.Keep > 0 && perTopic[key.topic] >= o.Keep && m.mayHaveSuccessors(p, o.Keep)
-		if !owes(o, p) || isTrimmed {
+		if isTrimmed {
+			continue
+		}
+		if !owes(o, p) {
+			m.waive(notOwed)
 			continue
 		}
 		m.count("a message that a stream must have")
@@ -102,6 +108,7 @@ func (m *model) checkQueue(o *history.Object, inputs []*publication) {
 			m.checkOnce(m.origins(v.delivery, o.Site, o.Space), all[:len(all)-1], v)
 		}
 		if !owes(o, p) {
+			m.waive(notOwed)
 			continue
 		}
 		m.count("a job that a queue must give out")
@@ -152,6 +159,9 @@ func (m *model) hasCrossed(o *history.Object, p *publication) bool {
 				!m.mayOverflow(s, &job, anyPublication)
 		}
 	}
+	if !isWatched {
+		m.waive("a job that the bridge may have taken to where nobody would see it")
+	}
 	return !isWatched
 }
 
@@ -186,6 +196,7 @@ func (m *model) checkWebhook(o *history.Object, inputs []*publication) {
 			m.report(v, "%v is a dead letter of %s, although the webhook takes it", p, o.Name)
 		}
 		if !owes(o, p) && (!mustTake(o, p) || !m.staysInMemory(p)) {
+			m.waive(notOwed)
 			continue
 		}
 		m.count("a result that the webhook must get")

@@ -35,7 +35,11 @@ func (m *model) checkRefusals() {
 func (m *model) hasTrueCause(p *publication) bool {
 	c, message := p.publisher(), p.message
 	if message.Code != mqtt.QuotaExceeded {
-		return !m.calm(p.site, message.Sent, message.Answered)
+		isDisturbed := !m.calm(p.site, message.Sent, message.Answered)
+		if isDisturbed {
+			m.waive("a cause for a message that was refused in a disturbance")
+		}
+		return isDisturbed
 	}
 	isOwnAndFull := func(o *history.Object) bool {
 		return o.MaxMessages > 0 && mayTake(o, p) && (o.Space == c.Space || o.Space == plan.Host) &&

@@ -9,16 +9,20 @@ import (
 )
 
 // checkRetained treats each topic as a register, which a new subscription reads. It looks only at
-// clean sessions, which cannot have queued what they read, and only while their site is calm.
+// clean sessions, which cannot have queued what they read. One that subscribes in a disturbance may
+// get an older message, but must get one for each topic if it stays until its site is calm.
 func (m *model) checkRetained() {
 	for _, s := range m.sessions {
 		conn := s.connections[0]
 		for _, sub := range s.subscriptions {
-			if conn.Persistent || sub.source != live || sub.granted == never ||
-				!m.calm(s.client.Site, sub.requested, sub.granted+2*moment) {
+			if conn.Persistent || sub.source != live || sub.granted == never {
 				continue
 			}
-			read, lastRead := make(map[string]bool), sub.granted
+			isCalm := m.calm(s.client.Site, sub.requested, sub.granted+2*moment)
+			if !isCalm {
+				m.waive("the newest retained messages for a subscription in a disturbance")
+			}
+			read, lastRead := make(map[string]bool), m.calmAfter(s.client.Site, sub.granted)
 			for _, d := range s.deliveries {
 				if m.wasQueuedBefore(d, sub) {
 					lastRead = max(lastRead, d.At)
@@ -28,8 +32,10 @@ func (m *model) checkRetained() {
 				}
 				read[s.client.Space.Prefix()+d.Topic] = true
 				if d.Retain {
+					lastRead = max(lastRead, d.At)
+				}
+				if d.Retain && isCalm {
 					m.checkRead(sub, d)
-					lastRead = d.At
 				}
 			}
 			hadTime := min(m.aliveUntil(conn), sub.ending) > lastRead+2*moment &&
@@ -39,7 +45,7 @@ func (m *model) checkRetained() {
 			for _, at := range m.places {
 				if hadTime && at.site == s.client.Site && !read[at.topic] &&
 					matches(s.client.Space, sub.filter, at.topic) {
-					m.checkEmptyRead(sub, at)
+					m.checkEmptyRead(sub, at, lastRead+2*moment)
 				}
 			}
 		}
@@ -61,9 +67,10 @@ func (m *model) newestWrite(at place, before time.Duration) (newest *publication
 		if !p.retain || !p.certain || p.latest >= before || m.mayBeDroppedOnTheWay(p) {
 			continue
 		}
-		// A message at QoS 0 is not synced at once, and the will of a clean session is not stored.
+		// A message at QoS 0 is not synced at once, and a single broker does not store the will of a
+		// clean session.
 		isStored := p.message.Acknowledged() ||
-			p.message.IsWill && p.message.Connection.Persistent
+			p.message.IsWill && (p.message.Connection.Persistent || m.setup.IsCluster(p.site))
 		isDurable := isStored && p.qos > 0 ||
 			m.calm(p.site, p.earliest, p.latest+2*while)
 		if isDurable && (newest == nil || newest.earliest < p.earliest) {
@@ -124,19 +131,25 @@ func (m *model) checkRead(sub *subscription, d *history.Delivery) {
 	}
 }
 
-// checkEmptyRead judges a topic on which a new subscription has got nothing.
-func (m *model) checkEmptyRead(sub *subscription, at place) {
+// checkEmptyRead judges a topic on which a new subscription has got nothing by a time.
+func (m *model) checkEmptyRead(sub *subscription, at place, by time.Duration) {
 	newest := m.newestWrite(at, sub.requested)
 	if newest == nil || newest.message.Clears || newest.message.Expiry > 0 {
 		return
 	}
+	isCalm := m.calm(at.site, sub.requested, sub.granted+2*moment)
+	if isCalm {
+		by = sub.granted + 2*moment
+	}
+	// A newer message takes the place of the retained one, and a disturbance may lose it at QoS 0.
 	mayHaveCleared := func(p *publication) bool {
-		return p.retain && (p.message.Clears || p.message.Expiry > 0) &&
-			newest.earliest <= m.readBy(p) && p.earliest <= sub.granted+2*moment
+		mayBeMissed := !isCalm && p != newest && sub.qosOf(p) == 0
+		return p.retain && (p.message.Clears || p.message.Expiry > 0 || mayBeMissed) &&
+			newest.earliest <= m.readBy(p) && p.earliest <= by
 	}
 	if !slices.ContainsFunc(m.byTopic[at], mayHaveCleared) {
 		m.report(violation{
-			rule: missingRetained, at: sub.granted + 2*moment, site: at.site, publication: newest,
+			rule: missingRetained, at: by, site: at.site, publication: newest,
 			subscription: sub,
 		}, "%s has got nothing on %s, although %s was retained", sub.session.client.ID, at.topic,
 			newest.message.ID)

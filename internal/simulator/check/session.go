@@ -18,10 +18,14 @@ type audience struct {
 	sessions []*session
 	// firstSeen has the time at which any client has first got the message with an id.
 	firstSeen map[string]time.Duration
+	crossings map[*publication]time.Duration // It is a cache: see crossedBy.
 }
 
 func newAudience(f *fanOut) *audience {
-	a := &audience{fanOut: f, firstSeen: make(map[string]time.Duration)}
+	a := &audience{
+		fanOut: f, firstSeen: make(map[string]time.Duration),
+		crossings: make(map[*publication]time.Duration),
+	}
 	for _, c := range f.Clients {
 		a.addSessions(c)
 	}

@@ -12,6 +12,7 @@ import (
 func (m *model) checkSubscribers() {
 	for _, s := range m.sessions {
 		overtaken := m.lastNumbers(s)
+		isReported := make(map[*publication]bool) // Overlapping filters share one copy.
 		for _, sub := range s.subscriptions {
 			if sub.source == shared || sub.source == fromQueue {
 				continue
@@ -23,7 +24,8 @@ func (m *model) checkSubscribers() {
 					continue
 				}
 				m.count("a message that a subscriber must get")
-				if s.got(p) == nil {
+				if s.got(p) == nil && !isReported[p] {
+					isReported[p] = true
 					m.report(violation{
 						rule: lost, at: due, site: p.site, publication: p,
 						subscription: sub,
@@ -61,20 +63,23 @@ func (m *model) dueAt(
 ) time.Duration {
 	s, routed := sub.session, p.latest
 	switch {
-	case !p.certain || p.message.Clears:
+	case p.message.Clears || sub.source == live && !sub.covers(p):
+		return never
+	case !p.certain:
+		m.waive("a message for a subscriber, which its site need not have routed")
 		return never
 	case sub.source != live:
 		if !m.mustRead(sub, p) {
+			m.waive("a message for the reader of a stream, which need not have it")
 			return never
 		}
 		routed = max(routed, sub.granted)
-	case !sub.covers(p):
-		return never
 	}
 	if sub.qosOf(p) == 0 {
 		if m.keepsUp(s, p.earliest, routed+moment) {
 			return routed + moment
 		}
+		m.waive("a message at QoS 0 for a subscriber that was away, slow or disturbed")
 		return never
 	}
 	later := last[p.message.Connection]
@@ -92,6 +97,7 @@ func (m *model) dueAt(
 	if s.survives {
 		return m.Settled
 	}
+	m.waive("a message for a session that has ended before a calm time")
 	return never
 }
 
@@ -183,7 +189,11 @@ func (m *model) checkGroup(group []*subscription, p *publication) {
 		m.checkOnce(m.origins(last, p.site, last.Connection.Client.Space), got[:len(got)-1],
 			violation{at: last.At, site: p.site, group: members, delivery: last})
 	}
-	if !p.certain || p.qos == 0 || p.message.Clears || !isCovered || mayBeTakenAlong {
+	if p.message.Clears || len(members) == 0 {
+		return
+	}
+	if !p.certain || p.qos == 0 || !isCovered || mayBeTakenAlong {
+		m.waive("a message for a shared subscription, which may have left with a member")
 		return
 	}
 	m.count("a message that a shared subscription must get")

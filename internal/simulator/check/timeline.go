@@ -12,7 +12,8 @@ import (
 // something.
 type timeline struct {
 	*history.History
-	setup *plan.Setup
+	setup  *plan.Setup
+	counts map[string]int // It becomes Verdict.Counts.
 }
 
 // aftermath returns the time in which clients may notice a disturbance. It begins a moment early,
@@ -67,8 +68,11 @@ func (tl *timeline) hadEver(before time.Duration, actions ...plan.Action) bool {
 // hasUncertainDate reports whether the cluster's date may have been wrong before a time. One wrong
 // clock has that effect only for a moment after all nodes have restarted.
 func (tl *timeline) hasUncertainDate(at time.Duration) bool {
+	if tl.hadEver(at, plan.BootAhead) {
+		return true
+	}
 	return tl.hadEver(at, plan.WrongClock) && (tl.wrongClocks() > 1 ||
-		tl.hadEver(at, plan.KillAll, plan.Blackout) || tl.nodesWith(processEnds...) > 2)
+		tl.hadEver(at, siteEnds...) || tl.nodesWith(processEnds...) > 2)
 }
 
 // followsWronglyDated reports whether an earlier CONNECT of a client was never accepted, and went
@@ -76,7 +80,7 @@ func (tl *timeline) hasUncertainDate(at time.Duration) bool {
 // starting, so that the cluster's first date may have come from the wrong clock of another one.
 func (tl *timeline) followsWronglyDated(conn *history.Connection) bool {
 	return slices.ContainsFunc(conn.Client.Connections, func(earlier *history.Connection) bool {
-		isFirstDate := tl.had(earlier.Sent, earlier.Sent, plan.KillAll, plan.Blackout)
+		isFirstDate := tl.had(earlier.Sent, earlier.Sent, siteEnds...)
 		hasWrongClock, isAlone := false, false
 		for _, d := range tl.Disturbances {
 			if !aftermath(d).Overlaps(earlier.Sent, earlier.Sent) {
@@ -95,13 +99,28 @@ func (tl *timeline) wrongClocks() int { return tl.nodesWith(plan.WrongClock) }
 
 // nodesWith returns how many nodes have ever had one of some disturbances.
 func (tl *timeline) nodesWith(actions ...plan.Action) int {
+	return tl.nodesHit(-never, never, actions...)
+}
+
+// nodesHit returns how many nodes the aftermaths of some actions have touched in a period.
+func (tl *timeline) nodesHit(from, to time.Duration, actions ...plan.Action) int {
 	nodes := make(map[int]bool)
 	for _, d := range tl.Disturbances {
-		if slices.Contains(actions, d.Do) {
+		if slices.Contains(actions, d.Do) && aftermath(d).Overlaps(from, to) {
 			nodes[d.Node] = true
 		}
 	}
 	return len(nodes)
+}
+
+// faultsIn returns how many faults and operations, at any site, may have been noticed in a period.
+func (tl *timeline) faultsIn(from, to time.Duration) (n int) {
+	for _, d := range tl.Disturbances {
+		if d.Do != plan.Create && aftermath(d).Overlaps(from, to) {
+			n++
+		}
+	}
+	return n
 }
 
 // calmAfter returns the first time from t on at which a site is calm.
@@ -139,8 +158,10 @@ var (
 	processEnds = []plan.Action{
 		plan.Kill, plan.KillAll, plan.PowerCut, plan.Blackout, plan.WrongClock, plan.DiskFails,
 		plan.FlipBit, plan.EmptyDisk, plan.OldDisk, plan.Restore, plan.Restart, plan.Retire,
-		plan.Replace, plan.RemoveRunning,
+		plan.Replace, plan.RemoveRunning, plan.StopAll, plan.BootAhead,
 	}
+	// siteEnds end all servers of a site.
+	siteEnds = []plan.Action{plan.KillAll, plan.Blackout, plan.StopAll}
 	// restarts end a server, and do nothing else.
 	restarts = []plan.Action{plan.Kill, plan.PowerCut, plan.Restart}
 	// standstills may keep a server from reading its sockets.
@@ -148,7 +169,10 @@ var (
 		plan.Pause, plan.DiskHangs, plan.DiskSlow, plan.DiskFull,
 		plan.SlowHook,
 	}
-	fullDisks = []plan.Action{plan.DiskFull, plan.DiskNearlyFull}
+	fullDisks  = []plan.Action{plan.DiskFull, plan.DiskNearlyFull}
+	diskFaults = []plan.Action{
+		plan.DiskFull, plan.DiskNearlyFull, plan.DiskSlow, plan.DiskHangs, plan.DiskFails,
+	}
 	slowLinks = []plan.Action{plan.SlowLink, plan.SlowNode, plan.SlowSite}
 )
 
@@ -183,14 +207,15 @@ func (tl *timeline) mayHaveExpired(last, next *history.Connection) bool {
 	return expiry > 0 && next.Answered-ended > expiry-moment
 }
 
-// hadUnheardCleanStart reports whether the client has had a clean session in a disturbance, between
-// two persistent ones.
-func (tl *timeline) hadUnheardCleanStart(conn *history.Connection) bool {
-	return conn.Persistent &&
-		slices.ContainsFunc(conn.Client.Connections, func(e *history.Connection) bool {
-			return e.Sent < conn.Sent && e.Accepted() && !e.Persistent &&
-				!tl.calm(conn.Client.Site, e.Sent, e.Answered)
-		})
+// hadUnheardCleanStart reports whether the client's last clean sessions before a persistent one
+// have all begun in a disturbance.
+func (tl *timeline) hadUnheardCleanStart(conn *history.Connection) (isUnheard bool) {
+	for _, e := range conn.Client.Connections {
+		if e.Sent < conn.Sent && e.Accepted() && !e.Persistent {
+			isUnheard = !tl.calm(conn.Client.Site, e.Sent, e.Answered)
+		}
+	}
+	return conn.Persistent && isUnheard
 }
 
 // transit returns how long a message may take to reach the node with its publisher's session.
@@ -231,7 +256,7 @@ func (tl *timeline) silenceDue(o *history.Object, due time.Duration) time.Durati
 			due += d.To - d.From
 		}
 	}
-	if tl.hadEver(due, plan.WrongClock, plan.TargetHangs, plan.TargetRefuses) {
+	if tl.hadEver(due, plan.WrongClock, plan.BootAhead, plan.TargetHangs, plan.TargetRefuses) {
 		return never
 	}
 	return due

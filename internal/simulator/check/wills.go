@@ -1,6 +1,7 @@
 package check
 
 import (
+	"slices"
 	"time"
 
 	"github.com/uniomq/unio/internal/simulator/history"
@@ -25,7 +26,13 @@ func (f *fanOut) boundWill(p *publication) bool {
 		due := f.calmAfter(c.Site, ended+delay+2*moment) + delay + 2*moment
 		// A single broker publishes a will without a delay, even if its client is back at once.
 		staysAway := nextSent > due || delay == 0 && !f.setup.IsCluster(c.Site)
-		if f.isWillSafe(p) && staysAway && due < f.Settled {
+		switch {
+		case conn.Ending == history.Disconnected || conn.Left > f.Settled:
+		case !staysAway || due >= f.Settled:
+			f.waive("a will in a disturbance, whose client was soon back")
+		case !f.isWillSafe(p, due):
+			f.waive("a will in a disturbance, which may have destroyed it")
+		default:
 			p.certain, p.latest = true, due
 		}
 		return true
@@ -45,10 +52,32 @@ func (f *fanOut) boundWill(p *publication) bool {
 	return !resumesInTime
 }
 
-// isWillSafe reports whether a will must outlast the faults around the end of its connection.
-func (f *fanOut) isWillSafe(p *publication) bool {
+// isWillSafe reports whether a will must outlast the faults from the end of its connection until it
+// is due.
+func (f *fanOut) isWillSafe(p *publication, due time.Duration) bool {
 	conn := p.message.Connection
-	mayBeDropped := f.couldNotStore(conn.Sent, never) || f.had(conn.Sent, never, plan.SlowHook)
-	return conn.Persistent && conn.Ending != history.Disconnected && p.qos > 0 && !mayBeDropped &&
-		f.smallQueueFor(p) == nil && !f.hasUncertainDate(never)
+	mayBeDropped := f.couldNotStore(conn.Sent, due) || f.had(conn.Sent, due, plan.SlowHook)
+	return (conn.Persistent || f.hasHolders(conn, due)) && p.qos > 0 && !mayBeDropped &&
+		f.smallQueueFor(p) == nil && !f.hasUncertainDate(due)
+}
+
+// hasHolders reports whether some node must have had the will of a clean session in its memory
+// until a time. In a cluster two other nodes have a copy, unless the client has connected in a
+// disturbance. A node that stops in order must pass on what only it has.
+func (tl *timeline) hasHolders(conn *history.Connection, until time.Duration) bool {
+	site := conn.Client.Site
+	if !tl.setup.IsCluster(site) || !tl.calm(site, conn.Sent, conn.Answered) {
+		return false
+	}
+	from := tl.calmBefore(tl.aliveUntil(conn))
+	if tl.had(from, until, plan.KillAll, plan.Blackout) {
+		return false
+	}
+	ends := 0
+	for _, d := range tl.disturbances(site, from, until) {
+		if slices.Contains(processEnds, d.Do) {
+			ends++
+		}
+	}
+	return ends <= 1
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/simulator/plan"
@@ -199,7 +200,21 @@ type Probe struct {
 	Since      time.Duration
 	Connection *Connection
 	Waiting    string
-	Healthy    bool
+	// IsAnswered is false if the node has not given its status. Problems has none of severity info.
+	IsAnswered bool
+	Problems   []Problem
+}
+
+// Problem is an item of GET /problems.
+type Problem struct{ Kind, Severity, Cause, Text string }
+
+// IsAboutClocks reports whether the problem is that the nodes of a cluster have different clocks.
+func (p Problem) IsAboutClocks() bool { return strings.Contains(p.Text, "has a different clock") }
+
+// IsAboutNow is false for the warnings that stay while all is served: those about an earlier crash,
+// about clocks, and about a listener that is open to all.
+func (p Problem) IsAboutNow() bool {
+	return p.Cause != "crash" && p.Cause != "anonymous" && !p.IsAboutClocks()
 }
 
 // SlowAnswers is Probe.Waiting if no single request has hung, but all SUBACKs have been slow.

@@ -41,16 +41,24 @@ const (
 	Replace       Action = "replace"        // The node is killed and removed, and joins anew.
 	RemoveRunning Action = "remove-running" // Step.Peer is asked to remove it, and should refuse.
 	Rebalance     Action = "rebalance"
+	// StopAll stops the nodes of a cluster one after the other, Step.Amount apart, and starts all
+	// after Step.For.
+	StopAll Action = "stop-all"
 )
 
 // The faults. Each lasts for Step.For.
 const (
-	Kill       Action = "kill"
-	KillAll    Action = "kill-all" // It hits all nodes of the node's site.
-	PowerCut   Action = "power-cut"
-	Blackout   Action = "blackout" // It is a power cut of all nodes of the node's site.
+	Kill     Action = "kill"
+	KillAll  Action = "kill-all" // It hits all nodes of the node's site.
+	PowerCut Action = "power-cut"
+	// Blackout is a power cut of all nodes of the node's site. The others boot Step.Amount later
+	// than that node.
+	Blackout   Action = "blackout"
 	Pause      Action = "pause"
 	WrongClock Action = "wrong-clock" // The node restarts with a clock that stays wrong.
+	// BootAhead restarts a single broker with a clock that is ahead by Step.Amount, and after
+	// Step.For with the right one.
+	BootAhead Action = "boot-ahead"
 
 	CutLink   Action = "cut-link"
 	CutOneWay Action = "cut-one-way"
@@ -103,9 +111,10 @@ var triggers = []trigger{
 	{Kill, 12, 0},
 	{KillAll, 4, needsCluster},
 	{PowerCut, 8, 0},
-	{Blackout, 3, needsCluster},
+	{Blackout, 8, needsCluster},
 	{Pause, 6, needsPatched},
 	{WrongClock, 2, needsCluster | needsPatched},
+	{BootAhead, 2, needsAlone | needsPatched},
 	{CutLink, 8, needsPeer},
 	{CutOneWay, 6, needsPeer},
 	{Isolate, 8, needsPeer},
@@ -138,6 +147,7 @@ var triggers = []trigger{
 	{Replace, 2, needsCluster | destroys},
 	{RemoveRunning, 2, needsCluster | destroys},
 	{Rebalance, 4, needsCluster},
+	{StopAll, 4, needsCluster},
 }
 
 func allActions() []Action {

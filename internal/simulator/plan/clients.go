@@ -84,7 +84,8 @@ func (g *generator) drawClient(id string, site int, space Space) *Client {
 	return c
 }
 
-// drawSubscriptions returns steps without a time. No topic matches two of their filters.
+// drawSubscriptions returns steps without a time. Their filters overlap only before MQTT 5.0, where
+// a client gets one copy of a message for all of them.
 func (g *generator) drawSubscriptions(c *Client) []Step {
 	family := g.family()
 	filters := []string{g.topicIn(family)}
@@ -101,6 +102,12 @@ func (g *generator) drawSubscriptions(c *Client) []Step {
 	others := []string{"r/#", g.topicIn("r"), g.topicIn("r"), "status/+", "out/#"}
 	if g.oneIn(4) {
 		filters = append(filters, oneOf(g, others...))
+	}
+	if c.Version < 5 && g.oneIn(6) {
+		qos, wide := g.qos(), family+"/#"
+		if filters[0] != wide {
+			return []Step{{Topic: filters[0], QoS: qos}, {Topic: wide, QoS: qos}}
+		}
 	}
 	var steps []Step
 	for _, filter := range filters {

@@ -14,7 +14,8 @@ var timeouts = []time.Duration{
 // sequels has the faults that pile something up, with the steps that then put it at risk.
 var sequels = map[Action][]Action{
 	DiskHangs: {Kill, PowerCut}, DiskSlow: {Kill, PowerCut},
-	TargetRefuses: {Edit, Edit, Restart}, TargetHangs: {Edit, Edit, Restart},
+	DiskNearlyFull: {EmptyFlowFile, Kill},
+	TargetRefuses:  {Edit, Edit, Restart}, TargetHangs: {Edit, Edit, Restart},
 }
 
 // drawFaults adds the faults and the operations. They come in episodes, in which each one begins
@@ -56,6 +57,23 @@ func (g *generator) drawFaults() {
 					Amount: Duration(delay),
 				})
 		}
+	}
+}
+
+// drawPowerCuts gives some plans many short power cuts of a whole site. Only they show a write that
+// no node has synced.
+func (g *generator) drawPowerCuts() {
+	if g.options.Stock || !g.oneIn(6) {
+		return
+	}
+	const apart = 12 * time.Second
+	for at := g.between(4*time.Second, apart); at < g.length(); at += g.between(apart/3, apart) {
+		cut := Step{Do: PowerCut, Node: g.IntN(g.Setup.Nodes())}
+		cut.For = Duration(g.between(100*time.Millisecond, time.Second))
+		if g.Setup.IsCluster(g.Setup.SiteOf(cut.Node)) {
+			cut.Do = Blackout
+		}
+		g.add(at, cut)
 	}
 }
 
@@ -110,6 +128,12 @@ func (g *generator) completeFault(s Step) Step {
 		s.Amount = Duration(oneOf[time.Duration](g, 50, 100, 200, 400, 800,
 			1500) * time.Millisecond)
 		s.For *= 2
+	case Blackout:
+		s.Amount = Duration(oneOf(g, 0, 0, 3*time.Second, 45*time.Second, 2*time.Minute))
+	case StopAll:
+		s.Amount = Duration(oneOf(g, 0, 2*time.Second, 8*time.Second))
+	case BootAhead:
+		s.For, s.Amount = 2*s.For, Duration(400*24*time.Hour) // Less would pass for downtime.
 	case SlowHook:
 		s.For *= 2
 	case Join:

@@ -43,9 +43,11 @@ func Generate(seed uint64, o Options) *Plan {
 	g.drawObjects()
 	g.drawBridge()
 	g.drawFaults()
+	g.drawPowerCuts()
 	g.drawClients()
 	g.drawRushes()
 	g.drawLastWords()
+	g.drawDepartures()
 	g.drawPreemption()
 	g.Setup.SmallSizes = oneOf(g, 0, g.Uint64N(1e9))
 	g.sortSteps()
@@ -104,7 +106,8 @@ func (g *generator) drawSetup() {
 	}
 }
 
-// A topic is a family and a number, such as a/3. Messages in the family r are retained.
+// A topic is a family and a number, such as a/3, or sometimes the family alone. Messages in the
+// family r are retained.
 const (
 	topicsPerFamily = 8
 	retainedTopics  = 24
@@ -113,6 +116,7 @@ const (
 // OrdinaryTopics returns the topics whose messages are not retained.
 func OrdinaryTopics() (all []string) {
 	for _, family := range []string{"a", "b", "c"} {
+		all = append(all, family)
 		for n := range topicsPerFamily {
 			all = append(all, fmt.Sprint(family, "/", n))
 		}
@@ -124,6 +128,9 @@ func OrdinaryTopics() (all []string) {
 func (g *generator) family() string { return oneOf(g, "a", "a", "a", "b", "b", "c") }
 
 func (g *generator) topicIn(family string) string {
+	if g.oneIn(12) {
+		return family
+	}
 	if family == "r" {
 		return fmt.Sprint("r/", g.IntN(retainedTopics))
 	}

@@ -82,6 +82,24 @@ func (g *generator) drawLastWords() {
 	}
 }
 
+// drawDepartures lets some devices go down together with a node, and stay away. Those that connect
+// again at once would not need their wills.
+func (g *generator) drawDepartures() {
+	ends := []Action{Kill, PowerCut, Pause, Isolate, Restart, StopAll}
+	for _, fault := range slices.Clone(g.Steps) {
+		if !slices.Contains(ends, fault.Do) || fault.Do != StopAll && g.oneIn(2) {
+			continue
+		}
+		for _, c := range g.Clients {
+			if c.Device && g.oneIn(4) {
+				g.Steps = slices.DeleteFunc(g.Steps,
+					func(s Step) bool { return s.Client == c.ID && s.At >= fault.At })
+				g.add(time.Duration(fault.At), Step{Do: FallSilent, Client: c.ID})
+			}
+		}
+	}
+}
+
 // changeSubscription makes a client end one of its subscriptions at a time, or renew it then.
 func (g *generator) changeSubscription(c *Client, at time.Duration) {
 	if len(g.filters[c.ID]) == 0 {
@@ -103,6 +121,11 @@ func (g *generator) changeRetained(c *Client, at time.Duration) {
 	s.Topic = "r/" + c.ID
 	g.add(at-2*time.Second, s)
 	s.Do = oneOf(g, Publish, Clear)
+	if s.Do == Clear && g.oneIn(2) { // The acknowledged one then finds nothing to change.
+		unacknowledged := s
+		unacknowledged.QoS = 0
+		g.add(at-time.Millisecond, unacknowledged)
+	}
 	g.add(at, s)
 }
 

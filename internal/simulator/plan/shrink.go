@@ -142,6 +142,7 @@ func (sh *shrinker) dropFeatures() {
 		p.Setup.Presence, p.Setup.Secret, p.Setup.Partitioned = false, false, false
 	})
 	sh.try(func(p *Plan) { p.Setup.Preemption = 0 })
+	sh.try(func(p *Plan) { p.Setup.SmallSizes = 0 })
 	sh.try(func(p *Plan) {
 		p.Setup.MaxQueued, p.Setup.MaxInflight, p.Setup.DropOldest = 0, 0, false
 	})

@@ -86,8 +86,8 @@ func (a *adminClient) call(method, path string, in, out any) error {
 	return json.Unmarshal(body, out)
 }
 
-// metrics returns the sum of each metric over all its labels. The samples with the label cause are
-// also summed under "NAME:CAUSE".
+// metrics returns the sum of each metric over all its labels. The samples with the label cause or
+// outcome are also summed under "NAME:VALUE".
 func (n *node) metrics() (map[string]float64, error) {
 	preemption := time.Duration(n.world.plan.Setup.Preemption)
 	if r := n.current(); r != nil {
@@ -104,9 +104,11 @@ func (n *node) metrics() (map[string]float64, error) {
 		name := line[:strings.IndexAny(line, "{ ")]
 		value, _ := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndex(line, " "):]), 64)
 		sums[name] += value
-		if _, rest, found := strings.Cut(line, `cause="`); found {
-			cause, _, _ := strings.Cut(rest, `"`)
-			sums[name+":"+cause] += value
+		for _, label := range []string{`cause="`, `outcome="`} {
+			if _, rest, found := strings.Cut(line, label); found {
+				cause, _, _ := strings.Cut(rest, `"`)
+				sums[name+":"+cause] += value
+			}
 		}
 	}
 	return sums, err
@@ -138,12 +140,9 @@ func (n *node) loseCounters(since time.Duration) {
 	})
 }
 
-// problem is an item of GET /problems.
-type problem struct{ Kind, Severity, Text string }
-
 // problems returns the problems of which "unio status" makes its verdict.
-func (a *adminClient) problems() (all []problem, _ error) {
-	var answer struct{ Items []problem }
+func (a *adminClient) problems() (all []history.Problem, _ error) {
+	var answer struct{ Items []history.Problem }
 	if err := a.call(http.MethodGet, "/problems", nil, &answer); err != nil {
 		return nil, err
 	}

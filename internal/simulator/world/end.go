@@ -231,7 +231,7 @@ func (w *world) checkHealth() error {
 		}
 		namesClock := false
 		for _, p := range problems {
-			if strings.Contains(p.Text, "has a different clock") {
+			if p.IsAboutClocks() {
 				namesClock = true
 			} else if p.Severity == "error" && slices.Contains(lastingKinds, p.Kind) {
 				return fmt.Errorf("%s: %v: %s", p.Kind, n, p.Text)

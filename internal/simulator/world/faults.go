@@ -159,6 +159,13 @@ func (w *world) crash(n *node, s plan.Step) error {
 		n.endProcess(powerCut)
 	}
 	time.Sleep(time.Duration(s.For))
+	if s.Amount > 0 && slices.Contains(victims, n) {
+		victims = slices.DeleteFunc(victims, func(other *node) bool { return other == n })
+		n.start()
+		n.release()
+		time.Sleep(time.Duration(s.Amount))
+		defer n.awaitStart()
+	}
 	for _, n := range victims {
 		n.start()
 		n.release()

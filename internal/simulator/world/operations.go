@@ -38,6 +38,10 @@ func (w *world) operate(n *node, s plan.Step) error {
 			n.with(func() { n.clockOffset = time.Duration(s.Amount) })
 			return nil
 		})
+	case plan.BootAhead:
+		return n.bootAhead(time.Duration(s.Amount), time.Duration(s.For))
+	case plan.StopAll:
+		return w.stopAll(n.site, time.Duration(s.Amount), time.Duration(s.For))
 	case plan.Rebalance:
 		return w.insist(n.site, s.Node, rebalance)
 	case plan.Join:
@@ -60,6 +64,45 @@ func (w *world) operate(n *node, s plan.Step) error {
 		return w.runClone(n, time.Duration(s.For))
 	default:
 		panic("the world does not know the action " + s.Do)
+	}
+	return nil
+}
+
+// bootAhead runs a broker for a time with a clock that is ahead.
+func (n *node) bootAhead(offset, length time.Duration) error {
+	if !n.claim() {
+		return errSkipped
+	}
+	defer n.release()
+	restartWith := func(offset time.Duration) {
+		n.stop()
+		n.with(func() { n.clockOffset = offset })
+		n.start()
+		n.awaitStart()
+	}
+	restartWith(offset)
+	time.Sleep(length)
+	restartWith(0)
+	return nil
+}
+
+// stopAll stops each node of a site with a pause after it, and later starts them all.
+func (w *world) stopAll(site int, pause, length time.Duration) error {
+	nodes := slices.DeleteFunc(w.members(site), func(n *node) bool { return !n.claim() })
+	if len(nodes) == 0 {
+		return errSkipped
+	}
+	for _, n := range nodes {
+		n.stop()
+		time.Sleep(pause)
+	}
+	time.Sleep(length)
+	for _, n := range nodes {
+		n.start()
+		n.release()
+	}
+	for _, n := range nodes {
+		n.awaitStart()
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (w *world) noteAnswer(conn *history.Connection, r *history.Request) {
 		delete(w.slowStreaks, conn.Node)
 	case streak == nil || r.Sent > streak.At+statusDelay/2:
 		w.slowStreaks[conn.Node] = &history.Probe{
-			Since: r.Sent, At: r.Answered, Connection: conn, Waiting: history.SlowAnswers,
+			Since: r.Answered, At: r.Answered, Connection: conn, Waiting: history.SlowAnswers,
 		}
 	default:
 		streak.At, streak.Connection = r.Answered, conn
@@ -97,7 +97,7 @@ const promptAnswer = 50 * time.Millisecond
 // probe notes nothing if the request has got its answer before the status has come.
 func (w *world) probe(p *history.Probe) {
 	problems, err := w.nodes[p.Connection.Node].api.problems()
-	p.Healthy = err == nil && len(problems) == 0
+	p.IsAnswered, p.Problems = err == nil, problems
 	if w.now() > p.At+promptAnswer {
 		time.Sleep(time.Second) // The node has stood still, and now answers all that has waited.
 	}

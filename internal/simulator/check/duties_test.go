@@ -1,0 +1,66 @@
+package check
+
+import (
+	"testing"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+)
+
+// namesOf returns the names of the failures and known faults of a history, and its counts.
+func namesOf(s stage) (names string, counts map[string]int) {
+	verdict := Judge(s.History)
+	for _, f := range append(verdict.Failures, verdict.Known...) {
+		names += f.Name
+	}
+	return names, verdict.Counts
+}
+
+func TestTheWillOfACleanSessionOutlastsItsNode(t *testing.T) {
+	for fault, want := range map[plan.Action]string{plan.Kill: string(lost), plan.KillAll: ""} {
+		s := newStage()
+		s.cluster()
+		subscribe(s.join(persistent), "a/#", 1)
+		device := s.join(plain)
+		device.Will = publish(device, 1, 0)
+		device.Will.IsWill, device.Will.Answered = true, never
+		s.fault(fault, 0, 10, 11)
+		leave(device, 10, history.Dropped)
+		got, counts := namesOf(s)
+		waived := counts[WaivedPrefix+"a will in a disturbance, which may have destroyed it"]
+		if got != want || (waived == 1) != (want == "") {
+			t.Errorf("%s gives %q and %v", fault, got, counts)
+		}
+	}
+}
+
+func TestTheStatusMustNameWhyAClientWaits(t *testing.T) {
+	for problem, want := range map[history.Problem]history.Rule{
+		{Kind: "store"}:                  "",
+		{Kind: "dropped"}:                greenWhileBroken,
+		{Kind: "broker", Cause: "crash"}: greenWhileBroken,
+	} {
+		s := newStage()
+		s.fault(plan.DiskHangs, 0, 10, 30)
+		s.Probes = []history.Probe{{
+			Since: seconds(10), At: seconds(20), Connection: s.join(plain), IsAnswered: true,
+			Problems: []history.Problem{problem},
+		}}
+		if got, _ := namesOf(s); got != string(want) {
+			t.Errorf("%+v gives %q", problem, got)
+		}
+	}
+}
+
+func TestASubscriptionInADisturbanceGetsItsRetainedMessagesLater(t *testing.T) {
+	for left, want := range map[float64]history.Rule{40: "", 60: missingRetained} {
+		s := newStage()
+		s.cluster()
+		publish(s.join(plain), 1, 1).Retain = true
+		s.fault(plan.Kill, 1, 10, 20)
+		leave(subscribe(reconnect(s.join(plain), 1, 15), "a/#", 1), left, history.Closed)
+		if got, _ := namesOf(s); got != string(want) {
+			t.Errorf("a client that stays for %v s gives %q", left, got)
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package check
+
+import (
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+)
+
+// This file has the amounts of the exceptions. A loss needs a drop that a server has counted, and a
+// repetition needs something that may have caused it.
+
+// counter is a metric of a site.
+type counter struct {
+	site int
+	name string
+}
+
+// spend reports whether one of some counters has risen far enough to explain one more violation.
+func (m *model) spend(v *violation, names ...string) bool {
+	when := history.Period{From: v.publication.earliest, To: m.droppedBy(v)}
+	return m.spendAt(v, v.site, when, names)
+}
+
+// spendAt is spend for a drop at any site and time. It is also true if nobody could read the
+// counters then. A violation that a known fault may explain as well takes nothing from the
+// counters, which the other violations need.
+func (m *model) spendAt(v *violation, site int, when history.Period, names []string) bool {
+	if m.Sites[site].WasUnwatched(when.From, when.To) {
+		m.waive("the count of a drop, which nobody could read")
+		return true
+	}
+	for _, name := range names {
+		c := counter{site, name}
+		if m.spent[c] < m.Sites[site].Counters[name] {
+			if v.knownFault == "" {
+				m.spent[c]++
+			}
+			return true
+		}
+	}
+	return false
+}
+
+// payment is one drop on the way of a message, which each of its receivers then misses. The object
+// has dropped it, or else the bridge.
+type payment struct {
+	publication *publication
+	object      *history.Object
+}
+
+// payOnce is spend for such a drop, which must have happened by a time.
+func (m *model) payOnce(v *violation, drop payment, by time.Duration, names ...string) bool {
+	if !m.paid[drop] {
+		p := drop.publication
+		m.paid[drop] = m.spendAt(v, p.site, history.Period{From: p.earliest, To: by}, names)
+	}
+	return m.paid[drop]
+}
+
+// mostCopies returns how often the receiver of a duplicate may get its message at most, whatever
+// the exception. Each time that the publisher has sent it, a fault may repeat it on both sides of
+// a feature, and each connection of a receiver may bring all of these again.
+func (m *model) mostCopies(v *violation) int {
+	p := v.publication
+	if p.came(byBridge) != nil && m.hasSmallQueue() {
+		m.waive("a bound for the copies from a bridge, which a full queue may disconnect")
+		return v.copies
+	}
+	faults := m.faultsIn(p.earliest-lateMoves, v.at)
+	published := len(m.byID[p.message.ID]) * p.message.Sends * (1 + 2*faults)
+	connections := 0
+	for _, c := range m.receiversOf(v) {
+		for _, conn := range c.Connections {
+			if p.earliest <= conn.Ended && conn.Sent <= v.at {
+				connections++
+			}
+		}
+	}
+	return published * max(connections, 1)
+}
+
+// receiversOf returns the clients that may have got the copies of a duplicate.
+func (m *model) receiversOf(v *violation) (all []*history.Client) {
+	if conn := v.delivery.Connection; conn != nil {
+		all = append(all, conn.Client)
+	}
+	members := v.group
+	if v.object != nil {
+		members = m.workersOf(v.object)
+	}
+	for _, sub := range members {
+		if !slices.Contains(all, sub.session.client) {
+			all = append(all, sub.session.client)
+		}
+	}
+	return all
+}
+
+const (
+	// lateMoves is how long after the recovery from a disturbance sessions may still move back.
+	lateMoves = 20 * time.Second
+	// moveTime is how long one move may keep messages at QoS 0 from a session.
+	moveTime = 2 * moment
+)
+
+// mayHaveMoved reports whether a session may have been moving at a time. Each disturbance that is
+// just over pays for one move.
+func (m *model) mayHaveMoved(s *session, at time.Duration) bool {
+	movesSoFar := 0
+	for _, earlier := range m.moves[s] {
+		if (at - earlier).Abs() <= moveTime {
+			return true
+		}
+		if (at - earlier).Abs() <= lateMoves {
+			movesSoFar++
+		}
+	}
+	if movesSoFar >= len(m.disturbances(s.client.Site, at-lateMoves, at)) {
+		return false
+	}
+	m.moves[s] = append(m.moves[s], at)
+	return true
+}
+
+// paysLate is 1 for a loss that the counters of either site may explain, and otherwise 0. Those
+// come last, so that they take nothing which only one other loss can use.
+func (v *violation) paysLate() int {
+	if v.rule == lost && v.publication.came(byBridge) != nil {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,71 @@
+package check
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
+)
+
+// checkStatus judges what nodes have said of themselves while their clients have waited.
+func (m *model) checkStatus() {
+	for _, p := range m.Probes {
+		c := p.Connection.Client
+		// A hook belongs to the program that embeds the server, and is no part of its status. Nor
+		// is a socket that a power cut has left behind.
+		isOwnFault := !m.had(p.Since, p.At, plan.SlowHook) &&
+			m.aliveUntil(p.Connection) >= min(p.Connection.Left, p.At)
+		if !isOwnFault || !p.IsAnswered {
+			m.waive("a status while a client waits for a hook, or for a node that is silent")
+			continue
+		}
+		m.count("a status while a client waits")
+		kinds := m.kindsThatExplain(&p)
+		namesCause := func(problem history.Problem) bool {
+			return slices.Contains(kinds, problem.Kind) && problem.IsAboutNow()
+		}
+		if !slices.ContainsFunc(p.Problems, namesCause) {
+			m.report(violation{
+				rule: greenWhileBroken, at: p.At, since: p.Since, site: c.Site,
+				connection: p.Connection,
+			}, "node%d has no problem of the kinds %v, but %v, while %s has waited %.0f s for %s",
+				p.Connection.Node, kinds, kindsOf(p.Problems), c.ID, (p.At - p.Since).Seconds(), p.Waiting)
+		}
+	}
+}
+
+func kindsOf(all []history.Problem) (kinds []string) {
+	for _, problem := range all {
+		if problem.IsAboutNow() && !slices.Contains(kinds, problem.Kind) {
+			kinds = append(kinds, problem.Kind)
+		}
+	}
+	return kinds
+}
+
+// kindsThatExplain returns those that would tell an operator why the client of a probe waits.
+func (m *model) kindsThatExplain(p *history.Probe) (kinds []string) {
+	c := p.Connection.Client
+	if m.had(p.Since, p.At, diskFaults...) {
+		kinds = append(kinds, "store")
+	}
+	if !m.calm(c.Site, p.Since, p.At) {
+		kinds = append(kinds, "broker")
+		if m.setup.IsCluster(c.Site) {
+			kinds = append(kinds, "machine")
+		}
+	}
+	// Before MQTT 5.0, a message that is refused gets no answer, also after there is room again.
+	if c.Version < 5 && strings.HasPrefix(p.Waiting, "PUBLISH") &&
+		(m.couldNotStore(p.Since, p.Since) || m.hasSmallQueue()) {
+		kinds = append(kinds, "dropped")
+	}
+	if m.hasSmallQueue() {
+		kinds = append(kinds, "queue")
+	}
+	if c.Space == plan.NoisyTenant {
+		kinds = append(kinds, "limited")
+	}
+	return kinds
+}
