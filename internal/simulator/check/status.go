@@ -20,6 +20,10 @@ func (m *model) checkStatus() {
 			m.waive("a status while a client waits for a hook, or for a node that is silent")
 			continue
 		}
+		if !m.outlastsStatus(&p) {
+			m.waive("a status of a node that has just started, or just recovered")
+			continue
+		}
 		m.count("a status while a client waits")
 		kinds := m.kindsThatExplain(&p)
 		namesCause := func(problem history.Problem) bool {
@@ -33,6 +37,23 @@ func (m *model) checkStatus() {
 				p.Connection.Node, kinds, kindsOf(p.Problems), c.ID, (p.At - p.Since).Seconds(), p.Waiting)
 		}
 	}
+}
+
+// outlastsStatus reports whether the wait of a client is the node's to explain: the node has run
+// all the time, and has not accepted the client at its next attempt.
+func (m *model) outlastsStatus(p *history.Probe) bool {
+	conn := p.Connection
+	hasStarted := slices.ContainsFunc(m.Disturbances, func(d *history.Disturbance) bool {
+		hits := d.Node == conn.Node && slices.Contains(processEnds, d.Do) ||
+			slices.Contains(d.Sites, conn.Client.Site) && slices.Contains(siteEnds, d.Do)
+		return hits && p.Since <= d.To && d.To <= p.At+history.Recovery
+	})
+	if hasStarted || p.Waiting != history.Acceptance {
+		return !hasStarted
+	}
+	all := conn.Client.Connections
+	next := slices.IndexFunc(all, func(c *history.Connection) bool { return c.Left > p.At })
+	return next >= 0 && all[next].Node == conn.Node && !all[next].Accepted()
 }
 
 func kindsOf(all []history.Problem) (kinds []string) {

@@ -220,6 +220,9 @@ func (p Problem) IsAboutNow() bool {
 // SlowAnswers is Probe.Waiting if no single request has hung, but all SUBACKs have been slow.
 const SlowAnswers = "one slow SUBACK after another"
 
+// Acceptance is Probe.Waiting if all attempts of a client to connect have been refused.
+const Acceptance = "a CONNECT that is accepted"
+
 // Rule names what a Complaint or a check has found broken.
 type Rule string
 

@@ -77,7 +77,7 @@ func (w *world) overdue() []*history.Probe {
 		c.with(func() {
 			what, since := c.waiting()
 			if c.failingSince < since {
-				what, since = "a CONNECT that is accepted", c.failingSince
+				what, since = history.Acceptance, c.failingSince
 			}
 			if (now - since).Truncate(time.Second) == statusDelay {
 				conn := c.Connections[len(c.Connections)-1]
