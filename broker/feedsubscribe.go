@@ -161,9 +161,12 @@ func addFeed(c *conn, bt *batch, feed *Feed, s store.Subscription) mqtt.ReasonCo
 	bt.commitNow(c) // Earlier messages must not wait, and earlier commands must come first.
 	bt.flush()
 	c.beginWait()
-	err := set.open(feed, s, nil)
+	// The feed may adopt an ordinary subscription meanwhile, and must then keep its position.
+	err := set.open(feed, s, func() bool { return !set.changeOptions(feed, s) })
 	c.endWait()
-	if err != nil {
+	if errors.Is(err, errNotDue) {
+		bt.subscribe(c.sub, s)
+	} else if err != nil {
 		return refuseFeed(c, bt, err)
 	}
 	if c.b.rechecks.Load() != rules && !mayUseFeed(c, bt, feed, access) {
@@ -264,8 +267,8 @@ func (s *feedSet) changeOptions(requested *Feed, to store.Subscription) bool {
 }
 
 // open opens a feed, which replaces one with the same filter. For a stored session, it stores the
-// subscription and the first cursor in one transaction, and waits for that. isDue may be nil. If it
-// returns false at the last moment, open fails with errNotDue.
+// subscription and the first cursor in one transaction, and waits for that. If isDue returns false
+// at the last moment, open fails with errNotDue.
 func (s *feedSet) open(feed *Feed, subscription store.Subscription, isDue func() bool) error {
 	c := s.c
 	ctx, cancel := context.WithTimeout(s.ctx, feedOpenTime)
@@ -279,7 +282,7 @@ func (s *feedSet) open(feed *Feed, subscription store.Subscription, isDue func()
 		return ctx.Err()
 	}
 	defer s.endTurn()
-	if isDue != nil && !isDue() {
+	if !isDue() {
 		reader.Close()
 		return errNotDue
 	}
