@@ -2,8 +2,9 @@
 //
 // The files are real, in a temporary folder, so that the parts of a server that use package os see
 // the same ones as its databases. What the databases do goes through a Mount, which takes virtual
-// time, fails on demand, and knows what a power cut would undo. Changes of names are durable at
-// once.
+// time, fails on demand, and knows what a power cut would undo: the writes since a file was synced,
+// and the files that were created, renamed or removed since their folder was synced. Folders
+// themselves, and what package os does, are durable at once.
 package simdisk
 
 import (
@@ -13,6 +14,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -100,7 +102,7 @@ func (d *Disk) free() int64 {
 
 // Detach takes the disk away from a server that was killed. The server keeps its folder until it
 // has shut down, and the next Mount has a copy. After a power cut, that copy lacks some or all of
-// the writes to each file that were not synced.
+// the writes to each file, and of the changes of names, that were not synced.
 func (d *Disk) Detach(powerCut bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -108,18 +110,31 @@ func (d *Disk) Detach(powerCut bool) error {
 	if err := d.mountCopyOf(old.dir); err != nil {
 		return err
 	}
+	if !powerCut {
+		return nil
+	}
 	for _, name := range old.names() {
 		state, copied := old.files[name], d.current.files[name]
-		if copied == nil || !powerCut {
+		if copied == nil {
 			continue
 		}
-		kept := d.random.IntN(len(state.unsynced)+1) * d.random.IntN(2)
-		err := copied.undo(filepath.Join(d.current.dir, name), state.unsynced[kept:])
+		err := copied.undo(filepath.Join(d.current.dir, name), lostOf(d, state.unsynced))
 		if err != nil {
 			return err
 		}
 	}
+	for _, c := range slices.Backward(lostOf(d, old.unsyncedNames)) {
+		if err := d.current.undoName(c); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// lostOf draws the last changes that a power cut undoes. More than half of the time that is all.
+func lostOf[Change any](d *Disk, unsynced []Change) []Change {
+	kept := d.random.IntN(len(unsynced)+1) * d.random.IntN(2)
+	return unsynced[kept:]
 }
 
 // Erase replaces the disk with an empty one.

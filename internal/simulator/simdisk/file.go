@@ -40,7 +40,7 @@ func (s *fileState) undo(path string, writes []write) error {
 	return errors.Join(err, f.Truncate(s.size), f.Close())
 }
 
-// file is a file or a folder that is open for changes.
+// file is a file that is open for changes.
 type file struct {
 	vfs.File
 	mount    *Mount

@@ -21,7 +21,9 @@ type Mount struct {
 	disk *Disk
 	dir  string
 
-	files map[string]*fileState // by the name below dir; Disk.mu guards it
+	// Disk.mu guards these.
+	files         map[string]*fileState // by the name below dir
+	unsyncedNames []*nameChange         // in their order
 }
 
 func newMount(d *Disk, dir string) *Mount {
@@ -96,16 +98,30 @@ func (m *Mount) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
 		if m.lacks(1) {
 			return nil, noSpace(path)
 		}
-		delete(m.files, m.nameOf(path))
-		return m.FS.Create(path, c)
+		return m.createWith(path, func() (vfs.File, error) { return m.FS.Create(path, c) })
 	})
+}
+
+// createWith makes a new file with one of the real methods. The caller has the lock of the disk.
+func (m *Mount) createWith(path string, create func() (vfs.File, error)) (f vfs.File, err error) {
+	err = m.changeName(path, "", func() error {
+		f, err = create()
+		return err
+	})
+	return f, err
 }
 
 // OpenReadWrite implements vfs.FS.
 func (m *Mount) OpenReadWrite(
 	path string, c vfs.DiskWriteCategory, _ ...vfs.OpenOption,
 ) (vfs.File, error) {
-	return m.openToWrite(path, func() (vfs.File, error) { return m.FS.OpenReadWrite(path, c) })
+	open := func() (vfs.File, error) { return m.FS.OpenReadWrite(path, c) }
+	return m.openToWrite(path, func() (vfs.File, error) {
+		if _, err := os.Stat(path); err == nil {
+			return open()
+		}
+		return m.createWith(path, open)
+	})
 }
 
 // ReuseForWrite implements vfs.FS.
@@ -122,37 +138,48 @@ func (m *Mount) OpenDir(path string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &file{File: real, mount: m, path: path, state: new(fileState)}, nil
+	return &folder{File: real, mount: m, path: filepath.Clean(path)}, nil
 }
 
 // Rename implements vfs.FS.
 func (m *Mount) Rename(old, path string) error {
 	return m.change(func() error {
-		if err := os.Rename(old, path); err != nil {
-			return err
+		err := m.changeName(path, m.nameOf(old), func() error { return os.Rename(old, path) })
+		if err == nil {
+			m.moveState(old, path)
 		}
-		if state := m.files[m.nameOf(old)]; state != nil {
-			delete(m.files, m.nameOf(old))
+		return err
+	})
+}
+
+// Link implements vfs.FS.
+func (m *Mount) Link(old, path string) error {
+	return m.change(func() error {
+		err := m.changeName(path, "", func() error { return os.Link(old, path) })
+		if state := m.files[m.nameOf(old)]; err == nil && state != nil {
 			m.files[m.nameOf(path)] = state
 		}
-		return nil
+		return err
 	})
 }
 
 // Remove implements vfs.FS.
 func (m *Mount) Remove(path string) error {
 	return m.change(func() error {
-		delete(m.files, m.nameOf(path))
-		return os.Remove(path)
+		return m.changeName(path, "", func() error { return os.Remove(path) })
 	})
 }
 
 // RemoveAll implements vfs.FS.
 func (m *Mount) RemoveAll(path string) error {
 	below := m.nameOf(path) + string(filepath.Separator)
+	isRemoved := func(name string) bool {
+		return strings.HasPrefix(name+string(filepath.Separator), below)
+	}
 	return m.change(func() error {
-		maps.DeleteFunc(m.files, func(name string, _ *fileState) bool {
-			return strings.HasPrefix(name+string(filepath.Separator), below)
+		maps.DeleteFunc(m.files, func(name string, _ *fileState) bool { return isRemoved(name) })
+		m.unsyncedNames = slices.DeleteFunc(m.unsyncedNames, func(c *nameChange) bool {
+			return isRemoved(c.name)
 		})
 		return os.RemoveAll(path)
 	})

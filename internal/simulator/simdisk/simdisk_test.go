@@ -32,8 +32,16 @@ func withFile(t *testing.T, seed uint64, test func(*testing.T, *Disk, vfs.File))
 		defer f.Close()
 		_, err = f.Write([]byte("synced"))
 		must(t, errors.Join(err, f.Sync()))
+		syncFolder(t, d.Mount(), ".")
 		test(t, d, f)
 	})
+}
+
+func syncFolder(t *testing.T, m *Mount, name string) {
+	t.Helper()
+	folder, err := m.OpenDir(filepath.Join(m.Dir(), name))
+	must(t, err)
+	must(t, errors.Join(folder.Sync(), folder.Close()))
 }
 
 // contentAfter writes twice without a sync, and returns what the next server finds.
