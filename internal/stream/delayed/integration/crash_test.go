@@ -68,24 +68,52 @@ func TestADelaySurvivesAKillAndAJumpOfTheClock(t *testing.T) {
 	waiting(t, n.Admin(), "a=relative")
 }
 
+// metricOf returns the value of a metric without labels, or nothing if the node does not answer.
+func metricOf(adminSocket, name string) string {
+	var socket net.Dialer
+	web := http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return socket.DialContext(ctx, "unix", adminSocket)
+		},
+	}}
+	answer, err := web.Get("http://localhost/metrics")
+	if err != nil {
+		return ""
+	}
+	defer answer.Body.Close()
+	text, _ := io.ReadAll(answer.Body)
+	_, rest, _ := strings.Cut(string(text), "\n"+name+" ")
+	value, _, _ := strings.Cut(rest, "\n")
+	return value
+}
+
+// The subscriber stores nothing, so the removal is all that the store writes. Until that is synced,
+// a power cut repeats the message.
+func TestTheRemovalOfADueMessageIsSyncedAtOnce(t *testing.T) {
+	s := start(t, open("persistence_lazy_sync 3600"))
+	syncs := func() string { return metricOf(s.config.AdminSocket, "unio_store_syncs_total") }
+	sub := s.connect(0, mqtt.Connect{Version: mqtt.V5, ClientID: "subscriber"})
+	sub.Subscribe("a", 0)
+	pub := s.connect(0, mqtt.Connect{Version: mqtt.V5, ClientID: "pub"})
+	var before string
+	testenv.Until(t, "the syncs are counted while a message waits", func() bool {
+		send(t, pub, "$delayed/1/a", "due", "")
+		before = syncs()
+		return before != "" && listOf(t, s.Admin, nil).Total > 0
+	})
+	sub.Message()
+	testenv.Until(t, "the store has synced the removal", func() bool {
+		after := syncs()
+		return after != "" && after != before
+	})
+}
+
 // ownerOfLog returns the index of the node that has the one delayed message that waits.
 func ownerOfLog(t *testing.T, nodes []*clitest.Node) (owner int) {
 	t.Helper()
 	hasMessages := func(n *clitest.Node) bool {
-		var socket net.Dialer
-		web := http.Client{Transport: &http.Transport{
-			DisableKeepAlives: true,
-			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-				return socket.DialContext(ctx, "unix", n.AdminSocket)
-			},
-		}}
-		answer, err := web.Get("http://localhost/metrics")
-		if err != nil {
-			return false
-		}
-		defer answer.Body.Close()
-		text, _ := io.ReadAll(answer.Body)
-		return strings.Contains(string(text), "\nunio_delayed_messages 1\n")
+		return metricOf(n.AdminSocket, "unio_delayed_messages") == "1"
 	}
 	testenv.Until(t, "a node has the messages", func() bool {
 		owner = slices.IndexFunc(nodes, hasMessages)
