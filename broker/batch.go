@@ -85,14 +85,14 @@ type batch struct {
 var batches = sync.Pool{New: func() any {
 	return &batch{
 		deliveries: make([]store.Delivery, 0, 32),
-		search:     backlog.Work{Buffer: make([]*retained.Entry, 0, retainedChunk)},
+		search:     backlog.Work{Buffer: make([]*retained.Entry, 0, retainedChunk())},
 		stripe:     nextStripe.Add(1),
 	}
 }}
 
 func (b *Broker) newBatch() *batch {
 	bt := batches.Get().(*batch)
-	bt.b, bt.o, bt.search.Steps = b, b.options.Load(), searchSteps
+	bt.b, bt.o, bt.search.Steps = b, b.options.Load(), searchSteps()
 	bt.author = author{}
 	bt.now, bt.date = b.calendar.Now()
 	if second := clock.Steady(bt.now).Unix(); second != bt.second {

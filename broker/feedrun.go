@@ -14,13 +14,12 @@ import (
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
 const (
-	// feedPageMessages is the most messages that a feed pulls at once.
-	feedPageMessages = 256
 	// A feed pulls only while fewer than feedWaiting messages wait in the store's queue, and fewer
 	// than feedBuffer bytes in the output.
 	feedWaiting = 100
@@ -32,6 +31,9 @@ const (
 	// cursorInterval is how often the cursor is stored while no message goes through the store.
 	cursorInterval = 5 * time.Second
 )
+
+// feedPageMessages is the most messages that a feed pulls at once.
+func feedPageMessages() int { return sizes.Choose("page of a feed", 256, 1) }
 
 // runningFeed is the subscription of a feed on one connection.
 type runningFeed struct {
@@ -314,7 +316,7 @@ func (f *runningFeed) pageLimit(bt *batch) int {
 		bt.markDirty(c)
 		return 0
 	}
-	limit, queued := feedPageMessages, 0
+	limit, queued := feedPageMessages(), 0
 	qos := mqtt.SubscribeOptions(f.subscription.Options).QoS()
 	if c.sub.Ref() != 0 && qos > 0 {
 		queued = int(max(s.queuedUntil, c.cursor) - c.cursor)

@@ -582,7 +582,7 @@ func (b *Broker) forgetStates(ref store.Ref, received map[uint16]uint64) {
 // are free, too. waiting reports whether the queue in the store has messages.
 func (c linkConn) freeID() (id uint16, waiting bool) {
 	if c.sub.Ref() == 0 {
-		return 65535, false // the ids of messages begin at 1
+		return before(c.sess.NextID()), false
 	}
 	var buffer [1]store.Delivery
 	first := c.b.store.Next(c.sub.Ref(), 0, buffer[:0])

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/uniomq/unio/internal/lib/fifo"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
 
@@ -13,11 +14,11 @@ type logTail struct {
 	bytes    int64
 }
 
-// A tail has at most tailBytes. Each message counts with tailOverhead bytes besides its size.
-const (
-	tailBytes    = 128 << 10
-	tailOverhead = 200
-)
+// tailOverhead is how many bytes each message of a tail counts with, besides its size.
+const tailOverhead = 200
+
+// tailBytes is the largest size of a tail.
+func tailBytes() int64 { return sizes.Choose[int64]("tail of a log", 128<<10, 256) }
 
 func (t *logTail) newest() uint64 { return t.after + uint64(t.messages.Len()) }
 
@@ -29,7 +30,7 @@ func (t *logTail) add(ordinal uint64, m *store.Message) {
 	}
 	t.messages.Push(m)
 	t.bytes += m.Size() + tailOverhead
-	for t.bytes > tailBytes {
+	for t.bytes > tailBytes() {
 		t.dropUpTo(t.after + 1)
 	}
 }

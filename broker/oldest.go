@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
 
@@ -15,10 +16,12 @@ import (
 
 const (
 	trimPause = 100 * time.Millisecond
-	trimChunk = 64
 	// Beyond this slack the newest message is dropped after all.
 	slackMessages, slackBytes = 100_000, 64 << 20
 )
+
+// trimChunk is how many messages the trimmer reads at once. It keeps the last one of them.
+func trimChunk() int { return sizes.Choose("trimmed messages", 64, 2) }
 
 // trimmer cuts stored queues back to their limits.
 type trimmer struct {
@@ -114,10 +117,10 @@ func (t *trimmer) excess(sub *subscriber) (over store.Waiting) {
 // It leaves a mailbox alone. Messages of feeds are never dropped, so they do not lower the excess.
 func (t *trimmer) trim(sub *subscriber, committed *sync.WaitGroup) {
 	var over *store.Waiting
-	page := make([]store.Delivery, 0, trimChunk)
+	page := make([]store.Delivery, 0, trimChunk())
 	for after, more := uint64(0), sub.mailbox.Load() == nil; more; {
 		page, _ = t.store.Peek(sub.Ref(), after, page[:0]) // A store reports its own failure.
-		more = len(page) == trimChunk
+		more = len(page) == trimChunk()
 		n := 0
 		for ; n < len(page)-1; n++ { // the newest message always stays
 			d := &page[n]

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
 
@@ -70,12 +71,12 @@ func (q *orphanQueue) run() {
 }
 
 // passedAtOnce is how many messages are passed on in one transaction.
-const passedAtOnce = 64
+func passedAtOnce() int { return sizes.Choose("passed orphans", 64, 1) }
 
 // passOnAll passes on everything in the queue.
 func (q *orphanQueue) passOnAll() {
 	for e, ok := q.take(); ok; e, ok = q.take() {
-		for part := range slices.Chunk(e.deliveries, passedAtOnce) {
+		for part := range slices.Chunk(e.deliveries, passedAtOnce()) {
 			q.passOn(e.ref, part)
 		}
 		e.done()

@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/cores"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -20,15 +21,17 @@ import (
 // event loop: conn.Room continues it in a goroutine.
 
 const (
-	// searchSteps is how many topic names a batch may examine.
-	searchSteps = 512
 	// restSteps is how many topic names queueRest examines when a connection ends.
 	restSteps = 64 << 10
-	// retainedChunk is how many messages a search returns, or puts into a queue, at once.
-	retainedChunk = 64
 	// backlogBuffer is a size in bytes. While the output has more, no retained messages are added.
 	backlogBuffer = 64 << 10
 )
+
+// searchSteps is how many topic names a batch may examine.
+func searchSteps() int { return sizes.Choose("steps of a search", 512, 2) }
+
+// retainedChunk is how many messages a search returns, or puts into a queue, at once.
+func retainedChunk() int { return sizes.Choose("retained messages", 64, 1) }
 
 // backlog returns the backlog of c, or nil if there is none. The caller holds the lock of c.
 func (c *conn) backlog() *backlog.Backlog {
@@ -251,7 +254,7 @@ func (c *conn) queueRest(bt *batch, left []*backlog.Cursor) {
 	}
 	limit := cmp.Or(bt.o.MaxQueuedMessages, restSteps)
 	bt.search.Steps = restSteps
-	defer func() { bt.search.Steps = searchSteps }()
+	defer func() { bt.search.Steps = searchSteps() }()
 	for _, cursor := range left {
 		cursor.DropPage() // The queue may have newer messages.
 		for more := cursor.Options.QoS() > 0; more; {
@@ -310,9 +313,9 @@ func chunkOf(limit store.Limit) int {
 	case limit.Bytes > 0:
 		return 1
 	case limit.Messages == 0:
-		return retainedChunk
+		return retainedChunk()
 	}
-	return min(retainedChunk, max(limit.Messages/2, 1))
+	return min(retainedChunk(), max(limit.Messages/2, 1))
 }
 
 // maxSearches returns how many connections may search in Room at once. The other half of the

@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -367,7 +368,7 @@ func (s Session) Remove(ctx context.Context, cause error) error {
 }
 
 // clearChunk is how many messages one transaction removes from a queue.
-const clearChunk = 512
+func clearChunk() int { return sizes.Choose("cleared messages", 512, 1) }
 
 // ClearQueue removes the messages that wait for the client, but not those in flight. It returns how
 // many it has removed. It may wait for a disk.
@@ -384,7 +385,7 @@ func (s Session) ClearQueue() (n int, err error) {
 		}
 		return 0, nil
 	}
-	some := make([]store.Delivery, 0, clearChunk)
+	some := make([]store.Delivery, 0, clearChunk())
 	for after := uint64(0); ; {
 		some, err = s.b.store.Peek(s.sub.Ref(), after, some[:0])
 		if err != nil || len(some) == 0 {

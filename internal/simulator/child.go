@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/simulator/check"
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
@@ -61,6 +62,7 @@ func PlayIfChild(t *testing.T, newServer world.NewServer) {
 	if err == nil {
 		options.Log = log
 	}
+	sizes.Shrink(p.Setup.SmallSizes)
 	cryptotest.SetGlobalRandom(t, p.Seed)
 	synctest.Test(t, func(t *testing.T) {
 		process.Begin(p.Seed)

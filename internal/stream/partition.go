@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/store"
 )
@@ -16,11 +17,14 @@ const (
 	// clusterSkew is how far the clocks of nodes may differ, in milliseconds. The times in a
 	// partition of a cluster are in order only within that.
 	clusterSkew = 10_000
-	// readChunk is how many messages one read of a log asks for.
-	readChunk = 256
+	// disorderChunk is how many messages a search by time reads to find those out of order.
+	disorderChunk = 256
 	// passPause is the least time between two passes of maintain.
 	passPause = 100 * time.Millisecond
 )
+
+// readChunk is how many messages one read of a log asks for.
+func readChunk() int { return sizes.Choose("read of a stream", 256, 2) }
 
 // partition is one log of a stream, on the node that has it open.
 type partition struct {
@@ -134,7 +138,7 @@ func (p *partition) index(to uint64) (done bool, _ error) {
 	if p.history == nil {
 		return true, nil
 	}
-	buffer := make([]store.Delivery, 0, min(readChunk, to-p.history.indexedUpTo()))
+	buffer := make([]store.Delivery, 0, min(uint64(readChunk()), to-p.history.indexedUpTo()))
 	for range indexChunks {
 		after := max(p.history.indexedUpTo(), p.floor.Load())
 		chunk, err := p.log.Read(store.Span{After: after, To: to}, buffer)
@@ -169,10 +173,10 @@ const nearOrdinals = 4
 // readAt calls each for the messages with some ordinals, which are sorted, until it returns false.
 // It leaves out those that are trimmed.
 func (p *partition) readAt(ordinals []uint64, each func(store.Delivery) bool) error {
-	buffer := make([]store.Delivery, 0, readChunk)
+	buffer := make([]store.Delivery, 0, readChunk())
 	for len(ordinals) > 0 {
 		run := 1
-		for run < min(len(ordinals), readChunk) && ordinals[run]-ordinals[run-1] <= nearOrdinals {
+		for run < min(len(ordinals), cap(buffer)) && ordinals[run]-ordinals[run-1] <= nearOrdinals {
 			run++
 		}
 		chunk, err := p.log.Read(store.Span{After: ordinals[0] - 1, To: ordinals[run-1]}, buffer)

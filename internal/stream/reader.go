@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -62,7 +63,7 @@ type Reader struct {
 }
 
 // pageBytes bounds the messages of one page, beyond the first one of each partition.
-const pageBytes = 256 << 10
+func pageBytes() int64 { return sizes.Choose[int64]("page of a stream", 256<<10, 128) }
 
 // NewReader returns a Reader that is at a Start. A reader with Selection.Reverse ignores the Start.
 func (s *Streams) NewReader(
@@ -203,7 +204,7 @@ func (r *Reader) step(ctx context.Context, limit int) (Page, error) {
 	answers, err := r.askAll(ctx, func(number int) request {
 		return request{
 			Selection: r.selection, Position: r.cursor.Positions[number], Epoch: r.epochs[number],
-			Limit: max(limit, 1), Bytes: pageBytes / int64(len(r.epochs)),
+			Limit: max(limit, 1), Bytes: pageBytes() / int64(len(r.epochs)),
 		}
 	})
 	if err != nil {

@@ -117,7 +117,7 @@ func (s *scan) chunks(span store.Span, each func([]store.Delivery) bool) (whole 
 	if span.After >= span.To {
 		return true, nil
 	}
-	room := min(readChunk, span.To-span.After)
+	room := min(uint64(readChunk()), span.To-span.After)
 	if s.q.Selection.To == 0 && s.q.Selection.From == 0 {
 		room = min(room, uint64(max(s.q.Limit, 32))) // Only a range of times needs whole chunks.
 	}

@@ -32,7 +32,7 @@ func (p *partition) seek(start *Start, sel *Selection) (Position, error) {
 // lastUpTo returns the ordinal before the first message that is later than a time.
 func (p *partition) lastUpTo(to int64, newest uint64) (uint64, error) {
 	after, err := p.bisect(to + 1)
-	dates, buffer := p.log.Dates(), make([]store.Delivery, 0, readChunk)
+	dates, buffer := p.log.Dates(), make([]store.Delivery, 0, readChunk())
 	for err == nil && after < newest {
 		var chunk []store.Delivery
 		chunk, err = p.log.Read(store.Span{After: after, To: newest}, buffer)
@@ -86,7 +86,7 @@ func (p *partition) seekEnd(to int64, newest uint64) (Position, error) {
 	// Like bisect, this looks one chunk further for messages that are out of order.
 	for range 2 {
 		chunk, err := p.log.Read(store.Span{After: after, To: newest},
-			make([]store.Delivery, 0, readChunk))
+			make([]store.Delivery, 0, disorderChunk))
 		if err != nil || len(chunk) == 0 {
 			return pos, err
 		}
@@ -115,7 +115,7 @@ func (p *partition) bisect(at int64) (uint64, error) {
 		}
 	}
 	isLate := func(d store.Delivery) bool { return dates.Of(d.Message.Accepted) >= at }
-	buffer := make([]store.Delivery, 0, readChunk)
+	buffer := make([]store.Delivery, 0, disorderChunk)
 	for {
 		chunk, err := p.log.Read(store.Span{After: floor, To: low, Reverse: true}, buffer)
 		if err != nil || !slices.ContainsFunc(chunk, isLate) {

@@ -118,7 +118,7 @@ func (s *summary) lastUpTo(ordinal uint64) uint64 {
 // bisect, it relies on times being in order beyond one chunk.
 func (s *summary) firstBucketAfter(ordinal uint64) (int64, error) {
 	chunk, err := s.p.log.Read(store.Span{To: ordinal, Reverse: true},
-		make([]store.Delivery, 0, readChunk))
+		make([]store.Delivery, 0, disorderChunk))
 	grid := s.q.Grid
 	latest := grid.From
 	for _, d := range chunk {
@@ -209,7 +209,7 @@ func (s *summary) read(span store.Span, each func(store.Delivery) bool) error {
 	if s.p.history != nil {
 		return s.p.readAt(s.index.between(span.After, span.To), each)
 	}
-	buffer := make([]store.Delivery, 0, readChunk)
+	buffer := make([]store.Delivery, 0, readChunk())
 	for span.After < span.To {
 		chunk, err := s.p.log.Read(span, buffer)
 		if err != nil || len(chunk) == 0 {

@@ -44,7 +44,7 @@ func limitsOf(st *catalog.Stream, memoryLimit int64) limits {
 	}
 	l.batch = maxBatch
 	if memoryLimit > 0 {
-		l.batch = int(min(max(memoryLimit/batchShares/settleMemory, readChunk), maxBatch))
+		l.batch = max(int(min(memoryLimit/batchShares/settleMemory, maxBatch)), readChunk())
 	}
 	switch {
 	case st.Definition.Keep == 0:
@@ -235,8 +235,8 @@ func (t *trimmer) trimOldest(ctx context.Context) error {
 			p.history.forget(chunk[:n])
 		}
 		done = n == 0 || n < len(chunk)
-		if !done && cap(buffer) < readChunk {
-			buffer = make([]store.Delivery, 0, readChunk)
+		if !done && cap(buffer) < readChunk() {
+			buffer = make([]store.Delivery, 0, readChunk())
 		}
 		if done || isFull {
 			p.floor.Store(span.After) // A reader that finds a gap must know that it was trimmed.

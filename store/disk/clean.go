@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -13,7 +14,7 @@ import (
 func seconds(n uint32) time.Duration { return time.Duration(n) * time.Second }
 
 // cleanKeys is the largest number of keys that the cleaner deletes in one batch.
-const cleanKeys = 512
+func cleanKeys() int { return sizes.Choose("cleaned keys", 512, 1) }
 
 // wakeCleaner makes the cleaner look for keys of ended sessions.
 func (s *Store) wakeCleaner() {
@@ -200,7 +201,7 @@ func (s *Store) cleanSome(kind byte, r *remains) (done bool, err error) {
 	b := s.db.NewBatch()
 	shared := make(map[store.Ref]int)
 	more, deleted := it.First(), 0
-	for n := 0; more && n < cleanKeys && r.bytes < windowBytes; n++ {
+	for n := 0; more && n < cleanKeys() && r.bytes < windowBytes(); n++ {
 		if kind != kindEntry {
 			err = b.Delete(it.Key(), nil)
 		} else {

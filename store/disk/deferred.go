@@ -1,9 +1,12 @@
 package disk
 
-import "github.com/uniomq/unio/store"
+import (
+	"github.com/uniomq/unio/internal/lib/sizes"
+	"github.com/uniomq/unio/store"
+)
 
 // maxDeferred is how many transactions may wait for the next one.
-const maxDeferred = 64
+func maxDeferred() int { return sizes.Choose("deferred transactions", 64, 1) }
 
 // deferTx queues a transaction with store.Tx.Deferrable without waking the committer, which applies
 // it together with the next work. It reports false if the transaction cannot wait.
@@ -21,7 +24,7 @@ func (s *Store) deferTx(tx *store.Tx) bool {
 			return false
 		}
 	}
-	return s.work.Defer(work{tx: tx}, maxDeferred)
+	return s.work.Defer(work{tx: tx}, maxDeferred())
 }
 
 // mayDefer reports whether the disk may learn later that a delivery was sent or settled. That is so

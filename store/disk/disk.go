@@ -64,6 +64,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/integrity"
 	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/lib/spool"
 	"github.com/uniomq/unio/store"
 )
@@ -227,9 +228,11 @@ func Open(dir string, o Options) (*Store, error) {
 		s.fs.delayed = make(chan struct{}, 1)
 	}
 	if o.Replicator != nil {
-		s.machine.cache.limit = min(maxCached, quota.Memory(o.MemoryLimit).MemTable())
+		limit := min(maxCached, quota.Memory(o.MemoryLimit).MemTable())
+		s.machine.cache.limit = sizes.Choose("write-back cache", limit, 4*cachedCost)
 	} else {
-		s.machine.aheadFrom = batchLimit(quota.Memory(o.MemoryLimit))
+		limit := batchLimit(quota.Memory(o.MemoryLimit))
+		s.machine.aheadFrom = sizes.Choose("batch of the store", limit, 64)
 	}
 	s.lazy.init(o.LazySync)
 	s.windows.init()

@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -20,7 +21,7 @@ import (
 //   - With a Replicator, large entries wait while too many bytes are proposed and not applied.
 
 // largeWrite is the size in bytes from which a message is written ahead, or an entry waits.
-const largeWrite = 8 << 10
+func largeWrite() int64 { return sizes.Choose[int64]("large write", 8<<10, 64) }
 
 // batchLimit returns the size in bytes at which a batch is full.
 func batchLimit(m quota.Memory) int { return int(m.MemTable()) }
@@ -42,7 +43,7 @@ func (g *group) postpone(first, end int) []work {
 
 // writesAhead reports whether a message must not be added to a batch.
 func (m *machine) writesAhead(b *pebble.Batch, msg *store.Message) bool {
-	return m.aheadFrom > 0 && b.Len() >= m.aheadFrom && msg.Size() >= largeWrite
+	return m.aheadFrom > 0 && b.Len() >= m.aheadFrom && msg.Size() >= largeWrite()
 }
 
 // writeAhead writes a body in a batch of its own. That also has the counter of the shard, so that
@@ -78,7 +79,7 @@ func (s *Store) proposable(own *ownership) int {
 	room := proposalLimit(quota.Memory(s.o.MemoryLimit)) - s.proposedBytes
 	for i := range own.units {
 		size := own.units[i].size()
-		if size >= largeWrite && room <= 0 {
+		if int64(size) >= largeWrite() && room <= 0 {
 			return i
 		}
 		room -= size

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -65,7 +66,7 @@ func (s *Store) proposeTx(g *group, tx *store.Tx) error {
 			}
 		}
 		own.unit(p).add(tx.Commands, i)
-		if tx.Wait || !mayWait(c) || own.held == maxHeld {
+		if tx.Wait || !mayWait(c) || own.held == sizes.Choose("held commands", maxHeld, 1) {
 			s.due.Add(c.Shard())
 		} else if own.held++; own.held == 1 {
 			own.heldAt = time.Now()

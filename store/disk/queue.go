@@ -5,6 +5,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -82,7 +83,7 @@ func (m *machine) enqueue(g *group, cs []store.Command) (n int, err error) {
 		m.shrunk.added(sess.ref.Shard(), int64(size))
 		c.Ordinal = q.last.ordinal
 		if c.Delivery.QoS > 0 {
-			q.last.id = q.last.id%math.MaxUint16 + 1
+			q.last.id = sizes.LastPacketID(q.last.id)%math.MaxUint16 + 1
 		}
 		m.lengths.update(sess)
 		taken++

@@ -160,8 +160,8 @@ const shortRead = 32
 func (s *Store) fill(w *window) (owner any, wake bool, err error) {
 	w.mu.Lock()
 	generation, after, to, room :=
-		w.generation, w.loaded, w.visible, windowMessages-w.held
-	if !w.mayReadAhead(windowBytes) {
+		w.generation, w.loaded, w.visible, windowMessages()-w.held
+	if !w.mayReadAhead(windowBytes()) {
 		room = min(room, shortRead)
 	}
 	w.mu.Unlock()
@@ -225,7 +225,7 @@ func (s *Store) readEntries(
 	end = to
 	size := int64(0)
 	for ok := it.First(); ok; ok = it.Next() {
-		if len(entries) >= room || size >= windowBytes {
+		if len(entries) >= room || size >= windowBytes() {
 			end = entries[len(entries)-1].ordinal
 			break
 		}

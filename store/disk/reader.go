@@ -210,7 +210,7 @@ func (r *Reader) Queue(ref store.Ref, fn func(*store.Delivery) error) error {
 	}
 	w := &window{ref: ref}
 	for after := uint64(0); after < math.MaxUint64; {
-		entries, end, err := r.s.readEntries(ref, after, math.MaxUint64, windowMessages)
+		entries, end, err := r.s.readEntries(ref, after, math.MaxUint64, windowMessages())
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
 
@@ -52,7 +53,7 @@ func (s *Store) Drop(ctx context.Context, n byte) error {
 	}
 	defer s.inUse.RUnlock()
 	size, err := s.db.EstimateDiskUsage(all.LowerBound, all.UpperBound)
-	if err != nil || size < smallShard {
+	if err != nil || size < uint64(smallShard()) {
 		return err
 	}
 	return s.db.Compact(ctx, all.LowerBound, all.UpperBound, false)
@@ -110,12 +111,12 @@ func (s *Store) swap(n byte, replace func() error) (then *pebble.Snapshot, err e
 
 // smallShard is the size in bytes below which an exported shard is one batch. A larger one becomes
 // a table of Pebble at once, so its data is written only one time.
-const smallShard = 1 << 16
+func smallShard() int { return sizes.Choose("small shard", 1<<16, 128) }
 
 // receive reads an exported shard. The result replaces the shard by it, in one step.
 func (s *Store) receive(r io.Reader, n byte) (replace func() error, err error) {
-	in, all := bufio.NewReaderSize(r, smallShard), wholeShard(n)
-	if _, err := in.Peek(smallShard); errors.Is(err, io.EOF) {
+	in, all := bufio.NewReaderSize(r, smallShard()), wholeShard(n)
+	if _, err := in.Peek(smallShard()); errors.Is(err, io.EOF) {
 		b := s.db.NewBatch()
 		err := errors.Join(b.DeleteRange(all.LowerBound, all.UpperBound, nil),
 			readExport(in, n, func(key, value []byte) error { return b.Set(key, value, nil) }))

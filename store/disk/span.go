@@ -45,7 +45,7 @@ func readSpan(
 		first, next = it.Last, it.Prev
 	}
 	size := int64(0)
-	for ok := first(); ok && len(dst) < cap(dst) && size < windowBytes; ok = next() {
+	for ok := first(); ok && len(dst) < cap(dst) && size < windowBytes(); ok = next() {
 		e, err := decodeEntry(ref, ordinalOf(it.Key()), it.Value(), true)
 		if err == nil && e.body != 0 {
 			e.message, err = readBody(db, e.body)

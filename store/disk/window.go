@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
 
@@ -34,13 +35,13 @@ type window struct {
 	meter *charge.Meter // of the owner, which is charged for the messages; may be nil
 }
 
-// The limits for the messages in a window. One message that is larger may exceed windowBytes.
-const (
-	windowMessages = 1024
-	windowBytes    = 256 << 10
-)
+// windowMessages is how many messages a window holds. It reads again below half of that.
+func windowMessages() int { return sizes.Choose("window messages", 1024, 2) }
 
-func (w *window) room() bool { return w.held < windowMessages && w.bytes < windowBytes }
+// windowBytes limits the size of the messages in a window. One larger message may exceed it.
+func windowBytes() int64 { return sizes.Choose[int64]("window bytes", 256<<10, 256) }
+
+func (w *window) room() bool { return w.held < windowMessages() && w.bytes < windowBytes() }
 
 // mayReadAhead reports whether the owner can pay for more messages than it is waiting for.
 func (w *window) mayReadAhead(more int64) bool {
@@ -190,13 +191,13 @@ func (w *window) next(after uint64, dst []store.Delivery) (_ []store.Delivery, r
 		}
 		dst = append(dst, w.delivery(e))
 	}
-	return dst, w.wants() && (w.wakeable || w.mayReadAhead(windowBytes))
+	return dst, w.wants() && (w.wakeable || w.mayReadAhead(windowBytes()))
 }
 
 // wants reports whether a read should begin.
 func (w *window) wants() bool {
-	return w.attached && !w.reading && w.loaded < w.visible && w.held < windowMessages/2 &&
-		w.bytes < windowBytes/2
+	return w.attached && !w.reading && w.loaded < w.visible && w.held < windowMessages()/2 &&
+		w.bytes < windowBytes()/2
 }
 
 func (w *window) delivery(e *entry) store.Delivery {

@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"github.com/uniomq/unio/broker/internal/retained"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -113,13 +114,12 @@ func (b *Backlog) Committed(s Staged, commands []store.Command) {
 	}
 }
 
-const (
-	// longSteps is how many topic names one call of Continue examines.
-	longSteps = 4096
-	// A survey begins if surveyCursors wait, and the searches have cost as much as surveyCost
-	// passes over all names.
-	surveyCursors, surveyCost = 8, 2
-)
+// A survey begins if surveyCursors wait, and the searches have cost as much as surveyCost
+// passes over all names.
+const surveyCursors, surveyCost = 8, 2
+
+// longSteps is how many topic names one call of Continue examines.
+func longSteps() int { return sizes.Choose("steps of a long search", 4096, 8) }
 
 // IsLong reports whether the search waits for Continue. b may be nil.
 func (b *Backlog) IsLong() bool { return b != nil && b.isLong }
@@ -133,9 +133,9 @@ func (b *Backlog) Continue(w *Work, send func()) (isSurveying bool) {
 		send()
 		return true
 	}
-	b.isLong, w.Steps = false, longSteps
+	b.isLong, w.Steps = false, longSteps()
 	send()
-	b.spent += longSteps - w.Steps
+	b.spent += longSteps() - w.Steps
 	return false
 }
 
@@ -149,7 +149,7 @@ func (b *Backlog) continueSurvey() (hasWorked bool) {
 			b.beginSurvey()
 		}
 		hasWorked = b.survey != nil
-		if hasWorked && !retained.Tree(set).Survey(b.survey, longSteps) {
+		if hasWorked && !retained.Tree(set).Survey(b.survey, longSteps()) {
 			b.survey = nil
 		}
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/fifo"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -123,7 +124,7 @@ func (u *used) distance(id uint16) int {
 // stored. The ids start at 1 and have no gaps. NextID returns the same id until Sent or Skip is
 // called.
 // [MQTT-2.2.1-4, MQTT-2.3.1-4, MQTT-4.3.2-1, MQTT-4.3.3-1]
-func (o *Outbound) NextID() uint16 { return o.lastID%math.MaxUint16 + 1 }
+func (o *Outbound) NextID() uint16 { return sizes.LastPacketID(o.lastID)%math.MaxUint16 + 1 }
 
 // Sent records that a QoS 1 or 2 delivery is in flight. size is the size of its payload in bytes,
 // and state is Sent or Released. CanSend must have returned true for its packet id.

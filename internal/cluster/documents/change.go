@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/sizes"
 )
 
 // Read implements files.Shared.
@@ -213,7 +214,7 @@ func (k *Keeper) save(e *entry) {
 }
 
 // manyCommands is how many bytes of commands a document has at least before they are condensed.
-const manyCommands = 64 << 10
+func manyCommands() int { return sizes.Choose("commands of a document", 64<<10, 64) }
 
 // condense replaces the commands of a document by their result, if they are much of it. The machine
 // that has asked for the last one does so.
@@ -222,7 +223,7 @@ func (k *Keeper) condense(e *entry, x Executor, d *document) {
 	for _, c := range d.Commands {
 		size += len(c)
 	}
-	if e.condenses || size < max(manyCommands, len(d.Data)/2) {
+	if e.condenses || size < max(manyCommands(), len(d.Data)/2) {
 		return
 	}
 	k.set(func() { e.condenses = true })

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+
+	"github.com/uniomq/unio/internal/lib/sizes"
 )
 
 // The errors of Replica.Change.
@@ -23,11 +25,12 @@ var (
 		"cluster share")
 )
 
-// The limits of one entry. A longer Data comes in several, so that it delays no election.
-const (
-	maxTogether = 64
-	maxPart     = 256 << 10 // bytes
-)
+// maxTogether is how many changes one entry has.
+const maxTogether = 64
+
+// maxPart is how many bytes of Data one entry has. A longer Data comes in several, so that it
+// delays no election.
+func maxPart() int { return sizes.Choose("part of a document", 256<<10, 128) }
 
 // The times of a proposal.
 const (
@@ -84,7 +87,7 @@ func (r *Replica) proposeAll() {
 		for rest := all; len(rest) > 0; {
 			n, size := 1, len(rest[0].Data)
 			for ; n < len(rest) && n < maxTogether; n++ {
-				if size += len(rest[n].Data); size > maxPart {
+				if size += len(rest[n].Data); size > maxPart() {
 					break
 				}
 			}
@@ -119,14 +122,14 @@ func (r *Replica) proposeTogether(all []*wish) {
 	if len(parts) == 0 {
 		return
 	}
-	for first := &parts[0]; len(first.Data) > maxPart; {
+	for first := &parts[0]; len(first.Data) > maxPart(); {
 		p := *first
-		p.Data, p.more = first.Data[:maxPart], true
+		p.Data, p.more = first.Data[:maxPart()], true
 		if _, ok := r.propose([]part{p}, wanted); !ok {
 			return
 		}
-		first.Data = first.Data[maxPart:]
-		first.after += maxPart
+		first.Data = first.Data[maxPart():]
+		first.after += uint64(maxPart())
 	}
 	refused, ok := r.propose(parts, wanted)
 	for i, w := range all {

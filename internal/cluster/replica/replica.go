@@ -35,6 +35,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/integrity"
 	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/lib/spool"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
@@ -180,7 +181,7 @@ func Open(o Options) (*Replica, error) {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.MaxLog == 0 {
-		o.MaxLog = o.Memory.RaftLog(Groups)
+		o.MaxLog = sizes.Choose("Raft log", o.Memory.RaftLog(Groups), 1<<10)
 	}
 	if o.Tick == 0 {
 		o.Tick = 100 * time.Millisecond

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -12,10 +13,12 @@ import (
 // transfer, and so one frame, one transaction and one reply.
 
 const (
-	batchLevel    = 3
-	batchMessages = 32
-	batchBytes    = 32 << 10
+	batchLevel = 3
+	batchBytes = 32 << 10
 )
+
+// batchMessages is how many Parcels share one frame at most.
+func batchMessages() int { return sizes.Choose("batch of parcels", 32, 2) }
 
 // SendAll implements an optional method of broker.Cluster.
 func (n *Node) SendAll(all []*broker.Parcel, done func(error)) {
@@ -41,7 +44,7 @@ func followers(first *broker.Parcel, next []*broker.Parcel) (more []*store.Messa
 		return nil
 	}
 	size := first.Message.Size()
-	for _, p := range next[:min(len(next), batchMessages-1)] {
+	for _, p := range next[:min(len(next), batchMessages()-1)] {
 		m := p.Message
 		size += m.Size()
 		if size > batchBytes || !canShareTransfer(p) ||

@@ -59,7 +59,7 @@ func TestABacklogIsPacedByMessages(t *testing.T) {
 	n := sender(batchLevel)
 	n.outbound.shardStreams[0].pace()
 	n.SendAll(parcels(1000), func(error) {})
-	if n.outbound.lastFrame != paceWindow/batchMessages {
+	if n.outbound.lastFrame != uint64(paceWindow/batchMessages()) {
 		t.Errorf("frames of %v messages", n.sizes())
 	}
 }

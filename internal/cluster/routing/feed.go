@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
 
@@ -47,7 +48,7 @@ type feedLink struct {
 }
 
 // feedWindow is how many bytes of feeds may be on their way to a node, and one feed more.
-const feedWindow = 4 << 20
+func feedWindow() int { return sizes.Choose("window of routes", 4<<20, 256) }
 
 func newFeeds(v *view, r *routes) *feeds {
 	return &feeds{
@@ -167,7 +168,7 @@ func (f *feeds) flush(l *feedLink) {
 		f.view.send(l.to, frame)
 		l.confirmations.request(f.view, l.to, shard)
 		l.inflightBytes += len(frame)
-		if l.inflightBytes >= feedWindow {
+		if l.inflightBytes >= feedWindow() {
 			l.awaitedAnswer, l.inflightBytes = f.view.lastAsk.Add(1), 0
 			f.view.send(l.to, numberFrame(frameAsk, l.awaitedAnswer))
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -36,11 +37,12 @@ type record struct {
 const (
 	registerTable   = "cluster/numbers"
 	registerVersion = 1
-	// maxRecords is how many records a register has.
-	maxRecords = 1024
 
 	ofTopics, ofClients = 't', 'c' // These are the kinds of registers.
 )
+
+// maxRecords is how many records a register has.
+func maxRecords() int { return sizes.Choose("register", 1024, 1) }
 
 func newRegister(shard, kind byte) *register {
 	return &register{shard: shard, kind: kind, bySubject: make(map[uint64]int)}
@@ -160,7 +162,7 @@ func (r *register) note(rec record) *store.Value {
 
 // oldestOrNew returns the index for another subject. It adds an empty record if there is room.
 func (r *register) oldestOrNew() (index int) {
-	if len(r.records) < maxRecords {
+	if len(r.records) < maxRecords() {
 		r.records = append(r.records, record{key: r.unusedKey()})
 		return len(r.records) - 1
 	}

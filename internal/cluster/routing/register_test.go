@@ -29,14 +29,14 @@ func TestARecordKeepsItsFormat(t *testing.T) {
 
 func TestAFullRegisterForgetsItsOldestRecord(t *testing.T) {
 	r, keys := newRegister(7, ofTopics), make(map[string]bool)
-	for i := range uint64(maxRecords + 10) {
+	for i := range uint64(maxRecords() + 10) {
 		v := r.note(stampedAt(i+1, 100+i))
 		keys[v.Key] = true
 		if store.ShardOf(v.Key) != 7 {
 			t.Fatalf("the key %q is in another shard", v.Key)
 		}
 	}
-	if len(keys) != maxRecords || r.find(10) != nil || r.stampOf(11) != 110 {
+	if len(keys) != maxRecords() || r.find(10) != nil || r.stampOf(11) != 110 {
 		t.Errorf("%d keys; forgotten: %v; oldest: %v", len(keys), r.find(10), r.find(11))
 	}
 	if r.note(stampedAt(10, 109)) != nil || r.find(11) == nil {

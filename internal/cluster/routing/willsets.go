@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
 
@@ -124,7 +125,7 @@ type copying struct {
 }
 
 // partSize is how many bytes of wills a frame has, and one will more.
-const partSize = 64 << 10
+func partSize() int { return sizes.Choose("frame of wills", 64<<10, 32) }
 
 // beginCopies sends the sets of this node and of lost ones over a link, once.
 func (ws *wills) beginCopies(to uint64, r *willReplica) {
@@ -166,7 +167,7 @@ func (ws *wills) copyPart(to uint64, r *willReplica, origin uint64, first bool) 
 
 // take returns the first wills of a list that fill a frame, and the rest.
 func take(all []*will) (some, rest []*will) {
-	for size := 0; len(all) > 0 && size < partSize; all = all[1:] {
+	for size := 0; len(all) > 0 && size < partSize(); all = all[1:] {
 		if w := all[0]; w.set != nil {
 			some, size = append(some, w), size+w.size()
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/stream/pace"
 	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/mqtt"
@@ -14,14 +15,15 @@ import (
 )
 
 const (
-	// maxPerRound is how many messages join their lines before requests and new messages get a
-	// turn.
-	maxPerRound = 4096
 	// suspendedPause is how often a tenant that is suspended, or cannot be read, is read again.
 	suspendedPause = 2 * time.Second
 	// holdTimeout bounds the wait for the tenants of one round.
 	holdTimeout = time.Second
 )
+
+// maxPerRound is how many messages join their lines before requests and new messages get a
+// turn.
+func maxPerRound() int { return sizes.Choose("due messages", 4096, 1) }
 
 // publishDue publishes the messages that are due. While the store has no room they wait, because
 // the broker would refuse many of them.
@@ -32,7 +34,7 @@ func (s *schedule) publishDue(ctx context.Context, w *writes) error {
 	}
 	var due []string
 	s.withTable(func(t *table) {
-		t.lineUp(clock.Shown(instant).UnixMilli(), maxPerRound)
+		t.lineUp(clock.Shown(instant).UnixMilli(), maxPerRound())
 		due = t.unpaused(instant)
 	})
 	tenants := s.m.newHeldTenants(ctx)

@@ -10,16 +10,16 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/stream/pace"
 	"github.com/uniomq/unio/store"
 )
 
-const (
-	// pageSize is how many messages are read from the log at once.
-	pageSize = 256
-	// maxSleep bounds the sleep while messages wait, so that a jump of the clock is noticed.
-	maxSleep = time.Second
-)
+// maxSleep bounds the sleep while messages wait, so that a jump of the clock is noticed.
+const maxSleep = time.Second
+
+// pageSize is how many messages are read from the log at once.
+func pageSize() int { return sizes.Choose("read of delayed messages", 256, 1) }
 
 // errClockSet ends a schedule, because its due times are by another clock.
 var errClockSet = errors.New("the clock was set")
@@ -133,7 +133,7 @@ func (s *schedule) sleep(ctx context.Context, after uint64) {
 func (s *schedule) indexArrivals(w *writes) error {
 	newest := s.log.Size().Newest
 	for s.indexed < newest {
-		room := min(pageSize, newest-s.indexed)
+		room := min(uint64(pageSize()), newest-s.indexed)
 		page, err := s.log.Read(store.Span{After: s.indexed, To: newest},
 			make([]store.Delivery, 0, room))
 		if err != nil {

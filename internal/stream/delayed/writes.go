@@ -4,13 +4,14 @@ import (
 	"context"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/sizes"
 )
 
-// The limits for the Units that wait for the store at one time.
-const (
-	maxOpenUnits = 256
-	maxOpenBytes = 4 << 20
-)
+// maxOpenBytes limits the size of the Units that wait for the store at one time.
+const maxOpenBytes = 4 << 20
+
+// maxOpenUnits is how many Units may wait for the store at one time.
+func maxOpenUnits() int { return sizes.Choose("open units", 256, 1) }
 
 // writes commits Units without waiting for each, so that they share the syncs of the store.
 type writes struct {
@@ -34,7 +35,7 @@ func (w *writes) commit(u broker.Unit) error {
 
 // makeRoom waits for the open Units if they have reached a limit. It must precede try.
 func (w *writes) makeRoom() error {
-	if w.open < maxOpenUnits && w.bytes < maxOpenBytes {
+	if w.open < maxOpenUnits() && w.bytes < maxOpenBytes {
 		return w.ctx.Err()
 	}
 	return w.wait()
@@ -43,7 +44,7 @@ func (w *writes) makeRoom() error {
 // try begins to commit a Unit. After an error nothing of it was done.
 func (w *writes) try(u broker.Unit) error {
 	if w.results == nil {
-		w.results = make(chan error, maxOpenUnits)
+		w.results = make(chan error, maxOpenUnits())
 	}
 	results := w.results
 	if err := w.log.Commit(u, func(err error) { results <- err }); err != nil {

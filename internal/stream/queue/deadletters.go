@@ -58,7 +58,7 @@ func (d *deadLetters) trim(ctx context.Context) error {
 	}
 	defer leave()
 	for size := d.log.Size(); d.hasTooMany(size); size = d.log.Size() {
-		found, err := d.log.Read(wholeLog(0), make([]store.Delivery, 0, readAtOnce))
+		found, err := d.log.Read(wholeLog(0), make([]store.Delivery, 0, readAtOnce()))
 		if err != nil || len(found) == 0 {
 			return err
 		}
@@ -135,7 +135,7 @@ func (d *deadLetters) take(ctx context.Context, id uint64, retry bool) (int, err
 	}
 	taken := 0
 	for ctx.Err() == nil { // When it ends, the caller asks again for the rest.
-		letters, err := d.log.Read(span, make([]store.Delivery, 0, readAtOnce))
+		letters, err := d.log.Read(span, make([]store.Delivery, 0, readAtOnce()))
 		if err != nil || len(letters) == 0 {
 			return taken, err
 		}

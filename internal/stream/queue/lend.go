@@ -4,15 +4,15 @@ import (
 	"math"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
 
-const (
-	// pageBytes is the size of messages at which an answer to a pull ends.
-	pageBytes = 128 << 10
-	// readAtOnce is the most messages that one read of the log returns.
-	readAtOnce = 256
-)
+// pageBytes is the size of messages at which an answer to a pull ends.
+func pageBytes() int64 { return sizes.Choose[int64]("page of a queue", 128<<10, 64) }
+
+// readAtOnce is the most messages that one read of the log returns.
+func readAtOnce() int { return sizes.Choose("read of a queue", 256, 1) }
 
 // answerPulls lends messages to the members that wait, the one that has waited longest first.
 func (d *dispatcher) answerPulls() error {
@@ -50,7 +50,7 @@ type page struct {
 	bytes    int64
 }
 
-func (p *page) isFull() bool { return len(p.messages) >= p.limit || p.bytes >= pageBytes }
+func (p *page) isFull() bool { return len(p.messages) >= p.limit || p.bytes >= pageBytes() }
 
 // holdsSuspect reports whether a member has a suspect, which is then its only message.
 func (d *dispatcher) holdsSuspect(m *borrower) bool {
@@ -94,7 +94,7 @@ func (d *dispatcher) fillWithNew(p *page) error {
 	// Entries that cannot be settled must not pile up.
 	for !p.isFull() && len(d.dying) < maxLoans && len(d.finished) < maxLoans {
 		newest := d.log.Size().Newest
-		buffer := make([]store.Delivery, 0, min(p.limit-len(p.messages), readAtOnce))
+		buffer := make([]store.Delivery, 0, min(p.limit-len(p.messages), readAtOnce()))
 		found, err := d.log.Read(store.Span{After: d.offered, To: newest}, buffer)
 		if err != nil {
 			return err

@@ -21,7 +21,7 @@ func (d *dispatcher) load(ordinals []uint64) ([]store.Delivery, error) {
 	all, bytes := make([]store.Delivery, 0, len(ordinals)), int64(0)
 	for len(all) < len(ordinals) && bytes < loadBytes {
 		rest, run := ordinals[len(all):], 1
-		for run < min(len(rest), readAtOnce) && rest[run] == rest[0]+uint64(run) {
+		for run < min(len(rest), readAtOnce()) && rest[run] == rest[0]+uint64(run) {
 			run++
 		}
 		span := store.Span{After: rest[0] - 1, To: rest[run-1]}
@@ -129,7 +129,7 @@ func (d *dispatcher) dropOld(ctx context.Context) error {
 		if err := d.settle(); err != nil || !more {
 			return err
 		}
-		after, size = found[len(found)-1].Ordinal, readAtOnce
+		after, size = found[len(found)-1].Ordinal, readAtOnce()
 	}
 	return nil
 }

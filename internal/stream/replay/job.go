@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/stream"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/internal/stream/pace"
@@ -17,8 +18,6 @@ import (
 )
 
 const (
-	// pageSize is how many messages a job reads at once.
-	pageSize = 256
 	// checkPeriod is how often a job that waits checks that it may go on.
 	checkPeriod = time.Second
 	// fullPause is how long a job waits after the broker had no room for a message.
@@ -28,6 +27,9 @@ const (
 	// clientID is the one for which the limits of a tenant are found.
 	clientID = "$replay"
 )
+
+// pageSize is how many messages a job reads at once.
+func pageSize() int { return sizes.Choose("page of a replay", 256, 1) }
 
 var (
 	errRights = errors.New("the operator who has started it has lost the right to do so")
@@ -133,7 +135,7 @@ func (j *job) replayPage(ctx context.Context) (end bool, _ error) {
 	if err := j.check(ctx); err != nil {
 		return false, err
 	}
-	page, err := j.reader.Next(ctx, pageSize, false)
+	page, err := j.reader.Next(ctx, pageSize(), false)
 	if errors.Is(err, stream.ErrUnavailable) {
 		j.update(func(r *Replay) { r.Error = err.Error() })
 		return false, j.sleep(ctx, checkPeriod)
