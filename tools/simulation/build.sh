@@ -7,8 +7,31 @@ set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-from=$(go env GOROOT)/src
-mkdir "$work/runtime" "$work/sync" "$work/time"
+cd "$here/../.."
+root=$(go env GOROOT)
+version=$(go env GOVERSION)
+case $version in
+go1.26* | go1.27*) ;;
+*)
+	supported=$(sed -n 's/^toolchain //p' go.mod)
+	echo "$0: the simulator needs Go 1.26 or 1.27, and this is $version." >&2
+	echo "Set GOTOOLCHAIN=$supported, and Go downloads that version itself." >&2
+	exit 1
+	;;
+esac
+
+# Go refuses an overlay for files in the module cache, which has the versions that it downloads.
+case $root in
+"$(go env GOMODCACHE)"/*)
+	ln -s "$root" "$work/goroot"
+	root=$work/goroot
+	export GOROOT="$root" GOTOOLCHAIN=local PATH="$root/bin:$PATH"
+	;;
+esac
+
+from=$root/src
+maps=internal/runtime/maps
+mkdir -p "$work/runtime" "$work/sync" "$work/time" "$work/$maps"
 cp "$here/runtime.go.in" "$work/runtime/simulation.go"
 cp "$here/sync.go.in" "$work/sync/simulation.go"
 cp "$here/time.go.in" "$work/time/simulation.go"
@@ -35,8 +58,19 @@ edit runtime/time.go 's/t\.rand = .*/t.rand = uint32(simulatedRand())/'
 
 # So does the order of a map whose keys are pointers, although their addresses may differ.
 edit runtime/iface.go 's/cheaprand()/simulatedCacheChoice()/'
-edit runtime/alg.go '/^func alginit(/,/^}/s/^\([[:space:]]*\)if \(.*GOARCH\)/\1if false \&\& \2/'
-edit runtime/hash64.go '/^func memhash64Fallback(/,/^}/s/r8(p)/stableAddress(r8(p))/'
+without_aes='s/^\([[:space:]]*\)if \(.*GOARCH\)/\1if false \&\& \2/'
+case $version in
+go1.26*)
+	edit runtime/alg.go "/^func alginit(/,/^}/$without_aes"
+	edit runtime/hash64.go '/^func memhash64Fallback(/,/^}/s/r8(p)/stableAddress(r8(p))/'
+	;;
+*)
+	cp "$here/maps.go.in" "$work/$maps/simulation.go"
+	edit $maps/runtime_alg.go "/^func AlgInit(/,/^}/$without_aes"
+	edit $maps/runtime_hash64.go '/^func memHash64Fallback(/,/^}/s/uintptr(k)/StableAddress(&)/'
+	edit runtime/proc.go 's/maps\.AlgInit()/maps.StableAddress = stableAddress; &/'
+	;;
+esac
 edit runtime/mheap.go '/^type mspan struct/,/^}/s/^}/simulatedSerial uintptr }/'
 begin runtime/mheap.go '(h \*mheap) initSpan' 'numberSpan(s, typ, spanclass)'
 
@@ -76,12 +110,12 @@ begin sync/rwmutex.go '(rw \*RWMutex) RLock' 'mayBePreempted()'
 {
 	printf '{"Replace": {'
 	separator=
-	for file in "$work"/*/*.go; do
+	for file in "$work"/runtime/*.go "$work"/sync/*.go "$work"/time/*.go "$work/$maps"/*.go; do
+		[ -f "$file" ] || continue
 		printf '%s"%s": "%s"' "$separator" "$from${file#"$work"}" "$file"
 		separator=,
 	done
 	echo '}}'
 } >"$work/overlay.json"
-cd "$here/../.."
 CGO_ENABLED=0 go test -c -vet=off -tags simulation -overlay "$work/overlay.json" \
 	-gcflags=all=-dwarf=false -ldflags=-w -o "$1" .
