@@ -75,6 +75,9 @@ const addressRanges = 4096
 // million of them needs half the time in this order.
 func (l *sessionList) byAddress() []*subscriber {
 	all := l.all
+	if sizes.Simulated { // Addresses differ between two runs of a plan, and its history must not.
+		return all
+	}
 	first, last := ^uintptr(0), uintptr(0)
 	for _, sub := range all {
 		at := uintptr(unsafe.Pointer(sub))

@@ -57,7 +57,7 @@ func PlayIfChild(t *testing.T, newServer world.NewServer) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	options := world.Options{NewServer: newServer, Dir: folder}
+	options := world.Options{NewServer: newServer, Dir: repeatablePath(t, folder)}
 	log, err := os.OpenFile(filepath.Join(folder, logFile), os.O_WRONLY|os.O_APPEND, 0)
 	if err == nil {
 		options.Log = log
@@ -86,6 +86,17 @@ func PlayIfChild(t *testing.T, newServer world.NewServer) {
 		}
 		os.Exit(0) // The bubble would wait for the goroutines of stores that have failed.
 	})
+}
+
+// repeatablePath returns a path of the folder that is the same in each run, if the system has one.
+// The servers use paths as keys of maps, so a random name would change the order of their work.
+func repeatablePath(t *testing.T, folder string) string {
+	const workingFolder = "/proc/self/cwd"
+	if _, err := os.Stat(workingFolder); err != nil {
+		return folder
+	}
+	t.Chdir(folder)
+	return workingFolder
 }
 
 // collectGarbage replaces the runtime's collector, whose work in real time would change the order

@@ -7,6 +7,9 @@ import (
 	"math/rand/v2"
 )
 
+// Simulated reports whether the program was built for the simulator.
+const Simulated = true
+
 // seed is 0 for the usual sizes.
 var seed uint64
 

@@ -2,6 +2,9 @@
 
 package sizes
 
+// Simulated reports whether the program was built for the simulator.
+const Simulated = false
+
 // Shrink has no effect in this build.
 func Shrink(uint64) {}
 
