@@ -54,8 +54,8 @@ func (k *Keeper) match(e *entry, asked bool) {
 	case d.Version == 0:
 		k.propose(e, own, 0)
 	case !missing && bytes.Equal(own, e.text):
-		k.note(e, own, e.version)
-	case missing || e.knows(own):
+		k.noteInFile(e, own, e.version)
+	case missing || e.isUnedited(own):
 		k.write(e)
 	case !asked:
 	case e.Version == d.Version:
@@ -118,7 +118,8 @@ func (k *Keeper) proposed(e *entry, own []byte, after uint64, err error) {
 	defer k.set(func() { e.busy-- }) // at the end, because Settle waits for that
 	switch {
 	case err == nil:
-		k.set(func() { e.told, e.pending = "", "" })
+		// The text need not be from the file, so match must find out what that has.
+		k.set(func() { e.told, e.pending, e.inFile = "", "", "" })
 		k.note(e, own, after+1)
 		k.match(e, false)
 	case k.stop.Err() != nil:
@@ -150,7 +151,7 @@ func (k *Keeper) setAside(e *entry, own []byte) {
 		"newer and active. The local content is now in %s: edit %[1]s again if something is "+
 		"missing",
 		e.Path, beside))
-	k.note(e, own, e.Version)
+	k.noteInFile(e, own, e.Version)
 	k.write(e)
 }
 
@@ -162,5 +163,5 @@ func (k *Keeper) write(e *entry) {
 			"active, as on all nodes: %v", e.Path, filepath.Join(k.folder, e.Name), err))
 		return
 	}
-	k.note(e, e.text, e.version)
+	k.noteInFile(e, e.text, e.version)
 }

@@ -92,6 +92,9 @@ type entry struct {
 	busy    int    // proposals of this machine's file that have not ended
 	told    string // the last warning about the file
 	pending string // why a change of this machine's file is not in force yet
+	// inFile is the sum of the last version that this run has found in the file, or has written
+	// there. It is empty while that is not known.
+	inFile string
 
 	saves, condenses bool
 }

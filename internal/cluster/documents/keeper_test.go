@@ -68,6 +68,20 @@ func TestAChangedFileComesToAllMachines(t *testing.T) {
 	has(t, a, "newer")
 }
 
+func TestAnEditMayReturnToAnEarlierText(t *testing.T) {
+	t.Parallel()
+	c, a, b := two(t)
+	for _, editor := range []*machine{a, b} {
+		a.write("passwd", "old, and one more user")
+		c.settle(a)
+		has(t, b, "old, and one more user")
+		editor.write("passwd", "old")
+		c.settle(editor)
+		has(t, a, "old")
+		has(t, b, "old")
+	}
+}
+
 func TestAMachineThatWasOffGetsWhatHasChanged(t *testing.T) {
 	t.Parallel()
 	c, a, b := two(t)

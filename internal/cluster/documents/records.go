@@ -34,6 +34,13 @@ func sumOf(text []byte) string {
 // knows reports whether a text is not a change by somebody else.
 func (r *record) knows(text []byte) bool { return slices.Contains(r.Sums, sumOf(text)) }
 
+// isUnedited reports whether the text in a file is one that the Keeper has left there. Any recent
+// version may be that at a start, because a write may have failed or been undone. Later, a return
+// to an earlier version is an edit, such as the removal of the user that was added last.
+func (e *entry) isUnedited(own []byte) bool {
+	return e.knows(own) && (e.inFile == "" || e.inFile == sumOf(own))
+}
+
 // recordsFile has the records of all files, by name.
 const recordsFile = "records.json"
 
@@ -65,6 +72,12 @@ func CheckRecords(cfg *config.Config) error {
 			"was offline are then set aside", err)
 	}
 	return err
+}
+
+// noteInFile is note for a text that the file is known to have.
+func (k *Keeper) noteInFile(e *entry, text []byte, version uint64) {
+	k.set(func() { e.inFile = sumOf(text) })
+	k.note(e, text, version)
 }
 
 // note notes that the file of an entry has a text, or gets it. The text is that of a version.
