@@ -66,6 +66,7 @@ type violation struct {
 	copies            int // So many deliveries of the message have come, with this one.
 	object            *history.Object
 	complaint         *history.Complaint
+	login             *loginCase
 	knownFault        string        // Judge sets it.
 	since             time.Duration // It is when a wait has begun.
 }
@@ -103,6 +104,7 @@ var checks = []func(*model){
 	(*model).checkObjects, (*model).checkBridge, (*model).checkRefusals, (*model).checkRetained,
 	(*model).checkConnections, (*model).checkPresence, (*model).checkStatus, (*model).checkAlarms,
 	(*model).checkComplaints,
+	(*model).checkLogins,
 }
 
 // Judge runs all checks.

@@ -12,7 +12,7 @@ import (
 // knownFaults has the faults of the server that are not mended yet, so that a campaign can go on
 // past them. Each predicate is as narrow as a client can tell, and has a plan with its name in
 // testdata/simulation. Who mends a fault removes its predicate, and keeps its plan.
-var knownFaults = []predicate{
+var knownFaults = slices.Concat(filterFaults, []predicate{
 	// The second clearing changes nothing, and is acknowledged before the first one is synced.
 	{"second-clear-is-not-synced", rules(staleRetained), func(m *model, v *violation) bool {
 		second := v.other.message
@@ -52,7 +52,7 @@ var knownFaults = []predicate{
 	{"retired-frees-nothing", rules(lost), func(m *model, v *violation) bool {
 		return m.wasRetiredDuring(v, plan.DiskNearlyFull)
 	}},
-}
+})
 
 // meets reports whether a condition holds for one of the streams, queues and flows that the
 // violation's message has passed through, and for the publication that this one was to take.

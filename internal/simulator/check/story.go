@@ -81,6 +81,7 @@ func (m *model) tell(v *violation) *story {
 		s.tellDelivery(sub.session.got(v.other))
 	}
 	m.tellObjects(s, v)
+	m.tellLogins(s, v)
 	for _, d := range m.Disturbances {
 		if d.From <= v.at {
 			s.tellDisturbance(d)

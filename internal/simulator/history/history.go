@@ -48,6 +48,7 @@ type History struct {
 	Sites        []*Site
 	Probes       []Probe
 	Complaints   []Complaint
+	Logins       Logins
 }
 
 // Client is one client id.

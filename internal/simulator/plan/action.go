@@ -135,6 +135,7 @@ var triggers = []trigger{
 	{SlowHook, 3, 0},
 
 	{Reload, 2, 0},
+	{ChangeBridge, 0, needsPatched}, // drawBridgeChanges draws it.
 	{Edit, 3, needsObject},
 	{Delete, 1, needsObject},
 	{EmptyFlowFile, 1, needsObject},
@@ -186,7 +187,7 @@ func (p *Plan) NeedsPatchedRuntime() bool {
 			}
 		}
 	}
-	return p.Setup.SyncTime > 0 || p.Setup.Secret || p.Setup.Preemption > 0
+	return p.Setup.SyncTime > 0 || p.Setup.Secret || p.Setup.Preemption > 0 || len(p.Logins) > 0
 }
 
 // waitsUnderLock reports whether an action may make the nodes of a cluster wait for the network

@@ -50,6 +50,8 @@ func Generate(seed uint64, o Options) *Plan {
 	g.drawDepartures()
 	g.drawPreemption()
 	g.Setup.SmallSizes = oneOf(g, 0, g.Uint64N(1e9))
+	g.drawBridgeChanges()
+	g.drawLogins()
 	g.sortSteps()
 	return g.Plan
 }

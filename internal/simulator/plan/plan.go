@@ -20,6 +20,9 @@ type Plan struct {
 	Objects []Object `json:"objects,omitempty"`
 	Clients []Client `json:"clients"`
 	Steps   []Step   `json:"steps"` // They are sorted by time.
+
+	Logins       []Login  `json:"logins,omitempty"`
+	LoginChanges []Change `json:"login_changes,omitempty"` // They are sorted by time.
 }
 
 // Setup has the servers and their configuration.

@@ -34,6 +34,7 @@ func Shrink(p *Plan, s Suspects, fails func(*Plan) (failed, stop bool)) *Plan {
 		size := sh.best.size()
 		sh.dropSteps(func(step *Step) bool { return step.Client == "" })
 		sh.dropClients(s.Clients)
+		sh.dropLogins()
 		sh.dropFeatures()
 		sh.dropSteps(func(step *Step) bool { return step.Client != "" })
 		if size == sh.best.size() && sh.pieces >= len(sh.best.Steps)+len(sh.best.Clients) {
@@ -59,6 +60,7 @@ func (sh *shrinker) try(change func(*Plan)) (failed bool) {
 	p := *sh.best
 	p.Objects, p.Clients = slices.Clone(p.Objects), slices.Clone(p.Clients)
 	p.Steps, p.Setup.Bridge = slices.Clone(p.Steps), slices.Clone(p.Setup.Bridge)
+	p.LoginChanges = slices.Clone(p.LoginChanges)
 	change(&p)
 	p.dropOrphans()
 	sum := sha256.Sum256(p.Text())

@@ -35,6 +35,10 @@ func (p *Plan) Text() []byte {
 		line(p.Setup))
 	writeList(&b, "objects", p.Objects)
 	writeList(&b, "clients", p.Clients)
+	if len(p.Logins) > 0 {
+		writeList(&b, "logins", p.Logins)
+		writeList(&b, "login_changes", p.LoginChanges)
+	}
 	writeList(&b, "steps", p.Steps)
 	b.WriteString("}\n")
 	return b.Bytes()

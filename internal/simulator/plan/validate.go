@@ -53,7 +53,7 @@ func (p *Plan) validate() error {
 			return fmt.Errorf("step %d, %s: %w", i+1, line(s), err)
 		}
 	}
-	return nil
+	return p.validateLogins()
 }
 
 // validate returns an error that begins with the name of a field.

@@ -36,7 +36,7 @@ func (n *node) configure() (*config.Config, error) {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
 	write("flows.toml", flows)
-	write("rules", []byte(rules))
+	err = errors.Join(err, n.writeAccessFiles(dir))
 	write("secret", bytes.Repeat([]byte("secret"), 8))
 	if err != nil {
 		return nil, err
@@ -69,6 +69,7 @@ func (n *node) configText(dir string) string {
 	if setup.Tenants {
 		l.add("rules_file %s", filepath.Join(dir, "rules"))
 	}
+	n.addLoginLines(&l, dir)
 	if setup.IsCluster(n.site) {
 		n.addClusterLines(&l, dir)
 	}
@@ -88,7 +89,7 @@ func (n *node) configText(dir string) string {
 	l.add("admin_listener off")
 	l.add("admin_listener %d", adminPort)
 	if n.site == 0 && len(setup.Bridge) > 0 {
-		addBridgeLines(&l, setup)
+		n.world.addBridgeLines(&l, setup)
 	}
 	return l.String()
 }
@@ -113,12 +114,12 @@ func (n *node) addClusterLines(l *lines, dir string) {
 }
 
 // addBridgeLines shortens the bridge's timeouts, so that it recovers as soon as a cluster does.
-func addBridgeLines(l *lines, setup *plan.Setup) {
+func (w *world) addBridgeLines(l *lines, setup *plan.Setup) {
 	l.add("connection link")
 	l.add("address %s:%d", addressOf(nodeAddresses, setup.Sites[0]), portOf(plan.Host))
 	l.add("remote_clientid link")
 	l.add("restart_timeout 1 4")
-	l.add("keepalive_interval 8")
+	w.addChangingBridgeLines(l)
 	if setup.BridgeV5 {
 		l.add("bridge_protocol_version mqttv50")
 	}

@@ -44,6 +44,8 @@ func (w *world) sitesOf(s plan.Step) []int {
 	switch s.Do {
 	case plan.TargetRefuses, plan.TargetHangs, plan.Reload, plan.BackUp, plan.Create:
 		return nil
+	case plan.ChangeBridge:
+		return nil
 	case plan.SlowHook:
 		return []int{0, 1}
 	case plan.CutLink, plan.CutOneWay, plan.SlowLink:

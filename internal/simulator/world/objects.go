@@ -124,6 +124,7 @@ func (w *world) flowFile(site int) ([]byte, error) {
 		}
 		file[string(o.Kind)][o.Name] = o.definition()
 	}
+	w.addLoginStreams(file, site)
 	return toml.Marshal(file)
 }
 

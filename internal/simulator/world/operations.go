@@ -27,6 +27,8 @@ func (w *world) operate(n *node, s plan.Step) error {
 		return w.emptyFlowFile(n.site, time.Duration(s.For))
 	case plan.Reload:
 		return w.reloadSite(n.site)
+	case plan.ChangeBridge:
+		return w.changeBridge(s)
 	case plan.BackUp:
 		return w.backUp(n)
 	case plan.Restart:

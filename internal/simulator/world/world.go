@@ -66,6 +66,9 @@ type world struct {
 	slowStreaks map[int]*history.Probe // See noteAnswer.
 	// emptyFlowFiles counts for each site the mistakes that leave its flow file empty now.
 	emptyFlowFiles [2]int
+
+	settings          settings
+	bridgeDifferences int // See plan.ChangeBridge.
 }
 
 // Play runs a plan to its end. It must be called in a bubble of testing/synctest, after
@@ -86,6 +89,7 @@ func Play(p *plan.Plan, o Options) (*history.History, error) {
 		return nil, err
 	}
 	stopProbes := w.probeStatus()
+	finishLogins := w.startLogins()
 	for _, step := range p.Steps {
 		w.sleepUntil(time.Duration(step.At))
 		if step.Client != "" {
@@ -98,6 +102,7 @@ func Play(p *plan.Plan, o Options) (*history.History, error) {
 	w.tasks.Wait()
 	w.settle()
 	stopProbes()
+	finishLogins()
 	w.audit()
 	w.tearDown(goroutines)
 	return w.history, nil
@@ -144,6 +149,7 @@ func (w *world) setUp() error {
 		w.objects[o.Name] = o
 		w.history.Objects = append(w.history.Objects, o.Object)
 	}
+	w.setUpLogins()
 	target, err := startWebhook(w)
 	if err != nil {
 		return err
