@@ -115,7 +115,9 @@ func TestEachFaultOfLoginsAndReloadsIsFound(t *testing.T) {
 			func(s *loginScene) { s.change(denial("ann", plan.MayWrite, loginTopic), 1, early) },
 			refusedAndStored,
 		},
-		"a device outside its topic": {func(s *loginScene) { s.ann.Device = true }, refusedAndStored},
+		"a device outside its topic": {
+			func(s *loginScene) { s.ann.Device = true }, refusedAndStored,
+		},
 		"a message above the limit": {func(s *loginScene) {
 			s.change(plan.Setting{Kind: plan.SizeLimit}, 1, meanwhile)
 			s.message.IsLarge = true

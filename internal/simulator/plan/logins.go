@@ -239,8 +239,9 @@ func (p *Plan) validateChange(c *Change) error {
 // dropLogins leaves out changes, and then the logins that no change is about.
 func (sh *shrinker) dropLogins() {
 	sh.try(func(p *Plan) { p.Logins, p.LoginChanges = nil, nil })
-	changes := func(p *Plan) *[]Change { return &p.LoginChanges }
-	dropAmong(sh, changes, func(*Change) bool { return true })
+	for i := range slices.Backward(sh.best.LoginChanges) {
+		sh.try(func(p *Plan) { p.LoginChanges = slices.Delete(p.LoginChanges, i, i+1) })
+	}
 	for _, l := range sh.best.Logins {
 		smaller := *sh.best
 		smaller.Logins = slices.DeleteFunc(slices.Clone(smaller.Logins),

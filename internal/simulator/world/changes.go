@@ -106,7 +106,9 @@ func (w *world) makeChange(planned plan.Change) (err error) {
 
 // keepCopy edits the operator's own copy of a file, which a single broker gets with a new disk.
 func (w *world) keepCopy(e edit) {
-	w.record(func(*history.History) { w.settings.files[e.file] = e.apply(w.settings.files[e.file]) })
+	w.record(func(*history.History) {
+		w.settings.files[e.file] = e.apply(w.settings.files[e.file])
+	})
 }
 
 // outwaitRequests waits until a request that has failed can no longer take effect, and so undo a

@@ -82,8 +82,8 @@ func (e edit) apply(text string) string {
 	if slices.Contains(all, e.line) {
 		return text
 	}
-	all = slices.DeleteFunc(all, func(line string) bool { return strings.HasPrefix(line, e.prefix) })
-	return e.line + strings.Join(all, "")
+	isReplaced := func(line string) bool { return strings.HasPrefix(line, e.prefix) }
+	return e.line + strings.Join(slices.DeleteFunc(all, isReplaced), "")
 }
 
 func (n *node) hasLogins() bool { return n.site == 0 && len(n.world.plan.Logins) > 0 }
@@ -140,9 +140,10 @@ func (w *world) addLoginStreams(file map[string]keys, site int) {
 			filters = append(filters, name)
 		}
 	}
+	const size = "100M"
 	streams := keys{
-		plan.ChangingStream: keys{"filters": filters, "max_age": "7d", "max_bytes": "100M"},
-		plan.CompleteStream: keys{"filters": plan.LoginTopics, "max_age": "6d", "max_bytes": "100M"},
+		plan.ChangingStream: keys{"filters": filters, "max_age": "7d", "max_bytes": size},
+		plan.CompleteStream: keys{"filters": plan.LoginTopics, "max_age": "6d", "max_bytes": size},
 	}
 	maps.Copy(streams, file[string(plan.Stream)])
 	file[string(plan.Stream)] = streams
