@@ -101,7 +101,7 @@ var filterFaults = []predicate{
 			m.isSet(plan.Setting{Kind: plan.Filter, Topic: message.Topic}, m.Settled, never) != no
 	}},
 	// A retired stream that returns with other filters is deleted.
-	{"returning-stream-deleted", rules(lostByReload), func(m *model, v *violation) bool {
+	{"other-filters-delete-stream", rules(lostByReload), func(m *model, v *violation) bool {
 		return v.login.stream == plan.ChangingStream &&
 			slices.ContainsFunc(m.absences(), func(absence history.Period) bool {
 				return v.login.message.Sent <= absence.To && m.changesFilterIn(absence)

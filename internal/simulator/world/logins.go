@@ -84,8 +84,14 @@ func (l *login) live() {
 	}
 }
 
+// between returns a random time. It is longer after the plan's last step, when little is left to
+// find, and each message still costs CPU time.
 func (l *login) between(least, most time.Duration) time.Duration {
-	return least + time.Duration(l.random.Int64N(int64(most-least)))
+	d := least + time.Duration(l.random.Int64N(int64(most-least)))
+	if l.world.now() > time.Duration(l.world.plan.Length) {
+		return 4 * d
+	}
+	return d
 }
 
 // pause waits between two visits, and reports whether another one is to follow.
