@@ -54,7 +54,8 @@ begin() { edit "$1" "s/^func $2(.*{\$/& $3;/"; }
 edit runtime/rand.go 's/\(globalRand\.state\.Init\)(\*seed)/\1([32]byte{1})/'
 begin runtime/rand.go rand 'if drawsSimulatedRand() { return simulatedRand() }'
 edit runtime/select.go 's/cheaprandn(/simulatedChoice(/'
-edit runtime/time.go 's/t\.rand = .*/t.rand = uint32(simulatedRand())/'
+# A timer draws only once, because it may or may not have left the heap when it is set again.
+edit runtime/time.go 's/t\.rand = .*/if t.rand == 0 { t.rand = uint32(simulatedRand()) }/'
 
 # So does the order of a map whose keys are pointers, although their addresses may differ.
 edit runtime/iface.go 's/cheaprand()/simulatedCacheChoice()/'

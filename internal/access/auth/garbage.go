@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"sync/atomic"
+
+	"github.com/uniomq/unio/internal/lib/sizes"
 )
 
 // garbage frees the memory of hashes that have ended. Package argon2 allocates it anew for each
@@ -15,7 +17,7 @@ type garbage struct{ bytes atomic.Int64 }
 
 // add notes that a hash has ended, and frees the garbage if it is time.
 func (g *garbage) add(bytes int64) {
-	if bytes == 0 {
+	if bytes == 0 || sizes.Simulated { // A collection in real time would change a simulation.
 		return
 	}
 	scan := []metrics.Sample{{Name: "/gc/scan/total:bytes"}}

@@ -259,6 +259,13 @@ func (a *audience) readsRemovedObject(v *violation) bool {
 	if v.publication != nil {
 		began = min(began, v.publication.earliest)
 	}
+	// A session that was away hears of the deletion when it returns.
+	for _, earlier := range slices.Backward(v.connection.Client.Connections) {
+		if v.rule == notServed && earlier.Sent < began && earlier.Accepted() {
+			began = earlier.Answered
+			break
+		}
+	}
 	isRemoved := func(sub *subscription) bool {
 		o := sub.object
 		return o != nil && (o.Deleted <= v.at && began <= a.calmAfter(o.Site, o.Deleted) ||
