@@ -421,7 +421,9 @@ func (c *conn) pullStored(bt *batch) {
 		if sent > 0 {
 			bt.stage().SetSent(ref, sent)
 		}
-		if len(ds) < window || window == 0 {
+		// The store may read on only at the next call. An acknowledgement leads to one, but a
+		// message that was dropped, or sent at QoS 0, gets none.
+		if window == 0 || len(ds) == 0 || len(ds) < window && sent > 0 {
 			return
 		}
 	}

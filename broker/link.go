@@ -562,7 +562,8 @@ func (b *Broker) forgetStates(ref store.Ref, received map[uint16]uint64) {
 	}
 	buffer := make([]store.Delivery, 0, 64)
 	for last := uint64(0); ; {
-		part := b.store.Next(ref, last, buffer)
+		// Next would stop where the store has read to, and count the messages as taken.
+		part, _ := b.store.Peek(ref, last, buffer) // A store reports its own failure.
 		for i := range part {
 			last = part[i].Ordinal
 			if part[i].State == store.Queued {

@@ -74,7 +74,7 @@ type Store interface {
 	// Next appends committed deliveries of the session to dst and returns the extended slice. It
 	// appends them in order, only those with an ordinal above after, and only up to cap(dst). It
 	// never waits. A store that must first read from a disk returns what it has and wakes the owner
-	// later.
+	// later. It may begin that read only at the next call, so call Next until it returns nothing.
 	Next(ref Ref, after uint64, dst []Delivery) []Delivery
 
 	// Waiting returns how much of a session's queue was not sent yet. It may wait for a disk if no
