@@ -44,7 +44,8 @@ func (m *model) checkStatus() {
 func (m *model) outlastsStatus(p *history.Probe) bool {
 	conn := p.Connection
 	hasStarted := slices.ContainsFunc(m.Disturbances, func(d *history.Disturbance) bool {
-		hits := d.Node == conn.Node && slices.Contains(processEnds, d.Do) ||
+		stops := d.Do == plan.Pause || slices.Contains(processEnds, d.Do)
+		hits := stops && d.Node == conn.Node ||
 			slices.Contains(d.Sites, conn.Client.Site) && slices.Contains(siteEnds, d.Do)
 		return hits && p.Since <= d.To && d.To <= p.At+history.Recovery
 	})
