@@ -28,7 +28,7 @@ RACE_PACKAGES = $(filter-out $(SLOW_WITH_RACE),$(shell go list $(CONCURRENT_CORE
 ROUNDS ?= 100
 PLATFORMS = windows/amd64 darwin/arm64 freebsd/amd64 linux/386 linux/arm
 .PHONY: help build test e2e fullsize greedy race racebuild racefull compat lint lintmodules lintci platforms types fmt fuzz \
-	ledger benchcheck compare growth durable second benchmarks conformance interop sinks crash chaos simulator simulate release vulncheck installtest shipped kubernetes web webtest pictures check
+	ledger benchcheck compare growth durable second benchmarks conformance interop sinks crash chaos simulator simulate simcover release vulncheck installtest shipped kubernetes web webtest pictures check
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | expand -t 14
@@ -140,6 +140,15 @@ SIMULATE_DEFAULTS = $(if $(SEED)$(PLAN)$(GATE),,-simulate.time=5m) $(if $(PLAN)$
 simulate: simulator ## run whole servers in virtual time with new seeds for TIME (5m); SEED=N or PLAN=FILE replays one
 	bin/simulator -test.run='^TestSimulation$$' $(SIMULATE_DEFAULTS) $(strip $(foreach v,$(SIMULATE_VARIABLES),\
 		$(if $(filter command line,$(origin $v)),-simulate.$(shell echo $v | tr A-Z a-z)='$($v)')))
+
+SIMULATED = ./broker/...,./store/...,./internal/cluster/...,./internal/bridge/...,./internal/stream/...,./internal/flow/...
+COVERAGE = $(CURDIR)/bin/simulation/coverage
+simcover: ## play new seeds for TIME (15m), and list the functions that they never reach in bin/simulation/unreached.txt
+	tools/simulation/build.sh bin/simulator-cover -coverpkg=$(SIMULATED)
+	rm -rf $(COVERAGE) && mkdir -p $(COVERAGE)
+	GOCOVERDIR=$(COVERAGE) bin/simulator-cover -test.run='^TestSimulation$$' -simulate.time=$(or $(TIME),15m) -simulate.all -simulate.shrink=1m
+	go tool covdata percent -i=$(COVERAGE)
+	go tool covdata func -i=$(COVERAGE) | awk '$$3 == "0.0%" { print $$1, $$2 }' > bin/simulation/unreached.txt
 
 crash: build ## kill the broker ROUNDS (100) times, then cut its power, fill its disk and exhaust its descriptors: nothing acknowledged may be lost
 	go run ./internal/e2e/crash -rounds $(ROUNDS)

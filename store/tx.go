@@ -9,7 +9,7 @@ import (
 type Op uint8
 
 // The commands of a transaction. SetSent, SetReleased, Unrelease and Settle are for deliveries that
-// Next has returned.
+// Next has returned, and Unrelease also for those of Peek.
 const (
 	Enqueue     Op = iota + 1 // put Delivery into the queue, unless the queue has reached Limit
 	SetSent                   // all deliveries up to Ordinal have been sent

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the simulator with a runtime that makes it repeatable: tools/simulation/build.sh FILE
+# Builds the simulator with a runtime that makes it repeatable: tools/simulation/build.sh FILE [FLAG...]
 #
 # The script edits copies of a few files of the installed Go, and gives them to the compiler as an
 # overlay. So Go builds all packages again, once. ADR 138 has the reason for each edit.
@@ -119,4 +119,4 @@ begin sync/rwmutex.go '(rw \*RWMutex) RLock' 'mayBePreempted()'
 	echo '}}'
 } >"$work/overlay.json"
 CGO_ENABLED=0 go test -c -vet=off -tags simulation -overlay "$work/overlay.json" \
-	-gcflags=all=-dwarf=false -ldflags=-w -o "$1" .
+	-gcflags=all=-dwarf=false -ldflags=-w -o "$@" .

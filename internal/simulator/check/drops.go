@@ -29,7 +29,8 @@ var drops = []predicate{
 	{"bridge-queue-full", rules(lost), func(m *model, v *violation) bool {
 		for p := v.publication; p != nil; p = p.parent {
 			if p.route == byBridge && !m.hasArrived(p) && m.bridgeMayOverflow(p) &&
-				m.payOnce(v, payment{publication: p.parent}, m.queuedUntil(p), queueFull, bufferFull) {
+				m.payOnce(v, payment{publication: p.parent}, m.queuedUntil(p),
+					queueFull, bufferFull) {
 				return true
 			}
 		}

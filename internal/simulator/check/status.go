@@ -34,7 +34,8 @@ func (m *model) checkStatus() {
 				rule: greenWhileBroken, at: p.At, since: p.Since, site: c.Site,
 				connection: p.Connection,
 			}, "node%d has no problem of the kinds %v, but %v, while %s has waited %.0f s for %s",
-				p.Connection.Node, kinds, kindsOf(p.Problems), c.ID, (p.At - p.Since).Seconds(), p.Waiting)
+				p.Connection.Node, kinds, kindsOf(p.Problems), c.ID,
+				(p.At - p.Since).Seconds(), p.Waiting)
 		}
 	}
 }

@@ -53,9 +53,12 @@ const (
 	PowerCut Action = "power-cut"
 	// Blackout is a power cut of all nodes of the node's site. The others boot Step.Amount later
 	// than that node.
-	Blackout   Action = "blackout"
-	Pause      Action = "pause"
-	WrongClock Action = "wrong-clock" // The node restarts with a clock that stays wrong.
+	Blackout Action = "blackout"
+	Pause    Action = "pause"
+	// WrongClock restarts the node with a clock that stays wrong.
+	//
+	// TODO: Set the clock of a server that runs. The patched runtime has no monotonic time yet.
+	WrongClock Action = "wrong-clock"
 	// BootAhead restarts a single broker with a clock that is ahead by Step.Amount, and after
 	// Step.For with the right one.
 	BootAhead Action = "boot-ahead"
@@ -155,22 +158,6 @@ func allActions() []Action {
 	all := append(slices.Clone(clientActions), Create)
 	for _, t := range triggers {
 		all = append(all, t.action)
-	}
-	return all
-}
-
-// AllTraits returns each name that Plan.Traits may return.
-func AllTraits() []string {
-	all := []string{
-		"alone", "cluster", "bridge", "tls", "partitioned", "preemption",
-		"tiny-limits", "delayed", "presence", "shadows", "tenants",
-		"mount-point", "shared", "history", string(Stream), string(Queue), string(Create),
-	}
-	for _, mode := range modes {
-		all = append(all, "flow-"+string(mode))
-	}
-	for _, t := range triggers {
-		all = append(all, string(t.action))
 	}
 	return all
 }

@@ -26,6 +26,8 @@ type Plan struct {
 }
 
 // Setup has the servers and their configuration.
+//
+// TODO: Draw a cluster that begins at an older level, and rises.
 type Setup struct {
 	// Sites has the number of nodes of each site. A site is one broker, or one cluster. The nodes
 	// are numbered through all sites, and the next number is that of a node that may join site 0.
@@ -37,8 +39,8 @@ type Setup struct {
 	WebhookTime Duration `json:"webhook_time,omitempty"` // The webhook needs it for each request.
 	// Preemption is the longest time for which a goroutine of a server is held up at a lock.
 	Preemption Duration `json:"preemption,omitempty"`
-	// SmallSizes is the seed from which the servers get small windows, batches and logs. With 0 they
-	// have their usual ones.
+	// SmallSizes is the seed from which the servers get small windows, batches and logs. With 0
+	// they have their usual ones.
 	SmallSizes uint64 `json:"small_sizes,omitempty"`
 	// RollCall publishes on each topic once all faults are over.
 	RollCall bool `json:"roll_call,omitempty"`

@@ -35,16 +35,32 @@ func TestEveryPlanIsValidHoweverShort(t *testing.T) {
 	}
 }
 
+// allTraits returns each name that Plan.Traits may return.
+func allTraits() []string {
+	all := []string{
+		"alone", "cluster", "bridge", "tls", "partitioned", "preemption",
+		"tiny-limits", "delayed", "presence", "shadows", "tenants",
+		"mount-point", "shared", "history", string(Stream), string(Queue), string(Create),
+	}
+	for _, mode := range modes {
+		all = append(all, "flow-"+string(mode))
+	}
+	for _, t := range triggers {
+		all = append(all, string(t.action))
+	}
+	return all
+}
+
 func TestTheGeneratorDrawsEveryTrait(t *testing.T) {
-	missing := AllTraits()
+	missing := allTraits()
 	for seed := range uint64(1000) {
 		traits := Generate(seed, Options{Clients: 10}).Traits()
 		missing = slices.DeleteFunc(missing, func(t string) bool {
 			return slices.Contains(traits, t)
 		})
 		for _, trait := range traits {
-			if !slices.Contains(AllTraits(), trait) {
-				t.Fatalf("AllTraits lacks %s", trait)
+			if !slices.Contains(allTraits(), trait) {
+				t.Fatalf("allTraits lacks %s", trait)
 			}
 		}
 		if Generate(seed, Options{Clients: 1, Stock: true}).NeedsPatchedRuntime() {
