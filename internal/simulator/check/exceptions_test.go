@@ -294,7 +294,8 @@ func overflowBridge(s stage, missed int, apart float64) {
 	publisher, subscriber := s.join(plain), subscribe(s.join(plan.Client{Site: 1}), "a/#", 2)
 	for n := range queueLength + missed {
 		at := 10 + float64(n)*apart
-		if m := publish(publisher, 2, at); n < queueLength {
+		m := publish(publisher, 2, at)
+		if n < queueLength {
 			receive(subscriber, m, 2, at+1)
 		}
 	}
