@@ -302,7 +302,9 @@ func overflowBridge(s stage, missed int, apart float64) {
 }
 
 var dropBorders = []border{
-	{"bridge-queue-full", func(s stage, which side) { overflowBridge(s, either(which, 1, 2), 0.01) }},
+	{"bridge-queue-full", func(s stage, which side) {
+		overflowBridge(s, either(which, 1, 2), 0.01)
+	}},
 	{"bridge-queue-full, after a fault long ago", func(s stage, which side) {
 		s.fault(plan.CutLink, 0, 1, 2).Sites = nil
 		overflowBridge(s, 1, either(which, 1.0, 20))
@@ -330,7 +332,8 @@ var dropBorders = []border{
 	}},
 	{"queue-full", func(s stage, which side) {
 		s.Plan.Setup.MaxQueued = either(which, 1, 2)
-		subscriber, publisher := reconnect(subscribe(s.join(persistent), "a/#", 1), 5, 30), s.join(plain)
+		subscriber := reconnect(subscribe(s.join(persistent), "a/#", 1), 5, 30)
+		publisher := s.join(plain)
 		receive(subscriber, publish(publisher, 1, 10), 1, 30)
 		publish(publisher, 1, 11)
 		countDrop(s, inside, queueFull)
