@@ -99,7 +99,10 @@ func (sc scene) test() {
 	}
 	s.check(s.process.Stop())
 	for _, line := range s.process.Since(0) {
-		if strings.Contains(line, "panic") || strings.Contains(line, "memory_limit") {
+		// The greedy tenant may reach its own share of the limit, but the broker not the whole.
+		reachesLimit := strings.Contains(line, "memory_limit") &&
+			!strings.Contains(line, "Flow greedy+")
+		if strings.Contains(line, "panic") || reachesLimit {
 			s.Errorf("the log has: %.300s", line)
 		}
 	}
