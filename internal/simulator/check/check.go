@@ -69,6 +69,7 @@ type violation struct {
 	login             *loginCase
 	knownFault        string        // Judge sets it.
 	since             time.Duration // It is when a wait has begun.
+	waiting           string        // It is that of a history.Probe.
 }
 
 // Failure is a violation as the simulator reports it.
@@ -114,7 +115,7 @@ func Judge(h *history.History) Verdict {
 		check(m)
 	}
 	slices.SortStableFunc(m.violations, func(a, b *violation) int {
-		return cmp.Or(cmp.Compare(a.paysLate(), b.paysLate()), cmp.Compare(a.at, b.at))
+		return cmp.Or(cmp.Compare(m.paysLate(a), m.paysLate(b)), cmp.Compare(a.at, b.at))
 	})
 	verdict := Verdict{Counts: m.counts}
 	for _, v := range m.violations {

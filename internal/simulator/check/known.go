@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/simulator/history"
@@ -23,7 +24,10 @@ var knownFaults = slices.Concat(filterFaults, []predicate{
 			m.had(second.Sent, second.Sent+moment, processEnds...)
 	}},
 	// Only sessions are protected against a date that is implausibly far ahead.
-	{"clock-ahead-deletes", rules(lost, missingRetained), func(m *model, v *violation) bool {
+	{"clock-ahead-deletes", deletions, func(m *model, v *violation) bool {
+		if v.rule == lostByReload {
+			return m.had(v.login.message.Sent, v.at, plan.BootAhead)
+		}
 		p := v.publication
 		wasInLog := v.meets(func(o *history.Object, _ *publication) bool {
 			return o.Kind != plan.Flow
@@ -52,7 +56,20 @@ var knownFaults = slices.Concat(filterFaults, []predicate{
 	{"retired-frees-nothing", rules(lost), func(m *model, v *violation) bool {
 		return m.wasRetiredDuring(v, plan.DiskNearlyFull)
 	}},
+	// TODO: A bridge must subscribe again after the remote broker has refused that for lack of
+	// room. It is blocked until its connection ends.
+	{"bridge-stays-refused", rules(history.RedAfterHeal), func(m *model, v *violation) bool {
+		return strings.Contains(v.text, "refuses to send") && strings.Contains(v.text, "0x97") &&
+			m.couldNotStore(0, v.at)
+	}},
+	// TODO: The status must name a disk that answers, but takes a second or more for each write.
+	{"slow-disk-is-not-named", rules(greenWhileBroken), func(m *model, v *violation) bool {
+		return v.waiting == history.SlowAnswers && m.had(v.since, v.at, plan.DiskSlow)
+	}},
 })
+
+// deletions are the rules that a client sees broken if stored messages are deleted.
+var deletions = rules(lost, missingRetained, lostByReload)
 
 // meets reports whether a condition holds for one of the streams, queues and flows that the
 // violation's message has passed through, and for the publication that this one was to take.

@@ -125,9 +125,12 @@ func (m *model) mayHaveMoved(s *session, at time.Duration) bool {
 
 // paysLate is 1 for a loss that the counters of either site may explain, and otherwise 0. Those
 // come last, so that they take nothing which only one other loss can use.
-func (v *violation) paysLate() int {
-	if v.rule == lost && v.publication.came(byBridge) != nil {
-		return 1
+func (m *model) paysLate(v *violation) int {
+	if v.rule != lost {
+		return 0
 	}
-	return 0
+	if crossed := v.publication.came(byBridge); crossed == nil || m.hasArrived(crossed) {
+		return 0
+	}
+	return 1
 }

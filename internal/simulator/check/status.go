@@ -32,7 +32,7 @@ func (m *model) checkStatus() {
 		if !slices.ContainsFunc(p.Problems, namesCause) {
 			m.report(violation{
 				rule: greenWhileBroken, at: p.At, since: p.Since, site: c.Site,
-				connection: p.Connection,
+				connection: p.Connection, waiting: p.Waiting,
 			}, "node%d has no problem of the kinds %v, but %v, while %s has waited %.0f s for %s",
 				p.Connection.Node, kinds, kindsOf(p.Problems), c.ID,
 				(p.At - p.Since).Seconds(), p.Waiting)
@@ -50,8 +50,14 @@ func (m *model) outlastsStatus(p *history.Probe) bool {
 			slices.Contains(d.Sites, conn.Client.Site) && slices.Contains(siteEnds, d.Do)
 		return hits && p.Since <= d.To && d.To <= p.At+history.Recovery
 	})
-	if hasStarted || p.Waiting != history.Acceptance {
-		return !hasStarted
+	isJustOver := func(d *history.Disturbance) bool { return p.At-moment <= d.To && d.To <= p.At }
+	switch {
+	case hasStarted:
+		return false
+	case p.Waiting == history.SlowAnswers: // The last slow answer has come already.
+		return !slices.ContainsFunc(m.Disturbances, isJustOver)
+	case p.Waiting != history.Acceptance:
+		return true
 	}
 	all := conn.Client.Connections
 	next := slices.IndexFunc(all, func(c *history.Connection) bool { return c.Left > p.At })
