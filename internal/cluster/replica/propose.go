@@ -87,7 +87,8 @@ func (r *Replica) proposeAll() {
 		for rest := all; len(rest) > 0; {
 			n, size := 1, len(rest[0].Data)
 			for ; n < len(rest) && n < maxTogether; n++ {
-				if size += len(rest[n].Data); size > maxPart() {
+				size += len(rest[n].Data)
+				if size > maxPart() {
 					break
 				}
 			}

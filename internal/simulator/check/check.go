@@ -114,8 +114,12 @@ func Judge(h *history.History) Verdict {
 	for _, check := range checks {
 		check(m)
 	}
+	lateness := make(map[*violation]int)
+	for _, v := range m.violations {
+		lateness[v] = m.paysLate(v)
+	}
 	slices.SortStableFunc(m.violations, func(a, b *violation) int {
-		return cmp.Or(cmp.Compare(m.paysLate(a), m.paysLate(b)), cmp.Compare(a.at, b.at))
+		return cmp.Or(cmp.Compare(lateness[a], lateness[b]), cmp.Compare(a.at, b.at))
 	})
 	verdict := Verdict{Counts: m.counts}
 	for _, v := range m.violations {

@@ -64,11 +64,7 @@ var drops = []predicate{
 	}},
 	// concepts.md: a full queue drops a message for this one subscriber.
 	{"queue-full", rules(lost), func(m *model, v *violation) bool {
-		return slices.ContainsFunc(v.receivers(), func(sub *subscription) bool {
-			return m.mayOverflow(sub.session, v.publication, func(other *publication) bool {
-				return !m.isUnpaced(sub.session, v.publication) || other.came(byDelay) == nil
-			})
-		}) && m.spend(v, queueFull, bufferFull)
+		return m.receiverMayOverflow(v) && m.spend(v, queueFull, bufferFull)
 	}},
 	// queues.md: the full queue of a tenant misses what others publish.
 	{"tenant-queue-full", rules(lost), func(m *model, v *violation) bool {
@@ -87,6 +83,16 @@ var drops = []predicate{
 		return sub.qosOf(v.publication) > 0 && len(sub.session.deliveries) >= m.maxQueued() &&
 			(m.wasSuperseded(v) || m.spend(v, queueFull))
 	}},
+}
+
+// receiverMayOverflow reports whether the queue of a session that lacks a message may have been
+// full.
+func (m *model) receiverMayOverflow(v *violation) bool {
+	return slices.ContainsFunc(v.receivers(), func(sub *subscription) bool {
+		return m.mayOverflow(sub.session, v.publication, func(other *publication) bool {
+			return !m.isUnpaced(sub.session, v.publication) || other.came(byDelay) == nil
+		})
+	})
 }
 
 // wasSuperseded reports whether a newer message was routed to a subscription before the retained

@@ -25,8 +25,11 @@ var knownFaults = slices.Concat(filterFaults, []predicate{
 	}},
 	// Only sessions are protected against a date that is implausibly far ahead.
 	{"clock-ahead-deletes", deletions, func(m *model, v *violation) bool {
-		if v.rule == lostByReload {
+		switch v.rule {
+		case lostByReload:
 			return m.had(v.login.message.Sent, v.at, plan.BootAhead)
+		case wrongResult: // A flow has forgotten the state of a key.
+			return v.object != nil && v.object.Kind == plan.Flow && m.hadEver(v.at, plan.BootAhead)
 		}
 		p := v.publication
 		wasInLog := v.meets(func(o *history.Object, _ *publication) bool {
@@ -69,7 +72,7 @@ var knownFaults = slices.Concat(filterFaults, []predicate{
 })
 
 // deletions are the rules that a client sees broken if stored messages are deleted.
-var deletions = rules(lost, missingRetained, lostByReload)
+var deletions = rules(lost, missingRetained, lostByReload, wrongResult)
 
 // meets reports whether a condition holds for one of the streams, queues and flows that the
 // violation's message has passed through, and for the publication that this one was to take.

@@ -129,7 +129,8 @@ func (m *model) paysLate(v *violation) int {
 	if v.rule != lost {
 		return 0
 	}
-	if crossed := v.publication.came(byBridge); crossed == nil || m.hasArrived(crossed) {
+	crossed := v.publication.came(byBridge)
+	if crossed == nil || m.hasArrived(crossed) || !m.receiverMayOverflow(v) {
 		return 0
 	}
 	return 1
