@@ -48,7 +48,7 @@ func (m *model) outlastsStatus(p *history.Probe) bool {
 		stops := d.Do == plan.Pause || slices.Contains(processEnds, d.Do)
 		hits := stops && d.Node == conn.Node ||
 			slices.Contains(d.Sites, conn.Client.Site) && slices.Contains(siteEnds, d.Do)
-		return hits && p.Since <= d.To && d.To <= p.At+history.Recovery
+		return hits && d.Overlaps(p.Since, p.At)
 	})
 	isJustOver := func(d *history.Disturbance) bool { return p.At-moment <= d.To && d.To <= p.At }
 	switch {
