@@ -195,6 +195,9 @@ func (w *watch) loop(
 		case <-again.C:
 			due = true
 		case a := <-answers:
+			if ctx.Err() != nil { // A signal has ended the request.
+				return nil
+			}
 			if a.err != nil && w.view.last == nil {
 				return a.err // it has never worked
 			}
