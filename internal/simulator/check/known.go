@@ -25,10 +25,10 @@ var knownFaults = slices.Concat(filterFaults, []predicate{
 	}},
 	// Only sessions are protected against a date that is implausibly far ahead.
 	{"clock-ahead-deletes", deletions, func(m *model, v *violation) bool {
-		switch v.rule {
-		case lostByReload:
+		if v.rule == lostByReload {
 			return m.had(v.login.message.Sent, v.at, plan.BootAhead)
-		case wrongResult: // A flow has forgotten the state of a key.
+		}
+		if v.rule == wrongResult { // A flow has forgotten the state of a key.
 			return v.object != nil && v.object.Kind == plan.Flow && m.hadEver(v.at, plan.BootAhead)
 		}
 		p := v.publication
