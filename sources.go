@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
@@ -26,6 +27,7 @@ func (s *Server) sources() api.Sources {
 		Broker: s.broker, Reasons: s.reasons, Timeline: s.timeline, Traces: s.traces,
 		Access: s.access, Cluster: s.cluster, Files: s.cluster.Files, Nodes: s.nodes,
 		Recent: s.sys.Recent, Ready: s.ready, Fault: s.fault, Damaged: s.engine.Damaged,
+		SlowSync:  func() time.Duration { return max(s.engine.SlowSync(), s.cluster.SlowSync()) },
 		Version:   s.version,
 		Listeners: s.listening.Listeners, CertificateEnds: s.listening.CertificateEnds,
 		Certificates: s.listening.Certificates,

@@ -142,3 +142,11 @@ func (p *Part) enforceState() {
 	}
 	p.enforced.Store(&assessment{state, cause})
 }
+
+// SlowSync returns how long the last sync of the Raft logs has taken if they are slow, or 0.
+func (p *Part) SlowSync() time.Duration {
+	if p.Members() == nil {
+		return 0
+	}
+	return p.replica.SlowSync()
+}

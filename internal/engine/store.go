@@ -76,6 +76,14 @@ func (e *Engine) Damaged() error {
 	return e.store.Damaged()
 }
 
+// SlowSync returns how long the last sync of the store has taken if its disk is slow, or 0.
+func (e *Engine) SlowSync() time.Duration {
+	if e.store == nil {
+		return 0
+	}
+	return e.store.SlowSync()
+}
+
 // StoreStats returns the numbers of the store, and false if the engine keeps nothing.
 func (e *Engine) StoreStats() (disk.Stats, bool) {
 	if e.store == nil {

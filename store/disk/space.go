@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -148,6 +149,9 @@ func (s *Store) Stalled() error {
 	}
 	return err
 }
+
+// SlowSync returns how long the last sync has taken if all have been slow for some seconds, or 0.
+func (s *Store) SlowSync() time.Duration { return s.spool.SlowSync() }
 
 // StopWaiting implements store.Staller.
 func (s *Store) StopWaiting() { s.spool.Stop() }

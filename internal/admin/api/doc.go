@@ -119,6 +119,8 @@ type Sources struct {
 	Fault func() error
 	// Damaged returns the damage that a backup has found in the store, or nil.
 	Damaged func() error
+	// SlowSync returns how long the last sync has taken if the disk is slow, or 0.
+	SlowSync func() time.Duration
 }
 
 // Operations are all operations. They are a part of the server, because some of them do work that

@@ -61,8 +61,8 @@ func (o *Operations) newProblemChecks(a *admin.API) *problemChecks {
 		}
 	}
 	ofNode := func(ctx context.Context) ([]Finding, error) {
-		return slices.Concat(o.endings(), o.Problems(admin.CallerOf(ctx)), o.ofSettings(a),
-			o.ofHistoryFile()), nil
+		return slices.Concat(o.endings(), o.ofSlowDisk(), o.Problems(admin.CallerOf(ctx)),
+			o.ofSettings(a), o.ofHistoryFile()), nil
 	}
 	ofEvents := func(context.Context) ([]Finding, error) {
 		return append(o.unrest(), o.unsupported()...), nil

@@ -141,6 +141,19 @@ func whyNothingIsStored(stalled error) string {
 	return "the disk is full" + consequence
 }
 
+// ofSlowDisk names a disk that answers, but so slowly that each client notices it.
+func (o *Operations) ofSlowDisk() []Finding {
+	took := o.SlowSync()
+	if took == 0 || o.Broker.Stalled() != nil {
+		return nil
+	}
+	return []Finding{{
+		Kind: "store", Severity: SeverityWarning, Subject: "slow disk",
+		Text: fmt.Sprintf("the disk is slow: a write takes %v, and acknowledgements wait for it",
+			took.Round(10*time.Millisecond)),
+	}}
+}
+
 // endings returns what ends soon: certificates, the room on the disk, and a damaged store.
 func (o *Operations) endings() (all []Finding) {
 	if o.Broker.Stats().StoreFull {

@@ -116,6 +116,9 @@ func (r *Replica) Stalled() error {
 	return cmp.Or(r.disk.Stalled(), r.store.Stalled(), r.leases.overdue())
 }
 
+// SlowSync returns how long the last sync of the Raft logs has taken if they are slow, or 0.
+func (r *Replica) SlowSync() time.Duration { return r.disk.SlowSync() }
+
 func (r *Replica) writes() bool {
 	return !r.failed.Load() && !r.disk.Behind() && r.Stalled() == nil
 }

@@ -2,6 +2,7 @@ package spool
 
 import (
 	"io/fs"
+	"time"
 
 	"github.com/uniomq/unio/internal/lib/appender"
 )
@@ -42,11 +43,15 @@ func (l *Log) flushFrom(n int) {
 }
 
 // SyncFlushed is SyncData for what was written before the last Flush.
-func (l *Log) SyncFlushed() error { return l.file.SyncData() }
+func (l *Log) SyncFlushed() error {
+	defer l.s.noteSync(time.Now())
+	return l.file.SyncData()
+}
 
 // SyncData implements vfs.File. What the appender leaves undone becomes ordinary operations, which
 // report or spool a failure.
 func (l *Log) SyncData() error {
+	defer l.s.noteSync(time.Now())
 	done := l.append()
 	if done.SyncErr != nil {
 		l.s.fail(&fs.PathError{Op: "sync", Path: l.name, Err: done.SyncErr})

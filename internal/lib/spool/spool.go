@@ -57,6 +57,7 @@ type FS struct {
 
 	compactions compactions
 	census      census
+	slow        slowSpell
 }
 
 // operation is one change of the disk.
