@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -205,6 +204,9 @@ type Peer struct {
 	// Ready is called when the other broker has answered all subscriptions, with the reason codes
 	// in the order of Subscribe.
 	Ready func([]mqtt.ReasonCode)
+	// If Resubscribed is set, the subscriptions that may have been refused for lack of room are
+	// requested again, with pauses of up to a minute. It is called like Ready after each attempt.
+	Resubscribed func([]mqtt.ReasonCode)
 	// Resent is called for each message that is sent again because the other broker has no session
 	// any more. That broker may have got the message before. Resent must not wait.
 	Resent func()
@@ -230,10 +232,6 @@ var (
 	errNoAnswer    = errors.New("the remote broker did not respond to SUBSCRIBE")
 )
 
-// requestSize is how many filters a SUBSCRIBE or UNSUBSCRIBE to another broker has at most. Some
-// services accept no more.
-const requestSize = 8
-
 // LinkListener is Client.Listener of a Link, and store.Message.Listener of what comes by it.
 const LinkListener = "bridge"
 
@@ -257,7 +255,8 @@ type peer struct {
 	requests map[uint16][]mqtt.ReasonCode
 	answers  answers
 
-	subscribed atomic.Bool // all SUBSCRIBEs are answered
+	subscribed    atomic.Bool // all SUBSCRIBEs are answered
+	resubscribing resubscribing
 	// queueEnd is the ordinal of the last message that was queued before the connection, until that
 	// has been sent. The lock of the connection guards it.
 	queueEnd uint64
@@ -356,7 +355,9 @@ func (c linkConn) examine() error {
 	}
 	// Answered pings show that another answer is missing. Each PINGRESP also retries the parked
 	// messages, which are those of the other broker that wait for capacity here.
-	mustPing := pe.pings == 0 && (subscribing || parked || pe.late(now) && pe.due < len(pe.flights))
+	// It makes the reader request the refused subscriptions again, too.
+	awaitsPong := subscribing || parked || pe.resubscribing.isDue(now)
+	mustPing := pe.pings == 0 && (awaitsPong || pe.late(now) && pe.due < len(pe.flights))
 	cause, due := pe.obstacle(now), pe.due > 0
 	c.Unlock()
 	if end != nil {
@@ -601,24 +602,6 @@ func before(id uint16) uint16 {
 	return id - 1
 }
 
-// subscriptions returns the requests for the subscriptions, with packet ids from id downwards.
-func (pe *peer) subscriptions(id uint16) (all []mqtt.Packet) {
-	pe.granted = make([]mqtt.ReasonCode, len(pe.Subscribe))
-	pe.requests, pe.answers.subscribedAt = make(map[uint16][]mqtt.ReasonCode), time.Now()
-	for part := range slices.Chunk(pe.Unsubscribe, requestSize) {
-		all = append(all, &mqtt.Unsubscribe{PacketID: id, Filters: part})
-		pe.requests[id] = nil
-		id = before(id)
-	}
-	codes := pe.granted
-	for part := range slices.Chunk(pe.Subscribe, requestSize) {
-		all = append(all, &mqtt.Subscribe{PacketID: id, Subscriptions: part})
-		pe.requests[id], codes = codes[:len(part)], codes[len(part):]
-		id = before(id)
-	}
-	return all
-}
-
 // handleAnswer handles a packet that only servers send.
 func (c linkConn) handleAnswer(frame []byte, bt *batch) error {
 	switch mqtt.Type(frame[0] >> 4) {
@@ -648,6 +631,7 @@ func (c linkConn) handleAnswer(frame []byte, bt *batch) error {
 			pe.pongs++
 		}
 		c.Unlock()
+		c.resubscribe()
 		return c.unpark(bt)
 	case mqtt.DISCONNECT:
 		var p mqtt.Disconnect
@@ -658,35 +642,6 @@ func (c linkConn) handleAnswer(frame []byte, bt *batch) error {
 		return fmt.Errorf("%w: %w", errPeerEnded, p.Reason)
 	default:
 		return mqtt.ProtocolError
-	}
-}
-
-// answer records the answer to a request. codes are those of SUBACK.
-func (c linkConn) answer(id uint16, codes []mqtt.ReasonCode) error {
-	pe := c.peer
-	part, ok := pe.requests[id]
-	if !ok || len(codes) != len(part) {
-		return fmt.Errorf("an answer to no request: %w", mqtt.ProtocolError)
-	}
-	// Only a SUBACK has codes here, and retained messages follow it.
-	if copy(part, codes) > 0 {
-		pe.answers.expect(pe.sessionPresent)
-	}
-	delete(pe.requests, id)
-	c.answered()
-	return nil
-}
-
-// answered calls Ready if all SUBSCRIBEs are answered. Some brokers never answer UNSUBSCRIBE.
-func (c linkConn) answered() {
-	pe := c.peer
-	for _, codes := range pe.requests {
-		if codes != nil {
-			return
-		}
-	}
-	if !pe.subscribed.Swap(true) && pe.Ready != nil {
-		pe.Ready(pe.granted)
 	}
 }
 

@@ -165,6 +165,7 @@ func (b *bridge) peer(address string, m manner) broker.Peer {
 			b.notify(true, "")
 			b.reportRefused(codes)
 		},
+		Resubscribed: b.resubscribed,
 		Sent: func(bytes int) {
 			b.status.messagesOut.Add(1)
 			b.status.bytesOut.Add(int64(bytes))
@@ -293,13 +294,28 @@ func (b *bridge) reportRefused(codes []mqtt.ReasonCode) {
 	for i, code := range codes {
 		switch s := wanted[i]; {
 		case code.Failed():
-			cause := fmt.Errorf("the remote broker refuses to send %s: %s", s.Filter, code.String())
+			cause := refusal(s.Filter, code)
 			b.status.deny(cause)
 			b.warn("%v", cause)
 		case byte(code) < s.Options.QoS():
 			b.warn("the remote broker sends %s only at QoS %d", s.Filter, byte(code))
 		}
 	}
+}
+
+func refusal(filter string, code mqtt.ReasonCode) error {
+	return fmt.Errorf("the remote broker refuses to send %s: %s", filter, code.String())
+}
+
+// resubscribed notes the answers to a further attempt. Only its success is logged.
+func (b *bridge) resubscribed(codes []mqtt.ReasonCode) {
+	if i := slices.IndexFunc(codes, mqtt.ReasonCode.Failed); i >= 0 {
+		wanted, _ := b.subscriptions()
+		b.status.deny(refusal(wanted[i].Filter, codes[i]))
+		return
+	}
+	b.status.deny(nil)
+	b.log.Info("Bridge " + b.cfg.Name + ": the remote broker has now granted all subscriptions.")
 }
 
 // rejected counts a message that is given up because the other broker has not accepted it.

@@ -133,7 +133,7 @@ func TestAProxyWithoutABrokerIsNoReasonToLeaveTheSecondAddress(t *testing.T) {
 	}
 }
 
-func TestARefusedSubscriptionIsShown(t *testing.T) {
+func TestARefusedSubscriptionIsShownAndRequestedAgain(t *testing.T) {
 	t.Parallel()
 	a, b := begin(t), begin(t)
 	b.broker.Reconfigure(broker.Options{Limits: broker.Limits{MaxSubscriptions: 1}})
@@ -144,6 +144,14 @@ func TestARefusedSubscriptionIsShown(t *testing.T) {
 	}
 	if a.await(bridge.Blocked); !strings.Contains(a.bridges.List()[0].Cause, "refuses to send b") {
 		t.Errorf("the status is %+v", a.bridges.List()[0])
+	}
+	b.broker.Reconfigure(broker.Options{})
+	a.await(bridge.Connected)
+	if s := a.bridges.List()[0]; s.Connections != 1 {
+		t.Errorf("the status is %+v", s)
+	}
+	if n := b.broker.Stats().Subscriptions; n != 2 {
+		t.Errorf("the remote broker has %d subscriptions, want 2", n)
 	}
 }
 

@@ -3,7 +3,6 @@ package check
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/uniomq/unio/internal/simulator/history"
@@ -58,16 +57,6 @@ var knownFaults = slices.Concat(filterFaults, []predicate{
 	// A disk that is nearly full deletes what is retired, although that frees nothing.
 	{"retired-frees-nothing", rules(lost), func(m *model, v *violation) bool {
 		return m.wasRetiredDuring(v, plan.DiskNearlyFull)
-	}},
-	// TODO: A bridge must subscribe again after the remote broker has refused that for lack of
-	// room. It is blocked until its connection ends.
-	{"bridge-stays-refused", rules(history.RedAfterHeal), func(m *model, v *violation) bool {
-		return strings.Contains(v.text, "refuses to send") && strings.Contains(v.text, "0x97") &&
-			m.couldNotStore(0, v.at)
-	}},
-	// TODO: The status must name a disk that answers, but takes a second or more for each write.
-	{"slow-disk-is-not-named", rules(greenWhileBroken), func(m *model, v *violation) bool {
-		return v.waiting == history.SlowAnswers && m.had(v.since, v.at, plan.DiskSlow)
 	}},
 })
 
