@@ -1,10 +1,12 @@
 package broker
 
 import (
+	"fmt"
 	"slices"
 	"sync/atomic"
 
 	"github.com/uniomq/unio/broker/internal/systopic"
+	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -25,9 +27,19 @@ type capacity struct {
 
 // refuses reports whether the broker has no room for bt.message: because the message would have to
 // be stored, or because a mailbox that refuses messages is full.
-func (cp *capacity) refuses(bt *batch) bool {
-	return !cp.hasCapacity() && cp.mustStore(bt) ||
-		cp.fullMailboxes.Load() > 0 && cp.overflows(bt)
+func (cp *capacity) refuses(bt *batch) bool { return cp.refusal(bt) != nil }
+
+var errBrokerFull = fmt.Errorf("%w: %w", quota.ErrBrokerFull, errNoCapacity)
+
+// refusal returns why the broker has no room for bt.message, or nil.
+func (cp *capacity) refusal(bt *batch) error {
+	if !cp.hasCapacity() && cp.mustStore(bt) {
+		return errBrokerFull
+	}
+	if cp.fullMailboxes.Load() > 0 && cp.overflows(bt) {
+		return errNoCapacity
+	}
+	return nil
 }
 
 // mustStore reports whether publishing bt.message would need room in the store. The check is as

@@ -194,10 +194,10 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 		if err != nil {
 			return err
 		}
-		if !taken && b.capacity.refuses(bt) {
-			return errNoCapacity
-		}
 		if !taken {
+			if err := b.capacity.refusal(bt); err != nil {
+				return err
+			}
 			if err := bt.limitProgram(unrouted); err != nil {
 				// QuotaExceeded means to retry, which would make others wait for this tenant
 				return errors.New(err.Error())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/stream/pace"
 	"github.com/uniomq/unio/internal/tenant"
@@ -90,15 +91,19 @@ func (s *schedule) publishBatch(w *writes, tenant string, owner heldTenant) erro
 		if err := w.makeRoom(); err != nil {
 			return err
 		}
-		s.withTable(func(t *table) { t.remove(e) })
 		unit := broker.Unit{
 			Settle: []store.Delivery{stored},
 			Backlog: isPaced && i+waiting >= batch &&
 				time.Since(s.gaveUpOnNodes) > pace.UnpacedTime,
 		}
-		if err := s.publish(w, unit, d, e.tenant, owner); err != nil {
+		err = s.publish(w, unit, d, e.tenant, owner)
+		if errors.Is(err, quota.ErrBrokerFull) { // The room has run out just now.
+			return nil
+		}
+		if err != nil {
 			return err
 		}
+		s.withTable(func(t *table) { t.remove(e) })
 	}
 	return nil
 }
@@ -110,6 +115,7 @@ func (s *schedule) isPaced(e *entry) bool {
 }
 
 // publish publishes a message in the Unit that removes it from the log, or counts it as dropped.
+// After an error the message is still in the log.
 func (s *schedule) publish(
 	w *writes, unit broker.Unit, d *broker.Delayed, tenant string, owner heldTenant,
 ) error {
@@ -131,7 +137,7 @@ func (s *schedule) publish(
 	case err == nil:
 		m.outcomes[published].Add(1)
 		return nil
-	case errors.Is(err, broker.ErrMailboxClosed):
+	case errors.Is(err, broker.ErrMailboxClosed), errors.Is(err, quota.ErrBrokerFull):
 		return err
 	case errors.Is(err, mqtt.QuotaExceeded):
 		m.drop(d, broker.DropStoreFull)
