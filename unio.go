@@ -242,6 +242,7 @@ func (s *Server) make() {
 		TakeKeys: func(keys []string) []string { return s.features.takeKeys(keys) },
 	})
 	s.cluster.Network, s.cluster.FS = s.machine.Network, s.machine.FS
+	s.cluster.KnownLevel = s.machine.Level
 	s.crashes = crash.New(crash.Options{
 		Log: log, Broker: b, Timeline: s.timeline, EventLog: s.eventLog,
 		AsksNodes:  func() bool { return s.cluster.Level() >= crash.Level },

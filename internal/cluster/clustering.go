@@ -89,6 +89,8 @@ type Part struct {
 	// By default they are those of the operating system.
 	Network network.Network
 	FS      vfs.FS
+	// KnownLevel lets a simulation begin below wire.Newest. It may be set before Open.
+	KnownLevel int
 
 	log      *slog.Logger
 	b        *broker.Broker
@@ -375,8 +377,8 @@ func (p *Part) member(id uint64) replica.Member {
 	name, _ := os.Hostname()
 	zone, _ := p.zone.Load().(string)
 	return replica.Member{
-		ID: id, Name: name, Address: p.address, Level: wire.Newest(), Front: p.front,
-		Replicas: int(p.replicas.Load()), Zone: zone,
+		ID: id, Name: name, Address: p.address, Level: cmp.Or(p.KnownLevel, wire.Newest()),
+		Front: p.front, Replicas: int(p.replicas.Load()), Zone: zone,
 	}
 }
 

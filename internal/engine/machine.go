@@ -16,6 +16,8 @@ type Machine struct {
 	FS vfs.FS
 	// ListenForBackups replaces the store's method of that name, which opens a Unix socket.
 	ListenForBackups func(*disk.Store) error
+	// Level, unless it is 0, is the highest cluster level that the node says it knows.
+	Level int
 }
 
 func (m Machine) listenForBackups(s *disk.Store) error {

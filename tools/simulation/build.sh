@@ -91,7 +91,7 @@ edit runtime/runtime2.go 's/^var isIdleInSynctest = .*{$/& waitReasonSyncMutexLo
 edit runtime/runtime2.go 's/^var isIdleInSynctest = .*/& waitReasonSyncRWMutexLock: true,/'
 edit runtime/runtime2.go 's/^var isIdleInSynctest = .*/& waitReasonSyncRWMutexRLock: true,/'
 
-# Goroutines belong to a process, which has a wall clock and can be paused.
+# Goroutines belong to a process, which has its own clocks and can be paused.
 edit runtime/runtime2.go '/^type g struct/,/^}/s/^}/simulatedProcess *SimulatedProcess }/'
 edit runtime/proc.go 's/newg\.bubble = .*/&; newg.simulatedProcess = callergp.simulatedProcess/'
 begin runtime/proc.go gdestroy 'gp.simulatedProcess = nil'
@@ -99,7 +99,8 @@ begin runtime/proc.go gdestroy 'gp.simulatedProcess = nil'
 # So only the goroutines of a process make this one.
 hold='if gp.simulatedProcess != nil { holdWhilePaused(reason) }'
 edit runtime/proc.go "/^func gopark(/,/^}/s/^}/$hold }/"
-edit runtime/time.go '/^func time_runtimeNow(/,/^}/s/return sec, nsec, 0/sec, nsec = simulatedDate(); &/'
+edit runtime/time.go '/^func time_runtimeNow(/,/^}/s/return sec, nsec, 0/return simulatedClocks()/'
+edit time/time.go 's/^var startNano int64 = .*/var startNano int64/'
 edit time/sleep.go 's/, sendTime,/, sendTimeOfProcess(),/'
 edit time/tick.go 's/, sendTime,/, sendTimeOfProcess(),/'
 begin time/sleep.go AfterFunc 'f = inSameProcess(f)'

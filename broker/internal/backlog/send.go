@@ -144,7 +144,8 @@ func (b *Backlog) Continue(w *Work, send func()) (isSurveying bool) {
 // have some of them.
 func (b *Backlog) continueSurvey() (hasWorked bool) {
 	isComplete := b.source.IfComplete(func(set *retained.Set) {
-		isWorthIt := len(b.cursors) >= surveyCursors && b.spent > surveyCost*set.Len()
+		enough := sizes.Choose("cursors of a survey", surveyCursors, 1)
+		isWorthIt := len(b.cursors) >= enough && b.spent > surveyCost*set.Len()
 		if b.survey == nil && isWorthIt {
 			b.beginSurvey()
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -30,7 +31,7 @@ const (
 func (f *Set) Add(filter string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mapIfMoreThan(maxListed)
+	f.mapIfMoreThan(sizes.Choose("listed filters", maxListed, 1))
 	if f.mapped != nil {
 		f.addMapped(filter)
 		return

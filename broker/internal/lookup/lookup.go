@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/fifo"
+	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -21,11 +22,13 @@ const (
 	PageBytes   = 64 << 10
 )
 
+// largeMessage is the size in bytes above which all subscribers of a node share one copy.
+func largeMessage() int64 { return sizes.Choose[int64]("large retained message", 32<<10, 16) }
+
 const (
-	maxLookups   = 64       // at once
-	largeMessage = 32 << 10 // bytes; all subscribers of a node share one copy of a larger one
-	cacheBytes   = 32 << 20 // of these copies
-	callTime     = 20 * time.Second
+	maxLookups = 64       // at once
+	cacheBytes = 32 << 20 // of these copies
+	callTime   = 20 * time.Second
 )
 
 // ErrUnavailable is the error if an owner is not known, or does not answer.

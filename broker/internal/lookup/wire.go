@@ -68,7 +68,7 @@ func DecodeRequest(p []byte) (r Request, err error) {
 func (p *Page) Append(b []byte, op Op) []byte {
 	b = wire.AppendText(appendBool(b, p.More), p.Next)
 	for _, e := range p.Entries {
-		if op != Get && e.Message != nil && e.Message.Size() > largeMessage {
+		if op != Get && e.Message != nil && e.Message.Size() > largeMessage() {
 			e.Message = nil
 		}
 		b = binary.AppendUvarint(wire.AppendText(b, e.Topic), uint64(e.Below))

@@ -1,6 +1,10 @@
 package routing
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/uniomq/unio/internal/lib/sizes"
+)
 
 // sortedNumbers is a multiset of numbers, in little more than eight bytes each. No change moves
 // more than one chunk of them. The zero value is empty.
@@ -46,13 +50,14 @@ func (s *sortedNumbers) add(n uint64) {
 		numbers = append(make([]uint64, 0, len(numbers)+chunkGrowth), numbers...)
 	}
 	s.chunks[chunk] = slices.Insert(numbers, index, n)
-	if len(s.chunks[chunk]) == maxChunk {
+	if len(s.chunks[chunk]) == 2*sizes.Choose("half of a chunk", maxChunk/2, 1) {
 		s.split(chunk)
 	}
 }
 
 func (s *sortedNumbers) split(chunk int) {
-	low, high := s.chunks[chunk][:maxChunk/2], s.chunks[chunk][maxChunk/2:]
+	half := len(s.chunks[chunk]) / 2
+	low, high := s.chunks[chunk][:half], s.chunks[chunk][half:]
 	s.chunks = slices.Replace(s.chunks, chunk, chunk+1, slices.Clone(low), slices.Clone(high))
 	s.lasts = slices.Insert(s.lasts, chunk, low[len(low)-1])
 }

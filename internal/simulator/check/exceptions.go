@@ -32,7 +32,7 @@ var exceptions = []predicate{
 		"most-clocks-wrong", rules(lost, lostSession, history.Unfinished),
 		func(m *model, v *violation) bool {
 			return hasDeadline(v) && m.setup.IsCluster(v.site) &&
-				m.nodesHit(-never, v.at, plan.WrongClock) > 1
+				m.nodesHit(-never, v.at, clockFaults...) > 1
 		},
 	},
 
@@ -58,7 +58,7 @@ var exceptions = []predicate{
 	{"sent-before-crash", rules(duplicate), func(m *model, v *violation) bool {
 		p := v.publication
 		if o := v.object; o != nil && o.Mode == plan.Webhook && !o.StoreQoS0 && p.qos == 0 {
-			return p.route == byDelay && m.had(p.earliest, v.at, processEnds...)
+			return p.route == byDelay && m.mayEndBeforeSync(v.site, p.earliest, v.earlier.At)
 		}
 		return isUnstored(v.earlier) && v.earlier.Connection != v.delivery.Connection &&
 			(p.message.Sends > 1 || p.route != direct || p.message.IsWill) &&
@@ -240,6 +240,18 @@ var exceptions = []predicate{
 		return v.connection != nil && m.setup.IsCluster(v.site) &&
 			m.hadUnheardCleanStart(v.connection)
 	}},
+}
+
+// mayEndBeforeSync reports whether a server may have ended before it had synced a transaction that
+// it began between two times.
+func (tl *timeline) mayEndBeforeSync(site int, from, to time.Duration) bool {
+	if tl.setup.IsCluster(site) || tl.had(from, to, diskFaults...) || tl.had(from, to, plan.Pause) {
+		return tl.had(from, tl.calmAfter(site, to), processEnds...)
+	}
+	syncedBy := to + 50*time.Millisecond + 20*time.Duration(tl.setup.Preemption)
+	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		return slices.Contains(processEnds, d.Do) && d.Overlaps(from, syncedBy)
+	})
 }
 
 // wasRetiredDuring reports whether the message of a violation was in an object that the flow file

@@ -3,6 +3,7 @@ package check
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
@@ -54,6 +55,8 @@ func (m *model) outlastsStatus(p *history.Probe) bool {
 	switch {
 	case hasStarted:
 		return false
+	case m.setup.IsCluster(conn.Client.Site) && m.isCatchingUp(conn.Client.Site, p.At):
+		return false
 	case p.Waiting == history.SlowAnswers: // The last slow answer has come already.
 		return !slices.ContainsFunc(m.Disturbances, isJustOver)
 	case p.Waiting != history.Acceptance:
@@ -62,6 +65,18 @@ func (m *model) outlastsStatus(p *history.Probe) bool {
 	all := conn.Client.Connections
 	next := slices.IndexFunc(all, func(c *history.Connection) bool { return c.Left > p.At })
 	return next >= 0 && all[next].Node == conn.Node && !all[next].Accepted()
+}
+
+// isCatchingUp reports whether the last disturbance of a site has ended so shortly before a time
+// that the requests which have waited for it may still be under way.
+func (tl *timeline) isCatchingUp(site int, at time.Duration) bool {
+	var lastEnd time.Duration
+	for _, d := range tl.disturbances(site, at, at) {
+		if d.From <= at {
+			lastEnd = max(lastEnd, d.To)
+		}
+	}
+	return at-3*moment <= lastEnd && lastEnd <= at
 }
 
 func kindsOf(all []history.Problem) (kinds []string) {

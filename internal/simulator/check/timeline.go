@@ -71,7 +71,10 @@ func (tl *timeline) hasUncertainDate(at time.Duration) bool {
 	if tl.hadEver(at, plan.BootAhead) {
 		return true
 	}
-	return tl.hadEver(at, plan.WrongClock) && (tl.wrongClocks() > 1 ||
+	if tl.hadEver(at, plan.SetClock) && tl.hadEver(at, processEnds...) {
+		return true
+	}
+	return tl.hadEver(at, clockFaults...) && (tl.wrongClocks() > 1 ||
 		tl.hadEver(at, siteEnds...) || tl.nodesWith(processEnds...) > 2)
 }
 
@@ -87,7 +90,7 @@ func (tl *timeline) followsWronglyDated(conn *history.Connection) bool {
 				continue
 			}
 			isDecisive := d.Node == earlier.Node || isFirstDate
-			hasWrongClock = hasWrongClock || isDecisive && d.Do == plan.WrongClock
+			hasWrongClock = hasWrongClock || isDecisive && slices.Contains(clockFaults, d.Do)
 			isAlone = isAlone || d.Node != earlier.Node && slices.Contains(processEnds, d.Do)
 		}
 		return earlier.Sent < conn.Sent && !earlier.Accepted() && hasWrongClock && isAlone
@@ -95,7 +98,7 @@ func (tl *timeline) followsWronglyDated(conn *history.Connection) bool {
 }
 
 // wrongClocks returns how many nodes have ever had a wrong clock.
-func (tl *timeline) wrongClocks() int { return tl.nodesWith(plan.WrongClock) }
+func (tl *timeline) wrongClocks() int { return tl.nodesWith(clockFaults...) }
 
 // nodesWith returns how many nodes have ever had one of some disturbances.
 func (tl *timeline) nodesWith(actions ...plan.Action) int {
@@ -158,8 +161,10 @@ var (
 	processEnds = []plan.Action{
 		plan.Kill, plan.KillAll, plan.PowerCut, plan.Blackout, plan.WrongClock, plan.DiskFails,
 		plan.FlipBit, plan.EmptyDisk, plan.OldDisk, plan.Restore, plan.Restart, plan.Retire,
-		plan.Replace, plan.RemoveRunning, plan.StopAll, plan.BootAhead,
+		plan.Replace, plan.RemoveRunning, plan.StopAll, plan.BootAhead, plan.Upgrade,
 	}
+	// clockFaults give one node another clock than the others.
+	clockFaults = []plan.Action{plan.WrongClock, plan.SetClock}
 	// siteEnds end all servers of a site.
 	siteEnds = []plan.Action{plan.KillAll, plan.Blackout, plan.StopAll}
 	// restarts end a server, and do nothing else.

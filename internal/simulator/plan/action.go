@@ -35,6 +35,8 @@ const (
 	BackUp        Action = "back-up"
 	Restore       Action = "restore" // A broker is stopped, and moved to a new disk by a backup.
 	Restart       Action = "restart"
+	// Upgrade is a Restart with a program that knows the newest cluster level.
+	Upgrade       Action = "upgrade"
 	Join          Action = "join"
 	Drain         Action = "drain"          // Step.For after it has finished, the node resumes.
 	Retire        Action = "retire"         // The node is drained, removed and stopped.
@@ -56,9 +58,10 @@ const (
 	Blackout Action = "blackout"
 	Pause    Action = "pause"
 	// WrongClock restarts the node with a clock that stays wrong.
-	//
-	// TODO: Set the clock of a server that runs. The patched runtime has no monotonic time yet.
 	WrongClock Action = "wrong-clock"
+	// SetClock makes the clock of a server that runs wrong by Step.Amount. It is set right after
+	// Step.For, unless that is 0.
+	SetClock Action = "set-clock"
 	// BootAhead restarts a single broker with a clock that is ahead by Step.Amount, and after
 	// Step.For with the right one.
 	BootAhead Action = "boot-ahead"
@@ -117,6 +120,7 @@ var triggers = []trigger{
 	{Blackout, 8, needsCluster},
 	{Pause, 6, needsPatched},
 	{WrongClock, 2, needsCluster | needsPatched},
+	{SetClock, 4, needsPatched},
 	{BootAhead, 2, needsAlone | needsPatched},
 	{CutLink, 8, needsPeer},
 	{CutOneWay, 6, needsPeer},
@@ -145,6 +149,7 @@ var triggers = []trigger{
 	{BackUp, 2, 0},
 	{Restore, 2, needsAlone},
 	{Restart, 8, 0},
+	{Upgrade, 0, needsPatched}, // drawUpgrades draws it.
 	{Join, 3, needsCluster | changesMembers},
 	{Drain, 5, needsCluster | changesMembers},
 	{Retire, 1, needsCluster | changesMembers},

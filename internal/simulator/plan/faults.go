@@ -3,6 +3,8 @@ package plan
 import (
 	"slices"
 	"time"
+
+	"github.com/uniomq/unio/store/wire"
 )
 
 // timeouts are the times after which a server decides something. Faults end on both sides of them.
@@ -77,6 +79,22 @@ func (g *generator) drawPowerCuts() {
 	}
 }
 
+// drawUpgrades lets some clusters begin one level below the newest, and upgrades their nodes in
+// turn while the other faults go on.
+func (g *generator) drawUpgrades() {
+	if g.options.Stock || !g.Setup.IsCluster(0) || !g.oneIn(4) {
+		return
+	}
+	g.Setup.Level = wire.Newest() - 1
+	at := g.between(5*time.Second, g.length()/3)
+	for _, node := range g.Perm(g.Setup.Sites[0]) {
+		down := g.between(0, 2*time.Second)
+		g.add(at, Step{Do: Upgrade, Node: node, For: Duration(down)})
+		g.moments = append(g.moments, at+down)
+		at += down + g.between(2*time.Second, 6*time.Second)
+	}
+}
+
 // drawPreemption makes the machines of half of the plans busy.
 func (g *generator) drawPreemption() {
 	if !g.options.Stock {
@@ -138,6 +156,9 @@ func (g *generator) completeFault(s Step) Step {
 		s.For *= 2
 	case Join:
 		s.For = Duration(g.between(0, 2*time.Second)) // It says only when the next step begins.
+	case SetClock:
+		s.For = oneOf(g, 0, s.For, 2*s.For)
+		fallthrough
 	case WrongClock:
 		s.Amount = Duration(oneOf(g, -2*time.Hour, -30*time.Second, 30*time.Second, 2*time.Hour))
 	case Reload, Edit, Delete, BackUp, Retire, RemoveRunning, Rebalance:

@@ -26,14 +26,15 @@ type Plan struct {
 }
 
 // Setup has the servers and their configuration.
-//
-// TODO: Draw a cluster that begins at an older level, and rises.
 type Setup struct {
 	// Sites has the number of nodes of each site. A site is one broker, or one cluster. The nodes
 	// are numbered through all sites, and the next number is that of a node that may join site 0.
-	Sites       []int    `json:"sites"`
-	Secret      bool     `json:"secret,omitempty"`      // The nodes of a cluster use TLS.
-	Partitioned bool     `json:"partitioned,omitempty"` // A cluster divides its retained messages.
+	Sites       []int `json:"sites"`
+	Secret      bool  `json:"secret,omitempty"`      // The nodes of a cluster use TLS.
+	Partitioned bool  `json:"partitioned,omitempty"` // A cluster divides its retained messages.
+	// Level is the highest cluster level that the nodes know until their Upgrade, or 0 for the
+	// newest one.
+	Level       int      `json:"level,omitempty"`
 	Latency     Duration `json:"latency"`
 	SyncTime    Duration `json:"sync_time,omitempty"`
 	WebhookTime Duration `json:"webhook_time,omitempty"` // The webhook needs it for each request.

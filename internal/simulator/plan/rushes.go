@@ -75,11 +75,26 @@ func (g *generator) drawLastWords() {
 			continue
 		}
 		say := oneOf(g, g.changeSubscription, g.changeRetained, g.changeSession, g.addMessage)
+		if g.Setup.Delayed && g.oneIn(3) {
+			say = g.addDueMessage
+		}
+		if g.oneIn(2) {
+			g.hush(time.Duration(crash.At))
+		}
 		for range speakers {
 			c := oneOf(g, g.Clients...)
 			say(&c, time.Duration(crash.At)-g.between(0, oneOf(g, 2*roundTrip, time.Second)))
 		}
 	}
+}
+
+// hush removes what clients do in the last seconds before a time. Each sync of theirs would also
+// store the last words.
+func (g *generator) hush(until time.Duration) {
+	g.Steps = slices.DeleteFunc(g.Steps, func(s Step) bool {
+		at := time.Duration(s.At)
+		return s.Do == Publish && until-2*time.Second < at && at <= until
+	})
 }
 
 // drawDepartures lets some devices go down together with a node, and stay away. Those that connect
@@ -144,4 +159,17 @@ func (g *generator) addMessage(c *Client, at time.Duration) {
 		s.Delay = 1 + g.IntN(5)
 	}
 	g.add(at, s)
+}
+
+// addDueMessage makes a delayed message fall due at a time. It is at QoS 0, so that no session
+// stores it, and goes to the webhook if there is one, because that is there again before any client.
+func (g *generator) addDueMessage(c *Client, at time.Duration) {
+	s := g.message(c, g.family(), 0)
+	for _, o := range g.Objects {
+		if family := o.Filter[:1]; o.Mode == Webhook && family != "r" {
+			s.Topic = g.topicIn(family)
+		}
+	}
+	s.Delay = 3
+	g.add(at-3*time.Second, s)
 }

@@ -15,8 +15,11 @@ type Process struct{ state runtime.SimulatedProcess }
 
 // New returns a process whose wall clock is ahead by an offset.
 func New(offset time.Duration) *Process {
-	return &Process{runtime.SimulatedProcess{ClockOffset: int64(offset)}}
+	return &Process{runtime.SimulatedProcess{ClockOffset: int64(offset), BootOffset: int64(offset)}}
 }
+
+// SetClock gives the wall clock another offset, in whole seconds. The monotonic clock runs on.
+func (p *Process) SetClock(offset time.Duration) { p.state.ClockOffset = int64(offset) }
 
 // Enter moves the calling goroutine, and those that it starts later, into the process.
 func (p *Process) Enter() { runtime.EnterSimulatedProcess(&p.state) }

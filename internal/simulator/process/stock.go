@@ -15,6 +15,9 @@ type Process struct{}
 // New returns a process whose wall clock is ahead by an offset.
 func New(time.Duration) *Process { return new(Process) }
 
+// SetClock gives the wall clock another offset, in whole seconds. The monotonic clock runs on.
+func (*Process) SetClock(time.Duration) {}
+
 // Enter moves the calling goroutine, and those that it starts later, into the process.
 func (*Process) Enter() {}
 

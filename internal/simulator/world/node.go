@@ -43,6 +43,7 @@ type node struct {
 	wasStarted  bool // Only the spare node uses it.
 	isClone     bool // It runs a copy of another node, and nobody restarts it.
 	clockOffset time.Duration
+	level       int // See plan.Setup.Level.
 	// onFailure is asked when a server has failed. It reports whether a fault explains that, and
 	// may repair the disk.
 	onFailure func(error) bool
@@ -52,6 +53,7 @@ type node struct {
 type run struct {
 	process *process.Process
 	stack   *simnet.Stack
+	level   int
 	began   time.Duration
 	stop    context.CancelFunc
 	started chan struct{} // It is closed when the server serves clients.
@@ -63,7 +65,7 @@ type run struct {
 func newNode(w *world, index int) (*node, error) {
 	setup := &w.plan.Setup
 	n := &node{
-		world: w, index: index, site: setup.SiteOf(index),
+		world: w, index: index, site: setup.SiteOf(index), level: setup.Level,
 		host: w.network.AddHost(addressOf(nodeAddresses, index)),
 	}
 	n.api = newAdminClient(n.host)
@@ -81,6 +83,9 @@ func (n *node) with(fn func()) {
 	defer n.mu.Unlock()
 	fn()
 }
+
+// upgrade makes the node's next server know the newest cluster level.
+func (n *node) upgrade() { n.with(func() { n.level = 0 }) }
 
 func (n *node) enlist() { n.with(func() { n.enlisted = true }) }
 func (n *node) delist() { n.with(func() { n.enlisted = false }) }
@@ -117,7 +122,7 @@ func (n *node) start() {
 func (n *node) launch(delay time.Duration) {
 	ctx, stop := context.WithCancel(context.Background())
 	r := &run{
-		process: process.New(n.clockOffset), stack: n.host.NewStack(), stop: stop,
+		process: process.New(n.clockOffset), level: n.level, stack: n.host.NewStack(), stop: stop,
 		began: n.world.now(), started: make(chan struct{}), exited: make(chan struct{}),
 	}
 	r.process.Preempt(time.Duration(n.world.plan.Setup.Preemption))
@@ -143,7 +148,7 @@ func (n *node) serve(ctx context.Context, r *run) error {
 		return err
 	}
 	r.server, err = n.world.options.NewServer(engine.Machine{
-		Network: network.Network{Stack: r.stack}, FS: n.disk.Mount(),
+		Network: network.Network{Stack: r.stack}, FS: n.disk.Mount(), Level: r.level,
 		// A goroutine that waits for a real socket would stop virtual time.
 		ListenForBackups: func(*disk.Store) error { return nil },
 	}, cfg, n.logger(r), n.world.interceptors)

@@ -33,6 +33,11 @@ func (w *world) operate(n *node, s plan.Step) error {
 		return w.backUp(n)
 	case plan.Restart:
 		return n.whileDown(n.stop, s.For, nothing)
+	case plan.Upgrade:
+		n.upgrade()
+		return n.whileDown(n.stop, s.For, nothing)
+	case plan.SetClock:
+		return n.setClock(time.Duration(s.Amount), time.Duration(s.For))
 	case plan.Restore:
 		return n.whileDown(n.stop, s.For, n.moveByBackup)
 	case plan.WrongClock:
@@ -51,6 +56,7 @@ func (w *world) operate(n *node, s plan.Step) error {
 	case plan.Drain, plan.Retire:
 		return w.drain(n, s)
 	case plan.Replace:
+		n.upgrade() // The level may rise while the node is no member.
 		return n.whileDown(kill, s.For, func() error {
 			return errors.Join(w.remove(n), n.disk.Erase())
 		})
@@ -66,6 +72,27 @@ func (w *world) operate(n *node, s plan.Step) error {
 		return w.runClone(n, time.Duration(s.For))
 	default:
 		panic("the world does not know the action " + s.Do)
+	}
+	return nil
+}
+
+// setClock makes the clock of a running server wrong, and right again after a length other than 0.
+func (n *node) setClock(offset, length time.Duration) error {
+	if n.serving() == nil {
+		return errSkipped
+	}
+	set := func(offset time.Duration) {
+		n.with(func() {
+			n.clockOffset = offset
+			if n.run != nil {
+				n.run.process.SetClock(offset)
+			}
+		})
+	}
+	set(offset)
+	if length > 0 {
+		time.Sleep(length)
+		set(0)
 	}
 	return nil
 }
@@ -181,7 +208,9 @@ func (w *world) runClone(n *node, length time.Duration) error {
 		return err
 	}
 	clone.tolerate("", func() {}) // It does well to refuse.
-	clone.with(func() { clone.isClone = true })
+	var level int
+	n.with(func() { level = n.level })
+	clone.with(func() { clone.isClone, clone.level = true, level })
 	clone.start()
 	time.Sleep(length)
 	clone.kill(0)
@@ -193,6 +222,7 @@ func (w *world) join() {
 	spare, isNew := w.nodes[w.plan.Setup.Nodes()], false
 	spare.with(func() { isNew, spare.wasStarted = !spare.wasStarted, true })
 	if isNew {
+		spare.upgrade()
 		spare.start()
 		spare.enlist()
 		spare.awaitStart()
@@ -278,6 +308,7 @@ func (w *world) removeRunning(n, asked *node) {
 		})
 	}
 	n.stop()
+	n.upgrade()
 	w.must(n.disk.Erase())
 	n.start()
 	n.awaitStart()
