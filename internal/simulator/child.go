@@ -29,7 +29,7 @@ const (
 	folderVariable = "UNIO_SIMULATION"
 	planFile       = "plan.json"
 	outcomeFile    = "outcome.json"
-	logFile        = "log" // If it exists, the servers log into it.
+	logFile        = "log"
 )
 
 // outcome is the result of one simulation.
@@ -57,11 +57,13 @@ func PlayIfChild(t *testing.T, newServer world.NewServer) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	options := world.Options{NewServer: newServer, Dir: repeatablePath(t, folder)}
-	log, err := os.OpenFile(filepath.Join(folder, logFile), os.O_WRONLY|os.O_APPEND, 0)
-	if err == nil {
-		options.Log = log
+	// The servers always log. Otherwise a failure would take another course when its log is wanted.
+	const flags = os.O_WRONLY | os.O_APPEND | os.O_CREATE
+	log, err := os.OpenFile(filepath.Join(folder, logFile), flags, 0o600)
+	if err != nil {
+		t.Fatal(err)
 	}
+	options := world.Options{NewServer: newServer, Dir: repeatablePath(t, folder), Log: log}
 	sizes.Shrink(p.Setup.SmallSizes)
 	cryptotest.SetGlobalRandom(t, p.Seed)
 	synctest.Test(t, func(t *testing.T) {

@@ -41,9 +41,6 @@ func play(ctx context.Context, p *plan.Plan, withLog bool) (*outcome, error) {
 	}
 	defer os.RemoveAll(folder)
 	err = os.WriteFile(filepath.Join(folder, planFile), p.Text(), 0o600)
-	if withLog {
-		err = errors.Join(err, os.WriteFile(filepath.Join(folder, logFile), nil, 0o600))
-	}
 	self, failed := os.Executable()
 	if err := errors.Join(err, failed); err != nil {
 		return nil, err
@@ -62,8 +59,9 @@ func play(ctx context.Context, p *plan.Plan, withLog bool) (*outcome, error) {
 		return nil, errors.Join(ctx.Err(), err)
 	}
 	o := &outcome{cpu: child.ProcessState.UserTime() + child.ProcessState.SystemTime()}
-	// There is none without withLog.
-	o.log, _ = files.Read(filepath.Join(folder, logFile), files.MaxUsers)
+	if withLog {
+		o.log, _ = files.Read(filepath.Join(folder, logFile), files.MaxUsers) // It may be missing.
+	}
 	if err != nil {
 		o.Failures = []check.Failure{crashOf(output, limited.Err() != nil)}
 		return o, nil

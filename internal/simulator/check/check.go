@@ -104,6 +104,7 @@ var checks = []func(*model){
 	(*model).checkSubscribers, (*model).checkGroups, (*model).checkDeliveries,
 	(*model).checkObjects, (*model).checkBridge, (*model).checkRefusals, (*model).checkRetained,
 	(*model).checkConnections, (*model).checkPresence, (*model).checkStatus, (*model).checkAlarms,
+	(*model).checkDelayedCounts,
 	(*model).checkComplaints,
 	(*model).checkLogins,
 }

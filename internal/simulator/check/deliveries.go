@@ -143,15 +143,16 @@ type lane struct {
 	// For them, topic is empty or the name of the flow.
 	topic string
 	qos0  bool
+	delay time.Duration // Of two delayed messages with the same delay, the older is due first.
 }
 
 // checkOrder reports the first delivery of a message if a newer one has come before it.
 func (m *model) checkOrder(order orderCheck, v violation) {
 	p := v.publication
-	if p.came(byDelay) != nil {
+	key := lane{publisher: p.publisher(), route: p.route, topic: p.topic, delay: p.message.Delay}
+	if key.delay > 0 && (p.route != byDelay || !m.keepsDatesInOrder(p.site)) {
 		return
 	}
-	key := lane{publisher: p.publisher(), route: p.route, topic: p.topic}
 	key.qos0 = p.message.QoS == 0 || p.qos == 0 || v.subscription != nil && v.delivery.QoS == 0
 	if key.qos0 && p.message.QoS > 0 {
 		return // It has changed its lane on the way.

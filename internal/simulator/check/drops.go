@@ -47,7 +47,7 @@ var drops = []predicate{
 	// delayed.md: a full queue refuses a message that is due.
 	{"delayed-refused", rules(lost), func(m *model, v *violation) bool {
 		p := v.publication.came(byDelay)
-		if p == nil {
+		if _, isSeen := m.firstSeen[v.publication.message.ID]; p == nil || isSeen {
 			return false
 		}
 		queue := m.smallQueueFor(p)

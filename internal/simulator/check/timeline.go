@@ -78,6 +78,12 @@ func (tl *timeline) hasUncertainDate(at time.Duration) bool {
 		tl.hadEver(at, siteEnds...) || tl.nodesWith(processEnds...) > 2)
 }
 
+// keepsDatesInOrder reports whether a site has given no message an earlier date than the one
+// before.
+func (tl *timeline) keepsDatesInOrder(site int) bool {
+	return !tl.setup.IsCluster(site) && !tl.hadEver(never, plan.SetClock, plan.BootAhead)
+}
+
 // followsWronglyDated reports whether an earlier CONNECT of a client was never accepted, and went
 // to a node that was starting while another node was down. Its clock was wrong, or all nodes were
 // starting, so that the cluster's first date may have come from the wrong clock of another one.
@@ -209,7 +215,24 @@ func (tl *timeline) aliveUntil(conn *history.Connection) time.Duration {
 func (tl *timeline) mayHaveExpired(last, next *history.Connection) bool {
 	expiry := time.Duration(last.Client.Expiry) * time.Second
 	ended := max(tl.calmBefore(tl.aliveUntil(last)), last.Sent)
-	return expiry > 0 && next.Answered-ended > expiry-moment
+	return expiry > 0 &&
+		(next.Answered-ended > expiry-moment || tl.clockMovedWhileDown(ended, next.Answered))
+}
+
+// clockMovedWhileDown reports whether a clock was set in a period, while its server was down or
+// about to end. The next one takes the difference for downtime.
+func (tl *timeline) clockMovedWhileDown(from, to time.Duration) bool {
+	isDown := func(node int, at time.Duration) bool {
+		return from-moment <= at && at <= to &&
+			slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+				hits := d.Node == node || slices.Contains(siteEnds, d.Do)
+				stops := slices.Contains(processEnds, d.Do) || slices.Contains(standstills, d.Do)
+				return hits && stops && d.Overlaps(at, at+2*moment)
+			}) && tl.had(at, to, processEnds...)
+	}
+	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		return d.Do == plan.SetClock && (isDown(d.Node, d.From) || isDown(d.Node, d.To))
+	})
 }
 
 // hadUnheardCleanStart reports whether the client's last clean sessions before a persistent one

@@ -229,7 +229,7 @@ func (g *generator) drawMessages(c *Client, interval time.Duration) {
 		case n < 8:
 			s.Repeat = oneOf(g, 2, 2, 5, 30)
 		case n < 12 && g.Setup.Delayed:
-			s.Delay = 1 + g.IntN(15)
+			s.Delay, s.Repeat = 1+g.IntN(15), oneOf(g, 0, 0, 0, 5)
 		case n < 50 && g.hasShadow(c):
 			s.Topic = shadowOf(c)
 		case n >= 98:

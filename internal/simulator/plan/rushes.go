@@ -161,15 +161,10 @@ func (g *generator) addMessage(c *Client, at time.Duration) {
 	g.add(at, s)
 }
 
-// addDueMessage makes a delayed message fall due at a time. It is at QoS 0, so that no session
-// stores it, and goes to the webhook if there is one, because that is there again before any client.
+// addDueMessage makes a delayed message fall due just before a time. Hardly any session stores its
+// topic.
 func (g *generator) addDueMessage(c *Client, at time.Duration) {
-	s := g.message(c, g.family(), 0)
-	for _, o := range g.Objects {
-		if family := o.Filter[:1]; o.Mode == Webhook && family != "r" {
-			s.Topic = g.topicIn(family)
-		}
-	}
+	s := g.message(c, "due", 1)
 	s.Delay = 3
-	g.add(at-3*time.Second, s)
+	g.add(at-3*time.Second-300*time.Millisecond, s)
 }

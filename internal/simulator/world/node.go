@@ -303,12 +303,7 @@ func (w *world) must(err error) {
 }
 
 // logger returns a log whose lines have the time of the plan. A killed server logs nothing.
-func (n *node) logger(r *run) *slog.Logger {
-	if n.world.options.Log == nil {
-		return slog.New(slog.DiscardHandler)
-	}
-	return slog.New(logHandler{n, r})
-}
+func (n *node) logger(r *run) *slog.Logger { return slog.New(logHandler{n, r}) }
 
 type logHandler struct {
 	node *node

@@ -213,8 +213,26 @@ func (w *world) runClone(n *node, length time.Duration) error {
 	clone.with(func() { clone.isClone, clone.level = true, level })
 	clone.start()
 	time.Sleep(length)
+	w.awaitOtherReplicas(n)
 	clone.kill(0)
 	return nil
+}
+
+// awaitOtherReplicas waits until the other nodes have two complete replicas. A clone may have taken
+// the place of a node, and its end while another node copies data would destroy a majority.
+func (w *world) awaitOtherReplicas(n *node) {
+	_ = poll(time.Second, operatorPatience, func() error {
+		percent := 0
+		for _, other := range w.members(n.site) {
+			if info, err := other.api.find(other); other != n && err == nil {
+				percent += info.Copies
+			}
+		}
+		if percent < 200 {
+			return fmt.Errorf("they have %d %% of the data", percent)
+		}
+		return nil
+	})
 }
 
 // join starts the spare node, unless it has joined before.

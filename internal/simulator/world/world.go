@@ -41,7 +41,7 @@ type NewServer func(engine.Machine, *config.Config, *slog.Logger, []broker.Inter
 type Options struct {
 	NewServer NewServer
 	Dir       string    // It is an empty folder for the disks.
-	Log       io.Writer // It gets the logs of the servers, unless it is nil.
+	Log       io.Writer // It gets the logs of the servers.
 }
 
 type world struct {
