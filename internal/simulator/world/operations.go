@@ -81,20 +81,22 @@ func (n *node) setClock(offset, length time.Duration) error {
 	if n.serving() == nil {
 		return errSkipped
 	}
-	set := func(offset time.Duration) {
-		n.with(func() {
-			n.clockOffset = offset
-			if n.run != nil {
-				n.run.process.SetClock(offset)
-			}
-		})
-	}
-	set(offset)
+	n.shiftClock(offset)
 	if length > 0 {
 		time.Sleep(length)
-		set(0)
+		n.shiftClock(-offset)
 	}
 	return nil
+}
+
+// shiftClock moves the clock of the node, and that of its server if one runs.
+func (n *node) shiftClock(by time.Duration) {
+	n.with(func() {
+		n.clockOffset += by
+		if n.run != nil {
+			n.run.process.SetClock(n.clockOffset)
+		}
+	})
 }
 
 // bootAhead runs a broker for a time with a clock that is ahead.
@@ -103,15 +105,15 @@ func (n *node) bootAhead(offset, length time.Duration) error {
 		return errSkipped
 	}
 	defer n.release()
-	restartWith := func(offset time.Duration) {
+	restartWith := func(shift time.Duration) {
 		n.stop()
-		n.with(func() { n.clockOffset = offset })
+		n.shiftClock(shift)
 		n.start()
 		n.awaitStart()
 	}
 	restartWith(offset)
 	time.Sleep(length)
-	restartWith(0)
+	restartWith(-offset)
 	return nil
 }
 
