@@ -298,7 +298,7 @@ test('a branch opens, a switch has a chart, and a topic without one says why', a
   await shows(chart('Values of the payload'), /value 1\s/)
   await inspect('switch')
   await choose('quoted')
-  await page.getByText('Numbers in quotes are text').waitFor()
+  await shows(chart('Values of temp'), /21\.5/)
   await choose('huge')
   await page.getByText('Numbers beyond ±1e290 are not charted').waitFor()
   await choose('large')

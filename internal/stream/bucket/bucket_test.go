@@ -1,8 +1,11 @@
 package bucket
 
 import (
+	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 )
@@ -26,7 +29,6 @@ func TestAFieldIsANumberOrTheStateOfASwitch(t *testing.T) {
 		{`{"t": 1e999}`, "t", ""},
 		{`{"t": 1e308}`, "t", ""},
 		{`{"t": nan}`, "t", ""},
-		{`{"t": "23.5"}`, "t", ""},
 		{`{"t": 1`, "t", ""},
 		{`{"t": 1}`, ".", ""},
 		{"[1]", "1", ""},
@@ -44,6 +46,29 @@ func TestAFieldIsANumberOrTheStateOfASwitch(t *testing.T) {
 		}
 		if got != c[2] {
 			t.Errorf("%s of %q: got %q, want %q", c[1], c[0], got, c[2])
+		}
+	}
+}
+
+// The console's tests read the same cases, because it must find the same numbers.
+func TestNumbersAreReadAsDevicesSendThem(t *testing.T) {
+	text, err := os.ReadFile("testdata/payloads.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var cases map[string]map[string]float64
+	if err := json.Unmarshal(text, &cases); err != nil {
+		t.Fatal(err)
+	}
+	fields := []string{WholePayload, "t", "h", "0", "1", "2", "a,inf"}
+	for payload, want := range cases {
+		numbers, err := Numbers([]byte(payload), fields, 0)
+		got := make(map[string]float64)
+		for _, n := range numbers {
+			got[fields[n.Field]] = n.Value
+		}
+		if err != nil || !maps.Equal(got, want) {
+			t.Errorf("%s: got %v, %v; want %v", payload, got, err, want)
 		}
 	}
 }

@@ -2,6 +2,8 @@ package bucket
 
 import (
 	"math"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,15 +19,27 @@ const MaxFieldBytes = 256
 // maxNumber is the largest magnitude that counts, so that no sum overflows.
 const maxNumber = 1e290
 
+// maxMeasurementBytes is the length of the longest text that can be a measurement.
+const maxMeasurementBytes = 64
+
+// measurement matches a text that is a decimal number, unless it is more likely an id: a whole
+// number with a leading zero or with more than 12 digits. The console has the same pattern in
+// web/src/charts/readings.ts.
+var measurement = regexp.MustCompile(
+	`^[ \t\r\n]*([+-]?(?:0|[1-9]\d{0,11}|\d*\.\d+)(?:[eE][+-]?\d{1,2})?)[ \t\r\n]*$`)
+
+// nonFiniteWords are what Python, C and Arduino print instead of a number.
+var nonFiniteWords = []string{"nan", "inf", "infinity", "ovf"}
+
 // A Number is the value of a field in one payload.
 type Number struct {
 	Field int // This is an index into the fields that were asked for.
 	Value float64
 }
 
-// Numbers returns the values of those fields of a payload that are a number, or the state of a
-// switch, which is 1 or 0. A field is WholePayload, or keys and indexes from 0 with dots between
-// them. A payload that is not JSON is a text.
+// Numbers returns the values of those fields of a payload that are a number, also in quotes, or the
+// state of a switch, which is 1 or 0. A field is WholePayload, or keys and indexes from 0 with dots
+// between them. A payload that is not JSON is a text.
 //
 // It has the parser and the budget of flows, and byteLimit is value.Budget.ByteLimit. There is an
 // error only if the payload is beyond their limits.
@@ -61,10 +75,53 @@ func parse(budget *value.Budget, payload []byte) (value.Value, error) {
 	if document.ParsePayload(budget, text) {
 		return document.Root(), nil
 	}
+	hasFields := strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[")
+	if hasFields && !document.Exceeds() && document.ParsePayload(budget, nonFiniteAsNaN(text)) {
+		return document.Root(), nil
+	}
 	if document.Exceeds() {
 		return value.Value{}, document.Err()
 	}
 	return value.OfText(text), nil
+}
+
+// nonFiniteAsNaN replaces each of nonFiniteWords outside of quotes, with its sign, by nan. The
+// parser reads that as null. It refuses the other words, and flows rely on that.
+func nonFiniteAsNaN(text string) string {
+	var out strings.Builder
+	out.Grow(len(text))
+	for text != "" {
+		token := text[:tokenLength(text)]
+		text = text[len(token):]
+		word := strings.TrimLeft(token, "+-")
+		isWord := func(other string) bool { return strings.EqualFold(word, other) }
+		if len(token) <= len(word)+1 && slices.ContainsFunc(nonFiniteWords, isWord) {
+			token = "nan"
+		}
+		out.WriteString(token)
+	}
+	return out.String()
+}
+
+// tokenLength returns the length of what begins a text of JSON: a string with its quotes, a bare
+// word or number, or else one byte.
+func tokenLength(text string) int {
+	if text[0] != '"' {
+		end := strings.IndexAny(text, "\",:[]{} \t\r\n")
+		if end < 0 {
+			return len(text)
+		}
+		return max(end, 1)
+	}
+	for i := 1; i < len(text); i++ {
+		switch text[i] {
+		case '\\':
+			i++
+		case '"':
+			return i + 1
+		}
+	}
+	return len(text)
 }
 
 func numberOf(v value.Value) (number float64, ok bool) {
@@ -74,7 +131,22 @@ func numberOf(v value.Value) (number float64, ok bool) {
 	case v.Kind() == value.Bool:
 		return switchState(strconv.FormatBool(v.Bool()))
 	}
+	if number, ok := measurementIn(v.Text()); ok {
+		return number, true
+	}
 	return switchState(v.Text())
+}
+
+func measurementIn(text string) (number float64, ok bool) {
+	if len(text) > maxMeasurementBytes {
+		return 0, false
+	}
+	match := measurement.FindStringSubmatch(text)
+	if match == nil {
+		return 0, false
+	}
+	number, err := strconv.ParseFloat(match[1], 64)
+	return number, err == nil
 }
 
 func switchState(text string) (state float64, ok bool) {

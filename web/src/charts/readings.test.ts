@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { bare } from './fields'
 import { readingsOf, tooLargeNote, whyNoChart } from './readings'
@@ -22,9 +23,15 @@ test('a failed measurement and a trailing NUL do not hide the other fields', () 
   expect(numbersIn('{"temp":nan,"hum":52}\0')).toEqual({ hum: 52 })
 })
 
+test('the console finds the same numbers as the broker', () => {
+  const payloads = readFileSync('../internal/stream/bucket/testdata/payloads.json', 'utf8')
+  for (const [payload, numbers] of Object.entries(JSON.parse(payloads) as Record<string, unknown>)) {
+    expect(numbersIn(payload), payload).toEqual(numbers)
+  }
+})
+
 test('what is not charted has a reason', () => {
-  expect(['1e308', '{"temp":"21.5"}', 'ring'].map(numbersIn)).toEqual([{}, {}, {}])
+  expect(['1e308', '{"id":"007"}', 'ring'].map(numbersIn)).toEqual([{}, {}, {}])
   expect(whyNoChart(read('1e308'))).toBe(tooLargeNote)
-  expect(whyNoChart(read('{"temp":"21.5"}'))).toContain('in quotes')
   expect(whyNoChart(read('{"21":"ring"}'))).toContain('needs numbers')
 })

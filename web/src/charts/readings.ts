@@ -5,22 +5,34 @@ import { bare, type Reading } from './fields'
 type Message = { topic: string; time: string; payload?: string }
 
 // Parsed is a reading that also has the fields that are left out, by the reason.
-export type Parsed = Reading & { tooLarge: readonly string[]; hasQuoted: boolean }
+export type Parsed = Reading & { tooLarge: readonly string[] }
 
 const maxNumber = 1e290
 const switchState = /^(on|true|off|false)$/i
 const switchOn = /^(on|true)$/i
-const failedMeasurement = /([:,[]\s*)-?nan\b/gi
-const quotedNumber = /(^|[:,[])\s*"-?\d+(\.\d+)?"\s*($|[,\]}])/
+// Strings are matched too, so that the words within them stay as they are.
+const stringOrNonFinite = /"[^"\\]*(?:\\.[^"\\]*)*"?|[+-]?\b(?:nan|inf|infinity|ovf)\b/gi
+// A whole number with a leading zero or with more than 12 digits is more likely an id.
+const measurement = /^[ \t\r\n]*[+-]?(?:0|[1-9]\d{0,11}|\d*\.\d+)(?:[eE][+-]?\d{1,2})?[ \t\r\n]*$/
+const maxMeasurementLength = 64
 
-const withState = (_: string, value: unknown) =>
-  typeof value === 'string' && switchState.test(value) ? switchOn.test(value) : value
+const isMeasurement = (text: string) => text.length <= maxMeasurementLength && measurement.test(text)
 
-// plainJSON returns JSON in which switches are true or false, or undefined if the text is something else.
+const nonFiniteAsNull = (text: string) =>
+  text.replace(stringOrNonFinite, (token) => (token.startsWith('"') ? token : 'null'))
+
+function plainValue(_: string, value: unknown): unknown {
+  if (typeof value !== 'string') return value
+  if (switchState.test(value)) return switchOn.test(value)
+  return isMeasurement(value) ? Number(value) : value
+}
+
+// plainJSON returns JSON in which switches are true or false and measurements have no quotes, or
+// undefined if the text is something else.
 function plainJSON(text: string): string | undefined {
   try {
-    const value: unknown = switchState.test(text) ? text : JSON.parse(text.replace(failedMeasurement, '$1null'))
-    return JSON.stringify(value, withState)
+    const value: unknown = switchState.test(text) || isMeasurement(text) ? text : JSON.parse(nonFiniteAsNull(text))
+    return JSON.stringify(value, plainValue)
   } catch {
     return undefined
   }
@@ -36,7 +48,6 @@ function parse({ topic, time, payload }: Message): Parsed {
     time: Date.parse(time) / 1000,
     numbers: new Map(found.filter(([, n]) => Math.abs(n) <= maxNumber)),
     tooLarge: found.filter(([, n]) => Math.abs(n) > maxNumber).map(([field]) => field),
-    hasQuoted: quotedNumber.test(text),
   }
 }
 
@@ -63,7 +74,5 @@ export function whyNoChart(readings: readonly Parsed[]): string {
   if (readings.some((r) => r.tooLarge.length > 0)) {
     return tooLargeNote
   }
-  return readings.some((r) => r.hasQuoted)
-    ? 'Numbers in quotes are text, so they are not charted.'
-    : 'A chart needs numbers or switch states, alone or in JSON.'
+  return 'A chart needs numbers or switch states, alone or in JSON.'
 }

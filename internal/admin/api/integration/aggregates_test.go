@@ -76,7 +76,7 @@ func TestBucketsComeFromTheStreamThatHasTheTopics(t *testing.T) {
 		text += fmt.Sprintf(", %s %s %v %v %v %v", s.Topic, s.Field, s.Count, s.Min, s.Max, s.Avg)
 	}
 	const want = "s, home/a t [2] [20] [23] [21.5], home/a h [1] [40] [40] [40], " +
-		"home/door . [1] [1] [1] [1]"
+		"home/b t [1] [21] [21] [21], home/door . [1] [1] [1] [1]"
 	if text != want || got.Partial || got.CutBefore != 0 {
 		t.Errorf("got %s in %+v", text, got)
 	}
