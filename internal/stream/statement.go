@@ -26,7 +26,7 @@ type Aggregation interface {
 	Add(ctx context.Context, m *store.Message, id string) error
 	// Size returns about how many bytes the groups take.
 	Size() int
-	// Skipped returns how many values min, max and avg have left out because they are not numbers.
+	// Skipped returns how many values the aggregates have left out because they are not numbers.
 	Skipped() int64
 	// Columns returns the names of the values of a row, or nil if a row is one value.
 	Columns() []string

@@ -112,7 +112,7 @@ func (t *streamTarget) read() *cobra.Command {
 	fs.UintVar(&f.last, "last", 0, "only the newest `N` messages")
 	fs.UintVar(&f.perTopic, "per-topic", 0, "only the last `N` messages of each topic of a history")
 	fs.StringVar(&f.sql, "sql", "",
-		"print the results of this `STATEMENT`, as in a flow, or its count, min, max and avg")
+		"print the results of this `STATEMENT`, as in a flow, or its count, min, max, avg and sum")
 	fs.BoolVar(&f.csv, "csv", false, "print CSV")
 	return cmd
 }
@@ -128,8 +128,8 @@ func warnOfCut(cmd *cobra.Command, at string) {
 // warnOfOmissions says what the aggregates of a statement have left out.
 func warnOfOmissions(cmd *cobra.Command, header http.Header) {
 	if n, _ := strconv.Atoi(header.Get("Unio-Skipped")); n > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: min, max and avg have left out values that are "+
-			"not numbers: %d. For a number in quotes, write float(...).\n", n)
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: min, max, avg and sum have left out values that "+
+			"are not numbers: %d. For a number in quotes, write float(...).\n", n)
 	}
 	if n, _ := strconv.Atoi(header.Get("Unio-Failed")); n > 0 {
 		first, _ := url.PathUnescape(header.Get("Unio-Failure")) // The broker has escaped it.

@@ -23,7 +23,7 @@ const (
 
 	onlyInQueries = "works only in a query of a stream: a flow aggregates with the key window"
 	ungrouped     = "differs from message to message: expected it in GROUP BY, or in count, min, " +
-		"max or avg"
+		"max, avg or sum"
 )
 
 // aggregation is the part of a query that works on groups.

@@ -68,6 +68,8 @@ func (s *statistics) result(function string) value.Value {
 		return plainNumber(s.max)
 	case math.IsInf(s.sum, 0):
 		return value.Value{}
+	case function == "sum":
+		return plainNumber(s.sum)
 	}
 	return plainNumber(min(max(s.sum/float64(s.count), s.min), s.max)) // Rounding may exceed them.
 }
@@ -104,8 +106,8 @@ func (g *Groups) Columns() []string {
 // Size returns about how many bytes the groups take.
 func (g *Groups) Size() int { return g.bytes }
 
-// Skipped returns how many results had an argument of min, max or avg that is neither a number nor
-// null nor missing.
+// Skipped returns how many results had an argument of min, max, avg or sum that is neither a number
+// nor null nor missing.
 func (g *Groups) Skipped() int64 { return g.skipped }
 
 // Evaluate applies the statement to a message, but not its FROM. The groups change only at Commit,

@@ -108,7 +108,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 		"rewind-stream", "Read the last message of each topic at a time. A later page has older "+
 			"messages, so keep the first of each topic")), s.state)
 	admin.Add(a, accounts.ReadPayloads, describe(http.MethodGet, "/buckets", "read-buckets",
-		"Get count, min, max and avg of the numbers in stored messages, over time"), s.buckets)
+		"Get count, min, max, avg and sum of the numbers in stored messages, over time"), s.buckets)
 }
 
 // acquire waits until a deadline for one of some slots, which the caller must then release.

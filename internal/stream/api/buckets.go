@@ -56,6 +56,7 @@ type BucketSeries struct {
 	Min   []float64 `json:"min" nullable:"false"`
 	Max   []float64 `json:"max" nullable:"false"`
 	Avg   []float64 `json:"avg" nullable:"false"`
+	Sum   []float64 `json:"sum" nullable:"false"`
 }
 
 type bucketsAnswer struct{ Body TopicBuckets }
@@ -167,6 +168,7 @@ func columnsOf(name, field string, buckets []bucket.Bucket) BucketSeries {
 	for _, b := range buckets {
 		s.Start, s.Count = append(s.Start, b.Start), append(s.Count, b.Count)
 		s.Min, s.Max, s.Avg = append(s.Min, b.Min), append(s.Max, b.Max), append(s.Avg, b.Avg())
+		s.Sum = append(s.Sum, b.Sum)
 	}
 	return s
 }

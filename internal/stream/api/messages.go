@@ -40,7 +40,7 @@ type messagesQuery struct {
 	Last     int    `query:"last" minimum:"0" maximum:"10000" doc:"only the newest messages that match, oldest first"`
 	PerTopic int    `query:"per_topic" minimum:"0" maximum:"10000" doc:"only the last messages of each topic of a history"`
 	Order    string `query:"order" enum:"oldest,newest" default:"oldest" doc:"which message comes first"`
-	SQL      string `query:"sql" maxLength:"65536" doc:"a statement as in a flow; each line then has one of its results. It may have count, min, max, avg and GROUP BY"`
+	SQL      string `query:"sql" maxLength:"65536" doc:"a statement as in a flow; each line then has one of its results. It may have count, min, max, avg, sum and GROUP BY"`
 	Profile  string `query:"profile" enum:"emqx,aws" doc:"of the statement"`
 }
 
@@ -56,7 +56,7 @@ type page struct {
 	CutBefore   string `header:"Unio-Cut-Before" doc:"is set on the first page if the limits of the stream have removed a part of the range; it is complete from this time on"`
 
 	Aggregated string `header:"Unio-Aggregated" doc:"is true for a statement with aggregates: only its last page has lines, and the other headers"`
-	Skipped    int64  `header:"Unio-Skipped" doc:"how many values min, max and avg have left out because they are not numbers"`
+	Skipped    int64  `header:"Unio-Skipped" doc:"how many values min, max, avg and sum have left out because they are not numbers"`
 	Failed     int64  `header:"Unio-Failed" doc:"how many messages are missing from aggregates because the statement has failed for them"`
 	Failure    string `header:"Unio-Failure" doc:"the topic and the error of the first of them, percent-encoded"`
 

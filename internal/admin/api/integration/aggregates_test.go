@@ -78,7 +78,10 @@ func TestBucketsComeFromTheStreamThatHasTheTopics(t *testing.T) {
 	const want = "s, home/a t [2] [20] [23] [21.5], home/a h [1] [40] [40] [40], " +
 		"home/b t [1] [21] [21] [21], home/door . [1] [1] [1] [1]"
 	if text != want || got.Partial || got.CutBefore != 0 {
-		t.Errorf("got %s in %+v", text, got)
+		t.Fatalf("got %s in %+v", text, got)
+	}
+	if sum := got.Series[0].Sum; len(sum) != 1 || sum[0] != 43 {
+		t.Errorf("got the sums %v, want 43", sum)
 	}
 	for query, want := range map[string]string{
 		"filter=other":                             "no_stream",
@@ -108,7 +111,7 @@ func TestATenantAggregatesOnlyItsOwnMessages(t *testing.T) {
 	d.enter("1", "ann@zebra").Publish("n", "2", 1)
 	d.outsider("o").Publish("n", "3", 1)
 	d.asks("GET", "/buckets?filter=%23", "", http.StatusOK,
-		`"series":[{"topic":"n"`, `"count":[1],"min":[1],"max":[1],"avg":[1]}]`)
+		`"series":[{"topic":"n"`, `"count":[1],"min":[1],"max":[1],"avg":[1],"sum":[1]}]`)
 	d.asks("GET", "/buckets?filter=n&tenant=zebra", "", http.StatusNotFound, "unknown_tenant")
 	sql := url.QueryEscape("SELECT max(payload) FROM '#' GROUP BY topic")
 	d.asks("GET", "/streams/s/messages?sql="+sql, "", http.StatusOK,

@@ -7,7 +7,8 @@ import (
 
 // IsAggregate reports whether a function summarizes many messages.
 func IsAggregate(function string) bool {
-	return slices.Contains([]string{"count", "min", "max", "avg"}, strings.ToLower(function))
+	aggregates := []string{"count", "min", "max", "avg", "sum"}
+	return slices.Contains(aggregates, strings.ToLower(function))
 }
 
 // groupBy reads GROUP BY. Its words are no keywords, so they remain possible as names.

@@ -128,7 +128,7 @@ function SearchForm({ applied, search }: { applied: Search; search: (wanted: Sea
         help={
           <>
             Optional: a statement in the <ManualLink page="flows-sql.md">SQL of flows</ManualLink>, which here can also
-            have <ManualLink page="streams-aggregates.md">count, min, max and avg</ManualLink>
+            have <ManualLink page="streams-aggregates.md">count, min, max, avg and sum</ManualLink>
           </>
         }
       >

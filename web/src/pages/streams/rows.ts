@@ -21,7 +21,7 @@ export function warningsOf({ missed, skipped, failed, failure }: Omissions): str
   }
   if (skipped > 0) {
     all.push(
-      `min, max and avg have left out ${plural(skipped, 'value')}, because they take only numbers. For a number in quotes, write float(…).`,
+      `min, max, avg and sum have left out ${plural(skipped, 'value')}, because they take only numbers. For a number in quotes, write float(…).`,
     )
   }
   if (failed > 0) {
