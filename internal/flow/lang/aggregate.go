@@ -3,11 +3,9 @@ package lang
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/uniomq/unio/internal/flow/lang/function"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
-	"github.com/uniomq/unio/internal/lib/amount"
 	"github.com/uniomq/unio/internal/lib/value"
 )
 
@@ -274,41 +272,5 @@ func (c *compiler) operands(a *aggregation) expression {
 			all = append(all, v)
 		}
 		return value.OfArray(append(all, failure))
-	}
-}
-
-func isTimeBucket(x syntax.Expr) bool {
-	call, ok := x.(*syntax.Call)
-	return ok && strings.EqualFold(call.Name, "time_bucket")
-}
-
-// timeBucket compiles time_bucket(period, [time]), which is the start of a window as a text.
-func (c *compiler) timeBucket(x *syntax.Call) expression {
-	const usage = "expected time_bucket('1h'), with a period in whole seconds such as '30s', " +
-		"'15m' or '1d'"
-	if len(x.Args) == 0 || len(x.Args) > 2 {
-		return c.fail(x.Pos(), usage)
-	}
-	literal, ok := x.Args[0].(*syntax.Literal)
-	if !ok {
-		return c.fail(x.Pos(), usage)
-	}
-	period, err := amount.ParseDuration(literal.Value.Text())
-	if err != nil || period < time.Second || period%time.Second != 0 {
-		return c.fail(literal.Pos(), usage)
-	}
-	var timestamp expression = func(e *env) value.Value { return e.m.received() }
-	if len(x.Args) == 2 {
-		timestamp = c.expression(x.Args[1])
-	}
-	step, p := period.Milliseconds(), c.place(x.Pos())
-	return func(e *env) value.Value {
-		at := timestamp(e)
-		if at.Kind() != value.Int || at.Int() < 0 {
-			return e.wrong(p, "time_bucket: expected milliseconds since 1970, not "+
-				at.Kind().String())
-		}
-		start := time.UnixMilli(at.Int() - at.Int()%step)
-		return value.OfText(start.UTC().Format(time.RFC3339))
 	}
 }

@@ -206,6 +206,8 @@ func (g *Groups) Sorted(newestFirst bool) []*Group {
 		for i, key := range keys {
 			if key.Kind() >= value.Array { // It would keep the index of the whole text in memory.
 				keys[i] = value.OfArray(nil)
+			} else if zoneArgument(g.statement.aggregation.keys[i].Expr) != nil {
+				keys[i] = instantOf(key)
 			}
 		}
 		keysOf[group] = keys

@@ -363,7 +363,7 @@ func (e *Env) readZone(s string) (z *time.Location, rest string, ok bool) {
 		return time.FixedZone("", seconds), rest, ok
 	}
 	e.Spend(zoneSteps)
-	z, problem := loadZone(name)
+	z, problem := LoadZone(name)
 	return z, s[length:], problem == ""
 }
 

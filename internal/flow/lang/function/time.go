@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 	"time"
+	_ "time/tzdata" // Windows and small containers have no time zones that package time can read.
 
 	"github.com/uniomq/unio/internal/lib/value"
 )
@@ -176,14 +177,15 @@ func parseDate(e *Env, a []value.Value) (value.Value, string) {
 
 // zone loads a time zone.
 func zone(v value.Value) (any, string) {
-	z, problem := loadZone(v.Text())
+	z, problem := LoadZone(v.Text())
 	return z, problem
 }
 
 // zoneSteps is what it costs to load a time zone.
 const zoneSteps = 1000
 
-func loadZone(name string) (*time.Location, string) {
+// LoadZone returns the time zone with a name such as Europe/Paris, or else nil and the problem.
+func LoadZone(name string) (*time.Location, string) {
 	const longest = 40
 	if len(name) > longest || strings.EqualFold(name, "local") {
 		return nil, "expected a time zone such as Europe/Paris"
@@ -202,7 +204,7 @@ func formatTime(e *Env, a []value.Value) (value.Value, string) {
 		if len(a) == 3 {
 			e.Spend(zoneSteps)
 			var problem string
-			if z, problem = loadZone(a[2].Text()); problem != "" {
+			if z, problem = LoadZone(a[2].Text()); problem != "" {
 				return wrong(problem)
 			}
 		}
