@@ -66,6 +66,11 @@ func (c *compiler) timeBucket(x *syntax.Call) expression {
 	step, p := period.Milliseconds(), c.place(x.Pos())
 	return func(e *env) value.Value {
 		at := timestamp(e)
+		if len(args) == 2 && looksLikeSeconds(at) {
+			// This fails in the profile aws too, where a missing key would cause no warning.
+			return e.fail(p, "time_bucket: the time looks like seconds since 1970: expected "+
+				"milliseconds, as in round(payload.ts * 1000)")
+		}
 		if at.Kind() != value.Int || at.Int() < 0 {
 			return e.wrong(p, "time_bucket: expected milliseconds since 1970, not "+
 				at.Kind().String())
@@ -77,6 +82,12 @@ func (c *compiler) timeBucket(x *syntax.Call) expression {
 		}
 		return value.OfText(start.Format(time.RFC3339))
 	}
+}
+
+// looksLikeSeconds reports whether a number is a time from 2001 to 2096 in seconds since 1970. In
+// milliseconds it would be in January or February 1970.
+func looksLikeSeconds(at value.Value) bool {
+	return at.IsNumber() && at.Float() >= 1e9 && at.Float() < 4e9
 }
 
 // localStart returns the start of the interval of a time, by the clocks of its zone.

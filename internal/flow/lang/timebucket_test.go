@@ -105,3 +105,20 @@ func TestAWrongZoneOfTimeBucketIsExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestTimesInSecondsFailInsteadOfMakingARowOf1970(t *testing.T) {
+	all := []reading{{"t", `{"ts": 1792000000}`, 1}, {"t", `{"ts": 1792100000.25}`, 2}}
+	for profile, ts := range map[lang.Profile]string{lang.EMQX: "payload.ts", lang.AWS: "ts"} {
+		for argument, want := range map[string]string{
+			ts:                         "2 failed, 0 skipped",
+			ts + ", 'UTC'":             "2 failed, 0 skipped",
+			"round(" + ts + " * 1000)": `"2026-10-14T00:00:00Z",1 | "2026-10-15T00:00:00Z",1`,
+			"86400000":                 `"1970-01-02T00:00:00Z",2`,
+		} {
+			sql := fmt.Sprintf("SELECT count(*) FROM '#' GROUP BY time_bucket('1d', %s)", argument)
+			if got := aggregate(t, sql, profile, all); got != "time_bucket,count | "+want {
+				t.Errorf("%s: got %s, want %s", sql, got, want)
+			}
+		}
+	}
+}
