@@ -36,6 +36,8 @@ broker goes on if the command is interrupted: 'unio stream cancel ID' ends the r
 			return nil
 		},
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			request.From = withZone(request.From, time.Local)
+			request.To = withZone(request.To, time.Local)
 			var r replay.Replay
 			path := "/streams/" + url.PathEscape(args[0]) + "/replay"
 			err := c.Do(cmd.Context(), http.MethodPost, path, t.query(), &request, &r)

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -49,7 +50,9 @@ func streamCommand(t *target) *cobra.Command {
 	x := &streamTarget{target: t}
 	return x.forTenant("stream", "List streams, and read or replay their messages",
 		`Stream works with the streams and histories that flow_file or the console defines. A TIME
-is in RFC 3339, such as 2026-01-31T03:12:00Z, or before now, such as -15m or -7d.`,
+is in RFC 3339, such as 2026-01-31T03:12:00Z, or before now, such as -15m or -7d. It can
+also be a local date or time, such as 2026-01-31 or '2026-01-31 03:12'. A date is the
+beginning of its day.`,
 		x.listStreams(), x.read(), x.replay(), x.listReplays(), x.cancelReplays())
 }
 
@@ -94,7 +97,8 @@ func (t *streamTarget) read() *cobra.Command {
 			return nil
 		},
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
-			query := t.query("filter", f.filter, "client", f.client, "from", f.from, "to", f.to,
+			query := t.query("filter", f.filter, "client", f.client,
+				"from", withZone(f.from, time.Local), "to", withZone(f.to, time.Local),
 				"sql", f.sql, "last", unlessZero("%d", int(f.last)),
 				"per_topic", unlessZero("%d", int(f.perTopic)), "limit", "10000")
 			if f.csv {
@@ -115,6 +119,15 @@ func (t *streamTarget) read() *cobra.Command {
 		"print the results of this `STATEMENT`, as in a flow, or its count, min, max, avg and sum")
 	fs.BoolVar(&f.csv, "csv", false, "print CSV")
 	return cmd
+}
+
+// withZone returns a date, or a time without a zone, in RFC 3339, because the broker does not know
+// the zone of the command. It leaves any other text to the broker.
+func withZone(text string, zone *time.Location) string {
+	if at, ok := streams.ParseDate(text, zone); ok {
+		return at.UTC().Format(time.RFC3339Nano)
+	}
+	return text
 }
 
 // warnOfCut says from which time on a stream is complete, unless that is "".

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +22,8 @@ func (t *target) usage() *cobra.Command {
 		Example: "  unio tenant usage --from 2026-01-01 --to 2026-02-01 --by month --csv",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: t.asks(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			// Usage is counted in days of UTC, so a local date would divide one.
+			from, to = withZone(from, time.UTC), withZone(to, time.UTC)
 			query := url.Values{"tenant": args, "from": {from}, "to": {to}, "by": {by}}
 			if !asCSV {
 				return listPages(t, cmd, c, "/usage", query, []string{

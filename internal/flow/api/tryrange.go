@@ -14,7 +14,7 @@ import (
 // DryRunRange is the part of a stream that a dry run reads.
 type DryRunRange struct {
 	Stream string `json:"stream,omitempty" maxLength:"200" doc:"by default the first one by name that covers FROM"`
-	From   string `json:"from,omitempty" maxLength:"64" doc:"a time in RFC 3339, or before now such as -7d; by default the oldest message"`
+	From   string `json:"from,omitempty" maxLength:"64" doc:"a time in RFC 3339, a date in UTC, or before now such as -7d; by default the oldest message"`
 	To     string `json:"to,omitempty" maxLength:"64" doc:"the same; by default now"`
 	Cursor string `json:"cursor,omitempty" maxLength:"4096" doc:"range.next of the previous answer"`
 }

@@ -28,7 +28,7 @@ type bucketsQuery struct {
 	Owner
 	Filter  string   `query:"filter" required:"true" minLength:"1" maxLength:"1024" doc:"a topic, or a topic filter"`
 	Fields  []string `query:"field,explode" maxItems:"8" doc:"a path into the JSON of a payload, such as ENERGY.Power or values.0; a dot, which is the default, is the payload itself"`
-	From    string   `query:"from" maxLength:"64" default:"-1d" doc:"a time in RFC 3339, or before now such as -15m"`
+	From    string   `query:"from" maxLength:"64" default:"-1d" doc:"a time in RFC 3339, a date in UTC, or before now such as -15m"`
 	To      string   `query:"to" maxLength:"64" doc:"the same; by default now"`
 	Buckets int      `query:"buckets" minimum:"1" maximum:"1000" default:"300" doc:"how many at most; widening the range to whole steps can add one"`
 	Stream  string   `query:"stream" maxLength:"200" doc:"by default the one that has most of the range"`

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -35,7 +36,7 @@ type Paging struct {
 type messagesQuery struct {
 	Paging
 	Client   string `query:"client" maxLength:"65535" doc:"the client id of the publisher"`
-	From     string `query:"from" maxLength:"64" doc:"a time in RFC 3339, or before now such as -15m"`
+	From     string `query:"from" maxLength:"64" doc:"a time in RFC 3339, a date in UTC, or before now such as -15m"`
 	To       string `query:"to" maxLength:"64" doc:"the same; by default the time of the first page"`
 	Last     int    `query:"last" minimum:"0" maximum:"10000" doc:"only the newest messages that match, oldest first"`
 	PerTopic int    `query:"per_topic" minimum:"0" maximum:"10000" doc:"only the last messages of each topic of a history"`
@@ -46,7 +47,7 @@ type messagesQuery struct {
 
 type stateQuery struct {
 	Paging
-	At string `query:"at" maxLength:"64" doc:"a time in RFC 3339, or before now such as -15m; by default now"`
+	At string `query:"at" maxLength:"64" doc:"a time in RFC 3339, a date in UTC, or before now such as -15m; by default now"`
 }
 
 type page struct {
@@ -115,9 +116,13 @@ func parseTime(field, text string) (int64, error) {
 	if text == "" {
 		return 0, nil
 	}
+	if date, ok := ParseDate(text, time.UTC); ok {
+		return max(date.UnixMilli(), 1), nil // 0 means that there is no time.
+	}
 	at, err := stream.ParseTime(text)
 	if err != nil {
-		return 0, admin.Invalid(field, err.Error())
+		return 0, admin.Invalid(field, fmt.Sprintf("expected a time such as 2026-01-31, "+
+			"2026-01-31T03:12:00Z, -15m or -7d, not %.80q", text))
 	}
 	return at, nil
 }

@@ -23,7 +23,7 @@ import (
 type NewReplay struct {
 	Prefix string  `json:"prefix" minLength:"1" maxLength:"1024" doc:"is put in front of each topic; a / is added if it has none at its end"`
 	Filter string  `json:"filter,omitempty" maxLength:"1024" doc:"a filter for the original topics"`
-	From   string  `json:"from,omitempty" maxLength:"64" doc:"a time in RFC 3339, or before now such as -15m; by default the oldest message"`
+	From   string  `json:"from,omitempty" maxLength:"64" doc:"a time in RFC 3339, a date in UTC, or before now such as -15m; by default the oldest message"`
 	To     string  `json:"to,omitempty" maxLength:"64" doc:"the same; by default now"`
 	Speed  float64 `json:"speed,omitempty" minimum:"0" maximum:"1000000" doc:"a factor of the original pace; 0 is as fast as possible"`
 }

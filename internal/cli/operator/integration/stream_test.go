@@ -32,6 +32,7 @@ func TestStreamsQueuesAndDelayedMessages(t *testing.T) {
 	for flags, want := range map[string]int{
 		"": 3, "--filter plant/a": 2, "--client pump3": 1, "--last 1": 1, "--per-topic 1": 2,
 		"--from -1h": 3, "--to -1h": 0, "--csv": 4,
+		"--from 2020-10-14": 3, "--to 2020-10-14T08:30": 0,
 	} {
 		out := s.ask(strings.Fields("stream read plant " + flags)...)
 		if strings.Count(out, "\n") != want {
