@@ -203,7 +203,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Get count, min, max and avg of the numbers in stored messages, over time */
+        /** Get count, min, max, avg and sum of the numbers in stored messages, over time */
         get: operations["read-buckets"];
         put?: never;
         post?: never;
@@ -2782,6 +2782,7 @@ export interface components {
             max: number[];
             min: number[];
             start: number[];
+            sum: number[];
             topic: string;
         };
         Certificate: {
@@ -3371,7 +3372,7 @@ export interface components {
         DryRunRange: {
             /** @description range.next of the previous answer */
             cursor?: string;
-            /** @description a time in RFC 3339, or before now such as -7d; by default the oldest message */
+            /** @description a time in RFC 3339, a date in UTC, or before now such as -7d; by default the oldest message */
             from?: string;
             /** @description by default the first one by name that covers FROM */
             stream?: string;
@@ -4324,7 +4325,7 @@ export interface components {
         NewReplay: {
             /** @description a filter for the original topics */
             filter?: string;
-            /** @description a time in RFC 3339, or before now such as -15m; by default the oldest message */
+            /** @description a time in RFC 3339, a date in UTC, or before now such as -15m; by default the oldest message */
             from?: string;
             /** @description is put in front of each topic; a / is added if it has none at its end */
             prefix: string;
@@ -6601,7 +6602,7 @@ export interface operations {
                 field?: string[];
                 /** @description a topic, or a topic filter */
                 filter: string;
-                /** @description a time in RFC 3339, or before now such as -15m */
+                /** @description a time in RFC 3339, a date in UTC, or before now such as -15m */
                 from?: string;
                 /** @description by default the one that has most of the range */
                 stream?: string;
@@ -14050,7 +14051,7 @@ export interface operations {
                 filter?: string;
                 /** @description only the first page of CSV has a header */
                 format?: "jsonl" | "csv";
-                /** @description a time in RFC 3339, or before now such as -15m */
+                /** @description a time in RFC 3339, a date in UTC, or before now such as -15m */
                 from?: string;
                 /** @description only the newest messages that match, oldest first */
                 last?: number;
@@ -14062,7 +14063,7 @@ export interface operations {
                 per_topic?: number;
                 /** @description of the statement */
                 profile?: "emqx" | "aws";
-                /** @description a statement as in a flow; each line then has one of its results. It may have count, min, max, avg and GROUP BY */
+                /** @description a statement as in a flow; each line then has one of its results. It may have count, min, max, avg, sum and GROUP BY */
                 sql?: string;
                 /** @description those of this tenant; none: the caller's own */
                 tenant?: string;
@@ -14266,7 +14267,7 @@ export interface operations {
     "rewind-stream": {
         parameters: {
             query?: {
-                /** @description a time in RFC 3339, or before now such as -15m; by default now */
+                /** @description a time in RFC 3339, a date in UTC, or before now such as -15m; by default now */
                 at?: string;
                 /** @description the header Unio-Cursor of the previous page; the other parameters must stay the same */
                 cursor?: string;
