@@ -33,8 +33,9 @@ type retainedMessages struct {
 func (rm *retainedMessages) retain(bt *batch, m *message) {
 	kept := bt.kept()
 	fresh, changed := rm.Put(kept)
-	if changed && !systopic.IsSys(m.topic) {
-		// $SYS messages describe the running broker, and are not stored for the next start
+	// A clearing that finds nothing may rest on an earlier one that is not synced yet, so its
+	// acknowledgement needs a write, too. $SYS describes the running broker, and is not stored.
+	if (changed || m.qos > 0) && !systopic.IsSys(m.topic) {
 		bt.retain(kept, fresh)
 	}
 }

@@ -235,10 +235,10 @@ func (l *clients) selectGoneHere(ctx context.Context, by ClientFilter) (keys []W
 
 func (l *clients) forgetHere(_ context.Context, keys []Which) (struct{}, error) {
 	wanted := setOf(keys)
-	l.EventLog.Roster.Forget(func(c *roster.Client) bool {
+	err := l.EventLog.Forget(func(c *roster.Client) bool {
 		return wanted[Which(c.Key)] && !l.hasSession(c.Key)
 	})
-	return struct{}{}, nil
+	return struct{}{}, err
 }
 
 // forget has each node select its clients, and then has all nodes forget all of them. Otherwise a

@@ -16,6 +16,7 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -68,10 +69,10 @@ type Log struct {
 	// loadFault and saveFault describe what went wrong with the file. They are nil if nothing did.
 	loadFault, saveFault atomic.Pointer[string]
 
-	updating part.Periodic
-	// The fields below belong to the goroutine of updating while it runs.
-	writer          *writer // It is nil if nothing is saved.
-	mayWrite        bool    // BeginSaving was called.
+	updating        part.Periodic
+	writing         sync.Mutex // It is held during each write, and guards the fields below.
+	writer          *writer    // It is nil if nothing is saved.
+	mayWrite        bool       // BeginSaving was called.
 	lastSeenUpdated time.Time
 }
 
@@ -111,6 +112,8 @@ func (l *Log) pathOf(name string) string { return filepath.Join(l.cfg.StorePath(
 // BeginSaving starts the goroutine. Call it once the store is open: until then the folder may
 // belong to another broker that is running, and the roster cannot ask for sessions.
 func (l *Log) BeginSaving() error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
 	l.Roster.Resume(l.restoredSeq, l.lastEnd, l.lastAlive)
 	l.mayWrite, l.lastSeenUpdated = l.writer != nil, time.Now()
 	if l.mayWrite {
@@ -122,7 +125,22 @@ func (l *Log) BeginSaving() error {
 	return nil
 }
 
+// Forget is Roster.Forget, and returns once the file has that.
+func (l *Log) Forget(matches func(*roster.Client) bool) error {
+	l.Roster.Forget(matches)
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	if !l.mayWrite {
+		return nil
+	}
+	err := l.writer.saveAll(l.Roster.Update(), false)
+	l.reportSave(err)
+	return err
+}
+
 func (l *Log) update() {
+	l.writing.Lock()
+	defer l.writing.Unlock()
 	seq := l.Roster.Update()
 	if l.mayWrite {
 		l.reportSave(l.writer.saveWhatIsDue(seq))
@@ -136,9 +154,12 @@ func (l *Log) update() {
 // Close implements part.Part. It saves the last events.
 func (l *Log) Close(context.Context) error {
 	l.updating.Stop()
+	l.writing.Lock()
+	defer l.writing.Unlock()
 	if l.mayWrite {
 		l.reportSave(l.writer.saveAll(l.Roster.Update(), true))
 	}
+	l.mayWrite = false
 	return nil
 }
 

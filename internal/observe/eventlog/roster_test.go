@@ -494,3 +494,15 @@ func TestALongerIntervalSparesTheDisk(t *testing.T) {
 		})
 	}
 }
+
+func TestACrashDoesNotUndoForget(t *testing.T) {
+	t.Parallel()
+	cfg := newConfig(t)
+	r := startPaused(t, cfg)
+	r.visit(client("gone"), nil)
+	r.saveEntries()
+	if err := r.Forget(func(*roster.Client) bool { return true }); err != nil {
+		t.Fatal(err)
+	}
+	startPaused(t, cfg).expectListed()
+}
