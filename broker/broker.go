@@ -341,6 +341,7 @@ func (b *Broker) Shutdown(ctx context.Context) error {
 	}
 	// If the clock has just been set, the store still gets the corrected deadlines.
 	b.sessions.watchClock()
+	b.calendar.NoteDate(time.Second)
 	b.orphans.passOnAll() // what the sessions that have just ended leave in shared subscriptions
 	b.engine.Close()
 	return b.store.Close()

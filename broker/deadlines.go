@@ -8,19 +8,16 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// unbelievable is how long ago a stored deadline must be, so that a wrong clock is more likely than
-// a broker that was down for so long. Its interval then begins again.
-const unbelievable = 365 * 24 * time.Hour
-
 func seconds(n uint32) time.Duration { return time.Duration(n) * time.Second }
 
-// resumeExpiry sets when a session ends, from the date that the store has, which may be zero.
+// resumeExpiry sets when a session ends, from the date that the store has, which may be zero. If
+// that is unbelievably long ago, the interval begins again.
 func (a *away) resumeExpiry(date time.Time, interval time.Duration) {
 	if date.IsZero() {
 		return
 	}
 	a.due, a.recorded = clock.Instant(date), date.UnixNano()
-	if now := time.Now(); now.Sub(a.due) > unbelievable {
+	if now := time.Now(); now.Sub(a.due) > clock.Unbelievable {
 		a.due, a.recorded, a.unsaved = now.Add(interval), 0, true
 	}
 	a.since = a.due.Add(-interval)
@@ -35,7 +32,7 @@ func (a *away) resumeWill(date time.Time) {
 		// The will of a session that has moved here waits this long for its connection to follow.
 		longest = max(longest, relay.GraceSeconds)
 	}
-	if w.Delay > 0 && now.Sub(w.At) > unbelievable {
+	if w.Delay > 0 && now.Sub(w.At) > clock.Unbelievable {
 		w.At, a.unsaved = now.Add(seconds(w.Delay)), true
 	} else if latest := now.Add(seconds(longest)); w.At.After(latest) {
 		w.At = latest // the clock is behind
@@ -170,3 +167,9 @@ func (b *Broker) AcceptedAt(m *store.Message) time.Time {
 	_, now := b.calendar.Now()
 	return clock.Instant(time.UnixMilli(b.calendar.History().Correct(m.Accepted, now)))
 }
+
+// AgeOf returns how much time has certainly passed since a date of this broker, in milliseconds
+// since 1970, such as store.Message.Accepted. Decide by it what is too old to keep. It leaves out
+// each jump of the clock, and a downtime of more than a year, because both may be mistakes. It is 0
+// for the date 0.
+func (b *Broker) AgeOf(date int64) time.Duration { return b.dates().AgeOf(date) }

@@ -165,16 +165,18 @@ func (s Delays) Read(m *store.Message) (*Delayed, error) {
 	if header.Address.IsValid() {
 		d.Message.Address = &header.Address
 	}
+	_, now := s.b.calendar.Now()
+	jumps := s.b.calendar.History()
+	// A date in the future is from a wrong clock whose correction this broker has not seen.
+	accepted := min(jumps.Correct(m.Accepted, now), now)
+	leapt := jumps.AfterLeaps(accepted, now) - accepted
 	// As in EMQX, so large a number is a date in seconds since 1970, and not a delay.
 	if header.Seconds >= delay.MaxSeconds {
-		d.Due = time.Unix(header.Seconds, 0)
+		d.Due = time.UnixMilli(1000*header.Seconds + leapt)
 		return d, nil
 	}
-	_, now := s.b.calendar.Now()
-	// A date in the future is from a wrong clock whose correction this broker has not seen.
-	accepted := min(s.b.calendar.History().Correct(m.Accepted, now), now)
 	// Accepted is rounded down, and the message must not be early.
-	d.Due = time.UnixMilli(accepted + 1 + 1000*header.Seconds)
+	d.Due = time.UnixMilli(accepted + leapt + 1 + 1000*header.Seconds)
 	return d, nil
 }
 

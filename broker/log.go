@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
 
@@ -231,28 +230,6 @@ func (l *Log) Size() LogSize {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.size
-}
-
-// Dates converts the dates of stored messages to the clock as it is set at one moment. All dates
-// are milliseconds since 1970.
-type Dates struct {
-	Now   int64 // This is the date of that moment.
-	jumps *clock.History
-}
-
-// Dates returns a converter for the present. It is a cheaper [Broker.AcceptedAt] for many messages.
-func (l *Log) Dates() Dates {
-	b := l.consumer.mailbox.b
-	_, now := b.calendar.Now()
-	return Dates{now, b.calendar.History()}
-}
-
-// Of returns what the present clock would have shown at a store.Message.Accepted. 0 stays 0.
-func (d Dates) Of(accepted int64) int64 {
-	if accepted == 0 {
-		return 0
-	}
-	return d.jumps.Correct(accepted, d.Now)
 }
 
 func (l *Log) isTooLarge(size int64) bool {

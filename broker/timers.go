@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
 
@@ -13,6 +14,7 @@ func (st *sessionTable) runTimers() {
 	defer t.Stop()
 	for {
 		st.watchClock()
+		st.calendar.NoteDate(clock.SeenEvery)
 		for _, shard := range st.timers.TakeGained() {
 			st.setTimers(shard)
 		}
@@ -21,7 +23,7 @@ func (st *sessionTable) runTimers() {
 			st.expire(sub.(*subscriber))
 			continue
 		}
-		t.Reset(wait)
+		t.Reset(min(wait, clock.SeenEvery/2))
 		select {
 		case <-t.C:
 		case <-st.timers.Changed():

@@ -94,7 +94,10 @@ func (r *Review) Rules(explain bool) {
 
 // LoadBans returns the part that reads the bans. It starts after the broker and the cluster.
 func (r *Review) LoadBans() part.Part {
-	return part.Starter(func() error { return r.access.Imposed.Load(r.broker.Store()) })
+	return part.Starter(func() error {
+		r.access.Imposed.AgeOf = r.broker.AgeOf
+		return r.access.Imposed.Load(r.broker.Store())
+	})
 }
 
 // Banned disconnects the clients that an operator has banned on another machine.

@@ -314,7 +314,7 @@ func (w *worker) expire(j *job) bool {
 
 // tooOld reports whether a job has waited for longer than max_age.
 func (w *worker) tooOld(j *job) bool {
-	return w.r.a.MaxAge > 0 && time.Since(w.accepted(j)) > w.r.a.MaxAge
+	return w.r.a.MaxAge > 0 && w.r.f.s.o.Broker.AgeOf(j.delivery.Message.Accepted) > w.r.a.MaxAge
 }
 
 // accepted returns the instant at which the broker has accepted the message of a job, or zero.

@@ -42,7 +42,7 @@ func startProcess(t *testing.T, folder string, at time.Time) *process {
 			return &s
 		},
 	}
-	p.open(folder)
+	p.open(folder, at)
 	p.begin(at)
 	return p
 }

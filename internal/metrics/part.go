@@ -67,7 +67,7 @@ func (s *Part) Start() error {
 		history: s.history, sample: s.sample, log: s.tree.log, reader: newReader(s.Features...),
 	}
 	if s.folder != "" {
-		r.open(s.folder)
+		r.open(s.folder, time.Now())
 	}
 	s.recorder = r
 	s.running.Go(func() { r.run(s.stop) })

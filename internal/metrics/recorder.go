@@ -42,6 +42,7 @@ type recorder struct {
 	history *history.History
 	sample  func() *sample
 	log     *slog.Logger
+	folder  string // It has the file, and is empty without one.
 	reader  *reader
 	last    reading
 	rows    []openRow // by level
@@ -75,8 +76,9 @@ func newHistory(features ...Metric) *history.History {
 }
 
 // open reads the history of an earlier process. folder is that of the store.
-func (r *recorder) open(folder string) {
-	if err := r.history.Open(filepath.Join(folder, HistoryFile)); err != nil {
+func (r *recorder) open(folder string, now time.Time) {
+	r.folder = folder
+	if err := r.history.Open(filepath.Join(folder, HistoryFile), now); err != nil {
 		r.log.Warn("The metrics history starts over: " + err.Error())
 	}
 }
@@ -132,6 +134,9 @@ func (r *recorder) record(now time.Time) {
 	seconds := now.Unix() - r.last.second
 	if seconds == 0 {
 		return
+	}
+	if r.folder != "" && max(seconds, -seconds) > int64(clock.Unbelievable/2/time.Second) {
+		r.open(r.folder, now) // The file still has the rows that the wrong clock has hidden.
 	}
 	if seconds < 0 || seconds > mostLate {
 		seconds = 1 // A gap remains: the machine has slept, or its clock has changed.

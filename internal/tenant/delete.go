@@ -102,9 +102,9 @@ func (ts *Tenants) sweep(ctx context.Context) error {
 					// The next login or request for this tenant reports the error.
 				case r.State == stateDeleting:
 					ts.beginDeletion(v.Key)
-				case r.isExpiredRoom():
+				case ts.isExpiredRoom(&r):
 					_, err = ts.updateRecord(ctx, v.Key, func(r *record) error {
-						if r.isExpiredRoom() {
+						if ts.isExpiredRoom(r) {
 							r.State = stateDeleting
 						}
 						return nil

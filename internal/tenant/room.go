@@ -141,9 +141,9 @@ func (ts *Tenants) touchRoom(ctx context.Context, held *heldTenant) {
 
 // isExpiredRoom reports whether the tenant is a room that has been unused for too long. A suspended
 // room never expires.
-func (r *record) isExpiredRoom() bool {
+func (ts *Tenants) isExpiredRoom(r *record) bool {
 	return r.Room != nil && r.State == stateActive &&
-		clock.Now().Sub(r.Room.LastUsed) > roomIdleLifetime+roomUseResolution
+		ts.opts.Broker.AgeOf(r.Room.LastUsed.UnixMilli()) > roomIdleLifetime+roomUseResolution
 }
 
 // expireRoomCreations deletes the lists of rooms that were created on earlier days.

@@ -166,7 +166,7 @@ func (ts *Tenants) Start() error {
 	repeatEvery(time.Minute, ts.forgetUserCounts)
 	repeatEvery(24*time.Hour, func(ctx context.Context) {
 		// After an error, the next day tries again.
-		_ = ts.usage.Expire(ctx, clock.Now())
+		_ = ts.usage.Expire(ctx, clock.Now(), ts.opts.Broker.AgeOf)
 	})
 	if _, version := ts.opts.Broker.Shards(); version != 0 {
 		repeatEvery(pollInterval, ts.poll)

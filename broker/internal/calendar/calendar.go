@@ -39,7 +39,7 @@ const clockTable, clockKey = clock.Table, "jumps"
 func (c *Calendar) Reset() {
 	now := time.Now()
 	c.skew.Store(int64(clock.Skew(now)))
-	c.history.Store(clock.Begin(nil, clock.Shown(now).UnixMilli()))
+	c.history.Store(clock.Begin(clock.History{}, clock.Shown(now).UnixMilli()))
 }
 
 // History returns the jumps that are known.
@@ -117,20 +117,29 @@ func (c *Calendar) Load(s store.Store) (pending []clock.Jump, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	own := c.history.Load().Jumps
-	h := clock.Begin(stored.Jumps, clock.Now().UnixMilli())
-	if len(own) > 0 {
-		h = clock.Begin(stored.Jumps, own[0].Start)
-	}
+	h := clock.Begin(stored, c.history.Load().Began())
 	for _, j := range own {
 		h = h.With(j.By, j.From+j.By)
 	}
-	c.history.Store(h)
 	c.store = s
-	if !slices.Equal(h.Jumps, stored.Jumps) {
+	c.replace(h)
+	settled := func(j clock.Jump) bool { return !j.Pending || j.Repeated }
+	return slices.DeleteFunc(slices.Clone(h.Jumps), settled), nil
+}
+
+// NoteDate stores the present date, unless the last one is younger than an age. The next run tells
+// by it whether its own clock can be believed.
+func (c *Calendar) NoteDate(age time.Duration) {
+	_, now := c.Now()
+	if now-c.history.Load().Seen < age.Milliseconds() {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	old := c.history.Load()
+	if h := old.Seeing(now); h.Seen != old.Seen && c.store != nil {
 		c.replace(h)
 	}
-	settled := func(j clock.Jump) bool { return !j.Pending }
-	return slices.DeleteFunc(slices.Clone(h.Jumps), settled), nil
 }
 
 // Settle records that the stored sessions have dates by the clock of h, unless it has jumped again.
@@ -148,7 +157,7 @@ func (c *Calendar) Expires(m *store.Message, now int64) int64 {
 	if m.Expires == 0 || m.Accepted == 0 {
 		return m.Expires
 	}
-	return m.Expires + c.history.Load().Correct(m.Accepted, now) - m.Accepted
+	return now - c.history.Load().Age(m.Accepted, now) + m.Expires - m.Accepted
 }
 
 // HasExpired reports whether the Message Expiry Interval of m has ended by the present clock, whose

@@ -93,7 +93,7 @@ func Open[T any](options Options[T], now time.Time) (*Journal[T], []T, error) {
 	j.readOnly = errors.Is(err, format.ErrNewer)
 	lines = inOrder(lines)
 	renewOngoing(lines, now)
-	j.oldest = oldestTime(lines, now)
+	j.oldest = j.oldestTime(lines, now)
 	lines = j.current(lines, now)
 	j.rowBytes = min(sizeOfRows(lines), options.MaxRowBytes)
 	records := make([]T, len(lines))
@@ -141,7 +141,7 @@ func (j *Journal[T]) add(records []T, now time.Time, withSync bool) error {
 	}
 	j.appendable = true
 	j.size += int64(len(data))
-	j.oldest = oldestTime(batch, j.oldest)
+	j.oldest = j.oldestTime(batch, j.oldest)
 	return nil
 }
 
@@ -169,7 +169,7 @@ func (j *Journal[T]) rewrite(batch []line[T], now time.Time) error {
 	if err := files.Replace(j.options.Path, data); err != nil {
 		return err
 	}
-	j.appendable, j.size, j.oldest = true, int64(len(data)), oldestTime(lines, now)
+	j.appendable, j.size, j.oldest = true, int64(len(data)), j.oldestTime(lines, now)
 	j.rowBytes = max(j.size-j.options.MaxBytes/2, 0)
 	return nil
 }

@@ -216,3 +216,22 @@ func TestANewerFileIsLeftAsItIs(t *testing.T) {
 		t.Errorf("got %v, and the file has %q", err, data)
 	}
 }
+
+func TestAClockFarAheadMakesNothingExpire(t *testing.T) {
+	t.Parallel()
+	o := newOptions(t)
+	far := noon.AddDate(2, 0, 0)
+	for text, now := range []time.Time{noon, far} {
+		j, _, err := Open(o, now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		add(t, j, now, note{Text: fmt.Sprint(text)})
+	}
+	if got := texts(t, o, far, nil); len(got) != 2 {
+		t.Errorf("the journal has %q", got)
+	}
+	if got := texts(t, o, far.Add(2*o.MaxAge), nil); len(got) != 0 {
+		t.Errorf("after a further MaxAge, the journal has %q", got)
+	}
+}

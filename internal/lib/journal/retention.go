@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
 )
 
 // inOrder sorts the lines by Label.Seq.
@@ -23,15 +25,28 @@ func (j *Journal[T]) current(lines []line[T], now time.Time) []line[T] {
 	for i := range lines {
 		lastOfKey[lines[i].label.Key] = i
 	}
+	// Lines that seem to have expired unbelievably long ago wait until a later one expires.
+	anyExpires := slices.ContainsFunc(lines, func(l line[T]) bool {
+		return j.hasExpired(&l, now) && j.isBelievable(&l, now)
+	})
 	kept := lines[:0]
 	for i, l := range lines {
 		replaced := l.label.Key != "" && lastOfKey[l.label.Key] != i
-		expired := j.options.MaxAge > 0 && now.Sub(l.label.Time) > j.options.MaxAge
+		expired := anyExpires && j.hasExpired(&l, now)
 		if !replaced && !expired {
 			kept = append(kept, l)
 		}
 	}
 	return kept
+}
+
+func (j *Journal[T]) hasExpired(l *line[T], now time.Time) bool {
+	return j.options.MaxAge > 0 && now.Sub(l.label.Time) > j.options.MaxAge
+}
+
+// isBelievable is false for a line that only a clock far ahead would make so old.
+func (j *Journal[T]) isBelievable(l *line[T], now time.Time) bool {
+	return clock.IsBelievable(l.label.Time, now, j.options.MaxAge)
 }
 
 // renewOngoing sets the time of the lines whose state still lasts to now.
@@ -46,11 +61,11 @@ func renewOngoing[T any](lines []line[T], now time.Time) {
 	}
 }
 
-// oldestTime returns the earliest time of the lines, or latest if that is earlier.
-func oldestTime[T any](lines []line[T], latest time.Time) time.Time {
-	oldest := latest
+// oldestTime returns the earliest believable time of the lines, or now if that is earlier.
+func (j *Journal[T]) oldestTime(lines []line[T], now time.Time) time.Time {
+	oldest := now
 	for i := range lines {
-		if lines[i].label.Time.Before(oldest) {
+		if lines[i].label.Time.Before(oldest) && j.isBelievable(&lines[i], now) {
 			oldest = lines[i].label.Time
 		}
 	}

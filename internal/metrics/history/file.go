@@ -11,7 +11,9 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 )
@@ -41,9 +43,12 @@ type file struct {
 }
 
 // Open reads a file that an earlier process has saved, and uses it for Save from now on. If there
-// is none, Save makes it. Open must be called before the first Add. After an error, Save replaces
-// the file, unless a newer version has written it.
-func (h *History) Open(path string) error {
+// is none, Save makes it. After an error, Save replaces the file, unless a newer version has
+// written it.
+//
+// A clock that is far ahead empties the levels, but the file keeps the earlier rows. Open finds them
+// again, because it skips those that are unbelievably far after now.
+func (h *History) Open(path string, now time.Time) error {
 	h.file = file{path: path, rows: math.MaxInt} // write it anew
 	f, err := files.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -67,9 +72,12 @@ func (h *History) Open(path string) error {
 	old := strings.Split(names, " ")
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	whole, rows := h.readRows(r, old)
+	whole, rows := h.readRows(r, old, now.Add(clock.Unbelievable/2))
 	if whole && slices.Equal(old, h.names) {
 		h.file.rows = rows // go on with the file
+		if h.endsBefore(now.Add(-clock.Unbelievable)) {
+			h.file.rows = min(rows, h.storedRows()) // It is not replaced for a while.
+		}
 	}
 	for i := range h.levels {
 		h.levels[i].markSaved()
@@ -80,7 +88,7 @@ func (h *History) Open(path string) error {
 
 // readRows puts all rows of a file with these series into the levels. It stops at a damaged row,
 // and then whole is false. mu is held.
-func (h *History) readRows(r io.Reader, names []string) (whole bool, rows int) {
+func (h *History) readRows(r io.Reader, names []string, latest time.Time) (whole bool, rows int) {
 	buf := make([]byte, rowHead+4*len(names))
 	numbers := make([]float32, len(h.names))
 	for ; ; rows++ {
@@ -99,7 +107,10 @@ func (h *History) readRows(r io.Reader, names []string) (whole bool, rows int) {
 		}
 		step := binary.LittleEndian.Uint32(buf[4:])
 		index := int64(binary.LittleEndian.Uint64(buf[8:]))
-		if step == startStep {
+		if latest.Year() >= firstYear && index*max(int64(step), 1) > latest.Unix() {
+			continue
+		}
+		if step == startStep && !slices.Contains(h.starts.seconds, index) {
 			h.starts.add(index)
 		}
 		for i := range h.levels {
@@ -116,13 +127,7 @@ func (h *History) Save() error {
 	if h.file.path == "" {
 		return nil
 	}
-	kept := 0
-	for i := range h.levels {
-		if h.levels[i].Stored {
-			kept += h.levels[i].Rows
-		}
-	}
-	if h.file.rows >= 2*kept {
+	if h.file.rows >= 2*h.storedRows() {
 		return h.replace()
 	}
 	data, rows := h.encode(nil, false)
@@ -140,6 +145,21 @@ func (h *History) Save() error {
 	}
 	h.file.rows += rows
 	return nil
+}
+
+// storedRows returns how many rows the stored levels have room for.
+func (h *History) storedRows() (rows int) {
+	for i := range h.levels {
+		if h.levels[i].Stored {
+			rows += h.levels[i].Rows
+		}
+	}
+	return rows
+}
+
+// endsBefore reports whether all rows are older than a time. mu is held.
+func (h *History) endsBefore(t time.Time) bool {
+	return !slices.ContainsFunc(h.levels, func(l level) bool { return l.last >= l.index(t) })
 }
 
 // replace writes the whole file anew.

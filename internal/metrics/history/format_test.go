@@ -22,7 +22,7 @@ func saved(t *testing.T, text []byte, row []float32) (after []byte, opening erro
 		testenv.WriteFile(t, path, text)
 	}
 	h := New([]string{"a", "b"}, []Level{{Step: time.Minute, Rows: 4, Stored: true}})
-	opening = h.Open(path)
+	opening = h.Open(path, time.Now())
 	if at := time.Unix(1767323040, 0); row != nil {
 		h.Add(0, at, at, row)
 	}

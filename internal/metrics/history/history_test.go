@@ -97,7 +97,7 @@ func TestTheTimeBeforeTheFirstStartIsAGapAfterARestart(t *testing.T) {
 	var h *history.History
 	for _, began := range []time.Duration{30 * time.Second, 100 * time.Second} {
 		h = history.New([]string{"x", "y"}, levels)
-		if err := h.Open(path); err != nil {
+		if err := h.Open(path, start); err != nil {
 			t.Fatal(err)
 		}
 		feed(h, began, began+40*time.Second)
@@ -230,7 +230,7 @@ func TestALineEndsAtACrashThoughTheNextRunBeginsSoon(t *testing.T) {
 func open(t *testing.T, path string, names ...string) *history.History {
 	t.Helper()
 	h := history.New(names, levels)
-	if err := h.Open(path); err != nil {
+	if err := h.Open(path, start); err != nil {
 		t.Fatal(err)
 	}
 	return h
@@ -300,7 +300,7 @@ func TestAnotherFileIsReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history")
 	servertest.Write(t, path, "shopping list\n")
 	h := history.New([]string{"x", "y"}, levels)
-	if err := h.Open(path); err == nil || !strings.Contains(err.Error(), "is not the history") {
+	if err := h.Open(path, start); err == nil || !strings.Contains(err.Error(), "is not the history") {
 		t.Errorf("got %v", err)
 	}
 	feed(h, 0, 10*time.Second)
@@ -324,4 +324,19 @@ func TestMemoryIsTakenWhenItIsNeeded(t *testing.T) {
 	}).AllocedBytesPerOp(); n > 30_000 {
 		t.Errorf("%d bytes for one row", n)
 	}
+}
+
+func TestARunWithAClockFarAheadLeavesTheHistoryAsItWas(t *testing.T) {
+	t.Parallel()
+	const ahead = 400 * 24 * time.Hour
+	path := filepath.Join(t.TempDir(), "history")
+	for _, began := range []time.Duration{0, ahead} {
+		h := history.New([]string{"x", "y"}, levels)
+		if err := h.Open(path, start.Add(began)); err != nil {
+			t.Fatal(err)
+		}
+		feed(h, began, began+20*time.Second)
+		save(t, h)
+	}
+	expect(t, show(open(t, path, "x", "y"), 0, 20*time.Second, 2), "10s+10: 10 20")
 }

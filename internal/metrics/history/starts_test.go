@@ -17,7 +17,7 @@ var firstStart = time.Unix(1767323040, 0).UTC()
 func restart(t *testing.T, path string, at time.Time) *History {
 	t.Helper()
 	h := New([]string{"a", "b"}, []Level{{Step: time.Minute, Rows: 4, Stored: true}})
-	if err := h.Open(path); err != nil {
+	if err := h.Open(path, at); err != nil {
 		t.Fatal(err)
 	}
 	h.AddStart(at)

@@ -86,8 +86,9 @@ func (l *Log) restore(stored []record) {
 	l.unsaved = make(map[*record]bool)
 	for i := range stored {
 		r := &stored[i]
-		r.Since, r.Resolved = clock.Instant(r.Since), clock.Instant(r.Resolved)
-		r.LastBegan = clock.Instant(r.LastBegan)
+		r.restore(&r.Since)
+		r.restore(&r.Resolved)
+		r.restore(&r.LastBegan)
 		r.Outage = r.SavedOutage
 		r.interrupted = r.Resolved.IsZero()
 		l.records = append(l.records, r)

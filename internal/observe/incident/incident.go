@@ -80,6 +80,27 @@ type record struct {
 	// interrupted is set if the problem lasted when the node stopped, until it is found again. A
 	// node needs a moment to notice it, and that gap is no recovery.
 	interrupted bool
+	// restored has the times from the file. Setting the clock does not move what an earlier run has
+	// dated.
+	restored []restoredTime
+}
+
+type restoredTime struct{ date, instant time.Time }
+
+// restore turns a date from the file into an instant.
+func (r *record) restore(t *time.Time) {
+	instant := clock.Instant(*t)
+	r.restored = append(r.restored, restoredTime{*t, instant})
+	*t = instant
+}
+
+func (r *record) dateOf(instant time.Time) time.Time {
+	for _, t := range r.restored {
+		if t.instant.Equal(instant) {
+			return t.date.UTC()
+		}
+	}
+	return clock.Date(instant).UTC()
 }
 
 // Log has the incidents of one node. It is a part of a server, and safe for concurrent use.
@@ -199,7 +220,10 @@ func (l *Log) markUnsaved(r *record) {
 // most incidents loses its oldest, so that a flood of refused strangers does not displace the
 // outage of a bridge.
 func (l *Log) trim(now time.Time) {
-	isExpired := func(r *record) bool { return r.Closed && now.Sub(r.Resolved) > maxAge }
+	isExpired := func(r *record) bool {
+		return r.Closed && now.Sub(r.Resolved) > maxAge &&
+			clock.IsBelievable(r.Resolved, now, maxAge)
+	}
 	l.records = slices.DeleteFunc(l.records, isExpired)
 	if len(l.records) <= maxResolved {
 		return
@@ -283,7 +307,7 @@ func (l *Log) List() []Incident {
 // dated returns a copy whose times are dates, by the clock as it is set now.
 func (r *record) dated() record {
 	c := *r
-	c.Since, c.Resolved = clock.Date(r.Since).UTC(), clock.Date(r.Resolved).UTC()
-	c.LastBegan = clock.Date(r.LastBegan).UTC()
+	c.Since, c.Resolved = r.dateOf(r.Since), r.dateOf(r.Resolved)
+	c.LastBegan = r.dateOf(r.LastBegan)
 	return c
 }

@@ -257,3 +257,17 @@ func TestAnOutageThatHasEndedIsNotResumed(t *testing.T) {
 		})
 	}
 }
+
+func TestSettingTheClockDoesNotMoveTheIncidentsOfEarlierRuns(t *testing.T) {
+	defer clock.Shift(0)
+	dir := t.TempDir()
+	l := open(t, dir)
+	l.Update("node", []Problem{outage})
+	stop(t, l)
+	l = open(t, dir)
+	since := l.List()[0].Since
+	clock.Shift(10 * time.Hour)
+	if moved := l.List()[0].Since.Sub(since); moved != 0 {
+		t.Errorf("it has moved by %v", moved)
+	}
+}

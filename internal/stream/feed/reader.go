@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/stream"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -43,10 +42,10 @@ func (r *reader) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
 	case err != nil:
 		return broker.FeedPage{}, withCode(err)
 	}
-	now := clock.Now().UnixMilli()
 	entries := slices.DeleteFunc(page.Entries, func(e stream.Entry) bool {
 		m := e.Message
-		hasExpired := m.Expires != 0 && now-e.Time >= m.Expires-m.Accepted
+		hasExpired := m.Expires != 0 &&
+			r.streams.Catalog.Broker.AgeOf(m.Accepted).Milliseconds() >= m.Expires-m.Accepted
 		return hasExpired || !r.selects(m.Topic)
 	})
 	return broker.FeedPage{Messages: r.messagesOf(entries), Missed: page.Missed}, nil

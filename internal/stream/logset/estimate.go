@@ -75,7 +75,7 @@ type tally struct {
 
 // add counts a message that stands for n of them.
 func (t *tally) add(m *store.Message, n int64) {
-	age := time.Duration(t.dates.Now-t.dates.Of(m.Accepted)) * time.Millisecond
+	age := t.dates.AgeOf(m.Accepted)
 	if t.Keep > 0 {
 		t.perTopic[m.Topic] += n
 	}

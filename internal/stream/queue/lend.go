@@ -141,7 +141,7 @@ func (d *dispatcher) offer(p *page, stored store.Delivery, e *entry) {
 }
 
 func (d *dispatcher) isTooOld(m *store.Message) bool {
-	return d.queue.MaxAge > 0 && time.Since(d.acceptedAt(m)) > d.queue.MaxAge
+	return d.queue.MaxAge > 0 && d.ageOf(m) > d.queue.MaxAge
 }
 
 // hasExpired is store.Message.Expired by the cluster's time, and across jumps of the clock.
@@ -154,7 +154,11 @@ func (d *dispatcher) expiryOf(m *store.Message) time.Time {
 	if m.Expires == 0 {
 		return time.Time{}
 	}
-	return d.acceptedAt(m).Add(time.Duration(m.Expires-m.Accepted) * time.Millisecond)
+	return time.Now().Add(time.Duration(m.Expires-m.Accepted)*time.Millisecond - d.ageOf(m))
+}
+
+func (d *dispatcher) ageOf(m *store.Message) time.Duration {
+	return d.queues.catalog.Broker.AgeOf(m.Accepted)
 }
 
 func (d *dispatcher) acceptedAt(m *store.Message) time.Time {

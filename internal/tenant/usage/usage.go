@@ -8,6 +8,7 @@ package usage
 import (
 	"context"
 	"crypto/rand"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -232,8 +233,16 @@ func scanHours(
 		})
 }
 
-// Expire deletes the rows of this node's shards that are older than Retention.
-func (l *Log) Expire(ctx context.Context, now time.Time) error {
+// Expire deletes the rows of this node's shards that are older than Retention, both by their dates
+// and by ageOf, which is broker.Broker.AgeOf.
+func (l *Log) Expire(ctx context.Context, now time.Time, ageOf func(int64) time.Duration) error {
+	isYoung := func(row store.Value) bool {
+		_, name, _ := strings.Cut(row.Key, "/")
+		hour, err := time.Parse(hourLayout, name[:min(len(name), len(hourLayout))])
+		return err == nil && ageOf(hour.UnixMilli()) < Retention
+	}
 	return scanHours(ctx, l.values.ScanOwned, "", time.Time{}, now.Add(-Retention),
-		func(old []store.Value) error { return l.values.Delete(ctx, old) })
+		func(old []store.Value) error {
+			return l.values.Delete(ctx, slices.DeleteFunc(old, isYoung))
+		})
 }

@@ -77,6 +77,11 @@ func TestAReportAddsUpNodesRunsAndHours(t *testing.T) {
 	check(l.Flush(t.Context(), ""))
 	expect(Query{Tenant: "a", To: day(12, 1), ID: "new", Created: day(2, 3).Add(time.Minute)},
 		"a 02-03T00 7 0; ")
-	check(l.Expire(t.Context(), day(2, 2).Add(Retention)))
+	agedBy := func(age time.Duration) func(int64) time.Duration {
+		return func(int64) time.Duration { return age }
+	}
+	// The first call must delete nothing, because the clock has only leapt.
+	check(l.Expire(t.Context(), day(2, 2).Add(2*Retention), agedBy(time.Hour)))
+	check(l.Expire(t.Context(), day(2, 2).Add(Retention), agedBy(Retention)))
 	expect(months, "a 02-01T00 151 10; ")
 }

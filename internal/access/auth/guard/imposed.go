@@ -76,6 +76,8 @@ type entry struct {
 	// Until as an instant, so that setting the clock does not change how long the ban lasts. Zero:
 	// it never ends, or the clock was behind Since, and only the date can tell.
 	ends time.Time
+	// ageOf is List.AgeOf for a ban of an earlier run, and else nil. Such a ban keeps its dates.
+	ageOf func(date int64) time.Duration
 }
 
 // entryOf returns the entry that a restart or another node would make of a ban.
@@ -105,9 +107,21 @@ func decodeEntry(data []byte) (*entry, error) {
 
 func (e *entry) over(now time.Time) bool {
 	if e.ends.IsZero() {
-		return !e.Until.IsZero() && !clock.Shown(now).Before(e.Until)
+		return !e.Until.IsZero() && !e.believedDate(clock.Shown(now)).Before(e.Until)
 	}
 	return !now.Before(e.ends)
+}
+
+// believedDate returns the present date, without an unbelievable leap since the ban began.
+func (e *entry) believedDate(now time.Time) time.Time {
+	if e.ageOf == nil || now.Sub(e.Since) < clock.Unbelievable {
+		return now
+	}
+	believed := e.Since.Add(e.ageOf(e.Since.UnixMilli()))
+	if now.Sub(believed) > clock.Unbelievable {
+		return believed
+	}
+	return now
 }
 
 // dated returns the ban with the dates of the present clock.
@@ -122,6 +136,9 @@ func (e *entry) dated() Imposed {
 // List has the bans that operators have imposed. They are in the store, so they outlive a restart
 // if it does. In a cluster all machines share them.
 type List struct {
+	// AgeOf is broker.Broker.AgeOf. It may be set before Load.
+	AgeOf func(date int64) time.Duration
+
 	document *state.Document
 	rows     rows
 	inForce  atomic.Pointer[[]*entry] // never changed, but replaced
@@ -143,6 +160,9 @@ func (l *List) Load(s store.Store) error {
 	all, err := l.rows.open(s)
 	if err != nil {
 		return fmt.Errorf("load the bans: %w", err)
+	}
+	for _, e := range all {
+		e.ends, e.ageOf = time.Time{}, l.AgeOf
 	}
 	shared := l.document.Shared()
 	if shared {

@@ -123,3 +123,24 @@ func TestABanLastsAsLongIfTheClockIsSet(t *testing.T) {
 		})
 	}
 }
+
+func TestABanOfAnEarlierRunKeepsItsDatesUnlessTheClockHasLeapt(t *testing.T) {
+	defer clock.Shift(0)
+	s, now := memory.New(), clock.Now()
+	impose(t, loaded(t, s), Imposed{ID: "a", Client: "c", Since: now, Until: now.Add(time.Hour)})
+	l := NewList(nil)
+	l.AgeOf = func(int64) time.Duration { return time.Minute }
+	if err := l.Load(s); err != nil {
+		t.Fatal(err)
+	}
+	for shift, holds := range map[time.Duration]bool{
+		time.Minute: true, 2 * time.Hour: false, 2 * clock.Unbelievable: true,
+	} {
+		clock.Shift(shift)
+		l.ClockSet(shift)
+		ban := l.Find(auth.Login{Client: "c"})
+		if ban != nil != holds || holds && !ban.Since.Equal(now) {
+			t.Errorf("after a jump of %v, the ban is %v", shift, ban)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
@@ -58,7 +59,8 @@ func (r *Roster) isListedOtherwise(c *record) bool {
 
 func (r *Roster) hasExpired(c *record) bool {
 	maxAge := r.cfg.EventHistory.MaxAge
-	return maxAge > 0 && time.Since(c.Time()) > maxAge
+	now := time.Now()
+	return maxAge > 0 && now.Sub(c.Time()) > maxAge && clock.IsBelievable(c.Time(), now, maxAge)
 }
 
 // endLostConnections ends the connections of clients that have no session any more. If their
