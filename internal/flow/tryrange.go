@@ -39,7 +39,7 @@ type RangeResult struct {
 	Failed    int       `json:"failed" doc:"messages for which the statement gave an error"`
 	First     time.Time `json:"first,omitzero" doc:"the time of the first message that was read"`
 	Last      time.Time `json:"last,omitzero"`
-	CutBefore time.Time `json:"cut_before,omitzero" doc:"is set if the limits of the stream have removed a part of the range; it is complete from this time on"`
+	CutBefore time.Time `json:"cut_before,omitzero" doc:"is set if the stream lacks a part of the range; it is complete from this time on"`
 	Next      string    `json:"next,omitempty" doc:"is set if the time was over before the end of the range: repeat the request with it as cursor, and add up the numbers"`
 
 	// Steps explain the first messages that gave results or an error.

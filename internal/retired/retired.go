@@ -4,7 +4,7 @@
 // A retired mailbox is a parked session, and a record in the same shard. So
 // it takes no messages and refuses nobody, and in a cluster it moves with its shard. Its owner
 // calls [Keeper.Revive] before it opens the mailbox. Otherwise the Keeper deletes it after a day,
-// or as soon as the disk needs the room.
+// or earlier if that ends a lack of room (room.go).
 package retired
 
 import (
@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -75,6 +74,10 @@ type Keeper struct {
 	// returning has the ids of the mailboxes that are defined again, while the store cannot yet
 	// forget their records. Nothing deletes them.
 	returning sync.Map
+	// unrecorded has the Mailbox of each id that is retired once the store can write again.
+	unrecorded sync.Map
+	// freed is how many bytes were deleted for the present lack of room. changing guards it.
+	freed int64
 }
 
 // New returns the Keeper of a server.
@@ -113,7 +116,12 @@ func (k *Keeper) Retire(id string, o Owner, evenEmpty bool) (taken bool) {
 	}
 	k.changing.Lock()
 	defer k.changing.Unlock()
+	return k.retire(id, o, evenEmpty)
+}
+
+func (k *Keeper) retire(id string, o Owner, evenEmpty bool) (taken bool) {
 	k.returning.Delete(id)
+	k.unrecorded.Delete(id)
 	session, exists := k.broker.Session(id, "")
 	if !exists || !session.Stored() {
 		return false
@@ -125,7 +133,8 @@ func (k *Keeper) Retire(id string, o Owner, evenEmpty bool) (taken bool) {
 			return false
 		}
 		if k.broker.Stalled() != nil && part.NeedsRoom(k.broker) {
-			return k.discard(m, noRoom) == nil
+			k.unrecorded.Store(id, m)
+			return true
 		}
 		err = k.record(m, session)
 	}
@@ -142,13 +151,17 @@ func (k *Keeper) record(m Mailbox, session broker.Session) error {
 		m.Filters = append(m.Filters, s.Filter)
 	}
 	slices.Sort(m.Filters)
-	data, err := format.Retired.Marshal(m)
-	if err != nil {
-		return err
-	}
 	if m.Messages > 0 {
 		k.log.Warn(fmt.Sprintf("No file defines %v any more. Its %d messages are kept for a day.",
 			m.Owner, m.Messages))
+	}
+	return k.put(m)
+}
+
+func (k *Keeper) put(m Mailbox) error {
+	data, err := format.Retired.Marshal(m)
+	if err != nil {
+		return err
 	}
 	return state.Commit(k.broker.Store(), func(tx *store.Tx) error {
 		return tx.Put(format.RetiredTable, m.ID, data)
@@ -168,14 +181,20 @@ func Count(session broker.Session) int64 {
 	return int64(n)
 }
 
-// Has reports whether a mailbox is retired.
-func (k *Keeper) Has(id string) bool {
+// Find returns the record of a retired mailbox, or nil.
+func (k *Keeper) Find(id string) *Mailbox {
 	if k == nil {
-		return false
+		return nil
 	}
-	_, found, _ := k.find(id) // A store reports its own failure.
-	return found
+	m, found, _ := k.find(id) // A store reports its own failure.
+	if !found {
+		return nil
+	}
+	return &m
 }
+
+// Has reports whether a mailbox is retired.
+func (k *Keeper) Has(id string) bool { return k.Find(id) != nil }
 
 // Confirm is like Has, for an owner that has found no definition of the mailbox. It also parks a
 // retired mailbox, because a crash may have come between its record and its parking.
@@ -197,35 +216,17 @@ func (k *Keeper) find(id string) (m Mailbox, found bool, _ error) {
 	return m, true, format.Retired.Unmarshal(data, &m)
 }
 
-// HasOtherFilters reports whether some filters differ from those that the mailbox has had.
-func (m *Mailbox) HasOtherFilters(filters []string) bool {
-	return !slices.Equal(m.Filters, slices.Compact(slices.Sorted(slices.Values(filters))))
-}
-
-// isReplacedBy reports whether a new definition has only the name of the retired one. That is so
-// for a log with other filters.
-func (m *Mailbox) isReplacedBy(o broker.MailboxOptions) bool {
-	if !strings.HasPrefix(o.ID, broker.LogIDs) || len(o.Filters) == 0 {
-		return false
-	}
-	var filters []string
-	for _, s := range o.Filters {
-		filters = append(filters, s.Filter)
-	}
-	return m.HasOtherFilters(filters)
-}
-
 // Revive ends the retirement of a mailbox that is about to be opened, if it is retired. The mailbox
 // gets its subscriptions before anything waits for the disk, and also if Revive then fails.
 func (k *Keeper) Revive(o broker.MailboxOptions) error {
 	if k == nil {
 		return nil
 	}
-	m, found, err := k.find(o.ID)
-	if err != nil || !found {
+	k.unrecorded.Delete(o.ID)
+	if _, found, err := k.find(o.ID); err != nil || !found {
 		return err
 	}
-	if session, exists := k.broker.Session(o.ID, ""); exists && o.Stored && !m.isReplacedBy(o) {
+	if session, exists := k.broker.Session(o.ID, ""); exists && o.Stored {
 		k.returning.Store(o.ID, true)
 		_ = session.Resubscribe(o) // Opening the mailbox reports the same errors.
 	}
@@ -241,9 +242,6 @@ func (k *Keeper) endRetirement(o broker.MailboxOptions) error {
 	m, found, err := k.find(o.ID)
 	if err != nil || !found {
 		return err
-	}
-	if m.isReplacedBy(o) {
-		return k.discard(m, "it has come back with other filters")
 	}
 	if m.Messages > 0 {
 		k.log.Info(fmt.Sprintf("A file defines %v again, so its %d messages are back.",
@@ -302,8 +300,8 @@ func (k *Keeper) records() (all []Mailbox, _ error) {
 
 // Until returns when a mailbox is deleted at the latest.
 func (k *Keeper) Until(m Mailbox) time.Time {
-	since := k.broker.AcceptedAt(&store.Message{Accepted: m.Since}) // The clock may have been set.
-	return clock.Date(since).Add(keepTime)
+	left := keepTime - k.broker.AgeOf(m.Since)
+	return clock.Now().Add(left).Round(time.Second)
 }
 
 // Delete deletes the retired mailboxes of an owner that this node has, and returns them.
@@ -320,10 +318,40 @@ func (k *Keeper) Delete(o Owner) (deleted []Mailbox, _ error) {
 	return deleted, err
 }
 
+// Thin calls a function that removes some messages of a retired log, and returns their number. It
+// does nothing unless this node has the log.
+func (k *Keeper) Thin(
+	ctx context.Context, id string, remove func(*broker.Log) (int, error),
+) (removed int, _ error) {
+	k.changing.Lock()
+	defer k.changing.Unlock()
+	m := k.Find(id)
+	session, exists := k.broker.Session(id, "")
+	if m == nil || !exists {
+		return 0, nil
+	}
+	if err := k.broker.Stalled(); err != nil {
+		return 0, err
+	}
+	l, err := broker.OpenLog(ctx, k.broker, broker.LogOptions{ID: id})
+	if err != nil {
+		return 0, err
+	}
+	removed, err = remove(l)
+	m.Messages = l.Size().Messages
+	l.Close(false)
+	return removed, errors.Join(err, session.Park(), k.put(*m))
+}
+
 // sweep deletes the mailboxes whose time is over.
 func (k *Keeper) sweep() {
 	k.changing.Lock()
 	defer k.changing.Unlock()
+	k.unrecorded.Range(func(id, m any) bool {
+		k.retire(id.(string), m.(Mailbox).Owner, true)
+		return true
+	})
+	k.makeRoom()
 	all, _ := k.records() // A store reports its own failure.
 	for _, m := range all {
 		var err error
@@ -331,8 +359,6 @@ func (k *Keeper) sweep() {
 		case !k.exists(m.ID): // An operator has removed its session.
 			err = k.remove(m)
 		case k.isReturning(m.ID):
-		case part.NeedsRoom(k.broker):
-			err = k.discard(m, noRoom)
 		case clock.Now().After(k.Until(m)):
 			err = k.discard(m, "no file has defined it for a day")
 		}
@@ -341,8 +367,6 @@ func (k *Keeper) sweep() {
 		}
 	}
 }
-
-const noRoom = "the disk needed the room"
 
 // discard deletes a mailbox that no operator has asked to delete.
 func (k *Keeper) discard(m Mailbox, cause string) error {
@@ -356,6 +380,7 @@ func (k *Keeper) discard(m Mailbox, cause string) error {
 
 // remove deletes a mailbox. If the store cannot write, a later sweep deletes the records.
 func (k *Keeper) remove(m Mailbox) error {
+	k.unrecorded.Delete(m.ID)
 	k.broker.RemoveSession(m.ID)
 	if k.broker.Stalled() != nil {
 		return nil

@@ -19,14 +19,12 @@ import (
 // smallDisk is a store on a volume that a test can fill.
 type smallDisk struct {
 	*memory.Store
-	isNearlyFull atomic.Bool
+	lacks atomic.Uint64 // So many bytes must be freed until the broker takes messages again.
 }
 
 func (d *smallDisk) Space() (free, reserve uint64, _ bool) {
-	if d.isNearlyFull.Load() {
-		return 120, 100, true
-	}
-	return 1000, 100, true
+	const wanted = 4000
+	return wanted + wanted/4 - d.lacks.Load(), wanted, true
 }
 
 const id = "$flow/totals/sum"
@@ -47,7 +45,8 @@ func retireOne(t *testing.T, disk *smallDisk) (k *Keeper, cleanedUp *atomic.Bool
 	}
 	c.Close(false)
 	publish := func() {
-		if err := b.Publish(&store.Message{Topic: "a", QoS: 1}); err != nil {
+		payload := make([]byte, 2000)
+		if err := b.Publish(&store.Message{Topic: "a", QoS: 1, Payload: payload}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -78,17 +77,28 @@ func TestAMailboxIsKeptForADay(t *testing.T) {
 	})
 }
 
-func TestAMailboxGivesWayWhenTheDiskNeedsRoom(t *testing.T) {
+func TestAMailboxGivesWayOnlyIfThatEndsALackOfRoom(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		disk := &smallDisk{Store: memory.New()}
-		k, _ := retireOne(t, disk)
-		disk.isNearlyFull.Store(true)
-		<-time.After(2 * sweepPeriod)
-		if all := k.Losses(); k.exists(id) || len(all) != 1 || all[0].Cause != noRoom {
-			t.Errorf("the losses are %v", all)
-		}
-	})
+	for name, c := range map[string]struct {
+		lacks    uint64
+		givesWay bool
+	}{
+		"the disk is nearly full": {900, false},
+		"it is full":              {1500, true},
+		"it would stay full":      {4000, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			disk := &smallDisk{Store: memory.New()}
+			k, _ := retireOne(t, disk)
+			disk.lacks.Store(c.lacks)
+			<-time.After(2 * sweepPeriod)
+			all := k.Losses()
+			isShown := len(all) == 1 && all[0].Cause == noRoom
+			if k.exists(id) == c.givesWay || isShown != c.givesWay {
+				t.Errorf("%s: the losses are %v", name, all)
+			}
+		})
+	}
 }
 
 func TestAMailboxGetsMessagesFromItsRevivalOn(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/internal/stream/bucket"
 	"github.com/uniomq/unio/internal/stream/catalog"
+	"github.com/uniomq/unio/internal/stream/coverage"
 )
 
 const (
@@ -46,6 +47,8 @@ type Buckets struct {
 	PartialBefore int64
 	// CutBefore is as for Reader.CutBefore.
 	CutBefore int64
+	// Gaps are the times in which the stream has missed messages.
+	Gaps []coverage.Gap
 	// Skipped is the number of messages that Series lacks because of an error of bucket.Numbers.
 	Skipped int64
 }
@@ -67,7 +70,7 @@ type bucketAnswer struct {
 func (s *Streams) Buckets(
 	ctx context.Context, st *catalog.Stream, q BucketQuery, deadline time.Time,
 ) (*Buckets, error) {
-	selection := Selection{Filter: q.Filter, From: q.Grid.From}
+	selection := Selection{Filter: q.Filter, From: q.Grid.From, To: q.Grid.To}
 	r, err := s.Resume(st, selection, Cursor{st.Key(), make([]Position, len(st.Logs))})
 	if err != nil {
 		return nil, err
@@ -87,7 +90,8 @@ func (s *Streams) Buckets(
 			return nil, ErrRangeTooLarge
 		}
 		if found.PartialBefore == 0 || !time.Now().Before(deadline) {
-			found.CutBefore, err = r.CutBefore(ctx)
+			lacks, err := r.losses(ctx)
+			found.CutBefore, found.Gaps = lacks.end(), lacks.gaps
 			return found, err
 		}
 	}

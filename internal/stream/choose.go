@@ -42,16 +42,13 @@ func keepsMore(a, b *catalog.Stream) bool {
 }
 
 // ReachingFurthest is Covering for a reader of the past. If that stream lacks the beginning of the
-// selection, because it is young or was cut, it returns the one that has more of it. A stream that
-// cannot be asked counts with its limits alone. Only a Snapshot leaves a full stream for a history,
-// which would lose the later messages of a reader that is away.
+// selection, because it or its filter is young or it was cut, it returns the one that has more of
+// it. A stream that cannot be asked counts with its limits alone.
 func (s *Streams) ReachingFurthest(
 	ctx context.Context, tenant string, sel Selection, wanted ...string,
 ) *catalog.Stream {
 	best := s.Covering(tenant, sel.PerTopic > 0, wanted...)
-	isNoRival := func(st *catalog.Stream) bool {
-		return st == best || !Covers(st, wanted...) || !mayStandIn(st, best, &sel)
-	}
+	isNoRival := func(st *catalog.Stream) bool { return st == best || !Covers(st, wanted...) }
 	if best == nil {
 		return nil
 	}
@@ -63,6 +60,8 @@ func (s *Streams) ReachingFurthest(
 	if err != nil {
 		return best
 	}
+	rivals = slices.DeleteFunc(rivals,
+		func(st *catalog.Stream) bool { return !mayStandIn(st, best, &sel, has) })
 	for _, st := range rivals {
 		if has.from <= sel.From && !has.hasGap {
 			break
@@ -80,18 +79,23 @@ func (s *Streams) ReachingFurthest(
 }
 
 // mayStandIn reports whether a stream keeps enough of each topic to take the place of the best one.
-func mayStandIn(st, best *catalog.Stream, sel *Selection) bool {
+// A history would lose the later messages of a reader that is away. So it replaces a full stream
+// only for a Snapshot, or if adding the filter to that stream would otherwise hide the past.
+func mayStandIn(st, best *catalog.Stream, sel *Selection, ofBest reach) bool {
 	keep := st.Definition.Keep
 	if sel.PerTopic > 0 {
 		return keep >= min(sel.PerTopic, best.Definition.Keep)
 	}
-	return keep == 0 || best.Definition.Keep > 0 || sel.Snapshot
+	return keep == 0 || best.Definition.Keep > 0 || sel.Snapshot || ofBest.hasLateFilter
 }
 
 // A reach says how much of a selection a stream has.
 type reach struct {
-	from   int64 // No limit has removed a message since then. It is not before the oldest one.
-	hasGap bool  // The stream was retired for a while.
+	// Since from, it has had the filter, and no limit has removed a message. That is not before its
+	// oldest message.
+	from          int64
+	hasGap        bool // It has missed messages for a while.
+	hasLateFilter bool // It has got the filter after the beginning of the selection.
 }
 
 func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection) (reach, error) {
@@ -100,15 +104,22 @@ func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection
 		return reach{}, err
 	}
 	page, err := r.Next(ctx, 1, false)
-	if err != nil || len(page.Entries) == 0 {
-		return reach{from: clock.Now().UnixMilli()}, err
+	if err != nil {
+		return reach{}, err
+	}
+	oldest := clock.Now().UnixMilli()
+	if len(page.Entries) > 0 {
+		oldest = page.Entries[0].Time
 	}
 	r.selection = sel
-	cut, revived, err := r.losses(ctx)
+	lacks, err := r.losses(ctx)
 	if sel.PerTopic > 0 { // What keep has removed is not asked for.
-		cut = 0
+		lacks.cut = 0
 	}
-	return reach{max(cut, page.Entries[0].Time), revived > 0}, err
+	return reach{
+		from: max(oldest, lacks.cut, lacks.covered), hasGap: lacks.gapsEnd > 0,
+		hasLateFilter: lacks.covered > 0,
+	}, err
 }
 
 // searchPages bounds the search of hasAnyBefore.

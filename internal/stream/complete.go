@@ -3,33 +3,49 @@ package stream
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/stream/coverage"
 	"github.com/uniomq/unio/store"
 )
 
-// CutBefore returns a time if the limits of the stream have removed messages that the reader's
-// Selection may have had, or if it has missed some while it was retired. The stream has all of them
+// CutBefore returns a time if the stream may lack messages of the reader's Selection: its limits have
+// removed them, it did not have their filter yet, or it has missed them. The stream has all of them
 // from that time on. Otherwise it returns 0.
 func (r *Reader) CutBefore(ctx context.Context) (at int64, _ error) {
-	cut, revived, err := r.losses(ctx)
-	return max(cut, revived), err
+	l, err := r.losses(ctx)
+	return l.end(), err
 }
 
-// losses returns the two causes of CutBefore. Each is 0 unless it is within the Selection.
-func (r *Reader) losses(ctx context.Context) (cut, revived int64, _ error) {
+// losses has the causes of CutBefore. Each time is 0 unless it is within the Selection.
+type losses struct {
+	cut     int64 // The limits have removed earlier messages.
+	covered int64 // The stream has had the filter since then.
+	gapsEnd int64
+	gaps    []coverage.Gap // An earlier release tells only gapsEnd.
+}
+
+func (l *losses) end() int64 { return max(l.cut, l.covered, l.gapsEnd) }
+
+func (r *Reader) losses(ctx context.Context) (l losses, _ error) {
 	answers, err := r.askAll(ctx, func(int) request {
 		return request{Selection: r.selection, Seek: &Start{Latest: true}, AsksForCut: true}
 	})
-	for i := range answers {
-		if at := answers[i].CompleteFrom; at > r.selection.From {
-			cut = max(cut, at)
-		}
-		if at := answers[i].Revived; at > r.selection.From {
-			revived = max(revived, at)
+	raise := func(latest *int64, at int64) {
+		if at > r.selection.From {
+			*latest = max(*latest, at)
 		}
 	}
-	return cut, revived, err
+	for i := range answers {
+		a := &answers[i]
+		raise(&l.cut, a.CompleteFrom)
+		raise(&l.covered, a.CoveredFrom)
+		raise(&l.gapsEnd, a.GapsEnd)
+		l.gaps = append(l.gaps, a.Gaps...)
+	}
+	l.gaps = coverage.Join(l.gaps)
+	return l, err
 }
 
 // DateOf returns a result of CutBefore as a date, which is zero for 0.
@@ -42,10 +58,26 @@ func DateOf(at int64) time.Time {
 
 var errIndexing = errors.New("the history has not built its index yet")
 
-// completeFrom returns the time from which the partition has all messages of a filter, or 0 if it
-// has lost none.
+// describeLosses puts into an answer what the partition lacks of a selection.
+func (p *partition) describeLosses(ctx context.Context, sel *Selection, a *answer) (err error) {
+	dates, missed := p.dates(), p.misses.read()
+	record := p.record.current.Load() // It gets a gap before misses forgets that.
+	a.CoveredFrom = dates.Of(record.Since(sel.Filter, p.filters, p.mount))
+	for _, gap := range append(slices.Clone(record.Gaps), missed) {
+		gap = coverage.Gap{From: dates.Of(gap.From), To: dates.Of(gap.To)}
+		gap.From = min(gap.From, gap.To)
+		if gap.Overlaps(sel.From, sel.To) {
+			a.Gaps, a.GapsEnd = append(a.Gaps, gap), max(a.GapsEnd, gap.To)
+		}
+	}
+	a.CompleteFrom, err = p.completeFrom(ctx, sel.Filter)
+	return err
+}
+
+// completeFrom returns the time from which no limit has removed a message of a filter, or 0 if none
+// ever has.
 func (p *partition) completeFrom(ctx context.Context, filter string) (int64, error) {
-	after, newest := p.floor.Load(), p.log.Size().Newest
+	after, newest := max(p.floor.Load(), p.record.current.Load().LostUpTo), p.log.Size().Newest
 	if p.history != nil {
 		if ready, _ := p.awaitIndex(ctx, newest); !ready {
 			return 0, errIndexing
@@ -55,12 +87,12 @@ func (p *partition) completeFrom(ctx context.Context, filter string) (int64, err
 	if after == 0 {
 		return 0, nil
 	}
-	dates := p.log.Dates()
+	dates := p.dates()
 	d, found, err := p.first(store.Span{After: after, To: newest})
 	switch {
 	case found:
-		return dates.Of(d.Message.Accepted), nil
-	case p.limits.age > 0:
+		return dates.of(&d), nil
+	case p.limits.age > 0 && after <= p.floor.Load():
 		return dates.Now - p.limits.age.Milliseconds(), err
 	}
 	return dates.Now, err

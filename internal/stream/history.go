@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/uniomq/unio/internal/stream/coverage"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -22,9 +23,17 @@ type history struct {
 	nameBytes int       // This is the length of all topic names.
 	indexed   uint64    // Messages up to this ordinal were added.
 
-	// inherited is the newest ordinal at the opening. Nothing is known about what was evicted
-	// before.
-	inherited uint64
+	// inherited is the newest ordinal at the opening. evictedBefore has the topics that had lost
+	// messages by then.
+	inherited     uint64
+	evictedBefore coverage.Topics
+	// losses has what the record of the partition must have before the evicted messages go. Only
+	// partition.maintain uses it.
+	losses struct {
+		evicted   coverage.Topics
+		upTo      uint64 // Whole topics have gone up to this ordinal.
+		areStored bool
+	}
 	// lostUpTo is the newest ordinal that has left the index for another limit than keep.
 	lostUpTo uint64
 
@@ -53,6 +62,39 @@ func newHistory(keep, maxTopics int) *history {
 	return &history{keep: keep, maxTopics: maxTopics, topics: make(map[string]*list.Element)}
 }
 
+// inherit begins with a log that has the ordinals after floor up to newest, and a record.
+func (h *history) inherit(newest, floor uint64, r *coverage.Record) {
+	h.inherited, h.lostUpTo, h.evictedBefore = newest, max(floor, r.LostUpTo), r.Evicted
+	h.losses.evicted, h.losses.upTo, h.losses.areStored = slices.Clone(r.Evicted), r.LostUpTo, true
+}
+
+// noteEviction notes that a topic loses its oldest message. The caller holds mu.
+func (h *history) noteEviction(t *topicIndex) {
+	if t.evictedUpTo == 0 && h.losses.evicted.Add(t.name) {
+		h.losses.areStored = false
+	}
+	t.evictedUpTo = t.ordinals[0]
+}
+
+// noteRemoval notes that a topic has lost all its messages, up to an ordinal. The caller holds mu.
+func (h *history) noteRemoval(upTo uint64) {
+	h.lostUpTo = max(h.lostUpTo, upTo)
+	h.losses.upTo, h.losses.areStored = max(h.losses.upTo, upTo), false
+}
+
+// storeLosses is an edit of the partition's record.
+func (h *history) storeLosses(r *coverage.Record) bool {
+	r.Evicted, r.LostUpTo = slices.Clone(h.losses.evicted), h.losses.upTo
+	h.losses.areStored = true
+	return true
+}
+
+// hadLostBefore reports whether a topic may have lost messages before the opening. An earlier
+// release has not recorded that, so a topic that is full counts, too. The caller holds mu.
+func (h *history) hadLostBefore(t *topicIndex) bool {
+	return t.ordinals[0] <= h.inherited && (len(t.ordinals) == h.keep || h.evictedBefore.Has(t.name))
+}
+
 func (h *history) indexedUpTo() uint64 {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -73,7 +115,7 @@ func (h *history) add(all []store.Delivery, upTo uint64) (lost int64) {
 	for i := range all {
 		t := h.touch(all[i].Message.Topic)
 		if len(t.ordinals) == h.keep {
-			t.evictedUpTo = t.ordinals[0]
+			h.noteEviction(t)
 			h.evicted, t.ordinals = append(h.evicted, t.ordinals[0]), t.ordinals[1:]
 		}
 		if n := len(t.ordinals); n == cap(t.ordinals) { // append would double the memory.
@@ -83,7 +125,8 @@ func (h *history) add(all []store.Delivery, upTo uint64) (lost int64) {
 		t.meanSize += (float32(all[i].Message.Size()) - t.meanSize) / float32(len(t.ordinals))
 		for h.hasTooManyTopics() {
 			gone := h.removeTopic(h.byAge.Front()).ordinals
-			h.evicted, h.lostUpTo = append(h.evicted, gone...), max(h.lostUpTo, gone[len(gone)-1])
+			h.evicted = append(h.evicted, gone...)
+			h.noteRemoval(gone[len(gone)-1])
 			lost += int64(len(gone))
 		}
 	}
@@ -101,9 +144,7 @@ func (h *history) mayHaveLost(filter string, after uint64) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	hasLost := func(t *topicIndex) bool {
-		oldest := t.ordinals[0]
-		wasFullBefore := len(t.ordinals) == h.keep && after < oldest && oldest <= h.inherited
-		return t.evictedUpTo > after || wasFullBefore
+		return t.evictedUpTo > after || after < t.ordinals[0] && h.hadLostBefore(t)
 	}
 	if filter == "" || h.lostUpTo > after || h.indexed < h.inherited {
 		return true
@@ -134,7 +175,7 @@ func (h *history) completeAfter(filter string) uint64 {
 	for element := h.byAge.Front(); element != nil; element = element.Next() {
 		t := element.Value.(*topicIndex)
 		oldest := t.ordinals[0]
-		hasLost := t.evictedUpTo > 0 || len(t.ordinals) == h.keep && oldest <= h.inherited
+		hasLost := t.evictedUpTo > 0 || h.hadLostBefore(t)
 		if hasLost && oldest-1 > after && (filter == "" || topic.Match(filter, t.name)) {
 			after = oldest - 1
 		}

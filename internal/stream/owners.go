@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/stream/coverage"
 	"github.com/uniomq/unio/store/wire"
 )
 
@@ -20,7 +21,7 @@ type request struct {
 	Selection Selection
 	// Seek, if it is set, asks only for the Position of a Start.
 	Seek *Start `json:",omitempty"`
-	// AsksForCut, together with Seek, asks only for answer.CompleteFrom.
+	// AsksForCut, together with Seek, asks only for what the partition lacks.
 	AsksForCut bool `json:",omitempty"`
 	// Buckets, together with Seek, asks only for answer.Buckets. Release 0.4.0 ignores it.
 	Buckets *BucketQuery `json:",omitempty"`
@@ -44,8 +45,13 @@ type answer struct {
 	Missed       int64
 	End          bool
 	CompleteFrom int64  `json:",omitempty"` // This is the result of partition.completeFrom.
-	Revived      int64  `json:",omitempty"` // This is partition.revived.
 	Encoded      []byte `json:",omitempty"` // It has the entries on their way to another node.
+
+	// CoveredFrom is since when the partition has the filters for the Selection, or 0. Gaps are those
+	// in its range. GapsEnd is when the last of them has ended, and all that release 0.5.0 knows.
+	CoveredFrom int64          `json:",omitempty"`
+	Gaps        []coverage.Gap `json:",omitempty"`
+	GapsEnd     int64          `json:"Revived,omitempty"`
 
 	Buckets *bucketAnswer `json:",omitempty"`
 

@@ -10,6 +10,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/stream/catalog"
+	"github.com/uniomq/unio/internal/stream/coverage"
 	"github.com/uniomq/unio/store"
 )
 
@@ -37,8 +38,11 @@ type partition struct {
 	// epoch is another number each time that the log is opened. A crash or a restore in between may
 	// have given an ordinal to another message.
 	epoch uint64
-	// revived is when the stream has last come back from retirement, or 0.
-	revived int64
+	// filters are those of the log, and begin with mount.
+	filters []string
+	mount   string
+	record  *record
+	misses  *misses
 
 	// floor is an ordinal up to which all messages are trimmed, or are about to be.
 	floor atomic.Uint64
@@ -55,19 +59,32 @@ type partition struct {
 }
 
 func openPartition(
-	st *catalog.Stream, number int, l *broker.Log, limits limits, skew int64,
+	st *catalog.Stream, number int, l *broker.Log, limits limits, skew int64, r *record,
 ) (*partition, error) {
 	p := &partition{
 		id: st.Logs[number], tenant: st.Tenant, number: number, log: l, limits: limits, skew: skew,
 		epoch: rand.Uint64()>>12 | 1, hurry: make(chan struct{}, 1), cuts: new(cuts),
+		filters: st.Filters, mount: st.Mount, record: r,
 	}
 	p.overhead.Store(leastOverhead)
 	err := p.raiseFloor()
 	if keep := st.Definition.Keep; keep > 0 {
 		p.history = newHistory(keep, p.limits.topics)
-		p.history.inherited, p.history.lostUpTo = l.Size().Newest, p.floor.Load()
+		p.history.inherit(l.Size().Newest, p.floor.Load(), r.current.Load())
 	}
 	return p, err
+}
+
+// resume brings the record of a partition that was just opened up to date.
+func (p *partition) resume(ctx context.Context) error {
+	return p.record.change(ctx, func(r *coverage.Record) bool {
+		isChanged := r.EndOpenGap(p.log.Dates().Now)
+		// Without the index of a history, nobody knows where the topics have their holes.
+		if p.history == nil && len(r.Evicted) > 0 {
+			r.Evicted, r.LostUpTo, isChanged = nil, p.log.Size().Newest, true
+		}
+		return isChanged
+	})
 }
 
 // raiseFloor moves the floor to just before the oldest message.
@@ -93,9 +110,12 @@ func (p *partition) first(span store.Span) (d store.Delivery, found bool, _ erro
 }
 
 // maintain indexes and trims the partition, until ctx ends or the log fails.
-func (p *partition) maintain(ctx context.Context) error {
+func (p *partition) maintain(ctx context.Context, eras *eraWatch) error {
 	t := trimmer{p: p, settledAt: p.log.Size().Newest}
 	for ctx.Err() == nil {
+		if err := eras.look(ctx); err != nil {
+			return err
+		}
 		newest := p.log.Size().Newest
 		upToDate, err := p.index(newest)
 		if err != nil {

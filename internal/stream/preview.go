@@ -32,30 +32,15 @@ func (s *Streams) EffectsOf(ctx context.Context, cfg *config.Config) ([]retired.
 		}
 	}
 	for _, next := range planned {
-		if !next.InFile() {
+		st := s.Find("", next.Name)
+		if !next.InFile() || st == nil {
 			continue
 		}
-		e, err := s.effectOf(ctx, next)
+		trims, err := s.WouldRemove(ctx, st, next)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, e)
+		all = append(all, retired.Effect{Owner: catalog.RetiredOwner(next.Logs[0]), Trims: trims})
 	}
 	return all, nil
-}
-
-// effectOf returns what it would do to put a stream of flow_file in force.
-func (s *Streams) effectOf(
-	ctx context.Context, next *catalog.Stream,
-) (e retired.Effect, err error) {
-	e.Owner = catalog.RetiredOwner(next.Logs[0])
-	if st := s.Find("", next.Name); st != nil {
-		e.Trims, err = s.WouldRemove(ctx, st, next)
-		return e, err
-	}
-	e.Replaces = make(map[string][]string)
-	for _, id := range next.Logs {
-		e.Replaces[id] = next.Filters
-	}
-	return e, nil
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/store"
 )
@@ -27,7 +26,7 @@ const (
 type scan struct {
 	p     *partition
 	q     *request
-	dates broker.Dates
+	dates dates
 	a     answer
 
 	bytes   int64           // This is the size of the entries.
@@ -37,12 +36,11 @@ type scan struct {
 
 // answer answers a request.
 func (p *partition) answer(ctx context.Context, q *request) (answer, error) {
-	s := scan{p: p, q: q, dates: p.log.Dates(), a: answer{Position: q.Position, Epoch: p.epoch}}
+	s := scan{p: p, q: q, dates: p.dates(), a: answer{Position: q.Position, Epoch: p.epoch}}
 	q.Limit = min(q.Limit, maxPage)
 	var err error
 	if q.AsksForCut {
-		s.a.CompleteFrom, err = p.completeFrom(ctx, q.Selection.Filter)
-		s.a.Revived = p.revived
+		err = p.describeLosses(ctx, &q.Selection, &s.a)
 		return s.a, err
 	}
 	if q.Buckets != nil {
@@ -69,7 +67,7 @@ func (p *partition) answer(ctx context.Context, q *request) (answer, error) {
 	} else {
 		err = s.forward(ctx)
 	}
-	s.a.Horizon = s.dates.Of(s.a.Position.Accepted)
+	s.a.Horizon = s.dates.at(s.a.Position.Ordinal, s.a.Position.Accepted)
 	return s.a, err
 }
 
@@ -79,7 +77,7 @@ func (s *scan) isFull() bool { return len(s.a.entries) >= s.q.Limit || s.bytes >
 func (s *scan) pass(d *store.Delivery, wanted bool) {
 	m, sel, pos := d.Message, &s.q.Selection, &s.a.Position
 	pos.Ordinal, pos.Accepted = d.Ordinal, m.Accepted
-	at := s.dates.Of(m.Accepted)
+	at := s.dates.of(d)
 	if at < max(pos.From, sel.From) || sel.To != 0 && at > sel.To {
 		return
 	}
@@ -147,7 +145,7 @@ func (s *scan) chunks(span store.Span, each func([]store.Delivery) bool) (whole 
 func (s *scan) allOutside(chunk []store.Delivery) bool {
 	sel := &s.q.Selection
 	for i := range chunk {
-		at := s.dates.Of(chunk[i].Message.Accepted)
+		at := s.dates.of(&chunk[i])
 		if sel.Reverse && at >= sel.From-s.p.skew ||
 			!sel.Reverse && (sel.To == 0 || at <= sel.To+s.p.skew) {
 			return false

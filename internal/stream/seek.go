@@ -32,7 +32,7 @@ func (p *partition) seek(start *Start, sel *Selection) (Position, error) {
 // lastUpTo returns the ordinal before the first message that is later than a time.
 func (p *partition) lastUpTo(to int64, newest uint64) (uint64, error) {
 	after, err := p.bisect(to + 1)
-	dates, buffer := p.log.Dates(), make([]store.Delivery, 0, readChunk())
+	dates, buffer := p.dates(), make([]store.Delivery, 0, readChunk())
 	for err == nil && after < newest {
 		var chunk []store.Delivery
 		chunk, err = p.log.Read(store.Span{After: after, To: newest}, buffer)
@@ -40,7 +40,7 @@ func (p *partition) lastUpTo(to int64, newest uint64) (uint64, error) {
 			break
 		}
 		for _, d := range chunk {
-			if dates.Of(d.Message.Accepted) > to {
+			if dates.of(&d) > to {
 				return after, nil
 			}
 			after = d.Ordinal
@@ -100,7 +100,7 @@ func (p *partition) seekEnd(to int64, newest uint64) (Position, error) {
 // in order even on one node, because a publisher may wait between its time and its commit. So after
 // the bisection it goes back, until a whole chunk is earlier.
 func (p *partition) bisect(at int64) (uint64, error) {
-	dates, floor := p.log.Dates(), p.floor.Load()
+	dates, floor := p.dates(), p.floor.Load()
 	low, high := floor, p.log.Size().Newest
 	for low < high {
 		middle := low + (high-low)/2
@@ -108,13 +108,13 @@ func (p *partition) bisect(at int64) (uint64, error) {
 		switch {
 		case err != nil:
 			return 0, err
-		case found && dates.Of(d.Message.Accepted) < at:
+		case found && dates.of(&d) < at:
 			low = d.Ordinal
 		default:
 			high = middle
 		}
 	}
-	isLate := func(d store.Delivery) bool { return dates.Of(d.Message.Accepted) >= at }
+	isLate := func(d store.Delivery) bool { return dates.of(&d) >= at }
 	buffer := make([]store.Delivery, 0, disorderChunk)
 	for {
 		chunk, err := p.log.Read(store.Span{After: floor, To: low, Reverse: true}, buffer)
@@ -145,5 +145,5 @@ func (p *partition) verify(pos Position) (Position, error) {
 	if fits {
 		return pos, nil
 	}
-	return p.seekTime(p.log.Dates().Of(pos.Accepted)+1, min(pos.Began, newest))
+	return p.seekTime(p.dates().Of(pos.Accepted)+1, min(pos.Began, newest))
 }

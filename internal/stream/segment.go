@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/fair"
@@ -58,7 +57,7 @@ func (s *segment) covers(grid bucket.Grid) bool { return s.from <= grid.From && 
 type segmentKey struct {
 	log    string
 	epoch  uint64
-	clock  broker.Dates // Its Now is 0, so it changes only when the system clock is set.
+	clock  dates // Its Now is 0, so it changes only with what is known about the system clock.
 	filter string
 	fields string
 	step   int64

@@ -39,10 +39,11 @@ func (h *history) shed(messages, bytes, overhead int64) (evicted int64) {
 		h.evicted = append(h.evicted, oldest)
 		if len(t.ordinals) == 1 {
 			h.removeTopic(heap.Pop(largest).(*list.Element))
-			h.lostUpTo = max(h.lostUpTo, oldest)
+			h.noteRemoval(oldest)
 			continue
 		}
-		t.ordinals, t.evictedUpTo = t.ordinals[1:], oldest
+		h.noteEviction(t)
+		t.ordinals = t.ordinals[1:]
 		heap.Fix(largest, 0)
 	}
 	return evicted

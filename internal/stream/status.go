@@ -105,7 +105,7 @@ func (s *Streams) Status(st *catalog.Stream) Status {
 }
 
 func (p *partition) status() PartitionStatus {
-	size, dates := p.log.Size(), p.log.Dates()
+	size, dates := p.log.Size(), p.dates()
 	status := PartitionStatus{
 		Number: p.number, Messages: size.Messages, Bytes: p.storedBytes(size), Head: size.Newest,
 	}
@@ -118,7 +118,7 @@ func (p *partition) status() PartitionStatus {
 		if !found {
 			return 0
 		}
-		return dates.Of(d.Message.Accepted)
+		return dates.of(&d)
 	}
 	status.Oldest, status.Newest = timeOfFirst(false), timeOfFirst(true)
 	return status

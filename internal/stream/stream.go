@@ -7,6 +7,8 @@
 // (seek.go, scan.go). A [Reader] may be on any node. It asks the owners (owners.go) for one page at
 // a time, and holds nothing but its [Cursor]. So a slow reader delays nobody, and a failover loses
 // no position. The owners also compute the buckets of charts (buckets.go, summary.go, segment.go).
+// A record beside each log says what it lacks (record.go, complete.go), and where its dates go back
+// (dates.go).
 //
 // All topics and filters are as inside the broker, with their mount point. Times are milliseconds
 // since 1970.
@@ -27,6 +29,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/stream/catalog"
+	"github.com/uniomq/unio/internal/stream/coverage"
 	"github.com/uniomq/unio/internal/stream/logset"
 	"github.com/uniomq/unio/internal/stream/logspec"
 )
@@ -66,9 +69,18 @@ type running struct {
 	dropped event // These messages did not reach the stream.
 	missed  event // These were trimmed before a reader on this node had them.
 	cuts    cuts
+	misses  map[string]*misses // The keys are the ids of its logs. The map is never changed.
 
 	mu      sync.Mutex
 	readers map[*Reader]struct{} // It has those with a name.
+}
+
+func newRunning(st *catalog.Stream) *running {
+	r := &running{readers: make(map[*Reader]struct{}), misses: make(map[string]*misses)}
+	for _, id := range st.Logs {
+		r.misses[id] = newMisses()
+	}
+	return r
 }
 
 // New returns the streams of a server.
@@ -125,11 +137,11 @@ func (s *Streams) update() {
 		key := st.Key()
 		r := before[key]
 		if r == nil {
-			r = &running{readers: make(map[*Reader]struct{})}
+			r = newRunning(st)
 		}
 		next[key] = r
 		for number := range st.Logs {
-			specs = append(specs, s.specOf(st, number, &r.cuts))
+			specs = append(specs, s.specOf(st, number, r))
 		}
 	}
 	s.running.Store(&next)
@@ -144,7 +156,7 @@ type logVersion struct {
 }
 
 // specOf describes the log of one partition.
-func (s *Streams) specOf(st *catalog.Stream, number int, counted *cuts) logset.Spec {
+func (s *Streams) specOf(st *catalog.Stream, number int, r *running) logset.Spec {
 	limits := limitsOf(st, s.Catalog.MemoryLimit())
 	return logset.Spec{
 		Options: broker.LogOptions{
@@ -153,21 +165,48 @@ func (s *Streams) specOf(st *catalog.Stream, number int, counted *cuts) logset.S
 			DropOnFullStore: st.Definition.StoreFull == logspec.Drop,
 			MaxMessageSize:  limits.bytes / 2, // A larger one would displace all others.
 		},
-		Version: logVersion{stream: st, limits: limits}, Shared: !st.InFile(),
+		Version: logVersion{stream: st, limits: limits}, Shared: !st.InFile(), HasPast: true,
 		Run: func(ctx context.Context, l *broker.Log) error {
-			p, err := openPartition(st, number, l, limits, s.skew())
+			id := st.Logs[number]
+			stored, err := s.logs.Coverage(id)
 			if err != nil {
 				return err
 			}
-			p.cuts, p.revived, p.segments = counted, s.logs.RevivedAt(p.id), s.segments
+			save := func(ctx context.Context, c coverage.Record) error {
+				return s.logs.SaveCoverage(ctx, id, l, c)
+			}
+			p, err := openPartition(st, number, l, limits, s.skew(), newRecord(stored, save))
+			if err != nil {
+				return err
+			}
+			p.cuts, p.misses, p.segments = &r.cuts, r.misses[id], s.segments
 			if st.Definition.StoreFull == logspec.Drop {
 				defer p.giveWay(s.Catalog.Broker)()
 			}
-			s.owners.local.Store(p.id, p)
-			defer s.owners.local.Delete(p.id)
-			return p.maintain(ctx)
+			return s.serve(ctx, p)
 		},
 	}
+}
+
+// serve runs an open partition, until ctx ends or its log fails.
+func (s *Streams) serve(ctx context.Context, p *partition) error {
+	if err := p.resume(ctx); err != nil {
+		return err
+	}
+	eras, err := p.watchEras(ctx)
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var recording sync.WaitGroup
+	defer recording.Wait()
+	defer stop()
+	recording.Go(func() {
+		p.recordGaps(ctx, func() bool { return s.Catalog.Broker.Stalled() == nil })
+	})
+	s.owners.local.Store(p.id, p)
+	defer s.owners.local.Delete(p.id)
+	return p.maintain(ctx, eras)
 }
 
 // AddHooks lets the streams count the messages that they miss.
@@ -182,6 +221,9 @@ func (s *Streams) dropped(clientID string, _ broker.DropCause, _ string) {
 	owner, _ := catalog.OwnerOf(clientID)
 	if r := s.runningOf(s.Find(owner.Tenant, owner.Name)); r != nil {
 		r.dropped.add(1)
+		if missed := r.misses[clientID]; missed != nil {
+			missed.add()
+		}
 	}
 }
 

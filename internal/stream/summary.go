@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/stream/bucket"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -21,7 +20,7 @@ const maxSegmentSeries = 4 * maxSeries
 type summary struct {
 	p     *partition
 	q     *BucketQuery
-	dates broker.Dates
+	dates dates
 	key   segmentKey // It lacks the number.
 
 	newest uint64        // Later messages are left to the next query.
@@ -36,7 +35,7 @@ func (p *partition) buckets(ctx context.Context, q *BucketQuery) (*bucketAnswer,
 	if q.Grid.Step <= 0 {
 		return nil, fmt.Errorf("%w: buckets need a step", ErrInvalid)
 	}
-	s := summary{p: p, q: q, dates: p.log.Dates(), newest: p.log.Size().Newest}
+	s := summary{p: p, q: q, dates: p.dates(), newest: p.log.Size().Newest}
 	s.key = segmentKey{
 		log: p.id, epoch: p.epoch, clock: s.dates,
 		filter: q.Filter, fields: fmt.Sprintf("%q", q.Fields), step: q.Grid.Step,
@@ -122,7 +121,7 @@ func (s *summary) firstBucketAfter(ordinal uint64) (int64, error) {
 	grid := s.q.Grid
 	latest := grid.From
 	for _, d := range chunk {
-		latest = max(latest, s.dates.Of(d.Message.Accepted)+s.p.skew)
+		latest = max(latest, s.dates.of(&d)+s.p.skew)
 	}
 	return min(grid.StartOf(latest)+grid.Step, grid.To), err
 }
@@ -177,7 +176,7 @@ func (s *summary) extend(ctx context.Context, old *segment, end uint64) (*segmen
 	seg := &segment{after: old.after, upTo: end, from: old.from, to: old.to}
 	isTooMany := false
 	err := s.read(store.Span{After: old.upTo, To: end}, func(d store.Delivery) bool {
-		start := s.q.Grid.StartOf(s.dates.Of(d.Message.Accepted))
+		start := s.q.Grid.StartOf(s.dates.of(&d))
 		if seg.from <= start && start < seg.to {
 			if err := s.add(&table, d.Message, start); err != nil {
 				skipped.Add("", 0, start, 0)

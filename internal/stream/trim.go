@@ -112,7 +112,7 @@ func (t *trimmer) trim(ctx context.Context) error {
 	isOver := p.storedBytes(size) > t.maxBytes+t.maxBytes/slackDivisor ||
 		size.Messages > p.limits.messages+p.limits.messages/slackDivisor
 	if p.history != nil {
-		if err := t.trimEvicted(isDue, isOver); err != nil {
+		if err := t.trimEvicted(ctx, isDue, isOver); err != nil {
 			return err
 		}
 	}
@@ -140,7 +140,7 @@ func (t *trimmer) trimLargest(ctx context.Context) error {
 			break
 		}
 		t.countCut(n)
-		if err := t.trimEvicted(false, true); err != nil {
+		if err := t.trimEvicted(ctx, false, true); err != nil {
 			return err
 		}
 	}
@@ -158,7 +158,7 @@ func (t *trimmer) countCut(n int64) {
 }
 
 // trimEvicted settles messages that have left the index of a history.
-func (t *trimmer) trimEvicted(isDue, isOver bool) error {
+func (t *trimmer) trimEvicted(ctx context.Context, isDue, isOver bool) error {
 	h, n := t.p.history, 0
 	switch {
 	case isOver || t.exceeds(t.p.log.Size()) && isDue: // They go before the oldest that are kept.
@@ -167,6 +167,11 @@ func (t *trimmer) trimEvicted(isDue, isOver bool) error {
 		n = len(h.evicted) - graceEvicted
 	case isDue:
 		n = t.ripe
+	}
+	if n > 0 && !h.losses.areStored {
+		if err := t.p.record.change(ctx, h.storeLosses); err != nil {
+			return err
+		}
 	}
 	ordinals := h.evicted[:n]
 	if n > 0 {
@@ -210,8 +215,7 @@ func (t *trimmer) trimOldest(ctx context.Context) error {
 	cut := int64(0)
 	defer func() { t.countCut(cut) }()
 	mustGo := func(m *store.Message) bool {
-		age := time.Duration(dates.Now-dates.Of(m.Accepted)) * time.Millisecond
-		if p.limits.age > 0 && age > p.limits.age {
+		if p.limits.age > 0 && dates.AgeOf(m.Accepted) > p.limits.age {
 			return true
 		}
 		isCut := p.history == nil && t.exceeds(size)

@@ -133,8 +133,8 @@ func withZone(text string, zone *time.Location) string {
 // warnOfCut says from which time on a stream is complete, unless that is "".
 func warnOfCut(cmd *cobra.Command, at string) {
 	if at != "" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the limits of the stream have removed messages "+
-			"from before %s, so the range is complete only from then on.\n", printable(at))
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the stream lacks messages from before %s, "+
+			"so the range is complete only from then on.\n", printable(at))
 	}
 }
 

@@ -163,7 +163,7 @@ func ofFlow(s *flow.Status) (all []adminapi.Finding) {
 		}
 		if cut := a.CutBackfill; cut != nil && time.Since(cut.Began) < time.Hour {
 			warn(1, "", "action "+a.Name+" has not got all earlier messages: the stream "+
-				cut.Stream+" had removed some from before "+cut.Before.Format(time.RFC3339))
+				cut.Stream+" lacks some from before "+cut.Before.Format(time.RFC3339))
 		}
 		for _, cause := range slices.Sorted(maps.Keys(a.Dropped)) {
 			warn(adminapi.CountOf(a.Dropped[cause]), adminapi.UnitDropped,

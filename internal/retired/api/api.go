@@ -36,7 +36,7 @@ type RetiredItem struct {
 	Kind     string    `json:"kind" enum:"stream,queue,flow,bridge,delayed"`
 	Name     string    `json:"name"`
 	Messages int64     `json:"messages"`
-	Until    time.Time `json:"until" doc:"when they are deleted, unless the disk needs the room earlier"`
+	Until    time.Time `json:"until" doc:"when they are deleted, unless that ends a lack of room on the disk earlier"`
 }
 
 type retiredName struct {
@@ -140,7 +140,6 @@ func (f *Feature) Preview(
 func (f *Feature) countHere(
 	_ context.Context, effects []retired.Effect,
 ) ([]adminapi.Removal, error) {
-	kept, err := f.List()
 	counts := make([]adminapi.Removal, len(effects))
 	for i, e := range effects {
 		for _, id := range e.Retires {
@@ -148,13 +147,8 @@ func (f *Feature) countHere(
 				counts[i].Retired += retired.Count(session)
 			}
 		}
-		for _, m := range kept {
-			if filters, ok := e.Replaces[m.ID]; ok && m.HasOtherFilters(filters) {
-				counts[i].Deleted += m.Messages
-			}
-		}
 	}
-	return counts, err
+	return counts, nil
 }
 
 // Problems returns the messages that this node keeps, and those that it has deleted lately.
@@ -183,7 +177,7 @@ func (f *Feature) Problems(c *admin.Caller) (all []adminapi.Finding) {
 func findingAbout(o retired.Owner, messages int64) adminapi.Finding {
 	found := adminapi.Finding{
 		Kind: o.Kind, Name: o.Name, Severity: adminapi.SeverityWarning, Count: int(messages),
-		Unit: adminapi.UnitMessages,
+		Unit: adminapi.UnitMessages, Important: true,
 	}
 	if o.Kind == retired.Delayed {
 		found.Kind = "settings"

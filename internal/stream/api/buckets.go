@@ -43,8 +43,15 @@ type TopicBuckets struct {
 	Series        []BucketSeries `json:"series" nullable:"false" doc:"those that have a number in the range, by topic and field"`
 	Partial       bool           `json:"partial" doc:"the time ran out: repeat the request, which goes on from there"`
 	PartialBefore int64          `json:"partial_before,omitempty" doc:"with partial, the buckets before this time are missing"`
-	CutBefore     int64          `json:"cut_before,omitempty" doc:"is set if the limits of the stream have removed a part of the range; it is complete from this time on"`
+	CutBefore     int64          `json:"cut_before,omitempty" doc:"is set if the stream lacks a part of the range; it is complete from this time on"`
+	Gaps          []TimeGap      `json:"gaps,omitempty" doc:"the times in the range in which the stream has missed messages, oldest first"`
 	Skipped       int64          `json:"skipped,omitempty" doc:"how many messages are left out, because their payloads are too large or too complex to parse"`
+}
+
+// A TimeGap is a time in which a stream has missed messages.
+type TimeGap struct {
+	From int64 `json:"from" doc:"in milliseconds since 1970; 0 if it is not known"`
+	To   int64 `json:"to"`
 }
 
 // BucketSeries has one item in each array for each bucket that is not empty, oldest first.
@@ -98,6 +105,9 @@ func (s *routes) buckets(ctx context.Context, in *bucketsQuery) (*bucketsAnswer,
 		Series:  make([]BucketSeries, 0, len(found.Series)),
 		Partial: found.PartialBefore != 0, PartialBefore: found.PartialBefore,
 		CutBefore: found.CutBefore, Skipped: found.Skipped,
+	}
+	for _, gap := range found.Gaps {
+		out.Gaps = append(out.Gaps, TimeGap{gap.From, gap.To})
 	}
 	for _, series := range found.Series {
 		name := strings.TrimPrefix(series.Topic, st.Mount)

@@ -54,7 +54,7 @@ type page struct {
 	ContentType string `header:"Content-Type"`
 	Cursor      string `header:"Unio-Cursor" doc:"is set if more messages may follow"`
 	Missed      int64  `header:"Unio-Missed" doc:"how many messages were trimmed before this page reached them"`
-	CutBefore   string `header:"Unio-Cut-Before" doc:"is set on the first page if the limits of the stream have removed a part of the range; it is complete from this time on"`
+	CutBefore   string `header:"Unio-Cut-Before" doc:"is set on the first page if the stream lacks a part of the range; it is complete from this time on"`
 
 	Aggregated string `header:"Unio-Aggregated" doc:"is true for a statement with aggregates: only its last page has lines, and the other headers"`
 	Skipped    int64  `header:"Unio-Skipped" doc:"how many values min, max, avg and sum have left out because they are not numbers"`

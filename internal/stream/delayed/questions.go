@@ -3,7 +3,6 @@ package delayed
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -20,6 +19,7 @@ type questions struct {
 	askUsage  *sharded.Request[struct{}, usages]
 	askList   *sharded.Request[listRequest, listAnswer]
 	askCancel *sharded.Request[cancelRequest, int]
+	askPurge  *sharded.Request[string, int]
 }
 
 // listRequest asks for the messages that follow a position.
@@ -51,6 +51,8 @@ func (m *Messages) addQuestions() {
 		func(context.Context, *schedule, struct{}) (usages, error) { return m.usageHere(), nil })
 	m.askList = addQuestion(m, "delayed-list", list)
 	m.askCancel = addQuestion(m, "delayed-cancel", cancel)
+	m.askPurge = sharded.Add(m.o.Values, "delayed-purge",
+		func(string) string { return broker.DelayedLog }, m.purge)
 }
 
 func addQuestion[I, O any](
@@ -143,17 +145,6 @@ func (s *schedule) find(r cancelRequest) (all []*entry) {
 		}
 	})
 	return all
-}
-
-// removeTenant is a step of the deletion of a tenant.
-func (m *Messages) removeTenant(ctx context.Context, name string) error {
-	if !m.settings.Load().On || m.o.Upgraded() != nil {
-		return nil
-	}
-	if _, err := ask(ctx, m.askCancel, cancelRequest{Tenant: name}); err != nil {
-		return fmt.Errorf("delete its delayed messages: %w", err)
-	}
-	return nil
 }
 
 // overdue returns for how long the first message that is not parked has been due on this node.

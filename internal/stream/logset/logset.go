@@ -98,6 +98,8 @@ type Spec struct {
 	Version any
 	// Shared says that the cluster replicates the definition, so the owner of the log has it, too.
 	Shared bool
+	// HasPast says that the log is asked about the past, so its earlier filters are recorded.
+	HasPast bool
 	// Run is called when this node has opened the log, and must return when ctx ends. After any
 	// other return the log is closed, and opened again a second later.
 	Run func(ctx context.Context, l *broker.Log) error
@@ -248,15 +250,11 @@ func (s *Set) refuseUnopened(all []*member) {
 }
 
 func (s *Set) hasFilters(o broker.LogOptions) bool {
-	session, exists := s.Broker.Session(o.ID, "")
-	if !exists {
-		return false
-	}
-	has := make(map[string]bool)
-	for _, subscription := range session.Subscriptions() {
-		has[subscription.Filter] = true
-	}
-	return !slices.ContainsFunc(o.Filters, func(filter string) bool { return !has[filter] })
+	has := s.filtersOf(o.ID)
+	return !slices.ContainsFunc(o.Filters, func(filter string) bool {
+		_, found := slices.BinarySearch(has, filter)
+		return !found
+	})
 }
 
 // Close closes all logs. They go on to get messages.
@@ -371,11 +369,11 @@ func (s *Set) openAndRun(ctx context.Context, m *member, tried func()) error {
 func (s *Set) openLog(ctx context.Context, m *member) (*broker.Log, error) {
 	m.opening.Store(true)
 	defer m.opening.Store(false)
-	wasRetired := s.Retired.Has(m.Options.ID)
+	retirement := s.Retired.Find(m.Options.ID)
 	if err := s.Retired.Revive(m.Options.Mailbox()); err != nil {
 		return nil, err
 	}
-	if err := s.remember(m.Options.ID, wasRetired); err != nil {
+	if err := s.remember(&m.Spec, retirement); err != nil {
 		return nil, err
 	}
 	return broker.OpenLog(ctx, s.Broker, m.Options)

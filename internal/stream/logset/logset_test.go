@@ -15,6 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/internal/testkit/brokertest"
+	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
@@ -45,7 +46,7 @@ func TestASingleBrokerKeepsTheLogOfACluster(t *testing.T) {
 	err := state.Commit(s.Broker.Store(), func(tx *store.Tx) error {
 		return tx.Put(format.LogTable, ofCluster, testenv.ReadFile(t, "testdata/log-1.json"))
 	})
-	if err := errors.Join(err, s.remember(own, false)); err != nil {
+	if err := errors.Join(err, s.remember(&Spec{Options: broker.LogOptions{ID: own}}, nil)); err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range []string{ofCluster, own} {
@@ -128,5 +129,16 @@ func TestALogThatIsDeletedOnAFullDiskIsGone(t *testing.T) {
 		if ids, err := s.Stored(); len(ids) > 0 || err != nil {
 			t.Errorf("its record stays: %v, %v", ids, err)
 		}
+	})
+}
+
+func TestTheCoverageKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	golden.Document(t, "coverage", format.Log, func(text []byte) ([]byte, error) {
+		var r record
+		if err := format.Log.Unmarshal(text, &r); err != nil {
+			return nil, err
+		}
+		return format.Log.Marshal(r)
 	})
 }

@@ -7,59 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/store"
 )
-
-// record is what format.LogTable has for each log, under its id. So the logs can be found without a
-// walk through all sessions.
-type record struct {
-	// Cluster is true if a cluster has created the log. A single broker that starts from its store
-	// may lack the definitions of the API, and so must not remove the log.
-	Cluster bool `json:"cluster"`
-	// Revived is when the log has last come back from retirement, in milliseconds since 1970.
-	Revived int64 `json:"revived,omitempty"`
-}
-
-// remember writes the record of a log, unless it has one that still holds.
-func (s *Set) remember(id string, wasRetired bool) error {
-	r, found, err := s.recordOf(id)
-	if err != nil || found && !wasRetired {
-		return err
-	}
-	if !found {
-		r.Cluster = s.Clustered()
-	}
-	if wasRetired {
-		r.Revived = clock.Now().UnixMilli()
-	}
-	data, err := format.Log.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return state.Commit(s.Broker.Store(), func(tx *store.Tx) error {
-		return tx.Put(format.LogTable, id, data)
-	})
-}
-
-func (s *Set) recordOf(id string) (r record, found bool, _ error) {
-	data, found, err := s.Broker.Store().Get(format.LogTable, id)
-	if err != nil || !found {
-		return r, false, err
-	}
-	err = format.Log.Unmarshal(data, &r)
-	return r, true, err
-}
-
-// RevivedAt returns when a log has last come back from retirement, or 0. It lacks the messages of
-// some time before that.
-func (s *Set) RevivedAt(id string) int64 {
-	r, _, _ := s.recordOf(id) // A store reports its own failure.
-	return r.Revived
-}
 
 // records returns the records of the Set's logs that the store of this node has, by id.
 func (s *Set) records() (map[string]record, error) {

@@ -38,19 +38,15 @@ func (s *Queues) EffectsOf(ctx context.Context, cfg *config.Config) ([]retired.E
 		}
 	}
 	for _, next := range planned {
-		if !next.InFile() {
+		q := s.catalog.Queue("", next.Name)
+		if !next.InFile() || q == nil {
 			continue
 		}
-		e := retired.Effect{Owner: catalog.RetiredOwner(next.Log)}
-		if q := s.catalog.Queue("", next.Name); q == nil {
-			e.Replaces = map[string][]string{next.Log: logFilters(next)}
-		} else {
-			e.Trims, err = s.wouldRemove(ctx, q, next.MaxAge)
-		}
+		trims, err := s.wouldRemove(ctx, q, next.MaxAge)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, e)
+		all = append(all, retired.Effect{Owner: catalog.RetiredOwner(next.Log), Trims: trims})
 	}
 	return all, nil
 }

@@ -68,7 +68,7 @@ type Replay struct {
 	Began     time.Time `json:"began"`
 	Ended     time.Time `json:"ended,omitzero"`
 	Position  time.Time `json:"position,omitzero" doc:"the original time of the last message that it has passed"`
-	CutBefore time.Time `json:"cut_before,omitzero" doc:"is set if the limits of the stream have removed a part of the range; it is complete from this time on"`
+	CutBefore time.Time `json:"cut_before,omitzero" doc:"is set if the stream lacks a part of the range; it is complete from this time on"`
 	Published int64     `json:"published"`
 	Refused   int64     `json:"refused" doc:"messages that a validation or a limit has refused"`
 	Missed    int64     `json:"missed" doc:"messages that were trimmed before it reached them"`

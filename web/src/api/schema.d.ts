@@ -3706,7 +3706,7 @@ export interface components {
         FlowRangeResult: {
             /**
              * Format: date-time
-             * @description is set if the limits of the stream have removed a part of the range; it is complete from this time on
+             * @description is set if the stream lacks a part of the range; it is complete from this time on
              */
             cut_before?: string;
             /**
@@ -4741,7 +4741,7 @@ export interface components {
             by: string;
             /**
              * Format: date-time
-             * @description is set if the limits of the stream have removed a part of the range; it is complete from this time on
+             * @description is set if the stream lacks a part of the range; it is complete from this time on
              */
             cut_before?: string;
             /** Format: date-time */
@@ -4834,7 +4834,7 @@ export interface components {
             name: string;
             /**
              * Format: date-time
-             * @description when they are deleted, unless the disk needs the room earlier
+             * @description when they are deleted, unless that ends a lack of room on the disk earlier
              */
             until: string;
         };
@@ -5316,6 +5316,15 @@ export interface components {
             /** @description by default the topic beside the list */
             topic?: string;
         };
+        TimeGap: {
+            /**
+             * Format: int64
+             * @description in milliseconds since 1970; 0 if it is not known
+             */
+            from: number;
+            /** Format: int64 */
+            to: number;
+        };
         TimelineEvent: {
             address?: string;
             by?: string;
@@ -5383,7 +5392,7 @@ export interface components {
         TopicBuckets: {
             /**
              * Format: int64
-             * @description is set if the limits of the stream have removed a part of the range; it is complete from this time on
+             * @description is set if the stream lacks a part of the range; it is complete from this time on
              */
             cut_before?: number;
             /**
@@ -5391,6 +5400,8 @@ export interface components {
              * @description the start of the first bucket, in milliseconds since 1970
              */
             from: number;
+            /** @description the times in the range in which the stream has missed messages, oldest first */
+            gaps?: components["schemas"]["TimeGap"][];
             /** @description the time ran out: repeat the request, which goes on from there */
             partial: boolean;
             /**

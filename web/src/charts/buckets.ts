@@ -3,14 +3,15 @@ import { api, body, Problem } from '../api/client'
 import { timeAt } from '../format/time'
 import { mountOf, tenantOfFilter } from '../pages/tenants/mount'
 import { lastDay, lastWeek, type Range } from './range'
-import type { Series } from './series'
+import type { Pause, Series } from './series'
 
 // Values are the series of a topic or a filter. Times are seconds since 1970.
 export type Values = {
   series: readonly Series[]
   period?: readonly [from: number, to: number]
   step: number // the seconds of a bucket, or 0 if each value is that of one message
-  cutBefore?: number // the stream has removed earlier messages
+  cutBefore?: number // the stream may lack earlier messages
+  gaps?: readonly Pause[] // the stream has missed the messages of these times
   skipped?: number // so many messages were too large or too complex to parse
   partial?: boolean // the broker has not read the whole range yet
   partialBefore?: number // with partial, the values before this time are missing
@@ -67,6 +68,7 @@ async function readBuckets(filter: string, fields: readonly string[], range: Ran
     period: [found.from / 1000, found.to / 1000],
     step: found.step / 1000,
     cutBefore: found.cut_before && found.cut_before / 1000,
+    gaps: found.gaps?.map(({ from, to }) => ({ from: (from || to) / 1000, to: to / 1000 })),
     skipped: found.skipped,
     partial: found.partial,
     partialBefore: found.partial_before && found.partial_before / 1000,

@@ -32,6 +32,7 @@ test('a line bridges neither a long silence nor the time before a start', () => 
   expect(gapsOf(times, [], 0)).toEqual([silence])
   expect(gapsOf(times, [100], 0)).toEqual([{ from: 60, to: 120 }, silence])
   expect(gapsOf(times, [100], 60)).toEqual([silence])
+  expect(gapsOf(times, [], 0, [{ from: 130, to: 170 }])).toEqual([{ from: 120, to: 180 }, silence])
 })
 
 test('the points of other topics do not shorten a gap', () => {

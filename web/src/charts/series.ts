@@ -31,18 +31,24 @@ export function seriesOf(readings: readonly Reading[], fields: readonly string[]
 
 const shortestSilence = 30 // seconds
 
-type Pause = { from: number; to: number }
+export type Pause = { from: number; to: number }
 
-// gapsOf returns each pause that a line must not bridge: one in which the broker has
-// started, or one that is far longer than usual for this series. step is the length of a bucket, or 0.
-export function gapsOf(times: readonly number[], starts: readonly number[], step: number): Pause[] {
+// gapsOf returns each pause that a line must not bridge: one in which the broker has started or the stream
+// has missed messages, or one that is far longer than usual for this series. step is the length of a bucket, or 0.
+export function gapsOf(
+  times: readonly number[],
+  starts: readonly number[],
+  step: number,
+  missed: readonly Pause[] = [],
+): Pause[] {
   const pauses = times.slice(1).map((to, i) => ({ from: times[i] ?? to, to }))
   const lengths = pauses.map((p) => p.to - p.from).sort((a, b) => a - b)
   const usual = lengths[Math.floor(0.9 * (lengths.length - 1))] ?? 0
   const isSilence = (length: number) => lengths.length >= 5 && length > Math.max(4 * usual, shortestSilence)
+  const outages = [...missed, ...starts.map((start) => ({ from: start, to: start }))]
   return pauses
     .filter(({ from, to }) => to - from > 1.5 * step)
-    .filter(({ from, to }) => isSilence(to - from) || starts.some((start) => from < start && start < to + step))
+    .filter(({ from, to }) => isSilence(to - from) || outages.some((o) => from < o.to && o.from < to + step))
 }
 
 // labelsOf returns the levels in which some topics differ: kitchen for home/kitchen/climate.
@@ -92,9 +98,10 @@ export function linesOf(
   fields: readonly string[],
   starts: readonly number[],
   step: number,
+  missed: readonly Pause[] = [],
 ): { times: number[]; lines: Line[] } {
   const drawn = all.slice(0, maxLines)
-  const gaps = drawn.map((s) => gapsOf(s.times, starts, step))
+  const gaps = drawn.map((s) => gapsOf(s.times, starts, step, missed))
   const middles = gaps.flat().map(({ from, to }) => (from + to) / 2)
   const times = [...new Set([...drawn.flatMap((s) => s.times), ...middles])].sort((a, b) => a - b)
   const labels = labelsOf(drawn.map((s) => s.topic))

@@ -9,7 +9,7 @@ import { restartsOf, useMarks } from './marks'
 import { useRange } from './range'
 import { linesOf, valueText } from './series'
 
-function noteOf({ series, step, cutBefore, skipped, partial }: Values, lines: readonly Line[]): string {
+function noteOf({ series, step, cutBefore, gaps, skipped, partial }: Values, lines: readonly Line[]): string {
   const shading = lines.some((l) => l.band) ? ', shaded from minimum to maximum' : ''
   const method = step > 0 ? `Average over ${span(step)}${shading}` : 'Each message is a point'
   const sentences = [
@@ -17,6 +17,7 @@ function noteOf({ series, step, cutBefore, skipped, partial }: Values, lines: re
     series.length > lines.length && `${lines.length} of ${series.length} series are drawn: narrow the filter`,
     partial && 'Older values are still being read',
     cutBefore && `The history is complete only from ${recentTime(timeAt(cutBefore))}`,
+    gaps && `The stream has missed messages ${gaps.length === 1 ? 'once' : `${gaps.length} times`} in this range`,
     skipped && `Messages that are too large for a chart are left out: ${skipped}`,
   ]
   return sentences.filter(Boolean).join('. ')
@@ -29,7 +30,7 @@ export function ValueChart({ fields, values, height, of }: Props) {
   const { marks } = useMarks({ forValues: true })
   const { zoom } = useRange()
   const { times, lines } = useMemo(
-    () => linesOf(values.series, fields, restartsOf(marks), values.step),
+    () => linesOf(values.series, fields, restartsOf(marks), values.step, values.gaps),
     [values, fields, marks],
   )
   const names = fields.map((field) => (field === bare ? 'the payload' : field)).join(', ')

@@ -11,6 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -308,4 +309,45 @@ func getsBurst(t *testing.T, s *site, messages int) {
 		}
 	}
 	gets(t, sub, want...)
+}
+
+func TestDeletingATenantReachesItsRetiredMessages(t *testing.T) {
+	s := start(t, []string{"tenant_from user:@"})
+	for _, name := range []string{"a", "b"} {
+		s.do("POST", "/tenants", object{"name": name})
+		s.do("PUT", "/tenants/"+name+"/users/ann", object{"password": "pw"})
+		p := hello("c")
+		p.Username, p.HasUsername = "ann@"+name, true
+		p.Password, p.HasPassword = []byte("pw"), true
+		send(t, s.connect(0, p), "$delayed/1000/t", name, "")
+	}
+	on := s.config.Lines
+	s.config.Lines = []string{"tenant_from user:@"}
+	s.restart()
+	s.do("DELETE", "/tenants/a", nil)
+	testenv.Eventually(t, func() error {
+		return s.Admin.Do(t.Context(), "POST", "/tenants", nil, object{"name": "a"}, nil)
+	})
+	var problems struct {
+		Items []struct {
+			Name      string
+			Count     int
+			Important bool
+		}
+	}
+	if err := s.Admin.Do(t.Context(), "GET", "/problems", nil, nil, &problems); err != nil {
+		t.Fatal(err)
+	}
+	told := 0
+	for _, p := range problems.Items {
+		if p.Name == "delayed_messages" && p.Important {
+			told += p.Count
+		}
+	}
+	if told != 1 {
+		t.Errorf("expected an important problem about one retired message: %+v", problems)
+	}
+	s.config.Lines = on
+	s.restart()
+	waiting(t, s.Admin, "$tenant/b/t=b")
 }

@@ -2,4 +2,4 @@ import { dateAndTime } from '../../format/number'
 
 // cutWarning says from which time on a range of a stream is complete.
 export const cutWarning = (before: string): string =>
-  `The limits of the stream have removed messages from before ${dateAndTime(before)}, so the range is complete only from then on.`
+  `The stream lacks messages from before ${dateAndTime(before)}, so the range is complete only from then on.`

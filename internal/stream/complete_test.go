@@ -1,0 +1,105 @@
+package stream
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/stream/bucket"
+	"github.com/uniomq/unio/internal/testkit/testenv"
+)
+
+// cutBefore returns Reader.CutBefore for the stream s.
+func (h *site) cutBefore(sel Selection) int64 {
+	h.t.Helper()
+	at, err := h.reader(sel, Start{}).CutBefore(h.t.Context())
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	return at
+}
+
+func (h *site) mustRestart(file string) {
+	h.t.Helper()
+	if err := h.restart(file); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func TestAnAddedFilterDoesNotHideThePast(t *testing.T) {
+	t.Parallel()
+	const history = "[stream.all]\nfilters = ['#']\nkeep = 1000\n"
+	h := newSite(t, nil, history+"[stream.s]\nfilters = ['a']")
+	past := clock.Now().UnixMilli() - 60_000
+	h.publish("a", "1", past)
+	h.publish("b", "2", past+1)
+	const wider = history + "[stream.s]\nfilters = ['a', 'b']"
+	h.reload(wider)
+	h.publish("b", "3", 0)
+	h.mustRestart(wider)
+	for filter, want := range map[string]string{"a": "s", "b": "all"} {
+		for _, isSnapshot := range []bool{false, true} {
+			sel := Selection{Filter: filter, Snapshot: isSnapshot}
+			if got := h.ReachingFurthest(t.Context(), "", sel, filter).Name; got != want {
+				t.Errorf("%+v is read from %s, want %s", sel, got, want)
+			}
+		}
+		if cut := h.cutBefore(Selection{Filter: filter}); cut > 0 != (filter == "b") {
+			t.Errorf("%s is complete from %d on", filter, cut)
+		}
+	}
+}
+
+func TestACutStaysKnownAfterARestartAndAHigherKeep(t *testing.T) {
+	t.Parallel()
+	const filters = "[stream.s]\nfilters = ['#']\n"
+	for name, later := range map[string]string{"raised": "keep = 100", "removed": ""} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := newSite(t, nil, filters+"keep = 2")
+			h.publish("quiet", "1", 0)
+			for n := range 5 {
+				h.publish("busy", fmt.Sprint(n), 0)
+			}
+			trimmer := trimmerOf(h)
+			trimmer.period(t)
+			trimmer.period(t)
+			h.mustRestart(filters + later)
+			if got := h.all(Selection{Filter: "busy"}); got != "[3 4]" {
+				t.Fatalf("the stream has %s", got)
+			}
+			if h.cutBefore(Selection{Filter: "busy"}) == 0 {
+				t.Error("2 of 5 messages pass for complete")
+			}
+			if later != "" && h.cutBefore(Selection{Filter: "quiet"}) != 0 {
+				t.Error("a topic that has lost nothing is called incomplete")
+			}
+		})
+	}
+}
+
+func TestAMissedMessageLeavesAGapThatOutlivesARestart(t *testing.T) {
+	t.Parallel()
+	const file = "[stream.s]\nfilters = ['#']\nmax_bytes = '1MB'"
+	h := newSite(t, nil, file)
+	var hooks broker.Options
+	h.AddHooks(&hooks)
+	h.b.Reconfigure(hooks)
+	before := clock.Now().UnixMilli() - 1
+	h.publish("a", "1", before)
+	h.publish("a", strings.Repeat("9", 900_000), 0) // It is too large.
+	testenv.Until(t, "the gap is stored", func() bool {
+		stored, err := h.logs.Coverage(h.Find("", "s").Logs[0])
+		return err == nil && len(stored.Gaps) == 1
+	})
+	h.mustRestart(file)
+	if h.cutBefore(Selection{}) <= before || h.cutBefore(Selection{To: before}) != 0 {
+		t.Error("expected a warning exactly for the ranges that have the gap")
+	}
+	got, err := h.buckets("a", bucket.NewGrid(before, before+60_000, 10))
+	if err != nil || len(got.Gaps) != 1 || got.Gaps[0].From <= before {
+		t.Errorf("the buckets are %+v: %v", got, err)
+	}
+}

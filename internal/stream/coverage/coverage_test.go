@@ -1,0 +1,85 @@
+package coverage
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestSinceIsWhenTheWantedTopicsWereLastAdded(t *testing.T) {
+	t.Parallel()
+	var r Record
+	r.AddDefinition(Definition{[]string{"t/a/#"}, 10})
+	r.AddDefinition(Definition{[]string{"t/a/#", "t/b/+"}, 20})
+	present := []string{"t/a/#", "t/b/#", "t/c"}
+	for wanted, want := range map[string]int64{
+		"t/a/1": 0, "t/a/#": 0, "t/b/1": 10, "t/b/#": 20, "t/c": 20, "t/+/1": 10, "t/d": 0, "": 20,
+	} {
+		if got := r.Since(wanted, present, "t/"); got != want {
+			t.Errorf("%q is there since %d, want %d", wanted, got, want)
+		}
+	}
+}
+
+func TestForgottenDefinitionsCoverNothing(t *testing.T) {
+	t.Parallel()
+	for _, other := range []string{"b", strings.Repeat("b", maxFilterBytes/4)} {
+		var r Record
+		for until := range int64(100) {
+			r.AddDefinition(Definition{[]string{"a", other}, until + 1})
+		}
+		since := r.Since("a", []string{"a"}, "")
+		if len(r.Earlier) > maxDefinitions+1 || since != r.Earlier[0].Until || since > 97 {
+			t.Errorf("%d definitions say %d", len(r.Earlier), since)
+		}
+	}
+}
+
+func TestGapsAreBoundedAndNoneIsForgotten(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(1, 2))
+	var r Record
+	var added []Gap
+	for range 500 {
+		from := random.Int64N(1e6)
+		added = append(added, Gap{From: from, To: from + 1 + random.Int64N(100)})
+		r.AddGap(added[len(added)-1])
+	}
+	for _, g := range added {
+		contains := func(kept Gap) bool { return kept.From <= g.From && g.To <= kept.To }
+		if !slices.ContainsFunc(r.Gaps, contains) || len(r.Gaps) != MaxGaps {
+			t.Fatalf("%v is not in %v", g, r.Gaps)
+		}
+	}
+}
+
+func TestAnOpenGapLastsUntilTheNextStart(t *testing.T) {
+	t.Parallel()
+	var r Record
+	r.AddGap(Gap{From: 1, To: 2, Open: true})
+	if !r.EndOpenGap(9) || r.EndOpenGap(20) || !slices.Equal(r.Gaps, []Gap{{From: 1, To: 9}}) {
+		t.Errorf("the gaps are %v", r.Gaps)
+	}
+}
+
+func TestTopicsHaveAllThatWereAddedAndFewOthers(t *testing.T) {
+	t.Parallel()
+	var set Topics
+	for n := range 100 {
+		set.Add(fmt.Sprint("camera/", n))
+	}
+	others := 0
+	for n := range 100 {
+		if !set.Has(fmt.Sprint("camera/", n)) {
+			t.Errorf("it lacks camera %d", n)
+		}
+		if set.Has(fmt.Sprint("sensor/", n)) {
+			others++
+		}
+	}
+	if others > 5 {
+		t.Errorf("it has %d of 100 other names", others)
+	}
+}

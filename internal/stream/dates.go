@@ -1,0 +1,93 @@
+package stream
+
+import (
+	"context"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/stream/coverage"
+	"github.com/uniomq/unio/store"
+)
+
+// dates gives the messages of a partition their times, by the clock as it is set at one moment.
+type dates struct {
+	broker.Dates
+	record *coverage.Record // It is nil if there are no eras.
+}
+
+func (p *partition) dates() dates {
+	d := dates{Dates: p.log.Dates()}
+	// The nodes of a cluster store no jumps, so they have no numbers for them.
+	if r := p.record.current.Load(); len(r.Eras) > 0 && p.skew == 0 {
+		d.record = r
+	}
+	return d
+}
+
+func (d dates) of(m *store.Delivery) int64 { return d.at(m.Ordinal, m.Message.Accepted) }
+
+func (d dates) at(ordinal uint64, accepted int64) int64 {
+	if d.record == nil {
+		return d.Of(accepted)
+	}
+	after, upTo := d.record.JumpsOf(ordinal)
+	return d.OfBetween(accepted, after, upTo)
+}
+
+// eraWatch ends an era of a partition whenever its dates go back. Only partition.maintain uses it.
+type eraWatch struct {
+	p *partition
+	// At the last look, these were the newest ordinal and the number of the last jump back.
+	newest   uint64
+	jumpBack int
+}
+
+// watchEras ends the era of the last run if this one has begun with a clock that is behind it.
+func (p *partition) watchEras(ctx context.Context) (*eraWatch, error) {
+	w := &eraWatch{p: p, newest: p.log.Size().Newest}
+	dates := p.dates()
+	var lastJump int
+	lastJump, w.jumpBack = dates.Jumps()
+	last, err := p.lastInFuture(dates.Now, dates.of)
+	if err != nil || last == 0 {
+		return w, err
+	}
+	return w, p.endEra(ctx, coverage.Era{UpTo: last, Jump: lastJump})
+}
+
+// look ends an era if the clock was set back since the last call.
+func (w *eraWatch) look(ctx context.Context) error {
+	earlier, newest := w.newest, w.p.log.Size().Newest
+	dates := w.p.log.Dates()
+	w.newest = newest
+	_, jumpBack := dates.Jumps()
+	if jumpBack == w.jumpBack {
+		return nil
+	}
+	w.jumpBack = jumpBack
+	uncorrected := func(d *store.Delivery) int64 { return d.Message.Accepted }
+	last, err := w.p.lastInFuture(dates.Now, uncorrected)
+	if err != nil {
+		return err
+	}
+	return w.p.endEra(ctx, coverage.Era{UpTo: max(earlier, last), Jump: jumpBack})
+}
+
+// lastInFuture returns the last of the newest messages whose date is yet to come, or 0.
+func (p *partition) lastInFuture(now int64, dateOf func(*store.Delivery) int64) (uint64, error) {
+	span := store.Span{After: p.floor.Load(), To: p.log.Size().Newest, Reverse: true}
+	chunk, err := p.log.Read(span, make([]store.Delivery, 0, disorderChunk))
+	for i := range chunk {
+		if dateOf(&chunk[i]) > now+clock.Tolerance.Milliseconds()/2 {
+			return chunk[i].Ordinal, err
+		}
+	}
+	return 0, err
+}
+
+func (p *partition) endEra(ctx context.Context, e coverage.Era) error {
+	if p.skew != 0 {
+		return nil
+	}
+	return p.record.change(ctx, func(r *coverage.Record) bool { return r.AddEra(e, p.floor.Load()) })
+}

@@ -1,0 +1,85 @@
+package delayed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/store"
+)
+
+// purgeLevel is the cluster level from which all nodes answer askPurge.
+const purgeLevel = 7
+
+// removeTenant is a step of the deletion of a tenant.
+func (m *Messages) removeTenant(ctx context.Context, name string) (err error) {
+	settings := m.settings.Load()
+	switch {
+	case !settings.persistence:
+	case !m.o.Clustered() || m.o.Cluster.Level() >= purgeLevel:
+		_, err = ask(ctx, m.askPurge, name)
+	case settings.On && m.o.Upgraded() == nil:
+		_, err = ask(ctx, m.askCancel, cancelRequest{Tenant: name})
+	}
+	if err != nil {
+		return fmt.Errorf("delete its delayed messages: %w", err)
+	}
+	return nil
+}
+
+// purge removes the messages of one tenant from the log, also if that is retired. Otherwise they
+// would come back with the option, for a new tenant with the same name.
+func (m *Messages) purge(ctx context.Context, tenants []string) ([]int, error) {
+	if len(tenants) != 1 {
+		return nil, errors.New("expected one tenant")
+	}
+	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), fanout.Timeout)
+	defer stop()
+	m.mu.Lock()
+	s := m.schedule
+	m.mu.Unlock()
+	_, exists := m.o.Broker.Session(broker.DelayedLog, "")
+	var removed int
+	var err error
+	switch {
+	case s != nil:
+		removed, err = cancel(ctx, s, cancelRequest{Tenant: tenants[0]})
+	case m.o.Retired.Has(broker.DelayedLog):
+		removed, err = m.o.Retired.Thin(ctx, broker.DelayedLog,
+			func(l *broker.Log) (int, error) { return m.removeFrom(l, tenants[0]) })
+	case exists: // It is about to be opened or retired, and the deletion tries again.
+		err = errNotOpen
+	}
+	return []int{removed}, err
+}
+
+// removeFrom removes the messages of a tenant from a log that has no schedule.
+func (m *Messages) removeFrom(l *broker.Log, tenant string) (removed int, _ error) {
+	for span := (store.Span{To: l.Size().Newest}); ; {
+		page, err := l.Read(span, make([]store.Delivery, 0, pageSize()))
+		if err != nil || len(page) == 0 {
+			return removed, err
+		}
+		span.After = page[len(page)-1].Ordinal
+		unit := broker.Unit{Sync: true}
+		for _, stored := range page {
+			d, err := m.delays.Read(stored.Message)
+			if err != nil { // The schedule reports it.
+				continue
+			}
+			if name, _ := broker.SplitTenant(d.Message.Topic); name == tenant {
+				unit.Settle = append(unit.Settle, stored)
+			}
+		}
+		if len(unit.Settle) == 0 {
+			continue
+		}
+		if err := part.CommitAndWait(l, unit); err != nil {
+			return removed, err
+		}
+		removed += len(unit.Settle)
+	}
+}

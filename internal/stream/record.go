@@ -1,0 +1,109 @@
+package stream
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/stream/coverage"
+)
+
+// record has the coverage.Record of an open partition, and keeps the store up to date.
+type record struct {
+	current atomic.Pointer[coverage.Record] // It is replaced, and never changed.
+	save    func(context.Context, coverage.Record) error
+	mu      sync.Mutex // It is held from a change until the store has got it.
+}
+
+func newRecord(c coverage.Record, save func(context.Context, coverage.Record) error) *record {
+	r := &record{save: save}
+	r.current.Store(&c)
+	return r
+}
+
+// change stores what an edit makes of the record, if that reports a change.
+func (r *record) change(ctx context.Context, edit func(*coverage.Record) (isChanged bool)) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	next := r.current.Load().Clone()
+	if !edit(&next) {
+		return nil
+	}
+	r.current.Store(&next)
+	return r.save(ctx, next)
+}
+
+// misses has the latest time in which a partition has missed messages, until its record has that.
+// It outlives the opening of the log.
+type misses struct {
+	began chan struct{} // It gets a value for the first miss of a gap.
+
+	mu  sync.Mutex
+	gap coverage.Gap // It is zero if there is none.
+}
+
+func newMisses() *misses { return &misses{began: make(chan struct{}, 1)} }
+
+// add notes a message that was missed now. It does not wait.
+func (m *misses) add() {
+	now := clock.Now().UnixMilli()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.gap.Open {
+		m.gap = coverage.Gap{From: now, Open: true}
+		select {
+		case m.began <- struct{}{}:
+		default:
+		}
+	}
+	m.gap.To = max(m.gap.To, now+1)
+}
+
+func (m *misses) read() coverage.Gap {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.gap
+}
+
+// forget forgets a gap, unless it has grown meanwhile.
+func (m *misses) forget(gap coverage.Gap) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.gap == gap {
+		m.gap = coverage.Gap{}
+	}
+}
+
+// quietGap is for how long a partition must miss nothing until its gap is over.
+const quietGap = 10 * time.Second
+
+// recordGaps stores each gap when it begins and when it is over, until ctx ends. It writes nothing
+// while canWrite is false.
+func (p *partition) recordGaps(ctx context.Context, canWrite func() bool) {
+	store := func(gap coverage.Gap, isOpen bool) bool {
+		gap.Open = isOpen
+		return canWrite() && p.record.change(ctx, func(r *coverage.Record) bool {
+			r.AddGap(gap)
+			return true
+		}) == nil
+	}
+	for isStored := false; ctx.Err() == nil; {
+		gap := p.misses.read()
+		if !gap.Open {
+			select {
+			case <-p.misses.began:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		isStored = isStored || store(gap, true)
+		if !clock.Sleep(ctx, quietGap) {
+			store(p.misses.read(), true) // The write is begun, although nobody waits for it.
+		} else if p.misses.read() == gap && store(gap, false) {
+			p.misses.forget(gap)
+			isStored = false
+		}
+	}
+}
