@@ -30,6 +30,8 @@ const (
 	falseDeadLetter history.Rule = "false-dead-letter"
 	wrongResult     history.Rule = "wrong-result"
 	missedSilence   history.Rule = "missed-silence"
+	wrongTime       history.Rule = "wrong-time"
+	wrongCoverage   history.Rule = "wrong-coverage"
 
 	unexpected      history.Rule = "unexpected"
 	altered         history.Rule = "altered"

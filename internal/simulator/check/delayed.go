@@ -14,7 +14,7 @@ const delayedPublished = "unio_delayed_outcomes_total:published"
 // unless it has crashed at that moment. No subscriber with a clean session would see that, because
 // none is connected yet when a broker starts.
 func (m *model) checkDelayedCounts() {
-	for site := range m.Sites {
+	for site := range m.setup.Sites {
 		// A broker whose disk has failed it publishes again what it could not remove.
 		isExact := !m.setup.IsCluster(site) && !m.hasUncertainDate(never) &&
 			!m.hadEver(never, plan.DiskFails, plan.DiskFull, plan.FlipBit)
@@ -40,12 +40,15 @@ func (m *model) checkDelayedCounts() {
 // crashesWhenDue counts the ends of a broker that may have come between the publication of a
 // delayed message and the sync of its removal.
 func (tl *timeline) crashesWhenDue(site int, message *history.Message) (n int) {
+	isUndisturbed := func(from, to time.Duration) bool {
+		return !slices.ContainsFunc(tl.disturbances(site, from, to),
+			func(d *history.Disturbance) bool { return d.Overlaps(from-2*moment, to) })
+	}
 	due := message.Sent + message.Delay
 	syncedBy := due + 100*time.Millisecond + 40*time.Duration(tl.setup.Preemption)
 	isPunctual := message.Sends == 1 && tl.setup.MaxQueued == 0 &&
 		message.Connection.Client.Space != plan.NoisyTenant &&
-		!slices.ContainsFunc(tl.disturbances(site, message.Sent, syncedBy),
-			func(d *history.Disturbance) bool { return d.From <= syncedBy })
+		isUndisturbed(message.Sent, message.Sent+moment) && isUndisturbed(due, syncedBy)
 	if isPunctual {
 		return 0
 	}

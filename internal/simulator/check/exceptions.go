@@ -101,10 +101,6 @@ var exceptions = []predicate{
 	{"object-deleted", rules(notServed, duplicate, outOfOrder), func(m *model, v *violation) bool {
 		return v.connection != nil && m.readsRemovedObject(v)
 	}},
-	// retired.md: what is retired is deleted if the disk needs the room.
-	{"retired-gives-way", rules(lost), func(m *model, v *violation) bool {
-		return m.wasRetiredDuring(v, plan.DiskFull)
-	}},
 	// bridges.md: a replay counts as news if a second fault interrupts or delays the answers.
 	{"replay-in-doubt", rules(duplicate), func(m *model, v *violation) bool {
 		return v.isReplay() && m.hadFaultsTogether(v.publication.earliest)
@@ -251,16 +247,6 @@ func (tl *timeline) mayEndBeforeSync(site int, from, to time.Duration) bool {
 	syncedBy := to + 50*time.Millisecond + 20*time.Duration(tl.setup.Preemption)
 	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
 		return slices.Contains(processEnds, d.Do) && d.Overlaps(from, syncedBy)
-	})
-}
-
-// wasRetiredDuring reports whether the message of a violation was in an object that the flow file
-// has lacked during some action.
-func (tl *timeline) wasRetiredDuring(v *violation, action plan.Action) bool {
-	return v.meets(func(o *history.Object, p *publication) bool {
-		return slices.ContainsFunc(o.Absences, func(absence history.Period) bool {
-			return p.earliest <= absence.To && tl.had(absence.From, absence.To, action)
-		})
 	})
 }
 

@@ -236,12 +236,6 @@ var objectBorders = []border{
 		receive(reader, m, 2, 6)
 		receive(reader, m, 2, 15)
 	}},
-	{"retired-gives-way", func(s stage, which side) {
-		stream := s.create(plan.Object{Kind: plan.Stream, InFile: true})
-		stream.Absences = []history.Period{{From: seconds(20), To: seconds(25)}}
-		publish(s.join(plain), 1, 10)
-		s.fault(plan.DiskFull, 0, either(which, 25.5, 26.5), 30)
-	}},
 	{"bridged-queue-deleted", func(s stage, which side) {
 		s.Plan.Setup.Bridge = []plan.BridgeLine{{Pattern: "$queue/o0"}}
 		s.create(plan.Object{Kind: plan.Queue}).Deleted = seconds(either(which, 99.0, 101))

@@ -90,27 +90,3 @@ func (tl *timeline) absences() (all []history.Period) {
 	}
 	return all
 }
-
-// filterFaults are the known faults of a stream whose filters change.
-var filterFaults = []predicate{
-	// $s/ chooses a stream by the filters that it has now, although it lacks their past.
-	{"added-filter-hides-past", rules(hiddenPast), func(m *model, v *violation) bool {
-		message := v.login.message
-		return m.hasFilterFor(message) != yes &&
-			!hasMessage(m.Logins.Streams[plan.ChangingStream], message) &&
-			m.isSet(plan.Setting{Kind: plan.Filter, Topic: message.Topic}, m.Settled, never) != no
-	}},
-	// A retired stream that returns with other filters is deleted.
-	{"other-filters-delete-stream", rules(lostByReload), func(m *model, v *violation) bool {
-		return v.login.stream == plan.ChangingStream &&
-			slices.ContainsFunc(m.absences(), func(absence history.Period) bool {
-				return v.login.message.Sent <= absence.To && m.changesFilterIn(absence)
-			})
-	}},
-}
-
-func (tl *timeline) changesFilterIn(period history.Period) bool {
-	return slices.ContainsFunc(tl.Logins.Changes, func(c *history.Change) bool {
-		return c.Kind == plan.Filter && period.Overlaps(c.Requested, c.Done)
-	})
-}

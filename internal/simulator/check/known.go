@@ -12,30 +12,7 @@ import (
 // knownFaults has the faults of the server that are not mended yet, so that a campaign can go on
 // past them. Each predicate is as narrow as a client can tell, and has a plan with its name in
 // testdata/simulation. Who mends a fault removes its predicate, and keeps its plan.
-var knownFaults = slices.Concat(filterFaults, []predicate{
-	// The second clearing changes nothing, and is acknowledged before the first one is synced.
-	{"second-clear-is-not-synced", rules(staleRetained), func(m *model, v *violation) bool {
-		second := v.other.message
-		isFirst := func(p *publication) bool {
-			return p.message.Clears && p.qos == 0 && (second.Sent-p.message.Sent).Abs() < moment
-		}
-		return second.Clears && slices.ContainsFunc(m.byTopic[v.other.place], isFirst) &&
-			m.had(second.Sent, second.Sent+moment, processEnds...)
-	}},
-	// Only sessions are protected against a date that is implausibly far ahead.
-	{"clock-ahead-deletes", deletions, func(m *model, v *violation) bool {
-		if v.rule == lostByReload {
-			return m.had(v.login.message.Sent, v.at, plan.BootAhead)
-		}
-		if v.rule == wrongResult { // A flow has forgotten the state of a key.
-			return v.object != nil && v.object.Kind == plan.Flow && m.hadEver(v.at, plan.BootAhead)
-		}
-		p := v.publication
-		wasInLog := v.meets(func(o *history.Object, _ *publication) bool {
-			return o.Kind != plan.Flow
-		})
-		return (wasInLog || p.message.Lifetime > 0) && m.had(p.earliest, v.at, plan.BootAhead)
-	}},
+var knownFaults = []predicate{
 	// A node that has started long before the others never sends the retained messages of their
 	// shards to the subscriptions that it has by then.
 	{"first-node-lacks-retained", rules(missingRetained), func(m *model, v *violation) bool {
@@ -54,14 +31,7 @@ var knownFaults = slices.Concat(filterFaults, []predicate{
 			return will.IsWill && !will.Connection.Persistent && m.had(ended, ended, plan.StopAll)
 		},
 	},
-	// A disk that is nearly full deletes what is retired, although that frees nothing.
-	{"retired-frees-nothing", rules(lost), func(m *model, v *violation) bool {
-		return m.wasRetiredDuring(v, plan.DiskNearlyFull)
-	}},
-})
-
-// deletions are the rules that a client sees broken if stored messages are deleted.
-var deletions = rules(lost, missingRetained, lostByReload, wrongResult)
+}
 
 // meets reports whether a condition holds for one of the streams, queues and flows that the
 // violation's message has passed through, and for the publication that this one was to take.

@@ -56,9 +56,11 @@ func (m *model) checkStream(o *history.Object, inputs []*publication) {
 			m.report(v, "the stream %s has %.80s on %s, which does not belong there", o.Name, d.Payload, d.Topic)
 			continue
 		}
+		m.checkTime(origins, v)
 		isOrdered := o.Keep == 0 || !origins[0].repeatable
 		m.checkArrival(got, arrival{d.ID, d.Topic}, origins, isOrdered, v)
 	}
+	m.checkCoverage(o, inputs, got)
 	for _, p := range inputs {
 		key := p.arrivalIn(o.Space)
 		isTrimmed := o.Keep > 0 && perTopic[key.topic] >= o.Keep && m.mayHaveSuccessors(p, o.Keep)

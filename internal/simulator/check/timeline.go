@@ -78,6 +78,15 @@ func (tl *timeline) hasUncertainDate(at time.Duration) bool {
 		tl.hadEver(at, siteEnds...) || tl.nodesWith(processEnds...) > 2)
 }
 
+// mayExpireLate reports whether a clock may have shown a date twice before a time. A server then
+// takes it for the later one.
+func (tl *timeline) mayExpireLate(at time.Duration) bool {
+	return tl.hasUncertainDate(at) ||
+		slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+			return d.Do == plan.SetClock && d.From <= at && (d.Amount < 0 || d.For > 0)
+		})
+}
+
 // keepsDatesInOrder reports whether a site has given no message an earlier date than the one
 // before.
 func (tl *timeline) keepsDatesInOrder(site int) bool {

@@ -152,6 +152,7 @@ type Delivery struct {
 	Dup             bool
 	At              time.Duration
 	Acked           time.Duration
+	Stored          time.Duration // It is the time that a stream gives for the message.
 }
 
 // Period is a time from one instant to another.
@@ -180,6 +181,8 @@ type Object struct {
 	// Delivery.Topic is the header Idempotency-Key.
 	Content     []*Delivery
 	DeadLetters []*Delivery
+	// CutBefore is the time from which a stream says that it is complete, or nil.
+	CutBefore *time.Duration
 }
 
 // Site has the metrics of all nodes of a site.
@@ -188,6 +191,14 @@ type Site struct {
 	Counters map[string]float64
 	// Unwatched has the times in which a server may have counted something that nobody has read.
 	Unwatched []Period
+	// Clock has each setting of the clock of a single broker, and each start of its process, in order.
+	Clock []ClockEvent
+}
+
+// A ClockEvent says by how much a clock is ahead from a time on.
+type ClockEvent struct {
+	At, Offset time.Duration
+	IsStart    bool
 }
 
 // WasUnwatched reports whether Counters may lack something that has happened between two times.

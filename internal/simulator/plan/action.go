@@ -59,7 +59,7 @@ const (
 	Pause    Action = "pause"
 	// WrongClock restarts the node with a clock that stays wrong.
 	WrongClock Action = "wrong-clock"
-	// SetClock makes the clock of a server that runs wrong by Step.Amount. It is set right after
+	// SetClock makes the clock of a node wrong by Step.Amount. It is set right after
 	// Step.For, unless that is 0.
 	SetClock Action = "set-clock"
 	// BootAhead restarts a single broker with a clock that is ahead by Step.Amount, and after

@@ -79,6 +79,25 @@ func (g *generator) drawPowerCuts() {
 	}
 }
 
+// drawBoots makes some single brokers lack a clock battery. After a power cut they boot with the
+// time at which they have stopped, or an earlier one, and are set right some seconds later.
+func (g *generator) drawBoots() {
+	if g.options.Stock || !g.oneIn(4) {
+		return
+	}
+	for _, cut := range slices.Clone(g.Steps) {
+		if cut.Do != PowerCut || g.Setup.IsCluster(g.Setup.SiteOf(cut.Node)) {
+			continue
+		}
+		outage := time.Duration(cut.For)
+		behind := (outage + oneOf(g, 3*time.Second, 20*time.Second)).Truncate(time.Second)
+		g.add(time.Duration(cut.At)+10*time.Millisecond, Step{
+			Do: SetClock, Node: cut.Node, Amount: Duration(-behind),
+			For: Duration(outage + g.between(time.Second, 8*time.Second)),
+		})
+	}
+}
+
 // drawUpgrades lets some clusters begin one level below the newest, and upgrades their nodes in
 // turn while the other faults go on.
 func (g *generator) drawUpgrades() {

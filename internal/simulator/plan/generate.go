@@ -44,6 +44,7 @@ func Generate(seed uint64, o Options) *Plan {
 	g.drawBridge()
 	g.drawFaults()
 	g.drawPowerCuts()
+	g.drawBoots()
 	g.drawUpgrades()
 	g.drawClients()
 	g.drawRushes()

@@ -93,7 +93,7 @@ func (g *generator) drawLastWords() {
 func (g *generator) hush(until time.Duration) {
 	g.Steps = slices.DeleteFunc(g.Steps, func(s Step) bool {
 		at := time.Duration(s.At)
-		return s.Do == Publish && until-2*time.Second < at && at <= until
+		return s.Client != "" && s.Do != Subscribe && until-2*time.Second < at && at <= until
 	})
 }
 

@@ -50,11 +50,12 @@ func (w *world) audit() {
 
 // readStream also compares the two orders in which a stream can be read.
 func (o *object) readStream(api *adminClient, now time.Duration) (err error) {
+	began := time.Now()
 	o.Content, err = o.readPages(api, "&limit=97", now)
 	if err != nil || o.Keep > 0 { // A history may be trimmed meanwhile.
 		return err
 	}
-	reversed, err := o.readPages(api, "&limit=97&order=newest", now)
+	reversed, err := o.readPages(api, "&limit=97&order=newest", now+time.Since(began))
 	if err == nil && !slices.Equal(sortedPayloads(o.Content), sortedPayloads(reversed)) {
 		return fmt.Errorf("%s has %d messages from the oldest on, and %d others from the newest on",
 			o.Name, len(o.Content), len(reversed))
@@ -74,17 +75,26 @@ func (o *object) readPages(
 	api *adminClient, query string, now time.Duration,
 ) (all []*history.Delivery, _ error) {
 	request := "GET /api/v1" + o.path("/messages") + query
+	began := time.Now().Add(-now) // At this date, the time of the plan was 0.
 	for next := request; ; {
 		body, header, err := api.fetch(next, nil, requestTimeout)
 		if err != nil {
 			return nil, err
 		}
 		for line := range bytes.Lines(body) {
-			var m struct{ Topic, Payload string }
+			var m struct {
+				Topic, Payload string
+				Time           time.Time
+			}
 			if err := json.Unmarshal(line, &m); err != nil {
 				return nil, err
 			}
-			all = append(all, newDelivery(m.Topic, []byte(m.Payload), now))
+			d := newDelivery(m.Topic, []byte(m.Payload), now)
+			d.Stored = m.Time.Sub(began)
+			all = append(all, d)
+		}
+		if cut, err := time.Parse(time.RFC3339, header.Get("Unio-Cut-Before")); err == nil {
+			o.CutBefore = new(cut.Sub(began))
 		}
 		cursor := header.Get("Unio-Cursor")
 		if cursor == "" {

@@ -127,6 +127,7 @@ func (n *node) launch(delay time.Duration) {
 	}
 	r.process.Preempt(time.Duration(n.world.plan.Setup.Preemption))
 	n.run = r
+	n.noteClock(true)
 	go func() {
 		defer close(r.exited)
 		defer stop()
@@ -199,6 +200,14 @@ func (n *node) failed(r *run, err error) {
 func (n *node) take() (r *run) {
 	n.with(func() { r, n.run = n.run, nil })
 	return r
+}
+
+// noteClock records the offset of the node's clock. The caller has the lock.
+func (n *node) noteClock(isStart bool) {
+	e := history.ClockEvent{At: n.world.now(), Offset: n.clockOffset, IsStart: isStart}
+	n.world.record(func(h *history.History) {
+		h.Sites[n.site].Clock = append(h.Sites[n.site].Clock, e)
+	})
 }
 
 // kill ends the server at once. With a powerCut, the host is also silent for so long. The

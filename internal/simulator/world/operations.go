@@ -37,7 +37,7 @@ func (w *world) operate(n *node, s plan.Step) error {
 		n.upgrade()
 		return n.whileDown(n.stop, s.For, nothing)
 	case plan.SetClock:
-		return n.setClock(time.Duration(s.Amount), time.Duration(s.For))
+		n.setClock(time.Duration(s.Amount), time.Duration(s.For))
 	case plan.Restore:
 		return n.whileDown(n.stop, s.For, n.moveByBackup)
 	case plan.WrongClock:
@@ -76,23 +76,20 @@ func (w *world) operate(n *node, s plan.Step) error {
 	return nil
 }
 
-// setClock makes the clock of a running server wrong, and right again after a length other than 0.
-func (n *node) setClock(offset, length time.Duration) error {
-	if n.serving() == nil {
-		return errSkipped
-	}
+// setClock makes the clock of a node wrong, and right again after a length other than 0.
+func (n *node) setClock(offset, length time.Duration) {
 	n.shiftClock(offset)
 	if length > 0 {
 		time.Sleep(length)
 		n.shiftClock(-offset)
 	}
-	return nil
 }
 
 // shiftClock moves the clock of the node, and that of its server if one runs.
 func (n *node) shiftClock(by time.Duration) {
 	n.with(func() {
 		n.clockOffset += by
+		n.noteClock(false)
 		if n.run != nil {
 			n.run.process.SetClock(n.clockOffset)
 		}
