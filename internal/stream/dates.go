@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/stream/coverage"
 	"github.com/uniomq/unio/store"
 )
@@ -48,7 +47,7 @@ func (p *partition) watchEras(ctx context.Context) (*eraWatch, error) {
 	dates := p.dates()
 	var lastJump int
 	lastJump, w.jumpBack = dates.Jumps()
-	last, err := p.lastInFuture(dates.Now, dates.of)
+	last, err := p.lastInFuture(w.newest, dates.Now, dates.of)
 	if err != nil || last == 0 {
 		return w, err
 	}
@@ -66,19 +65,22 @@ func (w *eraWatch) look(ctx context.Context) error {
 	}
 	w.jumpBack = jumpBack
 	uncorrected := func(d *store.Delivery) int64 { return d.Message.Accepted }
-	last, err := w.p.lastInFuture(dates.Now, uncorrected)
+	last, err := w.p.lastInFuture(newest, dates.Now, uncorrected)
 	if err != nil {
 		return err
 	}
 	return w.p.endEra(ctx, coverage.Era{UpTo: max(earlier, last), Jump: jumpBack})
 }
 
-// lastInFuture returns the last of the newest messages whose date is yet to come, or 0.
-func (p *partition) lastInFuture(now int64, dateOf func(*store.Delivery) int64) (uint64, error) {
-	span := store.Span{After: p.floor.Load(), To: p.log.Size().Newest, Reverse: true}
+// lastInFuture returns the last of the messages up to newest whose date is after now, or 0. The
+// caller has read newest before now. Only one chunk of messages is looked at.
+func (p *partition) lastInFuture(
+	newest uint64, now int64, dateOf func(*store.Delivery) int64,
+) (uint64, error) {
+	span := store.Span{After: p.floor.Load(), To: newest, Reverse: true}
 	chunk, err := p.log.Read(span, make([]store.Delivery, 0, disorderChunk))
 	for i := range chunk {
-		if dateOf(&chunk[i]) > now+clock.Tolerance.Milliseconds()/2 {
+		if dateOf(&chunk[i]) > now+1 {
 			return chunk[i].Ordinal, err
 		}
 	}

@@ -28,6 +28,10 @@ func (k *loginCheck) checkLoginStreams() {
 			k.mayBeRetired(message) {
 			continue
 		}
+		if k.hadEver(never, plan.SetClock) && k.hasFilterFor(message) != yes {
+			k.waive("the past of a filter that was added by a clock that may have been behind")
+			continue
+		}
 		k.count("a message that the past of a topic must have")
 		if !hasMessage(k.Logins.Past[message.Topic], message) {
 			k.object(hiddenPast, k.Settled, loginCase{message: message},

@@ -96,7 +96,7 @@ func (m *model) checkCoverage(o *history.Object, inputs []*publication, got *inb
 			continue
 		}
 		// A crash loses what was not acknowledged, and a gap that could not be stored yet.
-		isDurable := p.certain && p.qos > 0
+		isDurable := p.certain && p.qos > 0 && !m.had(p.earliest, seen, plan.DiskFull)
 		if !isDurable && m.had(p.earliest, m.calmAfter(o.Site, seen+2*while), processEnds...) {
 			m.waive("a gap in a stream just before a crash")
 			continue

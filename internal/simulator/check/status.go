@@ -25,8 +25,12 @@ func (m *model) checkStatus() {
 			m.waive("a status of a node that has just started, or just recovered")
 			continue
 		}
-		m.count("a status while a client waits")
 		kinds := m.kindsThatExplain(&p)
+		if slices.Contains(kinds, "dropped") && m.had(p.Since, p.At, plan.SetClock) {
+			m.waive("a status about the drops of the last minutes, while the clock was set")
+			continue
+		}
+		m.count("a status while a client waits")
 		namesCause := func(problem history.Problem) bool {
 			return slices.Contains(kinds, problem.Kind) && problem.IsAboutNow()
 		}
