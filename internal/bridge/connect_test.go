@@ -145,13 +145,14 @@ func TestARefusedSubscriptionIsShownAndRequestedAgain(t *testing.T) {
 	if a.await(bridge.Blocked); !strings.Contains(a.bridges.List()[0].Cause, "refuses to send b") {
 		t.Errorf("the status is %+v", a.bridges.List()[0])
 	}
+	before := b.broker.Stats().Subscriptions
 	b.broker.Reconfigure(broker.Options{})
 	a.await(bridge.Connected)
 	if s := a.bridges.List()[0]; s.Connections != 1 {
 		t.Errorf("the status is %+v", s)
 	}
-	if n := b.broker.Stats().Subscriptions; n != 2 {
-		t.Errorf("the remote broker has %d subscriptions, want 2", n)
+	if n := b.broker.Stats().Subscriptions; n != before+1 {
+		t.Errorf("the remote broker has %d subscriptions, want %d", n, before+1)
 	}
 }
 

@@ -5,6 +5,8 @@ type Effect struct {
 	Owner
 	// Retires has the ids of the mailboxes that it would retire.
 	Retires []string
+	// Replaces is ignored. Only a node of release 0.5.0 sends it.
+	Replaces map[string][]string
 	// Trims is about how many messages its lower limits would remove.
 	Trims int64
 }

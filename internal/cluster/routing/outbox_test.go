@@ -25,6 +25,7 @@ func TestAWillIsOnItsWayUntilItHasLeftTheOutbox(t *testing.T) {
 		if err := n.view.broker.Start(broker.Options{Store: s}); err != nil {
 			t.Fatal(err)
 		}
+		s.held = nil // The start has stored its date.
 		n.view.shards[0].owner = n.view.id
 		hasEnded := false
 		n.Relayed(0, 1, func(error) { hasEnded = true })

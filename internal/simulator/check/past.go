@@ -15,7 +15,7 @@ func (m *model) checkTime(origins []*publication, v violation) {
 	p := origins[0]
 	message := p.message
 	if m.setup.IsCluster(p.site) || len(origins) > 1 || p.route != direct || message.IsWill ||
-		message.Sends > 1 || !message.Acknowledged() {
+		message.Sends > 1 || !message.Acknowledged() || len(m.Sites[p.site].Clock) == 0 {
 		return
 	}
 	offsets := m.finalOffsets(p.site, message.Answered)
