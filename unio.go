@@ -403,7 +403,7 @@ func (s *Server) hooks(cfg *config.Config) broker.Options {
 		Interceptors: []broker.Interceptor{s.unserved.Beside(s.control)},
 		Follower:     s.spans.Follower(),
 		HoldTenant:   s.tenants.HoldForWill, Restored: s.console.Load,
-		CheckClientID: s.deviceIDs.Check,
+		CheckClientID: s.deviceIDs.Check, LastRun: s.eventLog.LastAlive(),
 		AutoSubscribe: s.access.Authorizer.SubscriptionsOf, SharedStrategies: cfg.SharedStrategies,
 		TenantResponseTopics: cfg.TenantResponseTopics,
 		Sender:               senderOptions(cfg, s.cluster.Level),

@@ -89,7 +89,7 @@ func Make() *Broker {
 		b.sessions.timers.Wake()
 		b.retained.ExpectExpiry(0)
 	}
-	b.calendar.Reset()
+	b.calendar.Reset(time.Time{})
 	return b
 }
 
@@ -139,7 +139,7 @@ func (b *Broker) Start(o Options) error {
 	if l, ok := o.Limiter.(charge.Limiter); ok {
 		b.ledger.Memory = l.Accounts()
 	}
-	b.calendar.Reset()
+	b.calendar.Reset(o.LastRun)
 	r := store.Recovery{
 		Now: clock.Now(), Session: b.sessions.restore, Retained: b.retained.restoreStored,
 		Orphaned: b.orphans.add,
@@ -153,7 +153,10 @@ func (b *Broker) Start(o Options) error {
 	if err := b.store.Start(b.wake, r); err != nil {
 		return err
 	}
-	if !b.mode.sharesStore() { // a cluster has no place in the store that belongs to one node
+	// TODO: Store the jumps and leaps of a cluster, which has no place that belongs to one node. A
+	// failover or a restart undoes the corrections of its dates, and a second start with clocks that
+	// are far ahead believes them.
+	if !b.mode.sharesStore() {
 		b.calendar.Now()
 		pending, err := b.calendar.Load(b.store)
 		if err != nil {

@@ -74,6 +74,9 @@ type Options struct {
 	// Restored is called by Start when the store can be read, before any stored will is published.
 	// It is not called in a cluster, and may be nil. Start returns its error.
 	Restored func() error
+	// LastRun is when the broker has run before this start, or zero. Start needs it for
+	// [Broker.AgeOf] in a cluster, and if release 0.5.0 or an earlier one has written the store.
+	LastRun time.Time
 	// Services get requests in the mailbox of a shard.
 	Services []*Service
 	// Feeds serve the subscriptions whose messages do not come from routing, such as streams.

@@ -62,8 +62,9 @@ var errIndexing = errors.New("the history has not built its index yet")
 func (p *partition) describeLosses(ctx context.Context, sel *Selection, a *answer) (err error) {
 	dates, missed := p.dates(), p.misses.read()
 	record := p.record.current.Load() // It gets a gap before misses forgets that.
-	a.CoveredFrom = dates.Of(record.Since(sel.Filter, p.filters, p.mount))
-	for _, gap := range append(slices.Clone(record.Gaps), missed) {
+	since, unsubscribed := record.Unsubscribed(sel.Filter, p.filters, p.mount, dates.Now)
+	a.CoveredFrom = dates.Of(since)
+	for _, gap := range slices.Concat(record.Gaps, unsubscribed, []coverage.Gap{missed}) {
 		gap = coverage.Gap{From: dates.Of(gap.From), To: dates.Of(gap.To)}
 		gap.From = min(gap.From, gap.To)
 		if gap.Overlaps(sel.From, sel.To) {

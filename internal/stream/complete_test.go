@@ -52,6 +52,51 @@ func TestAnAddedFilterDoesNotHideThePast(t *testing.T) {
 	}
 }
 
+func TestAFilterThatWasMistypedForAMomentKeepsItsPast(t *testing.T) {
+	t.Parallel()
+	const history = "[stream.all]\nfilters = ['#']\nkeep = 1\n"
+	h := newSite(t, nil, history+"[stream.s]\nfilters = ['a']")
+	past := clock.Now().UnixMilli() - 60_000
+	h.publish("a", "1", past)
+	h.publish("a", "2", past+1)
+	h.reload(history + "[stream.s]\nfilters = ['aa']")
+	h.reload(history + "[stream.s]\nfilters = ['a']")
+	sel := Selection{Filter: "a", Snapshot: true}
+	if got := h.ReachingFurthest(t.Context(), "", sel, "a").Name; got != "s" {
+		t.Errorf("the past is read from %s", got)
+	}
+}
+
+func TestARetiredStreamCannotReturnWithOtherPartitions(t *testing.T) {
+	t.Parallel()
+	const file = "[stream.s]\nfilters = ['#']\n"
+	h := newSite(t, nil, file)
+	h.publish("a", "1", 0)
+	h.reload("")
+	if err := h.tryReload(file + "partitions = 2"); !strings.Contains(fmt.Sprint(err), "retired") {
+		t.Errorf("the reload gives %v", err)
+	}
+	h.reload(file)
+	if got := h.all(Selection{}); got != "[1]" {
+		t.Errorf("the stream has %s", got)
+	}
+}
+
+func TestAGapThatTheStoreNeverGotIsFoundAtTheNextStart(t *testing.T) {
+	t.Parallel()
+	const file = "[stream.s]\nfilters = ['#']"
+	h := newSite(t, nil, file)
+	id := h.Find("", "s").Logs[0]
+	h.owners.partition(id).misses.marker.set(1000)
+	testenv.Until(t, "the gap is marked", func() bool { return len(findMarkers(h.folder)) == 1 })
+	h.mustRestart(file)
+	testenv.Until(t, "the store has the gap instead", func() bool {
+		stored, err := h.logs.Coverage(id)
+		return err == nil && len(stored.Gaps) == 1 && stored.Gaps[0].From == 1000 &&
+			len(findMarkers(h.folder)) == 0
+	})
+}
+
 func TestACutStaysKnownAfterARestartAndAHigherKeep(t *testing.T) {
 	t.Parallel()
 	const filters = "[stream.s]\nfilters = ['#']\n"

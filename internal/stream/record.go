@@ -38,13 +38,22 @@ func (r *record) change(ctx context.Context, edit func(*coverage.Record) (isChan
 // misses has the latest time in which a partition has missed messages, until its record has that.
 // It outlives the opening of the log.
 type misses struct {
-	began chan struct{} // It gets a value for the first miss of a gap.
+	began  chan struct{} // It gets a value for the first miss of a gap.
+	marker *marker
 
 	mu  sync.Mutex
 	gap coverage.Gap // It is zero if there is none.
 }
 
-func newMisses() *misses { return &misses{began: make(chan struct{}, 1)} }
+// newMisses returns those of a log. marked is the date of its marker from an earlier run, or 0.
+func newMisses(folder, id string, marked int64) *misses {
+	m := &misses{began: make(chan struct{}, 1), marker: newMarker(folder, id)}
+	if marked != 0 {
+		m.marker.inherit(marked)
+		m.gap = coverage.Gap{From: marked, To: max(clock.Now().UnixMilli(), marked+1), Open: true}
+	}
+	return m
+}
 
 // add notes a message that was missed now. It does not wait.
 func (m *misses) add() {
@@ -53,6 +62,7 @@ func (m *misses) add() {
 	defer m.mu.Unlock()
 	if !m.gap.Open {
 		m.gap = coverage.Gap{From: now, Open: true}
+		m.marker.set(now)
 		select {
 		case m.began <- struct{}{}:
 		default:
@@ -73,6 +83,7 @@ func (m *misses) forget(gap coverage.Gap) {
 	defer m.mu.Unlock()
 	if m.gap == gap {
 		m.gap = coverage.Gap{}
+		m.marker.set(0)
 	}
 }
 
@@ -98,10 +109,14 @@ func (p *partition) recordGaps(ctx context.Context, canWrite func() bool) {
 			}
 			continue
 		}
-		isStored = isStored || store(gap, true)
+		if !isStored && store(gap, true) {
+			isStored = true
+			p.misses.marker.set(0)
+		}
 		if !clock.Sleep(ctx, quietGap) {
-			store(p.misses.read(), true) // The write is begun, although nobody waits for it.
-		} else if p.misses.read() == gap && store(gap, false) {
+			return // The gap stays open, or its marker stays.
+		}
+		if p.misses.read() == gap && store(gap, false) {
 			p.misses.forget(gap)
 			isStored = false
 		}

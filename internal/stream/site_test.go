@@ -3,6 +3,7 @@ package stream
 import (
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -85,6 +86,10 @@ func (h *site) reload(file string) {
 func (h *site) tryReload(file string) error {
 	cfg := config.Default()
 	cfg.Persistence, cfg.FlowFile = true, testenv.WriteFile(h.t, h.file, file)
+	cfg.PersistenceLocation = filepath.Dir(h.file)
+	if err := os.MkdirAll(cfg.StorePath(), 0o700); err != nil {
+		return err
+	}
 	p, err := h.parts.Prepare(cfg)
 	if err == nil {
 		p.Use()

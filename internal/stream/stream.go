@@ -28,6 +28,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/internal/stream/coverage"
 	"github.com/uniomq/unio/internal/stream/logset"
@@ -60,6 +61,12 @@ type Streams struct {
 	owners   *owners
 	segments *segmentCache
 
+	// folder is that of the store. It is empty without one, and in a cluster, where a node that
+	// cannot write gives up its logs. marked has the markers of the last run that no log has taken.
+	folder    string
+	marked    map[string]int64
+	isStarted bool
+
 	// running has the streams that are in force by their keys. The map is replaced, never changed.
 	running atomic.Pointer[map[string]*running]
 }
@@ -75,10 +82,12 @@ type running struct {
 	readers map[*Reader]struct{} // It has those with a name.
 }
 
-func newRunning(st *catalog.Stream) *running {
+func (s *Streams) newRunning(st *catalog.Stream) *running {
 	r := &running{readers: make(map[*Reader]struct{}), misses: make(map[string]*misses)}
 	for _, id := range st.Logs {
-		r.misses[id] = newMisses()
+		name := markerName(id)
+		r.misses[id] = newMisses(s.folder, id, s.marked[name])
+		delete(s.marked, name)
 	}
 	return r
 }
@@ -95,15 +104,49 @@ func New(o Options) *Streams {
 }
 
 // Prepare implements part.Part. The Catalog reads the definitions.
-func (*Streams) Prepare(*config.Config) (part.Prepared, error) { return part.Prepared{}, nil }
+func (s *Streams) Prepare(cfg *config.Config) (part.Prepared, error) {
+	if !s.isStarted {
+		return part.Prepared{Use: func() {
+			if cfg.Persistence && cfg.Cluster.Name == "" {
+				s.folder = cfg.StorePath()
+			}
+		}}, nil
+	}
+	planned, _, err := s.Catalog.Planned(cfg)
+	if err != nil {
+		return part.Prepared{}, nil //nolint:nilerr // The Catalog reports it.
+	}
+	return part.Prepared{}, s.checkRetiredPartitions(planned)
+}
 
 // Start implements part.Part.
 func (s *Streams) Start() error {
-	if err := s.checkPartitions(); err != nil {
+	err := errors.Join(s.checkPartitions(), s.checkRetiredPartitions(s.Catalog.StreamsOf("")))
+	if err != nil {
 		return err
 	}
+	s.marked, s.isStarted = findMarkers(s.folder), true
 	s.Catalog.Watch(s.update)
 	return nil
+}
+
+// checkRetiredPartitions refuses a stream that would begin empty beside its retired messages,
+// because it has another number of partitions.
+func (s *Streams) checkRetiredPartitions(planned []*catalog.Stream) error {
+	kept, err := s.Catalog.Retired.List()
+	for _, m := range kept {
+		owner, _ := catalog.OwnerOf(m.ID)
+		isReplacement := func(st *catalog.Stream) bool {
+			return st.InFile() && st.Name == owner.Name && !slices.Contains(st.Logs, m.ID) &&
+				!s.logs.Has(st.Logs[0])
+		}
+		if m.Kind == retired.Stream && m.Messages > 0 && slices.ContainsFunc(planned, isReplacement) {
+			return fmt.Errorf("flow_file: stream %s: partitions: expected %d, as its retired messages "+
+				"have: use that or another name, or run 'unio retired delete stream %[1]s' first",
+				owner.Name, catalog.PartitionsOf(m.ID))
+		}
+	}
+	return err
 }
 
 // checkPartitions refuses a stream of flow_file whose number of partitions was changed while the
@@ -137,7 +180,7 @@ func (s *Streams) update() {
 		key := st.Key()
 		r := before[key]
 		if r == nil {
-			r = newRunning(st)
+			r = s.newRunning(st)
 		}
 		next[key] = r
 		for number := range st.Logs {

@@ -7,6 +7,7 @@
 package calendar
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -30,16 +31,20 @@ type Calendar struct {
 
 	mu    sync.Mutex  // It is held while history is replaced.
 	store store.Store // It is nil until Load.
+
+	lastRun int64 // This is the argument of Reset.
 }
 
 // The place of the history in the store.
 const clockTable, clockKey = clock.Table, "jumps"
 
-// Reset begins a history without jumps, with the clock as it is now.
-func (c *Calendar) Reset() {
+// Reset begins a history without jumps, with the clock as it is now. lastRun may be zero. It counts
+// unless Load finds a date.
+func (c *Calendar) Reset(lastRun time.Time) {
 	now := time.Now()
+	c.lastRun = max(lastRun.UnixMilli(), 0)
 	c.skew.Store(int64(clock.Skew(now)))
-	c.history.Store(clock.Begin(clock.History{}, clock.Shown(now).UnixMilli()))
+	c.history.Store(clock.Begin(clock.History{Seen: c.lastRun}, clock.Shown(now).UnixMilli()))
 }
 
 // History returns the jumps that are known.
@@ -116,6 +121,7 @@ func (c *Calendar) Load(s store.Store) (pending []clock.Jump, err error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	stored.Seen = cmp.Or(stored.Seen, c.lastRun)
 	own := c.history.Load().Jumps
 	h := clock.Begin(stored, c.history.Load().Began())
 	for _, j := range own {

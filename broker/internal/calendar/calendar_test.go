@@ -23,7 +23,7 @@ func TestAJumpIsReportedOnceAndOutlivesTheProcess(t *testing.T) {
 				AffectsMessages: func(time.Duration) bool { return true },
 				Jumped:          func() { jumps++ },
 			}
-			c.Reset()
+			c.Reset(time.Time{})
 			pending, err := c.Load(s)
 			if err != nil {
 				t.Fatal(err)

@@ -83,7 +83,8 @@ func TestTimeBucketFollowsTheClocksOfAZone(t *testing.T) {
 		sql := fmt.Sprintf("SELECT sum(0.25) FROM '#' GROUP BY time_bucket(%s)", c.arguments)
 		from, _, _ := strings.Cut(c.rows, ",")
 		got := aggregate(t, sql, lang.EMQX, quarterHours(t, from, c.hours))
-		if got = strings.ReplaceAll(got, `"`, ""); got != "time_bucket,sum | "+c.rows {
+		got = strings.ReplaceAll(got, `"`, "")
+		if got != "time_bucket,sum | "+c.rows {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, c.rows)
 		}
 	}

@@ -1,6 +1,7 @@
 package clock
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -33,6 +34,10 @@ type History struct {
 	Leaps []Leap `json:"leaps,omitempty"`
 	// Seen is a recent date at which the broker has run, or 0: see [History.Seeing].
 	Seen int64 `json:"seen,omitempty"`
+	// IsUnset says that the clock has never been set in the last run so far. SetAt is the beginning
+	// of the first run after one that has ended so.
+	IsUnset bool  `json:"unset,omitempty"`
+	SetAt   int64 `json:"set_at,omitempty"`
 
 	run        int // It is Jump.Run for the jumps of this process.
 	began      int64
@@ -58,6 +63,9 @@ func Begin(earlier History, now int64) *History {
 	last, _ := h.Numbers()
 	h.run, h.began, h.start, h.era = last+1, now, now, now
 	h.noteReturn(now)
+	if now >= unset && (h.IsUnset || h.SetAt == 0) {
+		h.SetAt = now
+	}
 	if len(h.Jumps) == 0 {
 		return h.Seeing(now)
 	}
@@ -82,7 +90,8 @@ func (h *History) Began() int64 { return h.began }
 // Numbers returns Jump.Number of the last jump, and of the last one that went back, or 0.
 func (h *History) Numbers() (last, lastBack int) {
 	for i := range h.Jumps {
-		if last = h.Jumps[i].Number; h.Jumps[i].By < 0 {
+		last = h.Jumps[i].Number
+		if h.Jumps[i].By < 0 {
 			lastBack = last
 		}
 	}
@@ -122,7 +131,7 @@ func (h *History) Settled() *History {
 // stopped, and its jump is the time for which it was off.
 //
 // If the clock has shown the date several times, the last time counts. If the clock was never set
-// then, and it is not known for how long, the result is the beginning of this run.
+// then, and it is not known for how long, the result is the beginning of a later run.
 func (h *History) Correct(date, now int64) int64 { return h.CorrectBetween(date, now, 0, Ongoing) }
 
 // Ongoing is the upper bound of CorrectBetween for a date that may have been read just now.
@@ -189,7 +198,7 @@ func (j *Jump) mayConcern(date int64) bool {
 // plausible replaces a date from a clock that was never set, or that was far ahead.
 func (h *History) plausible(date, now int64) int64 {
 	if date < unset && now >= unset {
-		return h.start
+		return cmp.Or(h.SetAt, h.start)
 	}
 	return h.beforeReturn(date, now)
 }

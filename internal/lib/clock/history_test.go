@@ -103,6 +103,14 @@ func TestNothingGetsOlderByALeap(t *testing.T) {
 		"dated ahead, and a boot": {rebooted, far + hour, noon + 4*hour, noon + 2*hour, 2 * hour},
 		"the clock is set":        {corrected, noon - hour, noon + hour, noon - hour, 2 * hour},
 		"dated ahead, and set":    {corrected, far + second, noon + hour, noon + second, hour - second},
+		"set far ahead, and a boot": {
+			Begin(*Begin(History{}, noon).With(400*day, far+hour), noon+2*hour), noon + second,
+			noon + 2*hour, noon + hour + second, hour - second,
+		},
+		"never set, and two boots": {
+			Begin(*Begin(*Begin(*before, 0), noon+hour), noon+2*hour), second, noon + 2*hour,
+			noon + hour, hour,
+		},
 		"from 1970 to far ahead": {
 			Begin(*before, 0).With(far, far), noon - hour, far, noon - hour, hour,
 		},

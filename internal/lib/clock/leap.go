@@ -29,19 +29,22 @@ type Leap struct {
 	Last   int64 `json:"last,omitempty"`
 }
 
+func (l *Leap) middle() int64 { return l.From + (l.To-l.From)/2 }
+
 // isUndoneAt reports whether a date is much nearer to the beginning of the leap than to its end.
 func (l *Leap) isUndoneAt(now int64) bool {
-	return l.Return == 0 && l.From-unseen <= now && now < l.From+(l.To-l.From)/2
+	return l.Return == 0 && l.From-unseen <= now && now < l.middle()
 }
 
 // Seeing returns the History of a broker that runs at a date.
 func (h *History) Seeing(now int64) *History {
 	next := *h
-	if now < unset {
+	next.IsUnset = now < unset
+	if next.IsUnset {
 		return &next
 	}
 	next.Seen = now
-	if h.Seen != 0 && now-h.Seen > Unbelievable.Milliseconds() {
+	if h.Seen >= unset && now-h.Seen > Unbelievable.Milliseconds() {
 		kept := h.Leaps[max(len(h.Leaps)-maxLeaps+1, 0):]
 		next.Leaps = append(slices.Clone(kept), Leap{From: h.Seen, To: now})
 	}
@@ -72,7 +75,7 @@ func (h *History) AfterLeaps(date, now int64) int64 {
 // again. So it keeps its order with all other dates.
 func (h *History) beforeReturn(date, now int64) int64 {
 	for _, l := range h.Leaps {
-		if l.Return != 0 && date > now+slack && l.To-slack <= date && date <= l.Last+unseen {
+		if l.Return != 0 && date > now+slack && l.middle() <= date && date <= l.Last+unseen {
 			return min(date+l.Return-l.Last, l.Return)
 		}
 	}

@@ -26,6 +26,9 @@ func (l *Log) LastRun() (lastAlive time.Time, connected []roster.Key) {
 	return l.lastAlive, slices.DeleteFunc(slices.Clone(l.interrupted), l.Roster.IsOneTime)
 }
 
+// LastAlive is the first result of LastRun, and may be called after Start.
+func (l *Log) LastAlive() time.Time { return l.lastAlive }
+
 // clientsOf leaves out the ids that the broker has made up, because those never return, and the
 // bridges, which have problems of their own.
 func clientsOf(cfg *config.Config, ends []timeline.Event) (all []roster.Key) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/journal"
@@ -32,6 +33,11 @@ func (l *Log) Start() error {
 	l.started = true
 	if l.cfg.Persistence {
 		l.lastAlive = l.lastRunWrite()
+	}
+	if !clock.IsBelievable(l.lastAlive, clock.Now(), 0) {
+		l.options.Log.Warn("By the system clock, the broker has last run more than a year ago, on " +
+			l.lastAlive.UTC().Format(time.DateOnly) + ". Nothing expires for that time. If the " +
+			"clock is wrong, set it.")
 	}
 	if !l.cfg.Persistence || l.cfg.EventHistory.MaxBytes == 0 {
 		return nil

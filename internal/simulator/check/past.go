@@ -95,10 +95,10 @@ func (m *model) checkCoverage(o *history.Object, inputs []*publication, got *inb
 			len(got.seen[p.arrivalIn(o.Space)]) > 0 {
 			continue
 		}
-		// A crash loses what was not acknowledged, and a gap that could not be stored yet.
-		isDurable := p.certain && p.qos > 0 && !m.had(p.earliest, seen, plan.DiskFull)
+		// A crash loses what was not acknowledged.
+		isDurable := p.certain && p.qos > 0
 		if !isDurable && m.had(p.earliest, m.calmAfter(o.Site, seen+2*while), processEnds...) {
-			m.waive("a gap in a stream just before a crash")
+			m.waive("a message that a stream may have lost in a crash")
 			continue
 		}
 		m.count("a message whose absence a stream must admit")

@@ -14,7 +14,8 @@ func TestAJumpMustMoveOnlyTheMessagesOfItsOwnRun(t *testing.T) {
 	} {
 		s := newStage()
 		s.Sites[0].Clock = []history.ClockEvent{
-			{IsStart: true}, {At: seconds(20), Offset: seconds(-30), IsStart: true},
+			{IsStart: true},
+			{At: seconds(20), Offset: seconds(-30), IsStart: true},
 			{At: seconds(30)},
 		}
 		stream, publisher := s.create(plan.Object{Kind: plan.Stream}), s.join(plain)

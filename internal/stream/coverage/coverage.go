@@ -54,25 +54,49 @@ func (r *Record) AddDefinition(d Definition) {
 	}
 }
 
-// Since returns from when on the log has taken all that its present filters have of a wanted one,
-// which is empty for everything. It is 0 if the log has always done so. All filters begin with mount.
-func (r *Record) Since(wanted string, present []string, mount string) int64 {
-	bare := func(filter string) string { return strings.TrimPrefix(filter, mount) }
-	for _, d := range slices.Backward(r.Earlier) {
-		had := func(filter string) bool {
-			return slices.ContainsFunc(d.Filters,
-				func(own string) bool { return filters.Covers(bare(own), bare(filter)) })
-		}
-		isNew := func(filter string) bool {
-			if wanted == "" {
-				return !had(filter)
-			}
-			both, overlap := filters.Intersection(bare(filter), bare(wanted))
-			return overlap && !had(mount+both)
-		}
-		if slices.ContainsFunc(present, isNew) {
-			return d.Until
+// Unsubscribed returns when the log has lacked a filter for some topics of a wanted one, which is
+// empty for everything. It has had all of them only since a date, or always if that is 0, and has
+// lacked some again in the gaps. Only the topics that its present filters have count, or those of
+// its earlier ones if there are none. All filters begin with mount.
+func (r *Record) Unsubscribed(
+	wanted string, present []string, mount string, now int64,
+) (since int64, gaps []Gap) {
+	all := append(slices.Clone(r.Earlier), Definition{Filters: present, Until: now})
+	var topics []string
+	for i := len(all) - 1; i >= 0 && len(topics) == 0; i-- {
+		topics = all[i].within(wanted, mount)
+	}
+	hasHad := false
+	for i, d := range all {
+		lacks := slices.ContainsFunc(topics, func(filter string) bool { return !d.has(filter, mount) })
+		switch {
+		case !lacks:
+			hasHad = true
+		case hasHad:
+			gaps = append(gaps, Gap{From: all[i-1].Until, To: d.Until})
+		default:
+			since = d.Until
 		}
 	}
-	return 0
+	return since, gaps
+}
+
+// within returns what the filters have of a wanted one, without mount.
+func (d *Definition) within(wanted, mount string) (all []string) {
+	for _, filter := range d.Filters {
+		filter, overlaps := strings.TrimPrefix(filter, mount), true
+		if wanted != "" {
+			filter, overlaps = filters.Intersection(filter, strings.TrimPrefix(wanted, mount))
+		}
+		if overlaps {
+			all = append(all, filter)
+		}
+	}
+	return all
+}
+
+// has reports whether one of the filters covers another one, which lacks mount.
+func (d *Definition) has(filter, mount string) bool {
+	return slices.ContainsFunc(d.Filters,
+		func(own string) bool { return filters.Covers(strings.TrimPrefix(own, mount), filter) })
 }

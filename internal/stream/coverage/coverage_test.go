@@ -17,8 +17,22 @@ func TestSinceIsWhenTheWantedTopicsWereLastAdded(t *testing.T) {
 	for wanted, want := range map[string]int64{
 		"t/a/1": 0, "t/a/#": 0, "t/b/1": 10, "t/b/#": 20, "t/c": 20, "t/+/1": 10, "t/d": 0, "": 20,
 	} {
-		if got := r.Since(wanted, present, "t/"); got != want {
+		if got, gaps := r.Unsubscribed(wanted, present, "t/", 30); got != want || gaps != nil {
 			t.Errorf("%q is there since %d, want %d", wanted, got, want)
+		}
+	}
+}
+
+func TestAFilterThatWasRemovedLeavesAGap(t *testing.T) {
+	t.Parallel()
+	var r Record
+	r.AddDefinition(Definition{[]string{"a/#"}, 10})
+	r.AddDefinition(Definition{[]string{"b/#"}, 20})
+	for wanted, want := range map[string]string{
+		"a/1": "0 [{10 20 false}]", "b/1": "10 [{20 30 false}]", "c": "0 []",
+	} {
+		if got := fmt.Sprint(r.Unsubscribed(wanted, []string{"a/#"}, "", 30)); got != want {
+			t.Errorf("%s: got %s, want %s", wanted, got, want)
 		}
 	}
 }
@@ -30,7 +44,7 @@ func TestForgottenDefinitionsCoverNothing(t *testing.T) {
 		for until := range int64(100) {
 			r.AddDefinition(Definition{[]string{"a", other}, until + 1})
 		}
-		since := r.Since("a", []string{"a"}, "")
+		since, _ := r.Unsubscribed("a", []string{"a"}, "", 200)
 		if len(r.Earlier) > maxDefinitions+1 || since != r.Earlier[0].Until || since > 97 {
 			t.Errorf("%d definitions say %d", len(r.Earlier), since)
 		}

@@ -88,6 +88,12 @@ func (s *Set) recordOf(id string) (r record, found bool, _ error) {
 	return r, true, err
 }
 
+// Has reports whether the store of this node has a log.
+func (s *Set) Has(id string) bool {
+	_, found, _ := s.recordOf(id) // A store reports its own failure.
+	return found
+}
+
 // Coverage returns what the store knows about the messages that a log lacks.
 func (s *Set) Coverage(id string) (coverage.Record, error) {
 	r, _, err := s.recordOf(id)

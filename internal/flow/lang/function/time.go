@@ -204,7 +204,8 @@ func formatTime(e *Env, a []value.Value) (value.Value, string) {
 		if len(a) == 3 {
 			e.Spend(zoneSteps)
 			var problem string
-			if z, problem = LoadZone(a[2].Text()); problem != "" {
+			z, problem = LoadZone(a[2].Text())
+			if problem != "" {
 				return wrong(problem)
 			}
 		}
