@@ -37,6 +37,7 @@ type bridge struct {
 	cluster Cluster // nil: the broker is alone
 	retired *retired.Keeper
 	gate    *Gate
+	loops   *Loops
 
 	stop context.CancelFunc
 	done sync.WaitGroup

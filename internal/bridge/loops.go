@@ -84,6 +84,16 @@ func (l *Loops) Intercept(from broker.Source, p *mqtt.Publish) error {
 	return nil
 }
 
+// readmit lets a message pass that has left this broker, and returns as the job of a queue. It
+// would otherwise be acknowledged and dropped. Its way so far still counts towards store.MaxHops.
+func (l *Loops) readmit(p *mqtt.Publish) {
+	for i := range p.Properties.User {
+		if u := &p.Properties.User[i]; string(u.Name) == viaProperty {
+			u.Value = bytes.ReplaceAll(u.Value, []byte(l.id), []byte(l.id+"-job"))
+		}
+	}
+}
+
 // passes reports whether a message that another broker has marked is new here.
 func (l *Loops) passes(from broker.Source, via []byte) bool {
 	first, _, _ := bytes.Cut(via, []byte{','})

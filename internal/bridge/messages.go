@@ -23,6 +23,9 @@ func (b *bridge) incoming(p *mqtt.Publish) bool {
 	if b.cfg.Notifications && name == b.cfg.NotificationTopic {
 		return false // an earlier state of this bridge, such as its will
 	}
+	if isJob(b.cfg.Topics, string(p.Topic)) {
+		b.loops.readmit(p)
+	}
 	p.Topic = []byte(name)
 	if props := &p.Properties; props.Has(mqtt.PropResponseTopic) {
 		props.ResponseTopic = []byte(b.topics.responseIn(string(props.ResponseTopic)))

@@ -238,7 +238,7 @@ func (s *Bridges) apply() error {
 		}
 		b := &bridge{
 			log: s.log, broker: s.broker, cfg: cfg, topics: newTopics(cfg.Topics),
-			retired: s.o.Retired, gate: s.o.Gate,
+			retired: s.o.Retired, gate: s.o.Gate, loops: s.Loops,
 		}
 		if old := before[name]; old != nil {
 			b.status.inherit(&old.status)

@@ -38,6 +38,19 @@ func newTopics(lines []config.BridgeTopic) topics {
 	return append(t, forAll...)
 }
 
+// isJob reports whether a message of the other broker can only have come from a queue there.
+func isJob(lines topics, name string) bool {
+	readsQueue := slices.ContainsFunc(lines, func(l config.BridgeTopic) bool {
+		return l.In && (strings.HasPrefix(l.Remote, "$queue/") ||
+			l.Remote == "" && strings.HasPrefix(l.Pattern, "$queue/"))
+	})
+	if !readsQueue {
+		return false
+	}
+	_, isOrdinary := lines.in(name)
+	return !isOrdinary
+}
+
 // whyAmbiguous returns a warning if two lines read whole queues or streams into different prefixes.
 // A message does not say which of them it has come from.
 func whyAmbiguous(lines []config.BridgeTopic) string {

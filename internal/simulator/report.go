@@ -11,7 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/simulator/check"
 )
 
-// report sums up a campaign. A count of zero shows where the campaign was blind.
+// report sums up a campaign. A small count shows where the campaign was blind.
 type report struct {
 	runs, failed   int
 	simulated, cpu time.Duration

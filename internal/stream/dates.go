@@ -56,14 +56,19 @@ func (p *partition) watchEras(ctx context.Context) (*eraWatch, error) {
 
 // look ends an era if the clock was set back since the last call.
 func (w *eraWatch) look(ctx context.Context) error {
-	earlier, newest := w.newest, w.p.log.Size().Newest
-	dates := w.p.log.Dates()
-	w.newest = newest
-	_, jumpBack := dates.Jumps()
+	earlier := w.newest
+	w.newest = w.p.log.Size().Newest
+	_, jumpBack := w.p.log.Dates().Jumps()
 	if jumpBack == w.jumpBack {
 		return nil
 	}
 	w.jumpBack = jumpBack
+	// After this write, the log has the messages from before the jump that were still on their way.
+	if err := w.p.record.change(ctx, func(*coverage.Record) bool { return true }); err != nil {
+		return err
+	}
+	newest := w.p.log.Size().Newest
+	dates := w.p.log.Dates()
 	uncorrected := func(d *store.Delivery) int64 { return d.Message.Accepted }
 	last, err := w.p.lastInFuture(newest, dates.Now, uncorrected)
 	if err != nil {

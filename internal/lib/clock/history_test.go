@@ -111,6 +111,10 @@ func TestNothingGetsOlderByALeap(t *testing.T) {
 			Begin(*Begin(*Begin(*before, 0), noon+hour), noon+2*hour), second, noon + 2*hour,
 			noon + hour, hour,
 		},
+		"set back a little while ahead": {
+			ahead.With(-hour, far+second-hour), noon - 2*hour, far + second - hour, noon - 2*hour,
+			hour + second,
+		},
 		"from 1970 to far ahead": {
 			Begin(*before, 0).With(far, far), noon - hour, far, noon - hour, hour,
 		},

@@ -64,7 +64,7 @@ func (h *History) noteReturn(now int64) {
 // AfterLeaps returns a date as if the later leaps had taken no time.
 func (h *History) AfterLeaps(date, now int64) int64 {
 	for _, l := range h.Leaps {
-		if l.Return == 0 && date <= l.From+unseen && l.To <= now+slack {
+		if l.Return == 0 && date < l.middle() && l.middle() <= now {
 			date = min(date+l.To-l.From, l.To)
 		}
 	}

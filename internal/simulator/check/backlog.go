@@ -114,7 +114,7 @@ func (a *audience) crossedBy(crossed *publication) time.Duration {
 		return by
 	}
 	by, parent := never, crossed.parent
-	if !a.hasSmallQueue() {
+	if !a.mayHoldUpBridge(crossed.site) {
 		queued := parent.latest
 		if queued == never && parent.route == direct && !parent.message.IsWill {
 			queued = min(parent.message.LastSent+a.transit(parent.message), never)
@@ -123,6 +123,18 @@ func (a *audience) crossedBy(crossed *publication) time.Duration {
 	}
 	a.crossings[crossed] = by
 	return by
+}
+
+// mayHoldUpBridge reports whether a queue with a limit takes messages that the bridge brings to a
+// site.
+func (a *audience) mayHoldUpBridge(site int) bool {
+	if a.heldUp == nil {
+		a.heldUp = make(map[int]bool)
+		for _, p := range a.publications {
+			a.heldUp[p.site] = a.heldUp[p.site] || p.route == byBridge && a.smallQueueFor(p) != nil
+		}
+	}
+	return a.heldUp[site]
 }
 
 // afterCalm returns the end of the first period of a length, from a time on, in which nothing at

@@ -36,9 +36,10 @@ func TestTheWillOfACleanSessionOutlastsItsNode(t *testing.T) {
 
 func TestTheStatusMustNameWhyAClientWaits(t *testing.T) {
 	for problem, want := range map[history.Problem]history.Rule{
-		{Kind: "store"}:                  "",
-		{Kind: "dropped"}:                greenWhileBroken,
-		{Kind: "broker", Cause: "crash"}: greenWhileBroken,
+		{Kind: "store"}:                       "",
+		{Kind: "broker", Severity: "warning"}: greenWhileBroken,
+		{Kind: "dropped"}:                     greenWhileBroken,
+		{Kind: "broker", Cause: "crash"}:      greenWhileBroken,
 	} {
 		s := newStage()
 		s.fault(plan.DiskHangs, 0, 10, 30)

@@ -23,6 +23,10 @@ func (m *model) checkTime(origins []*publication, v violation) {
 		m.waive("the time of a message from a run whose clock was far ahead")
 		return
 	}
+	if m.mayMissEra(v.object, message) {
+		m.waive("the time of a message whose stream has not seen where the clock went back")
+		return
+	}
 	m.count("the time of a message in a stream")
 	fits := func(offset time.Duration) bool {
 		at := v.delivery.Stored - offset
@@ -33,6 +37,29 @@ func (m *model) checkTime(origins []*publication, v violation) {
 		m.report(v, "the stream %s dates %v at %s, by a clock whose offset ended as one of %v",
 			v.object.Name, p, history.Clock(v.delivery.Stored), offsets)
 	}
+}
+
+// mayMissEra reports whether a stream cannot know that the clock has gone back after a message: it
+// was retired then, or was just taking the message, or the clock had passed the message's date again
+// before the next run had opened the stream.
+func (tl *timeline) mayMissEra(o *history.Object, message *history.Message) bool {
+	date := message.Sent
+	return slices.ContainsFunc(tl.Sites[o.Site].Clock, func(e history.ClockEvent) bool {
+		if e.At < message.Sent {
+			date = message.Sent + e.Offset
+		}
+		if e.IsStart {
+			opened := e.At + moment
+			if tl.had(e.At, e.At, diskFaults...) || tl.had(e.At, e.At, plan.Pause) {
+				opened = tl.calmAfter(o.Site, e.At)
+			}
+			return e.At > message.Sent && e.At+e.Offset-10*time.Millisecond <= date && date <= opened+e.Offset
+		}
+		isRetired := slices.ContainsFunc(o.Absences, func(absence history.Period) bool {
+			return absence.Overlaps(e.At-while, e.At+while)
+		})
+		return isRetired || message.Sent <= e.At && e.At <= message.Answered
+	})
 }
 
 // finalOffsets returns the offset that the clock of a single broker has had at the end of the run
@@ -89,9 +116,13 @@ func (m *model) checkCoverage(o *history.Object, inputs []*publication, got *inb
 	if o.CutBefore != nil && len(o.Absences) == 0 && !m.hadEver(never, diskFaults...) {
 		m.report(v, "the stream %s says without a cause that it is incomplete", o.Name)
 	}
+	begins := o.Created
+	if m.had(begins, begins, diskFaults...) { // It is opened once the store can write.
+		begins = m.calmAfter(o.Site, begins)
+	}
 	for _, p := range inputs {
 		seen, isRouted := m.firstSeen[p.message.ID]
-		if !isRouted || p.route != direct || p.earliest <= o.Created || p.message.Clears ||
+		if !isRouted || p.route != direct || p.earliest <= begins || p.message.Clears ||
 			len(got.seen[p.arrivalIn(o.Space)]) > 0 {
 			continue
 		}

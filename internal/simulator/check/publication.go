@@ -288,9 +288,7 @@ func mustTake(o *history.Object, p *publication) bool {
 func (f *fanOut) cross(p *publication, line plan.BridgeLine) {
 	if name, isQueue := strings.CutPrefix(line.Pattern, "$queue/"); isQueue {
 		i := slices.IndexFunc(f.Objects, func(o *history.Object) bool { return o.Name == name })
-		// A broker knows its own messages by a mark, which is another one after a restart.
-		mayCross := p.route != byBridge || f.had(p.earliest, never, processEnds...)
-		if i >= 0 && mayTake(f.Objects[i], p) && mayCross {
+		if i >= 0 && mayTake(f.Objects[i], p) {
 			job := f.derive(p, byBridge, 0, f.localTopic(p.topic))
 			// Another worker may get it.
 			job.qos, job.certain, job.repeatable = line.QoS, false, true

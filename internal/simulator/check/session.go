@@ -19,6 +19,7 @@ type audience struct {
 	// firstSeen has the time at which any client has first got the message with an id.
 	firstSeen map[string]time.Duration
 	crossings map[*publication]time.Duration // It is a cache: see crossedBy.
+	heldUp    map[int]bool                   // It is a cache: see mayHoldUpBridge.
 }
 
 func newAudience(f *fanOut) *audience {

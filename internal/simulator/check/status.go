@@ -32,7 +32,9 @@ func (m *model) checkStatus() {
 		}
 		m.count("a status while a client waits")
 		namesCause := func(problem history.Problem) bool {
-			return slices.Contains(kinds, problem.Kind) && problem.IsAboutNow()
+			// The warnings of the kind broker are about features, and explain no wait.
+			return slices.Contains(kinds, problem.Kind) && problem.IsAboutNow() &&
+				(problem.Kind != "broker" || problem.Severity == "error")
 		}
 		if !slices.ContainsFunc(p.Problems, namesCause) {
 			m.report(violation{

@@ -293,7 +293,8 @@ func (tl *timeline) silenceDue(o *history.Object, due time.Duration) time.Durati
 			due += d.To - d.From
 		}
 	}
-	if tl.hadEver(due, plan.WrongClock, plan.BootAhead, plan.TargetHangs, plan.TargetRefuses) {
+	if tl.hadEver(due, plan.BootAhead, plan.TargetHangs, plan.TargetRefuses) ||
+		tl.hadEver(due, clockFaults...) {
 		return never
 	}
 	return due

@@ -33,6 +33,7 @@ func (f *fanOut) boundWill(p *publication) bool {
 		case !f.isWillSafe(p, due):
 			f.waive("a will in a disturbance, which may have destroyed it")
 		default:
+			f.count("a will in a disturbance, which must be published")
 			p.certain, p.latest = true, due
 		}
 		return true
@@ -70,6 +71,13 @@ func (tl *timeline) hasHolders(conn *history.Connection, until time.Duration) bo
 		return false
 	}
 	from := tl.calmBefore(tl.aliveUntil(conn))
+	// After a single disturbance, the will is published before the next one can destroy it.
+	publishedBy := tl.aliveUntil(conn) + history.Recovery +
+		time.Duration(conn.Client.WillDelay)*time.Second
+	if all := tl.disturbances(site, from, publishedBy); len(all) == 1 &&
+		slices.Contains(restarts, all[0].Do) && all[0].Node == conn.Node {
+		return true
+	}
 	if tl.had(from, until, plan.KillAll, plan.Blackout) {
 		return false
 	}

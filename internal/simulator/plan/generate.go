@@ -49,6 +49,7 @@ func Generate(seed uint64, o Options) *Plan {
 	g.drawClients()
 	g.drawRushes()
 	g.drawLastWords()
+	g.drawDueBeforeCrash()
 	g.drawDepartures()
 	g.drawPreemption()
 	g.Setup.SmallSizes = oneOf(g, 0, g.Uint64N(1e9))

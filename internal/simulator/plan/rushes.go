@@ -75,9 +75,6 @@ func (g *generator) drawLastWords() {
 			continue
 		}
 		say := oneOf(g, g.changeSubscription, g.changeRetained, g.changeSession, g.addMessage)
-		if g.Setup.Delayed && g.oneIn(3) {
-			say = g.addDueMessage
-		}
 		if g.oneIn(2) {
 			g.hush(time.Duration(crash.At))
 		}
@@ -161,10 +158,27 @@ func (g *generator) addMessage(c *Client, at time.Duration) {
 	g.add(at, s)
 }
 
-// addDueMessage makes a delayed message fall due just before a time. Hardly any session stores its
-// topic.
-func (g *generator) addDueMessage(c *Client, at time.Duration) {
-	s := g.message(c, "due", 1)
-	s.Delay = 3
-	g.add(at-3*time.Second-300*time.Millisecond, s)
+// DueTopic is that of delayed messages which only the filter # matches. A plan that has it has no
+// other delayed messages.
+const DueTopic = "due/at/once"
+
+// drawDueBeforeCrash makes the only delayed messages of some plans fall due in a quiet moment before
+// a crash. Their removal is then all that the broker writes.
+func (g *generator) drawDueBeforeCrash() {
+	const publishers, delay = 6, 3
+	first := slices.IndexFunc(g.Steps, func(s Step) bool { return s.Do == Kill || s.Do == PowerCut })
+	if !g.Setup.Delayed || g.Setup.IsCluster(0) || first < 0 || !g.oneIn(3) {
+		return
+	}
+	crash := time.Duration(g.Steps[first].At)
+	for i := range g.Steps {
+		g.Steps[i].Delay = 0
+	}
+	g.hush(crash)
+	for range publishers {
+		if c := oneOf(g, g.Clients...); c.Space == Host {
+			g.add(crash-delay*time.Second-400*time.Millisecond,
+				Step{Do: Publish, Client: c.ID, Topic: DueTopic, QoS: 1, Delay: delay})
+		}
+	}
 }

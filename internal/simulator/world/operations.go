@@ -202,6 +202,11 @@ func (n *node) returnToOldDisk(age time.Duration) error {
 
 // runClone runs a copy of a node on another host, to which no client connects.
 func (w *world) runClone(n *node, length time.Duration) error {
+	// A clone and its node that start together could each form a majority. Nothing is promised then.
+	if !n.claim() {
+		return errSkipped
+	}
+	defer n.release()
 	clone, snapshot := w.nodes[len(w.nodes)-1], w.newFolder()
 	if err := errors.Join(n.disk.Save(snapshot), clone.disk.Restore(snapshot)); err != nil {
 		return err
