@@ -222,6 +222,9 @@ func (s *stageRun) followClock() error {
 	s.accepted = 0
 	s.mu.Lock()
 	s.table.MaxBytes = f.s.current.Load().stateBytes(f.tenant)
+	if s.table.AgeOf == nil {
+		s.table.AgeOf = f.s.o.Broker.AgeOf
+	}
 	isAhead, horizon := s.table.IsAhead(nowInMilliseconds()), s.table.Horizon()
 	s.mu.Unlock()
 	if !isAhead {

@@ -1,6 +1,9 @@
 package mode
 
-import "github.com/uniomq/unio/internal/lib/value"
+import (
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/value"
+)
 
 // entry.since is when the period of an active key has begun, or when a silent key was reported.
 
@@ -36,12 +39,24 @@ func (t *Table) addSignOfLife(e *entry) {
 // endPeriod reports an active key as silent, or forgets a silent one.
 func (t *Table) endPeriod(e *entry, now int64) {
 	if e.isSilent {
-		e.isRemoved = true
+		t.forget(e)
 		return
 	}
 	e.isSilent, e.since = true, now
 	t.silent++
 	t.report(e, "silent")
+}
+
+// forget removes a silent key, unless only a leap of the clock has made it old.
+func (t *Table) forget(e *entry) {
+	if t.AgeOf != nil {
+		believed := t.clock - t.AgeOf(e.since).Milliseconds()
+		if believed-e.since > clock.Unbelievable.Milliseconds() {
+			e.since = believed
+			return
+		}
+	}
+	e.isRemoved = true
 }
 
 func (t *Table) report(e *entry, state string) {

@@ -13,6 +13,8 @@ import (
 type Table struct {
 	// MaxBytes limits the memory of all keys together. 0 means no limit.
 	MaxBytes int64
+	// AgeOf is broker.Broker.AgeOf, or nil. With it, a leap of the clock makes no key forgotten.
+	AgeOf func(date int64) time.Duration
 
 	settings Settings
 	entries  map[string]*entry

@@ -99,12 +99,23 @@ func (m *model) checkBridge() {
 		if outage == nil || m.hasArrived(p) {
 			continue
 		}
+		if m.isDuring(plan.ChangeBridge, p.parent) {
+			m.waive("the count of a message at QoS 0 that came while its bridge was replaced")
+			continue
+		}
 		m.count("a message at QoS 0 for a broker that is down")
 		v := violation{rule: uncounted, at: outage.To, publication: p}
 		if !m.spend(&v, bridgeDrops) {
 			m.report(v, "the bridge has neither sent nor counted %v", p)
 		}
 	}
+}
+
+// isDuring reports whether a publication may have been routed while an action was under way.
+func (tl *timeline) isDuring(action plan.Action, p *publication) bool {
+	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		return d.Do == action && d.Overlaps(p.earliest, p.latest)
+	})
 }
 
 // knownOutage returns a kill of the other broker that the bridge knew of when a message came.
