@@ -154,8 +154,8 @@ func (b *Broker) Start(o Options) error {
 		return err
 	}
 	// TODO: Store the jumps and leaps of a cluster, which has no place that belongs to one node. A
-	// failover or a restart undoes the corrections of its dates, and a second start with clocks that
-	// are far ahead believes them.
+	// failover or a restart undoes the corrections of its dates, and a second start with clocks
+	// that are far ahead believes them.
 	if !b.mode.sharesStore() {
 		b.calendar.Now()
 		pending, err := b.calendar.Load(b.store)

@@ -17,7 +17,8 @@ type Loss struct {
 
 // losses has those of the last hour.
 //
-// TODO: Store them. A restart within seconds of a deletion ends its problem before the notification.
+// TODO: Store them. A restart within seconds of a deletion ends its problem before the
+// notification.
 type losses struct {
 	mu  sync.Mutex
 	all []Loss

@@ -80,22 +80,23 @@ func (s *Streams) ReachingFurthest(
 
 // mayStandIn reports whether a stream keeps enough of each topic to take the place of the best one.
 // A history would lose the later messages of a reader that is away. So it replaces a full stream
-// only for a Snapshot, or if adding the filter to that stream would otherwise hide the past.
+// only for a Snapshot, or if adding that stream or its filter would otherwise hide the past.
 func mayStandIn(st, best *catalog.Stream, sel *Selection, ofBest reach) bool {
 	keep := st.Definition.Keep
 	if sel.PerTopic > 0 {
 		return keep >= min(sel.PerTopic, best.Definition.Keep)
 	}
-	return keep == 0 || best.Definition.Keep > 0 || sel.Snapshot || ofBest.hasLateFilter
+	return keep == 0 || best.Definition.Keep > 0 || sel.Snapshot || ofBest.isYoung
 }
 
 // A reach says how much of a selection a stream has.
 type reach struct {
 	// Since from, it has had the filter, and no limit has removed a message. That is not before its
 	// oldest message.
-	from          int64
-	hasGap        bool // It has missed messages for a while.
-	hasLateFilter bool // It has got the filter after the beginning of the selection.
+	from   int64
+	hasGap bool // It has missed messages for a while.
+	// isYoung says that from is when the stream or its filter was added, and not where it is cut.
+	isYoung bool
 }
 
 func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection) (reach, error) {
@@ -118,7 +119,7 @@ func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection
 	}
 	return reach{
 		from: max(oldest, lacks.cut, lacks.covered), hasGap: lacks.gapsEnd > 0,
-		hasLateFilter: lacks.covered > 0,
+		isYoung: lacks.covered > 0 || lacks.cut == 0,
 	}, err
 }
 

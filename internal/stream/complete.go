@@ -10,9 +10,9 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// CutBefore returns a time if the stream may lack messages of the reader's Selection: its limits have
-// removed them, it did not have their filter yet, or it has missed them. The stream has all of them
-// from that time on. Otherwise it returns 0.
+// CutBefore returns a time if the stream may lack messages of the reader's Selection: its limits
+// have removed them, it did not have their filter yet, or it has missed them. The stream has all of
+// them from that time on. Otherwise it returns 0.
 func (r *Reader) CutBefore(ctx context.Context) (at int64, _ error) {
 	l, err := r.losses(ctx)
 	return l.end(), err

@@ -52,6 +52,42 @@ func TestAnAddedFilterDoesNotHideThePast(t *testing.T) {
 	}
 }
 
+func TestAnAddedStreamDoesNotHideThePast(t *testing.T) {
+	t.Parallel()
+	const history = "[stream.all]\nfilters = ['#']\nkeep = 1000\n"
+	h := newSite(t, nil, history)
+	h.publish("a", "1", clock.Now().UnixMilli()-60_000)
+	h.reload(history + "[stream.s]\nfilters = ['a']")
+	h.publish("a", "2", 0)
+	if got := h.ReachingFurthest(t.Context(), "", Selection{Filter: "a"}, "a").Name; got != "all" {
+		t.Errorf("the past is read from %s", got)
+	}
+}
+
+func TestARangeHasTheMessagesOfAllRunsWithItsDates(t *testing.T) {
+	t.Parallel()
+	const file, perRun = "[stream.s]\nfilters = ['#']", 3 * disorderChunk
+	h := newSite(t, nil, file)
+	// The next run begins with a clock that is behind these dates.
+	began := clock.Now().UnixMilli() + 3_600_000
+	for run := range 3 {
+		for n := range int64(perRun) {
+			h.publish("a", fmt.Sprint(run, ":", n), began+n)
+		}
+		h.mustRestart(file)
+	}
+	for _, n := range []int64{0, perRun / 2, perRun - 1} {
+		sel := Selection{From: began + n, To: began + n, Snapshot: true}
+		if got := h.all(sel); got != fmt.Sprintf("[0:%d 1:%[1]d 2:%[1]d]", n) {
+			t.Errorf("the range of message %d has %s", n, got)
+		}
+		sel.Reverse = true
+		if got := h.all(sel); got != fmt.Sprintf("[2:%d 1:%[1]d 0:%[1]d]", n) {
+			t.Errorf("backwards, the range of message %d has %s", n, got)
+		}
+	}
+}
+
 func TestAFilterThatWasMistypedForAMomentKeepsItsPast(t *testing.T) {
 	t.Parallel()
 	const history = "[stream.all]\nfilters = ['#']\nkeep = 1\n"
@@ -67,7 +103,7 @@ func TestAFilterThatWasMistypedForAMomentKeepsItsPast(t *testing.T) {
 	}
 }
 
-func TestARetiredStreamCannotReturnWithOtherPartitions(t *testing.T) {
+func TestOnlyAStartReplacesARetiredStreamByOneWithOtherPartitions(t *testing.T) {
 	t.Parallel()
 	const file = "[stream.s]\nfilters = ['#']\n"
 	h := newSite(t, nil, file)
@@ -79,6 +115,11 @@ func TestARetiredStreamCannotReturnWithOtherPartitions(t *testing.T) {
 	h.reload(file)
 	if got := h.all(Selection{}); got != "[1]" {
 		t.Errorf("the stream has %s", got)
+	}
+	h.reload("")
+	h.mustRestart(file + "partitions = 2")
+	if !strings.Contains(h.log.String(), "stay retired") {
+		t.Errorf("the start has logged %q", h.log.String())
 	}
 }
 
@@ -104,9 +145,10 @@ func TestACutStaysKnownAfterARestartAndAHigherKeep(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := newSite(t, nil, filters+"keep = 2")
-			h.publish("quiet", "1", 0)
-			for n := range 5 {
-				h.publish("busy", fmt.Sprint(n), 0)
+			began := clock.Now().UnixMilli() - 60_000
+			h.publish("quiet", "1", began)
+			for n := range int64(5) {
+				h.publish("busy", fmt.Sprint(n), began+n)
 			}
 			trimmer := trimmerOf(h)
 			trimmer.period(t)
@@ -115,8 +157,8 @@ func TestACutStaysKnownAfterARestartAndAHigherKeep(t *testing.T) {
 			if got := h.all(Selection{Filter: "busy"}); got != "[3 4]" {
 				t.Fatalf("the stream has %s", got)
 			}
-			if h.cutBefore(Selection{Filter: "busy"}) == 0 {
-				t.Error("2 of 5 messages pass for complete")
+			if cut := h.cutBefore(Selection{Filter: "busy"}); cut != began+3 {
+				t.Errorf("it is complete from %d on, want %d", cut, began+3)
 			}
 			if later != "" && h.cutBefore(Selection{Filter: "quiet"}) != 0 {
 				t.Error("a topic that has lost nothing is called incomplete")

@@ -2,6 +2,7 @@ package stream
 
 import (
 	"context"
+	"math"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/stream/coverage"
@@ -31,6 +32,39 @@ func (d dates) at(ordinal uint64, accepted int64) int64 {
 	}
 	after, upTo := d.record.JumpsOf(ordinal)
 	return d.OfBetween(accepted, after, upTo)
+}
+
+// eraRange says which eras of a log have messages of a range of times. The dates ascend within each
+// era, but two eras have the same ones if a clock that was behind has never been set.
+type eraRange struct {
+	firstEnds  uint64 // This is the last ordinal of the first era that reaches the range.
+	lastBegins uint64 // This is the ordinal before the last era that begins before the range ends.
+}
+
+// erasWithin returns the eraRange of two times. Each of them may be 0 for an open end.
+func (p *partition) erasWithin(from, to int64) (eraRange, error) {
+	within, dates := eraRange{firstEnds: math.MaxUint64}, p.dates()
+	if dates.record == nil {
+		return within, nil
+	}
+	floor, newest := p.floor.Load(), p.log.Size().Newest
+	for _, era := range dates.record.Eras {
+		last, hasLast, err := p.first(store.Span{After: floor, To: era.UpTo, Reverse: true})
+		if err != nil {
+			return within, err
+		}
+		if hasLast && dates.of(&last) >= from {
+			within.firstEnds = min(within.firstEnds, era.UpTo)
+		}
+		next, hasNext, err := p.first(store.Span{After: era.UpTo, To: newest})
+		if err != nil {
+			return within, err
+		}
+		if hasNext && (to == 0 || dates.of(&next) <= to) {
+			within.lastBegins = era.UpTo
+		}
+	}
+	return within, nil
 }
 
 // eraWatch ends an era of a partition whenever its dates go back. Only partition.maintain uses it.
@@ -96,5 +130,6 @@ func (p *partition) endEra(ctx context.Context, e coverage.Era) error {
 	if p.skew != 0 {
 		return nil
 	}
-	return p.record.change(ctx, func(r *coverage.Record) bool { return r.AddEra(e, p.floor.Load()) })
+	floor := p.floor.Load()
+	return p.record.change(ctx, func(r *coverage.Record) bool { return r.AddEra(e, floor) })
 }

@@ -92,7 +92,8 @@ func (h *history) storeLosses(r *coverage.Record) bool {
 // hadLostBefore reports whether a topic may have lost messages before the opening. An earlier
 // release has not recorded that, so a topic that is full counts, too. The caller holds mu.
 func (h *history) hadLostBefore(t *topicIndex) bool {
-	return t.ordinals[0] <= h.inherited && (len(t.ordinals) == h.keep || h.evictedBefore.Has(t.name))
+	return t.ordinals[0] <= h.inherited &&
+		(len(t.ordinals) == h.keep || h.evictedBefore.Has(t.name))
 }
 
 func (h *history) indexedUpTo() uint64 {

@@ -13,8 +13,8 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
-// A marker is an empty file beside the store, whose name says that a log has missed messages since a
-// date. It stands for a gap until the store has that. A disk with no byte free can still make it.
+// A marker is an empty file beside the store, whose name says that a log has missed messages since
+// a date. It stands for a gap until the store has that. A disk with no byte free can still make it.
 type marker struct {
 	prefix string // It is the path without the date, or empty if there is no folder.
 	wanted atomic.Int64

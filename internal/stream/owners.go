@@ -47,8 +47,9 @@ type answer struct {
 	CompleteFrom int64  `json:",omitempty"` // This is the result of partition.completeFrom.
 	Encoded      []byte `json:",omitempty"` // It has the entries on their way to another node.
 
-	// CoveredFrom is since when the partition has the filters for the Selection, or 0. Gaps are those
-	// in its range. GapsEnd is when the last of them has ended, and all that release 0.5.0 knows.
+	// CoveredFrom is since when the partition has the filters for the Selection, or 0. Gaps are
+	// those in its range. GapsEnd is when the last of them has ended, and all that release 0.5.0
+	// knows.
 	CoveredFrom int64          `json:",omitempty"`
 	Gaps        []coverage.Gap `json:",omitempty"`
 	GapsEnd     int64          `json:"Revived,omitempty"`

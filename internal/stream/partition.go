@@ -76,15 +76,39 @@ func openPartition(
 }
 
 // resume brings the record of a partition that was just opened up to date.
-func (p *partition) resume(ctx context.Context) error {
-	return p.record.change(ctx, func(r *coverage.Record) bool {
-		isChanged := r.EndOpenGap(p.log.Dates().Now)
-		// Without the index of a history, nobody knows where the topics have their holes.
-		if p.history == nil && len(r.Evicted) > 0 {
-			r.Evicted, r.LostUpTo, isChanged = nil, p.log.Size().Newest, true
+func (p *partition) resume(ctx context.Context) (err error) {
+	// Without the index of a history, nobody knows which topics the holes in the log belong to.
+	wasHistory := p.history == nil && len(p.record.current.Load().Evicted) > 0
+	var hole uint64
+	if wasHistory {
+		hole, err = p.newestHole()
+		if err != nil {
+			return err
 		}
-		return isChanged
+	}
+	return p.record.change(ctx, func(r *coverage.Record) bool {
+		if wasHistory {
+			r.Evicted, r.LostUpTo = nil, max(r.LostUpTo, hole)
+		}
+		return r.EndOpenGap(p.log.Dates().Now) || wasHistory
 	})
+}
+
+// newestHole returns the highest ordinal whose message has left the log, or 0.
+func (p *partition) newestHole() (uint64, error) {
+	next, buffer := p.log.Size().Newest, make([]store.Delivery, 0, readChunk())
+	for {
+		chunk, err := p.log.Read(store.Span{After: p.floor.Load(), To: next, Reverse: true}, buffer)
+		if err != nil || len(chunk) == 0 {
+			return next, err
+		}
+		for i := range chunk {
+			if chunk[i].Ordinal != next {
+				return next, nil
+			}
+			next--
+		}
+	}
 }
 
 // raiseFloor moves the floor to just before the oldest message.

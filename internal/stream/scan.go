@@ -32,6 +32,7 @@ type scan struct {
 	bytes   int64           // This is the size of the entries.
 	seen    map[string]bool // With Selection.Distinct it has their topics.
 	hasLost *bool           // This is the result of mayHaveLost, or nil.
+	eras    *eraRange       // This is that of the selection, or nil until isPastEnd needs it.
 }
 
 // answer answers a request.
@@ -141,6 +142,25 @@ func (s *scan) chunks(span store.Span, each func([]store.Delivery) bool) (whole 
 	return false, nil
 }
 
+// isPastEnd reports whether the selection has no messages in a chunk or beyond it.
+func (s *scan) isPastEnd(chunk []store.Delivery) bool {
+	if !s.allOutside(chunk) {
+		return false
+	}
+	sel, last := &s.q.Selection, chunk[len(chunk)-1].Ordinal
+	if s.eras == nil {
+		eras, err := s.p.erasWithin(sel.From, sel.To)
+		if err != nil {
+			return false // The next read reports it.
+		}
+		s.eras = &eras
+	}
+	if sel.Reverse {
+		return last <= s.eras.firstEnds
+	}
+	return last > s.eras.lastBegins
+}
+
 // allOutside reports whether all messages of a chunk are beyond the end of the selection's times.
 func (s *scan) allOutside(chunk []store.Delivery) bool {
 	sel := &s.q.Selection
@@ -158,7 +178,7 @@ func (s *scan) allOutside(chunk []store.Delivery) bool {
 func (s *scan) backward() error {
 	span := store.Span{After: s.p.floor.Load(), To: max(s.a.Position.Ordinal, 1) - 1, Reverse: true}
 	whole, err := s.chunks(span, func(chunk []store.Delivery) bool {
-		s.a.End = s.allOutside(chunk)
+		s.a.End = s.isPastEnd(chunk)
 		for i := 0; i < len(chunk) && !s.a.End && !s.isFull(); i++ {
 			s.pass(&chunk[i], true)
 		}
@@ -188,7 +208,7 @@ func (s *scan) forward(ctx context.Context) (err error) {
 	}
 	whole, err := s.chunks(store.Span{After: pos.Ordinal, To: newest},
 		func(chunk []store.Delivery) bool {
-			s.a.End = s.allOutside(chunk)
+			s.a.End = s.isPastEnd(chunk)
 			for i := 0; i < len(chunk) && !s.a.End && !s.isFull(); i++ {
 				s.countGap(chunk[i].Ordinal - 1)
 				s.pass(&chunk[i], true)

@@ -79,7 +79,11 @@ func (p *partition) seekEnd(to int64, newest uint64) (Position, error) {
 	if to == 0 {
 		return pos, nil
 	}
-	after, err := p.bisect(to + p.skew + 1)
+	eras, err := p.erasWithin(0, to)
+	if err != nil {
+		return pos, err
+	}
+	after, err := p.bisectIn(store.Span{After: eras.lastBegins, To: newest}, to+p.skew+1)
 	if err != nil {
 		return pos, err
 	}
@@ -96,12 +100,21 @@ func (p *partition) seekEnd(to int64, newest uint64) (Position, error) {
 	return pos, nil
 }
 
-// bisect returns an ordinal up to which all messages are earlier than a time. Times are not quite
-// in order even on one node, because a publisher may wait between its time and its commit. So after
-// the bisection it goes back, until a whole chunk is earlier.
+// bisect returns an ordinal up to which all messages are earlier than a time.
 func (p *partition) bisect(at int64) (uint64, error) {
-	dates, floor := p.dates(), p.floor.Load()
-	low, high := floor, p.log.Size().Newest
+	eras, err := p.erasWithin(at, 0)
+	if err != nil {
+		return 0, err
+	}
+	return p.bisectIn(store.Span{To: eras.firstEnds}, at)
+}
+
+// bisectIn is bisect for a span whose dates do not go back across the time. Times are not quite in
+// order even on one node, because a publisher may wait between its time and its commit. So after
+// the bisection it goes back, until a whole chunk is earlier.
+func (p *partition) bisectIn(span store.Span, at int64) (uint64, error) {
+	dates, floor := p.dates(), max(p.floor.Load(), span.After)
+	low, high := floor, min(span.To, p.log.Size().Newest)
 	for low < high {
 		middle := low + (high-low)/2
 		d, found, err := p.first(store.Span{After: middle, To: high})

@@ -116,21 +116,29 @@ func (s *Streams) Prepare(cfg *config.Config) (part.Prepared, error) {
 	if err != nil {
 		return part.Prepared{}, nil //nolint:nilerr // The Catalog reports it.
 	}
-	return part.Prepared{}, s.checkRetiredPartitions(planned)
+	if err := s.checkRetiredPartitions(planned); err != nil {
+		return part.Prepared{}, fmt.Errorf(
+			"%w: use that or another name, or delete them first with 'unio retired delete'", err)
+	}
+	return part.Prepared{}, nil
 }
 
 // Start implements part.Part.
 func (s *Streams) Start() error {
-	err := errors.Join(s.checkPartitions(), s.checkRetiredPartitions(s.Catalog.StreamsOf("")))
-	if err != nil {
+	if err := s.checkPartitions(); err != nil {
 		return err
+	}
+	// Messages that are retired anyway are no reason to leave all clients without a broker.
+	if err := s.checkRetiredPartitions(s.Catalog.StreamsOf("")); err != nil {
+		s.Catalog.Log.Warn("A stream begins empty, and its earlier messages stay retired: " +
+			err.Error() + ".")
 	}
 	s.marked, s.isStarted = findMarkers(s.folder), true
 	s.Catalog.Watch(s.update)
 	return nil
 }
 
-// checkRetiredPartitions refuses a stream that would begin empty beside its retired messages,
+// checkRetiredPartitions finds a stream that would begin empty beside its retired messages,
 // because it has another number of partitions.
 func (s *Streams) checkRetiredPartitions(planned []*catalog.Stream) error {
 	kept, err := s.Catalog.Retired.List()
@@ -140,9 +148,9 @@ func (s *Streams) checkRetiredPartitions(planned []*catalog.Stream) error {
 			return st.InFile() && st.Name == owner.Name && !slices.Contains(st.Logs, m.ID) &&
 				!s.logs.Has(st.Logs[0])
 		}
-		if m.Kind == retired.Stream && m.Messages > 0 && slices.ContainsFunc(planned, isReplacement) {
-			return fmt.Errorf("flow_file: stream %s: partitions: expected %d, as its retired messages "+
-				"have: use that or another name, or run 'unio retired delete stream %[1]s' first",
+		hasMessages := m.Kind == retired.Stream && m.Messages > 0
+		if hasMessages && slices.ContainsFunc(planned, isReplacement) {
+			return fmt.Errorf("flow_file: stream %s: partitions: expected %d, as its retired messages have",
 				owner.Name, catalog.PartitionsOf(m.ID))
 		}
 	}

@@ -20,8 +20,8 @@ type Jump struct {
 	Pending bool `json:"pending,omitempty"`
 
 	// Number counts the jumps from 1, and Run is the number of the first one of the same process.
-	// Releases up to 0.5.0 have stored neither, and have also corrected the dates of earlier runs by
-	// their jumps. That stays so for those, because the past must not move once more.
+	// Releases up to 0.5.0 have stored neither, and have also corrected the dates of earlier runs
+	// by their jumps. That stays so for those, because the past must not move once more.
 	Number int `json:"number,omitempty"`
 	Run    int `json:"run,omitempty"`
 	// Repeated says that a later run may have shown the dates from before the jump again.
@@ -126,9 +126,9 @@ func (h *History) Settled() *History {
 	return &next
 }
 
-// Correct returns what the present clock would have shown when a past date was read. A jump corrects
-// only the dates of its own run: a board without a battery boots with the time at which it has
-// stopped, and its jump is the time for which it was off.
+// Correct returns what the present clock would have shown when a past date was read. A jump
+// corrects only the dates of its own run: a board without a battery boots with the time at which it
+// has stopped, and its jump is the time for which it was off.
 //
 // If the clock has shown the date several times, the last time counts. If the clock was never set
 // then, and it is not known for how long, the result is the beginning of a later run.
@@ -179,7 +179,8 @@ func (h *History) isOfThisEra(date, now int64) bool {
 	return h.era-slack <= date && date <= now+slack
 }
 
-// firstAfter returns the index of the last candidate before which the clock has shown a date, or -1.
+// firstAfter returns the index of the last candidate before which the clock has shown a date, or
+// -1.
 func (h *History) firstAfter(date int64, isCandidate func(*Jump) bool) int {
 	for i := len(h.Jumps) - 1; i >= 0; i-- {
 		if j := &h.Jumps[i]; j.Era-slack <= date && date <= j.From+slack && isCandidate(j) {

@@ -98,11 +98,15 @@ func TestNothingGetsOlderByALeap(t *testing.T) {
 	}{
 		"a boot ahead":            {ahead, noon - hour, far + second, noon - hour, hour + second},
 		"a second one":            {again, noon - hour, far + 2*hour, noon - hour, 3 * hour},
-		"a long outage":           {Begin(*before, noon+300*day), noon, noon + 300*day, noon, 300 * day},
 		"a right boot":            {rebooted, noon - hour, noon + 4*hour, noon - hour, 5 * hour},
 		"dated ahead, and a boot": {rebooted, far + hour, noon + 4*hour, noon + 2*hour, 2 * hour},
 		"the clock is set":        {corrected, noon - hour, noon + hour, noon - hour, 2 * hour},
-		"dated ahead, and set":    {corrected, far + second, noon + hour, noon + second, hour - second},
+		"dated ahead, and set": {
+			corrected, far + second, noon + hour, noon + second, hour - second,
+		},
+		"a long outage": {
+			Begin(*before, noon+300*day), noon, noon + 300*day, noon, 300 * day,
+		},
 		"set far ahead, and a boot": {
 			Begin(*Begin(History{}, noon).With(400*day, far+hour), noon+2*hour), noon + second,
 			noon + 2*hour, noon + hour + second, hour - second,

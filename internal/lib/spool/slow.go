@@ -8,7 +8,8 @@ import (
 const (
 	// slowSync is how long a sync may take before the clients that wait for it suffer.
 	slowSync = 200 * time.Millisecond
-	// shortestSpell is for how long all syncs must be slow. A memory card has slow ones now and then.
+	// shortestSpell is for how long all syncs must be slow. A memory card has slow ones now and
+	// then.
 	shortestSpell = 5 * time.Second
 	// remembered is for how long the last sync stands for a disk that is idle.
 	remembered = time.Minute

@@ -46,8 +46,8 @@ type file struct {
 // is none, Save makes it. After an error, Save replaces the file, unless a newer version has
 // written it.
 //
-// A clock that is far ahead empties the levels, but the file keeps the earlier rows. Open finds them
-// again, because it skips those that are unbelievably far after now.
+// A clock that is far ahead empties the levels, but the file keeps the earlier rows. Open finds
+// them again, because it skips those that are unbelievably far after now.
 func (h *History) Open(path string, now time.Time) error {
 	h.file = file{path: path, rows: math.MaxInt} // write it anew
 	f, err := files.Open(path)

@@ -300,8 +300,9 @@ func TestAnotherFileIsReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history")
 	servertest.Write(t, path, "shopping list\n")
 	h := history.New([]string{"x", "y"}, levels)
-	if err := h.Open(path, start); err == nil || !strings.Contains(err.Error(), "is not the history") {
-		t.Errorf("got %v", err)
+	refusal := h.Open(path, start)
+	if refusal == nil || !strings.Contains(refusal.Error(), "is not the history") {
+		t.Errorf("got %v", refusal)
 	}
 	feed(h, 0, 10*time.Second)
 	save(t, h)

@@ -40,8 +40,8 @@ func (m *model) checkTime(origins []*publication, v violation) {
 }
 
 // mayMissEra reports whether a stream cannot know that the clock has gone back after a message: it
-// was retired then, or was just taking the message, or the clock had passed the message's date again
-// before the next run had opened the stream.
+// was retired then, or was just taking the message, or the clock had passed the message's date
+// again before the next run had opened the stream.
 func (tl *timeline) mayMissEra(o *history.Object, message *history.Message) bool {
 	date := message.Sent
 	return slices.ContainsFunc(tl.Sites[o.Site].Clock, func(e history.ClockEvent) bool {
@@ -53,7 +53,8 @@ func (tl *timeline) mayMissEra(o *history.Object, message *history.Message) bool
 			if tl.had(e.At, e.At, diskFaults...) || tl.had(e.At, e.At, plan.Pause) {
 				opened = tl.calmAfter(o.Site, e.At)
 			}
-			return e.At > message.Sent && e.At+e.Offset-10*time.Millisecond <= date && date <= opened+e.Offset
+			began := e.At - 10*time.Millisecond
+			return e.At > message.Sent && began+e.Offset <= date && date <= opened+e.Offset
 		}
 		isRetired := slices.ContainsFunc(o.Absences, func(absence history.Period) bool {
 			return absence.Overlaps(e.At-while, e.At+while)

@@ -191,7 +191,8 @@ type Site struct {
 	Counters map[string]float64
 	// Unwatched has the times in which a server may have counted something that nobody has read.
 	Unwatched []Period
-	// Clock has each setting of the clock of a single broker, and each start of its process, in order.
+	// Clock has each setting of the clock of a single broker, and each start of its process, in
+	// order.
 	Clock []ClockEvent
 }
 

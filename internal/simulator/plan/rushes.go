@@ -162,11 +162,12 @@ func (g *generator) addMessage(c *Client, at time.Duration) {
 // other delayed messages.
 const DueTopic = "due/at/once"
 
-// drawDueBeforeCrash makes the only delayed messages of some plans fall due in a quiet moment before
-// a crash. Their removal is then all that the broker writes.
+// drawDueBeforeCrash makes the only delayed messages of some plans fall due in a quiet moment
+// before a crash. Their removal is then all that the broker writes.
 func (g *generator) drawDueBeforeCrash() {
 	const publishers, delay = 6, 3
-	first := slices.IndexFunc(g.Steps, func(s Step) bool { return s.Do == Kill || s.Do == PowerCut })
+	first := slices.IndexFunc(g.Steps,
+		func(s Step) bool { return s.Do == Kill || s.Do == PowerCut })
 	if !g.Setup.Delayed || g.Setup.IsCluster(0) || first < 0 || !g.oneIn(3) {
 		return
 	}

@@ -202,7 +202,8 @@ func (n *node) returnToOldDisk(age time.Duration) error {
 
 // runClone runs a copy of a node on another host, to which no client connects.
 func (w *world) runClone(n *node, length time.Duration) error {
-	// A clone and its node that start together could each form a majority. Nothing is promised then.
+	// A clone and its node that start together could each form a majority. Nothing is promised
+	// then.
 	if !n.claim() {
 		return errSkipped
 	}

@@ -1,6 +1,6 @@
-// Package coverage says which messages a partition of a stream has, beyond what its log shows: since
-// when it has its filters, which times it has missed, and which topics have lost messages. It does no
-// I/O. Dates are milliseconds since 1970, as the clock has shown them. See ADR 164.
+// Package coverage says which messages a partition of a stream has, beyond what its log shows:
+// since when it has its filters, which times it has missed, and which topics have lost messages. It
+// does no I/O. Dates are milliseconds since 1970, as the clock has shown them. See ADR 164.
 package coverage
 
 import (
@@ -42,8 +42,8 @@ const maxDefinitions, maxFilterBytes = 16, 16 << 10
 func (r *Record) AddDefinition(d Definition) {
 	r.Earlier = append(r.Earlier, d)
 	bytes := 0
-	for i := len(r.Earlier) - 1; i >= 0; i-- {
-		for _, filter := range r.Earlier[i].Filters {
+	for i, earlier := range slices.Backward(r.Earlier) {
+		for _, filter := range earlier.Filters {
 			bytes += len(filter)
 		}
 		if bytes > maxFilterBytes || len(r.Earlier)-i > maxDefinitions {
@@ -68,7 +68,7 @@ func (r *Record) Unsubscribed(
 	}
 	hasHad := false
 	for i, d := range all {
-		lacks := slices.ContainsFunc(topics, func(filter string) bool { return !d.has(filter, mount) })
+		lacks := slices.ContainsFunc(topics, func(part string) bool { return !d.has(part, mount) })
 		switch {
 		case !lacks:
 			hasHad = true

@@ -46,7 +46,8 @@ func TestASingleBrokerKeepsTheLogOfACluster(t *testing.T) {
 	err := state.Commit(s.Broker.Store(), func(tx *store.Tx) error {
 		return tx.Put(format.LogTable, ofCluster, testenv.ReadFile(t, "testdata/log-1.json"))
 	})
-	if err := errors.Join(err, s.remember(&Spec{Options: broker.LogOptions{ID: own}}, nil)); err != nil {
+	spec := &Spec{Options: broker.LogOptions{ID: own}}
+	if err := errors.Join(err, s.remember(spec, nil)); err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range []string{ofCluster, own} {
