@@ -129,9 +129,24 @@ func (m *model) paysLate(v *violation) int {
 	if v.rule != lost {
 		return 0
 	}
-	crossed := v.publication.came(byBridge)
-	if crossed == nil || m.hasArrived(crossed) || !m.receiverMayOverflow(v) {
-		return 0
+	causes := len(m.droppableCrossings(v.publication))
+	if causes > 0 && m.receiverMayOverflow(v) {
+		causes++
 	}
-	return 1
+	if causes > 1 {
+		return 1
+	}
+	return 0
+}
+
+// droppableCrossings returns the crossings on the way of a publication that a full queue of the
+// bridge may have dropped, the first one first. A flow can send a message back over the bridge.
+func (a *audience) droppableCrossings(p *publication) (all []*publication) {
+	for ; p != nil; p = p.parent {
+		if p.route == byBridge && !a.hasArrived(p) && a.bridgeMayOverflow(p) {
+			all = append(all, p)
+		}
+	}
+	slices.Reverse(all)
+	return all
 }
