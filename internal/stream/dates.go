@@ -75,14 +75,16 @@ type eraWatch struct {
 	jumpBack int
 }
 
-// watchEras ends the era of the last run if this one has begun with a clock that is behind it.
+// watchEras ends the era of the last run if this one has begun with a clock that is behind it. An
+// era without messages ends too, because no jump so far concerns those that will come.
 func (p *partition) watchEras(ctx context.Context) (*eraWatch, error) {
 	w := &eraWatch{p: p, newest: p.log.Size().Newest}
 	dates := p.dates()
 	var lastJump int
 	lastJump, w.jumpBack = dates.Jumps()
 	last, err := p.lastInFuture(w.newest, dates.Now, dates.of)
-	if err != nil || last == 0 {
+	begins := max(p.floor.Load(), p.record.current.Load().LastEraEnd())
+	if err != nil || last <= begins && w.newest > begins {
 		return w, err
 	}
 	return w, p.endEra(ctx, coverage.Era{UpTo: last, Jump: lastJump})

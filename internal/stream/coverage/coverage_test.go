@@ -97,3 +97,23 @@ func TestTopicsHaveAllThatWereAddedAndFewOthers(t *testing.T) {
 		t.Errorf("it has %d of 100 other names", others)
 	}
 }
+
+func TestAnEraWithoutMessagesKeepsOlderJumpsFromTheNextOnes(t *testing.T) {
+	t.Parallel()
+	var r Record
+	r.AddEra(Era{Jump: 2}, 0)
+	r.AddEra(Era{Jump: 3}, 0)
+	r.AddEra(Era{UpTo: 10, Jump: 5}, 0)
+	r.AddEra(Era{UpTo: 10, Jump: 6}, 0)
+	r.AddEra(Era{UpTo: 10, Jump: 7}, 0)
+	if r.AddEra(Era{UpTo: 10, Jump: 7}, 0) || len(r.Eras) != 3 {
+		t.Errorf("the eras are %v", r.Eras)
+	}
+	if after, upTo := r.JumpsOf(10); after != 3 || upTo != 5 {
+		t.Errorf("the last message of an era has the jumps after %d up to %d", after, upTo)
+	}
+	r.AddEra(Era{UpTo: 20, Jump: 9}, 15)
+	if after, upTo := r.JumpsOf(16); after != 7 || upTo != 9 || len(r.Eras) != 2 {
+		t.Errorf("after a trim, the jumps are those after %d up to %d, of %v", after, upTo, r.Eras)
+	}
+}

@@ -17,15 +17,36 @@ type Era struct {
 
 const maxEras = 128
 
-// AddEra ends an era, and forgets those whose messages are trimmed up to floor. It reports false if
-// the era would have no messages.
+// AddEra ends an era, and reports whether that has changed the record. An era may have no messages,
+// or only those that are trimmed up to floor. It is then kept while it says which jumps are too old
+// for the next messages.
 func (r *Record) AddEra(e Era, floor uint64) bool {
-	r.Eras = slices.DeleteFunc(r.Eras, func(old Era) bool { return old.UpTo <= floor })
-	if n := len(r.Eras); e.UpTo <= floor || n > 0 && e.UpTo <= r.Eras[n-1].UpTo {
+	last := Era{UpTo: floor}
+	if n := len(r.Eras); n > 0 {
+		last = Era{UpTo: max(r.Eras[n-1].UpTo, floor), Jump: r.Eras[n-1].Jump}
+	}
+	if e.UpTo <= last.UpTo && e.Jump <= last.Jump {
 		return false
 	}
-	r.Eras = append(r.Eras[max(len(r.Eras)+1-maxEras, 0):], e)
+	all := append(slices.Clip(r.Eras), Era{UpTo: max(e.UpTo, last.UpTo), Jump: e.Jump})
+	hasMessages := func(i int) bool {
+		return all[i].UpTo > floor && (i == 0 || all[i].UpTo > all[i-1].UpTo)
+	}
+	r.Eras = nil
+	for i := max(len(all)-maxEras, 0); i < len(all); i++ {
+		if i == len(all)-1 || hasMessages(i) || hasMessages(i+1) {
+			r.Eras = append(r.Eras, all[i])
+		}
+	}
 	return true
+}
+
+// LastEraEnd returns the last ordinal of the eras that have ended, or 0.
+func (r *Record) LastEraEnd() uint64 {
+	if len(r.Eras) == 0 {
+		return 0
+	}
+	return r.Eras[len(r.Eras)-1].UpTo
 }
 
 // JumpsOf returns the arguments of broker.Dates.OfBetween for an ordinal.
