@@ -78,9 +78,9 @@ func (tl *timeline) hasUncertainDate(at time.Duration) bool {
 		tl.hadEver(at, siteEnds...) || tl.nodesWith(processEnds...) > 2)
 }
 
-// mayExpireLate reports whether a clock may have shown a date twice before a time. A server then
+// mayShowDateTwice reports whether a clock may have shown a date twice before a time. A server then
 // takes it for the later one.
-func (tl *timeline) mayExpireLate(at time.Duration) bool {
+func (tl *timeline) mayShowDateTwice(at time.Duration) bool {
 	return tl.hasUncertainDate(at) ||
 		slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
 			return d.Do == plan.SetClock && d.From <= at && (d.Amount < 0 || d.For > 0)

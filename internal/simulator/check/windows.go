@@ -38,13 +38,14 @@ func (r *result) statistics() (s statistics) {
 	return s
 }
 
-// checkStatistics asks that each window comes once, and that its figures agree with each other.
+// checkStatistics asks that each window comes once, and that its figures agree with each other. A
+// clock that is set back ends the open windows, and may come to them again.
 func (k *flowKey) checkStatistics(v violation) {
 	starts := make(map[int64]bool)
 	for _, r := range k.results {
 		s := r.statistics()
 		isWithin := s.Min <= min(s.First, s.Last, s.Avg) && max(s.First, s.Last, s.Avg) <= s.Max
-		if !isWithin || starts[r.Start] && !k.hasUncertainDate(r.at) {
+		if !isWithin || starts[r.Start] && !k.mayShowDateTwice(r.at) {
 			k.report(v, "the flow %s has sent a wrong or second window for %s: %s",
 				k.flow.Name, r.Key, r.V)
 		}
