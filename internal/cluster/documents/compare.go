@@ -20,6 +20,12 @@ func (k *Keeper) compare(e *entry, asked bool) {
 	if e.busy > 0 {
 		return
 	}
+	if k.isReplaying(e) {
+		if asked {
+			k.compareLater(e)
+		}
+		return
+	}
 	k.match(e, asked)
 	if asked && e.busy == 0 { // there was nothing to propose
 		k.set(func() { e.pending = "" })
@@ -132,8 +138,12 @@ func (k *Keeper) proposed(e *entry, own []byte, after uint64, err error) {
 	default:
 		k.tell(e, fmt.Sprintf("%s was changed. The change takes effect once there is a quorum",
 			e.key()))
-		time.AfterFunc(retry, func() { k.work.Put(func() { k.compare(e, true) }) })
+		k.compareLater(e)
 	}
+}
+
+func (k *Keeper) compareLater(e *entry) {
+	time.AfterFunc(retry, func() { k.work.Put(func() { k.compare(e, true) }) })
 }
 
 // setAside keeps a changed file under another name, because the document has changed, too.

@@ -64,6 +64,9 @@ type Keeper struct {
 	stop    context.Context
 	end     context.CancelFunc
 	tasks   sync.WaitGroup
+	// hasAgreed says that the documents have been current since the start. Only the goroutine uses
+	// it.
+	hasAgreed bool
 
 	mu        sync.Mutex // guards the rest, which only the goroutine changes after Start
 	entries   map[string]*entry
@@ -193,7 +196,7 @@ func (k *Keeper) Document(name string, d replica.Document, by uint64) {
 // update puts in force what a document has become.
 func (k *Keeper) update(e *entry) {
 	d := k.documents[e.Name]
-	if d.Version == 0 || k.stop.Err() != nil {
+	if d.Version == 0 || k.isReplaying(e) || k.stop.Err() != nil {
 		return
 	}
 	if e.Option == DynamicSecurity {
@@ -250,6 +253,7 @@ func (k *Keeper) Agree(ctx context.Context) error {
 			"users, rules and bans, and they cannot be changed.")
 		return nil
 	}
+	k.work.Put(func() { k.hasAgreed = true }) // A recovery may have lost the last versions.
 	k.Settle(ctx)
 	return k.missing()
 }

@@ -333,6 +333,22 @@ func TestWithTooFewMachinesNothingChanges(t *testing.T) {
 	})
 }
 
+func TestAStartBringsBackNoEarlierVersion(t *testing.T) {
+	t.Parallel()
+	c, a, b := two(t)
+	earlier := c.all[Passwords]
+	a.write("passwd", "new")
+	c.settle(a)
+	b.stop()
+	c.all[Passwords], c.tooFew = earlier, true // The logs have not got further.
+	c.settle(b.start())
+	has(t, b, "new")
+
+	b.stop()
+	c.tooFew = false // A recovery has lost the last version.
+	has(t, b.start(), "old")
+}
+
 func TestEachListenerMayHaveItsFiles(t *testing.T) {
 	t.Parallel()
 	m := newCluster(t).add(nil)

@@ -21,6 +21,9 @@ import (
 type record struct {
 	Version uint64   `json:"version"` // of the document that the file has; 0: none
 	Sums    []string `json:"sums"`    // of what the Keeper has last seen in the file, or has written
+	// Kept is the version of the copy in the folder of the Keeper. Releases up to 0.5.0 do not set
+	// it.
+	Kept uint64 `json:"kept,omitempty"`
 }
 
 // maxSums is more than what can be in a file after a crash.
@@ -88,12 +91,14 @@ func (k *Keeper) note(e *entry, text []byte, version uint64) {
 	}
 	sums := slices.DeleteFunc(slices.Clone(e.Sums), func(s string) bool { return s == sum })
 	sums = append(sums, sum)
-	k.set(func() { e.record = record{version, sums[max(0, len(sums)-maxSums):]} })
+	k.set(func() { e.Version, e.Sums = version, sums[max(0, len(sums)-maxSums):] })
+	k.saveRecords()
+}
+
+func (k *Keeper) saveRecords() {
 	all := make(map[string]record)
 	for _, e := range k.list() {
-		if e.Path != "" {
-			all[e.Name] = e.record
-		}
+		all[e.Name] = e.record
 	}
 	data, err := json.Marshal(all)
 	if err == nil {
@@ -103,7 +108,20 @@ func (k *Keeper) note(e *entry, text []byte, version uint64) {
 }
 
 // keep writes what is in force into the folder of the Keeper.
-func (k *Keeper) keep(e *entry) { k.report(k.replace(e.Name, e.text)) }
+func (k *Keeper) keep(e *entry) {
+	if err := k.replace(e.Name, e.text); err != nil {
+		k.report(err)
+		return
+	}
+	k.set(func() { e.Kept = e.version })
+	k.saveRecords()
+}
+
+// isReplaying reports whether the logs have only an earlier version of a document so far than the
+// last run has had. They apply their entries again after a start, and a full disk stops that.
+func (k *Keeper) isReplaying(e *entry) bool {
+	return !k.hasAgreed && k.documents[e.Name].Version < e.Kept
+}
 
 func (k *Keeper) replace(name string, data []byte) error {
 	if err := os.MkdirAll(k.folder, 0o700); err != nil {
