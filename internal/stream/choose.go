@@ -48,9 +48,11 @@ func (s *Streams) ReachingFurthest(
 	ctx context.Context, tenant string, sel Selection, wanted ...string,
 ) *catalog.Stream {
 	best := s.Covering(tenant, sel.PerTopic > 0, wanted...)
-	isNoRival := func(st *catalog.Stream) bool { return st == best || !Covers(st, wanted...) }
 	if best == nil {
 		return nil
+	}
+	isNoRival := func(st *catalog.Stream) bool {
+		return st == best || !Covers(st, wanted...) || !mayStandIn(st, best, &sel)
 	}
 	rivals := slices.DeleteFunc(slices.Clone(s.Catalog.StreamsOf(tenant)), isNoRival)
 	if len(rivals) == 0 {
@@ -60,8 +62,6 @@ func (s *Streams) ReachingFurthest(
 	if err != nil {
 		return best
 	}
-	rivals = slices.DeleteFunc(rivals,
-		func(st *catalog.Stream) bool { return !mayStandIn(st, best, &sel, has) })
 	for _, st := range rivals {
 		if has.from <= sel.From && !has.hasGap {
 			break
@@ -80,23 +80,22 @@ func (s *Streams) ReachingFurthest(
 
 // mayStandIn reports whether a stream keeps enough of each topic to take the place of the best one.
 // A history would lose the later messages of a reader that is away. So it replaces a full stream
-// only for a Snapshot, or if adding that stream or its filter would otherwise hide the past.
-func mayStandIn(st, best *catalog.Stream, sel *Selection, ofBest reach) bool {
+// only for a Snapshot. Other readers may begin with a Prologue.
+func mayStandIn(st, best *catalog.Stream, sel *Selection) bool {
 	keep := st.Definition.Keep
 	if sel.PerTopic > 0 {
 		return keep >= min(sel.PerTopic, best.Definition.Keep)
 	}
-	return keep == 0 || best.Definition.Keep > 0 || sel.Snapshot || ofBest.isYoung
+	return keep == 0 || best.Definition.Keep > 0 || sel.Snapshot
 }
 
 // A reach says how much of a selection a stream has.
 type reach struct {
 	// Since from, it has had the filter, and no limit has removed a message. That is not before its
 	// oldest message.
-	from   int64
-	hasGap bool // It has missed messages for a while.
-	// isYoung says that from is when the stream or its filter was added, and not where it is cut.
-	isYoung bool
+	from         int64
+	completeFrom int64 // It is from without regard to the oldest message, or 0.
+	hasGap       bool  // It has missed messages for a while.
 }
 
 func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection) (reach, error) {
@@ -117,10 +116,33 @@ func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection
 	if sel.PerTopic > 0 { // What keep has removed is not asked for.
 		lacks.cut = 0
 	}
-	return reach{
-		from: max(oldest, lacks.cut, lacks.covered), hasGap: lacks.gapsEnd > 0,
-		isYoung: lacks.covered > 0 || lacks.cut == 0,
-	}, err
+	completeFrom := max(lacks.cut, lacks.covered)
+	return reach{max(oldest, completeFrom), completeFrom, lacks.gapsEnd > 0}, err
+}
+
+// A Prologue is a part of the past that a history has, and the stream of a reader lacks.
+type Prologue struct {
+	History *catalog.Stream
+	To      int64 // This is the time of its last message.
+	// Then is the time with which the reader goes on in its own stream, or 0 for the oldest
+	// message.
+	Then int64
+}
+
+// PrologueOf returns the Prologue for a reader that follows a stream, or nil if it needs none.
+func (s *Streams) PrologueOf(
+	ctx context.Context, st *catalog.Stream, sel Selection, wanted ...string,
+) *Prologue {
+	sel.Snapshot = true
+	history := s.ReachingFurthest(ctx, st.Tenant, sel, wanted...)
+	if st.Definition.Keep > 0 || history == nil || history.Definition.Keep == 0 {
+		return nil
+	}
+	has, err := s.reachOf(ctx, st, sel)
+	if err != nil {
+		return nil
+	}
+	return &Prologue{History: history, To: has.from - 1, Then: has.completeFrom}
 }
 
 // searchPages bounds the search of hasAnyBefore.

@@ -77,6 +77,9 @@ func (p *partition) describeLosses(ctx context.Context, sel *Selection, a *answe
 
 // completeFrom returns the time from which no limit has removed a message of a filter, or 0 if none
 // ever has.
+//
+// TODO: If a later era has earlier dates, the result must be the latest date that was removed, not
+// that of the first message that is left. That needs the last date of each era in the record.
 func (p *partition) completeFrom(ctx context.Context, filter string) (int64, error) {
 	after, newest := max(p.floor.Load(), p.record.current.Load().LostUpTo), p.log.Size().Newest
 	if p.history != nil {

@@ -40,27 +40,17 @@ func TestAnAddedFilterDoesNotHideThePast(t *testing.T) {
 	h.publish("b", "3", 0)
 	h.mustRestart(wider)
 	for filter, want := range map[string]string{"a": "s", "b": "all"} {
-		for _, isSnapshot := range []bool{false, true} {
-			sel := Selection{Filter: filter, Snapshot: isSnapshot}
-			if got := h.ReachingFurthest(t.Context(), "", sel, filter).Name; got != want {
-				t.Errorf("%+v is read from %s, want %s", sel, got, want)
-			}
+		sel := Selection{Filter: filter, Snapshot: true}
+		if got := h.ReachingFurthest(t.Context(), "", sel, filter).Name; got != want {
+			t.Errorf("%+v is read from %s, want %s", sel, got, want)
+		}
+		p := h.PrologueOf(t.Context(), h.Find("", "s"), sel, filter)
+		if hasOne := p != nil; hasOne != (want == "all") {
+			t.Errorf("a subscription to %s has the prologue %+v", filter, p)
 		}
 		if cut := h.cutBefore(Selection{Filter: filter}); cut > 0 != (filter == "b") {
 			t.Errorf("%s is complete from %d on", filter, cut)
 		}
-	}
-}
-
-func TestAnAddedStreamDoesNotHideThePast(t *testing.T) {
-	t.Parallel()
-	const history = "[stream.all]\nfilters = ['#']\nkeep = 1000\n"
-	h := newSite(t, nil, history)
-	h.publish("a", "1", clock.Now().UnixMilli()-60_000)
-	h.reload(history + "[stream.s]\nfilters = ['a']")
-	h.publish("a", "2", 0)
-	if got := h.ReachingFurthest(t.Context(), "", Selection{Filter: "a"}, "a").Name; got != "all" {
-		t.Errorf("the past is read from %s", got)
 	}
 }
 

@@ -22,6 +22,8 @@ type storedCursor struct {
 	stream.Cursor
 	// Offset is the stream-offset with which the subscription has begun. "" stands for latest.
 	Offset string `json:"offset,omitempty"`
+	// Prologue is what the subscription reads before it goes on at the Cursor, or nil.
+	Prologue *storedPrologue `json:"prologue,omitempty"`
 }
 
 // unknownOffset is that of a subscription from before its stream existed.
@@ -62,7 +64,7 @@ func withCode(err error) error {
 }
 
 // resume returns a reader that continues at a stored cursor.
-func (r *request) resume(ctx context.Context, stored []byte) (*stream.Reader, error) {
+func (r *request) resume(ctx context.Context, stored []byte) (*reader, error) {
 	var cursor storedCursor
 	err := cursorVersion.Unmarshal(stored, &cursor)
 	if errors.Is(err, format.ErrNewer) {
@@ -85,7 +87,8 @@ func (r *request) resume(ctx context.Context, stored []byte) (*stream.Reader, er
 		r.selection.PerTopic = 0
 	}
 	r.offset = cursor.Offset
-	return r.streams.Resume(r.stream, r.selection, cursor.Cursor)
+	from, err := r.streams.Resume(r.stream, r.selection, cursor.Cursor)
+	return &reader{request: r, prologue: r.resumePrologue(cursor.Prologue), from: from}, err
 }
 
 // streamWithKey returns the stream of the client's tenant that has a key.

@@ -272,18 +272,30 @@ func (r *request) open(ctx context.Context, cursor []byte) (broker.FeedReader, e
 	if r.isWhole && strings.HasSuffix(r.mount, "/") { // The owners leave out what is not below it.
 		r.selection.Filter = r.mount + "#"
 	}
-	if r.mayChoose {
-		r.chooseByContent(ctx)
-	}
-	var from *stream.Reader
+	var opened *reader
 	var err error
 	if r.resumed {
-		from, err = r.resume(ctx, cursor)
+		opened, err = r.resume(ctx, cursor)
 	} else {
-		from, err = r.streams.NewReader(ctx, r.stream, r.selection, r.start)
+		opened, err = r.begin(ctx)
 	}
 	if err != nil {
 		return nil, withCode(err)
 	}
-	return &reader{request: r, from: from, hide: from.Show(r.client.ID)}, nil
+	opened.hide = opened.from.Show(r.client.ID)
+	return opened, nil
+}
+
+// begin returns a reader that is at the start of a new subscription.
+func (r *request) begin(ctx context.Context) (_ *reader, err error) {
+	opened := &reader{request: r}
+	if r.mayChoose {
+		r.chooseByContent(ctx)
+		opened.prologue, err = r.beginPrologue(ctx)
+		if err != nil {
+			return nil, err
+		}
+	}
+	opened.from, err = r.streams.NewReader(ctx, r.stream, r.selection, r.start)
+	return opened, err
 }

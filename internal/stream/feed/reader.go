@@ -20,8 +20,9 @@ const idleTime = 10 * time.Second
 // reader is the broker.FeedReader of one subscription.
 type reader struct {
 	*request
-	from *stream.Reader
-	hide func()
+	prologue *prologue // It is nil once it is read.
+	from     *stream.Reader
+	hide     func()
 }
 
 // errNewFilters makes the broker open the feed again, and ask for the rights to its filters.
@@ -31,7 +32,7 @@ var errNewFilters = errors.New("the filters of the stream have changed")
 func (r *reader) Next(ctx context.Context, limit int) (broker.FeedPage, error) {
 	idle, cancel := context.WithTimeout(ctx, idleTime)
 	defer cancel()
-	page, err := r.from.Next(idle, limit, true)
+	page, err := r.nextPage(idle, limit)
 	switch {
 	case r.hasNewFilters():
 		return broker.FeedPage{}, errNewFilters
@@ -95,7 +96,7 @@ func (r *reader) messagesOf(entries []stream.Entry) []*store.Message {
 // Cursor implements broker.FeedReader.
 func (r *reader) Cursor() []byte {
 	// It has only numbers and strings.
-	text, _ := cursorVersion.Marshal(storedCursor{r.from.Cursor(), r.offset})
+	text, _ := cursorVersion.Marshal(storedCursor{r.from.Cursor(), r.offset, r.prologue.stored()})
 	return text
 }
 

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin/api"
@@ -162,4 +163,27 @@ func TestAStreamWithAGapOrWithoutAPastGivesWay(t *testing.T) {
 	s.reloadWith(week + young)
 	publishNumbers(t, publisher, "jobs/a", 7, 8)
 	expectNumbers(t, s.worker(clean("reader"), 5, "$s/-15m/jobs/#"), "jobs/a", 1, 2)
+}
+
+func TestASubscriptionGetsThePastOfAHistoryAndThenFollowsTheFullStream(t *testing.T) {
+	t.Parallel()
+	const history = "[stream.all]\nfilters = ['#']\nkeep = 50\n"
+	const other = "[stream.jobs]\nfilters = ['other']\n"
+	for _, before := range []string{history, history + other} {
+		s := startSite(t, before)
+		publisher := s.connect(clean("publisher"))
+		publishNumbers(t, publisher, "jobs/a", 1, 40)
+		published := time.Now()
+		testenv.Until(t, "a millisecond has passed", func() bool {
+			return time.Since(published) > time.Millisecond
+		})
+		s.reloadWith(history + jobStream)
+		publishNumbers(t, publisher, "jobs/a", 41, 42)
+		reader := s.worker(stored("reader"), 5, "$s/earliest/jobs/#")
+		expectNumbers(t, reader, "jobs/a", 1, 42)
+
+		s.reloadWith(jobStream)
+		publishNumbers(t, publisher, "jobs/a", 43, 200)
+		expectNumbers(t, reader, "jobs/a", 43, 200)
+	}
 }
