@@ -81,12 +81,16 @@ var exceptions = []predicate{
 		// A worker with a persistent session gets again what has also gone on to the next one.
 		isResumed := v.object != nil &&
 			(waitedInSession(first, v.publication) || waitedInSession(v.delivery, v.publication))
-		// A single broker stores an acknowledgement soon. A cluster may route the message again.
+		// A single broker stores an acknowledgement soon, and syncs it later. A cluster may route
+		// the message again.
 		storedBy := v.at
 		if !m.setup.IsCluster(v.site) {
 			storedBy = min(storedBy, first.Acked+3*moment)
 		}
-		return isUnconfirmed || isResumed ||
+		const lazySync = 15 * time.Second
+		isUnsynced := m.had(first.Acked, min(v.at, first.Acked+lazySync+moment), plan.PowerCut) &&
+			first.Connection != v.delivery.Connection
+		return isUnconfirmed || isResumed || isUnsynced ||
 			!m.calmFor(first.Connection.Client, v.publication.earliest, storedBy)
 	}},
 	// queues.md: a job that a worker has got, and not acknowledged, becomes a dead letter in the
@@ -111,6 +115,12 @@ var exceptions = []predicate{
 		return v.isReplay() && slices.ContainsFunc(m.byTopic[p.place], func(own *publication) bool {
 			return own.retain && own.route != byBridge && own.latest >= p.earliest
 		})
+	}},
+	// bridges.md: the messages that are in flight at a rejection can overtake the rejected one.
+	{"overtaken-at-rejection", rules(outOfOrder), func(m *model, v *violation) bool {
+		old := v.publication.came(byBridge)
+		return old != nil && m.had(old.earliest, old.earliest+moment, fullDisks...) &&
+			v.other.earliest <= m.calmAfter(old.site, old.earliest)
 	}},
 	// bridges.md: a bridge is blocked if the remote broker refuses its subscription to a queue.
 	{"bridged-queue-deleted", rules(history.RedAfterHeal), func(m *model, v *violation) bool {

@@ -112,6 +112,18 @@ var repeatBorders = []border{
 			receive(subscriber, m, 1, 12)
 		}
 	}},
+	{"at-least-once, until the sync", func(s stage, which side) {
+		subscriber, m := subscribe(s.join(persistent), "a/#", 1), publish(s.join(plain), 1, 10)
+		receive(subscriber, m, 1, 10.1)
+		cut := either(which, 25.0, 27)
+		s.fault(plan.PowerCut, 0, cut, cut+1)
+		receive(reconnect(subscriber, cut, cut+2), m, 1, cut+2)
+	}},
+	{"overtaken-at-rejection", func(s stage, which side) {
+		s.bridge()
+		swap(s.join(plain), subscribe(s.join(plan.Client{Site: 1}), "a/#", 2))
+		s.fault(plan.DiskFull, 1, either(which, 9.0, 12), 13).Sites = []int{1}
+	}},
 	{"replay-in-doubt", func(s stage, which side) {
 		replay(s)
 		s.fault(plan.CutLink, 0, either(which, 31.0, 33), 34)
