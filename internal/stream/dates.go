@@ -82,7 +82,8 @@ func (p *partition) watchEras(ctx context.Context) (*eraWatch, error) {
 	dates := p.dates()
 	var lastJump int
 	lastJump, w.jumpBack = dates.Jumps()
-	last, err := p.lastInFuture(w.newest, dates.Now, dates.of)
+	recent := store.Span{After: w.newest - min(w.newest, disorderChunk), To: w.newest}
+	last, err := p.lastInFuture(recent, dates.Now, dates.of)
 	begins := max(p.floor.Load(), p.record.current.Load().LastEraEnd())
 	if err != nil || last <= begins && w.newest > begins {
 		return w, err
@@ -106,26 +107,33 @@ func (w *eraWatch) look(ctx context.Context) error {
 	newest := w.p.log.Size().Newest
 	dates := w.p.log.Dates()
 	uncorrected := func(d *store.Delivery) int64 { return d.Message.Accepted }
-	last, err := w.p.lastInFuture(newest, dates.Now, uncorrected)
+	last, err := w.p.lastInFuture(store.Span{After: earlier, To: newest}, dates.Now, uncorrected)
 	if err != nil {
 		return err
 	}
 	return w.p.endEra(ctx, coverage.Era{UpTo: max(earlier, last), Jump: jumpBack})
 }
 
-// lastInFuture returns the last of the messages up to newest whose date is after now, or 0. The
-// caller has read newest before now. Only one chunk of messages is looked at.
+// lastInFuture returns the last message of a span whose date is after now, or 0. The caller has
+// read the end of the span before now.
 func (p *partition) lastInFuture(
-	newest uint64, now int64, dateOf func(*store.Delivery) int64,
+	span store.Span, now int64, dateOf func(*store.Delivery) int64,
 ) (uint64, error) {
-	span := store.Span{After: p.floor.Load(), To: newest, Reverse: true}
-	chunk, err := p.log.Read(span, make([]store.Delivery, 0, disorderChunk))
-	for i := range chunk {
-		if dateOf(&chunk[i]) > now+1 {
-			return chunk[i].Ordinal, err
+	span.After, span.Reverse = max(span.After, p.floor.Load()), true
+	buffer := make([]store.Delivery, 0, readChunk())
+	for span.After < span.To {
+		chunk, err := p.log.Read(span, buffer)
+		if err != nil || len(chunk) == 0 {
+			return 0, err
 		}
+		for i := range chunk {
+			if dateOf(&chunk[i]) > now+1 {
+				return chunk[i].Ordinal, nil
+			}
+		}
+		span.To = chunk[len(chunk)-1].Ordinal - 1
 	}
-	return 0, err
+	return 0, nil
 }
 
 func (p *partition) endEra(ctx context.Context, e coverage.Era) error {
