@@ -28,6 +28,9 @@ type Arrival struct {
 	Flusher *Flusher
 	// Except has the shards whose stored sessions do not get a message at QoS 0 in spite of Here.
 	Except store.ShardSet
+	// IsBacklog says that the message has waited for this broker, and comes in a burst. The queues
+	// of connected clients then make room for it beyond their limits, as they do for a will.
+	IsBacklog bool
 }
 
 func (a *Arrival) more() []*store.Message {

@@ -107,6 +107,9 @@ func (c *conn) useSession(sub *subscriber, stored store.Attached, limits *sessio
 	sub.setLimits(limits)
 	// Broker.MeasureQueues will ask the store for the size of the session's queue.
 	c.b.ledger.MarkUncertain(sub)
+	if stored.Newest > stored.Sent {
+		sub.inheritRoom(&c.b.environment)
+	}
 	config := c.sessionConfig(o, c.ns, stored)
 	config.Queue, config.Meter = sub.queueLimit(o), sub.Meter()
 	c.bindSession(sub, session.New(config)) // [MQTT-3.1.3-9] This also discards a delayed will.

@@ -313,6 +313,7 @@ func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
 	case box == nil && options&ownLimit != 0:
 		limit = closedLimit
 	case box == nil:
+		limit = bt.widenStored(sub, d.Message, limit)
 	case box.o.Exempt != nil && box.o.Exempt(d.Message):
 		limit = store.Limit{}
 	case box.o.Refuse && bt.arrival == nil: // capacity.overflows has decided already
@@ -320,7 +321,7 @@ func (bt *batch) enqueue(sub *subscriber, d store.Delivery, options byte) {
 	case box.o.Refuse: // it may be acknowledged already, so it is too late to refuse it
 		limit = closedLimit
 	default:
-		limit = box.limit(bt.o)
+		limit = bt.widenStored(sub, d.Message, box.limit(bt.o))
 	}
 	bt.enqueueWithin(sub, d, limit)
 	bt.commit.mailboxes = bt.commit.mailboxes || box != nil

@@ -38,6 +38,7 @@ type commit struct {
 	changesLedger bool             // the ledger may count some of their messages
 	forLogs       int              // This many of the commands append to a Log, or trim one.
 	trims         []*subscriber    // those that get a message with slack: see addSlack
+	grants        []grant          // the room that messages of a burst have got
 	then          func(error)      // called with err at the end; may be nil
 	arrival       func(error)      // the same for Broker.Deliver
 	paced         bool             // then waits until other brokers have room: see Unit.Backlog
@@ -258,6 +259,9 @@ func (cm *commit) release(bt *batch) {
 		defer pumpStaged(bt, staged)
 	}
 	cm.reportDrops()
+	for _, g := range cm.grants {
+		g.end()
+	}
 	for _, sub := range cm.trims {
 		cm.b.trimmer.add(sub)
 	}
@@ -360,7 +364,7 @@ func (cm *commit) free() {
 	cm.staged, cm.arrival, cm.trims, cm.changesLedger = nil, nil, nil, false
 	cm.b, cm.c, cm.owedPubacks, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.committedAt = false, nil, time.Time{}, time.Time{}
-	cm.term, cm.forLogs, cm.paced, cm.isLazy = nil, 0, false, false
+	cm.term, cm.forLogs, cm.paced, cm.isLazy, cm.grants = nil, 0, false, false, nil
 	cm.failed.Store(nil)
 	commits.Put(cm)
 }

@@ -69,7 +69,9 @@ func (bt *batch) addSlack(sub *subscriber) {
 // it drops old messages to make room, but not for a shared subscription or a Link. The caller holds
 // the lock of c.
 func (c *conn) queueInMemory(bt *batch, d *store.Delivery) bool {
-	for !c.sess.Push(d) {
+	room, g := c.sub.makeRoom(bt, d.Message, c.waitingInMemory)
+	defer g.end()
+	for !c.sess.Push(d, room) {
 		if !bt.o.DropOldest || d.Group != "" || !c.ns.hasClients() { // another member may have room
 			return false
 		}
@@ -101,7 +103,7 @@ func (t *trimmer) run() {
 
 // excess returns by how much a stored queue exceeds its limit.
 func (t *trimmer) excess(sub *subscriber) (over store.Waiting) {
-	w, _ := t.store.Waiting(sub.Ref()) // a store reports its own failure
+	w := sub.beyondRoom(sub.waitingIn(t.store))
 	l := sub.queueLimit(t.options.Load())
 	if l.Messages > 0 {
 		over.Messages = max(w.Messages-l.Messages, 0)

@@ -166,11 +166,8 @@ func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 		if a := s.Key.limits.Load(); bt.excludes(s.Key) || a != nil && a.caps[CapDeliveries] > 0 {
 			return false
 		}
-		limit := s.Key.queueLimit(bt.o)
-		if c := s.Key.conn.Load(); c != nil {
-			return exceeds(c.waiting(), limit, 2) && !c.isStuck(bt.now)
-		}
-		return s.Key.fillsWhileAway(bt)
+		c := s.Key.conn.Load()
+		return s.Key.isCongested(bt) && (c == nil || !c.isStuck(bt.now))
 	})
 }
 
@@ -197,7 +194,7 @@ func (s *subscriber) fillsWhileAway(bt *batch) bool {
 		return false
 	}
 	limit := s.queueLimit(bt.o)
-	w, _ := bt.b.store.Waiting(s.Ref()) // an error holds up nothing
+	w := s.beyondRoom(s.waitingIn(bt.b.store))
 	return exceeds(w, limit, 2) && !exceeds(w, limit, 1)
 }
 
@@ -229,6 +226,12 @@ func (c *conn) waiting() store.Waiting {
 	}
 	c.Lock()
 	defer c.Unlock()
+	return c.waitingInMemory()
+}
+
+// waitingInMemory returns the queue of a session that is not stored. The caller holds the lock of
+// c.
+func (c *conn) waitingInMemory() store.Waiting {
 	return store.Waiting{Messages: c.sess.Waiting(), Bytes: c.sess.WaitingBytes()}
 }
 

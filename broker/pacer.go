@@ -109,5 +109,5 @@ func (s *subscriber) isCongested(bt *batch) bool {
 	if c == nil {
 		return s.mailbox.Load() == nil && s.fillsWhileAway(bt)
 	}
-	return c.ns.hasClients() && exceeds(c.waiting(), s.queueLimit(bt.o), 2)
+	return c.ns.hasClients() && exceeds(s.beyondRoom(c.waiting()), s.queueLimit(bt.o), 2)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/filterset"
+	"github.com/uniomq/unio/broker/internal/headroom"
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
@@ -36,6 +37,8 @@ type subscriber struct {
 	limits atomic.Pointer[sessionLimits]
 	// meter is charged for the memory of the session. It is nil if nothing limits that.
 	meter atomic.Pointer[charge.Meter]
+	// room is nil until the queue gets a message of a burst.
+	room atomic.Pointer[headroom.Room]
 }
 
 // Key implements sessiontable.Session.

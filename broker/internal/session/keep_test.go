@@ -34,8 +34,8 @@ func TestOrphansAreUnacknowledgedMessages(t *testing.T) {
 	other := store.Delivery{PacketID: s.NextID(), QoS: 1}
 	s.Sent(&other, 1, store.Sent)
 	waits := &store.Message{Topic: "t", Payload: []byte("f")}
-	s.Push(&store.Delivery{QoS: 1, Message: waits})
-	s.Push(&store.Delivery{QoS: 2, Group: "$share/g/t", Message: waits})
+	s.Push(&store.Delivery{QoS: 1, Message: waits}, store.Waiting{})
+	s.Push(&store.Delivery{QoS: 2, Group: "$share/g/t", Message: waits}, store.Waiting{})
 	got := ""
 	for _, d := range s.Orphans() {
 		got += fmt.Sprintf("%d/%d %s %s%s%s; ", d.QoS, d.State, d.Message.Topic, d.Message.Payload,

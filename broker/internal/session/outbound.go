@@ -221,11 +221,12 @@ func (u *used) done(f *flight) {
 
 // Push adds a delivery at the end of the queue. If the queue has reached its limit, Push does not
 // add it, and returns false: the newest message is dropped.
-func (o *Outbound) Push(d *store.Delivery) bool {
+// room is added to the limit.
+func (o *Outbound) Push(d *store.Delivery, room store.Waiting) bool {
 	u := o.use()
 	n, size := o.Waiting(), d.Message.Size()
-	if o.limit.Messages > 0 && n >= o.limit.Messages ||
-		o.limit.Bytes > 0 && n > 0 && u.queuedBytes+size > o.limit.Bytes {
+	if o.limit.Messages > 0 && n-room.Messages >= o.limit.Messages ||
+		o.limit.Bytes > 0 && n > 0 && u.queuedBytes+size-room.Bytes > o.limit.Bytes {
 		return false
 	}
 	u.queue.Push(*d)

@@ -152,7 +152,8 @@ func TestAcknowledgementsMayComeInAnyOrder(t *testing.T) {
 func TestQueueKeepsOrderAndLimits(t *testing.T) {
 	s := New(Config{Window: 1, Queue: store.Limit{Messages: 3, Bytes: 10}})
 	push := func(payload string) bool {
-		return s.Push(&store.Delivery{Message: &store.Message{Payload: []byte(payload)}})
+		m := &store.Message{Payload: []byte(payload)}
+		return s.Push(&store.Delivery{Message: m}, store.Waiting{})
 	}
 	if !push("larger than the whole limit") {
 		t.Fatal("a single message always fits")
@@ -183,7 +184,7 @@ func TestQueueKeepsOrderAndLimits(t *testing.T) {
 func TestLongQueueGivesMemoryBackInOrder(t *testing.T) {
 	s := New(Config{Window: 1})
 	for i := range 1000 {
-		s.Push(&store.Delivery{Ordinal: uint64(i), Message: &store.Message{}})
+		s.Push(&store.Delivery{Ordinal: uint64(i), Message: &store.Message{}}, store.Waiting{})
 	}
 	for i := range 1000 {
 		if s.Front().Ordinal != uint64(i) {

@@ -1,0 +1,114 @@
+package broker
+
+import (
+	"github.com/uniomq/unio/broker/internal/headroom"
+	"github.com/uniomq/unio/store"
+)
+
+// Wills, and the messages that have waited for a failover, come in a burst, and have no publisher
+// that could be slowed down. They wait in the queue of each subscriber that is there to take them,
+// beyond its limit. So they delay nobody else. See ADR 157.
+
+// A grant is the room that a message of a transaction has got.
+type grant struct {
+	room *headroom.Room
+	size int64
+}
+
+// isOfBurst reports whether a message that is being routed may get room.
+func (bt *batch) isOfBurst(m *store.Message) bool {
+	return m.Origin == store.OriginWill || bt.arrival != nil && bt.arrival.IsBacklog
+}
+
+// takesBursts reports whether the client of a session is connected, or may be about to connect
+// again. A quota for its queue is never exceeded.
+func (s *subscriber) takesBursts(bt *batch) bool {
+	if s.queueLimit(bt.o) != bt.o.queueLimit() {
+		return false
+	}
+	return s.conn.Load() != nil || s.mailbox.Load() == nil && bt.b.sessions.expectsReturn(s, bt.now)
+}
+
+// makeRoom returns the room of a queue before a message is added. waiting returns what the queue
+// has. If the message has got room itself, the caller must end that grant.
+func (s *subscriber) makeRoom(
+	bt *batch, m *store.Message, waiting func() store.Waiting,
+) (room store.Waiting, g grant) {
+	room = s.roomOf(waiting)
+	if !bt.isOfBurst(m) || !s.takesBursts(bt) {
+		return room, g
+	}
+	if s.room.Load() == nil {
+		s.room.CompareAndSwap(nil, new(headroom.Room))
+	}
+	r := s.room.Load()
+	room, hasGrown := r.Grow(m.Size())
+	if hasGrown {
+		g = grant{r, m.Size()}
+	}
+	return room, g
+}
+
+func (g grant) end() {
+	if g.room != nil {
+		g.room.Arrived(g.size)
+	}
+}
+
+// roomOf returns by how much the queue of a session may exceed its limit.
+func (s *subscriber) roomOf(waiting func() store.Waiting) store.Waiting {
+	if r := s.room.Load(); r != nil {
+		return r.Shrink(waiting)
+	}
+	return store.Waiting{}
+}
+
+// widenStored returns the limit of a stored queue for a message of the transaction.
+func (bt *batch) widenStored(sub *subscriber, m *store.Message, limit store.Limit) store.Limit {
+	if bt.arrival != nil && sub.room.Load() == nil && sub.hasJustMoved(bt) {
+		sub.inheritRoom(&bt.b.environment)
+	}
+	room, g := sub.makeRoom(bt, m, func() store.Waiting { return sub.waitingIn(bt.b.store) })
+	if g.room != nil {
+		bt.stage()
+		bt.commit.grants = append(bt.commit.grants, g)
+	}
+	return headroom.Widen(limit, room)
+}
+
+// hasJustMoved reports whether a session has come from another broker, and its client may follow.
+func (s *subscriber) hasJustMoved(bt *batch) bool {
+	a := s.away.Load()
+	return a != nil && a.since.IsZero() && s.mailbox.Load() == nil &&
+		bt.b.sessions.expectsReturn(s, bt.now)
+}
+
+// waitingIn returns what the queue of a stored session has. A store reports its own failure.
+func (s *subscriber) waitingIn(stored store.Store) store.Waiting {
+	w, _ := stored.Waiting(s.Ref())
+	return w
+}
+
+// inheritRoom gives a stored queue the room back that a burst has had in another run or broker.
+func (s *subscriber) inheritRoom(e *environment) {
+	o := e.options.Load()
+	// Messages in flight may count as waiting again.
+	limit := headroom.Widen(s.queueLimit(o), store.Waiting{Messages: o.MaxInflight})
+	w := s.waitingIn(e.store)
+	if limit.Messages > 0 && w.Messages > limit.Messages ||
+		limit.Bytes > 0 && w.Messages > 1 && w.Bytes > 2*limit.Bytes {
+		s.room.CompareAndSwap(nil, headroom.Holding(w))
+	}
+}
+
+// beyondRoom returns what a queue has apart from a burst.
+func (s *subscriber) beyondRoom(w store.Waiting) store.Waiting {
+	r := s.room.Load()
+	if r == nil {
+		return w
+	}
+	room := r.Size()
+	return store.Waiting{
+		Messages: max(w.Messages-room.Messages, 0), Bytes: max(w.Bytes-room.Bytes, 0),
+	}
+}
