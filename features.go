@@ -328,14 +328,14 @@ func alertsFeature(v *services) feature {
 
 func exposureFeature(v *services) feature {
 	f := exposure.New(exposure.Options{
-		Broker: v.broker, Shared: v.shared, Upgraded: v.logHost().UpgradedFully,
+		Broker: v.broker, Shared: v.shared,
 	})
 	return feature{Part: f, routes: f.Routes, problems: f.Problems, documents: f.Documents}
 }
 
 func pinsFeature(v *services) feature {
 	f := pins.New(pins.Options{
-		Broker: v.broker, Shared: v.shared, Upgraded: v.logHost().UpgradedFully,
+		Broker: v.broker, Shared: v.shared,
 	})
 	return feature{Part: f, routes: f.Routes, documents: f.Documents}
 }

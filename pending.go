@@ -14,7 +14,7 @@ func (s *Server) notInForce() []string {
 
 // pendingSettings is notInForce without the features, which report their own problems.
 func (s *Server) pendingSettings() []string {
-	return slices.Concat(*s.pending.Load(), s.cluster.Files.Pending(),
+	return slices.Concat(*s.pending.Load(), s.cluster.Pending(),
 		s.listening.Unloaded(), s.admin.Unloaded(), s.access.HiddenFiles())
 }
 

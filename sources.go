@@ -177,6 +177,11 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 			Subject: "mosquitto.db",
 		})
 	}
+	for _, text := range s.cluster.Faults() {
+		all = append(all, api.Finding{
+			Kind: "settings", Severity: api.SeverityError, Count: 1, Text: text, Subject: text,
+		})
+	}
 	for _, text := range s.pendingSettings() {
 		all = append(all, api.Finding{
 			Kind: "settings", Severity: api.SeverityWarning, Count: 1, Text: text, Subject: text,

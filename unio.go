@@ -144,17 +144,18 @@ type Server struct {
 	// Installer lets the console write a first configuration. It may be nil. Set it before Start.
 	Installer Installer
 
-	machine  engine.Machine
-	log      *slog.Logger
-	observer *mosqlog.Observer
-	broker   *broker.Broker
-	control  *control.Endpoints
-	timeline *timeline.Timeline
-	eventLog *eventlog.Log
-	crashes  *crash.Watch
-	unserved unserved.Uses
-	reasons  *reason.Finder
-	program  []Hooks
+	machine    engine.Machine
+	log        *slog.Logger
+	observer   *mosqlog.Observer
+	broker     *broker.Broker
+	control    *control.Endpoints
+	timeline   *timeline.Timeline
+	eventLog   *eventlog.Log
+	crashes    *crash.Watch
+	operations *api.Operations
+	unserved   unserved.Uses
+	reasons    *reason.Finder
+	program    []Hooks
 
 	// parts are all parts of the server, in the order in which they start. New makes the first
 	// ones, and Listen adds those that serve clients. The fields below are some of them.
@@ -239,6 +240,7 @@ func (s *Server) make() {
 	s.cluster = cluster.New(log, b, cluster.Handlers{
 		Describe: func() any { return new(s.sources()).Describe() },
 		Answer:   func(c net.Conn) { s.nodes.Serve(c) }, Failed: s.fail,
+		Drained:  func(ctx context.Context) error { return s.operations.HandOverRoster(ctx) },
 		TakeKeys: func(keys []string) []string { return s.features.takeKeys(keys) },
 	})
 	s.cluster.Network, s.cluster.FS = s.machine.Network, s.machine.FS
@@ -253,7 +255,7 @@ func (s *Server) make() {
 		s.access.Embed(s.program[i].Authenticator, s.program[i].Authorizer)
 	}
 	s.review = access.NewReview(log, b, s.access)
-	s.console = access.NewConsole(s.review, s.alone, s.cluster.Upgraded)
+	s.console = access.NewConsole(s.review, s.alone)
 	s.observer.TellDenials(s.access.Why)
 	s.operators = accounts.New(s.access.UseOperators, s.cluster.Files)
 	budgets := new(charge.Accounts)
@@ -286,7 +288,6 @@ func (s *Server) make() {
 	})
 	s.learning = newLearning(s)
 	s.tenants.OnDelete(s.learning.ForgetTenant)
-	var operations *api.Operations
 	s.features = newFeatures(&services{
 		budgets: budgets,
 		log:     log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
@@ -297,7 +298,7 @@ func (s *Server) make() {
 		values: values, bans: s.access.Imposed, learning: s.learning, network: s.machine.Network,
 		crashes:        s.crashes,
 		checker:        s.learning.Trying(s.access.Judge()),
-		latestProblems: func() []api.Finding { return operations.LatestProblems() },
+		latestProblems: func() []api.Finding { return s.operations.LatestProblems() },
 	})
 	s.unserved.Served = s.features.servesFor
 	s.features.countStored(s.tenants)
@@ -337,9 +338,9 @@ func (s *Server) make() {
 	s.tenants.Routes(s.admin.API)
 	upgradedFully := logset.Host{Broker: b, Cluster: s.cluster}.UpgradedFully
 	newdevice.Mount(s.admin.API, s.sources(), s.deviceIDs, s.Explain, upgradedFully)
-	operations = api.Mount(s.admin.API, s.sources())
+	s.operations = api.Mount(s.admin.API, s.sources())
 	s.admin.UseTenants(tenantsOfOperators{s.tenants})
-	s.tenants.OnDelete(operations.ForgetTenant)
+	s.tenants.OnDelete(s.operations.ForgetTenant)
 	s.features.routes(s.admin.API, s.nodes)
 	s.parts = part.List{
 		// These close last, when all clients have left.
@@ -347,7 +348,7 @@ func (s *Server) make() {
 		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
 		part.Starter(s.eventLog.BeginSaving),
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.tenants,
-		s.features.parts(), s.incidents, part.Starter(s.resumeOutages), operations,
+		s.features.parts(), s.incidents, part.Starter(s.resumeOutages), s.operations,
 	}
 }
 

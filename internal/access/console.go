@@ -43,7 +43,6 @@ var (
 type Console struct {
 	review   *Review
 	alone    func(func() error) error
-	upgraded func() error
 	document *state.Document
 	current  atomic.Pointer[managed]
 	devices  atomic.Pointer[map[string]bool] // These have lines in the current rules.
@@ -63,10 +62,9 @@ type managed struct {
 
 var managedJSON = state.JSON[managed]{Version: format.Console}
 
-// NewConsole returns a Console. alone calls a function while no reload runs. upgraded returns an
-// error while a node would ignore the Document.
-func NewConsole(r *Review, alone func(func() error) error, upgraded func() error) *Console {
-	c := &Console{review: r, alone: alone, upgraded: upgraded}
+// NewConsole returns a Console. alone calls a function while no reload runs.
+func NewConsole(r *Review, alone func(func() error) error) *Console {
+	c := &Console{review: r, alone: alone}
 	local := state.Value{Store: r.broker.Store, Table: format.ConsoleTable, Key: Document}
 	c.document = state.New(r.access.shared, state.Named(Document), local, c.Use)
 	r.usersChanged = c.yieldToFiles
@@ -261,9 +259,6 @@ func (c *Console) ChangeUsers(change func(*auth.Editor) error) error {
 }
 
 func (c *Console) edit(change func(*managed) error) error {
-	if err := c.upgraded(); err != nil {
-		return err
-	}
 	return state.Edit(c.document, managedJSON, func(m *managed) error {
 		if err := change(m); err != nil {
 			return err

@@ -98,6 +98,7 @@ type Part struct {
 	handlers Handlers
 
 	cfg         *config.Config // in force
+	stale       string         // See checkAlone.
 	id          *identity
 	node        *routing.Node
 	replica     *replica.Replica
@@ -124,6 +125,8 @@ type Part struct {
 	removed chan struct{}      // closed when another node has said so
 	drainMu sync.Mutex         // guards undrain
 	undrain context.CancelFunc // ends Broker.Drain; nil: the machine is not drained
+	// hasHandedOver says that Handlers.Drained has returned.
+	hasHandedOver atomic.Bool
 
 	// frames of the node for itself: it must not wait for itself. What clients may send before they
 	// are answered limits them
@@ -145,6 +148,8 @@ type Handlers struct {
 	Answer func(net.Conn)
 	// TakeKeys answers ShareKeys of another node.
 	TakeKeys func(keys []string) []string
+	// Drained gives other nodes what only this one has. It may be nil.
+	Drained func(context.Context) error
 	// Failed is told when the node cannot go on.
 	Failed func(error)
 }
@@ -155,7 +160,7 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p.Timeouts = DefaultTimeouts
 	p.copying, p.copySlots = rate.NewLimiter(rate.Inf, copyBurst), newCopySlots()
 	p.full, p.removed = newFullness(), make(chan struct{})
-	p.Files.NameOf = p.nameOf
+	p.Files.NameOf, p.Files.Level = p.nameOf, p.Level
 	p.stop, p.end = context.WithCancel(context.Background())
 	p.sound, p.abort = context.WithCancelCause(p.stop)
 	return p
@@ -188,10 +193,18 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 		}
 		return ready, p.Files.Prepare(cfg)
 	}
+	at := cfg.Origin("cluster_name", -1)
 	if c.Name == "" {
+		var err error
+		p.stale, err = checkAlone(cfg)
+		if err != nil {
+			return ready, config.Errors{}.Add(err, at.File, at.Line, "cluster_name")
+		}
+		if p.stale != "" {
+			ready.Warnings = []config.Warning{{File: at.File, Option: "cluster_name", Msg: p.stale}}
+		}
 		return ready, nil
 	}
-	at := cfg.Origin("cluster_name", -1)
 	if !cfg.Persistence {
 		return ready, config.Errors{}.Add(
 			errors.New(
@@ -348,6 +361,10 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 	if err != nil {
 		return err
 	}
+	held, err := p.readHeldWills()
+	if err != nil {
+		return err
+	}
 	if p.replica, err = replica.Open(ro); err != nil {
 		return err
 	}
@@ -362,8 +379,9 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 	p.node = routing.New(p.b, routing.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
 		Kept: kept, Keep: p.keepOwnerless, Superseded: p.replica.Supersede, Serves: p.serves,
-		Replicas: p.replica.Shards,
-		SendSoon: func(to uint64, frame []byte) { p.mesh.SendSoon(to, frame) },
+		Replicas: p.replica.Shards, HeldWills: held,
+		HeldWillsSettled: func() { p.wg.Go(func() { p.holdWills(nil) }) },
+		SendSoon:         func(to uint64, frame []byte) { p.mesh.SendSoon(to, frame) },
 	})
 	p.node.SetRetainedCache(p.cfg.Cluster.RetainedCache)
 	o.ID, o.Node, o.Number = p.id.Machine, p.node.Node(), p.id.Cluster
@@ -473,6 +491,9 @@ func (p *Part) Start() error {
 	if err != nil {
 		return err
 	}
+	if p.replica.Distrusted() > 0 {
+		p.log.Error("cluster: " + hasRunAlone)
+	}
 	if err := p.refuseCopy(); err != nil {
 		return err
 	}
@@ -493,12 +514,10 @@ func (p *Part) Start() error {
 	if p.replica.Stalled() != nil {
 		patience = p.Timeouts.Grace // the groups may have no leader without this machine
 	}
-	timeout := time.After(patience)
 	select {
 	case <-p.node.Ready():
-		p.awaitRetained(timeout)
 		err = p.agree()
-	case <-timeout:
+	case <-time.After(patience):
 		p.log.Warn(
 			fmt.Sprintf(
 				"cluster %s: no quorum. Until more nodes are up, clients get no persistent "+
@@ -522,19 +541,6 @@ func (p *Part) Start() error {
 		return err
 	}
 	return cmp.Or(context.Cause(p.sound), err)
-}
-
-// awaitRetained waits for the retained messages of the shards that are between two owners. A
-// subscription that is made before they have arrived never gets them.
-func (p *Part) awaitRetained(timeout <-chan time.Time) {
-	select {
-	case <-p.node.Informed():
-	case <-timeout:
-		p.log.Warn(fmt.Sprintf("cluster %s: some shards have no owner. Until they have one, new "+
-			"subscriptions get none of their retained messages here", p.cfg.Cluster.Name))
-	case <-p.removed:
-	case <-p.sound.Done():
-	}
 }
 
 // Patience returns how long the requests of operators should wait for the start. It is 0 without a
@@ -635,6 +641,7 @@ func (p *Part) Close(ctx context.Context) error {
 	p.end()
 	p.self.Close()
 	p.wg.Wait()
+	p.holdWills(p.node.HeldWills())
 	return err
 }
 

@@ -62,3 +62,13 @@ func TestRecordsOfOwnerlessShardsKeepTheirFormat(t *testing.T) {
 		return ownerlessVersion.Marshal(kept)
 	})
 }
+
+func TestHeldWillsKeepTheirFormat(t *testing.T) {
+	golden.Document(t, "wills", heldWillsVersion, func(text []byte) ([]byte, error) {
+		var held heldWills
+		if err := heldWillsVersion.Unmarshal(text, &held); err != nil {
+			return nil, err
+		}
+		return heldWillsVersion.Marshal(held)
+	})
+}

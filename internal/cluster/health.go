@@ -10,6 +10,7 @@ import (
 
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/wire"
 )
 
 // Health is how the cluster is, as one node sees it.
@@ -21,6 +22,7 @@ type Health struct {
 	WithoutQuorum   int `json:"shards_without_quorum" doc:"of 256: their sessions are not served"`
 	Underreplicated int `json:"shards_underreplicated" doc:"other shards, with too few replicas on running nodes"`
 	BrokenLinks     int `json:"broken_links" doc:"this node's links that a third node relays"`
+	Level           int `json:"level,omitempty" doc:"the cluster level in force. It rises when the last node is upgraded, and never falls"`
 
 	blocked bool // shards without a quorum hold up all messages at QoS 1 and 2
 	linked  bool // no data node is lost
@@ -37,7 +39,7 @@ func (p *Part) Health() (h Health, ok bool) {
 		Quorum: p.hasQuorum(of), Replicas: of.Replicas, Tolerates: of.Spare,
 		WithoutQuorum: shards * of.Leaderless, Underreplicated: shards * of.Short,
 		BrokenLinks: len(p.relayed()), blocked: of.Leaderless > 0 && p.node.Blocking() > 0,
-		linked: len(p.unlinked()) == 0,
+		linked: len(p.unlinked()) == 0, Level: p.Level(),
 	}, true
 }
 
@@ -119,6 +121,16 @@ func (h *Health) Tolerance() string {
 		return "1 node can fail now"
 	}
 	return fmt.Sprintf("%d nodes can fail now", h.Tolerates)
+}
+
+// AboutLevel says what the level of the cluster means for its operators.
+func (h *Health) AboutLevel() string {
+	if h.Level < wire.Newest() {
+		return fmt.Sprintf("the cluster level is %d, until the last node is upgraded. Until then "+
+			"each node can go back to its earlier release", h.Level)
+	}
+	return fmt.Sprintf("the cluster level is %d, so no node can go back to a release with a "+
+		"lower one", h.Level)
 }
 
 // Discount lowers Tolerates for the data nodes that have not answered, which Raft may not have

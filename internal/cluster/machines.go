@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/store"
 )
@@ -35,6 +36,8 @@ type About struct {
 	Moving  int `json:"moving"` // groups that it leads, and that move to other machines
 	Clients int `json:"clients"`
 	Proxied int `json:"proxied,omitempty"` // clients whose sockets it has for an owner
+	// HandsOver says that it is being drained, and Handlers.Drained has not returned yet.
+	HandsOver bool `json:"hands_over,omitempty"`
 	// Relayed are the nodes to which its direct link is broken.
 	Relayed []uint64 `json:"relayed,omitempty"`
 	// Unreachable are the linked nodes that it does not find at their addresses.
@@ -205,7 +208,7 @@ func (p *Part) about() *About {
 		Unreachable: p.unreachable(), Linked: p.linkedMembers(), Slow: p.slowLinks(),
 		ClockError: p.node.Pulse().ClockError(),
 		Leads:      p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
-		Proxied: p.b.Proxied(),
+		Proxied: p.b.Proxied(), HandsOver: p.b.Draining() && !p.hasHandedOver.Load(),
 		Clients: int(p.b.Stats().Connections), Description: description, Relayed: p.relayed(),
 	}
 }
@@ -359,11 +362,30 @@ func (p *Part) follow(all []replica.Member) {
 		ctx, cancel := context.WithCancel(p.stop)
 		p.undrain = cancel
 		p.log.Info("cluster: this node is draining, and refuses new clients")
+		p.hasHandedOver.Store(false)
 		p.wg.Go(func() { p.b.Drain(ctx, me.Over) })
+		p.wg.Go(func() { p.finishDrain(ctx) })
 	case !me.Leaving && p.undrain != nil:
 		p.undrain()
 		p.undrain = nil
 		p.b.Resume()
 		p.log.Info("cluster: this node accepts clients again")
 	}
+}
+
+// finishDrain calls Handlers.Drained when the last client and the last replica have left.
+func (p *Part) finishDrain(ctx context.Context) {
+	isEmpty := func() bool {
+		return p.started.Load() && p.replica.Copies() == 0 && p.b.Stats().Connections == 0
+	}
+	clock.Poll(ctx, stateInterval, isEmpty)
+	if ctx.Err() != nil {
+		return
+	}
+	if p.handlers.Drained != nil && !p.isRemoved(p.Members()) {
+		if err := p.handlers.Drained(ctx); err != nil && ctx.Err() == nil {
+			p.log.Error("cluster: other nodes do not list the offline clients of this one: " + err.Error())
+		}
+	}
+	p.hasHandedOver.Store(ctx.Err() == nil)
 }

@@ -63,6 +63,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 		}
 		facts[m.Address] = f
 	}
+	facts["level"] = fact{fmt.Sprint(h.Level), slog.LevelInfo, h.AboutLevel()}
 	facts["clock"] = fact{text: "this node's clock agrees with those of most nodes again"}
 	if by := p.node.Pulse().ClockError(); by != 0 {
 		facts["clock"] = fact{"wrong", slog.LevelWarn, "this node " + hasWrongClock(by)}

@@ -20,6 +20,7 @@ func (p *Part) Peers() []peer.Peer {
 		here := m.ID == p.id.Machine
 		all[i] = peer.Peer{
 			ID: m.ID, Name: nameOf(m, members), Here: here, Linked: here || p.mesh.Linked(m.ID),
+			Leaving: m.Leaving,
 		}
 	}
 	slices.SortFunc(all, func(a, b peer.Peer) int { return cmp.Compare(a.Name, b.Name) })

@@ -214,7 +214,8 @@ func removeMarks(cfg *config.Config) error {
 
 // Begin makes a stopped machine the first one of a new cluster, which has the content of the store.
 func Begin(cfg *config.Config) error {
-	if err := cmp.Or(os.RemoveAll(logsFolder(cfg)), removeMarks(cfg)); err != nil {
+	if err := errors.Join(os.RemoveAll(logsFolder(cfg)), os.RemoveAll(heldWillsPath(cfg)),
+		removeMarks(cfg)); err != nil {
 		return err
 	}
 	return founder(number()).write(cfg.ClusterFolder())
@@ -248,7 +249,7 @@ func Forget(cfg *config.Config) error {
 	}
 	for _, path := range []string{
 		cfg.ClusterSecret(), // first, because it may be in a folder that cannot be written
-		cfg.StorePath(), logsFolder(cfg), documents.FolderOf(cfg),
+		cfg.StorePath(), logsFolder(cfg), documents.FolderOf(cfg), heldWillsPath(cfg),
 		filepath.Join(cfg.ClusterFolder(), identityFile),
 	} {
 		if err := os.RemoveAll(path); err != nil && !unused(path) { // a mount point stays

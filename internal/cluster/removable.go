@@ -46,7 +46,7 @@ func checkRemovable(m *replica.Member, all []Machine, level int) error {
 		case other.ID != m.ID:
 			witnesses = append(witnesses, other.Member)
 			isLinked = isLinked || slices.Contains(other.Linked, m.ID)
-		case other.State == Stalled || m.Leaving && other.Copies == 0:
+		case other.State == Stalled || m.Leaving && other.Copies == 0 && !other.HandsOver:
 			return nil
 		default:
 			return errRunning

@@ -26,6 +26,9 @@ import (
 // Document is the name of the document in a cluster, and its key in format.ConsoleTable.
 const Document = "dismissed"
 
+// clusterLevel is the level from which all nodes know the Document.
+const clusterLevel = 6
+
 // maxDismissed is how many listeners the document names. Further ones replace the oldest.
 const maxDismissed = 1000
 
@@ -38,8 +41,6 @@ type dismissed struct {
 type Options struct {
 	Broker *broker.Broker
 	Shared files.Shared
-	// Upgraded returns an error while a node of the cluster does not know the Document.
-	Upgraded func() error
 }
 
 // Feature is the part of a server that reports open listeners.
@@ -85,7 +86,11 @@ func (f *Feature) Start() error {
 	if err != nil {
 		return err
 	}
-	return f.use(text)
+	if err := f.use(text); err != nil || len(text) == 0 {
+		return err
+	}
+	_ = f.document.Share() // The broker may have been alone. Otherwise the next change does this.
+	return nil
 }
 
 // Close implements part.Part.
@@ -94,8 +99,8 @@ func (*Feature) Close(context.Context) error { return nil }
 // Documents returns the document with what operators have dismissed.
 func (f *Feature) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document,
-		Use:  func(_ *documents.File, text []byte, _ bool) error { return f.use(text) },
+		Name: Document, Level: documents.Since(clusterLevel),
+		Use: func(_ *documents.File, text []byte, _ bool) error { return f.use(text) },
 	}}
 }
 
@@ -161,12 +166,9 @@ func (f *Feature) set(ctx context.Context, listener string, isDismissed bool) er
 		return admin.NotFound("unknown_listener",
 			"no listener with this name is open to anonymous clients: see 'unio status'")
 	}
-	err := f.o.Upgraded()
-	if err == nil {
-		err = f.document.Change(func(text []byte) ([]byte, error) {
-			return edited(text, listener, isDismissed)
-		})
-	}
+	err := f.document.Change(func(text []byte) ([]byte, error) {
+		return edited(text, listener, isDismissed)
+	})
 	if problem := admin.Disagreement(err); problem != nil {
 		return problem
 	}

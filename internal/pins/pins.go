@@ -20,6 +20,9 @@ import (
 // Document is the name of the document in a cluster, and its key in format.ConsoleTable.
 const Document = "pins"
 
+// clusterLevel is the level from which all nodes know the Document.
+const clusterLevel = 6
+
 // A Pin is a chart on Overview.
 type Pin struct {
 	ID     string   `json:"id"`
@@ -38,20 +41,17 @@ var codec = state.JSON[content]{Version: format.Console}
 type Options struct {
 	Broker *broker.Broker
 	Shared files.Shared
-	// Upgraded returns an error while a node of the cluster does not know the Document.
-	Upgraded func() error
 }
 
 // Feature is the part of a server that keeps the pins.
 type Feature struct {
-	upgraded func() error
 	document *state.Document
 	current  atomic.Pointer[content]
 }
 
 // New returns the Feature of a server.
 func New(o Options) *Feature {
-	f := &Feature{upgraded: o.Upgraded}
+	f := new(Feature)
 	local := state.Value{Store: o.Broker.Store, Table: format.ConsoleTable, Key: Document}
 	f.document = state.New(o.Shared, state.Named(Document), local, f.use)
 	f.current.Store(new(content))
@@ -69,7 +69,11 @@ func (f *Feature) Start() error {
 	if err != nil {
 		return err
 	}
-	return f.use(text)
+	if err := f.use(text); err != nil || len(text) == 0 {
+		return err
+	}
+	_ = f.document.Share() // The broker may have been alone. Otherwise the next change does this.
+	return nil
 }
 
 // Close implements part.Part.
@@ -78,8 +82,8 @@ func (*Feature) Close(context.Context) error { return nil }
 // Documents returns the document with the pins.
 func (f *Feature) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document,
-		Use:  func(_ *documents.File, text []byte, _ bool) error { return f.use(text) },
+		Name: Document, Level: documents.Since(clusterLevel),
+		Use: func(_ *documents.File, text []byte, _ bool) error { return f.use(text) },
 	}}
 }
 
@@ -93,8 +97,5 @@ func (f *Feature) use(text []byte) error {
 
 // edit changes the pins on all nodes.
 func (f *Feature) edit(change func(*content) error) error {
-	if err := f.upgraded(); err != nil {
-		return err
-	}
 	return state.Edit(f.document, codec, change)
 }

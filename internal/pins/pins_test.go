@@ -23,9 +23,19 @@ func TestTheDocumentKeepsItsFormat(t *testing.T) {
 	})
 }
 
+// olderCluster refuses each change, as one with an earlier release does.
+type olderCluster struct{ files.Alone }
+
+func (olderCluster) Change(string, func([]byte) ([]byte, error)) (bool, error) {
+	return true, files.ErrOlder
+}
+
 func TestAClusterWithAnOlderNodeRefusesChanges(t *testing.T) {
 	t.Parallel()
-	f := &Feature{upgraded: func() error { return files.ErrOlder }}
+	f := New(Options{Shared: olderCluster{}})
+	if level := f.Documents()[0].Level(nil); level != 6 {
+		t.Errorf("the document needs level %d", level)
+	}
 	_, errPin := f.pin(t.Context(), &struct{ Body NewPin }{NewPin{"a", []string{"b"}}})
 	_, errUnpin := f.unpin(t.Context(), &pinPath{ID: "a"})
 	for _, err := range []error{errPin, errUnpin} {

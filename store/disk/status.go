@@ -44,9 +44,19 @@ func Exists(dir string) (bool, error) {
 // AppliedIn returns what Store.Applied would return for each shard of the store in a folder. A
 // process may have the store open.
 func AppliedIn(dir string) (applied [store.Shards]uint64, err error) {
+	return ofEachShard(dir, func(st shardState) uint64 { return st.index })
+}
+
+// EpochsIn returns the epoch of each shard of the store in a folder: see [Store.Epoch]. A process
+// may have the store open.
+func EpochsIn(dir string) (epochs [store.Shards]uint64, err error) {
+	return ofEachShard(dir, func(st shardState) uint64 { return st.epoch })
+}
+
+func ofEachShard(dir string, field func(shardState) uint64) (all [store.Shards]uint64, _ error) {
 	db, l, err := openToRead(vfs.Default, dir)
 	if err != nil {
-		return applied, err
+		return all, err
 	}
 	if l.old() {
 		err = ErrOldFormat
@@ -54,7 +64,7 @@ func AppliedIn(dir string) (applied [store.Shards]uint64, err error) {
 	for shard := 0; shard < store.Shards && err == nil; shard++ {
 		var st shardState
 		st, err = readState(db, byte(shard))
-		applied[shard] = st.index
+		all[shard] = field(st)
 	}
-	return applied, errors.Join(err, db.Close())
+	return all, errors.Join(err, db.Close())
 }

@@ -23,7 +23,8 @@ import (
 //	6  connections, wills and retained messages carry numbers from their birth, and the store has
 //	   the latest ones; the nodes compare their clocks and measure their round trips
 //	7  a node tells the owners of sessions when it stops, or sends proxied clients away; after a
-//	   crash it asks them which clients it has proxied; a stored session has its username
+//	   crash it asks them which clients it has proxied; a stored session has its username; a
+//	   frame says that its message is of a backlog, and wills are not paced
 //
 // A test builds a program that knows one more, by the linker's flag -X.
 var newest = "7"

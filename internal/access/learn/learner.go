@@ -134,8 +134,8 @@ func (l *Learner) Close(context.Context) error {
 // Documents returns the document with the plans.
 func (l *Learner) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document,
-		Use:  func(_ *documents.File, text []byte, _ bool) error { return l.use(text) },
+		Name: Document, Level: documents.Since(clusterLevel),
+		Use: func(_ *documents.File, text []byte, _ bool) error { return l.use(text) },
 	}}
 }
 

@@ -82,6 +82,7 @@ type goneRequests struct {
 	selected *fanout.Request[ClientFilter, []Which]
 	forget   *fanout.Request[[]Which, struct{}]
 	compare  *fanout.Request[[]sighting, []knownClient]
+	adopt    *fanout.Request[[]roster.Entry, struct{}]
 }
 
 func (l *clients) addGoneRequests() {
@@ -91,6 +92,7 @@ func (l *clients) addGoneRequests() {
 		selected: fanout.Add(l.Nodes, "select-gone", l.selectGoneHere),
 		forget:   fanout.Add(l.Nodes, "forget-clients", l.forgetHere),
 		compare:  fanout.AddInternal(l.Nodes, "compare-sightings", l.compareHere),
+		adopt:    fanout.AddInternal(l.Nodes, "adopt-clients", l.adoptHere),
 	}
 }
 

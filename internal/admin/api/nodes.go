@@ -160,7 +160,7 @@ func (n nodes) list(ctx context.Context) []Node {
 		}
 		switch {
 		case !m.Leaving || m.About == nil:
-		case m.Copies == 0 && m.Clients+m.Proxied == 0:
+		case m.Copies == 0 && m.Clients+m.Proxied == 0 && !m.HandsOver:
 			node.State = "drained"
 		default:
 			node.State, node.Clients = "draining", m.Clients+m.Proxied

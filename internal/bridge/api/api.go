@@ -24,11 +24,14 @@ type Feature struct{ *bridge.Bridges }
 // New returns the bridges of a server.
 func New(o bridge.Options) Feature { return Feature{bridge.New(o)} }
 
+// documentLevel is the cluster level from which all nodes know the bridges of the API.
+const documentLevel = 4
+
 // Documents returns the document with the bridges of the API.
 func (f Feature) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: bridge.Document,
-		Use:  func(_ *documents.File, text []byte, _ bool) error { return f.Use(text) },
+		Name: bridge.Document, Level: documents.Since(documentLevel),
+		Use: func(_ *documents.File, text []byte, _ bool) error { return f.Use(text) },
 	}}
 }
 

@@ -23,8 +23,8 @@ func (t *target) cluster() *cobra.Command {
 	return group(
 		"cluster",
 		"Set up and manage a cluster",
-		`Cluster manages the nodes of a cluster. Init and join set up a node. Recover runs on a
-stopped node. The other commands talk to a running broker and work on any node.`,
+		`Cluster manages the nodes of a cluster. Init and join set up a node. Recover and dissolve run
+on a stopped node. The other commands talk to a running broker and work on any node.`,
 		t.initCluster(),
 		t.joinCluster(),
 		t.clusterToken(),
@@ -44,6 +44,7 @@ stopped node. The other commands talk to a running broker and work on any node.`
 			func(id string) (method, path string) { return http.MethodDelete, "/nodes/" + id }),
 		t.rebalance(),
 		t.recoverCluster(),
+		t.dissolveCluster(),
 	)
 }
 
@@ -125,6 +126,9 @@ func (t *target) showHealth(cmd *cobra.Command, h *api.ClusterHealth) {
 	}
 	for _, zone := range h.Zones {
 		fmt.Fprintln(cmd.ErrOrStderr(), printable(zone.Tolerance()))
+	}
+	if h.Level > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), h.AboutLevel())
 	}
 }
 

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +28,8 @@ type summary struct {
 	Gone      api.GoneClients `json:"gone"`
 	Listeners []api.Listener  `json:"listeners"`
 	Problems  []api.Finding   `json:"problems"`
+	// Versions has the version of each node that responds. It is empty without a cluster.
+	Versions map[string]string `json:"versions,omitempty"`
 }
 
 const unhealthy = "unhealthy"
@@ -76,6 +80,7 @@ such as a bridge that is down or a full queue. Warnings leave it at 0.`,
 func summarize(ctx context.Context, c *client.Client) (*summary, error) {
 	var listeners struct{ Items []api.Listener }
 	var problems struct{ Items []api.Finding }
+	var nodes struct{ Items []api.Node }
 	r, err := read(ctx, c)
 	if err == nil {
 		err = cmp.Or(c.Do(ctx, http.MethodGet, "/listeners", nil, nil, &listeners),
@@ -83,6 +88,13 @@ func summarize(ctx context.Context, c *client.Client) (*summary, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	_ = c.Do(ctx, http.MethodGet, "/nodes", nil, nil, &nodes) // Not every caller may list them.
+	versions := make(map[string]string)
+	for i := range nodes.Items {
+		if n := &nodes.Items[i]; n.ID != "" && n.Version != "" {
+			versions[n.Name] = n.Version
+		}
 	}
 	f, verdict := between(r, r), "healthy"
 	if all := problems.Items; len(all) > 0 && all[0].Severity != api.SeverityInfo {
@@ -92,8 +104,20 @@ func summarize(ctx context.Context, c *client.Client) (*summary, error) {
 	}
 	return &summary{
 		verdict, f.Version, f.Uptime, f.Connected, f.Offline, f.Gone,
-		listeners.Items, problems.Items,
+		listeners.Items, problems.Items, versions,
 	}, nil
+}
+
+// nodesLine returns the line with the version of each node, or nothing without a cluster.
+func (s *summary) nodesLine() string {
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(s.Versions)) {
+		all = append(all, name+" "+s.Versions[name])
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	return "Nodes:     " + printable(strings.Join(all, ", ")) + "\n"
 }
 
 func (s *summary) print(cmd *cobra.Command) error {
@@ -105,8 +129,8 @@ func (s *summary) print(cmd *cobra.Command) error {
 		places = append(places, l.Name+" ("+l.Protocol+")")
 	}
 	_, err := fmt.Fprintf(cmd.OutOrStdout(),
-		"Status:    %s\nVersion:   %s, up %s\nListeners: %s\nClients:   %s connected, %s offline\n",
-		s.Verdict, s.Version, long(time.Duration(s.Uptime)*time.Second),
+		"Status:    %s\nVersion:   %s, up %s\n%sListeners: %s\nClients:   %s connected, %s offline\n",
+		s.Verdict, s.Version, long(time.Duration(s.Uptime)*time.Second), s.nodesLine(),
 		strings.Join(places, ", "), count(s.Connected), offlineCount(s.Offline, s.Gone))
 	for _, node := range s.Gone.Missing {
 		warn(cmd, notResponding(node)+", so the count of offline clients may be wrong.")

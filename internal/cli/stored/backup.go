@@ -15,24 +15,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/access"
-	"github.com/uniomq/unio/internal/access/auth/guard"
-	"github.com/uniomq/unio/internal/access/learn"
 	"github.com/uniomq/unio/internal/admin/client"
-	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/operator"
+	"github.com/uniomq/unio/internal/cli/standalone"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
-	"github.com/uniomq/unio/internal/exposure"
-	"github.com/uniomq/unio/internal/flow"
-	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/format"
-	"github.com/uniomq/unio/internal/lib/state"
-	"github.com/uniomq/unio/internal/pins"
-	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/internal/things/shadow"
-	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
 
@@ -196,7 +185,7 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool, raise 
 	o.Finish = func(folder string) (err error) { // before the store has its name
 		shared, err = disk.TakeAttachments(folder)
 		if err == nil && !begins {
-			err = storeDocuments(folder, shared)
+			err = standalone.StoreDocuments(folder, shared)
 		}
 		if err == nil && raise > 0 {
 			raised, err = raiseShadowVersions(folder, raise)
@@ -217,6 +206,11 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool, raise 
 		return fmt.Errorf("%s: %w", path, err)
 	case err != nil:
 		return explain(err)
+	}
+	if cfg != nil && !begins && dir == cfg.StorePath() { // Those logs were of another store.
+		if err := cluster.ForgetCluster(cfg); err != nil {
+			return err
+		}
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s is now as it was at %s.\n",
 		dir, m.Created.Format(time.RFC3339))
@@ -239,57 +233,6 @@ func (f *storeFlags) restore(cmd *cobra.Command, path string, force bool, raise 
 			"with 'unio cluster join --force -c FILE TOKEN'.")
 	}
 	return nil
-}
-
-// storeDocuments gives a single broker the documents of a cluster that are in no file, and removes
-// them from shared. The store has those from before the cluster was created.
-func storeDocuments(folder string, shared map[string][]byte) error {
-	tables := map[string]string{
-		guard.Document: format.BanTable, flow.Document: format.FlowTable,
-		bridge.Document: format.ConsoleTable, access.Document: format.ConsoleTable,
-		catalog.Document: format.ConsoleTable, learn.Document: format.ConsoleTable,
-		exposure.Document: format.ConsoleTable, pins.Document: format.ConsoleTable,
-	}
-	texts := make(map[string][]byte)
-	for name := range tables {
-		if len(shared[name]) > 0 {
-			texts[name] = shared[name]
-		}
-		delete(shared, name)
-	}
-	if len(texts) == 0 {
-		return nil
-	}
-	s, err := openToChange(folder)
-	if err != nil {
-		return err
-	}
-	for name, text := range texts {
-		switch {
-		case err != nil:
-		case name == guard.Document:
-			err = guard.Import(s, text)
-		default:
-			err = state.Commit(s, func(tx *store.Tx) error {
-				return tx.Put(tables[name], name, text)
-			})
-		}
-	}
-	return errors.Join(err, s.Close())
-}
-
-// openToChange opens a restored store, so that values can be written to it.
-func openToChange(folder string) (*disk.Store, error) {
-	s, err := disk.Open(folder, disk.Options{})
-	if err != nil {
-		return nil, err
-	}
-	// What ended sessions have left stays for the broker.
-	r := store.Recovery{Now: clock.Now(), Orphaned: func(store.Ref, []store.Delivery, func()) {}}
-	if err := s.Start(func([]any) {}, r); err != nil {
-		return nil, errors.Join(err, s.Close())
-	}
-	return s, nil
 }
 
 // beginCluster makes the machine the first one of a cluster with some documents. Without any, as

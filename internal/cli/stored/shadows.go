@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/uniomq/unio/internal/cli/standalone"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/things/shadow"
 	"github.com/uniomq/unio/store"
@@ -13,7 +14,7 @@ import (
 // raiseShadowVersions adds an amount to the version of each shadow in a store that no broker has
 // open. It returns their number.
 func raiseShadowVersions(folder string, amount int64) (n int, _ error) {
-	s, err := openToChange(folder)
+	s, err := standalone.OpenToChange(folder)
 	if err != nil {
 		return 0, err
 	}

@@ -39,7 +39,7 @@ func (k *Keeper) collect(texts map[string][]byte) error {
 		}
 		var x Executor
 		for _, e := range entries {
-			if e.Name == name && !e.refused {
+			if e.Name == name && e.refusal == nil {
 				x = k.kinds.executor(&e.File)
 			}
 		}

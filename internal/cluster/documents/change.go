@@ -37,7 +37,7 @@ func (k *Keeper) Change(
 			k.mu.Unlock()
 			return false, nil
 		}
-		name, d := e.Name, k.documents[e.Name]
+		file, d := e.File, k.documents[e.Name]
 		k.mu.Unlock()
 		text := d.Data
 		if d.Version == 0 {
@@ -47,9 +47,7 @@ func (k *Keeper) Change(
 		if err != nil || d.Version > 0 && bytes.Equal(next, text) {
 			return true, err
 		}
-		err = k.changes.Change(ctx, replica.Change{
-			Name: name, Kind: replica.Replace, Version: d.Version, Data: next,
-		})
+		err = k.replaceDocument(ctx, &file, d.Version, next)
 		if retry && errors.Is(err, replica.ErrTooFew) { // a quorum has just accepted another one
 			return true, files.ErrBusy
 		}
@@ -169,7 +167,7 @@ func (k *Keeper) execute(e *entry, x Executor, d *document) {
 		}
 	}
 	first := !e.has || e.version == 0
-	k.set(func() { e.version, e.start, e.refused = d.Version, d.Start, false })
+	k.set(func() { e.version, e.start, e.refusal = d.Version, d.Start, nil })
 	if first {
 		k.save(e)
 	} else if !e.saves {
@@ -201,7 +199,7 @@ func (k *Keeper) executeOne(x Executor, c []byte) (mine bool) {
 func (k *Keeper) save(e *entry) {
 	k.set(func() { e.saves = false })
 	x := k.kinds.executor(&e.File)
-	if x == nil || e.refused {
+	if x == nil || e.refusal != nil {
 		return
 	}
 	text := k.documents[e.Name].Data

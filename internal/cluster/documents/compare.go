@@ -35,7 +35,7 @@ func (k *Keeper) compare(e *entry, asked bool) {
 func (k *Keeper) match(e *entry, asked bool) {
 	d := k.documents[e.Name]
 	switch {
-	case e.refused:
+	case e.refusal != nil:
 		return
 	case e.Path == "":
 		if d.Version == 0 && e.has { // the machine has begun a new cluster
@@ -112,9 +112,7 @@ func (k *Keeper) propose(e *entry, own []byte, after uint64) {
 	k.tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(k.stop, changeTime)
 		defer cancel()
-		err := k.changes.Change(ctx, replica.Change{
-			Name: e.Name, Kind: replica.Replace, Version: after, Data: own,
-		})
+		err := k.replaceDocument(ctx, &e.File, after, own)
 		k.work.Put(func() { k.proposed(e, own, after, err) })
 	})
 }
@@ -132,6 +130,11 @@ func (k *Keeper) proposed(e *entry, own []byte, after uint64, err error) {
 	case errors.Is(err, replica.ErrOutdated):
 		k.set(func() { e.pending = "" })
 		k.match(e, true)
+	case errors.Is(err, files.ErrOlder):
+		k.tell(e, fmt.Sprintf("%s was changed. The change takes effect once all nodes are "+
+			"upgraded, because one could not use it", e.key()))
+		k.set(func() { e.pending = e.told })
+		k.compareLater(e)
 	case errors.Is(err, replica.ErrTooLarge):
 		k.tell(e, fmt.Sprintf("%s is not shared: %v. Other nodes do not get it", e.key(), err))
 		k.set(func() { e.pending = e.told })

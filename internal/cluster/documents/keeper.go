@@ -54,6 +54,8 @@ type Executor interface {
 type Keeper struct {
 	// NameOf returns the name of a machine for operators. Set it before Start.
 	NameOf func(machine uint64) string
+	// Level returns that of the cluster, or 0 if it is not known. Set it before Start.
+	Level func() int
 
 	log     *slog.Logger
 	kinds   kinds
@@ -91,7 +93,7 @@ type entry struct {
 	has     bool   // text is in force; otherwise the file itself is
 	version uint64 // of the document in force; 0: not known since the start
 	start   uint64 // of that document
-	refused bool   // this machine cannot use the document, and goes on with text
+	refusal error  // why this machine cannot use the document, and goes on with text
 	busy    int    // proposals of this machine's file that have not ended
 	told    string // the last warning about the file
 	pending string // why a change of this machine's file is not in force yet
@@ -108,6 +110,7 @@ func New(log *slog.Logger) *Keeper {
 		log: log, kinds: make(kinds), entries: make(map[string]*entry),
 		documents: make(map[string]document), changed: make(chan struct{}),
 		asked: make(map[uint64]*command), NameOf: func(uint64) string { return "another node" },
+		Level: func() int { return 0 },
 	}
 	k.work.Init()
 	k.stop, k.end = context.WithCancel(context.Background())
@@ -223,7 +226,7 @@ func (k *Keeper) update(e *entry) {
 				e.Name, k.NameOf(d.by)))
 		}
 	}
-	k.set(func() { e.version, e.refused = d.Version, false })
+	k.set(func() { e.version, e.refusal = d.Version, nil })
 	k.keep(e)
 	k.compare(e, false)
 }
@@ -233,7 +236,7 @@ func (k *Keeper) refuse(e *entry, d *document, err error) {
 	if k.stop.Err() != nil {
 		return // it is not the fault of the document
 	}
-	k.set(func() { e.version, e.refused = d.Version, true })
+	k.set(func() { e.version, e.refusal = d.Version, err })
 	k.log.Error(fmt.Sprintf("cluster: node %s cannot use %s as it was changed on %s, and keeps "+
 		"the previous version: %v", k.NameOf(k.machine), e.Name, k.NameOf(d.by), err))
 }

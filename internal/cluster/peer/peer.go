@@ -4,8 +4,9 @@ package peer
 
 // Peer is a machine of the cluster, for operators who use one machine to see and change all.
 type Peer struct {
-	ID     uint64
-	Name   string // no other machine has the same
-	Here   bool   // it is this one
-	Linked bool   // it is connected with this one, or is it
+	ID      uint64
+	Name    string // no other machine has the same
+	Here    bool   // it is this one
+	Linked  bool   // it is connected with this one, or is it
+	Leaving bool   // it is being drained, or has been
 }

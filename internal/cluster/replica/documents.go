@@ -225,6 +225,15 @@ func (ds *documents) decode(data []byte) error {
 // openDocuments reads the documents, and applies what the log has after them. raft gives us only
 // the entries after g.applied.
 func (r *Replica) openDocuments(g *group) error {
+	if err := r.readDocuments(g.log, g.applied); err != nil {
+		return err
+	}
+	r.showDocuments(nil)
+	return nil
+}
+
+// readDocuments sets r.documents to what they are after an entry of the log of the group meta.
+func (r *Replica) readDocuments(log *groupLog, upTo uint64) error {
 	r.documents = &documents{all: make(map[string]Document), last: make(map[uint64]proposed)}
 	data, closer, err := r.db.Get([]byte{meta, kindDocuments})
 	if err == nil {
@@ -233,8 +242,8 @@ func (r *Replica) openDocuments(g *group) error {
 	if err != nil && !errors.Is(err, pebble.ErrNotFound) {
 		return fmt.Errorf("the documents of the cluster: %w", err)
 	}
-	if first, _ := g.log.FirstIndex(); first <= g.applied {
-		all, err := g.log.Entries(first, g.applied+1, 1<<62)
+	if first, _ := log.FirstIndex(); first <= upTo {
+		all, err := log.Entries(first, upTo+1, 1<<62)
 		if err != nil {
 			return err
 		}
@@ -248,7 +257,6 @@ func (r *Replica) openDocuments(g *group) error {
 			}
 		}
 	}
-	r.showDocuments(nil)
 	return nil
 }
 

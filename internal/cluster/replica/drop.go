@@ -49,6 +49,7 @@ func (r *Replica) beginDrop(g *group) {
 		return
 	}
 	g.loading, g.dropped, g.unneeded = true, true, 0
+	r.endDistrust(g)
 	r.trim(g, g.applied)
 	r.dropLater(g)
 }

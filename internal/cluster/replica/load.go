@@ -52,6 +52,10 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 	}
 	if mark, closer, err := r.db.Get([]byte{n, kindLoad}); err == nil {
 		g.loading, g.dropped = true, string(mark) == droppedMark
+		if string(mark) == aloneMark {
+			g.isDistrusted = true
+			r.distrusted.Add(1)
+		}
 		if !g.dropped {
 			r.fetchLater(g)
 		} else if g.stored(r.store.Applied) > 0 {
@@ -231,6 +235,7 @@ func (r *Replica) loaded(g *group) {
 		return
 	}
 	g.loading, r.unsynced = false, true
+	r.endDistrust(g)
 	if err := r.catchUp(g); err != nil {
 		r.o.Failed(err)
 	}

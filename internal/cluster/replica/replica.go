@@ -153,6 +153,7 @@ type Replica struct {
 	fetches     chan struct{} // has a value for each group that is being fetched
 	transfers   chan struct{} // the same for those that are being handed over
 	differences atomic.Int64
+	distrusted  atomic.Int32              // See Distrusted.
 	dropped     [store.Shards]atomic.Bool // see Dropped
 
 	stop   context.Context
@@ -238,6 +239,10 @@ func Open(o Options) (*Replica, error) {
 // after an error.
 func (r *Replica) Start(s *disk.Store) error {
 	r.store, r.leases.store = s, s
+	if err := r.distrustIfAlone(); err != nil {
+		r.cancel()
+		return fmt.Errorf("cluster: %s: %w", r.o.Dir, err)
+	}
 	for n := range r.groups {
 		g, err := r.openGroup(byte(n))
 		if err != nil {
@@ -574,23 +579,24 @@ func (r *Replica) give(e *raftpb.Entry) {
 
 // group is this machine's part of one group.
 type group struct {
-	number   byte
-	node     *raft.RawNode
-	log      *groupLog
-	applied  uint64 // the last committed entry that the group has given us
-	loading  bool   // the shards come from another machine, and are not complete
-	orphaned int    // the leader has left: after so many ticks this machine asks for the votes
-	probed   bool   // a follower has sent more than an acknowledgement of entries: see needed
-	leaving  bool   // see transfer
-	retired  bool   // see Retire
-	trimming bool
-	checking bool
-	dropped  bool // see dropUnneeded
-	dropping bool // the shards are being removed
-	unneeded int  // ticks
-	left     bool // this machine does not belong to the group any more: see dismiss
-	patience int  // see balance
-	readings []*reading
+	number       byte
+	node         *raft.RawNode
+	log          *groupLog
+	applied      uint64 // the last committed entry that the group has given us
+	loading      bool   // the shards come from another machine, and are not complete
+	isDistrusted bool   // It is loading because of aloneMark.
+	orphaned     int    // the leader has left: after so many ticks this machine asks for the votes
+	probed       bool   // a follower has sent more than an acknowledgement of entries: see needed
+	leaving      bool   // see transfer
+	retired      bool   // see Retire
+	trimming     bool
+	checking     bool
+	dropped      bool // see dropUnneeded
+	dropping     bool // the shards are being removed
+	unneeded     int  // ticks
+	left         bool // this machine does not belong to the group any more: see dismiss
+	patience     int  // see balance
+	readings     []*reading
 	// whether other machines were loading when they sent their last message
 	loads    map[uint64]bool
 	check    check               // the latest one

@@ -36,7 +36,7 @@ func (n *Node) Calls() bool {
 func (n *Node) Call(ctx context.Context, node uint64, request []byte) (answer []byte) {
 	cs, c, number := n.calls, call{node, make(chan []byte, 1)}, uint64(0)
 	cs.do(func() {
-		if !n.view.links[node] {
+		if !n.view.links[node] || n.view.level < partitionLevel {
 			c.answer <- nil
 			return
 		}

@@ -15,20 +15,16 @@ type coordinator struct {
 	serves     func() bool                    // This is Options.Serves.
 	ready      chan struct{}                  // It is closed when all filters are known.
 	readyOnce  sync.Once
-	informed   chan struct{} // It is closed when neverFed becomes empty.
 
 	// The lock of the view guards these.
 	deferred          []func()
 	listeners         ownListeners
 	lastTimeBroadcast time.Time
-	// neverFed has the shards whose retained messages this node has not got since its start.
-	neverFed store.ShardSet
 }
 
 func newCoordinator(p parts, o Options) *coordinator {
 	return &coordinator{
 		parts: p, superseded: o.Superseded, serves: o.Serves, ready: make(chan struct{}),
-		informed: make(chan struct{}), neverFed: store.AllShards,
 		listeners: ownListeners{frame: listenersFrame(nil)},
 	}
 }
@@ -108,17 +104,6 @@ func (c *coordinator) checkReady() {
 	v := c.view
 	if v.allResolved() && (!v.lacksLinks() || time.Now().After(v.graceEnds)) {
 		c.readyOnce.Do(func() { close(c.ready) })
-	}
-}
-
-// noteRetained is called when the broker has the retained messages of a shard.
-func (c *coordinator) noteRetained(shard byte) {
-	if !c.neverFed.Has(shard) {
-		return
-	}
-	c.neverFed.Remove(shard)
-	if c.neverFed.Empty() {
-		close(c.informed)
 	}
 }
 
@@ -224,7 +209,6 @@ func (c *coordinator) gainShard(shard byte, epoch uint64) {
 	}
 	v.graceEnds = time.Now().Add(v.timeouts.grace)
 	c.feeds.gainShard(shard)
-	c.noteRetained(shard)
 	c.resumeShard(shard)
 }
 
@@ -260,7 +244,6 @@ func (c *coordinator) learnFeed(from uint64, f *shardFeed, filters *preparedFilt
 	c.markFed(f.shard, from, f.epoch)
 	c.routes.replacePrepared(destination{shard: f.shard}, filters)
 	c.feeds.learnRetainedOf(f)
-	c.noteRetained(f.shard)
 	c.outbound.dropUnwanted(f.shard)
 	c.resumeShard(f.shard)
 }

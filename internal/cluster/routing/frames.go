@@ -73,6 +73,9 @@ const (
 	frameKeep      = 'G' // It has the shards of the sender's willSet that the receiver must keep.
 	frameKept      = 'j' // It answers frameKeep.
 	framePositions = 'v' // It has shardPositions, and replaces framePosition in a broadcast.
+
+	// from level 7 on
+	frameBacklog = 'f' // It is frameParcel for a message that has waited: see backlog.go.
 )
 
 // shardFeed is what the owner of a shard tells all others.
@@ -166,6 +169,9 @@ func parcelFrame(number uint64, to *inflightFrame) []byte {
 	b := binary.AppendUvarint(messageFrame(frameParcel, p.Message), number)
 	if to.paced {
 		b[0] = framePaced
+	}
+	if to.isBacklog {
+		b[0] = frameBacklog
 	}
 	b = binary.BigEndian.AppendUint64(b, t.source)
 	return p.Append(wire.AppendShards(binary.AppendUvarint(b, t.number), &to.fresh))

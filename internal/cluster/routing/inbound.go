@@ -87,7 +87,7 @@ func (in *inbound) receiveOwn(o *outbound, number uint64) {
 	a := &arrival{
 		in: in, from: in.view.id, frame: number, paced: frame.paced, stamp: t.stamp, more: t.more,
 	}
-	a.delivery.Source, a.delivery.Number = t.source, t.number
+	a.delivery.Source, a.delivery.Number, a.delivery.IsBacklog = t.source, t.number, frame.isBacklog
 	a.deliver(&p, &frame.fresh)
 }
 

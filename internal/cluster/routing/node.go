@@ -38,6 +38,10 @@ type Options struct {
 	// be nil. Kept is what an earlier run has stored.
 	Keep func(Records) error
 	Kept Records
+	// HeldWills is what Node.HeldWills has returned in the last run. HeldWillsSettled is called
+	// when all of them are published or discarded. It must not wait, and it may be nil.
+	HeldWills        []HeldWill
+	HeldWillsSettled func()
 	// Superseded is called when another node has a higher epoch for a shard that this node still
 	// owns. It should make the store lose the shard. It must not wait, and it may be nil.
 	Superseded func(shard byte, epoch uint64)
@@ -81,6 +85,10 @@ type parts struct {
 // must get the Node in its options. Close ends the Node; call it after the broker's Shutdown.
 func New(b *broker.Broker, o Options) *Node {
 	n := newNode(rand.Uint64()|1<<63, b, o) // The numbers of shards are lower.
+	// Until the first feed of a shard, a search for its retained messages is pending.
+	for shard := range store.AllShards.All {
+		b.PartitionRetained(shard, broker.RetainedSize{})
+	}
 	n.view.workers.Go(n.coordinator.run)
 	return n
 }
@@ -122,10 +130,6 @@ func (n *Node) Suspend(cause error, stalled bool) { n.suspend(cause, stalled) }
 // Ready returns a channel that is closed when the node knows the subscriptions of all shards.
 // Clients should not connect earlier.
 func (n *Node) Ready() <-chan struct{} { return n.coordinator.ready }
-
-// Informed returns a channel that is closed when the node has got the retained messages of all
-// shards. That can be later than Ready, because the record of a shard has only its filters.
-func (n *Node) Informed() <-chan struct{} { return n.coordinator.informed }
 
 // Close ends the Node. Messages that have not arrived fail: see Flush.
 func (n *Node) Close() {

@@ -28,7 +28,7 @@ type outbound struct {
 	lastFrame    uint64 // This is the number of the last frame with a message.
 	inflight     map[uint64]*inflightFrame
 	awaited      map[*transfer]struct{} // Publishers wait for these.
-	lastDrained  time.Time              // This is when a backlog last became shorter.
+	lastDrained  time.Time              // This is when a paced backlog last became shorter.
 	willBurst    willBurst
 
 	// outbox has the Parcels of the outboxes here. A publisher may wait for one before Relay.
@@ -68,20 +68,24 @@ type stream struct {
 	destination
 	transfers  []*transfer
 	sent       int
-	firstFrame uint64    // This frame has begun the series. If it is 0, the next one does.
-	refused    bool      // The stream waits for the next owner, or for the next retry.
-	pacedUntil time.Time // Until then the transfers are a backlog: see pace.go.
+	firstFrame uint64 // This frame has begun the series. If it is 0, the next one does.
+	refused    bool   // The stream waits for the next owner, or for the next retry.
+	window     int    // It is 0 unless the transfers are a backlog: see backlog.go.
+
+	// Before roomLevel these take the place of window: see olderpace.go.
+	pacedUntil time.Time
 	progress   progress
 }
 
 // inflightFrame is a frame with a message that has no reply yet.
 type inflightFrame struct {
-	to       uint64
-	transfer *transfer
-	streams  []*stream
-	first    [1]*stream     // This is the memory for streams, if there is only one.
-	fresh    store.ShardSet // For these shards the frame begins a series: see stream.
-	paced    bool
+	to        uint64
+	transfer  *transfer
+	streams   []*stream
+	first     [1]*stream     // This is the memory for streams, if there is only one.
+	fresh     store.ShardSet // For these shards the frame begins a series: see stream.
+	paced     bool           // The reply may wait for the subscribers: see pace.go.
+	isBacklog bool
 }
 
 // errTimeout is the error if the owner of a shard does not answer.
@@ -199,13 +203,15 @@ func (o *outbound) enqueue(t *transfer) {
 // addTo adds a transfer to streams, and sends it in those in which it need not wait.
 func (o *outbound) addTo(streams []*stream, t *transfer) {
 	frames := make([]*inflightFrame, 0, 4)
-	isInBurst := t.isWill() && o.willBurst.add(t.messages(), time.Now())
+	if o.view.level < roomLevel {
+		o.paceWills(streams, t)
+	}
 	for _, s := range streams {
 		s.transfers = append(s.transfers, t)
-		if o.isInherited(t) || isInBurst && !s.isPaced() {
-			s.pace()
+		if o.isInherited(t) {
+			o.beginBacklog(s)
 		}
-		if s.isPaced() {
+		if s.hasBacklog() {
 			o.resume(s)
 			continue
 		}
@@ -294,7 +300,7 @@ func (o *outbound) transmit(frame *inflightFrame) {
 func (o *outbound) restart(s *stream) {
 	s.sent, s.firstFrame, s.refused = 0, 0, false
 	if len(s.transfers) > 0 {
-		s.pace()
+		o.beginBacklog(s)
 		o.resume(s)
 	}
 }
@@ -383,6 +389,9 @@ func (o *outbound) learnReply(number uint64, missing *store.ShardSet, taken bool
 func (o *outbound) delivered(t *transfer, s *stream) {
 	if !s.remove(t) {
 		return // An earlier reply has said so.
+	}
+	if s.window > 0 {
+		s.window++
 	}
 	if s.isPaced() {
 		o.lastDrained = time.Now()

@@ -17,7 +17,7 @@ func TestANewOwnerGetsWhatTheOldOneHasNotAcknowledged(t *testing.T) {
 	}
 	receive(t, n, 2, replyFrame(1, new(store.ShardSet), true))
 	receive(t, n, 3, feedFrame(0, 1, "#"))
-	if again := len(takeSent(n, 3, framePaced)); done != 1 || again != 2 {
+	if again := len(takeSent(n, 3, frameBacklog)); done != 1 || again != 2 {
 		t.Fatalf("%d messages are acknowledged, and %d sent again", done, again)
 	}
 	// The replies of both owners count, but each message only once.

@@ -41,30 +41,6 @@ func TestARecordedShardWantsTheFiltersOfAllRecords(t *testing.T) {
 	}
 }
 
-func TestARecordDoesNotReplaceTheRetainedMessagesOfAShard(t *testing.T) {
-	n := linkedNode(transitLevel, 3, Options{Grace: time.Hour})
-	isClosed := func(c <-chan struct{}) bool {
-		select {
-		case <-c:
-			return true
-		default:
-			return false
-		}
-	}
-	receive(t, n, 2, ownerlessFrame(0, nil))
-	receive(t, n, 3, ownerlessFrame(0, nil))
-	for shard := 1; shard < store.Shards; shard++ {
-		receive(t, n, 2, feedFrame(byte(shard), 1))
-	}
-	if !isClosed(n.Ready()) || isClosed(n.Informed()) {
-		t.Errorf("ready: %t, informed: %t", isClosed(n.Ready()), isClosed(n.Informed()))
-	}
-	receive(t, n, 3, feedFrame(0, 1))
-	if !isClosed(n.Informed()) {
-		t.Error("the last feed has not informed the node")
-	}
-}
-
 func TestAPausedNodeReliesOnNoRecord(t *testing.T) {
 	n, p := inTransit(t), parcels(1)[0]
 	n.Stall(time.Hour)

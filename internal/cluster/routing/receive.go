@@ -63,9 +63,9 @@ func (r receiver) receive(frame []byte) error {
 	}
 	var h handler
 	switch kind {
-	case frameParcel, framePaced:
+	case frameParcel, framePaced, frameBacklog:
 		a := &arrival{in: r.inbound, from: r.from, paced: kind == framePaced, stamp: stamp}
-		a.more, a.delivery.Flusher = more, r.out
+		a.more, a.delivery.Flusher, a.delivery.IsBacklog = more, r.out, kind == frameBacklog
 		return a.receive(d)
 	case frameOwn:
 		r.inbound.receiveOwn(r.outbound, d.Uint())

@@ -272,6 +272,10 @@ func (t *takeover) accept(key string, c *localClaim) {
 		v.broadcast(replacedFrame(c.number, key))
 		t.replaceEarlier(key, c.number)
 	}
+	if !c.isGranted && !c.stored && v.level >= willsLevel {
+		// The owner may have refused the claim, and must end this connection for the next one.
+		t.claims.sendToOwner(frameHave, key, c.number, false)
+	}
 	c.grant()
 	c.stays = nil
 	t.wills.recent.note(digest(key), c.number)

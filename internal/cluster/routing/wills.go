@@ -39,6 +39,7 @@ type wills struct {
 	uncopied map[uint64]*will        // The clients of these own wills wait for CONNACK.
 	ledgers  ledgers
 	recent   recent
+	held     heldWills
 
 	replicasHere func() (store.ShardSet, int) // This is Options.Replicas.
 	placement    placement                    // This is what it has said last.
@@ -92,7 +93,7 @@ func newWills(v *view, cs *claims, o *outbound, as *announcements, options Optio
 		publishing: make(map[string]int), changed: make(map[string]chan struct{}),
 		lastIsolated: time.Now(), lastUnlinked: time.Now(), replicasHere: options.Replicas,
 	}
-	ws.ledgers.wills = ws
+	ws.ledgers.wills, ws.held = ws, newHeldWills(v, options)
 	return ws
 }
 
@@ -128,20 +129,20 @@ func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, e
 }
 
 // EndWills ends the connections whose wills this node keeps, and waits until these are published.
-// Call it before the node stops. The other nodes publish what is left.
+// Call it before the node stops. What is left is for the other nodes, and for HeldWills.
 func (n *Node) EndWills(ctx context.Context) {
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
 	for {
 		waits := false
 		n.wills.do(func() {
+			hasQuorum := n.view.hasQuorum()
 			for w := range n.wills.own.all() {
 				if end := w.own.end; end != nil {
 					n.wills.afterUnlock(func() { end(mqtt.ServerShuttingDown) })
 				}
-				waits = true
+				waits = waits || w.own.end != nil || hasQuorum
 			}
-			waits = waits && n.view.hasQuorum()
 		})
 		if !waits {
 			return
@@ -375,6 +376,7 @@ func (ws *wills) tick(now time.Time) {
 	}
 	ws.tendKeepers()
 	ws.submitEnded(now)
+	ws.requestHeld(now)
 	for _, s := range ws.sets {
 		if s == ws.own || ws.isLost(s, now) {
 			ws.request(s, now)

@@ -417,6 +417,7 @@ func (ws *wills) requestOf(s *willSet, shard byte, now time.Time) {
 
 // learnEntry takes what the ledger of a shard says about a set.
 func (ws *wills) learnEntry(from uint64, shard byte, e *entry) {
+	ws.settleHeld(shard, e)
 	now := time.Now()
 	s := ws.sets[e.origin]
 	if s == nil || s != ws.own && !s.lost {

@@ -128,6 +128,16 @@ func (l *Log) BeginSaving() error {
 // Forget is Roster.Forget, and returns once the file has that.
 func (l *Log) Forget(matches func(*roster.Client) bool) error {
 	l.Roster.Forget(matches)
+	return l.saveRoster()
+}
+
+// Adopt adds the entries of another node to the roster, and returns once the file has them.
+func (l *Log) Adopt(entries []roster.Entry) error {
+	l.Roster.Adopt(entries)
+	return l.saveRoster()
+}
+
+func (l *Log) saveRoster() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
 	if !l.mayWrite {

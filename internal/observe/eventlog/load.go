@@ -77,7 +77,8 @@ func (l *Log) restore(records, clients []record, lastSeen []timeline.Event) (sav
 	}
 	entries := append(entriesOf(records), entriesOf(clients)...)
 	stopSeq := lastSeq(records)
-	records = inOrder(append(records, clients...))
+	isAdopted := func(r record) bool { return r.Seq == 0 && r.Roster != nil }
+	records = inOrder(append(slices.DeleteFunc(records, isAdopted), clients...))
 	if last := len(records) - 1; last >= 0 {
 		if records[last].Seq > stopSeq { // The last run has written only the file of the clients.
 			why, endedAt = &reason.Crash, l.lastAlive

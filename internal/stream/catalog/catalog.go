@@ -177,8 +177,8 @@ func (c *Catalog) Close(context.Context) error {
 // Documents returns the document with the definitions of the API.
 func (c *Catalog) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document,
-		Use:  func(_ *documents.File, text []byte, _ bool) error { return c.use(text) },
+		Name: Document, Level: documents.Since(logset.Level),
+		Use: func(_ *documents.File, text []byte, _ bool) error { return c.use(text) },
 	}}
 }
 

@@ -25,8 +25,8 @@ import (
 	"github.com/uniomq/unio/internal/retired"
 )
 
-// level is the cluster level from which all nodes know logs.
-const level = 5
+// Level is the cluster level from which all nodes know logs.
+const Level = 5
 
 // retiredLevel is the one from which they answer the questions about open logs, and know
 // refuse_qos0 and start_stream.
@@ -76,7 +76,7 @@ func (h Host) TakesMessages() bool {
 }
 
 // Upgraded returns files.ErrOlder while a node of the cluster does not know logs.
-func (h Host) Upgraded() error { return h.reaches(level) }
+func (h Host) Upgraded() error { return h.reaches(Level) }
 
 // UpgradedFully returns files.ErrOlder while a node of the cluster has release 0.4.0 or an earlier
 // one.

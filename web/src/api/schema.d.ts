@@ -3098,6 +3098,11 @@ export interface components {
              * @description this node's links that a third node relays
              */
             broken_links: number;
+            /**
+             * Format: int64
+             * @description the cluster level in force. It rises when the last node is upgraded, and never falls
+             */
+            level?: number;
             /** @description lost nodes, broken links, and shards in trouble */
             problems?: string[];
             /** @description the node reaches a majority of the data nodes */

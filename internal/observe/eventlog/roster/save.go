@@ -71,6 +71,34 @@ func (r *Roster) restore(e *Entry) {
 	}
 }
 
+// Absent returns the entries of the clients that have left and are expected back.
+func (r *Roster) Absent() (all []Entry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.update()
+	for _, c := range r.clients {
+		if !c.IsConnect() && !c.oneTime {
+			all = append(all, c.entry())
+		}
+	}
+	return all
+}
+
+// Adopt takes over the entries of a node that leaves, unless this one has seen their clients later.
+// They get the Seq 0, because they are no events of this node.
+func (r *Roster) Adopt(entries []Entry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.update()
+	for _, e := range entries {
+		e.Seq, e.ID = 0, 0
+		c := recordOf(&e)
+		if own := r.clients[c.key().hash()]; own == nil || own.Time().Before(c.Time()) {
+			r.put(c)
+		}
+	}
+}
+
 // Resume reads the timeline, which has the last run up to a Seq. It gives a reason and a time to
 // the connections of that run whose ends are not there. Call it once the sessions are loaded.
 func (r *Roster) Resume(lastRun uint64, why *reason.Reason, at time.Time) {

@@ -1,0 +1,30 @@
+package access
+
+import (
+	"bytes"
+	"slices"
+)
+
+// These are the cluster levels from which all nodes know the Document, and "default pass".
+const documentLevel, passLevel = 4, 6
+
+// LevelOfRules returns the cluster level that the text of a rules file needs.
+func LevelOfRules(text []byte) int {
+	for line := range bytes.Lines(bytes.TrimPrefix(text, []byte("\ufeff"))) {
+		line, _, _ = bytes.Cut(bytes.ReplaceAll(line, []byte(`"`), nil), []byte("#"))
+		if slices.EqualFunc(bytes.Fields(line), []string{"default", "pass"},
+			func(word []byte, want string) bool { return string(word) == want }) {
+			return passLevel
+		}
+	}
+	return 0
+}
+
+// LevelOfDocument returns the cluster level that a text of the Document needs.
+func LevelOfDocument(text []byte) int {
+	m, err := managedJSON.Decode(text)
+	if err != nil {
+		return documentLevel
+	}
+	return max(documentLevel, LevelOfRules([]byte(m.Rules)))
+}

@@ -1,0 +1,162 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/disk"
+)
+
+// A member that runs without its cluster loses what the majority has acknowledged, and has the
+// users and rules from before the cluster. So only Dissolve makes a single broker of it. See ADR
+// 165.
+
+// lastUse returns how the store was used last. It reads no database unless the node has an
+// identity.
+func lastUse(cfg *config.Config) replica.LastUse {
+	if _, err := os.Stat(filepath.Join(cfg.ClusterFolder(), identityFile)); err != nil {
+		return replica.Unrelated
+	}
+	return replica.LastUseOf(logsFolder(cfg), cfg.StorePath())
+}
+
+// asMember returns a configuration that names the shared files also if cluster_name was removed.
+func asMember(cfg *config.Config) *config.Config {
+	member := *cfg
+	member.Cluster.Name = "former"
+	return &member
+}
+
+// checkAlone is for a configuration without cluster_name. It refuses the store of a member. If an
+// earlier release has already run that alone, it says what is stale instead.
+func checkAlone(cfg *config.Config) (stale string, _ error) {
+	if !cfg.Persistence {
+		return "", nil
+	}
+	switch lastUse(cfg) {
+	case replica.AsReplica:
+		return "", fmt.Errorf("the line is missing, but %s is the store of a node of a cluster: put "+
+			"cluster_name back. To make a single broker of the cluster's last node, run 'unio cluster "+
+			"dissolve -c FILE'. To begin without the data, move that folder and %s away",
+			cfg.StorePath(), cfg.ClusterFolder())
+	case replica.Alone:
+		names := documents.Stale(asMember(cfg))
+		if len(names) == 0 {
+			return "", nil
+		}
+		return fmt.Sprintf("this broker has been a node of a cluster, and lacks what was changed "+
+			"there in: %s. 'unio cluster dissolve -c FILE' replaces these by the cluster's version. "+
+			"To keep them as they are, delete %s",
+			strings.Join(names, ", "), cfg.ClusterFolder()), nil
+	default:
+		return "", nil
+	}
+}
+
+// Pending describes what is not in force, one sentence each.
+func (p *Part) Pending() []string {
+	if p.stale != "" {
+		return []string{p.stale}
+	}
+	return p.Files.Pending()
+}
+
+const hasRunAlone = "this node has run without cluster_name, so its replicas are copied anew " +
+	"from the other nodes. What it has accepted in that time is lost. If no node is healthy, " +
+	"stop all, and run 'unio cluster recover' on the one whose data shall stay"
+
+// Faults describes what this node has that differs from the rest of its cluster.
+func (p *Part) Faults() []string {
+	all := p.Files.Problems()
+	if p.Members() != nil && p.replica.Distrusted() > 0 {
+		all = append(all, hasRunAlone)
+	}
+	return all
+}
+
+// ErrNoMember is the error of Dissolve for a broker that has no cluster to leave.
+var ErrNoMember = errors.New("this node is in no cluster")
+
+// Dissolve makes a single broker of the stopped last node of a cluster. It writes the shared files,
+// and calls keep for the other documents. It returns the files that stay as somebody has edited
+// them.
+func Dissolve(
+	cfg *config.Config, keep func(texts map[string][]byte) error,
+) (edited []string, _ error) {
+	id, err := readIdentity(cfg.ClusterFolder())
+	if err != nil {
+		return nil, err
+	}
+	if id == nil {
+		return nil, ErrNoMember
+	}
+	if err := CheckStopped(cfg); err != nil {
+		return nil, err
+	}
+	if use := lastUse(cfg); use != replica.Unrelated {
+		texts, err := finish(cfg, id, use)
+		if err != nil {
+			return nil, err
+		}
+		edited, err = documents.WriteFiles(asMember(cfg), texts)
+		if err != nil {
+			return nil, err
+		}
+		if err := keep(texts); err != nil {
+			return nil, err
+		}
+	}
+	return edited, ForgetCluster(cfg)
+}
+
+// finish applies the rest of the logs to the store, and returns the documents.
+func finish(cfg *config.Config, id *identity, use replica.LastUse) (map[string][]byte, error) {
+	standing, err := replica.Survey(logsFolder(cfg), id.Machine)
+	if err != nil {
+		return nil, err
+	}
+	isLast := len(standing.Members) <= 1 && standing.Copies == Groups && standing.Old == 0
+	if use == replica.AsReplica && (!isLast || id.Former != "") {
+		return nil, errors.New("this is not the last node of its cluster: drain and remove the " +
+			"others first. If they are lost for good, run 'unio cluster recover'")
+	}
+	s, err := disk.Open(cfg.StorePath(), disk.Options{Replicator: unreplicated{}})
+	if err != nil {
+		return nil, err
+	}
+	var all map[string]replica.Document
+	err = s.Start(func([]any) {}, store.Recovery{Now: clock.Now()})
+	if err == nil {
+		all, err = replica.Finish(logsFolder(cfg), id.Machine, s, use == replica.AsReplica)
+	}
+	if err := errors.Join(err, s.Close()); err != nil {
+		return nil, err
+	}
+	return documents.Final(asMember(cfg), all)
+}
+
+// ForgetCluster removes what a stopped node has of its cluster, but not the store. The logs go
+// first, because the store belongs to no cluster without them.
+func ForgetCluster(cfg *config.Config) error {
+	for _, path := range []string{logsFolder(cfg), documents.FolderOf(cfg)} {
+		if err := os.RemoveAll(path); err != nil && !unused(path) { // A mount point stays.
+			return err
+		}
+	}
+	if cfg.Cluster.SecretFile == "" {
+		if err := files.Remove(cfg.ClusterSecret()); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return errors.Join(removeMarks(cfg), os.RemoveAll(heldWillsPath(cfg)),
+		os.RemoveAll(filepath.Join(cfg.ClusterFolder(), identityFile)))
+}

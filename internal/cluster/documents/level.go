@@ -1,0 +1,46 @@
+package documents
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/store/wire"
+)
+
+// replaceDocument gives a document a new text, if it still has a version. It refuses a text that a
+// node could not use, because that node would go on with the old one.
+func (k *Keeper) replaceDocument(ctx context.Context, f *File, version uint64, text []byte) error {
+	if level := k.Level(); level > 0 && level < k.kinds.level(f, text) {
+		return files.ErrOlder
+	}
+	return k.changes.Change(ctx, replica.Change{
+		Name: f.Name, Kind: replica.Replace, Version: version, Data: text,
+	})
+}
+
+// Problems describes the documents that this node or another one cannot use.
+func (k *Keeper) Problems() (all []string) {
+	level := k.Level()
+	var inForce []entry
+	k.mu.Lock()
+	for _, e := range k.entries {
+		inForce = append(inForce, *e)
+	}
+	k.mu.Unlock()
+	for i := range inForce {
+		switch e := &inForce[i]; {
+		case e.refusal != nil:
+			all = append(all, fmt.Sprintf("this node cannot use the cluster's version of %s, and "+
+				"keeps an earlier one: %v", e.Name, e.refusal))
+		case level > 0 && level < wire.Newest() && e.version > 0 &&
+			level < k.kinds.level(&e.File, e.text):
+			all = append(all, fmt.Sprintf("a node with an earlier release cannot use the cluster's "+
+				"version of %s, and keeps an earlier one: upgrade it", e.Name))
+		}
+	}
+	slices.Sort(all)
+	return all
+}

@@ -1,0 +1,148 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/disk"
+)
+
+// Releases up to 0.5.0 let a member start without its cluster. Its store then differs from the
+// other replicas, and ignores the entries of their owners, because each such start raises the
+// epochs. That also gives it away: no entry of its logs has begun those epochs.
+
+// aloneMark is the value of kindLoad for a group whose shards are fetched again for that reason.
+const aloneMark = "alone"
+
+// hasOwnEpoch reports whether a shard that has applied an entry has a later epoch than the log can
+// have given to it. A shard that was fetched may be ahead of the log, which then says nothing.
+func (l *groupLog) hasOwnEpoch(applied, epoch uint64) bool {
+	first, _ := l.FirstIndex()
+	term, err := l.Term(max(applied, first-1))
+	isCommitted := applied <= max(l.hard.GetCommit(), first-1)
+	return err == nil && isCommitted && term > 0 && epoch > firstEpoch+term
+}
+
+// hasRunAlone reports whether a broker without a cluster has used a store after these logs.
+func (s *stopped) hasRunAlone(applied, epochs *[store.Shards]uint64) bool {
+	for shard := range store.Shards {
+		n := shard % Groups
+		if !s.loading[n] && s.logs[n].hasOwnEpoch(applied[shard], epochs[shard]) {
+			return true
+		}
+	}
+	return false
+}
+
+// LastUse says how a store was used after the logs of its node were written.
+type LastUse int
+
+// These are the results of LastUseOf.
+const (
+	// Unrelated is a store that has nothing from a cluster, or whose node has no logs.
+	Unrelated LastUse = iota
+	// AsReplica is a store whose last run was in its cluster.
+	AsReplica
+	// Alone is a store that has run without its cluster since.
+	Alone
+)
+
+// LastUseOf compares the logs and the store of a node. Both may be in use. A store that cannot be
+// read is Unrelated: whoever opens it reports why.
+func LastUseOf(logs, storePath string) LastUse {
+	if exists, err := disk.Exists(logs); !exists && err == nil {
+		return Unrelated
+	}
+	applied, _ := disk.AppliedIn(storePath)
+	epochs, _ := disk.EpochsIn(storePath)
+	if slices.Max(epochs[:]) <= firstEpoch {
+		return Unrelated
+	}
+	if s := peek(logs); s != nil && s.hasRunAlone(&applied, &epochs) {
+		return Alone
+	}
+	return AsReplica
+}
+
+// distrustIfAlone prepares the logs for a store that has run alone, before the groups are opened.
+// A group with other members must fetch its shards again. It cannot lead meanwhile, so they come
+// from a healthy replica. Any other group goes on with a term that is later than the epochs.
+func (r *Replica) distrustIfAlone() error {
+	s := &stopped{id: r.o.ID, db: r.db, members: make(members)}
+	if err := s.read(); err != nil {
+		return err
+	}
+	var applied, epochs [store.Shards]uint64
+	for shard := range store.AllShards.All {
+		applied[shard], epochs[shard] = r.store.Applied(shard), r.store.Epoch(shard)
+	}
+	if !s.hasRunAlone(&applied, &epochs) {
+		return nil
+	}
+	latest := slices.Max(epochs[:])
+	b := r.db.NewBatch()
+	var err error
+	for n, l := range s.logs[:Groups] {
+		isOnlyVoter := slices.Equal(l.conf.GetConfState().GetVoters(), []uint64{s.id})
+		switch {
+		case !s.has(n) || s.loading[n]:
+		case !isOnlyVoter:
+			err = errors.Join(err, b.Set([]byte{byte(n), kindLoad}, []byte(aloneMark), nil))
+		case firstEpoch+l.hard.GetTerm() < latest:
+			hard := &raftpb.HardState{
+				Term: new(latest - firstEpoch), Commit: new(l.hard.GetCommit()),
+			}
+			err = errors.Join(err, set(b, []byte{byte(n), kindHard}, hard))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return r.db.Apply(b, pebble.Sync)
+}
+
+// endDistrust is called when a group has new shards, or needs none.
+func (r *Replica) endDistrust(g *group) {
+	if g.isDistrusted {
+		g.isDistrusted = false
+		r.distrusted.Add(-1)
+	}
+}
+
+// Distrusted returns how many groups are being fetched again, because the store has run alone.
+func (r *Replica) Distrusted() int { return int(r.distrusted.Load()) }
+
+// Finish returns the documents of a stopped node. With applies, it also gives the store all entries
+// that it lacks, which is right only for the last node of a cluster. The store must have a
+// Replicator.
+func Finish(
+	dir string, id uint64, into *disk.Store, applies bool,
+) (_ map[string]Document, err error) {
+	s, err := openStopped(dir, id, true)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, s.close()) }()
+	r := &Replica{db: s.db, store: into}
+	for n, l := range s.logs[:Groups] {
+		entries, err := l.all()
+		if err != nil {
+			return nil, fmt.Errorf("group %d: %w", n, err)
+		}
+		for _, e := range entries {
+			if applies {
+				r.give(e)
+			}
+		}
+	}
+	last, _ := s.logs[meta].LastIndex()
+	if err := r.readDocuments(s.logs[meta], last); err != nil {
+		return nil, err
+	}
+	return r.documents.all, errors.Join(into.Settle(), into.Sync())
+}

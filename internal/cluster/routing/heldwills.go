@@ -1,0 +1,98 @@
+package routing
+
+import (
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/store"
+)
+
+// A node that stops without a quorum has nobody to publish the wills of its clients. It stores
+// them, and its next run asks the owners as the last one would have. The ledgers recognize a will
+// that other nodes have published meanwhile, and an owner discards one whose client has connected
+// since.
+
+// A HeldWill is the will of a connection that has ended, which the hooks have accepted.
+type HeldWill struct {
+	Origin uint64 `json:"origin,string"` // This is the number of the node in that run.
+	Number uint64 `json:"number,string"`
+	Claim  uint64 `json:"claim,string"`
+	Key    string `json:"key"`
+	Data   []byte `json:"data"` // See encodeWill.
+}
+
+// heldWills has the wills of earlier runs, by origin. Only the due wills of these sets are used.
+// The lock of wills guards it.
+type heldWills struct {
+	sets    map[uint64]*willSet
+	settled func() // This is Options.HeldWillsSettled.
+}
+
+func newHeldWills(v *view, o Options) heldWills {
+	held := heldWills{sets: make(map[uint64]*willSet), settled: o.HeldWillsSettled}
+	for _, w := range o.HeldWills {
+		if _, err := decodeWill(w.Data); err != nil {
+			continue // Its owner would end the link.
+		}
+		if held.sets[w.Origin] == nil {
+			held.sets[w.Origin] = &willSet{origin: w.Origin}
+		}
+		s := held.sets[w.Origin]
+		s.submit(&will{set: s, key: w.Key, data: w.Data, number: w.Number, claim: w.Claim})
+		v.clock.observe(w.Claim)
+	}
+	return held
+}
+
+// HeldWills returns the wills that are not known to be published. Call it after Close.
+func (n *Node) HeldWills() (all []HeldWill) {
+	add := func(w *will) {
+		all = append(all, HeldWill{w.set.origin, w.number, w.claim, w.key, w.data})
+	}
+	n.wills.do(func() {
+		for _, s := range n.wills.held.sets {
+			for shard := range store.AllShards.All {
+				for _, w := range s.shards[shard].due {
+					add(w)
+				}
+			}
+		}
+		for _, w := range slices.SortedFunc(n.wills.own.all(), byNumber) {
+			if hasEnded := w.own.end == nil; hasEnded {
+				add(w)
+			}
+		}
+	})
+	return all
+}
+
+// requestHeld asks the owners to publish the held wills. Each tick calls it.
+func (ws *wills) requestHeld(now time.Time) {
+	if v := ws.view; v.level < willsLevel || !v.hasQuorum() || v.hasStaleOwners() {
+		return
+	}
+	for _, s := range ws.held.sets {
+		ws.request(s, now)
+	}
+}
+
+// settleHeld forgets the held wills that the ledger of a shard has.
+func (ws *wills) settleHeld(shard byte, e *entry) {
+	s := ws.held.sets[e.origin]
+	if s == nil {
+		return
+	}
+	p := &s.shards[shard]
+	p.due = slices.DeleteFunc(p.due, func(w *will) bool { return e.has(w.number) })
+	s.inflightBytes -= p.inflightBytes
+	p.inflightBytes, p.requested = 0, time.Time{}
+	if len(p.due) == 0 {
+		s.open.Remove(shard)
+	}
+	if s.open.Empty() {
+		delete(ws.held.sets, s.origin)
+	}
+	if len(ws.held.sets) == 0 && ws.held.settled != nil {
+		ws.afterUnlock(ws.held.settled)
+	}
+}

@@ -1,0 +1,110 @@
+package routing
+
+import "time"
+
+// Before roomLevel, a queue makes no room for a backlog (backlog.go), which would overflow it. So
+// only a window of the messages is on its way, and the receiver delays its replies while a
+// connected subscriber has much to take. All other messages for that destination wait, too.
+
+const (
+	paceLevel  = 2  // From this level on, receivers delay their replies.
+	paceWindow = 64 // This many messages may be inflight.
+	// After paceTime the rest is sent, because a slow subscriber holds up the others of its
+	// destination.
+	paceTime = time.Minute
+	// So is it if, in a pacePeriod, fewer than minPaced messages have arrived, and more than those
+	// are left. That is longer than a client may take to reconnect, and shorter than a SUBACK waits
+	// for retained messages.
+	pacePeriod = 4 * time.Second
+	minPaced   = 500
+)
+
+// progress counts the messages of a backlog that have arrived in one pacePeriod.
+type progress struct {
+	since    time.Time
+	messages int
+}
+
+// pace makes the transfers of a stream a backlog.
+func (s *stream) pace() {
+	now := time.Now()
+	s.pacedUntil, s.progress = now.Add(paceTime), progress{since: now}
+}
+
+// endPacingIfSlow keeps a subscriber that cannot take the backlog from delaying everyone else.
+func (s *stream) endPacingIfSlow(now time.Time) {
+	if now.Sub(s.progress.since) < pacePeriod {
+		return
+	}
+	if arrived := s.progress.messages; arrived < minPaced && arrived < len(s.transfers) {
+		s.pacedUntil = s.progress.since
+	}
+	s.progress = progress{since: now}
+}
+
+func (s *stream) isPaced() bool { return !s.pacedUntil.IsZero() }
+
+// paceWills makes streams a backlog if a transfer belongs to a burst of wills.
+func (o *outbound) paceWills(streams []*stream, t *transfer) {
+	if !t.isWill() || !o.willBurst.add(t.messages(), time.Now()) {
+		return
+	}
+	for _, s := range streams {
+		if !s.isPaced() {
+			s.pace()
+		}
+	}
+}
+
+// sendPaced sends as much of a backlog as its window has room for.
+func (o *outbound) sendPaced(s *stream) {
+	node, now := o.view.nodeOf(s.destination), time.Now()
+	if o.isBlocked(s) {
+		s.progress = progress{since: now}
+		return
+	}
+	s.endPacingIfSlow(now)
+	over := now.After(s.pacedUntil)
+	messages := 0
+	for _, t := range s.transfers[:min(s.sent, paceWindow)] {
+		messages += t.messages()
+	}
+	for s.sent < len(s.transfers) {
+		t := s.transfers[s.sent]
+		messages += t.messages()
+		if !over && (messages > paceWindow || s.sent*len(t.parcel.Message.Payload) > backlogBytes) {
+			return
+		}
+		paced := !over && o.view.level >= paceLevel
+		o.transmit(&inflightFrame{to: node, transfer: t, streams: []*stream{s}, paced: paced})
+	}
+	if over || messages < paceWindow/4 {
+		s.pacedUntil = time.Time{}
+	}
+}
+
+// willBurst recognizes wills that fall due together, as when a node fails or stops, or a load
+// balancer drops its connections. They are a backlog, because they have no publisher that
+// acknowledgements could slow down.
+type willBurst struct {
+	second time.Time // The wills are counted from this instant on, for a second.
+	wills  int
+	began  time.Time
+	last   time.Time // This is when there were last more than paceWindow wills in a second.
+}
+
+// add counts wills, and reports whether they belong to a burst. A rate that lasts for longer than
+// paceTime is the usual one of a large fleet, and must not slow down its other messages.
+func (b *willBurst) add(wills int, now time.Time) bool {
+	if now.Sub(b.second) >= time.Second {
+		b.second, b.wills = now, 0
+	}
+	b.wills += wills
+	if b.wills > paceWindow {
+		if now.Sub(b.last) >= pacePeriod {
+			b.began = now
+		}
+		b.last = now
+	}
+	return now.Sub(b.last) < pacePeriod && now.Sub(b.began) < paceTime
+}
