@@ -39,7 +39,7 @@ func (m *model) hasRightLifetime(v violation) bool {
 	if p.message.Lifetime == 0 || d.Lifetime == never {
 		return p.message.Lifetime == 0 && d.Lifetime == never
 	}
-	if m.mayShowDateTwice(d.At) {
+	if m.mayShowDateTwice(d.At) || m.wasShownAtAStart(p.earliest) {
 		return true
 	}
 	var waited time.Duration

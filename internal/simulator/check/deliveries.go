@@ -97,7 +97,8 @@ func (m *model) isEntitled(s *session, origins []*publication, v violation) bool
 func (m *model) reportExpired(p *publication, v violation) bool {
 	d, expiry := v.delivery, p.message.Expiry
 	isLate := expiry > 0 && d.At > p.latest+expiry+2*moment
-	if !isLate || !m.isTimely(p, d) || m.mayShowDateTwice(d.At) {
+	if !isLate || !m.isTimely(p, d) || m.mayShowDateTwice(d.At) ||
+		m.wasShownAtAStart(p.earliest) {
 		return false
 	}
 	m.report(v, "%s has got %v after it had expired", d.Connection.Client.ID, p)

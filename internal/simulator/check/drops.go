@@ -85,10 +85,24 @@ var drops = []predicate{
 // full.
 func (m *model) receiverMayOverflow(v *violation) bool {
 	return slices.ContainsFunc(v.receivers(), func(sub *subscription) bool {
-		return m.mayOverflow(sub.session, v.publication, func(other *publication) bool {
-			return !m.isUnpaced(sub.session, v.publication) || other.came(byDelay) == nil
-		})
+		return !m.makesRoom(sub, v.publication) &&
+			m.mayOverflow(sub.session, v.publication, func(other *publication) bool {
+				return !m.isUnpaced(sub.session, v.publication) || other.came(byDelay) == nil
+			})
 	})
+}
+
+// makesRoom reports whether a publication is a will whose subscriber was connected when it was
+// routed. It then waits beyond the limit of the queue, unless that drops its oldest messages.
+func (m *model) makesRoom(sub *subscription, p *publication) bool {
+	if !p.message.IsWill || p.route != direct || sub.qosOf(p) == 0 || m.setup.DropOldest {
+		return false
+	}
+	s := sub.session
+	return !s.client.Space.IsTenant() && m.calmFor(s.client, p.earliest, p.latest) &&
+		slices.ContainsFunc(s.connections, func(conn *history.Connection) bool {
+			return conn.Answered <= p.earliest && p.latest < m.aliveUntil(conn)
+		})
 }
 
 // wasSuperseded reports whether a newer message was routed to a subscription before the retained

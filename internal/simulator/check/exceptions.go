@@ -242,10 +242,19 @@ var exceptions = []predicate{
 			!m.calm(v.site, v.publication.earliest, v.at)
 	}},
 	// Exception 4: a clean start that cannot reach the owner of a persistent session keeps that.
-	{"cluster-4-clean-start", rules(staleSession, unexpected), func(m *model, v *violation) bool {
-		return v.connection != nil && m.setup.IsCluster(v.site) &&
-			m.hadUnheardCleanStart(v.connection)
-	}},
+	{
+		"cluster-4-clean-start", rules(staleSession, unexpected, lost),
+		func(m *model, v *violation) bool {
+			conn, sub := v.connection, v.subscription
+			if v.rule == lost {
+				if sub == nil || sub.source == live || v.publication.latest > sub.requested {
+					return false
+				}
+				conn = sub.session.connections[0] // It keeps its position in a stream, too.
+			}
+			return conn != nil && m.setup.IsCluster(v.site) && m.hadUnheardCleanStart(conn)
+		},
+	},
 }
 
 // mayEndBeforeSync reports whether a server may have ended before it had synced a transaction that

@@ -115,7 +115,7 @@ var repeatBorders = []border{
 	{"at-least-once, until the sync", func(s stage, which side) {
 		subscriber, m := subscribe(s.join(persistent), "a/#", 1), publish(s.join(plain), 1, 10)
 		receive(subscriber, m, 1, 10.1)
-		cut := either(which, 25.0, 27)
+		cut := either(which, 25.0, 29)
 		s.fault(plan.PowerCut, 0, cut, cut+1)
 		receive(reconnect(subscriber, cut, cut+2), m, 1, cut+2)
 	}},

@@ -1,37 +1,13 @@
 package check
 
 import (
-	"cmp"
-	"slices"
-	"time"
-
 	"github.com/uniomq/unio/internal/simulator/history"
-	"github.com/uniomq/unio/internal/simulator/plan"
 )
 
 // knownFaults has the faults of the server that are not mended yet, so that a campaign can go on
 // past them. Each predicate is as narrow as a client can tell, and has a plan with its name in
 // testdata/simulation. Who mends a fault removes its predicate, and keeps its plan.
-var knownFaults = []predicate{
-	// A node that has started long before the others never sends the retained messages of their
-	// shards to the subscriptions that it has by then.
-	{"first-node-lacks-retained", rules(missingRetained), func(m *model, v *violation) bool {
-		sub := v.subscription
-		return slices.ContainsFunc(m.disturbances(v.site, sub.requested, sub.requested),
-			func(d *history.Disturbance) bool {
-				return d.Do == plan.Blackout && time.Duration(d.Amount) > 30*time.Second
-			})
-	}},
-	// The last node that stops has nobody to give the wills of its clean sessions to.
-	{
-		"last-node-loses-wills", rules(lost, staleRetained, missingRetained, wrongResult),
-		func(m *model, v *violation) bool {
-			will := cmp.Or(v.other, v.publication).message
-			ended := will.Connection.Ended
-			return will.IsWill && !will.Connection.Persistent && m.had(ended, ended, plan.StopAll)
-		},
-	},
-}
+var knownFaults []predicate
 
 // meets reports whether a condition holds for one of the streams, queues and flows that the
 // violation's message has passed through, and for the publication that this one was to take.

@@ -184,7 +184,10 @@ func (k *loginCheck) checkDisplacement(v *history.Visit) {
 	switch {
 	case !hasOwnID(v):
 		k.count("a device with the id of another user")
-		if v.Accepted() && stored != nil {
+		// Below the newest level, a node without a quorum cannot ask whose the id is.
+		if k.setup.Level != 0 && !k.calm(0, v.Sent, v.Answered) {
+			k.waive("the id of a device in a disturbed cluster at an older level")
+		} else if v.Accepted() && stored != nil {
 			k.object(displaced, v.Answered, loginCase{visit: stored, rival: v},
 				"the device %s has got the id of the stored session of %s", v.User, stored.User)
 		}

@@ -171,9 +171,12 @@ func (a *audience) parseFilter(sub *subscription) {
 		find(func(o *history.Object) bool { return o.Keep > 0 })
 	case "$s":
 		sub.source, sub.filter, sub.earliest = fromStream, levels[2], levels[1] == "earliest"
-		find(func(o *history.Object) bool {
+		mayBeChosen := func(o *history.Object) bool {
 			return o.Kind == plan.Stream && o.Keep == 0 && includes(o.Filter, sub.filter)
-		})
+		}
+		// A stream with a gap is chosen if it reaches further back.
+		find(func(o *history.Object) bool { return mayBeChosen(o) && len(o.Absences) > 0 })
+		find(mayBeChosen)
 	case "$stream", "$queue":
 		sub.source, sub.earliest = fromStream, r.Offset == "earliest"
 		if levels[0] == "$queue" {

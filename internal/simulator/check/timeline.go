@@ -87,6 +87,15 @@ func (tl *timeline) mayShowDateTwice(at time.Duration) bool {
 		})
 }
 
+// wasShownAtAStart reports whether a node with a clock that is behind has shown a date again,
+// before it had the time of its cluster.
+func (tl *timeline) wasShownAtAStart(date time.Duration) bool {
+	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		shown := date - time.Duration(d.Amount)
+		return d.Do == plan.WrongClock && d.Amount < 0 && d.Overlaps(shown-moment, shown+moment)
+	})
+}
+
 // keepsDatesInOrder reports whether a site has given no message an earlier date than the one
 // before.
 func (tl *timeline) keepsDatesInOrder(site int) bool {

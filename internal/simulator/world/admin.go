@@ -177,7 +177,8 @@ func (a *adminClient) find(n *node) (nodeInfo, error) {
 var errNoMember = errors.New("it is not in the list of nodes")
 
 // operatorPatience is how long the operator repeats a request. It outlasts each episode of faults.
-const operatorPatience = 150 * time.Second
+// Nodes may boot two minutes apart, and may be cut off again before that.
+const operatorPatience = 240 * time.Second
 
 // insist repeats a request at one member of a site after the other, until it succeeds.
 func (w *world) insist(site, first int, request func(*adminClient) error) error {

@@ -35,8 +35,9 @@ func (w *world) probeStatus() (stop func()) {
 	}
 }
 
-// slowAnswer is how long a SUBACK may take before its client suffers.
-const slowAnswer = 500 * time.Millisecond
+// slowAnswer is how long a SUBACK may take with a green status. It can need three round trips,
+// and the status names a node whose round trip is above a quarter of a second.
+const slowAnswer = 750 * time.Millisecond
 
 // noteAnswer keeps the time since which all SUBACKs of a node have been slow. The node's status is
 // probed once that has lasted for statusDelay.
