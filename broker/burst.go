@@ -21,12 +21,13 @@ func (bt *batch) isOfBurst(m *store.Message) bool {
 }
 
 // takesBursts reports whether the client of a session is connected, or may be about to connect
-// again. A quota for its queue is never exceeded.
+// again to another broker of a cluster. A quota for its queue is never exceeded.
 func (s *subscriber) takesBursts(bt *batch) bool {
 	if s.queueLimit(bt.o) != bt.o.queueLimit() {
 		return false
 	}
-	return s.conn.Load() != nil || s.mailbox.Load() == nil && bt.b.sessions.expectsReturn(s, bt.now)
+	return s.conn.Load() != nil ||
+		bt.arrival != nil && s.mailbox.Load() == nil && bt.b.sessions.expectsReturn(s, bt.now)
 }
 
 // makeRoom returns the room of a queue before a message is added. waiting returns what the queue
