@@ -69,10 +69,17 @@ func (bt *batch) widenStored(sub *subscriber, m *store.Message, limit store.Limi
 	if bt.arrival != nil && sub.room.Load() == nil && sub.hasJustMoved(bt) {
 		sub.inheritRoom(&bt.b.environment)
 	}
-	room, g := sub.makeRoom(bt, m, func() store.Waiting { return sub.waitingIn(bt.b.store) })
-	if g.room != nil {
+	waiting := func() store.Waiting { return sub.waitingIn(bt.b.store) }
+	room, g := sub.makeRoom(bt, m, waiting)
+	// Any part of a burst may reach the store before this transaction does. So a message for which
+	// there is surely space gets no limit.
+	switch {
+	case g.room != nil:
 		bt.stage()
 		bt.commit.grants = append(bt.commit.grants, g)
+		return store.Limit{}
+	case room.Messages > 0 && !exceeds(sub.beyondRoom(waiting()), limit, 2):
+		return store.Limit{}
 	}
 	return headroom.Widen(limit, room)
 }
