@@ -47,3 +47,12 @@ func TestPropertiesNeedNoAllocationForEachMessage(t *testing.T) {
 		t.Errorf("%v allocations for a page", n)
 	}
 }
+
+func TestAPrologueWhoseHistoryIsGoneCountsWhatItHasNotRead(t *testing.T) {
+	t.Parallel()
+	r := &reader{prologue: &prologue{left: 7}}
+	page, err := r.nextPage(t.Context(), 10)
+	if err != nil || page.Missed != 7 || r.prologue != nil {
+		t.Errorf("got %+v and %v", page, err)
+	}
+}
