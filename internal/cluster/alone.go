@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/config"
@@ -36,6 +37,15 @@ func asMember(cfg *config.Config) *config.Config {
 	return &member
 }
 
+// staleNames lists the documents that a former node lacks, in the words of an operator.
+func staleNames(cfg *config.Config) string {
+	names := documents.Stale(asMember(cfg))
+	if i := slices.Index(names, "access"); i >= 0 {
+		names[i] = "the console's users and rules"
+	}
+	return strings.Join(names, ", ")
+}
+
 // checkAlone is for a configuration without cluster_name. It refuses the store of a member. If an
 // earlier release has already run that alone, it says what is stale instead.
 func checkAlone(cfg *config.Config) (stale string, _ error) {
@@ -49,17 +59,25 @@ func checkAlone(cfg *config.Config) (stale string, _ error) {
 			"dissolve -c FILE'. To begin without the data, move that folder and %s away",
 			cfg.StorePath(), cfg.ClusterFolder())
 	case replica.Alone:
-		names := documents.Stale(asMember(cfg))
-		if len(names) == 0 {
+		names := staleNames(cfg)
+		if names == "" {
 			return "", nil
 		}
 		return fmt.Sprintf("this broker has been a node of a cluster, and lacks what was changed "+
-			"there in: %s. 'unio cluster dissolve -c FILE' replaces these by the cluster's version. "+
-			"To keep them as they are, delete %s",
-			strings.Join(names, ", "), cfg.ClusterFolder()), nil
+			"there in: %s. 'unio cluster dissolve -c FILE --force' replaces these by the cluster's "+
+			"version. To keep them as they are, delete %s", names, cfg.ClusterFolder()), nil
 	default:
 		return "", nil
 	}
+}
+
+// aboutStale returns the warning for a result of checkAlone, if there is any.
+func aboutStale(cfg *config.Config, stale string) []config.Warning {
+	if stale == "" {
+		return nil
+	}
+	at := cfg.Origin("cluster_name", -1)
+	return []config.Warning{{File: at.File, Option: "cluster_name", Msg: stale}}
 }
 
 // Pending describes what is not in force, one sentence each.
@@ -71,8 +89,9 @@ func (p *Part) Pending() []string {
 }
 
 const hasRunAlone = "this node has run without cluster_name, so its replicas are copied anew " +
-	"from the other nodes. What it has accepted in that time is lost. If no node is healthy, " +
-	"stop all, and run 'unio cluster recover' on the one whose data shall stay"
+	"from the other nodes. What it has accepted in that time is lost. If shards stay without a " +
+	"quorum, stop all nodes, and run 'unio cluster recover' on one that has not run alone, or on " +
+	"the one whose data shall stay"
 
 // Faults describes what this node has that differs from the rest of its cluster.
 func (p *Part) Faults() []string {
@@ -88,9 +107,9 @@ var ErrNoMember = errors.New("this node is in no cluster")
 
 // Dissolve makes a single broker of the stopped last node of a cluster. It writes the shared files,
 // and calls keep for the other documents. It returns the files that stay as somebody has edited
-// them.
+// them. A node that has run alone needs force, because its own documents are replaced.
 func Dissolve(
-	cfg *config.Config, keep func(texts map[string][]byte) error,
+	cfg *config.Config, force bool, keep func(texts map[string][]byte) error,
 ) (edited []string, _ error) {
 	id, err := readIdentity(cfg.ClusterFolder())
 	if err != nil {
@@ -102,7 +121,13 @@ func Dissolve(
 	if err := CheckStopped(cfg); err != nil {
 		return nil, err
 	}
-	if use := lastUse(cfg); use != replica.Unrelated {
+	use := lastUse(cfg)
+	if use == replica.Alone && !force && staleNames(cfg) != "" {
+		return nil, fmt.Errorf("this broker has run alone since it was in its cluster. What was changed "+
+			"since would be lost in: %s. Make a backup with 'unio db backup', and add --force",
+			staleNames(cfg))
+	}
+	if use != replica.Unrelated {
 		texts, err := finish(cfg, id, use)
 		if err != nil {
 			return nil, err
@@ -127,7 +152,8 @@ func finish(cfg *config.Config, id *identity, use replica.LastUse) (map[string][
 	isLast := len(standing.Members) <= 1 && standing.Copies == Groups && standing.Old == 0
 	if use == replica.AsReplica && (!isLast || id.Former != "") {
 		return nil, errors.New("this is not the last node of its cluster: drain and remove the " +
-			"others first. If they are lost for good, run 'unio cluster recover'")
+			"others first. If they are lost for good, run 'unio cluster recover'. If this " +
+			"node was removed, its data is with the others: move its data folder away")
 	}
 	s, err := disk.Open(cfg.StorePath(), disk.Options{Replicator: unreplicated{}})
 	if err != nil {

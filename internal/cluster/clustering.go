@@ -200,9 +200,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 		if err != nil {
 			return ready, config.Errors{}.Add(err, at.File, at.Line, "cluster_name")
 		}
-		if p.stale != "" {
-			ready.Warnings = []config.Warning{{File: at.File, Option: "cluster_name", Msg: p.stale}}
-		}
+		ready.Warnings = aboutStale(cfg, p.stale)
 		return ready, nil
 	}
 	if !cfg.Persistence {

@@ -140,7 +140,8 @@ func (p *Part) noteStartLater() {
 // It says nothing about files that the caller may not read.
 func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 	if cfg.Cluster.Name == "" {
-		return nil, nil
+		stale, err := checkAlone(cfg)
+		return aboutStale(cfg, stale), err
 	}
 	id, err := readState(cfg)
 	if err == nil {

@@ -15,8 +15,9 @@ import (
 
 // dissolveCluster returns the command "unio cluster dissolve".
 func (t *target) dissolveCluster() *cobra.Command {
-	return &cobra.Command{
-		Use:   "dissolve -c FILE",
+	var force bool
+	cmd := &cobra.Command{
+		Use:   "dissolve -c FILE [--force]",
 		Short: "Make a single broker of the last node of a cluster",
 		Long: `Dissolve ends a cluster. Drain and remove all other nodes, stop the broker on this one, and
 run the command. The broker keeps its sessions and messages, and all users, rules, bans, flows and
@@ -31,13 +32,16 @@ other settings of the cluster. The cluster's lines are removed from the configur
 			if err != nil {
 				return exit.With(exit.OfConfig(err), err)
 			}
-			return exit.Failed(t.dissolve(cmd, cfg))
+			return exit.Failed(t.dissolve(cmd, cfg, force))
 		},
 	}
+	cmd.Flags().BoolVar(&force, "force", false,
+		"replace the settings that were changed while an earlier release has run the node alone")
+	return cmd
 }
 
-func (t *target) dissolve(cmd *cobra.Command, cfg *config.Config) error {
-	edited, err := cluster.Dissolve(cfg, func(texts map[string][]byte) error {
+func (t *target) dissolve(cmd *cobra.Command, cfg *config.Config, force bool) error {
+	edited, err := cluster.Dissolve(cfg, force, func(texts map[string][]byte) error {
 		return standalone.StoreDocuments(cfg.StorePath(), texts)
 	})
 	if !errors.Is(err, cluster.ErrNoMember) {

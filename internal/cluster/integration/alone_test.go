@@ -29,7 +29,7 @@ func (m *machine) runAlone() {
 
 func (m *machine) dissolve() error {
 	cfg := m.config()
-	_, err := cluster.Dissolve(cfg, func(texts map[string][]byte) error {
+	_, err := cluster.Dissolve(cfg, false, func(texts map[string][]byte) error {
 		return standalone.StoreDocuments(cfg.StorePath(), texts)
 	})
 	return err
@@ -57,6 +57,9 @@ func TestAMemberRunsAloneOnlyAfterItsClusterIsDissolved(t *testing.T) {
 	if err := m.startError(); !strings.Contains(fmt.Sprint(err), "unio cluster dissolve") {
 		t.Fatalf("the start gives %v", err)
 	}
+	if _, err := cluster.CheckState(m.config()); err == nil {
+		t.Error("the check of the configuration passes")
+	}
 	if err := m.dissolve(); err != nil {
 		t.Fatal(err)
 	}
@@ -82,6 +85,9 @@ func TestTheOnlyNodeThatHasRunAloneIsToldWhatIsStaleAndCanReturn(t *testing.T) {
 		t.Errorf("the problems are %+v", problems)
 	}
 	m.stop()
+	if err := m.dissolve(); !strings.Contains(fmt.Sprint(err), "--force") {
+		t.Errorf("the dissolution gives %v", err)
+	}
 	m.alone = false
 	m.start()
 	m.publish()
