@@ -233,7 +233,7 @@ func TestAWholeInstallationIsTakenOver(t *testing.T) {
 		"mosquitto.conf": "pid_file DIR/run/mosquitto/pid\nper_listener_settings true\n" +
 			"persistence true\npersistence_location DIR/\nuser root\ninclude_dir DIR/conf.d\n",
 		"conf.d/a.conf": fmt.Sprintf("listener %d 127.0.0.1\npassword_file DIR/passwd\nacl_file "+
-			"DIR/acl\nconnection site\naddress 127.0.0.1:1\nlocal_clientid bridge\ntopic # out\n",
+			"DIR/acl\nconnection site\naddress 127.0.0.1:1\nlocal_clientid bridge\ntopic up/# out\n",
 			port),
 		"conf.d/README": "not a configuration", "passwd": hash,
 		"acl":               "user ann\ntopic readwrite #\n",
