@@ -38,6 +38,8 @@ type History struct {
 	// of the first run after one that has ended so.
 	IsUnset bool  `json:"unset,omitempty"`
 	SetAt   int64 `json:"set_at,omitempty"`
+	// UnsetUntil is the last moment at which the clock was not set. Each jump moves it along.
+	UnsetUntil int64 `json:"unset_until,omitempty"`
 
 	run        int // It is Jump.Run for the jumps of this process.
 	began      int64
@@ -64,7 +66,7 @@ func Begin(earlier History, now int64) *History {
 	h.run, h.began, h.start, h.era = last+1, now, now, now
 	h.noteReturn(now)
 	if now >= unset && (h.IsUnset || h.SetAt == 0) {
-		h.SetAt = now
+		h.SetAt, h.UnsetUntil = now, now
 	}
 	if len(h.Jumps) == 0 {
 		return h.Seeing(now)
@@ -108,6 +110,11 @@ func (h *History) With(by, now int64) *History {
 		Run: h.run,
 	}
 	next.Jumps, next.start, next.era = append(slices.Clone(kept), j), h.start+by, now
+	if j.From < unset {
+		next.UnsetUntil = now
+	} else if h.UnsetUntil != 0 {
+		next.UnsetUntil += by
+	}
 	// The jump itself corrects what this run has dated since such a leap.
 	next.Leaps = slices.DeleteFunc(slices.Clone(h.Leaps), func(l Leap) bool {
 		return l.isUndoneAt(now) && l.To >= h.began
@@ -155,7 +162,7 @@ func (h *History) CorrectBetween(date, now int64, after, upTo int) int64 {
 			date += j.By
 		}
 	}
-	return h.plausible(date, now)
+	return h.plausible(date, now, h.SetAt)
 }
 
 // Age returns how much time has passed at least since a past date was read. Whatever is deleted
@@ -170,7 +177,7 @@ func (h *History) Age(date, now int64) int64 {
 				date += j.By
 			}
 		}
-		date = h.plausible(date, now)
+		date = h.plausible(date, now, h.UnsetUntil)
 	}
 	return now - h.AfterLeaps(date, now)
 }
@@ -196,10 +203,11 @@ func (j *Jump) mayConcern(date int64) bool {
 	return date <= j.From+slack && (j.By > 0 || date >= min(j.Start, j.From+j.By))
 }
 
-// plausible replaces a date from a clock that was never set, or that was far ahead.
-func (h *History) plausible(date, now int64) int64 {
+// plausible replaces a date from a clock that was far ahead. One from a clock that was never set
+// becomes setAt.
+func (h *History) plausible(date, now, setAt int64) int64 {
 	if date < unset && now >= unset {
-		return cmp.Or(h.SetAt, h.start)
+		return cmp.Or(setAt, h.start)
 	}
 	return h.beforeReturn(date, now)
 }
