@@ -44,10 +44,14 @@ func (k *Keeper) Change(
 			text = k.before(e)
 		}
 		next, err := change(text)
-		if err != nil || d.Version > 0 && bytes.Equal(next, text) {
+		if err != nil {
 			return true, err
 		}
-		err = k.replaceDocument(ctx, &file, d.Version, next)
+		if d.Version == 0 || !bytes.Equal(next, text) {
+			err = k.replaceDocument(ctx, &file, d.Version, next)
+		} else if err = k.confirm(ctx, file.Name, d.Version); err == nil {
+			return true, nil
+		}
 		if retry && errors.Is(err, replica.ErrTooFew) { // a quorum has just accepted another one
 			return true, files.ErrBusy
 		}
@@ -63,6 +67,25 @@ func (k *Keeper) Change(
 		case err == nil:
 			return true, nil
 		}
+	}
+}
+
+// confirm asks the cluster whether a version of a document is the newest one, and otherwise returns
+// replica.ErrOutdated. What changes nothing in the copy of a node that lags may still be a change.
+func (k *Keeper) confirm(ctx context.Context, name string, version uint64) error {
+	if err := k.changes.Change(ctx, replica.Change{Kind: replica.Nothing}); err != nil {
+		return err
+	}
+	newest := make(chan uint64, 1)
+	k.work.Put(func() { newest <- k.documents[name].Version })
+	select {
+	case found := <-newest:
+		if found != version {
+			return replica.ErrOutdated
+		}
+		return nil
+	case <-ctx.Done():
+		return replica.ErrUncertain
 	}
 }
 

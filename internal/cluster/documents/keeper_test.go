@@ -256,6 +256,36 @@ func TestNoChangeOfTwoMachinesIsLost(t *testing.T) {
 	}
 }
 
+func TestAMachineThatLagsDoesNotTakeAChangeForDone(t *testing.T) {
+	t.Parallel()
+	c, a, b := two(t)
+	set := func(m *machine, text string) error {
+		_, err := m.Keeper.Change(m.path("passwd"), func([]byte) ([]byte, error) {
+			return []byte(text), nil
+		})
+		return err
+	}
+	caughtUp := make(chan struct{})
+	b.work.Put(func() { <-caughtUp })
+	if err := set(a, "new"); err != nil {
+		t.Fatal(err)
+	}
+	catchUp := sync.OnceFunc(func() { close(caughtUp) })
+	if _, err := b.Keeper.Change(b.path("passwd"), func([]byte) ([]byte, error) {
+		catchUp()
+		return []byte("old"), nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	c.settle(b)
+	has(t, a, "old")
+
+	c.tooFew = true
+	if err := set(b, "old"); !errors.Is(err, files.ErrTooFew) {
+		t.Errorf("without a quorum: %v", err)
+	}
+}
+
 func TestCommandsAreExecutedInTheSameOrder(t *testing.T) {
 	t.Parallel()
 	c, a, b := two(t)

@@ -90,6 +90,9 @@ func (d *Document) ChangeShared(change func(text []byte) ([]byte, error)) (ok bo
 
 // Share gives the local text to a cluster that has none yet. A single broker does nothing.
 func (d *Document) Share() error {
+	if text, _ := d.shared.Read(d.name()); len(text) > 0 {
+		return nil
+	}
 	_, err := d.shared.Change(d.name(), d.orLocal)
 	return err
 }
