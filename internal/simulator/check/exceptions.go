@@ -198,12 +198,14 @@ var exceptions = []predicate{
 			(!o.StoreQoS0 || m.had(v.since, v.at, processEnds...))
 	}},
 
-	// cluster-reference.md, exception 1: unacknowledged messages from a node that was paused may be
-	// late. The checks ask for no order between the connections of a client at QoS 0.
+	// cluster-reference.md, exception 1: unacknowledged messages from a node that was paused or cut
+	// off may be late. The checks ask for no order between the connections of a client at QoS 0.
 	{"cluster-1-order", rules(outOfOrder), func(m *model, v *violation) bool {
 		old := v.publication.message
 		return m.setup.IsCluster(v.publication.publisher().Site) && !old.IsWill &&
-			!old.Acknowledged() && m.had(old.Sent, old.Sent+moment, plan.Pause)
+			!old.Acknowledged() && (m.had(old.Sent, old.Sent+moment, plan.Pause) ||
+			old.Connection != v.other.message.Connection &&
+				m.had(old.Sent, old.Sent+moment, plan.Isolate, plan.CutLink, plan.CutOneWay))
 	}},
 	// Exception 1 also covers two CONNECTs that arrive at different nodes at nearly the same time.
 	// The will of the earlier one may then follow the messages of the later one.

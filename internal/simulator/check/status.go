@@ -57,7 +57,7 @@ func (m *model) outlastsStatus(p *history.Probe) bool {
 			slices.Contains(d.Sites, conn.Client.Site) && slices.Contains(siteEnds, d.Do)
 		return hits && d.Overlaps(p.Since, p.At)
 	})
-	isJustOver := func(d *history.Disturbance) bool { return p.At-moment <= d.To && d.To <= p.At }
+	isJustOver := func(d *history.Disturbance) bool { return p.At-catchUp <= d.To && d.To <= p.At }
 	switch {
 	case hasStarted:
 		return false
@@ -73,6 +73,9 @@ func (m *model) outlastsStatus(p *history.Probe) bool {
 	return next >= 0 && all[next].Node == conn.Node && !all[next].Accepted()
 }
 
+// catchUp is how long after a disturbance its consequences may still delay a request.
+const catchUp = 3 * moment
+
 // isCatchingUp reports whether the last disturbance of a site has ended so shortly before a time
 // that the requests which have waited for it may still be under way.
 func (tl *timeline) isCatchingUp(site int, at time.Duration) bool {
@@ -82,7 +85,7 @@ func (tl *timeline) isCatchingUp(site int, at time.Duration) bool {
 			lastEnd = max(lastEnd, d.To)
 		}
 	}
-	return at-3*moment <= lastEnd && lastEnd <= at
+	return at-catchUp <= lastEnd && lastEnd <= at
 }
 
 func kindsOf(all []history.Problem) (kinds []string) {
