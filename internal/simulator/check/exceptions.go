@@ -204,7 +204,7 @@ var exceptions = []predicate{
 		old := v.publication.message
 		return m.setup.IsCluster(v.publication.publisher().Site) && !old.IsWill &&
 			!old.Acknowledged() && (m.had(old.Sent, old.Sent+moment, plan.Pause) ||
-			old.Connection != v.other.message.Connection &&
+			v.other.message.Sends > old.Sends &&
 				m.had(old.Sent, old.Sent+moment, plan.Isolate, plan.CutLink, plan.CutOneWay))
 	}},
 	// Exception 1 also covers two CONNECTs that arrive at different nodes at nearly the same time.

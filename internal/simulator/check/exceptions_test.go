@@ -145,15 +145,10 @@ var repeatBorders = []border{
 	}},
 	{"cluster-1-order, after a partition", func(s stage, which side) {
 		s.cluster()
-		publisher, subscriber := s.join(plain), subscribe(s.join(plain), "a/#", 2)
-		first := publish(publisher, 1, 10)
-		first.Answered = never
+		publisher := s.join(plain)
+		swap(publisher, subscribe(s.join(plain), "a/#", 2)).Answered = never
+		publisher.Client.Messages[1].Sends = either(which, 2, 1)
 		s.fault(plan.Isolate, 0, 10, 14)
-		if either(which, true, false) {
-			publisher = reconnect(publisher, 11, 12)
-		}
-		receive(subscriber, publish(publisher, 1, 13), 1, 13.1)
-		receive(subscriber, first, 1, 14)
 	}},
 	{"cluster-2-qos-0", func(s stage, which side) {
 		s.cluster()
