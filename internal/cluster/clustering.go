@@ -377,8 +377,8 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 	p.node = routing.New(p.b, routing.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
 		Kept: kept, Keep: p.keepOwnerless, Superseded: p.replica.Supersede, Serves: p.serves,
-		Replicas: p.replica.Shards, HeldWills: held,
-		HeldWillsSettled: func() { p.wg.Go(func() { p.holdWills(nil) }) },
+		Replicas: p.replica.Shards, Held: held,
+		HeldWillsSettled: func() { p.wg.Go(func() { p.holdWills(routing.Held{}) }) },
 		SendSoon:         func(to uint64, frame []byte) { p.mesh.SendSoon(to, frame) },
 	})
 	p.node.SetRetainedCache(p.cfg.Cluster.RetainedCache)
@@ -639,7 +639,7 @@ func (p *Part) Close(ctx context.Context) error {
 	p.end()
 	p.self.Close()
 	p.wg.Wait()
-	p.holdWills(p.node.HeldWills())
+	p.holdWills(p.node.Held())
 	return err
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster/routing"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -65,7 +66,7 @@ func TestRecordsOfOwnerlessShardsKeepTheirFormat(t *testing.T) {
 
 func TestHeldWillsKeepTheirFormat(t *testing.T) {
 	golden.Document(t, "wills", heldWillsVersion, func(text []byte) ([]byte, error) {
-		var held heldWills
+		var held routing.Held
 		if err := heldWillsVersion.Unmarshal(text, &held); err != nil {
 			return nil, err
 		}

@@ -10,7 +10,19 @@ import (
 // A node that stops without a quorum has nobody to publish the wills of its clients. It stores
 // them, and its next run asks the owners as the last one would have. The ledgers recognize a will
 // that other nodes have published meanwhile, and an owner discards one whose client has connected
-// since.
+// since. So the node also stores the clients that it has accepted without their owners.
+
+// Held is what a node that stops without a quorum leaves for its next run.
+type Held struct {
+	Wills   []HeldWill   `json:"wills"`
+	Clients []HeldClient `json:"clients,omitempty"`
+}
+
+// A HeldClient is the latest connection of a client, which outdates its earlier wills on any node.
+type HeldClient struct {
+	Digest uint64 `json:"digest,string"`
+	Claim  uint64 `json:"claim,string"`
+}
 
 // A HeldWill is the will of a connection that has ended, which the hooks have accepted.
 type HeldWill struct {
@@ -26,11 +38,19 @@ type HeldWill struct {
 type heldWills struct {
 	sets    map[uint64]*willSet
 	settled func() // This is Options.HeldWillsSettled.
+	// endsAlone says that the node had no quorum when it ended its connections.
+	endsAlone bool
 }
 
-func newHeldWills(v *view, o Options) heldWills {
-	held := heldWills{sets: make(map[uint64]*willSet), settled: o.HeldWillsSettled}
-	for _, w := range o.HeldWills {
+// resume takes over what the last run has left.
+func (ws *wills) resume(o Options) {
+	v, held := ws.view, &ws.held
+	held.sets, held.settled = make(map[uint64]*willSet), o.HeldWillsSettled
+	for _, c := range o.Held.Clients {
+		ws.recent.note(c.Digest, c.Claim)
+		v.clock.observe(c.Claim)
+	}
+	for _, w := range o.Held.Wills {
 		if _, err := decodeWill(w.Data); err != nil {
 			continue // Its owner would end the link.
 		}
@@ -41,15 +61,20 @@ func newHeldWills(v *view, o Options) heldWills {
 		s.submit(&will{set: s, key: w.Key, data: w.Data, number: w.Number, claim: w.Claim})
 		v.clock.observe(w.Claim)
 	}
-	return held
 }
 
-// HeldWills returns the wills that are not known to be published. Call it after Close.
-func (n *Node) HeldWills() (all []HeldWill) {
+// Held returns the wills that are not known to be published, and the connections of which other
+// nodes may not know. Call it after Close.
+func (n *Node) Held() (held Held) {
 	add := func(w *will) {
-		all = append(all, HeldWill{w.set.origin, w.number, w.claim, w.key, w.data})
+		held.Wills = append(held.Wills, HeldWill{w.set.origin, w.number, w.claim, w.key, w.data})
 	}
 	n.wills.do(func() {
+		if n.wills.held.endsAlone {
+			for client, claim := range n.wills.recent.all {
+				held.Clients = append(held.Clients, HeldClient{client, claim})
+			}
+		}
 		for _, s := range n.wills.held.sets {
 			for shard := range store.AllShards.All {
 				for _, w := range s.shards[shard].due {
@@ -63,7 +88,7 @@ func (n *Node) HeldWills() (all []HeldWill) {
 			}
 		}
 	})
-	return all
+	return held
 }
 
 // requestHeld asks the owners to publish the held wills. Each tick calls it.

@@ -38,9 +38,9 @@ type Options struct {
 	// be nil. Kept is what an earlier run has stored.
 	Keep func(Records) error
 	Kept Records
-	// HeldWills is what Node.HeldWills has returned in the last run. HeldWillsSettled is called
-	// when all of them are published or discarded. It must not wait, and it may be nil.
-	HeldWills        []HeldWill
+	// Held is what Node.Held has returned in the last run. HeldWillsSettled is called when all its
+	// wills are published or discarded. It must not wait, and it may be nil.
+	Held             Held
 	HeldWillsSettled func()
 	// Superseded is called when another node has a higher epoch for a shard that this node still
 	// owns. It should make the store lose the shard. It must not wait, and it may be nil.

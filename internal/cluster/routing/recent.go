@@ -35,6 +35,17 @@ func digest[S string | []byte](key S) uint64 {
 // of returns the latest claim of a client's digest, or 0.
 func (r *latestClaims) of(client uint64) uint64 { return max(r.newer[client], r.older[client]) }
 
+// all yields the digests of the clients with their claims. A later one replaces an earlier one.
+func (r *latestClaims) all(yield func(client, claim uint64) bool) {
+	for _, claims := range []map[uint64]uint64{r.older, r.newer} {
+		for client, claim := range claims {
+			if !yield(client, claim) {
+				return
+			}
+		}
+	}
+}
+
 // known is like of, but includes the past.
 func (r *recent) known(client uint64) uint64 { return max(r.of(client), r.past.of(client)) }
 

@@ -93,7 +93,8 @@ func newWills(v *view, cs *claims, o *outbound, as *announcements, options Optio
 		publishing: make(map[string]int), changed: make(map[string]chan struct{}),
 		lastIsolated: time.Now(), lastUnlinked: time.Now(), replicasHere: options.Replicas,
 	}
-	ws.ledgers.wills, ws.held = ws, newHeldWills(v, options)
+	ws.ledgers.wills = ws
+	ws.resume(options)
 	return ws
 }
 
@@ -129,7 +130,7 @@ func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, e
 }
 
 // EndWills ends the connections whose wills this node keeps, and waits until these are published.
-// Call it before the node stops. What is left is for the other nodes, and for HeldWills.
+// Call it before the node stops. What is left is for the other nodes, and for Held.
 func (n *Node) EndWills(ctx context.Context) {
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
@@ -137,6 +138,7 @@ func (n *Node) EndWills(ctx context.Context) {
 		waits := false
 		n.wills.do(func() {
 			hasQuorum := n.view.hasQuorum()
+			n.wills.held.endsAlone = !hasQuorum
 			for w := range n.wills.own.all() {
 				if end := w.own.end; end != nil {
 					n.wills.afterUnlock(func() { end(mqtt.ServerShuttingDown) })

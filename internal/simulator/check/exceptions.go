@@ -219,9 +219,10 @@ var exceptions = []predicate{
 	}},
 	// cluster-reference.md: a node that has started during a partition numbers CONNECTs by its own
 	// clock, and so do the first nodes after all have restarted. Where that is ahead, an older
-	// CONNECT counts as the later one.
+	// CONNECT counts as the later one, and where it is behind, a newer one as the earlier one.
 	{"clock-of-lone-node", rules(evicted), func(m *model, v *violation) bool {
-		return m.setup.IsCluster(v.site) && m.followsWronglyDated(v.connection)
+		return m.setup.IsCluster(v.site) &&
+			(m.followsWronglyDated(v.connection) || m.isDatedTooEarly(v.connection))
 	}},
 	// Exception 2: a persistent session at QoS 0 misses messages while it moves, and may get one
 	// twice after a failover. Sessions move back soon after a disturbance.

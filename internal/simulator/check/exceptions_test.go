@@ -198,6 +198,15 @@ var connectBorders = []border{
 		s.fault(either(which, plan.Kill, plan.SlowNode), 1, 10, 15)
 		evict(s, 12, 14, 2)
 	}},
+	{"clock-of-lone-node, which is behind", func(s stage, which side) {
+		s.cluster()
+		s.fault(plan.Blackout, 2, 10, 20)
+		s.fault(plan.SetClock, 2, 11, 12).Amount = plan.Duration(seconds(either(which, -30.0, 30)))
+		conn := connectAt(s.join(plain).Client, 14)
+		leave(conn.Client.Connections[0], 10, history.Dropped)
+		conn.Node, conn.Reason = 2, mqtt.SessionTakenOver
+		leave(conn, 20, history.Dropped)
+	}},
 	{"most-clocks-wrong", func(s stage, which side) {
 		s.cluster()
 		s.fault(plan.WrongClock, 0, 5, 6)

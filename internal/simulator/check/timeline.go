@@ -121,6 +121,19 @@ func (tl *timeline) followsWronglyDated(conn *history.Connection) bool {
 	})
 }
 
+// isDatedTooEarly reports whether a client has connected to a node that was alone after all nodes
+// had ended, and whose clock was behind. An earlier connection then has the higher number.
+func (tl *timeline) isDatedTooEarly(conn *history.Connection) bool {
+	return slices.ContainsFunc(tl.Disturbances, func(end *history.Disturbance) bool {
+		isBehind := func(d *history.Disturbance) bool {
+			return slices.Contains(clockFaults, d.Do) && d.Node == conn.Node && d.Amount < 0 &&
+				d.Overlaps(end.From, conn.Sent)
+		}
+		return slices.Contains(siteEnds, end.Do) && end.Overlaps(conn.Sent, conn.Sent) &&
+			slices.ContainsFunc(tl.Disturbances, isBehind)
+	})
+}
+
 // wrongClocks returns how many nodes have ever had a wrong clock.
 func (tl *timeline) wrongClocks() int { return tl.nodesWith(clockFaults...) }
 
