@@ -110,8 +110,9 @@ func (m *model) kindsThatExplain(p *history.Probe) (kinds []string) {
 		}
 	}
 	// Before MQTT 5.0, a message that is refused gets no answer, also after there is room again.
-	if c.Version < 5 && strings.HasPrefix(p.Waiting, "PUBLISH") &&
-		(m.couldNotStore(p.Since, p.Since) || m.hasSmallQueue()) {
+	mayBeRefused := m.couldNotStore(p.Since, p.Since) || m.hasSmallQueue() ||
+		m.wasPausedWhileRefusing(p.Since, p.Since)
+	if c.Version < 5 && strings.HasPrefix(p.Waiting, "PUBLISH") && mayBeRefused {
 		kinds = append(kinds, "dropped")
 	}
 	if m.hasSmallQueue() {
