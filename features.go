@@ -22,9 +22,9 @@ import (
 	"github.com/uniomq/unio/internal/flow/alert"
 	flows "github.com/uniomq/unio/internal/flow/api"
 	"github.com/uniomq/unio/internal/flow/flowfile"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/limit"
 	"github.com/uniomq/unio/internal/metrics/topiccount"
@@ -76,7 +76,7 @@ type services struct {
 	learning     *learnapi.Feature
 	nodes        *fanout.Nodes
 	values       *sharded.Values
-	budgets      *charge.Accounts
+	budgets      *metering.Accounts
 	bans         *guard.List
 	retired      *retired.Keeper  // set by its feature
 	flows        *flow.Flows      // set by its feature, like the next two

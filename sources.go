@@ -15,7 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/access/dynsec"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/tenant"
 )
@@ -161,7 +161,7 @@ func (s *Server) fault() error {
 	if s.broker.Stats().StoreFull {
 		return errors.New("the disk is full, so messages that must be stored are refused")
 	}
-	if err := quota.SpareForClient(); err != nil {
+	if err := resources.SpareForClient(); err != nil {
 		return fmt.Errorf("new clients are refused: %w", err)
 	}
 	return s.memory.Short()

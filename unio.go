@@ -77,8 +77,8 @@ import (
 	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/engine/memlimit"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/keyring"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
@@ -258,7 +258,7 @@ func (s *Server) make() {
 	s.console = access.NewConsole(s.review, s.alone)
 	s.observer.TellDenials(s.access.Why)
 	s.operators = accounts.New(s.access.UseOperators, s.cluster.Files)
-	budgets := new(charge.Accounts)
+	budgets := new(metering.Accounts)
 	s.access.Gate.Budgets = budgets
 	s.admin = admin.NewPart(admin.Options{
 		Budgets:  budgets,

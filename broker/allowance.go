@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/store"
 )
 
@@ -89,12 +89,12 @@ type sessionLimits struct {
 	// until the next PUBLISH may be handled; only the reader uses it
 	wait time.Duration
 
-	charged  charge.Allowance // the same Allowance, if it is one
-	ruleCost int              // see charge.Allowance
+	charged  metering.Allowance // the same Allowance, if it is one
+	ruleCost int                // see metering.Allowance
 }
 
 // meterLimits returns the limits for the Meter of the session. a may be nil.
-func (a *sessionLimits) meterLimits() []charge.Limit {
+func (a *sessionLimits) meterLimits() []metering.Limit {
 	if a == nil || a.charged == nil {
 		return nil
 	}
@@ -116,7 +116,7 @@ func (e *environment) allowance(c *Client, mountPoint string) *sessionLimits {
 	for k := range caps {
 		a.caps[k] = a.Cap(k)
 	}
-	if charged, ok := found.(charge.Allowance); ok {
+	if charged, ok := found.(metering.Allowance); ok {
 		a.charged, a.ruleCost = charged, charged.RuleCost()
 	}
 	return a

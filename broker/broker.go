@@ -18,8 +18,8 @@ import (
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/broker/internal/wheel"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"
@@ -136,7 +136,7 @@ func (b *Broker) Start(o Options) error {
 	b.staller, _ = b.store.(store.Staller)
 	_, inMemory := b.store.(*memory.Store)
 	b.hasDisk = !inMemory
-	if l, ok := o.Limiter.(charge.Limiter); ok {
+	if l, ok := o.Limiter.(metering.Limiter); ok {
 		b.ledger.Memory = l.Accounts()
 	}
 	b.calendar.Reset(o.LastRun)

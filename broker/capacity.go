@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/broker/internal/systopic"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -29,7 +29,7 @@ type capacity struct {
 // be stored, or because a mailbox that refuses messages is full.
 func (cp *capacity) refuses(bt *batch) bool { return cp.refusal(bt) != nil }
 
-var errBrokerFull = fmt.Errorf("%w: %w", quota.ErrBrokerFull, errNoCapacity)
+var errBrokerFull = fmt.Errorf("%w: %w", resources.ErrBrokerFull, errNoCapacity)
 
 // refusal returns why the broker has no room for bt.message, or nil.
 func (cp *capacity) refusal(bt *batch) error {

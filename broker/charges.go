@@ -6,8 +6,8 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/packetsize"
 	"github.com/uniomq/unio/broker/internal/session"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -16,7 +16,7 @@ import (
 // charged to a tenant, an address or a client, and are limited (ADR 111). sessioncost.go charges
 // for its session.
 type charges struct {
-	meter  *charge.Meter
+	meter  *metering.Meter
 	limits *sessionLimits // It is nil if a reload has removed them.
 }
 
@@ -51,7 +51,7 @@ func (ch charges) admitPacket(
 	}
 	ch.limits.wait = 0
 	// The batch has used up its time slice. Its first packet is exempt, so that it makes progress.
-	if handled > 0 && time.Since(bt.now) > charge.Slice {
+	if handled > 0 && time.Since(bt.now) > metering.Slice {
 		return true, nil
 	}
 	if bt.round == nil {
@@ -94,9 +94,9 @@ func (ch charges) chargeLoop(began time.Time, outputs int) {
 // chargeInput charges for the bytes that the reader keeps until the next read. It returns an error
 // if they have grown beyond a limit.
 func (ch charges) chargeInput(bytes int64) error {
-	before := ch.meter.Set(charge.Input, bytes)
+	before := ch.meter.Set(metering.Input, bytes)
 	// An input that is small, or has not grown, is never refused.
-	if bytes <= max(before, charge.SmallBuffer) {
+	if bytes <= max(before, metering.SmallBuffer) {
 		return nil
 	}
 	return ch.meter.CheckBuffered()
@@ -162,7 +162,7 @@ func (ch charges) postpones(bt *batch, out chargedOutput) bool {
 // isOverdrawn reports whether the reader must stop, because its answers would add to buffered bytes
 // for which there is no memory.
 func (ch charges) isOverdrawn(buffered int) bool {
-	return buffered > charge.SmallBuffer && ch.meter.CheckBuffered() != nil
+	return buffered > metering.SmallBuffer && ch.meter.CheckBuffered() != nil
 }
 
 // willTimeout is how long a will waits for the store at most. Its session is held meanwhile.
@@ -170,7 +170,7 @@ const willTimeout = 5 * time.Second
 
 // awaitWillTurn returns the turn in which the will is published, when the store has caught up with
 // the account.
-func (ch charges) awaitWillTurn(ctx context.Context) charge.Turn {
+func (ch charges) awaitWillTurn(ctx context.Context) metering.Turn {
 	deadline := time.Now().Add(willTimeout)
 	for {
 		turn := ch.meter.AwaitTurn()
@@ -187,10 +187,10 @@ func (ch charges) awaitWillTurn(ctx context.Context) charge.Turn {
 // back its own bytes. inMemory says that the store keeps the session's packet ids there.
 func (ch charges) release(state *session.Session, inMemory bool) {
 	state.StopCharging()
-	ch.meter.Set(charge.Connection, 0)
-	ch.meter.Set(charge.Input, 0)
+	ch.meter.Set(metering.Connection, 0)
+	ch.meter.Set(metering.Input, 0)
 	if inMemory {
-		ch.meter.Grow(charge.Session, state.Inbound.Size())
+		ch.meter.Grow(metering.Session, state.Inbound.Size())
 	}
 }
 
@@ -205,12 +205,12 @@ const commandCost = 256
 
 // uncommitted is what a transaction counts for a Meter.
 type uncommitted struct {
-	meter *charge.Meter
+	meter *metering.Meter
 	bytes int64
 }
 
 // charge counts bytes for m as not yet committed, until refund is called at the end of the commit.
-func (cm *commit) charge(m *charge.Meter, bytes int64) {
+func (cm *commit) charge(m *metering.Meter, bytes int64) {
 	m.AddUncommitted(bytes)
 	cm.charges = append(cm.charges, uncommitted{m, bytes})
 }

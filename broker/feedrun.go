@@ -12,8 +12,8 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/session"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -93,8 +93,8 @@ func (f *runningFeed) run() {
 	}()
 	defer c.containPanic(&panicked, nil)
 	if c.Meter != nil {
-		c.Meter.Add(charge.Memory, feedCost)
-		defer c.Meter.Add(charge.Memory, -feedCost)
+		c.Meter.Add(metering.Memory, feedCost)
+		defer c.Meter.Add(metering.Memory, -feedCost)
 	}
 	defer f.finish()
 	for f.ctx.Err() == nil {
@@ -133,8 +133,8 @@ func (f *runningFeed) step() error {
 	}
 	held := f.hold(page)
 	if meter != nil {
-		meter.Add(charge.Buffered, held.cost)
-		defer meter.Add(charge.Buffered, -held.cost)
+		meter.Add(metering.Buffered, held.cost)
+		defer meter.Add(metering.Buffered, -held.cost)
 	}
 	// A stored session gets QoS 1 and 2 through its queue, and all other pages wait in memory.
 	if f.set.c.sub.Ref() != 0 && held.delivery.QoS > 0 && len(held.Messages) > 0 {
@@ -358,7 +358,7 @@ func (f *runningFeed) hold(page FeedPage) heldPage {
 			held.done(i, ErrNotDelivered)
 			continue
 		}
-		held.cost += charge.MessageCost(m)
+		held.cost += metering.MessageCost(m)
 	}
 	return held
 }
@@ -408,7 +408,7 @@ func (f *runningFeed) accept(page heldPage, cursor []byte) bool {
 	f.page, f.cursor = page, cursor
 	bt.grown += page.cost
 	if c.Meter != nil {
-		c.Meter.Add(charge.Buffered, page.cost)
+		c.Meter.Add(metering.Buffered, page.cost)
 	}
 	c.pump(bt)
 	return true
@@ -421,7 +421,7 @@ func (f *runningFeed) unsent() int { return len(f.page.Messages) - f.page.sent }
 func (f *runningFeed) dropPage() {
 	f.page.giveBack()
 	if meter := f.set.c.Meter; meter != nil {
-		meter.Add(charge.Buffered, -f.page.cost)
+		meter.Add(metering.Buffered, -f.page.cost)
 	}
 	f.page = heldPage{}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -241,7 +241,7 @@ func (s *feedSet) mayAdd(bt *batch, filter string) error {
 		return errMaxFeeds
 	}
 	if isNew && c.Meter != nil {
-		if err := c.Meter.CheckMemory(charge.ForCleanSubscription, cost); err != nil {
+		if err := c.Meter.CheckMemory(metering.ForCleanSubscription, cost); err != nil {
 			return err
 		}
 	}

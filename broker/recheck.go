@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/broker/internal/filterset"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )
@@ -101,7 +101,7 @@ func (s *subscriber) revoke(filter string) {
 	}
 	if revoked := s.revoked.Load(); !revoked.Has(filter) {
 		revoked.Add(filter)
-		s.Meter().Grow(charge.Session, filterCost(filter))
+		s.Meter().Grow(metering.Session, filterCost(filter))
 	}
 }
 

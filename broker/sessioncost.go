@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/broker/internal/filterset"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -17,7 +17,7 @@ import (
 // them with the heap.
 const (
 	sessionCost      = 1 << 10
-	connectionCost   = 2<<10 + 2*charge.SmallBuffer
+	connectionCost   = 2<<10 + 2*metering.SmallBuffer
 	tlsCost          = 16 << 10
 	subscriptionCost = 192
 	levelCost        = 64 // of a filter with wildcards
@@ -28,10 +28,10 @@ const (
 // as there is room for a connection.
 const ordinaryLogin = 4 << 10
 
-var _ charge.Owner = (*subscriber)(nil)
+var _ metering.Owner = (*subscriber)(nil)
 
-// Meter implements charge.Owner.
-func (s *subscriber) Meter() *charge.Meter { return s.meter.Load() }
+// Meter implements metering.Owner.
+func (s *subscriber) Meter() *metering.Meter { return s.meter.Load() }
 
 // filterCost returns about how many bytes a subscription needs. The filter has the mount point.
 func filterCost(filter string) int64 {
@@ -57,24 +57,24 @@ func loginCost(c *conn) int64 {
 		}
 	}
 	if w := c.will(); w != nil {
-		return int64(cost) + charge.MessageCost(w.Message)
+		return int64(cost) + metering.MessageCost(w.Message)
 	}
 	return int64(cost)
 }
 
 // useMeter makes m the Meter of the session, and charges it for the subscriptions. m may be nil.
 // The caller holds s.
-func (s *subscriber) useMeter(m *charge.Meter) {
+func (s *subscriber) useMeter(m *metering.Meter) {
 	s.meter.Swap(m).Close()
 	if m == nil {
 		return
 	}
 	for _, filter := range s.filters.All() {
-		m.Grow(charge.Session, filterCost(filter))
+		m.Grow(metering.Session, filterCost(filter))
 	}
 	if revoked := s.revoked.Load(); revoked != nil {
 		for _, filter := range revoked.All() {
-			m.Grow(charge.Session, filterCost(filter))
+			m.Grow(metering.Session, filterCost(filter))
 		}
 	}
 }
@@ -88,9 +88,9 @@ func (a *sessionLimits) checkCost(sub *subscriber, filter string) error {
 		}
 	}
 	if m := sub.Meter(); m != nil {
-		purpose := charge.ForStoredSession
+		purpose := metering.ForStoredSession
 		if m.Ephemeral {
-			purpose = charge.ForCleanSubscription
+			purpose = metering.ForCleanSubscription
 		}
 		if err := m.CheckMemory(purpose, filterCost(filter)); err != nil {
 			return err
@@ -136,7 +136,7 @@ func (bt *batch) lacksMemory(sub *subscriber) bool {
 	if m == nil || bt.b.hasDisk {
 		return false
 	}
-	err := m.CheckMemory(charge.ForMessage, bt.message.size())
+	err := m.CheckMemory(metering.ForMessage, bt.message.size())
 	if a := sub.limits.Load(); err != nil && a != nil {
 		a.reportThrottled(bt.o, bt.second, ActionReceive, err)
 	}
@@ -144,17 +144,17 @@ func (bt *batch) lacksMemory(sub *subscriber) bool {
 }
 
 // newMeter returns the Meter for a client, or nil if no limit needs one. accounts and a may be nil.
-func newMeter(accounts *charge.Accounts, c *Client, a *sessionLimits) *charge.Meter {
+func newMeter(accounts *metering.Accounts, c *Client, a *sessionLimits) *metering.Meter {
 	limits := a.meterLimits()
 	if len(limits) == 0 || accounts == nil {
 		return nil
 	}
-	var keys []charge.Key
+	var keys []metering.Key
 	for _, limit := range limits {
 		keys = append(keys, limit.Key)
 	}
 	if t := c.Tenant; t != nil {
-		keys = append(keys, charge.Key{Kind: charge.OfTenant, Name: t.Name})
+		keys = append(keys, metering.Key{Kind: metering.OfTenant, Name: t.Name})
 	}
 	m := accounts.NewMeter(keys...)
 	m.SetLimits(limits)
@@ -163,15 +163,15 @@ func newMeter(accounts *charge.Accounts, c *Client, a *sessionLimits) *charge.Me
 
 // restoreMeter gives a tenant's session from the store a Meter. It has no limits until the client
 // is back, so the session opens whole. accounts may be nil.
-func (s *subscriber) restoreMeter(accounts *charge.Accounts, stored *store.Session) {
+func (s *subscriber) restoreMeter(accounts *metering.Accounts, stored *store.Session) {
 	tenant := s.Tenant()
 	if tenant == "" || accounts == nil {
 		return
 	}
-	m := accounts.NewMeter(charge.Key{Kind: charge.OfTenant, Name: tenant})
-	m.Set(charge.Session, int64(sessionCost+2*len(stored.ClientID)))
+	m := accounts.NewMeter(metering.Key{Kind: metering.OfTenant, Name: tenant})
+	m.Set(metering.Session, int64(sessionCost+2*len(stored.ClientID)))
 	if stored.Will != nil {
-		m.Grow(charge.Session, charge.MessageCost(stored.Will.Message))
+		m.Grow(metering.Session, metering.MessageCost(stored.Will.Message))
 	}
 	s.useMeter(m)
 }
@@ -179,15 +179,15 @@ func (s *subscriber) restoreMeter(accounts *charge.Accounts, stored *store.Sessi
 // chargeFilter charges for a subscription that begins (sign is 1) or ends (sign is -1).
 func (s *subscriber) chargeFilter(filter string, sign int64) {
 	if m := s.Meter(); m != nil {
-		m.Grow(charge.Session, sign*filterCost(filter))
+		m.Grow(metering.Session, sign*filterCost(filter))
 	}
 }
 
 // loginCharges are the limits of a client from its login until its session has them.
 type loginCharges struct {
-	limits    *sessionLimits // It is nil if the client has none.
-	meter     *charge.Meter  // It is nil if no limit needs one.
-	isAdopted bool           // The session has the meter.
+	limits    *sessionLimits  // It is nil if the client has none.
+	meter     *metering.Meter // It is nil if no limit needs one.
+	isAdopted bool            // The session has the meter.
 }
 
 // openCharges asks the Limiter about the client, and lowers its terms to the answer. If the client
@@ -217,7 +217,7 @@ func (l *loginCharges) refund() {
 	}
 	l.limits.End()
 	if l.meter != nil && l.isAdopted {
-		l.meter.Set(charge.Connection, 0)
+		l.meter.Set(metering.Connection, 0)
 	} else {
 		l.meter.Close()
 	}
@@ -237,9 +237,9 @@ func (l *loginCharges) enter(c *conn, sub *subscriber, e Entry) error {
 	if t := c.client.Transport; t != nil && t.TLS != "" {
 		connection += tlsCost
 	}
-	need, purpose := login+connection, charge.ForLogin
+	need, purpose := login+connection, metering.ForLogin
 	if c.expiry > 0 && (e == NewSession || login > ordinaryLogin) {
-		purpose = charge.ForStoredSession
+		purpose = metering.ForStoredSession
 	}
 	// A takeover frees what the old connection has, so only the difference must fit.
 	if old := sub.conn.Load(); old != nil {
@@ -252,7 +252,7 @@ func (l *loginCharges) enter(c *conn, sub *subscriber, e Entry) error {
 		}
 	}
 	m.Ephemeral = c.expiry == 0
-	m.Set(charge.Session, login)
-	m.Set(charge.Connection, connection)
+	m.Set(metering.Session, login)
+	m.Set(metering.Connection, connection)
 	return nil
 }

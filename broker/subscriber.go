@@ -9,7 +9,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/store"
 )
 
@@ -36,7 +36,7 @@ type subscriber struct {
 	// nil: no limits; only the holder of the session changes it
 	limits atomic.Pointer[sessionLimits]
 	// meter is charged for the memory of the session. It is nil if nothing limits that.
-	meter atomic.Pointer[charge.Meter]
+	meter atomic.Pointer[metering.Meter]
 	// room is nil until the queue gets a message of a burst.
 	room atomic.Pointer[headroom.Room]
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/lib/network"
 )
 
@@ -28,7 +28,7 @@ const prefix = "/api/v1"
 // Options are what an [API] works with.
 type Options struct {
 	// Budgets is charged for the CPU time of the requests of tenants. It may be nil.
-	Budgets *charge.Accounts
+	Budgets *metering.Accounts
 
 	Accounts *accounts.Accounts
 	// Login checks the password of a user, who has an account.

@@ -16,7 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/oidc"
-	"github.com/uniomq/unio/internal/lib/budget"
+	"github.com/uniomq/unio/internal/lib/limits/lograte"
 )
 
 // The paths of the login through an identity provider, and how long it may take at the provider.
@@ -33,7 +33,7 @@ const guestPrefix = "oidc:"
 // logins limits what strangers can cause: each end of a login costs the provider some requests, and
 // each failure is a line in the log.
 type logins struct {
-	ends, failures budget.Budget[netip.Prefix]
+	ends, failures lograte.Budget[netip.Prefix]
 }
 
 func newLogins() *logins {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/cores"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 )
 
 const (
@@ -29,8 +29,8 @@ const (
 type publicBudget struct {
 	what      string // It names the requests in a refusal, such as "searches".
 	coreShare int    // The work may take one part in so many of the time of one core.
-	open      turns.Slots
-	working   turns.Slots
+	open      fairpool.Slots
+	working   fairpool.Slots
 	// paid is the time at which the share of a core will have paid for all work so far. It belongs
 	// to whoever has the slot in working.
 	paid time.Time

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/budget"
 	"github.com/uniomq/unio/internal/lib/clip"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
+	"github.com/uniomq/unio/internal/lib/limits/lograte"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 )
 
@@ -88,8 +88,8 @@ func (a *API) report(r *http.Request, c *Caller, rec *record, status int) {
 }
 
 // newTenantLines returns the limit of the log's lines about each operation of a tenant.
-func newTenantLines() *budget.Budget[string] {
-	return &budget.Budget[string]{Each: 600, All: 30_000, Period: time.Minute}
+func newTenantLines() *lograte.Budget[string] {
+	return &lograte.Budget[string]{Each: 600, All: 30_000, Period: time.Minute}
 }
 
 // logRecord writes a record to the log.
@@ -151,10 +151,10 @@ func (r *AuditRecord) owner() string {
 
 // records are the last records.
 type records struct {
-	tenantLines *budget.Budget[string] // by operation
+	tenantLines *lograte.Budget[string] // by operation
 
 	mu  sync.Mutex
-	all fair.Ring[AuditRecord]
+	all fairbuf.Ring[AuditRecord]
 }
 
 func (a *API) remember(c *Caller, rec *record, status int) {
@@ -182,7 +182,7 @@ func (a *API) Records(limit int) []AuditRecord {
 // FirstRecords returns at most limit of records that are sorted newest first. Owners share the
 // places on a page of the console, or in a longer list. A shorter list is the top of that page.
 func FirstRecords(all []AuditRecord, limit int) []AuditRecord {
-	all = fair.First(all, max(limit, recordsOnPage), (*AuditRecord).owner)
+	all = fairbuf.First(all, max(limit, recordsOnPage), (*AuditRecord).owner)
 	return all[:min(len(all), limit)]
 }
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
 
@@ -50,7 +50,7 @@ func newServer(a *API, l config.Listener) *Server {
 	}
 	most := l.MaxConnections
 	if most <= 0 {
-		most = min(defaultConnections, quota.OpenFiles().Operators())
+		most = min(defaultConnections, resources.OpenFiles().Operators())
 	}
 	s.http = httpserver.New(httpserver.Options{
 		Handler: http.HandlerFunc(s.serve), MaxConnections: most, Timeout: timeout,

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
-	"github.com/uniomq/unio/internal/lib/fair"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 )
 
 // The requests of one tenant have a share of the memory while they are open, and take turns at the
@@ -27,9 +27,9 @@ const (
 type shares struct {
 	// working has a slot for each request that has its turn. One that lasts moves to lasting if
 	// that is free, so that it does not hold up the others.
-	working, lasting turns.Slots
+	working, lasting fairpool.Slots
 	// budgets is charged for their CPU time. It may be nil.
-	budgets *charge.Accounts
+	budgets *metering.Accounts
 
 	mu        sync.Mutex
 	openBytes map[string]int // It has only the tenants with open requests.
@@ -38,7 +38,7 @@ type shares struct {
 // maxWorking returns how many requests of a tenant may have their turn at once.
 func maxWorking() int { return max(cores.Count()/2, 1) }
 
-func newShares(budgets *charge.Accounts) *shares {
+func newShares(budgets *metering.Accounts) *shares {
 	s := &shares{budgets: budgets, openBytes: make(map[string]int)}
 	s.working.SetLimits(0, maxWorking())
 	s.lasting.SetLimits(0, 1)
@@ -51,7 +51,7 @@ func (a *API) open(c *Caller, r *http.Request) (release func(), _ *Problem) {
 	if c == nil || c.Tenant == "" {
 		return func() {}, nil
 	}
-	limit := fair.Share(a.settings.Load().MemoryLimit, shareDivisor, maxOpenBytes)
+	limit := fairbuf.Share(a.settings.Load().MemoryLimit, shareDivisor, maxOpenBytes)
 	cost := costOf(r)
 	s, tenant := a.shares, c.Tenant
 	s.mu.Lock()

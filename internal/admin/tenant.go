@@ -11,7 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/admin/accounts"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 )
 
 // Tenants know the tenants of a server.
@@ -110,7 +110,7 @@ func (a *API) admit(ctx context.Context, c *Caller) (release func()) {
 		return func() {}
 	}
 	if limit := a.settings.Load().MemoryLimit; limit > 0 {
-		c.maxAnswer = max(fair.Share(limit, shareDivisor, math.MaxInt32), minAnswerBytes)
+		c.maxAnswer = max(fairbuf.Share(limit, shareDivisor, math.MaxInt32), minAnswerBytes)
 	}
 	still := c.still
 	c.still = func() bool { return a.tenants.Active(c.held) && still() }

@@ -20,7 +20,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/cores"
 	"github.com/uniomq/unio/internal/lib/files"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
 // process is a running broker.
@@ -197,11 +197,11 @@ func (p *process) checkDescriptors() error {
 	} else if p.cfg.Persistence {
 		databases = 1
 	}
-	limit := quota.OpenFiles()
+	limit := resources.OpenFiles()
 	switch n := limit.Connections(databases); {
 	case n <= databases*limit.Tables():
 		return fmt.Errorf("the limit of %d open files leaves no room for clients; expected 1024 "+
-			"or more. %s", limit, quota.RaiseLimit)
+			"or more. %s", limit, resources.RaiseLimit)
 	case n < few:
 		p.log.Info(fmt.Sprintf("The limit of %d open files leaves room for about %d connections.",
 			limit, n))

@@ -30,9 +30,9 @@ import (
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/cluster/routing"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/lib/pipe"
-	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
@@ -342,7 +342,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		Fetch:      p.fetch, Changed: p.membersChanged, Document: p.Files.Document,
 		Failed: p.failed, Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
 		ElectionTicks: p.Timeouts.ElectionTicks, LeaseTicks: p.Timeouts.LeaseTicks,
-		Memory: quota.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
+		Memory: resources.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
 		Unreachable: func(id uint64) bool { return p.mesh.Unproven(id) },
 		KnowsDate:   func() bool { return p.node.Pulse().KnowsDate() },
 		Diverged:    func(id uint64) { p.diverged.Store(id, nil) },
@@ -755,7 +755,7 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 	case r.Clients:
 		p.serveClients(conn)
 	case r.Client != nil:
-		if err := quota.Spare(); err != nil {
+		if err := resources.Spare(); err != nil {
 			p.b.Refuse(conn.RemoteAddr(), conn.LocalAddr(), err)
 			return
 		}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/mux"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -43,7 +43,7 @@ type trunk struct {
 func (p *Part) Forward(ctx context.Context, node uint64, f *broker.Forwarded) (net.Conn, error) {
 	machine := p.mesh.Machine(node)
 	if p.Level() < muxLevel {
-		if err := quota.Spare(); err != nil {
+		if err := resources.Spare(); err != nil {
 			return nil, err
 		}
 		return p.mesh.Open(ctx, machine, request{Client: f})

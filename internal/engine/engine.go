@@ -13,7 +13,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
@@ -54,9 +54,9 @@ type Engine struct {
 	// hasMosquittoDB says that one was beside the store at the start: see ImportProblem.
 	hasMosquittoDB atomic.Bool
 	mosquittoSum   atomic.Pointer[checksum]
-	store          *disk.Store  // nil: nothing is kept
-	path           string       // of store
-	memory         quota.Memory // by which store was sized
+	store          *disk.Store      // nil: nothing is kept
+	path           string           // of store
+	memory         resources.Memory // by which store was sized
 	// nil: the broker is alone
 	replicator disk.Replicator
 }

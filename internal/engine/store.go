@@ -11,7 +11,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/format"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -42,7 +42,7 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 	if err != nil {
 		return nil, err // not a nil *disk.Store in an interface
 	}
-	e.store, e.path, e.memory = st, path, quota.Memory(cfg.MemoryLimit)
+	e.store, e.path, e.memory = st, path, resources.Memory(cfg.MemoryLimit)
 	if imported != nil {
 		e.keepNote(cfg, imported)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/lib/state"
-	"github.com/uniomq/unio/internal/lib/turns"
 )
 
 // editor checks and saves the changes that operators make through the API.
@@ -25,8 +25,8 @@ type editor struct {
 	codec    codec
 	secrets  *secrets
 	// A change for a tenant takes tenantChanges, then tenantEdit, and then Flows.mu.
-	tenantChanges turns.Slots // Each tenant has one slot, for compiling and saving its flows.
-	tenantEdit    turns.Slots // All tenants share one slot, for changing the Document.
+	tenantChanges fairpool.Slots // Each tenant has one slot, for compiling and saving its flows.
+	tenantEdit    fairpool.Slots // All tenants share one slot, for changing the Document.
 }
 
 func (s *editor) recall() (*managed, error) {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/lib/state"
-	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
@@ -76,7 +76,7 @@ const maxEvents = 16 << 20
 // allTenants for the clients that have named a tenant without logging in.
 type eventMemory struct {
 	ofBroker  atomic.Int64
-	ofTenants turns.Shares
+	ofTenants fairpool.Shares
 }
 
 // take reports whether the owner's share has room for an event, and charges it if so.

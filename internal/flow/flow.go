@@ -14,7 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/lang"
 	kafkasource "github.com/uniomq/unio/internal/flow/source"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/store"
 )
@@ -67,7 +67,7 @@ type executor struct {
 	slots      *workerSlots
 	sourceTurn kafkasource.Turn
 	// largeResults has slots for each tenant: see worker.needsLargeSlot.
-	largeResults turns.Slots
+	largeResults fairpool.Slots
 }
 
 // newWithoutActions returns a flow whose rights can be checked, and that cannot be started.

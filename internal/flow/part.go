@@ -36,11 +36,11 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/sink"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/keyring"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/network"
-	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
@@ -51,7 +51,7 @@ import (
 // Options are what flows need of a server. A caller that only calls Prepare may leave them empty.
 type Options struct {
 	// Budgets is charged for the CPU time of the flows of tenants. It may be nil.
-	Budgets *charge.Accounts
+	Budgets *metering.Accounts
 
 	Log     *slog.Logger
 	Broker  *broker.Broker
@@ -219,7 +219,7 @@ func (s *Flows) Prepare(cfg *config.Config) (p part.Prepared, err error) {
 			next.hosts = allowedHosts{cfg.FlowAllowHosts, cfg.TenantAllowHosts, s.o.Network}
 			next.things, next.bounds = things, bounds
 			next.sparkplugAware, next.maxPayload = cfg.SparkplugAware, maxPayloadOf(cfg)
-			next.memory = cmp.Or(cfg.MemoryLimit, int64(quota.Available()))
+			next.memory = cmp.Or(cfg.MemoryLimit, int64(resources.Available()))
 			if file.sum == next.file.sum {
 				file.Close()
 			} else {

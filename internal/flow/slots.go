@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/internal/flow/lang"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/lib/value"
 )
 
@@ -18,13 +18,13 @@ import (
 type workerSlots struct {
 	// long has a key for the actions of each tenant, and one for its clients, whose messages are
 	// validated. The broker counts as the tenant "".
-	long turns.Slots
+	long fairpool.Slots
 	// ofTenants has the slots that the actions of a tenant need for all work, also brief one.
-	ofTenants turns.Slots
+	ofTenants fairpool.Slots
 	// tenantBytes is the value.Budget.ByteLimit of a tenant's action.
 	tenantBytes atomic.Int64
 	// budgets is charged for the CPU time of tenants. It may be nil.
-	budgets *charge.Accounts
+	budgets *metering.Accounts
 }
 
 func newWorkerSlots() *workerSlots {

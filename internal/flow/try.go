@@ -15,7 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang/schema"
 	"github.com/uniomq/unio/internal/flow/lang/syntax"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/store"
 )
 
@@ -120,7 +120,7 @@ type trials struct {
 	executor *executor
 
 	// inProgress has slots for each tenant: see beginTrial.
-	inProgress turns.Slots
+	inProgress fairpool.Slots
 }
 
 // beginTrial waits until a tenant may begin a dry run, a trace or the test of a connector.

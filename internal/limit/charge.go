@@ -5,21 +5,21 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/store"
 )
 
 // The broker charges for memory and CPU time itself. This file gives it the limits.
 
 var (
-	_ charge.Limiter   = (*Limiter)(nil)
-	_ charge.Allowance = (*allowance)(nil)
+	_ metering.Limiter   = (*Limiter)(nil)
+	_ metering.Allowance = (*allowance)(nil)
 )
 
-// Accounts implements charge.Limiter.
-func (l *Limiter) Accounts() *charge.Accounts { return l.charges }
+// Accounts implements metering.Limiter.
+func (l *Limiter) Accounts() *metering.Accounts { return l.charges }
 
-// CPUsOf is charge.Accounts.CPUsOf. A tenant whose limits are still being read has none.
+// CPUsOf is metering.Accounts.CPUsOf. A tenant whose limits are still being read has none.
 func (l *Limiter) CPUsOf(tenant string) int64 {
 	entry := l.cachedTenant(tenant)
 	if entry == nil {
@@ -45,16 +45,16 @@ func (l *Limiter) CPUsOf(tenant string) int64 {
 }
 
 // resources maps the quantities that the broker charges for to the resources of package charge.
-var resources = map[acl.Quantity]charge.Resource{
-	acl.Memory: charge.Memory, acl.Buffered: charge.Buffered, acl.CPUs: charge.CPUs,
+var resources = map[acl.Quantity]metering.Resource{
+	acl.Memory: metering.Memory, acl.Buffered: metering.Buffered, acl.CPUs: metering.CPUs,
 }
 
-// Limits implements charge.Allowance.
-func (a *allowance) Limits() (all []charge.Limit) {
+// Limits implements metering.Allowance.
+func (a *allowance) Limits() (all []metering.Limit) {
 	for i := range a.meters {
 		m := &a.meters[i]
 		if resource, ok := resources[m.Of]; ok {
-			all = append(all, charge.Limit{
+			all = append(all, metering.Limit{
 				Key: a.accountKey(m.Per), Of: resource, Max: m.Max,
 				Exceeded: func() error { return a.refuse(m) },
 			})
@@ -64,20 +64,20 @@ func (a *allowance) Limits() (all []charge.Limit) {
 }
 
 // accountKey returns the account that a limit with this value of per is charged to.
-func (a *allowance) accountKey(per string) charge.Key {
+func (a *allowance) accountKey(per string) metering.Key {
 	switch per {
 	case acl.PerTenant:
-		return charge.Key{Kind: charge.OfTenant, Name: a.client.TenantName()}
+		return metering.Key{Kind: metering.OfTenant, Name: a.client.TenantName()}
 	case acl.PerAddress:
-		return charge.AddressKey(a.client.IP())
+		return metering.AddressKey(a.client.IP())
 	}
-	return charge.Key{Kind: charge.OfClient, Name: store.Key(a.client.ID, a.mountPoint)}
+	return metering.Key{Kind: metering.OfClient, Name: store.Key(a.client.ID, a.mountPoint)}
 }
 
-// RuleCost implements charge.Allowance.
+// RuleCost implements metering.Allowance.
 func (a *allowance) RuleCost() int { return acl.RuleCost(a.client) }
 
-// CheckShared implements charge.Allowance.
+// CheckShared implements metering.Allowance.
 func (a *allowance) CheckShared(n int) error {
 	if m := a.strictest(acl.SharedSubscriptions); m != nil && int64(n) > m.Max {
 		return a.refuse(m)
@@ -85,7 +85,7 @@ func (a *allowance) CheckShared(n int) error {
 	return nil
 }
 
-// ChargeWill implements charge.Allowance.
+// ChargeWill implements metering.Allowance.
 func (a *allowance) ChargeWill(size int) {
 	now := time.Now()
 	for i := range a.meters {

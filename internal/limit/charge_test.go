@@ -8,16 +8,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 )
 
 // used returns what the clients of the site use together. They have no address, and so one account.
-func (s *site) used(r charge.Resource) int64 {
+func (s *site) used(r metering.Resource) int64 {
 	synctest.Wait()
-	return s.charges.Used(charge.Key{Kind: charge.OfAddress, Name: "invalid Prefix"}, r)
+	return s.charges.Used(metering.Key{Kind: metering.OfAddress, Name: "invalid Prefix"}, r)
 }
 
 func heap() int64 {
@@ -39,11 +39,11 @@ func TestChargesFollowTheHeap(t *testing.T) {
 		run(t, "limit per=address memory=1G", func(s *site) {
 			c := s.connect("stored", mqtt.Success)
 			c.Timeout = 0 // each deadline would leave a timer on the fake clock
-			before, charged := heap(), s.used(charge.Memory)
+			before, charged := heap(), s.used(metering.Memory)
 			for i := range 1000 {
 				c.Subscribe(fmt.Sprintf(filter, i), 1)
 			}
-			charged = s.used(charge.Memory) - charged
+			charged = s.used(metering.Memory) - charged
 			grown := heap() - before
 			t.Logf("%s: %d bytes, charged %d", name, grown, charged)
 			if grown > charged*5/4 || charged > 3*grown {
@@ -91,14 +91,14 @@ func TestAllThatWasChargedComesBack(t *testing.T) {
 				leave(c)
 				delete(clients, id)
 			}
-			peak = max(peak, s.used(charge.Buffered))
+			peak = max(peak, s.used(metering.Buffered))
 		}
 		for _, c := range clients {
 			leave(c)
 		}
 		time.Sleep(2 * time.Minute) // on the fake clock, until the sessions have expired
-		s.equal("memory", s.used(charge.Memory), 0)
-		s.equal("buffers", s.used(charge.Buffered), 0)
+		s.equal("memory", s.used(metering.Memory), 0)
+		s.equal("buffers", s.used(metering.Buffered), 0)
 		if peak < 30_000 || peak > 400_000 {
 			t.Errorf("the buffers have had %d bytes", peak)
 		}

@@ -22,7 +22,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/acl"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -54,7 +54,7 @@ type Limiter struct {
 
 	// charges has the memory and CPU time that the broker has charged to each client, address and
 	// tenant.
-	charges *charge.Accounts
+	charges *metering.Accounts
 	// tenantDefaults is the text of the default limits for tenants that are in force. It is
 	// accessed only while a configuration is loaded, by Prepare and its Use function.
 	tenantDefaults string
@@ -76,7 +76,7 @@ type Limiter struct {
 
 // New returns the Limiter of a server. tenants may be nil.
 func New(
-	b *broker.Broker, rules *acl.Authorizer, tenants Tenants, charges *charge.Accounts,
+	b *broker.Broker, rules *acl.Authorizer, tenants Tenants, charges *metering.Accounts,
 ) *Limiter {
 	l := &Limiter{
 		broker: b, rules: rules, charges: charges, buckets: make(map[uint64]*bucket),

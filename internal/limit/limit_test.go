@@ -13,7 +13,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/memnet"
 	"github.com/uniomq/unio/internal/testkit/servertest"
@@ -33,7 +33,7 @@ func run(t *testing.T, lines string, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := broker.Make()
 		s := &site{
-			t, New(b, acl.New(acl.Options{}), nil, new(charge.Accounts)), memnet.Listen(),
+			t, New(b, acl.New(acl.Options{}), nil, new(metering.Accounts)), memnet.Listen(),
 			time.Now(),
 		}
 		s.register(fanout.New(nil, nil))

@@ -6,7 +6,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 )
 
 type fixedRules struct{ rules *acl.TenantRules }
@@ -31,7 +31,7 @@ func TestLimitsOfATenantsLogs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l := New(nil, acl.New(acl.Options{}), nil, new(charge.Accounts))
+		l := New(nil, acl.New(acl.Options{}), nil, new(metering.Accounts))
 		tenant := &broker.Tenant{Name: "acme", Owner: fixedRules{rules}}
 		streams, bytes := l.StreamLimits(tenant)
 		delayed := l.DelayedLimit(tenant)

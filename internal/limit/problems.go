@@ -11,7 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 func (l *Limiter) Problems(c *admin.Caller) (all []api.Finding) {
 	ctx, cancel := context.WithTimeout(l.heldTenants.ctx, problemsTimeout)
 	defer cancel()
-	used := l.charges.Above(charge.OfTenant, minCheckedMemory)
+	used := l.charges.Above(metering.OfTenant, minCheckedMemory)
 	for _, name := range slices.Sorted(maps.Keys(used)) {
 		if c != nil && c.Tenant != "" && c.Tenant != name {
 			continue

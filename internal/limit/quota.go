@@ -9,7 +9,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/memory"
 )
@@ -123,7 +123,7 @@ type footprint struct {
 func footprintOf(m *store.Message) (f footprint) {
 	if m != nil && len(m.Payload) > 0 {
 		f.storedBytes = m.Size()
-		f.memoryBytes = charge.MessageCost(m)
+		f.memoryBytes = metering.MessageCost(m)
 		for k := range broker.AccountKinds {
 			f.accounts[k], f.hasAccount[k] = broker.AccountOf(k, m)
 		}
@@ -274,20 +274,20 @@ func (q *quota) exceededMemoryLimit(next, old *footprint, unrouted, queued int64
 	for _, limit := range q.memoryLimits {
 		var need int64
 		counter := storageCounter{next.accounts[broker.ByAddress], acl.Memory}
-		key := charge.Key{}
+		key := metering.Key{}
 		if limit.Per == acl.PerTenant {
 			counter.Account = broker.Account{Tenant: q.tenant.Name}
 			need = queued
-			key = charge.Key{Kind: charge.OfTenant, Name: q.tenant.Name}
+			key = metering.Key{Kind: metering.OfTenant, Name: q.tenant.Name}
 		} else if next.hasAccount[broker.ByAddress] {
-			key = charge.AddressKey(counter.Network)
+			key = metering.AddressKey(counter.Network)
 		}
 		need += next.amountFor(counter) - old.amountFor(counter)
 		if need <= 0 {
 			continue
 		}
-		used := q.limiter.charges.Used(key, charge.Memory) + unrouted
-		if !charge.ForMessage.Allows(used+need, limit.Max) {
+		used := q.limiter.charges.Used(key, metering.Memory) + unrouted
+		if !metering.ForMessage.Allows(used+need, limit.Max) {
 			return limit
 		}
 	}

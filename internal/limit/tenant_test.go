@@ -10,7 +10,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 )
 
 type owner struct{ rules *acl.TenantRules }
@@ -34,7 +34,7 @@ func newLimiter(t *testing.T, lines string) *Limiter {
 		t.Fatal(err)
 	}
 	return New(nil, acl.New(acl.Options{Rules: []*acl.Rules{f.Compile()}}), nil,
-		new(charge.Accounts))
+		new(metering.Accounts))
 }
 
 func allowanceOf(l *Limiter, t *broker.Tenant, id string) broker.Allowance {

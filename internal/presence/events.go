@@ -10,8 +10,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/lib/pipe"
-	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/store"
 )
@@ -51,7 +51,7 @@ type eventPublisher struct {
 	// queuedWithoutTenant is the number of events in queue whose clients have no tenant.
 	queuedWithoutTenant atomic.Int64
 	// queuedTenantBytes has the bytes that each tenant's events take in queue.
-	queuedTenantBytes turns.Shares
+	queuedTenantBytes fairpool.Shares
 }
 
 // size returns about how much memory an event keeps after its client has left.

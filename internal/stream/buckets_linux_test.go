@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/stream/bucket"
 )
 
@@ -17,7 +17,7 @@ func TestEachGoroutineThatComputesBucketsIsChargedOnce(t *testing.T) {
 	for partitions, want := range map[int]int64{1: 0, 3: 3} {
 		h := newSite(t, nil, fmt.Sprint("[stream.s]\nfilters = ['#']\npartitions = ", partitions))
 		var charges atomic.Int64
-		h.segments.budgets = &charge.Accounts{CPUsOf: func(string) int64 {
+		h.segments.budgets = &metering.Accounts{CPUsOf: func(string) int64 {
 			charges.Add(1)
 			return 1
 		}}

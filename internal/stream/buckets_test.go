@@ -18,7 +18,7 @@ import (
 
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/peer"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/stream/bucket"
 	"github.com/uniomq/unio/internal/stream/logspec"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -288,7 +288,7 @@ func TestARangeThatOutgrowsTheCacheIsNotPartialForEver(t *testing.T) {
 func TestATenantInDebtReadsNoSegment(t *testing.T) {
 	t.Parallel()
 	h := newSite(t, nil, "[stream.s]\nfilters = ['#']")
-	budgets := &charge.Accounts{CPUsOf: func(string) int64 { return 1 }}
+	budgets := &metering.Accounts{CPUsOf: func(string) int64 { return 1 }}
 	h.segments.budgets, h.segments.workTime = budgets, 0
 	h.publish("t", "1", 0)
 	for range 100 {

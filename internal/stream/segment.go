@@ -5,10 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
-	"github.com/uniomq/unio/internal/lib/fair"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/internal/stream/bucket"
 )
@@ -70,8 +70,8 @@ type segmentKey struct {
 type segmentCache struct {
 	memoryLimit func() int64
 	// readers has a slot for each goroutine that reads a segment. Tenants take turns.
-	readers turns.Slots
-	budgets *charge.Accounts // It is Options.Budgets.
+	readers fairpool.Slots
+	budgets *metering.Accounts // It is Options.Budgets.
 	// workTime is bucketTime, except in tests.
 	workTime time.Duration
 
@@ -91,10 +91,10 @@ func newSegmentCache(memoryLimit func() int64) *segmentCache {
 // readers for every other core, as far as the current memory_limit allows, and at least one.
 func (c *segmentCache) divideMemory() (payloadBytes int64) {
 	limit := c.memoryLimit()
-	each := max(fair.Share(limit, payloadShares, maxPayloadBytes), value.BriefBytes)
+	each := max(fairbuf.Share(limit, payloadShares, maxPayloadBytes), value.BriefBytes)
 	readers := cores.Count() / 2
 	if limit > 0 {
-		readers = fair.Share(limit, readerShares*each, readers)
+		readers = fairbuf.Share(limit, readerShares*each, readers)
 	}
 	c.readers.SetLimits(max(readers, 1), 0)
 	return int64(each)
@@ -115,7 +115,7 @@ func (c *segmentCache) get(key segmentKey) *segment {
 // room returns the bytes of one generation. A query can rely on only so much, because it uses its
 // segments in the same order each time.
 func (c *segmentCache) room() int {
-	return max(fair.Share(c.memoryLimit(), segmentShares, maxSegmentBytes)/2, 1)
+	return max(fairbuf.Share(c.memoryLimit(), segmentShares, maxSegmentBytes)/2, 1)
 }
 
 func (c *segmentCache) put(key segmentKey, s *segment) {

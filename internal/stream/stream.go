@@ -26,7 +26,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/retired"
 	"github.com/uniomq/unio/internal/stream/catalog"
@@ -51,7 +51,7 @@ type Options struct {
 	Catalog *catalog.Catalog
 	Nodes   *fanout.Nodes
 	// Budgets is charged for the CPU time of the buckets of tenants. It may be nil.
-	Budgets *charge.Accounts
+	Budgets *metering.Accounts
 }
 
 // Streams is the part of a server that runs all its streams.

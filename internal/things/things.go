@@ -16,8 +16,8 @@ import (
 	adminapi "github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/sharded"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/keyring"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/lib/reach"
 	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/part"
@@ -41,7 +41,7 @@ import (
 // Options are the dependencies of Things.
 type Options struct {
 	// Budgets is charged for the CPU time of the MQTT requests of tenants. It may be nil.
-	Budgets *charge.Accounts
+	Budgets *metering.Accounts
 
 	// On is the value of the option things at the start. A change needs a restart.
 	On bool

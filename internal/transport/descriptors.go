@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
 // sparingListener refuses connections that would use reserved file descriptors, and logs why Accept
@@ -17,7 +17,7 @@ type sparingListener struct {
 	net.Listener
 	log    *slog.Logger
 	broker *broker.Broker       // counts the refusals; nil: the listener may use the reserve
-	spare  func(net.Conn) error // see quota.SpareBeside
+	spare  func(net.Conn) error // see resources.SpareBeside
 	warned time.Time
 }
 
@@ -51,8 +51,8 @@ func (l *sparingListener) warn(err error) {
 	}
 	l.warned = time.Now()
 	hint := ""
-	if quota.Exhausted(err) {
-		hint = " " + quota.RaiseLimit
+	if resources.Exhausted(err) {
+		hint = " " + resources.RaiseLimit
 	}
 	l.log.Error(fmt.Sprintf("New connections at %s are not accepted: %v.%s", l.Addr(), err, hint))
 }

@@ -20,9 +20,9 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/errno"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/namedpipe"
 	"github.com/uniomq/unio/internal/lib/network"
-	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 )
 
@@ -174,7 +174,7 @@ func (s *Listening) openAll(
 				}
 				socket, err = broker.SocketListener(tcp, s.noDelay.Load)
 			}
-			sparing := &sparingListener{Listener: socket, log: log, spare: quota.SpareBeside}
+			sparing := &sparingListener{Listener: socket, log: log, spare: resources.SpareBeside}
 			if l.Protocol != config.AdminAPI {
 				sparing.broker = s.o.Broker
 			}

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
 // Another process asks a running broker for a backup, or for something else, through a Unix socket
@@ -89,7 +89,7 @@ func (b *backupServer) serve() {
 	defer b.busy.Wait()
 	for {
 		c, err := b.listener.Accept()
-		if quota.Exhausted(err) {
+		if resources.Exhausted(err) {
 			select {
 			case <-time.After(time.Second):
 				continue

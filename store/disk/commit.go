@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/store"
 )
 
@@ -143,7 +143,7 @@ func (s *Store) write(g *group) error {
 	s.watchdog.begin(writing)
 	defer s.watchdog.end(writing)
 	g.batch = s.db.NewBatch()
-	full := batchLimit(quota.Memory(s.o.MemoryLimit))
+	full := batchLimit(resources.Memory(s.o.MemoryLimit))
 	for i, given := 0, len(g.works); i < given; i++ { // a Replicator adds more, which are done
 		if g.batch.Len() >= full {
 			s.postponed = g.postpone(i, given)

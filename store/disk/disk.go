@@ -62,8 +62,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/pipe"
-	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/lib/spool"
 	"github.com/uniomq/unio/store"
@@ -228,10 +228,10 @@ func Open(dir string, o Options) (*Store, error) {
 		s.fs.delayed = make(chan struct{}, 1)
 	}
 	if o.Replicator != nil {
-		limit := min(maxCached, quota.Memory(o.MemoryLimit).MemTable())
+		limit := min(maxCached, resources.Memory(o.MemoryLimit).MemTable())
 		s.machine.cache.limit = sizes.Choose("write-back cache", limit, 4*cachedCost)
 	} else {
-		limit := batchLimit(quota.Memory(o.MemoryLimit))
+		limit := batchLimit(resources.Memory(o.MemoryLimit))
 		s.machine.aheadFrom = sizes.Choose("batch of the store", limit, 64)
 	}
 	s.lazy.init(o.LazySync)
@@ -267,10 +267,10 @@ func Open(dir string, o Options) (*Store, error) {
 			DataCorruption:  func(i pebble.DataCorruptionInfo) { s.fail(damage(i)) },
 			ManifestCreated: func(pebble.ManifestCreateInfo) { s.hasManifest.Store(true) },
 		},
-	}, quota.Memory(o.MemoryLimit)
+	}, resources.Memory(o.MemoryLimit)
 	if o.ManyValues {
 		library.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
-		memory = cmp.Or(memory, min(quota.Plenty, quota.Available()))
+		memory = cmp.Or(memory, min(resources.Plenty, resources.Available()))
 	}
 	s.db, err = s.spool.OpenDB(dir, library, memory, s.fail)
 	s.machine.db = s.db

@@ -6,7 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
@@ -24,12 +24,12 @@ import (
 func largeWrite() int64 { return sizes.Choose[int64]("large write", 8<<10, 64) }
 
 // batchLimit returns the size in bytes at which a batch is full.
-func batchLimit(m quota.Memory) int { return int(m.MemTable()) }
+func batchLimit(m resources.Memory) int { return int(m.MemTable()) }
 
 // proposalLimit returns how many bytes may be proposed and not applied before large entries wait.
-func proposalLimit(m quota.Memory) int {
+func proposalLimit(m resources.Memory) int {
 	if m <= 0 {
-		return int(quota.Available().MemTable())
+		return int(resources.Available().MemTable())
 	}
 	return int(m.MemTable())
 }
@@ -76,7 +76,7 @@ func (u *unit) size() (bytes int) {
 
 // proposable returns how many units of a shard may be proposed now. The others keep their order.
 func (s *Store) proposable(own *ownership) int {
-	room := proposalLimit(quota.Memory(s.o.MemoryLimit)) - s.proposedBytes
+	room := proposalLimit(resources.Memory(s.o.MemoryLimit)) - s.proposedBytes
 	for i := range own.units {
 		size := own.units[i].size()
 		if int64(size) >= largeWrite() && room <= 0 {

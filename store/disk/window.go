@@ -5,7 +5,7 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
@@ -32,7 +32,7 @@ type window struct {
 	held       int     // entries that hold a message
 	bytes      int64   // of these messages
 
-	meter *charge.Meter // of the owner, which is charged for the messages; may be nil
+	meter *metering.Meter // of the owner, which is charged for the messages; may be nil
 }
 
 // windowMessages is how many messages a window holds. It reads again below half of that.
@@ -45,7 +45,7 @@ func (w *window) room() bool { return w.held < windowMessages() && w.bytes < win
 
 // mayReadAhead reports whether the owner can pay for more messages than it is waiting for.
 func (w *window) mayReadAhead(more int64) bool {
-	return w.meter == nil || w.bytes+more <= charge.SmallBuffer || w.meter.MayReadAhead(more)
+	return w.meter == nil || w.bytes+more <= metering.SmallBuffer || w.meter.MayReadAhead(more)
 }
 
 // unload removes the entries above an ordinal from memory. A later read finds them again.
@@ -116,7 +116,7 @@ func (w *window) push(e entry) {
 	w.held++
 	w.bytes += e.message.Size()
 	if w.meter != nil {
-		w.meter.HoldMessage(charge.Buffered, e.message)
+		w.meter.HoldMessage(metering.Buffered, e.message)
 	}
 }
 
@@ -126,7 +126,7 @@ func (w *window) dropMessage(e *entry) {
 		w.held--
 		w.bytes -= e.message.Size()
 		if w.meter != nil {
-			w.meter.ReleaseMessage(charge.Buffered, e.message)
+			w.meter.ReleaseMessage(metering.Buffered, e.message)
 		}
 		e.message = nil
 	}
@@ -174,7 +174,7 @@ func (w *window) next(after uint64, dst []store.Delivery) (_ []store.Delivery, r
 		w.dropMessage(&w.entries[i]) // the owner has it
 	}
 	if w.meter != nil && cap(dst) == 0 && !w.meter.MayReadAhead(0) {
-		if w.bytes > charge.SmallBuffer {
+		if w.bytes > metering.SmallBuffer {
 			w.unload(after)
 		}
 		return dst, false
@@ -219,7 +219,7 @@ func (w *window) attach(owner any) {
 	defer w.mu.Unlock()
 	w.reset()
 	w.attached, w.owner, w.wakeable, w.reading = true, owner, true, true
-	w.meter = charge.MeterOf(owner)
+	w.meter = metering.MeterOf(owner)
 }
 
 func (w *window) detach() {

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/store"
 )
 
@@ -108,7 +108,7 @@ func (sh *shard) attach(n uint64, key string, a store.Attach) (at store.Attached
 	}
 	if old != nil {
 		old.owner, old.expires, old.wakeable = a.Owner, time.Time{}, true
-		old.useMeter(charge.MeterOf(a.Owner))
+		old.useMeter(metering.MeterOf(a.Owner))
 		return store.Attached{
 			Ref: old.ref, Present: true, Received: maps.Clone(old.received), Newest: old.last,
 			Sent: old.sent,
@@ -119,7 +119,7 @@ func (sh *shard) attach(n uint64, key string, a store.Attach) (at store.Attached
 	}
 	sh.last++
 	sess := &session{key: key, ref: store.Ref(sh.last*shards + n), owner: a.Owner, wakeable: true}
-	sess.useMeter(charge.MeterOf(a.Owner))
+	sess.useMeter(metering.MeterOf(a.Owner))
 	sh.byKey[key], sh.byRef[sess.ref] = sess, sess
 	return store.Attached{Ref: sess.ref}, ended
 }

@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/fifo"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/store"
 )
 
@@ -32,11 +32,11 @@ type session struct {
 	bytes    int64  // their size
 	received map[uint16]uint64
 
-	meter *charge.Meter // of the last owner, which is charged for the queue; may be nil
+	meter *metering.Meter // of the last owner, which is charged for the queue; may be nil
 }
 
 // useMeter moves the charge for the queue to another meter, which may be nil.
-func (s *session) useMeter(m *charge.Meter) {
+func (s *session) useMeter(m *metering.Meter) {
 	if m == s.meter {
 		return
 	}
@@ -54,19 +54,19 @@ func (s *session) useMeter(m *charge.Meter) {
 // chargePlaces charges for places in the queue, which settled deliveries may still have.
 func (s *session) chargePlaces(n int) {
 	if s.meter != nil {
-		s.meter.Add(charge.Memory, int64(n)*charge.DeliveryCost)
+		s.meter.Add(metering.Memory, int64(n)*metering.DeliveryCost)
 	}
 }
 
 func (s *session) chargeMessage(d *store.Delivery) {
 	if s.meter != nil && d.Message != nil {
-		s.meter.Hold(charge.Memory, d.Message, charge.MessageCost(d.Message))
+		s.meter.Hold(metering.Memory, d.Message, metering.MessageCost(d.Message))
 	}
 }
 
 func (s *session) refundMessage(d *store.Delivery) {
 	if s.meter != nil && d.Message != nil {
-		s.meter.Release(charge.Memory, d.Message)
+		s.meter.Release(metering.Memory, d.Message)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/broker/internal/systopic"
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/store"
 )
 
@@ -20,7 +20,7 @@ import (
 type Ledger struct {
 	// Memory is charged for what this node keeps in memory. It is nil if nothing limits that, and
 	// is set before any other use.
-	Memory *charge.Accounts
+	Memory *metering.Accounts
 
 	everywhere atomic.Uint32 // These Kinds are counted also outside of tenants. It only grows.
 	isUsed     atomic.Bool
@@ -109,11 +109,11 @@ func (l *Ledger) chargeMemory(r *retained.Entry, paying Kinds) {
 		if !ok || sign == 0 {
 			continue
 		}
-		key := charge.Key{Kind: charge.OfTenant, Name: a.Tenant}
+		key := metering.Key{Kind: metering.OfTenant, Name: a.Tenant}
 		if k == ByAddress {
-			key = charge.AddressKey(a.Network)
+			key = metering.AddressKey(a.Network)
 		}
-		l.Memory.AddMemory(key, sign*charge.MessageCost(r.Message))
+		l.Memory.AddMemory(key, sign*metering.MessageCost(r.Message))
 	}
 	r.Charged = uint8(paying)
 }

@@ -1,6 +1,6 @@
 package netio
 
-import "github.com/uniomq/unio/internal/lib/charge"
+import "github.com/uniomq/unio/internal/lib/limits/metering"
 
 // An Output with a meter charges it for each byte that it holds. A shared payload counts once for
 // all outputs of an account.
@@ -15,7 +15,7 @@ const (
 func (o *Output) chargeOverhead(bytes int64) {
 	if o.meter != nil {
 		o.overhead += bytes
-		o.meter.Add(charge.Buffered, bytes)
+		o.meter.Add(metering.Buffered, bytes)
 	}
 }
 
@@ -29,7 +29,7 @@ func (c *Conn) chargeDrain() error {
 	c.out.chargeOverhead(drainCost)
 	if c.layer() != nil {
 		c.out.chargeOverhead(layerCost)
-	} else if c.out.size <= charge.SmallBuffer {
+	} else if c.out.size <= metering.SmallBuffer {
 		return nil // Its login has paid for this much, so that even a CONNACK cannot end it.
 	}
 	return c.out.meter.CheckOverdraft()
@@ -38,18 +38,18 @@ func (c *Conn) chargeDrain() error {
 // chargeShared charges for a part that refers to the shared payload p. The meter knows a payload by
 // the address of its first byte, and counts it once.
 func (o *Output) chargeShared(p []byte) {
-	o.meter.Add(charge.Buffered, partCost)
-	o.meter.Hold(charge.Buffered, &p[0], int64(len(p)))
+	o.meter.Add(metering.Buffered, partCost)
+	o.meter.Hold(metering.Buffered, &p[0], int64(len(p)))
 }
 
 // refund gives back what a part was charged.
 func (o *Output) refund(p *part) {
 	if !p.shared {
-		o.meter.Add(charge.Buffered, -int64(len(p.p)))
+		o.meter.Add(metering.Buffered, -int64(len(p.p)))
 		return
 	}
-	o.meter.Add(charge.Buffered, -partCost)
-	o.meter.Release(charge.Buffered, &p.p[0])
+	o.meter.Add(metering.Buffered, -partCost)
+	o.meter.Release(metering.Buffered, &p.p[0])
 }
 
 // stopCharging gives back all that the Output was charged. It changes no part, because another
@@ -58,7 +58,7 @@ func (o *Output) stopCharging() {
 	for i := o.first; i < len(o.parts); i++ {
 		o.refund(&o.parts[i])
 	}
-	o.meter.Add(charge.Buffered, -o.overhead)
+	o.meter.Add(metering.Buffered, -o.overhead)
 	o.meter, o.overhead = nil, 0
 }
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/lib/stack"
 )
 
@@ -63,7 +63,7 @@ type Conn struct {
 	sync.Mutex
 
 	// Meter is charged for the output, unless it is nil. Begin may set it, with the lock held.
-	Meter *charge.Meter
+	Meter *metering.Meter
 
 	engine *Engine
 	owner  Owner

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
 // A tableGrower enlarges the kernel's table of descriptors before connections need that.
@@ -36,7 +36,7 @@ func (g *tableGrower) note(fd int, socket syscall.RawConn) {
 	}
 	g.size = size
 	g.growing.Go(func() {
-		highest := min(size, int(quota.OpenFiles())) - 1
+		highest := min(size, int(resources.OpenFiles())) - 1
 		_ = socket.Control(func(old uintptr) { // After an error, the table grows when it is full.
 			copied, _, errno := syscall.Syscall(
 				syscall.SYS_FCNTL, old, syscall.F_DUPFD_CLOEXEC, uintptr(highest))

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
 // tableSize returns the size of the kernel's table of descriptors.
@@ -40,7 +40,7 @@ func TestTheTableOfDescriptorsGrowsBeforeItIsFull(t *testing.T) {
 			s.table.note(fd, s.raw)
 		}
 		s.table.growing.Wait()
-		want := min(max(firstTableSize, 8*fd), int(quota.OpenFiles()))
+		want := min(max(firstTableSize, 8*fd), int(resources.OpenFiles()))
 		if size := tableSize(t); size < want {
 			t.Errorf("after the descriptor %d the table has %d, want %d", fd, size, want)
 		}

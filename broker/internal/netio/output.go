@@ -4,7 +4,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 )
 
 // Output is the data that waits for a socket, in the order in which it must be written. Small
@@ -23,8 +23,8 @@ type Output struct {
 	poke  bool   // the next Ready returns true even if nothing waits
 	extra extra  // of all parts
 
-	meter    *charge.Meter // may be nil
-	overhead int64         // bytes charged besides the parts, until everything is written
+	meter    *metering.Meter // may be nil
+	overhead int64           // bytes charged besides the parts, until everything is written
 
 	// Only the goroutine that writes uses the fields below.
 	scratch *[]byte // a buffer from Buffers that joins small parts; nil: not used yet
@@ -153,7 +153,7 @@ func (o *Output) End(p []byte) {
 	last.p = p[o.start:]
 	o.size += len(last.p) - was
 	if o.meter != nil {
-		o.meter.Add(charge.Buffered, int64(len(last.p)-was))
+		o.meter.Add(metering.Buffered, int64(len(last.p)-was))
 	}
 }
 

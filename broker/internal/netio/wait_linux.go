@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
 // waiter is what a socket needs while it has a deadline, or its Read or Write waits.
@@ -112,7 +112,7 @@ func (s *socket) leavePoller() (emptied bool, err error) {
 	if w := s.wait; w != nil && w.file != nil && w.idle() {
 		fd, err := sysDup(uintptr(s.fd))
 		// The duplicate must not be one of the last descriptors, which clients may not keep.
-		if err == nil && quota.OpenFiles().ForClients(uintptr(fd)) {
+		if err == nil && resources.OpenFiles().ForClients(uintptr(fd)) {
 			s.loop.remove(s)
 			_ = w.file.Close()
 			s.fd, s.wait = int32(fd), nil

@@ -3,7 +3,7 @@ package session
 import (
 	"unsafe"
 
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 )
 
 const (
@@ -25,15 +25,16 @@ func (in *Inbound) Size() int64 {
 // Size returns about how many bytes the messages need that wait or are kept, as if no other session
 // had them. It is for a session with a meter.
 func (o *Outbound) Size() int64 {
-	return o.used.queuedBytes + int64(o.Waiting())*charge.DeliveryCost + o.used.keptCost
+	return o.used.queuedBytes + int64(o.Waiting())*metering.DeliveryCost + o.used.keptCost
 }
 
 // chargeFlights charges the meter for the capacity of flights, which a client can make grow by
-// leaving an old message unacknowledged. Up to charge.SmallBuffer, the connection has paid already.
+// leaving an old message unacknowledged. Up to metering.SmallBuffer, the connection has paid
+// already.
 func (u *used) chargeFlights() {
 	cost := int64(cap(u.flights)) * int64(unsafe.Sizeof(flight{}))
-	if cost > charge.SmallBuffer && cost != u.flightsCost {
-		u.meter.Add(charge.Buffered, cost-u.flightsCost)
+	if cost > metering.SmallBuffer && cost != u.flightsCost {
+		u.meter.Add(metering.Buffered, cost-u.flightsCost)
 		u.flightsCost = cost
 	}
 }
@@ -41,20 +42,20 @@ func (u *used) chargeFlights() {
 // object returns what has the memory of the message, and its size.
 func (k *kept) object() (object any, bytes int64) {
 	if m := k.delivery.Message; m != nil {
-		return m, charge.MessageCost(m)
+		return m, metering.MessageCost(m)
 	}
 	return k, int64(unsafe.Sizeof(*k)) + int64(cap(k.body))
 }
 
 func (u *used) chargeKept(k *kept) {
 	object, bytes := k.object()
-	u.meter.Hold(charge.Buffered, object, bytes)
+	u.meter.Hold(metering.Buffered, object, bytes)
 	u.keptCost += bytes
 }
 
 func (u *used) refundKept(k *kept) {
 	object, bytes := k.object()
-	u.meter.Release(charge.Buffered, object)
+	u.meter.Release(metering.Buffered, object)
 	u.keptCost -= bytes
 }
 
@@ -65,11 +66,11 @@ func (o *Outbound) StopCharging() {
 		return
 	}
 	for i := range u.queue.Len() {
-		u.meter.ReleaseMessage(charge.Buffered, u.queue.At(i).Message)
+		u.meter.ReleaseMessage(metering.Buffered, u.queue.At(i).Message)
 	}
 	for _, k := range u.kept {
 		u.refundKept(k)
 	}
-	u.meter.Add(charge.Buffered, -u.flightsCost)
+	u.meter.Add(metering.Buffered, -u.flightsCost)
 	u.meter, u.flightsCost = nil, 0
 }

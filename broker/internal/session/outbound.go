@@ -5,8 +5,8 @@ import (
 	"math"
 	"sort"
 
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/fifo"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -47,7 +47,7 @@ type used struct {
 	kept  map[uint16]*kept // by packet id, see Keep
 	spare []*kept          // can be used again
 
-	meter *charge.Meter // may be nil
+	meter *metering.Meter // may be nil
 	// These are the bytes that meter was charged for flights, and for the messages in kept.
 	flightsCost, keptCost int64
 }
@@ -232,7 +232,7 @@ func (o *Outbound) Push(d *store.Delivery, room store.Waiting) bool {
 	u.queue.Push(*d)
 	u.queuedBytes += size
 	if u.meter != nil {
-		u.meter.HoldMessage(charge.Buffered, d.Message)
+		u.meter.HoldMessage(metering.Buffered, d.Message)
 	}
 	return true
 }
@@ -276,7 +276,7 @@ func (o *Outbound) Pop() {
 	u := o.used
 	u.queuedBytes -= u.queue.At(0).Message.Size()
 	if u.meter != nil {
-		u.meter.ReleaseMessage(charge.Buffered, u.queue.At(0).Message)
+		u.meter.ReleaseMessage(metering.Buffered, u.queue.At(0).Message)
 	}
 	u.queue.Pop()
 	if u.queue.Len() == 0 {

@@ -17,7 +17,7 @@ package session
 import (
 	"sync/atomic"
 
-	"github.com/uniomq/unio/internal/lib/charge"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/store"
 )
 
@@ -34,7 +34,7 @@ type Config struct {
 	SendAliasMaximum uint16      // number of topic aliases that the broker may use
 	Queue            store.Limit // limits the messages that wait until fewer are in flight
 	// Meter is charged for the messages that wait or are kept, until StopCharging. It may be nil.
-	Meter *charge.Meter
+	Meter *metering.Meter
 }
 
 // Session is the state of one connected client.

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/budget"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/limits/lograte"
 	"github.com/uniomq/unio/internal/observe/logqueue"
 )
 
@@ -36,10 +36,10 @@ type Log struct {
 	failed  func(error)     // called with the error if an event cannot be written
 	queue   *logqueue.Queue // the events that wait to be written to file
 	handler *slog.Logger    // writes to queue
-	all     budget.Budget[struct{}]
-	each    budget.Budget[kind]
+	all     lograte.Budget[struct{}]
+	each    lograte.Budget[kind]
 	// operators takes the place of both for what operators do, so that nobody else can hide it.
-	operators budget.Budget[kind]
+	operators lograte.Budget[kind]
 
 	// mu guards the fields below. While a file is being opened, only the queue's goroutine waits
 	// for it.

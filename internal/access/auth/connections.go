@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 )
 
 // Connections lets addresses and tenants take turns at the connections of a backend. It is for a
 // backend that is not Bounded, because it computes hashes between its requests.
-type Connections struct{ turns *turns.Slots }
+type Connections struct{ turns *fairpool.Slots }
 
 // NewConnections returns n Connections.
 func NewConnections(n int) Connections { return Connections{newSlots(n)} }

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/cores"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -52,9 +52,9 @@ var errNoTurn = fmt.Errorf("wait for the check of the password: %w", mqtt.Server
 // command gives the user another hash, the password is checked again.
 type Gate struct {
 	// Budgets is charged for the hashes of tenants. It may be nil, and is set before any use.
-	Budgets *charge.Accounts
+	Budgets *metering.Accounts
 
-	turns     *turns.Slots
+	turns     *fairpool.Slots
 	minWeight int64        // the weight of a hash that needs almost no memory
 	memory    atomic.Int64 // bytes, see SetMemory
 	held      atomic.Int64 // bytes, see Held
@@ -65,7 +65,7 @@ type Gate struct {
 	refused  *cache
 	computed atomic.Int64 // number of hashes
 	// tenantHashes has a unit for each hash that is computed for a tenant.
-	tenantHashes turns.Slots
+	tenantHashes fairpool.Slots
 	knownTenants *cache // those that a login has proved
 }
 
@@ -172,7 +172,7 @@ func (g *Gate) compute(c *broker.Client, memory uint32) (done func()) {
 	bytes := int64(memory) << 10
 	g.computed.Add(1)
 	g.held.Add(bytes)
-	var work charge.Work
+	var work metering.Work
 	if g.knows(c) { // A name that is made up must not make the limiter look for its tenant.
 		work = g.Budgets.BeginWork(c.TenantName())
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 )
 
 // RemoteOptions limits the cost of a backend that asks a server.
@@ -57,7 +57,7 @@ type remote struct {
 	o RemoteOptions
 	// separate, so that many refusals do not displace accepted clients
 	allowed, refused *cache
-	turns            *turns.Slots // nil if b is not Bounded: then no client has to wait
+	turns            *fairpool.Slots // nil if b is not Bounded: then no client has to wait
 
 	faults [len(requests)]atomic.Pointer[error] // the result of the last request of each kind
 }

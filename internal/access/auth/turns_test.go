@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 )
 
 func ofTenant(name string) *broker.Client {
@@ -59,7 +59,7 @@ func TestTenantsAtOneAddressTakeTurns(t *testing.T) {
 		t.Errorf("after %d logins of another tenant", n)
 	}
 	n := placeOfQuiet(t, true, func(i int) string { return fmt.Sprint(i) })
-	if n > 2*turns.MaxLanes {
+	if n > 2*fairpool.MaxLanes {
 		t.Errorf("after %d logins with names that are made up", n)
 	}
 }

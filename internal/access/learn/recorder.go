@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -48,7 +48,7 @@ type recorder struct {
 	mu       sync.RWMutex // It guards the fields below, and the subjects.
 	subjects map[Identity]*subject
 	parties  map[string]map[*subject]bool
-	costs    fair.Tally // by party
+	costs    fairbuf.Tally // by party
 	cost     int
 	added    int // how many subjects were ever added
 	// missed is Record.Missed, and missedOfTenant the part of it that belongs to each tenant.

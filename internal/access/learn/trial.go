@@ -11,7 +11,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/acl"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 )
 
 // TrialFile stands for the rules on trial where rules have a file name.
@@ -120,7 +120,7 @@ func (t *trial) add(d *Denial, party string, rule func() string) {
 		known.Last = d.Last
 		return
 	}
-	hasRoom := fair.Admits(t.ofParty[party]+1, len(t.denials), maxDenials)
+	hasRoom := fairbuf.Admits(t.ofParty[party]+1, len(t.denials), maxDenials)
 	if !hasRoom || t.ofClient[client] >= maxDenialsOfClient {
 		t.unlisted += d.Count
 		return

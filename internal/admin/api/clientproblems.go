@@ -13,7 +13,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clip"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/eventlog/lastseen"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -329,6 +329,6 @@ func worst(all []Finding) []Finding {
 	})
 	all = firstOfEachDeviceFirst(all)
 	rank(all)
-	return fair.First(all, mostOfAKind,
+	return fairbuf.First(all, mostOfAKind,
 		func(f *Finding) string { return reason.Owner(reason.Event(f.Kind), f.Tenant) })
 }

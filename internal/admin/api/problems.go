@@ -15,7 +15,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
 // certificateEnd is how long before it expires a certificate is a problem.
@@ -135,7 +135,7 @@ func whyNothingIsStored(stalled error) string {
 	switch {
 	case errors.Is(stalled, os.ErrDeadlineExceeded):
 		return "the disk does not respond" + consequence
-	case quota.Exhausted(stalled):
+	case resources.Exhausted(stalled):
 		return "too many files are open" + consequence
 	}
 	return "the disk is full" + consequence
@@ -166,7 +166,7 @@ func (o *Operations) endings() (all []Finding) {
 		h, clustered := o.Cluster.Health()
 		all = append(all, Finding{
 			Kind: "broker", Text: err.Error(), Count: 1, implied: clustered && !h.Quorum,
-			NeedsLog: quota.Exhausted(err),
+			NeedsLog: resources.Exhausted(err),
 		})
 	}
 	o.CertificateEnds(func(listener string, end time.Time) {

@@ -19,7 +19,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/topictree"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clip"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/timeline"
 	"github.com/uniomq/unio/internal/observe/trace"
 )
@@ -364,7 +364,7 @@ const (
 // read, it leaves some out, and counts them.
 func (st *streams) tap(filter string, payloads bool) source {
 	return func(ctx context.Context, s viewer) error {
-		most := max(fair.Share(st.Config().MemoryLimit, memoryPerTap, tapsOfTenant), 1)
+		most := max(fairbuf.Share(st.Config().MemoryLimit, memoryPerTap, tapsOfTenant), 1)
 		release, p := st.taps.take(admin.TenantOf(ctx), most)
 		if p != nil {
 			return p

@@ -4,13 +4,13 @@ import (
 	"container/list"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 )
 
 // tenants knows which values of a tree belong to which tenant, and what they cost.
 type tenants struct {
 	byName map[string]*tenant // those with values
-	bytes  fair.Tally
+	bytes  fairbuf.Tally
 	limit  int // of the bytes of one tenant
 }
 

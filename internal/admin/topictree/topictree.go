@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 )
 
 const (
@@ -139,8 +139,8 @@ func (t *Tree) update(tap *broker.Tap, now time.Time) bool {
 		return false
 	}
 	n := t.nodes
-	n.limit = fair.Share(t.memoryLimit, tenantsDivisor, MaxMemory)
-	n.tenants.limit = fair.Share(t.memoryLimit, tenantDivisor, MaxMemory)
+	n.limit = fairbuf.Share(t.memoryLimit, tenantsDivisor, MaxMemory)
+	n.tenants.limit = fairbuf.Share(t.memoryLimit, tenantDivisor, MaxMemory)
 	n.tick(now)
 	n.lost += tap.Read(func(m *broker.Tapped) { n.add(m, now) })
 	return true

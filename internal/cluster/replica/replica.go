@@ -33,8 +33,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/pipe"
-	"github.com/uniomq/unio/internal/lib/quota"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/lib/spool"
 	"github.com/uniomq/unio/store"
@@ -87,10 +87,10 @@ type Options struct {
 	// them at the start. by is the machine that has changed it; 0: unknown. It must not wait. It
 	// may be nil.
 	Document func(name string, d Document, by uint64)
-	Failed   func(error)   // called once when the logs cannot be written
-	MaxLog   int           // bytes of a group's log that are kept at least; 0: by Memory
-	Memory   quota.Memory  // of the process
-	Tick     time.Duration // 0: 100 ms
+	Failed   func(error)      // called once when the logs cannot be written
+	MaxLog   int              // bytes of a group's log that are kept at least; 0: by Memory
+	Memory   resources.Memory // of the process
+	Tick     time.Duration    // 0: 100 ms
 	// ElectionTicks is the number of ticks after which a silent leader is replaced; 0: 10.
 	ElectionTicks int
 	// LeaseTicks is the number of ticks after which a lease ends; 0: 2.5 times ElectionTicks.

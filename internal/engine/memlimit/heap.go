@@ -18,7 +18,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -255,11 +255,11 @@ func room(limit, heap int64) int64 {
 // work might be refused only because of garbage. Without a limit, GOMEMLIMIT stays in force.
 // Without either, garbage must not fill the cgroup.
 func setMemoryLimit(limit int64) {
-	container := quota.Container()
+	container := resources.Container()
 	switch {
 	case limit > 0:
 		debug.SetMemoryLimit(growthLimit(limit))
-	case container != quota.Unlimited && os.Getenv("GOMEMLIMIT") == "":
+	case container != resources.Unlimited && os.Getenv("GOMEMLIMIT") == "":
 		debug.SetMemoryLimit(int64(container / 4 * 3))
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/admin/api"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 )
 
 const (
@@ -210,7 +210,8 @@ func (l *ledger) trim(now time.Time) {
 	resolved := slices.DeleteFunc(l.sorted(),
 		func(e entry) bool { return !e.Resolved || now.Sub(e.Changed) > keepResolved })
 	kept := make(map[string]bool)
-	for _, e := range fair.First(resolved, maxResolved, func(e *entry) string { return e.Owner }) {
+	ownerOf := func(e *entry) string { return e.Owner }
+	for _, e := range fairbuf.First(resolved, maxResolved, ownerOf) {
 		kept[e.ID] = true
 	}
 	l.removeIf(func(e *entry) bool { return e.Resolved && !kept[e.ID] })

@@ -10,7 +10,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/sink/prometheus"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 )
 
 // seriesPage serves the values that flows keep for Prometheus, from all nodes.
@@ -20,7 +20,7 @@ type seriesPage struct {
 	// ofTenant is the question that release 0.4.0 knows.
 	ofTenant *fanout.Request[string, []prometheus.Family]
 	// slots lets each owner have one page at a time. So a slow reader holds up only its own.
-	slots turns.Slots
+	slots fairpool.Slots
 }
 
 type scrape struct {

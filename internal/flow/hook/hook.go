@@ -16,7 +16,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/sink"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/topic"
 )
@@ -40,7 +40,7 @@ type Hook struct {
 	to      sink.Caller
 	timeout time.Duration
 	open    chan struct{}
-	shares  turns.Slots // They are bytes, by tenant.
+	shares  fairpool.Slots // They are bytes, by tenant.
 
 	mu sync.Mutex // guards the fields below
 	// breakers has the tenants whose last request has failed. "" stands for all other topics.
@@ -83,7 +83,7 @@ func (h *Hook) Ask(ctx context.Context, c *broker.Client, p *mqtt.Publish) (*mqt
 	tenant, _ := broker.SplitTenant(string(p.Topic))
 	if tenant != "" {
 		tenant = strings.Clone(tenant) // a breaker must not keep the whole topic
-		claim := turns.Claim{Key: tenant, Count: max(sizeOf(p), tenantBytes/tenantOpen)}
+		claim := fairpool.Claim{Key: tenant, Count: max(sizeOf(p), tenantBytes/tenantOpen)}
 		if _, err := h.shares.Claim(ctx, claim); err != nil {
 			return nil, context.Cause(ctx)
 		}

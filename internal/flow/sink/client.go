@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -140,7 +140,7 @@ func NewClient(t Table, o *TLS) Client {
 		DialContext: NewDialer(t), TLSClientConfig: o.Config(t), ForceAttemptHTTP2: true,
 		IdleConnTimeout: 90 * time.Second, TLSHandshakeTimeout: DialTimeout,
 		MaxIdleConnsPerHost:    limits.Connections(64), // an action has at most as many workers
-		MaxResponseHeaderBytes: bounded.MaxHeader,
+		MaxResponseHeaderBytes: readlimit.MaxHeader,
 	}
 	if limits.OfTenant {
 		transport.MaxResponseHeaderBytes = tenantHeader

@@ -6,14 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/jsondepth"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // Limits bound what a target can make a connector hold or do.
 type Limits struct {
 	OfTenant bool
-	// Response is the base of the bounded.Budget of each connection, in bytes.
+	// Response is the base of the readlimit.Budget of each connection, in bytes.
 	Response int64
 	// Iterations is how many iterations of SCRAM a server may ask for.
 	Iterations int
@@ -28,7 +28,7 @@ func LimitsOf(t Table) Limits {
 	if t.Reach().OfTenant {
 		return Limits{OfTenant: true, Response: 64 << 10, Iterations: 100_000}
 	}
-	return Limits{Response: bounded.Default, Iterations: bounded.MaxIterations}
+	return Limits{Response: readlimit.Default, Iterations: readlimit.MaxIterations}
 }
 
 // Connections returns the size of a pool that has most connections for the broker's connectors.
@@ -75,7 +75,7 @@ func (s Slots) Release() {
 func DecodeJSON(response []byte, expectedValues int, to any) error {
 	const spareValues, maxDepth = 4096, 128
 	if most := expectedValues + spareValues; bytes.Count(response, []byte(",")) > most {
-		return fmt.Errorf("%w: the limit is %d values", bounded.ErrTooLarge, most)
+		return fmt.Errorf("%w: the limit is %d values", readlimit.ErrTooLarge, most)
 	}
 	if err := jsondepth.Check(response, maxDepth); err != nil {
 		return err

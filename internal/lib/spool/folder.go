@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
 func (s *FS) has(name string) bool { return s.PathDir(name) == s.dir }
@@ -44,7 +44,7 @@ func (s *FS) OpenReadWrite(
 func (s *FS) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	return s.openToWrite(name, func() (vfs.File, error) {
 		f, err := s.FS.ReuseForWrite(old, name, c)
-		if quota.Exhausted(err) {
+		if resources.Exhausted(err) {
 			old = name // it is renamed already
 		}
 		return f, err
@@ -155,7 +155,7 @@ func (s *FS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 		return tables.Open(s.PathBase(name))
 	}
 	f, err := s.FS.Open(name, o...)
-	if quota.Exhausted(err) && s.started() {
+	if resources.Exhausted(err) && s.started() {
 		f, err = s.awaitDescriptor(err, func() (vfs.File, error) { return s.FS.Open(name, o...) })
 	}
 	if err == nil && isLog(name) {
@@ -175,7 +175,7 @@ func (s *FS) awaitDescriptor(cause error, open func() (vfs.File, error)) (vfs.Fi
 		case <-s.stop:
 			return nil, cause
 		}
-		if f, err := open(); !quota.Exhausted(err) {
+		if f, err := open(); !resources.Exhausted(err) {
 			return f, err
 		}
 	}

@@ -24,7 +24,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/lib/errno"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
 // FS spools the changes of the files in one folder. It passes on what concerns other folders.
@@ -267,7 +267,7 @@ func (s *FS) update() {
 }
 
 func remedy(err error) string {
-	if quota.Exhausted(err) {
+	if resources.Exhausted(err) {
 		return "files or connections are closed, or the limit of open files is raised"
 	}
 	return "space is freed"
@@ -278,7 +278,7 @@ func noRoom(err error) bool {
 	if _, ok := errors.AsType[final](err); ok {
 		return false
 	}
-	return errno.IsDiskFull(err) || quota.Exhausted(err)
+	return errno.IsDiskFull(err) || resources.Exhausted(err)
 }
 
 // final is the error of an operation that must not be repeated. After a failed sync the system may

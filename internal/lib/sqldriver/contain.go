@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // link is the state of one connection below its driver. database/sql serializes the calls.
@@ -28,7 +28,7 @@ func (l *link) call(f func() error) (err error) {
 	}
 	defer func() {
 		if v := recover(); v != nil {
-			l.broken = fmt.Errorf("%w: %v", bounded.ErrMalformed, v)
+			l.broken = fmt.Errorf("%w: %v", readlimit.ErrMalformed, v)
 			err = l.broken
 			if l.socket != nil {
 				_ = l.socket.Close() // the connection has failed already

@@ -15,11 +15,11 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // MySQL returns a database without connecting to it. base is that of each connection's
-// bounded.Budget.
+// readlimit.Budget.
 func MySQL(config *mysql.Config, base int64) (*sql.DB, error) {
 	plain, err := mysql.NewConnector(config)
 	if err != nil {
@@ -42,7 +42,7 @@ func MySQL(config *mysql.Config, base int64) (*sql.DB, error) {
 			}
 			l.socket = socket
 			c := &mysqlConn{link: l, config: config, base: base}
-			c.Conn = bounded.NewExchange(socket, base, c.frame)
+			c.Conn = readlimit.NewExchange(socket, base, c.frame)
 			return &mysqlSocket{socket, c}, nil
 		}
 		return mysql.NewConnector(own)
@@ -58,7 +58,7 @@ type mysqlSocket struct {
 
 func (s *mysqlSocket) Read(p []byte) (int, error) {
 	n, err := s.packets.Conn.Read(p)
-	if errors.Is(err, bounded.ErrTooLarge) || errors.Is(err, bounded.ErrMalformed) ||
+	if errors.Is(err, readlimit.ErrTooLarge) || errors.Is(err, readlimit.ErrMalformed) ||
 		errors.Is(err, mysql.ErrNoTLS) {
 		s.packets.link.refused = err
 	}
@@ -88,7 +88,7 @@ func (unchecked) Write(func(uintptr) bool) error { return nil }
 // mysqlConn inserts the SSLRequest and the handshake. That is one more packet than the driver
 // counts, so the sequence numbers differ by one until the login ends.
 type mysqlConn struct {
-	Conn   *bounded.Exchange
+	Conn   *readlimit.Exchange
 	link   *link
 	config *mysql.Config
 	base   int64
@@ -120,8 +120,8 @@ const (
 
 func uint24(b []byte) int { return int(b[0]) | int(b[1])<<8 | int(b[2])<<16 }
 
-// frame is a bounded.Framing.
-func (c *mysqlConn) frame(r *bounded.Reader) (int, error) {
+// frame is a readlimit.Framing.
+func (c *mysqlConn) frame(r *readlimit.Reader) (int, error) {
 	if c.phase == loggedIn && c.compressed {
 		return compressedFrame(r)
 	}
@@ -132,13 +132,13 @@ func (c *mysqlConn) frame(r *bounded.Reader) (int, error) {
 	payload := packet[mysqlHeaderSize:]
 	switch {
 	case len(payload) == 0:
-		return 0, bounded.ErrMalformed
+		return 0, readlimit.ErrMalformed
 	case c.phase == beforeGreeting:
 		c.phase = afterGreeting
 		err = c.checkGreeting(payload)
 	case c.phase == loggingIn:
 		if !isLoginResponse(payload) {
-			return 0, bounded.ErrMalformed
+			return 0, readlimit.ErrMalformed
 		}
 		if c.config.TLS != nil {
 			packet[sequenceAt]--
@@ -147,16 +147,16 @@ func (c *mysqlConn) frame(r *bounded.Reader) (int, error) {
 			c.phase = loggedIn
 		}
 	case !c.link.established && !isVariableResponse(c.position, payload):
-		return 0, bounded.ErrMalformed
+		return 0, readlimit.ErrMalformed
 	case c.position == 0 && (payload[0] == 0xfd || payload[0] == 0xfe):
-		return 0, bounded.ErrMalformed // it announces more than 65,535 columns
+		return 0, readlimit.ErrMalformed // it announces more than 65,535 columns
 	}
 	c.position++
 	return len(packet), err
 }
 
 // peekPacket returns a whole packet, and charges for it.
-func peekPacket(r *bounded.Reader, headerSize int) ([]byte, error) {
+func peekPacket(r *readlimit.Reader, headerSize int) ([]byte, error) {
 	header, err := r.Peek(headerSize)
 	if err != nil {
 		return nil, err
@@ -169,7 +169,7 @@ func peekPacket(r *bounded.Reader, headerSize int) ([]byte, error) {
 }
 
 // compressedFrame charges for a packet after decompression. The driver would inflate without limit.
-func compressedFrame(r *bounded.Reader) (int, error) {
+func compressedFrame(r *readlimit.Reader) (int, error) {
 	packet, err := peekPacket(r, compressedHeaderSize)
 	if err != nil {
 		return 0, err
@@ -180,10 +180,10 @@ func compressedFrame(r *bounded.Reader) (int, error) {
 	}
 	inflated, err := zlib.NewReader(bytes.NewReader(packet[compressedHeaderSize:]))
 	if err != nil {
-		return 0, bounded.ErrMalformed
+		return 0, readlimit.ErrMalformed
 	}
 	if n, _ := io.CopyN(io.Discard, inflated, announced+1); n != announced {
-		return 0, bounded.ErrMalformed
+		return 0, readlimit.ErrMalformed
 	}
 	return len(packet), nil
 }
@@ -197,7 +197,7 @@ func (c *mysqlConn) checkGreeting(payload []byte) error {
 	}
 	_, rest, _ := bytes.Cut(payload[1:], []byte{0})
 	if len(rest) < pluginAt {
-		return bounded.ErrMalformed
+		return readlimit.ErrMalformed
 	}
 	// With MariaDB's cache of metadata the driver allocates the columns of every statement.
 	clear(rest[mariaDBCapabilitiesAt:saltAt])
@@ -222,7 +222,7 @@ func (c *mysqlConn) write(p []byte) (int, error) {
 		return c.Conn.Write(p)
 	}
 	if p[sequenceAt] == 0 { // the driver sends a command, although the server has not sent OK
-		return 0, bounded.ErrMalformed
+		return 0, readlimit.ErrMalformed
 	}
 	packet := slices.Clone(p)
 	if c.phase != loggingIn {
@@ -253,7 +253,7 @@ func (c *mysqlConn) startTLS(response []byte) error {
 		return err
 	}
 	secure := tls.Client(c.link.socket, c.config.TLS)
-	c.Conn = bounded.NewExchange(secure, c.base, c.frame)
+	c.Conn = readlimit.NewExchange(secure, c.base, c.frame)
 	return secure.Handshake()
 }
 

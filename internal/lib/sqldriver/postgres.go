@@ -15,11 +15,11 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // Postgres returns a database without connecting to it. base is that of each connection's
-// bounded.Budget, and iterations is the limit of SCRAM.
+// readlimit.Budget, and iterations is the limit of SCRAM.
 func Postgres(config *pgx.ConnConfig, base int64, iterations int) *sql.DB {
 	return sql.OpenDB(&postgresHosts{
 		Connector: stdlib.GetConnector(*config), config: config,
@@ -31,7 +31,7 @@ func Postgres(config *pgx.ConnConfig, base int64, iterations int) *sql.DB {
 
 func postgresConnector(config *pgx.ConnConfig, base int64, iterations int) driver.Connector {
 	through := func(l *link) (driver.Connector, error) {
-		p := &postgres{budget: bounded.NewBudget(base), base: base, iterations: iterations}
+		p := &postgres{budget: readlimit.NewBudget(base), base: base, iterations: iterations}
 		own := config.Copy()
 		// The driver also dials to cancel a query, in another goroutine.
 		own.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -64,7 +64,7 @@ func WithPgx(c *sql.Conn, f func(*pgx.Conn) error) error {
 
 // postgres limits the responses on one connection.
 type postgres struct {
-	budget     *bounded.Budget
+	budget     *readlimit.Budget
 	base       int64
 	iterations int
 	writing    atomic.Bool
@@ -116,11 +116,11 @@ func (w postgresWriter) Write(p []byte) (int, error) {
 
 func (p *postgres) newFrontend(r io.Reader, w io.Writer) *pgproto3.Frontend {
 	p.loginSteps, p.settings, p.settingBytes = 0, make(map[string]int), 0
-	return pgproto3.NewFrontend(bounded.NewReader(r, p.budget, p.frame), postgresWriter{w, p})
+	return pgproto3.NewFrontend(readlimit.NewReader(r, p.budget, p.frame), postgresWriter{w, p})
 }
 
-// frame is a bounded.Framing. A message has a type, a length that includes itself, and a body.
-func (p *postgres) frame(r *bounded.Reader) (int, error) {
+// frame is a readlimit.Framing. A message has a type, a length that includes itself, and a body.
+func (p *postgres) frame(r *readlimit.Reader) (int, error) {
 	const headerSize = 5
 	header, err := r.Peek(headerSize)
 	if err != nil {
@@ -128,7 +128,7 @@ func (p *postgres) frame(r *bounded.Reader) (int, error) {
 	}
 	length := 1 + int(int32(binary.BigEndian.Uint32(header[1:])))
 	if length < headerSize {
-		return 0, bounded.ErrMalformed
+		return 0, readlimit.ErrMalformed
 	}
 	message, err := r.Peek(length)
 	if err != nil {
@@ -141,7 +141,7 @@ func (p *postgres) check(kind byte, body []byte) error {
 	switch kind {
 	case 'D', 'T': // DataRow, RowDescription
 		if len(body) >= 2 && int(binary.BigEndian.Uint16(body))*4 > len(body) {
-			return bounded.ErrMalformed
+			return readlimit.ErrMalformed
 		}
 	case 'v': // NegotiateProtocolVersion
 		if len(body) >= 8 {
@@ -150,10 +150,10 @@ func (p *postgres) check(kind byte, body []byte) error {
 	case 'R': // a step of the login
 		p.loginSteps++
 		if p.loginSteps > maxLoginSteps {
-			return bounded.ErrMalformed
+			return readlimit.ErrMalformed
 		}
 		if len(body) >= 4 && binary.BigEndian.Uint32(body) == pgproto3.AuthTypeSASLContinue {
-			return bounded.SCRAM(body[4:], p.iterations)
+			return readlimit.SCRAM(body[4:], p.iterations)
 		}
 	case 'S': // ParameterStatus
 		name, _, _ := bytes.Cut(body, []byte{0})
@@ -161,7 +161,7 @@ func (p *postgres) check(kind byte, body []byte) error {
 		p.settingBytes += int64(size - p.settings[string(name)])
 		p.settings[string(name)] = size
 		if limit := p.base / 4; p.settingBytes > limit {
-			return bounded.TooLarge(limit)
+			return readlimit.TooLarge(limit)
 		}
 	}
 	return nil

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/journal"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
@@ -154,5 +154,5 @@ func (l *Log) lastRunWrite() time.Time {
 // much memory.
 func (l *Log) maxBytes() int64 {
 	const memoryDivisor = 32
-	return int64(fair.Share(l.cfg.MemoryLimit, memoryDivisor, int(l.cfg.EventHistory.MaxBytes)))
+	return int64(fairbuf.Share(l.cfg.MemoryLimit, memoryDivisor, int(l.cfg.EventHistory.MaxBytes)))
 }

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/journal"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/eventlog/lastseen"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -207,7 +207,7 @@ func (w *writer) unsavedRecords(seq uint64) (batch []record) {
 				batch = append(batch, recordOf(e))
 			}
 		}
-		batch = fair.First(batch, maxRecords, (*record).source)
+		batch = fairbuf.First(batch, maxRecords, (*record).source)
 	}
 	return batch
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/lib/journal"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -236,7 +236,7 @@ func (l *Log) trim(now time.Time) {
 	}
 	ownerOf := func(r **record) string { return (*r).Kind + " " + (*r).Tenant }
 	kept := make(map[*record]bool, maxResolved)
-	for _, r := range fair.First(resolved, maxResolved, ownerOf) {
+	for _, r := range fairbuf.First(resolved, maxResolved, ownerOf) {
 		kept[r] = true
 	}
 	for _, r := range resolved {

@@ -10,7 +10,7 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 )
 
 // MaxBytes is the largest amount of memory, in bytes, for the lines that wait in one Queue.
@@ -87,7 +87,7 @@ func (q *Queue) WriteLineOf(owner string, level slog.Level, text []byte) error {
 	defer q.mu.Unlock()
 	w, cost := &q.waiting, len(text)+lineCost
 	used := len(w.text) + len(w.lines)*lineCost + cost
-	hasShare := owner == "" || fair.Admits(q.byOwner[owner]+cost, used, MaxBytes)
+	hasShare := owner == "" || fairbuf.Admits(q.byOwner[owner]+cost, used, MaxBytes)
 	if q.closed || used > MaxBytes || !hasShare {
 		q.lostLines++
 		return nil

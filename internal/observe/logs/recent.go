@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 )
 
@@ -29,7 +29,7 @@ type Line struct {
 // recent is a sink that keeps the last lines. Whoever has caused the most loses the oldest.
 type recent struct {
 	mu    sync.Mutex
-	lines fair.Ring[Line]
+	lines fairbuf.Ring[Line]
 	seq   uint64
 }
 

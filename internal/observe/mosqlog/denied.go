@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/budget"
+	"github.com/uniomq/unio/internal/lib/limits/lograte"
 	"github.com/uniomq/unio/internal/observe/reason"
 )
 
@@ -20,7 +20,7 @@ func (o *Observer) TellDenials(why func(broker.Access) *reason.Reason) { o.why =
 // one line a minute. The same applies if it subscribes to more topics than it may receive. The
 // limits of one client do not affect the lines about another client.
 type denials struct {
-	budget *budget.Budget[denial] // by client and action
+	budget *lograte.Budget[denial] // by client and action
 
 	mu     sync.Mutex // guards the fields below
 	since  time.Time  // start of the period
@@ -46,7 +46,7 @@ const (
 
 func newDenials(period time.Duration) denials {
 	return denials{
-		budget: &budget.Budget[denial]{Each: deniedEach, All: deniedAll, Period: period},
+		budget: &lograte.Budget[denial]{Each: deniedEach, All: deniedAll, Period: period},
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	trace "go.opentelemetry.io/proto/slim/otlp/trace/v1"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -167,7 +167,7 @@ func (s *Spans) reserve(span *span) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !fair.Admits(s.queued.Of(span.tenant)+1, len(s.queue)+1, queueSize) {
+	if !fairbuf.Admits(s.queued.Of(span.tenant)+1, len(s.queue)+1, queueSize) {
 		return false
 	}
 	s.queued.Add(span.tenant, 1)

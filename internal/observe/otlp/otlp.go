@@ -24,8 +24,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/lib/fair"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -43,8 +43,8 @@ type Spans struct {
 	queue    chan span // nil: there was never an endpoint
 	recent   recent
 
-	mu     sync.Mutex // guards queued
-	queued fair.Tally // the spans of each tenant in the queue
+	mu     sync.Mutex    // guards queued
+	queued fairbuf.Tally // the spans of each tenant in the queue
 
 	sent, lost atomic.Int64
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/reason"
 )
 
@@ -12,7 +12,7 @@ import (
 // displaces only itself. An entry keeps its place in its chain when its event repeats.
 type sources struct {
 	chains map[string]chain
-	counts fair.Tally
+	counts fairbuf.Tally
 	total  int
 }
 

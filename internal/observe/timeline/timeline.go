@@ -25,7 +25,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/reason"
 )
 
@@ -69,7 +69,7 @@ type Timeline struct {
 	ownEvents sources // has the other events of the broker's own clients
 
 	owners      map[string]chain // see Event.Owner
-	ownerBytes  fair.Tally       // the memory of the events of each owner
+	ownerBytes  fairbuf.Tally    // the memory of the events of each owner
 	tenantLimit int              // of ownerBytes, except for the broker's own clients
 }
 
@@ -92,7 +92,7 @@ func newTimeline(l limits) *Timeline {
 func (t *Timeline) SetMemoryLimit(bytes int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.tenantLimit = fair.Share(bytes, tenantDivisor, maxOwnerBytes)
+	t.tenantLimit = fairbuf.Share(bytes, tenantDivisor, maxOwnerBytes)
 }
 
 // An entry is the place of one event.

@@ -13,7 +13,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clip"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/mqtt"
 )
 
@@ -122,7 +122,8 @@ func (s *Uses) note(c *broker.Client, mountPoint, prefix string) {
 		u.Count += s.all[i].Count
 		s.all = slices.Delete(s.all, i, i+1)
 	}
-	s.all = fair.First(slices.Insert(s.all, 0, u), maxUses, func(u *Use) string { return u.Tenant })
+	tenantOf := func(u *Use) string { return u.Tenant }
+	s.all = fairbuf.First(slices.Insert(s.all, 0, u), maxUses, tenantOf)
 }
 
 // Subscribed is the broker's event.

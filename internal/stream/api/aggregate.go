@@ -11,7 +11,7 @@ import (
 
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/lib/clip"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/stream"
 )
 
@@ -61,7 +61,7 @@ func (s *routes) aggregate(
 	if err != nil {
 		return nil, Problem(err)
 	}
-	maxBytes := fair.Share(s.Catalog.MemoryLimit(), groupShares, maxGroupBytes)
+	maxBytes := fairbuf.Share(s.Catalog.MemoryLimit(), groupShares, maxGroupBytes)
 	if err := a.read(ctx, q, time.Now().Add(s.aggregateTime), maxBytes); err != nil {
 		return nil, Problem(err)
 	}

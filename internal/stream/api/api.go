@@ -14,7 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/stream"
 	"github.com/uniomq/unio/internal/stream/catalog"
 	"github.com/uniomq/unio/internal/stream/logspec"
@@ -36,8 +36,8 @@ type routes struct {
 	Feature
 	status *fanout.Request[statusQuery, []stream.Status]
 
-	bucketRequests turns.Slots
-	aggregations   turns.Slots
+	bucketRequests fairpool.Slots
+	aggregations   fairpool.Slots
 	paused         pausedQueries
 	// aggregateTime is how long a page of a query with aggregates reads. Tests shorten it.
 	aggregateTime time.Duration
@@ -112,7 +112,7 @@ func (f Feature) Routes(a *admin.API, m *fanout.Nodes) {
 }
 
 // acquire waits until a deadline for one of some slots, which the caller must then release.
-func acquire(ctx context.Context, slots *turns.Slots, tenant string, deadline time.Time) error {
+func acquire(ctx context.Context, slots *fairpool.Slots, tenant string, deadline time.Time) error {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	if slots.Acquire(ctx, tenant) != nil {

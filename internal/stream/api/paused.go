@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 )
 
 const (
@@ -35,7 +35,7 @@ func (p *pausedQueries) add(a *aggregateQuery) (cursor string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.all = slices.Insert(p.all, 0, pausedQuery{a, cursor})
-	p.all = fair.First(p.all, maxPaused, func(q *pausedQuery) string { return q.tenant })
+	p.all = fairbuf.First(p.all, maxPaused, func(q *pausedQuery) string { return q.tenant })
 	time.AfterFunc(pauseTime, func() { p.take(cursor, key) })
 	return cursor
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/lib/state"
-	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/stream/logset"
 	"github.com/uniomq/unio/internal/stream/logspec"
@@ -57,7 +57,7 @@ type Catalog struct {
 	current  atomic.Pointer[inForce]
 	codec    codec
 	adopter  *adopter
-	edits    turns.Slots // Tenants take turns to change the document.
+	edits    fairpool.Slots // Tenants take turns to change the document.
 
 	mu       sync.Mutex // It is held while the definitions change, and guards watchers.
 	watchers []func()

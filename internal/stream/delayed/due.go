@@ -7,7 +7,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/quota"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/internal/stream/pace"
 	"github.com/uniomq/unio/internal/tenant"
@@ -97,7 +97,7 @@ func (s *schedule) publishBatch(w *writes, tenant string, owner heldTenant) erro
 				time.Since(s.gaveUpOnNodes) > pace.UnpacedTime,
 		}
 		err = s.publish(w, unit, d, e.tenant, owner)
-		if errors.Is(err, quota.ErrBrokerFull) { // The room has run out just now.
+		if errors.Is(err, resources.ErrBrokerFull) { // The room has run out just now.
 			return nil
 		}
 		if err != nil {
@@ -137,7 +137,7 @@ func (s *schedule) publish(
 	case err == nil:
 		m.outcomes[published].Add(1)
 		return nil
-	case errors.Is(err, broker.ErrMailboxClosed), errors.Is(err, quota.ErrBrokerFull):
+	case errors.Is(err, broker.ErrMailboxClosed), errors.Is(err, resources.ErrBrokerFull):
 		return err
 	case errors.Is(err, mqtt.QuotaExceeded):
 		m.drop(d, broker.DropStoreFull)

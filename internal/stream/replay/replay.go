@@ -16,7 +16,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/stream"
 	"github.com/uniomq/unio/internal/stream/catalog"
@@ -168,7 +168,7 @@ func (s *Replays) end(j *job, err error) {
 	text := fmt.Sprintf("The replay %s of the stream %s has published %d messages, and is %s",
 		status.ID, j.stream.Qualified(), status.Published, status.State)
 	isRunning := func(j *job) bool { return j.status.State == Running }
-	kept := fair.First(slices.DeleteFunc(slices.Clone(s.jobs), isRunning), maxEnded,
+	kept := fairbuf.First(slices.DeleteFunc(slices.Clone(s.jobs), isRunning), maxEnded,
 		func(j **job) string { return (*j).stream.Tenant })
 	s.jobs = slices.DeleteFunc(s.jobs,
 		func(j *job) bool { return !isRunning(j) && !slices.Contains(kept, j) })

@@ -22,9 +22,9 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/lib/reach"
 	"github.com/uniomq/unio/internal/lib/sigv4"
-	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
@@ -45,7 +45,7 @@ type Store struct {
 	// client sends the requests.
 	client http.Client
 	// readSlots bounds the requests that are open.
-	readSlots turns.Slots
+	readSlots fairpool.Slots
 
 	// mu guards the following fields.
 	mu sync.Mutex

@@ -17,8 +17,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/sharded"
-	"github.com/uniomq/unio/internal/lib/charge"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -41,7 +41,7 @@ const (
 // queue (its mailbox), or a call of a named operation (an Op).
 type Service struct {
 	// Budgets is charged for the CPU time of tenants. It may be nil, and is set before Start.
-	Budgets *charge.Accounts
+	Budgets *metering.Accounts
 
 	// log is the broker's log.
 	log *slog.Logger

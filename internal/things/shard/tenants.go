@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/internal/lib/cores"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
@@ -17,24 +17,24 @@ type tenantLimits struct {
 	backlog backlog
 	// responseBytes has the bytes that each tenant's MQTT requests have added to commits in
 	// progress.
-	responseBytes turns.Shares
+	responseBytes fairpool.Shares
 	// handlerSlots bounds how many of a tenant's MQTT requests the workers handle at one time.
-	handlerSlots turns.Slots
+	handlerSlots fairpool.Slots
 	// requestSlots bounds a tenant's concurrent requests that do not wait in the queue of a shard,
 	// such as those by HTTP. See Service.BeginRequest.
-	requestSlots turns.Slots
+	requestSlots fairpool.Slots
 	// streamSlots bounds a tenant's concurrent MQTT requests for file streams. See
 	// Service.BeginStreamRequest.
-	streamSlots turns.Slots
+	streamSlots fairpool.Slots
 	// s3Slots bounds a tenant's concurrent HTTP requests that read from the S3 store. See
 	// Service.BeginS3Work.
-	s3Slots turns.Slots
+	s3Slots fairpool.Slots
 	// longWorkSlots bounds a tenant's concurrent lists, searches and key generations. See
 	// Service.BeginLongWork.
-	longWorkSlots turns.Slots
+	longWorkSlots fairpool.Slots
 	// largeBodySlots bounds the large HTTP bodies that are read from one address at a time. See
 	// Service.BeginLargeBody.
-	largeBodySlots turns.Slots
+	largeBodySlots fairpool.Slots
 	// pageSize is the number of a tenant's stored items, such as things, that a list reads at once.
 	pageSize atomic.Int64
 }
@@ -121,7 +121,9 @@ func (s *Service) BeginLargeBody(ctx context.Context, address string) (end func(
 
 // acquireSlot waits for one of the slots of a key, until ctx ends. The empty key has no limit. what
 // names the slots in the error.
-func acquireSlot(ctx context.Context, slots *turns.Slots, key, what string) (end func(), _ error) {
+func acquireSlot(
+	ctx context.Context, slots *fairpool.Slots, key, what string,
+) (end func(), _ error) {
 	if key == "" {
 		return func() {}, nil
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/lib/lru"
-	"github.com/uniomq/unio/internal/lib/turns"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/s3"
 )
@@ -44,7 +44,7 @@ type cache struct {
 	// store has the objects.
 	store *s3.Store
 	// readSlots bounds the reads of each tenant, which may outlast the requests that began them.
-	readSlots turns.Slots
+	readSlots fairpool.Slots
 	// lifetime is the context of the reads, and stop ends it.
 	lifetime context.Context
 	stop     context.CancelFunc

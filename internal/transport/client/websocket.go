@@ -12,8 +12,8 @@ import (
 
 	"github.com/coder/websocket"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/errno"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // WebSocketError is the error of a failed WebSocket handshake.
@@ -38,7 +38,7 @@ func upgrade(ctx context.Context, conn net.Conn, host, path string) (net.Conn, e
 			DialContext: func(context.Context, string, string) (net.Conn, error) {
 				return conn, nil
 			},
-			DisableKeepAlives: true, MaxResponseHeaderBytes: bounded.MaxHeader,
+			DisableKeepAlives: true, MaxResponseHeaderBytes: readlimit.MaxHeader,
 		},
 		// a redirection is an answer like other refusals, because it needs another connection
 		CheckRedirect: func(*http.Request, []*http.Request) error {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/transport/httpfiles"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 )
@@ -67,7 +67,7 @@ type Server struct {
 	endpoints map[string]Endpoint // by pattern
 	csrf      *http.CrossOriginProtection
 	server    *httpserver.Server
-	bodies    turns.Slots // They are bytes, by network.
+	bodies    fairpool.Slots // They are bytes, by network.
 }
 
 // New returns a server without endpoints. It returns an error if HTTPDir is not a folder that can

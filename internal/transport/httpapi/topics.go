@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/turns"
+	"github.com/uniomq/unio/internal/lib/limits/fairpool"
 	"github.com/uniomq/unio/internal/transport/httpserver"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -132,7 +132,7 @@ func (s *Server) readBody(
 	if r.ContentLength >= 0 {
 		size = min(r.ContentLength, limit)
 	}
-	claim := turns.Claim{Key: httpserver.ConnOf(ctx).Network().String(), Count: size}
+	claim := fairpool.Claim{Key: httpserver.ConnOf(ctx).Network().String(), Count: size}
 	if _, err := s.bodies.Claim(ctx, claim); err != nil {
 		return nil, errBodies
 	}

@@ -17,8 +17,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/access/auth"
-	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/failover"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -91,7 +91,7 @@ func New(o Options) (*Backend, error) {
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true,
 		DialContext:     new(failover.Dialer).DialContext,
-		IdleConnTimeout: 90 * time.Second, MaxResponseHeaderBytes: bounded.MaxHeader,
+		IdleConnTimeout: 90 * time.Second, MaxResponseHeaderBytes: readlimit.MaxHeader,
 		MaxConnsPerHost: b.Connections(), TLSHandshakeTimeout: 10 * time.Second,
 	}
 	transport.MaxIdleConnsPerHost = transport.MaxConnsPerHost

@@ -17,9 +17,9 @@ import (
 	gojwt "github.com/golang-jwt/jwt/v5"
 
 	"github.com/uniomq/unio/internal/access/auth"
-	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/failover"
 	"github.com/uniomq/unio/internal/lib/jwks"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -84,7 +84,7 @@ func newKeys(o *Options) (*keys, error) {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.DialContext = new(failover.Dialer).DialContext
-	transport.MaxResponseHeaderBytes = bounded.MaxHeader
+	transport.MaxResponseHeaderBytes = readlimit.MaxHeader
 	var err error
 	if transport.TLSClientConfig, err = certs.Trusting(o.CA); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	ber "github.com/go-asn1-ber/asn1-ber"
 	"github.com/go-ldap/ldap/v3"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 const (
@@ -17,9 +17,9 @@ const (
 	elementCost = 192 // what the library needs for an element of BER besides its contents
 )
 
-// frame is a bounded.Framing for one element of BER, or for the header of a constructed one. The
+// frame is a readlimit.Framing for one element of BER, or for the header of a constructed one. The
 // library copies the contents at each level of nesting, so each level is charged.
-func frame(r *bounded.Reader) (int, error) {
+func frame(r *readlimit.Reader) (int, error) {
 	const constructed, longTag, longLength, maxLengthBytes = 0x20, 0x1f, 0x80, 4
 	header, err := r.Peek(2)
 	if err != nil {
@@ -27,7 +27,7 @@ func frame(r *bounded.Reader) (int, error) {
 	}
 	size := int64(header[1])
 	if header[0]&longTag == longTag || size == longLength || size > longLength+maxLengthBytes {
-		return 0, bounded.ErrMalformed // LDAP has only definite lengths (RFC 4511, 5.1)
+		return 0, readlimit.ErrMalformed // LDAP has only definite lengths (RFC 4511, 5.1)
 	}
 	if size > longLength {
 		header, err = r.Peek(2 + int(size-longLength))
@@ -61,7 +61,7 @@ func secure(
 		if _, err := socket.Write([]byte(startTLSRequest)); err != nil {
 			return nil, err
 		}
-		response, err := ber.ReadPacket(bounded.NewConn(socket, maxResponse, frame))
+		response, err := ber.ReadPacket(readlimit.NewConn(socket, maxResponse, frame))
 		if err != nil {
 			return nil, err
 		}

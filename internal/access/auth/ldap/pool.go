@@ -12,8 +12,8 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/failover"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // maxConnections is the maximum number of connections to each server. Further callers wait.
@@ -191,7 +191,7 @@ func (p *pool) dial(ctx context.Context, u *url.URL) (*conn, error) {
 			return nil, ldap.NewError(ldap.ErrorNetwork, err)
 		}
 	}
-	c := ldap.NewConn(bounded.NewExchange(stream, maxResponse, frame), encrypted)
+	c := ldap.NewConn(readlimit.NewExchange(stream, maxResponse, frame), encrypted)
 	c.Start()
 	return &conn{c, address}, nil
 }

@@ -14,7 +14,7 @@ import (
 
 	redigo "github.com/gomodule/redigo/redis"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -81,7 +81,7 @@ func (s *server) dial(ctx context.Context) (redigo.Conn, error) {
 	}
 	dialBounded := func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := reach(ctx, network, address)
-		return bounded.NewExchange(conn, bounded.Default, bounded.Redis), err
+		return readlimit.NewExchange(conn, readlimit.Default, readlimit.Redis), err
 	}
 	c, err := redigo.DialContext(ctx, "tcp", s.address, redigo.DialContextFunc(dialBounded))
 	if err != nil {

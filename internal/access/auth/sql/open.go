@@ -14,9 +14,9 @@ import (
 	"github.com/ncruces/go-sqlite3"
 	"github.com/ncruces/go-sqlite3/driver"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 	"github.com/uniomq/unio/internal/lib/sqldriver"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
@@ -62,7 +62,7 @@ func open(o *Options) (db *sql.DB, numbered bool, err error) {
 		if password != "" {
 			cfg.Password = password
 		}
-		return sqldriver.Postgres(cfg, bounded.Default, bounded.MaxIterations), true, nil
+		return sqldriver.Postgres(cfg, readlimit.Default, readlimit.MaxIterations), true, nil
 	case "mysql", "mariadb":
 		db, err = openMySQL(u, password)
 		return db, false, err
@@ -114,7 +114,7 @@ func openMySQL(u *url.URL, password string) (*sql.DB, error) {
 			return nil, fmt.Errorf("expected tls or socket in auth_sql_url, not %q", name)
 		}
 	}
-	db, err := sqldriver.MySQL(cfg, bounded.Default)
+	db, err := sqldriver.MySQL(cfg, readlimit.Default)
 	if err != nil {
 		return nil, errURL
 	}

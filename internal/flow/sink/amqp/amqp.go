@@ -19,7 +19,7 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/sink"
-	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // options are the keys of a connector.
@@ -40,7 +40,7 @@ type connector struct {
 	mu   sync.Mutex
 	conn *amqp.Connection // nil: not connected
 	// wire is what conn reads from.
-	wire *bounded.Conn
+	wire *readlimit.Conn
 	free []*channel // that no goroutine uses
 	// The size of the largest message that the server has taken over conn.
 	largest atomic.Int64
@@ -52,7 +52,7 @@ type channel struct {
 	returned chan amqp.Return
 	ended    chan *amqp.Error // why the server has ended it
 	conn     *amqp.Connection
-	wire     *bounded.Conn
+	wire     *readlimit.Conn
 }
 
 // New makes a connector to RabbitMQ.
@@ -104,7 +104,7 @@ func (c *connector) connect(ctx context.Context) error {
 		if err != nil {
 			return nil, err
 		}
-		c.wire = bounded.NewConn(socket, c.limits.Response, c.frame)
+		c.wire = readlimit.NewConn(socket, c.limits.Response, c.frame)
 		stop = context.AfterFunc(ctx, func() { _ = socket.Close() })
 		// The library removes the deadline after the handshake.
 		return c.wire, socket.SetDeadline(time.Now().Add(sink.DialTimeout))
@@ -138,7 +138,7 @@ func (c *connector) take(ctx context.Context) (*channel, error) {
 	if slices.ContainsFunc(c.free, func(ch *channel) bool { return len(ch.returned) > 0 }) {
 		c.conn = nil // the server returns messages that nobody has sent
 		abort(conn, wire)
-		return nil, bounded.ErrMalformed
+		return nil, readlimit.ErrMalformed
 	}
 	wire.Renew(c.inFlight.Load())
 	defer context.AfterFunc(ctx, func() { abort(conn, wire) })() // the library has no timeouts

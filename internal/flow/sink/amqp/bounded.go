@@ -3,7 +3,7 @@ package amqp
 import (
 	"encoding/binary"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // The layout of frames: a type, a channel, the size of the payload, the payload, and an end mark.
@@ -78,8 +78,8 @@ func skip(data []byte, layout string) (rest []byte, ok bool) {
 // confirmation, and keeps those that it does not expect, so tags need a limit.
 func (c *connector) maxTag() uint64 { return uint64(c.limits.Response / tagCost) }
 
-// frame is a bounded.Framing.
-func (c *connector) frame(r *bounded.Reader) (int, error) {
+// frame is a readlimit.Framing.
+func (c *connector) frame(r *readlimit.Reader) (int, error) {
 	header, err := r.Peek(frameHeaderSize)
 	if err != nil {
 		return 0, err
@@ -89,13 +89,13 @@ func (c *connector) frame(r *bounded.Reader) (int, error) {
 	length := frameHeaderSize + int(size) + 1
 	switch {
 	case kind == heartbeatFrame && channel != 0: // the library would panic
-		return 0, bounded.ErrMalformed
+		return 0, readlimit.ErrMalformed
 	case (kind == headerFrame || kind == bodyFrame) && channel == 0:
-		return 0, bounded.ErrMalformed // the library would start a goroutine for each
+		return 0, readlimit.ErrMalformed // the library would start a goroutine for each
 	case kind == bodyFrame:
 		return length, r.Spend(size + frameCost)
 	case size > maxControlPayload:
-		return 0, bounded.TooLarge(maxControlPayload)
+		return 0, readlimit.TooLarge(maxControlPayload)
 	}
 	whole, err := r.Peek(length)
 	if err != nil {
@@ -118,27 +118,27 @@ func (c *connector) frame(r *bounded.Reader) (int, error) {
 // its size, and would take what is left for the next frame.
 func (c *connector) checkMethod(channel uint16, payload []byte) error {
 	if len(payload) < 4 {
-		return bounded.ErrMalformed
+		return readlimit.ErrMalformed
 	}
 	m := method{binary.BigEndian.Uint16(payload), binary.BigEndian.Uint16(payload[2:])}
 	layout, known := layouts[m]
 	known = known && (m.class == connectionClass) == (channel == 0)
 	arguments := payload[4:]
 	if rest, ok := skip(arguments, layout); !known || !ok || len(rest) > 0 {
-		return bounded.ErrMalformed
+		return readlimit.ErrMalformed
 	}
 	if (m == basicAck || m == basicNack) && binary.BigEndian.Uint64(arguments) > c.maxTag() {
-		return bounded.ErrMalformed
+		return readlimit.ErrMalformed
 	}
 	return nil
 }
 
 // chargeContent charges for the body that a returned message announces, and for its headers.
-func chargeContent(r *bounded.Reader, payload []byte) error {
+func chargeContent(r *readlimit.Reader, payload []byte) error {
 	const bodySizeAt, flagsAt, propertiesAt = 4, 12, 14
 	const hasType, hasEncoding, hasHeaders = 0x80, 0x40, 0x20
 	if len(payload) < propertiesAt {
-		return bounded.ErrMalformed
+		return readlimit.ErrMalformed
 	}
 	if err := r.Spend(int64(binary.BigEndian.Uint64(payload[bodySizeAt:]))); err != nil {
 		return err
@@ -154,7 +154,7 @@ func chargeContent(r *bounded.Reader, payload []byte) error {
 	}
 	rest, ok := skip(properties, "l")
 	if !ok {
-		return bounded.ErrMalformed
+		return readlimit.ErrMalformed
 	}
 	return r.Spend(int64(len(properties)-len(rest)) * tableCost)
 }

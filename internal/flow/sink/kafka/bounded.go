@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/uniomq/unio/internal/flow/sink"
-	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // The limits for one client of a tenant's connector.
@@ -88,7 +88,7 @@ func (f *footprint) addMetadata(version int16, body []byte) error {
 		kmsg.SkipTags(&rest)
 	}
 	if response.ReadFrom(rest.Src) != nil {
-		return bounded.ErrMalformed
+		return readlimit.ErrMalformed
 	}
 	for _, broker := range response.Brokers {
 		if err := f.addBroker(broker.NodeID); err != nil {
@@ -100,7 +100,7 @@ func (f *footprint) addMetadata(version int16, body []byte) error {
 			continue
 		}
 		if !sink.KafkaTopic.MatchString(*topic.Topic) {
-			return bounded.ErrMalformed
+			return readlimit.ErrMalformed
 		}
 		if err := f.addTopic(*topic.Topic, len(topic.Partitions)); err != nil {
 			return err
@@ -133,14 +133,14 @@ func (f *footprint) dialer(dial sink.Dialer, metadataBytes int64) sink.Dialer {
 			return nil, err
 		}
 		c := &conn{of: f, release: release}
-		c.Conn = bounded.NewConn(socket, metadataBytes, c.frame)
+		c.Conn = readlimit.NewConn(socket, metadataBytes, c.frame)
 		return c, nil
 	}
 }
 
 // conn is a connection of a tenant's connector.
 type conn struct {
-	*bounded.Conn
+	*readlimit.Conn
 	of      *footprint
 	release func()
 
@@ -180,8 +180,8 @@ func (c *conn) answered() (oldest request) {
 	return oldest
 }
 
-// frame is a bounded.Framing. The library closes a connection after a timeout.
-func (c *conn) frame(r *bounded.Reader) (int, error) {
+// frame is a readlimit.Framing. The library closes a connection after a timeout.
+func (c *conn) frame(r *readlimit.Reader) (int, error) {
 	const sizeBytes, headerSize = 4, 8
 	header, err := r.Peek(sizeBytes)
 	if err != nil {
@@ -189,12 +189,12 @@ func (c *conn) frame(r *bounded.Reader) (int, error) {
 	}
 	length := sizeBytes + int(int32(binary.BigEndian.Uint32(header)))
 	if length < sizeBytes {
-		return 0, bounded.ErrMalformed
+		return 0, readlimit.ErrMalformed
 	}
 	sent := c.answered()
 	if sent.key != kmsg.Metadata {
 		if limit := responseBase + sent.size; length > limit {
-			return 0, bounded.TooLarge(int64(limit))
+			return 0, readlimit.TooLarge(int64(limit))
 		}
 		return length, nil
 	}
@@ -222,7 +222,7 @@ type scramSession struct {
 }
 
 func (s scramSession) Challenge(challenge []byte) (done bool, response []byte, err error) {
-	if err := bounded.SCRAM(challenge, s.iterations); err != nil {
+	if err := readlimit.SCRAM(challenge, s.iterations); err != nil {
 		return false, nil, err
 	}
 	return s.Session.Challenge(challenge)

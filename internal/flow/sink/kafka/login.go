@@ -17,8 +17,8 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/uniomq/unio/internal/flow/sink"
-	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
 
@@ -130,13 +130,13 @@ func (o *options) webClient(t sink.Table) *http.Client {
 		if err != nil {
 			return nil, err
 		}
-		return bounded.NewConn(conn, limit, bounded.Stream), nil
+		return readlimit.NewConn(conn, limit, readlimit.Stream), nil
 	}
 	return &http.Client{
 		Timeout: sink.DialTimeout,
 		Transport: &http.Transport{
 			DialContext: dialBounded, TLSClientConfig: config, DisableKeepAlives: true,
-			DisableCompression: true, MaxResponseHeaderBytes: bounded.MaxHeader,
+			DisableCompression: true, MaxResponseHeaderBytes: readlimit.MaxHeader,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse

@@ -12,7 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/uniomq/unio/internal/lib/bounded"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // dialer makes the connection of one link. It also does the handshake of TLS, which follows the
@@ -20,8 +20,8 @@ import (
 type dialer struct {
 	*connector
 	ctx    context.Context
-	socket net.Conn      // of the last attempt
-	conn   *bounded.Conn // what the library has of it
+	socket net.Conn        // of the last attempt
+	conn   *readlimit.Conn // what the library has of it
 }
 
 // SkipTLSHandshake tells the library that Dial does the handshake.
@@ -45,11 +45,11 @@ func (d *dialer) Dial(network, address string) (net.Conn, error) {
 
 // greet reads the server's INFO, and starts TLS if either side wants it. The result has the INFO
 // again.
-func (d *dialer) greet(address string) (*bounded.Conn, error) {
+func (d *dialer) greet(address string) (*readlimit.Conn, error) {
 	if err := d.socket.SetDeadline(time.Now().Add(nats.DefaultTimeout)); err != nil {
 		return nil, err
 	}
-	plain := bounded.NewConn(d.socket, d.limits.Response, frame)
+	plain := readlimit.NewConn(d.socket, d.limits.Response, frame)
 	line, err := plain.Line()
 	if err != nil {
 		return nil, err
@@ -77,8 +77,8 @@ func (d *dialer) greet(address string) (*bounded.Conn, error) {
 		return nil, err
 	}
 	again := io.MultiReader(bytes.NewReader(line), secure)
-	reader := bounded.NewReader(again, plain.Budget, frame)
-	return &bounded.Conn{Conn: secure, Reader: reader}, nil
+	reader := readlimit.NewReader(again, plain.Budget, frame)
+	return &readlimit.Conn{Conn: secure, Reader: reader}, nil
 }
 
 const (
@@ -89,15 +89,16 @@ const (
 
 var crlf = []byte("\r\n")
 
-// frame is a bounded.Framing. The library allocates the size that MSG and HMSG announce. It accepts
-// other line endings than CRLF, but might then see the start of a line where frame sees none.
-func frame(r *bounded.Reader) (int, error) {
+// frame is a readlimit.Framing. The library allocates the size that MSG and HMSG announce. It
+// accepts other line endings than CRLF, but might then see the start of a line where frame sees
+// none.
+func frame(r *readlimit.Reader) (int, error) {
 	line, err := r.Line()
 	if err != nil {
 		return 0, err
 	}
 	if len(line) <= len(crlf) || bytes.IndexByte(line, '\r') != len(line)-len(crlf) {
-		return 0, bounded.ErrMalformed
+		return 0, readlimit.ErrMalformed
 	}
 	if bytes.IndexByte([]byte("MmHh"), line[0]) < 0 {
 		return len(line), r.Spend(int64(len(line) + lineCost))
@@ -106,17 +107,17 @@ func frame(r *bounded.Reader) (int, error) {
 	last := arguments[bytes.LastIndexAny(arguments, " \t")+1:]
 	size, err := strconv.ParseUint(string(last), 10, 64)
 	if err != nil {
-		return 0, bounded.ErrMalformed
+		return 0, readlimit.ErrMalformed
 	}
 	if size > maxMessage {
-		return 0, bounded.TooLarge(maxMessage)
+		return 0, readlimit.TooLarge(maxMessage)
 	}
 	message, err := r.Peek(len(line) + int(size) + len(crlf))
 	if err != nil {
 		return 0, err
 	}
 	if !bytes.HasSuffix(message, crlf) {
-		return 0, bounded.ErrMalformed
+		return 0, readlimit.ErrMalformed
 	}
 	return len(message), r.Spend(int64(len(message) + lineCost))
 }

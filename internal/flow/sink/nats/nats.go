@@ -22,9 +22,9 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/sink"
-	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/failover"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // options are the keys of a connector.
@@ -54,7 +54,7 @@ type connector struct {
 type link struct {
 	*nats.Conn
 	socket net.Conn
-	reader *bounded.Reader
+	reader *readlimit.Reader
 	stream jetstream.JetStream
 	denied []string // the errors about permissions; complete when ended is closed
 	ended  chan struct{}

@@ -17,8 +17,8 @@ import (
 	"github.com/uniomq/unio/internal/flow/lang"
 	"github.com/uniomq/unio/internal/flow/lang/escape"
 	"github.com/uniomq/unio/internal/flow/sink"
-	"github.com/uniomq/unio/internal/lib/bounded"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
+	"github.com/uniomq/unio/internal/lib/limits/readlimit"
 )
 
 // options are the keys of a connector.
@@ -91,7 +91,7 @@ func New(t sink.Table) sink.Connector {
 func (c *connector) dial(ctx context.Context) (redigo.Conn, error) {
 	reach := func(ctx context.Context, network, address string) (net.Conn, error) {
 		nc, err := c.reach(ctx, network, address)
-		return bounded.NewExchange(nc, c.limits.Response, bounded.Redis), err
+		return readlimit.NewExchange(nc, c.limits.Response, readlimit.Redis), err
 	}
 	conn, err := redigo.DialContext(ctx, "tcp", c.address, redigo.DialContextFunc(reach),
 		redigo.DialWriteTimeout(sink.DialTimeout))

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
@@ -132,7 +132,7 @@ func Latest(all []timeline.Event) (latest []timeline.Event) {
 	addressAt := func(i *int) string { return addressOf(&all[*i]) }
 	for event, limit := range limits {
 		ownRoom := 0
-		for _, i := range fair.First(candidates[event], limit, ownerOf) {
+		for _, i := range fairbuf.First(candidates[event], limit, ownerOf) {
 			if ownerOf(&i) == "" {
 				ownRoom++
 			} else {
@@ -140,7 +140,7 @@ func Latest(all []timeline.Event) (latest []timeline.Event) {
 			}
 		}
 		own := slices.DeleteFunc(candidates[event], func(i int) bool { return ownerOf(&i) != "" })
-		kept = append(kept, fair.First(own, ownRoom, addressAt)...)
+		kept = append(kept, fairbuf.First(own, ownRoom, addressAt)...)
 	}
 	slices.Sort(kept)
 	for _, i := range kept {

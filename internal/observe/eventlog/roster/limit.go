@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
 
@@ -107,10 +107,10 @@ func (r *Roster) keep(all []*record, limit int) (kept, dropped []*record) {
 		return all, nil
 	}
 	isOwn := func(c *record) bool { return c.Tenant() == "" }
-	kept = fair.First(all, limit, func(c **record) string { return (*c).Tenant() })
+	kept = fairbuf.First(all, limit, func(c **record) string { return (*c).Tenant() })
 	kept = slices.DeleteFunc(kept, isOwn)
 	own := slices.DeleteFunc(slices.Clone(all), func(c *record) bool { return !isOwn(c) })
-	kept = append(kept, fair.First(own, limit-len(kept), sourceOf)...)
+	kept = append(kept, fairbuf.First(own, limit-len(kept), sourceOf)...)
 	isKept := make(map[*record]bool, len(kept))
 	for _, c := range kept {
 		isKept[c] = true

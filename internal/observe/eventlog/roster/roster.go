@@ -19,7 +19,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/lib/fair"
+	"github.com/uniomq/unio/internal/lib/limits/fairbuf"
 	"github.com/uniomq/unio/internal/observe/timeline"
 )
 
@@ -73,7 +73,9 @@ func New(o Options) *Roster {
 func (r *Roster) Configure(cfg *config.Config) { r.cfg = cfg }
 
 // Limit returns how many gone clients are kept, apart from the one-time clients.
-func (r *Roster) Limit() int { return fair.Share(r.cfg.MemoryLimit, memoryPerClient, maxClients) }
+func (r *Roster) Limit() int {
+	return fairbuf.Share(r.cfg.MemoryLimit, memoryPerClient, maxClients)
+}
 
 // Clients returns all clients, including those that are connected or have a session. The caller
 // must not change the result.
