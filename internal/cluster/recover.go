@@ -17,7 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/storage/integrity"
 	"github.com/uniomq/unio/store/disk"
 )
 

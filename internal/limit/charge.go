@@ -44,7 +44,7 @@ func (l *Limiter) CPUsOf(tenant string) int64 {
 	return cpus
 }
 
-// resources maps the quantities that the broker charges for to the resources of package charge.
+// resources maps the quantities that the broker charges for to the resources of package metering.
 var resources = map[acl.Quantity]metering.Resource{
 	acl.Memory: metering.Memory, acl.Buffered: metering.Buffered, acl.CPUs: metering.CPUs,
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/storage/integrity"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"

@@ -61,11 +61,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/lib/integrity"
 	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/sizes"
-	"github.com/uniomq/unio/internal/lib/spool"
+	"github.com/uniomq/unio/internal/storage/integrity"
+	"github.com/uniomq/unio/internal/storage/spool"
 	"github.com/uniomq/unio/store"
 )
 

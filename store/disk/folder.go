@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/storage/integrity"
 )
 
 // Parts of the names of the new folder, and of the one that it replaces.

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	versions "github.com/uniomq/unio/internal/lib/format"
-	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/storage/integrity"
 )
 
 // ErrVersion means that the folder was written by a version with another format.

@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/integrity"
-	"github.com/uniomq/unio/internal/lib/spool"
+	"github.com/uniomq/unio/internal/storage/integrity"
+	"github.com/uniomq/unio/internal/storage/spool"
 )
 
 // syncFS counts the syncs of the log. If the options say so, it delays them until the next

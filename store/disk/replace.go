@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/lib/integrity"
 	"github.com/uniomq/unio/internal/lib/sizes"
+	"github.com/uniomq/unio/internal/storage/integrity"
 	"github.com/uniomq/unio/store"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
-	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/storage/integrity"
 	"github.com/uniomq/unio/store/disk"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/uniomq/unio/internal/lib/integrity"
-	"github.com/uniomq/unio/internal/lib/spool"
+	"github.com/uniomq/unio/internal/storage/integrity"
+	"github.com/uniomq/unio/internal/storage/spool"
 )
 
 // openDisk opens the database of the logs.

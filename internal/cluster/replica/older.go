@@ -6,7 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/storage/integrity"
 	"github.com/uniomq/unio/store/disk"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/uniomq/unio/internal/lib/integrity"
+	"github.com/uniomq/unio/internal/storage/integrity"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"

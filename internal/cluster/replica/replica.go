@@ -32,11 +32,11 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/uniomq/unio/internal/lib/integrity"
 	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/sizes"
-	"github.com/uniomq/unio/internal/lib/spool"
+	"github.com/uniomq/unio/internal/storage/integrity"
+	"github.com/uniomq/unio/internal/storage/spool"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )

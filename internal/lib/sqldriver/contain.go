@@ -1,6 +1,6 @@
 // Package sqldriver opens PostgreSQL and MySQL so that a server cannot crash the process or fill
-// its memory. Package bounded limits what the drivers read. A panic in a driver becomes an error of
-// that connection, also in the goroutines of database/sql.
+// its memory. Package readlimit limits what the drivers read. A panic in a driver becomes an error
+// of that connection, also in the goroutines of database/sql.
 package sqldriver
 
 import (

@@ -3,7 +3,7 @@ package integrity
 import (
 	"hash/crc32"
 
-	"github.com/uniomq/unio/internal/lib/appender"
+	"github.com/uniomq/unio/internal/storage/appender"
 )
 
 // Append is Write and SyncData in one job of the Tracker's appender. Without an appender it does

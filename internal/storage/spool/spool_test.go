@@ -18,7 +18,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/lib/spool"
+	"github.com/uniomq/unio/internal/storage/spool"
 	"github.com/uniomq/unio/internal/testkit/spooltest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )

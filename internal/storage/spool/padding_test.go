@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/lib/spool"
+	"github.com/uniomq/unio/internal/storage/spool"
 )
 
 const firstLog = "000002.log"

@@ -4,7 +4,7 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/appender"
+	"github.com/uniomq/unio/internal/storage/appender"
 )
 
 // Log is a write-ahead log. It keeps small writes until the sync that follows them, so that one

@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/lib/appender"
+	"github.com/uniomq/unio/internal/storage/appender"
 )
 
 // Tracker is a file system that rewrites PROGRESS after each sync of the manifest or a log. So

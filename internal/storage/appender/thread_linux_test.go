@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/uniomq/unio/internal/lib/appender"
+	"github.com/uniomq/unio/internal/storage/appender"
 )
 
 func must(t *testing.T, err error) {

@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/uniomq/unio/internal/lib/spool"
+	"github.com/uniomq/unio/internal/storage/spool"
 )
 
 // The commits take both ways to the disk: an appender, and ordinary calls if they are large or the
