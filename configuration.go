@@ -9,9 +9,9 @@ import (
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/explain"
 	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/brokerpart"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
-	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/observe/logs"
 	"github.com/uniomq/unio/internal/observe/otlp"
 	"github.com/uniomq/unio/internal/part"
@@ -42,7 +42,7 @@ func CheckFiles(cfg *config.Config) ([]config.Warning, error) {
 	for _, checked := range slices.Concat(part.List{
 		access.Check(absent), transport.New(transport.Options{Shared: absent}),
 		admin.NewPart(admin.Options{}, nil, nil), otlp.New(nil, nil),
-		engine.New(engine.Options{}),
+		brokerpart.New(brokerpart.Options{}),
 	}, newFeatures(new(services)).parts()) {
 		p, err := checked.Prepare(cfg)
 		if err != nil {
@@ -56,7 +56,7 @@ func CheckFiles(cfg *config.Config) ([]config.Warning, error) {
 	}
 	secret, err := cluster.CheckSecret(cfg)
 	mistakes = mistakes.Add(err, "", 0, "")
-	warnings = slices.Concat(warnings, secret, engine.CheckSpace(cfg))
+	warnings = slices.Concat(warnings, secret, brokerpart.CheckSpace(cfg))
 	if len(mistakes) > 0 {
 		return warnings, mistakes
 	}
@@ -67,7 +67,7 @@ func CheckFiles(cfg *config.Config) ([]config.Warning, error) {
 func ListenerName(l config.Listener) string { return l.Name() }
 
 // StoreSync returns when the store of a configuration is synced to the disk.
-func StoreSync(cfg *config.Config) disk.Sync { return engine.StoreSync(cfg) }
+func StoreSync(cfg *config.Config) disk.Sync { return brokerpart.StoreSync(cfg) }
 
 // The question to [Explain], and the parts of its answer.
 type (

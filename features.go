@@ -7,17 +7,17 @@ import (
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/auth"
 	"github.com/uniomq/unio/internal/access/auth/guard"
-	"github.com/uniomq/unio/internal/aclrefresh"
 	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/aclrefresh"
 	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/crash"
+	"github.com/uniomq/unio/internal/admin/exposure"
 	"github.com/uniomq/unio/internal/admin/learnapi"
 	"github.com/uniomq/unio/internal/bridge"
 	bridges "github.com/uniomq/unio/internal/bridge/api"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/sharded"
-	"github.com/uniomq/unio/internal/crash"
-	"github.com/uniomq/unio/internal/exposure"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/alert"
 	flows "github.com/uniomq/unio/internal/flow/api"
@@ -27,10 +27,10 @@ import (
 	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/limit"
+	"github.com/uniomq/unio/internal/metrics"
 	"github.com/uniomq/unio/internal/metrics/topiccount"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/part"
-	"github.com/uniomq/unio/internal/pins"
 	"github.com/uniomq/unio/internal/presence"
 	"github.com/uniomq/unio/internal/retired"
 	retiredapi "github.com/uniomq/unio/internal/retired/api"
@@ -40,6 +40,7 @@ import (
 	"github.com/uniomq/unio/internal/stream/delayed"
 	"github.com/uniomq/unio/internal/stream/feed"
 	"github.com/uniomq/unio/internal/stream/logset"
+	"github.com/uniomq/unio/internal/stream/pins"
 	"github.com/uniomq/unio/internal/stream/queue"
 	"github.com/uniomq/unio/internal/stream/replay"
 	"github.com/uniomq/unio/internal/stream/seed"
@@ -342,7 +343,13 @@ func pinsFeature(v *services) feature {
 
 func aclRefreshFeature(v *services) feature {
 	f := aclrefresh.New(v.log, v.broker)
-	return feature{Part: f, routes: f.Routes, problems: f.Problems, metrics: f.Metrics}
+	failures := func() []metrics.Metric {
+		return []metrics.Metric{metrics.NewSource(f.Failures).Metric(metrics.Metric{
+			Name: "unio_acl_refresh_failures_total", Kind: metrics.Counter,
+			Help: "Times that a client kept its old ACL because a backend failed.",
+		}, func(n int64, add metrics.Adder) { add(float64(n)) })}
+	}
+	return feature{Part: f, routes: f.Routes, problems: f.Problems, metrics: failures}
 }
 
 func presenceFeature(v *services) feature {

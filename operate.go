@@ -11,7 +11,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/explain"
-	"github.com/uniomq/unio/internal/engine"
+	"github.com/uniomq/unio/internal/brokerpart"
 	"github.com/uniomq/unio/internal/transport"
 )
 
@@ -92,12 +92,12 @@ func (s *Server) admits(a *Answer) error {
 // filter has a line, with the clients that have subscribed to it, and their QoS. Shared
 // subscriptions come last. Lines are sorted by name, which Mosquitto does not do.
 func (s *Server) PrintSubscriptions(w io.Writer) error {
-	return engine.PrintSubscriptions(w, s.broker)
+	return brokerpart.PrintSubscriptions(w, s.broker)
 }
 
 // Save syncs the store to the disk, and returns its path. The path is empty if the server stores
 // nothing.
-func (s *Server) Save() (path string, err error) { return s.engine.Save() }
+func (s *Server) Save() (path string, err error) { return s.brokerPart.Save() }
 
 // ReopenAudit opens the file of the audit log again, after another program has rotated it.
 func (s *Server) ReopenAudit() error { return s.access.Audit.Reopen() }

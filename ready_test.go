@@ -35,7 +35,7 @@ func TestAServerWithoutRoomIsNotReady(t *testing.T) {
 	cfg := servertest.OnSockets(t, "a")
 	s := newServer(t, cfg, nil)
 	st := &stallingStore{Store: memory.New()}
-	s.engine.OpenStore = func(*config.Config) (store.Store, error) { return st, nil }
+	s.brokerPart.OpenStore = func(*config.Config) (store.Store, error) { return st, nil }
 	brokertest.Run(t, s)
 	st.stalled.Store(true)
 	if err := s.ready(); err == nil || !strings.Contains(err.Error(), "no space left") {
@@ -64,7 +64,9 @@ func TestAServerIsNotReadyWhileBackupsFindDamage(t *testing.T) {
 	for _, damaged := range []bool{true, false} {
 		manifest[20] ^= 1
 		testenv.WriteFile(t, path, manifest)
-		for _, err := range []error{s.engine.Backup(io.Discard), s.ready(), s.sources().Damaged()} {
+		for _, err := range []error{
+			s.brokerPart.Backup(io.Discard), s.ready(), s.sources().Damaged(),
+		} {
 			if errors.Is(err, disk.ErrDamaged) != damaged {
 				t.Errorf("damaged is %v, and the error %v", damaged, err)
 			}

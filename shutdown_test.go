@@ -34,7 +34,7 @@ func withAudit(t *testing.T) *Server {
 func TestShutdownEndsAllWhenTheStoreFails(t *testing.T) {
 	t.Parallel()
 	s := withAudit(t)
-	s.engine.OpenStore = func(*config.Config) (store.Store, error) {
+	s.brokerPart.OpenStore = func(*config.Config) (store.Store, error) {
 		return unclosable{memory.New()}, nil
 	}
 	if err := s.Start(); err != nil {
@@ -57,7 +57,7 @@ func TestShutdownEndsAllWhenTheStoreFails(t *testing.T) {
 func TestAStartThatFailsClosesWhatIsOpen(t *testing.T) {
 	t.Parallel()
 	s := withAudit(t)
-	s.engine.OpenStore = func(*config.Config) (store.Store, error) { return nil, errStore }
+	s.brokerPart.OpenStore = func(*config.Config) (store.Store, error) { return nil, errStore }
 	if err := s.Run(context.Background()); !errors.Is(err, errStore) {
 		t.Errorf("run: %v", err)
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/engine"
+	"github.com/uniomq/unio/internal/brokerpart"
 	"github.com/uniomq/unio/internal/simulator"
 	"github.com/uniomq/unio/internal/simulator/plan"
 	"github.com/uniomq/unio/internal/simulator/world"
@@ -23,7 +23,7 @@ import (
 var simulation = simulator.NewFlags(flag.CommandLine)
 
 func newSimulatedServer(
-	m engine.Machine, cfg *config.Config, log *slog.Logger, interceptors []broker.Interceptor,
+	m brokerpart.Machine, cfg *config.Config, log *slog.Logger, interceptors []broker.Interceptor,
 ) (world.Server, error) {
 	return newOn(m, cfg, log, []Hooks{{Interceptors: interceptors}})
 }

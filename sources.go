@@ -26,8 +26,10 @@ func (s *Server) sources() api.Sources {
 		Logger: s.log,
 		Broker: s.broker, Reasons: s.reasons, Timeline: s.timeline, Traces: s.traces,
 		Access: s.access, Cluster: s.cluster, Files: s.cluster.Files, Nodes: s.nodes,
-		Recent: s.sys.Recent, Ready: s.ready, Fault: s.fault, Damaged: s.engine.Damaged,
-		SlowSync:  func() time.Duration { return max(s.engine.SlowSync(), s.cluster.SlowSync()) },
+		Recent: s.sys.Recent, Ready: s.ready, Fault: s.fault, Damaged: s.brokerPart.Damaged,
+		SlowSync: func() time.Duration {
+			return max(s.brokerPart.SlowSync(), s.cluster.SlowSync())
+		},
 		Version:   s.version,
 		Listeners: s.listening.Listeners, CertificateEnds: s.listening.CertificateEnds,
 		Certificates: s.listening.Certificates,
@@ -36,7 +38,7 @@ func (s *Server) sources() api.Sources {
 		Log: func(after uint64, limit int) []logs.Line {
 			return logs.Recent(s.log, after, limit)
 		},
-		Explain: s.answer, Backup: s.engine.Backup, Control: s.askEndpoint,
+		Explain: s.answer, Backup: s.brokerPart.Backup, Control: s.askEndpoint,
 		ChangeUsers: s.changeUsers, Visit: s.listening.Visit,
 		Config: s.inForce.Load, CheckFiles: CheckFiles,
 		Read: s.readConfig, Reload: s.reloadConfig,
@@ -149,7 +151,7 @@ func (s *Server) fault() error {
 	if !s.running.Load() {
 		return nil
 	}
-	if err := s.engine.Damaged(); err != nil {
+	if err := s.brokerPart.Damaged(); err != nil {
 		return err
 	}
 	if state, err := s.cluster.State(); state.Impaired() {
@@ -171,7 +173,7 @@ func (s *Server) problems(c *admin.Caller) (all []api.Finding) {
 	all = s.features.problems(c)
 	all = append(all, s.tenants.Problems(c)...)
 	all = append(all, api.EventLogProblems(s.eventLog.Faults())...)
-	if text := s.engine.ImportProblem(); text != "" {
+	if text := s.brokerPart.ImportProblem(); text != "" {
 		all = append(all, api.Finding{
 			Kind: "store", Severity: api.SeverityWarning, Count: 1, Text: text,
 			Subject: "mosquitto.db",

@@ -67,15 +67,15 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/crash"
 	"github.com/uniomq/unio/internal/admin/learnapi"
 	"github.com/uniomq/unio/internal/admin/newdevice"
 	"github.com/uniomq/unio/internal/admin/pernode"
+	"github.com/uniomq/unio/internal/brokerpart"
+	"github.com/uniomq/unio/internal/brokerpart/memlimit"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/sharded"
-	"github.com/uniomq/unio/internal/crash"
-	"github.com/uniomq/unio/internal/engine"
-	"github.com/uniomq/unio/internal/engine/memlimit"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/limits/metering"
@@ -144,7 +144,7 @@ type Server struct {
 	// Installer lets the console write a first configuration. It may be nil. Set it before Start.
 	Installer Installer
 
-	machine    engine.Machine
+	machine    brokerpart.Machine
 	log        *slog.Logger
 	observer   *mosqlog.Observer
 	broker     *broker.Broker
@@ -159,25 +159,25 @@ type Server struct {
 
 	// parts are all parts of the server, in the order in which they start. New makes the first
 	// ones, and Listen adds those that serve clients. The fields below are some of them.
-	parts     part.List
-	access    *access.Access
-	review    *access.Review
-	console   *access.Console
-	deviceIDs *newdevice.ClientIDs
-	learning  *learnapi.Feature
-	engine    *engine.Engine
-	cluster   *cluster.Part
-	memory    *memlimit.Watch
-	sys       *metrics.Part
-	traces    *trace.Traces
-	spans     *otlp.Spans
-	tenants   *tenant.Tenants
-	features  featureList
-	listening *transport.Listening
-	admin     *admin.Part
-	operators *accounts.Accounts
-	nodes     *fanout.Nodes
-	incidents *incident.Log
+	parts      part.List
+	access     *access.Access
+	review     *access.Review
+	console    *access.Console
+	deviceIDs  *newdevice.ClientIDs
+	learning   *learnapi.Feature
+	brokerPart *brokerpart.Part
+	cluster    *cluster.Part
+	memory     *memlimit.Watch
+	sys        *metrics.Part
+	traces     *trace.Traces
+	spans      *otlp.Spans
+	tenants    *tenant.Tenants
+	features   featureList
+	listening  *transport.Listening
+	admin      *admin.Part
+	operators  *accounts.Accounts
+	nodes      *fanout.Nodes
+	incidents  *incident.Log
 
 	failed  chan error  // the error of a listener that ended by itself, or of the store
 	running atomic.Bool // Start has succeeded
@@ -198,11 +198,13 @@ type Server struct {
 // A program that embeds the server may pass hooks. If there are several, they are asked in their
 // order.
 func New(cfg *config.Config, log *slog.Logger, hooks ...Hooks) (*Server, error) {
-	return newOn(engine.Machine{}, cfg, log, hooks)
+	return newOn(brokerpart.Machine{}, cfg, log, hooks)
 }
 
 // newOn is New for a server on a certain machine.
-func newOn(m engine.Machine, cfg *config.Config, log *slog.Logger, hooks []Hooks) (*Server, error) {
+func newOn(
+	m brokerpart.Machine, cfg *config.Config, log *slog.Logger, hooks []Hooks,
+) (*Server, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
@@ -292,7 +294,7 @@ func (s *Server) make() {
 		budgets: budgets,
 		log:     log, broker: b, reasons: s.reasons, cluster: s.cluster, shared: s.cluster.Files,
 		authorizer: s.learning.Observing(s.access.Judge()), client: s.clientOf, alone: s.alone,
-		refresh: func() { s.engine.Refresh() }, rules: s.access.Authorizer,
+		refresh: func() { s.brokerPart.Refresh() }, rules: s.access.Authorizer,
 		keys: keys, tenants: s.tenants, tenantClient: s.tenantClientOf, things: devices,
 		ownsProcess: func() bool { return s.OwnsProcess }, nodes: s.nodes,
 		values: values, bans: s.access.Imposed, learning: s.learning, network: s.machine.Network,
@@ -302,7 +304,7 @@ func (s *Server) make() {
 	})
 	s.unserved.Served = s.features.servesFor
 	s.features.countStored(s.tenants)
-	s.engine = engine.New(engine.Options{
+	s.brokerPart = brokerpart.New(brokerpart.Options{
 		Log: log, Broker: b, Hooks: s.hooks, Failed: s.fail, Answers: s.features.answers(),
 		Cluster: s.openCluster, Opened: s.cluster.Use, Machine: s.machine,
 		Progress: func(int, int) {
@@ -318,7 +320,7 @@ func (s *Server) make() {
 	s.spans = otlp.New(log, s.version)
 	s.traces = trace.New(trace.Options{Broker: b, Why: s.access.Why, Reasons: s.reasons})
 	s.sys = &metrics.Part{Log: log, Broker: b, Version: s.version, Sources: metrics.Sources{
-		Store:           s.engine.StoreStats,
+		Store:           s.brokerPart.StoreStats,
 		Features:        append(s.features.metrics(), s.tenants.Metrics()...),
 		CertificateEnds: s.certificateEnds,
 		Authentications: s.access.Authentications, Spans: s.spans.Counts,
@@ -345,7 +347,8 @@ func (s *Server) make() {
 	s.parts = part.List{
 		// These close last, when all clients have left.
 		s.eventLog, part.Closer(s.sys.RecordLateDrops),
-		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.engine, s.cluster, s.memory,
+		s.access, s.access.Audit, part.Setting(s.observe), s.spans, s.brokerPart,
+		s.cluster, s.memory,
 		part.Starter(s.eventLog.BeginSaving),
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.tenants,
 		s.features.parts(), s.incidents, part.Starter(s.resumeOutages), s.operations,
@@ -367,7 +370,7 @@ func newEventLog(s *Server) *eventlog.Log {
 func newLearning(s *Server) *learnapi.Feature {
 	learner := learn.New(learn.Options{
 		Log: s.log, Broker: s.broker, Shared: s.cluster.Files, Level: s.cluster.Level,
-		WouldDeny: s.timeline.WouldDeny, Refresh: func() { s.engine.Refresh() }, Alone: s.alone,
+		WouldDeny: s.timeline.WouldDeny, Refresh: func() { s.brokerPart.Refresh() }, Alone: s.alone,
 	})
 	return learnapi.New(
 		learnapi.Options{Learner: learner, Rules: s.access.Authorizer, Console: s.console})
@@ -531,7 +534,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	defer func() { <-s.changing }()
 	s.timeline.BeginShutdown()
 	s.cluster.BeginShutdown()
-	s.engine.StopWaiting()
+	s.brokerPart.StopWaiting()
 	return s.parts.Close(ctx)
 }
 

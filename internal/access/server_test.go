@@ -11,7 +11,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/access/control"
-	"github.com/uniomq/unio/internal/engine"
+	"github.com/uniomq/unio/internal/brokerpart"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/observe/mosqlog"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -40,13 +40,16 @@ func makeServer(log *slog.Logger) *server {
 	a := access.New(log, b, endpoints, files.Alone{})
 	observer := mosqlog.NewObserver(log, reason.New(config.Default()), true)
 	observer.TellDenials(a.Why)
-	e := engine.New(engine.Options{Log: log, Broker: b, Hooks: func(*config.Config) broker.Options {
-		return broker.Options{
-			Authenticator: a.Authenticator, Authorizer: a.Authorizer,
-			Interceptors: []broker.Interceptor{endpoints},
-			Events:       broker.Tee(observer.Events(false), broker.Events{Denied: a.Denied}),
-		}
-	}})
+	e := brokerpart.New(brokerpart.Options{
+		Log: log, Broker: b,
+		Hooks: func(*config.Config) broker.Options {
+			return broker.Options{
+				Authenticator: a.Authenticator, Authorizer: a.Authorizer,
+				Interceptors: []broker.Interceptor{endpoints},
+				Events:       broker.Tee(observer.Events(false), broker.Events{Denied: a.Denied}),
+			}
+		},
+	})
 	return &server{Access: a, broker: b, log: log, parts: part.List{a, a.Audit, e}}
 }
 

@@ -7,10 +7,10 @@ import (
 
 	"github.com/uniomq/unio"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/brokerpart"
 	"github.com/uniomq/unio/internal/cli/exit"
 	"github.com/uniomq/unio/internal/cli/inspect"
 	"github.com/uniomq/unio/internal/cluster"
-	"github.com/uniomq/unio/internal/engine"
 )
 
 // check tests the configuration, with every file and folder that the broker will need. It writes no
@@ -29,7 +29,7 @@ func check(cmd *cobra.Command, f *flags) error {
 	older, err := cluster.CheckState(cfg)
 	warnings = append(warnings, older...)
 	mistakes = mistakes.Add(err, f.configFile, 0, "cluster_name")
-	upgrade, err := engine.CheckStore(cfg)
+	upgrade, err := brokerpart.CheckStore(cfg)
 	warnings = append(warnings, upgrade...)
 	if mistakes = mistakes.Add(err, "", 0, ""); len(mistakes) > 0 {
 		mistakes.Sort()

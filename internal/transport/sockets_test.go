@@ -15,7 +15,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/engine"
+	"github.com/uniomq/unio/internal/brokerpart"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
@@ -36,7 +36,7 @@ func closed() *Listening {
 func serving(t *testing.T, cfg *config.Config) *Listening {
 	t.Helper()
 	s := closed()
-	e := engine.New(engine.Options{
+	e := brokerpart.New(brokerpart.Options{
 		Log: s.o.Log, Broker: s.o.Broker,
 		Hooks: func(*config.Config) broker.Options { return broker.Options{} },
 	})

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/engine"
+	"github.com/uniomq/unio/internal/brokerpart"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/storage/integrity"
@@ -54,7 +54,9 @@ func (a *app) prepareStore(cfg *config.Config, onDamage string) error {
 		path := cfg.StorePath()
 		r := storeRepair{
 			app: a, store: path, replacement: path + ".new", damaged: path + ".damaged",
-			options: disk.NewFolder{MountPoints: engine.MountPoints(cfg), Tables: format.Tables()},
+			options: disk.NewFolder{
+				MountPoints: brokerpart.MountPoints(cfg), Tables: format.Tables(),
+			},
 		}
 		if err := r.run(onDamage); err != nil {
 			return err

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/brokerpart"
 	"github.com/uniomq/unio/internal/cli/exit"
-	"github.com/uniomq/unio/internal/engine"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -73,7 +73,7 @@ func (f *storeFlags) converting(cmd *cobra.Command, cfg *config.Config) disk.New
 	o.Tables = format.Tables()
 	o.Log = slog.New(plainLog{cmd.ErrOrStderr()})
 	if cfg != nil {
-		o.MountPoints = engine.MountPoints(cfg)
+		o.MountPoints = brokerpart.MountPoints(cfg)
 	}
 	o.MountPoints.Unmounted, o.MountPoints.Mounted = f.unmounted, f.mounted
 	return o

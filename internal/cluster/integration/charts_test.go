@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/metrics"
-	"github.com/uniomq/unio/internal/pins"
+	"github.com/uniomq/unio/internal/stream/pins"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/engine"
+	"github.com/uniomq/unio/internal/brokerpart"
 	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/process"
@@ -148,7 +148,7 @@ func (n *node) serve(ctx context.Context, r *run) error {
 	if err != nil {
 		return err
 	}
-	r.server, err = n.world.options.NewServer(engine.Machine{
+	r.server, err = n.world.options.NewServer(brokerpart.Machine{
 		Network: network.Network{Stack: r.stack}, FS: n.disk.Mount(), Level: r.level,
 		// A goroutine that waits for a real socket would stop virtual time.
 		ListenForBackups: func(*disk.Store) error { return nil },

@@ -18,7 +18,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/engine"
+	"github.com/uniomq/unio/internal/brokerpart"
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
 	"github.com/uniomq/unio/internal/simulator/process"
@@ -34,7 +34,7 @@ type Server interface {
 }
 
 // NewServer is unio.New on a machine.
-type NewServer func(engine.Machine, *config.Config, *slog.Logger, []broker.Interceptor) (Server,
+type NewServer func(brokerpart.Machine, *config.Config, *slog.Logger, []broker.Interceptor) (Server,
 	error)
 
 // Options say how a plan is played.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	adminclient "github.com/uniomq/unio/internal/admin/client"
-	"github.com/uniomq/unio/internal/pins"
+	"github.com/uniomq/unio/internal/stream/pins"
 )
 
 func (d *desk) pinsFor(c *adminclient.Client) []pins.Pin {

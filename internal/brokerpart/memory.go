@@ -1,4 +1,4 @@
-package engine
+package brokerpart
 
 import (
 	"fmt"
@@ -7,7 +7,7 @@ import (
 )
 
 // checkMemory refuses a memory_limit that the broker would reach without any clients.
-func (e *Engine) checkMemory(cfg *config.Config) error {
+func (bp *Part) checkMemory(cfg *config.Config) error {
 	least, what, databases := int64(8_000_000), "the broker needs", int64(1)
 	switch {
 	case cfg.Cluster.Name != "":
@@ -15,8 +15,8 @@ func (e *Engine) checkMemory(cfg *config.Config) error {
 	case cfg.Persistence:
 		least, what = 16_000_000, "with persistence the broker needs"
 	}
-	if e.store != nil {
-		if need := 2 * databases * e.memory.Database(); need > least {
+	if bp.store != nil {
+		if need := 2 * databases * bp.memory.Database(); need > least {
 			least, what = need, "until a restart gives the store a smaller cache, the broker needs"
 		}
 	}

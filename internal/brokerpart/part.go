@@ -1,6 +1,6 @@
-// Package engine is the part of a server that is the broker itself, with the limits and the store
-// that a configuration asks for.
-package engine
+// Package brokerpart is the part of a server that is the broker itself, with the limits and the
+// store that a configuration asks for.
+package brokerpart
 
 import (
 	"context"
@@ -19,7 +19,7 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
-// Options say what an Engine is to work with.
+// Options say what a Part is to work with.
 type Options struct {
 	Log    *slog.Logger
 	Broker *broker.Broker // as broker.Make returns it
@@ -39,8 +39,8 @@ type Options struct {
 	Machine Machine
 }
 
-// Engine is the part of a server that is the broker itself, with its store.
-type Engine struct {
+// Part is the part of a server that is the broker itself, with its store.
+type Part struct {
 	refreshing sync.Mutex // so that older hooks do not replace newer ones
 
 	// OpenStore opens the store of a configuration, nil for one in memory. It may be replaced
@@ -61,84 +61,85 @@ type Engine struct {
 	replicator disk.Replicator
 }
 
-// New returns an engine that begins with Start.
-func New(o Options) *Engine {
-	e := &Engine{o: o}
-	e.OpenStore = e.openStore
-	return e
+// New returns a Part that begins with Start.
+func New(o Options) *Part {
+	bp := &Part{o: o}
+	bp.OpenStore = bp.openStore
+	return bp
 }
 
 // Prepare implements part.Part.
-func (e *Engine) Prepare(cfg *config.Config) (part.Prepared, error) {
+func (bp *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 	p := part.Prepared{Use: func() {
-		e.cfg = cfg
-		e.Refresh()
+		bp.cfg = cfg
+		bp.Refresh()
 	}}
-	if err := e.checkMemory(cfg); err != nil || !e.started {
+	if err := bp.checkMemory(cfg); err != nil || !bp.started {
 		return p, err
 	}
-	if cfg.Persistence != e.first.Persistence || cfg.StorePath() != e.first.StorePath() {
+	if cfg.Persistence != bp.first.Persistence || cfg.StorePath() != bp.first.StorePath() {
 		p.Restart = append(p.Restart, "persistence or persistence_location has changed")
 	}
-	if cfg.PersistenceSync != e.first.PersistenceSync || cfg.SyncInterval != e.first.SyncInterval {
+	if cfg.PersistenceSync != bp.first.PersistenceSync ||
+		cfg.SyncInterval != bp.first.SyncInterval {
 		p.Restart = append(p.Restart, "persistence_sync has changed")
 	}
-	if cfg.PersistenceLazySync != e.first.PersistenceLazySync {
+	if cfg.PersistenceLazySync != bp.first.PersistenceLazySync {
 		p.Restart = append(p.Restart, "persistence_lazy_sync has changed")
 	}
-	if cfg.PersistenceReserve != e.first.PersistenceReserve {
+	if cfg.PersistenceReserve != bp.first.PersistenceReserve {
 		p.Restart = append(p.Restart, "persistence_reserve has changed")
 	}
 	return p, nil
 }
 
 // Refresh asks for the hooks again. It must not run at the same time as a reload.
-func (e *Engine) Refresh() {
-	e.refreshing.Lock()
-	defer e.refreshing.Unlock()
-	if e.started {
-		e.o.Broker.Reconfigure(e.options())
+func (bp *Part) Refresh() {
+	bp.refreshing.Lock()
+	defer bp.refreshing.Unlock()
+	if bp.started {
+		bp.o.Broker.Reconfigure(bp.options())
 	}
 }
 
 // options returns what the broker is told of the configuration in force, but for the store.
-func (e *Engine) options() broker.Options {
-	o := e.o.Hooks(e.cfg)
-	o.Limits = limits(e.cfg)
+func (bp *Part) options() broker.Options {
+	o := bp.o.Hooks(bp.cfg)
+	o.Limits = limits(bp.cfg)
 	return o
 }
 
 // Start implements part.Part.
-func (e *Engine) Start() error {
-	o := e.options()
+func (bp *Part) Start() error {
+	o := bp.options()
 	var err error
-	if e.o.Cluster != nil {
-		if e.replicator, o.Cluster, err = e.o.Cluster(); err != nil {
+	if bp.o.Cluster != nil {
+		if bp.replicator, o.Cluster, err = bp.o.Cluster(); err != nil {
 			return err
 		}
 	}
-	if o.Store, err = e.OpenStore(e.cfg); err != nil {
+	if o.Store, err = bp.OpenStore(bp.cfg); err != nil {
 		return err
 	}
-	if e.replicator != nil {
-		e.o.Opened(e.store)
+	if bp.replicator != nil {
+		bp.o.Opened(bp.store)
 	}
-	if err := e.o.Broker.Start(o); err != nil {
+	if err := bp.o.Broker.Start(o); err != nil {
 		if o.Store != nil {
 			err = errors.Join(err, o.Store.Close())
 		}
 		return err
 	}
-	e.first, e.started = e.cfg, true
-	_, err = os.Stat(e.cfg.MosquittoDB())
-	e.hasMosquittoDB.Store(err == nil && e.store != nil && e.replicator == nil)
+	bp.first, bp.started = bp.cfg, true
+	_, err = os.Stat(bp.cfg.MosquittoDB())
+	bp.hasMosquittoDB.Store(err == nil && bp.store != nil && bp.replicator == nil)
 	return nil
 }
 
 // Close implements part.Part. Until ctx ends, clients may take what is still to be written to them.
-func (e *Engine) Close(ctx context.Context) error {
-	if !e.started {
+func (bp *Part) Close(ctx context.Context) error {
+	if !bp.started {
 		return nil
 	}
-	return e.o.Broker.Shutdown(ctx)
+	return bp.o.Broker.Shutdown(ctx)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/metrics"
 )
 
 // Routes lets operators ask for a refresh.
@@ -49,10 +48,5 @@ func (p *Part) Problems(*admin.Caller) []api.Finding {
 	}}
 }
 
-// Metrics counts the failures.
-func (p *Part) Metrics() []metrics.Metric {
-	return []metrics.Metric{metrics.NewSource(p.failures.Load).Metric(metrics.Metric{
-		Name: "unio_acl_refresh_failures_total", Kind: metrics.Counter,
-		Help: "Times that a client kept its old ACL because a backend failed.",
-	}, func(n int64, add metrics.Adder) { add(float64(n)) })}
-}
+// Failures returns how often a client has kept its old ACL because a backend failed.
+func (p *Part) Failures() int64 { return p.failures.Load() }

@@ -1,4 +1,4 @@
-package engine
+package brokerpart
 
 import (
 	"log/slog"

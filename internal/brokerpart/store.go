@@ -1,4 +1,4 @@
-package engine
+package brokerpart
 
 import (
 	"errors"
@@ -17,22 +17,22 @@ import (
 )
 
 // openStore opens the store that the configuration asks for, nil for one in memory.
-func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
+func (bp *Part) openStore(cfg *config.Config) (store.Store, error) {
 	if !cfg.Persistence {
 		return nil, nil
 	}
 	path := cfg.StorePath()
 	var imported *importNote
-	if e.o.Machine.FS == nil && isNew(path) {
-		imported = e.takeOver(cfg)
+	if bp.o.Machine.FS == nil && isNew(path) {
+		imported = bp.takeOver(cfg)
 	}
 	st, err := disk.Open(path, disk.Options{
-		Sync: StoreSync(cfg), Interval: cfg.SyncInterval, Log: e.o.Log, Failed: e.o.Failed,
+		Sync: StoreSync(cfg), Interval: cfg.SyncInterval, Log: bp.o.Log, Failed: bp.o.Failed,
 		LazySync: time.Duration(cfg.PersistenceLazySync) * time.Second,
-		Reserve:  uint64(cfg.PersistenceReserve), Answers: e.o.Answers,
-		Replicator: e.replicator, MountPoints: MountPoints(cfg),
-		Progress: e.o.Progress, MemoryLimit: cfg.MemoryLimit, Tables: format.Tables(),
-		ManyValues: cfg.Things, FS: e.o.Machine.FS,
+		Reserve:  uint64(cfg.PersistenceReserve), Answers: bp.o.Answers,
+		Replicator: bp.replicator, MountPoints: MountPoints(cfg),
+		Progress: bp.o.Progress, MemoryLimit: cfg.MemoryLimit, Tables: format.Tables(),
+		ManyValues: cfg.Things, FS: bp.o.Machine.FS,
 	})
 	if errors.Is(err, fs.ErrPermission) {
 		err = fmt.Errorf("%w; the broker's user must be able to write in %s: chown -R %d %[2]s, "+
@@ -42,58 +42,58 @@ func (e *Engine) openStore(cfg *config.Config) (store.Store, error) {
 	if err != nil {
 		return nil, err // not a nil *disk.Store in an interface
 	}
-	e.store, e.path, e.memory = st, path, resources.Memory(cfg.MemoryLimit)
+	bp.store, bp.path, bp.memory = st, path, resources.Memory(cfg.MemoryLimit)
 	if imported != nil {
-		e.keepNote(cfg, imported)
+		bp.keepNote(cfg, imported)
 	}
-	if err := e.o.Machine.listenForBackups(st); err != nil {
-		e.o.Log.Warn(err.Error() + "; unio db backup works only while the broker is stopped")
+	if err := bp.o.Machine.listenForBackups(st); err != nil {
+		bp.o.Log.Warn(err.Error() + "; unio db backup works only while the broker is stopped")
 	}
 	return st, nil
 }
 
-// Save forces what is stored to the disk, and says where that is; empty for an engine that keeps
+// Save forces what is stored to the disk, and says where that is; empty for a Part that keeps
 // nothing.
-func (e *Engine) Save() (path string, err error) {
-	if e.store == nil {
+func (bp *Part) Save() (path string, err error) {
+	if bp.store == nil {
 		return "", nil
 	}
-	return e.path, e.store.Sync()
+	return bp.path, bp.store.Sync()
 }
 
 // StopWaiting makes commits fail that wait for room on the disk, so that all parts can close.
-func (e *Engine) StopWaiting() {
-	if e.store != nil {
-		e.store.StopWaiting()
+func (bp *Part) StopWaiting() {
+	if bp.store != nil {
+		bp.store.StopWaiting()
 	}
 }
 
 // Damaged returns the damage that a backup has found in the store, or nil.
-func (e *Engine) Damaged() error {
-	if e.store == nil {
+func (bp *Part) Damaged() error {
+	if bp.store == nil {
 		return nil
 	}
-	return e.store.Damaged()
+	return bp.store.Damaged()
 }
 
 // SlowSync returns how long the last sync of the store has taken if its disk is slow, or 0.
-func (e *Engine) SlowSync() time.Duration {
-	if e.store == nil {
+func (bp *Part) SlowSync() time.Duration {
+	if bp.store == nil {
 		return 0
 	}
-	return e.store.SlowSync()
+	return bp.store.SlowSync()
 }
 
 // StoreStats returns the numbers of the store, and false if the engine keeps nothing.
-func (e *Engine) StoreStats() (disk.Stats, bool) {
-	if e.store == nil {
+func (bp *Part) StoreStats() (disk.Stats, bool) {
+	if bp.store == nil {
 		return disk.Stats{}, false
 	}
-	return e.store.Stats(), true
+	return bp.store.Stats(), true
 }
 
 // Backup writes everything that is stored. With persistence it may be called after Start.
-func (e *Engine) Backup(w io.Writer) error { return e.store.Backup(w) }
+func (bp *Part) Backup(w io.Writer) error { return bp.store.Backup(w) }
 
 // StoreSync is when the store of a configuration is forced to the disk.
 func StoreSync(cfg *config.Config) disk.Sync {

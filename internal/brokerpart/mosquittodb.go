@@ -1,4 +1,4 @@
-package engine
+package brokerpart
 
 import (
 	"crypto/sha256"
@@ -41,8 +41,8 @@ type checksum struct {
 
 // sumOf returns the checksum of mosquitto.db, or "" if it cannot be read. It reads the file again
 // only after a modification.
-func (e *Engine) sumOf(path string, info fs.FileInfo) string {
-	if known := e.mosquittoSum.Load(); known != nil && known.modified.Equal(info.ModTime()) {
+func (bp *Part) sumOf(path string, info fs.FileInfo) string {
+	if known := bp.mosquittoSum.Load(); known != nil && known.modified.Equal(info.ModTime()) {
 		return known.sha256
 	}
 	f, err := files.Open(path)
@@ -55,7 +55,7 @@ func (e *Engine) sumOf(path string, info fs.FileInfo) string {
 		return ""
 	}
 	sum := &checksum{info.ModTime(), hex.EncodeToString(hash.Sum(nil))}
-	e.mosquittoSum.Store(sum)
+	bp.mosquittoSum.Store(sum)
 	return sum.sha256
 }
 
@@ -72,9 +72,9 @@ func isNew(path string) bool {
 
 // takeOver creates a new store from Mosquitto's data. It returns nil if there is none, or if it may
 // not be imported. After a failure the store does not exist yet.
-func (e *Engine) takeOver(cfg *config.Config) *importNote {
+func (bp *Part) takeOver(cfg *config.Config) *importNote {
 	if _, err := os.Stat(cfg.SQLiteFile); cfg.SQLiteFile != "" && err == nil {
-		e.o.Log.Warn(cfg.SQLiteFile +
+		bp.o.Log.Warn(cfg.SQLiteFile +
 			" was written by Mosquitto's plugin and cannot be read: its sessions and " +
 			"retained messages are missing")
 	}
@@ -83,22 +83,22 @@ func (e *Engine) takeOver(cfg *config.Config) *importNote {
 	if err != nil {
 		return nil
 	}
-	if e.replicator != nil {
-		e.o.Log.Warn(source + " was written by Mosquitto and is not read; unio migrate imports it")
+	if bp.replicator != nil {
+		bp.o.Log.Warn(source + " was written by Mosquitto and is not read; unio migrate imports it")
 		return nil
 	}
-	note := &importNote{SHA256: e.sumOf(source, info)}
-	report, err := e.importFile(cfg)
+	note := &importNote{SHA256: bp.sumOf(source, info)}
+	report, err := bp.importFile(cfg)
 	if err != nil {
 		note.Error = err.Error()
-		e.o.Log.Error("Mosquitto's data is not imported, so the broker starts empty: " + note.Error)
+		bp.o.Log.Error("Mosquitto's data is not imported, so the broker starts empty: " + note.Error)
 		return note
 	}
 	var text strings.Builder
 	_, _ = report.WriteTo(&text) // A Builder does not fail.
-	log := e.o.Log.Info
+	log := bp.o.Log.Info
 	if !report.IsWhole() {
-		log = e.o.Log.Warn
+		log = bp.o.Log.Warn
 	}
 	oneLine := strings.NewReplacer(":\n", ": ", ".\n", ". ", "\n\n", ". ", "\n ", "; ")
 	log("Imported " + source + ", and left it as it is. " +
@@ -106,7 +106,7 @@ func (e *Engine) takeOver(cfg *config.Config) *importNote {
 	return note
 }
 
-func (e *Engine) importFile(cfg *config.Config) (*migrate.Report, error) {
+func (bp *Part) importFile(cfg *config.Config) (*migrate.Report, error) {
 	db, err := migrate.ReadFile(cfg.MosquittoDB())
 	if err != nil {
 		return nil, err
@@ -115,27 +115,27 @@ func (e *Engine) importFile(cfg *config.Config) (*migrate.Report, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", cfg.MosquittoDB(), err)
 	}
-	folder := disk.NewFolder{Sync: StoreSync(cfg), Progress: e.o.Progress}
+	folder := disk.NewFolder{Sync: StoreSync(cfg), Progress: bp.o.Progress}
 	return report, disk.Import(cfg.StorePath(), content, folder)
 }
 
 // keepNote writes the note of an import into the store, which is open.
-func (e *Engine) keepNote(cfg *config.Config, note *importNote) {
+func (bp *Part) keepNote(cfg *config.Config, note *importNote) {
 	text, err := importNoteVersion.Marshal(note)
 	if err == nil {
 		err = files.Replace(importNotePath(cfg), text)
 	}
 	if err != nil {
-		e.o.Log.Warn("Problems cannot tell about " + cfg.MosquittoDB() + ": " + err.Error())
+		bp.o.Log.Warn("Problems cannot tell about " + cfg.MosquittoDB() + ": " + err.Error())
 	}
 }
 
 // ImportProblem says what the store lacks of Mosquitto's data, or returns "".
-func (e *Engine) ImportProblem() string {
-	if !e.hasMosquittoDB.Load() {
+func (bp *Part) ImportProblem() string {
+	if !bp.hasMosquittoDB.Load() {
 		return ""
 	}
-	cfg := e.first
+	cfg := bp.first
 	source, folder := cfg.MosquittoDB(), cfg.StorePath()
 	info, err := os.Stat(source)
 	if err != nil {
@@ -150,10 +150,10 @@ func (e *Engine) ImportProblem() string {
 	case note.Error != "":
 		return "Mosquitto's sessions and retained messages were not imported: " + note.Error +
 			". " + remedy
-	case hasNote && e.sumOf(source, info) == "":
+	case hasNote && bp.sumOf(source, info) == "":
 		return source + " cannot be read, so it is unknown whether Mosquitto has stored more since " +
 			"it was imported. " + remedy
-	case hasNote && e.sumOf(source, info) != note.SHA256:
+	case hasNote && bp.sumOf(source, info) != note.SHA256:
 		return source + " has changed since it was imported, so the broker lacks what Mosquitto " +
 			"has stored since. " + remedy
 	case !hasNote && hasOlderFile(folder, info.ModTime()):

@@ -1,4 +1,4 @@
-package engine
+package brokerpart
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 )
 
 // begin starts an engine with a configuration.
-func begin(t *testing.T, cfg *config.Config, log *slog.Logger) *Engine {
+func begin(t *testing.T, cfg *config.Config, log *slog.Logger) *Part {
 	t.Helper()
 	e := New(Options{Log: log, Broker: broker.Make(), Hooks: func(*config.Config) broker.Options {
 		return broker.Options{}
@@ -27,7 +27,7 @@ func begin(t *testing.T, cfg *config.Config, log *slog.Logger) *Engine {
 }
 
 // use puts a configuration in force, and returns what needs a restart.
-func use(t *testing.T, e *Engine, cfg *config.Config) []string {
+func use(t *testing.T, e *Part, cfg *config.Config) []string {
 	t.Helper()
 	p, err := e.Prepare(cfg)
 	if err != nil {

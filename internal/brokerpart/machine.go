@@ -1,4 +1,4 @@
-package engine
+package brokerpart
 
 import (
 	"github.com/cockroachdb/pebble/v2/vfs"

@@ -1,4 +1,4 @@
-package engine
+package brokerpart
 
 import (
 	"github.com/uniomq/unio/broker"
