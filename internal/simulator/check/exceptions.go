@@ -105,9 +105,12 @@ var exceptions = []predicate{
 	{"object-deleted", rules(notServed, duplicate, outOfOrder), func(m *model, v *violation) bool {
 		return v.connection != nil && m.readsRemovedObject(v)
 	}},
-	// bridges.md: a replay counts as news if a second fault interrupts or delays the answers.
+	// bridges.md: a replay counts as news if a second fault interrupts or delays the answers. A
+	// queue that is full blocks the bridge, and is such a fault.
 	{"replay-in-doubt", rules(duplicate), func(m *model, v *violation) bool {
-		return v.isReplay() && m.hadFaultsTogether(v.publication.earliest)
+		at := v.publication.earliest
+		isBlocked := v.object != nil && v.object.MaxMessages > 0 && m.faultsIn(at, at) > 0
+		return v.isReplay() && (isBlocked || m.hadFaultsTogether(at))
 	}},
 	// bridges.md: a replay is news if it differs from the local retained message.
 	{"replay-of-other-value", rules(duplicate), func(m *model, v *violation) bool {
