@@ -3,11 +3,8 @@ package unio
 import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
-
-// senderLevel is the cluster level from which all nodes can read a message that records a verified
-// login.
-const senderLevel = 5
 
 // senderOptions returns the engine's options for message_sender, or nil if that is off.
 func senderOptions(cfg *config.Config, clusterLevel func() int) *broker.SenderOptions {
@@ -17,5 +14,6 @@ func senderOptions(cfg *config.Config, clusterLevel func() int) *broker.SenderOp
 	if cfg.Cluster.Name == "" {
 		return new(broker.SenderOptions)
 	}
-	return &broker.SenderOptions{MayStore: func() bool { return clusterLevel() >= senderLevel }}
+	mayStore := func() bool { return clusterLevel() >= clusterlevel.Senders }
+	return &broker.SenderOptions{MayStore: mayStore}
 }

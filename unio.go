@@ -77,6 +77,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/metrics"
@@ -249,8 +250,8 @@ func (s *Server) make() {
 	s.cluster.KnownLevel = s.machine.Level
 	s.crashes = crash.New(crash.Options{
 		Log: log, Broker: b, Timeline: s.timeline, EventLog: s.eventLog,
-		AsksNodes:  func() bool { return s.cluster.Level() >= crash.Level },
-		AsksOwners: func() bool { return s.cluster.Level() >= cluster.EndsLevel },
+		AsksNodes:  func() bool { return s.cluster.Level() >= clusterlevel.ClientsAtCrash },
+		AsksOwners: func() bool { return s.cluster.Level() >= clusterlevel.OrderlyEnds },
 	})
 	s.access = access.New(log, b, s.control, s.cluster.Files)
 	for i := range s.program {

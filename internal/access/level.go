@@ -3,10 +3,9 @@ package access
 import (
 	"bytes"
 	"slices"
-)
 
-// These are the cluster levels from which all nodes know the Document, and "default pass".
-const documentLevel, passLevel = 4, 6
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
+)
 
 // LevelOfRules returns the cluster level that the text of a rules file needs.
 func LevelOfRules(text []byte) int {
@@ -14,7 +13,7 @@ func LevelOfRules(text []byte) int {
 		line, _, _ = bytes.Cut(bytes.ReplaceAll(line, []byte(`"`), nil), []byte("#"))
 		if slices.EqualFunc(bytes.Fields(line), []string{"default", "pass"},
 			func(word []byte, want string) bool { return string(word) == want }) {
-			return passLevel
+			return clusterlevel.DefaultPass
 		}
 	}
 	return 0
@@ -24,7 +23,7 @@ func LevelOfRules(text []byte) int {
 func LevelOfDocument(text []byte) int {
 	m, err := managedJSON.Decode(text)
 	if err != nil {
-		return documentLevel
+		return clusterlevel.Console
 	}
-	return max(documentLevel, LevelOfRules([]byte(m.Rules)))
+	return max(clusterlevel.Console, LevelOfRules([]byte(m.Rules)))
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/cluster/routing"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/network"
 	"github.com/uniomq/unio/internal/lib/pipe"
@@ -580,10 +581,10 @@ func (p *Part) announce() {
 		if i >= 0 { // otherwise the machine has not got the members yet
 			now := p.member(p.id.Machine)
 			now.Leaving, now.Over, now.Grows = all[i].Leaving, all[i].Over, all[i].Grows
-			if p.Level() < replica.ReportLevel {
+			if p.Level() < clusterlevel.Reports {
 				now.Replicas = 0 // an earlier release would place the groups without it
 			}
-			if p.Level() < replica.ZoneLevel {
+			if p.Level() < clusterlevel.Zones {
 				now.Zone = ""
 			}
 			if now != all[i] {
@@ -695,14 +696,10 @@ func (p *Part) membersChanged(all []replica.Member) {
 	p.follow(all)
 }
 
-// voterLevel is the level from which a node that leaves has no vote in routing, as it has none in
-// the group with the members.
-const voterLevel = 5
-
 // voters returns the members that count for a majority.
 func voters(all []replica.Member, level int) []replica.Member {
 	return slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool {
-		return m.Front || m.Leaving && level >= voterLevel
+		return m.Front || m.Leaving && level >= clusterlevel.LeaversAbstain
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // enter makes this node one of a cluster. It asks the seeds to let it in, and the members that
@@ -239,7 +240,7 @@ func (p *Part) letIn(m replica.Member) error {
 		)
 	}
 	all := p.replica.Members()
-	if m.Grows = replica.Grows(all); p.Level() < replica.ReportLevel {
+	if m.Grows = replica.Grows(all); p.Level() < clusterlevel.Reports {
 		m.Replicas = 0 // see announce
 	}
 	for _, old := range all {

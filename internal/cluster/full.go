@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // Only the node that has a mailbox sees that it is full. It tells the others, again and again as
 // long as that is so, and they forget it after a while. So nothing stays when a node is lost.
 const (
-	fullLevel   = 2 // of a cluster whose nodes all know this
 	fullCheck   = 100 * time.Millisecond
 	fullRepeat  = 500 * time.Millisecond
 	fullTimeout = 4 * fullRepeat
@@ -153,7 +153,7 @@ func (p *Part) tellFull() {
 	for last := (time.Time{}); p.stop.Err() == nil; {
 		ids := p.full.here()
 		due := !slices.Equal(ids, told) || time.Since(last) >= fullRepeat
-		if len(ids) > 0 && due && p.Level() >= fullLevel {
+		if len(ids) > 0 && due && p.Level() >= clusterlevel.FullMailboxes {
 			told, last = ids, time.Now()
 			p.sendFull(ids)
 		}

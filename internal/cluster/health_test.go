@@ -9,6 +9,7 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 func TestOperatorsAreToldWhatIsWrong(t *testing.T) {
@@ -134,10 +135,10 @@ func TestTheFailureTimeoutScalesTheTimesOfAFailover(t *testing.T) {
 func TestADrainedNodeDoesNotCountForTheMajority(t *testing.T) {
 	t.Parallel()
 	all := []replica.Member{{ID: 1}, {ID: 2, Leaving: true}, {ID: 3, Front: true}}
-	if got := voters(all, voterLevel); !slices.Equal(got, all[:1]) {
+	if got := voters(all, clusterlevel.LeaversAbstain); !slices.Equal(got, all[:1]) {
 		t.Errorf("the voters are %+v", got)
 	}
-	if got := voters(all, voterLevel-1); !slices.Equal(got, all[:2]) {
+	if got := voters(all, clusterlevel.LeaversAbstain-1); !slices.Equal(got, all[:2]) {
 		t.Errorf("beside older nodes the voters are %+v", got)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -25,13 +26,9 @@ func (p *Part) Level() (level int) {
 	return level
 }
 
-// consoleLevel is the level from which all nodes know the bridges, users, rules, schemas and
-// validations of the API.
-const consoleLevel = 4
-
 // Upgraded returns files.ErrOlder while a node would ignore those.
 func (p *Part) Upgraded() error {
-	if len(p.Members()) > 0 && p.Level() < consoleLevel {
+	if len(p.Members()) > 0 && p.Level() < clusterlevel.Console {
 		return files.ErrOlder
 	}
 	return nil
@@ -99,7 +96,7 @@ func (p *Part) keepKeysEqual() {
 // syncKeys exchanges keys with each linked member whose link is new, or that has not been offered
 // the keys that this node has now. It updates offered. The next call retries what has failed.
 func (p *Part) syncKeys(ctx context.Context, offered offeredKeys) {
-	if p.Level() < replica.ReportLevel {
+	if p.Level() < clusterlevel.Reports {
 		return
 	}
 	maps.DeleteFunc(offered, func(id uint64, _ []string) bool { return !p.linked(id) })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // A fact is the state of one thing in the cluster. The log tells when it changes.
@@ -72,7 +73,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 		facts["option"] = fact{fmt.Sprint(own, most), slog.LevelWarn, fmt.Sprintf(
 			"cluster_replicas is %d here, but another node's %d applies", own, most)}
 	}
-	if zone, _ := p.zone.Load().(string); zone != "" && p.Level() < replica.ZoneLevel {
+	if zone, _ := p.zone.Load().(string); zone != "" && p.Level() < clusterlevel.Zones {
 		facts["zone"] = fact{zone, slog.LevelWarn, "cluster_zone has no effect until all nodes " +
 			"are upgraded"}
 	}

@@ -14,17 +14,11 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/mux"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
 )
-
-// muxLevel is the level from which on proxied clients share connections.
-const muxLevel = 3
-
-// EndsLevel is the level from which a node tells the owners of sessions when it ends proxied
-// connections itself. Only then does a connection that breaks without that point to a crash.
-const EndsLevel = 7
 
 // stopPatience is how long a node that stops waits until the owners know that.
 const stopPatience = time.Second
@@ -42,7 +36,7 @@ type trunk struct {
 // Forward implements routing.Mesh.
 func (p *Part) Forward(ctx context.Context, node uint64, f *broker.Forwarded) (net.Conn, error) {
 	machine := p.mesh.Machine(node)
-	if p.Level() < muxLevel {
+	if p.Level() < clusterlevel.Multiplexing {
 		if err := resources.Spare(); err != nil {
 			return nil, err
 		}
@@ -79,14 +73,14 @@ type proxiedStream struct {
 
 // SendAway does nothing while the owner may be too old for it.
 func (s *proxiedStream) SendAway() {
-	if s.part.Level() >= EndsLevel {
+	if s.part.Level() >= clusterlevel.OrderlyEnds {
 		s.Stream.SendAway()
 	}
 }
 
 // stopTrunks ends the proxied connections, and tells the owners of their sessions why.
 func (p *Part) stopTrunks(ctx context.Context) {
-	if p.Level() < EndsLevel {
+	if p.Level() < clusterlevel.OrderlyEnds {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, stopPatience)
@@ -161,7 +155,7 @@ func (p *Part) explainEnd(entry uint64, err error) error {
 			mqtt.UseAnotherServer)
 	case errors.Is(err, mux.ErrStopped):
 		return fmt.Errorf("%s was shut down: %w", reason.Proxy(name), mqtt.ServerShuttingDown)
-	case p.Level() >= EndsLevel:
+	case p.Level() >= clusterlevel.OrderlyEnds:
 		return reason.ProxyLostError{Node: name}
 	}
 	return err

@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/storage/integrity"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -79,7 +80,7 @@ func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
 	r.Answering = answering(ctx, o, id, r.Members)
 	r.others = survivors{o, id.Machine, make(map[uint64]string)}
 	old := slices.ContainsFunc(r.Members,
-		func(m replica.Member) bool { return m.Level < replica.ReportLevel })
+		func(m replica.Member) bool { return m.Level < clusterlevel.Reports })
 	for _, m := range r.Members {
 		if !old && slices.Contains(r.Answering, m.ID) {
 			r.others.address[m.ID] = m.Address

@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // watch looks after the other nodes until the part stops.
@@ -33,7 +34,7 @@ func (p *Part) watch() {
 			switch {
 			case p.mesh.Unproven(m.ID):
 				contact = p.probe
-			case p.linked(m.ID) || p.Level() < replica.ReportLevel:
+			case p.linked(m.ID) || p.Level() < clusterlevel.Reports:
 				continue
 			}
 			if _, busy := contacting.LoadOrStore(m.ID, nil); !busy {

@@ -6,11 +6,8 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
-
-// attributesLevel is the level of a cluster in which no node retains the attributes of a publisher
-// with its message.
-const attributesLevel = 2
 
 // attributesOf returns the attributes of a client's login. One with several values is a list.
 func attributesOf(c *broker.Client) Keys {
@@ -30,7 +27,7 @@ func attributesJSON(c *broker.Client) string {
 
 // keepAttributes is for broker.Options.
 func (s *environment) keepAttributes(c *broker.Client) string {
-	if s.clustered && s.o.Cluster.Level() < attributesLevel {
+	if s.clustered && s.o.Cluster.Level() < clusterlevel.Attributes {
 		return ""
 	}
 	return attributesJSON(c)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -21,9 +22,6 @@ import (
 //
 // A message that arrives in between takes both ways.
 
-// handoverLevel is the level of a cluster in which all nodes know these steps.
-const handoverLevel = 6
-
 // A handover takes these steps for one mailbox of this node.
 type handover struct {
 	f          *running
@@ -35,7 +33,7 @@ type handover struct {
 // once if that has none. The caller then calls end, unless there is an error.
 func (h handover) begin(ctx context.Context) (end func(), _ error) {
 	s := h.f.s
-	if !s.clustered || s.o.Cluster.Level() < handoverLevel || !h.hasInputs() {
+	if !s.clustered || s.o.Cluster.Level() < clusterlevel.FlowHandover || !h.hasInputs() {
 		return func() {}, nil
 	}
 	marker, err := s.o.Broker.Consume(ctx, broker.MailboxOptions{ID: handoverMarker(h.id)})

@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow/lang"
 	kafkasource "github.com/uniomq/unio/internal/flow/source"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/value"
@@ -28,8 +29,6 @@ const (
 	sourceQueueRecords = 2000
 	sourceQueueBytes   = 8 << 20
 
-	// sourceLevel is the cluster level from which all nodes know the tables of sources.
-	sourceLevel = 5
 	// skippedCause is the cause under which an action shows the records that Kafka has deleted.
 	skippedCause = "deleted_by_kafka"
 	// tombstoneCause is the one for the records without a value that have no topic without it.
@@ -59,7 +58,7 @@ func (f *running) newReader() *kafkasource.Reader {
 // readSource fills the mailbox from the flow's source until ctx ends or the store fails.
 func (r *runner) readSource(ctx context.Context, c *broker.Consumer) error {
 	s := r.f.s
-	if s.clustered && s.o.Cluster.Level() < sourceLevel {
+	if s.clustered && s.o.Cluster.Level() < clusterlevel.Sources {
 		return files.ErrOlder
 	}
 	stored, _, err := s.o.Broker.Store().Get(format.FlowSourceTable, r.id)

@@ -8,12 +8,10 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/store"
 )
-
-// modeLevel is the level of a cluster in which all nodes know flows with state.
-const modeLevel = 5
 
 const (
 	// peerCheck is how often a stage and its actions ask whether the other side is ready, and
@@ -26,7 +24,7 @@ const (
 
 // checkModeLevel returns an error while a node of the cluster does not know flows with state.
 func (s *environment) checkModeLevel() error {
-	if s.clustered && s.o.Cluster.Level() < modeLevel {
+	if s.clustered && s.o.Cluster.Level() < clusterlevel.StatefulFlows {
 		return files.ErrOlder
 	}
 	return nil

@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/internal/flow/flowfile"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // earlierCluster has a node that does not know modes.
 type earlierCluster struct{ Cluster }
 
-func (earlierCluster) Level() int { return modeLevel - 1 }
+func (earlierCluster) Level() int { return clusterlevel.StatefulFlows - 1 }
 
 func TestModesNeedAllNodesToKnowThem(t *testing.T) {
 	t.Parallel()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
@@ -118,11 +119,8 @@ func (g *group) finish(p *parted) {
 	}
 }
 
-// usernamesLevel is the level from which the replicas of a session have its username.
-const usernamesLevel = 7
-
 func (s *Store) proposeAttach(g *group, a *attach) {
-	a.KnowsUser = a.KnowsUser && s.level.Load() >= usernamesLevel
+	a.KnowsUser = a.KnowsUser && s.level.Load() >= clusterlevel.StoredUsernames
 	shard := store.ShardOf(store.Key(a.ClientID, a.MountPoint))
 	own := s.owned[shard]
 	switch {

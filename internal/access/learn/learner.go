@@ -13,6 +13,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
@@ -20,8 +21,6 @@ import (
 )
 
 const (
-	// clusterLevel is the level from which all nodes know the plans and the questions.
-	clusterLevel = 5
 	// saveEvery is how often a node saves its results while something runs.
 	saveEvery = 5 * time.Minute
 )
@@ -134,14 +133,14 @@ func (l *Learner) Close(context.Context) error {
 // Documents returns the document with the plans.
 func (l *Learner) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document, Level: documents.Since(clusterLevel),
+		Name: Document, Level: documents.Since(clusterlevel.LearnedRules),
 		Use: func(_ *documents.File, text []byte, _ bool) error { return l.use(text) },
 	}}
 }
 
 // Upgraded returns files.ErrOlder while a node of the cluster does not know learned rules.
 func (l *Learner) Upgraded() error {
-	if level := l.o.Level(); level > 0 && level < clusterLevel {
+	if level := l.o.Level(); level > 0 && level < clusterlevel.LearnedRules {
 		return files.ErrOlder
 	}
 	return nil

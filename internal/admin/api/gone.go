@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 )
@@ -24,14 +25,10 @@ const (
 	stateOneTime = "one_time"
 )
 
-// goneLevel is the cluster level from which all nodes know gone clients, the orders last_seen and
-// cause, and the sum of subscriptions.
-const goneLevel = 6
-
-// hasOlderNode reports whether the cluster is below goneLevel. Lists and counts then have only
-// sessions, because an older node cannot say which of the gone clients it has.
+// hasOlderNode reports whether the cluster is below clusterlevel.GoneClients. Lists and counts then
+// have only sessions, because an older node cannot say which of the gone clients it has.
 func (s *Sources) hasOlderNode() bool {
-	return len(s.Nodes.Peers()) > 0 && s.Cluster.Level() < goneLevel
+	return len(s.Nodes.Peers()) > 0 && s.Cluster.Level() < clusterlevel.GoneClients
 }
 
 // unlinkedNodes returns the names of the other nodes to which this one has no connection.

@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/peer"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -124,7 +125,7 @@ func TestWithAnOlderNodeOnlySessionsAreListedAndCounted(t *testing.T) {
 
 func TestANodeThatComparesNoSightingsIsMissing(t *testing.T) {
 	t.Parallel()
-	count, list := goneAndListed(t, withGoneClient(t, goneLevel))
+	count, list := goneAndListed(t, withGoneClient(t, clusterlevel.GoneClients))
 	want := []string{"other"}
 	if count.Offline != 1 || !slices.Equal(count.Missing, want) {
 		t.Errorf("the count is %+v", count)
@@ -146,7 +147,7 @@ func TestWithAnOlderNodeTheCountStillSaysThatANodeIsDown(t *testing.T) {
 func TestAClientThatHasMovedIsListedHereOnlyWhileItsNodeIsDown(t *testing.T) {
 	t.Parallel()
 	var isSlow atomic.Bool
-	l := withGoneClient(t, goneLevel, func(other *fanout.Nodes) {
+	l := withGoneClient(t, clusterlevel.GoneClients, func(other *fanout.Nodes) {
 		fanout.AddInternal(other, "compare-sightings",
 			func(ctx context.Context, all []sighting) ([]knownClient, error) {
 				if isSlow.Load() {

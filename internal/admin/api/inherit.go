@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/peer"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/store"
 )
@@ -16,8 +17,6 @@ import (
 // that have not come back to the nodes that stay.
 
 const (
-	// adoptLevel is the cluster level from which all nodes take them.
-	adoptLevel = 7
 	// adoptedAtOnce is how many clients one request has.
 	adoptedAtOnce = 1000
 )
@@ -31,7 +30,7 @@ func (o *Operations) HandOverRoster(ctx context.Context) (err error) {
 	l := o.list
 	heirs := slices.DeleteFunc(l.Nodes.Peers(),
 		func(p peer.Peer) bool { return p.Here || !p.Linked || p.Leaving })
-	if len(heirs) == 0 || l.Cluster.Level() < adoptLevel {
+	if len(heirs) == 0 || l.Cluster.Level() < clusterlevel.RosterHandover {
 		return nil
 	}
 	parts := make([][]roster.Entry, len(heirs))

@@ -38,9 +38,6 @@ const (
 	loopLength = 3
 )
 
-// Level is the cluster level from which nodes tell each other which clients they have.
-const Level = 6
-
 // Options are what a Watch needs of a server.
 type Options struct {
 	Log      *slog.Logger

@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
@@ -25,9 +26,6 @@ import (
 
 // Document is the name of the document in a cluster, and its key in format.ConsoleTable.
 const Document = "dismissed"
-
-// clusterLevel is the level from which all nodes know the Document.
-const clusterLevel = 6
 
 // maxDismissed is how many listeners the document names. Further ones replace the oldest.
 const maxDismissed = 1000
@@ -99,7 +97,7 @@ func (*Feature) Close(context.Context) error { return nil }
 // Documents returns the document with what operators have dismissed.
 func (f *Feature) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document, Level: documents.Since(clusterLevel),
+		Name: Document, Level: documents.Since(clusterlevel.Dashboard),
 		Use: func(_ *documents.File, text []byte, _ bool) error { return f.use(text) },
 	}}
 }

@@ -9,15 +9,13 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
-
-// askingLevel is the cluster level from which all nodes answer whose a client id is.
-const askingLevel = 7
 
 // ownerPoll is how often a login asks again while no node has the shard of its client id.
 const ownerPoll = 200 * time.Millisecond
@@ -162,7 +160,7 @@ func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error
 			all = append(all, answer.Value)
 		}
 		hasOwner := slices.ContainsFunc(all, func(h holder) bool { return h.OwnsShard })
-		if hasOwner || ids.o.ClusterLevel() < askingLevel {
+		if hasOwner || ids.o.ClusterLevel() < clusterlevel.ClientIDOwners {
 			return all, nil
 		}
 		if time.Now().After(patience) || !clock.Sleep(ctx, ownerPoll) {

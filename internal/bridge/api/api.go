@@ -16,6 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // Feature is the bridges as a part of a server.
@@ -24,13 +25,10 @@ type Feature struct{ *bridge.Bridges }
 // New returns the bridges of a server.
 func New(o bridge.Options) Feature { return Feature{bridge.New(o)} }
 
-// documentLevel is the cluster level from which all nodes know the bridges of the API.
-const documentLevel = 4
-
 // Documents returns the document with the bridges of the API.
 func (f Feature) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: bridge.Document, Level: documents.Since(documentLevel),
+		Name: bridge.Document, Level: documents.Since(clusterlevel.Console),
 		Use: func(_ *documents.File, text []byte, _ bool) error { return f.Use(text) },
 	}}
 }

@@ -28,6 +28,7 @@ import (
 
 	"github.com/uniomq/unio/internal/lib/backoff"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/network"
 )
 
@@ -130,9 +131,6 @@ const (
 	forLogs
 	forBeats
 )
-
-// beatsLevel is the level from which on machines know forBeats.
-const beatsLevel = 2
 
 var kinds = [...]string{"nodes", "logs", "beats"}
 
@@ -263,7 +261,7 @@ func (m *Mesh) connect(p *peer) {
 		p.knocking.Do(func() { m.tasks.Go(func() { m.keepKnocking(p) }) })
 		return
 	}
-	for ; p.dials < forBeats || p.dials == forBeats && m.level >= beatsLevel; p.dials++ {
+	for ; p.dials < forBeats || p.dials == forBeats && m.level >= clusterlevel.Beats; p.dials++ {
 		kind := p.dials
 		m.tasks.Go(func() { m.keep(p, kind) })
 	}

@@ -8,13 +8,12 @@ import (
 	"io"
 	"net"
 	"sync"
+
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // If two machines cannot reach each other, a third one relays their connections. It only copies
 // bytes: TLS and the greeting are between the two.
-
-// relayLevel is the level of a cluster whose machines all relay.
-const relayLevel = 2
 
 // SetLevel tells the level of the format that all machines know.
 func (m *Mesh) SetLevel(level int) {
@@ -47,7 +46,7 @@ func (m *Mesh) relayFor(p *peer) *peer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, other := range m.peers { // in any order, so each gets its turn
-		if m.level >= relayLevel && other != p && other.direct() {
+		if m.level >= clusterlevel.Relays && other != p && other.direct() {
 			return other
 		}
 	}

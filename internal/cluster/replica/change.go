@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store/wire"
 )
 
@@ -36,18 +37,12 @@ type Member struct {
 	// later: see Replicas.
 	Replicas int  `json:"replicas,omitempty"`
 	Grows    bool `json:"grows,omitempty"`
-	// Zone is its cluster_zone. It is set from ZoneLevel on.
+	// Zone is its cluster_zone. It is set from clusterlevel.Zones on.
 	Zone string `json:"zone,omitempty"`
 }
 
 // Hosts reports whether the member should have data.
 func (m *Member) Hosts() bool { return !m.Leaving && !m.Front }
-
-// ReportLevel is the level from which nodes tell each other more than Raft needs.
-const ReportLevel = 2
-
-// ZoneLevel is the level from which all nodes place the replicas by zones.
-const ZoneLevel = 5
 
 // members are the machines of the cluster, by ID. The group meta has them.
 type members map[uint64]Member
@@ -140,7 +135,7 @@ func (r *Replica) applyMeta(e *raftpb.Entry) error {
 		r.members[c.Set.ID] = *c.Set
 	}
 	delete(r.members, c.Remove)
-	if r.members.level() < ZoneLevel {
+	if r.members.level() < clusterlevel.Zones {
 		r.members.clearZones()
 	}
 	data, err := r.members.encode()

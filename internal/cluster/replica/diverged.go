@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // Raft relies on disks that keep what they have acknowledged. A node that returns to an old copy of
@@ -14,9 +16,6 @@ import (
 // diverged is the type of the message with which such a node informs the others. Raft does not use
 // it between nodes.
 const diverged = raftpb.MsgBeat
-
-// divergedLevel is the level from which on nodes know that message.
-const divergedLevel = 6
 
 var errDiverged = errors.New("they have acknowledged writes that the other nodes have lost, " +
 	"because one of those has started from an old copy of its disk. Keep a copy of this node's " +
@@ -61,7 +60,7 @@ func (r *Replica) stopDiverged() {
 		return
 	}
 	for id := range r.members {
-		if id != r.o.ID && r.members.level() >= divergedLevel {
+		if id != r.o.ID && r.members.level() >= clusterlevel.Divergence {
 			r.send(r.groups[meta],
 				[]*raftpb.Message{{Type: diverged.Enum(), From: new(r.o.ID), To: new(id)}})
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // A machine drops its copy of a group that has moved to others. It keeps its term and its vote, and
@@ -35,7 +37,7 @@ func (r *Replica) dropUnneeded(g *group) {
 // Only the goroutine that fetches the group calls it.
 func (r *Replica) dropIfLeft(g *group) (dropped bool) {
 	r.call(func() {
-		dropped = g.left && r.members.level() >= ReportLevel
+		dropped = g.left && r.members.level() >= clusterlevel.Reports
 		if dropped {
 			r.beginDrop(g)
 		}

@@ -7,6 +7,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // Only the leader of a group knows how it is. So each machine reports the groups that it leads to
@@ -59,7 +61,7 @@ func (r *Replica) Health() Health {
 
 // assess reports the groups that this machine leads, and sums up all reports.
 func (r *Replica) assess() {
-	reports := r.members.level() >= ReportLevel
+	reports := r.members.level() >= clusterlevel.Reports
 	var led []byte
 	for _, g := range r.groups {
 		v, ok := view{}, false

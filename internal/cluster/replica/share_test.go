@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -60,7 +61,7 @@ func TestLeadersNameTheZonesThatTheyNeed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ms := &machines{
-			member: replica.Member{Level: replica.ZoneLevel, Replicas: 3},
+			member: replica.Member{Level: clusterlevel.Zones, Replicas: 3},
 			zones:  map[uint64]string{1: "a", 2: "a", 3: "b", 4: "b", 5: "c"},
 		}
 		critical := func() (zones []string) {
@@ -95,11 +96,12 @@ func TestLeadersNameTheZonesThatTheyNeed(t *testing.T) {
 func TestZonesCountOnlyWhenAllNodesKnowThem(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		ms := &machines{member: replica.Member{Level: replica.ZoneLevel - 1}}
+		ms := &machines{member: replica.Member{Level: clusterlevel.Zones - 1}}
 		ms.start(t, 1)
 		ms.put(t, "k", []byte("v"))
 		node := ms.all[0]
-		if err := node.Set(replica.Member{ID: 2, Level: replica.ZoneLevel, Zone: "b"}); err != nil {
+		zoned := replica.Member{ID: 2, Level: clusterlevel.Zones, Zone: "b"}
+		if err := node.Set(zoned); err != nil {
 			t.Fatal(err)
 		}
 		awaitTrue(t, "the member is added", func() bool { return len(node.Members()) == 2 })

@@ -1,11 +1,11 @@
 package routing
 
+import "github.com/uniomq/unio/internal/lib/clusterlevel"
+
 // Messages that have waited for a link or for an owner are a backlog. Their frames say so, and the
 // queues of their subscribers make room for them (ADR 157). So nobody else waits for a subscriber.
 
 const (
-	// roomLevel is the level from which on receivers do that. See olderpace.go for the others.
-	roomLevel = 7
 	// firstWindow is how many transfers of a backlog are sent before the first reply, because the
 	// destination may refuse them. Each one that arrives lets one more be inflight.
 	firstWindow = 64
@@ -15,7 +15,7 @@ const (
 
 // beginBacklog makes the transfers of a stream a backlog.
 func (o *outbound) beginBacklog(s *stream) {
-	if o.view.level < roomLevel {
+	if o.view.level < clusterlevel.Bursts {
 		s.pace()
 		return
 	}

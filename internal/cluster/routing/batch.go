@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
@@ -12,10 +13,7 @@ import (
 // Messages that a publisher sends together mostly go to the same destinations. They share one
 // transfer, and so one frame, one transaction and one reply.
 
-const (
-	batchLevel = 3
-	batchBytes = 32 << 10
-)
+const batchBytes = 32 << 10
 
 // batchMessages is how many Parcels share one frame at most.
 func batchMessages() int { return sizes.Choose("batch of parcels", 32, 2) }
@@ -25,7 +23,7 @@ func (n *Node) SendAll(all []*broker.Parcel, done func(error)) {
 	n.outbound.do(func() {
 		for len(all) > 0 {
 			t := &transfer{parcel: all[0], source: n.view.id}
-			if n.view.level >= batchLevel {
+			if n.view.level >= clusterlevel.Batches {
 				t.more = followers(all[0], all[1:])
 			}
 			all = all[t.messages():]

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -214,10 +215,11 @@ func (cs *claims) keep(key string, number uint64) {
 	}
 }
 
-// isOrdered reports whether the number of a connection says when it began. Before numbersLevel,
-// one with a stored session may get a new one at each owner.
+// isOrdered reports whether the number of a connection says when it began. Before
+// clusterlevel.Numbers, one with a stored session may get a new one at each owner.
 func (cs *claims) isOrdered(stored bool) bool {
-	return cs.view.level >= numbersLevel || cs.view.level >= willsLevel && !stored
+	return cs.view.level >= clusterlevel.Numbers ||
+		cs.view.level >= clusterlevel.SharedWills && !stored
 }
 
 // precedes reports whether a is known to have connected before b.

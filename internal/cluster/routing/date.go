@@ -6,6 +6,7 @@ import (
 	"time"
 
 	wall "github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // Sessions and messages expire at dates that one node stores and another one reads. So all nodes
@@ -59,7 +60,7 @@ type agreement struct {
 func (p *Pulse) agree() {
 	now := time.Now()
 	a, own := &p.agreement, wall.OwnSkew(now)
-	if p.view.level < numbersLevel {
+	if p.view.level < clusterlevel.Numbers {
 		if p.view.level > 0 {
 			p.view.clock.settle(now)
 		}
@@ -140,7 +141,7 @@ func medianRange[T cmp.Ordered](known []T, count int) (low, high T, ok bool) {
 func (p *Pulse) KnowsDate() (knows bool) {
 	p.do(func() {
 		p.agree()
-		knows = p.agreement.exists || p.view.level < numbersLevel
+		knows = p.agreement.exists || p.view.level < clusterlevel.Numbers
 	})
 	return knows
 }

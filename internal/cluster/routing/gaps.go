@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -38,9 +39,6 @@ type gaps struct {
 
 	leftOut map[uint64]bool // These nodes may miss messages, and know of no gap: see leftout.go.
 }
-
-// gapsLevel is the level from which on nodes know frameGap.
-const gapsLevel = 2
 
 // remembered is for how long a node remembers that it has forgotten another one.
 const remembered = time.Hour
@@ -175,7 +173,7 @@ func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
 func (g *gaps) newPeer(node uint64) *peer {
 	omitted := !g.lastOmission.IsZero() && !g.lastOmission.Before(g.forgotten[node])
 	delete(g.forgotten, node)
-	return &peer{mayMissGap: omitted && g.view.level >= gapsLevel}
+	return &peer{mayMissGap: omitted && g.view.level >= clusterlevel.Gaps}
 }
 
 // report tells a node that a message may have left it out. A link may end before it has carried
@@ -183,7 +181,7 @@ func (g *gaps) newPeer(node uint64) *peer {
 func (g *gaps) report(to uint64) {
 	if p := g.view.peers[to]; p.mayMissGap {
 		g.view.send(to, []byte{frameGap})
-		p.mayMissGap = g.view.level >= numbersLevel // Before that level nothing answers.
+		p.mayMissGap = g.view.level >= clusterlevel.Numbers // Before that level nothing answers.
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -135,7 +136,7 @@ func (a *arrival) deliver(p *broker.Parcel, fresh *store.ShardSet) {
 		case isOvertaken:
 			d.Here, d.Shards = false, store.ShardSet{}
 		case a.stamp == 0 || !d.Shards.Has(shard):
-		case in.view.level >= numbersLevel && !in.view.owns(shard):
+		case in.view.level >= clusterlevel.Numbers && !in.view.owns(shard):
 			a.postpone(shard) // The broker may have the shard before its register is in use.
 		default:
 			in.compareStamps(a, p.Birth)

@@ -4,14 +4,15 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/rendezvous"
 	"github.com/uniomq/unio/store"
 )
 
-// From fleetLevel on, only the keepers of a shard get its wills (ADR 150). Each node says of which
-// shards it is a replica, and the origin of a willSet chooses: the replicas and the owner, and
-// further nodes if these are too few. It gives a keeper one whole shard at a time, and then each
-// change. It takes a shard away only when all of its new keepers have confirmed it.
+// From clusterlevel.Fleets on, only the keepers of a shard get its wills (ADR 150). Each node says
+// of which shards it is a replica, and the origin of a willSet chooses: the replicas and the owner,
+// and further nodes if these are too few. It gives a keeper one whole shard at a time, and then
+// each change. It takes a shard away only when all of its new keepers have confirmed it.
 //
 // This file has the side of the origin, and willshards.go that of a keeper.
 
@@ -65,7 +66,7 @@ func (ws *wills) noteOrphans(r *willReplica) {
 // tendKeepers tells the other nodes if the replicas of this one have changed, and moves shards
 // between keepers.
 func (ws *wills) tendKeepers() {
-	if ws.view.level < fleetLevel {
+	if ws.view.level < clusterlevel.Fleets {
 		return
 	}
 	now := placement{store.AllShards, ws.view.members}
@@ -94,7 +95,7 @@ func (ws *wills) learnReplicaOf(from uint64, shards store.ShardSet) {
 // this node, they are a majority of the shard's replicas.
 func (ws *wills) neededCopies(shard byte) int {
 	needed := min(ws.view.members/2, len(ws.replicas))
-	if ws.view.level < fleetLevel {
+	if ws.view.level < clusterlevel.Fleets {
 		return needed
 	}
 	majority := ws.placement.replicas/2 + 1

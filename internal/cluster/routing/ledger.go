@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -230,7 +231,7 @@ func (t *ledgerTx) post(l *ledger, r *request) {
 func (t *ledgerTx) hasReconnected(w *will) (granted bool) {
 	ws, cs := t.wills, t.wills.claims
 	cs.nested(func() {
-		if ws.view.level >= numbersLevel {
+		if ws.view.level >= clusterlevel.Numbers {
 			granted = ws.latestAccepted(w.key) > w.claim
 		} else {
 			_, granted = cs.granted(w.key)

@@ -5,18 +5,20 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store/wire"
 )
 
-// A node that has left out another one may fail before it can report that gap. So from numbersLevel
-// on, it tells its linked nodes beforehand whom it leaves out, and they report it in its place once
-// their own link to it ends. All these methods are called within coordinator.do.
+// A node that has left out another one may fail before it can report that gap. So from
+// clusterlevel.Numbers on, it tells its linked nodes beforehand whom it leaves out, and they report
+// it in its place once their own link to it ends. All these methods are called within
+// coordinator.do.
 
 // announceLeftOut tells the linked nodes if the nodes that this one leaves out have changed. Each
 // tick calls it.
 func (g *gaps) announceLeftOut(now time.Time, pulse *Pulse) {
 	v := g.view
-	if v.level < numbersLevel {
+	if v.level < clusterlevel.Numbers {
 		return
 	}
 	hasChanged := false

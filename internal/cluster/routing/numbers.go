@@ -5,10 +5,11 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
-// From numbersLevel on, numbers decide the order, and no timeout does (ADR 139):
+// From clusterlevel.Numbers on, numbers decide the order, and no timeout does (ADR 139):
 //
 //   - A connection gets its number at the node with its socket, and keeps it when it moves. It is
 //     refused or ended wherever a higher number of its client is known.
@@ -16,7 +17,6 @@ import (
 //     delivers it, if a later connection of the client is known there.
 //   - A retained message gets a stamp when it is first routed, and keeps it in an outbox. The owner
 //     of its topic compares that with the stored stamp of the value that it has.
-const numbersLevel = 6
 
 // numbering has the methods of a Node that the broker needs for that. They are optional methods of
 // broker.Cluster.
@@ -44,9 +44,9 @@ func (n numbering) NextNumber() (number uint64) {
 	return number
 }
 
-// ComparesNumbers reports whether all nodes have numbersLevel.
+// ComparesNumbers reports whether all nodes have clusterlevel.Numbers.
 func (n numbering) ComparesNumbers() (compares bool) {
-	n.node.view.read(func() { compares = n.node.view.level >= numbersLevel })
+	n.node.view.read(func() { compares = n.node.view.level >= clusterlevel.Numbers })
 	return compares
 }
 
@@ -68,12 +68,12 @@ func (n numbering) ClaimAs(
 	return c.number
 }
 
-// BirthOf returns the numbers of a message that is routed now, or nil before numbersLevel.
+// BirthOf returns the numbers of a message that is routed now, or nil before clusterlevel.Numbers.
 func (n numbering) BirthOf(origin store.Origin, key string, connection uint64) *broker.Birth {
 	v := n.node.view
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	if v.level < numbersLevel {
+	if v.level < clusterlevel.Numbers {
 		return nil
 	}
 	b := &broker.Birth{Stamp: v.newNumber(origin == store.OriginClient)}

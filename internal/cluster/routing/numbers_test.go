@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -23,7 +24,7 @@ func TestAMovingConnectionDisplacesNoLaterOne(t *testing.T) {
 }
 
 func TestAConnectionKeepsItsNumberThroughAnUpgrade(t *testing.T) {
-	earlier, later := linkedNode(numbersLevel-1, 3, Options{}), ownerOfClient()
+	earlier, later := linkedNode(clusterlevel.Numbers-1, 3, Options{}), ownerOfClient()
 	const born = 5
 	earlier.takeover.do(func() {
 		earlier.takeover.accept("dev", earlier.takeover.beginClaim("dev", born, true))

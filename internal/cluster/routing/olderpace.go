@@ -1,13 +1,16 @@
 package routing
 
-import "time"
+import (
+	"time"
 
-// Before roomLevel, a queue makes no room for a backlog (backlog.go), which would overflow it. So
-// only a window of the messages is on its way, and the receiver delays its replies while a
-// connected subscriber has much to take. All other messages for that destination wait, too.
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
+)
+
+// Before clusterlevel.Bursts, a queue makes no room for a backlog (backlog.go), which would
+// overflow it. So only a window of the messages is on its way, and the receiver delays its replies
+// while a connected subscriber has much to take. All other messages for that destination wait, too.
 
 const (
-	paceLevel  = 2  // From this level on, receivers delay their replies.
 	paceWindow = 64 // This many messages may be inflight.
 	// After paceTime the rest is sent, because a slow subscriber holds up the others of its
 	// destination.
@@ -75,7 +78,7 @@ func (o *outbound) sendPaced(s *stream) {
 		if !over && (messages > paceWindow || s.sent*len(t.parcel.Message.Payload) > backlogBytes) {
 			return
 		}
-		paced := !over && o.view.level >= paceLevel
+		paced := !over && o.view.level >= clusterlevel.DelayedReplies
 		o.transmit(&inflightFrame{to: node, transfer: t, streams: []*stream{s}, paced: paced})
 	}
 	if over || messages < paceWindow/4 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/fifo"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -72,7 +73,7 @@ type stream struct {
 	refused    bool   // The stream waits for the next owner, or for the next retry.
 	window     int    // It is 0 unless the transfers are a backlog: see backlog.go.
 
-	// Before roomLevel these take the place of window: see olderpace.go.
+	// Before clusterlevel.Bursts these take the place of window: see olderpace.go.
 	pacedUntil time.Time
 	progress   progress
 }
@@ -203,7 +204,7 @@ func (o *outbound) enqueue(t *transfer) {
 // addTo adds a transfer to streams, and sends it in those in which it need not wait.
 func (o *outbound) addTo(streams []*stream, t *transfer) {
 	frames := make([]*inflightFrame, 0, 4)
-	if o.view.level < roomLevel {
+	if o.view.level < clusterlevel.Bursts {
 		o.paceWills(streams, t)
 	}
 	for _, s := range streams {

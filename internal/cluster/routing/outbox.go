@@ -2,6 +2,7 @@ package routing
 
 import (
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -11,14 +12,11 @@ type parcelID struct {
 	number uint64
 }
 
-// moveRecordLevel is the level from which on the store names each connection that has a ticket.
-const moveRecordLevel = 5
-
 // RecordsMoves implements an optional method of broker.Cluster.
 func (n *Node) RecordsMoves() bool {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
-	return n.view.level >= moveRecordLevel
+	return n.view.level >= clusterlevel.StoredMoves
 }
 
 // Relay implements broker.Cluster.

@@ -3,6 +3,7 @@ package routing
 import (
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -16,14 +17,6 @@ import (
 //
 // A node stores the records of shards whose elections fail. Otherwise most records would be gone
 // after the restart of a few nodes, and these shards would hold up all messages again.
-
-const (
-	// ownerlessLevel is the level from which on nodes exchange these records.
-	ownerlessLevel = 2
-	// transitLevel is the level from which on they record a shard at once. Earlier releases take a
-	// record as a sign that no owner is coming.
-	transitLevel = 5
-)
 
 // Records are the last known filters of the shards that a node has recorded as ownerless.
 type Records map[byte][]string
@@ -133,7 +126,7 @@ func (r *records) restore() {
 // recordUnfed records the shards that were fed and are not any more.
 func (r *records) recordUnfed() {
 	v := r.view
-	if r.own() == nil || v.level < ownerlessLevel || !v.isVoter(v.id) {
+	if r.own() == nil || v.level < clusterlevel.OwnerlessRecords || !v.isVoter(v.id) {
 		return
 	}
 	var added store.ShardSet
@@ -143,7 +136,7 @@ func (r *records) recordUnfed() {
 			continue
 		}
 		failed := v.electionsHaveFailed(shard)
-		if !r.hasOwn(shard) && (failed || v.level >= transitLevel) {
+		if !r.hasOwn(shard) && (failed || v.level >= clusterlevel.EarlyRecords) {
 			r.own()[shard] = nil
 			added.Add(shard)
 		}

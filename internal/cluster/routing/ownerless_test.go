@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -17,7 +18,7 @@ func waitsForShard0(n *Node, topic string) bool {
 
 // inTransit returns a node of five whose shard 0 has lost its owner, and is recorded by three.
 func inTransit(t *testing.T) *Node {
-	n := linkedNode(transitLevel, 5, Options{Grace: time.Hour})
+	n := linkedNode(clusterlevel.EarlyRecords, 5, Options{Grace: time.Hour})
 	receive(t, n, 2, feedFrame(0, 1, "own"), lostFrame(0, 1), ownerlessFrame(0, nil))
 	if !waitsForShard0(n, "other") {
 		t.Error("two records of five are enough")
@@ -81,7 +82,7 @@ func TestALiftWaitsUntilANodeHasNoticedThatItsLinkHasEnded(t *testing.T) {
 }
 
 func TestAnAnnouncementWaitsForALinkThatBeginsMeanwhile(t *testing.T) {
-	n, done := linkedNode(transitLevel, 3, Options{Grace: time.Hour}), false
+	n, done := linkedNode(clusterlevel.EarlyRecords, 3, Options{Grace: time.Hour}), false
 	n.Down(3)
 	n.Announced(func() { done = true })
 	n.Up(3)
@@ -97,7 +98,7 @@ func TestAnAnnouncementWaitsForALinkThatBeginsMeanwhile(t *testing.T) {
 }
 
 func TestAnAnnouncementThatOvertakesAFeedWaitsForGrace(t *testing.T) {
-	n, done := linkedNode(transitLevel, 2, Options{Grace: time.Hour}), false
+	n, done := linkedNode(clusterlevel.EarlyRecords, 2, Options{Grace: time.Hour}), false
 	n.feeds.links[2].awaitedAnswer = 1000 // The window is full.
 	n.Gained(0, 1)
 	n.Announced(func() { done = true })
@@ -114,7 +115,7 @@ func TestAnAnnouncementThatOvertakesAFeedWaitsForGrace(t *testing.T) {
 }
 
 func TestANodeThatReturnsHoldsUpOnlyItsMessages(t *testing.T) {
-	n := linkedNode(transitLevel, 3, Options{Grace: time.Hour})
+	n := linkedNode(clusterlevel.EarlyRecords, 3, Options{Grace: time.Hour})
 	n.Down(3)
 	n.Up(3)
 	acknowledged := make(map[string]bool)

@@ -3,6 +3,7 @@ package routing
 import (
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -23,7 +24,7 @@ func (n *Node) PaceOutbox(shard byte) {
 func (o *outbound) isProgramBacklog(t *transfer) bool {
 	m := t.parcel.Message
 	isOfProgram := m.ClientID == "" || m.Origin == store.OriginNode // The latter is a delayed one.
-	return t.inOutbox && isOfProgram && o.view.level >= paceLevel &&
+	return t.inOutbox && isOfProgram && o.view.level >= clusterlevel.DelayedReplies &&
 		time.Now().Before(o.pacedOutbox[t.outboxShard])
 }
 

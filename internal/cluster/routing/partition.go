@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -27,7 +28,7 @@ func (f *feeds) partitionOf(shard byte) broker.RetainedSize {
 		limit /= 2 // This keeps it from flapping.
 	}
 	size, total := f.view.broker.RetainedSizes(shard)
-	if f.view.level < partitionLevel || footprint(total) <= limit ||
+	if f.view.level < clusterlevel.Partitioning || footprint(total) <= limit ||
 		footprint(size) <= limit/store.Shards {
 		return broker.RetainedSize{}
 	}

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	wall "github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store/wire"
 )
 
-// Pulse pings the linked nodes from numbersLevel on. The answers tell their round trips, behind
-// all other frames, and their dates (date.go). Its exported methods take the locks themselves.
+// Pulse pings the linked nodes from clusterlevel.Numbers on. The answers tell their round trips,
+// behind all other frames, and their dates (date.go). Its exported methods take the locks
+// themselves.
 type Pulse struct {
 	guard
 	links     map[uint64]*pulseLink // There is one for each link to another node.
@@ -109,7 +111,7 @@ func (p *Pulse) hasAnswered(node uint64) bool {
 }
 
 func (p *Pulse) ping(to uint64) {
-	if l := p.links[to]; p.view.level >= numbersLevel && len(l.unanswered) < maxUnanswered {
+	if l := p.links[to]; p.view.level >= clusterlevel.Numbers && len(l.unanswered) < maxUnanswered {
 		l.unanswered = append(l.unanswered, time.Now())
 		p.view.send(to, []byte{framePing})
 	}

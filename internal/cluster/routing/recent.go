@@ -5,18 +5,19 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
 // recent has the clients that have connected while a link or an owner was missing, or just before
 // that was noticed. They may have an earlier connection behind that link, whose will must not be
-// published any more. So a node sends them to each new link. From numbersLevel on, it also has the
-// connections to other nodes of which this one has heard. The lock of wills guards it.
+// published any more. So a node sends them to each new link. From clusterlevel.Numbers on, it also
+// has the connections to other nodes of which this one has heard. The lock of wills guards it.
 type recent struct {
 	latestClaims
 	since time.Time // This is when the maps were last rotated, or a link was missing.
-	// past has the clients that have expired here, from numbersLevel on. They are not sent, but a
-	// will may wait in a backlog for any time, and must then still be recognized as outdated.
+	// past has the clients that have expired here, from clusterlevel.Numbers on. They are not sent,
+	// but a will may wait in a backlog for any time, and must then still be recognized as outdated.
 	past latestClaims
 }
 
@@ -67,7 +68,7 @@ func (r *recent) expire(v *view, now time.Time) {
 	if v.lacksLinks() || v.fed != store.AllShards {
 		r.since = now
 	} else if now.Sub(r.since) > v.timeouts.lost {
-		if v.level >= numbersLevel {
+		if v.level >= clusterlevel.Numbers {
 			for client, claim := range r.older {
 				r.past.note(client, claim)
 			}

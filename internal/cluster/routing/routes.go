@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/rendezvous"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
@@ -37,13 +38,6 @@ type routeSet struct {
 	hashed sortedNumbers   // These keys are in routes.hashed.
 	slot   uint64          // This is its slot in routes.hashed, while it has any routes there.
 }
-
-// partitionLevel is the level from which on routes are hashed, and retained messages partitioned.
-const partitionLevel = 4
-
-// fleetLevel is the level from which on a node keeps little of the devices of other nodes: filters
-// with wildcards are hashed too, and only the replicas of a shard keep its wills.
-const fleetLevel = 6
 
 // hashPrefix begins the text for a key in Records. No valid filter continues after it.
 const hashPrefix = "#/"
@@ -77,7 +71,7 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 	}
 	known := len(p.Nodes)
 	n.gaps.addUnknownNodes(name, p, stale)
-	if n.view.level >= numbersLevel && (!unknown.Empty() || len(p.Nodes) > known) {
+	if n.view.level >= clusterlevel.Numbers && (!unknown.Empty() || len(p.Nodes) > known) {
 		p.Served = servedBy(groups)
 	}
 	return groups
@@ -108,11 +102,11 @@ func keyOf(filter string, level int) (key uint64, ok bool) {
 		key, err := strconv.ParseUint(text, 16, 64)
 		return key, err == nil
 	}
-	if level < partitionLevel || isShared(filter) {
+	if level < clusterlevel.Partitioning || isShared(filter) {
 		return 0, false
 	}
 	s, ok := shapeOf(filter)
-	if !ok || s != 0 && level < fleetLevel {
+	if !ok || s != 0 && level < clusterlevel.Fleets {
 		return 0, false
 	}
 	return routeHash(filter) | uint64(s), true

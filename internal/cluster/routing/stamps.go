@@ -5,16 +5,17 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
 // A retained message may wait for a link or an owner, and arrive after a newer one. So it has a
 // stamp, the cluster's time when it was sent, and replaces no value with a later stamp. The
-// owner of the topic stores the stamps in a register. Before numbersLevel all nodes keep them in
-// memory instead, because any of them may be the next owner. See ADR 90.
+// owner of the topic stores the stamps in a register. Before clusterlevel.Numbers all nodes keep
+// them in memory instead, because any of them may be the next owner. See ADR 90.
 
-// stamps has those of the values that were retained lately, before numbersLevel. The lock of
-// inbound guards it, but for arriving.
+// stamps has those of the values that were retained lately, before clusterlevel.Numbers. The lock
+// of inbound guards it, but for arriving.
 type stamps struct {
 	newer, older map[uint64]uint64 // The key is the digest of the topic.
 	rotated      time.Time
@@ -64,7 +65,7 @@ func stamped(stamp uint64, frame []byte) []byte {
 // newStamp returns the stamp of a retained message that is sent now, or 0 if not all nodes know
 // stamps.
 func (v *view) newStamp(m *store.Message) uint64 {
-	if v.level < willsLevel {
+	if v.level < clusterlevel.SharedWills {
 		return 0
 	}
 	return v.newNumber(m.Origin == store.OriginClient) // Later packets wait in Confirm.
@@ -75,7 +76,7 @@ func (in *inbound) compareStamps(a *arrival, birth *broker.Birth) {
 	d := &a.delivery
 	topic, topics := digest(d.Message.Topic), in.topics[store.ShardOf(d.Message.Topic)]
 	in.view.clock.observe(a.stamp)
-	if topics == nil || birth == nil && in.view.level < numbersLevel {
+	if topics == nil || birth == nil && in.view.level < clusterlevel.Numbers {
 		a.topic = topic
 		d.Superseded = !in.stamps.note(topic, a.stamp)
 		return
@@ -116,7 +117,7 @@ func (in *inbound) tick(now time.Time) {
 // noteOutdated is called when the store has changed retained messages of a shard. If this node
 // knows another owner by now, that may have undone the owner's feed.
 func (in *inbound) noteOutdated(shard byte) {
-	if !in.view.owns(shard) && in.view.level >= willsLevel {
+	if !in.view.owns(shard) && in.view.level >= clusterlevel.SharedWills {
 		in.outdated.Add(shard)
 	}
 }
@@ -134,7 +135,7 @@ func (in *inbound) learnStamp(from uint64, shard byte, topic, stamp uint64) bool
 	owns := in.view.owner(shard) == from
 	if owns && stamp != 0 {
 		in.view.clock.observe(stamp)
-		if in.view.level < numbersLevel {
+		if in.view.level < clusterlevel.Numbers {
 			in.stamps.note(topic, stamp)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -79,14 +80,14 @@ func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
 // has had a later connection.
 func (t *takeover) beginClaim(key string, number uint64, stored bool) *localClaim {
 	// A stored connection may move after the level has risen, and must have the same number then.
-	if number == 0 || t.view.level < numbersLevel && !stored {
+	if number == 0 || t.view.level < clusterlevel.Numbers && !stored {
 		number = t.view.newNumber(false)
 	} else if t.isOutdated(key, number) || t.claims.find(key, number) != nil {
 		return nil
 	}
 	t.view.clock.observe(number)
 	c, replaces := t.claims.begin(key, number, stored)
-	if replaces && t.wills.latestOwn(key) != nil && t.view.level >= willsLevel {
+	if replaces && t.wills.latestOwn(key) != nil && t.view.level >= clusterlevel.SharedWills {
 		t.claims.evict(key, true) // The owner waits for the will of the earlier connection.
 	}
 	return c
@@ -94,7 +95,7 @@ func (t *takeover) beginClaim(key string, number uint64, stored bool) *localClai
 
 // isOutdated reports whether this node knows of a later connection than one with a number.
 func (t *takeover) isOutdated(key string, number uint64) bool {
-	if t.view.level < numbersLevel {
+	if t.view.level < clusterlevel.Numbers {
 		return false
 	}
 	latest := max(t.wills.latestAccepted(key), t.claims.holders.get(key).number)
@@ -129,7 +130,7 @@ func (t *takeover) grant(key string, h holder) {
 
 // remember notes a connection that waits for no earlier will any more.
 func (t *takeover) remember(key string, h holder) {
-	if t.view.level < numbersLevel {
+	if t.view.level < clusterlevel.Numbers {
 		return
 	}
 	t.view.clock.observe(h.number)
@@ -143,7 +144,8 @@ func (t *takeover) remember(key string, h holder) {
 // that this one has not heard from. It always stores that of a stored session, which an earlier
 // CONNECT with Clean Start would delete: that may wait in a node that is not known to be paused.
 func (t *takeover) keepIfNeeded(key string, h holder) {
-	if t.view.level >= numbersLevel && (h.stored || t.wills.mayLackWills(store.ShardOf(key))) {
+	if t.view.level >= clusterlevel.Numbers &&
+		(h.stored || t.wills.mayLackWills(store.ShardOf(key))) {
 		t.claims.keep(key, h.number)
 	}
 }
@@ -263,16 +265,16 @@ func (t *takeover) accept(key string, c *localClaim) {
 	// Without an answer of the owner, or if it has no link to the node of an earlier will, nobody
 	// has ended the earlier connection.
 	unended := !c.isGranted && !c.stored || len(t.wills.earlier(key, v.id, c.number)) > 0
-	if v.level >= numbersLevel {
+	if v.level >= clusterlevel.Numbers {
 		id, _ := store.SplitKey(key)
 		// The destinations of a will that is still on its way must know this connection.
 		unended = unended || !c.isGranted || t.wills.publishing[id] > 0
 	}
-	if unended && v.level >= willsLevel {
+	if unended && v.level >= clusterlevel.SharedWills {
 		v.broadcast(replacedFrame(c.number, key))
 		t.replaceEarlier(key, c.number)
 	}
-	if !c.isGranted && !c.stored && v.level >= willsLevel {
+	if !c.isGranted && !c.stored && v.level >= clusterlevel.SharedWills {
 		// The owner may have refused the claim, and must end this connection for the next one.
 		t.claims.sendToOwner(frameHave, key, c.number, false)
 	}
@@ -299,7 +301,7 @@ func (t *takeover) learnRecent(claims map[uint64]uint64) {
 			}
 		}
 	}
-	if t.view.level < numbersLevel {
+	if t.view.level < clusterlevel.Numbers {
 		return
 	}
 	for client, claim := range claims {

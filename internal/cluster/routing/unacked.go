@@ -2,6 +2,7 @@ package routing
 
 import (
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -22,7 +23,7 @@ func weight(m *store.Message) int64 { return m.Size() + 512 }
 func (o *outbound) retainUnacked(p *broker.Parcel, done func(error)) bool {
 	u, m := &o.unacked, p.Message
 	t, follows := u.next[m.Topic]
-	if o.view.level < willsLevel || !follows && u.bytes > maxUnacked {
+	if o.view.level < clusterlevel.SharedWills || !follows && u.bytes > maxUnacked {
 		return false
 	}
 	if t == nil {

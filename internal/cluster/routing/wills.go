@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -21,9 +22,6 @@ import (
 //
 // A later connection of the client waits for the will. If that takes too long, the owner notes the
 // will without publishing it. See ADR 83.
-
-// willsLevel is the level from which on nodes share wills. Before it, each one publishes its own.
-const willsLevel = 2
 
 // wills is what a Node knows of wills.
 type wills struct {
@@ -98,12 +96,12 @@ func newWills(v *view, cs *claims, o *outbound, as *announcements, options Optio
 	return ws
 }
 
-// SharesWills reports whether all nodes have willsLevel. It implements an optional method of
-// broker.Cluster.
+// SharesWills reports whether all nodes have clusterlevel.SharedWills. It implements an optional
+// method of broker.Cluster.
 func (n *Node) SharesWills() bool {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
-	return n.view.level >= willsLevel
+	return n.view.level >= clusterlevel.SharedWills
 }
 
 // Publishing makes the next connection of a client wait until done is called. It implements an
@@ -117,7 +115,7 @@ func (n *Node) Publishing(id string) (done func()) {
 // broker.Cluster.
 func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, err error) {
 	n.wills.do(func() {
-		kept = n.view.level >= willsLevel
+		kept = n.view.level >= clusterlevel.SharedWills
 		switch w := n.wills.findOwn(key, claim); {
 		case w == nil: // It is published already, or never will be.
 		case m == nil || !kept:
@@ -305,8 +303,10 @@ func (ws *wills) isOvertaken(p *broker.Parcel) (overtaken bool) {
 }
 
 // delaysWills reports whether a node waits for the recent clients of the others after a partition.
-// From numbersLevel on it need not, because the owners have stored them.
-func (ws *wills) delaysWills() bool { return ws.view.level < numbersLevel && ws.view.lacksLinks() }
+// From clusterlevel.Numbers on it need not, because the owners have stored them.
+func (ws *wills) delaysWills() bool {
+	return ws.view.level < clusterlevel.Numbers && ws.view.lacksLinks()
+}
 
 // submitEnded hands the ended wills to the owners as soon as they cannot overtake messages of their
 // clients.

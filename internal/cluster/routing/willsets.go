@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 )
@@ -20,7 +21,7 @@ type willSet struct {
 	highest uint64 // The set has all wills up to this number that have not ended.
 	// position is how many changes of the origin the set has. It is 0 while a copy is incomplete.
 	position      uint64
-	held          store.ShardSet // The set has these shards. Before fleetLevel, that is all.
+	held          store.ShardSet // The set has these shards. At older levels, that is all.
 	shards        [store.Shards]shardWills
 	open          store.ShardSet // The owners of these shards must get a request.
 	inflightBytes int            // This is the size of the requests without an answer.
@@ -103,8 +104,8 @@ func (ws *wills) close(s *willSet) {
 // willReplica is a node with a link, which gets copies of the sets here.
 type willReplica struct {
 	keeperState
-	// copying has what is not sent yet of each set, which before fleetLevel is sent whole. It is
-	// nil while the cluster's level is too low.
+	// copying has what is not sent yet of each set, which before clusterlevel.Fleets is sent whole.
+	// It is nil while the cluster's level is too low.
 	copying map[uint64]*copying
 	// awaitsLastPart says that the node has not confirmed the last part of this node's whole set.
 	awaitsLastPart bool
@@ -129,13 +130,13 @@ func partSize() int { return sizes.Choose("frame of wills", 64<<10, 32) }
 
 // beginCopies sends the sets of this node and of lost ones over a link, once.
 func (ws *wills) beginCopies(to uint64, r *willReplica) {
-	if r.copying != nil || ws.view.level < willsLevel {
+	if r.copying != nil || ws.view.level < clusterlevel.SharedWills {
 		return
 	}
 	r.copying = make(map[uint64]*copying)
 	ws.view.send(to, ws.view.clock.frame())
 	ws.recent.send(ws.view, to)
-	if ws.view.level >= fleetLevel {
+	if ws.view.level >= clusterlevel.Fleets {
 		ws.noteOrphans(r)
 		return
 	}
@@ -225,7 +226,7 @@ func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
 	ws.await(ctx, id, func() bool {
 		late := time.Since(began) >= limit
 		owner := ws.replicas[ws.view.owner(store.ShardOf(w.key))]
-		if ws.view.level < willsLevel || w.set == nil ||
+		if ws.view.level < clusterlevel.SharedWills || w.set == nil ||
 			ws.copied(w) && (late || owner == nil || owner.has(w)) {
 			return true
 		}
@@ -336,7 +337,7 @@ func (ws *wills) isLost(s *willSet, now time.Time) bool {
 	}
 	if now.Sub(s.lastCompared) >= ws.view.timeouts.grace/2 {
 		s.lastCompared = now
-		if ws.view.level >= fleetLevel {
+		if ws.view.level >= clusterlevel.Fleets {
 			ws.view.broadcast(positionsOf(s).frame())
 		} else {
 			ws.view.broadcast(positionFrame(s.origin, s.position))
@@ -393,7 +394,7 @@ func (ws *wills) requestOf(s *willSet, shard byte, now time.Time) {
 	p, owner := &s.shards[shard], ws.view.owner(shard)
 	if now.Sub(p.requested) < ws.view.timeouts.grace ||
 		now.Sub(p.lastHeard) < ws.view.timeouts.lost ||
-		s == ws.own && ws.view.level < willsLevel {
+		s == ws.own && ws.view.level < clusterlevel.SharedWills {
 		return
 	}
 	s.inflightBytes -= p.inflightBytes

@@ -27,6 +27,7 @@ import (
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -35,8 +36,6 @@ const (
 	// afterChecks is how long after the beat of the checks a round begins, so that it has their
 	// newest results.
 	afterChecks = time.Second
-	// level is the cluster level from which all nodes take part in a round.
-	level = 5
 )
 
 // Cluster is what the alerts need of cluster.Part.
@@ -187,7 +186,7 @@ func (a *Alerts) Problems(c *admin.Caller) (all []api.Finding) {
 }
 
 func (a *Alerts) hasOlderNodes() bool {
-	return len(a.o.Cluster.Members()) > 0 && a.o.Cluster.Level() < level
+	return len(a.o.Cluster.Members()) > 0 && a.o.Cluster.Level() < clusterlevel.Alerts
 }
 
 func (a *Alerts) hasQuorum() bool {

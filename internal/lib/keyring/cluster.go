@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
@@ -18,12 +19,10 @@ type Cluster interface {
 	ShareKeys(ctx context.Context, keys []string) [][]string
 }
 
-// sealedLevel is the level of a cluster from which all nodes read sealed secrets.
-const sealedLevel = 2
-
 // Seals reports whether secrets are to be sealed.
 func (k *Ring) Seals() bool {
-	return k.File() != "" && (!k.Clustered.Load() || k.Cluster.Level() >= sealedLevel)
+	return k.File() != "" &&
+		(!k.Clustered.Load() || k.Cluster.Level() >= clusterlevel.SealedSecrets)
 }
 
 // Exchange gives the keys to the other nodes, and takes theirs. It returns those in the file, and

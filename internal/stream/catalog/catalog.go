@@ -17,6 +17,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/limits/fairpool"
@@ -177,7 +178,7 @@ func (c *Catalog) Close(context.Context) error {
 // Documents returns the document with the definitions of the API.
 func (c *Catalog) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document, Level: documents.Since(logset.Level),
+		Name: Document, Level: documents.Since(clusterlevel.Logs),
 		Use: func(_ *documents.File, text []byte, _ bool) error { return c.use(text) },
 	}}
 }

@@ -7,19 +7,17 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/store"
 )
-
-// purgeLevel is the cluster level from which all nodes answer askPurge.
-const purgeLevel = 7
 
 // removeTenant is a step of the deletion of a tenant.
 func (m *Messages) removeTenant(ctx context.Context, name string) (err error) {
 	settings := m.settings.Load()
 	switch {
 	case !settings.persistence:
-	case !m.o.Clustered() || m.o.Cluster.Level() >= purgeLevel:
+	case !m.o.Clustered() || m.o.Cluster.Level() >= clusterlevel.DelayedPurge:
 		_, err = ask(ctx, m.askPurge, name)
 	case settings.On && m.o.Upgraded() == nil:
 		_, err = ask(ctx, m.askCancel, cancelRequest{Tenant: name})

@@ -20,17 +20,11 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/retired"
 )
-
-// Level is the cluster level from which all nodes know logs.
-const Level = 5
-
-// retiredLevel is the one from which they answer the questions about open logs, and know
-// refuse_qos0 and start_stream.
-const retiredLevel = 6
 
 const (
 	openRetry = time.Second
@@ -76,11 +70,11 @@ func (h Host) TakesMessages() bool {
 }
 
 // Upgraded returns files.ErrOlder while a node of the cluster does not know logs.
-func (h Host) Upgraded() error { return h.reaches(Level) }
+func (h Host) Upgraded() error { return h.reaches(clusterlevel.Logs) }
 
 // UpgradedFully returns files.ErrOlder while a node of the cluster has release 0.4.0 or an earlier
 // one.
-func (h Host) UpgradedFully() error { return h.reaches(retiredLevel) }
+func (h Host) UpgradedFully() error { return h.reaches(clusterlevel.RetiredLogs) }
 
 func (h Host) reaches(level int) error {
 	if h.Clustered() && h.Cluster.Level() < level {

@@ -11,6 +11,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
@@ -19,9 +20,6 @@ import (
 
 // Document is the name of the document in a cluster, and its key in format.ConsoleTable.
 const Document = "pins"
-
-// clusterLevel is the level from which all nodes know the Document.
-const clusterLevel = 6
 
 // A Pin is a chart on Overview.
 type Pin struct {
@@ -82,7 +80,7 @@ func (*Feature) Close(context.Context) error { return nil }
 // Documents returns the document with the pins.
 func (f *Feature) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document, Level: documents.Since(clusterLevel),
+		Name: Document, Level: documents.Since(clusterlevel.Dashboard),
 		Use: func(_ *documents.File, text []byte, _ bool) error { return f.use(text) },
 	}}
 }

@@ -1,12 +1,9 @@
 package shard
 
-import "github.com/uniomq/unio/internal/things/iot"
-
-// level5 is the first cluster level after release 0.3.0, which introduced things.
-const level5 = 5
-
-// level6 is the first one after release 0.4.0.
-const level6 = 6
+import (
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
+	"github.com/uniomq/unio/internal/things/iot"
+)
 
 // SetClusterLevel sets the function that returns the cluster's level, or 0 without a cluster. Call
 // it before Start.
@@ -16,13 +13,13 @@ func (s *Service) SetClusterLevel(level func() int) { s.clusterLevel = level }
 // Without a cluster, it is always true.
 func (s *Service) AtLevel5() bool {
 	level := s.clusterLevel()
-	return level == 0 || level >= level5
+	return level == 0 || level >= clusterlevel.ThingsOf040
 }
 
 // AtLevel6 is AtLevel5 for what release 0.4.0 lacks.
 func (s *Service) AtLevel6() bool {
 	level := s.clusterLevel()
-	return level == 0 || level >= level6
+	return level == 0 || level >= clusterlevel.ThingsOf050
 }
 
 // RequireLevel5 refuses a feature while a node of the cluster would ignore or lose its data.
