@@ -94,8 +94,24 @@ func (m *model) readBy(p *publication) time.Duration {
 	if message.Sends == 1 {
 		read = min(read, cmp.Or(m.firstSeen[message.ID], never))
 	}
-	read = min(read, message.LastSent+m.transit(message))
+	read = min(read, max(message.LastSent+m.transit(message), m.heldUntil(p)))
 	return min(message.Answered, read+m.clockLag(p.site, read))
+}
+
+// heldUntil returns how long a cluster holds a retained message at QoS 0, which must not overtake
+// the earlier retained messages of its connection. It is 0 for other messages.
+func (m *model) heldUntil(p *publication) (until time.Duration) {
+	message := p.message
+	if message.QoS > 0 || !m.setup.IsCluster(p.site) {
+		return 0
+	}
+	for _, earlier := range message.Connection.Client.Messages {
+		if earlier.Connection == message.Connection && earlier.Number < message.Number &&
+			earlier.Retain && earlier.QoS > 0 && !earlier.IsWill {
+			until = max(until, min(earlier.Answered, message.Connection.Left))
+		}
+	}
+	return until
 }
 
 // clockLag returns how far one node's shared clock may be behind another's, because it advances
