@@ -66,12 +66,14 @@ type violation struct {
 	// delivery has arrived wrongly, and earlier is the first one of the same message.
 	delivery, earlier *history.Delivery
 	copies            int // So many deliveries of the message have come, with this one.
-	object            *history.Object
-	complaint         *history.Complaint
-	login             *loginCase
-	knownFault        string        // Judge sets it.
-	since             time.Duration // It is when a wait has begun.
-	waiting           string        // It is that of a history.Probe.
+	// earlierCopies are the deliveries before a duplicate, of which earlier is the last.
+	earlierCopies []*history.Delivery
+	object        *history.Object
+	complaint     *history.Complaint
+	login         *loginCase
+	knownFault    string        // Judge sets it.
+	since         time.Duration // It is when a wait has begun.
+	waiting       string        // It is that of a history.Probe.
 }
 
 // Failure is a violation as the simulator reports it.

@@ -118,7 +118,7 @@ func (m *model) checkOnce(origins []*publication, earlier []*history.Delivery, v
 		return
 	}
 	v.rule, v.publication, v.earlier = duplicate, origins[0], earlier[len(earlier)-1]
-	v.copies = len(earlier) + 1
+	v.copies, v.earlierCopies = len(earlier)+1, earlier
 	if i := slices.IndexFunc(origins, func(p *publication) bool { return p.repeatable }); i >= 0 {
 		v.publication = origins[i]
 	}

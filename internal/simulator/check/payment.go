@@ -85,6 +85,11 @@ func (m *model) receiversOf(v *violation) (all []*history.Client) {
 	if conn := v.delivery.Connection; conn != nil {
 		all = append(all, conn.Client)
 	}
+	for _, d := range v.earlierCopies {
+		if conn := d.Connection; conn != nil && !slices.Contains(all, conn.Client) {
+			all = append(all, conn.Client)
+		}
+	}
 	members := v.group
 	if v.object != nil {
 		members = m.workersOf(v.object)
