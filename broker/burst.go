@@ -72,12 +72,14 @@ func (bt *batch) widenStored(sub *subscriber, m *store.Message, limit store.Limi
 	waiting := func() store.Waiting { return sub.waitingIn(bt.b.store) }
 	room, g := sub.makeRoom(bt, m, waiting)
 	// Any part of a burst may reach the store before this transaction does. So a message for which
-	// there is surely space gets no limit.
+	// there is surely space gets no limit. That is never sure for the rest of a burst, because the
+	// queue does not show what is on its way.
 	switch {
 	case g.room != nil:
 		bt.stage()
 		bt.commit.grants = append(bt.commit.grants, g)
 		return store.Limit{}
+	case bt.isOfBurst(m):
 	case room.Messages > 0 && !exceeds(sub.beyondRoom(waiting()), limit, 2):
 		return store.Limit{}
 	}

@@ -2,12 +2,14 @@ package broker_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/memory"
 )
 
 func TestWillsWaitBeyondTheLimitOfAQueueAndTakeNoRoomFromOthers(t *testing.T) {
@@ -56,5 +58,49 @@ func TestWillsWaitBeyondTheLimitOfAQueueAndTakeNoRoomFromOthers(t *testing.T) {
 				slow.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: p.PacketID})
 			}
 		})
+	}
+}
+
+// laggingStore leaves it to the test to commit the transactions that add to a queue.
+type laggingStore struct {
+	store.Store
+	held chan *store.Tx
+}
+
+func (s *laggingStore) Commit(tx *store.Tx) {
+	enqueues := func(c store.Command) bool { return c.Op == store.Enqueue }
+	if slices.ContainsFunc(tx.Commands, enqueues) {
+		s.held <- tx
+		return
+	}
+	s.Store.Commit(tx)
+}
+
+func TestTheRoomForWillsIsBoundedWhileTheStoreLags(t *testing.T) {
+	t.Parallel()
+	const limit, wills, size = 5, 1200, 64_000
+	s := &laggingStore{Store: memory.New(), held: make(chan *store.Tx, wills)}
+	b, l := serve(t, broker.Options{
+		Store: s, Limits: broker.Limits{MaxQueuedMessages: limit, MaxInflight: 1},
+	})
+	slow, _ := connect(t, l, stored("slow"))
+	slow.send(&mqtt.Subscribe{
+		PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t", Options: 1}},
+	})
+	slow.read()
+	for n := range wills {
+		device, _ := connect(t, l, mqtt.Connect{
+			Version: mqtt.V5, ClientID: fmt.Sprint(n), CleanStart: true,
+			Will: &mqtt.Will{Topic: "t", Payload: make([]byte, size), QoS: 1},
+		})
+		device.send(&mqtt.Disconnect{Reason: mqtt.DisconnectWithWill})
+	}
+	testenv.Until(t, "all wills are staged", func() bool { return len(s.held) == wills })
+	for range wills {
+		s.Store.Commit(<-s.held)
+	}
+	const room = 64 << 20 / size
+	if dropped := b.Stats().Dropped[broker.DropQueueFull]; dropped < wills-room-2*limit {
+		t.Errorf("%d of %d wills are dropped, with room for %d", dropped, wills, room)
 	}
 }
