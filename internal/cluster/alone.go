@@ -107,7 +107,8 @@ var ErrNoMember = errors.New("this node is in no cluster")
 
 // Dissolve makes a single broker of the stopped last node of a cluster. It writes the shared files,
 // and calls keep for the other documents. It returns the files that stay as somebody has edited
-// them. A node that has run alone needs force, because its own documents are replaced.
+// them. A node that has run alone needs force, because its own documents are replaced, and so does
+// one with stored wills.
 func Dissolve(
 	cfg *config.Config, force bool, keep func(texts map[string][]byte) error,
 ) (edited []string, _ error) {
@@ -126,6 +127,10 @@ func Dissolve(
 		return nil, fmt.Errorf("this broker has run alone since it was in its cluster. What was changed "+
 			"since would be lost in: %s. Make a backup with 'unio db backup', and add --force",
 			staleNames(cfg))
+	}
+	if held, _ := loadHeldWills(cfg); use == replica.AsReplica && !force && len(held.Wills) > 0 {
+		return nil, fmt.Errorf("%d wills wait on this node. Start it, so that it publishes them "+
+			"once it has a quorum, and stop it again. With --force they are lost", len(held.Wills))
 	}
 	if use != replica.Unrelated {
 		texts, err := finish(cfg, id, use)

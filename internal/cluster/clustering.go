@@ -379,7 +379,7 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
 		Kept: kept, Keep: p.keepOwnerless, Superseded: p.replica.Supersede, Serves: p.serves,
 		Replicas: p.replica.Shards, Held: held,
-		HeldWillsSettled: func() { p.wg.Go(func() { p.holdWills(routing.Held{}) }) },
+		HeldWillsSettled: func() { p.wg.Go(p.forgetHeldWills) },
 		SendSoon:         func(to uint64, frame []byte) { p.mesh.SendSoon(to, frame) },
 	})
 	p.node.SetRetainedCache(p.cfg.Cluster.RetainedCache)

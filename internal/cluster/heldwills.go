@@ -23,14 +23,18 @@ func heldWillsPath(cfg *config.Config) string {
 	return filepath.Join(cfg.ClusterFolder(), "wills.json")
 }
 
-// readHeldWills returns what the last run has left.
-func (p *Part) readHeldWills() (routing.Held, error) {
-	var held routing.Held
-	path := heldWillsPath(p.cfg)
-	data, err := files.Read(path, maxHeldWills)
+func loadHeldWills(cfg *config.Config) (held routing.Held, _ error) {
+	data, err := files.Read(heldWillsPath(cfg), maxHeldWills)
 	if err == nil {
 		err = heldWillsVersion.Unmarshal(data, &held)
 	}
+	return held, err
+}
+
+// readHeldWills returns what the last run has left. It removes a file that is damaged.
+func (p *Part) readHeldWills() (routing.Held, error) {
+	path := heldWillsPath(p.cfg)
+	held, err := loadHeldWills(p.cfg)
 	switch {
 	case err == nil, errors.Is(err, fs.ErrNotExist):
 		return held, nil
@@ -39,6 +43,12 @@ func (p *Part) readHeldWills() (routing.Held, error) {
 	}
 	p.log.Error(fmt.Sprintf("cluster: the wills in %s are lost: %v", path, err))
 	return routing.Held{}, files.Remove(path)
+}
+
+// forgetHeldWills is called when no will of the last run waits any more.
+func (p *Part) forgetHeldWills() {
+	p.log.Info("cluster: the wills of the last run are published, unless their clients are back")
+	p.holdWills(routing.Held{})
 }
 
 // holdWills replaces the file, or removes it if there is nothing to hold.

@@ -36,7 +36,7 @@ other settings of the cluster. The cluster's lines are removed from the configur
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false,
-		"replace the settings that were changed while an earlier release has run the node alone")
+		"discard stored wills, and what was changed while an earlier release has run the node alone")
 	return cmd
 }
 

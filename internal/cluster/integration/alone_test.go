@@ -3,6 +3,7 @@ package integration_test
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/cli/standalone"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/lib/state"
+	"github.com/uniomq/unio/internal/testkit/servertest"
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/store"
 )
@@ -66,6 +68,18 @@ func TestAMemberRunsAloneOnlyAfterItsClusterIsDissolved(t *testing.T) {
 	m.start()
 	m.expect("device")
 	m.expectRules(rules)
+}
+
+func TestAClusterIsNotDissolvedWhileWillsWait(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "", "")
+	m.start()
+	m.stop()
+	servertest.Write(t, filepath.Join(m.config().ClusterFolder(), "wills.json"),
+		string(testenv.ReadFile(t, "../testdata/wills-1.json")))
+	if err := m.dissolve(); !strings.Contains(fmt.Sprint(err), "1 wills wait") {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestTheOnlyNodeThatHasRunAloneIsToldWhatIsStaleAndCanReturn(t *testing.T) {
