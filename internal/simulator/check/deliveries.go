@@ -119,6 +119,10 @@ func (m *model) checkOnce(origins []*publication, earlier []*history.Delivery, v
 	}
 	v.rule, v.publication, v.earlier = duplicate, origins[0], earlier[len(earlier)-1]
 	v.copies, v.earlierCopies = len(earlier)+1, earlier
+	// Two receivers at one instant have no order. The one that has never answered was the first.
+	if v.earlier.At == v.delivery.At && v.delivery.Acked == never {
+		v.earlier, v.delivery = v.delivery, v.earlier
+	}
 	if i := slices.IndexFunc(origins, func(p *publication) bool { return p.repeatable }); i >= 0 {
 		v.publication = origins[i]
 	}
