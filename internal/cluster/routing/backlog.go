@@ -15,7 +15,7 @@ const (
 
 // beginBacklog makes the transfers of a stream a backlog.
 func (o *outbound) beginBacklog(s *stream) {
-	if o.view.level < clusterlevel.Bursts {
+	if !o.view.supports(clusterlevel.Bursts) {
 		s.pace()
 		return
 	}

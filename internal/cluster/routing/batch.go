@@ -23,7 +23,7 @@ func (n *Node) SendAll(all []*broker.Parcel, done func(error)) {
 	n.outbound.do(func() {
 		for len(all) > 0 {
 			t := &transfer{parcel: all[0], source: n.view.id}
-			if n.view.level >= clusterlevel.Batches {
+			if n.view.supports(clusterlevel.Batches) {
 				t.more = followers(all[0], all[1:])
 			}
 			all = all[t.messages():]

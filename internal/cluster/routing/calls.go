@@ -31,14 +31,14 @@ func newCalls(v *view) *calls {
 func (n *Node) Calls() bool {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
-	return n.view.level >= clusterlevel.Partitioning
+	return n.view.supports(clusterlevel.Partitioning)
 }
 
 // Call implements an optional method of broker.Cluster.
 func (n *Node) Call(ctx context.Context, node uint64, request []byte) (answer []byte) {
 	cs, c, number := n.calls, call{node, make(chan []byte, 1)}, uint64(0)
 	cs.do(func() {
-		if !n.view.links[node] || n.view.level < clusterlevel.Partitioning {
+		if !n.view.links[node] || !n.view.supports(clusterlevel.Partitioning) {
 			c.answer <- nil
 			return
 		}

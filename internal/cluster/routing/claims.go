@@ -5,7 +5,6 @@ import (
 	"maps"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -215,16 +214,9 @@ func (cs *claims) keep(key string, number uint64) {
 	}
 }
 
-// isOrdered reports whether the number of a connection says when it began. Before
-// clusterlevel.Numbers, one with a stored session may get a new one at each owner.
-func (cs *claims) isOrdered(stored bool) bool {
-	return cs.view.level >= clusterlevel.Numbers ||
-		cs.view.level >= clusterlevel.SharedWills && !stored
-}
-
 // precedes reports whether a is known to have connected before b.
 func (cs *claims) precedes(a, b holder) bool {
-	return cs.isOrdered(a.stored) && a.number < b.number
+	return cs.view.order.isOrdered(a.stored) && a.number < b.number
 }
 
 // evictHolder ends a connection at any node. stored is as for Broker.Evict.
@@ -243,11 +235,12 @@ func (cs *claims) evict(key string, stored bool) {
 
 // evictEarlier ends the connections of a client from before a claim.
 func (cs *claims) evictEarlier(key string, claim uint64) {
-	if h, ok := cs.holders.lookup(key); ok && cs.isOrdered(h.stored) && h.number < claim {
+	h, isHeld := cs.holders.lookup(key)
+	if isHeld && cs.view.order.isOrdered(h.stored) && h.number < claim {
 		cs.holders.delete(key)
 		cs.evictHolder(key, h, true)
 	}
-	if c := cs.local.get(key); c != nil && cs.isOrdered(c.stored) && c.number < claim {
+	if c := cs.local.get(key); c != nil && cs.view.order.isOrdered(c.stored) && c.number < claim {
 		cs.release(key, c.number)
 		c.grant()
 		cs.evict(key, true)

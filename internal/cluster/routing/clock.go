@@ -117,14 +117,14 @@ func (c *clock) observe(other uint64) (jump uint64) {
 
 // learnTime is observe, and passes a large jump on to the other nodes at once.
 func (v *view) learnTime(other uint64) {
-	if v.clock.observe(other) > clockError && v.level >= clusterlevel.SharedWills {
+	if v.clock.observe(other) > clockError && v.supports(clusterlevel.SharedWills) {
 		v.broadcast(v.clock.frame())
 	}
 }
 
 // broadcastTime keeps the clocks from drifting apart. A new link gets the time from beginCopies.
 func (c *coordinator) broadcastTime(now time.Time) {
-	if c.view.level >= clusterlevel.SharedWills && now.Sub(c.lastTimeBroadcast) >= time.Second {
+	if c.view.supports(clusterlevel.SharedWills) && now.Sub(c.lastTimeBroadcast) >= time.Second {
 		c.lastTimeBroadcast = now
 		c.view.broadcast(c.view.clock.frame())
 	}

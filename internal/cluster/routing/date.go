@@ -60,7 +60,7 @@ type agreement struct {
 func (p *Pulse) agree() {
 	now := time.Now()
 	a, own := &p.agreement, wall.OwnSkew(now)
-	if p.view.level < clusterlevel.Numbers {
+	if !p.view.supports(clusterlevel.Numbers) {
 		if p.view.level > 0 {
 			p.view.clock.settle(now)
 		}
@@ -141,7 +141,7 @@ func medianRange[T cmp.Ordered](known []T, count int) (low, high T, ok bool) {
 func (p *Pulse) KnowsDate() (knows bool) {
 	p.do(func() {
 		p.agree()
-		knows = p.agreement.exists || p.view.level < clusterlevel.Numbers
+		knows = p.agreement.exists || !p.view.supports(clusterlevel.Numbers)
 	})
 	return knows
 }

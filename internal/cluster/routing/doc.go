@@ -18,6 +18,9 @@
 //   - calls has requests to other nodes, and gaps notes which nodes may have missed messages.
 //   - Pulse measures the round trips to other nodes, and finds the date on which most agree.
 //
+// Where an earlier level of the cluster has another rule, the view has an interface for it, and a
+// file whose name begins with "older" has the earlier one: see levels.go.
+//
 // # Locks
 //
 // Every step holds the lock of the view. A step within one part holds it for reading, and then the
@@ -31,7 +34,7 @@
 // its steps is a change of the view. ledgers and takeover use the lock of wills, because a claim
 // must not be granted between the check for an earlier will and the start of its publication.
 // Nothing waits under a lock, and callbacks run after it is released. The one exception is
-// stamps.arriving, which is taken before the lock of the view and held during Broker.Deliver.
+// inbound.arriving, which is taken before the lock of the view and held during Broker.Deliver.
 //
 // # Invariants
 //

@@ -173,7 +173,7 @@ func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
 func (g *gaps) newPeer(node uint64) *peer {
 	omitted := !g.lastOmission.IsZero() && !g.lastOmission.Before(g.forgotten[node])
 	delete(g.forgotten, node)
-	return &peer{mayMissGap: omitted && g.view.level >= clusterlevel.Gaps}
+	return &peer{mayMissGap: omitted && g.view.supports(clusterlevel.Gaps)}
 }
 
 // report tells a node that a message may have left it out. A link may end before it has carried
@@ -181,7 +181,7 @@ func (g *gaps) newPeer(node uint64) *peer {
 func (g *gaps) report(to uint64) {
 	if p := g.view.peers[to]; p.mayMissGap {
 		g.view.send(to, []byte{frameGap})
-		p.mayMissGap = g.view.level >= clusterlevel.Numbers // Before that level nothing answers.
+		p.mayMissGap = g.view.supports(clusterlevel.Numbers) // Before that level nothing answers.
 	}
 }
 

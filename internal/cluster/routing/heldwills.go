@@ -94,7 +94,7 @@ func (n *Node) Held() (held Held) {
 
 // requestHeld asks the owners to publish the held wills. Each tick calls it.
 func (ws *wills) requestHeld(now time.Time) {
-	if v := ws.view; v.level < clusterlevel.SharedWills || !v.hasQuorum() || v.hasStaleOwners() {
+	if v := ws.view; !v.supports(clusterlevel.SharedWills) || !v.hasQuorum() || v.hasStaleOwners() {
 		return
 	}
 	for _, s := range ws.held.sets {

@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
 )
@@ -26,6 +25,10 @@ type inbound struct {
 	topics     [store.Shards]*register // Only the shards of this node have one.
 	// outdated has the shards whose retained messages this node has changed as a former owner.
 	outdated store.ShardSet
+
+	// arriving is held from the comparison of a stamp until the store has the command, so that both
+	// have the same order. It is taken before all other locks.
+	arriving [store.Shards]sync.Mutex
 }
 
 // arrival is a frame with a message that is being delivered. Its methods are called without locks,
@@ -127,8 +130,8 @@ func (a *arrival) deliver(p *broker.Parcel, fresh *store.ShardSet) {
 	}
 	isOvertaken := in.wills.isOvertaken(p)
 	if a.stamp != 0 && p.Shards.Has(shard) {
-		in.stamps.arriving[shard].Lock()
-		defer in.stamps.arriving[shard].Unlock()
+		in.arriving[shard].Lock()
+		defer in.arriving[shard].Unlock()
 	}
 	in.do(func() {
 		a.accept(fresh)
@@ -136,10 +139,8 @@ func (a *arrival) deliver(p *broker.Parcel, fresh *store.ShardSet) {
 		case isOvertaken:
 			d.Here, d.Shards = false, store.ShardSet{}
 		case a.stamp == 0 || !d.Shards.Has(shard):
-		case in.view.level >= clusterlevel.Numbers && !in.view.owns(shard):
-			a.postpone(shard) // The broker may have the shard before its register is in use.
 		default:
-			in.compareStamps(a, p.Birth)
+			in.view.retainedOrder.compare(a, p.Birth)
 		}
 	})
 	if !d.Here && d.Shards.Empty() {

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/rendezvous"
 	"github.com/uniomq/unio/store"
 )
@@ -53,22 +52,48 @@ const (
 	batchSize = 1 << 20
 )
 
-// noteOrphans notes which shards of lost origins a new link must get. sendBatch sends them.
-func (ws *wills) noteOrphans(r *willReplica) {
+// willCopies decides which other nodes keep copies of the wills of this one. Its methods need the
+// lock of wills.
+type willCopies interface {
+	// begin starts to send a new link the wills that its node must have.
+	begin(to uint64, r *willReplica)
+	// tend follows changes of links, owners and replicas.
+	tend()
+	// needed returns how many other nodes must have a will before its client gets CONNACK.
+	needed(shard byte) int
+	// positionFrame returns the frame that says how current the copy of a lost node's wills is.
+	positionFrame(s *willSet) []byte
+}
+
+// keeperCopies is the willCopies in which only the keepers of a shard have its wills.
+type keeperCopies struct{ *wills }
+
+// begin notes which shards of lost origins the link must get. sendBatch sends them.
+func (k keeperCopies) begin(_ uint64, r *willReplica) {
 	r.orphans = make(map[uint64]*store.ShardSet)
-	for origin, s := range ws.sets {
-		if !ws.view.links[origin] && s != ws.own {
+	for origin, s := range k.sets {
+		if !k.view.links[origin] && s != k.own {
 			r.orphans[origin] = new(s.held)
 		}
 	}
 }
 
+func (k keeperCopies) tend() { k.tendKeepers() }
+
+// needed returns so many that they are a majority of the shard's replicas, with this node.
+func (k keeperCopies) needed(shard byte) int {
+	majority := k.placement.replicas/2 + 1
+	if k.placement.shards.Has(shard) {
+		majority--
+	}
+	return min(k.view.members/2, len(k.replicas), max(majority, 1))
+}
+
+func (keeperCopies) positionFrame(s *willSet) []byte { return positionsOf(s).frame() }
+
 // tendKeepers tells the other nodes if the replicas of this one have changed, and moves shards
 // between keepers.
 func (ws *wills) tendKeepers() {
-	if ws.view.level < clusterlevel.Fleets {
-		return
-	}
 	now := placement{store.AllShards, ws.view.members}
 	if ws.replicasHere != nil {
 		now.shards, now.replicas = ws.replicasHere()
@@ -88,21 +113,7 @@ func (ws *wills) tendKeepers() {
 
 func (ws *wills) learnReplicaOf(from uint64, shards store.ShardSet) {
 	ws.replicas[from].replicaOf, ws.mustChoose = &shards, true
-	ws.tendKeepers()
-}
-
-// neededCopies returns how many other nodes must have a will before its client gets CONNACK. With
-// this node, they are a majority of the shard's replicas.
-func (ws *wills) neededCopies(shard byte) int {
-	needed := min(ws.view.members/2, len(ws.replicas))
-	if ws.view.level < clusterlevel.Fleets {
-		return needed
-	}
-	majority := ws.placement.replicas/2 + 1
-	if ws.placement.shards.Has(shard) {
-		majority--
-	}
-	return min(needed, max(majority, 1))
+	ws.view.copies.tend()
 }
 
 // chooseKeepers sets keeperState.wanted of all linked nodes.
@@ -116,7 +127,7 @@ func (ws *wills) chooseKeepers() {
 		if owner := ws.replicas[ws.view.owner(shard)]; owner != nil && owner.replicaOf != nil {
 			owner.wanted.Add(shard)
 		}
-		lacking := max(minKeepers, ws.neededCopies(shard))
+		lacking := max(minKeepers, ws.view.copies.needed(shard))
 		for _, r := range ws.replicas {
 			if r.wanted.Has(shard) {
 				lacking--

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -205,7 +204,7 @@ func (t *ledgerTx) post(l *ledger, r *request) {
 			continue
 		}
 		e.numbers[w.number], changed = time.Now(), true
-		if r.from == 0 || t.hasReconnected(w) {
+		if r.from == 0 || t.wills.view.order.hasReconnected(w) {
 			continue // The client has got another CONNACK.
 		}
 		m := r.messages[i]
@@ -225,19 +224,6 @@ func (t *ledgerTx) post(l *ledger, r *request) {
 		l.entries = append(slices.DeleteFunc(l.entries, func(o *entry) bool { return o == e }), e)
 		t.changed = true
 	}
-}
-
-// hasReconnected reports whether a later connection of a will's client has been granted.
-func (t *ledgerTx) hasReconnected(w *will) (granted bool) {
-	ws, cs := t.wills, t.wills.claims
-	cs.nested(func() {
-		if ws.view.level >= clusterlevel.Numbers {
-			granted = ws.latestAccepted(w.key) > w.claim
-		} else {
-			_, granted = cs.granted(w.key)
-		}
-	})
-	return granted
 }
 
 // prune removes what nobody asks for any more. A will that its origin has discarded is kept for a

@@ -18,7 +18,7 @@ import (
 // tick calls it.
 func (g *gaps) announceLeftOut(now time.Time, pulse *Pulse) {
 	v := g.view
-	if v.level < clusterlevel.Numbers {
+	if !v.supports(clusterlevel.Numbers) {
 		return
 	}
 	hasChanged := false

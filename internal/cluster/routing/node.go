@@ -105,6 +105,7 @@ func newNode(id uint64, b *broker.Broker, o Options) *Node {
 	p.wills = newWills(v, p.claims, p.outbound, p.announcements, o)
 	p.inbound = newInbound(v, p.feeds, p.announcements, p.wills)
 	p.takeover = &takeover{view: v, claims: p.claims, wills: p.wills}
+	v.rules = p.chooseRules(0)
 	n := &Node{parts: p, coordinator: newCoordinator(p, o)}
 	n.numbering = numbering{n}
 	return n
@@ -153,17 +154,6 @@ func (n *Node) SetVoters(count int, has func(node uint64) bool) {
 	n.coordinator.do(func() {
 		n.view.voters = voters{count, has}
 		n.coordinator.updateRecords()
-	})
-}
-
-// SetLevel sets the level of the format that all nodes know: see wire.Newest.
-func (n *Node) SetLevel(level int) {
-	n.coordinator.do(func() {
-		previous := n.view.level
-		n.view.level = level
-		if level > previous {
-			n.routes.rehash()
-		}
 	})
 }
 

@@ -46,7 +46,7 @@ func (n numbering) NextNumber() (number uint64) {
 
 // ComparesNumbers reports whether all nodes have clusterlevel.Numbers.
 func (n numbering) ComparesNumbers() (compares bool) {
-	n.node.view.read(func() { compares = n.node.view.level >= clusterlevel.Numbers })
+	n.node.view.read(func() { compares = n.node.view.supports(clusterlevel.Numbers) })
 	return compares
 }
 
@@ -73,7 +73,7 @@ func (n numbering) BirthOf(origin store.Origin, key string, connection uint64) *
 	v := n.node.view
 	v.mu.RLock()
 	defer v.mu.RUnlock()
-	if v.level < clusterlevel.Numbers {
+	if !v.supports(clusterlevel.Numbers) {
 		return nil
 	}
 	b := &broker.Birth{Stamp: v.newNumber(origin == store.OriginClient)}

@@ -145,7 +145,7 @@ func TestWithAllLinksOnlySomeNumbersAreStored(t *testing.T) {
 			if n.wills.mayLackWills(shard) == c.keepsWills {
 				t.Errorf("%+v: it may lack wills: %v", c, c.keepsWills)
 			}
-			n.takeover.remember("dev", holder{node: 2, number: 6, stored: c.isStored})
+			n.view.order.remember("dev", holder{node: 2, number: 6, stored: c.isStored})
 		})
 		if got := clients.stampOf(digest("dev")); got != c.want {
 			t.Errorf("%+v: the register has %d", c, got)

@@ -78,7 +78,7 @@ func (o *outbound) sendPaced(s *stream) {
 		if !over && (messages > paceWindow || s.sent*len(t.parcel.Message.Payload) > backlogBytes) {
 			return
 		}
-		paced := !over && o.view.level >= clusterlevel.DelayedReplies
+		paced := !over && o.view.supports(clusterlevel.DelayedReplies)
 		o.transmit(&inflightFrame{to: node, transfer: t, streams: []*stream{s}, paced: paced})
 	}
 	if over || messages < paceWindow/4 {

@@ -204,7 +204,7 @@ func (o *outbound) enqueue(t *transfer) {
 // addTo adds a transfer to streams, and sends it in those in which it need not wait.
 func (o *outbound) addTo(streams []*stream, t *transfer) {
 	frames := make([]*inflightFrame, 0, 4)
-	if o.view.level < clusterlevel.Bursts {
+	if !o.view.supports(clusterlevel.Bursts) {
 		o.paceWills(streams, t)
 	}
 	for _, s := range streams {

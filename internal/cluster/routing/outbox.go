@@ -16,7 +16,7 @@ type parcelID struct {
 func (n *Node) RecordsMoves() bool {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
-	return n.view.level >= clusterlevel.StoredMoves
+	return n.view.supports(clusterlevel.StoredMoves)
 }
 
 // Relay implements broker.Cluster.

@@ -126,7 +126,7 @@ func (r *records) restore() {
 // recordUnfed records the shards that were fed and are not any more.
 func (r *records) recordUnfed() {
 	v := r.view
-	if r.own() == nil || v.level < clusterlevel.OwnerlessRecords || !v.isVoter(v.id) {
+	if r.own() == nil || !v.supports(clusterlevel.OwnerlessRecords) || !v.isVoter(v.id) {
 		return
 	}
 	var added store.ShardSet
@@ -136,7 +136,7 @@ func (r *records) recordUnfed() {
 			continue
 		}
 		failed := v.electionsHaveFailed(shard)
-		if !r.hasOwn(shard) && (failed || v.level >= clusterlevel.EarlyRecords) {
+		if !r.hasOwn(shard) && (failed || v.supports(clusterlevel.EarlyRecords)) {
 			r.own()[shard] = nil
 			added.Add(shard)
 		}

@@ -24,7 +24,7 @@ func (n *Node) PaceOutbox(shard byte) {
 func (o *outbound) isProgramBacklog(t *transfer) bool {
 	m := t.parcel.Message
 	isOfProgram := m.ClientID == "" || m.Origin == store.OriginNode // The latter is a delayed one.
-	return t.inOutbox && isOfProgram && o.view.level >= clusterlevel.DelayedReplies &&
+	return t.inOutbox && isOfProgram && o.view.supports(clusterlevel.DelayedReplies) &&
 		time.Now().Before(o.pacedOutbox[t.outboxShard])
 }
 

@@ -28,7 +28,7 @@ func (f *feeds) partitionOf(shard byte) broker.RetainedSize {
 		limit /= 2 // This keeps it from flapping.
 	}
 	size, total := f.view.broker.RetainedSizes(shard)
-	if f.view.level < clusterlevel.Partitioning || footprint(total) <= limit ||
+	if !f.view.supports(clusterlevel.Partitioning) || footprint(total) <= limit ||
 		footprint(size) <= limit/store.Shards {
 		return broker.RetainedSize{}
 	}

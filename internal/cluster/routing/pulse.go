@@ -111,7 +111,8 @@ func (p *Pulse) hasAnswered(node uint64) bool {
 }
 
 func (p *Pulse) ping(to uint64) {
-	if l := p.links[to]; p.view.level >= clusterlevel.Numbers && len(l.unanswered) < maxUnanswered {
+	l := p.links[to]
+	if p.view.supports(clusterlevel.Numbers) && len(l.unanswered) < maxUnanswered {
 		l.unanswered = append(l.unanswered, time.Now())
 		p.view.send(to, []byte{framePing})
 	}

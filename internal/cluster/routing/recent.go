@@ -68,7 +68,7 @@ func (r *recent) expire(v *view, now time.Time) {
 	if v.lacksLinks() || v.fed != store.AllShards {
 		r.since = now
 	} else if now.Sub(r.since) > v.timeouts.lost {
-		if v.level >= clusterlevel.Numbers {
+		if v.supports(clusterlevel.Numbers) {
 			for client, claim := range r.older {
 				r.past.note(client, claim)
 			}

@@ -71,7 +71,7 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 	}
 	known := len(p.Nodes)
 	n.gaps.addUnknownNodes(name, p, stale)
-	if n.view.level >= clusterlevel.Numbers && (!unknown.Empty() || len(p.Nodes) > known) {
+	if n.view.supports(clusterlevel.Numbers) && (!unknown.Empty() || len(p.Nodes) > known) {
 		p.Served = servedBy(groups)
 	}
 	return groups

@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"sync"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -11,48 +10,7 @@ import (
 
 // A retained message may wait for a link or an owner, and arrive after a newer one. So it has a
 // stamp, the cluster's time when it was sent, and replaces no value with a later stamp. The
-// owner of the topic stores the stamps in a register. Before clusterlevel.Numbers all nodes keep
-// them in memory instead, because any of them may be the next owner. See ADR 90.
-
-// stamps has those of the values that were retained lately, before clusterlevel.Numbers. The lock
-// of inbound guards it, but for arriving.
-type stamps struct {
-	newer, older map[uint64]uint64 // The key is the digest of the topic.
-	rotated      time.Time
-
-	// arriving is held from the comparison until the store has the command, so that both have the
-	// same order.
-	arriving [store.Shards]sync.Mutex
-}
-
-// maxStamps is how many topics one map of stamps has.
-const maxStamps = 1 << 18
-
-func (s *stamps) of(topic uint64) uint64 { return max(s.newer[topic], s.older[topic]) }
-
-// note reports whether a stamp is the latest one of its topic.
-func (s *stamps) note(topic, stamp uint64) bool {
-	if stamp < s.of(topic) {
-		return false
-	}
-	if len(s.newer) == maxStamps {
-		s.rotate(time.Now())
-	}
-	if s.newer == nil {
-		s.newer = make(map[uint64]uint64)
-	}
-	s.newer[topic] = stamp
-	return true
-}
-
-// withdraw forgets the stamp of a message that the store has not taken.
-func (s *stamps) withdraw(topic, stamp uint64) {
-	if s.newer[topic] == stamp {
-		delete(s.newer, topic)
-	}
-}
-
-func (s *stamps) rotate(now time.Time) { s.newer, s.older, s.rotated = nil, s.newer, now }
+// owner of the topic stores the stamps in a register. See ADR 90.
 
 // stamped puts a stamp before a frame, unless it is 0.
 func stamped(stamp uint64, frame []byte) []byte {
@@ -65,22 +23,42 @@ func stamped(stamp uint64, frame []byte) []byte {
 // newStamp returns the stamp of a retained message that is sent now, or 0 if not all nodes know
 // stamps.
 func (v *view) newStamp(m *store.Message) uint64 {
-	if v.level < clusterlevel.SharedWills {
+	if !v.supports(clusterlevel.SharedWills) {
 		return 0
 	}
 	return v.newNumber(m.Origin == store.OriginClient) // Later packets wait in Confirm.
 }
 
-// compareStamps decides whether the message of an arrival replaces the retained one of its topic.
-func (in *inbound) compareStamps(a *arrival, birth *broker.Birth) {
+// retainedOrder decides whether a retained message replaces the value of its topic. Its methods
+// need the lock of inbound.
+type retainedOrder interface {
+	// compare marks an arrival with a stamp as superseded if its topic has a later value.
+	compare(a *arrival, birth *broker.Birth)
+	// learn notes the stamp of a value that the owner of its topic has sent.
+	learn(topic, stamp uint64)
+}
+
+// storedStamps is the retainedOrder in which the owner of a shard has the stamps in its register.
+type storedStamps struct{ *inbound }
+
+func (storedStamps) learn(_, _ uint64) {}
+
+func (s storedStamps) compare(a *arrival, birth *broker.Birth) {
+	switch shard := store.ShardOf(a.delivery.Message.Topic); {
+	case !s.view.owns(shard):
+		a.postpone(shard) // The broker may have the shard before its register is in use.
+	case s.topics[shard] == nil:
+		s.compareInMemory(a)
+	default:
+		s.compareInRegister(a, birth)
+	}
+}
+
+// compareInRegister marks an arrival as superseded, or gives it the record that stores its stamp.
+func (in *inbound) compareInRegister(a *arrival, birth *broker.Birth) {
 	d := &a.delivery
 	topic, topics := digest(d.Message.Topic), in.topics[store.ShardOf(d.Message.Topic)]
 	in.view.clock.observe(a.stamp)
-	if topics == nil || birth == nil && in.view.level < clusterlevel.Numbers {
-		a.topic = topic
-		d.Superseded = !in.stamps.note(topic, a.stamp)
-		return
-	}
 	rec := record{subject: topic, isWill: d.Message.Origin == store.OriginWill}
 	rec.Stamp = a.stamp
 	if birth != nil {
@@ -117,7 +95,7 @@ func (in *inbound) tick(now time.Time) {
 // noteOutdated is called when the store has changed retained messages of a shard. If this node
 // knows another owner by now, that may have undone the owner's feed.
 func (in *inbound) noteOutdated(shard byte) {
-	if !in.view.owns(shard) && in.view.level >= clusterlevel.SharedWills {
+	if !in.view.owns(shard) && in.view.supports(clusterlevel.SharedWills) {
 		in.outdated.Add(shard)
 	}
 }
@@ -135,9 +113,7 @@ func (in *inbound) learnStamp(from uint64, shard byte, topic, stamp uint64) bool
 	owns := in.view.owner(shard) == from
 	if owns && stamp != 0 {
 		in.view.clock.observe(stamp)
-		if in.view.level < clusterlevel.Numbers {
-			in.stamps.note(topic, stamp)
-		}
+		in.view.retainedOrder.learn(topic, stamp)
 	}
 	return owns
 }

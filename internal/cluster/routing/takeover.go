@@ -79,33 +79,17 @@ func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
 // beginClaim makes the claim of a connection, whose number may be 0. It returns nil if the client
 // has had a later connection.
 func (t *takeover) beginClaim(key string, number uint64, stored bool) *localClaim {
-	// A stored connection may move after the level has risen, and must have the same number then.
-	if number == 0 || t.view.level < clusterlevel.Numbers && !stored {
+	if number == 0 || !t.view.order.keepsNumber(stored) {
 		number = t.view.newNumber(false)
-	} else if t.isOutdated(key, number) || t.claims.find(key, number) != nil {
+	} else if t.view.order.isOutdated(key, number) || t.claims.find(key, number) != nil {
 		return nil
 	}
 	t.view.clock.observe(number)
 	c, replaces := t.claims.begin(key, number, stored)
-	if replaces && t.wills.latestOwn(key) != nil && t.view.level >= clusterlevel.SharedWills {
+	if replaces && t.wills.latestOwn(key) != nil && t.view.supports(clusterlevel.SharedWills) {
 		t.claims.evict(key, true) // The owner waits for the will of the earlier connection.
 	}
 	return c
-}
-
-// isOutdated reports whether this node knows of a later connection than one with a number.
-func (t *takeover) isOutdated(key string, number uint64) bool {
-	if t.view.level < clusterlevel.Numbers {
-		return false
-	}
-	latest := max(t.wills.latestAccepted(key), t.claims.holders.get(key).number)
-	if c := t.claims.local.get(key); c != nil {
-		latest = max(latest, c.number)
-	}
-	for w := t.wills.byKey[key]; w != nil; w = w.next {
-		latest = max(latest, w.claim)
-	}
-	return number < latest
 }
 
 // refuseOutdated ends a connection at the owner of its shard if the client has had a later one, and
@@ -113,7 +97,7 @@ func (t *takeover) isOutdated(key string, number uint64) bool {
 func (t *takeover) refuseOutdated(key string, h holder) bool {
 	v := t.view
 	v.clock.observe(h.number)
-	if !v.owns(store.ShardOf(key)) || !t.isOutdated(key, h.number) {
+	if !v.owns(store.ShardOf(key)) || !t.view.order.isOutdated(key, h.number) {
 		return false
 	}
 	v.send(h.node, v.clock.frame())
@@ -124,29 +108,7 @@ func (t *takeover) refuseOutdated(key string, h holder) bool {
 // grant answers a claim, and remembers it.
 func (t *takeover) grant(key string, h holder) {
 	if t.claims.grant(key, h) {
-		t.remember(key, h)
-	}
-}
-
-// remember notes a connection that waits for no earlier will any more.
-func (t *takeover) remember(key string, h holder) {
-	if t.view.level < clusterlevel.Numbers {
-		return
-	}
-	t.view.clock.observe(h.number)
-	if h.node != t.view.id { // A connection here has yet to end the session's last one: see accept.
-		t.wills.recent.note(digest(key), h.number)
-	}
-	t.keepIfNeeded(key, h)
-}
-
-// keepIfNeeded stores the number of a connection if an earlier will of the client may be on a node
-// that this one has not heard from. It always stores that of a stored session, which an earlier
-// CONNECT with Clean Start would delete: that may wait in a node that is not known to be paused.
-func (t *takeover) keepIfNeeded(key string, h holder) {
-	if t.view.level >= clusterlevel.Numbers &&
-		(h.stored || t.wills.mayLackWills(store.ShardOf(key))) {
-		t.claims.keep(key, h.number)
+		t.view.order.remember(key, h)
 	}
 }
 
@@ -154,7 +116,7 @@ func (t *takeover) keepIfNeeded(key string, h holder) {
 func (t *takeover) learnHave(key string, h holder) {
 	if !t.refuseOutdated(key, h) {
 		t.claims.learnHave(key, h)
-		t.keepIfNeeded(key, h)
+		t.view.order.keepIfNeeded(key, h)
 	}
 }
 
@@ -162,7 +124,7 @@ func (t *takeover) learnHave(key string, h holder) {
 // the earlier ones.
 func (t *takeover) learnReplaced(key string, claim uint64) {
 	t.replaceEarlier(key, claim)
-	t.remember(key, holder{number: claim})
+	t.view.order.remember(key, holder{number: claim})
 }
 
 // learnClaim handles a claim at the owner of the client's shard. It grants the claim when the
@@ -198,7 +160,7 @@ func (t *takeover) awaitEarlierWills(key string, h holder) bool {
 	expire := func(anyway bool) {
 		ws.do(func() {
 			// While another node is missing, a healthy one delays its wills: see submitEnded.
-			overdue = anyway || !ws.delaysWills()
+			overdue = anyway || !v.order.delaysWills()
 			ws.wake(id)
 		})
 	}
@@ -261,26 +223,24 @@ func (n *Node) awaitPublishedWills(ctx context.Context, key string, claim uint64
 
 // accept makes a claim final, also if nobody has answered it.
 func (t *takeover) accept(key string, c *localClaim) {
-	v := t.view
-	// Without an answer of the owner, or if it has no link to the node of an earlier will, nobody
-	// has ended the earlier connection.
-	unended := !c.isGranted && !c.stored || len(t.wills.earlier(key, v.id, c.number)) > 0
-	if v.level >= clusterlevel.Numbers {
-		id, _ := store.SplitKey(key)
-		// The destinations of a will that is still on its way must know this connection.
-		unended = unended || !c.isGranted || t.wills.publishing[id] > 0
-	}
-	if unended && v.level >= clusterlevel.SharedWills {
-		v.broadcast(replacedFrame(c.number, key))
-		t.replaceEarlier(key, c.number)
-	}
-	if !c.isGranted && !c.stored && v.level >= clusterlevel.SharedWills {
-		// The owner may have refused the claim, and must end this connection for the next one.
-		t.claims.sendToOwner(frameHave, key, c.number, false)
-	}
+	t.view.order.announce(key, c)
 	c.grant()
 	c.stays = nil
 	t.wills.recent.note(digest(key), c.number)
+}
+
+// replaceEverywhere makes all nodes end the connections and wills from before a claim.
+func (t *takeover) replaceEverywhere(key string, c *localClaim) {
+	t.view.broadcast(replacedFrame(c.number, key))
+	t.replaceEarlier(key, c.number)
+}
+
+// reportUnanswered tells the owner of a clean session's shard of a connection that is accepted
+// without its answer. It may have refused the claim, and must end this connection for the next one.
+func (t *takeover) reportUnanswered(key string, c *localClaim) {
+	if !c.isGranted && !c.stored {
+		t.claims.sendToOwner(frameHave, key, c.number, false)
+	}
 }
 
 // replaceEarlier ends the client's connections and wills from before a claim that has got its
@@ -301,11 +261,5 @@ func (t *takeover) learnRecent(claims map[uint64]uint64) {
 			}
 		}
 	}
-	if t.view.level < clusterlevel.Numbers {
-		return
-	}
-	for client, claim := range claims {
-		t.view.clock.observe(claim)
-		t.wills.recent.note(client, claim)
-	}
+	t.view.order.rememberRecent(claims)
 }

@@ -23,7 +23,7 @@ func weight(m *store.Message) int64 { return m.Size() + 512 }
 func (o *outbound) retainUnacked(p *broker.Parcel, done func(error)) bool {
 	u, m := &o.unacked, p.Message
 	t, follows := u.next[m.Topic]
-	if o.view.level < clusterlevel.SharedWills || !follows && u.bytes > maxUnacked {
+	if !o.view.supports(clusterlevel.SharedWills) || !follows && u.bytes > maxUnacked {
 		return false
 	}
 	if t == nil {

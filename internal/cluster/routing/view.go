@@ -28,10 +28,11 @@ type view struct {
 	mu      sync.RWMutex
 	members int
 	level   int
-	voters  voters
-	links   map[uint64]bool  // A node also has a link to itself.
-	peers   map[uint64]*peer // These are the nodes that have a link, or had one until lately.
-	shards  [store.Shards]shardState
+	rules
+	voters voters
+	links  map[uint64]bool  // A node also has a link to itself.
+	peers  map[uint64]*peer // These are the nodes that have a link, or had one until lately.
+	shards [store.Shards]shardState
 	// fed has the shards that this node owns, or whose owner has sent its feed and is still linked.
 	fed store.ShardSet
 	// recorded has the shards that are not fed, and that a quorum has recorded: see records.

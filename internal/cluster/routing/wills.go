@@ -101,7 +101,7 @@ func newWills(v *view, cs *claims, o *outbound, as *announcements, options Optio
 func (n *Node) SharesWills() bool {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
-	return n.view.level >= clusterlevel.SharedWills
+	return n.view.supports(clusterlevel.SharedWills)
 }
 
 // Publishing makes the next connection of a client wait until done is called. It implements an
@@ -115,7 +115,7 @@ func (n *Node) Publishing(id string) (done func()) {
 // broker.Cluster.
 func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, err error) {
 	n.wills.do(func() {
-		kept = n.view.level >= clusterlevel.SharedWills
+		kept = n.view.supports(clusterlevel.SharedWills)
 		switch w := n.wills.findOwn(key, claim); {
 		case w == nil: // It is published already, or never will be.
 		case m == nil || !kept:
@@ -302,17 +302,11 @@ func (ws *wills) isOvertaken(p *broker.Parcel) (overtaken bool) {
 	return overtaken
 }
 
-// delaysWills reports whether a node waits for the recent clients of the others after a partition.
-// From clusterlevel.Numbers on it need not, because the owners have stored them.
-func (ws *wills) delaysWills() bool {
-	return ws.view.level < clusterlevel.Numbers && ws.view.lacksLinks()
-}
-
 // submitEnded hands the ended wills to the owners as soon as they cannot overtake messages of their
 // clients.
 func (ws *wills) submitEnded(now time.Time) {
 	if ws.announcing || len(ws.ended) == 0 ||
-		ws.delaysWills() && now.Sub(ws.lastIsolated) < ws.view.timeouts.lost {
+		ws.view.order.delaysWills() && now.Sub(ws.lastIsolated) < ws.view.timeouts.lost {
 		return
 	}
 	ended := ws.ended
@@ -376,7 +370,7 @@ func (ws *wills) tick(now time.Time) {
 	for to, r := range ws.replicas {
 		ws.beginCopies(to, r)
 	}
-	ws.tendKeepers()
+	ws.view.copies.tend()
 	ws.submitEnded(now)
 	ws.requestHeld(now)
 	for _, s := range ws.sets {
@@ -390,7 +384,7 @@ func (ws *wills) tick(now time.Time) {
 func (ws *wills) linkUp(to uint64) {
 	ws.replicas[to] = new(willReplica)
 	ws.beginCopies(to, ws.replicas[to])
-	ws.tendKeepers()
+	ws.view.copies.tend()
 }
 
 func (ws *wills) linkDown(to uint64, now time.Time) {

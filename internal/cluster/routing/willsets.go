@@ -130,23 +130,13 @@ func partSize() int { return sizes.Choose("frame of wills", 64<<10, 32) }
 
 // beginCopies sends the sets of this node and of lost ones over a link, once.
 func (ws *wills) beginCopies(to uint64, r *willReplica) {
-	if r.copying != nil || ws.view.level < clusterlevel.SharedWills {
+	if r.copying != nil || !ws.view.supports(clusterlevel.SharedWills) {
 		return
 	}
 	r.copying = make(map[uint64]*copying)
 	ws.view.send(to, ws.view.clock.frame())
 	ws.recent.send(ws.view, to)
-	if ws.view.level >= clusterlevel.Fleets {
-		ws.noteOrphans(r)
-		return
-	}
-	r.given, r.kept, r.awaitsLastPart = store.AllShards, store.AllShards, true
-	for origin, s := range ws.sets {
-		if origin == ws.view.id || !ws.view.links[origin] {
-			r.copying[origin] = &copying{s, slices.SortedFunc(s.all(), byNumber)}
-			ws.copyPart(to, r, origin, true)
-		}
-	}
+	ws.view.copies.begin(to, r)
 }
 
 func (ws *wills) copyPart(to uint64, r *willReplica, origin uint64, first bool) {
@@ -226,7 +216,7 @@ func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
 	ws.await(ctx, id, func() bool {
 		late := time.Since(began) >= limit
 		owner := ws.replicas[ws.view.owner(store.ShardOf(w.key))]
-		if ws.view.level < clusterlevel.SharedWills || w.set == nil ||
+		if !ws.view.supports(clusterlevel.SharedWills) || w.set == nil ||
 			ws.copied(w) && (late || owner == nil || owner.has(w)) {
 			return true
 		}
@@ -243,7 +233,7 @@ func (ws *wills) copied(w *will) bool {
 			copies++
 		}
 	}
-	return copies >= ws.neededCopies(store.ShardOf(w.key)) && ws.view.hasQuorum()
+	return copies >= ws.view.copies.needed(store.ShardOf(w.key)) && ws.view.hasQuorum()
 }
 
 // learnCopied notes that another node has a part of a set.
@@ -337,11 +327,7 @@ func (ws *wills) isLost(s *willSet, now time.Time) bool {
 	}
 	if now.Sub(s.lastCompared) >= ws.view.timeouts.grace/2 {
 		s.lastCompared = now
-		if ws.view.level >= clusterlevel.Fleets {
-			ws.view.broadcast(positionsOf(s).frame())
-		} else {
-			ws.view.broadcast(positionFrame(s.origin, s.position))
-		}
+		ws.view.broadcast(ws.view.copies.positionFrame(s))
 	}
 	silence := min(now.Sub(s.lastHeard), now.Sub(ws.lastIsolated))
 	if silence < ws.view.timeouts.lost || ws.view.hasStaleOwners() {
@@ -394,7 +380,7 @@ func (ws *wills) requestOf(s *willSet, shard byte, now time.Time) {
 	p, owner := &s.shards[shard], ws.view.owner(shard)
 	if now.Sub(p.requested) < ws.view.timeouts.grace ||
 		now.Sub(p.lastHeard) < ws.view.timeouts.lost ||
-		s == ws.own && ws.view.level < clusterlevel.SharedWills {
+		s == ws.own && !ws.view.supports(clusterlevel.SharedWills) {
 		return
 	}
 	s.inflightBytes -= p.inflightBytes

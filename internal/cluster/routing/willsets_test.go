@@ -71,7 +71,7 @@ func TestAKeeperStaysUntilTheOthersHaveConfirmedTheLastWill(t *testing.T) {
 			t.Fatalf("the shard is taken away before the node %d has its will", node)
 		}
 		receive(t, n, node, copiedFrame(1, 1, true))
-		n.wills.do(n.wills.tendKeepers)
+		n.wills.do(n.view.copies.tend)
 	}
 	if n.wills.replicas[4].given.Has(shard) {
 		t.Error("the shard is not taken away")

@@ -1,0 +1,41 @@
+package routing
+
+import "github.com/uniomq/unio/internal/lib/clusterlevel"
+
+// rules are what a level does in another way than an earlier one. They are chosen when the level is
+// set. The files whose names begin with "older" have those of earlier levels, which also apply
+// while the level is not known yet.
+type rules struct {
+	order         connectionOrder
+	retainedOrder retainedOrder
+	copies        willCopies
+}
+
+// chooseRules returns the rules of a level.
+func (p *parts) chooseRules(level int) rules {
+	r := rules{
+		order: numberedOrder{p.takeover}, retainedOrder: storedStamps{p.inbound},
+		copies: keeperCopies{p.wills},
+	}
+	if level < clusterlevel.Numbers {
+		r.order, r.retainedOrder = arrivalOrder{p.takeover}, memoryStamps{p.inbound}
+	}
+	if level < clusterlevel.Fleets {
+		r.copies = fullCopies{p.wills}
+	}
+	return r
+}
+
+// supports reports whether all nodes have a level, which is a constant of clusterlevel.
+func (v *view) supports(level int) bool { return v.level >= level }
+
+// SetLevel sets the level of the format that all nodes know: see wire.Newest.
+func (n *Node) SetLevel(level int) {
+	n.coordinator.do(func() {
+		previous := n.view.level
+		n.view.level, n.view.rules = level, n.chooseRules(level)
+		if level > previous {
+			n.routes.rehash()
+		}
+	})
+}
