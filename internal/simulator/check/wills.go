@@ -23,7 +23,7 @@ func (f *fanOut) boundWill(p *publication) bool {
 	}
 	if !f.calm(c.Site, left-moment, ended+delay+while) {
 		p.earliest = max(p.earliest, f.calmBefore(left)-moment)
-		due := f.calmAfter(c.Site, ended+delay+2*moment) + delay + 2*moment
+		due := f.disturbedWillDue(c.Site, ended, delay)
 		// A single broker publishes a will without a delay, even if its client is back at once.
 		staysAway := nextSent > due || delay == 0 && !f.setup.IsCluster(c.Site)
 		switch {
@@ -51,6 +51,19 @@ func (f *fanOut) boundWill(p *publication) bool {
 	}
 	resumesInTime := next != nil && next.SessionPresent && next.Answered < conn.Left+delay-moment
 	return !resumesInTime
+}
+
+// disturbedWillDue returns when a will must be published if a disturbance follows the end of its
+// connection. A broker cannot know when it has crashed, so each start begins the delay anew.
+func (tl *timeline) disturbedWillDue(site int, ended, delay time.Duration) time.Duration {
+	wait := delay + 2*moment
+	calm := tl.calmAfter(site, ended+wait)
+	for _, d := range tl.disturbances(site, calm, never) {
+		if delay > 0 && slices.Contains(processEnds, d.Do) && d.From <= calm+wait {
+			calm = max(calm, tl.calmAfter(site, d.To))
+		}
+	}
+	return calm + wait
 }
 
 // isWillSafe reports whether a will must outlast the faults from the end of its connection until it

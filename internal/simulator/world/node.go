@@ -36,8 +36,10 @@ type node struct {
 	disk  *simdisk.Disk
 	api   *adminClient
 
-	mu          sync.Mutex
-	run         *run // It is nil while the server is meant to be down.
+	mu  sync.Mutex
+	run *run // It is nil while the server is meant to be down.
+	// stopping is the run that has got SIGTERM, until it has exited.
+	stopping    *run
 	enlisted    bool // See world.members.
 	claimed     bool // See claim.
 	wasStarted  bool // Only the spare node uses it.
@@ -250,6 +252,8 @@ func (n *node) terminate() {
 	if r == nil {
 		return
 	}
+	n.with(func() { n.stopping = r })
+	defer n.with(func() { n.stopping = nil })
 	r.stop()
 	select {
 	case <-r.exited:

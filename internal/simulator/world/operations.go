@@ -2,6 +2,7 @@ package world
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -90,8 +91,8 @@ func (n *node) shiftClock(by time.Duration) {
 	n.with(func() {
 		n.clockOffset += by
 		n.noteClock(false)
-		if n.run != nil {
-			n.run.process.SetClock(n.clockOffset)
+		if r := cmp.Or(n.run, n.stopping); r != nil {
+			r.process.SetClock(n.clockOffset)
 		}
 	})
 }
