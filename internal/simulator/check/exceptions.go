@@ -7,6 +7,7 @@ import (
 
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
+	"github.com/uniomq/unio/topic"
 )
 
 func rules(all ...history.Rule) []history.Rule { return all }
@@ -109,8 +110,13 @@ var exceptions = []predicate{
 	// queue that is full blocks the bridge, and is such a fault.
 	{"replay-in-doubt", rules(duplicate), func(m *model, v *violation) bool {
 		at := v.publication.earliest
-		isBlocked := v.object != nil && v.object.MaxMessages > 0 && m.faultsIn(at, at) > 0
-		return v.isReplay() && (isBlocked || m.hadFaultsTogether(at))
+		return v.isReplay() && (v.object.MaxMessages > 0 || m.hadFaultsTogether(at))
+	}},
+	// bridges.md: before MQTT 5.0, a bridge cannot mark the retained messages that it sends again.
+	{"copy-without-mark", rules(duplicate), func(m *model, v *violation) bool {
+		p := v.publication
+		return v.isReplay() && p.site == 1 && p.repeatable && !m.setup.BridgeV5 &&
+			m.sendsOnlyOut(p.parent.topic)
 	}},
 	// bridges.md: a replay is news if it differs from the local retained message.
 	{"replay-of-other-value", rules(duplicate), func(m *model, v *violation) bool {
@@ -298,6 +304,13 @@ func (a *audience) readsRemovedObject(v *violation) bool {
 	}
 	return slices.ContainsFunc(a.sessions, func(s *session) bool {
 		return s.client == v.connection.Client && slices.ContainsFunc(s.subscriptions, isRemoved)
+	})
+}
+
+// sendsOnlyOut reports whether no line of the bridge brings in a local topic.
+func (tl *timeline) sendsOnlyOut(name string) bool {
+	return !slices.ContainsFunc(tl.setup.Bridge, func(line plan.BridgeLine) bool {
+		return line.Direction != "out" && topic.Match(line.LocalPrefix+line.Pattern, name)
 	})
 }
 

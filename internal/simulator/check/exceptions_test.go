@@ -68,6 +68,7 @@ func swap(publisher, subscriber *history.Connection) *history.Message {
 // replay lets a stream beyond the bridge have a retained message twice, around a broken link.
 func replay(s stage) *history.Object {
 	s.bridge()
+	s.Plan.Setup.BridgeV5 = true
 	stream := s.create(plan.Object{Kind: plan.Stream, Site: 1})
 	m := publish(s.join(plain), 2, 5)
 	m.Retain = true
@@ -241,6 +242,10 @@ var connectBorders = []border{
 }
 
 var objectBorders = []border{
+	{"copy-without-mark", func(s stage, which side) {
+		replay(s)
+		s.Plan.Setup.BridgeV5 = either(which, false, true)
+	}},
 	{"file-not-open-yet", func(s stage, which side) {
 		s.cluster()
 		stream := s.create(plan.Object{Kind: plan.Stream, InFile: true})
