@@ -36,6 +36,16 @@ var exceptions = []predicate{
 				m.nodesHit(-never, v.at, clockFaults...) > 1
 		},
 	},
+	// unio.conf.md: if the clock is behind the stored dates at a start, these apply as soon as it
+	// is set, also if it is then too far ahead. A session ends so, and comes back if the disk could
+	// not store its end.
+	{"clock-behind-at-start", rules(lost), func(m *model, v *violation) bool {
+		if v.subscription == nil || m.setup.IsCluster(v.site) {
+			return false
+		}
+		c := v.subscription.session.client
+		return c.Expiry > 0 && m.jumpsFromBehind(c, v.publication.earliest)
+	}},
 
 	// MQTT: CONNECTs that have no answer yet have no order. A starting broker reads all at once.
 	{"connects-read-together", rules(evicted), func(m *model, v *violation) bool {
@@ -304,6 +314,24 @@ func (a *audience) readsRemovedObject(v *violation) bool {
 	}
 	return slices.ContainsFunc(a.sessions, func(s *session) bool {
 		return s.client == v.connection.Client && slices.ContainsFunc(s.subscriptions, isRemoved)
+	})
+}
+
+// jumpsFromBehind reports whether a broker has started with a clock that was behind, and that has
+// then jumped ahead by more than the expiry of an absent client's session, all before a time.
+func (tl *timeline) jumpsFromBehind(c *history.Client, before time.Duration) bool {
+	isBehindAtStart := func(jump *history.Disturbance) bool {
+		return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+			return d.Do == plan.SetClock && d.Amount < 0 && d.Overlaps(jump.From, jump.From) &&
+				tl.had(d.From, jump.From, processEnds...)
+		})
+	}
+	return slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		isConnected := slices.ContainsFunc(c.Connections, func(conn *history.Connection) bool {
+			return conn.Answered <= d.From && d.From < tl.aliveUntil(conn)
+		})
+		return d.Do == plan.SetClock && d.From <= before && !isConnected &&
+			time.Duration(d.Amount) > time.Duration(c.Expiry)*time.Second && isBehindAtStart(d)
 	})
 }
 

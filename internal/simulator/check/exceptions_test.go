@@ -208,6 +208,14 @@ var connectBorders = []border{
 		conn.Node, conn.Reason = 2, mqtt.SessionTakenOver
 		leave(conn, 20, history.Dropped)
 	}},
+	{"clock-behind-at-start", func(s stage, which side) {
+		s.fault(plan.Kill, 0, 50, 52)
+		s.fault(plan.SetClock, 0, 51, either(which, 56.0, 54)).Amount = plan.Duration(-time.Minute)
+		s.fault(plan.SetClock, 0, 55, 57).Amount = plan.Duration(100 * time.Hour)
+		away := subscribe(s.join(plan.Client{Persistent: true, Expiry: 3600}), "a/#", 1)
+		publish(s.join(plain), 1, 60)
+		reconnect(away, 50, 100)
+	}},
 	{"most-clocks-wrong", func(s stage, which side) {
 		s.cluster()
 		s.fault(plan.WrongClock, 0, 5, 6)

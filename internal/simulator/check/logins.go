@@ -207,7 +207,7 @@ func (tl *timeline) couldNotAsk(device *history.Visit) bool {
 	return tl.setup.Level != 0 && !tl.calm(0, device.Sent, device.Answered)
 }
 
-// racesDevice reports whether a user's CONNECT was under way in a cluster together with that of an
+// racesDevice reports whether a user's CONNECT was under way together with that of an
 // added device with the same id. The id was still free then, so either may get it (ADR 163).
 func (tl *timeline) racesDevice(v *history.Visit) bool {
 	login := history.Period{From: v.Sent, To: min(v.Answered, v.Ended)}
@@ -215,5 +215,5 @@ func (tl *timeline) racesDevice(v *history.Visit) bool {
 		return other.ID == v.ID && !hasOwnID(other) && !other.Code.Failed() &&
 			login.Overlaps(other.Sent, min(other.Answered, other.Ended))
 	}
-	return tl.setup.IsCluster(0) && slices.ContainsFunc(tl.Logins.Visits, isRival)
+	return slices.ContainsFunc(tl.Logins.Visits, isRival)
 }
