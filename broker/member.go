@@ -59,6 +59,10 @@ func (m *member) join(c Cluster, r *store.Recovery) {
 	}
 	r.RetainedOf, r.Parcel = m.loadRetained, m.restoreParcel
 	r.Gained, r.Lost = m.gainShard, m.loseShard
+	r.Dropped = func(key, topic, publisher string) {
+		defer m.containPanic(&Client{Partial: true})
+		m.loseFrom(key, DropQueueFull, topic, publisher)
+	}
 }
 
 // memberBatch is what a batch needs in a cluster.

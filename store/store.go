@@ -157,6 +157,9 @@ type Recovery struct {
 	Parcel     func(shard byte, number uint64, data []byte) error
 	Gained     func(shard byte, epoch uint64)
 	Lost       func(shard byte)
+	// Dropped is called for a message that a full queue drops after its transaction has already
+	// failed with ErrNotOwner. key is that of the session. It must not wait, and it may be nil.
+	Dropped func(key, topic, publisher string)
 }
 
 // Attach is a request for the session of a client.

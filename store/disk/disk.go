@@ -141,7 +141,10 @@ type Store struct {
 
 	machine machine                  // only the committer uses it
 	owned   [store.Shards]*ownership // with a Replicator: of the committer
-	due     store.ShardSet           // whose units it proposes with this group
+	// lostEpochs has the last epoch in which this process has owned each shard. It is of the
+	// committer, too.
+	lostEpochs [store.Shards]uint64
+	due        store.ShardSet // whose units it proposes with this group
 	// These belong to the committer: see large.go.
 	postponed     []work // for the next group
 	proposedBytes int    // of the entries that have not come back

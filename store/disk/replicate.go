@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/uniomq/unio/store"
@@ -129,7 +130,7 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 	st.proposal = number
 	own := s.owned[shard]
 	if own == nil || own.epoch != epoch {
-		return s.applyUnits(g, &d, len(entry))
+		return s.applyUnits(g, &d, len(entry), epoch == s.lostEpochs[shard])
 	}
 	// It is the first one: only this process proposes in this epoch. After an error, lose finds the
 	// units that are left.
@@ -176,8 +177,9 @@ func (s *Store) applyOwn(g *group, u *unit) error {
 }
 
 // applyUnits applies what another process has proposed, or this one before it was started again.
-// size is that of the entry.
-func (s *Store) applyUnits(g *group, d *wire.Decoder, size int) error {
+// size is that of the entry. wasOwn says that this process has proposed it, and lost the shard
+// since.
+func (s *Store) applyUnits(g *group, d *wire.Decoder, size int, wasOwn bool) error {
 	buffer := &s.machine.commands
 	used := 0
 	defer func() { clear(buffer[:min(used, len(buffer))]) }()
@@ -201,11 +203,30 @@ func (s *Store) applyUnits(g *group, d *wire.Decoder, size int) error {
 			if err := s.execute(g, cs, false, true); err != nil {
 				return err
 			}
+			if wasOwn {
+				s.reportLateDrops(g, cs)
+			}
 		default:
 			return unreadable(at, &wire.UnknownError{Op: kind})
 		}
 	}
 	return nil
+}
+
+// reportLateDrops tells the broker of the drops of a transaction that has got no result. Nobody
+// else counts them, because the next owner recognizes a retry of the message, and leaves it out.
+func (s *Store) reportLateDrops(g *group, cs []store.Command) {
+	for i := range cs {
+		c := &cs[i]
+		if !c.Dropped || s.recovery.Dropped == nil {
+			continue
+		}
+		if sess := s.machine.session(c.Ref); sess != nil {
+			m := c.Delivery.Message
+			key, topic, publisher := sess.key, strings.Clone(m.Topic), strings.Clone(m.ClientID)
+			g.then = append(g.then, func() { s.recovery.Dropped(key, topic, publisher) })
+		}
+	}
 }
 
 // unreadable returns the error for a part of an entry, which begins at a byte.
@@ -223,7 +244,7 @@ func (s *Store) lose(g *group, shard byte, err error) {
 	if own == nil {
 		return
 	}
-	s.owned[shard] = nil
+	s.owned[shard], s.lostEpochs[shard] = nil, own.epoch
 	s.opened[shard].Store(false)
 	for _, p := range own.proposed {
 		s.proposedBytes -= len(p.entry)
