@@ -3,7 +3,7 @@
 // protocol core is pure, that the code is tidy apart from the listed exceptions (exceptions.txt),
 // that no test sleeps or spins and none of the quick tier skips or builds, that the statements of
 // the specification are covered (docs/spec), and that the documents name the packages that exist.
-// They also hold the exported API (api.txt), the size of the broker's two largest types, that tests
+// They also hold the exported API (api.txt), and check that tests
 // can be replayed from a seed, and that users read the numbers of releases. In all but the older
 // packages (statements.txt), they keep side effects out of the headers of if and switch statements,
 // and cmp.Or away from errors. The gate or a slice must use each target, script, build tag and flag
