@@ -51,8 +51,7 @@ func (f *Flusher) take(bt *batch) {
 	if bt.timed && bt.has(publishSent, 3) {
 		f.round.measure(bt)
 	}
-	f.round.dirty = append(f.round.dirty, bt.dirty...)
-	bt.dirty = slices.Delete(bt.dirty, 0, len(bt.dirty))
+	f.round.takeDirty(bt)
 }
 
 // Deliver gives a message to sessions of this broker. It calls done when everything is durable, or

@@ -185,11 +185,16 @@ type round struct {
 // connections have data. A larger value would save little, and clients would wait longer.
 const roundBytes = 4 << 10
 
-// take moves the targets that bt must flush to r.
-func (r *round) take(bt *batch) {
+// takeDirty moves the targets that bt must flush to r.
+func (r *round) takeDirty(bt *batch) {
 	r.dirty = append(r.dirty, bt.dirty...)
 	clear(bt.dirty)
 	bt.dirty = bt.dirty[:0]
+}
+
+// take leaves the flushes of bt to the end of the round, unless that has read enough.
+func (r *round) take(bt *batch) {
+	r.takeDirty(bt)
 	bt.closeMarked() // Close flushes each of them
 	if r.bytes >= roundBytes {
 		r.Flush()

@@ -38,13 +38,13 @@ func newAdopter(b *broker.Broker) *adopter {
 func tenantsWithNews(before, now *inForce) map[string]bool {
 	tenants := make(map[string]bool)
 	for _, s := range now.streams {
-		old := findStream(before.streams, s.Tenant, s.Name)
+		old := find(before.streams, s.Tenant, s.Name)
 		if old == nil || !old.takesTheSame(&s.Entry) {
 			tenants[s.Tenant] = true
 		}
 	}
 	for _, q := range now.queues {
-		old := findQueue(before.queues, q.Tenant, q.Name)
+		old := find(before.queues, q.Tenant, q.Name)
 		if old == nil || !old.takesTheSame(&q.Entry) {
 			tenants[q.Tenant] = true
 		}

@@ -295,7 +295,7 @@ func ofTenant[T any](all []T, tenant string, tenantOf func(T) string) []T {
 
 // Stream returns a stream of a tenant or of the broker, or nil if there is none with the name.
 func (c *Catalog) Stream(tenant, name string) *Stream {
-	return findStream(c.Streams(), tenant, name)
+	return find(c.Streams(), tenant, name)
 }
 
 // StreamWithKey is like Stream, for the result of Entry.Key.
@@ -316,23 +316,15 @@ func (c *Catalog) Has(s *Stream) bool {
 
 // Queue is like Stream.
 func (c *Catalog) Queue(tenant, name string) *Queue {
-	return findQueue(c.Queues(), tenant, name)
+	return find(c.Queues(), tenant, name)
 }
 
-// findStream returns a stream of a list that is sorted by tenant and name, or nil.
-func findStream(all []*Stream, tenant, name string) *Stream {
+// find returns a stream or a queue of a list that is sorted by tenant and name, or nil.
+func find[D interface{ compareTo(tenant, name string) int }](all []D, tenant, name string) D {
 	i, found := sort.Find(len(all), func(i int) int { return -all[i].compareTo(tenant, name) })
 	if !found {
-		return nil
-	}
-	return all[i]
-}
-
-// findQueue is like findStream.
-func findQueue(all []*Queue, tenant, name string) *Queue {
-	i, found := sort.Find(len(all), func(i int) int { return -all[i].compareTo(tenant, name) })
-	if !found {
-		return nil
+		var none D
+		return none
 	}
 	return all[i]
 }

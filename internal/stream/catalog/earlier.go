@@ -16,7 +16,7 @@ type earlier struct {
 // stream is like newStream.
 func (e earlier) stream(qualified string, generation uint64, d logspec.StreamDefinition) *Stream {
 	tenant, name := split(qualified)
-	s := findStream(e.streams, tenant, name)
+	s := find(e.streams, tenant, name)
 	if s != nil && s.Generation == generation && reflect.DeepEqual(&s.Definition, &d) {
 		return s
 	}
@@ -26,7 +26,7 @@ func (e earlier) stream(qualified string, generation uint64, d logspec.StreamDef
 // queue is like newQueue.
 func (e earlier) queue(qualified string, generation uint64, d logspec.QueueDefinition) *Queue {
 	tenant, name := split(qualified)
-	q := findQueue(e.queues, tenant, name)
+	q := find(e.queues, tenant, name)
 	if q != nil && q.Generation == generation && reflect.DeepEqual(&q.Definition, &d) {
 		return q
 	}
