@@ -51,14 +51,14 @@ type author struct {
 	connection uint64
 }
 
-func (m *member) comparesNumbers() bool { return m.numberer != nil && m.numberer.ComparesNumbers() }
+func (m *member) comparesNumbers() bool { return m.node != nil && m.node.ComparesNumbers() }
 
 // number gives a connection its number, unless it has brought one from the broker with its socket.
 func (m *member) number(c *conn) {
 	if f, ok := c.Net().(*forwardedConn); ok {
 		c.withExtra().born = f.born
-	} else if m.numberer != nil {
-		c.withExtra().born = m.numberer.NumberConnection(c.SinceRequest())
+	} else if m.node != nil {
+		c.withExtra().born = m.node.NumberConnection(c.SinceRequest())
 	}
 }
 
@@ -72,21 +72,21 @@ func (m *member) numberSuffices(f *forwardedConn) bool {
 	if f.born == 0 || !m.comparesNumbers() {
 		return false
 	}
-	return f.moved || m.numberer.NextNumber() < f.born+uint64(lateConnect.Microseconds())
+	return f.moved || m.node.NextNumber() < f.born+uint64(lateConnect.Microseconds())
 }
 
 // serialOf returns Client.Serial for a connection that is being accepted, or 0 without a cluster. A
 // connection that has followed its session keeps its claim, but counts as a new one here.
 func (m *member) serialOf(c *conn) uint64 {
-	if m.numberer != nil && c.sub.Ref() != 0 && c.claim() != 0 {
-		return m.numberer.NextNumber()
+	if m.node != nil && c.sub.Ref() != 0 && c.claim() != 0 {
+		return m.node.NextNumber()
 	}
 	return c.claim()
 }
 
 // birthOf returns the Birth of bt.message, which is retained or a will. It may return nil.
 func (m *member) birthOf(bt *batch) *Birth {
-	if m.numberer == nil {
+	if m.node == nil {
 		return nil
 	}
 	// bt.author is about this message only if that is a will, or is from a session.
@@ -94,16 +94,16 @@ func (m *member) birthOf(bt *batch) *Birth {
 	if bt.message.from != nil || bt.message.origin == store.OriginWill {
 		by = bt.author
 	}
-	return m.numberer.BirthOf(bt.message.origin, by.key, by.connection)
+	return m.node.BirthOf(bt.message.origin, by.key, by.connection)
 }
 
 // allowForUncertainDate makes bt.message expire later while the cluster has had to guess its date.
 // The date may then step forward, and brokers that come later would not know of that step.
 func (m *member) allowForUncertainDate(bt *batch) {
-	if m.numberer == nil || !bt.message.hasExpiry {
+	if m.node == nil || !bt.message.hasExpiry {
 		return
 	}
-	if uncertainty := m.numberer.DateDoubt(); uncertainty > 0 {
+	if uncertainty := m.node.DateDoubt(); uncertainty > 0 {
 		later := *bt.kept()
 		later.Expires += uncertainty.Milliseconds()
 		bt.message.stored = &later

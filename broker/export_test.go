@@ -57,15 +57,5 @@ func serveOn(t testing.TB, b *Broker, l net.Listener) (shutdown func()) {
 	return shutdown
 }
 
-// FullCluster is a Cluster with all optional methods that join looks for.
-type FullCluster interface {
-	Cluster
-	orderly
-	willKeeper
-	suspendable
-	batcher
-	keyedRouter
-	caller
-	ticketChecker
-	numberer
-}
+// FullCluster lets a test assert that the node of a cluster has all methods.
+type FullCluster = clusterNode

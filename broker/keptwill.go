@@ -39,10 +39,10 @@ type willKeeper interface {
 // beginWill tells the Cluster that a will is about to be published. arrived, if not nil, must be
 // called when the will has left the outbox. anyQoS says that the outbox also takes one at QoS 0.
 func (m *member) beginWill(clientID string) (arrived func(), anyQoS bool) {
-	if m.keeper == nil {
+	if m.node == nil {
 		return nil, false
 	}
-	return m.keeper.Publishing(clientID), m.keeper.SharesWills()
+	return m.node.Publishing(clientID), m.node.SharesWills()
 }
 
 var errStopping = fmt.Errorf("the node is stopping: %w", mqtt.ServerUnavailable)
@@ -52,17 +52,17 @@ var errStopping = fmt.Errorf("the node is stopping: %w", mqtt.ServerUnavailable)
 // brokers, which publish it if this one is lost. A stored session has its will in the store.
 func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) error {
 	switch w := c.will(); {
-	case m.keeper == nil:
+	case m.node == nil:
 	case w != nil && sub.Ref() == 0:
-		m.keeper.Accept(ctx, sub.key, c.claim(), &w.Will, func(err error) { c.Close(err) })
+		m.node.Accept(ctx, sub.key, c.claim(), &w.Will, func(err error) { c.Close(err) })
 		if m.proxies.IsStopping() { // the last wills may have been published without this one
-			if _, err := m.keeper.EndWill(sub.key, c.claim(), nil); err != nil {
+			if _, err := m.node.EndWill(sub.key, c.claim(), nil); err != nil {
 				return err
 			}
 			return errStopping
 		}
 	default:
-		m.keeper.Accept(ctx, sub.key, c.claim(), nil, nil)
+		m.node.Accept(ctx, sub.key, c.claim(), nil, nil)
 	}
 	return nil
 }
@@ -72,13 +72,13 @@ func (m *member) accept(ctx context.Context, c *conn, sub *subscriber) error {
 // the will, or leaves that to this broker.
 func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 	b := c.b
-	if m.keeper == nil || sub.Ref() != 0 || c.will() == nil {
+	if m.node == nil || sub.Ref() != 0 || c.will() == nil {
 		b.wills.publishWill(w, sub)
 		return
 	}
 	end := func() {
 		m := b.wills.acceptWill(w)
-		kept, err := b.cluster.keeper.EndWill(c.sessionKey(), c.claim(), m)
+		kept, err := b.cluster.node.EndWill(c.sessionKey(), c.claim(), m)
 		switch {
 		case err != nil:
 			b.lose(b.sessionOf(m), DropStoreFull, m.Topic)

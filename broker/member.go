@@ -13,6 +13,21 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// clusterNode is all that the broker needs of a node of Unio's own cluster. The released Cluster
+// cannot grow, so a broker also works with one that has none of the further methods.
+type clusterNode interface {
+	Cluster
+	orderly
+	outboxPacer
+	willKeeper
+	numberer
+	batcher
+	keyedRouter
+	caller
+	ticketChecker
+	suspendable
+}
+
 // member is the mode of a broker in a cluster, with the state that only such a broker has.
 type member struct {
 	*environment
@@ -21,13 +36,8 @@ type member struct {
 	retained *retainedMessages
 
 	Cluster
-	orderly orderly     // the Cluster, if it has these methods
-	keeper  willKeeper  // the same
-	batcher batcher     // the same
-	keyed   keyedRouter // the same
-	caller  caller      // the same
-	// numberer is nil if the Cluster lacks these methods.
-	numberer numberer
+	// node is the Cluster if that is a clusterNode, and else nil.
+	node clusterNode
 
 	shards    ownership.Shards
 	obsolete  []store.Ref // sessions in a shard that is being gained, which must end
@@ -45,17 +55,11 @@ func (m *member) join(c Cluster, r *store.Recovery) {
 	for shard := range store.AllShards.All {
 		m.retained.ledger.SetOwned(shard, false)
 	}
-	m.orderly, _ = c.(orderly)
-	m.batcher, _ = c.(batcher)
-	m.keyed, _ = c.(keyedRouter)
-	m.caller, _ = c.(caller)
-	m.retained.owners = lookup.New(m.caller)
-	m.numberer, _ = c.(numberer)
-	m.keeper, _ = c.(willKeeper)
-	m.moves.environment, m.moves.node = m.environment, c
-	m.moves.cluster, _ = c.(ticketChecker)
-	if s, ok := c.(suspendable); ok {
-		s.OnSuspend(m.admission.suspend)
+	m.node, _ = c.(clusterNode)
+	m.retained.owners = lookup.New(m.node)
+	m.moves.environment, m.moves.node, m.moves.cluster = m.environment, c, m.node
+	if m.node != nil {
+		m.node.OnSuspend(m.admission.suspend)
 	}
 	r.RetainedOf, r.Parcel = m.loadRetained, m.restoreParcel
 	r.Gained, r.Lost = m.gainShard, m.loseShard
@@ -92,10 +96,10 @@ func (m *member) claim(ctx context.Context, c *conn, in *login) error {
 		in.term = term
 	}
 	isPresent := func(ctx context.Context) error { return c.checkPresence(ctx, in) }
-	if m.numberer == nil {
+	if m.node == nil {
 		x.claim = m.Claim(ctx, key, stored, isPresent)
 	} else {
-		x.claim = m.numberer.ClaimAs(ctx, key, x.born, stored, isPresent)
+		x.claim = m.node.ClaimAs(ctx, key, x.born, stored, isPresent)
 	}
 	if !c.holdsClaim() {
 		return sessiontable.ErrSuperseded

@@ -14,7 +14,7 @@ import (
 type moveRecords struct {
 	*environment
 	node    interface{ Node() uint64 }
-	cluster ticketChecker // It is nil if the Cluster lacks that method.
+	cluster ticketChecker // It is nil if the Cluster is no clusterNode.
 }
 
 // moveTable is the table of the store with these records, by the key of the session.

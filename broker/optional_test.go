@@ -5,6 +5,6 @@ import (
 	"github.com/uniomq/unio/internal/cluster/routing"
 )
 
-// The broker finds these methods by type assertions. Without this line, a renamed method of the
-// Node would silently turn off a feature, such as the order of messages.
+// The broker finds these methods by a type assertion. Without this line, a renamed method of the
+// Node would silently turn off all of them.
 var _ broker.FullCluster = (*routing.Node)(nil)

@@ -36,8 +36,8 @@ type outboxPacer interface {
 
 // paceOutbox makes a commit wait for the subscribers on other brokers, if there is a cluster.
 func (cm *commit) paceOutbox(shard byte) {
-	if pacer, ok := cm.b.cluster.orderly.(outboxPacer); ok {
-		pacer.PaceOutbox(shard)
+	if node := cm.b.cluster.node; node != nil {
+		node.PaceOutbox(shard)
 		cm.paced = true
 	}
 }
@@ -57,7 +57,7 @@ func (*member) order(c *conn, bt *batch, p *mqtt.Publish) {
 // committed makes the acknowledgements of a durable commit wait until the Parcels that it has put
 // into outboxes have arrived.
 func (m *member) committed(cm *commit) {
-	if m.orderly != nil {
+	if m.node != nil {
 		cm.awaitOutbox(&cm.events, cm.clusterAnswered)
 	}
 }
@@ -116,7 +116,7 @@ func (cm *commit) awaitOutbox(left *atomic.Int32, arrived func(error)) {
 	for i := range cm.tx.Commands {
 		if c := &cm.tx.Commands[i]; c.Op == store.Send && !c.Void {
 			left.Add(1)
-			cm.b.cluster.orderly.Relayed(c.Ref.Shard(), c.Ordinal, arrived)
+			cm.b.cluster.node.Relayed(c.Ref.Shard(), c.Ordinal, arrived)
 		}
 	}
 }
@@ -124,12 +124,12 @@ func (cm *commit) awaitOutbox(left *atomic.Int32, arrived func(error)) {
 // beginRetaining makes announcements of new subscriptions wait for the commit, so that those which
 // miss bt.message get it as a retained message. It is called before the message is matched.
 func (bt *batch) beginRetaining() {
-	if bt.message.qos == 0 || bt.b.cluster.orderly == nil {
+	if bt.message.qos == 0 || bt.b.cluster.node == nil {
 		return
 	}
 	bt.stage()
 	if bt.commit.retaining == nil {
-		bt.commit.retaining = bt.b.cluster.orderly.Retaining()
+		bt.commit.retaining = bt.b.cluster.node.Retaining()
 	}
 }
 

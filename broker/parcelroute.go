@@ -123,7 +123,7 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 	// A client or a caller that learns of a failure sends the message again. Otherwise it is lost.
 	unattended := c == nil && cm.then == nil
 	sentOnce := func(p *Parcel) bool { return unattended || p.Message.Origin == store.OriginWill }
-	if all := bt.b.cluster.batcher; all != nil && len(bt.parcels) > 0 &&
+	if all := bt.b.cluster.node; all != nil && len(bt.parcels) > 0 &&
 		!slices.ContainsFunc(bt.parcels, sentOnce) {
 		all.SendAll(bt.parcels, ready)
 		bt.parcels = slices.Delete(bt.parcels, 0, len(bt.parcels))
@@ -149,7 +149,7 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 		cm.endRetaining() // the announcement would wait for it
 		cm.events.Add(1)
 		// A client's subscription that must miss no acknowledged message fails without a majority.
-		if o := bt.b.cluster.orderly; o != nil && c != nil && (promises || c.sub.Ref() != 0) {
+		if o := bt.b.cluster.node; o != nil && c != nil && (promises || c.sub.Ref() != 0) {
 			o.AnnouncedToMost(cm.clusterAnswered)
 		} else {
 			bt.b.cluster.Announced(cm.countDown)

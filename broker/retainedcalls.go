@@ -20,7 +20,7 @@ type caller interface {
 	RetainedChanged(topic string, done func())
 }
 
-func (m *member) calls() bool { return m.caller != nil && m.caller.Calls() }
+func (m *member) calls() bool { return m.node != nil && m.node.Calls() }
 
 // ServeCall answers a request of another broker about retained messages. It may wait. The answer is
 // empty if this broker does not own the shards. It is for a Cluster.
@@ -56,7 +56,7 @@ func (b *Broker) serveChange(r *lookup.Request, answer func([]byte)) {
 		}
 	}
 	n, err := change([]*store.Message{m})
-	b.cluster.caller.RetainedChanged(m.Topic, func() {
+	b.cluster.node.RetainedChanged(m.Topic, func() {
 		if err != nil {
 			answer(nil)
 			return

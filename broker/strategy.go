@@ -75,8 +75,8 @@ func (bt *batch) parcelByKey(p *Parcel) *Parcel {
 	if bt.audience() != "" {
 		return new(Parcel) // it has no place
 	}
-	if key, ok := bt.shareKey(p.Group); ok && bt.b.cluster.keyed != nil {
-		return cmp.Or(bt.b.cluster.keyed.MemberFor(p.Group, key, bt.message.qos), p)
+	if key, ok := bt.shareKey(p.Group); ok && bt.b.cluster.node != nil {
+		return cmp.Or(bt.b.cluster.node.MemberFor(p.Group, key, bt.message.qos), p)
 	}
 	return p
 }
