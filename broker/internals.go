@@ -67,8 +67,8 @@ package broker
 //     Broker.tracing and the lock of Ledger.MeasureQueues are taken before all others.
 //   - To hold a subscriber (see sessiontable.Table) is not a lock in this sense. The holder may
 //     wait, and may take locks. A goroutine that has a lock must not begin to hold a subscriber.
-//   - A turn (metering.Turn) is taken after a subscriber is held, and before locks. Who has one must
-//     not wait. conn.pause and conn.beginWait end the turn of the reader.
+//   - A turn (metering.Turn) is taken after a subscriber is held, and before locks. Who has one
+//     must not wait. conn.pause and conn.beginWait end the turn of the reader.
 //
 // The broker may call the Authorizer, a DeliveryFunc, a Follower, an Allowance, a Quota,
 // Limiter.TenantQuota, and Events.Denied, Dropped, Sent, Throttled and Panicked, while it holds the
