@@ -399,7 +399,7 @@ func (c *conn) pullStored(bt *batch) {
 			return
 		}
 		ds := c.b.store.Next(ref, c.cursor, bt.deliveries[:0:window])
-		sent := uint64(0)
+		sent, before := uint64(0), c.cursor
 		for i := range ds {
 			d := &ds[i]
 			if d.QoS > 0 && !c.sess.CanSend(d.PacketID) || c.ns.role.holds(bt, d.QoS) ||
@@ -414,8 +414,10 @@ func (c *conn) pullStored(bt *batch) {
 			}
 			*d = store.Delivery{}
 		}
-		if len(ds) > 0 {
+		if c.cursor != before {
 			c.backlog().NoteTaken()
+		}
+		if len(ds) > 0 {
 			c.ns.role.pulled(c.cursor)
 		}
 		if sent > 0 {
