@@ -128,9 +128,9 @@ func Dissolve(
 			"since would be lost in: %s. Make a backup with 'unio db backup', and add --force",
 			staleNames(cfg))
 	}
-	if held, _ := loadHeldWills(cfg); use == replica.AsReplica && !force && len(held.Wills) > 0 {
+	if wills := StoredWills(cfg); use == replica.AsReplica && !force && wills > 0 {
 		return nil, fmt.Errorf("%d wills wait on this node. Start it, so that it publishes them "+
-			"once it has a quorum, and stop it again. With --force they are lost", len(held.Wills))
+			"once it has a quorum, and stop it again. With --force they are lost", wills)
 	}
 	if use != replica.Unrelated {
 		texts, err := finish(cfg, id, use)

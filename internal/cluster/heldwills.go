@@ -31,6 +31,12 @@ func loadHeldWills(cfg *config.Config) (held routing.Held, _ error) {
 	return held, err
 }
 
+// StoredWills returns how many wills a stopped node has stored. A damaged file has none.
+func StoredWills(cfg *config.Config) int {
+	held, _ := loadHeldWills(cfg)
+	return len(held.Wills)
+}
+
 // readHeldWills returns what the last run has left. It removes a file that is damaged.
 func (p *Part) readHeldWills() (routing.Held, error) {
 	path := heldWillsPath(p.cfg)

@@ -41,6 +41,7 @@ other settings of the cluster. The cluster's lines are removed from the configur
 }
 
 func (t *target) dissolve(cmd *cobra.Command, cfg *config.Config, force bool) error {
+	wills := cluster.StoredWills(cfg)
 	edited, err := cluster.Dissolve(cfg, force, func(texts map[string][]byte) error {
 		return standalone.StoreDocuments(cfg.StorePath(), texts)
 	})
@@ -49,6 +50,9 @@ func (t *target) dissolve(cmd *cobra.Command, cfg *config.Config, force bool) er
 	}
 	if err != nil {
 		return err
+	}
+	if wills > 0 {
+		warn(cmd, fmt.Sprintf("%d stored wills of clean sessions are discarded.", wills))
 	}
 	for _, path := range edited {
 		warn(cmd, path+" has been edited on this node, and stays as it is.")
