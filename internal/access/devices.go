@@ -83,6 +83,9 @@ func (c *Console) HasUser(name string) bool {
 func (c *Console) RemoveUser(name string) error {
 	c.editingFiles.Lock()
 	defer c.editingFiles.Unlock()
+	if err := c.document.CatchUp(); err != nil {
+		return err
+	}
 	endsDevice := c.IsDevice(name) && c.review.access.passwords.with(name) == ""
 	if !endsDevice && !c.HasUser(name) {
 		return ErrNoUser

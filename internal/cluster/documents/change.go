@@ -43,14 +43,11 @@ func (k *Keeper) Change(
 		if d.Version == 0 {
 			text = k.before(e)
 		}
-		next, err := change(text)
-		if err != nil {
-			return true, err
-		}
-		if d.Version == 0 || !bytes.Equal(next, text) {
+		next, refusal := change(text)
+		if refusal == nil && (d.Version == 0 || !bytes.Equal(next, text)) {
 			err = k.replaceDocument(ctx, &file, d.Version, next)
 		} else if err = k.confirm(ctx, file.Name, d.Version); err == nil {
-			return true, nil
+			return true, refusal
 		}
 		if retry && errors.Is(err, replica.ErrTooFew) { // a quorum has just accepted another one
 			return true, files.ErrBusy
@@ -71,7 +68,8 @@ func (k *Keeper) Change(
 }
 
 // confirm asks the cluster whether a version of a document is the newest one, and otherwise returns
-// replica.ErrOutdated. What changes nothing in the copy of a node that lags may still be a change.
+// replica.ErrOutdated. What the copy of a node that lags refuses, or has already, may be a valid
+// change.
 func (k *Keeper) confirm(ctx context.Context, name string, version uint64) error {
 	if err := k.changes.Change(ctx, replica.Change{Kind: replica.Nothing}); err != nil {
 		return err

@@ -284,6 +284,10 @@ func TestAMachineThatLagsDoesNotTakeAChangeForDone(t *testing.T) {
 	if err := set(b, "old"); !errors.Is(err, files.ErrTooFew) {
 		t.Errorf("without a quorum: %v", err)
 	}
+	refuse := func([]byte) ([]byte, error) { return nil, errors.New("there is no such user") }
+	if _, err := b.Keeper.Change(b.path("passwd"), refuse); !errors.Is(err, files.ErrTooFew) {
+		t.Errorf("a refusal without a quorum: %v", err)
+	}
 }
 
 func TestCommandsAreExecutedInTheSameOrder(t *testing.T) {

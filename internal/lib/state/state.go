@@ -88,6 +88,17 @@ func (d *Document) ChangeShared(change func(text []byte) ([]byte, error)) (ok bo
 	})
 }
 
+// CatchUp returns when this node has all changes that its cluster has made to any document so far.
+// A single broker does nothing.
+func (d *Document) CatchUp() error {
+	errLookedAt := errors.New("the text is only looked at")
+	_, err := d.shared.Change(d.name(), func([]byte) ([]byte, error) { return nil, errLookedAt })
+	if errors.Is(err, errLookedAt) {
+		return nil
+	}
+	return err
+}
+
 // Share gives the local text to a cluster that has none yet. A single broker does nothing.
 func (d *Document) Share() error {
 	if text, _ := d.shared.Read(d.name()); len(text) > 0 {
