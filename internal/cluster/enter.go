@@ -240,7 +240,8 @@ func (p *Part) letIn(m replica.Member) error {
 		)
 	}
 	all := p.replica.Members()
-	if m.Grows = replica.Grows(all); p.Level() < clusterlevel.Reports {
+	m.Grows = replica.Grows(all)
+	if p.Level() < clusterlevel.Reports {
 		m.Replicas = 0 // see announce
 	}
 	for _, old := range all {
