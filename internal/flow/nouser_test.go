@@ -95,6 +95,8 @@ func TestWhatAFlowHasQueuedWithoutAUserLosesItsPayloadInALetter(t *testing.T) {
 			if d.Silence != "" {
 				return
 			}
+			// The store shows a letter a moment before its mailbox has counted it.
+			s.until(func(_ flow.ActionStatus, letters int) bool { return letters == 1 })
 			_, err := s.flows.Retry(t.Context(), "f")
 			if !strings.Contains(fmt.Sprint(err), "have no payload") {
 				t.Errorf("a retry has the error %v", err)

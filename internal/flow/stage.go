@@ -104,6 +104,9 @@ func (s *stageRun) step() error {
 		return s.commit() // An operator may have deleted a key.
 	}
 	s.take()
+	if len(w.todo) > 0 && !s.mayWork() { // The flow may have been paused while take has waited.
+		return nil
+	}
 	if err := s.followClock(); err != nil {
 		return err
 	}
