@@ -103,9 +103,7 @@ func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 			m.router.offerToAll(bt, "")
 		}
 	} else {
-		bt.resetRouting()
-		g := m.router.group(a.Group)
-		taken = g != nil && m.router.offerToGroup(bt, g)
+		taken = m.router.offerOnlyToGroup(bt, a.Group)
 	}
 	bt.stage()
 	bt.commit.arrival = done
@@ -162,10 +160,13 @@ func (cm *commit) repeats(c *store.Command) bool {
 	})
 }
 
-// excludes reports whether the Arrival of the batch is not for a session.
-func (bt *batch) excludes(sub *subscriber) bool {
+// Excludes implements router.Work. It reports whether bt.message has come from another broker, and
+// is not for a session.
+func (bt *batch) Excludes(sub *subscriber) bool {
 	a, ref := bt.arrival, sub.Ref()
 	switch {
+	case a == nil:
+		return false
 	case ref == 0:
 		return !a.Here
 	case bt.message.qos > 0:

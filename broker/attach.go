@@ -165,7 +165,7 @@ func (c *conn) goLive(connack *mqtt.Connack, t *ticket, fresh bool, rules uint64
 	c.Unlock()
 	sub.conn.Store(c)
 	// Shared subscriptions may choose this member again, now that it is connected.
-	b.router.returnToGroups(sub)
+	b.router.ReturnToGroups(sub)
 	c.marks.Or(markAccepted)
 	b.mode.notePresence(sub)
 	// In a cluster, c ends here if it has lost its client id or its shard in the meantime.

@@ -1,12 +1,8 @@
 package broker
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/uniomq/unio/broker/internal/delay"
 	"github.com/uniomq/unio/broker/internal/systopic"
-	"github.com/uniomq/unio/topic"
 )
 
 // The dead letters of a queue move between its logs as messages below queueLetterTopics. They have
@@ -49,18 +45,4 @@ func (bt *batch) findAudience() string {
 		return ""
 	}
 	return bt.o.Audience(bt.message.topic)
-}
-
-// keepAudience keeps one match for each session whose client id begins with ids, and no other.
-func (bt *batch) keepAudience(ids string) {
-	m := &bt.matches
-	m.Groups = slices.Delete(m.Groups, 0, len(m.Groups))
-	kept := m.Subs[:0]
-	for _, s := range m.Subs {
-		same := func(k topic.Subscription[*subscriber]) bool { return k.Key == s.Key }
-		if strings.HasPrefix(s.Key.clientID(), ids) && !slices.ContainsFunc(kept, same) {
-			kept = append(kept, s)
-		}
-	}
-	m.Subs = slices.Delete(m.Subs, len(kept), len(m.Subs))
 }

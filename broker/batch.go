@@ -8,10 +8,10 @@ import (
 	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/retained"
+	"github.com/uniomq/unio/broker/internal/router"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/topic"
 )
 
 // batch collects the results of one read: the store transaction, the acknowledgements that wait for
@@ -46,10 +46,9 @@ type batch struct {
 	address        *netip.Addr   // the last result of addressOf
 	attributes     string        // the last result of KeepAttributes
 	attributed     *Client       // whose they are
-	matches        topic.Matches[*subscriber]
-	seen           map[*subscriber]int // index in matches.Subs, to find a session's earlier match
+	matches        router.Matches[*subscriber]
 	frames         [frameKinds]frame
-	delivery       store.Delivery   // what offer passes to a target
+	delivery       store.Delivery   // what a receiver passes to a target
 	deliveries     []store.Delivery // buffer for conn.pullStored
 	publisher      publisherCache
 	// These are for the searches for retained messages.

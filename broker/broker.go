@@ -11,11 +11,11 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/delay"
 	"github.com/uniomq/unio/broker/internal/handshake"
-	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/broker/internal/netio"
 	"github.com/uniomq/unio/broker/internal/partition"
 	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/retained"
+	"github.com/uniomq/unio/broker/internal/router"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
 	"github.com/uniomq/unio/broker/internal/wheel"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -36,10 +36,9 @@ type Broker struct {
 	// Each part owns its state, and Make gives it the other parts that it needs.
 	connections connections
 	sessions    sessionTable
-	router      router
+	router      messageRouter
 	capacity    capacity
 	retained    retainedMessages
-	ledger      ledger.Ledger
 	wills       willPublisher
 	orphans     orphanQueue
 	trimmer     trimmer
@@ -75,7 +74,7 @@ func New(o Options) (*Broker, error) {
 func Make() *Broker {
 	b := &Broker{wheel: wheel.New()}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
-	b.mode = alone{new(sessiontable.Removals)}
+	b.mode = &alone{router: &b.router, retained: &b.retained}
 	b.connectParts()
 	b.setOptions(Options{})
 	b.engine.NewRound = func() netio.Round { return new(round) }
@@ -98,20 +97,19 @@ func (b *Broker) connectParts() {
 	env := &b.environment
 	env.newBatch = b.newBatch
 	b.connections.running = &b.wg
-	b.router = router{
-		environment: env, ledger: &b.ledger, findSession: b.sessions.Find,
-		index: topic.NewIndex[*subscriber](),
+	b.router = messageRouter{
+		environment: env, Router: router.New[*subscriber](&b.mounts), findSession: b.sessions.Find,
 	}
 	set := retained.NewSet(b.retained.changed)
 	b.retained = retainedMessages{
-		environment: env, ledger: &b.ledger, ownership: &b.cluster.shards,
+		environment: env, ownership: &b.cluster.shards,
 		Set: set, shards: partition.NewIndex(set), searches: make(chan struct{}, maxSearches()),
 	}
-	b.wills = willPublisher{environment: env, ledger: &b.ledger, retained: b.retained.shards}
+	b.wills = willPublisher{environment: env, retained: b.retained.shards}
 	b.capacity = capacity{environment: env, router: &b.router}
 	b.orphans = orphanQueue{environment: env, added: make(chan struct{}, 1)}
 	b.sessions = sessionTable{
-		environment: env, router: &b.router, ledger: &b.ledger, orphans: &b.orphans,
+		environment: env, router: &b.router, orphans: &b.orphans,
 		wills: &b.wills, timers: sessiontable.NewTimers(),
 	}
 	b.sessions.Init(func(key string) *subscriber { return &subscriber{key: key} })
@@ -120,7 +118,7 @@ func (b *Broker) connectParts() {
 		admission: admission{connections: &b.connections}, proxies: relay.Table{Context: b.ctx},
 	}
 	b.trimmer = trimmer{
-		environment: env, sessions: &b.sessions, ledger: &b.ledger, added: make(chan struct{}, 1),
+		environment: env, sessions: &b.sessions, added: make(chan struct{}, 1),
 	}
 }
 
@@ -300,7 +298,7 @@ func (b *Broker) Store() store.Store { return b.store }
 // WalkSubscriptions calls fn for each subscription of each session, until fn returns false. The
 // order is undefined.
 func (b *Broker) WalkSubscriptions(fn func(clientID string, s store.Subscription) bool) {
-	b.router.index.Walk(func(filter string, s topic.Subscription[*subscriber]) bool {
+	b.router.Index().Walk(func(filter string, s topic.Subscription[*subscriber]) bool {
 		return fn(s.Key.clientID(),
 			store.Subscription{Filter: filter, Options: shownOptions(s.Options), ID: s.ID})
 	})

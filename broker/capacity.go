@@ -16,7 +16,7 @@ import (
 // a mailbox that would rather refuse a message than lose it.
 type capacity struct {
 	*environment
-	router *router
+	router *messageRouter
 
 	// fullMailboxes counts those that refuse messages now, also at other brokers.
 	fullMailboxes atomic.Int64
@@ -63,9 +63,8 @@ func (cp *capacity) overflows(bt *batch) bool {
 	if cp.overflowsElsewhere(bt) || isRefusedRequest {
 		return true
 	}
-	bt.matches.Reset()
-	cp.router.index.Match(bt.message.topic, &bt.matches)
-	refuses := func(s topic.Subscription[*subscriber]) bool {
+	cp.router.MatchFilters(bt.message.topic, &bt.matches)
+	refuses := func(s match) bool {
 		m := s.Key.mailbox.Load()
 		if m == nil || !m.full.Load() || bt.message.qos == 0 ||
 			mqtt.SubscribeOptions(s.Options).QoS() == 0 || !m.refuses(bt) {
@@ -82,7 +81,7 @@ func (cp *capacity) overflows(bt *batch) bool {
 	}
 	return slices.ContainsFunc(bt.matches.Subs, refuses) ||
 		slices.ContainsFunc(bt.matches.Groups, func(g *topic.Group[*subscriber]) bool {
-			_, ok := g.Pick(func(s topic.Subscription[*subscriber]) bool { return !refuses(s) })
+			_, ok := g.Pick(func(s match) bool { return !refuses(s) })
 			return !ok
 		})
 }

@@ -118,7 +118,7 @@ type batcher interface {
 
 // Absent returns the shards with members of a shared subscription of which none is connected.
 func (b *Broker) Absent(group string) (absent store.ShardSet) {
-	g := b.router.group(group)
+	g := b.router.Group(group)
 	if g == nil {
 		return absent
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/calendar"
+	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/broker/internal/membudget"
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/store"
@@ -29,6 +30,7 @@ type environment struct {
 	calendar calendar.Calendar
 	counters counters
 	memory   membudget.Budget
+	ledger   ledger.Ledger
 
 	ctx context.Context // It ends with Shutdown.
 	wg  sync.WaitGroup  // It counts the connections and the broker's own goroutines.

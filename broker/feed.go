@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/uniomq/unio/broker/internal/router"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -101,11 +102,11 @@ type FeedPage struct {
 // may not receive it, it is too large, or the subscription has ended.
 var ErrNotDelivered = errors.New("the message was not sent to the client")
 
-// feedMark marks the options of a feed's subscription, in the index and in the store. It is a
-// Retain Handling of 3, which no client can send. Routing skips such subscriptions.
-const feedMark = 3 << 4
+// feedMark marks the options of a feed's match, in the index and in the store. The router
+// offers it no message, because a feed pulls its own from a log.
+const feedMark = router.Passive
 
-func isFeedSubscription(options byte) bool { return options&feedMark == feedMark }
+func isFeedSubscription(options byte) bool { return router.IsPassive(options) }
 
 // shownOptions returns options as operators see them: a feed has a Retain Handling of 2, "never".
 func shownOptions(options byte) byte {

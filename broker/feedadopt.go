@@ -62,7 +62,7 @@ func findEarly(c *conn, filter string) (e earlySubscription, ok bool) {
 	if !strings.HasPrefix(requested, "$") {
 		return e, false
 	}
-	has, ok := c.b.router.find(c.sub, filter)
+	has, ok := c.b.router.Find(c.sub, filter)
 	if !ok || isFeedSubscription(has.Options) {
 		return e, false
 	}
@@ -101,7 +101,7 @@ func (s *feedSet) adopt(e earlySubscription) error {
 		return err
 	}
 	isOrdinary := func() bool {
-		has, ok := c.b.router.find(c.sub, e.Filter)
+		has, ok := c.b.router.Find(c.sub, e.Filter)
 		return ok && !isFeedSubscription(has.Options)
 	}
 	if err := s.open(e.feed, subscription, isOrdinary); err != nil {

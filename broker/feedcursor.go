@@ -128,7 +128,7 @@ func restoreFeeds(ctx context.Context, c *conn, sub *subscriber, at store.Attach
 	s := withFeeds(c)
 	var restored []*runningFeed
 	for _, filter := range sub.filters.All() {
-		has, ok := c.b.router.find(sub, filter)
+		has, ok := c.b.router.Find(sub, filter)
 		if !ok || !isFeedSubscription(has.Options) {
 			continue
 		}

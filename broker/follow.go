@@ -59,7 +59,7 @@ type journey struct {
 
 // follow routes bt.message and tells the Follower, which may replace its properties first. It
 // returns the number of subscribers.
-func (r *router) follow(bt *batch) int {
+func (r *messageRouter) follow(bt *batch) int {
 	m, p := &bt.message, &bt.passage
 	*p = Passage{
 		ClientID: m.clientID, Origin: m.origin, Topic: m.topic, Properties: m.forwarded,

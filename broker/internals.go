@@ -7,7 +7,8 @@ package broker
 //
 //  1. conn.Received (conn.go) gets the bytes of one read, and splits them into packets.
 //  2. conn.handlePublish (publish.go) checks the packet, and conn.admit asks the hooks.
-//  3. router.publish (route.go) finds the matching subscriptions.
+//  3. messageRouter.publish (router.go) has the package router offer it to the receiver
+//     (receiver.go) of each matching subscription.
 //  4. conn.send (deliver.go) adds the message to the output of a subscriber's connection. If the
 //     subscriber has a stored session and the message has QoS 1 or 2, batch.enqueue (batch.go) adds
 //     it to a store transaction instead.

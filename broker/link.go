@@ -537,7 +537,7 @@ func (c linkConn) takeMailbox() error {
 	c.phase.Enter(session.Live)
 	c.Unlock()
 	sub.conn.Store(c.conn)
-	c.b.router.returnToGroups(sub)
+	c.b.router.ReturnToGroups(sub)
 	c.marks.Or(markAccepted)
 	c.b.mode.notePresence(sub)
 	if pe.Announce != nil {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/topic"
 )
 
 // logRoute has those options of a Log that routing needs while the log is closed, too: at a start,
@@ -56,12 +55,12 @@ func PartitionOf(name []byte, partitions int) int {
 
 // isLog reports whether a subscription belongs to a Log. All of these have the flag storesQoS0,
 // which is cheaper to test than the id.
-func isLog(s *topic.Subscription[*subscriber]) bool {
+func isLog(s match) bool {
 	return s.Options&storesQoS0 != 0 && strings.HasPrefix(s.Key.key, LogIDs)
 }
 
 // logNeedsCapacity reports whether bt.message must be refused for a log if the store has no room.
-func (bt *batch) logNeedsCapacity(s *topic.Subscription[*subscriber]) bool {
+func (bt *batch) logNeedsCapacity(s match) bool {
 	route := logRoute(s.ID)
 	return bt.isRefusable() && route&dropsOnFullStore == 0 && route.has(bt.message.topic)
 }
@@ -75,7 +74,7 @@ func (bt *batch) isRefusable() bool {
 // appendToLog stages bt.message for the Log of a subscription, or returns why it does not. The log
 // gets one copy, and only of the topics of its partition. While it is closed it has no mailbox, and
 // only the store limits it.
-func (bt *batch) appendToLog(s *topic.Subscription[*subscriber]) DropCause {
+func (bt *batch) appendToLog(s match) DropCause {
 	m, sub := &bt.message, s.Key
 	box := sub.mailbox.Load()
 	switch {

@@ -202,6 +202,7 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	b.sessions.setTimer(sub, time.Time{})
 	sub.away.Store(nil)
 	sub.isBeforeV5.Store(m.o.Once || m.consumer == nil) // a Link always gets one copy
+	sub.chooseReceiver(true)
 	if sub.mailbox.Swap(m) == nil {
 		b.counters.mailboxes.Add(1)
 	}
@@ -216,7 +217,7 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 		return nil, ownership.ErrMoved
 	}
 	m.noteFull()
-	b.router.returnToGroups(sub)
+	b.router.ReturnToGroups(sub)
 	b.mode.notePresence(sub)
 	known := m.subscribe()
 	return func() {
@@ -256,7 +257,7 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 		m.recallTransfer()
 	}
 	for _, s := range m.o.subscriptions() {
-		has, ok := m.b.router.find(m.sub, s.Filter)
+		has, ok := m.b.router.Find(m.sub, s.Filter)
 		// A Link sends the retained messages of new subscriptions to the other broker. After
 		// parking, which had removed the subscriptions, all of them are new.
 		if (!ok || wasParked) && isLink {

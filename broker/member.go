@@ -31,7 +31,7 @@ type clusterNode interface {
 // member is the mode of a broker in a cluster, with the state that only such a broker has.
 type member struct {
 	*environment
-	router   *router
+	router   *messageRouter
 	sessions *sessionTable
 	retained *retainedMessages
 

@@ -133,3 +133,6 @@ const waitingCost = 64
 // SetFullElsewhere says which mailboxes with Refuse are full at other brokers of the cluster, until
 // the next call. This broker then refuses the messages that they would get, too.
 func (b *Broker) SetFullElsewhere(all []MailboxOptions) { b.capacity.setFullElsewhere(all) }
+
+// HasRoom reports whether the broker accepts messages that it must store. Publish does not ask.
+func (b *Broker) HasRoom() bool { return b.hasCapacity() }

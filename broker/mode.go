@@ -72,7 +72,7 @@ type routingMode interface {
 	order(c *conn, bt *batch, p *mqtt.Publish)
 	// committed is called when the commit of a client is durable.
 	committed(cm *commit)
-	// route is the rest of router.route.
+	// route is the rest of messageRouter.route.
 	route(bt *batch) int
 	// passOn passes on a delivery that an ended session has left in a shared subscription.
 	passOn(bt *batch, ref store.Ref, d *store.Delivery)
@@ -80,34 +80,36 @@ type routingMode interface {
 
 // alone is the mode of a broker without a cluster.
 type alone struct {
-	pendingRemovals *sessiontable.Removals
+	router          *messageRouter
+	retained        *retainedMessages
+	pendingRemovals sessiontable.Removals
 }
 
-func (a alone) removals(string) *sessiontable.Removals { return a.pendingRemovals }
-func (alone) voidTicket(*subscriber)                   {}
-func (alone) discardStored(store.Ref)                  {}
+func (a *alone) removals(string) *sessiontable.Removals { return &a.pendingRemovals }
+func (*alone) voidTicket(*subscriber)                   {}
+func (*alone) discardStored(store.Ref)                  {}
 
-func (alone) delegate(context.Context, *conn, *mqtt.Connect, []byte, *login) error {
+func (*alone) delegate(context.Context, *conn, *mqtt.Connect, []byte, *login) error {
 	return nil
 }
-func (alone) claim(context.Context, *conn, *login) error       { return nil }
-func (alone) accept(context.Context, *conn, *subscriber) error { return nil }
-func (alone) attached(*conn, *subscriber)                      {}
-func (alone) release(*conn)                                    {}
-func (alone) owns(*subscriber) bool                            { return true }
-func (alone) termOf(*subscriber) *ownership.Term               { return nil }
-func (alone) awake(context.Context)                            {}
-func (alone) reference(Door) string                            { return "" }
-func (alone) subscribed(*subscriber, string)                   {}
-func (alone) unsubscribed(*subscriber, string)                 {}
-func (alone) notePresence(*subscriber)                         {}
-func (alone) sharesStore() bool                                { return false }
-func (alone) endWill(c *conn, sub *subscriber, w *will)        { c.b.wills.publishWill(w, sub) }
-func (alone) beginWill(string) (func(), bool)                  { return nil, false }
-func (alone) announce(*batch, bool) bool                       { return false }
-func (alone) mayRoute(*conn, *batch, bool) (bool, error)       { return false, nil }
-func (alone) mayRetain(*conn, *batch, bool) (bool, error)      { return false, nil }
-func (alone) order(*conn, *batch, *mqtt.Publish)               {}
-func (alone) committed(*commit)                                {}
+func (*alone) claim(context.Context, *conn, *login) error       { return nil }
+func (*alone) accept(context.Context, *conn, *subscriber) error { return nil }
+func (*alone) attached(*conn, *subscriber)                      {}
+func (*alone) release(*conn)                                    {}
+func (*alone) owns(*subscriber) bool                            { return true }
+func (*alone) termOf(*subscriber) *ownership.Term               { return nil }
+func (*alone) awake(context.Context)                            {}
+func (*alone) reference(Door) string                            { return "" }
+func (*alone) subscribed(*subscriber, string)                   {}
+func (*alone) unsubscribed(*subscriber, string)                 {}
+func (*alone) notePresence(*subscriber)                         {}
+func (*alone) sharesStore() bool                                { return false }
+func (*alone) endWill(c *conn, sub *subscriber, w *will)        { c.b.wills.publishWill(w, sub) }
+func (*alone) beginWill(string) (func(), bool)                  { return nil, false }
+func (*alone) announce(*batch, bool) bool                       { return false }
+func (*alone) mayRoute(*conn, *batch, bool) (bool, error)       { return false, nil }
+func (*alone) mayRetain(*conn, *batch, bool) (bool, error)      { return false, nil }
+func (*alone) order(*conn, *batch, *mqtt.Publish)               {}
+func (*alone) committed(*commit)                                {}
 
-func (alone) runOnOne(ctx context.Context, _ string, run func(context.Context)) { run(ctx) }
+func (*alone) runOnOne(ctx context.Context, _ string, run func(context.Context)) { run(ctx) }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/topic"
 )
 
 // Clients get every message. But a replay is no news for a log or a flow, which has had it before,
@@ -29,7 +28,7 @@ func (m *message) mayBeNoNews() bool {
 }
 
 // isNoNewsFor reports whether a subscription does without a message for which mayBeNoNews holds.
-func (m *message) isNoNewsFor(s *topic.Subscription[*subscriber]) bool {
+func (m *message) isNoNewsFor(s match) bool {
 	isOfFlow := strings.HasPrefix(s.Key.key, flowIDs)
 	if m.origin == store.OriginReplay {
 		// What a bridge has sent again goes over no further one, where it would lose its mark.

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
@@ -27,7 +26,6 @@ func trimChunk() int { return sizes.Choose("trimmed messages", 64, 2) }
 type trimmer struct {
 	*environment
 	sessions *sessionTable
-	ledger   *ledger.Ledger
 
 	mu    sync.Mutex
 	grown map[*subscriber]bool

@@ -10,7 +10,6 @@ import (
 	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/topic"
 )
 
 // orderly is a Cluster that can give clients the order of a single broker: see ADR 87. Its methods
@@ -155,15 +154,14 @@ func (b *Broker) crowdedBy(a *Arrival, m *store.Message) bool {
 	bt.loadStored(m)
 	bt.arrival = a
 	defer func() { bt.arrival = nil }()
-	bt.resetRouting()
 	b.router.match(bt)
 	subs := bt.matches.Subs
-	if g := b.router.group(a.Group); g != nil {
+	if g := b.router.Group(a.Group); g != nil {
 		subs = g.Members()
 	}
-	return slices.ContainsFunc(subs, func(s topic.Subscription[*subscriber]) bool {
+	return slices.ContainsFunc(subs, func(s match) bool {
 		// a client whose deliveries are limited must not slow down the publishers
-		if a := s.Key.limits.Load(); bt.excludes(s.Key) || a != nil && a.caps[CapDeliveries] > 0 {
+		if a := s.Key.limits.Load(); bt.Excludes(s.Key) || a != nil && a.caps[CapDeliveries] > 0 {
 			return false
 		}
 		c := s.Key.conn.Load()
@@ -256,7 +254,7 @@ func promised(filter string, o mqtt.SubscribeOptions) bool {
 func (b *Broker) EndGaps() int {
 	return b.sessions.endClean(errGap, func(c *conn) bool {
 		return slices.ContainsFunc(c.sub.filters.All(), func(filter string) bool {
-			s, ok := b.router.find(c.sub, filter)
+			s, ok := b.router.Find(c.sub, filter)
 			return ok && promised(filter, mqtt.SubscribeOptions(s.Options))
 		})
 	})

@@ -118,15 +118,9 @@ func (q *orphanQueue) passOnOne(bt *batch, ref store.Ref, d *store.Delivery) {
 }
 
 // passOn offers a delivery of an ended session to the other members of its shared subscription.
-func (alone) passOn(bt *batch, _ store.Ref, d *store.Delivery) {
-	b := bt.b
-	g := b.router.group(d.Group)
-	if g == nil {
-		return
-	}
-	bt.resetRouting()
+func (a *alone) passOn(bt *batch, _ store.Ref, d *store.Delivery) {
 	bt.loadStored(d.Message)
-	b.router.offerToGroup(bt, g)
+	a.router.offerOnlyToGroup(bt, d.Group)
 }
 
 // orphans returns the messages from shared subscriptions that are left on a connection that has

@@ -90,7 +90,6 @@ func eachSubscriber(b *Broker, m *store.Message, fn func(s *subscriber, isConges
 	bt := b.newBatch()
 	defer bt.finish(nil)
 	bt.loadStored(m)
-	bt.resetRouting()
 	b.router.match(bt)
 	for _, s := range bt.matches.Subs {
 		fn(s.Key, s.Key.isCongested(bt))

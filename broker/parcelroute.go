@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/broker/internal/systopic"
+	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
@@ -11,6 +12,31 @@ import (
 // delayed message take the outbox, because the next owner of their shard would repeat them.
 func (m *message) isCast() bool {
 	return m.qos == 0 && (m.outbox == 0 || m.origin != store.OriginWill && !m.wasDelayed)
+}
+
+// leaveToParcel returns pending if a subscription gets bt.message now, as it always does without a
+// cluster. A message that was accepted here counts as delivered if the Parcel that is being made
+// will bring it. A Parcel that has arrived skips the sessions outside its places.
+func (bt *batch) leaveToParcel(s match) DropCause {
+	if bt.arrival == nil && bt.parcel == nil {
+		return pending
+	}
+	return bt.fateInCluster(s)
+}
+
+// fateInCluster decides for leaveToParcel, which is then small enough to be inlined.
+func (bt *batch) fateInCluster(s match) DropCause {
+	if bt.arrival == nil {
+		if bt.addsToParcel(s.Key) {
+			return delivered
+		}
+		return pending
+	}
+	isNoLocal := mqtt.SubscribeOptions(s.Options).NoLocal()
+	if bt.Excludes(s.Key) || isNoLocal && s.Key.hasPublished(bt.kept()) {
+		return skipped
+	}
+	return pending
 }
 
 // addsToParcel reports whether a session gets bt.message by a Parcel. Then it adds the session's

@@ -52,7 +52,7 @@ func TestAClientIsRefusedIfTheOwnerIsLostBeforeItAnswers(t *testing.T) {
 
 // proxying is the mode of a broker that passes on its client to there.
 type proxying struct {
-	alone
+	*alone
 	there net.Conn
 }
 
@@ -74,7 +74,7 @@ func proxied(t *testing.T, owner *sized) []byte {
 	}
 	defer func() { _ = b.Shutdown(t.Context()) }()
 	owner.Conn, _ = net.Pipe()
-	b.mode = proxying{alone: b.mode.(alone), there: owner}
+	b.mode = proxying{alone: b.mode.(*alone), there: owner}
 	l := testenv.Listen(t)
 	go func() { _ = b.Serve(l) }()
 	nc := testenv.Dial(t, l.Addr().String())

@@ -61,7 +61,7 @@ func (c *conn) recheck(bt *batch) (ended int) {
 		return 0
 	}
 	for _, filter := range c.sub.filters.All() {
-		s, ok := c.b.router.find(c.sub, filter)
+		s, ok := c.b.router.Find(c.sub, filter)
 		if !ok {
 			continue
 		}

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 
-	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/broker/internal/lookup"
 	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/partition"
@@ -16,7 +15,6 @@ import (
 // ledger in step with them.
 type retainedMessages struct {
 	*environment
-	ledger    *ledger.Ledger
 	ownership *ownership.Shards
 
 	*retained.Set

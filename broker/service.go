@@ -61,7 +61,7 @@ func (b *Broker) IsRequest(topic string, shard byte) bool {
 }
 
 // offerToService passes bt.message to its Service, and reports whether it has one.
-func (r *router) offerToService(bt *batch) bool {
+func (r *messageRouter) offerToService(bt *batch) bool {
 	m := &bt.message
 	id, shard := bt.o.request(m.topic)
 	switch {

@@ -190,7 +190,7 @@ func (s Session) Subscriptions() []store.Subscription {
 	filters := s.sub.filters.All()
 	all := make([]store.Subscription, 0, len(filters))
 	for _, filter := range filters {
-		if has, ok := s.b.router.find(s.sub, filter); ok {
+		if has, ok := s.b.router.Find(s.sub, filter); ok {
 			options := shownOptions(has.Options)
 			all = append(all, store.Subscription{Filter: filter, Options: options, ID: has.ID})
 		}

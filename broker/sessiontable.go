@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/uniomq/unio/broker/internal/ledger"
 	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/relay"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
@@ -22,8 +21,7 @@ import (
 // what happens while it waits.
 type sessionTable struct {
 	*environment
-	router  *router
-	ledger  *ledger.Ledger
+	router  *messageRouter
 	orphans *orphanQueue
 	wills   *willPublisher
 

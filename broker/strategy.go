@@ -34,35 +34,6 @@ func (bt *batch) shareKey(shared string) (key uint64, ok bool) {
 	return 0, false
 }
 
-// pickMember offers bt.message to the members in the order of the group's strategy, until one takes
-// it. Without a key they take turns. With one, rendezvous hashing ranks them, so that a key stays
-// with its member while others come and go.
-func (bt *batch) pickMember(
-	g *topic.Group[*subscriber], connected bool, takes func(topic.Subscription[*subscriber]) bool,
-) (taken bool) {
-	key, ok := bt.shareKey(g.Shared())
-	switch {
-	case !ok && (connected || bt.isOnlyForPresent()):
-		_, taken = g.PickPresent(isPresentMember, takes)
-		return taken
-	case !ok:
-		_, taken = g.Pick(takes)
-		return taken
-	}
-	_, taken = g.PickBy(func(s *subscriber) uint64 {
-		if connected && s.target() == nil || bt.arrival != nil && bt.excludes(s) {
-			return 0
-		}
-		return rendezvous.Rank(key, rendezvous.Hash(s.key))
-	}, takes)
-	return taken
-}
-
-// isPresentMember is false for the member of a shared subscription whose client is offline.
-func isPresentMember(s topic.Subscription[*subscriber]) bool {
-	return s.Key.conn.Load() != nil || s.Key.mailbox.Load() != nil || s.Options&storesQoS0 != 0
-}
-
 // isOnlyForPresent reports whether no client that is offline can get bt.message, here or elsewhere.
 func (bt *batch) isOnlyForPresent() bool {
 	isNeverStored := bt.message.qos == 0 && !bt.o.QueueQoS0 && !bt.o.UpgradeOutgoingQoS

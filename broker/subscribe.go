@@ -277,7 +277,7 @@ func (c *conn) applyBridgeBit(bt *batch) {
 		return
 	}
 	for _, filter := range c.sub.filters.All() {
-		s, ok := c.b.router.find(c.sub, filter)
+		s, ok := c.b.router.Find(c.sub, filter)
 		if o := mqtt.SubscribeOptions(s.Options); ok && o.Bridged() != o {
 			kept := store.Subscription{Filter: filter, Options: byte(o.Bridged()), ID: s.ID}
 			bt.subscribe(c.sub, kept)

@@ -24,7 +24,8 @@ type subscriber struct {
 	// nil: the session belongs to a client, not to the program
 	mailbox atomic.Pointer[mailbox]
 
-	isBeforeV5 atomic.Bool // the client last used a version before 5.0, or may have
+	isBeforeV5 atomic.Bool   // the client last used a version before 5.0, or may have
+	receiver   atomic.Uint32 // This is the kind of its receiver, such as forClient.
 	state      sessiontable.State
 	hasSlot    bool // the session counts for MaxSessions; only the holder of the session may use it
 	// nil: the client is connected. Only the holder of the session changes it
@@ -41,8 +42,22 @@ type subscriber struct {
 	room atomic.Pointer[headroom.Room]
 }
 
-// Key implements sessiontable.Session.
+// Key implements sessiontable.Session and router.Session.
 func (s *subscriber) Key() string { return s.key }
+
+// Filters implements router.Session.
+func (s *subscriber) Filters() *filterset.Set { return &s.filters }
+
+// WantsOneCopy implements router.Session.
+func (s *subscriber) WantsOneCopy() bool { return s.isBeforeV5.Load() }
+
+// IsConnected implements router.Session. A Consumer counts as a connection.
+func (s *subscriber) IsConnected() bool { return s.target() != nil }
+
+// IsPresent implements router.Session. It is false only for a client that is offline.
+func (s *subscriber) IsPresent(options byte) bool {
+	return s.conn.Load() != nil || s.mailbox.Load() != nil || options&storesQoS0 != 0
+}
 
 // State implements sessiontable.Session.
 func (s *subscriber) State() *sessiontable.State { return &s.state }

@@ -19,12 +19,12 @@ type Subscriber struct {
 //
 // It takes no snapshot, and the loop may take its time: filters that come or go meanwhile may be
 // there or not. A million filters take about half a second.
-func (b *Broker) Filters() iter.Seq2[string, int] { return b.router.index.Filters }
+func (b *Broker) Filters() iter.Seq2[string, int] { return b.router.Index().Filters }
 
 // Subscribers returns the sessions that have subscribed to a filter as Filters returns it, in no
 // order. For a shared subscription these are the members of the group, in the order of their turns.
 func (b *Broker) Subscribers(filter string) []Subscriber {
-	found := b.router.index.Subscribers(filter)
+	found := b.router.Index().Subscribers(filter)
 	all := make([]Subscriber, len(found))
 	for i, s := range found {
 		options := shownOptions(s.Options)
@@ -38,7 +38,7 @@ func (b *Broker) Subscribers(filter string) []Subscriber {
 // MatchingFilters returns the filters of all subscriptions that match a topic name, in no order.
 // Their [Broker.Subscribers] are those who get a message to this topic, as far as the Authorizer
 // allows it. Of a shared subscription only one member gets it.
-func (b *Broker) MatchingFilters(name string) []string { return b.router.matchingFilters(name) }
+func (b *Broker) MatchingFilters(name string) []string { return b.router.MatchingFilters(name) }
 
 // NeverMatched reports whether it is certain that this broker has routed no message to a filter, as
 // Filters returns it, since its start. Retained messages that follow a SUBSCRIBE do not count.
@@ -46,5 +46,5 @@ func (b *Broker) NeverMatched(filter string) bool {
 	if _, _, shared := topic.SplitShare(filter); shared && b.mode.sharesStore() {
 		return false // the publisher's node does the matching
 	}
-	return !b.router.matched.Has(filter)
+	return !b.router.HasMatched(filter)
 }

@@ -56,3 +56,12 @@ func (c *conn) sendWaiting() {
 	defer bt.finish(nil)
 	c.fetch(bt)
 }
+
+// mayReceive asks the Authorizer whether the client may get a message with this topic name and
+// payload size.
+func (who *identity) mayReceive(bt *batch, name []byte, size int, d *store.Delivery) bool {
+	return bt.judged(ActionReceive, bt.o.may(&Access{
+		Client: who.client, Action: ActionReceive, Topic: name, QoS: d.QoS, Retain: d.Retain,
+		Size: size,
+	}))
+}

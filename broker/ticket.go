@@ -157,7 +157,7 @@ func (t *ticket) redeem(c *conn, bt *batch) error {
 	bt.count(inFlight, int64(c.sess.InFlight()))
 	c.cursor = t.cursor
 	for _, s := range t.backlog.Searches {
-		if has, ok := c.b.router.find(c.sub, s.Filter); ok {
+		if has, ok := c.b.router.Find(c.sub, s.Filter); ok {
 			c.searchRetained(s.Filter, mqtt.SubscribeOptions(has.Options), has.ID)
 		}
 	}

@@ -145,7 +145,6 @@ func storedWill(w *store.Will) *will {
 // willPublisher asks the hooks about wills whose connections have ended, and routes them.
 type willPublisher struct {
 	*environment
-	ledger   *ledger.Ledger
 	retained *partition.Index
 }
 
