@@ -45,7 +45,7 @@ type Stored struct {
 
 // keepsAddress reports whether a message needs the address of its publisher.
 func (bt *batch) keepsAddress(retain bool) bool {
-	return bt.o.KeepAddresses || retain && bt.b.ledger.CountsAddresses()
+	return bt.o.KeepAddresses || retain && bt.env.ledger.CountsAddresses()
 }
 
 // CountRetained makes the broker count all retained messages by a kind of account from now on, and

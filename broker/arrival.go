@@ -137,7 +137,7 @@ func (bt *batch) stageArrivalNumber(shard byte) {
 func (cm *commit) retainApplied(all []store.Command) {
 	for i := range all {
 		if c := &all[i]; c.Op == store.Retain && !c.Void {
-			cm.b.retained.Put(c.Delivery.Message)
+			cm.env.afterCommit.putRetained(c.Delivery.Message)
 		}
 	}
 	cm.applied = true

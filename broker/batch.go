@@ -21,7 +21,7 @@ import (
 type batch struct {
 	isReplay bool // The packet that is handled is a replay: see linkConn.isReplay.
 
-	b      *Broker
+	env    *environment
 	o      *Options
 	now    time.Time
 	date   int64    // of now, in milliseconds since 1970
@@ -89,11 +89,11 @@ var batches = sync.Pool{New: func() any {
 	}
 }}
 
-func (b *Broker) newBatch() *batch {
+func (e *environment) newBatch() *batch {
 	bt := batches.Get().(*batch)
-	bt.b, bt.o, bt.search.Steps = b, b.options.Load(), searchSteps()
+	bt.env, bt.o, bt.search.Steps = e, e.options.Load(), searchSteps()
 	bt.author = author{}
-	bt.now, bt.date = b.calendar.Now()
+	bt.now, bt.date = e.calendar.Now()
 	if second := clock.Steady(bt.now).Unix(); second != bt.second {
 		bt.second, bt.turn = second, 0
 	}
@@ -118,7 +118,7 @@ func (bt *batch) finish(c *conn) {
 	hasReceived := bt.writesArrival || bt.has(publishReceived, 3)
 	delivers := bt.timed && hasReceived && bt.has(publishSent, 3)
 	bt.writesArrival = false
-	bt.b.counters.add(&bt.traffic, bt.stripe) // before a client can see the packets
+	bt.env.counters.add(&bt.traffic, bt.stripe) // before a client can see the packets
 	if bt.grown > 0 {
 		// What the batch has added to queues and outputs is taken from the memory budget.
 		bt.useMemory(c)
@@ -131,7 +131,7 @@ func (bt *batch) finish(c *conn) {
 	} else {
 		bt.flush()
 		if delivers {
-			bt.b.counters.observe(DeliveryLatency, bt.now)
+			bt.env.counters.observe(DeliveryLatency, bt.now)
 		}
 	}
 	bt.message, bt.delivery, bt.handling, bt.reasonString = message{}, store.Delivery{}, nil, ""
@@ -139,7 +139,7 @@ func (bt *batch) finish(c *conn) {
 	bt.matches.Reset()
 	bt.releaseBuffers()
 	bt.publish.Payload, bt.publish.Topic, bt.out.Payload, bt.out.Topic = nil, nil, nil, nil
-	bt.b, bt.o, bt.round, bt.attributed = nil, nil, nil, nil
+	bt.env, bt.o, bt.round, bt.attributed = nil, nil, nil, nil
 	batches.Put(bt)
 }
 
@@ -203,7 +203,7 @@ func (r *round) take(bt *batch) {
 // measure makes Flush measure how long the messages of bt have taken.
 func (r *round) measure(bt *batch) {
 	if r.n == nil {
-		r.since, r.n = bt.now, &bt.b.counters
+		r.since, r.n = bt.now, &bt.env.counters
 	}
 }
 
@@ -339,7 +339,7 @@ func (bt *batch) enqueueWithin(sub *subscriber, d store.Delivery, limit store.Li
 	// The ledger counts only the messages of tenants, whose topics begin with $tenant/.
 	if d.Message.Topic[0] == TenantRoot[0] {
 		bt.commit.changesLedger = true
-		bt.b.ledger.Staged(sub, d.Message)
+		bt.env.ledger.Staged(sub, d.Message)
 	}
 	bt.commit.queued = append(bt.commit.queued, sub)
 }
@@ -347,7 +347,7 @@ func (bt *batch) enqueueWithin(sub *subscriber, d store.Delivery, limit store.Li
 // stage returns the transaction of the batch, to add commands to. It begins one if necessary.
 func (bt *batch) stage() *store.Tx {
 	if bt.commit == nil {
-		bt.commit = bt.b.newCommit()
+		bt.commit = bt.env.newCommit()
 	}
 	return &bt.commit.tx
 }

@@ -38,6 +38,7 @@ type Broker struct {
 	sessions    sessionTable
 	router      messageRouter
 	capacity    capacity
+	quotas      quotas
 	retained    retainedMessages
 	wills       willPublisher
 	orphans     orphanQueue
@@ -95,7 +96,11 @@ func Make() *Broker {
 // connectParts gives each part what it needs of the others.
 func (b *Broker) connectParts() {
 	env := &b.environment
-	env.newBatch = b.newBatch
+	env.afterCommit = afterCommit{
+		putRetained:       func(m *store.Message) { b.retained.Put(m) },
+		reconcileRetained: b.retained.reconcile, trim: b.trimmer.add,
+		passOn: func(d store.Delivery) { b.orphans.add(0, []store.Delivery{d}, func() {}) },
+	}
 	b.connections.running = &b.wg
 	b.router = messageRouter{
 		environment: env, Router: router.New[*subscriber](&b.mounts), findSession: b.sessions.Find,
@@ -105,7 +110,14 @@ func (b *Broker) connectParts() {
 		environment: env, ownership: &b.cluster.shards,
 		Set: set, shards: partition.NewIndex(set), searches: make(chan struct{}, maxSearches()),
 	}
-	b.wills = willPublisher{environment: env, retained: b.retained.shards}
+	b.quotas = quotas{
+		environment: env, router: &b.router, retained: &b.retained, cluster: &b.cluster,
+		findRetained: b.Retained().Get,
+	}
+	b.wills = willPublisher{
+		environment: env, router: &b.router, capacity: &b.capacity, quotas: &b.quotas,
+		retained: b.retained.shards,
+	}
 	b.capacity = capacity{environment: env, router: &b.router}
 	b.orphans = orphanQueue{environment: env, added: make(chan struct{}, 1)}
 	b.sessions = sessionTable{
@@ -170,7 +182,7 @@ func (b *Broker) Start(o Options) error {
 			}
 		}
 	}
-	b.sessions.restoredAt.Store(new(time.Now()))
+	b.restoredAt.Store(new(time.Now()))
 	b.MeasureQueues()
 	b.wg.Go(b.orphans.run)
 	b.wg.Go(b.sessions.runTimers)

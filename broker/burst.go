@@ -27,7 +27,7 @@ func (s *subscriber) takesBursts(bt *batch) bool {
 		return false
 	}
 	return s.conn.Load() != nil ||
-		bt.arrival != nil && s.mailbox.Load() == nil && bt.b.sessions.expectsReturn(s, bt.now)
+		bt.arrival != nil && s.mailbox.Load() == nil && bt.env.expectsReturn(s, bt.now)
 }
 
 // makeRoom returns the room of a queue before a message is added. waiting returns what the queue
@@ -67,9 +67,9 @@ func (s *subscriber) roomOf(waiting func() store.Waiting) store.Waiting {
 // widenStored returns the limit of a stored queue for a message of the transaction.
 func (bt *batch) widenStored(sub *subscriber, m *store.Message, limit store.Limit) store.Limit {
 	if bt.arrival != nil && sub.room.Load() == nil && sub.hasJustMoved(bt) {
-		sub.inheritRoom(&bt.b.environment)
+		sub.inheritRoom(bt.env)
 	}
-	waiting := func() store.Waiting { return sub.waitingIn(bt.b.store) }
+	waiting := func() store.Waiting { return sub.waitingIn(bt.env.store) }
 	room, g := sub.makeRoom(bt, m, waiting)
 	// Any part of a burst may reach the store before this transaction does. So a message for which
 	// there is surely space gets no limit. That is never sure for the rest of a burst, because the
@@ -90,7 +90,7 @@ func (bt *batch) widenStored(sub *subscriber, m *store.Message, limit store.Limi
 func (s *subscriber) hasJustMoved(bt *batch) bool {
 	a := s.away.Load()
 	return a != nil && a.since.IsZero() && s.mailbox.Load() == nil &&
-		bt.b.sessions.expectsReturn(s, bt.now)
+		bt.env.expectsReturn(s, bt.now)
 }
 
 // waitingIn returns what the queue of a stored session has. A store reports its own failure.

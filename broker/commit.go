@@ -28,7 +28,7 @@ type ack struct {
 // commit is one store transaction, together with the acknowledgements that may be sent only when
 // the transaction is durable.
 type commit struct {
-	b             *Broker
+	env           *environment
 	tx            store.Tx
 	term          *ownership.Term // in which tx must take effect; nil: in any
 	c             *conn           // gets the acks; nil: there are no acks
@@ -65,15 +65,27 @@ type commit struct {
 	failed atomic.Pointer[error] // why a Parcel could not be delivered
 }
 
+// afterCommit has what a commit needs of the broker's parts when the store has finished.
+type afterCommit struct {
+	// putRetained puts a retained message that the store has applied into memory.
+	putRetained func(*store.Message)
+	// reconcileRetained stores again what concurrent publishers have left different in memory.
+	reconcileRetained func([]retaining)
+	// trim has the queue of a session cut back to its limit.
+	trim func(*subscriber)
+	// passOn gives a delivery for an ended session to another member of its shared subscription.
+	passOn func(store.Delivery)
+}
+
 var commits sync.Pool
 
-func (b *Broker) newCommit() *commit {
+func (e *environment) newCommit() *commit {
 	cm, _ := commits.Get().(*commit)
 	if cm == nil {
 		cm = new(commit)
 		cm.tx.Done = cm.durable
 	}
-	cm.b = b
+	cm.env = e
 	// The two events are the store's call of Done, and the return of Commit.
 	cm.events.Store(2)
 	return cm
@@ -88,14 +100,14 @@ func (bt *batch) commitNow(c *conn) {
 	routes := len(bt.parcels) > 0 || bt.announces
 	if routes {
 		bt.stage()
-		bt.sendParcels(bt.commit, c)
+		bt.env.mode.sendParcels(bt, c)
 	}
 	cm := bt.commit
 	if cm == nil {
 		if len(bt.acks) > 0 {
 			bt.acknowledgeAtOnce(c)
 			if bt.timesAcks() {
-				bt.b.counters.observe(AckLatency, bt.now)
+				bt.env.counters.observe(AckLatency, bt.now)
 			}
 		}
 		if len(bt.journeys) > 0 {
@@ -133,7 +145,7 @@ func (bt *batch) commitNow(c *conn) {
 		c.Unlock()
 	}
 	// A store holds back what nobody waits for, which is no latency.
-	holds := cm.tx.Deferrable || !cm.tx.Wait && bt.b.mode.sharesStore()
+	holds := cm.tx.Deferrable || !cm.tx.Wait && bt.env.mode.sharesStore()
 	// A Follower waits for the end of these messages, so the store must not hold them back.
 	if holds && len(cm.journeys) > 0 {
 		cm.tx.Wait = true
@@ -146,7 +158,7 @@ func (bt *batch) commitNow(c *conn) {
 		cm.committedAt = time.Time{}
 		cm.durable(nil)
 	} else {
-		cm.term.Commit(cm.b.store, &cm.tx)
+		cm.term.Commit(cm.env.store, &cm.tx)
 	}
 	if cm.events.Add(-1) == 0 {
 		cm.release(bt)
@@ -182,7 +194,7 @@ func (bt *batch) acknowledgeAtOnce(c *conn) {
 	c.Lock()
 	defer c.Unlock()
 	if c.pending() > 0 {
-		cm := bt.b.newCommit()
+		cm := bt.env.newCommit()
 		cm.c, cm.owedPubacks, cm.done = c, bt.owedPubacks, true
 		cm.acks = append(cm.acks, bt.acks...)
 		c.addPending(cm)
@@ -210,13 +222,13 @@ func (bt *batch) clearAcks() {
 func (cm *commit) durable(err error) {
 	cm.err = err
 	if !cm.committedAt.IsZero() {
-		cm.b.counters.observe(CommitLatency, cm.committedAt)
+		cm.env.counters.observe(CommitLatency, cm.committedAt)
 	}
 	if err == nil && cm.c != nil {
 		// In a cluster, the acknowledgements also wait for the Parcels in the outbox to arrive.
-		cm.b.mode.committed(cm)
+		cm.env.mode.committed(cm)
 	} else if err == nil && cm.paced { // The outbox has the messages, so a timeout is no failure.
-		cm.awaitOutbox(&cm.events, func(error) { cm.countDown() })
+		cm.env.mode.awaitOutbox(cm, &cm.events, func(error) { cm.countDown() })
 	}
 	cm.countDown()
 }
@@ -225,7 +237,7 @@ func (cm *commit) durable(err error) {
 func (cm *commit) countDown() {
 	if cm.events.Add(-1) == 0 {
 		// Commit has returned already, so this is not the goroutine of the batch
-		bt := cm.b.newBatch()
+		bt := cm.env.newBatch()
 		defer bt.finish(nil)
 		cm.release(bt)
 	}
@@ -263,10 +275,10 @@ func (cm *commit) release(bt *batch) {
 		g.end()
 	}
 	for _, sub := range cm.trims {
-		cm.b.trimmer.add(sub)
+		cm.env.afterCommit.trim(sub)
 	}
-	if cm.err == nil {
-		cm.b.retained.reconcile(cm.retained)
+	if cm.err == nil && len(cm.retained) > 0 {
+		cm.env.afterCommit.reconcileRetained(cm.retained)
 	}
 	if cm.arrival != nil {
 		cm.arrived()
@@ -295,7 +307,7 @@ func (cm *commit) release(bt *batch) {
 			c.acknowledge(bt, first.acks)
 		}
 		if !first.received.IsZero() {
-			first.b.counters.observe(AckLatency, first.received)
+			first.env.counters.observe(AckLatency, first.received)
 		}
 		first.free()
 	}
@@ -318,7 +330,7 @@ func (cm *commit) reportDrops() {
 			if cm.c != nil {
 				client = cm.c.client
 			}
-			cm.b.reportPanic(client, v, nil)
+			cm.env.reportPanic(client, v, nil)
 		}
 	}()
 	queued := cm.queued
@@ -332,11 +344,11 @@ func (cm *commit) reportDrops() {
 		switch {
 		case cmd.Dropped:
 			m := cmd.Delivery.Message
-			sub.overflowed(cm.b.options.Load())
-			cm.b.drop(sub, DropQueueFull, m.Topic, m.ClientID)
+			sub.overflowed(cm.env.options.Load())
+			cm.env.drop(sub, DropQueueFull, m.Topic, m.ClientID)
 		case cmd.Void && isShared(&cmd.Delivery) && !cm.repeats(cmd):
 			// The session had ended. A command that is void only as a retry was delivered before.
-			cm.b.orphans.add(0, []store.Delivery{cmd.Delivery}, func() {})
+			cm.env.afterCommit.passOn(cmd.Delivery)
 		case cm.mailboxes && (cm.err == nil || cmd.Ordinal != 0): // another shard may have failed
 			if box := sub.mailbox.Load(); box != nil {
 				box.arrived(cmd.Ordinal, cmd.Delivery.Message)
@@ -362,7 +374,7 @@ func (cm *commit) free() {
 	clear(cm.retained)
 	cm.retained = cm.retained[:0]
 	cm.staged, cm.arrival, cm.trims, cm.changesLedger = nil, nil, nil, false
-	cm.b, cm.c, cm.owedPubacks, cm.done, cm.err = nil, nil, 0, false, nil
+	cm.env, cm.c, cm.owedPubacks, cm.done, cm.err = nil, nil, 0, false, nil
 	cm.mailboxes, cm.then, cm.received, cm.committedAt = false, nil, time.Time{}, time.Time{}
 	cm.term, cm.forLogs, cm.paced, cm.isLazy, cm.grants = nil, 0, false, false, nil
 	cm.failed.Store(nil)

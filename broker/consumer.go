@@ -198,7 +198,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 			if err := b.capacity.refusal(bt); err != nil {
 				return err
 			}
-			if err := bt.limitProgram(unrouted); err != nil {
+			if err := b.quotas.limitProgram(bt, unrouted); err != nil {
 				// QuotaExceeded means to retry, which would make others wait for this tenant
 				return errors.New(err.Error())
 			}
@@ -217,7 +217,7 @@ func (c *Consumer) Commit(u Unit, done func(error)) error {
 		}
 	}
 	if u.Backlog && c.mailbox.sub.Ref() != 0 {
-		bt.commit.paceOutbox(c.mailbox.sub.Ref().Shard())
+		b.cluster.paceOutbox(bt.commit, c.mailbox.sub.Ref().Shard())
 	}
 	for _, m := range accepted {
 		bt.loadStored(m)

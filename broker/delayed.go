@@ -108,7 +108,7 @@ func (bt *batch) refuseDelayed(from Source, name string, err error) error {
 	if from.Client != nil {
 		key = from.Client.tenantKey()
 	}
-	bt.b.lose(key, DropRefused, name)
+	bt.env.lose(key, DropRefused, name)
 	if from.Origin == store.OriginFlow {
 		// QuotaExceeded would make the flow retry, and hold up the messages that cancel others.
 		return errors.New(err.Error())
@@ -212,7 +212,7 @@ func (s Delays) AcceptDue(d *Delayed, tenant *Tenant) *store.Message {
 	}
 	bt.loadStored(&m)
 	// As with a will, the message is published without RETAIN if the quota has no room for it.
-	bt.limitWill(source)
+	b.quotas.limitWill(bt, source)
 	return &m
 }
 

@@ -16,10 +16,9 @@ import (
 
 // environment is what all parts of a broker share. It refers to none of them.
 type environment struct {
-	options atomic.Pointer[Options] // Reconfigure replaces them, and nothing changes them.
-	mode    mode
-	// newBatch is Broker.newBatch, with which a part routes messages and changes the store.
-	newBatch func() *batch
+	options     atomic.Pointer[Options] // Reconfigure replaces them, and nothing changes them.
+	mode        mode
+	afterCommit afterCommit
 
 	// Start sets these three.
 	store   store.Store
@@ -31,6 +30,8 @@ type environment struct {
 	counters counters
 	memory   membudget.Budget
 	ledger   ledger.Ledger
+	// restoredAt is when sessions last came from the store: at the start, or with a shard.
+	restoredAt atomic.Pointer[time.Time]
 
 	ctx context.Context // It ends with Shutdown.
 	wg  sync.WaitGroup  // It counts the connections and the broker's own goroutines.

@@ -155,7 +155,7 @@ func addFeed(c *conn, bt *batch, feed *Feed, s store.Subscription) mqtt.ReasonCo
 		return mqtt.QuotaExceeded
 	}
 	if set.changeOptions(feed, s) {
-		bt.subscribe(c.sub, s)
+		c.b.router.addSubscription(bt, c.sub, s)
 		return mqtt.ReasonCode(qos)
 	}
 	bt.commitNow(c) // Earlier messages must not wait, and earlier commands must come first.
@@ -165,7 +165,7 @@ func addFeed(c *conn, bt *batch, feed *Feed, s store.Subscription) mqtt.ReasonCo
 	err := set.open(feed, s, func() bool { return !set.changeOptions(feed, s) })
 	c.endWait()
 	if errors.Is(err, errNotDue) {
-		bt.subscribe(c.sub, s)
+		c.b.router.addSubscription(bt, c.sub, s)
 	} else if err != nil {
 		return refuseFeed(c, bt, err)
 	}
@@ -341,8 +341,8 @@ func feedOf(c *conn, filter string) *Feed {
 }
 
 // endFeed stops the feed of a subscription that was just removed.
-func endFeed(bt *batch, sub *subscriber, filter string) {
-	if sub.Ref() != 0 && !bt.b.router.hasAnyFeed(sub) {
+func (r *messageRouter) endFeed(bt *batch, sub *subscriber, filter string) {
+	if sub.Ref() != 0 && !r.hasAnyFeed(sub) {
 		stageNoCursors(bt, sub)
 	}
 	c := sub.conn.Load()

@@ -43,7 +43,7 @@ func (bt *batch) intercept(
 			if bt.round == nil && c != nil {
 				from.waiting = connContext{c}
 			} else if bt.round == nil {
-				from.waiting = bt.b.ctx
+				from.waiting = bt.env.ctx
 			}
 			bt.commitNow(c)
 			bt.flush()
@@ -73,9 +73,9 @@ func (bt *batch) intercept(
 			case c != nil:
 				c.dropIncoming(DropRefused, p.Topic)
 			case from.Client != nil:
-				bt.b.lose(from.Client.tenantKey(), DropRefused, string(p.Topic))
+				bt.env.lose(from.Client.tenantKey(), DropRefused, string(p.Topic))
 			default:
-				bt.b.lose("", DropRefused, string(p.Topic))
+				bt.env.lose("", DropRefused, string(p.Topic))
 			}
 			bt.undecided = errors.Is(err, ErrUndecided)
 			return reason(err, mqtt.NotAuthorized), false
@@ -120,43 +120,35 @@ func (o *Options) mayBlock(topic []byte, size int) bool {
 	return false
 }
 
-// publishFrom routes a message of the program that the broker is part of.
-func (bt *batch) publishFrom(from Source, m store.Message) error {
+// publishIfStorable routes a message of the program, or refuses it if it must be stored and the
+// store has no space. It is for a caller that sends a refused message again.
+func (b *Broker) publishIfStorable(bt *batch, from Source, m store.Message) error {
 	taken, err := bt.accept(from, m)
 	if err != nil || taken {
 		return err
 	}
-	return bt.publishAccepted(from)
-}
-
-// publishIfStorable is publishFrom for a caller that sends a refused message again.
-func (bt *batch) publishIfStorable(from Source, m store.Message) error {
-	taken, err := bt.accept(from, m)
-	if err != nil || taken {
-		return err
-	}
-	if !bt.b.HasRoom() && bt.b.capacity.mustStore(bt) {
+	if !b.HasRoom() && b.capacity.mustStore(bt) {
 		return errStoreLacksCapacity
 	}
-	return bt.publishAccepted(from)
+	return b.publishAccepted(bt, from)
 }
 
 // publishAccepted routes bt.message, unless a mailbox or a tenant has no room for it.
-func (bt *batch) publishAccepted(from Source) error {
+func (b *Broker) publishAccepted(bt *batch, from Source) error {
 	// nobody would send a will again, so a full mailbox gets it, too
-	if from.Origin != store.OriginWill && bt.b.capacity.fullMailboxes.Load() > 0 &&
-		bt.b.capacity.overflows(bt) {
+	if from.Origin != store.OriginWill && b.capacity.fullMailboxes.Load() > 0 &&
+		b.capacity.overflows(bt) {
 		return errNoCapacity
 	}
 	// The tenant of the topic is charged, unless this is a will or another node has accepted it.
 	if from.Origin != store.OriginWill && from.Origin != store.OriginNode {
-		if err := bt.limitProgram(nil); err != nil {
+		if err := b.quotas.limitProgram(bt, nil); err != nil {
 			return err
 		}
 	}
 	// If it cannot wait for a stalled store, only connected clients get the message.
-	bt.message.unstored = !bt.b.capacity.mayDefer(bt)
-	bt.b.router.publish(bt)
+	bt.message.unstored = !b.capacity.mayDefer(bt)
+	b.router.publish(bt)
 	return nil
 }
 
@@ -257,7 +249,12 @@ func (b *Broker) Publish(m *store.Message) error {
 	}
 	bt := b.newBatch()
 	defer bt.finish(nil)
-	return bt.publishFrom(programSource(m), *m)
+	from := programSource(m)
+	taken, err := bt.accept(from, *m)
+	if err != nil || taken {
+		return err
+	}
+	return b.publishAccepted(bt, from)
 }
 
 // PublishAndWait is [Broker.Publish], and returns when a client would get its PUBACK: the message
@@ -271,7 +268,7 @@ func (b *Broker) PublishAndWait(ctx context.Context, m *store.Message) error {
 	publish := func() <-chan error {
 		bt := b.newBatch()
 		defer bt.finish(nil)
-		return bt.outcome(bt.publishIfStorable(programSource(m), *m))
+		return bt.outcome(b.publishIfStorable(bt, programSource(m), *m))
 	}
 	select {
 	case err := <-publish():

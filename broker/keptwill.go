@@ -84,7 +84,7 @@ func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 			b.lose(b.sessionOf(m), DropStoreFull, m.Topic)
 		case !kept && m != nil:
 			bt := b.newBatch()
-			bt.routeWill(w.client, nil, m, 0)
+			b.wills.routeWill(bt, w.client, nil, m, 0)
 			bt.finish(nil)
 		}
 	}
@@ -136,7 +136,7 @@ func PublishKeptWills(b *Broker, wills []KeptWill, v store.Value, done func(erro
 	for _, w := range wills {
 		bt.author = author{w.Key, w.Claim}
 		// Only the shard of the Ref matters: it selects the outbox.
-		bt.routeWill(nil, nil, w.Message, store.RefOf(shard, 1))
+		b.wills.routeWill(bt, nil, nil, w.Message, store.RefOf(shard, 1))
 		if done, _ := b.mode.beginWill(w.Message.ClientID); done != nil {
 			arrived = append(arrived, done)
 		}
@@ -166,7 +166,7 @@ func (bt *batch) afterOutbox(t *ownership.Term, all ...func()) {
 		left.Add(1)
 		switch {
 		case err == nil:
-			cm.awaitOutbox(&left, arrived)
+			cm.env.mode.awaitOutbox(cm, &left, arrived)
 		case errors.Is(err, ownership.ErrMoved):
 			left.Add(1)
 			t.AfterEnd(func() { arrived(err) })

@@ -83,7 +83,7 @@ func (bt *batch) appendToLog(s match) DropCause {
 	case box != nil && box.log != nil && box.log.isTooLarge(m.size()):
 		return DropOversize
 	// If the log needs capacity, that was checked before the message was accepted.
-	case m.unstored || !bt.logNeedsCapacity(s) && !bt.b.HasRoom():
+	case m.unstored || !bt.logNeedsCapacity(s) && !bt.env.hasCapacity():
 		return DropStoreFull
 	case box != nil && box.full.Load() && !box.mustTake(bt):
 		return DropQueueFull

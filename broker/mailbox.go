@@ -249,7 +249,7 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 	}
 	for _, filter := range m.sub.filters.All() {
 		if !wanted[filter] {
-			bt.unsubscribe(m.sub, filter)
+			m.b.router.removeSubscription(bt, m.sub, filter)
 		}
 	}
 	isLink, hasNew := m.consumer == nil && m.log == nil, false
@@ -265,7 +265,7 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 			hasNew = true
 		}
 		if !ok || has.Options != s.Options || has.ID != s.ID {
-			bt.subscribe(m.sub, s)
+			m.b.router.addSubscription(bt, m.sub, s)
 		}
 	}
 	if hasNew {

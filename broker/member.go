@@ -71,13 +71,14 @@ func (m *member) join(c Cluster, r *store.Recovery) {
 
 // memberBatch is what a batch needs in a cluster.
 type memberBatch struct {
-	arrival   *Arrival       // what Deliver delivers; nil: the message was accepted here
-	numbered  store.ShardSet // for which the number of the arrival is staged
-	author    author         // It is that of bt.message, if that is a will or from a client.
-	parcel    *Parcel        // collects where bt.message must go; nil: nowhere else
-	parcels   []*Parcel      // that must have arrived before the acknowledgements are sent
-	announces bool           // others must know new subscriptions before that
-	promises  bool           // one of them is at QoS 1 or 2, so most others must know it
+	arrival         *Arrival       // what Deliver delivers; nil: the message was accepted here
+	numbered        store.ShardSet // for which the number of the arrival is staged
+	author          author         // It is that of bt.message, if that is a will or from a client.
+	parcel          *Parcel        // collects where bt.message must go; nil: nowhere else
+	parcelComesHere bool           // one of the places of parcel is this node
+	parcels         []*Parcel      // that must have arrived before the acknowledgements are sent
+	announces       bool           // others must know new subscriptions before that
+	promises        bool           // one of them is at QoS 1 or 2, so most others must know it
 }
 
 // claim makes c the one connection of the cluster with its client id. It may wait long, and fails
@@ -174,7 +175,7 @@ func (m *member) passOn(bt *batch, ref store.Ref, d *store.Delivery) {
 	if p := m.Member(d.Group); p != nil {
 		bt.loadStored(d.Message)
 		bt.message.outbox = ref
-		m.dispatch(bt, bt.parcelByKey(p))
+		m.dispatch(bt, m.parcelByKey(bt, p))
 	}
 }
 
@@ -208,7 +209,7 @@ func (m *member) termOf(sub *subscriber) *ownership.Term {
 func (m *member) gainShard(shard byte, epoch uint64) {
 	m.shards.Gain(shard)
 	m.retained.updateLedgerOfShard(shard, true)
-	m.sessions.restoredAt.Store(new(time.Now()))
+	m.restoredAt.Store(new(time.Now()))
 	m.Gained(shard, epoch)
 	m.retained.shards.EndLoading(shard)
 	// The clients of these stored sessions have begun new ones here.

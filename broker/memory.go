@@ -40,7 +40,7 @@ func (c *conn) awaitMemory() error {
 func (bt *batch) useMemory(c *conn) {
 	limited := c != nil && c.Meter != nil && c.Meter.LimitsBuffers()
 	if !limited {
-		bt.b.memory.Use(bt.grown)
+		bt.env.memory.Use(bt.grown)
 	}
 	bt.grown = 0
 }
@@ -93,8 +93,8 @@ func (bt *batch) retains() bool {
 		return false
 	}
 	// $SYS is never stored, and clearing a topic needs no space, only a store that writes.
-	if m.unstored && !systopic.IsSys(m.topic) && (len(m.payload) > 0 || bt.b.Stalled() != nil) {
-		bt.b.lose(bt.b.sessionOf(bt.kept()), DropStoreFull, string(m.topic))
+	if m.unstored && !systopic.IsSys(m.topic) && (len(m.payload) > 0 || bt.env.stalled() != nil) {
+		bt.env.lose(bt.env.sessionOf(bt.kept()), DropStoreFull, string(m.topic))
 		return false
 	}
 	return true
@@ -103,7 +103,7 @@ func (bt *batch) retains() bool {
 // maxBuffered returns how many bytes may wait for the socket of a connection before no other
 // message is added.
 func (bt *batch) maxBuffered() int {
-	if bt.b.memory.IsExhausted() {
+	if bt.env.memory.IsExhausted() {
 		return min(bt.o.MaxBufferedBytes, netio.BlockSize)
 	}
 	return bt.o.MaxBufferedBytes
@@ -114,7 +114,7 @@ func (bt *batch) maxBuffered() int {
 // holds the lock of c. A member of a shared subscription takes one only if no other member can.
 func (c *conn) takesExtra(bt *batch, d *store.Delivery) bool {
 	o := bt.o
-	return c.Extras() < o.extras && bt.b.memory.IsAmple() && (d.Group == "" || bt.lastResort) &&
+	return c.Extras() < o.extras && bt.env.memory.IsAmple() && (d.Group == "" || bt.lastResort) &&
 		(o.MaxQueuedBytes <= 0 || int64(c.ExtraBytes()) < o.MaxQueuedBytes)
 }
 

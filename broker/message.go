@@ -121,7 +121,7 @@ func (bt *batch) loadStored(s *store.Message) {
 // remaining returns how many seconds of the message's expiry interval are left, rounded up
 // [MQTT-3.3.2-6].
 func (bt *batch) remaining(m *store.Message) uint32 {
-	left := bt.b.calendar.Expires(m, bt.date) - bt.date
+	left := bt.env.calendar.Expires(m, bt.date) - bt.date
 	if m.Accepted != 0 {
 		left = min(left, m.Expires-m.Accepted) // the message may be younger than the batch
 	}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/sessiontable"
@@ -70,6 +71,11 @@ type routingMode interface {
 	mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error)
 	// order chooses the way of bt.message, which is retained or at QoS 1 or 2.
 	order(c *conn, bt *batch, p *mqtt.Publish)
+	// sendParcels makes the commit of a batch wait for its Parcels and its announcements.
+	sendParcels(bt *batch, c *conn)
+	// awaitOutbox adds one to left for each Parcel that a durable commit has put into an outbox,
+	// and calls arrived for it later.
+	awaitOutbox(cm *commit, left *atomic.Int32, arrived func(error))
 	// committed is called when the commit of a client is durable.
 	committed(cm *commit)
 	// route is the rest of messageRouter.route.
@@ -110,6 +116,8 @@ func (*alone) announce(*batch, bool) bool                       { return false }
 func (*alone) mayRoute(*conn, *batch, bool) (bool, error)       { return false, nil }
 func (*alone) mayRetain(*conn, *batch, bool) (bool, error)      { return false, nil }
 func (*alone) order(*conn, *batch, *mqtt.Publish)               {}
+func (*alone) sendParcels(*batch, *conn)                        {}
+func (*alone) awaitOutbox(*commit, *atomic.Int32, func(error))  {}
 func (*alone) committed(*commit)                                {}
 
 func (*alone) runOnOne(ctx context.Context, _ string, run func(context.Context)) { run(ctx) }

@@ -34,9 +34,9 @@ type outboxPacer interface {
 }
 
 // paceOutbox makes a commit wait for the subscribers on other brokers, if there is a cluster.
-func (cm *commit) paceOutbox(shard byte) {
-	if node := cm.b.cluster.node; node != nil {
-		node.PaceOutbox(shard)
+func (m *member) paceOutbox(cm *commit, shard byte) {
+	if m.node != nil {
+		m.node.PaceOutbox(shard)
 		cm.paced = true
 	}
 }
@@ -57,7 +57,7 @@ func (*member) order(c *conn, bt *batch, p *mqtt.Publish) {
 // into outboxes have arrived.
 func (m *member) committed(cm *commit) {
 	if m.node != nil {
-		cm.awaitOutbox(&cm.events, cm.clusterAnswered)
+		m.awaitOutbox(cm, &cm.events, cm.clusterAnswered)
 	}
 }
 
@@ -111,24 +111,24 @@ func (c *conn) awaitRetained(bt *batch) (hold bool) {
 
 // awaitOutbox adds one to left for each Parcel that a durable commit has put into an outbox, and
 // calls arrived for it later.
-func (cm *commit) awaitOutbox(left *atomic.Int32, arrived func(error)) {
+func (m *member) awaitOutbox(cm *commit, left *atomic.Int32, arrived func(error)) {
 	for i := range cm.tx.Commands {
 		if c := &cm.tx.Commands[i]; c.Op == store.Send && !c.Void {
 			left.Add(1)
-			cm.b.cluster.node.Relayed(c.Ref.Shard(), c.Ordinal, arrived)
+			m.node.Relayed(c.Ref.Shard(), c.Ordinal, arrived)
 		}
 	}
 }
 
 // beginRetaining makes announcements of new subscriptions wait for the commit, so that those which
 // miss bt.message get it as a retained message. It is called before the message is matched.
-func (bt *batch) beginRetaining() {
-	if bt.message.qos == 0 || bt.b.cluster.node == nil {
+func (m *member) beginRetaining(bt *batch) {
+	if bt.message.qos == 0 || m.node == nil {
 		return
 	}
 	bt.stage()
 	if bt.commit.retaining == nil {
-		bt.commit.retaining = bt.b.cluster.node.Retaining()
+		bt.commit.retaining = m.node.Retaining()
 	}
 }
 
@@ -188,11 +188,11 @@ func (c *conn) isStuck(now time.Time) bool {
 // fillsWhileAway reports whether the queue of a stored session is half full but not full, and its
 // client may be about to connect again.
 func (s *subscriber) fillsWhileAway(bt *batch) bool {
-	if s.Ref() == 0 || !bt.b.sessions.expectsReturn(s, bt.now) {
+	if s.Ref() == 0 || !bt.env.expectsReturn(s, bt.now) {
 		return false
 	}
 	limit := s.queueLimit(bt.o)
-	w := s.beyondRoom(s.waitingIn(bt.b.store))
+	w := s.beyondRoom(s.waitingIn(bt.env.store))
 	return exceeds(w, limit, 2) && !exceeds(w, limit, 1)
 }
 
@@ -208,8 +208,8 @@ func (b *Broker) Congested(m *store.Message) (congested bool) {
 const reconnectTime = 3 * time.Second
 
 // expectsReturn reports whether the client of a session may be about to connect again.
-func (st *sessionTable) expectsReturn(sub *subscriber, now time.Time) bool {
-	left := st.restoredAt.Load()
+func (e *environment) expectsReturn(sub *subscriber, now time.Time) bool {
+	left := e.restoredAt.Load()
 	if a := sub.away.Load(); a != nil && !a.since.IsZero() {
 		left = &a.since
 	}

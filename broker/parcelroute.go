@@ -51,8 +51,8 @@ func (bt *batch) addsToParcel(sub *subscriber) bool {
 		bt.parcel.Shards.Add(ref.Shard())
 	case m.outbox == 0:
 		return false
-	case len(bt.parcel.Nodes) == 0:
-		bt.parcel.Nodes = append(bt.parcel.Nodes, bt.b.cluster.Node())
+	default:
+		bt.parcelComesHere = true
 	}
 	return true
 }
@@ -61,7 +61,7 @@ func (bt *batch) addsToParcel(sub *subscriber) bool {
 // store. It returns how many subscriptions here and Parcels there are.
 func (m *member) route(bt *batch) int {
 	msg, p := &bt.message, new(Parcel)
-	bt.parcel = p
+	bt.parcel, bt.parcelComesHere = p, false
 	m.allowForUncertainDate(bt)
 	_, version := m.shards.Get()
 	if bt.retains() {
@@ -71,7 +71,7 @@ func (m *member) route(bt *batch) int {
 		} else {
 			p.Retain = true
 			p.Shards.Add(store.ShardOf(string(msg.topic)))
-			bt.beginRetaining()
+			m.beginRetaining(bt)
 		}
 	}
 	// For a topic that stays on this node, the places at other nodes are collected and discarded.
@@ -88,13 +88,16 @@ func (m *member) route(bt *batch) int {
 		p.Birth = m.birthOf(bt)
 	}
 	n := m.router.offerToAll(bt, "")
+	if bt.parcelComesHere {
+		p.Nodes = append(p.Nodes, m.Node())
+	}
 	// Route adds the places of other brokers, and returns a Parcel for each shared subscription.
 	all := m.Route(msg.topic, msg.qos, others)
 	if (len(all) > 0 || p.Served != nil) && bt.audience() != "" {
 		all, p.Served = nil, nil // No shared subscription belongs to an audience.
 	}
 	for i, group := range all {
-		all[i] = bt.parcelByKey(group)
+		all[i] = m.parcelByKey(bt, group)
 		all[i].Birth = p.Birth
 	}
 	all = append(all, p)
@@ -141,31 +144,31 @@ func (m *member) countUnretained(p *Parcel) func(error) {
 	}
 }
 
-// sendParcels makes a commit wait until others have what they must know before its acknowledgements
-// are sent. c is as for finish.
-func (bt *batch) sendParcels(cm *commit, c *conn) {
+// sendParcels makes the commit of a batch wait until others have what they must know before its
+// acknowledgements are sent. c is the connection whose packets were read, or nil.
+func (m *member) sendParcels(bt *batch, c *conn) {
+	cm := bt.commit
 	ready := cm.clusterAnswered
 	cm.events.Add(int32(len(bt.parcels)))
 	// A client or a caller that learns of a failure sends the message again. Otherwise it is lost.
 	unattended := c == nil && cm.then == nil
 	sentOnce := func(p *Parcel) bool { return unattended || p.Message.Origin == store.OriginWill }
-	if all := bt.b.cluster.node; all != nil && len(bt.parcels) > 0 &&
-		!slices.ContainsFunc(bt.parcels, sentOnce) {
-		all.SendAll(bt.parcels, ready)
+	if m.node != nil && len(bt.parcels) > 0 && !slices.ContainsFunc(bt.parcels, sentOnce) {
+		m.node.SendAll(bt.parcels, ready)
 		bt.parcels = slices.Delete(bt.parcels, 0, len(bt.parcels))
 	}
 	for i, p := range bt.parcels {
 		done := ready
-		m := p.Message
+		msg := p.Message
 		if sentOnce(p) {
 			done = func(err error) {
 				if err != nil {
-					cm.b.lose(cm.b.sessionOf(m), DropStoreFull, m.Topic)
+					m.lose(m.sessionOf(msg), DropStoreFull, msg.Topic)
 				}
 				ready(err)
 			}
 		}
-		bt.b.cluster.Send(p, done)
+		m.Send(p, done)
 		bt.parcels[i] = nil
 	}
 	bt.parcels = bt.parcels[:0]
@@ -175,10 +178,10 @@ func (bt *batch) sendParcels(cm *commit, c *conn) {
 		cm.endRetaining() // the announcement would wait for it
 		cm.events.Add(1)
 		// A client's subscription that must miss no acknowledged message fails without a majority.
-		if o := bt.b.cluster.node; o != nil && c != nil && (promises || c.sub.Ref() != 0) {
-			o.AnnouncedToMost(cm.clusterAnswered)
+		if m.node != nil && c != nil && (promises || c.sub.Ref() != 0) {
+			m.node.AnnouncedToMost(cm.clusterAnswered)
 		} else {
-			bt.b.cluster.Announced(cm.countDown)
+			m.Announced(cm.countDown)
 		}
 	}
 }

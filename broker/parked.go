@@ -20,9 +20,9 @@ func (s Session) Park() error {
 	bt := s.b.newBatch()
 	defer bt.finish(nil)
 	for _, filter := range s.sub.filters.All() {
-		bt.unsubscribe(s.sub, filter)
+		s.b.router.removeSubscription(bt, s.sub, filter)
 	}
-	bt.subscribe(s.sub, parkedMark)
+	s.b.router.addSubscription(bt, s.sub, parkedMark)
 	return nil
 }
 
@@ -44,7 +44,7 @@ func (s Session) Resubscribe(o MailboxOptions) error {
 	defer bt.finish(nil)
 	for _, subscription := range o.subscriptions() {
 		if !s.sub.filters.Has(subscription.Filter) {
-			bt.subscribe(s.sub, subscription)
+			s.b.router.addSubscription(bt, s.sub, subscription)
 		}
 	}
 	return nil

@@ -26,7 +26,17 @@ type Demand struct {
 	Queued        int64 // bytes for the queues of the tenant
 }
 
-// size is store.Message.Size.
+// quotas works out what a message would add to the store, and charges that to its account.
+type quotas struct {
+	*environment
+	router   *messageRouter
+	retained *retainedMessages
+	cluster  *member
+	// findRetained returns the retained message of a topic, and may ask another broker for it.
+	findRetained func(name string) *store.Message
+}
+
+// size returns the bytes of the topic, the payload and the properties.
 func (m *message) size() int64 { return int64(len(m.topic) + len(m.payload) + len(m.forwarded)) }
 
 // demandOf returns the Demand of a retained message.
@@ -40,10 +50,10 @@ func (rm *retainedMessages) demandOf(m *store.Message) Demand {
 
 // demand returns what bt.message needs of its publisher's Quota. Near the limit it may have to ask
 // another broker, which it does with lookUp, unless that is nil.
-func (bt *batch) demand(q Quota, lookUp func(name string) *store.Message) (d Demand) {
+func (qs *quotas) demand(bt *batch, q Quota, lookUp func(name string) *store.Message) (d Demand) {
 	m := &bt.message
 	if m.retain {
-		d = bt.b.retained.demandOf(bt.kept())
+		d = qs.retained.demandOf(bt.kept())
 	}
 	if m.qos > 0 && (!m.retain || len(m.payload) > 0) {
 		d.Queued = m.size()
@@ -55,7 +65,7 @@ func (bt *batch) demand(q Quota, lookUp func(name string) *store.Message) (d Dem
 	if d.Unsure && lookUp != nil {
 		d.Old, d.Unsure = lookUp(d.Retained.Topic), false
 	}
-	if d.Queued > 0 && (!d.queues(m) || !bt.isQueued()) {
+	if d.Queued > 0 && (!d.queues(m) || !qs.isQueued(bt)) {
 		d.Queued = 0
 	}
 	return d
@@ -63,17 +73,16 @@ func (bt *batch) demand(q Quota, lookUp func(name string) *store.Message) (d Dem
 
 // isQueued reports whether a stored session of its tenant would get bt.message. Of the sessions of
 // other brokers it knows only that they match.
-func (bt *batch) isQueued() bool {
-	b := bt.b
-	if b.router.hasStoredMatch(bt, func(s *subscriber) bool { return s.Tenant() != "" }) {
+func (qs *quotas) isQueued(bt *batch) bool {
+	if qs.router.hasStoredMatch(bt, func(s *subscriber) bool { return s.Tenant() != "" }) {
 		return true
 	}
-	if !b.mode.sharesStore() {
+	if !qs.mode.sharesStore() {
 		return false
 	}
 	all := []*Parcel{new(Parcel)}
-	all = append(all, b.cluster.Route(bt.message.topic, bt.message.qos, all[0])...)
-	owned, _ := b.cluster.shards.Get()
+	all = append(all, qs.cluster.Route(bt.message.topic, bt.message.qos, all[0])...)
+	owned, _ := qs.cluster.shards.Get()
 	return slices.ContainsFunc(all, func(p *Parcel) bool {
 		for shard := range p.Shards.All {
 			if !owned.Has(shard) {
@@ -101,7 +110,7 @@ func (c *conn) overQuota(bt *batch) bool {
 			return c.b.Retained().Get(name)
 		}
 	}
-	d := bt.demand(a.quota, lookUp)
+	d := c.b.quotas.demand(bt, a.quota, lookUp)
 	err := a.quota.Take(d)
 	if err == nil {
 		return false
@@ -137,22 +146,22 @@ func (a *sessionLimits) stillRefuses() bool {
 }
 
 // limitWill makes bt.message, a will, an ordinary message if there is no room to retain it.
-func (bt *batch) limitWill(c *Client) {
-	m, b := bt.kept(), bt.b
+func (qs *quotas) limitWill(bt *batch, c *Client) {
+	m := bt.kept()
 	// No quota applies if no account counts the retained message of this topic.
-	if !m.Retain || bt.o.Limiter == nil || b.ledger.KindsFor(m.Topic) == 0 {
+	if !m.Retain || bt.o.Limiter == nil || qs.ledger.KindsFor(m.Topic) == 0 {
 		return
 	}
-	q, d := bt.o.Limiter.Quota(b.ctx, c), b.retained.demandOf(m)
+	q, d := bt.o.Limiter.Quota(qs.ctx, c), qs.retained.demandOf(m)
 	if q == nil {
 		return
 	}
 	if d.Unsure && !q.Fits(d) {
-		d.Old = b.Retained().Get(m.Topic)
+		d.Old = qs.findRetained(m.Topic)
 	}
 	if err := q.Take(d); err != nil {
 		m.Retain = false
-		b.lose(c.tenantKey(), DropRefused, m.Topic)
+		qs.lose(c.tenantKey(), DropRefused, m.Topic)
 		if event := bt.o.Events.Throttled; event != nil {
 			event(c, ActionPublish, err)
 		}
@@ -161,7 +170,7 @@ func (bt *batch) limitWill(c *Client) {
 
 // limitProgram charges the tenant for bt.message, which the program publishes in its topics.
 // unrouted has what earlier messages of the same Unit will store. It may be nil.
-func (bt *batch) limitProgram(unrouted unitDemands) error {
+func (qs *quotas) limitProgram(bt *batch, unrouted unitDemands) error {
 	m := &bt.message
 	name, _ := SplitTenant(m.topic)
 	if len(name) == 0 || bt.o.Limiter == nil || !m.retain && !m.isRefusable() {
@@ -173,9 +182,9 @@ func (bt *batch) limitProgram(unrouted unitDemands) error {
 	}
 	var d Demand
 	if m.retain {
-		d = bt.b.retained.demandOf(bt.kept())
+		d = qs.retained.demandOf(bt.kept())
 	}
-	if m.isRefusable() && d.queues(m) && bt.isQueued() {
+	if m.isRefusable() && d.queues(m) && qs.isQueued(bt) {
 		unit.queued += m.size()
 		d.Queued = unit.queued
 	}
@@ -209,7 +218,7 @@ func (all unitDemands) of(bt *batch, tenant string) *unitDemand {
 		return new(unitDemand)
 	}
 	if !known { // one Unit could retain any number, so it waits for the limits
-		q = bt.o.Limiter.Quota(bt.b.ctx, &Client{Partial: true, Tenant: &Tenant{Name: tenant}})
+		q = bt.o.Limiter.Quota(bt.env.ctx, &Client{Partial: true, Tenant: &Tenant{Name: tenant}})
 	}
 	if counting, ok := q.(unitQuota); ok {
 		q = counting.ForUnit()
@@ -296,7 +305,7 @@ func (cm *commit) updateLedger() {
 	for i := range cm.tx.Commands {
 		if cmd := &cm.tx.Commands[i]; cmd.Op == store.Enqueue {
 			isQueued := !cmd.Dropped && !cmd.Void && cmd.Ordinal != 0
-			cm.b.ledger.Committed(queued[0], cmd.Delivery.Message, isQueued)
+			cm.env.ledger.Committed(queued[0], cmd.Delivery.Message, isQueued)
 			queued = queued[1:]
 		}
 	}

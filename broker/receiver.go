@@ -69,7 +69,7 @@ func outcomeOf(fate DropCause) router.Outcome {
 
 // CountLoss implements router.Work.
 func (bt *batch) CountLoss(sub *subscriber, cause uint8) {
-	bt.b.drop(sub, DropCause(cause), string(bt.message.topic), bt.message.clientID)
+	bt.env.drop(sub, DropCause(cause), string(bt.message.topic), bt.message.clientID)
 }
 
 // clientReceiver sends a message to the connection of a client, or queues it for a stored session.
@@ -205,7 +205,7 @@ func (bt *batch) sendUnlessStored(s match, turn router.Turn, minQoS byte) DropCa
 // message of the topic after bt.message. That could happen only in a cluster, where a message is
 // retained after it was routed.
 func (bt *batch) supersedeRetained(sub *subscriber) {
-	if !bt.b.mode.sharesStore() || bt.b.counters.retainedPending.Load() <= 0 {
+	if !bt.env.mode.sharesStore() || bt.env.counters.retainedPending.Load() <= 0 {
 		return
 	}
 	if c := sub.conn.Load(); c != nil {

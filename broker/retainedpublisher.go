@@ -27,15 +27,15 @@ type publisherKey struct {
 }
 
 // find returns the publisher of a message that reader would get.
-func (p *publisherCache) find(b *Broker, m *store.Message, reader *Client) *Client {
+func (p *publisherCache) find(st *sessionTable, m *store.Message, reader *Client) *Client {
 	key := publisherKey{
-		session: b.sessionOf(m), username: m.Username, listener: m.Listener,
+		session: st.sessionOf(m), username: m.Username, listener: m.Listener,
 		origin: m.Origin, reader: reader,
 	}
 	if key == p.key {
 		return p.client
 	}
-	client := b.sessions.source(m)
+	client := st.source(m)
 	if client.Partial && client.TenantName() == reader.TenantName() {
 		client.Tenant = reader.Tenant // It has the tenant's rules.
 	}
@@ -46,11 +46,11 @@ func (p *publisherCache) find(b *Broker, m *store.Message, reader *Client) *Clie
 // mayStillPublish reports whether the client that published a retained message may still publish it
 // now. It returns true for messages that no client has published, and if CheckRetainSource is off.
 // reader is the client that would get it.
-func (bt *batch) mayStillPublish(m *store.Message, reader *Client) bool {
+func (st *sessionTable) mayStillPublish(bt *batch, m *store.Message, reader *Client) bool {
 	if bt.o.Authorizer == nil || !bt.o.CheckRetainSource || m.ClientID == "" {
 		return true
 	}
-	source := bt.publisher.find(bt.b, m, reader)
+	source := bt.publisher.find(st, m, reader)
 	bt.scratch = append(bt.scratch[:0], m.Topic...)
 	return bt.judged(ActionPublish, bt.o.may(&Access{
 		Client: source, Action: ActionPublish, Topic: bt.scratch,

@@ -213,7 +213,7 @@ func (c *conn) wantsRetained(bt *batch, s *backlog.Cursor, e *retained.Entry) (q
 	if !ok || qos > 0 && s.IsTransferred && !c.ns.role.resends(m) {
 		return 0, false
 	}
-	if !bt.mayStillPublish(m, c.client) {
+	if !c.b.sessions.mayStillPublish(bt, m, c.client) {
 		c.b.drop(c.sub, DropUnauthorized, m.Topic, m.ClientID)
 		return 0, false
 	}
@@ -298,9 +298,9 @@ func (c *conn) fetchRest(cursor *backlog.Cursor, deadline time.Time) bool {
 
 // retainsNothing reports whether a short search shows that no retained message matches a filter.
 // Most subscriptions then need no backlog.
-func (bt *batch) retainsNothing(filter string) bool {
+func (rm *retainedMessages) retainsNothing(bt *batch, filter string) bool {
 	cursor, steps := topic.NewCursor(filter), 4
-	found, more := retained.Tree(bt.b.retained.Set).Next(&cursor, bt.search.Buffer[:0:1], &steps)
+	found, more := retained.Tree(rm.Set).Next(&cursor, bt.search.Buffer[:0:1], &steps)
 	clear(found)
 	return len(found) == 0 && !more
 }

@@ -46,6 +46,33 @@ func (r *messageRouter) unsubscribe(sub *subscriber, filter string) (existed boo
 	return true
 }
 
+// addSubscription adds a subscription in memory and, if the session is stored, to the store.
+func (r *messageRouter) addSubscription(bt *batch, sub *subscriber, s store.Subscription) {
+	r.subscribe(sub, s)
+	if sub.Ref() != 0 {
+		bt.stage().Subscribe(sub.Ref(), s)
+	}
+}
+
+// removeSubscription removes a subscription of a session from memory and the store, and reports
+// whether there was one.
+func (r *messageRouter) removeSubscription(bt *batch, sub *subscriber, filter string) bool {
+	isFeed := r.hasFeed(sub, filter)
+	if !r.unsubscribe(sub, filter) {
+		return false
+	}
+	sub.filters.Remove(filter)
+	if isFeed {
+		r.endFeed(bt, sub, filter)
+	} else if c := sub.conn.Load(); c != nil {
+		c.forgetFilter(filter)
+	}
+	if sub.Ref() != 0 {
+		bt.stage().Unsubscribe(sub.Ref(), filter)
+	}
+	return true
+}
+
 // match sets bt.matches to the subscriptions that may get bt.message.
 func (r *messageRouter) match(bt *batch) {
 	r.Match(bt.message.topic, bt.audience(), &bt.matches)

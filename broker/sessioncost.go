@@ -133,7 +133,7 @@ func (s Session) checkTenantLimits(filter string) error {
 // lacksMemory reports whether a store without a disk must not queue bt.message for a session.
 func (bt *batch) lacksMemory(sub *subscriber) bool {
 	m := sub.Meter()
-	if m == nil || bt.b.hasDisk {
+	if m == nil || bt.env.hasDisk {
 		return false
 	}
 	err := m.CheckMemory(metering.ForMessage, bt.message.size())

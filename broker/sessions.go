@@ -446,7 +446,7 @@ func (s Session) Subscribe(o store.Subscription) error {
 	}
 	bt := s.b.newBatch()
 	defer bt.finish(nil)
-	bt.subscribe(s.sub, o)
+	s.b.router.addSubscription(bt, s.sub, o)
 	_, _, shared := topic.SplitShare(o.Filter)
 	if c == nil || shared || mqtt.SubscribeOptions(o.Options).RetainHandling() == 2 {
 		return nil
@@ -470,7 +470,7 @@ func (s Session) Unsubscribe(filter string) (bool, error) {
 	filter = mount.Filter(s.MountPoint(), filter)
 	bt := s.b.newBatch()
 	defer bt.finish(nil)
-	if !bt.unsubscribe(s.sub, filter) {
+	if !s.b.router.removeSubscription(bt, s.sub, filter) {
 		return false, nil
 	}
 	if c := s.sub.conn.Load(); c != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/ownership"
@@ -27,8 +26,6 @@ type sessionTable struct {
 
 	sessiontable.Table[*subscriber]
 	timers *sessiontable.Timers
-	// restoredAt is when sessions last came from the store: at the start, or with a shard.
-	restoredAt atomic.Pointer[time.Time]
 }
 
 // takeSlot counts a new session for MaxSessions, and returns an error if there are too many. The
@@ -406,7 +403,7 @@ func needsOwnCopy(s store.Subscription) bool {
 // stageRemoval has the store remove a session after beginRemoval. The channel gets the result of
 // the commit, and need not be read.
 func (bt *batch) stageRemoval(key string, ref store.Ref) <-chan error {
-	pending := bt.b.mode.removals(key)
+	pending := bt.env.mode.removals(key)
 	done := make(chan error, 1)
 	bt.stage().Remove(ref)
 	bt.commit.then = func(err error) {

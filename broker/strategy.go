@@ -41,13 +41,13 @@ func (bt *batch) isOnlyForPresent() bool {
 }
 
 // parcelByKey returns the Parcel for the place that the group's strategy asks for, or else p.
-func (bt *batch) parcelByKey(p *Parcel) *Parcel {
+func (m *member) parcelByKey(bt *batch, p *Parcel) *Parcel {
 	// A topic with an audience is for certain sessions only, never for a shared subscription.
 	if bt.audience() != "" {
 		return new(Parcel) // it has no place
 	}
-	if key, ok := bt.shareKey(p.Group); ok && bt.b.cluster.node != nil {
-		return cmp.Or(bt.b.cluster.node.MemberFor(p.Group, key, bt.message.qos), p)
+	if key, ok := bt.shareKey(p.Group); ok && m.node != nil {
+		return cmp.Or(m.node.MemberFor(p.Group, key, bt.message.qos), p)
 	}
 	return p
 }

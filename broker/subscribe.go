@@ -212,7 +212,8 @@ func (c *conn) subscribe(
 	defer c.Unlock()
 	// Most filters match no retained message, and then need no search. In a cluster another broker
 	// may have one.
-	if c.backlog() == nil && c.sub.Ref() == 0 && !b.mode.sharesStore() && bt.retainsNothing(rest) {
+	if c.backlog() == nil && c.sub.Ref() == 0 && !b.mode.sharesStore() &&
+		b.retained.retainsNothing(bt, rest) {
 		return mqtt.ReasonCode(qos), false
 	}
 	c.searchRetained(filter, o, id)
@@ -260,14 +261,6 @@ func (c *conn) reportLimit(bt *batch, filter string, err error) {
 	}
 }
 
-// subscribe adds a subscription to the index and, if the session is stored, to the store.
-func (bt *batch) subscribe(sub *subscriber, s store.Subscription) {
-	bt.b.router.subscribe(sub, s)
-	if sub.Ref() != 0 {
-		bt.stage().Subscribe(sub.Ref(), s)
-	}
-}
-
 // applyBridgeBit changes the subscriptions of a resumed session to those of a bridge, if its client
 // has set the bridge bit in CONNECT. The client may have subscribed earlier without that bit. If
 // the client leaves the bit out next time, the subscriptions stay as they are: the options of a
@@ -280,7 +273,7 @@ func (c *conn) applyBridgeBit(bt *batch) {
 		s, ok := c.b.router.Find(c.sub, filter)
 		if o := mqtt.SubscribeOptions(s.Options); ok && o.Bridged() != o {
 			kept := store.Subscription{Filter: filter, Options: byte(o.Bridged()), ID: s.ID}
-			bt.subscribe(c.sub, kept)
+			c.b.router.addSubscription(bt, c.sub, kept)
 		}
 	}
 }
@@ -338,28 +331,9 @@ func (c *conn) handleUnsubscribe(frame []byte, bt *batch) error {
 	return nil
 }
 
-// unsubscribe removes a subscription of a session from the index and the store, and reports whether
-// there was one.
-func (bt *batch) unsubscribe(sub *subscriber, filter string) bool {
-	isFeed := bt.b.router.hasFeed(sub, filter)
-	if !bt.b.router.unsubscribe(sub, filter) {
-		return false
-	}
-	sub.filters.Remove(filter)
-	if isFeed {
-		endFeed(bt, sub, filter)
-	} else if c := sub.conn.Load(); c != nil {
-		c.forgetFilter(filter)
-	}
-	if sub.Ref() != 0 {
-		bt.stage().Unsubscribe(sub.Ref(), filter)
-	}
-	return true
-}
-
 // unsubscribe removes a subscription of the client, and reports whether there was one.
 func (c *conn) unsubscribe(bt *batch, filter string) bool {
-	if !bt.unsubscribe(c.sub, filter) {
+	if !c.b.router.removeSubscription(bt, c.sub, filter) {
 		return false
 	}
 	if event := bt.o.Events.Unsubscribed; event != nil {

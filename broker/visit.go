@@ -109,7 +109,7 @@ func (v Visit) route(a *sessionLimits, m store.Message) <-chan error {
 		err = errStoreLacksCapacity
 	default:
 		if a != nil && a.quota != nil {
-			err = a.quota.Take(bt.demand(a.quota, v.b.Retained().Get))
+			err = a.quota.Take(v.b.quotas.demand(bt, a.quota, v.b.Retained().Get))
 		}
 		if err == nil {
 			v.b.router.publish(bt)
@@ -172,7 +172,7 @@ func (v Visit) Retained(ctx context.Context, name string) (m *store.Message, err
 	}
 	bt := v.b.newBatch()
 	defer bt.finish(nil)
-	if !bt.mayStillPublish(m, v.client) {
+	if !v.b.sessions.mayStillPublish(bt, m, v.client) {
 		return nil, nil
 	}
 	return m, nil

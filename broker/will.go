@@ -145,6 +145,9 @@ func storedWill(w *store.Will) *will {
 // willPublisher asks the hooks about wills whose connections have ended, and routes them.
 type willPublisher struct {
 	*environment
+	router   *messageRouter
+	capacity *capacity
+	quotas   *quotas
 	retained *partition.Index
 }
 
@@ -166,12 +169,12 @@ func (ws *willPublisher) publishWill(w *will, sub *subscriber) {
 		case m == nil:
 		// In a cluster such a will goes through the outbox of a stored session's shard.
 		case m.QoS > 0 || anyQoS:
-			bt.routeWill(w.client, sub, m, ref)
+			ws.routeWill(bt, w.client, sub, m, ref)
 			if clearedIn != nil {
 				bt.finishWillIn(clearedIn, m)
 			}
 		default:
-			bt.routeWill(w.client, sub, m, 0)
+			ws.routeWill(bt, w.client, sub, m, 0)
 		}
 		if arrived != nil {
 			bt.afterOutbox(ws.mode.termOf(sub), arrived)
@@ -196,14 +199,14 @@ func (ws *willPublisher) publishWill(w *will, sub *subscriber) {
 // that term, the next owner may have published it, or may not have it any more. So it is counted as
 // dropped, and not published.
 func (bt *batch) finishWillIn(t *ownership.Term, m *store.Message) {
-	b, cm := bt.b, bt.commit
+	env, cm := bt.env, bt.commit
 	if cm == nil { // nobody has subscribed
 		return
 	}
 	cm.term = t
 	cm.then = func(err error) {
 		if err != nil {
-			b.lose(b.sessionOf(m), DropStoreFull, m.Topic)
+			env.lose(env.sessionOf(m), DropStoreFull, m.Topic)
 		}
 	}
 }
@@ -258,25 +261,27 @@ func (ws *willPublisher) acceptWill(w *will) *store.Message {
 	if taken || err != nil {
 		return nil // a refusal is counted already, and the client has gone
 	}
-	bt.limitWill(w.client)
+	ws.quotas.limitWill(bt, w.client)
 	return bt.kept()
 }
 
 // routeWill routes what acceptWill has returned. Nobody would send it again, so a full mailbox gets
 // it, too. c and from may be nil. from and outbox are as in message. The caller may set bt.author.
-func (bt *batch) routeWill(c *Client, from *subscriber, m *store.Message, outbox store.Ref) {
+func (ws *willPublisher) routeWill(
+	bt *batch, c *Client, from *subscriber, m *store.Message, outbox store.Ref,
+) {
 	m.Origin = store.OriginWill
 	if c == nil {
 		c = storedWill(&store.Will{Message: m}).client
 	}
-	defer bt.b.containPanic(c)
+	defer ws.containPanic(c)
 	defer func() { bt.author = author{} }()
 	bt.loadStored(m)
 	bt.message.outbox, bt.message.publisher, bt.message.from = outbox, c, from
 	// While the store is stalled, only a limited amount may wait for it. Beyond that, only
 	// connected clients get the will.
-	bt.message.unstored = !bt.b.capacity.mayDefer(bt)
-	bt.b.router.publish(bt)
+	bt.message.unstored = !ws.capacity.mayDefer(bt)
+	ws.router.publish(bt)
 }
 
 // quotaMayWait reports whether the quota for a retained will may have to wait: for the limits of a
