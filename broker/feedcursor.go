@@ -2,82 +2,21 @@ package broker
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
-	"errors"
 	"fmt"
 
+	"github.com/uniomq/unio/broker/internal/cursors"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
 
-// The cursors of a stored session's feeds are one value under the session's key, so they are in the
-// session's shard. The value has the version in one byte, and the session's Ref in eight. For each
-// feed follow the digest of its filter, the length of its cursor as a varint, and the cursor. A
-// value may outlive its session, and the Ref makes the next session ignore it.
-const (
-	feedCursorTable   = "feed/cursors"
-	feedCursorVersion = 1
-)
-
-// filterDigest stands for the filter of a feed, which may be long.
-type filterDigest [16]byte
-
-func digestOfFilter(filter string) filterDigest {
-	sum := sha256.Sum256([]byte(filter))
-	return filterDigest(sum[:len(filterDigest{})])
-}
-
-func beginCursors(ref store.Ref) []byte {
-	return binary.BigEndian.AppendUint64([]byte{feedCursorVersion}, uint64(ref))
-}
-
-func appendCursor(data []byte, filter string, cursor []byte) []byte {
-	digest := digestOfFilter(filter)
-	data = append(data, digest[:]...)
-	data = binary.AppendUvarint(data, uint64(len(cursor)))
-	return append(data, cursor...)
-}
-
-var (
-	errDamagedCursors = errors.New("the value is damaged")
-	errNewerCursors   = errors.New("a newer version of Unio has written the value")
-)
-
-// decodeCursors returns the cursors in a value. There are none if it is of another session.
-func decodeCursors(data []byte, ref store.Ref) (map[filterDigest][]byte, error) {
-	const head, digestSize = 1 + 8, len(filterDigest{})
-	switch {
-	case len(data) > 0 && data[0] > feedCursorVersion:
-		return nil, errNewerCursors
-	case len(data) < head:
-		return nil, errDamagedCursors
-	case store.Ref(binary.BigEndian.Uint64(data[1:])) != ref:
-		return nil, nil
-	}
-	cursors := make(map[filterDigest][]byte)
-	for data = data[head:]; len(data) > 0; {
-		if len(data) <= digestSize {
-			return nil, errDamagedCursors
-		}
-		digest, rest := filterDigest(data), data[digestSize:]
-		size, n := binary.Uvarint(rest)
-		if n <= 0 || size > uint64(len(rest)-n) {
-			return nil, errDamagedCursors
-		}
-		cursors[digest], data = rest[n:n+int(size)], rest[n+int(size):]
-	}
-	return cursors, nil
-}
-
 // stageCursors stages the current cursors of all feeds. The caller has the turn.
 func (s *feedSet) stageCursors(bt *batch) {
 	sub := s.c.sub
-	data, count := beginCursors(sub.Ref()), 0
+	data, count := cursors.Begin(sub.Ref()), 0
 	s.c.Lock()
 	for _, f := range s.running {
 		if f.cursor != nil {
-			data = appendCursor(data, f.subscription.Filter, f.cursor)
+			data = cursors.Append(data, f.subscription.Filter, f.cursor)
 			count++
 		}
 	}
@@ -87,10 +26,10 @@ func (s *feedSet) stageCursors(bt *batch) {
 		stageNoCursors(bt, sub)
 		return
 	}
-	_ = bt.stage().Put(feedCursorTable, sub.key, data) // The key of each session is short enough.
+	_ = bt.stage().Put(cursors.Table, sub.key, data) // The key of each session is short enough.
 }
 
-func stageNoCursors(bt *batch, sub *subscriber) { bt.stage().Delete(feedCursorTable, sub.key) }
+func stageNoCursors(bt *batch, sub *subscriber) { bt.stage().Delete(cursors.Table, sub.key) }
 
 // saveCursors stores the cursors if they have changed. The caller has the turn.
 func (s *feedSet) saveCursors() {
@@ -117,10 +56,10 @@ func restoreFeeds(ctx context.Context, c *conn, sub *subscriber, at store.Attach
 	if !c.b.router.hasAnyFeed(sub) {
 		return nil
 	}
-	var cursors map[filterDigest][]byte
-	data, found, err := c.b.store.Get(feedCursorTable, sub.key)
+	var stored cursors.Set
+	data, found, err := c.b.store.Get(cursors.Table, sub.key)
 	if found {
-		cursors, err = decodeCursors(data, sub.Ref())
+		stored, err = cursors.Decode(data, sub.Ref())
 	}
 	if err != nil {
 		return fmt.Errorf("the positions of its streams: %w: %w", err, mqtt.ServerUnavailable)
@@ -140,7 +79,7 @@ func restoreFeeds(ctx context.Context, c *conn, sub *subscriber, at store.Attach
 				return err
 			}
 		}
-		restored = append(restored, s.newFeed(subscription, feed, cursors[digestOfFilter(filter)]))
+		restored = append(restored, s.newFeed(subscription, feed, stored.Of(filter)))
 	}
 	c.Lock()
 	defer c.Unlock()

@@ -10,8 +10,8 @@ package broker
 //  3. messageRouter.publish (router.go) has the package router offer it to the receiver
 //     (receiver.go) of each matching subscription.
 //  4. conn.send (deliver.go) adds the message to the output of a subscriber's connection. If the
-//     subscriber has a stored session and the message has QoS 1 or 2, batch.enqueue (batch.go) adds
-//     it to a store transaction instead.
+//     subscriber has a stored session and the message has QoS 1 or 2, batch.enqueue (enqueue.go)
+//     adds it to a store transaction instead.
 //  5. batch.finish (batch.go) runs after the last packet of the read. It commits the transaction
 //     and writes the outputs.
 //  6. commit.release (commit.go) sends the acknowledgements to the publisher.

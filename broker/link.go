@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/broker/internal/handshake"
+	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/mqtt"
@@ -137,7 +138,7 @@ func (l *Link) DropOldest(ctx context.Context, ordinal uint64) (bool, error) {
 		return false, nil
 	}
 	if d.Retain && len(d.Message.Payload) > 0 {
-		m.transfer.leaveOut(d.Message)
+		m.transfer.LeaveOut(d.Message)
 		bt := b.newBatch()
 		m.stageTransfer(bt)
 		bt.finish(nil)
@@ -253,7 +254,7 @@ type peer struct {
 	granted []mqtt.ReasonCode // the answers, in the order of Subscribe
 	// SUBSCRIBEs and UNSUBSCRIBEs without an answer, by packet id, with their part of granted
 	requests map[uint16][]mqtt.ReasonCode
-	answers  answers
+	answers  link.Answers
 
 	subscribed    atomic.Bool // all SUBSCRIBEs are answered
 	resubscribing resubscribing
@@ -279,9 +280,10 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 	pe := &peer{
 		Peer: o, link: l, gone: make(chan struct{}), keepAlive: make(chan uint16, 1), maxQoS: 2,
 	}
-	pe.retry, pe.pace = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
-	defer pe.retry.Stop()
-	defer pe.pace.Stop()
+	pe.pace.PerSecond = o.MaxRate
+	pe.retryTimer, pe.paceTimer = time.NewTimer(time.Hour), time.NewTimer(time.Hour)
+	defer pe.retryTimer.Stop()
+	defer pe.paceTimer.Stop()
 	ns := newNamespace(ListenerOptions{Name: LinkListener}, new(usage), nil)
 	ns.origin, ns.role, ns.rewrites = store.OriginBridge, pe, true
 	c := linkConn{newConn(b, nc, ns), pe}
@@ -329,9 +331,9 @@ func (c linkConn) attend() {
 			return
 		case <-due:
 			c.ping()
-		case <-pe.retry.C:
+		case <-pe.retryTimer.C:
 			c.sendWaiting()
-		case <-pe.pace.C:
+		case <-pe.paceTimer.C:
 			c.sendWaiting()
 		case <-second.C:
 			if cause := c.examine(); fmt.Sprint(cause) != reported && pe.Blocked != nil {
@@ -342,23 +344,22 @@ func (c linkConn) attend() {
 	}
 }
 
-// examine looks for answers that are missing, and returns why messages stand still, or nil. It
-// counts PINGRESPs and not seconds, because on a slow line an answer may be behind much else.
+// examine looks for answers that are missing, and returns why messages stand still, or nil.
 func (c linkConn) examine() error {
 	pe, now := c.peer, time.Now()
 	subscribing, parked := !pe.subscribed.Load(), pe.waiting.Load()
 	c.Lock()
-	end := pe.findMissing(now)
+	end := pe.flights.FindMissing(pe.Connect.Version, now)
 	silent := now.Sub(c.seenAt()) >= c.b.options.Load().ConnectTimeout
-	if subscribing && (silent || pe.pongs >= reconnectAfter) {
+	if subscribing && (silent || pe.flights.HasMissedFirstAnswers()) {
 		end = errNoAnswer
 	}
 	// Answered pings show that another answer is missing. Each PINGRESP also retries the parked
 	// messages, which are those of the other broker that wait for capacity here.
 	// It makes the reader request the refused subscriptions again, too.
-	awaitsPong := subscribing || parked || pe.resubscribing.isDue(now)
-	mustPing := pe.pings == 0 && (awaitsPong || pe.late(now) && pe.due < len(pe.flights))
-	cause, due := pe.obstacle(now), pe.due > 0
+	needsPong := subscribing || parked || pe.resubscribing.isDue(now)
+	mustPing := !pe.flights.AwaitsPong() && (needsPong || pe.flights.AwaitsLateAnswer(now))
+	cause, due := pe.flights.Obstacle(now), pe.flights.HasDue()
 	c.Unlock()
 	if end != nil {
 		c.Close(end)
@@ -377,7 +378,7 @@ func (c linkConn) examine() error {
 
 func (c linkConn) ping() {
 	c.Lock()
-	c.peer.pings++
+	c.peer.flights.Pinged()
 	c.Unlock()
 	c.request(&mqtt.Pingreq{})
 }
@@ -504,7 +505,7 @@ func (c linkConn) takeMailbox() error {
 	pe.noteUnanswered()
 	// The last connection has ended with a message in trouble, so messages leave one at a time.
 	if pe.link.careful.Load() {
-		pe.careful = time.Now().Add(carefulTime)
+		pe.flights.BeCareful(time.Now())
 	}
 	cfg, p := c.sessionConfig(b.options.Load(), c.ns, at), &pe.Connect.Properties
 	// Mosquitto 2.0 exceeds the Receive Maximum of CONNECT, so it is not enforced.
@@ -626,10 +627,7 @@ func (c linkConn) handleAnswer(frame []byte, bt *batch) error {
 		}
 		c.reportReceived(&p)
 		c.Lock()
-		if pe := c.peer; pe.pings > 0 {
-			pe.pings--
-			pe.pongs++
-		}
+		c.peer.flights.Ponged()
 		c.Unlock()
 		c.resubscribe()
 		return c.unpark(bt)
@@ -662,7 +660,7 @@ func (pe *peer) prepare(p *mqtt.Publish) bool {
 func (pe *peer) wants(m *store.Message, qos byte) (byte, bool) {
 	box := &pe.link.mailbox
 	isMatched := box.o.Match == nil || box.o.Match(m, new(Memo))
-	return min(qos, pe.maxQoS), isMatched && !box.transfer.leavesOut(m)
+	return min(qos, pe.maxQoS), isMatched && !box.transfer.LeavesOut(m)
 }
 
 // resume changes a delivery from the store to what the other broker still needs, and reports

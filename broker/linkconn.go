@@ -76,10 +76,11 @@ func (c linkConn) handleAck(frame []byte, bt *batch) error {
 	if c.isTooLate(a) {
 		return nil
 	}
-	if c.peer.keeps(a, bt.now) {
+	if c.peer.flights.Keeps(a, bt.now) {
 		c.pump(bt)
 		return nil
 	}
+	c.peer.noteUnanswered()
 	out, err := c.sess.Acknowledge(a)
 	if err != nil {
 		return err

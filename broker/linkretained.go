@@ -2,10 +2,10 @@ package broker
 
 import (
 	"bytes"
-	"hash/crc32"
 	"slices"
 
 	"github.com/uniomq/unio/broker/internal/backlog"
+	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -16,39 +16,7 @@ import (
 // the queue. Then a Link sends only those at QoS 0, those that Peer.ResendsRetained selects, and
 // the rest of a first transfer.
 
-// A transfer says which retained messages the other broker of a Link still needs, and which it must
-// not get. It is a value of format.BridgeTransferTable. While the Link has a connection, the lock
-// of that guards it.
-type transfer struct {
-	// Filters has, by filter, the position from which its first transfer goes on.
-	Filters map[string]string `json:"filters,omitempty"`
-	// Dropped has, by topic, the CRC-32 of a payload that an operator has dropped. A copy of it
-	// could block the Link again.
-	Dropped map[string]uint32 `json:"dropped,omitempty"`
-}
-
-// begin notes that the other broker needs all retained messages of a filter.
-func (t *transfer) begin(filter string) {
-	if t.Filters == nil {
-		t.Filters = make(map[string]string)
-	}
-	t.Filters[filter] = ""
-}
-
-// leaveOut notes that an operator has dropped a retained message.
-func (t *transfer) leaveOut(m *store.Message) {
-	if t.Dropped == nil {
-		t.Dropped = make(map[string]uint32)
-	}
-	t.Dropped[m.Topic] = crc32.ChecksumIEEE(m.Payload)
-}
-
-func (t *transfer) leavesOut(m *store.Message) bool {
-	sum, isDropped := t.Dropped[m.Topic]
-	return isDropped && crc32.ChecksumIEEE(m.Payload) == sum
-}
-
-// forgetDropped ends leaveOut for the topic of a retained message that is being sent.
+// forgetDropped ends LeaveOut for the topic of a retained message that is being sent.
 func (m *mailbox) forgetDropped(bt *batch, d *store.Delivery) {
 	if len(m.transfer.Dropped) == 0 || !d.Retain {
 		return
@@ -104,7 +72,7 @@ func (c linkConn) expectRetained(hasQueue bool) {
 			continue
 		}
 		if !pe.sessionPresent {
-			box.transfer.begin(s.Filter)
+			box.transfer.Begin(s.Filter)
 		}
 		from, isOpen := box.transfer.Filters[s.Filter]
 		cursor := c.searchRetained(s.Filter, o, s.ID)
@@ -121,8 +89,8 @@ func (c linkConn) expectRetained(hasQueue bool) {
 // defersRetained keeps retained messages behind the queue, whose older values would replace them.
 // They also wait for the answers to earlier copies, so the queue never has many of those.
 func (pe *peer) defersRetained(c *conn) bool {
-	hasCopy := func(f flight) bool { return isCopy(f.Message) }
-	if c.sub.Ref() != 0 && slices.ContainsFunc(pe.flights, hasCopy) {
+	hasCopy := func(f link.Flight) bool { return isCopy(f.Message) }
+	if c.sub.Ref() != 0 && slices.ContainsFunc(pe.flights.All(), hasCopy) {
 		return true
 	}
 	if c.cursor >= pe.queueEnd {
@@ -195,5 +163,5 @@ func (pe *peer) isOutdatedCopy(d *store.Delivery) bool {
 	}
 	// The other broker may know the packet id of a delivery in any other state.
 	isUnsent := d.State == store.Queued && !d.Uncertain
-	return pe.link.mailbox.transfer.leavesOut(m) || isUnsent && !pe.copies[m.Topic]
+	return pe.link.mailbox.transfer.LeavesOut(m) || isUnsent && !pe.copies[m.Topic]
 }

@@ -16,7 +16,8 @@ const requestSize = 8
 // subscriptions returns the requests for the subscriptions, with packet ids from id downwards.
 func (pe *peer) subscriptions(id uint16) (all []mqtt.Packet) {
 	pe.granted = make([]mqtt.ReasonCode, len(pe.Subscribe))
-	pe.requests, pe.answers.subscribedAt = make(map[uint16][]mqtt.ReasonCode), time.Now()
+	pe.requests = make(map[uint16][]mqtt.ReasonCode)
+	pe.answers.Subscribed()
 	for part := range slices.Chunk(pe.Unsubscribe, requestSize) {
 		all = append(all, &mqtt.Unsubscribe{PacketID: id, Filters: part})
 		pe.requests[id] = nil
@@ -40,7 +41,7 @@ func (c linkConn) answer(id uint16, codes []mqtt.ReasonCode) error {
 	}
 	// Only a SUBACK has codes here, and retained messages follow it.
 	if copy(part, codes) > 0 {
-		pe.answers.expect(pe.sessionPresent)
+		pe.answers.Expect(pe.sessionPresent)
 	}
 	delete(pe.requests, id)
 	c.answered()
@@ -112,7 +113,8 @@ func (c linkConn) resubscribe() {
 		return
 	}
 	r.attempts++
-	r.isUnderWay, pe.answers.subscribedAt = true, time.Now()
+	r.isUnderWay = true
+	pe.answers.Subscribed()
 	for i, code := range pe.granted {
 		if mayBeGrantedLater(code) {
 			pe.requests[id] = pe.granted[i : i+1]
@@ -125,8 +127,9 @@ func (c linkConn) resubscribe() {
 // idBeforeFlights returns a packet id below those of the messages in flight, which ascend. The
 // caller has the lock of the connection.
 func (pe *peer) idBeforeFlights() uint16 {
-	if len(pe.flights) == 0 {
+	flights := pe.flights.All()
+	if len(flights) == 0 {
 		return 65535
 	}
-	return before(pe.flights[0].PacketID)
+	return before(flights[0].PacketID)
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/broker/internal/mount"
 	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -37,7 +38,7 @@ type mailbox struct {
 
 	// Only a Link uses these. The copies of retained messages in its queue take no room from other
 	// messages.
-	transfer      transfer
+	transfer      link.Transfer
 	roomForCopies atomic.Int32
 }
 
@@ -261,7 +262,7 @@ func (m *mailbox) subscribe() (known chan struct{}) {
 		// A Link sends the retained messages of new subscriptions to the other broker. After
 		// parking, which had removed the subscriptions, all of them are new.
 		if (!ok || wasParked) && isLink {
-			m.transfer.begin(s.Filter)
+			m.transfer.Begin(s.Filter)
 			hasNew = true
 		}
 		if !ok || has.Options != s.Options || has.ID != s.ID {

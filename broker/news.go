@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -39,66 +38,11 @@ func (m *message) isNoNewsFor(s match) bool {
 	return isOfFlow && s.ID == SignsOfLife
 }
 
-// No flag tells a bridge which retained messages answer its SUBSCRIBE, because live ones keep their
-// flag, too. The answers have each topic once, and follow SUBACK and the backlog of the session
-// without a pause. In doubt, a message is news.
-const (
-	// answerPause, plus twice the time that SUBACK has taken, ends the answers.
-	answerPause = 200 * time.Millisecond
-	// maxTraffic is for how long after SUBACK other messages may put that off. There is no limit in
-	// a session that the other broker has kept, whose backlog may have any length.
-	maxTraffic = 10 * time.Second
-	// maxAnswers bounds the topics that are remembered meanwhile.
-	maxAnswers = 1 << 18
-)
-
-// answers follows the retained messages with which another broker answers the SUBSCRIBEs of one
-// connection. Only the reader uses it.
-type answers struct {
-	subscribedAt time.Time
-	pause        time.Duration
-	until        time.Time
-	topics       map[string]bool
-	// hasBacklog says that the other broker has kept the session.
-	hasBacklog bool
-}
-
-// expect begins or extends the time in which retained messages count as answers, after a SUBACK.
-func (a *answers) expect(hasBacklog bool) {
-	a.hasBacklog = hasBacklog
-	if a.topics == nil {
-		a.topics = make(map[string]bool)
-	}
-	a.pause = answerPause + 2*min(time.Since(a.subscribedAt), time.Second)
-	a.until = time.Now().Add(a.pause)
-}
-
-// includes reports whether a message that has just arrived is one of the answers, and then
-// remembers its topic. Another message extends the time, because answers may be behind it.
-func (a *answers) includes(p *mqtt.Publish) bool {
-	if a.topics == nil {
-		return false
-	}
-	now := time.Now()
-	if now.After(a.until) || len(a.topics) == maxAnswers {
-		a.topics = nil
-		return false
-	}
-	if !p.Retain || a.topics[string(p.Topic)] {
-		if a.hasBacklog || now.Sub(a.subscribedAt) < maxTraffic {
-			a.until = now.Add(a.pause)
-		}
-		return false
-	}
-	a.topics[string(p.Topic)] = true
-	return true
-}
-
 // isReplay reports whether a message of the other broker answers a SUBSCRIBE, and equals the
 // retained message of this one.
 func (c linkConn) isReplay(bt *batch, p *mqtt.Publish) bool {
 	a := &c.peer.answers
-	if !a.includes(p) {
+	if !a.Includes(p) {
 		return false
 	}
 	has := c.b.Retained().Local().Get(string(p.Topic))
@@ -107,14 +51,14 @@ func (c linkConn) isReplay(bt *batch, p *mqtt.Publish) bool {
 		var err error
 		has = c.b.Retained().Reporting(&err).Get(string(p.Topic))
 		if err != nil { // The other answers must not wait for that node, too.
-			a.topics = nil
+			a.End()
 		}
 	}
-	a.until = time.Now().Add(a.pause)
+	a.Extend()
 	isEqual := has != nil && bytes.Equal(has.Payload, p.Payload)
 	if !isEqual && c.peer.sessionPresent && p.QoS > 0 {
 		// The session has queued this change, so the answer for its topic is still to come.
-		delete(a.topics, string(p.Topic))
+		a.Forget(p.Topic)
 	}
 	return isEqual
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"sync/atomic"
 
+	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/broker/internal/systopic"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -32,7 +33,7 @@ const (
 
 var dropNames = [dropCauses]string{
 	"queue full", "buffer full", "too large for the client", "expired", "not authorized", "refused",
-	"payload too large", "store full",
+	link.OversizeReason, "store full",
 }
 
 // String returns the cause in a few words.

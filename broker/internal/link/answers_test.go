@@ -1,4 +1,4 @@
-package broker
+package link
 
 import (
 	"testing"
@@ -12,13 +12,13 @@ func TestOnlyABacklogPutsOffTheAnswersForLong(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for _, hasBacklog := range []bool{false, true} {
-			a := answers{subscribedAt: time.Now()}
-			a.expect(hasBacklog)
+			a := Answers{subscribedAt: time.Now()}
+			a.Expect(hasBacklog)
 			for range 3 * maxTraffic / (answerPause / 2) {
 				<-time.After(answerPause / 2)
-				a.includes(&mqtt.Publish{Topic: []byte("queued")})
+				a.Includes(&mqtt.Publish{Topic: []byte("queued")})
 			}
-			if a.includes(&mqtt.Publish{Topic: []byte("state"), Retain: true}) != hasBacklog {
+			if a.Includes(&mqtt.Publish{Topic: []byte("state"), Retain: true}) != hasBacklog {
 				t.Errorf("wrong result with hasBacklog %v", hasBacklog)
 			}
 		}
