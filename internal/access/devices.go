@@ -81,11 +81,12 @@ func (c *Console) HasUser(name string) bool {
 // If it is ErrLinesStay, the password is gone, but a file still grants the name its topics. The
 // console's lines then stay too, so another call can finish the work.
 func (c *Console) RemoveUser(name string) error {
-	c.editingFiles.Lock()
-	defer c.editingFiles.Unlock()
+	// A node that lags could miss the user, or that it is a device.
 	if err := c.document.CatchUp(); err != nil {
 		return err
 	}
+	c.editingFiles.Lock()
+	defer c.editingFiles.Unlock()
 	endsDevice := c.IsDevice(name) && c.review.access.passwords.with(name) == ""
 	if !endsDevice && !c.HasUser(name) {
 		return ErrNoUser
