@@ -88,6 +88,9 @@ linters:
       # what a test or a system call returns is the error itself, never wrapped
       - linters: [errorlint]
         path: _test\.go$
+      # the deprecation of the cluster's plumbing is for embedders; the server itself is built on it
+      - linters: [staticcheck]
+        text: "SA1019: .* It is internal to Unio's cluster"
       # a long text stays in one piece, so that it can be found; so does a directive with its reason
       - linters: [lll]
         source: '"([^"\\]|\\.){45,}"|`.{45,}|//nolint:'

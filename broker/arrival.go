@@ -7,6 +7,8 @@ import (
 )
 
 // An Arrival is a Parcel as it comes to one of its places.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type Arrival struct {
 	Message *store.Message
 	Shards  store.ShardSet // of this broker, whose stored sessions may get the message
@@ -41,6 +43,8 @@ func (a *Arrival) more() []*store.Message {
 }
 
 // A Flusher gives each client the messages of several Arrivals in one write. One goroutine uses it.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type Flusher struct{ round round }
 
 // Flush must follow [Broker.Deliver] soon: until then these clients get nothing.
@@ -60,6 +64,8 @@ func (f *Flusher) take(bt *batch) {
 // missing has the shards that this broker does not own, or not for sure: the caller must deliver
 // the message to their owners. taken says that a member of the Group has got the message, or that
 // the broker has counted it as dropped. It is always true without a Group.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) Deliver(a *Arrival, done func(error)) (missing store.ShardSet, taken bool) {
 	return b.cluster.deliver(a, done)
 }

@@ -13,6 +13,8 @@ import (
 // ADR 139.
 
 // Birth has the numbers of a retained message or a will in a [Parcel].
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type Birth struct {
 	Stamp uint64 // It is when a broker first routed the message.
 	// Client is a digest of the publisher's session, and Connection is the number of its

@@ -27,6 +27,8 @@ import (
 // the shard back. ADR 115 has the whole argument.
 //
 // The broker calls the methods without locks. They must not wait.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type Cluster interface {
 	// Node returns the number of this broker. It is another one after each start.
 	Node() uint64
@@ -39,6 +41,8 @@ type Cluster interface {
 }
 
 // A ShardObserver is the part of a [Cluster] that is told which shards this broker owns.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type ShardObserver interface {
 	// Gained and Lost tell which shards this broker owns.
 	Gained(shard byte, epoch uint64)
@@ -50,6 +54,8 @@ type ShardObserver interface {
 }
 
 // A SessionLocator is the part of a [Cluster] that finds the broker that has a stored session.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type SessionLocator interface {
 	// Awake returns when this broker knows what has changed while it did not run. Usually it
 	// returns at once.
@@ -68,6 +74,8 @@ type SessionLocator interface {
 }
 
 // A ClientRegistry is the part of a [Cluster] that keeps a client id to one connection.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type ClientRegistry interface {
 	// Claim makes sure that no other broker has a connection with a client id, and that none has a
 	// stored session of the client if stored is false. It waits for that, unless the others do not
@@ -85,6 +93,8 @@ type ClientRegistry interface {
 }
 
 // A SubscriptionObserver is the part of a [Cluster] that is told of local subscriptions.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type SubscriptionObserver interface {
 	// Subscribed and Unsubscribed tell which filters sessions of this broker have. shard is only
 	// for stored sessions.
@@ -97,6 +107,8 @@ type SubscriptionObserver interface {
 }
 
 // A ParcelRouter is the part of a [Cluster] that carries messages to other brokers.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type ParcelRouter interface {
 	// Route adds the places of other brokers whose sessions may get a message. If a shard may have
 	// changed its owner meanwhile, it adds this shard, too. It returns a Parcel without a message
@@ -117,6 +129,8 @@ type batcher interface {
 }
 
 // Absent returns the shards with members of a shared subscription of which none is connected.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) Absent(group string) (absent store.ShardSet) {
 	g := b.router.Group(group)
 	if g == nil {

@@ -66,10 +66,8 @@
 // Most other exported names exist because the features of package unio are built on this package's
 // public API. They stay compatible, but a program that embeds a broker can ignore them:
 //
-//   - Clustering: [Cluster], [ParcelRouter], [SessionLocator], [ClientRegistry], [ShardObserver],
-//     [SubscriptionObserver], [Parcel], [Arrival], [Forwarded], [Door], and the methods of Broker
-//     that deal with shards, parcels or other nodes, such as [Broker.Deliver], [Broker.HandOver]
-//     and [Broker.RunOnOne].
+//   - Clustering: [Broker.RunOnOne] and [Broker.Shards]. The names by which the engine and the
+//     cluster meet are marked as deprecated.
 //   - Bridges: [Link], [Peer] and [Broker.OpenLink].
 //   - Tenants, rate limits and quotas: [Tenant], [Limiter], [Allowance], [Quota], [Cap], [Use] and
 //     [Account].

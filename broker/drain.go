@@ -64,6 +64,8 @@ func (b *Broker) shed(ctx context.Context, over time.Duration, stored bool) {
 }
 
 // Resume accepts clients again after Drain.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) Resume() { b.draining.Store(false) }
 
 // Draining reports whether Drain was called last, and not Resume.

@@ -8,6 +8,8 @@ import (
 // Evict ends the connection of a client that has connected to another broker. If the client has no
 // stored session there, that of this broker ends, too. key is the store.Key of the client. Evict
 // waits until that is durable.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) Evict(key string, stored bool) error {
 	return b.cluster.evict(key, stored)
 }

@@ -22,6 +22,8 @@ import (
 // client by what a [Forwarded] says.
 
 // Forwarded describes a client to the broker that has its session.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type Forwarded struct {
 	// Listener is the name of the listener. The other broker has one with the same name, or else
 	// its ListenerOptions.Order says which listener is the same one there. 0: there is none
@@ -187,6 +189,8 @@ func (b *Broker) Waits(number uint64) bool {
 }
 
 // Proxied returns how many clients this broker passes on.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) Proxied() int {
 	return b.cluster.proxies.Len()
 }
@@ -247,6 +251,8 @@ func (c *forwardedConn) Close() error {
 
 // ServeForwarded serves a client that another broker has accepted. It returns when the connection
 // has ended.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) ServeForwarded(f *Forwarded, nc net.Conn) {
 	ended := make(chan struct{})
 	b.acceptForwarded(f, nc, sync.OnceFunc(func() { close(ended) }))
@@ -254,6 +260,8 @@ func (b *Broker) ServeForwarded(f *Forwarded, nc net.Conn) {
 }
 
 // AcceptForwarded is ServeForwarded, but returns at once.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) AcceptForwarded(f *Forwarded, nc net.Conn) { b.acceptForwarded(f, nc, nil) }
 
 func (b *Broker) acceptForwarded(f *Forwarded, nc net.Conn, closed func()) {

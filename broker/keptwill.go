@@ -99,6 +99,8 @@ func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 // AcceptWill asks the Authorizer and the Interceptors about the will of a client whose broker is
 // lost. It returns the message for [Broker.PublishWills], or nil if there is none. It may wait for
 // a [Blocking] Interceptor and for Options.HoldTenant. It is for a Cluster.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) AcceptWill(w *store.Will) *store.Message {
 	return b.wills.acceptWill(storedWill(w))
 }
@@ -106,6 +108,8 @@ func (b *Broker) AcceptWill(w *store.Will) *store.Message {
 // PublishWills puts wills into the outbox of a shard of this broker, in one transaction with a
 // value of this shard. It calls done when that is durable, or with the error of the store. It is
 // for a Cluster, which notes in the value that the wills are published.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) PublishWills(wills []*store.Message, v store.Value, done func(error)) {
 	kept := make([]KeptWill, len(wills))
 	for i, m := range wills {
@@ -115,6 +119,8 @@ func (b *Broker) PublishWills(wills []*store.Message, v store.Value, done func(e
 }
 
 // A KeptWill is a will that a [Cluster] has kept, and that the hooks have accepted.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type KeptWill struct {
 	Message *store.Message
 	// Key is the store.Key of the client, and Claim the number of its connection. They may be zero.
@@ -123,6 +129,8 @@ type KeptWill struct {
 }
 
 // PublishKeptWills is [Broker.PublishWills] for wills whose connections are known: see [Birth].
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func PublishKeptWills(b *Broker, wills []KeptWill, v store.Value, done func(error)) {
 	bt := b.newBatch()
 	defer bt.finish(nil)

@@ -7,17 +7,12 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/store/disk"
 )
 
 // withRetained returns a Link whose broker has retained "old" on the topics z/000, z/001 and so on.
 func withRetained(t *testing.T, count int) (*broker.Broker, *broker.Link) {
 	t.Helper()
-	onDisk, err := disk.Open(t.TempDir(), disk.Options{Sync: disk.SyncNever})
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, _ := serve(t, broker.Options{Store: onDisk})
+	b, _ := serve(t, broker.Options{})
 	for i := range count {
 		inject(t, b,
 			&store.Message{Topic: numbered(i), Payload: []byte("old"), QoS: 1, Retain: true})

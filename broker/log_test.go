@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,8 +11,6 @@ import (
 	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
-	"github.com/uniomq/unio/store/disk"
-	"github.com/uniomq/unio/store/memory"
 )
 
 var logPublisher = mqtt.Connect{Version: mqtt.V5, ClientID: "p", CleanStart: true}
@@ -66,76 +63,6 @@ func settleInLog(t *testing.T, l *broker.Log, all []store.Delivery) {
 	}
 	if err := <-done; err != nil {
 		t.Fatal(err)
-	}
-}
-
-// The log is compared with a list, while it is appended to, settled anywhere, closed and opened.
-func TestALogHasWhatWasNotSettled(t *testing.T) {
-	t.Parallel()
-	onDisk, err := disk.Open(t.TempDir(), disk.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, s := range map[string]store.Store{"memory": memory.New(), "disk": onDisk} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b, listener := serve(t, broker.Options{Store: s})
-			client, _ := connect(t, listener, logPublisher)
-			random := testenv.Random(t)
-			o := broker.LogOptions{ID: "a", Filters: []string{"in/#", "+/x"}}
-			l := openLog(t, b, o)
-			var want []store.Delivery
-			var size broker.LogSize
-			publish := func() {
-				m := &store.Message{Topic: "in/x", Payload: make([]byte, random.IntN(4)<<15)}
-				client.send(&mqtt.Publish{
-					Topic: []byte(m.Topic), Payload: m.Payload, QoS: 1, PacketID: 1,
-				})
-				client.read()
-				size.Newest++
-				size.Messages++
-				size.Bytes += m.Size()
-				want = append(want, store.Delivery{Ordinal: size.Newest, Message: m})
-			}
-			for range 150 {
-				switch step := random.IntN(10); {
-				case step == 0:
-					l.Close(false)
-					publish()
-					l = openLog(t, b, o)
-				case step < 4 && len(want) > 0:
-					i := random.IntN(len(want))
-					settleInLog(t, l, want[i:i+1])
-					size.Messages, size.Bytes = size.Messages-1, size.Bytes-want[i].Message.Size()
-					want = slices.Delete(want, i, i+1)
-				default:
-					publish()
-				}
-				if got := l.Size(); got != size {
-					t.Fatalf("the size is %+v, want %+v", got, size)
-				}
-				checkSpan(t, l, want, store.Span{
-					After: random.Uint64N(size.Newest + 1), To: random.Uint64N(size.Newest*2 + 1),
-					Reverse: random.IntN(2) == 0,
-				})
-			}
-		})
-	}
-}
-
-func checkSpan(t *testing.T, l *broker.Log, all []store.Delivery, span store.Span) {
-	t.Helper()
-	want := slices.DeleteFunc(slices.Clone(all), func(d store.Delivery) bool {
-		return d.Ordinal <= span.After || d.Ordinal > span.To
-	})
-	if span.Reverse {
-		slices.Reverse(want)
-	}
-	same := func(a, b store.Delivery) bool {
-		return a.Ordinal == b.Ordinal && len(a.Message.Payload) == len(b.Message.Payload)
-	}
-	if got := readLog(t, l, span); !slices.EqualFunc(got, want, same) {
-		t.Fatalf("%+v has %d messages, want %d", span, len(got), len(want))
 	}
 }
 

@@ -132,6 +132,8 @@ const waitingCost = 64
 
 // SetFullElsewhere says which mailboxes with Refuse are full at other brokers of the cluster, until
 // the next call. This broker then refuses the messages that they would get, too.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) SetFullElsewhere(all []MailboxOptions) { b.capacity.setFullElsewhere(all) }
 
 // HasRoom reports whether the broker accepts messages that it must store. Publish does not ask.

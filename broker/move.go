@@ -129,6 +129,8 @@ func (c *conn) proxyPaused() bool {
 // connected. Those that cannot follow are disconnected when the shard is lost, at the latest. If
 // the broker is stopping, only the clients of other brokers follow, and clean sessions with a will
 // are refused from then on. HandOver waits for up to three seconds. It is for a Cluster.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) HandOver(shards []byte, stopping bool) {
 	b.cluster.handOver(shards, stopping)
 }

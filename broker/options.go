@@ -17,8 +17,12 @@ import (
 // every client may do everything.
 type Options struct {
 	Limits
-	Store         store.Store   // nil: store/memory
-	Cluster       Cluster       // nil: the broker is alone; with one, the Store must have shards
+	Store store.Store // nil: store/memory
+	// Cluster is nil for a broker that is alone. With one, the Store must have shards.
+	//
+	// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
+	Cluster Cluster
+
 	Authenticator Authenticator // nil: the broker does not check who a client is
 	Authorizer    Authorizer    // nil: everything is allowed, see WithoutRules
 	Limiter       Limiter       // nil: only Limits apply

@@ -141,6 +141,8 @@ func (cm *commit) endRetaining() {
 
 // Crowded reports whether a client that an Arrival is for takes its messages, or is about to, and
 // still has half of its queue to take. A Cluster then holds back the rest of a backlog.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) Crowded(a *Arrival) bool {
 	return b.crowdedBy(a, a.Message) || slices.ContainsFunc(a.more(), func(m *store.Message) bool {
 		return m.Topic != a.Message.Topic && b.crowdedBy(a, m)
@@ -251,6 +253,8 @@ func promised(filter string, o mqtt.SubscribeOptions) bool {
 // EndGaps disconnects the clients that have subscribed at QoS 1 or 2 without a stored session, and
 // returns their number. A Cluster calls it if other brokers may have acknowledged messages without
 // this one.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) EndGaps() int {
 	return b.sessions.endClean(errGap, func(c *conn) bool {
 		return slices.ContainsFunc(c.sub.filters.All(), func(filter string) bool {
@@ -266,6 +270,8 @@ var errUnretained = fmt.Errorf("this node was cut off from its cluster, so the c
 // EndUnretained disconnects the clients without a stored session that publish retained messages at
 // QoS 0, and returns their number. A Cluster calls it when this broker is no longer cut off.
 // Devices then publish their state again.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) EndUnretained() int {
 	return b.sessions.endClean(errUnretained,
 		func(c *conn) bool { return c.marks.Load()&markRetains != 0 })

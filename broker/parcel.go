@@ -9,6 +9,8 @@ import (
 )
 
 // A Parcel is a message on its way to the sessions of several brokers, which form a [Cluster].
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type Parcel struct {
 	Message *store.Message
 	Shards  store.ShardSet // whose stored sessions may get the message
@@ -80,6 +82,8 @@ func (p *Parcel) Append(b []byte) []byte {
 }
 
 // DecodeParcel reads what Append has written.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func DecodeParcel(b []byte) (*Parcel, error) {
 	d := wire.Decoder{P: b}
 	if v := d.Byte(); v != parcelVersion && v != extendedParcelVersion && !d.Bad {

@@ -14,6 +14,8 @@ import (
 // Reference in CONNACK or DISCONNECT. Otherwise this broker passes on what the client sends.
 
 // Door is a listener as other brokers of the cluster know it.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 type Door struct {
 	Listener  string // ListenerOptions.Name
 	Order     int    // ListenerOptions.Order
@@ -35,6 +37,8 @@ func (d Door) SameDoor(all []Door) (same *Door) {
 }
 
 // Doors returns the listeners of the broker. There are none while it is drained.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) Doors() []Door {
 	if b.draining.Load() {
 		return nil

@@ -24,6 +24,8 @@ func (m *member) calls() bool { return m.node != nil && m.node.Calls() }
 
 // ServeCall answers a request of another broker about retained messages. It may wait. The answer is
 // empty if this broker does not own the shards. It is for a Cluster.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) ServeCall(request []byte, answer func([]byte)) {
 	r, err := lookup.DecodeRequest(request)
 	if err != nil || !b.cluster.shards.HasAll(&r.Shards) {

@@ -55,6 +55,8 @@ func (o *Options) request(topic []byte) (mailbox string, shard byte) {
 }
 
 // IsRequest reports whether a message to a topic is for the mailbox of a [Service] in a shard.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) IsRequest(topic string, shard byte) bool {
 	id, in := b.options.Load().request([]byte(topic))
 	return id != "" && in == shard

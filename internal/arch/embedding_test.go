@@ -21,6 +21,7 @@ func TestEmbeddingGuideQuotesTheExamples(t *testing.T) {
 	for _, file := range files {
 		examples.WriteString(tr.read(t, "broker/"+filepath.Base(file)))
 	}
+	examples.WriteString(tr.read(t, "broker/integration/example_test.go"))
 	unindent := strings.NewReplacer("\t", "").Replace
 	code := unindent(examples.String())
 	excerpts := goBlock.FindAllStringSubmatch(tr.read(t, "docs/guides/embedding.md"), -1)

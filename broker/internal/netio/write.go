@@ -95,7 +95,8 @@ func (c *Conn) next() (out *Output, p []byte) {
 	return out, p
 }
 
-// writesWithoutWaiting reports whether attempt can write to the connection.
+// writesWithoutWaiting reports whether attempt can write to the connection. It must agree with the
+// case in which attempt leaves everything to drain.
 func (c *Conn) writesWithoutWaiting() bool {
 	c.Lock()
 	defer c.Unlock()
