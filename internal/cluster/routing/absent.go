@@ -13,10 +13,11 @@ import (
 // for a member that has just left waits in its session.
 
 // Attendance implements broker.Cluster.
-func (n *Node) Attendance(group string) { n.feeds.do(func() { n.feeds.noteAttendance(group) }) }
+func (n *Node) Attendance(group string) { n.feeds.do(func() { n.feeds.noteGroupChange(group) }) }
 
-// noteAttendance makes the next tick check the members of a filter, if it is a shared subscription.
-func (f *feeds) noteAttendance(filter string) {
+// noteGroupChange makes the next tick check the members of a filter, if it is a shared
+// subscription.
+func (f *feeds) noteGroupChange(filter string) {
 	if isShared(filter) {
 		f.changedGroups[filter] = struct{}{}
 	}
@@ -71,9 +72,9 @@ func (r *routes) exchangeAbsent(to uint64) {
 	}
 }
 
-// isAttendedLocked reports whether a member of a shared subscription is connected at a destination,
-// as far as this node knows.
-func (r *routes) isAttendedLocked(group string, at destination) bool {
+// hasConnectedMemberLocked reports whether a member of a shared subscription is connected at a
+// destination, as far as this node knows.
+func (r *routes) hasConnectedMemberLocked(group string, at destination) bool {
 	node := r.view.nodeOf(at)
 	absent := r.absent[node][group]
 	return r.view.links[node] && (!at.isShard() || !absent.Has(at.shard))

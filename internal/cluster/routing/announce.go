@@ -15,10 +15,11 @@ type announcements struct {
 	guard
 	feeds *feeds
 
-	open  []*announcement // They are sorted by number.
-	polls []poll          // No quorum has answered these.
+	open    []*announcement // They are sorted by number.
+	retries []quorumRound   // No quorum has answered these.
 
-	asks, asksForAll roundQueue // These are for frameAsk and for frameAskAll.
+	barriers          roundQueue // It has the rounds of frameBarrier.
+	subscribeBarriers roundQueue // It has those of frameSubscribeBarrier.
 }
 
 // roundQueue lets the callers of announce share the rounds of one kind. A round costs every node a
@@ -38,20 +39,20 @@ func (as *announcements) roundGap() time.Duration {
 
 // announcement is one such round.
 type announcement struct {
-	kind   byte // It is frameAsk or frameAskAll.
+	kind   byte // It is frameBarrier or frameSubscribeBarrier.
 	number uint64
-	// missing has the nodes that have not answered, and whether their answer is a vote.
-	missing map[uint64]bool
-	votes   int
-	done    func(votes int)
+	// unanswered has the nodes that have not answered, and whether their answer is a vote.
+	unanswered map[uint64]bool
+	votes      int
+	done       func(votes int)
 	// linkedOnly says that it does not wait for nodes without a link.
 	linkedOnly bool
 	// aheadOfFeeds says that a node was asked before it had the feeds of all shards of this one.
 	aheadOfFeeds bool
 }
 
-// poll is an announcement that a quorum must answer: see ownerless.go and gaps.go.
-type poll struct {
+// quorumRound is an announcement that a quorum must answer: see ownerless.go and gaps.go.
+type quorumRound struct {
 	deadline time.Time
 	done     func(error)
 }
@@ -65,36 +66,36 @@ func newAnnouncements(v *view, f *feeds) *announcements {
 
 // Announced implements broker.Cluster.
 func (n *Node) Announced(done func()) {
-	n.announcements.announce(frameAskAll, func(int) { done() })
+	n.announcements.announce(frameSubscribeBarrier, func(int) { done() })
 }
 
 // AnnouncedToMost is Announced, but a quorum must answer. It implements an optional method of
 // broker.Cluster.
 func (n *Node) AnnouncedToMost(done func(error)) {
-	n.announcements.poll(poll{time.Now().Add(n.view.timeouts.ack), done})
+	n.announcements.announceToQuorum(quorumRound{time.Now().Add(n.view.timeouts.ack), done})
 }
 
-// poll begins a poll, or repeats it. The caller holds no lock.
-func (as *announcements) poll(p poll) {
-	as.announce(frameAskAll, func(votes int) {
+// announceToQuorum begins a poll, or repeats it. The caller holds no lock.
+func (as *announcements) announceToQuorum(p quorumRound) {
+	as.announce(frameSubscribeBarrier, func(votes int) {
 		as.do(func() {
 			if as.view.isQuorum(votes) {
 				as.afterUnlock(func() { p.done(nil) })
 			} else {
-				as.polls = append(as.polls, p)
+				as.retries = append(as.retries, p)
 			}
 		})
 	})
 }
 
-// repeatPolls repeats the polls that had too few answers, if more can be expected now.
-func (as *announcements) repeatPolls(now time.Time) {
-	as.polls = slices.DeleteFunc(as.polls, func(p poll) bool {
+// retryQuorumRounds repeats the polls that had too few answers, if more can be expected now.
+func (as *announcements) retryQuorumRounds(now time.Time) {
+	as.retries = slices.DeleteFunc(as.retries, func(p quorumRound) bool {
 		switch {
 		case now.After(p.deadline):
 			as.afterUnlock(func() { p.done(errTooFew) })
 		case as.view.hasQuorum():
-			as.afterUnlock(func() { as.poll(p) })
+			as.afterUnlock(func() { as.announceToQuorum(p) })
 		default:
 			return false
 		}
@@ -102,8 +103,8 @@ func (as *announcements) repeatPolls(now time.Time) {
 	})
 }
 
-// announce sends a frameAsk or frameAskAll, at once or within roundGap, and calls done when all
-// nodes have answered. The caller holds no lock.
+// announce sends a frameBarrier or frameSubscribeBarrier, at once or within roundGap, and calls
+// done when all nodes have answered. The caller holds no lock.
 func (as *announcements) announce(kind byte, done func(votes int)) {
 	as.do(func() {
 		q := as.queueOf(kind)
@@ -123,14 +124,14 @@ func (as *announcements) announce(kind byte, done func(votes int)) {
 func (as *announcements) announceRetained(topic string, stamp uint64, done func()) {
 	f := as.feeds
 	f.do(func() { f.view.broadcastBeforeRound(stamped(stamp, f.frameOfRetained(topic))) })
-	as.announce(frameAsk, func(int) { done() })
+	as.announce(frameBarrier, func(int) { done() })
 }
 
 func (as *announcements) queueOf(kind byte) *roundQueue {
-	if kind == frameAskAll {
-		return &as.asksForAll
+	if kind == frameSubscribeBarrier {
+		return &as.subscribeBarriers
 	}
-	return &as.asks
+	return &as.barriers
 }
 
 // beginShared begins one round for all who wait for its kind.
@@ -146,17 +147,17 @@ func (as *announcements) beginShared(kind byte) {
 	as.begin(a)
 }
 
-// askLinked calls done when the other nodes with a link have handled what was sent so far.
-func (as *announcements) askLinked(done func()) {
-	as.begin(&announcement{kind: frameAsk, done: func(int) { done() }, linkedOnly: true})
+// announceToLinked calls done when the other nodes with a link have handled what was sent so far.
+func (as *announcements) announceToLinked(done func()) {
+	as.begin(&announcement{kind: frameBarrier, done: func(int) { done() }, linkedOnly: true})
 }
 
 func (as *announcements) begin(a *announcement) {
 	v := as.view
-	a.number, a.missing = v.lastAsk.Add(1), make(map[uint64]bool, len(v.links))
+	a.number, a.unanswered = v.lastBarrier.Add(1), make(map[uint64]bool, len(v.links))
 	for to := range v.links {
-		if to != v.id || a.kind == frameAskAll {
-			as.ask(a, to)
+		if to != v.id || a.kind == frameSubscribeBarrier {
+			as.sendBarrier(a, to)
 		}
 	}
 	if !as.tryToEnd(a, time.Now()) {
@@ -164,12 +165,12 @@ func (as *announcements) begin(a *announcement) {
 	}
 }
 
-func (as *announcements) ask(a *announcement, to uint64) {
-	a.missing[to] = false
-	if a.kind == frameAskAll {
-		fed := as.followsFeeds(to)
-		a.missing[to] = fed && as.view.isVoter(to)
-		a.aheadOfFeeds = a.aheadOfFeeds || !fed
+func (as *announcements) sendBarrier(a *announcement, to uint64) {
+	a.unanswered[to] = false
+	if a.kind == frameSubscribeBarrier {
+		hasFeeds := as.followsFeeds(to)
+		a.unanswered[to] = hasFeeds && as.view.isVoter(to)
+		a.aheadOfFeeds = a.aheadOfFeeds || !hasFeeds
 	}
 	as.view.send(to, numberFrame(a.kind, a.number))
 }
@@ -180,19 +181,19 @@ func (as *announcements) followsFeeds(to uint64) (follows bool) {
 	return follows
 }
 
-// learnAnswer notes that a node has answered an announcement, or has handled the feeds so far.
-func (as *announcements) learnAnswer(from, number uint64) {
+// learnBarrierAck notes that a node has answered an announcement, or has handled the feeds so far.
+func (as *announcements) learnBarrierAck(from, number uint64) {
 	i, ok := slices.BinarySearchFunc(as.open, number,
 		func(a *announcement, number uint64) int { return cmp.Compare(a.number, number) })
 	if !ok {
-		as.feeds.nested(func() { as.feeds.learnAnswer(from, number) })
+		as.feeds.nested(func() { as.feeds.learnBarrierAck(from, number) })
 		return
 	}
 	a := as.open[i]
-	if a.missing[from] {
+	if a.unanswered[from] {
 		a.votes++
 	}
-	delete(a.missing, from)
+	delete(a.unanswered, from)
 	if as.tryToEnd(a, time.Now()) {
 		as.open = slices.Delete(as.open, i, i+1)
 	}
@@ -202,15 +203,15 @@ func (as *announcements) learnAnswer(from, number uint64) {
 // wait for view.graceEnds if it was the last one missing.
 func (as *announcements) linkUp(to uint64) {
 	for _, a := range as.open {
-		if a.kind == frameAskAll {
-			as.ask(a, to)
+		if a.kind == frameSubscribeBarrier {
+			as.sendBarrier(a, to)
 		}
 	}
 }
 
 func (as *announcements) linkDown(to uint64, now time.Time) {
 	for _, a := range as.open {
-		delete(a.missing, to)
+		delete(a.unanswered, to)
 	}
 	as.complete(now)
 }
@@ -225,7 +226,7 @@ func (as *announcements) complete(now time.Time) {
 // messages to the owners of shards.
 func (as *announcements) tryToEnd(a *announcement, now time.Time) bool {
 	uninformed := a.aheadOfFeeds || as.view.lacksLinks() && !a.linkedOnly
-	if len(a.missing) > 0 || uninformed && now.Before(as.view.graceEnds) {
+	if len(a.unanswered) > 0 || uninformed && now.Before(as.view.graceEnds) {
 		return false
 	}
 	if q := as.queueOf(a.kind); q.latest == a {

@@ -16,12 +16,12 @@ func TestSubscriptionsThatComeDuringARoundShareTheNextOne(t *testing.T) {
 		announce := func() { n.Announced(func() { announced.Add(1) }) }
 		answerOneRound := func(want int64) {
 			t.Helper()
-			asked := takeSent(n, 2, frameAskAll)
+			asked := takeSent(n, 2, frameSubscribeBarrier)
 			if len(asked) != 1 {
 				t.Fatalf("%d rounds have begun", len(asked))
 			}
 			for node := range uint64(2) {
-				receive(t, n, node+1, append([]byte{frameAnswer}, asked[0][1:]...))
+				receive(t, n, node+1, append([]byte{frameBarrierAck}, asked[0][1:]...))
 			}
 			if got := announced.Load(); got != want {
 				t.Fatalf("%d subscriptions are announced, want %d", got, want)

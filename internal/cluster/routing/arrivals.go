@@ -12,7 +12,7 @@ func (n *Node) AwaitArrivals(ctx context.Context, shard byte) error {
 	o := n.outbound
 	var last uint64
 	o.do(func() { last = o.lastSequence })
-	for o.owesUpTo(shard, last) {
+	for o.hasTransfersUpTo(shard, last) {
 		select {
 		case <-time.After(flushPoll):
 		case <-ctx.Done():
@@ -22,9 +22,9 @@ func (n *Node) AwaitArrivals(ctx context.Context, shard byte) error {
 	return nil
 }
 
-// owesUpTo reports whether a shard lacks a transfer up to a sequence number. The caller holds no
-// lock.
-func (o *outbound) owesUpTo(shard byte, sequence uint64) (owes bool) {
+// hasTransfersUpTo reports whether a shard lacks a transfer up to a sequence number. The caller
+// holds no lock.
+func (o *outbound) hasTransfersUpTo(shard byte, sequence uint64) (owes bool) {
 	isEarlier := func(t *transfer) bool { return t.sequence <= sequence }
 	o.do(func() { owes = slices.ContainsFunc(o.shardStreams[shard].transfers, isEarlier) })
 	return owes

@@ -26,12 +26,13 @@ func (s *stream) hasBacklog() bool { return s.window > 0 || s.isPaced() }
 
 // isBlocked reports whether a stream waits for its destination. Then restart follows.
 func (o *outbound) isBlocked(s *stream) bool {
-	awaitsFeed := s.isShard() && !o.view.fed.Has(s.shard)
+	awaitsFeed := s.isShard() && !o.view.withFeed.Has(s.shard)
 	return s.refused || !o.view.links[o.view.nodeOf(s.destination)] || awaitsFeed
 }
 
-// resume sends as much of a backlog as its window has room for. The backlog ends when all is sent.
-func (o *outbound) resume(s *stream) {
+// sendBacklog sends as much of a backlog as its window has room for. The backlog ends when all is
+// sent.
+func (o *outbound) sendBacklog(s *stream) {
 	if s.isPaced() && s.window == 0 {
 		o.sendPaced(s)
 	}

@@ -11,9 +11,9 @@ import (
 // calls has the requests of this broker that other nodes have not answered yet.
 type calls struct {
 	guard
-	lastNumber uint64
-	open       map[uint64]call      // These are of Call.
-	inquiries  map[uint64]chan bool // These are of Waits.
+	lastNumber    uint64
+	open          map[uint64]call      // These are of Call.
+	clientQueries map[uint64]chan bool // These are of Waits.
 }
 
 type call struct {
@@ -23,7 +23,8 @@ type call struct {
 
 func newCalls(v *view) *calls {
 	return &calls{
-		guard: guard{view: v}, open: make(map[uint64]call), inquiries: make(map[uint64]chan bool),
+		guard: guard{view: v}, open: make(map[uint64]call),
+		clientQueries: make(map[uint64]chan bool),
 	}
 }
 
@@ -88,19 +89,19 @@ func (cs *calls) linkDown(node uint64) {
 
 // Waits implements broker.Cluster.
 func (n *Node) Waits(ctx context.Context, node, number uint64) bool {
-	cs, answer, inquiry := n.calls, make(chan bool, 1), uint64(0)
+	cs, answer, query := n.calls, make(chan bool, 1), uint64(0)
 	cs.do(func() {
-		inquiry = cs.nextNumber()
-		cs.inquiries[inquiry] = answer
+		query = cs.nextNumber()
+		cs.clientQueries[query] = answer
 	})
-	defer cs.do(func() { delete(cs.inquiries, inquiry) })
+	defer cs.do(func() { delete(cs.clientQueries, query) })
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
 	for {
 		linked := false
 		n.view.read(func() {
 			linked = n.view.links[node]
-			n.view.send(node, binary.AppendUvarint(numberFrame(frameWaits, inquiry), number))
+			n.view.send(node, binary.AppendUvarint(numberFrame(frameClientQuery, query), number))
 		})
 		if !linked {
 			return false
@@ -115,18 +116,18 @@ func (n *Node) Waits(ctx context.Context, node, number uint64) bool {
 	}
 }
 
-// learnWaits answers whether a client that this node proxies is still connected.
-func (cs *calls) learnWaits(from, inquiry, number uint64) {
+// learnClientQuery answers whether a client that this node proxies is still connected.
+func (cs *calls) learnClientQuery(from, query, number uint64) {
 	v := cs.view
 	if v.hasStaleOwners() {
 		return // The client may have left while this node did not run. The sender retries.
 	}
-	v.send(from, appendBool(numberFrame(frameWaiting, inquiry), v.broker.Waits(number)))
+	v.send(from, appendBool(numberFrame(frameClientStatus, query), v.broker.Waits(number)))
 }
 
-func (cs *calls) learnWaiting(inquiry uint64, connected bool) {
+func (cs *calls) learnClientStatus(query uint64, connected bool) {
 	select {
-	case cs.inquiries[inquiry] <- connected:
+	case cs.clientQueries[query] <- connected:
 	default: // Nobody waits for the answer any more.
 	}
 }

@@ -33,8 +33,8 @@ type localClaim struct {
 	willPublished bool // The other nodes have published the will of the connection.
 	// ownEpoch is the epoch of the shard in which this node has granted the claim itself, or 0.
 	ownEpoch uint64
-	// stays fails if the client has left. It is nil once the client is accepted.
-	stays func(context.Context) error
+	// checkConnected fails if the client has left. It is nil once the client is accepted.
+	checkConnected func(context.Context) error
 }
 
 // holder is the node that has the connection of a client id.
@@ -153,9 +153,9 @@ func (cs *claims) sendToOwner(kind byte, key string, number uint64, stored bool)
 	cs.view.send(cs.view.owner(store.ShardOf(key)), claimFrame(kind, key, number, stored))
 }
 
-// register notes which node has a client, and evicts it from the one that had it before. It reports
-// whether the claim is to be granted.
-func (cs *claims) register(key string, h holder) bool {
+// setHolder notes which node has a client, and evicts it from the one that had it before. It
+// reports whether the claim is to be granted.
+func (cs *claims) setHolder(key string, h holder) bool {
 	if !cs.view.owns(store.ShardOf(key)) {
 		return false // The sender asks the next owner, too.
 	}
@@ -199,9 +199,9 @@ func (cs *claims) grant(key string, h holder) bool {
 	return true
 }
 
-// keep writes the number of a connection into the register of its shard, if this node owns that.
-// It does not wait: until the record is durable, two nodes have the number in memory.
-func (cs *claims) keep(key string, number uint64) {
+// storeNumber writes the number of a connection into the register of its shard, if this node owns
+// that. It does not wait: until the record is durable, two nodes have the number in memory.
+func (cs *claims) storeNumber(key string, number uint64) {
 	clients, client := cs.clients[store.ShardOf(key)], digest(key)
 	if clients == nil || clients.stampOf(client) >= number {
 		return
@@ -275,8 +275,8 @@ func (cs *claims) learnGrant(from uint64, key string, number uint64) {
 	c.grant()
 }
 
-// learnHave is register for a client that has been connected for some time.
-func (cs *claims) learnHave(key string, h holder) {
+// learnConnected is register for a client that has been connected for some time.
+func (cs *claims) learnConnected(key string, h holder) {
 	if !cs.view.owns(store.ShardOf(key)) {
 		return
 	}
@@ -292,11 +292,11 @@ func (cs *claims) learnHave(key string, h holder) {
 	}
 }
 
-// repeat sends the new owner of a shard the claims of this node.
-func (cs *claims) repeat(shard byte) {
+// repeatClaims sends the new owner of a shard the claims of this node.
+func (cs *claims) repeatClaims(shard byte) {
 	for key, c := range cs.local[shard] {
 		if c.isGranted {
-			cs.sendToOwner(frameHave, key, c.number, c.stored)
+			cs.sendToOwner(frameConnected, key, c.number, c.stored)
 			continue
 		}
 		select { // Nobody has answered yet, so Claim asks the new owner.

@@ -33,7 +33,7 @@ func TestALaterClaimEvictsTheEarlierConnection(t *testing.T) {
 
 func TestAClaimThatWasDelayedEvictsNoLaterConnection(t *testing.T) {
 	n := ownerOfClient()
-	receive(t, n, 2, claimFrame(frameHave, "dev", 10*clockError, false))
+	receive(t, n, 2, claimFrame(frameConnected, "dev", 10*clockError, false))
 	receive(t, n, 3, claimFrame(frameClaim, "dev", 5, false))
 	if len(takeSent(n, 2, frameEvict)) != 0 || len(takeSent(n, 3, frameEvict)) != 1 {
 		t.Error("the earlier connection has won")
@@ -46,7 +46,7 @@ func TestANewOwnerLearnsTheClientsOfThisNode(t *testing.T) {
 	n.claims.do(func() { c, _ = n.claims.begin("dev", 5, false) })
 	receive(t, n, 2, claimFrame(frameGrant, "dev", c.number, false))
 	receive(t, n, 3, feedFrame(store.ShardOf("dev"), 1))
-	if len(takeSent(n, 3, frameHave)) != 1 || !n.Holds("dev", c.number) {
+	if len(takeSent(n, 3, frameConnected)) != 1 || !n.Holds("dev", c.number) {
 		t.Error("the claim is not repeated")
 	}
 }
@@ -69,7 +69,7 @@ func TestTheGrantOfAnEarlierOwnerDoesNotCount(t *testing.T) {
 func TestANodeThatKnowsOfALaterOwnerGrantsNoClaim(t *testing.T) {
 	n := ownerOfClient()
 	h := holder{node: 2, number: 5, pending: true}
-	n.claims.do(func() { n.claims.register("dev", h) })
+	n.claims.do(func() { n.claims.setHolder("dev", h) })
 	receive(t, n, 3, feedFrame(store.ShardOf("dev"), 2))
 	n.claims.do(func() { n.claims.grant("dev", h) })
 	if len(takeSent(n, 2, frameGrant)) != 0 {
@@ -94,7 +94,7 @@ func TestAClaimIsPatientOnlyWhileTheNodeServes(t *testing.T) {
 			n.Down(2)
 		}
 		n.coordinator.do(func() { n.coordinator.tick(time.Now(), c.serves) })
-		if got := n.view.patience(); got != c.want {
+		if got := n.view.claimTimeout(); got != c.want {
 			t.Errorf("%s: a claim waits for %v", c.name, got)
 		}
 	}

@@ -16,7 +16,7 @@ type confirmations struct {
 	// unconfirmed also has the shards that are not here, because the broker opens the sessions of
 	// a shard before the view learns of the gain.
 	unconfirmed store.ShardSet
-	asks        [store.Shards]uint64 // These are the numbers of the open requests, or 0.
+	barriers    [store.Shards]uint64 // These are the numbers of the open requests, or 0.
 }
 
 // newConfirmations returns the state of a new link. The shards that are here need no confirmation,
@@ -33,23 +33,23 @@ func newConfirmations(v *view) confirmations {
 
 // request asks a node for the confirmation of a shard, if that is needed. It follows the feed.
 func (c *confirmations) request(v *view, to uint64, shard byte) {
-	if c.unconfirmed.Has(shard) && c.asks[shard] == 0 {
-		c.asks[shard] = v.lastAsk.Add(1)
-		v.send(to, numberFrame(frameAsk, c.asks[shard]))
+	if c.unconfirmed.Has(shard) && c.barriers[shard] == 0 {
+		c.barriers[shard] = v.lastBarrier.Add(1)
+		v.send(to, numberFrame(frameBarrier, c.barriers[shard]))
 	}
 }
 
-func (c *confirmations) learnAnswer(number uint64) {
-	if shard := slices.Index(c.asks[:], number); shard >= 0 {
+func (c *confirmations) learnBarrierAck(number uint64) {
+	if shard := slices.Index(c.barriers[:], number); shard >= 0 {
 		c.unconfirmed.Remove(byte(shard))
-		c.asks[shard] = 0
+		c.barriers[shard] = 0
 	}
 }
 
 // reset forgets the confirmation of a shard that has left.
 func (c *confirmations) reset(shard byte) {
 	c.unconfirmed.Add(shard)
-	c.asks[shard] = 0
+	c.barriers[shard] = 0
 }
 
 // unconfirmedBy returns the shards of which a node does not know that they are here. The caller

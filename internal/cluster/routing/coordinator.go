@@ -59,7 +59,7 @@ func (c *coordinator) run() {
 		case now := <-t.C:
 			healthy := c.isHealthy()
 			c.do(func() { c.tick(now, healthy) })
-			c.inbound.releaseHeld()
+			c.inbound.retryDelayedReplies()
 			c.feeds.broadcastAbsent()
 		case <-c.view.stop:
 			return
@@ -92,8 +92,8 @@ func (c *coordinator) tick(now time.Time, healthy bool) {
 	c.inbound.tick(now)
 	c.feeds.repartition()
 	c.wills.tick(now)
-	c.outbound.answerQuestions()
-	c.announcements.repeatPolls(now)
+	c.outbound.answerBarriers()
+	c.announcements.retryQuorumRounds(now)
 	c.announcements.complete(now)
 	c.checkReady()
 }
@@ -102,7 +102,7 @@ func (c *coordinator) tick(now time.Time, healthy bool) {
 // link with it.
 func (c *coordinator) checkReady() {
 	v := c.view
-	if v.allResolved() && (!v.lacksLinks() || time.Now().After(v.graceEnds)) {
+	if v.knowsAllFilters() && (!v.lacksLinks() || time.Now().After(v.graceEnds)) {
 		c.readyOnce.Do(func() { close(c.ready) })
 	}
 }
@@ -117,11 +117,11 @@ func (c *coordinator) linkUp(to uint64) {
 	if v.peers[to] == nil {
 		v.peers[to] = c.gaps.newPeer(to)
 	}
-	c.gaps.report(to)
+	c.gaps.sendGapReport(to)
 	v.peers[to].downSince = time.Time{}
 	c.inbound.linkUp(to)
 	if to != v.id {
-		v.send(to, liveFrame(c.feeds.clean.list()))
+		v.send(to, cleanFiltersFrame(c.feeds.clean.list()))
 		c.gaps.sendLeftOut(to)
 		c.pulse.linkUp(to)
 		c.wills.linkUp(to)
@@ -138,13 +138,13 @@ func (c *coordinator) linkDown(to uint64) {
 	v, now := c.view, time.Now()
 	delete(v.links, to)
 	v.pause.rounds = -1
-	v.peers[to].downSince, v.peers[to].fed = now, false
+	v.peers[to].downSince, v.peers[to].hasSentFilters = now, false
 	v.linksNoticed = now.Add(v.timeouts.grace)
 	v.graceEnds = v.linksNoticed
 	c.wills.linkDown(to, now)
 	c.calls.linkDown(to)
 	if c.pulse.hasAnswered(to) {
-		v.peers[to].mayMissGap = false
+		v.peers[to].needsGapReport = false
 	}
 	c.gaps.reportInPlaceOf(v.peers[to])
 	c.pulse.linkDown(to)
@@ -157,7 +157,7 @@ func (c *coordinator) linkDown(to uint64) {
 	// subscriptions here get the old ones. They should be pending, as for a partitioned shard.
 	for shard := range store.Shards {
 		if v.owner(byte(shard)) == to {
-			c.markUnfed(byte(shard))
+			c.noteFeedLost(byte(shard))
 		}
 	}
 	c.updateRecords()
@@ -175,7 +175,7 @@ func (c *coordinator) forgetLostNodes(now time.Time) {
 			continue
 		}
 		c.routes.removeNode(id)
-		c.gaps.noteForgotten(id, p.downSince, c.outbound.hasTransfersTo(id) || p.mayMissGap)
+		c.gaps.noteForgotten(id, p.downSince, c.outbound.hasTransfersTo(id) || p.needsGapReport)
 		c.gaps.unconfirmed += c.outbound.removeNode(id)
 		delete(c.view.peers, id)
 	}
@@ -184,8 +184,8 @@ func (c *coordinator) forgetLostNodes(now time.Time) {
 // updateRecords records the shards that are not fed. Of those that a quorum has recorded, it
 // releases the messages that they do not want.
 func (c *coordinator) updateRecords() {
-	c.records.recordUnfed()
-	for _, shard := range c.records.count() {
+	c.records.recordShardsWithoutFeed()
+	for _, shard := range c.records.countVotes() {
 		c.outbound.dropUnwanted(shard)
 	}
 }
@@ -193,11 +193,11 @@ func (c *coordinator) updateRecords() {
 func (c *coordinator) gainShard(shard byte, epoch uint64) {
 	v := c.view
 	if latest := v.shards[shard].epoch; epoch < latest {
-		c.inbound.noteOutdated(shard)
+		c.inbound.noteRetainedChange(shard)
 		c.reportSuperseded(shard, latest)
 		return // The loss of the shard follows.
 	}
-	c.markFed(shard, v.id, epoch)
+	c.setOwner(shard, v.id, epoch)
 	own, to := c.feeds.stored[shard].list(), destination{shard: shard}
 	if len(c.outbound.shardStreams[shard].transfers) > 0 {
 		c.routes.replace(to, own)
@@ -217,13 +217,14 @@ func (c *coordinator) loseShard(shard byte) {
 	c.claims.dropHolders(shard)
 	c.inbound.topics[shard], c.claims.clients[shard] = nil, nil
 	c.outbound.dropOutbox(shard)
-	c.inbound.noteOutdated(shard) // The store may have replaced retained messages in a failed gain.
+	// The store may have replaced retained messages in a failed gain.
+	c.inbound.noteRetainedChange(shard)
 	own, to := c.feeds.stored[shard].list(), destination{shard: shard}
 	if v.owns(shard) {
 		c.routes.replace(to, own) // The next owner has the same sessions.
 		v.broadcast(lostFrame(shard, v.shards[shard].epoch))
 		v.shards[shard].owner = 0
-		c.markUnfed(shard)
+		c.noteFeedLost(shard)
 	}
 	for _, filter := range own {
 		c.routes.removeOwn(filter, to)
@@ -241,7 +242,7 @@ func (c *coordinator) learnFeed(from uint64, f *shardFeed, filters *preparedFilt
 	if c.view.owns(f.shard) {
 		c.reportSuperseded(f.shard, f.epoch)
 	}
-	c.markFed(f.shard, from, f.epoch)
+	c.setOwner(f.shard, from, f.epoch)
 	c.routes.replacePrepared(destination{shard: f.shard}, filters)
 	c.feeds.learnRetainedOf(f)
 	c.outbound.dropUnwanted(f.shard)
@@ -253,15 +254,15 @@ func (c *coordinator) learnFeed(from uint64, f *shardFeed, filters *preparedFilt
 func (c *coordinator) learnLost(from uint64, shard byte, epoch uint64) {
 	if s := &c.view.shards[shard]; s.owner == from && s.epoch == epoch {
 		s.owner = 0
-		c.markUnfed(shard)
+		c.noteFeedLost(shard)
 		c.updateRecords()
 	}
 }
 
-// learnLive handles the filters of the clean sessions of another node.
-func (c *coordinator) learnLive(from uint64, filters *preparedFilters) {
+// learnCleanFilters handles the filters of the clean sessions of another node.
+func (c *coordinator) learnCleanFilters(from uint64, filters *preparedFilters) {
 	c.routes.replacePrepared(nodeDestination(from), filters)
-	c.view.peers[from].fed = true
+	c.view.peers[from].hasSentFilters = true
 	c.outbound.dropUnwantedByNode(from)
 }
 
@@ -271,34 +272,34 @@ func (c *coordinator) reportSuperseded(shard byte, epoch uint64) {
 	}
 }
 
-// markFed notes the owner of a shard, whose filters the caller puts into the routes.
-func (c *coordinator) markFed(shard byte, owner, epoch uint64) {
+// setOwner notes the owner of a shard, whose filters the caller puts into the routes.
+func (c *coordinator) setOwner(shard byte, owner, epoch uint64) {
 	c.view.shards[shard] = shardState{owner: owner, epoch: epoch}
-	c.view.fed.Add(shard)
-	if !c.records.lift(shard) {
+	c.view.withFeed.Add(shard)
+	if !c.records.withdraw(shard) {
 		return
 	}
-	c.announcements.askLinked(func() {
+	c.announcements.announceToLinked(func() {
 		c.do(func() {
-			c.records.endLift()
-			c.outbound.answerQuestions()
+			c.records.endWithdrawal()
+			c.outbound.answerBarriers()
 		})
 	})
 }
 
-// markUnfed notes that a shard has lost its owner, or that this node has lost the link to it.
-func (c *coordinator) markUnfed(shard byte) {
-	c.view.shards[shard].unfedSince = time.Now()
-	c.view.fed.Remove(shard)
-	c.outbound.restart(&c.outbound.shardStreams[shard])
+// noteFeedLost notes that a shard has lost its owner, or that this node has lost the link to it.
+func (c *coordinator) noteFeedLost(shard byte) {
+	c.view.shards[shard].feedLostAt = time.Now()
+	c.view.withFeed.Remove(shard)
+	c.outbound.restartStream(&c.outbound.shardStreams[shard])
 }
 
 // resumeShard sends the owner of a shard all messages, wills and claims that have waited for it.
 func (c *coordinator) resumeShard(shard byte) {
-	c.outbound.restart(&c.outbound.shardStreams[shard])
+	c.outbound.restartStream(&c.outbound.shardStreams[shard])
 	if c.view.links[c.view.owner(shard)] {
 		c.wills.ownerChanged(shard)
-		c.claims.repeat(shard)
+		c.claims.repeatClaims(shard)
 	}
 	c.checkReady()
 }

@@ -51,13 +51,13 @@ func newDateSample(last *dateSample, a pong, now time.Time, trip time.Duration) 
 type agreement struct {
 	exists bool
 	skew   time.Duration
-	// doubt is how much later the date may be. It is 0 unless the date is a guess.
-	doubt   time.Duration
-	isWrong bool // This node's clock differs from it.
+	// uncertainty is how much later the date may be. It is 0 unless the date is a guess.
+	uncertainty time.Duration
+	isWrong     bool // This node's clock differs from it.
 }
 
-// agree updates the agreement, and makes the dates of the process follow it.
-func (p *Pulse) agree() {
+// updateDate updates the agreement, and makes the dates of the process follow it.
+func (p *Pulse) updateDate() {
 	now := time.Now()
 	a, own := &p.agreement, wall.OwnSkew(now)
 	if !p.view.supports(clusterlevel.Numbers) {
@@ -75,7 +75,7 @@ func (p *Pulse) agree() {
 	p.view.clock.settle(now.Add(a.skew - own))
 	difference := (own - a.skew).Abs()
 	a.isWrong = difference >= wrongClock || a.isWrong && difference >= rightClock
-	p.doubt.Store(int64(a.doubt))
+	p.uncertainty.Store(int64(a.uncertainty))
 	if a.isWrong {
 		wall.Agree(a.skew)
 	} else {
@@ -86,7 +86,7 @@ func (p *Pulse) agree() {
 // narrow keeps the date within the range in which the median lies. A node that has no date takes
 // one from elsewhere. Without that it guesses the earliest one, which lets nothing expire too soon.
 func (a *agreement) narrow(low, high time.Duration, elsewhere []time.Duration) {
-	isGuess := !a.exists || a.doubt > 0
+	isGuess := !a.exists || a.uncertainty > 0
 	switch {
 	case !isGuess:
 	case len(elsewhere) > 0:
@@ -96,9 +96,9 @@ func (a *agreement) narrow(low, high time.Duration, elsewhere []time.Duration) {
 	default:
 		a.skew = low
 	}
-	a.exists, a.skew, a.doubt = true, min(max(a.skew, low), high), 0
+	a.exists, a.skew, a.uncertainty = true, min(max(a.skew, low), high), 0
 	if isGuess && high-a.skew >= wrongClock {
-		a.doubt = high - a.skew
+		a.uncertainty = high - a.skew
 	}
 }
 
@@ -140,7 +140,7 @@ func medianRange[T cmp.Ordered](known []T, count int) (low, high T, ok bool) {
 // has no way to ask for them.
 func (p *Pulse) KnowsDate() (knows bool) {
 	p.do(func() {
-		p.agree()
+		p.updateDate()
 		knows = p.agreement.exists || !p.view.supports(clusterlevel.Numbers)
 	})
 	return knows
@@ -148,7 +148,9 @@ func (p *Pulse) KnowsDate() (knows bool) {
 
 // DateDoubt returns how much later than the dates of this node the cluster's date may turn out to
 // be. It implements an optional method of broker.Cluster.
-func (n numbering) DateDoubt() time.Duration { return time.Duration(n.node.pulse.doubt.Load()) }
+func (n numbering) DateDoubt() time.Duration {
+	return time.Duration(n.node.pulse.uncertainty.Load())
+}
 
 // ClockError returns how far this node's clock is ahead of the cluster's date, or 0 if it is right.
 func (p *Pulse) ClockError() (by time.Duration) {

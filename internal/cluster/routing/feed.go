@@ -40,11 +40,11 @@ func (f filterCounts) list() []string { return slices.Collect(maps.Keys(f)) }
 
 // feedLink is the flow control of the feeds to one node.
 type feedLink struct {
-	to            uint64
-	unsent        store.ShardSet
-	inflightBytes int    // This many bytes of feeds were sent since the last frameAsk.
-	awaitedAnswer uint64 // The next feed follows the answer with this number, unless it is 0.
-	confirmations confirmations
+	to             uint64
+	unsent         store.ShardSet
+	inflightBytes  int    // This many bytes of feeds were sent since the last frameBarrier.
+	awaitedBarrier uint64 // The next feed follows the answer with this number, unless it is 0.
+	confirmations  confirmations
 }
 
 // feedWindow is how many bytes of feeds may be on their way to a node, and one feed more.
@@ -69,7 +69,7 @@ func (n *Node) Unsubscribed(filter string, stored bool, shard byte) {
 
 // RetainedChanged implements an optional method of broker.Cluster.
 func (n *Node) RetainedChanged(topic string, done func()) {
-	n.inbound.do(func() { n.inbound.noteOutdated(store.ShardOf(topic)) })
+	n.inbound.do(func() { n.inbound.noteRetainedChange(store.ShardOf(topic)) })
 	n.announcements.announceRetained(topic, 0, done)
 }
 
@@ -92,7 +92,7 @@ func (f *feeds) countsOf(to destination) filterCounts {
 }
 
 func (f *feeds) subscribe(filter string, to destination) {
-	f.noteAttendance(filter)
+	f.noteGroupChange(filter)
 	counts := f.countsOf(to)
 	counts[filter]++
 	if counts[filter] == 1 && f.view.nodeOf(to) == f.view.id {
@@ -103,7 +103,7 @@ func (f *feeds) subscribe(filter string, to destination) {
 }
 
 func (f *feeds) unsubscribe(filter string, to destination) {
-	f.noteAttendance(filter)
+	f.noteGroupChange(filter)
 	switch counts := f.countsOf(to); counts[filter] {
 	case 0: // The shard is lost.
 	case 1:
@@ -160,7 +160,7 @@ func (f *feeds) flush(l *feedLink) {
 			l.unsent.Remove(shard)
 			continue
 		}
-		if l.awaitedAnswer != 0 {
+		if l.awaitedBarrier != 0 {
 			continue
 		}
 		l.unsent.Remove(shard)
@@ -169,21 +169,21 @@ func (f *feeds) flush(l *feedLink) {
 		l.confirmations.request(f.view, l.to, shard)
 		l.inflightBytes += len(frame)
 		if l.inflightBytes >= feedWindow() {
-			l.awaitedAnswer, l.inflightBytes = f.view.lastAsk.Add(1), 0
-			f.view.send(l.to, numberFrame(frameAsk, l.awaitedAnswer))
+			l.awaitedBarrier, l.inflightBytes = f.view.lastBarrier.Add(1), 0
+			f.view.send(l.to, numberFrame(frameBarrier, l.awaitedBarrier))
 		}
 	}
 }
 
-// learnAnswer handles an answer that says that a node has handled some feeds.
-func (f *feeds) learnAnswer(from, number uint64) {
+// learnBarrierAck handles an answer that says that a node has handled some feeds.
+func (f *feeds) learnBarrierAck(from, number uint64) {
 	l := f.links[from]
 	if l == nil {
 		return
 	}
-	l.confirmations.learnAnswer(number)
-	if l.awaitedAnswer == number {
-		l.awaitedAnswer = 0
+	l.confirmations.learnBarrierAck(number)
+	if l.awaitedBarrier == number {
+		l.awaitedBarrier = 0
 		f.flush(l)
 	}
 }

@@ -49,9 +49,9 @@ func linkedNode(level, members int, o Options) *Node {
 	n.SetMembers(members)
 	for node := range uint64(members) {
 		n.Up(node + 1)
-		n.view.peers[node+1].fed = true
+		n.view.peers[node+1].hasSentFilters = true
 	}
-	n.view.fed = store.AllShards
+	n.view.withFeed = store.AllShards
 	for i := range n.view.shards {
 		n.view.shards[i].owner = 2
 	}

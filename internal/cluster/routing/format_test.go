@@ -39,7 +39,7 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 	var shards store.ShardSet
 	shards.Add(200)
 	streams := []*stream{{destination: destination{shard: 7}}, {destination: nodeDestination(9)}}
-	sent := &inflightFrame{fresh: shards, streams: streams, transfer: &transfer{
+	sent := &inflightFrame{restarted: shards, streams: streams, transfer: &transfer{
 		parcel: &broker.Parcel{Message: m, Group: "$share/g/a/#", Retain: true},
 		source: 5, number: 6,
 	}}
@@ -52,21 +52,21 @@ func TestFramesKeepTheirLevel(t *testing.T) {
 	lines := frameKinds(t)
 	for _, frame := range [][]byte{
 		lostFrame(7, 300), filterFrame(frameSubscribed, true, 7, "a/#"),
-		claimFrame(frameClaim, "dev", 300, true), retainedFrame(m), numberFrame(frameAsk, 300),
+		claimFrame(frameClaim, "dev", 300, true), retainedFrame(m), numberFrame(frameBarrier, 300),
 		parcelFrame(300, sent), replyFrame(300, &shards, true),
 		batched([]*store.Message{m}, parcelFrame(300, sent)),
 		ownerlessFrame(7, []string{"a/#"}),
 		ownerlessFrame(7, hashed.routes.filtersOf(7)),
 		ownerlessFrame(7, shaped.routes.filtersOf(7)),
 		sizeFrame(7, size), digestFrame("a/b"), hashed.feeds.shardFrame(7),
-		absentFrame("$share/g/a/#", shards), liveFrame([]string{"a/#"}),
+		absentFrame("$share/g/a/#", shards), cleanFiltersFrame([]string{"a/#"}),
 		listenersFrame([]broker.Door{{Listener: "1883", Order: 1, Reference: "a:1883"}}),
 		pong{own: 1767323045000, agreed: 1767323046000, isBusy: true}.frame(),
 		(&gaps{leftOut: map[uint64]bool{9: true, 300: true}}).leftOutFrame(),
 		(&broker.Parcel{
 			Message: m, Birth: &broker.Birth{Stamp: 1, Client: 2, Connection: 3},
 			Served: &[]string{"$share/g/a/#"},
-		}).Append([]byte{frameCast}),
+		}).Append([]byte{frameQoS0}),
 	} {
 		lines = append(lines, fmt.Sprintf("%c %x", frame[0], frame[1:]))
 	}

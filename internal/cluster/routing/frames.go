@@ -10,28 +10,28 @@ import (
 
 // A frame begins with its kind. Each kind has a function that writes it, and a case in receive.go.
 const (
-	frameShard        = 'S' // all that others must know of a shard: see shardFeed
-	frameLost         = 'L' // the sender does not own a shard any more: shard, epoch
-	frameLive         = 'V' // all filters of the sessions that are not stored
-	frameSubscribed   = 'U' // stored, shard, filter
-	frameUnsubscribed = 'D' // stored, shard, filter
-	frameRetained     = 'R' // a retained message of a shard of the sender
-	frameAsk          = 'Q' // number: answer when everything before is known
-	frameAskAll       = 'W' // number: the same for new subscriptions; see question
-	frameAnswer       = 'A' // number
-	frameParcel       = 'P' // see parcelFrame
-	frameOwn          = 'I' // number of an inflightFrame: frameParcel from a node to itself
-	frameCast         = 'C' // a Parcel at QoS 0, which nobody answers
-	frameClaim        = 'c' // stored, number, key: the sender is about to accept a client
-	frameGrant        = 'g' // stored, number, key: the sender knows that
-	frameEvict        = 'e' // stored, number, key: the client has connected to another node
-	frameRelease      = 'r' // stored, number, key: the client has left
-	frameHave         = 'h' // stored, number, key: the sender has had the client for some time
-	frameWaits        = 'w' // question, number: is a client still there that was passed on?
-	frameWaiting      = 'y' // question, 1 if it is there
-	frameListeners    = 'O' // the listeners of the sender, for clients that are sent there
-	frameAbsent       = 'a' // shards, a shared subscription: all its members there are away
-	frameReply        = 'Y' // number of the frame, missing shards, taken
+	frameShard            = 'S' // all that others must know of a shard: see shardFeed
+	frameLost             = 'L' // the sender does not own a shard any more: shard, epoch
+	frameCleanFilters     = 'V' // all filters of the sessions that are not stored
+	frameSubscribed       = 'U' // stored, shard, filter
+	frameUnsubscribed     = 'D' // stored, shard, filter
+	frameRetained         = 'R' // a retained message of a shard of the sender
+	frameBarrier          = 'Q' // number: answer when everything before is known
+	frameSubscribeBarrier = 'W' // number: the same for new subscriptions; see question
+	frameBarrierAck       = 'A' // number
+	frameParcel           = 'P' // see parcelFrame
+	frameOwn              = 'I' // number of an inflightFrame: frameParcel from a node to itself
+	frameQoS0             = 'C' // a Parcel at QoS 0, which nobody answers
+	frameClaim            = 'c' // stored, number, key: the sender is about to accept a client
+	frameGrant            = 'g' // stored, number, key: the sender knows that
+	frameEvict            = 'e' // stored, number, key: the client has connected to another node
+	frameRelease          = 'r' // stored, number, key: the client has left
+	frameConnected        = 'h' // stored, number, key: the sender has had the client for some time
+	frameClientQuery      = 'w' // question, number: is a client still there that was passed on?
+	frameClientStatus     = 'y' // question, 1 if it is there
+	frameListeners        = 'O' // the listeners of the sender, for clients that are sent there
+	frameAbsent           = 'a' // shards, a shared subscription: all its members there are away
+	frameReply            = 'Y' // number of the frame, missing shards, taken
 
 	// from level 2 on
 	framePaced     = 'p' // frameParcel for a message of a backlog: the reply waits for room
@@ -126,7 +126,9 @@ func readShard(kind byte, d *wire.Decoder) *shardFeed {
 	return f
 }
 
-func liveFrame(filters []string) []byte { return appendFilters([]byte{frameLive}, filters) }
+func cleanFiltersFrame(filters []string) []byte {
+	return appendFilters([]byte{frameCleanFilters}, filters)
+}
 
 func lostFrame(shard byte, epoch uint64) []byte {
 	return binary.AppendUvarint([]byte{frameLost, shard}, epoch)
@@ -174,7 +176,7 @@ func parcelFrame(number uint64, to *inflightFrame) []byte {
 		b[0] = frameBacklog
 	}
 	b = binary.BigEndian.AppendUint64(b, t.source)
-	return p.Append(wire.AppendShards(binary.AppendUvarint(b, t.number), &to.fresh))
+	return p.Append(wire.AppendShards(binary.AppendUvarint(b, t.number), &to.restarted))
 }
 
 // parcel returns the Parcel with only the destinations of the frame.

@@ -27,21 +27,21 @@ type gaps struct {
 
 	lastOmission time.Time // This is when a message last left out a node.
 	// forgotten has when nodes were forgotten that had got all messages until then.
-	forgotten    map[uint64]time.Time
-	lastQuorum   time.Time // This is the last tick with a quorum.
-	quorumSince  time.Time // This is when the node got a quorum again after a long time.
-	absentFrom   time.Time // This is the last tick with a quorum before that long time.
-	lastNeedless time.Time // This is the last tick at which the others were a quorum without it.
-	isolatedFrom time.Time // This is when the node lost its quorum. It is zero while it has one.
-	lastCleared  time.Time // This is when it disconnected subscribers for lack of a quorum.
-	wasIsolated  bool      // It has done so, and does not know all shards again yet.
-	unconfirmed  int64     // It counts the messages at QoS 2 whose member was on a lost node.
+	forgotten       map[uint64]time.Time
+	lastQuorum      time.Time // This is the last tick with a quorum.
+	quorumSince     time.Time // This is when the node got a quorum again after a long time.
+	absentFrom      time.Time // This is the last tick with a quorum before that long time.
+	lastDispensable time.Time // This is the last tick at which the others were a quorum without it.
+	isolatedFrom    time.Time // This is when the node lost its quorum. It is zero while it has one.
+	lastDisconnect  time.Time // This is when it disconnected subscribers for lack of a quorum.
+	wasIsolated     bool      // It has done so, and does not know all shards again yet.
+	unconfirmed     int64     // It counts the messages at QoS 2 whose member was on a lost node.
 
 	leftOut map[uint64]bool // These nodes may miss messages, and know of no gap: see leftout.go.
 }
 
-// remembered is for how long a node remembers that it has forgotten another one.
-const remembered = time.Hour
+// forgottenNodeMemory is for how long a node remembers that it has forgotten another one.
+const forgottenNodeMemory = time.Hour
 
 func newGaps(v *view) *gaps {
 	return &gaps{
@@ -82,7 +82,7 @@ func (g *gaps) addUnknownNodes(topic []byte, p *broker.Parcel, stale bool) {
 		g.noteOmission()
 	}
 	for id, peer := range v.peers {
-		if id == v.id || peer.fed && !stale || slices.Contains(p.Nodes, id) {
+		if id == v.id || peer.hasSentFilters && !stale || slices.Contains(p.Nodes, id) {
 			continue
 		}
 		// After the end of a link, SUBACKs wait for Grace.
@@ -96,7 +96,9 @@ func (g *gaps) addUnknownNodes(topic []byte, p *broker.Parcel, stale bool) {
 // transfers would wait until it has handled all feeds of the new link.
 func (o *outbound) dropUnwantedByNode(node uint64) {
 	s := o.nodeStreams[node]
-	matches := func(m *store.Message) bool { return o.routes.leadsTo(s.destination, m.Topic) }
+	matches := func(m *store.Message) bool {
+		return o.routes.hasMatchingFilter(s.destination, m.Topic)
+	}
 	for _, t := range slices.Clone(s.transfers) {
 		o.serveLateGroups(t)
 		p := t.parcel
@@ -114,7 +116,7 @@ func (o *outbound) dropUnwantedByNode(node uint64) {
 func (g *gaps) hasLastingQuorum(now time.Time) bool {
 	t := &g.view.timeouts
 	if g.othersHaveQuorum() {
-		g.lastNeedless = now
+		g.lastDispensable = now
 	}
 	if !g.view.hasQuorum() {
 		return false
@@ -132,14 +134,14 @@ func (g *gaps) noteIsolation(now time.Time) {
 	switch v := g.view; {
 	case v.hasQuorum():
 		g.isolatedFrom = time.Time{}
-		if g.wasIsolated && v.allResolved() {
+		if g.wasIsolated && v.knowsAllFilters() {
 			g.wasIsolated = false
 			g.disconnect(v.broker.EndUnretained)
 		}
 	case g.isolatedFrom.IsZero():
 		g.isolatedFrom = now
-	case g.lastCleared.Before(g.isolatedFrom) && now.Sub(g.isolatedFrom) >= v.timeouts.grace:
-		g.wasIsolated, g.lastCleared = true, now
+	case g.lastDisconnect.Before(g.isolatedFrom) && now.Sub(g.isolatedFrom) >= v.timeouts.grace:
+		g.wasIsolated, g.lastDisconnect = true, now
 		g.disconnectSubscribers()
 	}
 }
@@ -154,7 +156,7 @@ func (g *gaps) othersHaveQuorum() bool {
 // waited for it.
 func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
 	// The others may have removed a member since, so their present number does not tell.
-	othersWentOn := !g.lastNeedless.Before(g.absentFrom)
+	othersWentOn := !g.lastDispensable.Before(g.absentFrom)
 	if othersWentOn && downSince.Before(g.quorumSince.Add(g.view.timeouts.grace)) {
 		// It has gone while this node was away, and cannot report what it has left out.
 		g.disconnectSubscribers()
@@ -165,7 +167,7 @@ func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
 		return
 	}
 	maps.DeleteFunc(g.forgotten,
-		func(_ uint64, t time.Time) bool { return now.Sub(t) > remembered })
+		func(_ uint64, t time.Time) bool { return now.Sub(t) > forgottenNodeMemory })
 	g.forgotten[node] = now
 }
 
@@ -173,15 +175,16 @@ func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
 func (g *gaps) newPeer(node uint64) *peer {
 	omitted := !g.lastOmission.IsZero() && !g.lastOmission.Before(g.forgotten[node])
 	delete(g.forgotten, node)
-	return &peer{mayMissGap: omitted && g.view.supports(clusterlevel.Gaps)}
+	return &peer{needsGapReport: omitted && g.view.supports(clusterlevel.Gaps)}
 }
 
-// report tells a node that a message may have left it out. A link may end before it has carried
-// anything, so each new one repeats the report, until one has brought an answer.
-func (g *gaps) report(to uint64) {
-	if p := g.view.peers[to]; p.mayMissGap {
+// sendGapReport tells a node that a message may have left it out. A link may end before it has
+// carried anything, so each new one repeats the report, until one has brought an answer.
+func (g *gaps) sendGapReport(to uint64) {
+	if p := g.view.peers[to]; p.needsGapReport {
 		g.view.send(to, []byte{frameGap})
-		p.mayMissGap = g.view.supports(clusterlevel.Numbers) // Before that level nothing answers.
+		// Before that level nothing answers.
+		p.needsGapReport = g.view.supports(clusterlevel.Numbers)
 	}
 }
 

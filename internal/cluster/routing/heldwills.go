@@ -43,8 +43,8 @@ type heldWills struct {
 	endsAlone bool
 }
 
-// resume takes over what the last run has left.
-func (ws *wills) resume(o Options) {
+// restoreHeld takes over what the last run has left.
+func (ws *wills) restoreHeld(o Options) {
 	v, held := ws.view, &ws.held
 	held.sets, held.settled = make(map[uint64]*willSet), o.HeldWillsSettled
 	for _, c := range o.Held.Clients {
@@ -98,12 +98,12 @@ func (ws *wills) requestHeld(now time.Time) {
 		return
 	}
 	for _, s := range ws.held.sets {
-		ws.request(s, now)
+		ws.requestDue(s, now)
 	}
 }
 
 // settleHeld forgets the held wills that the ledger of a shard has.
-func (ws *wills) settleHeld(shard byte, e *entry) {
+func (ws *wills) settleHeld(shard byte, e *ledgerEntry) {
 	s := ws.held.sets[e.origin]
 	if s == nil {
 		return
@@ -113,9 +113,9 @@ func (ws *wills) settleHeld(shard byte, e *entry) {
 	s.inflightBytes -= p.inflightBytes
 	p.inflightBytes, p.requested = 0, time.Time{}
 	if len(p.due) == 0 {
-		s.open.Remove(shard)
+		s.needsRequest.Remove(shard)
 	}
-	if s.open.Empty() {
+	if s.needsRequest.Empty() {
 		delete(ws.held.sets, s.origin)
 	}
 	if len(ws.held.sets) == 0 && ws.held.settled != nil {

@@ -19,12 +19,12 @@ type inbound struct {
 	// refusing has, for each link, the shards that refuse its messages until a new series begins.
 	refusing map[uint64]*store.ShardSet
 	// lastNumber has the last message of each source that the clean sessions here have got.
-	lastNumber map[uint64]uint64
-	held       []*arrival // Their replies wait until queues have room: see pace.go.
-	stamps     stamps
-	topics     [store.Shards]*register // Only the shards of this node have one.
-	// outdated has the shards whose retained messages this node has changed as a former owner.
-	outdated store.ShardSet
+	lastNumber     map[uint64]uint64
+	delayedReplies []*arrival // Their replies wait until queues have room: see pace.go.
+	stamps         recentStamps
+	topics         [store.Shards]*register // Only the shards of this node have one.
+	// needsFeed has the shards whose retained messages this node has changed as a former owner.
+	needsFeed store.ShardSet
 
 	// arriving is held from the comparison of a stamp until the store has the command, so that both
 	// have the same order. It is taken before all other locks.
@@ -34,21 +34,21 @@ type inbound struct {
 // arrival is a frame with a message that is being delivered. Its methods are called without locks,
 // but for accept.
 type arrival struct {
-	in       *inbound
-	from     uint64
-	frame    uint64 // This is the number of the frame.
-	delivery broker.Arrival
-	more     []*store.Message // These are the further messages of delivery.
-	asked    store.ShardSet   // These are all shards that the frame is for.
-	paced    bool             // The message is of a backlog.
-	stamp    uint64           // It is 0 unless the message is retained.
-	topic    uint64           // This is the digest of the topic, if stamps has the stamp.
+	in        *inbound
+	from      uint64
+	frame     uint64 // This is the number of the frame.
+	delivery  broker.Arrival
+	more      []*store.Message // These are the further messages of delivery.
+	addressed store.ShardSet   // These are all shards that the frame is for.
+	paced     bool             // The message is of a backlog.
+	stamp     uint64           // It is 0 unless the message is retained.
+	topic     uint64           // This is the digest of the topic, if stamps has the stamp.
 
-	mu      sync.Mutex
-	pending int // Deliver must return, and the store must have everything.
-	missing store.ShardSet
-	taken   bool
-	err     error
+	mu           sync.Mutex
+	pendingSteps int // Deliver must return, and the store must have everything.
+	missing      store.ShardSet
+	taken        bool
+	err          error
 }
 
 func newInbound(v *view, f *feeds, as *announcements, ws *wills) *inbound {
@@ -65,7 +65,7 @@ func (in *inbound) linkDown(to uint64) { delete(in.refusing, to) }
 // receive decodes the rest of a parcelFrame, and delivers its message.
 func (a *arrival) receive(d *wire.Decoder) error {
 	a.frame, a.delivery.Source, a.delivery.Number = d.Uint(), d.Fixed(), d.Uint()
-	fresh := d.Shards()
+	restarted := d.Shards()
 	if d.Bad {
 		return d.Err()
 	}
@@ -76,7 +76,7 @@ func (a *arrival) receive(d *wire.Decoder) error {
 	for _, m := range a.more {
 		m.Origin = p.Message.Origin
 	}
-	a.deliver(p, &fresh)
+	a.deliver(p, &restarted)
 	return nil
 }
 
@@ -92,16 +92,16 @@ func (in *inbound) receiveOwn(o *outbound, number uint64) {
 		in: in, from: in.view.id, frame: number, paced: frame.paced, stamp: t.stamp, more: t.more,
 	}
 	a.delivery.Source, a.delivery.Number, a.delivery.IsBacklog = t.source, t.number, frame.isBacklog
-	a.deliver(&p, &frame.fresh)
+	a.deliver(&p, &frame.restarted)
 }
 
-// receiveCast gives a message at QoS 0 to the broker. The caller holds no lock.
-func (in *inbound) receiveCast(from uint64, d *wire.Decoder, out *broker.Flusher) error {
+// receiveQoS0 gives a message at QoS 0 to the broker. The caller holds no lock.
+func (in *inbound) receiveQoS0(from uint64, d *wire.Decoder, out *broker.Flusher) error {
 	p, err := broker.DecodeParcel(d.P)
 	if err != nil {
 		return err
 	}
-	if in.wills.isOvertaken(p) {
+	if in.wills.isOutdatedWill(p) {
 		return nil
 	}
 	a := &broker.Arrival{
@@ -119,24 +119,24 @@ func (in *inbound) receiveCast(from uint64, d *wire.Decoder, out *broker.Flusher
 	return nil
 }
 
-func (a *arrival) deliver(p *broker.Parcel, fresh *store.ShardSet) {
+func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 	in, d := a.in, &a.delivery
-	a.asked, a.pending, a.taken = p.Shards, 2, true
+	a.addressed, a.pendingSteps, a.taken = p.Shards, 2, true
 	d.Message, d.More, d.Shards, d.Group, d.Retain = p.Message, &a.more, p.Shards, p.Group, p.Retain
 	d.Here = slices.Contains(p.Nodes, in.view.id)
 	shard := store.ShardOf(p.Message.Topic)
 	if p.Birth != nil && p.Retain {
 		a.stamp = p.Birth.Stamp
 	}
-	isOvertaken := in.wills.isOvertaken(p)
+	isOutdatedWill := in.wills.isOutdatedWill(p)
 	if a.stamp != 0 && p.Shards.Has(shard) {
 		in.arriving[shard].Lock()
 		defer in.arriving[shard].Unlock()
 	}
 	in.do(func() {
-		a.accept(fresh)
+		a.dropRefusedAndRepeated(restarted)
 		switch {
-		case isOvertaken:
+		case isOutdatedWill:
 			d.Here, d.Shards = false, store.ShardSet{}
 		case a.stamp == 0 || !d.Shards.Has(shard):
 		default:
@@ -144,11 +144,11 @@ func (a *arrival) deliver(p *broker.Parcel, fresh *store.ShardSet) {
 		}
 	})
 	if !d.Here && d.Shards.Empty() {
-		a.pending, a.paced = 1, false
-		a.event(nil)
+		a.pendingSteps, a.paced = 1, false
+		a.finishStep(nil)
 		return
 	}
-	missing, taken := in.view.broker.Deliver(d, a.event)
+	missing, taken := in.view.broker.Deliver(d, a.finishStep)
 	a.mu.Lock()
 	for i := range missing {
 		a.missing[i] |= missing[i]
@@ -156,19 +156,20 @@ func (a *arrival) deliver(p *broker.Parcel, fresh *store.ShardSet) {
 	a.taken = taken
 	a.mu.Unlock()
 	a.refuse(&missing)
-	a.event(nil)
+	a.finishStep(nil)
 }
 
-// accept removes the destinations that must not get the message: shards whose earlier messages were
-// refused, and the clean sessions if they have it already. It needs the lock of inbound.
-func (a *arrival) accept(fresh *store.ShardSet) {
+// dropRefusedAndRepeated removes the destinations that must not get the message: shards whose
+// earlier messages were refused, and the clean sessions if they have it already. It needs the lock
+// of inbound.
+func (a *arrival) dropRefusedAndRepeated(restarted *store.ShardSet) {
 	d, refusing := &a.delivery, a.in.refusing[a.from]
 	if refusing == nil { // The link has ended.
 		a.missing, d.Shards, d.Here = d.Shards, store.ShardSet{}, false
 		return
 	}
 	for i := range refusing {
-		refusing[i] &^= fresh[i]
+		refusing[i] &^= restarted[i]
 		a.missing[i] = d.Shards[i] & refusing[i]
 		d.Shards[i] &^= a.missing[i]
 	}
@@ -200,8 +201,8 @@ func (a *arrival) refuse(missing *store.ShardSet) {
 	})
 }
 
-// event notes that Deliver has returned, or that the store has everything or has failed.
-func (a *arrival) event(err error) {
+// finishStep notes that Deliver has returned, or that the store has everything or has failed.
+func (a *arrival) finishStep(err error) {
 	if err != nil {
 		a.refuse(&a.delivery.Shards)
 	}
@@ -209,16 +210,16 @@ func (a *arrival) event(err error) {
 	if err != nil {
 		a.err = err
 	}
-	a.pending--
-	pending := a.pending
+	a.pendingSteps--
+	pending := a.pendingSteps
 	a.mu.Unlock()
 	if pending > 0 {
 		return
 	}
 	if a.err != nil { // A shard that has the message recognizes it if it comes again.
-		a.missing = a.asked
+		a.missing = a.addressed
 	}
-	if a.delivery.Retain && a.asked.Has(store.ShardOf(a.delivery.Message.Topic)) {
+	if a.delivery.Retain && a.addressed.Has(store.ShardOf(a.delivery.Message.Topic)) {
 		a.replyRetained()
 	} else {
 		a.reply()
@@ -236,7 +237,7 @@ func (a *arrival) replyRetained() {
 			in.stamps.withdraw(a.topic, a.stamp)
 		}
 		if attempted {
-			in.noteOutdated(shard)
+			in.noteRetainedChange(shard)
 		}
 	})
 	switch {
@@ -253,7 +254,7 @@ func (a *arrival) replyRetained() {
 func (a *arrival) reply() {
 	in := a.in
 	if a.paced && in.view.broker.Crowded(&a.delivery) {
-		in.do(func() { in.held = append(in.held, a) })
+		in.do(func() { in.delayedReplies = append(in.delayedReplies, a) })
 		return
 	}
 	in.view.read(func() { in.view.send(a.from, replyFrame(a.frame, &a.missing, a.taken)) })

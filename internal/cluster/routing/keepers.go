@@ -18,10 +18,10 @@ import (
 // keeperState is what the origin knows of the shards that a linked node keeps.
 type keeperState struct {
 	// replicaOf has the shards of which the node is a replica. It is nil until the node has said.
-	replicaOf *store.ShardSet
-	wanted    store.ShardSet // It should keep these.
-	given     store.ShardSet // It gets each change of these.
-	kept      store.ShardSet // It has confirmed that it has these.
+	replicaOf       *store.ShardSet
+	assigned        store.ShardSet // It should keep these.
+	sent            store.ShardSet // It gets each change of these.
+	confirmedShards store.ShardSet // It has confirmed that it has these.
 
 	// unconfirmed is the batch of shards that is on its way, or nil.
 	unconfirmed *keptShards
@@ -29,8 +29,8 @@ type keeperState struct {
 	isCurrent bool
 	// orphans has the shards of lost origins that the node has not got from this one.
 	orphans map[uint64]*store.ShardSet
-	// told is what this node has said of its own replicas, or nil.
-	told *store.ShardSet
+	// sentReplicaOf is what this node has said of its own replicas, or nil.
+	sentReplicaOf *store.ShardSet
 }
 
 // keptShards says that a node has all wills of some shards up to a number.
@@ -57,10 +57,10 @@ const (
 type willCopies interface {
 	// begin starts to send a new link the wills that its node must have.
 	begin(to uint64, r *willReplica)
-	// tend follows changes of links, owners and replicas.
-	tend()
-	// needed returns how many other nodes must have a will before its client gets CONNACK.
-	needed(shard byte) int
+	// update follows changes of links, owners and replicas.
+	update()
+	// copiesNeeded returns how many other nodes must have a will before its client gets CONNACK.
+	copiesNeeded(shard byte) int
 	// positionFrame returns the frame that says how current the copy of a lost node's wills is.
 	positionFrame(s *willSet) []byte
 }
@@ -73,15 +73,15 @@ func (k keeperCopies) begin(_ uint64, r *willReplica) {
 	r.orphans = make(map[uint64]*store.ShardSet)
 	for origin, s := range k.sets {
 		if !k.view.links[origin] && s != k.own {
-			r.orphans[origin] = new(s.held)
+			r.orphans[origin] = new(s.presentShards)
 		}
 	}
 }
 
-func (k keeperCopies) tend() { k.tendKeepers() }
+func (k keeperCopies) update() { k.updateKeepers() }
 
-// needed returns so many that they are a majority of the shard's replicas, with this node.
-func (k keeperCopies) needed(shard byte) int {
+// copiesNeeded returns so many that they are a majority of the shard's replicas, with this node.
+func (k keeperCopies) copiesNeeded(shard byte) int {
 	majority := k.placement.replicas/2 + 1
 	if k.placement.shards.Has(shard) {
 		majority--
@@ -91,45 +91,45 @@ func (k keeperCopies) needed(shard byte) int {
 
 func (keeperCopies) positionFrame(s *willSet) []byte { return positionsOf(s).frame() }
 
-// tendKeepers tells the other nodes if the replicas of this one have changed, and moves shards
+// updateKeepers tells the other nodes if the replicas of this one have changed, and moves shards
 // between keepers.
-func (ws *wills) tendKeepers() {
+func (ws *wills) updateKeepers() {
 	now := placement{store.AllShards, ws.view.members}
 	if ws.replicasHere != nil {
 		now.shards, now.replicas = ws.replicasHere()
 	}
-	if now != ws.placement || ws.mustChoose {
-		ws.placement, ws.mustChoose = now, false
+	if now != ws.placement || ws.mustChooseKeepers {
+		ws.placement, ws.mustChooseKeepers = now, false
 		ws.chooseKeepers()
 	}
 	for to, r := range ws.replicas {
-		if r.told == nil || *r.told != now.shards {
-			r.told = new(now.shards)
-			ws.view.send(to, shardsFrame(frameReplicaOf, r.told))
+		if r.sentReplicaOf == nil || *r.sentReplicaOf != now.shards {
+			r.sentReplicaOf = new(now.shards)
+			ws.view.send(to, shardsFrame(frameReplicaOf, r.sentReplicaOf))
 		}
 		ws.sendBatch(to, r)
 	}
 }
 
 func (ws *wills) learnReplicaOf(from uint64, shards store.ShardSet) {
-	ws.replicas[from].replicaOf, ws.mustChoose = &shards, true
-	ws.view.copies.tend()
+	ws.replicas[from].replicaOf, ws.mustChooseKeepers = &shards, true
+	ws.view.copies.update()
 }
 
-// chooseKeepers sets keeperState.wanted of all linked nodes.
+// chooseKeepers sets keeperState.assigned of all linked nodes.
 func (ws *wills) chooseKeepers() {
 	for _, r := range ws.replicas {
 		if r.replicaOf != nil {
-			r.wanted = *r.replicaOf
+			r.assigned = *r.replicaOf
 		}
 	}
 	for shard := range store.AllShards.All {
 		if owner := ws.replicas[ws.view.owner(shard)]; owner != nil && owner.replicaOf != nil {
-			owner.wanted.Add(shard)
+			owner.assigned.Add(shard)
 		}
-		lacking := max(minKeepers, ws.view.copies.needed(shard))
+		lacking := max(minKeepers, ws.view.copies.copiesNeeded(shard))
 		for _, r := range ws.replicas {
-			if r.wanted.Has(shard) {
+			if r.assigned.Has(shard) {
 				lacking--
 			}
 		}
@@ -145,11 +145,11 @@ func (ws *wills) addSpareKeeper(shard byte) {
 	var best *willReplica
 	var bestRank uint64
 	for node, r := range ws.replicas {
-		if r.replicaOf == nil || r.wanted.Has(shard) {
+		if r.replicaOf == nil || r.assigned.Has(shard) {
 			continue
 		}
 		rank := rendezvous.Rank(uint64(shard), node) >> 1
-		if r.given.Has(shard) {
+		if r.sent.Has(shard) {
 			rank |= 1 << 63
 		}
 		if best == nil || rank > bestRank {
@@ -157,7 +157,7 @@ func (ws *wills) addSpareKeeper(shard byte) {
 		}
 	}
 	if best != nil {
-		best.wanted.Add(shard)
+		best.assigned.Add(shard)
 	}
 }
 
@@ -165,35 +165,35 @@ func (ws *wills) addSpareKeeper(shard byte) {
 func (ws *wills) sendBatch(to uint64, r *willReplica) {
 	isCopyingWholeSets := r.copying == nil || len(r.copying) > 0
 	isReady := r.replicaOf != nil && r.unconfirmed == nil && !isCopyingWholeSets
-	hasAll := r.isCurrent && r.given == r.wanted && len(r.orphans) == 0
+	hasAll := r.isCurrent && r.sent == r.assigned && len(r.orphans) == 0
 	if !isReady || hasAll {
 		return
 	}
-	before, size := r.given, 0
+	before, size := r.sent, 0
 	for shard := range store.AllShards.All {
-		switch isGiven, isWanted := r.given.Has(shard), r.wanted.Has(shard); {
-		case isWanted && !isGiven && size < batchSize:
+		switch isSent, isAssigned := r.sent.Has(shard), r.assigned.Has(shard); {
+		case isAssigned && !isSent && size < batchSize:
 			size += ws.sendShard(to, ws.own, shard)
-			r.given.Add(shard)
-		case isGiven && !isWanted && ws.isWithAllKeepers(shard):
-			r.given.Remove(shard)
-			r.kept.Remove(shard)
+			r.sent.Add(shard)
+		case isSent && !isAssigned && ws.isWithAllKeepers(shard):
+			r.sent.Remove(shard)
+			r.confirmedShards.Remove(shard)
 		}
 	}
 	size += ws.sendOrphans(to, r, batchSize-size)
-	if r.isCurrent && r.given == before && size == 0 {
+	if r.isCurrent && r.sent == before && size == 0 {
 		return
 	}
-	r.isCurrent, r.unconfirmed = true, &keptShards{r.given, ws.own.highest}
-	ws.view.send(to, shardsFrame(frameKeep, &r.given))
+	r.isCurrent, r.unconfirmed = true, &keptShards{r.sent, ws.own.highest}
+	ws.view.send(to, shardsFrame(frameKeep, &r.sent))
 }
 
 // isWithAllKeepers reports whether all nodes that should keep a shard have confirmed its wills.
 func (ws *wills) isWithAllKeepers(shard byte) bool {
 	lastAdded := ws.own.shards[shard].lastAdded
 	for _, r := range ws.replicas {
-		hasAll := r.kept.Has(shard) && r.confirmed >= lastAdded
-		if r.replicaOf == nil || r.wanted.Has(shard) && !hasAll {
+		hasAll := r.confirmedShards.Has(shard) && r.confirmedUpTo >= lastAdded
+		if r.replicaOf == nil || r.assigned.Has(shard) && !hasAll {
 			return false
 		}
 	}
@@ -221,10 +221,10 @@ func (ws *wills) sendOrphans(to uint64, r *willReplica, limit int) (size int) {
 
 // sendShard sends all wills of one shard of a set, and returns their size.
 func (ws *wills) sendShard(to uint64, s *willSet, shard byte) (size int) {
-	p := &shardPart{origin: s.origin, shard: shard, version: s.versionOf(shard)}
+	p := &shardPart{origin: s.origin, shard: shard, shardVersion: s.versionOf(shard)}
 	left := slices.Collect(maps.Values(s.shards[shard].wills))
 	for !p.last {
-		p.wills, left = take(left)
+		p.wills, left = takeFrameOfWills(left)
 		p.last = len(left) == 0
 		frame := p.frame()
 		size += len(frame)
@@ -239,8 +239,9 @@ func (ws *wills) learnKept(from uint64) {
 	if r.unconfirmed == nil {
 		return
 	}
-	r.kept, r.confirmed = r.unconfirmed.shards, max(r.confirmed, r.unconfirmed.highest)
+	r.confirmedShards = r.unconfirmed.shards
+	r.confirmedUpTo = max(r.confirmedUpTo, r.unconfirmed.highest)
 	r.unconfirmed = nil
-	ws.wakeUncopied()
+	ws.wakeAwaitingCopies()
 	ws.sendBatch(from, r)
 }

@@ -44,7 +44,7 @@ func (r *routes) otherGroups(name string, qos byte, but []string) (groups []*bro
 		if slices.Contains(but, g.Shared()) {
 			return
 		}
-		if p := r.memberLocked(g, qos); p != nil {
+		if p := r.pickMemberLocked(g, qos); p != nil {
 			groups = append(groups, p)
 		}
 	})

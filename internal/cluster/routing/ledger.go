@@ -20,21 +20,21 @@ type ledgers struct {
 // ledger says which wills of the clients of a shard are published, or never will be. It is a value
 // in the shard. Only its owner uses it, for one transaction at a time.
 type ledger struct {
-	epoch    uint64   // The entries were read in this epoch. If it is 0, they must be read.
-	entries  []*entry // The one that has changed last is the last one.
-	requests []*request
+	epoch    uint64         // The entries were read in this epoch. If it is 0, they must be read.
+	entries  []*ledgerEntry // The one that has changed last is the last one.
+	requests []*publishRequest
 	busy     bool
 }
 
-// entry is the part of a ledger for one willSet.
-type entry struct {
+// ledgerEntry is the part of a ledger for one willSet.
+type ledgerEntry struct {
 	origin uint64
 	upTo   uint64 // It has all wills up to this number, because the origin was lost.
 	// numbers has other wills until the origin discards them, and when they were written or read.
 	numbers map[uint64]time.Time
 }
 
-func (e *entry) has(number uint64) bool {
+func (e *ledgerEntry) has(number uint64) bool {
 	_, ok := e.numbers[number]
 	return ok || number <= e.upTo
 }
@@ -55,8 +55,8 @@ var ledgerKeys = sync.OnceValue(func() (keys [store.Shards]string) {
 	return keys
 })
 
-// request asks the owner of a shard to publish wills. The answer is the entry of their set.
-type request struct {
+// publishRequest asks the owner of a shard to publish wills. The answer is the entry of their set.
+type publishRequest struct {
 	from   uint64 // If it is 0, the wills are only noted, and not published.
 	origin uint64
 	shard  byte
@@ -67,13 +67,13 @@ type request struct {
 	messages []*store.Will // These are the decoded wills, at the owner.
 }
 
-func (ls *ledgers) learnRequest(r *request) {
+func (ls *ledgers) learnRequest(r *publishRequest) {
 	v := ls.wills.view
 	if !v.owns(r.shard) || r.upTo != 0 && v.links[r.origin] {
 		return // The sender retries.
 	}
 	l := &ls.shards[r.shard]
-	l.requests = slices.DeleteFunc(l.requests, func(old *request) bool {
+	l.requests = slices.DeleteFunc(l.requests, func(old *publishRequest) bool {
 		return old.from == r.from && old.origin == r.origin // The new one repeats it.
 	})
 	l.requests = append(l.requests, r)
@@ -84,11 +84,11 @@ func (ls *ledgers) learnRequest(r *request) {
 func (ls *ledgers) revoke(w *will) {
 	shard := store.ShardOf(w.key)
 	l := &ls.shards[shard]
-	i := slices.IndexFunc(l.requests, func(r *request) bool {
+	i := slices.IndexFunc(l.requests, func(r *publishRequest) bool {
 		return r.from == 0 && r.origin == w.set.origin
 	})
 	if i < 0 {
-		i, l.requests = len(l.requests), append(l.requests, &request{origin: w.set.origin})
+		i, l.requests = len(l.requests), append(l.requests, &publishRequest{origin: w.set.origin})
 	}
 	if r := l.requests[i]; !slices.Contains(r.wills, w) {
 		r.wills = append(r.wills, w)
@@ -116,7 +116,7 @@ type ledgerTx struct {
 	wills    *wills
 	shard    byte
 	epoch    uint64
-	requests []*request
+	requests []*publishRequest
 
 	changed  bool
 	accepted []broker.KeptWill
@@ -135,7 +135,7 @@ type orphan struct {
 func (t *ledgerTx) run(read bool) {
 	ws, v := t.wills, store.Value{Table: ledgerTable, Key: ledgerKeys()[t.shard]}
 	l := &ws.ledgers.shards[t.shard]
-	var entries []*entry
+	var entries []*ledgerEntry
 	if read {
 		data, _, err := ws.view.broker.Store().Get(v.Table, v.Key)
 		if err == nil {
@@ -151,7 +151,7 @@ func (t *ledgerTx) run(read bool) {
 			l.epoch, l.entries = t.epoch, entries
 		}
 		for _, r := range t.requests {
-			t.post(l, r)
+			t.applyRequest(l, r)
 		}
 		if t.changed {
 			t.prune(l)
@@ -187,17 +187,17 @@ func (t *ledgerTx) isInEpoch() (stayed bool) {
 }
 
 // entry returns the entry of an origin, which may be an empty one that the ledger does not have.
-func (l *ledger) entry(origin uint64) *entry {
+func (l *ledger) entry(origin uint64) *ledgerEntry {
 	for _, e := range l.entries {
 		if e.origin == origin {
 			return e
 		}
 	}
-	return &entry{origin: origin, numbers: make(map[uint64]time.Time)}
+	return &ledgerEntry{origin: origin, numbers: make(map[uint64]time.Time)}
 }
 
-// post writes a request into the ledger, and collects the wills that were not there.
-func (t *ledgerTx) post(l *ledger, r *request) {
+// applyRequest writes a request into the ledger, and collects the wills that were not there.
+func (t *ledgerTx) applyRequest(l *ledger, r *publishRequest) {
 	e, changed := l.entry(r.origin), false
 	for i, w := range r.wills {
 		if e.has(w.number) {
@@ -221,7 +221,8 @@ func (t *ledgerTx) post(l *ledger, r *request) {
 		e.upTo, changed = r.upTo, true
 	}
 	if changed {
-		l.entries = append(slices.DeleteFunc(l.entries, func(o *entry) bool { return o == e }), e)
+		others := slices.DeleteFunc(l.entries, func(o *ledgerEntry) bool { return o == e })
+		l.entries = append(others, e)
 		t.changed = true
 	}
 }
@@ -230,14 +231,14 @@ func (t *ledgerTx) post(l *ledger, r *request) {
 // while, until the other copies have lost it, too.
 func (t *ledgerTx) prune(l *ledger) {
 	ws := t.wills
-	l.entries = slices.DeleteFunc(l.entries, func(e *entry) bool {
+	l.entries = slices.DeleteFunc(l.entries, func(e *ledgerEntry) bool {
 		set := ws.sets[e.origin]
 		current := set != nil && ws.view.links[e.origin] && set.source == set.origin &&
-			set.held.Has(t.shard)
+			set.presentShards.Has(t.shard)
 		maps.DeleteFunc(e.numbers, func(number uint64, since time.Time) bool {
 			return number <= e.upTo || current && number <= set.highest &&
 				set.shards[t.shard].wills[number] == nil &&
-				time.Since(since) > ws.view.timeouts.lost
+				time.Since(since) > ws.view.timeouts.lostNode
 		})
 		return e.upTo == 0 && len(e.numbers) == 0
 	})

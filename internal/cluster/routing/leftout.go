@@ -69,8 +69,8 @@ func (g *gaps) reportInPlaceOf(lost *peer) {
 		case p == nil:
 			g.lastOmission = time.Now()
 		default:
-			p.mayMissGap = true
-			g.report(id)
+			p.needsGapReport = true
+			g.sendGapReport(id)
 		}
 	}
 	lost.leavesOut = nil

@@ -69,7 +69,7 @@ type parts struct {
 	view          *view
 	routes        *routes
 	feeds         *feeds
-	records       *records
+	records       *ownerlessRecords
 	announcements *announcements
 	gaps          *gaps
 	outbound      *outbound

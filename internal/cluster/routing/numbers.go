@@ -59,7 +59,7 @@ func (n numbering) ClaimAs(
 	t.do(func() {
 		c = t.beginClaim(key, number, stored)
 		if c != nil {
-			c.stays = stays
+			c.checkConnected = stays
 		}
 	})
 	if c == nil || !n.node.awaitGrant(ctx, key, c) {

@@ -64,7 +64,7 @@ func TestNoNodeDeliversAWillAfterALaterConnection(t *testing.T) {
 			Message: &store.Message{Origin: store.OriginWill},
 			Birth:   n.BirthOf(store.OriginWill, "dev", connection),
 		}
-		if got := n.wills.isOvertaken(will); got != want {
+		if got := n.wills.isOutdatedWill(will); got != want {
 			t.Errorf("the will of connection %d is dropped: %t", connection, got)
 		}
 	}
@@ -74,19 +74,19 @@ func TestAWillIsStillOutdatedAfterItHasWaitedLong(t *testing.T) {
 	n := linkedNode(wire.Newest(), 3, Options{})
 	receive(t, n, 3, replacedFrame(6, "dev"))
 	n.wills.do(func() {
-		n.view.fed = store.AllShards
+		n.view.withFeed = store.AllShards
 		for hours := range time.Duration(4) {
 			n.wills.recent.expire(n.view, time.Now().Add(hours*time.Hour))
 		}
 	})
-	if n.wills.recent.of(digest("dev")) != 0 {
+	if n.wills.recent.claimOf(digest("dev")) != 0 {
 		t.Fatal("the client is still recent")
 	}
 	will := &broker.Parcel{
 		Message: &store.Message{Origin: store.OriginWill},
 		Birth:   n.BirthOf(store.OriginWill, "dev", 5),
 	}
-	if !n.wills.isOvertaken(will) {
+	if !n.wills.isOutdatedWill(will) {
 		t.Error("the will is delivered after a later connection")
 	}
 }

@@ -27,7 +27,7 @@ func (o arrivalOrder) announce(key string, c *localClaim) {
 	if !o.view.supports(clusterlevel.SharedWills) {
 		return
 	}
-	if !c.isGranted && !c.stored || len(o.wills.earlier(key, o.view.id, c.number)) > 0 {
+	if !c.isGranted && !c.stored || len(o.wills.blockingWills(key, o.view.id, c.number)) > 0 {
 		o.replaceEverywhere(key, c)
 	}
 	o.reportUnanswered(key, c)

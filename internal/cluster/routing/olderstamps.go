@@ -29,9 +29,9 @@ func (in *inbound) compareInMemory(a *arrival) {
 	a.delivery.Superseded = !in.stamps.note(a.topic, a.stamp)
 }
 
-// stamps has those of the values that were retained lately. They still count for a while after the
-// level has risen. The lock of inbound guards it.
-type stamps struct {
+// recentStamps has those of the values that were retained lately. They still count for a while
+// after the level has risen. The lock of inbound guards it.
+type recentStamps struct {
 	newer, older map[uint64]uint64 // The key is the digest of the topic.
 	rotated      time.Time
 }
@@ -39,11 +39,11 @@ type stamps struct {
 // maxStamps is how many topics one map of stamps has.
 const maxStamps = 1 << 18
 
-func (s *stamps) of(topic uint64) uint64 { return max(s.newer[topic], s.older[topic]) }
+func (s *recentStamps) stampOf(topic uint64) uint64 { return max(s.newer[topic], s.older[topic]) }
 
 // note reports whether a stamp is the latest one of its topic.
-func (s *stamps) note(topic, stamp uint64) bool {
-	if stamp < s.of(topic) {
+func (s *recentStamps) note(topic, stamp uint64) bool {
+	if stamp < s.stampOf(topic) {
 		return false
 	}
 	if len(s.newer) == maxStamps {
@@ -57,10 +57,10 @@ func (s *stamps) note(topic, stamp uint64) bool {
 }
 
 // withdraw forgets the stamp of a message that the store has not taken.
-func (s *stamps) withdraw(topic, stamp uint64) {
+func (s *recentStamps) withdraw(topic, stamp uint64) {
 	if s.newer[topic] == stamp {
 		delete(s.newer, topic)
 	}
 }
 
-func (s *stamps) rotate(now time.Time) { s.newer, s.older, s.rotated = nil, s.newer, now }
+func (s *recentStamps) rotate(now time.Time) { s.newer, s.older, s.rotated = nil, s.newer, now }

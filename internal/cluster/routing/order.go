@@ -70,14 +70,14 @@ func (o numberedOrder) rememberRecent(claims map[uint64]uint64) {
 // CONNECT with Clean Start would delete: that may wait in a node that is not known to be paused.
 func (o numberedOrder) keepIfNeeded(key string, h holder) {
 	if h.stored || o.wills.mayLackWills(store.ShardOf(key)) {
-		o.claims.keep(key, h.number)
+		o.claims.storeNumber(key, h.number)
 	}
 }
 
 func (o numberedOrder) announce(key string, c *localClaim) {
 	// Without an answer of the owner, or if it has no link to the node of an earlier will, nobody
 	// has ended the earlier connection.
-	isUnended := !c.isGranted || len(o.wills.earlier(key, o.view.id, c.number)) > 0
+	isUnended := !c.isGranted || len(o.wills.blockingWills(key, o.view.id, c.number)) > 0
 	// The destinations of a will that is still on its way must know this connection.
 	id, _ := store.SplitKey(key)
 	if isUnended || o.wills.publishing[id] > 0 {

@@ -18,7 +18,7 @@ import (
 type outbound struct {
 	guard
 	routes  *routes
-	records *records
+	records *ownerlessRecords
 	gaps    *gaps
 
 	shardStreams [store.Shards]stream
@@ -38,10 +38,10 @@ type outbound struct {
 	// Until these times, what the program puts into the outbox of a shard is a backlog.
 	pacedOutbox [store.Shards]time.Time
 
-	retaining fifo.Queue[*retaining] // These are in the order of their sequence numbers.
-	questions []question             // These wait for some of retaining.
-	unacked   unacked
-	closed    bool // The node has stopped, so nothing is retried.
+	retaining    fifo.Queue[*pendingRetain] // These are in the order of their sequence numbers.
+	barriers     []pendingBarrier           // These wait for some of retaining.
+	retainedQoS0 retainedQoS0
+	closed       bool // The node has stopped, so nothing is retried.
 }
 
 // transfer is a Parcel on its way. It is in the stream of each destination that lacks it.
@@ -57,9 +57,9 @@ type transfer struct {
 	inOutbox    bool
 	outboxShard byte
 
-	done      func(error) // It is called at the end, and may be nil.
-	deadline  time.Time   // Then done is called in any case.
-	retaining *retaining  // It is nil unless the message is about to be retained.
+	done      func(error)    // It is called at the end, and may be nil.
+	deadline  time.Time      // Then done is called in any case.
+	retaining *pendingRetain // It is nil unless the message is about to be retained.
 }
 
 // stream has the transfers to one destination, in order. The first ones were sent, and have no
@@ -84,7 +84,7 @@ type inflightFrame struct {
 	transfer  *transfer
 	streams   []*stream
 	first     [1]*stream     // This is the memory for streams, if there is only one.
-	fresh     store.ShardSet // For these shards the frame begins a series: see stream.
+	restarted store.ShardSet // For these shards the frame begins a series: see stream.
 	paced     bool           // The reply may wait for the subscribers: see pace.go.
 	isBacklog bool
 }
@@ -96,14 +96,14 @@ var errTimeout = fmt.Errorf("a node that owns some of the sessions is not respon
 // errClosed is the error for a message that has not arrived when the node stops.
 var errClosed = fmt.Errorf("the node has stopped: %w", mqtt.ServerShuttingDown)
 
-func newOutbound(v *view, routes *routes, records *records, gaps *gaps) *outbound {
+func newOutbound(v *view, routes *routes, records *ownerlessRecords, gaps *gaps) *outbound {
 	o := &outbound{
 		guard: guard{view: v}, routes: routes, records: records, gaps: gaps,
-		nodeStreams: map[uint64]*stream{v.id: {destination: nodeDestination(v.id)}},
-		inflight:    make(map[uint64]*inflightFrame),
-		awaited:     make(map[*transfer]struct{}),
-		outbox:      make(map[parcelID]*transfer),
-		unacked:     unacked{next: make(map[string]*transfer)},
+		nodeStreams:  map[uint64]*stream{v.id: {destination: nodeDestination(v.id)}},
+		inflight:     make(map[uint64]*inflightFrame),
+		awaited:      make(map[*transfer]struct{}),
+		outbox:       make(map[parcelID]*transfer),
+		retainedQoS0: retainedQoS0{next: make(map[string]*transfer)},
 	}
 	for i := range o.shardStreams {
 		o.shardStreams[i].shard = byte(i)
@@ -119,7 +119,7 @@ func (o *outbound) send(p *broker.Parcel, done func(error)) {
 	if p.Message.QoS == 0 && !p.Retain {
 		o.view.mu.RLock()
 		defer o.view.mu.RUnlock()
-		o.cast(p)
+		o.sendQoS0(p)
 		return
 	}
 	o.do(func() {
@@ -127,22 +127,22 @@ func (o *outbound) send(p *broker.Parcel, done func(error)) {
 			o.dispatch(&transfer{parcel: p, source: o.view.id}, done)
 			return
 		}
-		if o.retainUnacked(p, done) {
+		if o.retainQoS0(p, done) {
 			p.Shards = store.ShardSet{}
 		}
-		o.cast(p)
+		o.sendQoS0(p)
 	})
 }
 
-// cast sends a message at QoS 0, whose frames get no reply. It needs only the lock of the view.
-func (o *outbound) cast(p *broker.Parcel) {
+// sendQoS0 sends a message at QoS 0, whose frames get no reply. It needs only the lock of the view.
+func (o *outbound) sendQoS0(p *broker.Parcel) {
 	nodes := slices.Clone(p.Nodes)
 	for shard := range p.Shards.All { // This is the shard of a retained message.
 		if node := o.view.owner(shard); node != 0 && !slices.Contains(nodes, node) {
 			nodes = append(nodes, node)
 		}
 	}
-	frame := p.Append(messageFrame(frameCast, p.Message))
+	frame := p.Append(messageFrame(frameQoS0, p.Message))
 	for _, node := range nodes {
 		o.view.send(node, frame)
 	}
@@ -153,7 +153,7 @@ func (o *outbound) dispatch(t *transfer, done func(error)) {
 	// It has a number at QoS 1, too: a flow could not tell a repeated Parcel from a new message.
 	o.lastNumber++
 	t.number = o.lastNumber
-	o.await(t, done)
+	o.awaitTransfer(t, done)
 	if o.closed {
 		o.endRetaining(t)
 		o.notify(t, errClosed)
@@ -162,8 +162,8 @@ func (o *outbound) dispatch(t *transfer, done func(error)) {
 	o.enqueue(t)
 }
 
-// await makes a transfer call done at its end or at its deadline. done may be nil.
-func (o *outbound) await(t *transfer, done func(error)) {
+// awaitTransfer makes a transfer call done at its end or at its deadline. done may be nil.
+func (o *outbound) awaitTransfer(t *transfer, done func(error)) {
 	t.done, t.deadline = done, time.Now().Add(o.view.timeouts.ack)
 	if done != nil {
 		o.awaited[t] = struct{}{}
@@ -213,7 +213,7 @@ func (o *outbound) addTo(streams []*stream, t *transfer) {
 			o.beginBacklog(s)
 		}
 		if s.hasBacklog() {
-			o.resume(s)
+			o.sendBacklog(s)
 			continue
 		}
 		node := o.view.nodeOf(s.destination)
@@ -256,7 +256,7 @@ func (o *outbound) wants(shard byte, t *transfer) bool {
 		return true
 	}
 	matches := func(m *store.Message) bool {
-		return o.routes.leadsTo(destination{shard: shard}, m.Topic) ||
+		return o.routes.hasMatchingFilter(destination{shard: shard}, m.Topic) ||
 			o.view.broker.IsRequest(m.Topic, shard)
 	}
 	return matches(p.Message) || slices.ContainsFunc(t.more, matches)
@@ -283,7 +283,7 @@ func (o *outbound) transmit(frame *inflightFrame) {
 		if s.firstFrame == 0 {
 			s.firstFrame = number
 			if s.isShard() {
-				frame.fresh.Add(s.shard)
+				frame.restarted.Add(s.shard)
 			}
 		}
 		s.sent++
@@ -297,12 +297,12 @@ func (o *outbound) transmit(frame *inflightFrame) {
 	o.view.send(frame.to, stamped(t.stamp, batched(t.more, parcelFrame(number, frame))))
 }
 
-// restart sends everything of a stream again, if its destination has a node.
-func (o *outbound) restart(s *stream) {
+// restartStream sends everything of a stream again, if its destination has a node.
+func (o *outbound) restartStream(s *stream) {
 	s.sent, s.firstFrame, s.refused = 0, 0, false
 	if len(s.transfers) > 0 {
 		o.beginBacklog(s)
-		o.resume(s)
+		o.sendBacklog(s)
 	}
 }
 
@@ -310,9 +310,9 @@ func (o *outbound) restart(s *stream) {
 func (o *outbound) retry() {
 	for s := range o.streams {
 		if s.refused {
-			o.restart(s)
+			o.restartStream(s)
 		} else {
-			o.resume(s)
+			o.sendBacklog(s)
 		}
 	}
 }
@@ -331,13 +331,13 @@ func (o *outbound) linkUp(to uint64) {
 	if o.nodeStreams[to] == nil {
 		o.nodeStreams[to] = &stream{destination: nodeDestination(to)}
 	}
-	o.restart(o.nodeStreams[to])
+	o.restartStream(o.nodeStreams[to])
 }
 
 func (o *outbound) linkDown(to uint64) {
-	o.questions = slices.DeleteFunc(o.questions, func(q question) bool { return q.from == to })
+	o.barriers = slices.DeleteFunc(o.barriers, func(q pendingBarrier) bool { return q.from == to })
 	maps.DeleteFunc(o.inflight, func(_ uint64, f *inflightFrame) bool { return f.to == to })
-	o.restart(o.nodeStreams[to])
+	o.restartStream(o.nodeStreams[to])
 }
 
 func (o *outbound) hasTransfersTo(node uint64) bool {
@@ -382,7 +382,7 @@ func (o *outbound) learnReply(number uint64, missing *store.ShardSet, taken bool
 		default:
 			o.delivered(frame.transfer, s)
 		}
-		o.resume(s)
+		o.sendBacklog(s)
 	}
 }
 
@@ -454,7 +454,7 @@ func (o *outbound) notify(t *transfer, err error) {
 // reassign looks for another member of a shared subscription, because the chosen one has left. If
 // there is none, nobody gets the message.
 func (o *outbound) reassign(t *transfer, s *stream) {
-	next := o.routes.member(t.parcel.Group, t.parcel.Message.QoS)
+	next := o.routes.pickMember(t.parcel.Group, t.parcel.Message.QoS)
 	if next == nil {
 		o.delivered(t, s)
 		return

@@ -39,7 +39,8 @@ func TestARefusedMessageIsSentAgainBeforeLaterOnes(t *testing.T) {
 	}
 	n.outbound.do(n.outbound.retry)
 	first, second := n.outbound.inflight[2], n.outbound.inflight[3]
-	if first.transfer.parcel != all[0] || !first.fresh.Has(0) || second.transfer.parcel != all[1] {
+	if first.transfer.parcel != all[0] || !first.restarted.Has(0) ||
+		second.transfer.parcel != all[1] {
 		t.Errorf("the retry has sent %+v and %+v", first, second)
 	}
 }
@@ -62,13 +63,13 @@ func TestAPublisherGetsAnErrorAtItsDeadline(t *testing.T) {
 func TestAQuestionWaitsOnlyForEarlierRetainedMessages(t *testing.T) {
 	n := linkedNode(wire.Newest(), 2, Options{Timeout: time.Hour})
 	end := n.Retaining()
-	receive(t, n, 2, numberFrame(frameAskAll, 1))
+	receive(t, n, 2, numberFrame(frameSubscribeBarrier, 1))
 	defer n.Retaining()()
-	if len(takeSent(n, 2, frameAnswer)) != 0 {
+	if len(takeSent(n, 2, frameBarrierAck)) != 0 {
 		t.Error("the question is answered before the message is retained")
 	}
 	end()
-	if len(takeSent(n, 2, frameAnswer)) != 1 {
+	if len(takeSent(n, 2, frameBarrierAck)) != 1 {
 		t.Error("the question waits for a later message")
 	}
 }
@@ -87,7 +88,7 @@ func TestAShardAcceptsNothingUntilASeriesBegins(t *testing.T) {
 		{fresh: shard, accepted: true},
 	} {
 		a := &arrival{in: n.inbound, from: 2, delivery: broker.Arrival{Shards: shard}}
-		n.inbound.do(func() { a.accept(&c.fresh) })
+		n.inbound.do(func() { a.dropRefusedAndRepeated(&c.fresh) })
 		if a.delivery.Shards.Has(0) != c.accepted || a.missing.Has(0) == c.accepted {
 			t.Errorf("message %d: accepted by %v, missing %v", i, a.delivery.Shards, a.missing)
 		}

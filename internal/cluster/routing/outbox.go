@@ -41,7 +41,7 @@ func (n *Node) Relayed(shard byte, number uint64, done func(error)) {
 		case number <= o.lastRelayed[shard] && o.outbox[parcelID{shard, number}] == nil:
 			o.notify(&transfer{done: done}, nil)
 		default:
-			o.await(o.outboxTransfer(shard, number), done)
+			o.awaitTransfer(o.outboxTransfer(shard, number), done)
 		}
 	})
 }
@@ -115,7 +115,7 @@ func (o *outbound) awaitInheritedWills(shard byte, begin func(clientID string) (
 	for id, t := range o.outbox {
 		if id.shard == shard && t.done == nil && t.isWill() {
 			done := begin(t.parcel.Message.ClientID)
-			o.await(t, func(error) { done() })
+			o.awaitTransfer(t, func(error) { done() })
 		}
 	}
 }

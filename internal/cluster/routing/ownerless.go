@@ -21,27 +21,29 @@ import (
 // Records are the last known filters of the shards that a node has recorded as ownerless.
 type Records map[byte][]string
 
-// records has the Records of all linked nodes. The lock of the view guards it.
-type records struct {
-	view   *view
-	routes *routes
-	keep   func(Records) error // This is Options.Keep.
-	kept   Records             // These are of an earlier run, until the node links with itself.
+// ownerlessRecords has the Records of all linked nodes. The lock of the view guards it.
+type ownerlessRecords struct {
+	view    *view
+	routes  *routes
+	persist func(Records) error // This is Options.Keep.
+	kept    Records             // These are of an earlier run, until the node links with itself.
 
 	byNode map[uint64]Records // This node's own have no filters, which are in the routes.
-	// openLifts counts the lifted records that a linked node may still have, and liftedUntil is
-	// until when one without a link may have any.
-	openLifts   int
-	liftedUntil time.Time
+	// openWithdrawals counts the lifted records that a linked node may still have, and
+	// withdrawingUntil is until when one without a link may have any.
+	openWithdrawals  int
+	withdrawingUntil time.Time
 
 	durable store.ShardSet // The records of these shards belong on disk.
 	// These count the changes of durable: all, those on disk, and those up to the last removal.
-	version, savedVersion, liftedVersion uint64
-	saving                               bool
+	version, savedVersion, withdrawnVersion uint64
+	saving                                  bool
 }
 
-func newRecords(v *view, r *routes, o Options) *records {
-	return &records{view: v, routes: r, keep: o.Keep, kept: o.Kept, byNode: map[uint64]Records{}}
+func newRecords(v *view, r *routes, o Options) *ownerlessRecords {
+	return &ownerlessRecords{
+		view: v, routes: r, persist: o.Keep, kept: o.Kept, byNode: map[uint64]Records{},
+	}
 }
 
 // Ownerless reports whether a quorum has recorded that a shard has no owner, and its elections have
@@ -49,7 +51,7 @@ func newRecords(v *view, r *routes, o Options) *records {
 func (n *Node) Ownerless(shard byte) bool {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
-	return n.view.recorded.Has(shard) && n.view.electionsHaveFailed(shard)
+	return n.view.ownerless.Has(shard) && n.view.electionsHaveFailed(shard)
 }
 
 // Blocking returns how many shards have had no owner for some time, and hold up all messages at QoS
@@ -60,16 +62,16 @@ func (n *Node) Blocking() (shards int) {
 	defer v.mu.RUnlock()
 	unknown := v.unknownShards()
 	for shard := range unknown.All {
-		if v.unfedFor(shard) > 4*v.timeouts.grace {
+		if v.timeWithoutFeed(shard) > 4*v.timeouts.grace {
 			shards++
 		}
 	}
 	return shards
 }
 
-// unfedFor returns for how long a shard that is not fed has been so.
-func (v *view) unfedFor(shard byte) time.Duration {
-	if since := v.shards[shard].unfedSince; !since.IsZero() {
+// timeWithoutFeed returns for how long a shard that is not fed has been so.
+func (v *view) timeWithoutFeed(shard byte) time.Duration {
+	if since := v.shards[shard].feedLostAt; !since.IsZero() {
 		return time.Since(since)
 	}
 	return time.Since(v.started)
@@ -77,19 +79,19 @@ func (v *view) unfedFor(shard byte) time.Duration {
 
 // electionsHaveFailed reports whether a shard that is not fed should have had an owner by now.
 func (v *view) electionsHaveFailed(shard byte) bool {
-	return v.unfedFor(shard) >= 2*v.timeouts.grace
+	return v.timeWithoutFeed(shard) >= 2*v.timeouts.grace
 }
 
 // own returns the records of this node. They are nil until it has linked with itself.
-func (r *records) own() Records { return r.byNode[r.view.id] }
+func (r *ownerlessRecords) own() Records { return r.byNode[r.view.id] }
 
-func (r *records) hasOwn(shard byte) bool {
+func (r *ownerlessRecords) hasOwn(shard byte) bool {
 	_, ok := r.own()[shard]
 	return ok
 }
 
 // linkUp sends a new link what this node has recorded.
-func (r *records) linkUp(to uint64) {
+func (r *ownerlessRecords) linkUp(to uint64) {
 	r.byNode[to] = make(Records)
 	if to == r.view.id {
 		r.restore()
@@ -104,18 +106,18 @@ func (r *records) linkUp(to uint64) {
 	}
 }
 
-func (r *records) linkDown(to uint64) { delete(r.byNode, to) }
+func (r *ownerlessRecords) linkDown(to uint64) { delete(r.byNode, to) }
 
 // restore takes over the records of an earlier run.
-func (r *records) restore() {
+func (r *ownerlessRecords) restore() {
 	for shard, filters := range r.kept {
 		r.version++
-		if r.view.fed.Has(shard) {
-			r.liftedVersion = r.version
+		if r.view.withFeed.Has(shard) {
+			r.withdrawnVersion = r.version
 			continue
 		}
 		r.routes.replace(destination{shard: shard}, filters)
-		r.view.shards[shard].unfedSince = time.Now()
+		r.view.shards[shard].feedLostAt = time.Now()
 		r.own()[shard] = nil
 		r.durable.Add(shard)
 		r.view.broadcast(ownerlessFrame(shard, filters))
@@ -123,8 +125,8 @@ func (r *records) restore() {
 	r.kept = nil
 }
 
-// recordUnfed records the shards that were fed and are not any more.
-func (r *records) recordUnfed() {
+// recordShardsWithoutFeed records the shards that were fed and are not any more.
+func (r *ownerlessRecords) recordShardsWithoutFeed() {
 	v := r.view
 	if r.own() == nil || !v.supports(clusterlevel.OwnerlessRecords) || !v.isVoter(v.id) {
 		return
@@ -132,7 +134,7 @@ func (r *records) recordUnfed() {
 	var added store.ShardSet
 	for i := range v.shards {
 		shard := byte(i)
-		if v.shards[shard].unfedSince.IsZero() {
+		if v.shards[shard].feedLostAt.IsZero() {
 			continue
 		}
 		failed := v.electionsHaveFailed(shard)
@@ -152,46 +154,47 @@ func (r *records) recordUnfed() {
 
 // learn takes the record of another node. Its filters count also if a quorum has recorded the shard
 // already, because it may later take the place of a record that is lifted.
-func (r *records) learn(from uint64, shard byte, filters []string) {
+func (r *ownerlessRecords) learn(from uint64, shard byte, filters []string) {
 	r.byNode[from][shard] = filters
-	if r.view.recorded.Has(shard) {
+	if r.view.ownerless.Has(shard) {
 		r.routes.merge(shard, filters)
 	}
 }
 
-// lift withdraws this node's record of a shard that has an owner again. If there was one, it
-// returns true, and the caller must call endLift when all linked nodes have handled that.
-func (r *records) lift(shard byte) bool {
-	r.view.recorded.Remove(shard)
+// withdraw withdraws this node's record of a shard that has an owner again. If there was one, it
+// returns true, and the caller must call endWithdrawal when all linked nodes have handled that.
+func (r *ownerlessRecords) withdraw(shard byte) bool {
+	r.view.ownerless.Remove(shard)
 	if !r.hasOwn(shard) {
 		return false
 	}
 	delete(r.own(), shard)
 	r.view.broadcast([]byte{frameOwned, shard})
-	r.openLifts++
+	r.openWithdrawals++
 	if r.durable.Has(shard) {
 		r.durable.Remove(shard)
 		r.version++
-		r.liftedVersion = r.version
+		r.withdrawnVersion = r.version
 	}
 	return true
 }
 
-func (r *records) endLift() {
-	r.openLifts--
+func (r *ownerlessRecords) endWithdrawal() {
+	r.openWithdrawals--
 	if r.view.lacksLinks() {
-		r.liftedUntil = r.view.linksNoticed
+		r.withdrawingUntil = r.view.linksNoticed
 	}
 }
 
-// isLifting reports whether another node or the disk may still have a record that is lifted.
-func (r *records) isLifting(now time.Time) bool {
-	return r.openLifts > 0 || now.Before(r.liftedUntil) || r.savedVersion < r.liftedVersion
+// isWithdrawing reports whether another node or the disk may still have a record that is lifted.
+func (r *ownerlessRecords) isWithdrawing(now time.Time) bool {
+	return r.openWithdrawals > 0 || now.Before(r.withdrawingUntil) ||
+		r.savedVersion < r.withdrawnVersion
 }
 
-// count updates view.recorded, and returns the shards that it has added. After a pause no record
-// counts until the node has caught up, because its link may have ended.
-func (r *records) count() (added []byte) {
+// countVotes updates view.ownerless, and returns the shards that it has added. After a pause no
+// record counts until the node has caught up, because its link may have ended.
+func (r *ownerlessRecords) countVotes() (added []byte) {
 	v := r.view
 	var votes [store.Shards]int
 	caughtUp := v.isCaughtUp(time.Now())
@@ -204,10 +207,10 @@ func (r *records) count() (added []byte) {
 	}
 	for i, count := range votes {
 		switch shard := byte(i); {
-		case !v.isQuorum(count) || v.fed.Has(shard):
-			v.recorded.Remove(shard)
-		case !v.recorded.Has(shard):
-			v.recorded.Add(shard)
+		case !v.isQuorum(count) || v.withFeed.Has(shard):
+			v.ownerless.Remove(shard)
+		case !v.ownerless.Has(shard):
+			v.ownerless.Add(shard)
 			for _, all := range r.byNode {
 				r.routes.merge(shard, all[shard])
 			}
@@ -218,8 +221,8 @@ func (r *records) count() (added []byte) {
 }
 
 // save begins to store the durable records if they have changed. Each tick calls it.
-func (r *records) save() {
-	if r.keep == nil {
+func (r *ownerlessRecords) save() {
+	if r.persist == nil {
 		r.savedVersion = r.version
 	}
 	if r.saving || r.savedVersion == r.version || r.own() == nil {
@@ -228,7 +231,7 @@ func (r *records) save() {
 	all, version := r.routes.recordsOf(r.durable), r.version
 	r.saving = true
 	r.view.workers.Go(func() {
-		err := r.keep(all)
+		err := r.persist(all)
 		r.view.mu.Lock()
 		defer r.view.mu.Unlock()
 		r.saving = false

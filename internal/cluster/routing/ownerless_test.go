@@ -50,21 +50,21 @@ func TestAPausedNodeReliesOnNoRecord(t *testing.T) {
 		t.Error("the message has skipped the shard")
 	}
 	n.coordinator.do(func() { n.coordinator.tick(time.Now(), true) })
-	if n.view.recorded.Has(0) {
+	if n.view.ownerless.Has(0) {
 		t.Error("the shard counts as recorded")
 	}
 }
 
 func TestANodeAnswersOnlyWhenAllKnowThatItsRecordIsLifted(t *testing.T) {
 	n := inTransit(t)
-	receive(t, n, 5, feedFrame(0, 2), numberFrame(frameAskAll, 77))
+	receive(t, n, 5, feedFrame(0, 2), numberFrame(frameSubscribeBarrier, 77))
 	for node := uint64(2); node <= 5; node++ {
-		if len(takeSent(n, 5, frameAnswer)) > 0 {
+		if len(takeSent(n, 5, frameBarrierAck)) > 0 {
 			t.Fatalf("it has answered before the node %d", node)
 		}
-		receive(t, n, node, numberFrame(frameAnswer, n.view.lastAsk.Load()))
+		receive(t, n, node, numberFrame(frameBarrierAck, n.view.lastBarrier.Load()))
 	}
-	if len(takeSent(n, 5, frameAnswer)) != 1 {
+	if len(takeSent(n, 5, frameBarrierAck)) != 1 {
 		t.Error("it does not answer")
 	}
 }
@@ -74,10 +74,11 @@ func TestALiftWaitsUntilANodeHasNoticedThatItsLinkHasEnded(t *testing.T) {
 	receive(t, n, 5, feedFrame(0, 2))
 	n.Down(4)
 	for _, node := range []uint64{2, 3, 5} {
-		receive(t, n, node, numberFrame(frameAnswer, n.view.lastAsk.Load()))
+		receive(t, n, node, numberFrame(frameBarrierAck, n.view.lastBarrier.Load()))
 	}
-	if now := time.Now(); !n.records.isLifting(now) || n.records.isLifting(now.Add(time.Hour)) {
-		t.Errorf("the lift ends at %v", n.records.liftedUntil)
+	now := time.Now()
+	if !n.records.isWithdrawing(now) || n.records.isWithdrawing(now.Add(time.Hour)) {
+		t.Errorf("the lift ends at %v", n.records.withdrawingUntil)
 	}
 }
 
@@ -90,7 +91,7 @@ func TestAnAnnouncementWaitsForALinkThatBeginsMeanwhile(t *testing.T) {
 		if done {
 			t.Fatalf("it has ended without the node %d", node)
 		}
-		receive(t, n, node, numberFrame(frameAnswer, n.view.lastAsk.Load()))
+		receive(t, n, node, numberFrame(frameBarrierAck, n.view.lastBarrier.Load()))
 	}
 	if !done {
 		t.Error("it does not end")
@@ -99,11 +100,11 @@ func TestAnAnnouncementWaitsForALinkThatBeginsMeanwhile(t *testing.T) {
 
 func TestAnAnnouncementThatOvertakesAFeedWaitsForGrace(t *testing.T) {
 	n, done := linkedNode(clusterlevel.EarlyRecords, 2, Options{Grace: time.Hour}), false
-	n.feeds.links[2].awaitedAnswer = 1000 // The window is full.
+	n.feeds.links[2].awaitedBarrier = 1000 // The window is full.
 	n.Gained(0, 1)
 	n.Announced(func() { done = true })
 	for node := uint64(1); node <= 2; node++ {
-		receive(t, n, node, numberFrame(frameAnswer, n.view.lastAsk.Load()))
+		receive(t, n, node, numberFrame(frameBarrierAck, n.view.lastBarrier.Load()))
 	}
 	if done {
 		t.Fatal("it has ended while the other node may route by the feed of the earlier owner")
@@ -127,7 +128,7 @@ func TestANodeThatReturnsHoldsUpOnlyItsMessages(t *testing.T) {
 	if len(acknowledged) > 0 {
 		t.Errorf("before the node's filters have come: %v", acknowledged)
 	}
-	receive(t, n, 3, liveFrame([]string{"wanted"}))
+	receive(t, n, 3, cleanFiltersFrame([]string{"wanted"}))
 	if acknowledged["wanted"] || !acknowledged["unwanted"] {
 		t.Errorf("afterwards: %v", acknowledged)
 	}

@@ -28,10 +28,10 @@ func (o *outbound) isProgramBacklog(t *transfer) bool {
 		time.Now().Before(o.pacedOutbox[t.outboxShard])
 }
 
-// releaseHeld sends the replies that need not wait any more. The caller holds no lock.
-func (in *inbound) releaseHeld() {
+// retryDelayedReplies sends the replies that need not wait any more. The caller holds no lock.
+func (in *inbound) retryDelayedReplies() {
 	var held []*arrival
-	in.do(func() { held, in.held = in.held, nil })
+	in.do(func() { held, in.delayedReplies = in.delayedReplies, nil })
 	for _, a := range held {
 		a.reply()
 	}

@@ -21,7 +21,7 @@ type pause struct {
 	behind      bool // The node may not know yet what has happened meanwhile.
 	caughtUp    time.Time
 	staleRoutes bool // The node may lack subscriptions.
-	asking      bool // An announcement of catchUp is open.
+	isRoundOpen bool // An announcement of catchUp is open.
 	// rounds counts the announcements that all nodes have answered. A link that begins or ends sets
 	// it to -1.
 	rounds int
@@ -62,11 +62,11 @@ func (v *view) isCaughtUp(now time.Time) bool { return !v.justResumed(now) && !v
 // hasAllFeeds reports whether this node expects no more feeds of shards or of linked nodes.
 func (v *view) hasAllFeeds() bool {
 	for node := range v.links {
-		if node != v.id && !v.peers[node].fed {
+		if node != v.id && !v.peers[node].hasSentFilters {
 			return false
 		}
 	}
-	return v.allResolved()
+	return v.knowsAllFilters()
 }
 
 // catchUp asks all nodes twice, because links that look alive may have ended. The first answers
@@ -80,11 +80,11 @@ func (c *coordinator) catchUp(now time.Time) {
 	case v.hasStaleOwners():
 	case p.rounds >= 2 || v.lacksLinks() && now.Sub(p.resumed) > v.timeouts.claim:
 		p.behind, p.caughtUp = false, now
-	case !v.lacksLinks() && !p.asking:
-		p.asking, p.rounds = true, max(p.rounds, 0)
+	case !v.lacksLinks() && !p.isRoundOpen:
+		p.isRoundOpen, p.rounds = true, max(p.rounds, 0)
 		c.afterUnlock(func() {
-			c.announcements.announce(frameAsk, func(int) {
-				c.do(func() { p.asking, p.rounds = false, p.rounds+1 })
+			c.announcements.announce(frameBarrier, func(int) {
+				c.do(func() { p.isRoundOpen, p.rounds = false, p.rounds+1 })
 			})
 		})
 	}

@@ -15,10 +15,10 @@ import (
 // themselves.
 type Pulse struct {
 	guard
-	links     map[uint64]*pulseLink // There is one for each link to another node.
-	lastPing  time.Time
-	agreement agreement
-	doubt     atomic.Int64 // It has agreement.doubt, for those without the lock.
+	links       map[uint64]*pulseLink // There is one for each link to another node.
+	lastPing    time.Time
+	agreement   agreement
+	uncertainty atomic.Int64 // It has agreement.uncertainty, for those without the lock.
 
 	handling atomic.Int64 // It counts the nanoseconds spent on frames since lastPing.
 	isBusy   bool         // That took much of the time before lastPing.
@@ -125,7 +125,7 @@ func (p *Pulse) tick(now time.Time) {
 			p.ping(to)
 		}
 	}
-	p.agree()
+	p.updateDate()
 }
 
 // pong answers a ping. Its dates are milliseconds since 1970.
@@ -145,7 +145,7 @@ func (p *Pulse) learnPing(from uint64) {
 	now := time.Now()
 	own := wall.Own(now)
 	a := pong{own: uint64(max(own.UnixMilli(), 0)), isBusy: p.isBusy}
-	if p.agreement.exists && p.agreement.doubt == 0 {
+	if p.agreement.exists && p.agreement.uncertainty == 0 {
 		a.agreed = uint64(max(own.Add(p.agreement.skew-wall.OwnSkew(now)).UnixMilli(), 0))
 	}
 	p.view.send(from, a.frame())
@@ -164,5 +164,5 @@ func (p *Pulse) learnPong(from uint64, a pong) {
 	}
 	l.trips, l.isBusy = append(l.trips, trip), a.isBusy
 	l.date = newDateSample(l.date, a, now, trip)
-	p.agree()
+	p.updateDate()
 }

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// question is an announcement of new subscriptions, also of this node. It is answered when the
-// messages that this node has routed before it knew them are retained everywhere. So a new
+// pendingBarrier is an announcement of new subscriptions, also of this node. It is answered when
+// the messages that this node has routed before it knew them are retained everywhere. So a new
 // subscription gets them as retained messages.
-type question struct {
+type pendingBarrier struct {
 	from, number uint64
 	sequence     uint64 // It waits for the transfers up to this one.
 }
 
-// retaining stands for a message that is not retained everywhere yet.
-type retaining struct {
+// pendingRetain stands for a message that is not retained everywhere yet.
+type pendingRetain struct {
 	sequence    uint64    // It is that of the transfer.
 	blocksUntil time.Time // Until then questions wait for it. It is zero after the end.
 }
@@ -30,23 +30,23 @@ func (n *Node) Retaining() (end func()) {
 	return func() { o.do(func() { o.endRetaining(t) }) }
 }
 
-func (o *outbound) learnQuestion(from, number uint64) {
-	o.questions = append(o.questions, question{from, number, o.lastSequence})
-	o.answerQuestions()
+func (o *outbound) learnSubscribeBarrier(from, number uint64) {
+	o.barriers = append(o.barriers, pendingBarrier{from, number, o.lastSequence})
+	o.answerBarriers()
 }
 
-// answerQuestions answers the questions that need not wait any more.
-func (o *outbound) answerQuestions() {
+// answerBarriers answers the questions that need not wait any more.
+func (o *outbound) answerBarriers() {
 	now := time.Now()
 	oldest := o.oldestRetaining(now)
-	if len(o.questions) == 0 || o.records.isLifting(now) {
+	if len(o.barriers) == 0 || o.records.isWithdrawing(now) {
 		return
 	}
-	o.questions = slices.DeleteFunc(o.questions, func(q question) bool {
+	o.barriers = slices.DeleteFunc(o.barriers, func(q pendingBarrier) bool {
 		if oldest <= q.sequence {
 			return false
 		}
-		o.view.send(q.from, numberFrame(frameAnswer, q.number))
+		o.view.send(q.from, numberFrame(frameBarrierAck, q.number))
 		return true
 	})
 }
@@ -66,7 +66,7 @@ func (o *outbound) oldestRetaining(now time.Time) uint64 {
 // beginRetaining makes later questions wait for the latest transfer. They do so only for some time,
 // because a shard without quorum must not hold up all SUBACKs.
 func (o *outbound) beginRetaining(t *transfer) {
-	t.retaining = &retaining{t.sequence, time.Now().Add(o.view.timeouts.ack / 4)}
+	t.retaining = &pendingRetain{t.sequence, time.Now().Add(o.view.timeouts.ack / 4)}
 	o.retaining.Push(t.retaining)
 }
 
@@ -78,6 +78,6 @@ func (o *outbound) endRetaining(t *transfer) {
 	isOldest := o.retaining.Len() > 0 && *o.retaining.At(0) == t.retaining
 	t.retaining.blocksUntil, t.retaining = time.Time{}, nil
 	if isOldest {
-		o.answerQuestions()
+		o.answerBarriers()
 	}
 }

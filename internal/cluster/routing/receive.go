@@ -70,21 +70,22 @@ func (r receiver) receive(frame []byte) error {
 	case frameOwn:
 		r.inbound.receiveOwn(r.outbound, d.Uint())
 		return d.Err()
-	case frameCast:
-		return r.inbound.receiveCast(r.from, d, r.out)
+	case frameQoS0:
+		return r.inbound.receiveQoS0(r.from, d, r.out)
 	case frameReply:
 		return r.receiveReply(d)
-	case frameShard, framePartition, frameLost, frameLive, frameListeners, frameOwnerless,
+	case frameShard, framePartition, frameLost, frameCleanFilters, frameListeners, frameOwnerless,
 		frameOwned, frameLeftOut:
 		h = handler{r.coordinator.do, r.decodeViewChange(kind, d)}
 	case frameSubscribed, frameUnsubscribed, frameAbsent, frameRefeed, frameSize, frameRetained,
 		frameDigest, frameGap:
 		h = r.decodeFeedChange(kind, stamp, d)
-	case frameAsk, frameAskAll, frameAnswer:
+	case frameBarrier, frameSubscribeBarrier, frameBarrierAck:
 		h = r.decodeAnnouncement(kind, d)
-	case frameCall, frameReturn, frameWaits, frameWaiting:
+	case frameCall, frameReturn, frameClientQuery, frameClientStatus:
 		h = handler{r.calls.do, r.decodeCall(kind, d)}
-	case frameClaim, frameGrant, frameEvict, frameRelease, frameHave, frameReplaced, frameRecent:
+	case frameClaim, frameGrant, frameEvict, frameRelease, frameConnected, frameReplaced,
+		frameRecent:
 		h = r.decodeClaim(kind, d)
 	case frameWills, frameCopied, frameDiscard, framePosition, framePublish, frameEntry, frameTime:
 		h = handler{r.wills.do, r.decodeWills(kind, d)}
@@ -130,9 +131,9 @@ func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
 	case frameLost:
 		shard, epoch := d.Byte(), d.Uint()
 		return func() { r.coordinator.learnLost(r.from, shard, epoch) }
-	case frameLive:
+	case frameCleanFilters:
 		filters := r.prepare(readFilters(d))
-		return func() { r.coordinator.learnLive(r.from, filters) }
+		return func() { r.coordinator.learnCleanFilters(r.from, filters) }
 	case frameListeners:
 		listeners := readListeners(d)
 		return func() { r.view.peers[r.from].listeners = listeners }
@@ -195,13 +196,15 @@ func (r receiver) decodeFeedChange(kind byte, stamp uint64, d *wire.Decoder) han
 func (r receiver) decodeAnnouncement(kind byte, d *wire.Decoder) handler {
 	number := d.Uint()
 	switch kind {
-	case frameAsk:
-		answer := numberFrame(frameAnswer, number)
+	case frameBarrier:
+		answer := numberFrame(frameBarrierAck, number)
 		return handler{r.view.read, func() { r.view.send(r.from, answer) }}
-	case frameAskAll:
-		return handler{r.outbound.do, func() { r.outbound.learnQuestion(r.from, number) }}
-	default: // It is frameAnswer.
-		return handler{r.announcements.do, func() { r.announcements.learnAnswer(r.from, number) }}
+	case frameSubscribeBarrier:
+		return handler{r.outbound.do, func() { r.outbound.learnSubscribeBarrier(r.from, number) }}
+	default: // It is frameBarrierAck.
+		return handler{r.announcements.do, func() {
+			r.announcements.learnBarrierAck(r.from, number)
+		}}
 	}
 }
 
@@ -214,12 +217,12 @@ func (r receiver) decodeCall(kind byte, d *wire.Decoder) func() {
 	case frameReturn:
 		answer := bytes.Clone(d.P)
 		return func() { r.calls.end(number, answer) }
-	case frameWaits:
+	case frameClientQuery:
 		client := d.Uint()
-		return func() { r.calls.learnWaits(r.from, number, client) }
-	default: // It is frameWaiting.
+		return func() { r.calls.learnClientQuery(r.from, number, client) }
+	default: // It is frameClientStatus.
 		connected := d.Byte() != 0
-		return func() { r.calls.learnWaiting(number, connected) }
+		return func() { r.calls.learnClientStatus(number, connected) }
 	}
 }
 
@@ -243,15 +246,15 @@ func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 		return handler{r.claims.do, func() { r.claims.learnEvict(key, h.number, h.stored) }}
 	case frameRelease:
 		return handler{r.claims.do, func() { r.claims.learnRelease(key, h) }}
-	default: // It is frameHave.
-		return handler{r.takeover.do, func() { r.takeover.learnHave(key, h) }}
+	default: // It is frameConnected.
+		return handler{r.takeover.do, func() { r.takeover.learnConnected(key, h) }}
 	}
 }
 
 func (r receiver) decodeWills(kind byte, d *wire.Decoder) func() {
 	switch kind {
 	case frameWills:
-		p := &part{
+		p := &setPart{
 			origin: d.Uint(), position: d.Uint(), highest: d.Uint(),
 			first: d.Byte() != 0, last: d.Byte() != 0, wills: readWills(d),
 		}
@@ -266,7 +269,7 @@ func (r receiver) decodeWills(kind byte, d *wire.Decoder) func() {
 		origin, position := d.Uint(), d.Uint()
 		return func() { r.wills.learnPosition(r.from, origin, position) }
 	case framePublish:
-		req := &request{
+		req := &publishRequest{
 			from: r.from, shard: d.Byte(), origin: d.Uint(), upTo: d.Uint(), wills: readWills(d),
 		}
 		for _, w := range req.wills {

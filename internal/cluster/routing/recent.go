@@ -9,11 +9,12 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// recent has the clients that have connected while a link or an owner was missing, or just before
-// that was noticed. They may have an earlier connection behind that link, whose will must not be
-// published any more. So a node sends them to each new link. From clusterlevel.Numbers on, it also
-// has the connections to other nodes of which this one has heard. The lock of wills guards it.
-type recent struct {
+// recentClients has the clients that have connected while a link or an owner was missing, or just
+// before that was noticed. They may have an earlier connection behind that link, whose will must
+// not be published any more. So a node sends them to each new link. From clusterlevel.Numbers on,
+// it also has the connections to other nodes of which this one has heard. The lock of wills guards
+// it.
+type recentClients struct {
 	latestClaims
 	since time.Time // This is when the maps were last rotated, or a link was missing.
 	// past has the clients that have expired here, from clusterlevel.Numbers on. They are not sent,
@@ -33,8 +34,10 @@ func digest[S string | []byte](key S) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// of returns the latest claim of a client's digest, or 0.
-func (r *latestClaims) of(client uint64) uint64 { return max(r.newer[client], r.older[client]) }
+// claimOf returns the latest claim of a client's digest, or 0.
+func (r *latestClaims) claimOf(client uint64) uint64 {
+	return max(r.newer[client], r.older[client])
+}
 
 // all yields the digests of the clients with their claims. A later one replaces an earlier one.
 func (r *latestClaims) all(yield func(client, claim uint64) bool) {
@@ -47,11 +50,13 @@ func (r *latestClaims) all(yield func(client, claim uint64) bool) {
 	}
 }
 
-// known is like of, but includes the past.
-func (r *recent) known(client uint64) uint64 { return max(r.of(client), r.past.of(client)) }
+// latestIncludingPast is like of, but includes the past.
+func (r *recentClients) latestIncludingPast(client uint64) uint64 {
+	return max(r.claimOf(client), r.past.claimOf(client))
+}
 
 func (r *latestClaims) note(client, claim uint64) {
-	if claim <= r.of(client) {
+	if claim <= r.claimOf(client) {
 		return
 	}
 	if len(r.newer) == maxRecent {
@@ -64,10 +69,10 @@ func (r *latestClaims) note(client, claim uint64) {
 }
 
 // expire forgets the clients when all links and owners have been there for some time.
-func (r *recent) expire(v *view, now time.Time) {
-	if v.lacksLinks() || v.fed != store.AllShards {
+func (r *recentClients) expire(v *view, now time.Time) {
+	if v.lacksLinks() || v.withFeed != store.AllShards {
 		r.since = now
-	} else if now.Sub(r.since) > v.timeouts.lost {
+	} else if now.Sub(r.since) > v.timeouts.lostNode {
 		if v.supports(clusterlevel.Numbers) {
 			for client, claim := range r.older {
 				r.past.note(client, claim)
@@ -77,7 +82,7 @@ func (r *recent) expire(v *view, now time.Time) {
 	}
 }
 
-func (r *recent) send(v *view, to uint64) {
+func (r *recentClients) send(v *view, to uint64) {
 	for _, all := range []map[uint64]uint64{r.older, r.newer} {
 		if len(all) > 0 {
 			v.send(to, recentFrame(all))

@@ -81,14 +81,14 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 func (n *Node) Member(group string) *broker.Parcel {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
-	return n.routes.member(group, 1)
+	return n.routes.pickMember(group, 1)
 }
 
 // MemberFor is Member with the same destination for the same key, on all nodes.
 func (n *Node) MemberFor(group string, key uint64, qos byte) *broker.Parcel {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
-	return n.routes.memberFor(group, key, qos)
+	return n.routes.pickMemberByKey(group, key, qos)
 }
 
 func isShared(filter string) bool {
@@ -96,8 +96,8 @@ func isShared(filter string) bool {
 	return shared
 }
 
-// keyOf returns the hash and the shape of a filter, if its route is hashed.
-func keyOf(filter string, level int) (key uint64, ok bool) {
+// hashedKeyOf returns the hash and the shape of a filter, if its route is hashed.
+func hashedKeyOf(filter string, level int) (key uint64, ok bool) {
 	if text, ok := strings.CutPrefix(filter, hashPrefix); ok {
 		key, err := strconv.ParseUint(text, 16, 64)
 		return key, err == nil
@@ -112,7 +112,7 @@ func keyOf(filter string, level int) (key uint64, ok bool) {
 	return routeHash(filter) | uint64(s), true
 }
 
-func (r *routes) setLocked(to destination) *routeSet {
+func (r *routes) routeSetLocked(to destination) *routeSet {
 	if to.isShard() {
 		return &r.shards[to.shard]
 	}
@@ -125,11 +125,11 @@ func (r *routes) setLocked(to destination) *routeSet {
 func (r *routes) add(filter string, to destination) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.addLocked(filter, r.setLocked(to))
+	r.addLocked(filter, r.routeSetLocked(to))
 }
 
 func (r *routes) addLocked(filter string, set *routeSet) {
-	if key, ok := keyOf(filter, r.view.level); ok {
+	if key, ok := hashedKeyOf(filter, r.view.level); ok {
 		r.hashed.add(key, set)
 	} else {
 		r.addNamedLocked(filter, set)
@@ -147,8 +147,8 @@ func (r *routes) addNamedLocked(filter string, set *routeSet) {
 func (r *routes) remove(filter string, to destination) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	set := r.setLocked(to)
-	if key, ok := keyOf(filter, r.view.level); ok {
+	set := r.routeSetLocked(to)
+	if key, ok := hashedKeyOf(filter, r.view.level); ok {
 		r.hashed.remove(key, set)
 		return
 	}
@@ -176,7 +176,7 @@ func (r *routes) addOwn(filter string, to destination) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.index.Subscribe(filter, topic.Subscription[*routeSet]{Key: r.setLocked(to)})
+	r.index.Subscribe(filter, topic.Subscription[*routeSet]{Key: r.routeSetLocked(to)})
 }
 
 // removeOwn undoes addOwn, unless add or replace has put the same route there since.
@@ -186,7 +186,7 @@ func (r *routes) removeOwn(filter string, to destination) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if set := r.setLocked(to); !set.named[filter] {
+	if set := r.routeSetLocked(to); !set.named[filter] {
 		r.index.Unsubscribe(filter, set)
 	}
 }
@@ -203,7 +203,7 @@ type preparedFilters struct {
 func prepareFilters(all []string, level int) *preparedFilters {
 	p := &preparedFilters{all: all, level: level, keys: make([]uint64, 0, len(all))}
 	for _, filter := range all {
-		if key, ok := keyOf(filter, level); ok {
+		if key, ok := hashedKeyOf(filter, level); ok {
 			p.keys = append(p.keys, key)
 		} else {
 			p.named = append(p.named, filter)
@@ -224,7 +224,7 @@ func (r *routes) replacePrepared(to destination, filters *preparedFilters) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.replaceLocked(r.setLocked(to), filters)
+	r.replaceLocked(r.routeSetLocked(to), filters)
 }
 
 func (r *routes) replaceLocked(set *routeSet, filters *preparedFilters) {
@@ -244,7 +244,7 @@ func (r *routes) replaceLocked(set *routeSet, filters *preparedFilters) {
 func (r *routes) removeNode(node uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.replaceLocked(r.setLocked(nodeDestination(node)), new(preparedFilters))
+	r.replaceLocked(r.routeSetLocked(nodeDestination(node)), new(preparedFilters))
 	delete(r.nodes, node)
 	delete(r.absent, node)
 }
@@ -255,7 +255,7 @@ func (r *routes) merge(shard byte, filters []string) {
 	defer r.mu.Unlock()
 	set := &r.shards[shard]
 	for _, filter := range filters {
-		key, hashed := keyOf(filter, r.view.level)
+		key, hashed := hashedKeyOf(filter, r.view.level)
 		if !set.named[filter] && (!hashed || !set.hashed.has(key)) {
 			r.addLocked(filter, set)
 		}
@@ -291,7 +291,7 @@ func (r *routes) rehash() {
 
 func (r *routes) rehashLocked(set *routeSet) {
 	for filter := range set.named {
-		if key, ok := keyOf(filter, r.view.level); ok {
+		if key, ok := hashedKeyOf(filter, r.view.level); ok {
 			delete(set.named, filter)
 			r.index.Unsubscribe(filter, set)
 			r.hashed.add(key, set)
@@ -323,18 +323,18 @@ func (r *routes) matchLocked(
 func (r *routes) route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.Parcel) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	r.matchLocked(name, func(to destination) { r.view.address(p, to, qos) },
+	r.matchLocked(name, func(to destination) { r.view.addDestination(p, to, qos) },
 		func(g *topic.Group[*routeSet]) {
-			if p := r.memberLocked(g, qos); p != nil {
+			if p := r.pickMemberLocked(g, qos); p != nil {
 				groups = append(groups, p)
 			}
 		})
 	return groups
 }
 
-// leadsTo reports whether a topic matches a filter of a destination. Shared subscriptions do not
-// count.
-func (r *routes) leadsTo(to destination, name string) (found bool) {
+// hasMatchingFilter reports whether a topic matches a filter of a destination. Shared subscriptions
+// do not count.
+func (r *routes) hasMatchingFilter(to destination, name string) (found bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	r.matchLocked([]byte(name),
@@ -343,8 +343,9 @@ func (r *routes) leadsTo(to destination, name string) (found bool) {
 	return found
 }
 
-// address adds a destination to a Parcel. At QoS 0, the owner of a shard stands for the shard.
-func (v *view) address(p *broker.Parcel, to destination, qos byte) {
+// addDestination adds a destination to a Parcel. At QoS 0, the owner of a shard stands for the
+// shard.
+func (v *view) addDestination(p *broker.Parcel, to destination, qos byte) {
 	if to.isShard() && qos > 0 {
 		p.Shards.Add(to.shard)
 		return
@@ -354,21 +355,21 @@ func (v *view) address(p *broker.Parcel, to destination, qos byte) {
 	}
 }
 
-// member returns a Parcel for the next member of a shared subscription, or nil if it has none.
-func (r *routes) member(group string, qos byte) *broker.Parcel {
+// pickMember returns a Parcel for the next member of a shared subscription, or nil if it has none.
+func (r *routes) pickMember(group string, qos byte) *broker.Parcel {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if g := r.index.Group(group); g != nil {
-		return r.memberLocked(g, qos)
+		return r.pickMemberLocked(g, qos)
 	}
 	return nil
 }
 
 func anyMember(topic.Subscription[*routeSet]) bool { return true }
 
-func (r *routes) memberLocked(g *topic.Group[*routeSet], qos byte) *broker.Parcel {
+func (r *routes) pickMemberLocked(g *topic.Group[*routeSet], qos byte) *broker.Parcel {
 	s, ok := g.Pick(func(s topic.Subscription[*routeSet]) bool {
-		return r.isAttendedLocked(g.Shared(), s.Key.destination)
+		return r.hasConnectedMemberLocked(g.Shared(), s.Key.destination)
 	})
 	if !ok {
 		s, ok = g.Pick(anyMember)
@@ -377,12 +378,12 @@ func (r *routes) memberLocked(g *topic.Group[*routeSet], qos byte) *broker.Parce
 		return nil
 	}
 	p := &broker.Parcel{Group: g.Shared()}
-	r.view.address(p, s.Key.destination, qos)
+	r.view.addDestination(p, s.Key.destination, qos)
 	return p
 }
 
-// memberFor is member with a choice by rendezvous hashing.
-func (r *routes) memberFor(group string, key uint64, qos byte) *broker.Parcel {
+// pickMemberByKey is member with a choice by rendezvous hashing.
+func (r *routes) pickMemberByKey(group string, key uint64, qos byte) *broker.Parcel {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	g := r.index.Group(group)
@@ -391,7 +392,7 @@ func (r *routes) memberFor(group string, key uint64, qos byte) *broker.Parcel {
 	}
 	s, ok := g.PickBy(func(set *routeSet) uint64 {
 		rank := rendezvous.Rank(key, set.node+uint64(set.shard)) &^ (1 << 63)
-		if r.isAttendedLocked(group, set.destination) {
+		if r.hasConnectedMemberLocked(group, set.destination) {
 			rank |= 1 << 63
 		}
 		return rank
@@ -400,6 +401,6 @@ func (r *routes) memberFor(group string, key uint64, qos byte) *broker.Parcel {
 		return nil
 	}
 	p := &broker.Parcel{Group: group}
-	r.view.address(p, s.Key.destination, qos)
+	r.view.addDestination(p, s.Key.destination, qos)
 	return p
 }

@@ -65,7 +65,7 @@ func (in *inbound) compareInRegister(a *arrival, birth *broker.Birth) {
 		rec.Birth = *birth
 	}
 	known := topics.find(topic)
-	d.Superseded = known != nil && rec.precedes(known) || a.stamp < in.stamps.of(topic)
+	d.Superseded = known != nil && rec.precedes(known) || a.stamp < in.stamps.stampOf(topic)
 	if d.Superseded {
 		return
 	}
@@ -84,19 +84,19 @@ func (in *inbound) tick(now time.Time) {
 	if now.Sub(in.stamps.rotated) > v.timeouts.ack+paceTime {
 		in.stamps.rotate(now)
 	}
-	for shard := range in.outdated.All {
+	for shard := range in.needsFeed.All {
 		if !v.owns(shard) {
 			v.send(v.owner(shard), []byte{frameRefeed, shard})
 		}
 	}
-	in.outdated = store.ShardSet{}
+	in.needsFeed = store.ShardSet{}
 }
 
-// noteOutdated is called when the store has changed retained messages of a shard. If this node
-// knows another owner by now, that may have undone the owner's feed.
-func (in *inbound) noteOutdated(shard byte) {
+// noteRetainedChange is called when the store has changed retained messages of a shard. If this
+// node knows another owner by now, that may have undone the owner's feed.
+func (in *inbound) noteRetainedChange(shard byte) {
 	if !in.view.owns(shard) && in.view.supports(clusterlevel.SharedWills) {
-		in.outdated.Add(shard)
+		in.needsFeed.Add(shard)
 	}
 }
 

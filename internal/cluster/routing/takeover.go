@@ -24,16 +24,16 @@ const claimRetry = 500 * time.Millisecond
 // do calls fn with the locks of wills and claims. The caller holds no lock.
 func (t *takeover) do(fn func()) { t.wills.do(func() { t.claims.nested(fn) }) }
 
-// patience returns how long a client waits until other connections and sessions with its id are
+// claimTimeout returns how long a client waits until other connections and sessions with its id are
 // known to end. After that the node accepts it, so that every part of a cluster goes on serving
 // clean sessions. A node that serves can expect an owner, and so waits longer. The caller holds no
 // lock.
-func (v *view) patience() time.Duration {
+func (v *view) claimTimeout() time.Duration {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	switch {
 	case v.serves():
-		return v.timeouts.patientClaim
+		return v.timeouts.servingClaim
 	case v.members == 1: // No other node can have the client.
 		return 0
 	}
@@ -50,11 +50,11 @@ func (n *Node) Claim(
 // awaitGrant repeats a claim until it has an answer, or the client has waited long enough. It
 // returns false, and releases the claim, if the client has left.
 func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
-	ctx, cancel := context.WithTimeout(ctx, n.view.timeouts.patientClaim)
+	ctx, cancel := context.WithTimeout(ctx, n.view.timeouts.servingClaim)
 	defer cancel()
 	retry := time.NewTicker(claimRetry)
 	defer retry.Stop()
-	for time.Since(c.began) < n.view.patience() {
+	for time.Since(c.began) < n.view.claimTimeout() {
 		select {
 		case <-c.granted:
 			return true
@@ -62,12 +62,12 @@ func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
 			return true
 		case <-c.ownerChanged:
 		case <-retry.C:
-			if time.Since(c.began) >= n.view.patience() || n.Ownerless(store.ShardOf(key)) {
+			if time.Since(c.began) >= n.view.claimTimeout() || n.Ownerless(store.ShardOf(key)) {
 				return true
 			}
 		}
 		// A client that has waited may have left, and connected elsewhere.
-		if c.stays(ctx) != nil {
+		if c.checkConnected(ctx) != nil {
 			n.Release(key, c.number)
 			return false
 		}
@@ -112,10 +112,11 @@ func (t *takeover) grant(key string, h holder) {
 	}
 }
 
-// learnHave handles a connection that an earlier owner has granted, or that has not waited for one.
-func (t *takeover) learnHave(key string, h holder) {
+// learnConnected handles a connection that an earlier owner has granted, or that has not waited for
+// one.
+func (t *takeover) learnConnected(key string, h holder) {
 	if !t.refuseOutdated(key, h) {
-		t.claims.learnHave(key, h)
+		t.claims.learnConnected(key, h)
 		t.view.order.keepIfNeeded(key, h)
 	}
 }
@@ -131,12 +132,12 @@ func (t *takeover) learnReplaced(key string, claim uint64) {
 // client's stored session and its earlier wills are out of the way.
 func (t *takeover) learnClaim(key string, h holder) {
 	h.pending = true
-	if t.refuseOutdated(key, h) || !t.claims.register(key, h) {
+	if t.refuseOutdated(key, h) || !t.claims.setHolder(key, h) {
 		return
 	}
 	// A clean session on another node ends the client's stored session here.
 	endsSession := h.node != t.view.id && !h.stored
-	if !endsSession && len(t.wills.earlier(key, h.node, h.number)) == 0 {
+	if !endsSession && len(t.wills.blockingWills(key, h.node, h.number)) == 0 {
 		t.grant(key, h)
 		return
 	}
@@ -164,15 +165,15 @@ func (t *takeover) awaitEarlierWills(key string, h holder) bool {
 			ws.wake(id)
 		})
 	}
-	defer time.AfterFunc(v.timeouts.will, func() { expire(false) }).Stop()
-	defer time.AfterFunc(v.timeouts.will+v.timeouts.lost, func() { expire(true) }).Stop()
+	defer time.AfterFunc(v.timeouts.earlierWill, func() { expire(false) }).Stop()
+	defer time.AfterFunc(v.timeouts.earlierWill+v.timeouts.lostNode, func() { expire(true) }).Stop()
 	holds := true
 	ended := ws.await(context.Background(), id, func() bool {
 		t.claims.nested(func() { holds = t.claims.isHolder(key, h) })
 		if !holds {
 			return true
 		}
-		earlier := ws.earlier(key, h.node, h.number)
+		earlier := ws.blockingWills(key, h.node, h.number)
 		for _, w := range earlier {
 			if overdue || !v.links[w.set.origin] {
 				ws.ledgers.revoke(w)
@@ -189,7 +190,7 @@ func (n *Node) Accept(
 ) {
 	n.awaitPublishedWills(ctx, key, claim)
 	var c *localClaim
-	var held *will
+	var added *will
 	n.takeover.do(func() {
 		c = n.claims.find(key, claim)
 		if c == nil {
@@ -197,12 +198,12 @@ func (n *Node) Accept(
 		}
 		n.takeover.accept(key, c)
 		if w != nil {
-			held = &will{key: key, data: encodeWill(w), claim: claim, own: &ownWill{end: end}}
-			n.wills.addOwn(held)
+			added = &will{key: key, data: encodeWill(w), claim: claim, own: &ownWill{end: end}}
+			n.wills.addOwn(added)
 		}
 	})
-	if held != nil {
-		n.wills.awaitCopies(ctx, held, c.began)
+	if added != nil {
+		n.wills.awaitCopies(ctx, added, c.began)
 	}
 }
 
@@ -225,7 +226,7 @@ func (n *Node) awaitPublishedWills(ctx context.Context, key string, claim uint64
 func (t *takeover) accept(key string, c *localClaim) {
 	t.view.order.announce(key, c)
 	c.grant()
-	c.stays = nil
+	c.checkConnected = nil
 	t.wills.recent.note(digest(key), c.number)
 }
 
@@ -239,7 +240,7 @@ func (t *takeover) replaceEverywhere(key string, c *localClaim) {
 // without its answer. It may have refused the claim, and must end this connection for the next one.
 func (t *takeover) reportUnanswered(key string, c *localClaim) {
 	if !c.isGranted && !c.stored {
-		t.claims.sendToOwner(frameHave, key, c.number, false)
+		t.claims.sendToOwner(frameConnected, key, c.number, false)
 	}
 }
 

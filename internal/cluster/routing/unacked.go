@@ -6,33 +6,34 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// unacked has the retained messages at QoS 0 that are on their way to the owners of their topics.
-// No window limits them, so a topic has one transfer, and only the latest message follows it.
-type unacked struct {
+// retainedQoS0 has the retained messages at QoS 0 that are on their way to the owners of their
+// topics. No window limits them, so a topic has one transfer, and only the latest message follows
+// it.
+type retainedQoS0 struct {
 	next  map[string]*transfer // It has each topic with a transfer, with nil if none follows.
 	bytes int64
 }
 
-// maxUnacked limits unacked.bytes. Further messages are sent once, like others at QoS 0.
-const maxUnacked = 32 << 20
+// maxRetainedQoS0 limits unacked.bytes. Further messages are sent once, like others at QoS 0.
+const maxRetainedQoS0 = 32 << 20
 
-func weight(m *store.Message) int64 { return m.Size() + 512 }
+func queuedSize(m *store.Message) int64 { return m.Size() + 512 }
 
-// retainUnacked has the owner of its topic retain a message at QoS 0, and retries as for one at QoS
+// retainQoS0 has the owner of its topic retain a message at QoS 0, and retries as for one at QoS
 // 1. It returns false if it does not. done is called only for the last message of a topic.
-func (o *outbound) retainUnacked(p *broker.Parcel, done func(error)) bool {
-	u, m := &o.unacked, p.Message
+func (o *outbound) retainQoS0(p *broker.Parcel, done func(error)) bool {
+	u, m := &o.retainedQoS0, p.Message
 	t, follows := u.next[m.Topic]
-	if !o.view.supports(clusterlevel.SharedWills) || !follows && u.bytes > maxUnacked {
+	if !o.view.supports(clusterlevel.SharedWills) || !follows && u.bytes > maxRetainedQoS0 {
 		return false
 	}
 	if t == nil {
 		t = &transfer{source: o.view.id, sequence: o.nextSequence()}
 		o.beginRetaining(t)
 	} else {
-		u.bytes -= weight(t.parcel.Message)
+		u.bytes -= queuedSize(t.parcel.Message)
 	}
-	u.bytes += weight(m)
+	u.bytes += queuedSize(m)
 	t.parcel, t.stamp, t.done = &broker.Parcel{Message: m, Retain: true, Birth: p.Birth}, 0, done
 	if p.Birth == nil {
 		t.stamp = o.view.newStamp(m)
@@ -41,19 +42,19 @@ func (o *outbound) retainUnacked(p *broker.Parcel, done func(error)) bool {
 	if follows {
 		u.next[m.Topic] = t
 	} else {
-		o.dispatchUnacked(t)
+		o.dispatchRetainedQoS0(t)
 	}
 	return true
 }
 
-func (o *outbound) dispatchUnacked(t *transfer) {
-	u, m, done := &o.unacked, t.parcel.Message, t.done
+func (o *outbound) dispatchRetainedQoS0(t *transfer) {
+	u, m, done := &o.retainedQoS0, t.parcel.Message, t.done
 	u.next[m.Topic] = nil
 	o.dispatch(t, func(err error) {
 		o.do(func() {
-			u.bytes -= weight(m)
+			u.bytes -= queuedSize(m)
 			if next := u.next[m.Topic]; next != nil {
-				o.dispatchUnacked(next)
+				o.dispatchRetainedQoS0(next)
 				return
 			}
 			delete(u.next, m.Topic)
@@ -67,10 +68,10 @@ func (o *outbound) dispatchUnacked(t *transfer) {
 // abandonRetained stops the messages of publishers whose retained message has waited while this
 // node had no quorum. Their wills may have been published, or they have gone to another node.
 func (o *outbound) abandonRetained() {
-	for topic, t := range o.unacked.next {
+	for topic, t := range o.retainedQoS0.next {
 		if t != nil {
-			o.unacked.next[topic] = nil
-			o.unacked.bytes -= weight(t.parcel.Message)
+			o.retainedQoS0.next[topic] = nil
+			o.retainedQoS0.bytes -= queuedSize(t.parcel.Message)
 			o.endRetaining(t)
 		}
 	}

@@ -14,16 +14,16 @@ import (
 // view is what this node knows of the cluster: its members, the links to them, and the owners of
 // shards. Its methods need mu, at least for reading.
 type view struct {
-	id       uint64
-	broker   *broker.Broker
-	mesh     Mesh
-	sendSoon func(to uint64, frame []byte) // This is Options.SendSoon, or nil.
-	timeouts timeouts
-	clock    *clock
-	started  time.Time
-	lastAsk  atomic.Uint64 // This is the number of the last frameAsk or frameAskAll.
-	stop     chan struct{}
-	workers  sync.WaitGroup
+	id          uint64
+	broker      *broker.Broker
+	mesh        Mesh
+	sendSoon    func(to uint64, frame []byte) // This is Options.SendSoon, or nil.
+	timeouts    timeouts
+	clock       *clock
+	started     time.Time
+	lastBarrier atomic.Uint64 // This is the number of the last barrier of either kind.
+	stop        chan struct{}
+	workers     sync.WaitGroup
 
 	mu      sync.RWMutex
 	members int
@@ -33,10 +33,11 @@ type view struct {
 	links  map[uint64]bool  // A node also has a link to itself.
 	peers  map[uint64]*peer // These are the nodes that have a link, or had one until lately.
 	shards [store.Shards]shardState
-	// fed has the shards that this node owns, or whose owner has sent its feed and is still linked.
-	fed store.ShardSet
-	// recorded has the shards that are not fed, and that a quorum has recorded: see records.
-	recorded store.ShardSet
+	// withFeed has the shards that this node owns, or whose owner has sent its feed and is still
+	// linked.
+	withFeed store.ShardSet
+	// ownerless has the shards that are not fed, and that a quorum has recorded: see records.
+	ownerless store.ShardSet
 	// linksNoticed is when all nodes without a link know that they have none, and graceEnds is when
 	// they also know that the earlier owners of this node's shards have lost them.
 	linksNoticed, graceEnds time.Time
@@ -52,20 +53,20 @@ type voters struct {
 
 // peer is what this node knows of one node.
 type peer struct {
-	fed       bool      // Its current link has brought the filters of its clean sessions.
-	downSince time.Time // It is zero while there is a link.
-	listeners []broker.Door
-	// mayMissGap says that the node may not have got the report that messages have left it out.
-	mayMissGap bool
-	leavesOut  []uint64 // This is its gaps.leftOut.
+	hasSentFilters bool      // Its current link has brought the filters of its clean sessions.
+	downSince      time.Time // It is zero while there is a link.
+	listeners      []broker.Door
+	// needsGapReport says that the node may not have got the report that messages have left it out.
+	needsGapReport bool
+	leavesOut      []uint64 // This is its gaps.leftOut.
 }
 
 // shardState is what this node knows of the owner of a shard.
 type shardState struct {
 	owner uint64 // It is 0 if no owner is known.
 	epoch uint64
-	// unfedSince is zero while the shard is fed, and if it never was.
-	unfedSince time.Time
+	// feedLostAt is zero while the shard is fed, and if it never was.
+	feedLostAt time.Time
 }
 
 // A destination is where messages go: to a shard, or to the clean sessions of a node.
@@ -89,13 +90,13 @@ type timeouts struct {
 	// its view for the same time, within which they send their feeds.
 	resume time.Duration
 	// claim is how long a client waits for the owner of its shard on a node that does not serve,
-	// and patientClaim is how long it waits on one that does.
-	claim, patientClaim time.Duration
-	// will is how long a claim waits for the node with an earlier will to have it published.
-	will time.Duration
-	// lost is how long a node is silent until its wills are published. A broken link is mended or
-	// relayed sooner.
-	lost time.Duration
+	// and servingClaim is how long it waits on one that does.
+	claim, servingClaim time.Duration
+	// earlierWill is how long a claim waits for the node with an earlier will to have it published.
+	earlierWill time.Duration
+	// lostNode is how long a node is silent until its wills are published. A broken link is mended
+	// or relayed sooner.
+	lostNode time.Duration
 }
 
 // newTimeouts derives all times from the failure timeout, which is two thirds of Grace. A pause
@@ -103,9 +104,9 @@ type timeouts struct {
 func newTimeouts(o Options) timeouts {
 	failure := max(time.Second, o.Grace*2/3)
 	return timeouts{
-		grace: o.Grace, ack: o.Timeout, lost: 3 * o.Grace,
+		grace: o.Grace, ack: o.Timeout, lostNode: 3 * o.Grace,
 		pause: failure, resume: failure / 2,
-		will: 2 * failure, claim: 3 * failure, patientClaim: 8 * failure,
+		earlierWill: 2 * failure, claim: 3 * failure, servingClaim: 8 * failure,
 	}
 }
 
@@ -198,12 +199,14 @@ func (v *view) hasQuorum() bool {
 // serves reports whether this node can expect that shards get owners, and that it learns of them.
 func (v *view) serves() bool { return v.hasQuorum() && v.healthy }
 
-// isResolved reports whether a shard is fed or recorded, so that its filters are known.
-func (v *view) isResolved(shard byte) bool { return v.fed.Has(shard) || v.recorded.Has(shard) }
+// knowsFilters reports whether a shard is fed or recorded, so that its filters are known.
+func (v *view) knowsFilters(shard byte) bool {
+	return v.withFeed.Has(shard) || v.ownerless.Has(shard)
+}
 
-func (v *view) allResolved() bool {
+func (v *view) knowsAllFilters() bool {
 	for shard := range store.Shards {
-		if !v.isResolved(byte(shard)) {
+		if !v.knowsFilters(byte(shard)) {
 			return false
 		}
 	}
@@ -212,13 +215,13 @@ func (v *view) allResolved() bool {
 
 // usesLastFilters reports whether a shard is not fed, but its last known filters are complete.
 func (v *view) usesLastFilters(shard byte) bool {
-	return v.recorded.Has(shard) && !v.justResumed(time.Now())
+	return v.ownerless.Has(shard) && !v.justResumed(time.Now())
 }
 
 // unknownShards returns the shards that may have subscriptions of which this node has not heard.
 func (v *view) unknownShards() (unknown store.ShardSet) {
 	for i := range unknown {
-		unknown[i] = ^(v.fed[i] | v.recorded[i])
+		unknown[i] = ^(v.withFeed[i] | v.ownerless[i])
 	}
 	return unknown
 }

@@ -51,12 +51,12 @@ func TestTheTimesForFailuresFollowGrace(t *testing.T) {
 	const s = time.Second
 	for grace, want := range map[time.Duration]timeouts{
 		1500 * time.Millisecond: {
-			pause: s, resume: s / 2, will: 2 * s, claim: 3 * s, patientClaim: 8 * s,
-			lost: 4500 * time.Millisecond,
+			pause: s, resume: s / 2, earlierWill: 2 * s, claim: 3 * s, servingClaim: 8 * s,
+			lostNode: 4500 * time.Millisecond,
 		},
 		6 * s: {
-			pause: 4 * s, resume: 2 * s, will: 8 * s, claim: 12 * s, patientClaim: 32 * s,
-			lost: 18 * s,
+			pause: 4 * s, resume: 2 * s, earlierWill: 8 * s, claim: 12 * s, servingClaim: 32 * s,
+			lostNode: 18 * s,
 		},
 	} {
 		want.grace = grace

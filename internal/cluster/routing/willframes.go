@@ -54,22 +54,22 @@ func readWills(d *wire.Decoder) (all []*will) {
 	return all
 }
 
-// part has the next wills of a set. The first part of a copy replaces the set, and the last one
+// setPart has the next wills of a set. The first part of a copy replaces the set, and the last one
 // completes it. Each later will is a last part, too.
-type part struct {
+type setPart struct {
 	origin, position, highest uint64 // They are as in willSet.
 	first, last               bool
 	wills                     []*will
 }
 
-func (p *part) frame() []byte {
+func (p *setPart) frame() []byte {
 	b := appendNumbers([]byte{frameWills}, p.origin, p.position, p.highest)
 	return appendWills(appendBool(appendBool(b, p.first), p.last), p.wills)
 }
 
 // shardPart has some wills of one shard of a set. The parts of a shard follow each other at once.
 type shardPart struct {
-	version
+	shardVersion
 	origin uint64
 	shard  byte
 	last   bool
@@ -83,8 +83,9 @@ func (p *shardPart) frame() []byte {
 
 func readShardPart(d *wire.Decoder) *shardPart {
 	return &shardPart{
-		shard: d.Byte(), origin: d.Uint(), version: version{position: d.Uint(), highest: d.Uint()},
-		last: d.Byte() != 0, wills: readWills(d),
+		shard: d.Byte(), origin: d.Uint(),
+		shardVersion: shardVersion{position: d.Uint(), highest: d.Uint()},
+		last:         d.Byte() != 0, wills: readWills(d),
 	}
 }
 
@@ -122,19 +123,20 @@ func positionFrame(origin, position uint64) []byte {
 	return appendNumbers([]byte{framePosition}, origin, position)
 }
 
-func (r *request) frame() []byte {
+func (r *publishRequest) frame() []byte {
 	return appendWills(appendNumbers([]byte{framePublish, r.shard}, r.origin, r.upTo), r.wills)
 }
 
-func entryFrame(shard byte, e *entry) []byte { return e.append([]byte{frameEntry, shard}) }
+func entryFrame(shard byte, e *ledgerEntry) []byte { return e.append([]byte{frameEntry, shard}) }
 
-func (e *entry) append(b []byte) []byte {
+func (e *ledgerEntry) append(b []byte) []byte {
 	b = appendNumbers(b, e.origin, e.upTo, uint64(len(e.numbers)))
 	return appendNumbers(b, slices.Sorted(maps.Keys(e.numbers))...)
 }
 
-func readEntry(d *wire.Decoder) *entry {
-	e, now := &entry{origin: d.Uint(), upTo: d.Uint(), numbers: map[uint64]time.Time{}}, time.Now()
+func readEntry(d *wire.Decoder) *ledgerEntry {
+	e := &ledgerEntry{origin: d.Uint(), upTo: d.Uint(), numbers: map[uint64]time.Time{}}
+	now := time.Now()
 	for n := d.Uint(); n > 0 && !d.Bad; n-- {
 		e.numbers[d.Uint()] = now
 	}
@@ -164,7 +166,7 @@ func replacedFrame(claim uint64, key string) []byte {
 
 const ledgerVersion = 1
 
-func encodeLedger(all []*entry) []byte {
+func encodeLedger(all []*ledgerEntry) []byte {
 	b := []byte{ledgerVersion}
 	for _, e := range all {
 		b = e.append(b)
@@ -173,7 +175,7 @@ func encodeLedger(all []*entry) []byte {
 }
 
 // decodeLedger reads a ledger. It is empty if there is no data.
-func decodeLedger(data []byte) (all []*entry, err error) {
+func decodeLedger(data []byte) (all []*ledgerEntry, err error) {
 	if len(data) == 0 {
 		return nil, nil
 	}

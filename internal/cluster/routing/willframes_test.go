@@ -14,15 +14,19 @@ import (
 func willFrames(m *store.Message) [][]byte {
 	data := encodeWill(&store.Will{Message: m, Delay: 3, Expiry: 4, HasExpiry: true})
 	all, now := []*will{{number: 300, claim: 5, key: "dev", data: data}}, time.Now()
-	whole := &shardPart{origin: 9, shard: 7, version: version{400, 301}, last: true, wills: all}
+	whole := &shardPart{
+		origin: 9, shard: 7, shardVersion: shardVersion{400, 301}, last: true, wills: all,
+	}
 	return [][]byte{
-		(&part{origin: 9, position: 400, highest: 301, last: true, wills: all}).frame(),
+		(&setPart{origin: 9, position: 400, highest: 301, last: true, wills: all}).frame(),
 		copiedFrame(9, 301, true), discardFrame(7, 300, 401), positionFrame(9, 401),
-		(&request{origin: 9, shard: 7, upTo: 301, wills: all}).frame(),
-		entryFrame(7, &entry{origin: 9, upTo: 2, numbers: map[uint64]time.Time{300: now, 4: now}}),
+		(&publishRequest{origin: 9, shard: 7, upTo: 301, wills: all}).frame(),
+		entryFrame(7, &ledgerEntry{
+			origin: 9, upTo: 2, numbers: map[uint64]time.Time{300: now, 4: now},
+		}),
 		recentFrame(map[uint64]uint64{digest("dev"): 1000}),
 		replacedFrame(5, "dev"), numberFrame(frameTime, 300),
-		stamped(300, numberFrame(frameAsk, 300)),
+		stamped(300, numberFrame(frameBarrier, 300)),
 		whole.frame(),
 		(&shardPositions{origin: 9, positions: [store.Shards]uint64{7: 400}}).frame(),
 		shardsFrame(frameKeep, &store.ShardSet{1, 2}),
@@ -30,11 +34,11 @@ func willFrames(m *store.Message) [][]byte {
 }
 
 func TestALedgerKeepsItsFormat(t *testing.T) {
-	encode := func(all []*entry) []byte {
+	encode := func(all []*ledgerEntry) []byte {
 		keys := ledgerKeys()
 		return fmt.Appendf(nil, "%s %s %s %x\n", ledgerTable, keys[0], keys[255], encodeLedger(all))
 	}
-	all := []*entry{
+	all := []*ledgerEntry{
 		{origin: 8, upTo: 7}, {origin: 9, numbers: map[uint64]time.Time{300: {}, 4: {}}},
 	}
 	want := golden.Read(t, "ledger-1.txt", encode(all))

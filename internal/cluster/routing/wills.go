@@ -30,18 +30,18 @@ type wills struct {
 	outbound      *outbound
 	announcements *announcements
 
-	own      *willSet
-	sets     map[uint64]*willSet     // The key is the origin. It includes own.
-	byKey    map[string]*will        // These are of all sets: see will.next.
-	replicas map[uint64]*willReplica // There is one for each link to another node.
-	uncopied map[uint64]*will        // The clients of these own wills wait for CONNACK.
-	ledgers  ledgers
-	recent   recent
-	held     heldWills
+	own            *willSet
+	sets           map[uint64]*willSet     // The key is the origin. It includes own.
+	byKey          map[string]*will        // These are of all sets: see will.next.
+	replicas       map[uint64]*willReplica // There is one for each link to another node.
+	awaitingCopies map[uint64]*will        // The clients of these own wills wait for CONNACK.
+	ledgers        ledgers
+	recent         recentClients
+	held           heldWills
 
-	replicasHere func() (store.ShardSet, int) // This is Options.Replicas.
-	placement    placement                    // This is what it has said last.
-	mustChoose   bool                         // The keepers may have to change.
+	replicasHere      func() (store.ShardSet, int) // This is Options.Replicas.
+	placement         placement                    // This is what it has said last.
+	mustChooseKeepers bool                         // The keepers may have to change.
 
 	ended      []*will           // These own wills may still overtake their clients' messages.
 	announcing bool              // An announcement is open for some that were in ended.
@@ -52,7 +52,7 @@ type wills struct {
 	lastUnlinked    time.Time // This is the last tick at which a link was missing.
 
 	publishing map[string]int           // It counts the wills being published here, by client id.
-	changed    map[string]chan struct{} // Each is closed when something changes for a client id.
+	wakeups    map[string]chan struct{} // Each is closed when something changes for a client id.
 }
 
 // will is one member of a willSet.
@@ -83,16 +83,16 @@ var errWillPublished = fmt.Errorf("this node was cut off from its cluster, which
 	"connection as lost: %w", mqtt.ServerBusy)
 
 func newWills(v *view, cs *claims, o *outbound, as *announcements, options Options) *wills {
-	own := &willSet{origin: v.id, source: v.id, held: store.AllShards}
+	own := &willSet{origin: v.id, source: v.id, presentShards: store.AllShards}
 	ws := &wills{
 		guard: guard{view: v}, claims: cs, outbound: o, announcements: as,
 		own: own, sets: map[uint64]*willSet{v.id: own}, byKey: make(map[string]*will),
-		replicas: make(map[uint64]*willReplica), uncopied: make(map[uint64]*will),
-		publishing: make(map[string]int), changed: make(map[string]chan struct{}),
+		replicas: make(map[uint64]*willReplica), awaitingCopies: make(map[uint64]*will),
+		publishing: make(map[string]int), wakeups: make(map[string]chan struct{}),
 		lastIsolated: time.Now(), lastUnlinked: time.Now(), replicasHere: options.Replicas,
 	}
 	ws.ledgers.wills = ws
-	ws.resume(options)
+	ws.restoreHeld(options)
 	return ws
 }
 
@@ -121,7 +121,7 @@ func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, e
 		case m == nil || !kept:
 			n.wills.discard(w)
 		default:
-			err = n.wills.end(w, m)
+			err = n.wills.queueEnded(w, m)
 		}
 	})
 	return kept, err
@@ -165,16 +165,16 @@ func (ws *wills) await(ctx context.Context, id string, condition func() bool) bo
 			if condition() {
 				return
 			}
-			if ws.changed[id] == nil {
-				ws.changed[id] = make(chan struct{})
+			if ws.wakeups[id] == nil {
+				ws.wakeups[id] = make(chan struct{})
 			}
-			changed = ws.changed[id]
+			changed = ws.wakeups[id]
 		})
 		if changed == nil {
 			return true
 		}
 		if timeout == nil {
-			timeout = time.After(ws.view.patience())
+			timeout = time.After(ws.view.claimTimeout())
 		}
 		select {
 		case <-changed:
@@ -191,9 +191,9 @@ func (ws *wills) await(ctx context.Context, id string, condition func() bool) bo
 // wake wakes those who wait for a client. key may be its id.
 func (ws *wills) wake(key string) {
 	id, _ := store.SplitKey(key)
-	if changed := ws.changed[id]; changed != nil {
+	if changed := ws.wakeups[id]; changed != nil {
 		close(changed)
-		delete(ws.changed, id)
+		delete(ws.wakeups, id)
 	}
 }
 
@@ -229,8 +229,8 @@ func (ws *wills) findOwn(key string, claim uint64) *will {
 	return w
 }
 
-// earlier returns the wills of a client that must not come after the CONNACK of a claim.
-func (ws *wills) earlier(key string, node, claim uint64) (all []*will) {
+// blockingWills returns the wills of a client that must not come after the CONNACK of a claim.
+func (ws *wills) blockingWills(key string, node, claim uint64) (all []*will) {
 	for w := ws.byKey[key]; w != nil; w = w.next {
 		if !w.inLedger && (w.set.origin != node || w.claim != claim) {
 			all = append(all, w)
@@ -257,14 +257,14 @@ func (ws *wills) dropEarlier(key string, claim uint64) {
 	}
 }
 
-// end queues the will of a connection that has ended, with m as its message.
-func (ws *wills) end(w *will, m *store.Message) error {
+// queueEnded queues the will of a connection that has ended, with m as its message.
+func (ws *wills) queueEnded(w *will, m *store.Message) error {
 	now, shard := time.Now(), store.ShardOf(w.key)
 	switch {
 	case ws.endedBytes[shard] == 0:
 		ws.unansweredSince[shard] = now
 	case ws.endedBytes[shard] > maxEndedBytes &&
-		now.Sub(ws.unansweredSince[shard]) > ws.view.timeouts.lost:
+		now.Sub(ws.unansweredSince[shard]) > ws.view.timeouts.lostNode:
 		ws.discard(w)
 		return errTooManyWills
 	}
@@ -280,7 +280,7 @@ func (ws *wills) end(w *will, m *store.Message) error {
 // CONNACK, as far as this node knows. It also needs the lock of claims.
 func (ws *wills) latestAccepted(key string) uint64 {
 	client := digest(key)
-	latest := max(ws.recent.of(client), ws.claims.clients[store.ShardOf(key)].stampOf(client))
+	latest := max(ws.recent.claimOf(client), ws.claims.clients[store.ShardOf(key)].stampOf(client))
 	if h, ok := ws.claims.granted(key); ok {
 		latest = max(latest, h.number)
 	}
@@ -289,30 +289,30 @@ func (ws *wills) latestAccepted(key string) uint64 {
 
 // mayLackWills reports whether some node may have wills of a shard of which this one has no copy.
 func (ws *wills) mayLackWills(shard byte) bool {
-	return ws.view.lacksLinks() || time.Since(ws.lastUnlinked) < ws.view.timeouts.lost ||
+	return ws.view.lacksLinks() || time.Since(ws.lastUnlinked) < ws.view.timeouts.lostNode ||
 		!ws.keepsAll(shard)
 }
 
-// isOvertaken reports whether a Parcel has a will whose client is known to have connected again.
+// isOutdatedWill reports whether a Parcel has a will whose client is known to have connected again.
 // The caller holds no lock.
-func (ws *wills) isOvertaken(p *broker.Parcel) (overtaken bool) {
+func (ws *wills) isOutdatedWill(p *broker.Parcel) (outdated bool) {
 	if b := p.Birth; b != nil && b.Connection != 0 && p.Message.Origin == store.OriginWill {
-		ws.do(func() { overtaken = ws.recent.known(b.Client) > b.Connection })
+		ws.do(func() { outdated = ws.recent.latestIncludingPast(b.Client) > b.Connection })
 	}
-	return overtaken
+	return outdated
 }
 
 // submitEnded hands the ended wills to the owners as soon as they cannot overtake messages of their
 // clients.
 func (ws *wills) submitEnded(now time.Time) {
 	if ws.announcing || len(ws.ended) == 0 ||
-		ws.view.order.delaysWills() && now.Sub(ws.lastIsolated) < ws.view.timeouts.lost {
+		ws.view.order.delaysWills() && now.Sub(ws.lastIsolated) < ws.view.timeouts.lostNode {
 		return
 	}
 	ended := ws.ended
 	ws.ended, ws.announcing = nil, true
 	ws.afterUnlock(func() {
-		ws.announcements.announce(frameAsk, func(int) {
+		ws.announcements.announce(frameBarrier, func(int) {
 			ws.do(func() { ws.submitAnnounced(ended) })
 		})
 	})
@@ -333,7 +333,7 @@ func (ws *wills) submitAnnounced(ended []*will) {
 		}
 	}
 	now := time.Now()
-	ws.request(ws.own, now)
+	ws.requestDue(ws.own, now)
 	ws.announcing = false
 	if more { // Otherwise the next tick goes on.
 		ws.submitEnded(now)
@@ -370,12 +370,12 @@ func (ws *wills) tick(now time.Time) {
 	for to, r := range ws.replicas {
 		ws.beginCopies(to, r)
 	}
-	ws.view.copies.tend()
+	ws.view.copies.update()
 	ws.submitEnded(now)
 	ws.requestHeld(now)
 	for _, s := range ws.sets {
 		if s == ws.own || ws.isLost(s, now) {
-			ws.request(s, now)
+			ws.requestDue(s, now)
 		}
 	}
 }
@@ -384,28 +384,28 @@ func (ws *wills) tick(now time.Time) {
 func (ws *wills) linkUp(to uint64) {
 	ws.replicas[to] = new(willReplica)
 	ws.beginCopies(to, ws.replicas[to])
-	ws.view.copies.tend()
+	ws.view.copies.update()
 }
 
 func (ws *wills) linkDown(to uint64, now time.Time) {
 	delete(ws.replicas, to)
-	ws.mustChoose = true
+	ws.mustChooseKeepers = true
 	if s := ws.sets[to]; s != nil {
 		s.lastHeard, s.source = now, 0
 	}
-	for id := range ws.changed {
+	for id := range ws.wakeups {
 		ws.wake(id)
 	}
 }
 
 // ownerChanged is called within coordinator.do when a shard has another owner, or a new link to it.
 func (ws *wills) ownerChanged(shard byte) {
-	ws.mustChoose = true
+	ws.mustChooseKeepers = true
 	for _, s := range ws.sets {
 		s.shards[shard].requested = time.Time{}
 	}
 	if len(ws.own.shards[shard].wills) > 0 {
-		ws.own.open.Add(shard) // The owner may have published some of them.
+		ws.own.needsRequest.Add(shard) // The owner may have published some of them.
 	}
 	if ws.view.owns(shard) {
 		ws.outbound.awaitInheritedWills(shard, ws.beginPublishing)

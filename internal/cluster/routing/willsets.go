@@ -21,9 +21,9 @@ type willSet struct {
 	highest uint64 // The set has all wills up to this number that have not ended.
 	// position is how many changes of the origin the set has. It is 0 while a copy is incomplete.
 	position      uint64
-	held          store.ShardSet // The set has these shards. At older levels, that is all.
+	presentShards store.ShardSet // The set has these shards. At older levels, that is all.
 	shards        [store.Shards]shardWills
-	open          store.ShardSet // The owners of these shards must get a request.
+	needsRequest  store.ShardSet // The owners of these shards must get a request.
 	inflightBytes int            // This is the size of the requests without an answer.
 
 	source uint64 // This node sends the copy. It is 0 once the link of the origin has ended.
@@ -42,10 +42,10 @@ type shardWills struct {
 	requested     time.Time        // It is zero while no answer is expected.
 	inflightBytes int              // This is the size of the last request.
 
-	changed   uint64    // This is the position of the shard's last change, or a later one.
-	lastAdded uint64    // This is the number of the shard's last will. Only the origin knows it.
-	passedOn  version   // It is zero unless a node other than the origin has sent the shard.
-	lastHeard time.Time // This is when another node had a later copy of the shard.
+	changedAt uint64       // This is the position of the shard's last change, or a later one.
+	lastAdded uint64       // This is the number of the shard's last will. Only the origin knows it.
+	passedOn  shardVersion // It is zero unless a node other than the origin has sent the shard.
+	lastHeard time.Time    // This is when another node had a later copy of the shard.
 }
 
 // size returns about how many bytes a will has in a frame.
@@ -93,8 +93,8 @@ func (ws *wills) remove(w *will) {
 	ws.wake(w.key)
 }
 
-// close forgets a set.
-func (ws *wills) close(s *willSet) {
+// removeSet forgets a set.
+func (ws *wills) removeSet(s *willSet) {
 	for w := range s.all() {
 		ws.remove(w)
 	}
@@ -106,21 +106,22 @@ type willReplica struct {
 	keeperState
 	// copying has what is not sent yet of each set, which before clusterlevel.Fleets is sent whole.
 	// It is nil while the cluster's level is too low.
-	copying map[uint64]*copying
+	copying map[uint64]*wholeSetCopy
 	// awaitsLastPart says that the node has not confirmed the last part of this node's whole set.
 	awaitsLastPart bool
-	// The node has all wills of this one up to this number, of the shards in keeperState.kept.
-	confirmed uint64
-	incoming  []*will // These are of a shard that the node is sending.
+	// The node has all wills of this one up to this number, of the shards in
+	// keeperState.confirmedShards.
+	confirmedUpTo uint64
+	incoming      []*will // These are of a shard that the node is sending.
 }
 
 // has reports whether the node has confirmed a will of this one.
 func (r *willReplica) has(w *will) bool {
-	return r.confirmed >= w.number && r.kept.Has(store.ShardOf(w.key))
+	return r.confirmedUpTo >= w.number && r.confirmedShards.Has(store.ShardOf(w.key))
 }
 
-// copying is a set on its way. The next part follows when the replica has got the last one.
-type copying struct {
+// wholeSetCopy is a set on its way. The next part follows when the replica has got the last one.
+type wholeSetCopy struct {
 	set  *willSet
 	left []*will
 }
@@ -133,7 +134,7 @@ func (ws *wills) beginCopies(to uint64, r *willReplica) {
 	if r.copying != nil || !ws.view.supports(clusterlevel.SharedWills) {
 		return
 	}
-	r.copying = make(map[uint64]*copying)
+	r.copying = make(map[uint64]*wholeSetCopy)
 	ws.view.send(to, ws.view.clock.frame())
 	ws.recent.send(ws.view, to)
 	ws.view.copies.begin(to, r)
@@ -145,8 +146,8 @@ func (ws *wills) copyPart(to uint64, r *willReplica, origin uint64, first bool) 
 		delete(r.copying, origin)
 		return
 	}
-	p := &part{origin: origin, first: first, position: c.set.position}
-	p.wills, c.left = take(c.left)
+	p := &setPart{origin: origin, first: first, position: c.set.position}
+	p.wills, c.left = takeFrameOfWills(c.left)
 	if len(c.left) > 0 {
 		p.highest = p.wills[len(p.wills)-1].number
 	} else {
@@ -156,8 +157,8 @@ func (ws *wills) copyPart(to uint64, r *willReplica, origin uint64, first bool) 
 	ws.view.send(to, p.frame())
 }
 
-// take returns the first wills of a list that fill a frame, and the rest.
-func take(all []*will) (some, rest []*will) {
+// takeFrameOfWills returns the first wills of a list that fill a frame, and the rest.
+func takeFrameOfWills(all []*will) (some, rest []*will) {
 	for size := 0; len(all) > 0 && size < partSize(); all = all[1:] {
 		if w := all[0]; w.set != nil {
 			some, size = append(some, w), size+w.size()
@@ -173,15 +174,15 @@ func (ws *wills) addOwn(w *will) {
 	s.position++
 	w.number = s.highest
 	ws.add(s, w)
-	frame := (&part{
+	frame := (&setPart{
 		origin: s.origin, last: true, position: s.position, highest: s.highest, wills: []*will{w},
 	}).frame()
 	shard := store.ShardOf(w.key)
-	s.shards[shard].changed, s.shards[shard].lastAdded = s.position, w.number
+	s.shards[shard].changedAt, s.shards[shard].lastAdded = s.position, w.number
 	for to, r := range ws.replicas {
 		if c := r.copying[ws.view.id]; c != nil {
 			c.left = append(c.left, w)
-		} else if r.given.Has(shard) {
+		} else if r.sent.Has(shard) {
 			ws.view.send(to, frame)
 		}
 	}
@@ -195,10 +196,10 @@ func (ws *wills) discard(w *will) {
 	}
 	ws.remove(w)
 	ws.own.position++
-	ws.own.shards[shard].changed = ws.own.position
+	ws.own.shards[shard].changedAt = ws.own.position
 	frame := discardFrame(shard, w.number, ws.own.position)
 	for to, r := range ws.replicas {
-		if r.given.Has(shard) {
+		if r.sent.Has(shard) {
 			ws.view.send(to, frame)
 		}
 	}
@@ -212,28 +213,28 @@ func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
 	limit := ws.view.timeouts.claim
 	t := time.AfterFunc(limit-time.Since(began), func() { ws.do(func() { ws.wake(id) }) })
 	defer t.Stop()
-	defer ws.do(func() { delete(ws.uncopied, w.number) })
+	defer ws.do(func() { delete(ws.awaitingCopies, w.number) })
 	ws.await(ctx, id, func() bool {
 		late := time.Since(began) >= limit
 		owner := ws.replicas[ws.view.owner(store.ShardOf(w.key))]
 		if !ws.view.supports(clusterlevel.SharedWills) || w.set == nil ||
-			ws.copied(w) && (late || owner == nil || owner.has(w)) {
+			ws.hasEnoughCopies(w) && (late || owner == nil || owner.has(w)) {
 			return true
 		}
-		ws.uncopied[w.number] = w
+		ws.awaitingCopies[w.number] = w
 		return !ws.view.hasQuorum() && late
 	})
 }
 
-// copied reports whether enough nodes have a will of this one.
-func (ws *wills) copied(w *will) bool {
+// hasEnoughCopies reports whether enough nodes have a will of this one.
+func (ws *wills) hasEnoughCopies(w *will) bool {
 	copies := 0
 	for _, r := range ws.replicas {
 		if r.has(w) {
 			copies++
 		}
 	}
-	return copies >= ws.view.copies.needed(store.ShardOf(w.key)) && ws.view.hasQuorum()
+	return copies >= ws.view.copies.copiesNeeded(store.ShardOf(w.key)) && ws.view.hasQuorum()
 }
 
 // learnCopied notes that another node has a part of a set.
@@ -250,22 +251,22 @@ func (ws *wills) learnCopied(from, origin, highest uint64, last bool) {
 	}
 	if r.awaitsLastPart {
 		r.awaitsLastPart = !last
-		ws.wakeUncopied()
-	} else if w := ws.uncopied[highest]; w != nil {
+		ws.wakeAwaitingCopies()
+	} else if w := ws.awaitingCopies[highest]; w != nil {
 		ws.wake(w.key)
 	}
-	r.confirmed = highest
+	r.confirmedUpTo = highest
 }
 
-func (ws *wills) wakeUncopied() {
-	for _, w := range ws.uncopied {
+func (ws *wills) wakeAwaitingCopies() {
+	for _, w := range ws.awaitingCopies {
 		ws.wake(w.key)
 	}
 }
 
 // learnPart adds to the copy of a set. It comes from the origin, or from another node that has
 // lost the origin.
-func (ws *wills) learnPart(from uint64, p *part) {
+func (ws *wills) learnPart(from uint64, p *setPart) {
 	ws.view.send(from, copiedFrame(p.origin, p.highest, p.last))
 	s := ws.sets[p.origin]
 	if p.first {
@@ -274,9 +275,9 @@ func (ws *wills) learnPart(from uint64, p *part) {
 			return
 		}
 		if s != nil {
-			ws.close(s)
+			ws.removeSet(s)
 		}
-		s = &willSet{origin: p.origin, source: from, held: store.AllShards}
+		s = &willSet{origin: p.origin, source: from, presentShards: store.AllShards}
 		ws.sets[p.origin] = s
 	}
 	if s == nil || s.source != from || s.lost {
@@ -286,7 +287,7 @@ func (ws *wills) learnPart(from uint64, p *part) {
 		// A shard that another node has passed on meanwhile is complete.
 		if shard := &s.shards[store.ShardOf(w.key)]; shard.passedOn.position == 0 {
 			ws.add(s, w)
-			shard.changed = p.position
+			shard.changedAt = p.position
 		}
 	}
 	s.highest, s.lastHeard = p.highest, time.Now()
@@ -295,7 +296,7 @@ func (ws *wills) learnPart(from uint64, p *part) {
 	}
 	if s.position == 0 {
 		for i := range s.shards {
-			s.shards[i].changed = p.position
+			s.shards[i].changedAt = p.position
 		}
 	}
 	s.position = p.position
@@ -310,7 +311,7 @@ func (ws *wills) learnDiscard(from uint64, shard byte, number, position uint64) 
 		ws.remove(w)
 	}
 	if s.position != 0 {
-		s.position, s.shards[shard].changed = position, position
+		s.position, s.shards[shard].changedAt = position, position
 	}
 }
 
@@ -321,8 +322,8 @@ func (ws *wills) isLost(s *willSet, now time.Time) bool {
 	if ws.view.links[s.origin] {
 		return false
 	}
-	if !s.hasHadWills() || s.lost && s.open.Empty() {
-		ws.close(s)
+	if !s.hasHadWills() || s.lost && s.needsRequest.Empty() {
+		ws.removeSet(s)
 		return false
 	}
 	if now.Sub(s.lastCompared) >= ws.view.timeouts.grace/2 {
@@ -330,12 +331,12 @@ func (ws *wills) isLost(s *willSet, now time.Time) bool {
 		ws.view.broadcast(ws.view.copies.positionFrame(s))
 	}
 	silence := min(now.Sub(s.lastHeard), now.Sub(ws.lastIsolated))
-	if silence < ws.view.timeouts.lost || ws.view.hasStaleOwners() {
+	if silence < ws.view.timeouts.lostNode || ws.view.hasStaleOwners() {
 		return false
 	}
 	if !s.lost {
 		s.lost = true
-		for shard := range s.held.All {
+		for shard := range s.presentShards.All {
 			s.submitShard(shard)
 		}
 	}
@@ -362,24 +363,24 @@ func (ws *wills) learnPosition(from, origin, position uint64) {
 func (s *willSet) submit(w *will) {
 	shard := store.ShardOf(w.key)
 	s.shards[shard].due = append(s.shards[shard].due, w)
-	s.open.Add(shard)
+	s.needsRequest.Add(shard)
 }
 
 // maxRequestBytes is how many bytes of requests for one set may be without an answer.
 const maxRequestBytes = 4 << 20
 
-// request sends the due wills of a set to the owners of their shards.
-func (ws *wills) request(s *willSet, now time.Time) {
-	s.open.All(func(shard byte) bool {
-		ws.requestOf(s, shard, now)
+// requestDue sends the due wills of a set to the owners of their shards.
+func (ws *wills) requestDue(s *willSet, now time.Time) {
+	s.needsRequest.All(func(shard byte) bool {
+		ws.requestDueInShard(s, shard, now)
 		return true
 	})
 }
 
-func (ws *wills) requestOf(s *willSet, shard byte, now time.Time) {
+func (ws *wills) requestDueInShard(s *willSet, shard byte, now time.Time) {
 	p, owner := &s.shards[shard], ws.view.owner(shard)
 	if now.Sub(p.requested) < ws.view.timeouts.grace ||
-		now.Sub(p.lastHeard) < ws.view.timeouts.lost ||
+		now.Sub(p.lastHeard) < ws.view.timeouts.lostNode ||
 		s == ws.own && !ws.view.supports(clusterlevel.SharedWills) {
 		return
 	}
@@ -388,9 +389,9 @@ func (ws *wills) requestOf(s *willSet, shard byte, now time.Time) {
 	if !ws.view.links[owner] || s.inflightBytes > maxRequestBytes {
 		return
 	}
-	r := &request{origin: s.origin, shard: shard}
+	r := &publishRequest{origin: s.origin, shard: shard}
 	var rest []*will
-	r.wills, rest = take(p.due)
+	r.wills, rest = takeFrameOfWills(p.due)
 	if s.lost && len(rest) > 0 {
 		r.upTo = r.wills[len(r.wills)-1].number
 	} else if s.lost {
@@ -403,7 +404,7 @@ func (ws *wills) requestOf(s *willSet, shard byte, now time.Time) {
 }
 
 // learnEntry takes what the ledger of a shard says about a set.
-func (ws *wills) learnEntry(from uint64, shard byte, e *entry) {
+func (ws *wills) learnEntry(from uint64, shard byte, e *ledgerEntry) {
 	ws.settleHeld(shard, e)
 	now := time.Now()
 	s := ws.sets[e.origin]
@@ -433,9 +434,9 @@ func (ws *wills) learnEntry(from uint64, shard byte, e *entry) {
 	switch {
 	case len(p.due) == 0 && (s == ws.own || p.upTo >= s.versionOf(shard).highest):
 		p.due = nil
-		s.open.Remove(shard)
+		s.needsRequest.Remove(shard)
 	case s == ws.own || ws.isLost(s, now):
-		ws.requestOf(s, shard, now)
+		ws.requestDueInShard(s, shard, now)
 	}
 	if s == ws.own {
 		ws.unansweredSince[shard] = now

@@ -12,7 +12,7 @@ import (
 func withWillOfNode3(t *testing.T, members int) *Node {
 	n := linkedNode(wire.Newest(), members, Options{Grace: time.Hour})
 	data := encodeWill(&store.Will{Message: &store.Message{Topic: "t", ClientID: "dev"}})
-	p := &part{
+	p := &setPart{
 		origin: 3, position: 1, highest: 1, first: true, last: true,
 		wills: []*will{{key: "dev", number: 1, claim: 5, data: data}},
 	}
@@ -50,7 +50,7 @@ func TestOnlyALaterConnectionRemovesAWill(t *testing.T) {
 	n := withWillOfNode3(t, 3)
 	for claim, want := range []int{1, 0} {
 		receive(t, n, 2, replacedFrame(uint64(5+claim), "dev"))
-		if got := len(n.wills.earlier("dev", 2, 9)); got != want {
+		if got := len(n.wills.blockingWills("dev", 2, 9)); got != want {
 			t.Errorf("after the claim %d, %d wills are left", 5+claim, got)
 		}
 	}
@@ -67,13 +67,13 @@ func TestAKeeperStaysUntilTheOthersHaveConfirmedTheLastWill(t *testing.T) {
 	n.wills.do(func() { n.wills.addOwn(&will{key: "dev", own: new(ownWill)}) })
 	declare(4, store.ShardSet{})
 	for _, node := range []uint64{2, 3} {
-		if !n.wills.replicas[4].given.Has(shard) {
+		if !n.wills.replicas[4].sent.Has(shard) {
 			t.Fatalf("the shard is taken away before the node %d has its will", node)
 		}
 		receive(t, n, node, copiedFrame(1, 1, true))
-		n.wills.do(n.view.copies.tend)
+		n.wills.do(n.view.copies.update)
 	}
-	if n.wills.replicas[4].given.Has(shard) {
+	if n.wills.replicas[4].sent.Has(shard) {
 		t.Error("the shard is not taken away")
 	}
 }
@@ -85,7 +85,7 @@ func withShardOfNode3(t *testing.T) (n *Node, shard byte) {
 	receive(t, n, 3, (&shardPart{origin: 3, shard: shard, last: true}).frame())
 	for i, key := range []string{"dev", "other"} {
 		number := uint64(i + 1)
-		p := &part{origin: 3, position: number, highest: number, last: true}
+		p := &setPart{origin: 3, position: number, highest: number, last: true}
 		p.wills = []*will{{key: key, number: number}}
 		receive(t, n, 3, p.frame())
 	}
@@ -108,10 +108,10 @@ func TestAShardWaitsOnlyForALaterCopyOfItself(t *testing.T) {
 func TestAWholeSetAddsNothingToAShardThatWasPassedOn(t *testing.T) {
 	n, shard := linkedNode(wire.Newest(), 4, Options{Grace: time.Hour}), store.ShardOf("dev")
 	n.Down(3)
-	receive(t, n, 2, (&part{origin: 3, position: 1, first: true}).frame())
-	later := &shardPart{origin: 3, shard: shard, version: version{2, 1}, last: true}
+	receive(t, n, 2, (&setPart{origin: 3, position: 1, first: true}).frame())
+	later := &shardPart{origin: 3, shard: shard, shardVersion: shardVersion{2, 1}, last: true}
 	receive(t, n, 4, later.frame())
-	older := &part{origin: 3, position: 1, highest: 1, last: true}
+	older := &setPart{origin: 3, position: 1, highest: 1, last: true}
 	older.wills = []*will{{key: "dev", number: 1}}
 	receive(t, n, 2, older.frame())
 	if n.wills.byKey["dev"] != nil {

@@ -12,33 +12,33 @@ import (
 // This file has what a keeper does with the shards of a willSet: see keepers.go. Keepers have
 // different shards, so they compare their copies of a lost node's wills shard by shard.
 
-// version says how late the copy of a shard is.
-type version struct {
-	position uint64 // It is shardWills.changed, so equal copies need not wait for each other.
+// shardVersion says how late the copy of a shard is.
+type shardVersion struct {
+	position uint64 // It is shardWills.changedAt, so equal copies need not wait for each other.
 	highest  uint64 // It is as in willSet.
 }
 
 // versionOf returns how late the copy of a shard is. It is zero if the set does not have the shard.
-func (s *willSet) versionOf(shard byte) version {
+func (s *willSet) versionOf(shard byte) shardVersion {
 	switch passedOn := s.shards[shard].passedOn; {
-	case !s.held.Has(shard):
-		return version{}
+	case !s.presentShards.Has(shard):
+		return shardVersion{}
 	case passedOn.position != 0:
 		return passedOn
 	case s.position == 0:
-		return version{highest: s.highest}
+		return shardVersion{highest: s.highest}
 	}
-	return version{s.shards[shard].changed, s.highest}
+	return shardVersion{s.shards[shard].changedAt, s.highest}
 }
 
 // isPending reports whether the set has a complete copy of a shard that the ledger may lack.
 func (s *willSet) isPending(shard byte) bool {
-	return s.versionOf(shard).position != 0 && (!s.lost || s.open.Has(shard))
+	return s.versionOf(shard).position != 0 && (!s.lost || s.needsRequest.Has(shard))
 }
 
 // hasHadWills reports whether the origin has had any will, as far as this copy knows.
 func (s *willSet) hasHadWills() bool {
-	for shard := range s.held.All {
+	for shard := range s.presentShards.All {
 		if s.versionOf(shard).highest != 0 {
 			return true
 		}
@@ -51,17 +51,17 @@ func (s *willSet) hasHadWills() bool {
 func (s *willSet) submitShard(shard byte) {
 	p := &s.shards[shard]
 	p.due = slices.SortedFunc(maps.Values(p.wills), byNumber)
-	s.open.Add(shard)
+	s.needsRequest.Add(shard)
 }
 
-// setFrom returns the copy that the present link of an origin feeds. It replaces an earlier one.
-func (ws *wills) setFrom(origin uint64) *willSet {
+// copyFedBy returns the copy that the present link of an origin feeds. It replaces an earlier one.
+func (ws *wills) copyFedBy(origin uint64) *willSet {
 	s := ws.sets[origin]
 	if s != nil && s.source == origin {
 		return s
 	}
 	if s != nil {
-		ws.close(s)
+		ws.removeSet(s)
 	}
 	s = &willSet{origin: origin, source: origin, lastHeard: time.Now()}
 	ws.sets[origin] = s
@@ -81,9 +81,9 @@ func (ws *wills) learnShardPart(from uint64, p *shardPart) {
 		ws.learnOrphans(p)
 		return
 	}
-	s := ws.setFrom(from)
+	s := ws.copyFedBy(from)
 	s.position, s.highest = max(s.position, p.position), p.highest
-	s.shards[p.shard].changed = p.position
+	s.shards[p.shard].changedAt = p.position
 	ws.replaceShard(s, p)
 }
 
@@ -98,7 +98,7 @@ func (ws *wills) learnOrphans(p *shardPart) {
 		ws.sets[p.origin] = s
 	}
 	ws.replaceShard(s, p)
-	s.shards[p.shard].passedOn, s.shards[p.shard].lastHeard = p.version, now
+	s.shards[p.shard].passedOn, s.shards[p.shard].lastHeard = p.shardVersion, now
 	if s.lost {
 		s.submitShard(p.shard)
 	}
@@ -106,7 +106,7 @@ func (ws *wills) learnOrphans(p *shardPart) {
 
 func (ws *wills) replaceShard(s *willSet, p *shardPart) {
 	ws.dropShard(s, p.shard)
-	s.held.Add(p.shard)
+	s.presentShards.Add(p.shard)
 	for _, w := range p.wills {
 		ws.add(s, w)
 	}
@@ -117,13 +117,13 @@ func (ws *wills) dropShard(s *willSet, shard byte) {
 		ws.remove(w)
 	}
 	s.shards[shard].wills = nil // An empty map keeps its memory.
-	s.held.Remove(shard)
+	s.presentShards.Remove(shard)
 }
 
 // learnKeep drops all shards of an origin but some, and confirms the batch that this frame ends.
 func (ws *wills) learnKeep(from uint64, shards store.ShardSet) {
-	s := ws.setFrom(from)
-	for shard := range s.held.All {
+	s := ws.copyFedBy(from)
+	for shard := range s.presentShards.All {
 		if !shards.Has(shard) {
 			ws.dropShard(s, shard)
 		}
@@ -134,7 +134,7 @@ func (ws *wills) learnKeep(from uint64, shards store.ShardSet) {
 // positionsOf returns how late the pending shards of a set are.
 func positionsOf(s *willSet) *shardPositions {
 	all := &shardPositions{origin: s.origin}
-	for shard := range s.held.All {
+	for shard := range s.presentShards.All {
 		if s.isPending(shard) {
 			all.positions[shard] = s.versionOf(shard).position
 		}
@@ -153,7 +153,7 @@ func (ws *wills) learnPositions(from uint64, other *shardPositions) {
 	if s == nil {
 		return
 	}
-	for shard := range s.held.All {
+	for shard := range s.presentShards.All {
 		if other.positions[shard] > s.versionOf(shard).position {
 			s.shards[shard].lastHeard = now
 		}
@@ -163,7 +163,7 @@ func (ws *wills) learnPositions(from uint64, other *shardPositions) {
 // keepsAll reports whether each linked node has given this one its wills of a shard.
 func (ws *wills) keepsAll(shard byte) bool {
 	for origin := range ws.replicas {
-		if s := ws.sets[origin]; s == nil || s.source != origin || !s.held.Has(shard) {
+		if s := ws.sets[origin]; s == nil || s.source != origin || !s.presentShards.Has(shard) {
 			return false
 		}
 	}
