@@ -1,7 +1,5 @@
 package routing
 
-import "github.com/uniomq/unio/internal/lib/clusterlevel"
-
 // Messages that have waited for a link or for an owner are a backlog. Their frames say so, and the
 // queues of their subscribers make room for them (ADR 157). So nobody else waits for a subscriber.
 
@@ -13,14 +11,17 @@ const (
 	backlogBytes = 16 << 20
 )
 
-// beginBacklog makes the transfers of a stream a backlog.
-func (o *outbound) beginBacklog(s *stream) {
-	if !o.view.supports(clusterlevel.Bursts) {
-		s.pace()
-		return
-	}
-	s.window = firstWindow
+// backlogRule decides how the transfers that have waited in a stream are sent. Its method needs the
+// lock of outbound.
+type backlogRule interface {
+	// begin makes the transfers of a stream a backlog, which outbound.sendBacklog then sends.
+	begin(s *stream)
 }
+
+// windowedBacklogs is the backlogRule in which a growing window limits the transfers in flight.
+type windowedBacklogs struct{}
+
+func (windowedBacklogs) begin(s *stream) { s.window = firstWindow }
 
 func (s *stream) hasBacklog() bool { return s.window > 0 || s.isPaced() }
 
@@ -30,13 +31,22 @@ func (o *outbound) isBlocked(s *stream) bool {
 	return s.refused || !o.view.links[o.view.nodeOf(s.destination)] || awaitsFeed
 }
 
-// sendBacklog sends as much of a backlog as its window has room for. The backlog ends when all is
-// sent.
+// sendBacklog sends the next transfers of a stream that has a backlog, as many as may be in flight.
+// It does nothing for another stream.
 func (o *outbound) sendBacklog(s *stream) {
-	if s.isPaced() && s.window == 0 {
+	switch {
+	case s.window > 0:
+		o.sendWindow(s)
+	case s.isPaced(): // It has begun at an earlier level, and goes on as it has begun.
 		o.sendPaced(s)
 	}
-	if s.window == 0 || o.isBlocked(s) {
+}
+
+// sendWindow sends transfers of a backlog until s.window of them, or about backlogBytes, have no
+// reply yet. Each has a frame of its own, which tells the destination to let queues exceed their
+// limits for it. The backlog ends when all are sent.
+func (o *outbound) sendWindow(s *stream) {
+	if o.isBlocked(s) {
 		return
 	}
 	node := o.view.nodeOf(s.destination)

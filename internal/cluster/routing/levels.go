@@ -9,19 +9,23 @@ type rules struct {
 	order         connectionOrder
 	retainedOrder retainedOrder
 	copies        willCopies
+	backlogs      backlogRule
 }
 
 // chooseRules returns the rules of a level.
 func (p *parts) chooseRules(level int) rules {
 	r := rules{
 		order: numberedOrder{p.takeover}, retainedOrder: storedStamps{p.inbound},
-		copies: keeperCopies{p.wills},
+		copies: keeperCopies{p.wills}, backlogs: windowedBacklogs{},
 	}
 	if level < clusterlevel.Numbers {
 		r.order, r.retainedOrder = arrivalOrder{p.takeover}, memoryStamps{p.inbound}
 	}
 	if level < clusterlevel.Fleets {
 		r.copies = fullCopies{p.wills}
+	}
+	if level < clusterlevel.Bursts {
+		r.backlogs = pacedBacklogs{}
 	}
 	return r
 }

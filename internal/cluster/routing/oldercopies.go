@@ -26,3 +26,42 @@ func (fullCopies) update() {}
 func (f fullCopies) copiesNeeded(byte) int { return min(f.view.members/2, len(f.replicas)) }
 
 func (fullCopies) positionFrame(s *willSet) []byte { return positionFrame(s.origin, s.position) }
+
+// wholeSetCopy is a set on its way. The next part follows when the replica has got the last one.
+type wholeSetCopy struct {
+	set  *willSet
+	left []*will
+}
+
+func (ws *wills) copyPart(to uint64, r *willReplica, origin uint64, first bool) {
+	c := r.copying[origin]
+	if c == nil || ws.sets[origin] != c.set {
+		delete(r.copying, origin)
+		return
+	}
+	p := &setPart{origin: origin, first: first, position: c.set.position}
+	p.wills, c.left = takeFrameOfWills(c.left)
+	if len(c.left) > 0 {
+		p.highest = p.wills[len(p.wills)-1].number
+	} else {
+		p.highest, p.last = c.set.highest, true
+		delete(r.copying, origin)
+	}
+	ws.view.send(to, p.frame())
+}
+
+// beginWholeCopy replaces the copy of a set by an empty one, which the parts from p on fill. It
+// returns false, and changes nothing, if a third node passes on a set of which this one has a
+// better source: a link to the origin, or a copy that is at least as recent.
+func (ws *wills) beginWholeCopy(from uint64, p *setPart) bool {
+	s := ws.sets[p.origin]
+	needless := ws.view.links[p.origin] || s != nil && s.position >= p.position
+	if from != p.origin && needless {
+		return false
+	}
+	if s != nil {
+		ws.removeSet(s)
+	}
+	ws.sets[p.origin] = &willSet{origin: p.origin, source: from, presentShards: store.AllShards}
+	return true
+}

@@ -22,6 +22,24 @@ const (
 	minPaced   = 500
 )
 
+// pacedBacklogs is the backlogRule below clusterlevel.Bursts. A stream that it has begun stays
+// paced after the level has risen, until its backlog ends or begins again.
+type pacedBacklogs struct{}
+
+func (pacedBacklogs) begin(s *stream) { s.pace() }
+
+// olderPacing is what outbound keeps for all paced streams together.
+type olderPacing struct {
+	lastDrained time.Time // This is when a paced backlog last became shorter.
+	willBurst   willBurst
+}
+
+// streamPace is the state of one paced stream.
+type streamPace struct {
+	pacedUntil time.Time // Then the rest is sent at once. It is zero unless the stream is paced.
+	progress   progress
+}
+
 // progress counts the messages of a backlog that have arrived in one pacePeriod.
 type progress struct {
 	since    time.Time
@@ -46,6 +64,21 @@ func (s *stream) endPacingIfSlow(now time.Time) {
 }
 
 func (s *stream) isPaced() bool { return !s.pacedUntil.IsZero() }
+
+// notePacedArrival counts a transfer of a paced stream that its destination has accepted.
+func (o *outbound) notePacedArrival(s *stream, t *transfer) {
+	o.lastDrained = time.Now()
+	s.progress.messages += t.messages()
+}
+
+// extraTimeForPacing returns how much longer than Options.Timeout publishers wait. They do so while
+// a paced backlog drains, because their retries would make it grow.
+func (o *outbound) extraTimeForPacing(now time.Time) time.Duration {
+	if now.Sub(o.lastDrained) < 2*o.view.timeouts.grace {
+		return paceTime
+	}
+	return 0
+}
 
 // paceWills makes streams a backlog if a transfer belongs to a burst of wills.
 func (o *outbound) paceWills(streams []*stream, t *transfer) {

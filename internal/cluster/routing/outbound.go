@@ -29,8 +29,7 @@ type outbound struct {
 	lastFrame    uint64 // This is the number of the last frame with a message.
 	inflight     map[uint64]*inflightFrame
 	awaited      map[*transfer]struct{} // Publishers wait for these.
-	lastDrained  time.Time              // This is when a paced backlog last became shorter.
-	willBurst    willBurst
+	olderPacing
 
 	// outbox has the Parcels of the outboxes here. A publisher may wait for one before Relay.
 	outbox      map[parcelID]*transfer
@@ -72,10 +71,7 @@ type stream struct {
 	firstFrame uint64 // This frame has begun the series. If it is 0, the next one does.
 	refused    bool   // The stream waits for the next owner, or for the next retry.
 	window     int    // It is 0 unless the transfers are a backlog: see backlog.go.
-
-	// Before clusterlevel.Bursts these take the place of window: see olderpace.go.
-	pacedUntil time.Time
-	progress   progress
+	streamPace        // It takes the place of window before clusterlevel.Bursts.
 }
 
 // inflightFrame is a frame with a message that has no reply yet.
@@ -210,7 +206,7 @@ func (o *outbound) addTo(streams []*stream, t *transfer) {
 	for _, s := range streams {
 		s.transfers = append(s.transfers, t)
 		if o.isInherited(t) {
-			o.beginBacklog(s)
+			o.view.backlogs.begin(s)
 		}
 		if s.hasBacklog() {
 			o.sendBacklog(s)
@@ -301,7 +297,7 @@ func (o *outbound) transmit(frame *inflightFrame) {
 func (o *outbound) restartStream(s *stream) {
 	s.sent, s.firstFrame, s.refused = 0, 0, false
 	if len(s.transfers) > 0 {
-		o.beginBacklog(s)
+		o.view.backlogs.begin(s)
 		o.sendBacklog(s)
 	}
 }
@@ -395,8 +391,7 @@ func (o *outbound) delivered(t *transfer, s *stream) {
 		s.window++
 	}
 	if s.isPaced() {
-		o.lastDrained = time.Now()
-		s.progress.messages += t.messages()
+		o.notePacedArrival(s, t)
 	}
 	o.countDown(t)
 }
@@ -487,13 +482,11 @@ func (o *outbound) removeAll(which func(*transfer) bool) {
 	}
 }
 
-// expire stops what publishers have waited for too long. They may send the message again. What an
-// outbox has is safe, so it goes on. While a backlog drains, publishers wait longer, because their
-// retries would make it grow.
+// expire fails the transfers whose publishers have waited past their deadline. They may send the
+// message again. A transfer in an outbox is durable, so only the wait for it ends, and it is still
+// retried. Each tick calls it.
 func (o *outbound) expire(now time.Time) {
-	if now.Sub(o.lastDrained) < 2*o.view.timeouts.grace {
-		now = now.Add(-paceTime)
-	}
+	now = now.Add(-o.extraTimeForPacing(now))
 	// The later messages of a publisher fail with the first, or they would overtake its retry.
 	var publishers map[string]bool
 	for t := range o.awaited {

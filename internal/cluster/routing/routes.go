@@ -102,11 +102,11 @@ func hashedKeyOf(filter string, level int) (key uint64, ok bool) {
 		key, err := strconv.ParseUint(text, 16, 64)
 		return key, err == nil
 	}
-	if level < clusterlevel.Partitioning || isShared(filter) {
+	if isShared(filter) {
 		return 0, false
 	}
 	s, ok := shapeOf(filter)
-	if !ok || s != 0 && level < clusterlevel.Fleets {
+	if !ok || isUnhashedAt(level, s) {
 		return 0, false
 	}
 	return routeHash(filter) | uint64(s), true
@@ -275,28 +275,6 @@ func (r *routes) recordsOf(shards store.ShardSet) Records {
 		all[shard] = filters
 	}
 	return all
-}
-
-// rehash moves the filters out of the index that a new level allows to be hashed.
-func (r *routes) rehash() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for i := range r.shards {
-		r.rehashLocked(&r.shards[i])
-	}
-	for _, set := range r.nodes {
-		r.rehashLocked(set)
-	}
-}
-
-func (r *routes) rehashLocked(set *routeSet) {
-	for filter := range set.named {
-		if key, ok := hashedKeyOf(filter, r.view.level); ok {
-			delete(set.named, filter)
-			r.index.Unsubscribe(filter, set)
-			r.hashed.add(key, set)
-		}
-	}
 }
 
 var matches = sync.Pool{New: func() any { return new(topic.Matches[*routeSet]) }}

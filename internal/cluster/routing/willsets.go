@@ -120,12 +120,6 @@ func (r *willReplica) has(w *will) bool {
 	return r.confirmedUpTo >= w.number && r.confirmedShards.Has(store.ShardOf(w.key))
 }
 
-// wholeSetCopy is a set on its way. The next part follows when the replica has got the last one.
-type wholeSetCopy struct {
-	set  *willSet
-	left []*will
-}
-
 // partSize is how many bytes of wills a frame has, and one will more.
 func partSize() int { return sizes.Choose("frame of wills", 64<<10, 32) }
 
@@ -138,23 +132,6 @@ func (ws *wills) beginCopies(to uint64, r *willReplica) {
 	ws.view.send(to, ws.view.clock.frame())
 	ws.recent.send(ws.view, to)
 	ws.view.copies.begin(to, r)
-}
-
-func (ws *wills) copyPart(to uint64, r *willReplica, origin uint64, first bool) {
-	c := r.copying[origin]
-	if c == nil || ws.sets[origin] != c.set {
-		delete(r.copying, origin)
-		return
-	}
-	p := &setPart{origin: origin, first: first, position: c.set.position}
-	p.wills, c.left = takeFrameOfWills(c.left)
-	if len(c.left) > 0 {
-		p.highest = p.wills[len(p.wills)-1].number
-	} else {
-		p.highest, p.last = c.set.highest, true
-		delete(r.copying, origin)
-	}
-	ws.view.send(to, p.frame())
 }
 
 // takeFrameOfWills returns the first wills of a list that fill a frame, and the rest.
@@ -268,18 +245,10 @@ func (ws *wills) wakeAwaitingCopies() {
 // lost the origin.
 func (ws *wills) learnPart(from uint64, p *setPart) {
 	ws.view.send(from, copiedFrame(p.origin, p.highest, p.last))
-	s := ws.sets[p.origin]
-	if p.first {
-		needless := ws.view.links[p.origin] || s != nil && s.position >= p.position
-		if from != p.origin && needless {
-			return
-		}
-		if s != nil {
-			ws.removeSet(s)
-		}
-		s = &willSet{origin: p.origin, source: from, presentShards: store.AllShards}
-		ws.sets[p.origin] = s
+	if p.first && !ws.beginWholeCopy(from, p) {
+		return
 	}
+	s := ws.sets[p.origin]
 	if s == nil || s.source != from || s.lost {
 		return
 	}
