@@ -12,7 +12,8 @@ import (
 // which of its shards all members of a shared subscription are away. That is only advice: a message
 // for a member that has just left waits in its session.
 
-// Attendance implements broker.Cluster.
+// Attendance notes that a member of a shared subscription has connected or disconnected. The next
+// tick tells the other nodes if that changes where members are connected.
 func (n *Node) Attendance(group string) { n.feeds.do(func() { n.feeds.noteGroupChange(group) }) }
 
 // noteGroupChange makes the next tick check the members of a filter, if it is a shared
@@ -23,8 +24,9 @@ func (f *feeds) noteGroupChange(filter string) {
 	}
 }
 
-// broadcastAbsent sends what has changed since the last call. Only one goroutine calls it, without
-// locks.
+// broadcastAbsent sends the other nodes, for each shared subscription whose members have changed,
+// the shards of this node in which no member is connected. They then prefer other members. Only one
+// goroutine calls it, without locks.
 func (f *feeds) broadcastAbsent() {
 	var groups []string
 	f.do(func() {
@@ -45,7 +47,8 @@ func absentFrame(group string, absent store.ShardSet) []byte {
 	return append(wire.AppendShards([]byte{frameAbsent}, &absent), group...)
 }
 
-// setAbsent notes in which shards of a node all members of a shared subscription are away.
+// setAbsent notes in which shards of a node no member of a shared subscription is connected, and
+// reports whether that differs from what was known. An empty set needs no entry.
 func (r *routes) setAbsent(node uint64, group string, absent store.ShardSet) (changed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

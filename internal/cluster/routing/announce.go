@@ -9,14 +9,14 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// announcements has the rounds in which this node asks all others whether they have handled what it
-// has sent them.
+// announcements has the rounds by which this node finds out that the others have handled the frames
+// that it has sent them so far.
 type announcements struct {
 	guard
 	feeds *feeds
 
 	open    []*announcement // They are sorted by number.
-	retries []quorumRound   // No quorum has answered these.
+	retries []quorumRound   // No quorum has acknowledged these.
 
 	barriers          roundQueue // It has the rounds of frameBarrier.
 	subscribeBarriers roundQueue // It has those of frameSubscribeBarrier.
@@ -37,7 +37,9 @@ func (as *announcements) roundGap() time.Duration {
 	return time.Duration(max(len(as.view.links)-1, 1)) * time.Millisecond
 }
 
-// announcement is one such round.
+// announcement is one round: this node has sent a barrier frame to the linked nodes, and waits for
+// their acknowledgements. A link keeps the order of its frames, so a node that acknowledges the
+// barrier has handled all frames before it.
 type announcement struct {
 	kind   byte // It is frameBarrier or frameSubscribeBarrier.
 	number uint64
@@ -51,7 +53,8 @@ type announcement struct {
 	aheadOfFeeds bool
 }
 
-// quorumRound is an announcement that a quorum must answer: see ownerless.go and gaps.go.
+// quorumRound is an announcement of subscriptions that a quorum of the voters must acknowledge. It
+// is repeated until they have, or until the deadline.
 type quorumRound struct {
 	deadline time.Time
 	done     func(error)
@@ -64,18 +67,19 @@ func newAnnouncements(v *view, f *feeds) *announcements {
 	return &announcements{guard: guard{view: v}, feeds: f}
 }
 
-// Announced implements broker.Cluster.
+// Announced calls done when the other nodes know the filters that this one has sent so far.
 func (n *Node) Announced(done func()) {
 	n.announcements.announce(frameSubscribeBarrier, func(int) { done() })
 }
 
-// AnnouncedToMost is Announced, but a quorum must answer. It implements an optional method of
-// broker.Cluster.
+// AnnouncedToMost calls done when a quorum of the voters, and all linked nodes, know the filters
+// that this one has sent so far. Without a quorum, done gets an error after Options.Timeout.
 func (n *Node) AnnouncedToMost(done func(error)) {
 	n.announcements.announceToQuorum(quorumRound{time.Now().Add(n.view.timeouts.ack), done})
 }
 
-// announceToQuorum begins a poll, or repeats it. The caller holds no lock.
+// announceToQuorum begins a round for the subscriptions of this node. If a quorum acknowledges it,
+// it calls p.done. Otherwise it leaves p for a tick to retry. The caller holds no lock.
 func (as *announcements) announceToQuorum(p quorumRound) {
 	as.announce(frameSubscribeBarrier, func(votes int) {
 		as.do(func() {
@@ -88,7 +92,9 @@ func (as *announcements) announceToQuorum(p quorumRound) {
 	})
 }
 
-// retryQuorumRounds repeats the polls that had too few answers, if more can be expected now.
+// retryQuorumRounds goes through the rounds that too few voters have acknowledged. It fails those
+// past their deadline, repeats the others if this node has links to a quorum now, and otherwise
+// keeps them. Each tick calls it.
 func (as *announcements) retryQuorumRounds(now time.Time) {
 	as.retries = slices.DeleteFunc(as.retries, func(p quorumRound) bool {
 		switch {
@@ -103,14 +109,15 @@ func (as *announcements) retryQuorumRounds(now time.Time) {
 	})
 }
 
-// announce sends a frameBarrier or frameSubscribeBarrier, at once or within roundGap, and calls
-// done when all nodes have answered. The caller holds no lock.
+// announce calls done when the linked nodes have handled all frames that this one has sent so far.
+// kind is the barrier frame that finds this out, and votes is how many voters have acknowledged it.
+// Callers within one roundGap share a round. The caller holds no lock.
 func (as *announcements) announce(kind byte, done func(votes int)) {
 	as.do(func() {
 		q := as.queueOf(kind)
 		q.waiting = append(q.waiting, done)
 		switch wait := as.roundGap() - time.Since(q.began); {
-		case len(q.waiting) > 1:
+		case len(q.waiting) > 1: // An earlier caller has started the timer for the next round.
 		case q.latest == nil || wait <= 0:
 			as.beginShared(kind)
 		default:
@@ -119,8 +126,8 @@ func (as *announcements) announce(kind byte, done func(votes int)) {
 	})
 }
 
-// announceRetained is feeds.broadcastRetained with a stamp, which may be 0. It calls done when
-// all nodes have the message.
+// announceRetained sends the other nodes what is retained for a topic now, with its stamp unless
+// that is 0. It calls done when all of them have handled it.
 func (as *announcements) announceRetained(topic string, stamp uint64, done func()) {
 	f := as.feeds
 	f.do(func() { f.view.broadcastBeforeRound(stamped(stamp, f.frameOfRetained(topic))) })
@@ -134,7 +141,8 @@ func (as *announcements) queueOf(kind byte) *roundQueue {
 	return &as.barriers
 }
 
-// beginShared begins one round for all who wait for its kind.
+// beginShared begins one round for all callers that wait for its kind of barrier, and empties their
+// queue. At its end each of them gets the number of votes.
 func (as *announcements) beginShared(kind byte) {
 	q := as.queueOf(kind)
 	waiting := q.waiting
@@ -152,6 +160,9 @@ func (as *announcements) announceToLinked(done func()) {
 	as.begin(&announcement{kind: frameBarrier, done: func(int) { done() }, linkedOnly: true})
 }
 
+// begin numbers a round, and sends its barrier to all linked nodes. A barrier for subscriptions
+// also goes to this node, whose own retained messages may still be on their way. The round stays
+// open unless there is nothing to wait for.
 func (as *announcements) begin(a *announcement) {
 	v := as.view
 	a.number, a.unanswered = v.lastBarrier.Add(1), make(map[uint64]bool, len(v.links))
@@ -165,6 +176,9 @@ func (as *announcements) begin(a *announcement) {
 	}
 }
 
+// sendBarrier sends the barrier of a round to one node, and makes the round wait for it. The
+// acknowledgement is a vote only if the node is a voter, and has been sent the filters of all
+// shards here before the barrier.
 func (as *announcements) sendBarrier(a *announcement, to uint64) {
 	a.unanswered[to] = false
 	if a.kind == frameSubscribeBarrier {
@@ -181,11 +195,13 @@ func (as *announcements) followsFeeds(to uint64) (follows bool) {
 	return follows
 }
 
-// learnBarrierAck notes that a node has answered an announcement, or has handled the feeds so far.
+// learnBarrierAck handles a node's acknowledgement of a barrier. It counts the vote, and ends the
+// round if that was the last one missing.
 func (as *announcements) learnBarrierAck(from, number uint64) {
 	i, ok := slices.BinarySearchFunc(as.open, number,
 		func(a *announcement, number uint64) int { return cmp.Compare(a.number, number) })
 	if !ok {
+		// Feeds send barriers too, with numbers from the same counter.
 		as.feeds.nested(func() { as.feeds.learnBarrierAck(from, number) })
 		return
 	}
@@ -199,8 +215,8 @@ func (as *announcements) learnBarrierAck(from, number uint64) {
 	}
 }
 
-// linkUp makes the open announcements of subscriptions wait for a new link, too. They no longer
-// wait for view.graceEnds if it was the last one missing.
+// linkUp sends a new link the barriers of the open rounds for subscriptions, so that these wait for
+// it, too. If no other link is missing, they no longer wait for view.graceEnds.
 func (as *announcements) linkUp(to uint64) {
 	for _, a := range as.open {
 		if a.kind == frameSubscribeBarrier {
@@ -221,9 +237,10 @@ func (as *announcements) complete(now time.Time) {
 	as.open = slices.DeleteFunc(as.open, func(a *announcement) bool { return as.tryToEnd(a, now) })
 }
 
-// tryToEnd ends an announcement if all linked nodes have answered, and reports whether it has. A
-// node that lacks a link or a feed notices that by view.graceEnds, and from then on sends all
-// messages to the owners of shards.
+// tryToEnd ends a round if all linked nodes have acknowledged it, and reports whether it has. If
+// some node may not have got this one's filters, for lack of a link or because they were still
+// queued, the round also lasts until view.graceEnds. By then that node has noticed what it lacks,
+// and sends all messages to the owners of the shards.
 func (as *announcements) tryToEnd(a *announcement, now time.Time) bool {
 	uninformed := a.aheadOfFeeds || as.view.lacksLinks() && !a.linkedOnly
 	if len(a.unanswered) > 0 || uninformed && now.Before(as.view.graceEnds) {

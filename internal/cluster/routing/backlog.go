@@ -1,7 +1,8 @@
 package routing
 
 // Messages that have waited for a link or for an owner are a backlog. Their frames say so, and the
-// queues of their subscribers make room for them (ADR 157). So nobody else waits for a subscriber.
+// queues of their subscribers may exceed their limits for them (ADR 157). So nobody else waits for
+// a subscriber.
 
 const (
 	// firstWindow is how many transfers of a backlog are sent before the first reply, because the
@@ -25,7 +26,7 @@ func (windowedBacklogs) begin(s *stream) { s.window = firstWindow }
 
 func (s *stream) hasBacklog() bool { return s.window > 0 || s.isPaced() }
 
-// isBlocked reports whether a stream waits for its destination. Then restart follows.
+// isBlocked reports whether a stream waits for its destination. It is restarted when that ends.
 func (o *outbound) isBlocked(s *stream) bool {
 	awaitsFeed := s.isShard() && !o.view.withFeed.Has(s.shard)
 	return s.refused || !o.view.links[o.view.nodeOf(s.destination)] || awaitsFeed

@@ -18,7 +18,9 @@ const batchBytes = 32 << 10
 // batchMessages is how many Parcels share one frame at most.
 func batchMessages() int { return sizes.Choose("batch of parcels", 32, 2) }
 
-// SendAll implements an optional method of broker.Cluster.
+// SendAll sends Parcels at QoS 1 or 2 in their order, and calls done once for each when its
+// destinations have it, or with an error. Consecutive Parcels for the same destinations share a
+// transfer, if all nodes can read such frames.
 func (n *Node) SendAll(all []*broker.Parcel, done func(error)) {
 	n.outbound.do(func() {
 		for len(all) > 0 {
@@ -36,7 +38,8 @@ func (n *Node) SendAll(all []*broker.Parcel, done func(error)) {
 	})
 }
 
-// followers returns the first messages of next, as far as they can share the transfer of a Parcel.
+// followers returns the messages of the leading Parcels of next that can travel in one frame with
+// first: those of the same publisher for the same destinations, up to batchMessages and batchBytes.
 func followers(first *broker.Parcel, next []*broker.Parcel) (more []*store.Message) {
 	if !canShareTransfer(first) {
 		return nil
@@ -55,13 +58,16 @@ func followers(first *broker.Parcel, next []*broker.Parcel) (more []*store.Messa
 	return more
 }
 
+// canShareTransfer reports whether a Parcel has nothing but a message and its destinations. A batch
+// has no space for the other fields.
 func canShareTransfer(p *broker.Parcel) bool {
 	return !p.Retain && p.Group == "" && p.Birth == nil && p.Served == nil
 }
 
 func (t *transfer) messages() int { return 1 + len(t.more) }
 
-// batched puts the further messages of a transfer before its frame, if there are any.
+// batched puts the further messages of a batch before the frame that has its first message and its
+// destinations. Without further messages it returns the frame as it is.
 func batched(more []*store.Message, frame []byte) []byte {
 	if len(more) == 0 {
 		return frame

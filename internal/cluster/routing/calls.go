@@ -28,14 +28,16 @@ func newCalls(v *view) *calls {
 	}
 }
 
-// Calls implements an optional method of broker.Cluster.
+// Calls reports whether all nodes have the level at which they answer Call.
 func (n *Node) Calls() bool {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
 	return n.view.supports(clusterlevel.Partitioning)
 }
 
-// Call implements an optional method of broker.Cluster.
+// Call sends a request of the broker to that of another node, and waits for the answer. It returns
+// nil if there is no link or it ends, if the cluster's level is too low, or if ctx or the Node ends
+// first.
 func (n *Node) Call(ctx context.Context, node uint64, request []byte) (answer []byte) {
 	cs, c, number := n.calls, call{node, make(chan []byte, 1)}, uint64(0)
 	cs.do(func() {
@@ -87,7 +89,9 @@ func (cs *calls) linkDown(node uint64) {
 	}
 }
 
-// Waits implements broker.Cluster.
+// Waits asks the node that proxies a client whether the client is still connected to it. number
+// identifies the connection there. It repeats the query until there is an answer, and returns false
+// if the link or ctx ends first.
 func (n *Node) Waits(ctx context.Context, node, number uint64) bool {
 	cs, answer, query := n.calls, make(chan bool, 1), uint64(0)
 	cs.do(func() {

@@ -24,7 +24,7 @@ type claims struct {
 
 // localClaim is a client id that this node has a connection for, or is about to have one.
 type localClaim struct {
-	number        uint64 // See clock.go. Release 0.2.0 counts its claims instead.
+	number        uint64 // It is the cluster's time, or a count in release 0.2.0.
 	stored        bool
 	began         time.Time
 	granted       chan struct{} // It is closed when the owner has answered.
@@ -77,13 +77,15 @@ func (m *byShard[V]) keys(yield func(string) bool) {
 
 func newClaims(v *view) *claims { return &claims{guard: guard{view: v}} }
 
-// Holds implements broker.Cluster.
+// Holds reports whether a claim is still this node's latest one for a client, so that its
+// connection may go on.
 func (n *Node) Holds(key string, claim uint64) (holds bool) {
 	n.claims.do(func() { holds = n.claims.find(key, claim) != nil })
 	return holds
 }
 
-// Release implements broker.Cluster.
+// Release ends a claim whose connection has closed, and notifies the owner of the client's shard.
+// It ignores a claim that a later one has replaced.
 func (n *Node) Release(key string, claim uint64) {
 	n.claims.do(func() {
 		if n.claims.find(key, claim) != nil {
@@ -107,11 +109,12 @@ func (cs *claims) find(key string, number uint64) *localClaim {
 	return nil
 }
 
-// begin makes a claim, and sends it. It reports whether that replaces another one of this node.
+// begin notes that a client is about to connect to this node, and sends that claim to the owner of
+// the client's shard. It reports whether the claim replaces an earlier one of this node.
 func (cs *claims) begin(key string, number uint64, stored bool) (c *localClaim, replaces bool) {
 	old := cs.local.get(key)
 	if old != nil {
-		old.grant() // It need not wait any more.
+		old.grant() // Its connection stops waiting, and then finds that it was replaced.
 	}
 	c = &localClaim{
 		number: number, stored: stored, began: time.Now(),
@@ -129,8 +132,10 @@ func (cs *claims) request(key string, c *localClaim) {
 	}
 }
 
-// reopen repeats and returns the claim of a clean session if this node has granted it as the owner
-// of a shard that has left since. Otherwise it returns nil. A stored session leaves with its shard.
+// reopen sends the claim of a clean session again, and returns it, if this node has granted it as
+// the owner of the client's shard and has lost the shard since. The next owner may be publishing a
+// will of the client, so its grant is needed. Otherwise reopen returns nil. A stored session needs
+// none of this, because it leaves with its shard.
 func (cs *claims) reopen(key string, number uint64) *localClaim {
 	c, shard := cs.find(key, number), store.ShardOf(key)
 	if c == nil || c.stored || c.ownEpoch == 0 {
@@ -153,19 +158,22 @@ func (cs *claims) sendToOwner(kind byte, key string, number uint64, stored bool)
 	cs.view.send(cs.view.owner(store.ShardOf(key)), claimFrame(kind, key, number, stored))
 }
 
-// setHolder notes which node has a client, and evicts it from the one that had it before. It
-// reports whether the claim is to be granted.
+// setHolder runs at the owner of a client's shard. It notes which node is about to connect the
+// client, and evicts the client from the node that had it before. It returns false if the claim
+// must not be granted: this node is not sure to own the shard, or it knows a later connection.
 func (cs *claims) setHolder(key string, h holder) bool {
 	if !cs.view.owns(store.ShardOf(key)) {
-		return false // The sender asks the next owner, too.
+		return false // The sender repeats the claim for the next owner.
 	}
 	if !h.stored && cs.view.hasStaleOwners() { // The store checks this for stored sessions.
 		return false // The sender retries.
 	}
 	previous, ok := cs.holders.lookup(key)
 	elsewhere := ok && previous.node != h.node
+	// Numbers are times. A claim that is older than the known one by more than clocks can differ
+	// has waited for a link, and is the one that loses.
 	if elsewhere && cs.precedes(h, previous) && previous.number-h.number > clockError {
-		cs.evictHolder(key, h, true) // The claim has waited for a link.
+		cs.evictHolder(key, h, true) // True keeps the stored session.
 		return false
 	}
 	cs.holders.set(key, h)
@@ -199,8 +207,10 @@ func (cs *claims) grant(key string, h holder) bool {
 	return true
 }
 
-// storeNumber writes the number of a connection into the register of its shard, if this node owns
-// that. It does not wait: until the record is durable, two nodes have the number in memory.
+// storeNumber stores the number of a client's latest connection in its shard, so that the next
+// owner of the shard can refuse earlier ones. It does nothing unless this node owns the shard and
+// the number is new. It does not wait: until the write is durable, two nodes have the number in
+// memory.
 func (cs *claims) storeNumber(key string, number uint64) {
 	clients, client := cs.clients[store.ShardOf(key)], digest(key)
 	if clients == nil || clients.stampOf(client) >= number {
@@ -209,6 +219,7 @@ func (cs *claims) storeNumber(key string, number uint64) {
 	rec := record{subject: client}
 	rec.Stamp = number
 	tx := &store.Tx{Done: func(error) {}}
+	// The result is nil if the register is full of later connections.
 	if v := clients.note(rec); v != nil && tx.Put(v.Table, v.Key, v.Data) == nil {
 		cs.view.broker.Store().Commit(tx)
 	}
@@ -219,7 +230,8 @@ func (cs *claims) precedes(a, b holder) bool {
 	return cs.view.order.isOrdered(a.stored) && a.number < b.number
 }
 
-// evictHolder ends a connection at any node. stored is as for Broker.Evict.
+// evictHolder ends the connection of a client at the node that has it, which may be this one. If
+// stored is false, a stored session of the client at that node ends, too.
 func (cs *claims) evictHolder(key string, h holder, stored bool) {
 	if h.node == cs.view.id {
 		cs.learnEvict(key, h.number, stored)
@@ -233,7 +245,9 @@ func (cs *claims) evict(key string, stored bool) {
 	go func() { _ = cs.view.broker.Evict(key, stored) }()
 }
 
-// evictEarlier ends the connections of a client from before a claim.
+// evictEarlier ends the connections of a client whose numbers are lower than claim: the one that
+// this node knows as the owner of the client's shard, and the one at this node. It leaves those
+// whose numbers, at an earlier level, do not tell when they began. Stored sessions stay.
 func (cs *claims) evictEarlier(key string, claim uint64) {
 	h, isHeld := cs.holders.lookup(key)
 	if isHeld && cs.view.order.isOrdered(h.stored) && h.number < claim {
@@ -242,7 +256,7 @@ func (cs *claims) evictEarlier(key string, claim uint64) {
 	}
 	if c := cs.local.get(key); c != nil && cs.view.order.isOrdered(c.stored) && c.number < claim {
 		cs.release(key, c.number)
-		c.grant()
+		c.grant() // A connection that still waits for its grant stops waiting.
 		cs.evict(key, true)
 	}
 }
@@ -262,20 +276,23 @@ func (cs *claims) learnEvict(key string, number uint64, stored bool) {
 	}
 }
 
-// learnGrant takes the answer to a claim. That of an earlier owner does not count, because the next
-// one may still be publishing a will of the client.
+// learnGrant handles the grant of a claim of this node, which lets its connection go on. A grant
+// from an earlier owner of the client's shard does not count, because the next one may still be
+// publishing a will of the client.
 func (cs *claims) learnGrant(from uint64, key string, number uint64) {
 	c, shard := cs.find(key, number), store.ShardOf(key)
 	if c == nil || from != cs.view.owner(shard) {
 		return
 	}
 	if from == cs.view.id {
-		c.ownEpoch = cs.view.shards[shard].epoch
+		c.ownEpoch = cs.view.shards[shard].epoch // This shows later whether the shard has left.
 	}
 	c.grant()
 }
 
-// learnConnected is register for a client that has been connected for some time.
+// learnConnected runs at the owner of a client's shard, when a node reports a connection that it
+// has accepted already. If the owner knows of one at another node, it ends one of the two: the
+// known one if that is certainly earlier, and otherwise the reported one.
 func (cs *claims) learnConnected(key string, h holder) {
 	if !cs.view.owns(store.ShardOf(key)) {
 		return
@@ -292,14 +309,16 @@ func (cs *claims) learnConnected(key string, h holder) {
 	}
 }
 
-// repeatClaims sends the new owner of a shard the claims of this node.
+// repeatClaims tells the new owner of a shard, which knows no connections yet, about the clients of
+// this node in that shard. It reports the granted claims, and wakes the others.
 func (cs *claims) repeatClaims(shard byte) {
 	for key, c := range cs.local[shard] {
 		if c.isGranted {
 			cs.sendToOwner(frameConnected, key, c.number, c.stored)
 			continue
 		}
-		select { // Nobody has answered yet, so Claim asks the new owner.
+		// The goroutine that waits for the grant sends the claim again.
+		select {
 		case c.ownerChanged <- struct{}{}:
 		default:
 		}

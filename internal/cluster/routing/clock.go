@@ -43,8 +43,9 @@ func (c *clock) now() uint64 {
 	return c.atLocked(time.Now())
 }
 
-// settle starts the clock anew at a date on which the nodes agree, unless it has given out a
-// number.
+// settle sets the clock, once, to the date on which the nodes agree, in place of this machine's
+// wall clock. It never goes below a time that another node has sent. It does nothing after the
+// clock has given out a number, because numbers must not go back.
 func (c *clock) settle(date time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -76,7 +77,8 @@ func (c *clock) next() uint64 {
 	return c.last
 }
 
-// afterPause is next for a node that has just resumed. It does not affect beforePause.
+// afterPause returns a time that is later than all earlier ones, on a node that has just resumed.
+// It leaves lastRunning alone, so that beforePause still returns times from before the pause.
 func (c *clock) afterPause() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -84,7 +86,8 @@ func (c *clock) afterPause() uint64 {
 	return c.last
 }
 
-// beforePause is next for something that has begun before the node was paused.
+// beforePause returns a time just after the last one at which the node is known to have run. That
+// is for a packet that may have lain in a socket during the pause.
 func (c *clock) beforePause() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,7 +118,8 @@ func (c *clock) observe(other uint64) (jump uint64) {
 	return jump
 }
 
-// learnTime is observe, and passes a large jump on to the other nodes at once.
+// learnTime moves the clock forward to the time of another node, and passes a large jump on to the
+// other nodes at once.
 func (v *view) learnTime(other uint64) {
 	if v.clock.observe(other) > clockError && v.supports(clusterlevel.SharedWills) {
 		v.broadcast(v.clock.frame())

@@ -19,8 +19,9 @@ type confirmations struct {
 	barriers    [store.Shards]uint64 // These are the numbers of the open requests, or 0.
 }
 
-// newConfirmations returns the state of a new link. The shards that are here need no confirmation,
-// because their former owners had lost them before anything was sent over this link.
+// newConfirmations returns the state of a new link, on which the other node has yet to confirm each
+// shard that comes here later. The shards that are here already need no confirmation, because their
+// former owners had lost them before anything was sent over this link.
 func newConfirmations(v *view) confirmations {
 	c := confirmations{unconfirmed: store.AllShards}
 	for shard := range store.AllShards.All {
@@ -31,7 +32,8 @@ func newConfirmations(v *view) confirmations {
 	return c
 }
 
-// request asks a node for the confirmation of a shard, if that is needed. It follows the feed.
+// request sends a barrier after the feed of a shard, unless the node has confirmed the shard or
+// such a barrier is open. Its acknowledgement is the confirmation.
 func (c *confirmations) request(v *view, to uint64, shard byte) {
 	if c.unconfirmed.Has(shard) && c.barriers[shard] == 0 {
 		c.barriers[shard] = v.lastBarrier.Add(1)

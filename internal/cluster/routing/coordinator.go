@@ -29,8 +29,9 @@ func newCoordinator(p parts, o Options) *coordinator {
 	}
 }
 
-// do calls fn with the write lock of the view, so fn may use all parts without their locks. The
-// caller holds no lock. Its other methods, but for run and isHealthy, are called within do.
+// do calls fn with the write lock of the view, so fn may use all parts without their locks. After
+// unlocking, it runs the callbacks that any part has deferred meanwhile. The caller holds no lock.
+// The coordinator's other methods, but for run and isHealthy, are called within do.
 func (c *coordinator) do(fn func()) {
 	c.view.mu.Lock()
 	fn()
@@ -44,13 +45,14 @@ func (c *coordinator) do(fn func()) {
 	}
 }
 
-// afterUnlock is as for a guard.
+// afterUnlock makes the current call of do run fn when it has released the lock.
 func (c *coordinator) afterUnlock(fn func()) { c.deferred = append(c.deferred, fn) }
 
 // tickEvery is how often a node looks for what is overdue.
 const tickEvery = 50 * time.Millisecond
 
-// run ticks until the Node is closed.
+// run calls tick at each tickEvery until the Node is closed. The steps that call the broker or the
+// options run outside the lock.
 func (c *coordinator) run() {
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
@@ -75,19 +77,25 @@ func (c *coordinator) isHealthy() bool {
 	return !started || c.serves == nil || c.serves()
 }
 
+// tick does the periodic work of all parts in one step: retries, timeouts, and what follows from
+// links that have been missing for long. healthy is the result of Options.Serves.
 func (c *coordinator) tick(now time.Time, healthy bool) {
 	c.view.healthy = healthy
+	// A long gap since the last tick means that the process was paused.
 	c.view.noteTick(now)
 	c.catchUp(now)
+	// Send what other nodes get periodically, and what they have refused.
 	c.listeners.broadcastChange(c.view, now)
 	c.broadcastTime(now)
 	c.pulse.tick(now)
 	c.outbound.retry()
+	// Go on without the nodes and the owners of shards that stay away.
 	c.gaps.announceLeftOut(now, c.pulse)
 	c.forgetLostNodes(now)
 	c.gaps.noteIsolation(now)
 	c.updateRecords()
 	c.records.save()
+	// End the waits that have lasted too long, or whose reason is gone.
 	c.outbound.expire(now)
 	c.inbound.tick(now)
 	c.feeds.repartition()
@@ -107,17 +115,21 @@ func (c *coordinator) checkReady() {
 	}
 }
 
+// linkUp adds a link to the view. It sends the other node the state that it needs of this one, such
+// as filters, wills and feeds, and then the messages that have waited for the link.
 func (c *coordinator) linkUp(to uint64) {
 	v := c.view
+	// Retained messages that have waited while this node was cut off are out of date, and must not
+	// replace what the others have retained since.
 	if c.gaps.wasIsolated && !v.hasQuorum() {
 		c.outbound.abandonRetained()
 	}
 	v.links[to] = true
-	v.pause.rounds = -1
+	v.pause.rounds = -1 // Catching up after a pause must include this link.
 	if v.peers[to] == nil {
 		v.peers[to] = c.gaps.newPeer(to)
 	}
-	c.gaps.sendGapReport(to)
+	c.gaps.sendGapReport(to) // It must hear of missed messages before it gets new ones.
 	v.peers[to].downSince = time.Time{}
 	c.inbound.linkUp(to)
 	if to != v.id {
@@ -134,17 +146,21 @@ func (c *coordinator) linkUp(to uint64) {
 	c.announcements.linkUp(to)
 }
 
+// linkDown removes a link from the view, and lets each part drop or fail what depended on it. The
+// shards of the other node count as unknown from now on. Its routes and the messages for it stay,
+// because it may be back soon.
 func (c *coordinator) linkDown(to uint64) {
 	v, now := c.view, time.Now()
 	delete(v.links, to)
-	v.pause.rounds = -1
+	v.pause.rounds = -1 // Catching up after a pause begins anew.
 	v.peers[to].downSince, v.peers[to].hasSentFilters = now, false
+	// The other node may need this long to notice, and SUBACKs wait until it has.
 	v.linksNoticed = now.Add(v.timeouts.grace)
 	v.graceEnds = v.linksNoticed
 	c.wills.linkDown(to, now)
 	c.calls.linkDown(to)
 	if c.pulse.hasAnswered(to) {
-		v.peers[to].needsGapReport = false
+		v.peers[to].needsGapReport = false // The report has preceded the ping that it answered.
 	}
 	c.gaps.reportInPlaceOf(v.peers[to])
 	c.pulse.linkDown(to)
@@ -164,8 +180,10 @@ func (c *coordinator) linkDown(to uint64) {
 	c.announcements.linkDown(to, now)
 }
 
-// forgetLostNodes removes the nodes whose link has ended some time ago. Their clean sessions get no
-// more messages. A node without a quorum keeps all others.
+// forgetLostNodes drops the routes and the waiting messages of the nodes that have had no link for
+// timeouts.grace, so that publishers no longer wait for them. It notes what their clean sessions
+// miss by that. A node without a quorum forgets nobody, because it may itself be the one that is
+// cut off.
 func (c *coordinator) forgetLostNodes(now time.Time) {
 	if !c.gaps.hasLastingQuorum(now) {
 		return
@@ -181,8 +199,8 @@ func (c *coordinator) forgetLostNodes(now time.Time) {
 	}
 }
 
-// updateRecords records the shards that are not fed. Of those that a quorum has recorded, it
-// releases the messages that they do not want.
+// updateRecords records the last filters of the shards whose feed is lost. Once a quorum has
+// recorded a shard, the messages that these filters do not match stop waiting for it.
 func (c *coordinator) updateRecords() {
 	c.records.recordShardsWithoutFeed()
 	for _, shard := range c.records.countVotes() {
@@ -190,8 +208,12 @@ func (c *coordinator) updateRecords() {
 	}
 }
 
+// gainShard makes this node the owner of a shard in its view. It removes the routes that led to the
+// former owner, sends the other nodes the shard's feed, and delivers what has waited for an owner.
 func (c *coordinator) gainShard(shard byte, epoch uint64) {
 	v := c.view
+	// Another node has gained the shard in a later epoch already. The store is told to give it up,
+	// and the retained messages are fetched from that node.
 	if latest := v.shards[shard].epoch; epoch < latest {
 		c.inbound.noteRetainedChange(shard)
 		c.reportSuperseded(shard, latest)
@@ -199,19 +221,26 @@ func (c *coordinator) gainShard(shard byte, epoch uint64) {
 	}
 	c.setOwner(shard, v.id, epoch)
 	own, to := c.feeds.stored[shard].list(), destination{shard: shard}
+	// Messages have waited for the shard while its filters were unknown. The filters are routes for
+	// a moment, to drop the messages that match none.
 	if len(c.outbound.shardStreams[shard].transfers) > 0 {
 		c.routes.replace(to, own)
 		c.outbound.dropUnwanted(shard)
 	}
+	// The broker matches its own sessions itself. Only their shared subscriptions need routes.
 	c.routes.replace(to, nil)
 	for _, filter := range own {
 		c.routes.addOwn(filter, to)
 	}
+	// SUBACKs wait until a node without a link here has noticed that the former owner is gone.
 	v.graceEnds = time.Now().Add(v.timeouts.grace)
 	c.feeds.gainShard(shard)
 	c.resumeShard(shard)
 }
 
+// loseShard drops what this node has kept as the owner of a shard: who has its clients, its stored
+// numbers, its outbox and its filters. If the view had this node as the owner, it tells the others,
+// and messages for the shard wait for the next one.
 func (c *coordinator) loseShard(shard byte) {
 	v := c.view
 	c.claims.dropHolders(shard)
@@ -233,14 +262,16 @@ func (c *coordinator) loseShard(shard byte) {
 	c.updateRecords()
 }
 
-// learnFeed handles the feed of a shard from its owner.
+// learnFeed handles the feed of a shard, by which a node says that it owns the shard, and sends its
+// filters and retained messages. Unless a later owner is known, these replace what this node had,
+// and the messages that have waited for the shard are sent if they match.
 func (c *coordinator) learnFeed(from uint64, f *shardFeed, filters *preparedFilters) {
 	s := c.view.shards[f.shard]
 	if f.epoch < s.epoch || f.epoch == s.epoch && s.owner != from && s.owner != 0 {
 		return // It is from an earlier owner.
 	}
 	if c.view.owns(f.shard) {
-		c.reportSuperseded(f.shard, f.epoch)
+		c.reportSuperseded(f.shard, f.epoch) // The store here must give the shard up.
 	}
 	c.setOwner(f.shard, from, f.epoch)
 	c.routes.replacePrepared(destination{shard: f.shard}, filters)
@@ -259,7 +290,8 @@ func (c *coordinator) learnLost(from uint64, shard byte, epoch uint64) {
 	}
 }
 
-// learnCleanFilters handles the filters of the clean sessions of another node.
+// learnCleanFilters replaces the routes to the clean sessions of another node, which sends their
+// filters first on each link. Messages that have waited for them and match none are dropped.
 func (c *coordinator) learnCleanFilters(from uint64, filters *preparedFilters) {
 	c.routes.replacePrepared(nodeDestination(from), filters)
 	c.view.peers[from].hasSentFilters = true
@@ -272,7 +304,9 @@ func (c *coordinator) reportSuperseded(shard byte, epoch uint64) {
 	}
 }
 
-// setOwner notes the owner of a shard, whose filters the caller puts into the routes.
+// setOwner notes the owner of a shard, whose filters the caller puts into the routes. If this node
+// had recorded the shard as ownerless, it withdraws that record. Until the linked nodes have
+// handled the withdrawal it acknowledges no new subscriptions, which the record would lack.
 func (c *coordinator) setOwner(shard byte, owner, epoch uint64) {
 	c.view.shards[shard] = shardState{owner: owner, epoch: epoch}
 	c.view.withFeed.Add(shard)

@@ -30,9 +30,10 @@ type dateSample struct {
 	hasAgreed   bool
 }
 
-// newDateSample returns the sample of a pong that has just come. The other node has read its clock
-// at some time during the round trip. Of these times, that one counts which best fits the last
-// sample, or this node's clock if last is nil.
+// newDateSample returns the clock of another node, as a skew, from its answer to a ping. That node
+// has read its clock at some time during the round trip, so the skew lies between least and
+// least+trip. The value in that range counts that is closest to the last sample, or to this node's
+// own clock if last is nil. So jitter does not move it.
 func newDateSample(last *dateSample, a pong, now time.Time, trip time.Duration) *dateSample {
 	expected := wall.OwnSkew(now)
 	least := expected + time.UnixMilli(int64(a.own)).Sub(wall.Own(now))
@@ -56,11 +57,14 @@ type agreement struct {
 	isWrong     bool // This node's clock differs from it.
 }
 
-// updateDate updates the agreement, and makes the dates of the process follow it.
+// updateDate sets the cluster's date to the median of the voters' clocks, as far as these are
+// known. If this node's clock differs from it by too much, all dates of the process follow the
+// cluster's from now on. The first date also starts the clock that numbers connections.
 func (p *Pulse) updateDate() {
 	now := time.Now()
 	a, own := &p.agreement, wall.OwnSkew(now)
 	if !p.view.supports(clusterlevel.Numbers) {
+		// Nodes of earlier levels send no dates, so this machine's counts. 0 is no level yet.
 		if p.view.level > 0 {
 			p.view.clock.settle(now)
 		}
@@ -83,15 +87,17 @@ func (p *Pulse) updateDate() {
 	}
 }
 
-// narrow keeps the date within the range in which the median lies. A node that has no date takes
-// one from elsewhere. Without that it guesses the earliest one, which lets nothing expire too soon.
+// narrow moves the date into the range from low to high, in which the median of the clocks lies. A
+// node that has no certain date takes the earliest of elsewhere, which are the certain ones of
+// other nodes. Without any it guesses the earliest date of the range, which lets nothing expire too
+// soon, and notes how much later the true one may be.
 func (a *agreement) narrow(low, high time.Duration, elsewhere []time.Duration) {
 	isGuess := !a.exists || a.uncertainty > 0
 	switch {
 	case !isGuess:
 	case len(elsewhere) > 0:
 		a.skew, isGuess = slices.Min(elsewhere), false
-	case wall.IsUnset(low) && !wall.IsUnset(high):
+	case wall.IsUnset(low) && !wall.IsUnset(high): // A clock that was never set is no candidate.
 		a.skew = high
 	default:
 		a.skew = low
@@ -102,7 +108,8 @@ func (a *agreement) narrow(low, high time.Duration, elsewhere []time.Duration) {
 	}
 }
 
-// clocks returns those of the data nodes that are known. own is that of this node.
+// clocks returns the clocks, as skews, of the voters that have answered a ping on their present
+// link. own is that of this node, which counts if it is a voter.
 func (p *Pulse) clocks(own time.Duration) (all []time.Duration) {
 	if p.view.isVoter(p.view.id) {
 		all = append(all, own)
@@ -125,8 +132,9 @@ func (p *Pulse) agreedElsewhere() (all []time.Duration) {
 	return all
 }
 
-// medianRange returns between which values the median of count values lies, if some of them are
-// known. That needs more than half of them. It sorts known.
+// medianRange returns between which values the median of count values lies, if only some of them
+// are known. That needs more than half of them. The bounds are the medians if all unknown values
+// are lower, or all higher. It sorts known.
 func medianRange[T cmp.Ordered](known []T, count int) (low, high T, ok bool) {
 	majority := max(count, len(known))/2 + 1
 	if len(known) < majority {
@@ -147,7 +155,7 @@ func (p *Pulse) KnowsDate() (knows bool) {
 }
 
 // DateDoubt returns how much later than the dates of this node the cluster's date may turn out to
-// be. It implements an optional method of broker.Cluster.
+// be.
 func (n numbering) DateDoubt() time.Duration {
 	return time.Duration(n.node.pulse.uncertainty.Load())
 }

@@ -6,6 +6,16 @@
 // disk.Replicator decides who owns a shard, and gives the commands of the owner to the stores of
 // others. See ARCHITECTURE.md for the way of a message.
 //
+// # Terms
+//
+//   - The feed of a shard is its filters and retained messages, which its owner sends to all nodes.
+//   - A barrier is a frame that a node acknowledges when it has handled all before it.
+//   - A transfer is a message on its way, and a stream has those to one shard or node, in order.
+//   - An outbox is the durable list of the messages that a shard has yet to deliver.
+//   - A claim is a node's request to the owner of a client's shard to let the client connect.
+//   - The ledger of a shard lists the wills of its clients that are published, or never will be.
+//   - A method whose name begins with "learn" handles a frame that a node has sent.
+//
 // # Parts
 //
 // The methods of Node take the locks, and leave the work to these parts:
@@ -30,9 +40,9 @@
 //
 //	wills, claims, outbound, announcements, feeds, gaps, routes, clock
 //
-// Three types have no lock of their own. records changes which shards count as known, so each of
-// its steps is a change of the view. ledgers and takeover use the lock of wills, because a claim
-// must not be granted between the check for an earlier will and the start of its publication.
+// Three types have no lock of their own. ownerlessRecords changes which shards count as known, so
+// each of its steps is a change of the view. ledgers and takeover use the lock of wills, because a
+// claim must not be granted between the check for an earlier will and the start of its publication.
 // Nothing waits under a lock, and callbacks run after it is released. The one exception is
 // inbound.arriving, which is taken before the lock of the view and held during Broker.Deliver.
 //

@@ -57,17 +57,19 @@ func newFeeds(v *view, r *routes) *feeds {
 	}
 }
 
-// Subscribed implements broker.Cluster.
+// Subscribed counts a subscription of a session here. stored says whether the session is stored,
+// and then shard is its shard. The other nodes get each new filter.
 func (n *Node) Subscribed(filter string, stored bool, shard byte) {
 	n.feeds.do(func() { n.feeds.subscribe(filter, n.view.destinationOf(stored, shard)) })
 }
 
-// Unsubscribed implements broker.Cluster.
+// Unsubscribed undoes Subscribed. The other nodes learn when a filter has no subscription left.
 func (n *Node) Unsubscribed(filter string, stored bool, shard byte) {
 	n.feeds.do(func() { n.feeds.unsubscribe(filter, n.view.destinationOf(stored, shard)) })
 }
 
-// RetainedChanged implements an optional method of broker.Cluster.
+// RetainedChanged sends the other nodes the retained message of a topic after a change that no
+// Parcel has made, and calls done when they have it.
 func (n *Node) RetainedChanged(topic string, done func()) {
 	n.inbound.do(func() { n.inbound.noteRetainedChange(store.ShardOf(topic)) })
 	n.announcements.announceRetained(topic, 0, done)
@@ -91,6 +93,9 @@ func (f *feeds) countsOf(to destination) filterCounts {
 	return f.stored[to.shard]
 }
 
+// subscribe counts a subscription of a session in a shard of this node, or of a clean one. The
+// first one to a filter is sent to all other nodes. That is left out for a shard that this node
+// does not own yet, whose feed will have the filter.
 func (f *feeds) subscribe(filter string, to destination) {
 	f.noteGroupChange(filter)
 	counts := f.countsOf(to)
@@ -102,10 +107,12 @@ func (f *feeds) subscribe(filter string, to destination) {
 	}
 }
 
+// unsubscribe counts one subscription less to a filter. After the last one it tells the other nodes
+// to remove their route, unless the shard has another owner by now.
 func (f *feeds) unsubscribe(filter string, to destination) {
 	f.noteGroupChange(filter)
 	switch counts := f.countsOf(to); counts[filter] {
-	case 0: // The shard is lost.
+	case 0: // The counts were dropped when the shard was lost.
 	case 1:
 		delete(counts, filter)
 		if f.view.nodeOf(to) == f.view.id {
@@ -153,7 +160,9 @@ func (f *feeds) sendTo(to uint64, shard byte) {
 	}
 }
 
-// flush sends the feeds that a link lacks, as far as its window has room.
+// flush sends a node the feeds that it lacks, each with all filters and retained messages of one
+// shard of this node. After feedWindow bytes it sends a barrier, and leaves the other feeds until
+// that is acknowledged, so that they do not fill the link.
 func (f *feeds) flush(l *feedLink) {
 	for shard := range l.unsent.All {
 		if !f.view.owns(shard) {
@@ -166,6 +175,7 @@ func (f *feeds) flush(l *feedLink) {
 		l.unsent.Remove(shard)
 		frame := f.shardFrame(shard)
 		f.view.send(l.to, frame)
+		// Find out from when on the node sends the shard's messages at QoS 0 here.
 		l.confirmations.request(f.view, l.to, shard)
 		l.inflightBytes += len(frame)
 		if l.inflightBytes >= feedWindow() {
@@ -175,7 +185,8 @@ func (f *feeds) flush(l *feedLink) {
 	}
 }
 
-// learnBarrierAck handles an answer that says that a node has handled some feeds.
+// learnBarrierAck handles the acknowledgement of a barrier that has followed feeds. Either it
+// confirms that the node knows a shard to be here, or it opens the window for the next feeds.
 func (f *feeds) learnBarrierAck(from, number uint64) {
 	l := f.links[from]
 	if l == nil {
@@ -215,11 +226,11 @@ func (f *feeds) broadcastRetained(topic string) {
 // message that has just arrived, which may be a retry that the store has left out.
 func (f *feeds) frameOfRetained(topic string) []byte {
 	if f.isPartitioned(store.ShardOf(topic)) {
-		return digestFrame(topic)
+		return digestFrame(topic) // Only the owner keeps the messages of this shard.
 	}
 	m := f.view.broker.Retained().Local().Get(topic)
 	if m == nil {
-		m = &store.Message{Topic: topic}
+		m = &store.Message{Topic: topic} // An empty payload clears the topic.
 	}
 	return retainedFrame(m)
 }

@@ -16,25 +16,25 @@ const (
 	frameSubscribed       = 'U' // stored, shard, filter
 	frameUnsubscribed     = 'D' // stored, shard, filter
 	frameRetained         = 'R' // a retained message of a shard of the sender
-	frameBarrier          = 'Q' // number: answer when everything before is known
-	frameSubscribeBarrier = 'W' // number: the same for new subscriptions; see question
+	frameBarrier          = 'Q' // number: acknowledge when all earlier frames are handled
+	frameSubscribeBarrier = 'W' // number: the same for new subscriptions; see pendingBarrier
 	frameBarrierAck       = 'A' // number
 	frameParcel           = 'P' // see parcelFrame
 	frameOwn              = 'I' // number of an inflightFrame: frameParcel from a node to itself
 	frameQoS0             = 'C' // a Parcel at QoS 0, which nobody answers
 	frameClaim            = 'c' // stored, number, key: the sender is about to accept a client
-	frameGrant            = 'g' // stored, number, key: the sender knows that
+	frameGrant            = 'g' // stored, number, key: the owner lets that connection go on
 	frameEvict            = 'e' // stored, number, key: the client has connected to another node
 	frameRelease          = 'r' // stored, number, key: the client has left
 	frameConnected        = 'h' // stored, number, key: the sender has had the client for some time
-	frameClientQuery      = 'w' // question, number: is a client still there that was passed on?
-	frameClientStatus     = 'y' // question, 1 if it is there
+	frameClientQuery      = 'w' // query, number: is a proxied client still connected?
+	frameClientStatus     = 'y' // query, 1 if it is connected
 	frameListeners        = 'O' // the listeners of the sender, for clients that are sent there
 	frameAbsent           = 'a' // shards, a shared subscription: all its members there are away
 	frameReply            = 'Y' // number of the frame, missing shards, taken
 
 	// from level 2 on
-	framePaced     = 'p' // frameParcel for a message of a backlog: the reply waits for room
+	framePaced     = 'p' // frameParcel for a message of a backlog: the reply may be delayed
 	frameGap       = 'M' // the sender has left out the sessions of the receiver that are not stored
 	frameOwnerless = 'N' // shard, its last known filters: the sender knows no owner
 	frameOwned     = 'n' // shard: the sender knows an owner again
@@ -45,7 +45,7 @@ const (
 	frameWills    = 'B' // a part of a willSet
 	frameCopied   = 'b' // origin, highest, last: the sender has got this part
 	frameDiscard  = 'X' // shard, number, position: a will has left the set of the sender
-	framePosition = 'x' // origin, position: how late the sender's copy of a set is
+	framePosition = 'x' // origin, position: how recent the sender's copy of a set is
 	framePublish  = 'T' // shard, origin, up to, wills: a request
 	frameEntry    = 't' // shard, an entry of its ledger
 	frameRecent   = 'J' // digests and claims: see recent
@@ -78,15 +78,18 @@ const (
 	frameBacklog = 'f' // It is frameParcel for a message that has waited: see backlog.go.
 )
 
-// shardFeed is what the owner of a shard tells all others.
+// shardFeed is the feed of a shard: what its owner sends all other nodes, so that they can route
+// messages to it and serve its retained messages.
 type shardFeed struct {
 	shard       byte
 	epoch       uint64
 	filters     []string
 	retained    []*store.Message
-	partitioned broker.RetainedSize // It is as in feeds.
+	partitioned broker.RetainedSize // It is zero unless only the owner keeps these.
 }
 
+// shardFrame encodes the feed of a shard of this node: its epoch, the filters of its sessions, and
+// its retained messages. If these are too many for all nodes to keep, it has only their size.
 func (f *feeds) shardFrame(shard byte) []byte {
 	b := binary.AppendUvarint([]byte{frameShard, shard}, f.view.shards[shard].epoch)
 	b = appendFilters(b, f.stored[shard].list())
@@ -115,6 +118,8 @@ func readFilters(d *wire.Decoder) (all []string) {
 	return all
 }
 
+// readShard decodes the rest of a frameShard, which ends with the shard's retained messages, or of
+// a framePartition, which has only their size.
 func readShard(kind byte, d *wire.Decoder) *shardFeed {
 	f := &shardFeed{shard: d.Byte(), epoch: d.Uint(), filters: readFilters(d)}
 	if kind == framePartition {
@@ -160,12 +165,14 @@ func numberFrame(kind byte, number uint64) []byte {
 	return binary.AppendUvarint(append(make([]byte, 0, 8), kind), number)
 }
 
-// messageFrame begins a frame that has room for a Parcel.
+// messageFrame begins a frame with enough capacity for a Parcel.
 func messageFrame(kind byte, m *store.Message) []byte {
 	return append(make([]byte, 0, 160+m.Size()), kind)
 }
 
-// parcelFrame returns a message for destinations of one node.
+// parcelFrame encodes a message for the destinations of one node. number is what the reply repeats.
+// The source and the number of the transfer let a destination recognize a retry. The kind of the
+// frame says whether the reply may be delayed, or the message is of a backlog.
 func parcelFrame(number uint64, to *inflightFrame) []byte {
 	t, p := to.transfer, to.parcel()
 	b := binary.AppendUvarint(messageFrame(frameParcel, p.Message), number)

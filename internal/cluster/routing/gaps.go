@@ -20,7 +20,8 @@ import (
 // these clients at once, and their next SUBACK waits for a quorum. When it has one again, it
 // disconnects the clients whose retained messages it may have lost.
 
-// gaps is what a node knows about that.
+// gaps keeps track of the nodes that acknowledged messages may have left out, and of the times at
+// which this node was itself cut off.
 type gaps struct {
 	guard
 	disconnected atomic.Int64 // It counts the clients that were disconnected.
@@ -70,37 +71,41 @@ func (n *Node) MemberAdded() {
 // noteOmission notes that a message has left out a node. It takes the lock of gaps itself.
 func (g *gaps) noteOmission() { g.nested(func() { g.lastOmission = time.Now() }) }
 
-// addUnknownNodes adds the nodes to a Parcel that may have granted subscriptions of which this node
-// has not heard, and notes if it leaves out any. With stale, it trusts no feed. It needs only the
-// lock of the view.
+// addUnknownNodes addresses a message at QoS 1 or 2 also to the nodes whose filters of clean
+// sessions this one does not have, because they may have granted subscriptions meanwhile. With
+// stale, this node has been paused, and trusts the filters of no node. It needs only the lock of
+// the view.
 func (g *gaps) addUnknownNodes(topic []byte, p *broker.Parcel, stale bool) {
 	v := g.view
+	// Each node has its own topics below $SYS.
 	if _, rest := broker.SplitTenant(topic); bytes.HasPrefix(rest, []byte("$SYS/")) {
 		return
 	}
 	if v.lacksLinks() {
-		g.noteOmission()
+		g.noteOmission() // A node that links later is told that it may have missed messages.
 	}
 	for id, peer := range v.peers {
 		if id == v.id || peer.hasSentFilters && !stale || slices.Contains(p.Nodes, id) {
 			continue
 		}
-		// After the end of a link, SUBACKs wait for Grace.
+		// A node that has just lost its link delays its SUBACKs for timeouts.grace, so its last
+		// filters are still complete during the first half of that.
 		if stale || time.Since(peer.downSince) > v.timeouts.grace/2 {
 			p.Nodes = append(p.Nodes, id)
 		}
 	}
 }
 
-// dropUnwantedByNode undoes addUnknownNodes when the filters of a node have come. Otherwise these
-// transfers would wait until it has handled all feeds of the new link.
+// dropUnwantedByNode is called when the filters of a node's clean sessions have come. It ends the
+// transfers that were addressed to the node only because these were unknown, and match none.
+// Otherwise they would wait until it has handled all feeds of the new link.
 func (o *outbound) dropUnwantedByNode(node uint64) {
 	s := o.nodeStreams[node]
 	matches := func(m *store.Message) bool {
 		return o.routes.hasMatchingFilter(s.destination, m.Topic)
 	}
 	for _, t := range slices.Clone(s.transfers) {
-		o.serveLateGroups(t)
+		o.serveLateGroups(t) // The filters may include shared subscriptions.
 		p := t.parcel
 		// At QoS 0, the node also stands for its shards.
 		wanted := p.Group != "" || p.Message.QoS == 0 || matches(p.Message) ||
@@ -111,8 +116,9 @@ func (o *outbound) dropUnwantedByNode(node uint64) {
 	}
 }
 
-// hasLastingQuorum reports whether this node has had a quorum for long enough to have heard from
-// all nodes that go on. Each tick calls it.
+// hasLastingQuorum reports whether this node has a quorum, and has had it for timeouts.grace since
+// it was last cut off or paused for long. That is enough to have heard from all nodes that go on.
+// Each tick calls it, so it also notes when such an absence began and ended.
 func (g *gaps) hasLastingQuorum(now time.Time) bool {
 	t := &g.view.timeouts
 	if g.othersHaveQuorum() {
@@ -128,19 +134,23 @@ func (g *gaps) hasLastingQuorum(now time.Time) bool {
 	return now.Sub(g.quorumSince) >= t.grace
 }
 
-// noteIsolation disconnects clients once other nodes may have forgotten this one, and again when it
-// is back. Each tick calls it.
+// noteIsolation disconnects the clean sessions that may be losing messages because this node has no
+// quorum. Each tick calls it.
 func (g *gaps) noteIsolation(now time.Time) {
 	switch v := g.view; {
 	case v.hasQuorum():
 		g.isolatedFrom = time.Time{}
 		if g.wasIsolated && v.knowsAllFilters() {
+			// The node is back. Retained messages at QoS 0 may have been lost meanwhile, and
+			// devices publish their state again when they reconnect.
 			g.wasIsolated = false
 			g.disconnect(v.broker.EndUnretained)
 		}
 	case g.isolatedFrom.IsZero():
 		g.isolatedFrom = now
 	case g.lastDisconnect.Before(g.isolatedFrom) && now.Sub(g.isolatedFrom) >= v.timeouts.grace:
+		// By now the others may acknowledge messages without this node's subscribers. This happens
+		// once for each loss of the quorum.
 		g.wasIsolated, g.lastDisconnect = true, now
 		g.disconnectSubscribers()
 	}
@@ -152,13 +162,16 @@ func (g *gaps) othersHaveQuorum() bool {
 	return !v.isVoter(v.id) || v.isQuorum(v.voterCount()-1)
 }
 
-// noteForgotten is called for a node that is being forgotten. missed says that messages still
-// waited for it.
+// noteForgotten is called when this node stops waiting for another one, whose link ended at
+// downSince. missed says that messages still waited for it. What it notes decides whether that node
+// is told of missed messages if it comes back.
 func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
-	// The others may have removed a member since, so their present number does not tell.
+	// Could the others acknowledge messages during this node's last absence? They may have removed
+	// a member since, so their present number does not tell.
 	othersWentOn := !g.lastDispensable.Before(g.absentFrom)
 	if othersWentOn && downSince.Before(g.quorumSince.Add(g.view.timeouts.grace)) {
-		// It has gone while this node was away, and cannot report what it has left out.
+		// The node has gone while this one was away, and can no longer report whether it has left
+		// out the subscribers here.
 		g.disconnectSubscribers()
 	}
 	now := time.Now()
@@ -171,7 +184,8 @@ func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
 	g.forgotten[node] = now
 }
 
-// newPeer returns the peer for a node that this one did not know, or has forgotten.
+// newPeer returns the peer for a node that this one did not know, or has forgotten. It needs a
+// report of a gap if any message has left out a node since then.
 func (g *gaps) newPeer(node uint64) *peer {
 	omitted := !g.lastOmission.IsZero() && !g.lastOmission.Before(g.forgotten[node])
 	delete(g.forgotten, node)

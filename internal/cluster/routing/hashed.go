@@ -29,6 +29,8 @@ func (x *hashedRoutes) tableOf(key uint64) int {
 	return slices.IndexFunc(x.tables, func(t shapeTable) bool { return t.shape == shape(key) })
 }
 
+// add adds a route to a destination. key is the hash of the filter, with its shape in the low bits.
+// The table of that shape gets the hash with the destination's slot in these bits.
 func (x *hashedRoutes) add(key uint64, to *routeSet) {
 	if to.hashed.isEmpty() {
 		x.assignSlot(to)
@@ -50,6 +52,8 @@ func (x *hashedRoutes) assignSlot(to *routeSet) {
 	x.slots[to.slot] = to
 }
 
+// remove removes one route with a key to a destination, if there is one. It drops a table that has
+// no routes left, and frees the slot of a destination that has none.
 func (x *hashedRoutes) remove(key uint64, to *routeSet) {
 	if !to.hashed.remove(key) {
 		return
@@ -82,12 +86,14 @@ func (x *hashedRoutes) replace(keys []uint64, to *routeSet) {
 	}
 }
 
-// match calls found for the destinations of a topic, for some perhaps twice.
+// match calls found for the destinations of a topic, for some perhaps twice. A shape says where a
+// filter has its wildcards, so for each shape only one filter can match the topic. It builds that
+// filter, and looks up its hash.
 func (x *hashedRoutes) match(name []byte, found func(destination)) {
 	var buffer [128]byte
 	for i := range x.tables {
 		t, filter, ok := &x.tables[i], name, true
-		if t.shape != 0 {
+		if t.shape != 0 { // Without wildcards, the filter is the topic itself.
 			filter, ok = t.shape.appendFilter(buffer[:0], name)
 		}
 		if !ok {

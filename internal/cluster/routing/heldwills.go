@@ -43,7 +43,9 @@ type heldWills struct {
 	endsAlone bool
 }
 
-// restoreHeld takes over what the last run has left.
+// restoreHeld takes over what the last run has stored when it stopped without a quorum: the wills
+// that are still to be published, and the latest connections of its clients. It moves the clock
+// past their numbers, so that new connections count as later.
 func (ws *wills) restoreHeld(o Options) {
 	v, held := ws.view, &ws.held
 	held.sets, held.settled = make(map[uint64]*willSet), o.HeldWillsSettled
@@ -53,7 +55,7 @@ func (ws *wills) restoreHeld(o Options) {
 	}
 	for _, w := range o.Held.Wills {
 		if _, err := decodeWill(w.Data); err != nil {
-			continue // Its owner would end the link.
+			continue // The owner of its shard would take it for a bad frame, and end the link.
 		}
 		if held.sets[w.Origin] == nil {
 			held.sets[w.Origin] = &willSet{origin: w.Origin}
@@ -64,8 +66,9 @@ func (ws *wills) restoreHeld(o Options) {
 	}
 }
 
-// Held returns the wills that are not known to be published, and the connections of which other
-// nodes may not know. Call it after Close.
+// Held returns what the next run must finish: the wills of ended connections that are not known to
+// be published, of this run and of earlier ones. If the node has stopped without a quorum, it also
+// returns its recent connections, of which other nodes may not know. Call it after Close.
 func (n *Node) Held() (held Held) {
 	add := func(w *will) {
 		held.Wills = append(held.Wills, HeldWill{w.set.origin, w.number, w.claim, w.key, w.data})
@@ -102,7 +105,9 @@ func (ws *wills) requestHeld(now time.Time) {
 	}
 }
 
-// settleHeld forgets the held wills that the ledger of a shard has.
+// settleHeld handles an owner's answer about wills that an earlier run of this node has left. It
+// forgets those that the shard's ledger has, because they are published or never will be, and lets
+// the next tick request the others. After the last one it calls Options.HeldWillsSettled.
 func (ws *wills) settleHeld(shard byte, e *ledgerEntry) {
 	s := ws.held.sets[e.origin]
 	if s == nil {

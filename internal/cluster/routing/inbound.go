@@ -16,11 +16,11 @@ type inbound struct {
 	announcements *announcements
 	wills         *wills
 
-	// refusing has, for each link, the shards that refuse its messages until a new series begins.
+	// refusing has, for each link, the shards that refuse its messages until the sender restarts.
 	refusing map[uint64]*store.ShardSet
 	// lastNumber has the last message of each source that the clean sessions here have got.
 	lastNumber     map[uint64]uint64
-	delayedReplies []*arrival // Their replies wait until queues have room: see pace.go.
+	delayedReplies []*arrival // These wait for subscribers with much to take.
 	stamps         recentStamps
 	topics         [store.Shards]*register // Only the shards of this node have one.
 	// needsFeed has the shards whose retained messages this node has changed as a former owner.
@@ -31,8 +31,8 @@ type inbound struct {
 	arriving [store.Shards]sync.Mutex
 }
 
-// arrival is a frame with a message that is being delivered. Its methods are called without locks,
-// but for accept.
+// arrival is a message from a node, which may be this one, from its frame until the reply. Its
+// methods are called without locks, unless they say otherwise.
 type arrival struct {
 	in        *inbound
 	from      uint64
@@ -40,7 +40,7 @@ type arrival struct {
 	delivery  broker.Arrival
 	more      []*store.Message // These are the further messages of delivery.
 	addressed store.ShardSet   // These are all shards that the frame is for.
-	paced     bool             // The message is of a backlog.
+	paced     bool             // The reply may wait for subscribers with much to take.
 	stamp     uint64           // It is 0 unless the message is retained.
 	topic     uint64           // This is the digest of the topic, if stamps has the stamp.
 
@@ -62,7 +62,9 @@ func (in *inbound) linkUp(to uint64) { in.refusing[to] = new(store.AllShards) }
 
 func (in *inbound) linkDown(to uint64) { delete(in.refusing, to) }
 
-// receive decodes the rest of a parcelFrame, and delivers its message.
+// receive decodes the rest of a frame with a message, and delivers it. The frame has its own
+// number, the source and number by which a retry is recognized, the shards for which the sender
+// begins again after a refusal, and the Parcel.
 func (a *arrival) receive(d *wire.Decoder) error {
 	a.frame, a.delivery.Source, a.delivery.Number = d.Uint(), d.Fixed(), d.Uint()
 	restarted := d.Shards()
@@ -74,13 +76,14 @@ func (a *arrival) receive(d *wire.Decoder) error {
 		return err
 	}
 	for _, m := range a.more {
-		m.Origin = p.Message.Origin
+		m.Origin = p.Message.Origin // The further messages of a batch are encoded without it.
 	}
 	a.deliver(p, &restarted)
 	return nil
 }
 
-// receiveOwn delivers a frame of this node, which needs no encoding. The caller holds no lock.
+// receiveOwn delivers a message that this node has sent to itself. The frame has only a number,
+// under which outbound still has the Parcel, so nothing is encoded. The caller holds no lock.
 func (in *inbound) receiveOwn(o *outbound, number uint64) {
 	var frame *inflightFrame
 	o.do(func() { frame = o.inflight[number] })
@@ -95,7 +98,9 @@ func (in *inbound) receiveOwn(o *outbound, number uint64) {
 	a.deliver(&p, &frame.restarted)
 }
 
-// receiveQoS0 gives a message at QoS 0 to the broker. The caller holds no lock.
+// receiveQoS0 gives a message at QoS 0 to the broker, without a reply. It drops a will whose client
+// has connected again. If this node retains the message as the owner of its topic, it sends it to
+// all others. The caller holds no lock.
 func (in *inbound) receiveQoS0(from uint64, d *wire.Decoder, out *broker.Flusher) error {
 	p, err := broker.DecodeParcel(d.P)
 	if err != nil {
@@ -108,7 +113,9 @@ func (in *inbound) receiveQoS0(from uint64, d *wire.Decoder, out *broker.Flusher
 		Message: p.Message, Shards: p.Shards, Here: slices.Contains(p.Nodes, in.view.id),
 		Group: p.Group, Retain: p.Retain, Flusher: out,
 	}
-	if p.Group == "" { // A shared subscription has only one destination.
+	// The sender has also sent the message to the former owners of shards that it does not know to
+	// be here yet, so their sessions are left out. A shared subscription has only one destination.
+	if p.Group == "" {
 		a.Except = in.feeds.unconfirmedBy(from)
 	}
 	in.view.broker.Deliver(a, func(err error) {
@@ -119,8 +126,12 @@ func (in *inbound) receiveQoS0(from uint64, d *wire.Decoder, out *broker.Flusher
 	return nil
 }
 
+// deliver gives the message of a Parcel to the broker, for those of its destinations here that may
+// take it now. The reply follows when the broker has stored it. restarted has the shards for which
+// the sender begins again at its first message without a reply.
 func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 	in, d := a.in, &a.delivery
+	// The reply waits for two steps: the return of Deliver, and its callback.
 	a.addressed, a.pendingSteps, a.taken = p.Shards, 2, true
 	d.Message, d.More, d.Shards, d.Group, d.Retain = p.Message, &a.more, p.Shards, p.Group, p.Retain
 	d.Here = slices.Contains(p.Nodes, in.view.id)
@@ -129,6 +140,8 @@ func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 		a.stamp = p.Birth.Stamp
 	}
 	isOutdatedWill := in.wills.isOutdatedWill(p)
+	// The store must get the retained messages of a shard in the order in which their stamps are
+	// compared.
 	if a.stamp != 0 && p.Shards.Has(shard) {
 		in.arriving[shard].Lock()
 		defer in.arriving[shard].Unlock()
@@ -136,14 +149,14 @@ func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 	in.do(func() {
 		a.dropRefusedAndRepeated(restarted)
 		switch {
-		case isOutdatedWill:
+		case isOutdatedWill: // Its client has connected again, so nobody gets it.
 			d.Here, d.Shards = false, store.ShardSet{}
 		case a.stamp == 0 || !d.Shards.Has(shard):
-		default:
+		default: // It is to be retained here, unless its topic has a later value.
 			in.view.retainedOrder.compare(a, p.Birth)
 		}
 	})
-	if !d.Here && d.Shards.Empty() {
+	if !d.Here && d.Shards.Empty() { // No destination is left, so only the reply remains.
 		a.pendingSteps, a.paced = 1, false
 		a.finishStep(nil)
 		return
@@ -159,9 +172,10 @@ func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 	a.finishStep(nil)
 }
 
-// dropRefusedAndRepeated removes the destinations that must not get the message: shards whose
-// earlier messages were refused, and the clean sessions if they have it already. It needs the lock
-// of inbound.
+// dropRefusedAndRepeated removes the destinations that must not get the message. A shard that has
+// refused an earlier message of the sender refuses this one too, which keeps their order, unless it
+// is in restarted. The clean sessions are removed if the message is a retry that they have got
+// already. It needs the lock of inbound.
 func (a *arrival) dropRefusedAndRepeated(restarted *store.ShardSet) {
 	d, refusing := &a.delivery, a.in.refusing[a.from]
 	if refusing == nil { // The link has ended.
@@ -187,7 +201,8 @@ func (a *arrival) postpone(shard byte) {
 	a.in.refusing[a.from].Add(shard)
 }
 
-// refuse notes that shards have not accepted a message, so that they accept no later one before it.
+// refuse notes that shards have not accepted the message. They then refuse all later ones of the
+// same sender until that begins again with this one, so that none overtakes it.
 func (a *arrival) refuse(missing *store.ShardSet) {
 	if missing.Empty() {
 		return
@@ -201,7 +216,9 @@ func (a *arrival) refuse(missing *store.ShardSet) {
 	})
 }
 
-// finishStep notes that Deliver has returned, or that the store has everything or has failed.
+// finishStep notes the end of one of the steps that the reply waits for: Broker.Deliver has
+// returned, or the store has the message or has failed with err. After the last step it replies. An
+// error makes all shards count as missing, so that the sender retries.
 func (a *arrival) finishStep(err error) {
 	if err != nil {
 		a.refuse(&a.delivery.Shards)
@@ -226,22 +243,23 @@ func (a *arrival) finishStep(err error) {
 	}
 }
 
-// replyRetained is reply at the owner of a retained message's topic. It first waits until all other
-// nodes have the message.
+// replyRetained replies to a message that this node was to retain as the owner of its topic. If the
+// store has taken it, the reply waits until all other nodes have it, so that a subscriber finds it
+// on any node once the publisher has its acknowledgement.
 func (a *arrival) replyRetained() {
 	in, topic := a.in, a.delivery.Message.Topic
 	shard := store.ShardOf(topic)
 	attempted, failed := a.delivery.Shards.Has(shard), a.missing.Has(shard)
 	in.do(func() {
 		if failed {
-			in.stamps.withdraw(a.topic, a.stamp)
+			in.stamps.withdraw(a.topic, a.stamp) // It must not make other messages look outdated.
 		}
 		if attempted {
 			in.noteRetainedChange(shard)
 		}
 	})
 	switch {
-	case !attempted:
+	case !attempted: // The shard has refused it before the store was asked.
 		a.reply()
 	case failed: // The store may have it nevertheless, and the sender may be gone.
 		in.feeds.broadcastRetained(topic)
@@ -251,6 +269,8 @@ func (a *arrival) replyRetained() {
 	}
 }
 
+// reply tells the sender which shards have not accepted the message. If the sender allows it, the
+// reply is put off while a subscriber has much to take, and each tick tries again.
 func (a *arrival) reply() {
 	in := a.in
 	if a.paced && in.view.broker.Crowded(&a.delivery) {

@@ -17,7 +17,7 @@ import (
 
 // keeperState is what the origin knows of the shards that a linked node keeps.
 type keeperState struct {
-	// replicaOf has the shards of which the node is a replica. It is nil until the node has said.
+	// replicaOf has the shards of which the node is a replica. It is nil until the node reports it.
 	replicaOf       *store.ShardSet
 	assigned        store.ShardSet // It should keep these.
 	sent            store.ShardSet // It gets each change of these.
@@ -29,7 +29,7 @@ type keeperState struct {
 	isCurrent bool
 	// orphans has the shards of lost origins that the node has not got from this one.
 	orphans map[uint64]*store.ShardSet
-	// sentReplicaOf is what this node has said of its own replicas, or nil.
+	// sentReplicaOf is what this node has last reported of its own replicas, or nil.
 	sentReplicaOf *store.ShardSet
 }
 
@@ -91,8 +91,10 @@ func (k keeperCopies) copiesNeeded(shard byte) int {
 
 func (keeperCopies) positionFrame(s *willSet) []byte { return positionsOf(s).frame() }
 
-// updateKeepers tells the other nodes if the replicas of this one have changed, and moves shards
-// between keepers.
+// updateKeepers makes the right nodes keep copies of this node's wills. It chooses these keepers
+// anew if links, owners or replicas have changed, and sends each linked node the next wills that it
+// lacks. It also tells them of which shards this node is a replica, from which they choose keepers
+// for their own wills.
 func (ws *wills) updateKeepers() {
 	now := placement{store.AllShards, ws.view.members}
 	if ws.replicasHere != nil {
@@ -116,7 +118,9 @@ func (ws *wills) learnReplicaOf(from uint64, shards store.ShardSet) {
 	ws.view.copies.update()
 }
 
-// chooseKeepers sets keeperState.assigned of all linked nodes.
+// chooseKeepers assigns to each linked node the shards for which it should keep copies of this
+// node's wills: those of which it is a replica or the owner. A shard with too few keepers gets
+// further ones. A node that has not reported its replicas yet gets nothing.
 func (ws *wills) chooseKeepers() {
 	for _, r := range ws.replicas {
 		if r.replicaOf != nil {
@@ -139,8 +143,9 @@ func (ws *wills) chooseKeepers() {
 	}
 }
 
-// addSpareKeeper chooses one more node for a shard, if there is any. It prefers one that has the
-// shard already.
+// addSpareKeeper assigns a shard's wills to one more linked node, if there is any. It prefers one
+// that has them already, so that nothing must be copied. Otherwise rendezvous hashing decides,
+// which spreads the shards and gives the same result each time.
 func (ws *wills) addSpareKeeper(shard byte) {
 	var best *willReplica
 	var bestRank uint64
@@ -150,7 +155,7 @@ func (ws *wills) addSpareKeeper(shard byte) {
 		}
 		rank := rendezvous.Rank(uint64(shard), node) >> 1
 		if r.sent.Has(shard) {
-			rank |= 1 << 63
+			rank |= 1 << 63 // The top bit outranks every hash.
 		}
 		if best == nil || rank > bestRank {
 			best, bestRank = r, rank
@@ -161,8 +166,12 @@ func (ws *wills) addSpareKeeper(shard byte) {
 	}
 }
 
-// sendBatch sends a node the next shards that it lacks, and takes those away that it need not keep.
+// sendBatch brings the copies of wills at one linked node closer to the shards that are assigned to
+// it. It sends the wills of shards that the node lacks, about batchSize bytes, and takes away the
+// shards that it need not keep, once their keepers have them. A frameKeep ends the batch, and the
+// next one waits until the node has confirmed that.
 func (ws *wills) sendBatch(to uint64, r *willReplica) {
+	// A copy that has begun at an earlier level must end first.
 	isCopyingWholeSets := r.copying == nil || len(r.copying) > 0
 	isReady := r.replicaOf != nil && r.unconfirmed == nil && !isCopyingWholeSets
 	hasAll := r.isCurrent && r.sent == r.assigned && len(r.orphans) == 0
@@ -180,7 +189,7 @@ func (ws *wills) sendBatch(to uint64, r *willReplica) {
 			r.confirmedShards.Remove(shard)
 		}
 	}
-	size += ws.sendOrphans(to, r, batchSize-size)
+	size += ws.sendOrphans(to, r, batchSize-size) // These are wills of lost nodes.
 	if r.isCurrent && r.sent == before && size == 0 {
 		return
 	}
@@ -200,8 +209,10 @@ func (ws *wills) isWithAllKeepers(shard byte) bool {
 	return true
 }
 
-// sendOrphans passes on shards of lost origins until some bytes are sent, and returns how many. So
-// these wills outlast the restarts of all their keepers, one after the other.
+// sendOrphans passes on to a newly linked node the wills that this one keeps for lost nodes, and
+// that may be unpublished. So these wills outlast the restarts of all their keepers, one after the
+// other. It stops after about limit bytes, and returns how many it has sent. r.orphans has the
+// shards that are left.
 func (ws *wills) sendOrphans(to uint64, r *willReplica, limit int) (size int) {
 	for origin, left := range r.orphans {
 		s := ws.sets[origin]
@@ -219,7 +230,8 @@ func (ws *wills) sendOrphans(to uint64, r *willReplica, limit int) (size int) {
 	return size
 }
 
-// sendShard sends all wills of one shard of a set, and returns their size.
+// sendShard sends a node all wills that a set has in one shard, in as many frames as they need, and
+// at least one. It returns the bytes of these frames.
 func (ws *wills) sendShard(to uint64, s *willSet, shard byte) (size int) {
 	p := &shardPart{origin: s.origin, shard: shard, shardVersion: s.versionOf(shard)}
 	left := slices.Collect(maps.Values(s.shards[shard].wills))
@@ -233,7 +245,8 @@ func (ws *wills) sendShard(to uint64, s *willSet, shard byte) (size int) {
 	return size
 }
 
-// learnKept notes that a node has handled the last batch.
+// learnKept handles a node's confirmation of the last batch of wills that this one has sent it.
+// Clients whose CONNACK waits for copies of their wills are woken, and the next batch follows.
 func (ws *wills) learnKept(from uint64) {
 	r := ws.replicas[from]
 	if r.unconfirmed == nil {

@@ -21,8 +21,9 @@ func servedBy(groups []*broker.Parcel) *[]string {
 	return &served
 }
 
-// serveLateGroups sends the message of a transfer that is not complete to the shared subscriptions
-// that were unknown when it was routed.
+// serveLateGroups is for a message that was routed while some filters were unknown. It sends the
+// message to one member of each matching shared subscription that has become known since. The
+// transfer is complete only when these have it, too. For other transfers it does nothing.
 func (o *outbound) serveLateGroups(t *transfer) {
 	served, m := t.parcel.Served, t.parcel.Message
 	if served == nil {
@@ -36,7 +37,8 @@ func (o *outbound) serveLateGroups(t *transfer) {
 	}
 }
 
-// otherGroups returns a Parcel for each shared subscription that matches a topic, but for some.
+// otherGroups returns a Parcel without a message for one member of each shared subscription that
+// matches a topic, except for the subscriptions in but.
 func (r *routes) otherGroups(name string, qos byte, but []string) (groups []*broker.Parcel) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -67,6 +67,9 @@ type publishRequest struct {
 	messages []*store.Will // These are the decoded wills, at the owner.
 }
 
+// learnRequest queues a request to publish wills, at the owner of their shard. It ignores the
+// request if this node is not the owner, or if the request takes a node for lost with which this
+// one has a link.
 func (ls *ledgers) learnRequest(r *publishRequest) {
 	v := ls.wills.view
 	if !v.owns(r.shard) || r.upTo != 0 && v.links[r.origin] {
@@ -80,7 +83,9 @@ func (ls *ledgers) learnRequest(r *publishRequest) {
 	ls.begin(r.shard)
 }
 
-// revoke makes sure that a will is not published later.
+// revoke queues a write to the shard's ledger that marks a will as done without publishing it, so
+// that no later request publishes it. A request without a sender means that, and the revoked wills
+// of one origin share one.
 func (ls *ledgers) revoke(w *will) {
 	shard := store.ShardOf(w.key)
 	l := &ls.shards[shard]
@@ -96,7 +101,8 @@ func (ls *ledgers) revoke(w *will) {
 	ls.begin(shard)
 }
 
-// begin handles the requests for a shard, unless earlier ones are being handled.
+// begin starts a goroutine that handles all queued requests for a shard in one transaction, unless
+// one is running, whose end calls begin again. The requests are dropped if the shard has left.
 func (ls *ledgers) begin(shard byte) {
 	l, v := &ls.shards[shard], ls.wills.view
 	if !v.owns(shard) {
@@ -108,7 +114,7 @@ func (ls *ledgers) begin(shard byte) {
 	epoch := v.shards[shard].epoch
 	t := &ledgerTx{wills: ls.wills, shard: shard, epoch: epoch, requests: l.requests}
 	l.busy, l.requests = true, nil
-	go t.run(l.epoch != t.epoch)
+	go t.run(l.epoch != t.epoch) // Another owner may have changed the ledger since it was read.
 }
 
 // ledgerTx is one transaction of a ledger.
@@ -124,14 +130,16 @@ type ledgerTx struct {
 	ends     []func() // These are of wills.beginPublishing.
 }
 
-// orphan is the will of a lost node, about which the hooks were not asked yet.
+// orphan is the will of a lost node, which the broker's hooks have yet to accept.
 type orphan struct {
 	kept broker.KeptWill // It has no message yet.
 	will *store.Will
 }
 
-// run may wait for the disk, and for the hooks of the broker. read says that the ledger is not in
-// memory.
+// run adds the wills of the requests to the shard's ledger, and publishes those that were not in
+// it. One transaction stores the ledger and the messages, so each will is published at most once.
+// read says that the ledger must first be read from the store. run may wait for the disk, and for
+// the hooks of the broker.
 func (t *ledgerTx) run(read bool) {
 	ws, v := t.wills, store.Value{Table: ledgerTable, Key: ledgerKeys()[t.shard]}
 	l := &ws.ledgers.shards[t.shard]
@@ -162,6 +170,7 @@ func (t *ledgerTx) run(read bool) {
 		t.end(nil)
 		return
 	}
+	// A lost node could not ask the hooks about its wills, so this one does.
 	for _, o := range t.orphans {
 		o.kept.Message = ws.view.broker.AcceptWill(o.will)
 		if o.kept.Message != nil {
@@ -173,6 +182,7 @@ func (t *ledgerTx) run(read bool) {
 	} else {
 		t.end(store.ErrNotOwner)
 	}
+	// The next connections of these clients no longer wait for this transaction.
 	for _, end := range t.ends {
 		end()
 	}
@@ -196,7 +206,9 @@ func (l *ledger) entry(origin uint64) *ledgerEntry {
 	return &ledgerEntry{origin: origin, numbers: make(map[uint64]time.Time)}
 }
 
-// applyRequest writes a request into the ledger, and collects the wills that were not there.
+// applyRequest adds the wills of a request to the ledger in memory, and collects for publication
+// those that were not in it. It only notes those that are revoked, or whose client has connected
+// again. The next connection of a collected will's client waits until it is published.
 func (t *ledgerTx) applyRequest(l *ledger, r *publishRequest) {
 	e, changed := l.entry(r.origin), false
 	for i, w := range r.wills {
@@ -204,13 +216,14 @@ func (t *ledgerTx) applyRequest(l *ledger, r *publishRequest) {
 			continue
 		}
 		e.numbers[w.number], changed = time.Now(), true
-		if r.from == 0 || t.wills.view.order.hasReconnected(w) {
-			continue // The client has got another CONNACK.
+		isRevoked := r.from == 0
+		if isRevoked || t.wills.view.order.hasReconnected(w) {
+			continue
 		}
 		m := r.messages[i]
 		t.ends = append(t.ends, t.wills.beginPublishing(m.Message.ClientID))
 		kept := broker.KeptWill{Key: w.key, Claim: w.claim}
-		if r.upTo == 0 {
+		if r.upTo == 0 { // The client's own node has sent it, and has asked the hooks.
 			kept.Message = m.Message
 			t.accepted = append(t.accepted, kept)
 		} else {
@@ -221,18 +234,22 @@ func (t *ledgerTx) applyRequest(l *ledger, r *publishRequest) {
 		e.upTo, changed = r.upTo, true
 	}
 	if changed {
+		// The entry moves to the end, because a full ledger drops its first entries.
 		others := slices.DeleteFunc(l.entries, func(o *ledgerEntry) bool { return o == e })
 		l.entries = append(others, e)
 		t.changed = true
 	}
 }
 
-// prune removes what nobody asks for any more. A will that its origin has discarded is kept for a
-// while, until the other copies have lost it, too.
+// prune keeps a ledger small. It forgets the number of a published will if upTo covers it, or if
+// the will's linked origin has discarded it, so that nobody requests it again. The latter waits for
+// timeouts.lostNode, until the other copies have lost the will, too. Then it drops empty entries,
+// and the oldest ones beyond maxEntries.
 func (t *ledgerTx) prune(l *ledger) {
 	ws := t.wills
 	l.entries = slices.DeleteFunc(l.entries, func(e *ledgerEntry) bool {
 		set := ws.sets[e.origin]
+		// Only a copy that the origin itself keeps up to date shows what that has discarded.
 		current := set != nil && ws.view.links[e.origin] && set.source == set.origin &&
 			set.presentShards.Has(t.shard)
 		maps.DeleteFunc(e.numbers, func(number uint64, since time.Time) bool {
@@ -245,7 +262,10 @@ func (t *ledgerTx) prune(l *ledger) {
 	l.entries = slices.Delete(l.entries, 0, max(0, len(l.entries)-maxEntries))
 }
 
-// end answers the requests. After an error their senders ask again.
+// end finishes a transaction, and starts the next one if requests have come meanwhile. It wakes the
+// connections that wait for the wills, and sends the ledger's entry to the node that made each
+// request and to the wills' origin. After an error it answers nothing, and the senders repeat their
+// requests.
 func (t *ledgerTx) end(err error) {
 	ws := t.wills
 	ws.do(func() {
@@ -253,7 +273,7 @@ func (t *ledgerTx) end(err error) {
 		l.busy = false
 		defer ws.ledgers.begin(t.shard)
 		if err != nil {
-			l.epoch, l.entries = 0, nil
+			l.epoch, l.entries = 0, nil // The store may lack the changes, so it is read again.
 			return
 		}
 		for _, r := range t.requests {

@@ -14,8 +14,10 @@ import (
 // it in its place once their own link to it ends. All these methods are called within
 // coordinator.do.
 
-// announceLeftOut tells the linked nodes if the nodes that this one leaves out have changed. Each
-// tick calls it.
+// announceLeftOut updates the set of nodes that this one has lost, and whose subscribers may
+// therefore miss its messages, and sends it to the linked nodes if it has changed. If this node
+// fails, they tell the lost ones in its place. A node leaves the set when it has answered on a new
+// link, which begins with that report, or is no member any more. Each tick calls it.
 func (g *gaps) announceLeftOut(now time.Time, pulse *Pulse) {
 	v := g.view
 	if !v.supports(clusterlevel.Numbers) {
@@ -60,13 +62,14 @@ func readLeftOut(d *wire.Decoder) (nodes []uint64) {
 	return nodes
 }
 
-// reportInPlaceOf reports the gaps of a node whose link has just ended.
+// reportInPlaceOf is called when the link to a node has ended. That node has listed others whose
+// subscribers may have missed its messages, and may never be able to tell them. So this node does.
 func (g *gaps) reportInPlaceOf(lost *peer) {
 	for _, id := range lost.leavesOut {
 		p := g.view.peers[id]
 		switch {
-		case id == g.view.id: // The link has begun with that report.
-		case p == nil:
+		case id == g.view.id: // This node has got the report when that link began.
+		case p == nil: // It is not linked, and gets the report when it is.
 			g.lastOmission = time.Now()
 		default:
 			p.needsGapReport = true

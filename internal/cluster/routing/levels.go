@@ -12,7 +12,8 @@ type rules struct {
 	backlogs      backlogRule
 }
 
-// chooseRules returns the rules of a level.
+// chooseRules returns the rules of a level. It begins with those of today's, and replaces each one
+// that the level does not have yet by its earlier form.
 func (p *parts) chooseRules(level int) rules {
 	r := rules{
 		order: numberedOrder{p.takeover}, retainedOrder: storedStamps{p.inbound},

@@ -15,7 +15,9 @@ type ownListeners struct {
 	lastCheck time.Time
 }
 
-// Reference implements broker.Cluster.
+// Reference returns the server reference with which a client of the listener from is redirected to
+// the matching listener of another linked node. If node is 0, any such node will do. The result is
+// empty if there is none.
 func (n *Node) Reference(node uint64, from broker.Door) string {
 	v := n.view
 	v.mu.RLock()

@@ -61,7 +61,8 @@ type Node struct {
 	suspend     func(cause error, stalled bool)
 }
 
-// The tests of package broker assert that a Node also has all optional methods.
+// The broker also uses the further methods of its interface clusterNode. Its tests assert that a
+// Node has them.
 var _ broker.Cluster = (*Node)(nil)
 
 // parts has the state of a Node. The package doc says what each part does.
@@ -93,7 +94,8 @@ func New(b *broker.Broker, o Options) *Node {
 	return n
 }
 
-// newNode returns a Node that does not tick.
+// newNode returns a Node that does not tick. It builds each part after those that it uses, and
+// begins with the rules of the earliest level.
 func newNode(id uint64, b *broker.Broker, o Options) *Node {
 	v := newView(id, b, o)
 	p := parts{view: v, routes: newRoutes(v), gaps: newGaps(v), pulse: newPulse(v)}
@@ -111,17 +113,17 @@ func newNode(id uint64, b *broker.Broker, o Options) *Node {
 	return n
 }
 
-// Node implements broker.Cluster.
+// Node returns the number of this node, which is another one after each start.
 func (n *Node) Node() uint64 { return n.view.id }
 
-// Forward implements broker.Cluster.
+// Forward connects to another node for a client whose session is there.
 func (n *Node) Forward(
 	ctx context.Context, node uint64, f *broker.Forwarded,
 ) (net.Conn, error) {
 	return n.view.mesh.Forward(ctx, node, f)
 }
 
-// OnSuspend implements an optional method of broker.Cluster.
+// OnSuspend sets the function of the broker that Suspend calls.
 func (n *Node) OnSuspend(suspend func(cause error, stalled bool)) { n.suspend = suspend }
 
 // Suspend makes the broker close and refuse persistent sessions, until it is called with a nil
@@ -163,10 +165,10 @@ func (n *Node) Up(to uint64) { n.coordinator.do(func() { n.coordinator.linkUp(to
 // Down is called when a link has ended.
 func (n *Node) Down(to uint64) { n.coordinator.do(func() { n.coordinator.linkDown(to) }) }
 
-// Gained implements broker.Cluster.
+// Gained says that this node owns a shard from now on, in an epoch that is higher for each owner.
 func (n *Node) Gained(shard byte, epoch uint64) {
 	n.coordinator.do(func() { n.coordinator.gainShard(shard, epoch) })
 }
 
-// Lost implements broker.Cluster.
+// Lost says that this node no longer owns a shard.
 func (n *Node) Lost(shard byte) { n.coordinator.do(func() { n.coordinator.loseShard(shard) }) }

@@ -18,8 +18,7 @@ import (
 //   - A retained message gets a stamp when it is first routed, and keeps it in an outbox. The owner
 //     of its topic compares that with the stored stamp of the value that it has.
 
-// numbering has the methods of a Node that the broker needs for that. They are optional methods of
-// broker.Cluster.
+// numbering has the methods of a Node that give the broker such numbers.
 type numbering struct{ node *Node }
 
 // shortWait is more than the error with which a system measures how long a CONNECT has waited.
@@ -50,7 +49,11 @@ func (n numbering) ComparesNumbers() (compares bool) {
 	return compares
 }
 
-// ClaimAs is Node.Claim for a connection that may have a number.
+// ClaimAs makes sure that no other node has a connection of a client, and that its earlier wills
+// are out of the way. It waits until the owner of the client's shard grants that, or for a limited
+// time. number is that of the connection, or 0 for a new one. stored says that the session is
+// stored, and stays fails if the client has left. The result is the number of the claim, or 0 if
+// the client has left or has had a later connection.
 func (n numbering) ClaimAs(
 	ctx context.Context, key string, number uint64, stored bool, stays func(context.Context) error,
 ) (claim uint64) {
@@ -68,7 +71,9 @@ func (n numbering) ClaimAs(
 	return c.number
 }
 
-// BirthOf returns the numbers of a message that is routed now, or nil before clusterlevel.Numbers.
+// BirthOf returns the numbers that order a retained message or a will that is routed now: a stamp
+// of the cluster's time, and its client and connection unless connection is 0. It returns nil while
+// some node does not compare them.
 func (n numbering) BirthOf(origin store.Origin, key string, connection uint64) *broker.Birth {
 	v := n.node.view
 	v.mu.RLock()
@@ -83,8 +88,9 @@ func (n numbering) BirthOf(origin store.Origin, key string, connection uint64) *
 	return b
 }
 
-// Gaining reads the registers of a shard. The clock then is beyond all their numbers, also if it
-// has begun anew with all nodes, and the other nodes learn that before the feed of the shard.
+// Gaining reads the stored numbers of a shard's topics and clients, before this node becomes its
+// owner. It moves the clock past all of them, also if that has begun anew with all nodes, and the
+// other nodes learn that time before the feed of the shard.
 func (n numbering) Gaining(shard byte) {
 	node := n.node
 	topics, clients := readRegisters(node.view.broker.Store(), shard)

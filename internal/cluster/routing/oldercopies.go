@@ -9,7 +9,8 @@ import (
 // fullCopies is the willCopies below clusterlevel.Fleets. Each node has all wills of all others.
 type fullCopies struct{ *wills }
 
-// begin sends the wills of this node, and those of lost ones.
+// begin starts to send a new link the whole set of this node's wills, and the sets that it keeps
+// for lost nodes.
 func (f fullCopies) begin(to uint64, r *willReplica) {
 	r.sent, r.confirmedShards, r.awaitsLastPart = store.AllShards, store.AllShards, true
 	for origin, s := range f.sets {
@@ -27,12 +28,16 @@ func (f fullCopies) copiesNeeded(byte) int { return min(f.view.members/2, len(f.
 
 func (fullCopies) positionFrame(s *willSet) []byte { return positionFrame(s.origin, s.position) }
 
-// wholeSetCopy is a set on its way. The next part follows when the replica has got the last one.
+// wholeSetCopy is a set of wills that is being sent to a node. The next part follows when the node
+// has confirmed the last one.
 type wholeSetCopy struct {
 	set  *willSet
 	left []*will
 }
 
+// copyPart sends a node the next frame of a set of wills that it gets whole, and ends the copy with
+// the last one. It gives up if the set was replaced or removed meanwhile. first marks the frame
+// that makes the node drop its earlier copy.
 func (ws *wills) copyPart(to uint64, r *willReplica, origin uint64, first bool) {
 	c := r.copying[origin]
 	if c == nil || ws.sets[origin] != c.set {

@@ -6,7 +6,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
-// Before clusterlevel.Bursts, a queue makes no room for a backlog (backlog.go), which would
+// Before clusterlevel.Bursts, a queue keeps its limits for a backlog, which would
 // overflow it. So only a window of the messages is on its way, and the receiver delays its replies
 // while a connected subscriber has much to take. All other messages for that destination wait, too.
 
@@ -92,11 +92,13 @@ func (o *outbound) paceWills(streams []*stream, t *transfer) {
 	}
 }
 
-// sendPaced sends as much of a backlog as its window has room for.
+// sendPaced sends the next transfers of a paced backlog, so that at most paceWindow messages have
+// no reply. The receiver may delay these replies. Once the time for pacing is over, it sends all
+// the rest. Pacing also ends when all is sent and little is still in flight.
 func (o *outbound) sendPaced(s *stream) {
 	node, now := o.view.nodeOf(s.destination), time.Now()
 	if o.isBlocked(s) {
-		s.progress = progress{since: now}
+		s.progress = progress{since: now} // Time without a destination does not count as slow.
 		return
 	}
 	s.endPacingIfSlow(now)

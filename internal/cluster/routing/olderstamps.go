@@ -41,7 +41,8 @@ const maxStamps = 1 << 18
 
 func (s *recentStamps) stampOf(topic uint64) uint64 { return max(s.newer[topic], s.older[topic]) }
 
-// note reports whether a stamp is the latest one of its topic.
+// note keeps the stamp of a topic's retained message, and returns true, unless a later one is
+// known. When the newer map is full, it replaces the older one, which bounds the memory.
 func (s *recentStamps) note(topic, stamp uint64) bool {
 	if stamp < s.stampOf(topic) {
 		return false

@@ -39,6 +39,8 @@ func (numberedOrder) isOrdered(bool) bool { return true }
 // delaysWills is never true, because the owners of shards have stored the recent clients.
 func (numberedOrder) delaysWills() bool { return false }
 
+// isOutdated compares a number with those of all connections of the client that this node knows:
+// accepted ones, claims at this owner or from this node, and those of its wills.
 func (o numberedOrder) isOutdated(key string, number uint64) bool {
 	latest := max(o.wills.latestAccepted(key), o.claims.holders.get(key).number)
 	if c := o.claims.local.get(key); c != nil {
@@ -74,6 +76,8 @@ func (o numberedOrder) keepIfNeeded(key string, h holder) {
 	}
 }
 
+// announce is called when a connection gets its CONNACK. It tells all nodes to end the client's
+// earlier connections and wills, if the owner of its shard may not have seen to that.
 func (o numberedOrder) announce(key string, c *localClaim) {
 	// Without an answer of the owner, or if it has no link to the node of an earlier will, nobody
 	// has ended the earlier connection.

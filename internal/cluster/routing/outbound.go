@@ -47,7 +47,7 @@ type outbound struct {
 type transfer struct {
 	parcel         *broker.Parcel
 	more           []*store.Message // These follow the message of the Parcel: see batch.go.
-	source, number uint64           // They are as in broker.Arrival.
+	source, number uint64           // By these a destination recognizes a retry.
 	sequence       uint64           // It orders all transfers of this node, of any source.
 	stamp          uint64           // A retained message without a Birth has one: see stamps.go.
 	remaining      int              // This many destinations lack it.
@@ -68,9 +68,9 @@ type stream struct {
 	destination
 	transfers  []*transfer
 	sent       int
-	firstFrame uint64 // This frame has begun the series. If it is 0, the next one does.
+	firstFrame uint64 // This is the first frame since the last restart, or 0.
 	refused    bool   // The stream waits for the next owner, or for the next retry.
-	window     int    // It is 0 unless the transfers are a backlog: see backlog.go.
+	window     int    // It is 0, or how many transfers of a backlog may be in flight.
 	streamPace        // It takes the place of window before clusterlevel.Bursts.
 }
 
@@ -80,7 +80,7 @@ type inflightFrame struct {
 	transfer  *transfer
 	streams   []*stream
 	first     [1]*stream     // This is the memory for streams, if there is only one.
-	restarted store.ShardSet // For these shards the frame begins a series: see stream.
+	restarted store.ShardSet // For these shards it is the first frame after a restart.
 	paced     bool           // The reply may wait for the subscribers: see pace.go.
 	isBacklog bool
 }
@@ -107,10 +107,13 @@ func newOutbound(v *view, routes *routes, records *ownerlessRecords, gaps *gaps)
 	return o
 }
 
-// Send implements broker.Cluster.
+// Send delivers a Parcel, and retries until all its destinations have it. It then calls done, or
+// with an error after Options.Timeout. done may be nil, and at QoS 0 it need not be called.
 func (n *Node) Send(p *broker.Parcel, done func(error)) { n.outbound.send(p, done) }
 
-// send is Node.Send. The caller holds no lock.
+// send sends a Parcel. At QoS 1 or 2 it is retried until all destinations have it, and then done is
+// called. At QoS 0 it is sent once, except that a retained message is retried for the owner of its
+// topic. The caller holds no lock.
 func (o *outbound) send(p *broker.Parcel, done func(error)) {
 	if p.Message.QoS == 0 && !p.Retain {
 		o.view.mu.RLock()
@@ -124,13 +127,14 @@ func (o *outbound) send(p *broker.Parcel, done func(error)) {
 			return
 		}
 		if o.retainQoS0(p, done) {
-			p.Shards = store.ShardSet{}
+			p.Shards = store.ShardSet{} // The shard of the topic gets a transfer of its own.
 		}
 		o.sendQoS0(p)
 	})
 }
 
-// sendQoS0 sends a message at QoS 0, whose frames get no reply. It needs only the lock of the view.
+// sendQoS0 sends a message once to each node that has some of its destinations, and expects no
+// reply. It needs only the lock of the view.
 func (o *outbound) sendQoS0(p *broker.Parcel) {
 	nodes := slices.Clone(p.Nodes)
 	for shard := range p.Shards.All { // This is the shard of a retained message.
@@ -144,7 +148,9 @@ func (o *outbound) sendQoS0(p *broker.Parcel) {
 	}
 }
 
-// dispatch numbers and enqueues a transfer that is in no outbox. done is as for Send.
+// dispatch numbers a transfer that is in no outbox, and begins to send it. done, which may be nil,
+// is called when all destinations have it, or with an error at its deadline or if the node has
+// stopped.
 func (o *outbound) dispatch(t *transfer, done func(error)) {
 	// It has a number at QoS 1, too: a flow could not tell a repeated Parcel from a new message.
 	o.lastNumber++
@@ -177,13 +183,15 @@ func (o *outbound) isInherited(t *transfer) bool {
 	return t.inOutbox && !o.view.owns(t.outboxShard)
 }
 
-// enqueue puts a transfer into the streams of its destinations, and sends one frame to each node
-// that has some of them.
+// enqueue puts a transfer into the stream of each destination, which keeps it until that has
+// accepted it, and sends one frame to each node that has some of them. A retained message gets a
+// stamp if it has none, and holds up the SUBACKs of new subscriptions until it is retained.
 func (o *outbound) enqueue(t *transfer) {
-	if t.sequence == 0 { // Otherwise it has waited in unacked.
+	if t.sequence == 0 { // A retained message at QoS 0 has been through this already.
 		t.sequence = o.nextSequence()
 		if t.parcel.Retain {
-			// An inherited message may be old, or retained already.
+			// A message from the outbox of an earlier owner may be old, or retained already, so it
+			// must not get the present time.
 			if t.parcel.Birth == nil && !o.isInherited(t) {
 				t.stamp = o.view.newStamp(t.parcel.Message)
 			}
@@ -197,15 +205,18 @@ func (o *outbound) enqueue(t *transfer) {
 	o.countDown(t)
 }
 
-// addTo adds a transfer to streams, and sends it in those in which it need not wait.
+// addTo appends a transfer to the streams of its destinations. It sends it at once in those that
+// have a link and have sent all earlier transfers, in one frame for each node. In a stream with a
+// backlog it takes its turn.
 func (o *outbound) addTo(streams []*stream, t *transfer) {
 	frames := make([]*inflightFrame, 0, 4)
+	// At earlier levels, a burst of wills would overflow the queues of subscribers.
 	if !o.view.supports(clusterlevel.Bursts) {
 		o.paceWills(streams, t)
 	}
 	for _, s := range streams {
 		s.transfers = append(s.transfers, t)
-		if o.isInherited(t) {
+		if o.isInherited(t) { // It has waited in the outbox of a shard that is coming here.
 			o.view.backlogs.begin(s)
 		}
 		if s.hasBacklog() {
@@ -228,7 +239,9 @@ func (o *outbound) addTo(streams []*stream, t *transfer) {
 	}
 }
 
-// appendStreams appends the streams of the destinations that may want a transfer.
+// appendStreams appends the streams to the shards and nodes that a transfer is addressed to. It
+// leaves out a shard without an owner whose last filters are known and do not match, so that the
+// message does not wait for it.
 func (o *outbound) appendStreams(streams []*stream, t *transfer) []*stream {
 	for shard := range t.parcel.Shards.All {
 		if !o.view.usesLastFilters(shard) || o.wants(shard, t) {
@@ -239,13 +252,15 @@ func (o *outbound) appendStreams(streams []*stream, t *transfer) []*stream {
 		if s := o.nodeStreams[node]; s != nil {
 			streams = append(streams, s)
 		} else {
-			o.gaps.noteOmission()
+			o.gaps.noteOmission() // The node was given up, and learns this if it returns.
 		}
 	}
 	return streams
 }
 
-// wants reports whether a shard, whose filters must be in the routes, has a use for a transfer.
+// wants reports whether a shard has a use for a transfer: it has the chosen member of a shared
+// subscription, retains the topic, has a matching filter, or serves the request that the message
+// is. The shard's filters must be in the routes.
 func (o *outbound) wants(shard byte, t *transfer) bool {
 	p := t.parcel
 	if p.Group != "" || p.Retain && store.ShardOf(p.Message.Topic) == shard {
@@ -271,11 +286,14 @@ func (o *outbound) dropUnwanted(shard byte) {
 	}
 }
 
-// transmit sends a transfer to destinations of one node. It must be next in all their streams.
+// transmit numbers a frame, sends it, and keeps it until its reply. Its transfer must be the next
+// unsent one in all its streams.
 func (o *outbound) transmit(frame *inflightFrame) {
 	o.lastFrame++
 	number := o.lastFrame
 	for _, s := range frame.streams {
+		// The first frame after a restart of the stream tells a shard that has refused messages to
+		// accept them again.
 		if s.firstFrame == 0 {
 			s.firstFrame = number
 			if s.isShard() {
@@ -285,7 +303,7 @@ func (o *outbound) transmit(frame *inflightFrame) {
 		s.sent++
 	}
 	o.inflight[number] = frame
-	if frame.to == o.view.id {
+	if frame.to == o.view.id { // This node looks the frame up by its number.
 		o.view.send(frame.to, numberFrame(frameOwn, number))
 		return
 	}
@@ -293,7 +311,8 @@ func (o *outbound) transmit(frame *inflightFrame) {
 	o.view.send(frame.to, stamped(t.stamp, batched(t.more, parcelFrame(number, frame))))
 }
 
-// restartStream sends everything of a stream again, if its destination has a node.
+// restartStream sends all transfers of a stream again from the first one, as a backlog, once its
+// destination can be reached. A destination recognizes those that it has got already.
 func (o *outbound) restartStream(s *stream) {
 	s.sent, s.firstFrame, s.refused = 0, 0, false
 	if len(s.transfers) > 0 {
@@ -302,7 +321,8 @@ func (o *outbound) restartStream(s *stream) {
 	}
 }
 
-// retry sends again what was refused, and the backlogs whose time is over. Each tick calls it.
+// retry restarts the streams whose destination has refused a transfer, and goes on with the
+// backlogs of the others. Each tick calls it.
 func (o *outbound) retry() {
 	for s := range o.streams {
 		if s.refused {
@@ -340,8 +360,9 @@ func (o *outbound) hasTransfersTo(node uint64) bool {
 	return len(o.nodeStreams[node].transfers) > 0
 }
 
-// removeNode ends the transfers to the clean sessions of a lost node. It returns how many messages
-// of shared subscriptions get no other member, because the first may have them [MQTT-4.8.2-5].
+// removeNode ends the transfers to the clean sessions of a lost node, so that their publishers wait
+// no longer. A message at QoS 1 for a shared subscription goes to another member. One at QoS 2 must
+// not, because the first member may have it [MQTT-4.8.2-5], and the result counts those.
 func (o *outbound) removeNode(node uint64) (unconfirmed int64) {
 	s := o.nodeStreams[node]
 	for _, t := range slices.Clone(s.transfers) {
@@ -360,7 +381,9 @@ func (o *outbound) removeNode(node uint64) (unconfirmed int64) {
 }
 
 // learnReply handles the reply to a frame with a message. missing are the shards that have not
-// accepted it.
+// accepted it, whose streams stop until the next retry. taken is false if the chosen member of a
+// shared subscription has left, and then another one gets the message. All other destinations have
+// it now.
 func (o *outbound) learnReply(number uint64, missing *store.ShardSet, taken bool) {
 	frame := o.inflight[number]
 	if frame == nil {
@@ -370,6 +393,7 @@ func (o *outbound) learnReply(number uint64, missing *store.ShardSet, taken bool
 	for _, s := range frame.streams {
 		switch {
 		case s.isShard() && missing.Has(s.shard):
+			// The refusal of a frame from before the stream's last restart is out of date.
 			if s.firstFrame != 0 && number >= s.firstFrame {
 				s.refused = true
 			}
@@ -382,13 +406,14 @@ func (o *outbound) learnReply(number uint64, missing *store.ShardSet, taken bool
 	}
 }
 
-// delivered notes that the destination of a stream has a transfer, or does not need it.
+// delivered removes a transfer from a stream whose destination has it, or does not need it. The
+// transfer is complete if that was its last destination.
 func (o *outbound) delivered(t *transfer, s *stream) {
 	if !s.remove(t) {
 		return // An earlier reply has said so.
 	}
 	if s.window > 0 {
-		s.window++
+		s.window++ // A backlog speeds up with each transfer that arrives.
 	}
 	if s.isPaced() {
 		o.notePacedArrival(s, t)
@@ -404,13 +429,16 @@ func (o *outbound) countDown(t *transfer) {
 	}
 }
 
-// remove removes a transfer, and reports whether it was there.
+// remove removes a transfer from a stream, and reports whether it was there. It keeps the count of
+// the sent ones right.
 func (s *stream) remove(t *transfer) bool {
 	i := slices.Index(s.transfers, t)
 	if i < 0 {
 		return false
 	}
-	if i == 0 && len(s.transfers) > 32 { // A short list is moved, and so keeps its memory.
+	// A long list is cut at its front, which copies nothing. A short one is moved, and so keeps its
+	// memory.
+	if i == 0 && len(s.transfers) > 32 {
 		s.transfers[0], s.transfers = nil, s.transfers[1:]
 	} else {
 		s.transfers = slices.Delete(s.transfers, i, i+1)
@@ -421,11 +449,13 @@ func (s *stream) remove(t *transfer) bool {
 	return true
 }
 
-// complete ends a transfer that has arrived everywhere.
+// complete ends a transfer that all destinations have. It removes it from its outbox, if it is in
+// one, and notifies its publisher. A transfer for a shared subscription that was found late counts
+// as one destination of its parent.
 func (o *outbound) complete(t *transfer) {
 	o.endRetaining(t)
 	if t.inOutbox && t.isWill() {
-		o.removeWill(t)
+		o.removeWill(t) // This notifies only when the removal is durable.
 		return
 	}
 	if t.inOutbox {
@@ -446,8 +476,9 @@ func (o *outbound) notify(t *transfer, err error) {
 	}
 }
 
-// reassign looks for another member of a shared subscription, because the chosen one has left. If
-// there is none, nobody gets the message.
+// reassign sends a message to another member of its shared subscription, because the chosen one has
+// left. The new transfer takes the place of the old one: for its parent, in its outbox, or for its
+// publisher. If there is no member, nobody gets the message.
 func (o *outbound) reassign(t *transfer, s *stream) {
 	next := o.routes.pickMember(t.parcel.Group, t.parcel.Message.QoS)
 	if next == nil {
@@ -502,8 +533,8 @@ func (o *outbound) expire(now time.Time) {
 	}, errTimeout)
 }
 
-// publisher names the client that sends the message of a transfer again if it fails. It is empty if
-// there is none.
+// publisher returns the key of the client that sends the message of a transfer again if it fails.
+// It is empty if there is none.
 func (t *transfer) publisher() string {
 	if t.inOutbox || t.parcel.Message.QoS == 0 || t.parcel.Message.ClientID == "" {
 		return ""
@@ -547,7 +578,9 @@ func (o *outbound) close() {
 	o.abandon(func(t *transfer) bool { return !t.inOutbox }, errClosed)
 }
 
-// abandon ends the wait for some transfers. Those that are in no outbox fail with err.
+// abandon ends the wait of the publishers of the transfers that which selects. One in an outbox is
+// durable, so its publisher gets no error, and it is still retried. The others fail with err, and
+// leave all streams.
 func (o *outbound) abandon(which func(*transfer) bool, err error) {
 	failed := make(map[*transfer]bool)
 	for t := range o.awaited {
@@ -566,8 +599,9 @@ func (o *outbound) abandon(which func(*transfer) bool, err error) {
 	}
 }
 
-// oldestAwaited returns the sequence number of each client's oldest transfer that it waits for and
-// that is in no outbox.
+// oldestAwaited returns, by client id, the sequence number of the oldest transfer that the client
+// has published and that has not arrived yet. Those in an outbox do not count. A will must not
+// overtake these.
 func (o *outbound) oldestAwaited() map[string]uint64 {
 	oldest := make(map[string]uint64)
 	for t := range o.awaited {

@@ -12,14 +12,17 @@ type parcelID struct {
 	number uint64
 }
 
-// RecordsMoves implements an optional method of broker.Cluster.
+// RecordsMoves reports whether all nodes write to the store which connection follows its session to
+// another node.
 func (n *Node) RecordsMoves() bool {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
 	return n.view.supports(clusterlevel.StoredMoves)
 }
 
-// Relay implements broker.Cluster.
+// Relay begins to deliver the Parcel that the outbox of a shard has under a number. An outbox is
+// the durable list of the messages that a shard has yet to deliver. The Parcel is removed from it
+// when all destinations have it. A second call for the same Parcel has no effect.
 func (n *Node) Relay(shard byte, number uint64, p *broker.Parcel) {
 	o := n.outbound
 	o.do(func() {
@@ -30,8 +33,9 @@ func (n *Node) Relay(shard byte, number uint64, p *broker.Parcel) {
 	})
 }
 
-// Relayed calls done when all destinations have a Parcel of an outbox, or after Options.Timeout.
-// Relay may come before it, or after it. It implements an optional method of broker.Cluster.
+// Relayed calls done when all destinations have a Parcel of a shard's outbox, or after
+// Options.Timeout. It may be called before or after Relay hands over that Parcel. done gets an
+// error only if the shard has another owner.
 func (n *Node) Relayed(shard byte, number uint64, done func(error)) {
 	o := n.outbound
 	o.do(func() {
@@ -39,7 +43,7 @@ func (n *Node) Relayed(shard byte, number uint64, done func(error)) {
 		case !o.view.owns(shard):
 			o.notify(&transfer{done: done}, store.ErrNotOwner)
 		case number <= o.lastRelayed[shard] && o.outbox[parcelID{shard, number}] == nil:
-			o.notify(&transfer{done: done}, nil)
+			o.notify(&transfer{done: done}, nil) // It has arrived already.
 		default:
 			o.awaitTransfer(o.outboxTransfer(shard, number), done)
 		}
@@ -57,8 +61,8 @@ func (o *outbound) outboxTransfer(shard byte, number uint64) *transfer {
 	return o.outbox[id]
 }
 
-// removeFromOutbox removes a Parcel from the store. The same transaction adds replacement, unless
-// that is nil. If it fails, the next owner sends the first Parcel again.
+// removeFromOutbox removes a Parcel from the durable outbox of its shard. The same transaction adds
+// replacement, unless that is nil. If it fails, the next owner sends the first Parcel again.
 func (o *outbound) removeFromOutbox(t *transfer, replacement *broker.Parcel) {
 	delete(o.outbox, parcelID{t.outboxShard, t.number})
 	tx := &store.Tx{Done: func(error) {}}
@@ -92,7 +96,8 @@ func (o *outbound) removeWill(t *transfer) {
 	o.afterUnlock(func() { o.view.broker.Store().Commit(tx) })
 }
 
-// dropOutbox forgets what the outbox of a shard has. Its next owner continues.
+// dropOutbox stops sending the Parcels in the outbox of a shard that this node has lost, and fails
+// the waits for them. The outbox is stored in the shard, so its next owner continues.
 func (o *outbound) dropOutbox(shard byte) {
 	o.lastRelayed[shard] = 0
 	dropped := false

@@ -8,12 +8,12 @@ import (
 )
 
 // A shard that a node does not know matches everything, so one that moves or has no quorum would
-// hold up all messages. So each voter records a shard as soon as it is not fed, and sends the
+// hold up all messages. So each voter records a shard as soon as it loses its feed, and sends the
 // others the filters that it had. If a quorum has done so, only what these filters match waits.
 //
 // A quorum knows a filter before a stored session gets its SUBACK, so one of the records has it. A
-// node that hears of an owner lifts its record, and answers no announcement until the others know
-// that. See ADR 114.
+// node that hears of an owner withdraws its record, and acknowledges no new subscriptions until the
+// others know that. See ADR 114.
 //
 // A node stores the records of shards whose elections fail. Otherwise most records would be gone
 // after the restart of a few nodes, and these shards would hold up all messages again.
@@ -21,7 +21,8 @@ import (
 // Records are the last known filters of the shards that a node has recorded as ownerless.
 type Records map[byte][]string
 
-// ownerlessRecords has the Records of all linked nodes. The lock of the view guards it.
+// ownerlessRecords has the Records of this node and of all linked ones. The lock of the view guards
+// it.
 type ownerlessRecords struct {
 	view    *view
 	routes  *routes
@@ -29,7 +30,7 @@ type ownerlessRecords struct {
 	kept    Records             // These are of an earlier run, until the node links with itself.
 
 	byNode map[uint64]Records // This node's own have no filters, which are in the routes.
-	// openWithdrawals counts the lifted records that a linked node may still have, and
+	// openWithdrawals counts the withdrawn records that a linked node may still have, and
 	// withdrawingUntil is until when one without a link may have any.
 	openWithdrawals  int
 	withdrawingUntil time.Time
@@ -69,7 +70,7 @@ func (n *Node) Blocking() (shards int) {
 	return shards
 }
 
-// timeWithoutFeed returns for how long a shard that is not fed has been so.
+// timeWithoutFeed returns for how long this node has known no linked owner of a shard.
 func (v *view) timeWithoutFeed(shard byte) time.Duration {
 	if since := v.shards[shard].feedLostAt; !since.IsZero() {
 		return time.Since(since)
@@ -77,7 +78,7 @@ func (v *view) timeWithoutFeed(shard byte) time.Duration {
 	return time.Since(v.started)
 }
 
-// electionsHaveFailed reports whether a shard that is not fed should have had an owner by now.
+// electionsHaveFailed reports whether a shard without a feed should have had an owner by now.
 func (v *view) electionsHaveFailed(shard byte) bool {
 	return v.timeWithoutFeed(shard) >= 2*v.timeouts.grace
 }
@@ -90,7 +91,9 @@ func (r *ownerlessRecords) hasOwn(shard byte) bool {
 	return ok
 }
 
-// linkUp sends a new link what this node has recorded.
+// linkUp sends a newly linked node the last filters of each shard that this one has recorded as
+// ownerless. The link of this node to itself marks its start, at which it restores the records of
+// its last run.
 func (r *ownerlessRecords) linkUp(to uint64) {
 	r.byNode[to] = make(Records)
 	if to == r.view.id {
@@ -108,11 +111,13 @@ func (r *ownerlessRecords) linkUp(to uint64) {
 
 func (r *ownerlessRecords) linkDown(to uint64) { delete(r.byNode, to) }
 
-// restore takes over the records of an earlier run.
+// restore takes over the records that the last run has stored: their filters become routes, and the
+// linked nodes get them.
 func (r *ownerlessRecords) restore() {
 	for shard, filters := range r.kept {
 		r.version++
 		if r.view.withFeed.Has(shard) {
+			// The shard has an owner by now, so the next save must remove its record from the disk.
 			r.withdrawnVersion = r.version
 			continue
 		}
@@ -125,7 +130,9 @@ func (r *ownerlessRecords) restore() {
 	r.kept = nil
 }
 
-// recordShardsWithoutFeed records the shards that were fed and are not any more.
+// recordShardsWithoutFeed records as ownerless each shard whose owner this node has lost, and sends
+// the other nodes the filters that it had. Once the shard's elections have failed, the record is
+// also marked for the disk. Only a voter records anything.
 func (r *ownerlessRecords) recordShardsWithoutFeed() {
 	v := r.view
 	if r.own() == nil || !v.supports(clusterlevel.OwnerlessRecords) || !v.isVoter(v.id) {
@@ -134,10 +141,12 @@ func (r *ownerlessRecords) recordShardsWithoutFeed() {
 	var added store.ShardSet
 	for i := range v.shards {
 		shard := byte(i)
+		// The shard has an owner, or this node has never had its filters.
 		if v.shards[shard].feedLostAt.IsZero() {
 			continue
 		}
 		failed := v.electionsHaveFailed(shard)
+		// Earlier levels take a record as a sign that no owner is coming, so it waits for that.
 		if !r.hasOwn(shard) && (failed || v.supports(clusterlevel.EarlyRecords)) {
 			r.own()[shard] = nil
 			added.Add(shard)
@@ -153,7 +162,7 @@ func (r *ownerlessRecords) recordShardsWithoutFeed() {
 }
 
 // learn takes the record of another node. Its filters count also if a quorum has recorded the shard
-// already, because it may later take the place of a record that is lifted.
+// already, because it may later take the place of a record that is withdrawn.
 func (r *ownerlessRecords) learn(from uint64, shard byte, filters []string) {
 	r.byNode[from][shard] = filters
 	if r.view.ownerless.Has(shard) {
@@ -161,8 +170,9 @@ func (r *ownerlessRecords) learn(from uint64, shard byte, filters []string) {
 	}
 }
 
-// withdraw withdraws this node's record of a shard that has an owner again. If there was one, it
-// returns true, and the caller must call endWithdrawal when all linked nodes have handled that.
+// withdraw takes back this node's record of a shard that has an owner again, at the other nodes and
+// on the disk. If there was one, it returns true, and the caller must call endWithdrawal when all
+// linked nodes have handled that.
 func (r *ownerlessRecords) withdraw(shard byte) bool {
 	r.view.ownerless.Remove(shard)
 	if !r.hasOwn(shard) {
@@ -179,6 +189,8 @@ func (r *ownerlessRecords) withdraw(shard byte) bool {
 	return true
 }
 
+// endWithdrawal notes that all linked nodes have dropped a withdrawn record. A node without a link
+// has it until it notices that the link has ended.
 func (r *ownerlessRecords) endWithdrawal() {
 	r.openWithdrawals--
 	if r.view.lacksLinks() {
@@ -186,14 +198,17 @@ func (r *ownerlessRecords) endWithdrawal() {
 	}
 }
 
-// isWithdrawing reports whether another node or the disk may still have a record that is lifted.
+// isWithdrawing reports whether another node or the disk may still have a record that this node has
+// withdrawn.
 func (r *ownerlessRecords) isWithdrawing(now time.Time) bool {
 	return r.openWithdrawals > 0 || now.Before(r.withdrawingUntil) ||
 		r.savedVersion < r.withdrawnVersion
 }
 
-// countVotes updates view.ownerless, and returns the shards that it has added. After a pause no
-// record counts until the node has caught up, because its link may have ended.
+// countVotes sets view.ownerless to the shards without a feed that a quorum of the voters has
+// recorded, and returns those that are new in it. The filters of all their records become routes,
+// because one of these has each filter that was acknowledged. After a pause no record counts until
+// the node has caught up, because its link may have ended.
 func (r *ownerlessRecords) countVotes() (added []byte) {
 	v := r.view
 	var votes [store.Shards]int
@@ -220,7 +235,8 @@ func (r *ownerlessRecords) countVotes() (added []byte) {
 	return added
 }
 
-// save begins to store the durable records if they have changed. Each tick calls it.
+// save begins to write the durable records to the disk in a goroutine, if they have changed and no
+// write is running. Each tick calls it, so a write that fails is retried.
 func (r *ownerlessRecords) save() {
 	if r.persist == nil {
 		r.savedVersion = r.version

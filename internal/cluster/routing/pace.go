@@ -13,8 +13,9 @@ import (
 // outboxPaceTime is how long PaceOutbox applies. It covers the commit that follows the call.
 const outboxPaceTime = 2 * time.Second
 
-// PaceOutbox implements an optional method of broker.Cluster. Only the replies to the program's
-// messages are delayed, so the other messages for their destinations do not wait.
+// PaceOutbox says that the program is about to put a part of a backlog into the outbox of a shard.
+// For outboxPaceTime, the receivers of its messages may then delay their replies while subscribers
+// have much to take. Other messages for the same destinations do not wait.
 func (n *Node) PaceOutbox(shard byte) {
 	o := n.outbound
 	o.do(func() { o.pacedOutbox[shard] = time.Now().Add(outboxPaceTime) })

@@ -21,7 +21,9 @@ func (f *feeds) isPartitioned(shard byte) bool { return f.partitioned[shard].Mes
 // footprint estimates the memory of retained messages.
 func footprint(s broker.RetainedSize) int64 { return s.Topics + s.Payloads + 300*s.Messages }
 
-// partitionOf returns what feeds.partitioned should be for a shard of this node.
+// partitionOf decides whether only this node, as their owner, keeps the retained messages of a
+// shard. That is so if all retained messages exceed the cache, and the shard has more than its even
+// share of that. It then returns their size, and otherwise zero.
 func (f *feeds) partitionOf(shard byte) broker.RetainedSize {
 	limit := f.retainedCache
 	if f.isPartitioned(shard) {
@@ -35,7 +37,9 @@ func (f *feeds) partitionOf(shard byte) broker.RetainedSize {
 	return size
 }
 
-// repartition sends the other nodes what has changed. Each tick calls it.
+// repartition decides anew for each shard of this node whether all nodes keep its retained
+// messages, or only this one. It sends the others a size that has changed, or the whole feed if
+// they keep the messages again. Each tick calls it.
 func (f *feeds) repartition() {
 	for i, previous := range f.partitioned {
 		shard := byte(i)

@@ -27,7 +27,9 @@ type pause struct {
 	rounds int
 }
 
-// noteTick notes that the node runs, and whether it has stood still before.
+// noteTick detects from the time since the last tick whether the process has stood still. After a
+// short pause the node distrusts its ownership of shards for a while. After a longer one it also
+// distrusts its routes, and must catch up with the other nodes.
 func (v *view) noteTick(now time.Time) {
 	p := &v.pause
 	if now.Sub(p.lastTick) > v.timeouts.resume {
@@ -37,7 +39,7 @@ func (v *view) noteTick(now time.Time) {
 		p.resumed, p.behind, p.staleRoutes, p.rounds = now, true, true, -1
 	}
 	if !now.Before(p.staleUntil) {
-		v.clock.noteRunning(now)
+		v.clock.noteRunning(now) // Packets that outlast a pause get a number from here.
 	}
 	p.lastTick = now
 }
@@ -69,15 +71,16 @@ func (v *view) hasAllFeeds() bool {
 	return v.knowsAllFilters()
 }
 
-// catchUp asks all nodes twice, because links that look alive may have ended. The first answers
-// follow what the others have to send, and the second ones their replies to this node's claims. For
-// a node without a link it waits as long as a claim does.
+// catchUp takes a node that was paused one step towards trusting its view again. It sends all nodes
+// a barrier twice, because links that look alive may have ended. The first acknowledgements follow
+// what the others have to send, and the second ones their replies to this node's claims. For a node
+// without a link it waits as long as a claim does. Each tick calls it.
 func (c *coordinator) catchUp(now time.Time) {
 	v, p := c.view, &c.view.pause
 	switch {
-	case !p.behind:
+	case !p.behind: // It has caught up. The routes stay stale until all feeds are here.
 		p.staleRoutes = p.staleRoutes && now.Sub(p.caughtUp) < v.timeouts.claim && !v.hasAllFeeds()
-	case v.hasStaleOwners():
+	case v.hasStaleOwners(): // It first gives new owners the time to send their feeds.
 	case p.rounds >= 2 || v.lacksLinks() && now.Sub(p.resumed) > v.timeouts.claim:
 		p.behind, p.caughtUp = false, now
 	case !v.lacksLinks() && !p.isRoundOpen:
@@ -90,15 +93,15 @@ func (c *coordinator) catchUp(now time.Time) {
 	}
 }
 
-// HasStaleRoutes implements an optional method of broker.Cluster.
+// HasStaleRoutes reports whether this node has been paused, and may not know all subscriptions yet.
+// That ends within seconds.
 func (n *Node) HasStaleRoutes() bool {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
 	return n.view.hasStaleRoutes()
 }
 
-// WasPaused reports whether sockets may still have packets from a pause. It implements an optional
-// method of broker.Cluster.
+// WasPaused reports whether sockets may still have packets from a pause.
 func (n *Node) WasPaused() bool {
 	v := n.view
 	v.mu.RLock()
@@ -107,7 +110,8 @@ func (n *Node) WasPaused() bool {
 	return !v.isCaughtUp(now) || now.Sub(v.pause.caughtUp) < v.timeouts.claim
 }
 
-// Awake implements broker.Cluster.
+// Awake waits while this node has just resumed from a pause, and may have lost shards without
+// knowing it. Usually it returns at once.
 func (n *Node) Awake(ctx context.Context) {
 	for {
 		stale := false
@@ -123,7 +127,9 @@ func (n *Node) Awake(ctx context.Context) {
 	}
 }
 
-// Confirm implements an optional method of broker.Cluster.
+// Confirm waits until a node that was paused has caught up with the others, and returns an error if
+// they have ended the connection of a claim meanwhile: its client has connected elsewhere, or its
+// will was published.
 func (n *Node) Confirm(ctx context.Context, key string, claim uint64) (err error) {
 	for {
 		known := true

@@ -42,7 +42,7 @@ const (
 	busyShare = 3
 )
 
-// RoundTrip is how long the last questions to a node have all waited for their answers.
+// RoundTrip is how long the last pings to a node have all waited for their answers.
 type RoundTrip struct {
 	Time time.Duration
 	// Least is Time, but also has a value for a new link, with fewer answers or none yet. HasAnswer
@@ -74,6 +74,8 @@ func (p *Pulse) RoundTrips() map[uint64]RoundTrip {
 	return all
 }
 
+// roundTrip returns how long each of the last few pings has taken at least, so that one slow answer
+// does not count. Pings without an answer count with their age.
 func (l *pulseLink) roundTrip() (trip time.Duration) {
 	if len(l.trips) == lastingTrips {
 		trip = slices.Min(l.trips)
@@ -151,6 +153,8 @@ func (p *Pulse) learnPing(from uint64) {
 	p.view.send(from, a.frame())
 }
 
+// learnPong handles the answer to the oldest open ping of a link. It keeps the last few round
+// trips, takes a sample of the other node's clock, and updates the cluster's date.
 func (p *Pulse) learnPong(from uint64, a pong) {
 	l := p.links[from]
 	if l == nil || len(l.unanswered) == 0 {

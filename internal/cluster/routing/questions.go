@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// pendingBarrier is an announcement of new subscriptions, also of this node. It is answered when
-// the messages that this node has routed before it knew them are retained everywhere. So a new
-// subscription gets them as retained messages.
+// pendingBarrier is the barrier with which a node, which may be this one, announces new
+// subscriptions. It is acknowledged when the messages that this node has routed before it knew them
+// are retained everywhere. So a new subscription gets them as retained messages.
 type pendingBarrier struct {
 	from, number uint64
 	sequence     uint64 // It waits for the transfers up to this one.
@@ -16,11 +16,11 @@ type pendingBarrier struct {
 // pendingRetain stands for a message that is not retained everywhere yet.
 type pendingRetain struct {
 	sequence    uint64    // It is that of the transfer.
-	blocksUntil time.Time // Until then questions wait for it. It is zero after the end.
+	blocksUntil time.Time // Until then barriers wait for it. It is zero after the end.
 }
 
-// Retaining makes questions wait for a retained message that is not enqueued yet, until end is
-// called. It implements an optional method of broker.Cluster.
+// Retaining says that a retained message is about to be routed. Until end is called, this node
+// acknowledges no new subscriptions, so those that the message misses get it as a retained one.
 func (n *Node) Retaining() (end func()) {
 	o, t := n.outbound, new(transfer)
 	o.do(func() {
@@ -35,7 +35,10 @@ func (o *outbound) learnSubscribeBarrier(from, number uint64) {
 	o.answerBarriers()
 }
 
-// answerBarriers answers the questions that need not wait any more.
+// answerBarriers acknowledges the barriers of new subscriptions, on which their SUBACKs wait. A
+// barrier stays open while a retained message that was routed before it is not retained everywhere.
+// All stay open while this node withdraws the record of an ownerless shard, which lacks the new
+// filters.
 func (o *outbound) answerBarriers() {
 	now := time.Now()
 	oldest := o.oldestRetaining(now)
@@ -51,8 +54,8 @@ func (o *outbound) answerBarriers() {
 	})
 }
 
-// oldestRetaining returns the sequence number of the first transfer that questions wait for, which
-// may be the next one. It forgets those before it.
+// oldestRetaining returns the sequence number of the oldest retained message that barriers still
+// wait for, or that of the next transfer if there is none. It forgets those before it.
 func (o *outbound) oldestRetaining(now time.Time) uint64 {
 	for o.retaining.Len() > 0 {
 		if first := *o.retaining.At(0); now.Before(first.blocksUntil) {
@@ -63,14 +66,16 @@ func (o *outbound) oldestRetaining(now time.Time) uint64 {
 	return o.lastSequence + 1
 }
 
-// beginRetaining makes later questions wait for the latest transfer. They do so only for some time,
-// because a shard without quorum must not hold up all SUBACKs.
+// beginRetaining makes later barriers of subscriptions wait for the retained message of the latest
+// transfer. They do so only for some time, because a shard without quorum must not hold up all
+// SUBACKs.
 func (o *outbound) beginRetaining(t *transfer) {
 	t.retaining = &pendingRetain{t.sequence, time.Now().Add(o.view.timeouts.ack / 4)}
 	o.retaining.Push(t.retaining)
 }
 
-// endRetaining notes that the message of a transfer is retained everywhere, or never will be.
+// endRetaining notes that the message of a transfer is retained everywhere, or never will be. If it
+// was the oldest such message, the barriers that have waited for it are acknowledged.
 func (o *outbound) endRetaining(t *transfer) {
 	if t.retaining == nil {
 		return

@@ -20,6 +20,7 @@ func (n *Node) Receive(from uint64, frames ...[]byte) error {
 	if from != n.view.id {
 		defer n.pulse.noteHandling(time.Now())
 	}
+	// Messages for connected clients are collected, and written after each flushBytes of frames.
 	var out broker.Flusher
 	defer out.Flush()
 	r := receiver{parts: &n.parts, coordinator: n.coordinator, from: from, out: &out}
@@ -51,9 +52,13 @@ type handler struct {
 	run  func()
 }
 
+// receive decodes one frame, and handles it. Frames with messages and their replies take a direct
+// path. Each other frame is decoded without locks into a handler, which then runs under the lock of
+// its part, unless the link has ended meanwhile.
 func (r receiver) receive(frame []byte) error {
 	d := &wire.Decoder{P: frame}
 	kind, stamp := d.Byte(), uint64(0)
+	// A stamp and the further messages of a batch are prefixes of the frame proper.
 	if kind == frameStamped {
 		stamp, kind = d.Uint(), d.Byte()
 	}
@@ -122,6 +127,8 @@ func (r receiver) receiveReply(d *wire.Decoder) error {
 	return nil
 }
 
+// decodeViewChange decodes a frame that changes what this node knows of owners, filters or the
+// sender itself. It returns the function that applies it, which needs the write lock of the view.
 func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
 	switch kind {
 	case frameShard, framePartition:
@@ -155,12 +162,16 @@ func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
 	}
 }
 
+// prepare hashes and sorts filters before the write lock of the view is taken.
 func (r receiver) prepare(filters []string) *preparedFilters {
 	var level int
 	r.view.read(func() { level = r.view.level })
 	return prepareFilters(filters, level)
 }
 
+// decodeFeedChange decodes a frame about the sender's subscriptions or retained messages, or its
+// report that messages have left this node out. It returns the function that applies it, with the
+// lock that this needs. stamp is that of a retained message, or 0.
 func (r receiver) decodeFeedChange(kind byte, stamp uint64, d *wire.Decoder) handler {
 	switch kind {
 	case frameSubscribed, frameUnsubscribed:
@@ -193,6 +204,9 @@ func (r receiver) decodeFeedChange(kind byte, stamp uint64, d *wire.Decoder) han
 	}
 }
 
+// decodeAnnouncement decodes a barrier or its acknowledgement. A plain barrier is acknowledged at
+// once, because all earlier frames of the link are handled. One for subscriptions first waits for
+// the retained messages that are on their way.
 func (r receiver) decodeAnnouncement(kind byte, d *wire.Decoder) handler {
 	number := d.Uint()
 	switch kind {
@@ -208,6 +222,9 @@ func (r receiver) decodeAnnouncement(kind byte, d *wire.Decoder) handler {
 	}
 }
 
+// decodeCall decodes a request of another node's broker, a query whether a proxied client is still
+// connected, or the answer to either. It returns the function that handles it, which needs the lock
+// of calls.
 func (r receiver) decodeCall(kind byte, d *wire.Decoder) func() {
 	number := d.Uint()
 	switch kind {
@@ -226,6 +243,9 @@ func (r receiver) decodeCall(kind byte, d *wire.Decoder) func() {
 	}
 }
 
+// decodeClaim decodes a frame about which node has the connection of a client id. It returns the
+// function that applies it, with the lock that this needs: that of takeover if wills are involved,
+// and otherwise only that of claims.
 func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 	switch kind {
 	case frameReplaced:
@@ -251,6 +271,9 @@ func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 	}
 }
 
+// decodeWills decodes a frame that copies, discards or publishes wills, or has the cluster's time.
+// It returns the function that applies it, which needs the lock of wills. A will that cannot be
+// decoded makes a request to publish it a bad frame.
 func (r receiver) decodeWills(kind byte, d *wire.Decoder) func() {
 	switch kind {
 	case frameWills:
@@ -286,6 +309,8 @@ func (r receiver) decodeWills(kind byte, d *wire.Decoder) func() {
 	}
 }
 
+// decodeKeepers decodes a frame about which shards of a node's wills another node keeps copies of.
+// It returns the function that applies it, which needs the lock of wills.
 func (r receiver) decodeKeepers(kind byte, d *wire.Decoder) func() {
 	switch kind {
 	case frameReplicaOf:

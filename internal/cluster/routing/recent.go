@@ -28,7 +28,8 @@ type latestClaims struct{ newer, older map[uint64]uint64 }
 // maxRecent is how many clients one map of latestClaims has.
 const maxRecent = 1 << 15
 
-// digest stands for the key of a session.
+// digest returns a hash of 64 bits of a session's key, a topic or a filter. It is the same on all
+// nodes.
 func digest[S string | []byte](key S) uint64 {
 	sum := sha256.Sum256([]byte(key))
 	return binary.BigEndian.Uint64(sum[:])
@@ -50,11 +51,14 @@ func (r *latestClaims) all(yield func(client, claim uint64) bool) {
 	}
 }
 
-// latestIncludingPast is like of, but includes the past.
+// latestIncludingPast returns the latest claim of a client's digest, also if that has expired, or
+// 0.
 func (r *recentClients) latestIncludingPast(client uint64) uint64 {
 	return max(r.claimOf(client), r.past.claimOf(client))
 }
 
+// note keeps the number of a client's connection, unless a later one is known. When the newer map
+// is full, it replaces the older one, which bounds the memory.
 func (r *latestClaims) note(client, claim uint64) {
 	if claim <= r.claimOf(client) {
 		return
@@ -68,7 +72,9 @@ func (r *latestClaims) note(client, claim uint64) {
 	r.newer[client] = claim
 }
 
-// expire forgets the clients when all links and owners have been there for some time.
+// expire retires the older half of the clients each time that all links and owners have been there
+// for timeouts.lostNode. By then every node has heard of these connections. They are still
+// remembered in past, if the level compares the numbers of wills. Each tick calls it.
 func (r *recentClients) expire(v *view, now time.Time) {
 	if v.lacksLinks() || v.withFeed != store.AllShards {
 		r.since = now

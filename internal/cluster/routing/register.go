@@ -50,7 +50,8 @@ func newRegister(shard, kind byte) *register {
 
 func keyPrefix(shard byte) string { return fmt.Sprintf("%02x/", shard) }
 
-// readRegisters reads the registers of a shard. It may wait for the disk.
+// readRegisters reads the two registers of a shard from the store: the latest stamps of its
+// retained topics, and the numbers of its clients' latest connections. It may wait for the disk.
 func readRegisters(s store.Store, shard byte) (topics, clients *register) {
 	topics, clients = newRegister(shard, ofTopics), newRegister(shard, ofClients)
 	all := store.Range{Table: registerTable, Prefix: keyPrefix(shard)}
@@ -141,8 +142,10 @@ func (r *register) highest() uint64 {
 	}).Stamp
 }
 
-// note makes a record the latest one of its subject, and returns the value that must be stored. It
-// returns nil if the register is full of later records, and may have forgotten one of this subject.
+// note makes a record the latest one of its subject, and returns the value that must be stored. A
+// new subject takes the place and the key of the oldest record once the register is full. If even
+// that one is later than rec, it returns nil: the register may have forgotten a later record of
+// this subject.
 func (r *register) note(rec record) *store.Value {
 	i, isKnown := r.bySubject[rec.subject]
 	if !isKnown {
@@ -160,7 +163,8 @@ func (r *register) note(rec record) *store.Value {
 	return &store.Value{Table: registerTable, Key: rec.key, Data: rec.encode()}
 }
 
-// oldestOrNew returns the index for another subject. It adds an empty record if there is room.
+// oldestOrNew returns the index of the record that a new subject gets: an empty one that it adds,
+// or the oldest one if the register is full.
 func (r *register) oldestOrNew() (index int) {
 	if len(r.records) < maxRecords() {
 		r.records = append(r.records, record{key: r.unusedKey()})

@@ -53,7 +53,9 @@ func newRoutes(v *view) *routes {
 	return r
 }
 
-// Route implements broker.Cluster.
+// Route adds to p the shards and nodes whose filters match a topic, and returns a Parcel without a
+// message for one member of each matching shared subscription. At QoS 1 and 2 it also adds every
+// shard and node whose filters it does not know, so that no subscriber is missed.
 func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.Parcel) {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
@@ -61,7 +63,8 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 	if qos == 0 {
 		return groups
 	}
-	// Clients wait until the routes are current, but the program that embeds the broker cannot.
+	// After a pause no route is trusted. Clients wait until the routes are current, but the program
+	// that embeds the broker cannot.
 	unknown, stale := n.view.unknownShards(), n.view.hasStaleRoutes()
 	if stale {
 		unknown = store.AllShards
@@ -72,19 +75,22 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 	known := len(p.Nodes)
 	n.gaps.addUnknownNodes(name, p, stale)
 	if n.view.supports(clusterlevel.Numbers) && (!unknown.Empty() || len(p.Nodes) > known) {
+		// Shared subscriptions among the unknown filters get the message once these have come.
 		p.Served = servedBy(groups)
 	}
 	return groups
 }
 
-// Member implements broker.Cluster.
+// Member returns a Parcel without a message for the next member of a shared subscription, or nil if
+// it has none.
 func (n *Node) Member(group string) *broker.Parcel {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
 	return n.routes.pickMember(group, 1)
 }
 
-// MemberFor is Member with the same destination for the same key, on all nodes.
+// MemberFor returns a Parcel without a message for a member of a shared subscription, or nil if it
+// has none. All nodes choose the same destination for the same key.
 func (n *Node) MemberFor(group string, key uint64, qos byte) *broker.Parcel {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
@@ -96,8 +102,11 @@ func isShared(filter string) bool {
 	return shared
 }
 
-// hashedKeyOf returns the hash and the shape of a filter, if its route is hashed.
+// hashedKeyOf returns the key under which the route of a filter is kept in place of its text: a
+// hash, with the positions of its wildcards (its shape) in the low bits. ok is false for a filter
+// that is kept by its text, such as a shared subscription or one with many wildcards.
 func hashedKeyOf(filter string, level int) (key uint64, ok bool) {
+	// The record of an ownerless shard has such keys in place of the filters.
 	if text, ok := strings.CutPrefix(filter, hashPrefix); ok {
 		key, err := strconv.ParseUint(text, 16, 64)
 		return key, err == nil
@@ -144,6 +153,7 @@ func (r *routes) addNamedLocked(filter string, set *routeSet) {
 	r.index.Subscribe(filter, topic.Subscription[*routeSet]{Key: set})
 }
 
+// remove removes the route of a filter to a destination, from the hashes or from the index.
 func (r *routes) remove(filter string, to destination) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -200,6 +210,8 @@ type preparedFilters struct {
 	keys  []uint64 // They are sorted.
 }
 
+// prepareFilters splits filters into the sorted keys of those that are hashed at a level, and the
+// others, which are kept by their text.
 func prepareFilters(all []string, level int) *preparedFilters {
 	p := &preparedFilters{all: all, level: level, keys: make([]uint64, 0, len(all))}
 	for _, filter := range all {
@@ -227,6 +239,8 @@ func (r *routes) replacePrepared(to destination, filters *preparedFilters) {
 	r.replaceLocked(r.routeSetLocked(to), filters)
 }
 
+// replaceLocked replaces all routes to one destination, both the hashed ones and those in the
+// index. It removes only those that are not among the new filters.
 func (r *routes) replaceLocked(set *routeSet, filters *preparedFilters) {
 	r.hashed.replace(filters.keys, set)
 	old := set.named
@@ -262,7 +276,8 @@ func (r *routes) merge(shard byte, filters []string) {
 	}
 }
 
-// recordsOf returns the routes to some shards, in the form that replace takes.
+// recordsOf returns the filters that lead to each of some shards. A filter of which only the hash
+// is kept appears as hashPrefix and that hash, which replace and merge accept.
 func (r *routes) recordsOf(shards store.ShardSet) Records {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -345,6 +360,9 @@ func (r *routes) pickMember(group string, qos byte) *broker.Parcel {
 
 func anyMember(topic.Subscription[*routeSet]) bool { return true }
 
+// pickMemberLocked chooses the next destination among the members of a shared subscription, and
+// returns a Parcel without a message for it, or nil if there is none. It prefers destinations at
+// which a member is connected.
 func (r *routes) pickMemberLocked(g *topic.Group[*routeSet], qos byte) *broker.Parcel {
 	s, ok := g.Pick(func(s topic.Subscription[*routeSet]) bool {
 		return r.hasConnectedMemberLocked(g.Shared(), s.Key.destination)
@@ -360,7 +378,9 @@ func (r *routes) pickMemberLocked(g *topic.Group[*routeSet], qos byte) *broker.P
 	return p
 }
 
-// pickMemberByKey is member with a choice by rendezvous hashing.
+// pickMemberByKey returns a Parcel without a message for a member of a shared subscription, or nil
+// if it has none. Rendezvous hashing gives the same key the same destination on all nodes. The top
+// bit of the rank prefers destinations at which a member is connected.
 func (r *routes) pickMemberByKey(group string, key uint64, qos byte) *broker.Parcel {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -22,8 +22,9 @@ const (
 	maxShapeLevels = 12
 )
 
-// shapeOf returns the shape of a filter. One that begins with a wildcard, has "+" twice, or is very
-// deep has none.
+// shapeOf returns the shape of a filter: its number of levels, which of them is "+", and whether it
+// ends with "#". That of a filter without wildcards is 0. One that begins with a wildcard, has "+"
+// twice, or is very deep has none.
 func shapeOf(filter string) (s shape, ok bool) {
 	if !strings.ContainsAny(filter, "+#") {
 		return 0, true

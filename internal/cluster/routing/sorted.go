@@ -20,7 +20,7 @@ const (
 
 func (s *sortedNumbers) isEmpty() bool { return len(s.chunks) == 0 }
 
-// find returns the place of the first number that is at least n. If there is none, chunk is
+// find returns the position of the first number that is at least n. If there is none, chunk is
 // len(s.chunks).
 func (s *sortedNumbers) find(n uint64) (chunk, index int) {
 	chunk, _ = slices.BinarySearch(s.lasts, n)
@@ -35,6 +35,8 @@ func (s *sortedNumbers) has(n uint64) bool {
 	return chunk < len(s.chunks) && s.chunks[chunk][index] == n
 }
 
+// add inserts a number in its order. One beyond all others goes to the last chunk, and a chunk that
+// becomes full is split in two.
 func (s *sortedNumbers) add(n uint64) {
 	if s.isEmpty() {
 		s.chunks, s.lasts = [][]uint64{{n}}, []uint64{n}

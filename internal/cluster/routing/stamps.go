@@ -26,7 +26,7 @@ func (v *view) newStamp(m *store.Message) uint64 {
 	if !v.supports(clusterlevel.SharedWills) {
 		return 0
 	}
-	return v.newNumber(m.Origin == store.OriginClient) // Later packets wait in Confirm.
+	return v.newNumber(m.Origin == store.OriginClient) // Later packets wait in Node.Confirm.
 }
 
 // retainedOrder decides whether a retained message replaces the value of its topic. Its methods
@@ -43,6 +43,8 @@ type storedStamps struct{ *inbound }
 
 func (storedStamps) learn(_, _ uint64) {}
 
+// compare refuses the message while the view does not have this node as the shard's owner.
+// Otherwise it compares with the stored stamps, or with those in memory if the shard has none.
 func (s storedStamps) compare(a *arrival, birth *broker.Birth) {
 	switch shard := store.ShardOf(a.delivery.Message.Topic); {
 	case !s.view.owns(shard):
@@ -54,7 +56,10 @@ func (s storedStamps) compare(a *arrival, birth *broker.Birth) {
 	}
 }
 
-// compareInRegister marks an arrival as superseded, or gives it the record that stores its stamp.
+// compareInRegister decides at the owner of a topic whether a retained message replaces the present
+// one. If the shard's register has a later stamp for the topic, the arrival is marked as
+// superseded. Otherwise it gets the register's new record, which is stored with the message. birth
+// may be nil.
 func (in *inbound) compareInRegister(a *arrival, birth *broker.Birth) {
 	d := &a.delivery
 	topic, topics := digest(d.Message.Topic), in.topics[store.ShardOf(d.Message.Topic)]
@@ -65,22 +70,26 @@ func (in *inbound) compareInRegister(a *arrival, birth *broker.Birth) {
 		rec.Birth = *birth
 	}
 	known := topics.find(topic)
+	// in.stamps has the stamps from before the level rose.
 	d.Superseded = known != nil && rec.precedes(known) || a.stamp < in.stamps.stampOf(topic)
 	if d.Superseded {
 		return
 	}
 	d.Record = topics.note(rec)
-	if d.Record == nil { // The message is so old that the dates are exact enough.
+	// The register is full of later stamps, and may have forgotten this topic. The message is then
+	// so old that the dates of acceptance are exact enough.
+	if d.Record == nil {
 		there := in.view.broker.Retained().Local().Get(d.Message.Topic)
 		d.Superseded = there != nil && there.Accepted > d.Message.Accepted
 	}
 }
 
-// tick expires stamps, and asks the owners of outdated shards for their feeds. A new owner or link
-// brings a feed anyway.
+// tick expires the stamps in memory. It also requests a new feed for each shard whose retained
+// messages the store here has changed after the shard had left, because they may now differ from
+// the owner's. If there is no link to an owner, the next link or owner brings a feed anyway.
 func (in *inbound) tick(now time.Time) {
 	v := in.view
-	// A stamp is kept for as long as an older message can wait: see outbound.expire.
+	// A stamp is kept for as long as the sender of an older message can go on retrying it.
 	if now.Sub(in.stamps.rotated) > v.timeouts.ack+paceTime {
 		in.stamps.rotate(now)
 	}

@@ -24,10 +24,10 @@ const claimRetry = 500 * time.Millisecond
 // do calls fn with the locks of wills and claims. The caller holds no lock.
 func (t *takeover) do(fn func()) { t.wills.do(func() { t.claims.nested(fn) }) }
 
-// claimTimeout returns how long a client waits until other connections and sessions with its id are
-// known to end. After that the node accepts it, so that every part of a cluster goes on serving
-// clean sessions. A node that serves can expect an owner, and so waits longer. The caller holds no
-// lock.
+// claimTimeout returns how long a connecting client waits until other connections and sessions with
+// its id are known to have ended. After that the node accepts it, so that every part of a cluster
+// goes on serving clean sessions. A healthy node with a quorum can expect an owner to answer, and
+// so waits longer. The caller holds no lock.
 func (v *view) claimTimeout() time.Duration {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -40,15 +40,18 @@ func (v *view) claimTimeout() time.Duration {
 	return v.timeouts.claim
 }
 
-// Claim implements broker.Cluster.
+// Claim makes sure that no other node has a connection of a client, like ClaimAs, and gives the
+// connection a new number.
 func (n *Node) Claim(
 	ctx context.Context, key string, stored bool, stays func(context.Context) error,
 ) (claim uint64) {
 	return n.ClaimAs(ctx, key, 0, stored, stays)
 }
 
-// awaitGrant repeats a claim until it has an answer, or the client has waited long enough. It
-// returns false, and releases the claim, if the client has left.
+// awaitGrant waits until the owner of a client's shard has granted a claim, and repeats the claim
+// periodically and for each new owner. It also returns true, without a grant, when the client has
+// waited long enough or the shard is known to have no owner, so that the client is served anyway.
+// It returns false, and releases the claim, if the client has left.
 func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
 	ctx, cancel := context.WithTimeout(ctx, n.view.timeouts.servingClaim)
 	defer cancel()
@@ -76,8 +79,10 @@ func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
 	return true
 }
 
-// beginClaim makes the claim of a connection, whose number may be 0. It returns nil if the client
-// has had a later connection.
+// beginClaim notes that a client is about to connect to this node, and sends that claim to the
+// owner of its shard. The connection keeps its number if it has one and the level allows that, and
+// otherwise gets a new one. It returns nil if the client has had a later connection, or this one
+// has a claim already.
 func (t *takeover) beginClaim(key string, number uint64, stored bool) *localClaim {
 	if number == 0 || !t.view.order.keepsNumber(stored) {
 		number = t.view.newNumber(false)
@@ -87,7 +92,9 @@ func (t *takeover) beginClaim(key string, number uint64, stored bool) *localClai
 	t.view.clock.observe(number)
 	c, replaces := t.claims.begin(key, number, stored)
 	if replaces && t.wills.latestOwn(key) != nil && t.view.supports(clusterlevel.SharedWills) {
-		t.claims.evict(key, true) // The owner waits for the will of the earlier connection.
+		// The owner grants the claim only after the will of the earlier connection here is
+		// published, so that connection must end now.
+		t.claims.evict(key, true)
 	}
 	return c
 }
@@ -128,8 +135,10 @@ func (t *takeover) learnReplaced(key string, claim uint64) {
 	t.view.order.remember(key, holder{number: claim})
 }
 
-// learnClaim handles a claim at the owner of the client's shard. It grants the claim when the
-// client's stored session and its earlier wills are out of the way.
+// learnClaim handles a claim at the owner of the client's shard. Unless a later connection is
+// known, it evicts the client from its last node. It grants the claim at once if nothing else is in
+// the way. Otherwise a goroutine first ends the client's stored session, or waits for its earlier
+// wills.
 func (t *takeover) learnClaim(key string, h holder) {
 	h.pending = true
 	if t.refuseOutdated(key, h) || !t.claims.setHolder(key, h) {
@@ -152,15 +161,19 @@ func (t *takeover) learnClaim(key string, h holder) {
 	}()
 }
 
-// awaitEarlierWills waits until the earlier wills of a client have arrived, or will never be
-// published. It returns false if the claim must not be granted yet. The caller holds no lock.
+// awaitEarlierWills runs at the owner of a client's shard. It waits until the wills of the client's
+// earlier connections have reached their subscribers, so that none follows the messages of the new
+// one. It revokes a will whose node has no link, or does not have it published in time. It returns
+// false if the claim must not be granted, because a later one has replaced it or the wait has timed
+// out. The caller holds no lock.
 func (t *takeover) awaitEarlierWills(key string, h holder) bool {
 	v, ws := t.view, t.wills
 	id, _ := store.SplitKey(key)
 	overdue := false
 	expire := func(anyway bool) {
 		ws.do(func() {
-			// While another node is missing, a healthy one delays its wills: see submitEnded.
+			// At earlier levels, a healthy node delays its wills while another node is missing.
+			// Then only the second timer makes them overdue.
 			overdue = anyway || !v.order.delaysWills()
 			ws.wake(id)
 		})
@@ -184,7 +197,10 @@ func (t *takeover) awaitEarlierWills(key string, h holder) bool {
 	return ended && holds
 }
 
-// Accept is called before CONNACK. It implements an optional method of broker.Cluster.
+// Accept is called before the CONNACK of a claim. It waits for the client's earlier wills that this
+// node is publishing, and makes the claim final. If the connection has a will w, it also waits
+// until enough other nodes have a copy, which they publish if this node fails. end closes the
+// connection, and is called if they have done so while it lasts.
 func (n *Node) Accept(
 	ctx context.Context, key string, claim uint64, w *store.Will, end func(error),
 ) {
@@ -194,7 +210,7 @@ func (n *Node) Accept(
 	n.takeover.do(func() {
 		c = n.claims.find(key, claim)
 		if c == nil {
-			return // The connection ends.
+			return // A later connection has replaced this one, which ends.
 		}
 		n.takeover.accept(key, c)
 		if w != nil {
@@ -207,9 +223,9 @@ func (n *Node) Accept(
 	}
 }
 
-// awaitPublishedWills waits until the wills of a client that this node publishes have arrived. If
-// the client's shard leaves meanwhile, they leave with its outbox, and the next owner must grant
-// the claim.
+// awaitPublishedWills waits until the wills of a client that this node is publishing have reached
+// their subscribers. If the client's shard leaves meanwhile, they leave with its outbox. Then the
+// claim is sent again, and the next owner grants it when they have arrived.
 func (n *Node) awaitPublishedWills(ctx context.Context, key string, claim uint64) {
 	id, _ := store.SplitKey(key)
 	for {
@@ -251,7 +267,9 @@ func (t *takeover) replaceEarlier(key string, claim uint64) {
 	t.claims.evictEarlier(key, claim)
 }
 
-// learnRecent calls replaceEarlier for the recent clients of another node.
+// learnRecent handles the connections that a newly linked node has accepted lately, as numbers by
+// the digest of the client's key. It ends the earlier connections and wills of these clients here.
+// A digest cannot be reversed, so it hashes each key that this node knows.
 func (t *takeover) learnRecent(claims map[uint64]uint64) {
 	for _, keys := range []iter.Seq[string]{
 		maps.Keys(t.wills.byKey), t.claims.holders.keys, t.claims.local.keys,

@@ -14,13 +14,15 @@ type retainedQoS0 struct {
 	bytes int64
 }
 
-// maxRetainedQoS0 limits unacked.bytes. Further messages are sent once, like others at QoS 0.
+// maxRetainedQoS0 limits retainedQoS0.bytes. Further messages are sent once, like others at QoS 0.
 const maxRetainedQoS0 = 32 << 20
 
 func queuedSize(m *store.Message) int64 { return m.Size() + 512 }
 
-// retainQoS0 has the owner of its topic retain a message at QoS 0, and retries as for one at QoS
-// 1. It returns false if it does not. done is called only for the last message of a topic.
+// retainQoS0 sends a retained message at QoS 0 to the owner of its topic, and retries as for one at
+// QoS 1. A topic has one such transfer on its way, and one that waits for it, whose message a newer
+// one replaces. So done is called only for the last message of a topic. It returns false, and does
+// nothing, if the level is too low or too many bytes are queued.
 func (o *outbound) retainQoS0(p *broker.Parcel, done func(error)) bool {
 	u, m := &o.retainedQoS0, p.Message
 	t, follows := u.next[m.Topic]
@@ -47,6 +49,8 @@ func (o *outbound) retainQoS0(p *broker.Parcel, done func(error)) bool {
 	return true
 }
 
+// dispatchRetainedQoS0 sends the transfer of a retained message at QoS 0. When that has ended, it
+// sends the next one of the same topic if one waits, and otherwise calls the transfer's done.
 func (o *outbound) dispatchRetainedQoS0(t *transfer) {
 	u, m, done := &o.retainedQoS0, t.parcel.Message, t.done
 	u.next[m.Topic] = nil
@@ -65,8 +69,10 @@ func (o *outbound) dispatchRetainedQoS0(t *transfer) {
 	})
 }
 
-// abandonRetained stops the messages of publishers whose retained message has waited while this
-// node had no quorum. Their wills may have been published, or they have gone to another node.
+// abandonRetained gives up the retained messages that have waited while this node had no quorum,
+// because they could replace newer ones: their publishers may have gone to another node, or had
+// their wills published. All other waiting messages of these publishers fail too, so that their
+// retries keep the order. What is in an outbox stays.
 func (o *outbound) abandonRetained() {
 	for topic, t := range o.retainedQoS0.next {
 		if t != nil {

@@ -36,13 +36,13 @@ type view struct {
 	// withFeed has the shards that this node owns, or whose owner has sent its feed and is still
 	// linked.
 	withFeed store.ShardSet
-	// ownerless has the shards that are not fed, and that a quorum has recorded: see records.
+	// ownerless has the shards without a feed whose last filters a quorum has recorded.
 	ownerless store.ShardSet
 	// linksNoticed is when all nodes without a link know that they have none, and graceEnds is when
 	// they also know that the earlier owners of this node's shards have lost them.
 	linksNoticed, graceEnds time.Time
 	pause                   pause
-	healthy                 bool // This is what Options.Serves has said at the last tick.
+	healthy                 bool // This is the result of Options.Serves at the last tick.
 }
 
 // voters are the nodes with data.
@@ -58,14 +58,14 @@ type peer struct {
 	listeners      []broker.Door
 	// needsGapReport says that the node may not have got the report that messages have left it out.
 	needsGapReport bool
-	leavesOut      []uint64 // This is its gaps.leftOut.
+	leavesOut      []uint64 // Its messages may be missing these nodes, which it has lost.
 }
 
 // shardState is what this node knows of the owner of a shard.
 type shardState struct {
 	owner uint64 // It is 0 if no owner is known.
 	epoch uint64
-	// feedLostAt is zero while the shard is fed, and if it never was.
+	// feedLostAt is zero while this node has the shard's feed, and if it never had.
 	feedLostAt time.Time
 }
 
@@ -144,8 +144,8 @@ func (v *view) broadcast(frame []byte) {
 	}
 }
 
-// broadcastBeforeRound is broadcast for a frame that a round of announcements mostly follows. A
-// node then wakes once for all frames of the round.
+// broadcastBeforeRound sends a frame to all other linked nodes, but lets it wait some milliseconds
+// for the barrier that mostly follows. A node then wakes once for all frames of the round.
 func (v *view) broadcastBeforeRound(frame []byte) {
 	if v.sendSoon == nil {
 		v.broadcast(frame)
@@ -185,7 +185,7 @@ func (v *view) voterCount() int {
 // isQuorum reports whether a number of voters is a majority. Exactly half of them is none.
 func (v *view) isQuorum(voters int) bool { return 2*voters > v.voterCount() }
 
-// hasQuorum is Node.HasQuorum.
+// hasQuorum reports whether this node has links to a majority of the voters, itself included.
 func (v *view) hasQuorum() bool {
 	linked := 0
 	for node := range v.links {
@@ -199,7 +199,8 @@ func (v *view) hasQuorum() bool {
 // serves reports whether this node can expect that shards get owners, and that it learns of them.
 func (v *view) serves() bool { return v.hasQuorum() && v.healthy }
 
-// knowsFilters reports whether a shard is fed or recorded, so that its filters are known.
+// knowsFilters reports whether this node has the filters of a shard: from its owner, or from the
+// records of a quorum if it has none.
 func (v *view) knowsFilters(shard byte) bool {
 	return v.withFeed.Has(shard) || v.ownerless.Has(shard)
 }
@@ -213,7 +214,7 @@ func (v *view) knowsAllFilters() bool {
 	return true
 }
 
-// usesLastFilters reports whether a shard is not fed, but its last known filters are complete.
+// usesLastFilters reports whether a shard has no owner, but its last known filters are complete.
 func (v *view) usesLastFilters(shard byte) bool {
 	return v.ownerless.Has(shard) && !v.justResumed(time.Now())
 }
@@ -254,7 +255,8 @@ func (n *Node) Owner(shard byte) uint64 {
 	return n.view.owner(shard)
 }
 
-// Home implements broker.Cluster.
+// Home returns the node that owns a shard, and so has its stored sessions. It waits until an owner
+// is known and linked, or until ctx or the Node ends.
 func (n *Node) Home(ctx context.Context, shard byte) (uint64, error) {
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()

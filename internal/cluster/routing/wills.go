@@ -40,7 +40,7 @@ type wills struct {
 	held           heldWills
 
 	replicasHere      func() (store.ShardSet, int) // This is Options.Replicas.
-	placement         placement                    // This is what it has said last.
+	placement         placement                    // This is its last result.
 	mustChooseKeepers bool                         // The keepers may have to change.
 
 	ended      []*will           // These own wills may still overtake their clients' messages.
@@ -96,23 +96,23 @@ func newWills(v *view, cs *claims, o *outbound, as *announcements, options Optio
 	return ws
 }
 
-// SharesWills reports whether all nodes have clusterlevel.SharedWills. It implements an optional
-// method of broker.Cluster.
+// SharesWills reports whether all nodes have the level at which they keep each other's wills.
 func (n *Node) SharesWills() bool {
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
 	return n.view.supports(clusterlevel.SharedWills)
 }
 
-// Publishing makes the next connection of a client wait until done is called. It implements an
-// optional method of broker.Cluster.
+// Publishing says that a will of a client is on its way, and makes the client's next connection
+// wait until done is called.
 func (n *Node) Publishing(id string) (done func()) {
 	n.wills.do(func() { done = n.wills.beginPublishing(id) })
 	return done
 }
 
-// EndWill is called when a connection with a will has ended. It implements an optional method of
-// broker.Cluster.
+// EndWill is called when a connection with a will has ended. It queues m for the owner of the
+// client's shard to publish, or discards the will if m is nil. If kept is false, the cluster's
+// level is too low for that, and the broker must publish m itself. After an error nobody does.
 func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, err error) {
 	n.wills.do(func() {
 		kept = n.view.supports(clusterlevel.SharedWills)
@@ -127,8 +127,9 @@ func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, e
 	return kept, err
 }
 
-// EndWills ends the connections whose wills this node keeps, and waits until these are published.
-// Call it before the node stops. What is left is for the other nodes, and for Held.
+// EndWills closes the connections whose wills this node keeps, and waits until these are published,
+// or until ctx ends. Without a quorum it waits only until the connections have ended. Call it
+// before the node stops. What is left is for the other nodes, and for Held.
 func (n *Node) EndWills(ctx context.Context) {
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
@@ -155,8 +156,9 @@ func (n *Node) EndWills(ctx context.Context) {
 	}
 }
 
-// await waits until condition returns true, for as long as a claim may. condition is called with
-// the lock, and again after each change for the client id. The caller holds no lock.
+// await waits until condition returns true, and reports whether it has. It gives up after the
+// timeout of a claim, or when ctx or the Node ends. condition is called with the lock of wills, and
+// again after each call of wake for the client id. The caller holds no lock.
 func (ws *wills) await(ctx context.Context, id string, condition func() bool) bool {
 	var timeout <-chan time.Time
 	for {
@@ -197,7 +199,8 @@ func (ws *wills) wake(key string) {
 	}
 }
 
-// beginPublishing is Node.Publishing. done must be called without locks.
+// beginPublishing counts a will of a client as on its way until done is called, which makes the
+// client's next connection wait. done must be called without locks.
 func (ws *wills) beginPublishing(id string) (done func()) {
 	ws.publishing[id]++
 	return func() {
@@ -229,7 +232,9 @@ func (ws *wills) findOwn(key string, claim uint64) *will {
 	return w
 }
 
-// blockingWills returns the wills of a client that must not come after the CONNACK of a claim.
+// blockingWills returns the wills of a client that must be published or revoked before the
+// connection with a claim at a node gets its CONNACK. These are all unfinished ones of its other
+// connections.
 func (ws *wills) blockingWills(key string, node, claim uint64) (all []*will) {
 	for w := ws.byKey[key]; w != nil; w = w.next {
 		if !w.inLedger && (w.set.origin != node || w.claim != claim) {
@@ -239,7 +244,9 @@ func (ws *wills) blockingWills(key string, node, claim uint64) (all []*will) {
 	return all
 }
 
-// dropEarlier removes the wills of a client from before a claim, so that they are never published.
+// dropEarlier removes the wills of a client's connections from before a claim, so that they are
+// never published. One of this node also leaves the copies at other nodes. The owner of the
+// client's shard also marks that of another node as done in the shard's ledger.
 func (ws *wills) dropEarlier(key string, claim uint64) {
 	for next := ws.byKey[key]; next != nil; {
 		w := next
@@ -257,7 +264,9 @@ func (ws *wills) dropEarlier(key string, claim uint64) {
 	}
 }
 
-// queueEnded queues the will of a connection that has ended, with m as its message.
+// queueEnded queues the will of a connection that has ended for publication, with m as its message.
+// It discards the will, and fails, if too many bytes of wills wait for a shard whose owner has long
+// been silent.
 func (ws *wills) queueEnded(w *will, m *store.Message) error {
 	now, shard := time.Now(), store.ShardOf(w.key)
 	switch {
@@ -269,6 +278,7 @@ func (ws *wills) queueEnded(w *will, m *store.Message) error {
 		return errTooManyWills
 	}
 	w.data, w.own.end = encodeWill(&store.Will{Message: m}), nil
+	// The will must not overtake the messages that were sent until now.
 	ws.outbound.nested(func() { w.own.lastSequence = ws.outbound.lastSequence })
 	ws.endedBytes[shard] += w.size()
 	ws.ended = append(ws.ended, w)
@@ -302,9 +312,12 @@ func (ws *wills) isOutdatedWill(p *broker.Parcel) (outdated bool) {
 	return outdated
 }
 
-// submitEnded hands the ended wills to the owners as soon as they cannot overtake messages of their
-// clients.
+// submitEnded begins to publish the wills of the connections that have ended. They must not
+// overtake their clients' messages at QoS 0, which get no replies. So it first waits until all
+// nodes have acknowledged a barrier, for one group of wills at a time.
 func (ws *wills) submitEnded(now time.Time) {
+	// At earlier levels, a node that was cut off first waits to hear which clients have connected
+	// elsewhere.
 	if ws.announcing || len(ws.ended) == 0 ||
 		ws.view.order.delaysWills() && now.Sub(ws.lastIsolated) < ws.view.timeouts.lostNode {
 		return
@@ -318,14 +331,16 @@ func (ws *wills) submitEnded(now time.Time) {
 	})
 }
 
-// submitAnnounced continues submitEnded when all nodes have the clients' messages at QoS 0.
+// submitAnnounced sends ended wills to the owners of their shards, now that all nodes have their
+// clients' messages at QoS 0. A will goes back into the queue if an earlier message of its client
+// at QoS 1 or 2 has not arrived yet.
 func (ws *wills) submitAnnounced(ended []*will) {
 	var oldest map[string]uint64
 	ws.outbound.nested(func() { oldest = ws.outbound.oldestAwaited() })
 	more := len(ws.ended) > 0
 	for _, w := range ended {
 		switch id, _ := store.SplitKey(w.key); {
-		case w.set == nil:
+		case w.set == nil: // It was discarded meanwhile.
 		case oldest[id] != 0 && oldest[id] <= w.own.lastSequence:
 			ws.ended = append(ws.ended, w)
 		default:
@@ -335,12 +350,14 @@ func (ws *wills) submitAnnounced(ended []*will) {
 	now := time.Now()
 	ws.requestDue(ws.own, now)
 	ws.announcing = false
-	if more { // Otherwise the next tick goes on.
+	if more { // Those that only went back into the queue wait for the next tick.
 		ws.submitEnded(now)
 	}
 }
 
-// settle forgets a will that the ledger has, and ends its connection if that is still open.
+// settle forgets a will that the ledger of its shard lists as published or revoked. If it is of a
+// connection here that is still open, the other nodes have taken this one for lost, and that
+// connection is closed.
 func (ws *wills) settle(w *will) {
 	if w.own == nil {
 		ws.remove(w)
@@ -357,7 +374,9 @@ func (ws *wills) settle(w *will) {
 	ws.discard(w)
 }
 
-// tick does what is overdue.
+// tick does the periodic work for wills. It notes when a quorum or a link was last missing, and
+// keeps the copies at other nodes up to date. It requests, or requests again, the publication of
+// the due wills: those of this node, of its earlier runs, and of nodes that are lost.
 func (ws *wills) tick(now time.Time) {
 	if !ws.view.hasQuorum() {
 		ws.lastIsolated = now
@@ -399,6 +418,8 @@ func (ws *wills) linkDown(to uint64, now time.Time) {
 }
 
 // ownerChanged is called within coordinator.do when a shard has another owner, or a new link to it.
+// It makes the next tick repeat the requests to publish that shard's wills. If the owner is this
+// node, the next connections of clients wait for their wills that are still in the shard's outbox.
 func (ws *wills) ownerChanged(shard byte) {
 	ws.mustChooseKeepers = true
 	for _, s := range ws.sets {

@@ -75,7 +75,9 @@ func (ws *wills) add(s *willSet, w *will) {
 	p.wills[w.number], ws.byKey[w.key] = w, w
 }
 
-// remove takes a will out of its set. Lists that have it skip it from then on.
+// remove takes a will out of its set, and out of the linked list of its client's wills, and wakes
+// the connections that wait for it. Other lists that have it skip it from then on, because its set
+// is nil.
 func (ws *wills) remove(w *will) {
 	delete(w.set.shards[store.ShardOf(w.key)].wills, w.number)
 	switch before := ws.byKey[w.key]; {
@@ -93,7 +95,7 @@ func (ws *wills) remove(w *will) {
 	ws.wake(w.key)
 }
 
-// removeSet forgets a set.
+// removeSet forgets a set with all its wills.
 func (ws *wills) removeSet(s *willSet) {
 	for w := range s.all() {
 		ws.remove(w)
@@ -123,7 +125,8 @@ func (r *willReplica) has(w *will) bool {
 // partSize is how many bytes of wills a frame has, and one will more.
 func partSize() int { return sizes.Choose("frame of wills", 64<<10, 32) }
 
-// beginCopies sends the sets of this node and of lost ones over a link, once.
+// beginCopies starts to copy wills over a link, once, as soon as the level allows it. The cluster's
+// time and the recent connections come first, by which the other node recognizes outdated wills.
 func (ws *wills) beginCopies(to uint64, r *willReplica) {
 	if r.copying != nil || !ws.view.supports(clusterlevel.SharedWills) {
 		return
@@ -134,7 +137,8 @@ func (ws *wills) beginCopies(to uint64, r *willReplica) {
 	ws.view.copies.begin(to, r)
 }
 
-// takeFrameOfWills returns the first wills of a list that fill a frame, and the rest.
+// takeFrameOfWills returns the first wills of a list that fill a frame, and the rest. It skips
+// removed ones.
 func takeFrameOfWills(all []*will) (some, rest []*will) {
 	for size := 0; len(all) > 0 && size < partSize(); all = all[1:] {
 		if w := all[0]; w.set != nil {
@@ -144,11 +148,12 @@ func takeFrameOfWills(all []*will) (some, rest []*will) {
 	return some, all
 }
 
-// addOwn adds a will to the set of this node, and to its copies.
+// addOwn numbers the will of a new connection, adds it to the set of this node, and sends it to the
+// nodes that keep copies of its shard.
 func (ws *wills) addOwn(w *will) {
 	s := ws.own
 	s.highest++
-	s.position++
+	s.position++ // It counts all changes, by which copies tell which of them is more recent.
 	w.number = s.highest
 	ws.add(s, w)
 	frame := (&setPart{
@@ -158,17 +163,18 @@ func (ws *wills) addOwn(w *will) {
 	s.shards[shard].changedAt, s.shards[shard].lastAdded = s.position, w.number
 	for to, r := range ws.replicas {
 		if c := r.copying[ws.view.id]; c != nil {
-			c.left = append(c.left, w)
+			c.left = append(c.left, w) // At an earlier level, it follows the rest of the whole set.
 		} else if r.sent.Has(shard) {
 			ws.view.send(to, frame)
 		}
 	}
 }
 
-// discard removes a will from the set of this node, and from its copies.
+// discard removes a will from the set of this node, and tells the nodes that keep copies of its
+// shard to do the same.
 func (ws *wills) discard(w *will) {
 	shard := store.ShardOf(w.key)
-	if w.own.end == nil {
+	if w.own.end == nil { // Its connection has ended, so it counts as queued.
 		ws.endedBytes[shard] -= w.size()
 	}
 	ws.remove(w)
@@ -182,9 +188,10 @@ func (ws *wills) discard(w *will) {
 	}
 }
 
-// awaitCopies waits until enough nodes have a will, and the owner that grants the next claim. For
-// that one, and without a quorum, it waits until timeouts.claim after the claim has begun. The
-// caller holds no lock.
+// awaitCopies delays the CONNACK of a connection until enough other nodes have its will to publish
+// it if this one fails. It also waits until the owner of the client's shard has it, who must know
+// it to grant the client's next claim. For that owner, and without a quorum, it waits only until
+// timeouts.claim after began. The caller holds no lock.
 func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
 	id, _ := store.SplitKey(w.key)
 	limit := ws.view.timeouts.claim
@@ -198,7 +205,7 @@ func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
 			ws.hasEnoughCopies(w) && (late || owner == nil || owner.has(w)) {
 			return true
 		}
-		ws.awaitingCopies[w.number] = w
+		ws.awaitingCopies[w.number] = w // Each confirmation of a copy then wakes this wait.
 		return !ws.view.hasQuorum() && late
 	})
 }
@@ -214,19 +221,21 @@ func (ws *wills) hasEnoughCopies(w *will) bool {
 	return copies >= ws.view.copies.copiesNeeded(store.ShardOf(w.key)) && ws.view.hasQuorum()
 }
 
-// learnCopied notes that another node has a part of a set.
+// learnCopied handles a node's confirmation that it has the wills of an origin up to the number
+// highest. If they are this node's, it wakes the clients whose CONNACK waits for that copy. At
+// today's level, each confirmation is of one new will, and has last set.
 func (ws *wills) learnCopied(from, origin, highest uint64, last bool) {
 	r := ws.replicas[from]
 	if r == nil {
 		return
 	}
-	if !last {
+	if !last { // An earlier level sends a whole set, part by part.
 		ws.copyPart(from, r, origin, false)
 	}
 	if origin != ws.view.id {
 		return
 	}
-	if r.awaitsLastPart {
+	if r.awaitsLastPart { // The parts of a whole set confirm many wills at once.
 		r.awaitsLastPart = !last
 		ws.wakeAwaitingCopies()
 	} else if w := ws.awaitingCopies[highest]; w != nil {
@@ -241,8 +250,10 @@ func (ws *wills) wakeAwaitingCopies() {
 	}
 }
 
-// learnPart adds to the copy of a set. It comes from the origin, or from another node that has
-// lost the origin.
+// learnPart adds wills to this node's copy of another node's set, and confirms the frame. At
+// today's level, that is one new will from its origin. At earlier ones it may be a part of a whole
+// set, also from a third node that has lost the origin. It ignores wills from another node than the
+// one that feeds the copy.
 func (ws *wills) learnPart(from uint64, p *setPart) {
 	ws.view.send(from, copiedFrame(p.origin, p.highest, p.last))
 	if p.first && !ws.beginWholeCopy(from, p) {
@@ -263,7 +274,7 @@ func (ws *wills) learnPart(from uint64, p *setPart) {
 	if !p.last {
 		return
 	}
-	if s.position == 0 {
+	if s.position == 0 { // This part completes the copy, so all its shards are that recent.
 		for i := range s.shards {
 			s.shards[i].changedAt = p.position
 		}
@@ -271,6 +282,9 @@ func (ws *wills) learnPart(from uint64, p *setPart) {
 	s.position = p.position
 }
 
+// learnDiscard removes a will from this node's copy of the sender's set, because its client has
+// left in good order or it is published. position is the number of changes that the sender's set
+// has had.
 func (ws *wills) learnDiscard(from uint64, shard byte, number, position uint64) {
 	s := ws.sets[from]
 	if s == nil || s.source != from {
@@ -279,14 +293,16 @@ func (ws *wills) learnDiscard(from uint64, shard byte, number, position uint64) 
 	if w := s.shards[shard].wills[number]; w != nil {
 		ws.remove(w)
 	}
-	if s.position != 0 {
+	if s.position != 0 { // An incomplete copy stays at 0.
 		s.position, s.shards[shard].changedAt = position, position
 	}
 }
 
-// isLost reports whether this node must have the wills of another one published. It must not while
-// a third one has a link to the origin, or a later copy. Then it would publish wills that their
-// clients have discarded.
+// isLost reports whether the origin of a set of wills has been silent for so long that this node
+// must have them published. The first time, it marks them all as due. It must not while a third
+// node has a link to the origin, or a more recent copy, because it would publish wills that their
+// clients have discarded. So it periodically sends the others how recent its copy is, and their
+// objections reset s.lastHeard. It also removes a set of which nothing is left to publish.
 func (ws *wills) isLost(s *willSet, now time.Time) bool {
 	if ws.view.links[s.origin] {
 		return false
@@ -299,6 +315,7 @@ func (ws *wills) isLost(s *willSet, now time.Time) bool {
 		s.lastCompared = now
 		ws.view.broadcast(ws.view.copies.positionFrame(s))
 	}
+	// Time in which this node had no quorum does not count.
 	silence := min(now.Sub(s.lastHeard), now.Sub(ws.lastIsolated))
 	if silence < ws.view.timeouts.lostNode || ws.view.hasStaleOwners() {
 		return false
@@ -312,7 +329,10 @@ func (ws *wills) isLost(s *willSet, now time.Time) bool {
 	return true
 }
 
-// learnPosition compares the copy of another node with that of this one.
+// learnPosition handles a node's report of how many changes its copy of a lost origin's wills has.
+// If the copy here is more recent, or the origin is linked here, the answer says so, which keeps
+// that node from publishing them. If the other copy is more recent, this node puts off publishing
+// its own.
 func (ws *wills) learnPosition(from, origin, position uint64) {
 	s, here := ws.sets[origin], uint64(0)
 	switch {
@@ -346,6 +366,10 @@ func (ws *wills) requestDue(s *willSet, now time.Time) {
 	})
 }
 
+// requestDueInShard asks the owner of a shard to publish the next frame of a set's due wills. It
+// waits while an earlier request may still be answered, while another node has a more recent copy
+// of the shard, while the owner has no link, and while too many bytes of requests are open. Ticks
+// call it again.
 func (ws *wills) requestDueInShard(s *willSet, shard byte, now time.Time) {
 	p, owner := &s.shards[shard], ws.view.owner(shard)
 	if now.Sub(p.requested) < ws.view.timeouts.grace ||
@@ -353,6 +377,7 @@ func (ws *wills) requestDueInShard(s *willSet, shard byte, now time.Time) {
 		s == ws.own && !ws.view.supports(clusterlevel.SharedWills) {
 		return
 	}
+	// An earlier request without an answer counts as lost.
 	s.inflightBytes -= p.inflightBytes
 	p.inflightBytes = 0
 	if !ws.view.links[owner] || s.inflightBytes > maxRequestBytes {
@@ -361,6 +386,8 @@ func (ws *wills) requestDueInShard(s *willSet, shard byte, now time.Time) {
 	r := &publishRequest{origin: s.origin, shard: shard}
 	var rest []*will
 	r.wills, rest = takeFrameOfWills(p.due)
+	// For a lost origin, the request says that it has all wills up to a number. The owner then
+	// refuses the others up to there, which only older copies still have.
 	if s.lost && len(rest) > 0 {
 		r.upTo = r.wills[len(r.wills)-1].number
 	} else if s.lost {
@@ -372,11 +399,14 @@ func (ws *wills) requestDueInShard(s *willSet, shard byte, now time.Time) {
 	ws.view.send(owner, frame)
 }
 
-// learnEntry takes what the ledger of a shard says about a set.
+// learnEntry handles the answer of a shard's owner to a request to publish wills. e lists the wills
+// of one origin that are published or revoked, and this node forgets them. If the sender still owns
+// the shard, the request is over, and the next one follows if more wills are due.
 func (ws *wills) learnEntry(from uint64, shard byte, e *ledgerEntry) {
-	ws.settleHeld(shard, e)
+	ws.settleHeld(shard, e) // The origin may be an earlier run of this node.
 	now := time.Now()
 	s := ws.sets[e.origin]
+	// The copy of a node that is not lost changes only when that node says so.
 	if s == nil || s != ws.own && !s.lost {
 		return
 	}

@@ -12,18 +12,19 @@ import (
 // This file has what a keeper does with the shards of a willSet: see keepers.go. Keepers have
 // different shards, so they compare their copies of a lost node's wills shard by shard.
 
-// shardVersion says how late the copy of a shard is.
+// shardVersion says how recent the copy of one shard of a willSet is.
 type shardVersion struct {
 	position uint64 // It is shardWills.changedAt, so equal copies need not wait for each other.
-	highest  uint64 // It is as in willSet.
+	highest  uint64 // The copy has all wills up to this number that have not ended.
 }
 
-// versionOf returns how late the copy of a shard is. It is zero if the set does not have the shard.
+// versionOf returns how recent this copy of a set is for one shard. It is zero if the copy does not
+// have the shard, and its position is 0 while the copy is incomplete.
 func (s *willSet) versionOf(shard byte) shardVersion {
 	switch passedOn := s.shards[shard].passedOn; {
 	case !s.presentShards.Has(shard):
 		return shardVersion{}
-	case passedOn.position != 0:
+	case passedOn.position != 0: // A third node has sent the shard, with its own version.
 		return passedOn
 	case s.position == 0:
 		return shardVersion{highest: s.highest}
@@ -54,7 +55,8 @@ func (s *willSet) submitShard(shard byte) {
 	s.needsRequest.Add(shard)
 }
 
-// copyFedBy returns the copy that the present link of an origin feeds. It replaces an earlier one.
+// copyFedBy returns the copy of a node's wills that its present link keeps up to date. A copy from
+// an earlier link or from a third node may be out of date, so it is replaced by an empty one.
 func (ws *wills) copyFedBy(origin uint64) *willSet {
 	s := ws.sets[origin]
 	if s != nil && s.source == origin {
@@ -68,7 +70,8 @@ func (ws *wills) copyFedBy(origin uint64) *willSet {
 	return s
 }
 
-// learnShardPart collects the parts of a shard, which come from the origin, or from another node
+// learnShardPart collects the frames with the wills that an origin has in one shard. With the last
+// one, they replace this node's copy of that shard. They come from the origin, or from another node
 // that has lost the origin.
 func (ws *wills) learnShardPart(from uint64, p *shardPart) {
 	r := ws.replicas[from]
@@ -87,7 +90,9 @@ func (ws *wills) learnShardPart(from uint64, p *shardPart) {
 	ws.replaceShard(s, p)
 }
 
-// learnOrphans takes a shard of a lost origin, unless the copy here is as late.
+// learnOrphans takes the wills of one shard that a third node passes on for a lost origin. It
+// ignores them if the origin is linked here, or the copy here is at least as recent. If this node
+// is publishing that origin's wills already, these are due, too.
 func (ws *wills) learnOrphans(p *shardPart) {
 	s, now := ws.sets[p.origin], time.Now()
 	if ws.view.links[p.origin] || s != nil && s.versionOf(p.shard).position >= p.position {
@@ -120,7 +125,8 @@ func (ws *wills) dropShard(s *willSet, shard byte) {
 	s.presentShards.Remove(shard)
 }
 
-// learnKeep drops all shards of an origin but some, and confirms the batch that this frame ends.
+// learnKeep handles the end of a batch of wills from their origin, which lists the shards that this
+// node must keep. It drops its copies of the others, and confirms the batch.
 func (ws *wills) learnKeep(from uint64, shards store.ShardSet) {
 	s := ws.copyFedBy(from)
 	for shard := range s.presentShards.All {
@@ -131,7 +137,7 @@ func (ws *wills) learnKeep(from uint64, shards store.ShardSet) {
 	ws.view.send(from, []byte{frameKept})
 }
 
-// positionsOf returns how late the pending shards of a set are.
+// positionsOf returns how recent the copy of a set is in each shard whose wills may be unpublished.
 func positionsOf(s *willSet) *shardPositions {
 	all := &shardPositions{origin: s.origin}
 	for shard := range s.presentShards.All {
@@ -142,8 +148,9 @@ func positionsOf(s *willSet) *shardPositions {
 	return all
 }
 
-// learnPositions lets each shard of a lost origin wait for which another node has a later copy. If
-// the origin is not lost, the other node must wait.
+// learnPositions handles a node's report of how recent its copy of a lost origin's wills is, shard
+// by shard. Where that copy is more recent, this node puts off publishing its own. If the origin is
+// linked here, it is not lost, and the highest possible position makes the other node wait.
 func (ws *wills) learnPositions(from uint64, other *shardPositions) {
 	if ws.view.links[other.origin] {
 		ws.view.send(from, positionFrame(other.origin, math.MaxUint64))
