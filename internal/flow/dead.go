@@ -100,27 +100,31 @@ func (l *letters) fullHere() bool {
 // ErrElsewhere is the error about dead letters that this machine does not have.
 var ErrElsewhere = errors.New("no node has the dead letters of this flow at the moment")
 
-// take removes the letters that are there now. retry is that of part.TakeDeadLetters.
+// take removes the letters that are there now, and returns their number. What retry returns for a
+// letter is published in the same transaction. retry may be nil.
 func (l *letters) take(
 	ctx context.Context, retry func(*store.Message) []*store.Message,
-) (taken int, _ error) {
+) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.c.Load()
 	if c == nil {
 		return 0, ErrElsewhere
 	}
-	for waiting := c.Waiting(); taken < waiting; {
-		if err := l.readMore(ctx, c, min(readSize, waiting-taken)); err != nil {
-			return taken, err
+	waiting := c.Waiting()
+	next := func(taken int) ([]store.Delivery, error) {
+		// A Consumer returns each letter once. So a batch stays in l.read until it is removed, and
+		// after a failure the next call begins with it.
+		if taken > 0 {
+			l.read = nil
 		}
-		if err := part.TakeDeadLetters(c, l.read, retry); err != nil {
-			return taken, err // The letters stay in l.read for the next call.
+		if taken >= waiting {
+			return nil, nil
 		}
-		taken += len(l.read)
-		l.read = nil
+		err := l.readMore(ctx, c, min(readSize, waiting-taken))
+		return l.read, err
 	}
-	return taken, nil
+	return part.TakeDeadLetters(c, next, retry)
 }
 
 // readMore waits until l.read has some letters, and reads at most limit. The caller holds mu.

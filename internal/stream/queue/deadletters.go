@@ -133,16 +133,11 @@ func (d *deadLetters) take(ctx context.Context, id uint64, retry bool) (int, err
 			return []*store.Message{readdress(letter, retryTopic(d.queue))}
 		}
 	}
-	taken := 0
-	for ctx.Err() == nil { // When it ends, the caller asks again for the rest.
-		letters, err := d.log.Read(span, make([]store.Delivery, 0, readAtOnce()))
-		if err != nil || len(letters) == 0 {
-			return taken, err
+	next := func(int) ([]store.Delivery, error) {
+		if ctx.Err() != nil {
+			return nil, nil // The caller asks again for the rest.
 		}
-		if err := part.TakeDeadLetters(d.log, letters, again); err != nil {
-			return taken, err
-		}
-		taken += len(letters)
+		return d.log.Read(span, make([]store.Delivery, 0, readAtOnce()))
 	}
-	return taken, nil
+	return part.TakeDeadLetters(d.log, next, again)
 }
