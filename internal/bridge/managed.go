@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/keyring"
@@ -95,8 +96,8 @@ func (s *Bridges) Use(text []byte) error {
 	})
 }
 
-// All nodes know the option storeQoS0 from storeQoS0Level on.
-const storeQoS0, storeQoS0Level = "bridge_store_qos0", 6
+// storeQoS0 is an option that nodes below clusterlevel.BridgeStoreQoS0 do not know.
+const storeQoS0 = "bridge_store_qos0"
 
 // recall reads the Document at the start.
 func (s *Bridges) recall() error {
@@ -216,7 +217,8 @@ func (s *Bridges) Set(ctx context.Context, name string, sent Definition) error {
 	if err != nil {
 		return err
 	}
-	if d.Options[storeQoS0] != "" && s.clustered && s.o.Cluster.Level() < storeQoS0Level {
+	if d.Options[storeQoS0] != "" && s.clustered &&
+		s.o.Cluster.Level() < clusterlevel.BridgeStoreQoS0 {
 		return fmt.Errorf("%s: %w", storeQoS0, files.ErrOlder)
 	}
 	b := split(d)

@@ -27,7 +27,7 @@ func attributesJSON(c *broker.Client) string {
 
 // keepAttributes is for broker.Options.
 func (s *environment) keepAttributes(c *broker.Client) string {
-	if s.clustered && s.o.Cluster.Level() < clusterlevel.Attributes {
+	if !s.supports(clusterlevel.Attributes) {
 		return ""
 	}
 	return attributesJSON(c)

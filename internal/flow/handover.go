@@ -33,7 +33,7 @@ type handover struct {
 // once if that has none. The caller then calls end, unless there is an error.
 func (h handover) begin(ctx context.Context) (end func(), _ error) {
 	s := h.f.s
-	if !s.clustered || s.o.Cluster.Level() < clusterlevel.FlowHandover || !h.hasInputs() {
+	if !s.clustered || !s.supports(clusterlevel.FlowHandover) || !h.hasInputs() {
 		return func() {}, nil
 	}
 	marker, err := s.o.Broker.Consume(ctx, broker.MailboxOptions{ID: handoverMarker(h.id)})

@@ -80,9 +80,7 @@ func (s *Flows) Series(tenant, scraper string) (all []prometheus.Family) {
 }
 
 // KnowsScrapers reports whether all nodes can be asked for the series of a certain scraper.
-func (s *Flows) KnowsScrapers() bool {
-	return !s.clustered || s.o.Cluster.Level() >= clusterlevel.Scrapers
-}
+func (s *Flows) KnowsScrapers() bool { return s.supports(clusterlevel.Scrapers) }
 
 // checkMetrics returns an error if a new version of a flow defines a metric differently than
 // another flow of its owner, or asks for more series than a tenant may have.

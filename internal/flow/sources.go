@@ -58,7 +58,7 @@ func (f *running) newReader() *kafkasource.Reader {
 // readSource fills the mailbox from the flow's source until ctx ends or the store fails.
 func (r *runner) readSource(ctx context.Context, c *broker.Consumer) error {
 	s := r.f.s
-	if s.clustered && s.o.Cluster.Level() < clusterlevel.Sources {
+	if !s.supports(clusterlevel.Sources) {
 		return files.ErrOlder
 	}
 	stored, _, err := s.o.Broker.Store().Get(format.FlowSourceTable, r.id)

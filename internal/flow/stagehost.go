@@ -24,7 +24,7 @@ const (
 
 // checkModeLevel returns an error while a node of the cluster does not know flows with state.
 func (s *environment) checkModeLevel() error {
-	if s.clustered && s.o.Cluster.Level() < clusterlevel.StatefulFlows {
+	if !s.supports(clusterlevel.StatefulFlows) {
 		return files.ErrOlder
 	}
 	return nil

@@ -104,6 +104,8 @@ const (
 	// RetiredLogs means that nodes answer questions about open logs, and know refuse_qos0 and
 	// start_stream.
 	RetiredLogs = 6
+	// BridgeStoreQoS0 means that all nodes know the option bridge_store_qos0.
+	BridgeStoreQoS0 = 6
 	// ThingsOf050 means that device services have the records and operations that release 0.4.0
 	// lacks.
 	ThingsOf050 = 6

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -369,7 +370,7 @@ func (t *queueTx) retryIfAllowed(e Execution) {
 			e.RetriesLeft[failure]--
 			e.RetryCount++
 			// A node of an earlier release would not take the retry out of the count.
-			if t.AtLevel5() {
+			if t.Supports(clusterlevel.ThingsOf040) {
 				e.RetryCause = e.Status
 				changeCounts(t.Tx, e.jobID, func(c *shardCount) { c.Retrying.move("", e.Status) })
 			}
@@ -390,7 +391,8 @@ func (t *queueTx) endExecution(in ending) {
 		// The execution may finish, but is not retried.
 		e.RetriesLeft = nil
 		executions.Of(e.jobID).Put(t.Tx, e)
-	case in.Status == Removed && e.Status != Removed && !e.HasLeft && t.AtLevel5():
+	case in.Status == Removed && e.Status != Removed && !e.HasLeft &&
+		t.Supports(clusterlevel.ThingsOf040):
 		e.HasLeft = true
 		executions.Of(e.jobID).Put(t.Tx, e)
 	}

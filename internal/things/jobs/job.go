@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -217,7 +218,7 @@ func (j *Jobs) checkNewJob(in *NewJob) error {
 	case in.Selection != selectionSnapshot && in.Selection != selectionContinuous:
 		return iot.InvalidRequest.Errorf("expected the targetSelection SNAPSHOT or CONTINUOUS")
 	case in.PresignedURLs != presignedURLConfig{}:
-		return j.shards.RequireLevel5("presignedUrlConfig")
+		return j.shards.Require(clusterlevel.ThingsOf040, "presignedUrlConfig")
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package jobs
 import (
 	"strings"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -77,7 +78,7 @@ func (j *Jobs) CreateJobTemplate(c iot.Call, in *NewTemplate) (iot.Object, error
 	if err := templateID.Check(in.ID); err != nil {
 		return nil, err
 	}
-	if err := j.shards.RequireLevel5("job templates"); err != nil {
+	if err := j.shards.Require(clusterlevel.ThingsOf040, "job templates"); err != nil {
 		return nil, err
 	}
 	t := new(template)
@@ -174,7 +175,7 @@ func (j *Jobs) ListJobTemplates(c iot.Call, in *iot.Page) (iot.Object, error) {
 
 // DeleteJobTemplate deletes a template. The jobs that were made from it stay as they are.
 func (j *Jobs) DeleteJobTemplate(c iot.Call, in *TemplateID) (iot.Object, error) {
-	if err := j.shards.RequireLevel5("job templates"); err != nil {
+	if err := j.shards.Require(clusterlevel.ThingsOf040, "job templates"); err != nil {
 		return nil, err
 	}
 	return nil, j.deleteTemplateOp.Do(c, in.ID, struct{}{})

@@ -3,6 +3,7 @@ package jobs
 import (
 	"encoding/json"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -19,7 +20,7 @@ func (j *Jobs) UpdateJob(c iot.Call, in *Update) (iot.Object, error) {
 	if err := in.check(); err != nil {
 		return nil, err
 	}
-	if err := j.shards.RequireLevel5("UpdateJob"); err != nil {
+	if err := j.shards.Require(clusterlevel.ThingsOf040, "UpdateJob"); err != nil {
 		return nil, err
 	}
 	return nil, j.updateJobOp.Do(c, in.ID, in.Options)
@@ -62,7 +63,7 @@ func (j *Jobs) DeleteJobExecution(c iot.Call, in *ExecutionDeletion) (iot.Object
 	if n, err := in.Number.Int64(); err != nil || n < 1 {
 		return nil, iot.InvalidRequest.Errorf("expected an executionNumber of at least 1")
 	}
-	if err := j.shards.RequireLevel5("DeleteJobExecution"); err != nil {
+	if err := j.shards.Require(clusterlevel.ThingsOf040, "DeleteJobExecution"); err != nil {
 		return nil, err
 	}
 	r := &Request{Thing: in.Thing, Job: in.ID, ExecutionNumber: in.Number, Force: in.Force}

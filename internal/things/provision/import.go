@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -20,7 +21,7 @@ type TemplateImport struct {
 func (p *Provisioning) ImportProvisioningTemplate(
 	c iot.Call, in *TemplateImport,
 ) (iot.Object, error) {
-	if err := p.shards.RequireLevel5("The import of templates"); err != nil {
+	if err := p.shards.Require(clusterlevel.ThingsOf040, "The import of templates"); err != nil {
 		return nil, err
 	}
 	if err := p.checkNewTemplate(c, &in.NewTemplate); err != nil || in.DryRun {

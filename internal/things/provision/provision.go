@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/reach"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
@@ -250,7 +251,7 @@ func (p *Provisioning) checkBody(text string) error {
 	if b.needsLevel5() {
 		const feature = "BillingGroup, ThingPrincipalType, OverrideSettings for Status, and " +
 			"undeclared parameters"
-		if err := p.shards.RequireLevel5(feature); err != nil {
+		if err := p.shards.Require(clusterlevel.ThingsOf040, feature); err != nil {
 			return err
 		}
 	}
@@ -264,7 +265,7 @@ func (p *Provisioning) checkNewTemplate(c iot.Call, in *NewTemplate) error {
 	switch in.Type {
 	case "", fleetProvisioning:
 	case justInTime:
-		failure.Add(p.shards.RequireLevel5("templates of the type JITP"))
+		failure.Add(p.shards.Require(clusterlevel.ThingsOf040, "templates of the type JITP"))
 	default:
 		failure.Add(iot.InvalidRequest.Errorf("expected the type %s or %s, not %.40q",
 			fleetProvisioning, justInTime, in.Type))

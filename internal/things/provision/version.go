@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -113,7 +114,7 @@ func deleteVersion(tx *shard.Tx, id int) error {
 }
 
 func (p *Provisioning) requireVersions() error {
-	return p.shards.RequireLevel5("versions of provisioning templates")
+	return p.shards.Require(clusterlevel.ThingsOf040, "versions of provisioning templates")
 }
 
 // NewVersion has the parameters of the API call CreateProvisioningTemplateVersion.

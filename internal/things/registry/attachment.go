@@ -3,6 +3,7 @@ package registry
 import (
 	"slices"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -184,7 +185,7 @@ func (r *attachmentService) AttachThingPrincipal(c iot.Call, in *Attachment) (io
 	}
 	exclusive := in.Type == ExclusiveThing
 	if exclusive {
-		if err := r.shards.RequireLevel5("exclusive things"); err != nil {
+		if err := r.shards.Require(clusterlevel.ThingsOf040, "exclusive things"); err != nil {
 			return nil, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/uniomq/unio/internal/lib/clock"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 	"github.com/uniomq/unio/internal/transport/certs"
@@ -92,7 +93,7 @@ func (r *applicantService) FindApplicant(
 		}
 		der = decodePEM(record.PEM)
 	}
-	if der == nil || len(der) > maxPEM || !r.shards.AtLevel5() {
+	if der == nil || len(der) > maxPEM || !r.shards.Supports(clusterlevel.ThingsOf040) {
 		return nil, nil
 	}
 	cert, err := x509.ParseCertificate(der)

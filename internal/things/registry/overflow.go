@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 	"github.com/uniomq/unio/store"
@@ -27,7 +28,7 @@ func (r *attachmentService) changeThings(tx *shard.Tx, p *Principal, change list
 	if slices.Contains(p.Things, change.Name) || !isFull && p.OverflowCount == 0 {
 		return change.apply(&p.Things, maxThings, "things of a certificate")
 	}
-	if change.Add && !r.shards.AtLevel5() {
+	if change.Add && !r.shards.Supports(clusterlevel.ThingsOf040) {
 		return iot.LimitExceeded.Errorf("a certificate can have at most %d things while a node of "+
 			"the cluster has an earlier release: upgrade all nodes first", maxThings)
 	}

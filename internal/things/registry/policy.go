@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/policy"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -83,7 +84,8 @@ func (r *policyService) CheckPolicy(p *NewPolicy) error {
 		return err
 	}
 	if parsed.NeedsLevel5() {
-		return r.shards.RequireLevel5("a variable or a condition of this policy")
+		return r.shards.Require(clusterlevel.ThingsOf040,
+			"a variable or a condition of this policy")
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -55,7 +56,7 @@ func (r *caService) registerVerificationOps() {
 // GetRegistrationCode returns the common name for verification certificates. It stays the same
 // until it is deleted.
 func (r *caService) GetRegistrationCode(c iot.Call, _ *struct{}) (iot.Object, error) {
-	if err := r.shards.RequireLevel5("CA certificates"); err != nil {
+	if err := r.shards.Require(clusterlevel.ThingsOf040, "CA certificates"); err != nil {
 		return nil, err
 	}
 	code, err := r.ensureCode.Do(c, registrationCodeKey, struct{}{})
@@ -64,7 +65,7 @@ func (r *caService) GetRegistrationCode(c iot.Call, _ *struct{}) (iot.Object, er
 
 // DeleteRegistrationCode invalidates the code. It also succeeds if there is none.
 func (r *caService) DeleteRegistrationCode(c iot.Call, _ *struct{}) (iot.Object, error) {
-	if err := r.shards.RequireLevel5("CA certificates"); err != nil {
+	if err := r.shards.Require(clusterlevel.ThingsOf040, "CA certificates"); err != nil {
 		return nil, err
 	}
 	return nil, r.deleteCode.Do(c, registrationCodeKey, struct{}{})

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/topicrule"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
@@ -79,7 +80,7 @@ func (r *Rules) change(name string, apply func() error) (iot.Object, error) {
 	if err := ruleName.Check(name); err != nil {
 		return nil, err
 	}
-	if err := r.shards.RequireLevel5("topic rules"); err != nil {
+	if err := r.shards.Require(clusterlevel.ThingsOf040, "topic rules"); err != nil {
 		return nil, err
 	}
 	return nil, asAWSError(apply())

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 )
 
@@ -9,22 +8,17 @@ import (
 // it before Start.
 func (s *Service) SetClusterLevel(level func() int) { s.clusterLevel = level }
 
-// AtLevel5 reports whether all nodes know the records and operations that release 0.3.0 lacks.
-// Without a cluster, it is always true.
-func (s *Service) AtLevel5() bool {
-	level := s.clusterLevel()
-	return level == 0 || level >= clusterlevel.ThingsOf040
+// Supports reports whether all nodes have a level, which is a constant of clusterlevel. Without a
+// cluster, it is always true.
+func (s *Service) Supports(level int) bool {
+	current := s.clusterLevel()
+	return current == 0 || current >= level
 }
 
-// AtLevel6 is AtLevel5 for what release 0.4.0 lacks.
-func (s *Service) AtLevel6() bool {
-	level := s.clusterLevel()
-	return level == 0 || level >= clusterlevel.ThingsOf050
-}
-
-// RequireLevel5 refuses a feature while a node of the cluster would ignore or lose its data.
-func (s *Service) RequireLevel5(feature string) error {
-	if s.AtLevel5() {
+// Require refuses a feature unless all nodes have a level, because a node of an earlier one would
+// ignore or lose its data.
+func (s *Service) Require(level int, feature string) error {
+	if s.Supports(level) {
 		return nil
 	}
 	return iot.InvalidRequest.Errorf("%s cannot be used while a node of the cluster has an earlier "+
