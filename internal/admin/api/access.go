@@ -28,8 +28,8 @@ type Certificate struct {
 	NotAfter  time.Time `json:"not_after"`
 }
 
-// maxRules is how many bytes of a file with rules the API shows.
-const maxRules = 1 << 20
+// MaxListedRules is how many bytes of a file with rules the API shows.
+const MaxListedRules = 1 << 20
 
 // mountAccess adds what decides about clients, apart from dynamic security.
 func (s *Sources) mountAccess(a *admin.API) {
@@ -84,5 +84,5 @@ func (s *Sources) readRules(file string) (string, error) {
 	if !shared {
 		text, err = files.Read(file, files.MaxUsers)
 	}
-	return string(text[:min(len(text), maxRules)]), err
+	return string(text[:min(len(text), MaxListedRules)]), err
 }

@@ -362,9 +362,6 @@ func (t *rulesTarget) unused(cmd *cobra.Command, c *client.Client, _ []string) e
 	return tab.print(cmd)
 }
 
-// maxListedRules is how many bytes of a file with rules the broker returns.
-const maxListedRules = 1 << 20
-
 // ruleLine is a line of a file with rules.
 type ruleLine struct {
 	File string `json:"file"`
@@ -384,7 +381,7 @@ func (t *rulesTarget) listRules(cmd *cobra.Command, c *client.Client, _ []string
 	ruleFiles = append(ruleFiles, api.RulesFile{File: access.ConsoleFile, Text: made.Text})
 	var all []ruleLine
 	for _, f := range ruleFiles {
-		if len(f.Text) >= maxListedRules {
+		if len(f.Text) >= api.MaxListedRules {
 			warn(cmd, "only the first MiB of "+printable(f.File)+" is listed.")
 		}
 		for i, line := range strings.Split(f.Text, "\n") {
