@@ -113,14 +113,12 @@ func (f *Feature) suggest(
 		ForTenant: v.tenant != nil, HasTenants: f.Config().HasTenants(), MissingNodes: v.missing,
 		Inherit: in.Inherit, RefuseAnonymous: in.RefuseAnonymous, Gaps: v.gaps, Away: v.away,
 	}
-	var unreadable error
+	var warnings []string
 	if v.tenant == nil {
-		o.KnownUsers, unreadable = f.console.UserNames(f.Config())
+		o.KnownUsers, warnings = f.knownUsers()
 	}
 	s := v.Suggest(o)
-	if unreadable != nil {
-		s.Warnings = append(s.Warnings, "Some users are not known: "+unreadable.Error())
-	}
+	s.Warnings = append(s.Warnings, warnings...)
 	return &struct{ Body RulesSuggestion }{RulesSuggestion{
 		Text: s.Text, Warnings: append([]string{}, s.Warnings...),
 		NeverConnected: append([]string{}, s.NeverConnected...), Missing: v.missing,

@@ -60,16 +60,20 @@ func (f *Feature) getTrial(ctx context.Context, _ *struct{}) (*trialAnswer, erro
 func (f *Feature) describeUnseen(
 	ctx context.Context, seen learn.Sightings, away []learn.Sighting,
 ) []string {
-	var users []string
-	var unreadable error
+	var users, warnings []string
 	if admin.TenantOf(ctx) == "" {
-		users, unreadable = f.console.UserNames(f.Config())
+		users, warnings = f.knownUsers()
 	}
-	sentences := seen.Unseen(users, away).Sentences()
-	if unreadable != nil {
-		sentences = append(sentences, "Some users are not known: "+unreadable.Error())
+	return append(seen.Unseen(users, away).Sentences(), warnings...)
+}
+
+// knownUsers returns the names of the broker's users, and a warning if some could not be read.
+func (f *Feature) knownUsers() (names, warnings []string) {
+	names, err := f.console.UserNames(f.Config())
+	if err != nil {
+		warnings = []string{"Some users are not known: " + err.Error()}
 	}
-	return sentences
+	return names, warnings
 }
 
 func summaryByLine(summary learn.Impact) learn.Impact {
