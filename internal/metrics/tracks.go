@@ -89,7 +89,8 @@ type reading struct {
 // integral is the sum of a gauge's values, one for each second in which it had one.
 type integral struct{ sum, seconds float64 }
 
-// follow makes a reading the one that comes so many seconds after another.
+// follow makes a reading the one that comes so many seconds after another: it continues the sums
+// from which the average of a gauge follows. Those of other tracks are kept too, but never read.
 func (is *reading) follow(was *reading, seconds int64) {
 	is.recorded = was.recorded + seconds
 	copy(is.gauges, was.gauges)

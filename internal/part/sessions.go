@@ -13,6 +13,8 @@ import (
 func ChangeSessions(
 	ctx context.Context, b *broker.Broker, change func() error, sessions ...broker.Session,
 ) error {
+	// Deleting a value that never exists is a write that the store syncs, and with it all earlier
+	// writes of the key's shard.
 	done := make(chan error, 1)
 	barrier := &store.Tx{Wait: true, Done: func(err error) { done <- err }}
 	for _, s := range sessions {

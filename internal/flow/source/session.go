@@ -44,7 +44,7 @@ func (s *session) run(ctx context.Context) error {
 			return err
 		}
 		if !isFetching {
-			if !s.awaitFirstRoom(ctx) {
+			if !s.awaitSpaceToStart(ctx) {
 				continue
 			}
 			isFetching = true
@@ -139,7 +139,7 @@ func (s *session) readFor(ctx context.Context, period time.Duration) error {
 	defer cancel()
 	s.fetchProblem = nil
 	defer s.held.forgetDiscarded()
-	for s.awaitRoom(polling) {
+	for s.awaitQueueSpace(polling) {
 		fetches := s.client.PollRecords(polling, batchRecords)
 		failures := fetches.Errors()
 		for _, failed := range failures {
@@ -187,17 +187,18 @@ func (s *session) judge(failed kgo.FetchError) error {
 	return nil
 }
 
-// awaitFirstRoom is awaitRoom for a client that does not fetch yet. It gives up at the next check.
-func (s *session) awaitFirstRoom(ctx context.Context) bool {
+// awaitSpaceToStart waits until the Queue can take records, before the client begins to fetch. It
+// returns false if ctx ends first, or when the next check of the topics is due.
+func (s *session) awaitSpaceToStart(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, s.o.CheckPeriod)
 	defer cancel()
 	clock.Poll(ctx, longestPause, s.queue.HasRoom)
 	return ctx.Err() == nil
 }
 
-// awaitRoom waits until the Queue has room. It reports false if ctx ends first, or if the records
-// in the client must be given up.
-func (s *session) awaitRoom(ctx context.Context) bool {
+// awaitQueueSpace waits until the Queue can take records, while the client is fetching. It returns
+// false if ctx ends first, or if the records in the client must be given up.
+func (s *session) awaitQueueSpace(ctx context.Context) bool {
 	for checks := 0; !s.queue.HasRoom(); checks++ {
 		pause := backoff.Delay(time.Millisecond, longestPause, checks)
 		if s.isInTheWay() || !clock.Sleep(ctx, pause) {

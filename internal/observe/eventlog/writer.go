@@ -146,7 +146,9 @@ func (w *writer) withEntries(entries []roster.Entry, write func([]record) error)
 	return err
 }
 
-// pauseAfter extends the pause of the roster's entries, after a write with so many of them.
+// pauseAfter extends the pause of the roster's entries, after a write with so many of them. Each
+// costs pausePerEntry, and a quiet time earns credit for up to entryBurst of them. Unlike a
+// rate.Limiter, it accepts a write of any size, and forgives the debt beyond one interval.
 func (w *writer) pauseAfter(entries int) {
 	now := time.Now()
 	w.pausedUntil = later(w.pausedUntil, now.Add(-entryBurst*pausePerEntry))
