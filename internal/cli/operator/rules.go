@@ -229,7 +229,7 @@ func readRules(cmd *cobra.Command, file string) (string, error) {
 	}
 	content, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxRulesText+1))
 	if len(content) > maxRulesText {
-		return "", errors.New("expected at most 256 KiB of rules")
+		return "", fmt.Errorf("expected at most %d KiB of rules", maxRulesText>>10)
 	}
 	return string(content), err
 }
