@@ -20,11 +20,12 @@ const (
 	forLog
 )
 
+// receivers are pointers, because a call through an interface then needs no wrapper.
 var receivers = [...]receiver{
-	forClient:  clientReceiver{},
-	forTenant:  tenantReceiver{},
-	forMailbox: mailboxReceiver{},
-	forLog:     logReceiver{},
+	forClient:  new(clientReceiver),
+	forTenant:  new(tenantReceiver),
+	forMailbox: new(mailboxReceiver),
+	forLog:     new(logReceiver),
 }
 
 // chooseReceiver is called before a session gets a subscription or a mailbox. isMailbox says that
@@ -76,7 +77,7 @@ func (bt *batch) CountLoss(sub *subscriber, cause uint8) {
 type clientReceiver struct{}
 
 // Offer implements router.Receiver.
-func (clientReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcome {
+func (*clientReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcome {
 	fate := bt.leaveToParcel(s)
 	if fate == pending {
 		fate = bt.sendUnlessStored(s, turn, 0)
@@ -92,7 +93,7 @@ func (clientReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcome
 type tenantReceiver struct{}
 
 // Offer implements router.Receiver.
-func (tenantReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcome {
+func (*tenantReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcome {
 	fate := bt.leaveToParcel(s)
 	if fate == pending {
 		fate = bt.sendUnlessStored(s, turn, 0)
@@ -116,7 +117,7 @@ func (tenantReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcome
 type mailboxReceiver struct{}
 
 // Offer implements router.Receiver.
-func (mailboxReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcome {
+func (*mailboxReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcome {
 	fate := bt.selectForMailbox(s)
 	if fate == pending {
 		var minQoS byte
@@ -135,10 +136,10 @@ func (mailboxReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcom
 type logReceiver struct{}
 
 // Offer implements router.Receiver.
-func (logReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcome {
+func (*logReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcome {
 	// An operator can add an ordinary subscription to a closed log, until it is opened again.
 	if !isLog(s) {
-		return mailboxReceiver{}.Offer(bt, s, turn)
+		return receivers[forMailbox].Offer(bt, s, turn)
 	}
 	fate := bt.selectForMailbox(s)
 	if fate == pending {
