@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
-	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/uniomq/unio/internal/storage/integrity"
 	"github.com/uniomq/unio/internal/storage/spool"
@@ -55,20 +53,6 @@ func (r *Replica) compactionThreshold() int {
 // IfLost is the remedy for a machine that has lost a part of its data.
 const IfLost = "run 'unio cluster remove' for this node on another one, and then 'unio cluster " +
 	"join --force' here; if there is no other one, 'unio db salvage' copies what is left"
-
-// receive gives a message to Raft. Raft panics if the leader knows that this machine had more
-// entries than it has now.
-func (r *Replica) receive(g *group, m *raftpb.Message) {
-	defer func() {
-		if p := recover(); p != nil && !strings.HasPrefix(fmt.Sprint(p), "tocommit(") {
-			panic(p)
-		} else if p != nil {
-			r.fail(errors.New("they lack entries that this node has acknowledged, as in an older " +
-				"copy; " + IfLost))
-		}
-	}()
-	_ = g.node.Step(m) // messages of earlier members are errors
-}
 
 // Check returns the error with which Open would refuse the logs in a folder. They may be in use.
 func Check(dir string) error {
@@ -119,51 +103,15 @@ func (r *Replica) Stalled() error {
 // SlowSync returns how long the last sync of the Raft logs has taken if they are slow, or 0.
 func (r *Replica) SlowSync() time.Duration { return r.disk.SlowSync() }
 
-func (r *Replica) writes() bool {
-	return !r.failed.Load() && !r.disk.Behind() && r.Stalled() == nil
-}
+// smallLog is the size in bytes below which the files of a log are not worth a compaction.
+const smallLog = 64 << 10
 
-// sitOut returns when the disk has all that the loop has written, and can take more. Until then no
-// message leaves and no entry is committed, so nobody relies on what is only in memory. The machine
-// owns no shards meanwhile, and to the others it looks as if it were cut off. Calls are still
-// answered. The result is false if the Replica is closed.
-func (r *Replica) sitOut(ticks <-chan time.Time) bool {
-	if r.writes() {
-		return true
+// compact removes the trimmed entries of a group from the files. Pebble does so by itself only when
+// more is written.
+func (r *Replica) compact(group byte) error {
+	from, to := []byte{group, kindEntry}, []byte{group, kindEntry + 1}
+	if size, err := r.db.EstimateDiskUsage(from, to); err != nil || size < smallLog {
+		return err
 	}
-	for _, g := range r.groups {
-		r.stepDown(g)
-	}
-	r.noteLeader()
-	r.forgetReports()
-	for !r.writes() {
-		select {
-		case <-ticks:
-		case <-r.wake:
-		case <-r.stop.Done():
-			return false
-		}
-		r.leases.noteLoop()
-		r.leases.logsOverdue.Store(false)
-		r.mu.Lock()
-		r.inbox.frames, r.inbox.proposals = nil, nil // both are repeated
-		r.mu.Unlock()
-		r.takeInbox()
-		clear(r.out)
-	}
-	return true
-}
-
-// stepDown makes this machine a follower without a leader. A leader goes to the next term, because
-// it cannot gain its shards twice in the same one.
-func (r *Replica) stepDown(g *group) {
-	r.idle[g.number] = false
-	if g.leads() {
-		_ = g.node.Step(&raftpb.Message{ // it fails only for a machine that has left the group
-			Type: raftpb.MsgAppResp.Enum(), From: new(r.o.ID), To: new(r.o.ID),
-			Term: new(g.node.BasicStatus().GetTerm() + 1),
-		})
-	}
-	_ = g.node.ForgetLeader() // it never fails
-	r.releaseLease(g)
+	return r.db.Compact(r.stop, from, to, false)
 }

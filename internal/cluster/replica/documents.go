@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -222,16 +221,6 @@ func (ds *documents) decode(data []byte) error {
 	return d.Err()
 }
 
-// openDocuments reads the documents, and applies what the log has after them. raft gives us only
-// the entries after g.applied.
-func (r *Replica) openDocuments(g *group) error {
-	if err := r.readDocuments(g.log, g.applied); err != nil {
-		return err
-	}
-	r.showDocuments(nil)
-	return nil
-}
-
 // readDocuments sets r.documents to what they are after an entry of the log of the group meta.
 func (r *Replica) readDocuments(log *groupLog, upTo uint64) error {
 	r.documents = &documents{all: make(map[string]Document), last: make(map[uint64]proposed)}
@@ -261,68 +250,3 @@ func (r *Replica) readDocuments(log *groupLog, upTo uint64) error {
 }
 
 func aboutDocuments(entry []byte) bool { return len(entry) > 0 && entry[0] != '{' }
-
-// showDocuments reports all documents that differ from those before.
-func (r *Replica) showDocuments(before map[string]Document) {
-	for name, d := range r.documents.all {
-		if old := before[name]; old.Version != d.Version || old.Start != d.Start {
-			r.o.Document(name, d, 0)
-		}
-	}
-	r.settle()
-}
-
-// loadMeta takes what another machine knows of the cluster.
-func (r *Replica) loadMeta(data []byte) error {
-	members, rest, err := splitMeta(data)
-	if err == nil {
-		err = r.members.decode(members)
-	}
-	if err != nil {
-		return fmt.Errorf("the members of the cluster: %w", err)
-	}
-	before := r.documents.all
-	if err := r.documents.decode(rest); err != nil {
-		return fmt.Errorf("the documents of the cluster: %w", err)
-	}
-	r.showDocuments(before)
-	return r.replaceMembers()
-}
-
-// encodeMeta returns all that the group meta has, for loadMeta of another machine.
-func (r *Replica) encodeMeta() ([]byte, error) {
-	members, err := r.members.encode()
-	return append(wire.AppendText(nil, members), r.documents.encode()...), err
-}
-
-func splitMeta(data []byte) (members, documents []byte, err error) {
-	d := wire.Decoder{P: data}
-	members = d.Bytes(d.Uint())
-	return members, d.P, d.Err()
-}
-
-// trimMeta shortens the log of the group meta. It first writes the documents, and therefore waits
-// until the log is larger than they are.
-func (r *Replica) trimMeta(g *group) {
-	if g.log.bytes >= r.documents.size() {
-		r.cutMeta(g)
-	}
-}
-
-// Purge removes the earlier versions of all documents from the files of the logs, with the limit of
-// disk.Store.Purge. Call it before Close.
-func (r *Replica) Purge(ctx context.Context) error {
-	if !r.call(func() { r.cutMeta(r.groups[meta]) }) {
-		return r.stop.Err()
-	}
-	return r.db.Compact(ctx, []byte{meta}, []byte{meta + 1}, false)
-}
-
-func (r *Replica) cutMeta(g *group) {
-	err := r.db.Set([]byte{meta, kindDocuments}, r.documents.encode(), pebble.NoSync)
-	if err != nil {
-		r.o.Failed(err)
-		return
-	}
-	r.trim(g, g.applied)
-}

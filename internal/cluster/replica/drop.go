@@ -79,19 +79,6 @@ func (r *Replica) drop(g *group) error {
 	return err
 }
 
-// smallLog is the size in bytes below which the files of a log are not worth a compaction.
-const smallLog = 64 << 10
-
-// compact removes the trimmed entries of a group from the files. Pebble does so by itself only when
-// more is written.
-func (r *Replica) compact(group byte) error {
-	from, to := []byte{group, kindEntry}, []byte{group, kindEntry + 1}
-	if size, err := r.db.EstimateDiskUsage(from, to); err != nil || size < smallLog {
-		return err
-	}
-	return r.db.Compact(r.stop, from, to, false)
-}
-
 // takeBack fetches a dropped group, because its leader counts on this machine again.
 func (r *Replica) takeBack(g *group) {
 	if g.dropped && !g.dropping { // otherwise the next heartbeat leads here again

@@ -115,11 +115,6 @@ func (r *Replica) Gather() (absent []byte, err error) {
 	return absent, r.store.Settle()
 }
 
-// complete reports whether the machine has a copy of the group that follows the leader.
-func (g *group) complete(id uint64) bool {
-	return !g.loading && slices.Contains(g.log.conf.GetConfState().GetVoters(), id)
-}
-
 // Copy implements disk.Gatherer. While groups move, it may have to ask again.
 func (r *Replica) Copy(shard byte, read func(io.Reader) error) error {
 	for end := time.Now().Add(copyTime); ; {

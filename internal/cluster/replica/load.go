@@ -9,7 +9,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/uniomq/unio/store"
 )
@@ -277,79 +276,3 @@ func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
 }
 
 var errIncomplete = errors.New("this node has no complete replica itself")
-
-// care looks after a group from time to time: its log, its members and its leader.
-func (r *Replica) care(g *group) {
-	g.ask(r.o.ID)
-	if g.loading {
-		return
-	}
-	r.trimLater(g)
-	if g.leads() {
-		r.changeMembers(g)
-	}
-	r.dropUnneeded(g)
-}
-
-// lagging is how many times longer a log may be while another machine lacks a part of it.
-const lagging = 4
-
-// trimOversized trims the logs without waiting for care, if together they exceed their memory.
-func (r *Replica) trimOversized() {
-	total := 0
-	for _, g := range r.groups[:Groups] {
-		total += g.log.bytes
-	}
-	if total <= Groups*r.o.MaxLog {
-		return
-	}
-	for _, g := range r.groups[:Groups] {
-		if !g.loading {
-			r.trimLater(g)
-		}
-	}
-}
-
-// trimLater removes from a log what is safe in the store. It leaves short logs alone, so that a
-// machine that comes back after a short time need not load everything.
-func (r *Replica) trimLater(g *group) {
-	if g.trimming || g.log.bytes < r.o.MaxLog {
-		return
-	}
-	if g.number == meta {
-		r.trimMeta(g)
-		return
-	}
-	to := g.applied
-	if g.leads() && g.log.bytes < lagging*r.o.MaxLog { // others may still need entries
-		g.node.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
-			to = min(to, pr.Match)
-		})
-	}
-	if first, _ := g.log.FirstIndex(); to < first {
-		return
-	}
-	for _, shard := range g.shards() {
-		r.store.Apply(shard, to, nil)
-	}
-	g.trimming = true
-	r.tasks.Go(func() {
-		err := errors.Join(r.store.Settle(), r.store.Sync())
-		r.post(func(in *inbox) {
-			in.calls = append(in.calls, func() {
-				if g.trimming = false; err == nil && !g.loading {
-					r.trim(g, to)
-				}
-			})
-		})
-	})
-}
-
-func (r *Replica) trim(g *group, to uint64) {
-	if first, _ := g.log.FirstIndex(); to < first {
-		return
-	}
-	if err := g.log.trim(r.db, to); err != nil {
-		r.o.Failed(err)
-	}
-}

@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.etcd.io/raft/v3"
-
 	"github.com/uniomq/unio/internal/lib/sizes"
 )
 
@@ -180,10 +178,4 @@ func (r *Replica) propose(parts []part, wanted func() bool) (refused uint64, ok 
 		}
 	}
 	return 0, false
-}
-
-// noteLeader notes whether the group meta has a leader. A leader that most machines do not hear
-// gives up after some time.
-func (r *Replica) noteLeader() {
-	r.led.Store(r.groups[meta].node.BasicStatus().Lead != raft.None)
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -115,4 +116,20 @@ func (r *Replica) flush() {
 		}
 		delete(r.out, l)
 	}
+}
+
+// senderLoads is a flag beside the number of a group in a frame. A machine follows the log while it
+// fetches the shards, so raft alone would take its copy for complete.
+const senderLoads = 0x80
+
+// appendPart appends a message of a group to a frame.
+func (g *group) appendPart(frame, data []byte) []byte {
+	head := g.number
+	if g.loading || g.retired { // either way it must not be given the group
+		head |= senderLoads
+	}
+	if room := 1 + binary.MaxVarintLen32 + len(data); cap(frame)-len(frame) < room {
+		frame = slices.Grow(frame, max(room, len(frame))) // append would grow it by a quarter.
+	}
+	return append(binary.AppendUvarint(append(frame, head), uint64(len(data))), data...)
 }

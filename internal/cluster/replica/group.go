@@ -1,0 +1,130 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/uniomq/unio/store"
+)
+
+// group is this machine's part of one group.
+type group struct {
+	number       byte
+	node         *raft.RawNode
+	log          *groupLog
+	applied      uint64 // the last committed entry that the group has given us
+	loading      bool   // the shards come from another machine, and are not complete
+	isDistrusted bool   // It is loading because of aloneMark.
+	orphaned     int    // the leader has left: after so many ticks this machine asks for the votes
+	probed       bool   // a follower has sent more than an acknowledgement of entries: see needed
+	leaving      bool   // see transfer
+	retired      bool   // see Retire
+	trimming     bool
+	checking     bool
+	dropped      bool // see dropUnneeded
+	dropping     bool // the shards are being removed
+	unneeded     int  // ticks
+	left         bool // this machine does not belong to the group any more: see dismiss
+	patience     int  // see balance
+	readings     []*reading
+	// whether other machines were loading when they sent their last message
+	loads    map[uint64]bool
+	check    check               // the latest one
+	appended map[uint64]appended // by follower
+	// leaseTerm is the term in which this node was granted the lease, or zero.
+	leaseTerm uint64
+	earned    earnedLease
+	// leaderHeard is the tick of the last message from a leader of the group.
+	leaderHeard int
+	// firstCommitSeen is the commit index in the first append that this node has received.
+	firstCommitSeen uint64
+}
+
+func (g *group) leads() bool { return g.node.BasicStatus().RaftState == raft.StateLeader }
+
+// shards returns the shards of a group.
+func (g *group) shards() []byte { return shardsOf(g.number) }
+
+func shardsOf(group byte) (all []byte) {
+	if group == meta {
+		return nil
+	}
+	for shard := int(group); shard < store.Shards; shard += Groups {
+		all = append(all, byte(shard))
+	}
+	return all
+}
+
+// has reports whether a machine belongs to a group.
+func (g *group) has(id uint64) bool {
+	c := g.log.conf.GetConfState()
+	return slices.Contains(c.GetVoters(), id) || slices.Contains(c.GetLearners(), id) ||
+		slices.Contains(c.GetVotersOutgoing(), id)
+}
+
+// complete reports whether the machine has a copy of the group that follows the leader.
+func (g *group) complete(id uint64) bool {
+	return !g.loading && slices.Contains(g.log.conf.GetConfState().GetVoters(), id)
+}
+
+// behind reports whether a machine lacks the shards, or more than a little of the log.
+func (g *group) behind(id uint64) (behind bool) {
+	behind = true
+	last, _ := g.log.LastIndex()
+	g.node.WithProgress(func(at uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if at == id && pr.State == tracker.StateReplicate && pr.Match+100 >= last {
+			behind = g.loads[id]
+		}
+	})
+	return behind
+}
+
+// settled reports whether a group has the wanted members, and the first one of them leads it.
+func (g *group) settled(leader uint64, wanted []uint64) bool {
+	conf := g.log.conf.GetConfState()
+	if len(wanted) == 0 || wanted[0] != leader || len(conf.GetVoters()) != len(wanted) ||
+		len(conf.GetLearners())+len(conf.GetVotersOutgoing()) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(wanted, func(id uint64) bool {
+		return !slices.Contains(conf.GetVoters(), id)
+	})
+}
+
+func isChange(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal }
+
+// applyChange applies a change of the members of a group.
+func (r *Replica) applyChange(g *group, e *raftpb.Entry) error {
+	var change raftpb.ConfChangeV2
+	if e.GetType() == raftpb.EntryConfChange {
+		var v1 raftpb.ConfChange
+		if err := proto.Unmarshal(e.GetData(), &v1); err != nil {
+			return err
+		}
+		change = *v1.AsV2()
+	} else if err := proto.Unmarshal(e.GetData(), &change); err != nil {
+		return err
+	}
+	return g.log.keepConf(r.db, e.GetIndex(), g.node.ApplyConfChange(&change))
+}
+
+// raftLogger ignores what raft logs. It panics where raft cannot go on.
+type raftLogger struct{}
+
+func (raftLogger) Debug(...any)              {}
+func (raftLogger) Debugf(string, ...any)     {}
+func (raftLogger) Info(...any)               {}
+func (raftLogger) Infof(string, ...any)      {}
+func (raftLogger) Warning(...any)            {}
+func (raftLogger) Warningf(string, ...any)   {}
+func (raftLogger) Error(...any)              {}
+func (raftLogger) Errorf(string, ...any)     {}
+func (raftLogger) Fatal(v ...any)            { panic(fmt.Sprint(v...)) }
+func (raftLogger) Fatalf(f string, v ...any) { panic(fmt.Sprintf(f, v...)) }
+func (raftLogger) Panic(v ...any)            { panic(fmt.Sprint(v...)) }
+func (raftLogger) Panicf(f string, v ...any) { panic(fmt.Sprintf(f, v...)) }

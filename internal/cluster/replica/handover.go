@@ -1,0 +1,93 @@
+package replica
+
+// Unreachable says that the connection to another machine has ended. If that machine led groups,
+// others follow at once, and not only when its silence is noticed.
+func (r *Replica) Unreachable(id uint64) {
+	r.post(func(in *inbox) {
+		in.calls = append(in.calls, func() {
+			delete(r.heard, id)
+			for _, g := range r.groups {
+				g.node.ReportUnreachable(id)
+				delete(g.appended, id)
+				if g.node.BasicStatus().Lead == id {
+					_ = g.node.ForgetLeader()
+					g.orphaned = r.turn(g, id)
+				}
+			}
+		})
+	})
+}
+
+// turn returns after how many ticks this machine should ask for the votes of a group whose leader
+// has left. The machines do so one after the other, so that they do not compete.
+func (r *Replica) turn(g *group, left uint64) int {
+	ticks := 1
+	for _, id := range r.wanted(g) {
+		switch id {
+		case r.o.ID:
+			return ticks
+		case left:
+		default:
+			ticks += 3
+		}
+	}
+	return 0
+}
+
+// HandOver gives the groups that this machine leads to others, if there are any that can lead them.
+// It does not wait for that.
+func (r *Replica) HandOver(which func(group byte) bool) {
+	r.post(func(in *inbox) {
+		in.calls = append(in.calls, func() {
+			for _, g := range r.groups {
+				if !g.leads() || !which(g.number) {
+					continue
+				}
+				for _, id := range g.log.conf.GetConfState().GetVoters() {
+					if id != r.o.ID && !g.behind(id) {
+						r.transfer(g, id)
+						break
+					}
+				}
+			}
+		})
+	})
+}
+
+// Retire is HandOver for all groups of a machine that is about to stop. The others give none back.
+func (r *Replica) Retire() {
+	r.post(func(in *inbox) {
+		in.calls = append(in.calls, func() {
+			for _, g := range r.groups {
+				g.retired = true
+			}
+		})
+	})
+	r.HandOver(func(byte) bool { return true })
+}
+
+// maxTransfers is how many groups are handed over at once. Their clients all log in again.
+const maxTransfers = 4
+
+// transfer makes another node the leader of a group. First the store proposes what it holds back,
+// or clients would get messages again that they have acknowledged.
+func (r *Replica) transfer(g *group, to uint64) {
+	if g.leaving {
+		return
+	}
+	g.leaving = true
+	r.tasks.Go(func() {
+		r.transfers <- struct{}{}
+		defer func() { <-r.transfers }()
+		if r.Closed() {
+			return
+		}
+		r.o.Leaving(g.shards())
+		_ = r.store.Settle() // a store reports its own failure
+		r.call(func() {
+			if g.leaving = false; g.leads() {
+				g.node.TransferLeader(to)
+			}
+		})
+	})
+}

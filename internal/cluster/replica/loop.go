@@ -1,0 +1,248 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+)
+
+// run is the loop of all groups.
+func (r *Replica) run() {
+	t := time.NewTicker(r.o.Tick)
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+			r.tick()
+		case <-r.wake:
+		case <-r.stop.Done():
+			return
+		}
+		r.takeInbox()
+		for more := true; more; {
+			if !r.sitOut(t.C) {
+				return
+			}
+			var err error
+			if more, err = r.process(); err != nil {
+				r.fail(err)
+			}
+		}
+		if !r.sitOut(t.C) {
+			return
+		}
+		r.flush()
+	}
+}
+
+func (r *Replica) tick() {
+	r.ticks++
+	clear(r.idle[:])
+	r.leases.noteLoop()
+	for _, g := range r.groups {
+		if g.leaseTerm != 0 && !r.leases.holds(g.number) {
+			r.stepDown(g)
+		}
+		if g.loading { // Raft does not tick, because it must not lead without its data.
+			r.watchLoading(g)
+			continue
+		}
+		r.grantEarned(g)
+		g.node.Tick()
+		if g.orphaned > 0 {
+			if g.orphaned--; g.orphaned == 0 && g.node.BasicStatus().Lead == raft.None {
+				_ = g.node.Campaign()
+			}
+		}
+	}
+	r.noteLeader()
+	r.assess()
+	if r.ticks%r.o.CheckEvery == 0 {
+		r.proposeCheck()
+	}
+	if r.ticks%r.o.CareEvery == 0 {
+		for _, g := range r.groups {
+			r.care(g)
+		}
+	} else {
+		r.trimOversized()
+	}
+}
+
+// care looks after a group from time to time: its log, its members and its leader.
+func (r *Replica) care(g *group) {
+	g.ask(r.o.ID)
+	if g.loading {
+		return
+	}
+	r.trimLater(g)
+	if g.leads() {
+		r.changeMembers(g)
+	}
+	r.dropUnneeded(g)
+}
+
+func (r *Replica) takeInbox() {
+	r.mu.Lock()
+	in := r.inbox
+	r.inbox = inbox{}
+	r.mu.Unlock()
+	for _, frame := range in.frames {
+		r.step(frame)
+	}
+	r.stepProposals(in.proposals)
+	for _, fn := range in.calls {
+		fn()
+		clear(r.idle[:])
+	}
+}
+
+// ready is what a group has to do.
+type ready struct {
+	g  *group
+	rd raft.Ready
+}
+
+// process does what the groups have to do, with one write to the disk. It reports whether there was
+// something. No heartbeat leaves during a sync, so the loop has no other one for a group.
+func (r *Replica) process() (more bool, err error) {
+	var all []ready
+	b, sync := r.db.NewBatch(), r.unsynced
+	for _, g := range r.groups {
+		if r.idle[g.number] = r.idle[g.number] || !g.node.HasReady(); r.idle[g.number] {
+			continue
+		}
+		rd := g.node.Ready()
+		all = append(all, ready{g, rd})
+		if g.leads() {
+			r.send(g, g.needed(&rd)) // a leader may send before its own disk has the entries
+		}
+		sync = sync || rd.MustSync || !raft.IsEmptySnap(rd.Snapshot) ||
+			slices.ContainsFunc(rd.CommittedEntries, isChange) // see keepConf
+		if err := g.log.write(b, &rd); err != nil {
+			return false, err
+		}
+	}
+	if len(all) == 0 && !sync {
+		return false, b.Close()
+	}
+	if sync && !r.unsynced {
+		r.flush() // so that the others write at the same time
+	}
+	if sync && b.Empty() {
+		err = b.LogData(nil, nil) // Pebble skips an empty batch
+	}
+	err = errors.Join(err, r.db.Apply(b, &pebble.WriteOptions{Sync: sync}), b.Close())
+	if r.unsynced = false; err != nil {
+		return false, err
+	}
+	for _, w := range all {
+		g := w.g
+		if err := g.log.remember(&w.rd); err != nil {
+			return false, err
+		}
+		if !raft.IsEmptySnap(w.rd.Snapshot) {
+			if err := r.loadGroup(g, w.rd.Snapshot); err != nil {
+				return false, err
+			}
+		}
+		if !g.leads() {
+			r.releaseLease(g)
+			r.send(g, w.rd.Messages)
+		}
+		for _, e := range w.rd.CommittedEntries {
+			if err := r.apply(g, e); err != nil {
+				return false, err
+			}
+		}
+		g.answer(w.rd.ReadStates)
+		g.node.Advance(w.rd)
+	}
+	return true, nil
+}
+
+// apply applies a committed entry.
+func (r *Replica) apply(g *group, e *raftpb.Entry) error {
+	g.applied = e.GetIndex()
+	if isChange(e) {
+		return r.applyChange(g, e)
+	}
+	if g.number == meta {
+		clear(r.idle[:])
+		return r.applyMeta(e)
+	}
+	if !g.loading {
+		r.give(e)
+		r.checkAt(g, e)
+	}
+	if g.leads() && e.GetTerm() == g.node.BasicStatus().GetTerm() {
+		r.acquireLease(g)
+	}
+	return nil
+}
+
+// give gives an entry to the store.
+func (r *Replica) give(e *raftpb.Entry) {
+	if data := e.GetData(); len(data) > 0 && e.GetType() == raftpb.EntryNormal {
+		r.store.Apply(data[0], e.GetIndex(), data[1:])
+	}
+}
+
+func (r *Replica) writes() bool {
+	return !r.failed.Load() && !r.disk.Behind() && r.Stalled() == nil
+}
+
+// sitOut returns when the disk has all that the loop has written, and can take more. Until then no
+// message leaves and no entry is committed, so nobody relies on what is only in memory. The machine
+// owns no shards meanwhile, and to the others it looks as if it were cut off. Calls are still
+// answered. The result is false if the Replica is closed.
+func (r *Replica) sitOut(ticks <-chan time.Time) bool {
+	if r.writes() {
+		return true
+	}
+	for _, g := range r.groups {
+		r.stepDown(g)
+	}
+	r.noteLeader()
+	r.forgetReports()
+	for !r.writes() {
+		select {
+		case <-ticks:
+		case <-r.wake:
+		case <-r.stop.Done():
+			return false
+		}
+		r.leases.noteLoop()
+		r.leases.logsOverdue.Store(false)
+		r.mu.Lock()
+		r.inbox.frames, r.inbox.proposals = nil, nil // both are repeated
+		r.mu.Unlock()
+		r.takeInbox()
+		clear(r.out)
+	}
+	return true
+}
+
+// stepDown makes this machine a follower without a leader. A leader goes to the next term, because
+// it cannot gain its shards twice in the same one.
+func (r *Replica) stepDown(g *group) {
+	r.idle[g.number] = false
+	if g.leads() {
+		_ = g.node.Step(&raftpb.Message{ // it fails only for a machine that has left the group
+			Type: raftpb.MsgAppResp.Enum(), From: new(r.o.ID), To: new(r.o.ID),
+			Term: new(g.node.BasicStatus().GetTerm() + 1),
+		})
+	}
+	_ = g.node.ForgetLeader() // it never fails
+	r.releaseLease(g)
+}
+
+// noteLeader notes whether the group meta has a leader. A leader that most machines do not hear
+// gives up after some time.
+func (r *Replica) noteLeader() {
+	r.led.Store(r.groups[meta].node.BasicStatus().Lead != raft.None)
+}

@@ -1,0 +1,201 @@
+package replica
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/uniomq/unio/store/wire"
+)
+
+// Member is a machine of the cluster.
+type Member struct {
+	ID      uint64 `json:"id"`
+	Name    string `json:"name"`
+	Address string `json:"address"` // of its cluster_listener
+	// Leaving says that other machines get its data, and Over within which time its clients go.
+	Leaving bool          `json:"leaving,omitempty"`
+	Over    time.Duration `json:"over,omitempty"`
+	// Front says that it only takes clients, and gets no data.
+	Front bool `json:"front,omitempty"`
+	// Level is the highest level of the format that its program knows: see wire.Newest.
+	Level int `json:"level,omitempty"`
+	// Replicas is its cluster_replicas, and Grows says that its cluster was begun at level 2 or
+	// later: see Replicas.
+	Replicas int  `json:"replicas,omitempty"`
+	Grows    bool `json:"grows,omitempty"`
+	// Zone is its cluster_zone. It is set from clusterlevel.Zones on.
+	Zone string `json:"zone,omitempty"`
+}
+
+// Hosts reports whether the member should have data.
+func (m *Member) Hosts() bool { return !m.Leaving && !m.Front }
+
+// members are the machines of the cluster, by ID. The group meta has them.
+type members map[uint64]Member
+
+func (ms members) encode() ([]byte, error) { return json.Marshal(ms.list()) }
+
+func (ms members) decode(data []byte) error {
+	var all []Member
+	if err := json.Unmarshal(data, &all); err != nil {
+		return err
+	}
+	clear(ms)
+	for _, m := range all {
+		ms[m.ID] = m
+	}
+	return nil
+}
+
+func (ms members) list() []Member {
+	return slices.SortedFunc(
+		maps.Values(ms),
+		func(a, b Member) int { return cmp.Compare(a.ID, b.ID) },
+	)
+}
+
+// level returns the highest level of the format that all members know.
+func (ms members) level() int {
+	least := math.MaxInt
+	for _, m := range ms {
+		least = min(least, m.Level)
+	}
+	if len(ms) == 0 {
+		return 1
+	}
+	return max(1, least) // a member without a level is that of a test
+}
+
+// clearZones gives the members the form in which nodes of an earlier level store them. Otherwise
+// the nodes would disagree about the zones after an upgrade.
+func (ms members) clearZones() {
+	for id, m := range ms {
+		m.Zone = ""
+		ms[id] = m
+	}
+}
+
+// memberChange is an entry of the group meta.
+type memberChange struct {
+	Set    *Member `json:"set,omitempty"`
+	Remove uint64  `json:"remove,omitempty"`
+}
+
+// openMembers reads the members of the cluster, as of the beginning of the log.
+func (r *Replica) openMembers(g *group) error {
+	r.members = make(members)
+	data, closer, err := r.db.Get([]byte{meta, kindMembers})
+	switch {
+	case errors.Is(err, pebble.ErrNotFound):
+		for _, m := range r.o.Founders {
+			r.members[m.ID] = m
+		}
+	case err != nil:
+		return err
+	default:
+		if err := errors.Join(r.members.decode(data), closer.Close()); err != nil {
+			return err
+		}
+	}
+	return r.replaceMembers()
+}
+
+// replaceMembers notes that the members of the cluster have changed. It fails if they all know a
+// level of the format that this program does not know: then it was replaced by an earlier version.
+func (r *Replica) replaceMembers() error {
+	level := r.members.level()
+	if err := wire.CheckLevel(level); err != nil {
+		return err
+	}
+	r.store.SetLevel(level)
+	all := r.members.list()
+	r.hosts, r.zones = nil, make(zones)
+	for _, m := range all {
+		if m.Zone != "" && !m.Front {
+			r.zones[m.ID] = m.Zone
+		}
+		if m.Hosts() {
+			r.hosts = append(r.hosts, m.ID)
+		}
+	}
+	r.places = place(r.hosts, r.zones, Replicas(all))
+	r.memberList.Store(new(slices.Clone(all)))
+	r.o.Changed(all)
+	return nil
+}
+
+// wanted returns the machines that should have a group, first the one that should lead it.
+func (r *Replica) wanted(g *group) []uint64 {
+	if g.number == meta {
+		return byWeight(r.hosts, meta)
+	}
+	return r.places[g.number]
+}
+
+// watching returns the machines that should learn what a group has, without a vote. Machines
+// without data may come and go in any number, so the group meta must not need them. One that leaves
+// learns there that it does.
+func (r *Replica) watching(g *group) (all []uint64) {
+	if g.number != meta || len(r.hosts) == 0 {
+		return nil
+	}
+	for id, m := range r.members {
+		if m.Front || m.Leaving {
+			all = append(all, id)
+		}
+	}
+	return all
+}
+
+// change proposes a change of the members. If it gets lost, the caller must try again: see Members.
+func (r *Replica) change(c memberChange) error {
+	data, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	r.post(func(in *inbox) { in.proposals = append(in.proposals, proposal{meta, data}) })
+	return nil
+}
+
+// Set adds a member to the cluster, or changes it. It does not wait for that.
+func (r *Replica) Set(m Member) error { return r.change(memberChange{Set: &m}) }
+
+// Remove removes a member that has left, or will not come back. Its groups get others instead.
+func (r *Replica) Remove(id uint64) error { return r.change(memberChange{Remove: id}) }
+
+// Replace is Remove and Set in one step.
+func (r *Replica) Replace(old uint64, m Member) error {
+	return r.change(memberChange{Set: &m, Remove: old})
+}
+
+// Members returns the members of the cluster.
+func (r *Replica) Members() []Member { return slices.Clone(*r.memberList.Load()) }
+
+// Lacks reports whether a machine is certainly no member. It asks the leader, because this machine
+// may not know of a new one yet.
+func (r *Replica) Lacks(id uint64) bool {
+	lacks := func() bool {
+		return !slices.ContainsFunc(r.Members(), func(m Member) bool { return m.ID == id })
+	}
+	if !lacks() || !r.led.Load() {
+		return false
+	}
+	_, err := r.current(r.groups[meta])
+	return err == nil && lacks()
+}
+
+// Level returns the level of the format that the cluster uses: see wire.Newest.
+func (r *Replica) Level() int {
+	all := make(members)
+	for _, m := range r.Members() {
+		all[m.ID] = m
+	}
+	return all.level()
+}

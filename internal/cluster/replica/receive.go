@@ -1,0 +1,94 @@
+package replica
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// step gives the messages of a frame to their groups.
+func (r *Replica) step(frame []byte) {
+	for len(frame) > 1 {
+		group, loads := frame[0]&^senderLoads, frame[0]&senderLoads != 0
+		size, n := binary.Uvarint(frame[1:])
+		if int(group) > Groups || n <= 0 || size > uint64(len(frame)-1-n) {
+			r.o.Log.Warn("cluster: ignoring a damaged frame from another node")
+			return
+		}
+		m := new(raftpb.Message)
+		data := frame[1+n : 1+n+int(size)]
+		frame = frame[1+n+int(size):]
+		if err := proto.Unmarshal(data, m); err != nil {
+			r.o.Log.Warn(
+				fmt.Sprintf("cluster: ignoring a damaged message from another node: %v", err),
+			)
+			continue
+		}
+		g := r.groups[group]
+		g.loads[m.GetFrom()], r.idle[g.number] = loads, false
+		g.probed = g.probed || m.GetType() != raftpb.MsgAppResp || m.GetReject()
+		if m.GetType() == raftpb.MsgApp && g.firstCommitSeen == 0 {
+			g.firstCommitSeen = m.GetCommit()
+		}
+		if m.GetType() != raftpb.MsgPreVote { // that is what a machine sends that hears nobody
+			r.heard[m.GetFrom()] = r.ticks
+		}
+		switch {
+		case m.GetType() == checked:
+			r.compare(g, m)
+		case m.GetType() == reported:
+			r.takeReport(m)
+		case m.GetType() == diverged:
+			r.o.Diverged(m.GetFrom())
+		case g.isContradictedBy(m):
+			r.stopDiverged()
+		case !r.dismissed(g, m) && (!g.loading || m.GetType() != raftpb.MsgTimeoutNow):
+			r.receive(g, m)
+		}
+	}
+}
+
+// receive gives a message to Raft. Raft panics if the leader knows that this machine had more
+// entries than it has now.
+func (r *Replica) receive(g *group, m *raftpb.Message) {
+	defer func() {
+		if p := recover(); p != nil && !strings.HasPrefix(fmt.Sprint(p), "tocommit(") {
+			panic(p)
+		} else if p != nil {
+			r.fail(errors.New("they lack entries that this node has acknowledged, as in an older " +
+				"copy; " + IfLost))
+		}
+	}()
+	_ = g.node.Step(m) // messages of earlier members are errors
+}
+
+// A machine that leaves a group may not hear of that: raft drops it when the others know, and says
+// nothing to it from then on. So it goes on to ask for votes. One that has a leader then answers
+// with goodbye, which raft does not use between machines.
+const goodbye = raftpb.MsgUnreachable
+
+// dismissed takes part in this. It reports whether the message is not for raft.
+func (r *Replica) dismissed(g *group, m *raftpb.Message) bool {
+	led := g.node.BasicStatus().Lead != raft.None
+	switch m.GetType() {
+	case goodbye:
+		g.left = !led
+		return true
+	case raftpb.MsgPreVote:
+		if led && !g.has(m.GetFrom()) {
+			r.send(g, []*raftpb.Message{{
+				Type: goodbye.Enum(), From: new(r.o.ID), To: new(m.GetFrom()),
+			}})
+		}
+	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
+		g.left, g.leaderHeard = false, r.ticks
+		r.takeBack(g)
+	default:
+	}
+	return false
+}
