@@ -29,7 +29,7 @@ func (l *groupLog) hasOwnEpoch(applied, epoch uint64) bool {
 }
 
 // hasRunAlone reports whether a broker without a cluster has used a store after these logs.
-func (s *stopped) hasRunAlone(applied, epochs *[store.Shards]uint64) bool {
+func (s *offlineLogs) hasRunAlone(applied, epochs *[store.Shards]uint64) bool {
 	for shard := range store.Shards {
 		n := shard % Groups
 		if !s.loading[n] && s.logs[n].hasOwnEpoch(applied[shard], epochs[shard]) {
@@ -63,7 +63,7 @@ func LastUseOf(logs, storePath string) LastUse {
 	if slices.Max(epochs[:]) <= firstEpoch {
 		return Unrelated
 	}
-	if s := peek(logs); s != nil && s.hasRunAlone(&applied, &epochs) {
+	if s := peekLogs(logs); s != nil && s.hasRunAlone(&applied, &epochs) {
 		return Alone
 	}
 	return AsReplica
@@ -73,7 +73,7 @@ func LastUseOf(logs, storePath string) LastUse {
 // A group with other members must fetch its shards again. It cannot lead meanwhile, so they come
 // from a healthy replica. Any other group goes on with a term that is later than the epochs.
 func (r *Replica) distrustIfAlone() error {
-	s := &stopped{id: r.o.ID, db: r.db, members: make(members)}
+	s := &offlineLogs{id: r.o.ID, db: r.db, members: make(members)}
 	if err := s.read(); err != nil {
 		return err
 	}
@@ -90,14 +90,14 @@ func (r *Replica) distrustIfAlone() error {
 	for n, l := range s.logs[:Groups] {
 		isOnlyVoter := slices.Equal(l.conf.GetConfState().GetVoters(), []uint64{s.id})
 		switch {
-		case !s.has(n) || s.loading[n]:
+		case !s.hasReplica(n) || s.loading[n]:
 		case !isOnlyVoter:
 			err = errors.Join(err, b.Set([]byte{byte(n), kindLoad}, []byte(aloneMark), nil))
 		case firstEpoch+l.hard.GetTerm() < latest:
 			hard := &raftpb.HardState{
 				Term: new(latest - firstEpoch), Commit: new(l.hard.GetCommit()),
 			}
-			err = errors.Join(err, set(b, []byte{byte(n), kindHard}, hard))
+			err = errors.Join(err, setProto(b, []byte{byte(n), kindHard}, hard))
 		}
 	}
 	if err != nil {
@@ -123,25 +123,25 @@ func (r *Replica) Distrusted() int { return int(r.distrusted.Load()) }
 func Finish(
 	dir string, id uint64, into *disk.Store, applies bool,
 ) (_ map[string]Document, err error) {
-	s, err := openStopped(dir, id, true)
+	s, err := openOffline(dir, id, true)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	r := &Replica{db: s.db, store: into}
 	for n, l := range s.logs[:Groups] {
-		entries, err := l.all()
+		entries, err := l.allEntries()
 		if err != nil {
 			return nil, fmt.Errorf("group %d: %w", n, err)
 		}
 		for _, e := range entries {
 			if applies {
-				r.give(e)
+				r.applyToStore(e)
 			}
 		}
 	}
-	last, _ := s.logs[meta].LastIndex()
-	if err := r.readDocuments(s.logs[meta], last); err != nil {
+	last, _ := s.logs[metaGroup].LastIndex()
+	if err := r.readDocuments(s.logs[metaGroup], last); err != nil {
 		return nil, err
 	}
 	return r.documents.all, errors.Join(into.Settle(), into.Sync())

@@ -7,7 +7,7 @@ import (
 )
 
 // changeMembers brings the members of a group nearer to the wanted ones. Only the leader calls it,
-// and raft allows one change at a time.
+// and Raft allows one change at a time.
 func (r *Replica) changeMembers(g *group) {
 	conf := g.log.conf.GetConfState()
 	wanted, watching := r.wanted(g), r.watching(g)
@@ -34,13 +34,13 @@ func (r *Replica) changeMembers(g *group) {
 	ready := r.majority(wanted) // otherwise the change would cost the group its quorum
 	for _, id := range wanted {
 		switch {
-		case g.loads[id] && g.has(id):
+		case g.isPeerLoading[id] && g.hasMember(id):
 			ready = false
 		case slices.Contains(conf.GetVoters(), id):
 		case !slices.Contains(conf.GetLearners(), id):
 			add(raftpb.ConfChangeAddLearnerNode, id) // it gets the data before it has a vote
 			ready = false
-		case g.behind(id):
+		case g.isBehind(id):
 			ready = false
 		default:
 			add(raftpb.ConfChangeAddNode, id)
@@ -48,11 +48,11 @@ func (r *Replica) changeMembers(g *group) {
 	}
 	if !ready { // only new learners
 		change.Changes = slices.DeleteFunc(change.Changes, func(c *raftpb.ConfChangeSingle) bool {
-			return g.has(c.GetNodeId())
+			return g.hasMember(c.GetNodeId())
 		})
 	} else {
 		for _, id := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
-			stays := id == r.o.ID && g.number != meta // it hands over its clients first
+			stays := id == r.o.ID && g.number != metaGroup // it hands over its clients first
 			if !stays && !slices.Contains(wanted, id) && !slices.Contains(watching, id) {
 				add(raftpb.ConfChangeRemoveNode, id)
 			}
@@ -66,36 +66,36 @@ func (r *Replica) changeMembers(g *group) {
 		r.balance(g, wanted)
 		return
 	}
-	for _, id := range wanted { // the next leader removes this machine
-		if r.hears(id) && !g.behind(id) {
-			r.transfer(g, id)
+	for _, id := range wanted { // the next leader removes this node
+		if r.hears(id) && !g.isBehind(id) {
+			r.transferLeadership(g, id)
 			return
 		}
 	}
 }
 
-// balance gives a group to the machine that should lead it, so that each leads about as many. It
-// does that only when the other machine has been there for some time, because a move delays
+// balance gives a group to the node that should lead it, so that each leads about as many. It
+// does that only when the other node has been there for some time, because a move delays
 // clients.
 func (r *Replica) balance(g *group, wanted []uint64) {
 	to := wanted[0]
-	if to == r.o.ID || g.behind(to) || r.o.Unreachable(to) {
+	if to == r.o.ID || g.isBehind(to) || r.o.Unreachable(to) {
 		g.patience = 0
 		return
 	}
 	if g.patience += r.o.CareEvery; g.patience > balanceAfter || r.ticks < r.hurry {
 		g.patience = 0
-		r.transfer(g, to)
+		r.transferLeadership(g, to)
 	}
 }
 
-// balanceAfter is for how many ticks care must find that another machine should lead.
+// balanceAfter is for how many ticks care must find that another node should lead.
 const balanceAfter = 100
 
 // hurryTicks is for how long Balance has an effect.
 const hurryTicks = 600
 
-// Balance makes groups that this machine leads move at once to the machines that should lead them.
+// Balance makes groups that this node leads move at once to the nodes that should lead them.
 func (r *Replica) Balance() {
 	r.post(func(in *inbox) {
 		in.calls = append(in.calls, func() { r.hurry = r.ticks + hurryTicks })

@@ -8,24 +8,24 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// The copies of a shard must be equal. Only a bug or a faulty machine makes them differ, and nobody
+// The copies of a shard must be equal. Only a bug or a faulty node makes them differ, and nobody
 // would notice that before the next failover. So a leader sometimes adds an entry to the log that
-// has nothing but a shard. Each machine makes a hash of this shard as of that entry, and sends it
+// has nothing but a shard. Each node makes a hash of this shard as of that entry, and sends it
 // to the others.
 
-// checked is the type of the message with a hash. Raft does not use it between machines.
-const checked = raftpb.MsgCheckQuorum
+// msgHash is the type of the message with a hash. Raft does not use it between nodes.
+const msgHash = raftpb.MsgCheckQuorum
 
 // check is what is known of one such entry.
 type check struct {
 	index  uint64
-	hashes map[uint64][]byte // by machine
+	hashes map[uint64][]byte // by node
 }
 
-// Differences returns how often the copy of another machine was not equal to that of this one.
+// Differences returns how often the copy of another node was not equal to that of this one.
 func (r *Replica) Differences() int64 { return r.differences.Load() }
 
-// proposeCheck begins the check of a random shard that this machine owns.
+// proposeCheck begins the check of a random shard that this node owns.
 func (r *Replica) proposeCheck() {
 	var own []byte
 	for _, g := range r.groups {
@@ -41,7 +41,7 @@ func (r *Replica) proposeCheck() {
 // checkAt makes the hash that an entry asks for, if it does. The store has just got the entry.
 func (r *Replica) checkAt(g *group, e *raftpb.Entry) {
 	last, _ := g.log.LastIndex()
-	if len(e.GetData()) != 1 || g.checking || e.GetIndex()+recent < last {
+	if len(e.GetData()) != 1 || g.checking || e.GetIndex()+maxCheckLag < last {
 		return
 	}
 	g.checking = true
@@ -59,14 +59,14 @@ func (r *Replica) checkAt(g *group, e *raftpb.Entry) {
 	})
 }
 
-// recent is how many entries may follow a check that a machine still takes part in.
-const recent = 100
+// maxCheckLag is how many entries may follow a check that a node still takes part in.
+const maxCheckLag = 100
 
-// tell gives a hash to all machines of a group, also to this one.
+// tell gives a hash to all nodes of a group, also to this one.
 func (r *Replica) tell(g *group, index uint64, hash []byte) {
 	for _, id := range g.log.conf.GetConfState().GetVoters() {
 		m := &raftpb.Message{
-			Type: checked.Enum(), From: new(r.o.ID), To: new(id), Index: new(index), Context: hash,
+			Type: msgHash.Enum(), From: new(r.o.ID), To: new(id), Index: new(index), Context: hash,
 		}
 		if id == r.o.ID {
 			r.compare(g, m)
@@ -76,7 +76,7 @@ func (r *Replica) tell(g *group, index uint64, hash []byte) {
 	}
 }
 
-// compare takes the hash of a machine, and compares those of others with that of this one.
+// compare takes the hash of a node, and compares those of others with that of this one.
 func (r *Replica) compare(g *group, m *raftpb.Message) {
 	if m.GetIndex() < g.check.index {
 		return

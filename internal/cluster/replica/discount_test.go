@@ -20,7 +20,7 @@ func healthAfter(nodes uint64, voters []uint64, lost ...uint64) Health {
 	r.places[0] = voters
 	for n := range r.groups {
 		r.groups[n] = &group{log: &groupLog{conf: &raftpb.SnapshotMetadata{ConfState: conf}}}
-		r.views[n] = view{by: 2, spare: len(voters) / 2, copies: len(voters)}
+		r.views[n] = groupReport{by: 2, spare: len(voters) / 2, copies: len(voters)}
 	}
 	r.sumUp()
 	return r.Health()

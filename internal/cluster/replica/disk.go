@@ -42,15 +42,15 @@ func (r *Replica) openDisk() (err error) {
 // and most entries are trimmed soon, so later compactions save work. They leave up to five
 // memtables of trimmed entries on the disk, which a small volume cannot spare.
 func (r *Replica) compactionThreshold() int {
-	const usual, late, roomy = 4, 12, 1 << 30
+	const usual, late, minFreeBytes = 4, 12, 1 << 30
 	usage, err := r.o.FS.GetDiskUsage(r.o.Dir)
-	if err != nil || usage.AvailBytes < roomy {
+	if err != nil || usage.AvailBytes < minFreeBytes {
 		return usual
 	}
 	return late
 }
 
-// IfLost is the remedy for a machine that has lost a part of its data.
+// IfLost is the remedy for a node that has lost a part of its data.
 const IfLost = "run 'unio cluster remove' for this node on another one, and then 'unio cluster " +
 	"join --force' here; if there is no other one, 'unio db salvage' copies what is left"
 
@@ -92,7 +92,7 @@ func (f fatal) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-// Stalled returns why this machine takes no part in the groups for now, or nil.
+// Stalled returns why this node takes no part in the groups for now, or nil.
 func (r *Replica) Stalled() error {
 	if r.frozen.Load() {
 		return ErrFrozen

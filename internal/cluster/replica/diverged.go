@@ -13,9 +13,9 @@ import (
 // entries. Only a node that still has these entries can tell. It must not go on, because its store
 // has applied them, and its data is all that is left of them.
 
-// diverged is the type of the message with which such a node informs the others. Raft does not use
-// it between nodes.
-const diverged = raftpb.MsgBeat
+// msgDiverged is the type of the message with which such a node informs the others. Raft does not
+// use it between nodes.
+const msgDiverged = raftpb.MsgBeat
 
 var errDiverged = errors.New("they have acknowledged writes that the other nodes have lost, " +
 	"because one of those has started from an old copy of its disk. Keep a copy of this node's " +
@@ -61,8 +61,8 @@ func (r *Replica) stopDiverged() {
 	}
 	for id := range r.members {
 		if id != r.o.ID && r.members.level() >= clusterlevel.Divergence {
-			r.send(r.groups[meta],
-				[]*raftpb.Message{{Type: diverged.Enum(), From: new(r.o.ID), To: new(id)}})
+			r.send(r.groups[metaGroup],
+				[]*raftpb.Message{{Type: msgDiverged.Enum(), From: new(r.o.ID), To: new(id)}})
 		}
 	}
 	r.flush()

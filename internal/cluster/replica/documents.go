@@ -15,7 +15,7 @@ import (
 // MaxDocument is the size of the largest document, in bytes.
 const MaxDocument = 32 << 20
 
-// A Document is a text that all machines of the cluster have, such as a file of users. The text is
+// A Document is a text that all nodes of the cluster have, such as a file of users. The text is
 // Data, changed by Commands, one after the other. Only who uses the document knows what a command
 // does. Nobody changes the slices any more.
 type Document struct {
@@ -45,7 +45,7 @@ type Change struct {
 type Kind byte
 
 const (
-	// Nothing changes nothing. When it is done, this machine has all that was done before it.
+	// Nothing changes nothing. When it is done, this node has all that was done before it.
 	Nothing Kind = iota
 	// Replace makes Data the text. The document must still have the Version.
 	Replace
@@ -56,36 +56,36 @@ const (
 	Condense
 )
 
-// documents are what the group meta has besides the members. Only the loop uses them.
+// documents are what the meta group has besides the members. Only the loop uses them.
 type documents struct {
 	all  map[string]Document
-	last map[uint64]proposed // by machine
+	last map[uint64]lastProposal // by node
 }
 
-// proposed is what a machine has proposed last.
-type proposed struct {
+// lastProposal is what a node has proposed last.
+type lastProposal struct {
 	number  uint64 // higher than all before it, so that copies of an entry can be ignored
 	refused uint64 // a bit for each Change that had no effect
-	begun   []byte // the first parts of a long Data
+	partial []byte // the first parts of a long Data
 }
 
-// part is a Change, or a part of one with a long Data.
-type part struct {
+// changePart is a Change, or a part of one with a long Data.
+type changePart struct {
 	Change
-	after uint64 // how many bytes have come in earlier parts
-	more  bool   // others follow
+	offset uint64 // how many bytes have come in earlier parts
+	more   bool   // others follow
 }
 
-// An entry of the group meta begins with its level (see wire.Newest), or it is JSON and about a
+// An entry of the meta group begins with its level (see wire.Newest), or it is JSON and about a
 // member.
 const documentsLevel = 1
 
 // moreFlag is set in the kind of a part that others follow.
 const moreFlag = 0x80
 
-// entryOf returns an entry with changes of a machine.
-func entryOf(machine, number uint64, parts []part) []byte {
-	b := binary.AppendUvarint([]byte{documentsLevel}, machine)
+// entryOf returns an entry with changes of a node.
+func entryOf(node, number uint64, parts []changePart) []byte {
+	b := binary.AppendUvarint([]byte{documentsLevel}, node)
 	b = binary.AppendUvarint(b, number)
 	for i := range parts {
 		p := &parts[i]
@@ -94,7 +94,7 @@ func entryOf(machine, number uint64, parts []part) []byte {
 			kind |= moreFlag
 		}
 		b = wire.AppendText(append(b, kind), p.Name)
-		b = binary.AppendUvarint(binary.AppendUvarint(b, p.Version), p.after)
+		b = binary.AppendUvarint(binary.AppendUvarint(b, p.Version), p.offset)
 		b = wire.AppendText(b, p.Data)
 	}
 	return b
@@ -108,15 +108,15 @@ func (ds *documents) apply(
 	if err := wire.CheckLevel(int(d.Byte())); err != nil {
 		return err
 	}
-	machine := d.Uint()
-	last := proposed{number: d.Uint(), begun: ds.last[machine].begun}
-	if d.Bad || last.number <= ds.last[machine].number {
+	node := d.Uint()
+	last := lastProposal{number: d.Uint(), partial: ds.last[node].partial}
+	if d.Bad || last.number <= ds.last[node].number {
 		return d.Err()
 	}
 	for i := 0; len(d.P) > 0; i++ {
 		kind := d.Byte()
-		p := part{more: kind&moreFlag != 0}
-		p.Kind, p.Name, p.Version, p.after = Kind(kind&^moreFlag), d.Text(), d.Uint(), d.Uint()
+		p := changePart{more: kind&moreFlag != 0}
+		p.Kind, p.Name, p.Version, p.offset = Kind(kind&^moreFlag), d.Text(), d.Uint(), d.Uint()
 		p.Data = d.Bytes(d.Uint())
 		if p.Kind > Condense {
 			return &wire.UnknownError{Op: kind, Version: documentsLevel}
@@ -124,33 +124,33 @@ func (ds *documents) apply(
 		if d.Bad {
 			return d.Err()
 		}
-		if !ds.take(&last, &p) {
+		if !ds.applyPart(&last, &p) {
 			last.refused |= 1 << i
 		} else if !p.more && p.Kind != Nothing {
-			changed(p.Name, ds.all[p.Name], machine)
+			changed(p.Name, ds.all[p.Name], node)
 		}
 	}
-	ds.last[machine] = last
+	ds.last[node] = last
 	return nil
 }
 
-// take takes one part, and returns false if it has no effect. The last part brings the Change.
-func (ds *documents) take(last *proposed, p *part) bool {
-	if p.after == 0 {
-		last.begun = nil
+// applyPart takes one part, and returns false if it has no effect. The last part brings the Change.
+func (ds *documents) applyPart(last *lastProposal, p *changePart) bool {
+	if p.offset == 0 {
+		last.partial = nil
 	}
-	if uint64(len(last.begun)) != p.after {
+	if uint64(len(last.partial)) != p.offset {
 		return false
 	}
-	last.begun = append(last.begun, p.Data...)
+	last.partial = append(last.partial, p.Data...)
 	if p.more {
 		return true
 	}
-	p.Data, last.begun = last.begun, nil
-	return ds.change(&p.Change)
+	p.Data, last.partial = last.partial, nil
+	return ds.applyChange(&p.Change)
 }
 
-func (ds *documents) change(c *Change) bool {
+func (ds *documents) applyChange(c *Change) bool {
 	d := ds.all[c.Name]
 	switch c.Kind {
 	case Nothing:
@@ -194,16 +194,16 @@ func (ds *documents) encode() []byte {
 			b = wire.AppendText(b, c)
 		}
 	}
-	for machine, p := range ds.last {
-		b = binary.AppendUvarint(binary.AppendUvarint(b, machine), p.number)
-		b = wire.AppendText(binary.AppendUvarint(b, p.refused), p.begun)
+	for node, p := range ds.last {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, node), p.number)
+		b = wire.AppendText(binary.AppendUvarint(b, p.refused), p.partial)
 	}
 	return b
 }
 
 func (ds *documents) decode(data []byte) error {
 	d := wire.Decoder{P: slices.Clone(data)}
-	ds.all, ds.last = make(map[string]Document), make(map[uint64]proposed)
+	ds.all, ds.last = make(map[string]Document), make(map[uint64]lastProposal)
 	for n := d.Uint(); n > 0 && !d.Bad; n-- {
 		name := d.Text()
 		doc := Document{Version: d.Uint(), Start: d.Uint(), Data: slices.Clip(d.Bytes(d.Uint()))}
@@ -213,18 +213,18 @@ func (ds *documents) decode(data []byte) error {
 		ds.all[name] = doc
 	}
 	for len(d.P) > 0 {
-		machine := d.Uint()
+		node := d.Uint()
 		// a copy, because more is appended to it
-		p := proposed{number: d.Uint(), refused: d.Uint(), begun: []byte(d.Text())}
-		ds.last[machine] = p
+		p := lastProposal{number: d.Uint(), refused: d.Uint(), partial: []byte(d.Text())}
+		ds.last[node] = p
 	}
 	return d.Err()
 }
 
-// readDocuments sets r.documents to what they are after an entry of the log of the group meta.
+// readDocuments sets r.documents to what they are after an entry of the log of the meta group.
 func (r *Replica) readDocuments(log *groupLog, upTo uint64) error {
-	r.documents = &documents{all: make(map[string]Document), last: make(map[uint64]proposed)}
-	data, closer, err := r.db.Get([]byte{meta, kindDocuments})
+	r.documents = &documents{all: make(map[string]Document), last: make(map[uint64]lastProposal)}
+	data, closer, err := r.db.Get([]byte{metaGroup, kindDocuments})
 	if err == nil {
 		err = errors.Join(r.documents.decode(data), closer.Close())
 	}

@@ -10,24 +10,24 @@ import (
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
-// A machine drops its copy of a group that has moved to others. It keeps its term and its vote, and
-// the group counts as loading. So if the group ever comes back, the machine fetches the shards.
+// A node drops its copy of a group that has moved to others. It keeps its term and its vote, and
+// the group counts as loading. So if the group ever comes back, the node fetches the shards.
 
 // droppedMark is the value of kindLoad for such a group. It needs level 2.
 const droppedMark = "dropped"
 
-// dropAfter is for how many ticks the leader must report that the machine is not needed.
+// dropAfter is for how many ticks the leader must report that the node is not needed.
 const dropAfter = 100
 
 // dropUnneeded drops a group if that is due. care calls it.
 func (r *Replica) dropUnneeded(g *group) {
 	v := r.views[g.number]
-	if g.number == meta || g.applied == 0 || !v.foreign || r.ticks-v.at > r.silentTicks() ||
+	if g.number == metaGroup || g.applied == 0 || !v.excludesSelf || r.ticks-v.at > r.silentTicks() ||
 		v.copies < len(r.wanted(g)) || slices.Contains(r.wanted(g), r.o.ID) {
-		g.unneeded = 0
+		g.unneededTicks = 0
 		return
 	}
-	if g.unneeded += r.o.CareEvery; g.unneeded <= dropAfter || g.trimming || g.checking {
+	if g.unneededTicks += r.o.CareEvery; g.unneededTicks <= dropAfter || g.trimming || g.checking {
 		return
 	}
 	r.beginDrop(g)
@@ -50,7 +50,7 @@ func (r *Replica) beginDrop(g *group) {
 		r.o.Failed(err)
 		return
 	}
-	g.loading, g.dropped, g.unneeded = true, true, 0
+	g.loading, g.dropped, g.unneededTicks = true, true, 0
 	r.endDistrust(g)
 	r.trim(g, g.applied)
 	r.dropLater(g)
@@ -60,7 +60,7 @@ func (r *Replica) beginDrop(g *group) {
 func (r *Replica) dropLater(g *group) {
 	g.dropping = true
 	r.tasks.Go(func() {
-		if err := r.drop(g); err != nil && r.stop.Err() == nil { // the next start tries again
+		if err := r.removeReplica(g); err != nil && r.stop.Err() == nil { // the next start tries again
 			r.o.Log.Warn(fmt.Sprintf("cluster: the old replica of group %d was not removed: "+
 				"%v", g.number, err))
 		}
@@ -68,7 +68,7 @@ func (r *Replica) dropLater(g *group) {
 	})
 }
 
-func (r *Replica) drop(g *group) error {
+func (r *Replica) removeReplica(g *group) error {
 	if err := r.db.LogData(nil, pebble.Sync); err != nil { // the mark comes first
 		return err
 	}
@@ -79,8 +79,8 @@ func (r *Replica) drop(g *group) error {
 	return err
 }
 
-// takeBack fetches a dropped group, because its leader counts on this machine again.
-func (r *Replica) takeBack(g *group) {
+// refetchDropped fetches a dropped group, because its leader counts on this node again.
+func (r *Replica) refetchDropped(g *group) {
 	if g.dropped && !g.dropping { // otherwise the next heartbeat leads here again
 		g.dropped = false
 		r.fetchLater(g)

@@ -10,11 +10,11 @@ import (
 )
 
 func TestTheLogsKeepTheirLevel(t *testing.T) {
-	var parts []part
+	var parts []changePart
 	for kind := Nothing; kind <= Condense; kind++ {
-		parts = append(parts, part{
+		parts = append(parts, changePart{
 			Change: Change{Kind: kind, Name: "bans", Version: 3, Data: []byte("text")},
-			after:  4, more: kind == Append,
+			offset: 4, more: kind == Append,
 		})
 	}
 	all := members{7: {ID: 7, Name: "a", Address: "a:1", Level: 1}}
@@ -22,7 +22,7 @@ func TestTheLogsKeepTheirLevel(t *testing.T) {
 		all: map[string]Document{
 			"bans": {Version: 3, Start: 2, Data: []byte("text"), Commands: [][]byte{{1}}},
 		},
-		last: map[uint64]proposed{7: {number: 8, refused: 2, begun: []byte("te")}},
+		last: map[uint64]lastProposal{7: {number: 8, refused: 2, partial: []byte("te")}},
 	}}
 	snapshot, err := r.encodeMeta()
 	if err != nil {
@@ -30,13 +30,13 @@ func TestTheLogsKeepTheirLevel(t *testing.T) {
 	}
 	changes := golden.Shape("change", reflect.TypeFor[memberChange]())
 	golden.Level(t, "logs", slices.Concat(changes, []string{
-		fmt.Sprint("groups ", Groups, ", meta ", meta),
+		fmt.Sprint("groups ", Groups, ", meta ", metaGroup),
 		fmt.Sprintf("documents %x", entryOf(7, 8, parts)),
 		fmt.Sprintf("snapshot %x", snapshot),
 		fmt.Sprintf("message %x", (&group{number: 5, loading: true}).appendPart(nil, []byte("raft"))),
-		fmt.Sprint("own messages ", checked, goodbye),
+		fmt.Sprint("own messages ", msgHash, msgGoodbye),
 		fmt.Sprintf("mark %c %s", kindLoad, droppedMark),
-		fmt.Sprintf("report %v: group|%x spare copies", reported, foreign),
+		fmt.Sprintf("report %v: group|%x spare copies", msgReport, flagNotMember),
 		fmt.Sprintf("keys %x %c", entryKey(5, 9),
 			[]byte{kindBase, kindHard, kindConf, kindMembers, kindDocuments, kindLoad}),
 	}))

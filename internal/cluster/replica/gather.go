@@ -14,51 +14,51 @@ import (
 
 var _ disk.Gatherer = (*Replica)(nil)
 
-// reading is somebody who waits until this machine has applied what a group had committed when he
-// asked. A machine that is no leader, or not any more, asks the others for that.
-type reading struct {
-	number uint64 // no other machine has a reading with the same one
+// pendingRead is somebody who waits until this node has applied what a group had committed when he
+// asked. A node that is no leader, or not any more, asks the others for that.
+type pendingRead struct {
+	number uint64 // no other node has a reading with the same one
 	index  uint64 // that must be applied; 0: nobody has answered yet
-	// done gets nil at the end, or the group if it has left this machine meanwhile
+	// done gets nil at the end, or the group if it has left this node meanwhile
 	done chan<- *group
 }
 
-// readTime is how long a group may take to say what it has committed.
-const readTime = 30 * time.Second
+// readTimeout is how long a group may take to say what it has committed.
+const readTimeout = 30 * time.Second
 
-// errSilent is the error if a group has no leader.
-var errSilent = errors.New("the cluster has no quorum")
+// errNoQuorum is the error if a group has no leader.
+var errNoQuorum = errors.New("the cluster has no quorum")
 
-// current waits until this machine has applied what some groups have committed until now. It
-// returns the groups that have left this machine meanwhile.
-func (r *Replica) current(all ...*group) (gone []*group, err error) {
+// awaitCommitted waits until this node has applied what some groups have committed until now. It
+// returns the groups that have left this node meanwhile.
+func (r *Replica) awaitCommitted(all ...*group) (gone []*group, err error) {
 	done := make(chan *group, len(all))
 	if !r.call(func() {
 		for _, g := range all {
-			r.readings++
-			g.readings = append(g.readings, &reading{number: r.readings, done: done})
-			g.ask(r.o.ID)
+			r.lastReadID++
+			g.reads = append(g.reads, &pendingRead{number: r.lastReadID, done: done})
+			g.requestReadIndexes(r.o.ID)
 		}
 	}) {
 		return nil, r.stop.Err()
 	}
 	defer r.call(func() { // after an error some are left
 		for _, g := range all {
-			g.readings = slices.DeleteFunc(g.readings, func(rd *reading) bool {
-				return rd.done == done
+			g.reads = slices.DeleteFunc(g.reads, func(read *pendingRead) bool {
+				return read.done == done
 			})
 		}
 	})
-	late := time.NewTimer(readTime)
-	defer late.Stop()
+	timeout := time.NewTimer(readTimeout)
+	defer timeout.Stop()
 	for range all {
 		select {
 		case g := <-done:
 			if g != nil {
 				gone = append(gone, g)
 			}
-		case <-late.C:
-			return nil, errSilent
+		case <-timeout.C:
+			return nil, errNoQuorum
 		case <-r.stop.Done():
 			return nil, r.stop.Err()
 		}
@@ -66,34 +66,34 @@ func (r *Replica) current(all ...*group) (gone []*group, err error) {
 	return gone, nil
 }
 
-// ask asks the group what it has committed, for all readings that have no answer. Questions may get
-// lost: then care asks again.
-func (g *group) ask(id uint64) {
-	g.readings = slices.DeleteFunc(g.readings, func(rd *reading) bool {
-		if g.number != meta && !g.complete(id) { // nobody would answer
-			rd.done <- g
+// requestReadIndexes asks the group what it has committed, for all readings that have no answer.
+// Questions may get lost: then care asks again.
+func (g *group) requestReadIndexes(id uint64) {
+	g.reads = slices.DeleteFunc(g.reads, func(read *pendingRead) bool {
+		if g.number != metaGroup && !g.isCompleteVoter(id) { // nobody would answer
+			read.done <- g
 			return true
 		}
-		if rd.index == 0 {
-			g.node.ReadIndex(binary.BigEndian.AppendUint64(nil, rd.number))
+		if read.index == 0 {
+			g.node.ReadIndex(binary.BigEndian.AppendUint64(nil, read.number))
 		}
 		return false
 	})
 }
 
-// answer ends the readings whose index is applied.
-func (g *group) answer(all []raft.ReadState) {
+// completeReads ends the readings whose index is applied.
+func (g *group) completeReads(all []raft.ReadState) {
 	for _, s := range all {
-		for _, rd := range g.readings {
-			if binary.BigEndian.Uint64(s.RequestCtx) == rd.number {
-				rd.index = s.Index
+		for _, read := range g.reads {
+			if binary.BigEndian.Uint64(s.RequestCtx) == read.number {
+				read.index = s.Index
 			}
 		}
 	}
-	g.readings = slices.DeleteFunc(g.readings, func(rd *reading) bool {
-		ends := rd.index > 0 && g.applied >= rd.index
+	g.reads = slices.DeleteFunc(g.reads, func(read *pendingRead) bool {
+		ends := read.index > 0 && g.applied >= read.index
 		if ends {
-			rd.done <- nil
+			read.done <- nil
 		}
 		return ends
 	})
@@ -101,11 +101,11 @@ func (g *group) answer(all []raft.ReadState) {
 
 // Gather implements disk.Gatherer.
 func (r *Replica) Gather() (absent []byte, err error) {
-	// a machine that has just joined does not know the others yet
-	if _, err := r.current(r.groups[meta]); err != nil {
+	// a node that has just joined does not know the others yet
+	if _, err := r.awaitCommitted(r.groups[metaGroup]); err != nil {
 		return nil, err
 	}
-	gone, err := r.current(r.groups[:Groups]...)
+	gone, err := r.awaitCommitted(r.groups[:Groups]...)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (r *Replica) Gather() (absent []byte, err error) {
 
 // Copy implements disk.Gatherer. While groups move, it may have to ask again.
 func (r *Replica) Copy(shard byte, read func(io.Reader) error) error {
-	for end := time.Now().Add(copyTime); ; {
+	for end := time.Now().Add(copyTimeout); ; {
 		err := r.copyOnce(shard, read)
 		if err == nil || time.Now().After(end) {
 			return err
@@ -130,10 +130,10 @@ func (r *Replica) Copy(shard byte, read func(io.Reader) error) error {
 	}
 }
 
-// copyTime is for how long Copy asks other machines again.
-const copyTime = 30 * time.Second
+// copyTimeout is for how long Copy asks other nodes again.
+const copyTimeout = 30 * time.Second
 
-// copyOnce asks each machine once.
+// copyOnce asks each node once.
 func (r *Replica) copyOnce(shard byte, read func(io.Reader) error) error {
 	var from []uint64
 	r.call(func() {
@@ -144,7 +144,7 @@ func (r *Replica) copyOnce(shard byte, read func(io.Reader) error) error {
 			}
 		}
 	})
-	last := errSilent
+	last := errNoQuorum
 	for _, id := range from {
 		if id == r.o.ID {
 			continue

@@ -12,30 +12,30 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// group is this machine's part of one group.
+// group is this node's part of one group.
 type group struct {
-	number       byte
-	node         *raft.RawNode
-	log          *groupLog
-	applied      uint64 // the last committed entry that the group has given us
-	loading      bool   // the shards come from another machine, and are not complete
-	isDistrusted bool   // It is loading because of aloneMark.
-	orphaned     int    // the leader has left: after so many ticks this machine asks for the votes
-	probed       bool   // a follower has sent more than an acknowledgement of entries: see needed
-	leaving      bool   // see transfer
-	retired      bool   // see Retire
-	trimming     bool
-	checking     bool
-	dropped      bool // see dropUnneeded
-	dropping     bool // the shards are being removed
-	unneeded     int  // ticks
-	left         bool // this machine does not belong to the group any more: see dismiss
-	patience     int  // see balance
-	readings     []*reading
-	// whether other machines were loading when they sent their last message
-	loads    map[uint64]bool
-	check    check               // the latest one
-	appended map[uint64]appended // by follower
+	number        byte
+	node          *raft.RawNode
+	log           *groupLog
+	applied       uint64 // the last committed entry that the group has given us
+	loading       bool   // the shards come from another node, and are not complete
+	isDistrusted  bool   // It is loading because of aloneMark.
+	campaignIn    int    // the leader has left: after so many ticks this node asks for the votes
+	probed        bool   // a follower has sent more than an acknowledgement of entries: see needed
+	transferring  bool   // see transfer
+	retired       bool   // see Retire
+	trimming      bool
+	checking      bool
+	dropped       bool // see dropUnneeded
+	dropping      bool // the shards are being removed
+	unneededTicks int  // ticks
+	left          bool // this node does not belong to the group any more: see dismiss
+	patience      int  // see balance
+	reads         []*pendingRead
+	// whether other nodes were loading when they sent their last message
+	isPeerLoading map[uint64]bool
+	check         check                      // the latest one
+	largeAppends  map[uint64]largeAppendSent // by follower
 	// leaseTerm is the term in which this node was granted the lease, or zero.
 	leaseTerm uint64
 	earned    earnedLease
@@ -51,7 +51,7 @@ func (g *group) leads() bool { return g.node.BasicStatus().RaftState == raft.Sta
 func (g *group) shards() []byte { return shardsOf(g.number) }
 
 func shardsOf(group byte) (all []byte) {
-	if group == meta {
+	if group == metaGroup {
 		return nil
 	}
 	for shard := int(group); shard < store.Shards; shard += Groups {
@@ -60,32 +60,32 @@ func shardsOf(group byte) (all []byte) {
 	return all
 }
 
-// has reports whether a machine belongs to a group.
-func (g *group) has(id uint64) bool {
+// hasMember reports whether a node belongs to a group.
+func (g *group) hasMember(id uint64) bool {
 	c := g.log.conf.GetConfState()
 	return slices.Contains(c.GetVoters(), id) || slices.Contains(c.GetLearners(), id) ||
 		slices.Contains(c.GetVotersOutgoing(), id)
 }
 
-// complete reports whether the machine has a copy of the group that follows the leader.
-func (g *group) complete(id uint64) bool {
+// isCompleteVoter reports whether the node has a copy of the group that follows the leader.
+func (g *group) isCompleteVoter(id uint64) bool {
 	return !g.loading && slices.Contains(g.log.conf.GetConfState().GetVoters(), id)
 }
 
-// behind reports whether a machine lacks the shards, or more than a little of the log.
-func (g *group) behind(id uint64) (behind bool) {
+// isBehind reports whether a node lacks the shards, or more than a little of the log.
+func (g *group) isBehind(id uint64) (behind bool) {
 	behind = true
 	last, _ := g.log.LastIndex()
 	g.node.WithProgress(func(at uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if at == id && pr.State == tracker.StateReplicate && pr.Match+100 >= last {
-			behind = g.loads[id]
+			behind = g.isPeerLoading[id]
 		}
 	})
 	return behind
 }
 
-// settled reports whether a group has the wanted members, and the first one of them leads it.
-func (g *group) settled(leader uint64, wanted []uint64) bool {
+// isSettled reports whether a group has the wanted members, and the first one of them leads it.
+func (g *group) isSettled(leader uint64, wanted []uint64) bool {
 	conf := g.log.conf.GetConfState()
 	if len(wanted) == 0 || wanted[0] != leader || len(conf.GetVoters()) != len(wanted) ||
 		len(conf.GetLearners())+len(conf.GetVotersOutgoing()) > 0 {
@@ -110,10 +110,10 @@ func (r *Replica) applyChange(g *group, e *raftpb.Entry) error {
 	} else if err := proto.Unmarshal(e.GetData(), &change); err != nil {
 		return err
 	}
-	return g.log.keepConf(r.db, e.GetIndex(), g.node.ApplyConfChange(&change))
+	return g.log.saveConf(r.db, e.GetIndex(), g.node.ApplyConfChange(&change))
 }
 
-// raftLogger ignores what raft logs. It panics where raft cannot go on.
+// raftLogger ignores what Raft logs. It panics where Raft cannot go on.
 type raftLogger struct{}
 
 func (raftLogger) Debug(...any)              {}

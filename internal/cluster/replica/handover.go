@@ -1,6 +1,6 @@
 package replica
 
-// Unreachable says that the connection to another machine has ended. If that machine led groups,
+// Unreachable says that the connection to another node has ended. If that node led groups,
 // others follow at once, and not only when its silence is noticed.
 func (r *Replica) Unreachable(id uint64) {
 	r.post(func(in *inbox) {
@@ -8,19 +8,19 @@ func (r *Replica) Unreachable(id uint64) {
 			delete(r.heard, id)
 			for _, g := range r.groups {
 				g.node.ReportUnreachable(id)
-				delete(g.appended, id)
+				delete(g.largeAppends, id)
 				if g.node.BasicStatus().Lead == id {
 					_ = g.node.ForgetLeader()
-					g.orphaned = r.turn(g, id)
+					g.campaignIn = r.campaignDelay(g, id)
 				}
 			}
 		})
 	})
 }
 
-// turn returns after how many ticks this machine should ask for the votes of a group whose leader
-// has left. The machines do so one after the other, so that they do not compete.
-func (r *Replica) turn(g *group, left uint64) int {
+// campaignDelay returns after how many ticks this node should ask for the votes of a group whose
+// leader has left. The nodes do so one after the other, so that they do not compete.
+func (r *Replica) campaignDelay(g *group, left uint64) int {
 	ticks := 1
 	for _, id := range r.wanted(g) {
 		switch id {
@@ -34,7 +34,7 @@ func (r *Replica) turn(g *group, left uint64) int {
 	return 0
 }
 
-// HandOver gives the groups that this machine leads to others, if there are any that can lead them.
+// HandOver gives the groups that this node leads to others, if there are any that can lead them.
 // It does not wait for that.
 func (r *Replica) HandOver(which func(group byte) bool) {
 	r.post(func(in *inbox) {
@@ -44,8 +44,8 @@ func (r *Replica) HandOver(which func(group byte) bool) {
 					continue
 				}
 				for _, id := range g.log.conf.GetConfState().GetVoters() {
-					if id != r.o.ID && !g.behind(id) {
-						r.transfer(g, id)
+					if id != r.o.ID && !g.isBehind(id) {
+						r.transferLeadership(g, id)
 						break
 					}
 				}
@@ -54,7 +54,7 @@ func (r *Replica) HandOver(which func(group byte) bool) {
 	})
 }
 
-// Retire is HandOver for all groups of a machine that is about to stop. The others give none back.
+// Retire is HandOver for all groups of a node that is about to stop. The others give none back.
 func (r *Replica) Retire() {
 	r.post(func(in *inbox) {
 		in.calls = append(in.calls, func() {
@@ -69,13 +69,13 @@ func (r *Replica) Retire() {
 // maxTransfers is how many groups are handed over at once. Their clients all log in again.
 const maxTransfers = 4
 
-// transfer makes another node the leader of a group. First the store proposes what it holds back,
-// or clients would get messages again that they have acknowledged.
-func (r *Replica) transfer(g *group, to uint64) {
-	if g.leaving {
+// transferLeadership makes another node the leader of a group. First the store proposes what it
+// holds back, or clients would get messages again that they have acknowledged.
+func (r *Replica) transferLeadership(g *group, to uint64) {
+	if g.transferring {
 		return
 	}
-	g.leaving = true
+	g.transferring = true
 	r.tasks.Go(func() {
 		r.transfers <- struct{}{}
 		defer func() { <-r.transfers }()
@@ -85,7 +85,7 @@ func (r *Replica) transfer(g *group, to uint64) {
 		r.o.Leaving(g.shards())
 		_ = r.store.Settle() // a store reports its own failure
 		r.call(func() {
-			if g.leaving = false; g.leads() {
+			if g.transferring = false; g.leads() {
 				g.node.TransferLeader(to)
 			}
 		})

@@ -5,16 +5,16 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// guess judges a group of another leader at level 1, which has no reports. Followers are silent
-// among each other, so a machine runs unless it is unreachable.
-func (r *Replica) guess(g *group) (view, bool) {
+// estimateWithoutReports judges a group of another leader at level 1, which has no reports.
+// Followers are silent among each other, so a node runs unless it is unreachable.
+func (r *Replica) estimateWithoutReports(g *group) (groupReport, bool) {
 	conf := g.log.conf.GetConfState()
-	if !g.complete(r.o.ID) || g.left {
+	if !g.isCompleteVoter(r.o.ID) || g.left {
 		conf = &raftpb.ConfState{Voters: r.wanted(g)}
 	} else if g.node.BasicStatus().Lead == raft.None {
-		return view{}, false
+		return groupReport{}, false
 	}
-	return judge(conf, func(id uint64) bool {
+	return assessQuorum(conf, func(id uint64) bool {
 		_, heard := r.heard[id]
 		return heard || id == r.o.ID
 	}, nil)

@@ -15,18 +15,18 @@ import (
 
 // openGroup continues a group where the store is.
 func (r *Replica) openGroup(n byte) (*group, error) {
-	g := &group{number: n, loads: make(map[uint64]bool)}
+	g := &group{number: n, isPeerLoading: make(map[uint64]bool)}
 	log, err := openLog(r.db, n, r.origin(g))
 	if err != nil {
 		return nil, err
 	}
 	g.log = log
-	log.current = func() (*raftpb.Snapshot, error) { return r.snapshot(g) }
+	log.currentSnapshot = func() (*raftpb.Snapshot, error) { return r.snapshot(g) }
 	base, _ := log.FirstIndex()
-	// raft gives us the entries after this one. The store has perhaps not all before it.
+	// Raft gives us the entries after this one. The store has perhaps not all before it.
 	g.applied = max(log.conf.GetIndex(), base-1)
 	if log.hard.GetCommit() < g.applied {
-		// the entry was committed, but the machine stopped before it could note that
+		// the entry was committed, but the node stopped before it could note that
 		hard := log.hard
 		log.hard = &raftpb.HardState{
 			Term: new(hard.GetTerm()), Vote: new(hard.GetVote()), Commit: new(g.applied),
@@ -37,7 +37,7 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 		Storage: log, Applied: g.applied,
 		MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 256, MaxInflightBytes: 16 << 20,
 		MaxUncommittedEntriesSize: 64 << 20, CheckQuorum: true, PreVote: true,
-		DisableProposalForwarding: n != meta, StepDownOnRemoval: true, Logger: raftLogger{},
+		DisableProposalForwarding: n != metaGroup, StepDownOnRemoval: true, Logger: raftLogger{},
 	})
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 		conf.GetVoters()[0] == r.o.ID {
 		_ = g.node.Campaign() // there is nobody to wait for
 	}
-	if n == meta {
+	if n == metaGroup {
 		return g, errors.Join(r.openMembers(g), r.openDocuments(g))
 	}
 	if mark, closer, err := r.db.Get([]byte{n, kindLoad}); err == nil {
@@ -57,14 +57,14 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 		}
 		if !g.dropped {
 			r.fetchLater(g)
-		} else if g.stored(r.store.Applied) > 0 {
+		} else if g.highestApplied(r.store.Applied) > 0 {
 			r.dropLater(g)
 		}
 		return g, closer.Close()
 	} else if !errors.Is(err, pebble.ErrNotFound) {
 		return nil, err
 	}
-	if err := g.log.checkStore(g.stored(r.store.Applied)); err != nil {
+	if err := g.log.checkStore(g.highestApplied(r.store.Applied)); err != nil {
 		return nil, err
 	}
 	return g, r.catchUp(g)
@@ -85,16 +85,16 @@ func (r *Replica) origin(g *group) *origin {
 	}
 	for shard := range store.Shards {
 		if epoch := r.store.Epoch(byte(shard)); epoch > firstEpoch {
-			o.term = max(o.term, epoch-firstEpoch+newEra)
+			o.term = max(o.term, epoch-firstEpoch+recoveryTermGap)
 		}
 	}
 	return o
 }
 
-// newEra is how much the terms grow when a cluster begins anew, after a recovery or from a backup.
-// The machines that are lost may have had later terms than those that are known. Numbers that they
-// have given out must not come twice: see disk.Store.Gain.
-const newEra = 1 << 12
+// recoveryTermGap is how much the terms grow when a cluster begins anew, after a recovery or from a
+// backup. The nodes that are lost may have had later terms than those that are known. Numbers that
+// they have given out must not come twice: see disk.Store.Gain.
+const recoveryTermGap = 1 << 12
 
 // catchUp gives the store the entries that it does not have, up to g.applied.
 func (r *Replica) catchUp(g *group) error {
@@ -109,12 +109,12 @@ func (r *Replica) catchUp(g *group) error {
 	}
 	all, err := g.log.Entries(from, g.applied+1, 1<<62)
 	for _, e := range all {
-		r.give(e)
+		r.applyToStore(e)
 	}
 	return err
 }
 
-// snapshot returns where the data of a group is now, for a machine that must load it.
+// snapshot returns where the data of a group is now, for a node that must load it.
 func (r *Replica) snapshot(g *group) (*raftpb.Snapshot, error) {
 	if g.loading || g.applied == 0 {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
@@ -126,16 +126,17 @@ func (r *Replica) snapshot(g *group) (*raftpb.Snapshot, error) {
 	s := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 		Index: new(g.applied), Term: new(term), ConfState: g.log.conf.GetConfState(),
 	}}
-	if g.number == meta {
+	if g.number == metaGroup {
 		s.Data, err = r.encodeMeta()
 	}
 	return s, err
 }
 
-// loadGroup takes the data of a group from its leader, because the log does not go back far enough.
-func (r *Replica) loadGroup(g *group, s *raftpb.Snapshot) error {
+// applySnapshot takes the data of a group from its leader, because the log does not go back far
+// enough.
+func (r *Replica) applySnapshot(g *group, s *raftpb.Snapshot) error {
 	g.applied = s.GetMetadata().GetIndex()
-	if g.number == meta {
+	if g.number == metaGroup {
 		return r.loadMeta(s.GetData())
 	}
 	r.releaseLease(g)
@@ -146,7 +147,7 @@ func (r *Replica) loadGroup(g *group, s *raftpb.Snapshot) error {
 	return nil
 }
 
-// loadRetry is the time after which a machine asks again for the shards of a group.
+// loadRetry is the time after which a node asks again for the shards of a group.
 const loadRetry = 500 * time.Millisecond
 
 // watchLoading does for a loading group what the ticks of Raft do for the others. It forgets a
@@ -157,7 +158,7 @@ func (r *Replica) watchLoading(g *group) {
 		return
 	}
 	_ = g.node.ForgetLeader() // It never fails.
-	if v := r.views[g.number]; v.foreign && v.at > g.leaderHeard+r.silentTicks() {
+	if v := r.views[g.number]; v.excludesSelf && v.at > g.leaderHeard+r.silentTicks() {
 		g.left = true
 	}
 }
@@ -167,7 +168,7 @@ func (r *Replica) watchLoading(g *group) {
 func (r *Replica) fetchLater(g *group) {
 	r.tasks.Go(func() {
 		for {
-			err := r.fetch(g)
+			err := r.fetchShards(g)
 			if err == nil {
 				break
 			}
@@ -183,17 +184,17 @@ func (r *Replica) fetchLater(g *group) {
 			}
 		}
 		r.post(func(in *inbox) {
-			in.calls = append(in.calls, func() { r.loaded(g) })
+			in.calls = append(in.calls, func() { r.finishLoading(g) })
 		})
 	})
 }
 
 var errNoLeader = errors.New("the group has no leader")
 
-// maxFetches is how many groups a machine fetches at the same time.
+// maxFetches is how many groups a node fetches at the same time.
 const maxFetches = 16
 
-func (r *Replica) fetch(g *group) error {
+func (r *Replica) fetchShards(g *group) error {
 	select {
 	case r.fetches <- struct{}{}:
 		defer func() { <-r.fetches }()
@@ -219,9 +220,9 @@ func (r *Replica) fetch(g *group) error {
 	return nil
 }
 
-// loaded continues a group whose shards were fetched. If the log begins after one of them by now,
-// it fetches them again.
-func (r *Replica) loaded(g *group) {
+// finishLoading continues a group whose shards were fetched. If the log begins after one of them by
+// now, it fetches them again.
+func (r *Replica) finishLoading(g *group) {
 	first, _ := g.log.FirstIndex()
 	for _, shard := range g.shards() {
 		if r.store.Applied(shard)+1 < first {
@@ -240,8 +241,8 @@ func (r *Replica) loaded(g *group) {
 	}
 }
 
-// Export writes a shard for another machine. If latest is true, it has everything that was
-// acknowledged before. This needs a leader, so a machine that loads a group does not ask for it:
+// Export writes a shard for another node. If latest is true, it has everything that was
+// acknowledged before. This needs a leader, so a node that loads a group does not ask for it:
 // perhaps there is no leader before it has loaded.
 func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
 	var g *group
@@ -250,7 +251,7 @@ func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
 	}
 	err := errIncomplete
 	if latest {
-		switch gone, err := r.current(g); {
+		switch gone, err := r.awaitCommitted(g); {
 		case err != nil:
 			return err
 		case len(gone) > 0:
@@ -259,7 +260,7 @@ func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
 	}
 	if !r.call(func() {
 		if !g.loading {
-			// so that the other machine sees how far it has come
+			// so that the other node sees how far it has come
 			r.store.Apply(shard, g.applied, nil)
 			err = nil
 		}

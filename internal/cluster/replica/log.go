@@ -18,25 +18,25 @@ const (
 	kindEntry   = 'E' // index: a raftpb.Entry
 	kindHard    = 'H' // raftpb.HardState
 	kindConf    = 'C' // the members of the group, as of an index: raftpb.SnapshotMetadata
-	kindMembers = 'M' // of the cluster, in the group meta
-	// the documents of the cluster, in the group meta, as of the beginning of the log or later
+	kindMembers = 'M' // of the cluster, in the meta group
+	// the documents of the cluster, in the meta group, as of the beginning of the log or later
 	kindDocuments = 'D'
-	kindLoad      = 'L' // the shards of the group come from another machine, and are not complete
+	kindLoad      = 'L' // the shards of the group come from another node, and are not complete
 )
 
 func entryKey(group byte, index uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{group, kindEntry}, index)
 }
 
-// groupLog is the log of a group, in memory and on the disk. In memory it is raft's own storage.
+// groupLog is the log of a group, in memory and on the disk. In memory it is Raft's own storage.
 type groupLog struct {
 	*raft.MemoryStorage
 	group byte
 	conf  *raftpb.SnapshotMetadata // the members, and the index of the last change
 	hard  *raftpb.HardState
 	bytes int // This is the sum of entryCost over the entries.
-	// returns what a machine needs that must load the group: see Snapshot
-	current func() (*raftpb.Snapshot, error)
+	// returns what a node needs that must load the group: see Snapshot
+	currentSnapshot func() (*raftpb.Snapshot, error)
 }
 
 // entryOverhead is how many bytes of the heap an entry needs beside its data: the message, its
@@ -52,14 +52,14 @@ func (l *groupLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) 
 }
 
 // Snapshot implements raft.Storage. The snapshot of a group with shards only has an index: the
-// other machine fetches the shards themselves.
-func (l *groupLog) Snapshot() (*raftpb.Snapshot, error) { return l.current() }
+// other node fetches the shards themselves.
+func (l *groupLog) Snapshot() (*raftpb.Snapshot, error) { return l.currentSnapshot() }
 
 // origin is the first entry of a log, with the members of the group. All founders of a cluster
-// begin with the same one. So a machine that joins later gets the members together with the data.
+// begin with the same one. So a node that joins later gets the members together with the data.
 type origin struct {
 	index, term uint64
-	members     []uint64 // none: the log comes from other machines
+	members     []uint64 // none: the log comes from other nodes
 }
 
 // write adds the beginning of a log to a batch.
@@ -69,19 +69,19 @@ func (o *origin) write(b *pebble.Batch, group byte) error {
 		ConfState: raftpb.EnsureConfState(&raftpb.ConfState{Voters: o.members}),
 	}
 	hard := &raftpb.HardState{Term: new(o.term), Commit: new(o.index)}
-	return errors.Join(set(b, []byte{group, kindBase}, base), set(b, []byte{group, kindConf}, base),
-		set(b, []byte{group, kindHard}, hard))
+	return errors.Join(setProto(b, []byte{group, kindBase}, base), setProto(b, []byte{group, kindConf}, base),
+		setProto(b, []byte{group, kindHard}, hard))
 }
 
 // openLog reads the log of a group. If there is none, it begins one, unless o has no members.
 func openLog(db *pebble.DB, group byte, o *origin) (*groupLog, error) {
 	l := &groupLog{MemoryStorage: raft.NewMemoryStorage(), group: group}
 	var base raftpb.SnapshotMetadata
-	found, err := read(db, []byte{group, kindBase}, &base)
+	found, err := readProto(db, []byte{group, kindBase}, &base)
 	if err == nil && !found && len(o.members) > 0 {
 		b := db.NewBatch()
 		if err = errors.Join(o.write(b, group), db.Apply(b, pebble.Sync)); err == nil {
-			_, err = read(db, []byte{group, kindBase}, &base)
+			_, err = readProto(db, []byte{group, kindBase}, &base)
 		}
 	}
 	if err != nil {
@@ -94,7 +94,7 @@ func openLog(db *pebble.DB, group byte, o *origin) (*groupLog, error) {
 		}
 	}
 	var conf raftpb.SnapshotMetadata
-	if found, err = read(db, []byte{group, kindConf}, &conf); err != nil {
+	if found, err = readProto(db, []byte{group, kindConf}, &conf); err != nil {
 		return nil, err
 	} else if found {
 		l.conf = &conf
@@ -103,7 +103,7 @@ func openLog(db *pebble.DB, group byte, o *origin) (*groupLog, error) {
 		return nil, err
 	}
 	hard := new(raftpb.HardState)
-	if found, err = read(db, []byte{group, kindHard}, hard); err != nil {
+	if found, err = readProto(db, []byte{group, kindHard}, hard); err != nil {
 		return nil, err
 	} else if found {
 		l.hard = hard
@@ -133,8 +133,8 @@ func (l *groupLog) readEntries(db *pebble.DB) error {
 	return l.Append(all)
 }
 
-// read decodes the value of a key.
-func read(db *pebble.DB, key []byte, to proto.Message) (found bool, err error) {
+// readProto decodes the value of a key.
+func readProto(db *pebble.DB, key []byte, to proto.Message) (found bool, err error) {
 	v, closer, err := db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return false, nil
@@ -148,8 +148,8 @@ func read(db *pebble.DB, key []byte, to proto.Message) (found bool, err error) {
 	return true, closer.Close()
 }
 
-// set encodes a value in the memory of the batch.
-func set(b *pebble.Batch, key []byte, value proto.Message) error {
+// setProto encodes a value in the memory of the batch.
+func setProto(b *pebble.Batch, key []byte, value proto.Message) error {
 	op := b.SetDeferred(len(key), proto.Size(value))
 	copy(op.Key, key)
 	_, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(op.Value[:0], value)
@@ -166,11 +166,11 @@ func (l *groupLog) write(b *pebble.Batch, rd *raft.Ready) error {
 		to := rd.Snapshot.GetMetadata()
 		err := errors.Join(
 			b.DeleteRange([]byte{l.group, kindEntry}, []byte{l.group, kindEntry + 1}, nil),
-			set(b, []byte{l.group, kindBase}, to), set(b, []byte{l.group, kindConf}, to))
-		if l.group == meta {
-			members, documents, wrong := splitMeta(rd.Snapshot.GetData())
-			err = errors.Join(err, wrong, b.Set([]byte{meta, kindMembers}, members, nil),
-				b.Set([]byte{meta, kindDocuments}, documents, nil))
+			setProto(b, []byte{l.group, kindBase}, to), setProto(b, []byte{l.group, kindConf}, to))
+		if l.group == metaGroup {
+			members, documents, splitErr := splitMeta(rd.Snapshot.GetData())
+			err = errors.Join(err, splitErr, b.Set([]byte{metaGroup, kindMembers}, members, nil),
+				b.Set([]byte{metaGroup, kindDocuments}, documents, nil))
 		} else {
 			err = errors.Join(err, b.Set([]byte{l.group, kindLoad}, nil, nil))
 		}
@@ -192,18 +192,18 @@ func (l *groupLog) write(b *pebble.Batch, rd *raft.Ready) error {
 		}
 	}
 	for _, e := range rd.Entries {
-		if err := set(b, entryKey(l.group, e.GetIndex()), e); err != nil {
+		if err := setProto(b, entryKey(l.group, e.GetIndex()), e); err != nil {
 			return err
 		}
 	}
 	if raft.IsEmptyHardState(rd.HardState) {
 		return nil
 	}
-	return set(b, []byte{l.group, kindHard}, rd.HardState)
+	return setProto(b, []byte{l.group, kindHard}, rd.HardState)
 }
 
-// remember makes what write has written visible to raft.
-func (l *groupLog) remember(rd *raft.Ready) error {
+// appendInMemory makes what write has written visible to raft.
+func (l *groupLog) appendInMemory(rd *raft.Ready) error {
 	if !raft.IsEmptySnap(rd.Snapshot) {
 		if err := l.ApplySnapshot(rd.Snapshot); err != nil {
 			return err
@@ -219,12 +219,12 @@ func (l *groupLog) remember(rd *raft.Ready) error {
 	return l.Append(rd.Entries)
 }
 
-// keepConf records the members of the group after a change. The disk must know that the change is
-// committed. So if this record is lost, raft applies the change again before it asks for votes.
-func (l *groupLog) keepConf(db *pebble.DB, index uint64, conf *raftpb.ConfState) error {
+// saveConf records the members of the group after a change. The disk must know that the change is
+// committed. So if this record is lost, Raft applies the change again before it asks for votes.
+func (l *groupLog) saveConf(db *pebble.DB, index uint64, conf *raftpb.ConfState) error {
 	l.conf = &raftpb.SnapshotMetadata{Index: new(index), Term: new(uint64), ConfState: conf}
 	b := db.NewBatch()
-	return errors.Join(set(b, []byte{l.group, kindConf}, l.conf), db.Apply(b, pebble.NoSync))
+	return errors.Join(setProto(b, []byte{l.group, kindConf}, l.conf), db.Apply(b, pebble.NoSync))
 }
 
 // trim removes the entries up to an index. The store must have their effects on the disk.
@@ -239,22 +239,22 @@ func (l *groupLog) trim(db *pebble.DB, to uint64) error {
 		ConfState: l.conf.GetConfState(),
 	}
 	b := db.NewBatch()
-	err = errors.Join(set(b, []byte{l.group, kindBase}, base),
+	err = errors.Join(setProto(b, []byte{l.group, kindBase}, base),
 		b.DeleteRange([]byte{l.group, kindEntry}, entryKey(l.group, to+1), nil),
 		db.Apply(b, pebble.NoSync), l.Compact(to))
 	if err != nil {
 		return err
 	}
 	l.bytes = 0
-	left, err := l.all()
+	left, err := l.allEntries()
 	for _, e := range left {
 		l.bytes += entryCost(e)
 	}
 	return err
 }
 
-// all returns the entries that the log still has.
-func (l *groupLog) all() ([]*raftpb.Entry, error) {
+// allEntries returns the entries that the log still has.
+func (l *groupLog) allEntries() ([]*raftpb.Entry, error) {
 	first, _ := l.FirstIndex()
 	last, _ := l.LastIndex()
 	if first > last {
@@ -263,8 +263,8 @@ func (l *groupLog) all() ([]*raftpb.Entry, error) {
 	return l.Entries(first, last+1, 1<<62)
 }
 
-// has reports whether a machine is a member of the group, as far as the log knows.
-func (l *groupLog) has(id uint64) bool {
+// hasMember reports whether a node is a member of the group, as far as the log knows.
+func (l *groupLog) hasMember(id uint64) bool {
 	conf := l.conf.GetConfState()
 	return slices.Contains(conf.GetVoters(), id) || slices.Contains(conf.GetLearners(), id)
 }

@@ -32,7 +32,7 @@ func TestALogCountsTheHeapThatItsEntriesNeed(t *testing.T) {
 		if err := proto.Unmarshal(data, received); err != nil {
 			t.Fatal(err)
 		}
-		if err := log.remember(&raft.Ready{Entries: []*raftpb.Entry{received}}); err != nil {
+		if err := log.appendInMemory(&raft.Ready{Entries: []*raftpb.Entry{received}}); err != nil {
 			t.Fatal(err)
 		}
 	}

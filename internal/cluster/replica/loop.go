@@ -24,15 +24,15 @@ func (r *Replica) run() {
 		}
 		r.takeInbox()
 		for more := true; more; {
-			if !r.sitOut(t.C) {
+			if !r.waitUntilWritable(t.C) {
 				return
 			}
 			var err error
-			if more, err = r.process(); err != nil {
+			if more, err = r.processReady(); err != nil {
 				r.fail(err)
 			}
 		}
-		if !r.sitOut(t.C) {
+		if !r.waitUntilWritable(t.C) {
 			return
 		}
 		r.flush()
@@ -53,29 +53,29 @@ func (r *Replica) tick() {
 		}
 		r.grantEarned(g)
 		g.node.Tick()
-		if g.orphaned > 0 {
-			if g.orphaned--; g.orphaned == 0 && g.node.BasicStatus().Lead == raft.None {
+		if g.campaignIn > 0 {
+			if g.campaignIn--; g.campaignIn == 0 && g.node.BasicStatus().Lead == raft.None {
 				_ = g.node.Campaign()
 			}
 		}
 	}
 	r.noteLeader()
-	r.assess()
+	r.updateHealth()
 	if r.ticks%r.o.CheckEvery == 0 {
 		r.proposeCheck()
 	}
 	if r.ticks%r.o.CareEvery == 0 {
 		for _, g := range r.groups {
-			r.care(g)
+			r.maintain(g)
 		}
 	} else {
 		r.trimOversized()
 	}
 }
 
-// care looks after a group from time to time: its log, its members and its leader.
-func (r *Replica) care(g *group) {
-	g.ask(r.o.ID)
+// maintain looks after a group from time to time: its log, its members and its leader.
+func (r *Replica) maintain(g *group) {
+	g.requestReadIndexes(r.o.ID)
 	if g.loading {
 		return
 	}
@@ -92,7 +92,7 @@ func (r *Replica) takeInbox() {
 	r.inbox = inbox{}
 	r.mu.Unlock()
 	for _, frame := range in.frames {
-		r.step(frame)
+		r.stepFrame(frame)
 	}
 	r.stepProposals(in.proposals)
 	for _, fn := range in.calls {
@@ -107,9 +107,9 @@ type ready struct {
 	rd raft.Ready
 }
 
-// process does what the groups have to do, with one write to the disk. It reports whether there was
-// something. No heartbeat leaves during a sync, so the loop has no other one for a group.
-func (r *Replica) process() (more bool, err error) {
+// processReady does what the groups have to do, with one write to the disk. It reports whether
+// there was something. No heartbeat leaves during a sync, so the loop has no other one for a group.
+func (r *Replica) processReady() (more bool, err error) {
 	var all []ready
 	b, sync := r.db.NewBatch(), r.unsynced
 	for _, g := range r.groups {
@@ -119,7 +119,7 @@ func (r *Replica) process() (more bool, err error) {
 		rd := g.node.Ready()
 		all = append(all, ready{g, rd})
 		if g.leads() {
-			r.send(g, g.needed(&rd)) // a leader may send before its own disk has the entries
+			r.send(g, g.messagesToSend(&rd)) // a leader may send before its own disk has the entries
 		}
 		sync = sync || rd.MustSync || !raft.IsEmptySnap(rd.Snapshot) ||
 			slices.ContainsFunc(rd.CommittedEntries, isChange) // see keepConf
@@ -142,11 +142,11 @@ func (r *Replica) process() (more bool, err error) {
 	}
 	for _, w := range all {
 		g := w.g
-		if err := g.log.remember(&w.rd); err != nil {
+		if err := g.log.appendInMemory(&w.rd); err != nil {
 			return false, err
 		}
 		if !raft.IsEmptySnap(w.rd.Snapshot) {
-			if err := r.loadGroup(g, w.rd.Snapshot); err != nil {
+			if err := r.applySnapshot(g, w.rd.Snapshot); err != nil {
 				return false, err
 			}
 		}
@@ -159,7 +159,7 @@ func (r *Replica) process() (more bool, err error) {
 				return false, err
 			}
 		}
-		g.answer(w.rd.ReadStates)
+		g.completeReads(w.rd.ReadStates)
 		g.node.Advance(w.rd)
 	}
 	return true, nil
@@ -171,12 +171,12 @@ func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 	if isChange(e) {
 		return r.applyChange(g, e)
 	}
-	if g.number == meta {
+	if g.number == metaGroup {
 		clear(r.idle[:])
 		return r.applyMeta(e)
 	}
 	if !g.loading {
-		r.give(e)
+		r.applyToStore(e)
 		r.checkAt(g, e)
 	}
 	if g.leads() && e.GetTerm() == g.node.BasicStatus().GetTerm() {
@@ -185,23 +185,23 @@ func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 	return nil
 }
 
-// give gives an entry to the store.
-func (r *Replica) give(e *raftpb.Entry) {
+// applyToStore gives an entry to the store.
+func (r *Replica) applyToStore(e *raftpb.Entry) {
 	if data := e.GetData(); len(data) > 0 && e.GetType() == raftpb.EntryNormal {
 		r.store.Apply(data[0], e.GetIndex(), data[1:])
 	}
 }
 
-func (r *Replica) writes() bool {
+func (r *Replica) canWrite() bool {
 	return !r.failed.Load() && !r.disk.Behind() && r.Stalled() == nil
 }
 
-// sitOut returns when the disk has all that the loop has written, and can take more. Until then no
-// message leaves and no entry is committed, so nobody relies on what is only in memory. The machine
-// owns no shards meanwhile, and to the others it looks as if it were cut off. Calls are still
-// answered. The result is false if the Replica is closed.
-func (r *Replica) sitOut(ticks <-chan time.Time) bool {
-	if r.writes() {
+// waitUntilWritable returns when the disk has all that the loop has written, and can take more.
+// Until then no message leaves and no entry is committed, so nobody relies on what is only in
+// memory. The node owns no shards meanwhile, and to the others it looks as if it were cut off.
+// Calls are still answered. The result is false if the Replica is closed.
+func (r *Replica) waitUntilWritable(ticks <-chan time.Time) bool {
+	if r.canWrite() {
 		return true
 	}
 	for _, g := range r.groups {
@@ -209,7 +209,7 @@ func (r *Replica) sitOut(ticks <-chan time.Time) bool {
 	}
 	r.noteLeader()
 	r.forgetReports()
-	for !r.writes() {
+	for !r.canWrite() {
 		select {
 		case <-ticks:
 		case <-r.wake:
@@ -227,12 +227,12 @@ func (r *Replica) sitOut(ticks <-chan time.Time) bool {
 	return true
 }
 
-// stepDown makes this machine a follower without a leader. A leader goes to the next term, because
+// stepDown makes this node a follower without a leader. A leader goes to the next term, because
 // it cannot gain its shards twice in the same one.
 func (r *Replica) stepDown(g *group) {
 	r.idle[g.number] = false
 	if g.leads() {
-		_ = g.node.Step(&raftpb.Message{ // it fails only for a machine that has left the group
+		_ = g.node.Step(&raftpb.Message{ // it fails only for a node that has left the group
 			Type: raftpb.MsgAppResp.Enum(), From: new(r.o.ID), To: new(r.o.ID),
 			Term: new(g.node.BasicStatus().GetTerm() + 1),
 		})
@@ -241,8 +241,8 @@ func (r *Replica) stepDown(g *group) {
 	r.releaseLease(g)
 }
 
-// noteLeader notes whether the group meta has a leader. A leader that most machines do not hear
+// noteLeader notes whether the meta group has a leader. A leader that most nodes do not hear
 // gives up after some time.
 func (r *Replica) noteLeader() {
-	r.led.Store(r.groups[meta].node.BasicStatus().Lead != raft.None)
+	r.led.Store(r.groups[metaGroup].node.BasicStatus().Lead != raft.None)
 }

@@ -14,12 +14,12 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
-// Member is a machine of the cluster.
+// Member is a node of the cluster.
 type Member struct {
 	ID      uint64 `json:"id"`
 	Name    string `json:"name"`
 	Address string `json:"address"` // of its cluster_listener
-	// Leaving says that other machines get its data, and Over within which time its clients go.
+	// Leaving says that other nodes get its data, and Over within which time its clients go.
 	Leaving bool          `json:"leaving,omitempty"`
 	Over    time.Duration `json:"over,omitempty"`
 	// Front says that it only takes clients, and gets no data.
@@ -37,7 +37,7 @@ type Member struct {
 // Hosts reports whether the member should have data.
 func (m *Member) Hosts() bool { return !m.Leaving && !m.Front }
 
-// members are the machines of the cluster, by ID. The group meta has them.
+// members are the nodes of the cluster, by ID. The meta group has them.
 type members map[uint64]Member
 
 func (ms members) encode() ([]byte, error) { return json.Marshal(ms.list()) }
@@ -82,7 +82,7 @@ func (ms members) clearZones() {
 	}
 }
 
-// memberChange is an entry of the group meta.
+// memberChange is an entry of the meta group.
 type memberChange struct {
 	Set    *Member `json:"set,omitempty"`
 	Remove uint64  `json:"remove,omitempty"`
@@ -91,7 +91,7 @@ type memberChange struct {
 // openMembers reads the members of the cluster, as of the beginning of the log.
 func (r *Replica) openMembers(g *group) error {
 	r.members = make(members)
-	data, closer, err := r.db.Get([]byte{meta, kindMembers})
+	data, closer, err := r.db.Get([]byte{metaGroup, kindMembers})
 	switch {
 	case errors.Is(err, pebble.ErrNotFound):
 		for _, m := range r.o.Founders {
@@ -125,25 +125,25 @@ func (r *Replica) replaceMembers() error {
 			r.hosts = append(r.hosts, m.ID)
 		}
 	}
-	r.places = place(r.hosts, r.zones, Replicas(all))
+	r.places = placeGroups(r.hosts, r.zones, Replicas(all))
 	r.memberList.Store(new(slices.Clone(all)))
 	r.o.Changed(all)
 	return nil
 }
 
-// wanted returns the machines that should have a group, first the one that should lead it.
+// wanted returns the nodes that should have a group, first the one that should lead it.
 func (r *Replica) wanted(g *group) []uint64 {
-	if g.number == meta {
-		return byWeight(r.hosts, meta)
+	if g.number == metaGroup {
+		return byWeight(r.hosts, metaGroup)
 	}
 	return r.places[g.number]
 }
 
-// watching returns the machines that should learn what a group has, without a vote. Machines
-// without data may come and go in any number, so the group meta must not need them. One that leaves
+// watching returns the nodes that should learn what a group has, without a vote. Nodes
+// without data may come and go in any number, so the meta group must not need them. One that leaves
 // learns there that it does.
 func (r *Replica) watching(g *group) (all []uint64) {
-	if g.number != meta || len(r.hosts) == 0 {
+	if g.number != metaGroup || len(r.hosts) == 0 {
 		return nil
 	}
 	for id, m := range r.members {
@@ -154,31 +154,32 @@ func (r *Replica) watching(g *group) (all []uint64) {
 	return all
 }
 
-// change proposes a change of the members. If it gets lost, the caller must try again: see Members.
-func (r *Replica) change(c memberChange) error {
+// proposeMemberChange proposes a change of the members. If it gets lost, the caller must try again:
+// see Members.
+func (r *Replica) proposeMemberChange(c memberChange) error {
 	data, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
-	r.post(func(in *inbox) { in.proposals = append(in.proposals, proposal{meta, data}) })
+	r.post(func(in *inbox) { in.proposals = append(in.proposals, proposal{metaGroup, data}) })
 	return nil
 }
 
 // Set adds a member to the cluster, or changes it. It does not wait for that.
-func (r *Replica) Set(m Member) error { return r.change(memberChange{Set: &m}) }
+func (r *Replica) Set(m Member) error { return r.proposeMemberChange(memberChange{Set: &m}) }
 
 // Remove removes a member that has left, or will not come back. Its groups get others instead.
-func (r *Replica) Remove(id uint64) error { return r.change(memberChange{Remove: id}) }
+func (r *Replica) Remove(id uint64) error { return r.proposeMemberChange(memberChange{Remove: id}) }
 
 // Replace is Remove and Set in one step.
 func (r *Replica) Replace(old uint64, m Member) error {
-	return r.change(memberChange{Set: &m, Remove: old})
+	return r.proposeMemberChange(memberChange{Set: &m, Remove: old})
 }
 
 // Members returns the members of the cluster.
 func (r *Replica) Members() []Member { return slices.Clone(*r.memberList.Load()) }
 
-// Lacks reports whether a machine is certainly no member. It asks the leader, because this machine
+// Lacks reports whether a node is certainly no member. It asks the leader, because this node
 // may not know of a new one yet.
 func (r *Replica) Lacks(id uint64) bool {
 	lacks := func() bool {
@@ -187,7 +188,7 @@ func (r *Replica) Lacks(id uint64) bool {
 	if !lacks() || !r.led.Load() {
 		return false
 	}
-	_, err := r.current(r.groups[meta])
+	_, err := r.awaitCommitted(r.groups[metaGroup])
 	return err == nil && lacks()
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
-// openDocuments reads the documents, and applies what the log has after them. raft gives us only
+// openDocuments reads the documents, and applies what the log has after them. Raft gives us only
 // the entries after g.applied.
 func (r *Replica) openDocuments(g *group) error {
 	if err := r.readDocuments(g.log, g.applied); err != nil {
@@ -21,7 +21,7 @@ func (r *Replica) openDocuments(g *group) error {
 	return nil
 }
 
-// applyMeta applies an entry of the group meta.
+// applyMeta applies an entry of the meta group.
 func (r *Replica) applyMeta(e *raftpb.Entry) error {
 	switch {
 	case len(e.GetData()) == 0:
@@ -49,7 +49,7 @@ func (r *Replica) applyMeta(e *raftpb.Entry) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.db.Set([]byte{meta, kindMembers}, data, nil), r.replaceMembers())
+	return errors.Join(r.db.Set([]byte{metaGroup, kindMembers}, data, nil), r.replaceMembers())
 }
 
 // showDocuments reports all documents that differ from those before.
@@ -62,7 +62,7 @@ func (r *Replica) showDocuments(before map[string]Document) {
 	r.settle()
 }
 
-// loadMeta takes what another machine knows of the cluster.
+// loadMeta takes what another node knows of the cluster.
 func (r *Replica) loadMeta(data []byte) error {
 	members, rest, err := splitMeta(data)
 	if err == nil {
@@ -79,7 +79,7 @@ func (r *Replica) loadMeta(data []byte) error {
 	return r.replaceMembers()
 }
 
-// encodeMeta returns all that the group meta has, for loadMeta of another machine.
+// encodeMeta returns all that the meta group has, for loadMeta of another node.
 func (r *Replica) encodeMeta() ([]byte, error) {
 	members, err := r.members.encode()
 	return append(wire.AppendText(nil, members), r.documents.encode()...), err

@@ -10,15 +10,15 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
-// stored returns the last entry of a group that a store has applied.
-func (g *group) stored(applied func(shard byte) uint64) (index uint64) {
+// highestApplied returns the last entry of a group that a store has applied.
+func (g *group) highestApplied(applied func(shard byte) uint64) (index uint64) {
 	for _, shard := range g.shards() {
 		index = max(index, applied(shard))
 	}
 	return index
 }
 
-// checkStore returns an error if the store lacks entries that the log has dropped. The machine
+// checkStore returns an error if the store lacks entries that the log has dropped. The node
 // would take its old shards for current ones.
 func (l *groupLog) checkStore(applied uint64) error {
 	first, _ := l.FirstIndex()
@@ -31,14 +31,14 @@ func (l *groupLog) checkStore(applied uint64) error {
 		"with %d; %s", applied, first, IfLost)
 }
 
-// peek reads the logs in a folder, which may be in use. It returns nil if it cannot: Check says
+// peekLogs reads the logs in a folder, which may be in use. It returns nil if it cannot: Check says
 // why.
-func peek(dir string) *stopped {
+func peekLogs(dir string) *offlineLogs {
 	db, _, err := integrity.Open(vfs.Default, dir, integrity.Options{})
 	if err != nil {
 		return nil
 	}
-	s := &stopped{db: db, members: make(members)}
+	s := &offlineLogs{db: db, members: make(members)}
 	if errors.Join(s.read(), db.Close()) != nil {
 		return nil
 	}
@@ -47,19 +47,19 @@ func peek(dir string) *stopped {
 
 // Used reports whether the logs in a folder have taken part in a cluster.
 func Used(dir string) bool {
-	s := peek(dir)
+	s := peekLogs(dir)
 	if s == nil {
 		return false
 	}
-	last, _ := s.logs[meta].LastIndex()
+	last, _ := s.logs[metaGroup].LastIndex()
 	return last > 0
 }
 
-// Compare finds out whether the logs or the store of a machine are an older copy. Both may be in
+// Compare finds out whether the logs or the store of a node are an older copy. Both may be in
 // use. It says nothing about files that it cannot read.
 //
 // The error is that of Start for an older store. Older logs are only a warning, because only a
-// leader can tell for sure. The store is also ahead if the machine was killed right after it had
+// leader can tell for sure. The store is also ahead if the node was killed right after it had
 // fetched a shard, or while its disk was full.
 func Compare(logs, store string, id uint64) (warning string, err error) {
 	err = integrity.Retry(func() (err error) { // a running broker may have trimmed a log
@@ -70,21 +70,21 @@ func Compare(logs, store string, id uint64) (warning string, err error) {
 }
 
 func compareOnce(logs, store string, id uint64) (warning string, _ error) {
-	var s *stopped
+	var s *offlineLogs
 	applied, err := disk.AppliedIn(store) // first, because a running broker writes it last
 	if err == nil {
-		s = peek(logs)
+		s = peekLogs(logs)
 	}
 	for n := 0; s != nil && n < Groups; n++ {
 		if s.loading[n] {
 			continue
 		}
 		l, g := s.logs[n], group{number: byte(n)}
-		stored := g.stored(func(shard byte) uint64 { return applied[shard] })
+		stored := g.highestApplied(func(shard byte) uint64 { return applied[shard] })
 		if err := l.checkStore(stored); err != nil {
 			return "", fmt.Errorf("%s: group %d: %w", logs, n, err)
 		}
-		if last, _ := l.LastIndex(); last < stored && l.has(id) {
+		if last, _ := l.LastIndex(); last < stored && l.hasMember(id) {
 			warning = fmt.Sprintf("%s: group %d: the logs are older than the store: they end "+
 				"with entry %d, and it has %d. If they are an older copy, the node stops when it "+
 				"meets the others; then %s", logs, n, last, stored, IfLost)

@@ -27,7 +27,7 @@ func Grows(all []Member) bool {
 	return slices.ContainsFunc(all, func(m Member) bool { return m.Grows })
 }
 
-// Replicas returns how many machines should have each group. It depends on the members alone, so
+// Replicas returns how many nodes should have each group. It depends on the members alone, so
 // all of them agree, whatever their own configuration says.
 func Replicas(all []Member) int {
 	hosts := 0
@@ -42,8 +42,8 @@ func Replicas(all []Member) int {
 	return min(MinReplicas(all), hosts)
 }
 
-// places says which machines should have each group. The first one of them should lead it.
-type places [Groups][]uint64
+// placement says which nodes should have each group. The first one of them should lead it.
+type placement [Groups][]uint64
 
 // zones has the cluster_zone of each data node that sets one. Each other node is a zone by itself.
 type zones map[uint64]string
@@ -74,25 +74,25 @@ func (z zones) replicasPerZone(nodes []uint64, copies int) int {
 	return perZone
 }
 
-// place spreads the groups over machines: each one has as many as the others, and leads as many, or
-// one more. All machines come to the same result, because only the IDs and zones count. No zone has
+// placeGroups spreads the groups over nodes: each one has as many as the others, and leads as many,
+// or one more. All nodes come to the same result, because only the IDs and zones count. No zone has
 // more replicas of a group than it must, and that comes before an even spread.
 //
-// First each group chooses by a hash. So only few groups move when a machine comes or goes. Then
-// those machines that have too many give some to those that have too few.
-func place(machines []uint64, z zones, copies int) (p places) {
+// First each group chooses by a hash. So only few groups move when a node comes or goes. Then
+// those nodes that have too many give some to those that have too few.
+func placeGroups(nodes []uint64, z zones, copies int) (p placement) {
 	if copies == 0 {
 		return p
 	}
-	has, leads := make(map[uint64]int), make(map[uint64]int)
-	perZone := z.replicasPerZone(machines, copies)
+	replicas, leads := make(map[uint64]int), make(map[uint64]int)
+	perZone := z.replicasPerZone(nodes, copies)
 	for n := range p {
-		p[n] = z.choose(byWeight(machines, byte(n)), perZone)[:copies]
+		p[n] = z.choose(byWeight(nodes, byte(n)), perZone)[:copies]
 		for _, id := range p[n] {
-			has[id]++
+			replicas[id]++
 		}
 	}
-	for p.give(machines, has, func(n int, from, to uint64) bool {
+	for p.moveOne(nodes, replicas, func(n int, from, to uint64) bool {
 		fitsZone := z.inZoneOf(to, p[n])-z.inZoneOf(to, []uint64{from}) < perZone
 		return slices.Contains(p[n], from) && !slices.Contains(p[n], to) && fitsZone
 	}, func(n int, from, to uint64) { p[n][slices.Index(p[n], from)] = to }) {
@@ -101,7 +101,7 @@ func place(machines []uint64, z zones, copies int) (p places) {
 		p[n] = byWeight(p[n], byte(n))
 		leads[p[n][0]]++
 	}
-	for p.give(machines, leads, func(n int, from, to uint64) bool {
+	for p.moveOne(nodes, leads, func(n int, from, to uint64) bool {
 		return p[n][0] == from && slices.Contains(p[n], to)
 	}, func(n int, _, to uint64) {
 		i := slices.Index(p[n], to)
@@ -111,14 +111,14 @@ func place(machines []uint64, z zones, copies int) (p places) {
 	return p
 }
 
-// give moves one group from a machine that has too many to one that has too few. count says how
-// many each machine has, and may says whether a group can move. It returns false if nothing is to
+// moveOne moves one group from a node that has too many to one that has too few. count says how
+// many each node has, and may says whether a group can move. It returns false if nothing is to
 // be done.
-func (p *places) give(
-	machines []uint64, count map[uint64]int, may func(n int, from, to uint64) bool,
+func (p *placement) moveOne(
+	nodes []uint64, count map[uint64]int, canMove func(n int, from, to uint64) bool,
 	move func(n int, from, to uint64),
 ) bool {
-	order := slices.SortedFunc(slices.Values(machines), func(a, b uint64) int {
+	order := slices.SortedFunc(slices.Values(nodes), func(a, b uint64) int {
 		return cmp.Or(cmp.Compare(count[a], count[b]), cmp.Compare(a, b))
 	})
 	for i := len(order) - 1; i > 0; i-- {
@@ -127,9 +127,9 @@ func (p *places) give(
 			if count[from] <= count[to]+1 {
 				break
 			}
-			best := -1 // the group that the other machine wants most
+			best := -1 // the group that the other node wants most
 			for n := range p {
-				if may(n, from, to) &&
+				if canMove(n, from, to) &&
 					(best < 0 || weight(to, byte(n)) < weight(to, byte(best))) {
 					best = n
 				}
@@ -145,9 +145,9 @@ func (p *places) give(
 	return false
 }
 
-// byWeight returns machines in the order in which a group prefers them.
-func byWeight(machines []uint64, group byte) []uint64 {
-	return slices.SortedFunc(slices.Values(machines), func(a, b uint64) int {
+// byWeight returns nodes in the order in which a group prefers them.
+func byWeight(nodes []uint64, group byte) []uint64 {
+	return slices.SortedFunc(slices.Values(nodes), func(a, b uint64) int {
 		return cmp.Or(cmp.Compare(weight(a, group), weight(b, group)), cmp.Compare(a, b))
 	})
 }

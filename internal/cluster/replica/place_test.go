@@ -7,7 +7,7 @@ import (
 )
 
 // spread returns how many groups the machines have or lead, at least and at most.
-func spread(machines []uint64, p *places, leading bool) (least, most int) {
+func spread(machines []uint64, p *placement, leading bool) (least, most int) {
 	count := make(map[uint64]int)
 	for _, all := range p {
 		if leading {
@@ -25,7 +25,7 @@ func spread(machines []uint64, p *places, leading bool) (least, most int) {
 }
 
 // moved returns how many copies, and how many leaders, are at another machine than before.
-func moved(before, after *places) (copies, leaders int) {
+func moved(before, after *placement) (copies, leaders int) {
 	for n := range before {
 		for _, id := range after[n] {
 			if !slices.Contains(before[n], id) {
@@ -50,7 +50,7 @@ func TestGroupsAreSpreadEvenly(t *testing.T) {
 			for i := range machines {
 				machines[i] = r.Uint64()>>1 | 1
 			}
-			p := place(machines[:size], nil, each)
+			p := placeGroups(machines[:size], nil, each)
 			for n, all := range p {
 				if len(all) != each || all[0] == all[1] || all[1] == all[2] || all[0] == all[2] {
 					t.Fatalf("group %d has the machines %v", n, all)
@@ -60,7 +60,7 @@ func TestGroupsAreSpreadEvenly(t *testing.T) {
 			copies = max(copies, most-least)
 			least, most = spread(machines[:size], &p, true)
 			leaders = max(leaders, most-least)
-			more := place(machines, nil, each)
+			more := placeGroups(machines, nil, each)
 			c, l := moved(&p, &more)
 			movedCopies, movedLeaders = movedCopies+c, movedLeaders+l
 		}
@@ -126,7 +126,7 @@ func TestNoZoneHasMoreReplicasThanItMust(t *testing.T) {
 				z[id] = string(zone)
 			}
 		}
-		p := place(nodes, z, c.copies)
+		p := placeGroups(nodes, z, c.copies)
 		for n, replicas := range p {
 			perZone := make(map[string]int)
 			for _, id := range replicas {

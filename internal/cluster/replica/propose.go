@@ -23,8 +23,8 @@ var (
 		"cluster share")
 )
 
-// maxTogether is how many changes one entry has.
-const maxTogether = 64
+// maxChangesPerEntry is how many changes one entry has.
+const maxChangesPerEntry = 64
 
 // maxPart is how many bytes of Data one entry has. A longer Data comes in several, so that it
 // delays no election.
@@ -36,8 +36,8 @@ const (
 	leaderRetry  = 20 * time.Millisecond
 )
 
-// wish is a Change that somebody waits for.
-type wish struct {
+// changeRequest is a Change that somebody waits for.
+type changeRequest struct {
 	Change
 	state atomic.Int32
 	done  chan error
@@ -45,19 +45,19 @@ type wish struct {
 
 // The states of a wish.
 const (
-	waits  = iota
-	leaves // others may have it already
-	given  // up
+	requestQueued    = iota
+	requestProposed  // others may have it already
+	requestAbandoned // up
 )
 
-// Change changes a document on all machines. It returns when most of them have the change, and when
+// Change changes a document on all nodes. It returns when most of them have the change, and when
 // Options.Document was called with it here. Until then nobody sees it. Changes that others ask for
 // meanwhile travel together.
 func (r *Replica) Change(ctx context.Context, c Change) error {
 	if c.Kind != Condense && len(c.Data) > MaxDocument {
 		return ErrTooLarge
 	}
-	w := &wish{Change: c, done: make(chan error, 1)}
+	w := &changeRequest{Change: c, done: make(chan error, 1)}
 	if !r.wishes.Put(w) {
 		return ErrTooFew
 	}
@@ -67,7 +67,7 @@ func (r *Replica) Change(ctx context.Context, c Change) error {
 	case <-ctx.Done():
 	case <-r.stop.Done():
 	}
-	if w.state.Swap(given) == waits {
+	if w.state.Swap(requestAbandoned) == requestQueued {
 		return ErrTooFew
 	}
 	select {
@@ -84,7 +84,7 @@ func (r *Replica) proposeAll() {
 	for all := r.wishes.Take(nil); len(all) > 0; all = r.wishes.Take(all) {
 		for rest := all; len(rest) > 0; {
 			n, size := 1, len(rest[0].Data)
-			for ; n < len(rest) && n < maxTogether; n++ {
+			for ; n < len(rest) && n < maxChangesPerEntry; n++ {
 				size += len(rest[n].Data)
 				if size > maxPart() {
 					break
@@ -97,10 +97,10 @@ func (r *Replica) proposeAll() {
 }
 
 // proposeTogether proposes changes until they are applied, or until nobody waits for them.
-func (r *Replica) proposeTogether(all []*wish) {
+func (r *Replica) proposeTogether(all []*changeRequest) {
 	wanted := func() bool {
 		return r.stop.Err() == nil &&
-			slices.ContainsFunc(all, func(w *wish) bool { return w.state.Load() != given })
+			slices.ContainsFunc(all, func(w *changeRequest) bool { return w.state.Load() != requestAbandoned })
 	}
 	for !r.led.Load() {
 		if !wanted() {
@@ -111,12 +111,12 @@ func (r *Replica) proposeTogether(all []*wish) {
 		case <-r.stop.Done():
 		}
 	}
-	var parts []part
-	all = slices.DeleteFunc(slices.Clone(all), func(w *wish) bool {
-		return !w.state.CompareAndSwap(waits, leaves)
+	var parts []changePart
+	all = slices.DeleteFunc(slices.Clone(all), func(w *changeRequest) bool {
+		return !w.state.CompareAndSwap(requestQueued, requestProposed)
 	})
 	for _, w := range all {
-		parts = append(parts, part{Change: w.Change})
+		parts = append(parts, changePart{Change: w.Change})
 	}
 	if len(parts) == 0 {
 		return
@@ -124,11 +124,11 @@ func (r *Replica) proposeTogether(all []*wish) {
 	for first := &parts[0]; len(first.Data) > maxPart(); {
 		p := *first
 		p.Data, p.more = first.Data[:maxPart()], true
-		if _, ok := r.propose([]part{p}, wanted); !ok {
+		if _, ok := r.propose([]changePart{p}, wanted); !ok {
 			return
 		}
 		first.Data = first.Data[maxPart():]
-		first.after += uint64(maxPart())
+		first.offset += uint64(maxPart())
 	}
 	refused, ok := r.propose(parts, wanted)
 	for i, w := range all {
@@ -144,7 +144,7 @@ func (r *Replica) proposeTogether(all []*wish) {
 	}
 }
 
-// outcome is what has become of this machine's last entry.
+// outcome is what has become of this node's last entry.
 type outcome struct{ number, refused uint64 }
 
 // settle tells proposeAll what has become of its entry.
@@ -158,8 +158,8 @@ func (r *Replica) settle() {
 }
 
 // propose proposes an entry until it is applied, or not wanted any more.
-func (r *Replica) propose(parts []part, wanted func() bool) (refused uint64, ok bool) {
-	// the time makes it higher than the numbers of this machine before its last start
+func (r *Replica) propose(parts []changePart, wanted func() bool) (refused uint64, ok bool) {
+	// the time makes it higher than the numbers of this node before its last start
 	number := max(r.outcome.Load().number+1, r.number+1, uint64(time.Now().UnixNano()))
 	r.number = number
 	entry := entryOf(r.o.ID, number, parts)
@@ -168,7 +168,7 @@ func (r *Replica) propose(parts []part, wanted func() bool) (refused uint64, ok 
 	for wanted() {
 		select {
 		case <-t.C:
-			r.post(func(in *inbox) { in.proposals = append(in.proposals, proposal{meta, entry}) })
+			r.post(func(in *inbox) { in.proposals = append(in.proposals, proposal{metaGroup, entry}) })
 			t.Reset(proposeAgain)
 		case <-r.settled:
 			if o := r.outcome.Load(); o.number >= number {

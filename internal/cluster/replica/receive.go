@@ -11,10 +11,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// step gives the messages of a frame to their groups.
-func (r *Replica) step(frame []byte) {
+// stepFrame gives the messages of a frame to their groups.
+func (r *Replica) stepFrame(frame []byte) {
 	for len(frame) > 1 {
-		group, loads := frame[0]&^senderLoads, frame[0]&senderLoads != 0
+		group, isLoading := frame[0]&^flagLoading, frame[0]&flagLoading != 0
 		size, n := binary.Uvarint(frame[1:])
 		if int(group) > Groups || n <= 0 || size > uint64(len(frame)-1-n) {
 			r.o.Log.Warn("cluster: ignoring a damaged frame from another node")
@@ -30,32 +30,32 @@ func (r *Replica) step(frame []byte) {
 			continue
 		}
 		g := r.groups[group]
-		g.loads[m.GetFrom()], r.idle[g.number] = loads, false
+		g.isPeerLoading[m.GetFrom()], r.idle[g.number] = isLoading, false
 		g.probed = g.probed || m.GetType() != raftpb.MsgAppResp || m.GetReject()
 		if m.GetType() == raftpb.MsgApp && g.firstCommitSeen == 0 {
 			g.firstCommitSeen = m.GetCommit()
 		}
-		if m.GetType() != raftpb.MsgPreVote { // that is what a machine sends that hears nobody
+		if m.GetType() != raftpb.MsgPreVote { // that is what a node sends that hears nobody
 			r.heard[m.GetFrom()] = r.ticks
 		}
 		switch {
-		case m.GetType() == checked:
+		case m.GetType() == msgHash:
 			r.compare(g, m)
-		case m.GetType() == reported:
+		case m.GetType() == msgReport:
 			r.takeReport(m)
-		case m.GetType() == diverged:
+		case m.GetType() == msgDiverged:
 			r.o.Diverged(m.GetFrom())
 		case g.isContradictedBy(m):
 			r.stopDiverged()
-		case !r.dismissed(g, m) && (!g.loading || m.GetType() != raftpb.MsgTimeoutNow):
-			r.receive(g, m)
+		case !r.handleDismissal(g, m) && (!g.loading || m.GetType() != raftpb.MsgTimeoutNow):
+			r.stepMessage(g, m)
 		}
 	}
 }
 
-// receive gives a message to Raft. Raft panics if the leader knows that this machine had more
+// stepMessage gives a message to Raft. Raft panics if the leader knows that this node had more
 // entries than it has now.
-func (r *Replica) receive(g *group, m *raftpb.Message) {
+func (r *Replica) stepMessage(g *group, m *raftpb.Message) {
 	defer func() {
 		if p := recover(); p != nil && !strings.HasPrefix(fmt.Sprint(p), "tocommit(") {
 			panic(p)
@@ -67,27 +67,27 @@ func (r *Replica) receive(g *group, m *raftpb.Message) {
 	_ = g.node.Step(m) // messages of earlier members are errors
 }
 
-// A machine that leaves a group may not hear of that: raft drops it when the others know, and says
+// A node that leaves a group may not hear of that: Raft drops it when the others know, and says
 // nothing to it from then on. So it goes on to ask for votes. One that has a leader then answers
-// with goodbye, which raft does not use between machines.
-const goodbye = raftpb.MsgUnreachable
+// with goodbye, which Raft does not use between nodes.
+const msgGoodbye = raftpb.MsgUnreachable
 
-// dismissed takes part in this. It reports whether the message is not for raft.
-func (r *Replica) dismissed(g *group, m *raftpb.Message) bool {
+// handleDismissal takes part in this. It reports whether the message is not for raft.
+func (r *Replica) handleDismissal(g *group, m *raftpb.Message) bool {
 	led := g.node.BasicStatus().Lead != raft.None
 	switch m.GetType() {
-	case goodbye:
+	case msgGoodbye:
 		g.left = !led
 		return true
 	case raftpb.MsgPreVote:
-		if led && !g.has(m.GetFrom()) {
+		if led && !g.hasMember(m.GetFrom()) {
 			r.send(g, []*raftpb.Message{{
-				Type: goodbye.Enum(), From: new(r.o.ID), To: new(m.GetFrom()),
+				Type: msgGoodbye.Enum(), From: new(r.o.ID), To: new(m.GetFrom()),
 			}})
 		}
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		g.left, g.leaderHeard = false, r.ticks
-		r.takeBack(g)
+		r.refetchDropped(g)
 	default:
 	}
 	return false

@@ -15,7 +15,7 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// Standing is what the logs of a stopped machine have. If most machines of a cluster are lost for
+// Standing is what the logs of a stopped node have. If most nodes of a cluster are lost for
 // ever, Recover makes a new one of it.
 type Standing struct {
 	Members  []Member `json:"members"`
@@ -30,8 +30,8 @@ type Standing struct {
 // ErrRunning means that a process uses the logs.
 var ErrRunning = errors.New("the broker is running")
 
-// stopped has the logs of a machine that does not run.
-type stopped struct {
+// offlineLogs has the logs of a node that does not run.
+type offlineLogs struct {
 	id      uint64
 	db      *pebble.DB
 	lock    *pebble.Lock
@@ -41,7 +41,7 @@ type stopped struct {
 	members members
 }
 
-func openStopped(dir string, id uint64, readOnly bool) (*stopped, error) {
+func openOffline(dir string, id uint64, readOnly bool) (*offlineLogs, error) {
 	lock, err := pebble.LockDirectory(dir, vfs.Default)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: stop it first (%w)", dir, ErrRunning, err)
@@ -49,7 +49,7 @@ func openStopped(dir string, id uint64, readOnly bool) (*stopped, error) {
 	if err := Check(dir); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
-	s := &stopped{id: id, lock: lock, members: make(members)}
+	s := &offlineLogs{id: id, lock: lock, members: make(members)}
 	s.db, err = pebble.Open(dir, &pebble.Options{
 		Lock: lock, ReadOnly: readOnly, ErrorIfNotExists: true, Logger: integrity.Silent{},
 	})
@@ -62,9 +62,9 @@ func openStopped(dir string, id uint64, readOnly bool) (*stopped, error) {
 	return s, nil
 }
 
-func (s *stopped) close() error { return errors.Join(s.db.Close(), s.lock.Close()) }
+func (s *offlineLogs) close() error { return errors.Join(s.db.Close(), s.lock.Close()) }
 
-func (s *stopped) read() (err error) {
+func (s *offlineLogs) read() (err error) {
 	for n := range s.logs {
 		if s.logs[n], err = openLog(s.db, byte(n), new(origin)); err != nil {
 			return fmt.Errorf("group %d: %w", n, err)
@@ -78,33 +78,35 @@ func (s *stopped) read() (err error) {
 			return err
 		}
 	}
-	data, closer, err := s.db.Get([]byte{meta, kindMembers})
+	data, closer, err := s.db.Get([]byte{metaGroup, kindMembers})
 	if err == nil {
 		return errors.Join(s.members.decode(data), closer.Close())
 	}
-	if errors.Is(err, pebble.ErrNotFound) { // the machine is the only one, or has got nothing yet
+	if errors.Is(err, pebble.ErrNotFound) { // the node is the only one, or has got nothing yet
 		return nil
 	}
 	return err
 }
 
-// has reports whether the machine has a copy of a group, or a part of one.
-func (s *stopped) has(group int) bool { return s.logs[group].has(s.id) && !s.dropped[group] }
+// hasReplica reports whether the node has a copy of a group, or a part of one.
+func (s *offlineLogs) hasReplica(group int) bool {
+	return s.logs[group].hasMember(s.id) && !s.dropped[group]
+}
 
-// Survey returns what the logs of a stopped machine have. It changes nothing.
+// Survey returns what the logs of a stopped node have. It changes nothing.
 func Survey(dir string, id uint64) (Standing, error) {
-	s, err := openStopped(dir, id, true)
+	s, err := openOffline(dir, id, true)
 	if err != nil {
 		return Standing{}, err
 	}
 	at := Standing{Members: s.members.list()}
 	for n, l := range s.logs {
-		if s.has(n) && !s.loading[n] {
+		if s.hasReplica(n) && !s.loading[n] {
 			at.Positions[n] = l.position()
 		}
 	}
 	for n, l := range s.logs[:Groups] {
-		if !s.has(n) {
+		if !s.hasReplica(n) {
 			at.Missing = append(at.Missing, Shards(byte(n))...)
 			continue
 		}
@@ -118,16 +120,16 @@ func Survey(dir string, id uint64) (Standing, error) {
 	return at, s.close()
 }
 
-// Recover makes a stopped machine the only member of all groups. Everything that its logs have
-// counts as committed. taken has the groups that it has from other machines instead, and applied is
+// Recover makes a stopped node the only member of all groups. Everything that its logs have
+// counts as committed. taken has the groups that it has from other nodes instead, and applied is
 // disk.AppliedIn after that. Other groups in Standing.Missing begin without data, so the store must
 // have nothing of them.
 func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shards]uint64) error {
-	s, err := openStopped(dir, self.ID, false)
+	s, err := openOffline(dir, self.ID, false)
 	if err != nil {
 		return err
 	}
-	if !s.logs[meta].has(self.ID) {
+	if !s.logs[metaGroup].hasMember(self.ID) {
 		return errors.Join(errors.New("this node has never received anything from its cluster"),
 			s.close())
 	}
@@ -143,16 +145,16 @@ func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shar
 	b := s.db.NewBatch()
 	for n, l := range s.logs {
 		g := group{number: byte(n)}
-		stored := g.stored(func(shard byte) uint64 { return applied[shard] })
+		stored := g.highestApplied(func(shard byte) uint64 { return applied[shard] })
 		last, _ := l.LastIndex()
 		switch t := taken[byte(n)]; {
 		case err != nil:
-		case t != nil && n == meta:
-			err = takeMeta(b, t, term+newEra, self)
-		case t != nil, !s.has(n), stored > last, s.loading[n] && stored == 0:
-			err = beginAfter(b, byte(n), max(1, stored), term+newEra, s.id)
+		case t != nil && n == metaGroup:
+			err = beginMetaFrom(b, t, term+recoveryTermGap, self)
+		case t != nil, !s.hasReplica(n), stored > last, s.loading[n] && stored == 0:
+			err = beginEmptyLog(b, byte(n), max(1, stored), term+recoveryTermGap, s.id)
 		default:
-			err = s.keepAlone(b, l, byte(n), term+newEra, self)
+			err = s.continueAlone(b, l, byte(n), term+recoveryTermGap, self)
 		}
 	}
 	if err == nil {
@@ -161,46 +163,46 @@ func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shar
 	return errors.Join(err, s.close())
 }
 
-// beginAfter replaces the log of a group by an empty one with one member.
-func beginAfter(b *pebble.Batch, n byte, index, term, id uint64) error {
+// beginEmptyLog replaces the log of a group by an empty one with one member.
+func beginEmptyLog(b *pebble.Batch, n byte, index, term, id uint64) error {
 	o := &origin{index: index, term: term, members: []uint64{id}}
 	return errors.Join(b.DeleteRange([]byte{n}, []byte{n + 1}, nil), o.write(b, n))
 }
 
-// takeMeta begins the group meta anew, with the documents of another machine.
-func takeMeta(b *pebble.Batch, t *Tail, term uint64, self Member) error {
+// beginMetaFrom begins the meta group anew, with the documents of another node.
+func beginMetaFrom(b *pebble.Batch, t *Tail, term uint64, self Member) error {
 	documents, err := t.documents()
 	if err != nil {
 		return fmt.Errorf("the documents of another node: %w", err)
 	}
 	alone, err := members{self.ID: self}.encode()
-	return errors.Join(err, beginAfter(b, meta, t.last(), term, self.ID),
-		b.Set([]byte{meta, kindMembers}, alone, nil),
-		b.Set([]byte{meta, kindDocuments}, documents, nil))
+	return errors.Join(err, beginEmptyLog(b, metaGroup, t.last(), term, self.ID),
+		b.Set([]byte{metaGroup, kindMembers}, alone, nil),
+		b.Set([]byte{metaGroup, kindDocuments}, documents, nil))
 }
 
-// keepAlone makes the machine the only member of a group.
-func (s *stopped) keepAlone(
+// continueAlone makes the node the only member of a group.
+func (s *offlineLogs) continueAlone(
 	b *pebble.Batch, l *groupLog, n byte, term uint64, self Member,
 ) error {
 	var more [][]byte
-	if n == meta {
+	if n == metaGroup {
 		var err error
-		if more, err = s.leaveMembers(l, self); err != nil {
+		if more, err = s.entriesToRemoveOthers(l, self); err != nil {
 			return err
 		}
 		data, err := members{self.ID: self}.encode()
-		if err = errors.Join(err, b.Set([]byte{meta, kindMembers}, data, nil)); err != nil {
+		if err = errors.Join(err, b.Set([]byte{metaGroup, kindMembers}, data, nil)); err != nil {
 			return err
 		}
 	}
-	return errors.Join(b.Delete([]byte{n, kindLoad}, nil), l.keepAlone(b, s.id, term, more))
+	return errors.Join(b.Delete([]byte{n, kindLoad}, nil), l.makeSoleMember(b, s.id, term, more))
 }
 
-// leaveMembers returns the entries that remove all other machines from the cluster.
-func (s *stopped) leaveMembers(l *groupLog, self Member) (entries [][]byte, err error) {
+// entriesToRemoveOthers returns the entries that remove all other nodes from the cluster.
+func (s *offlineLogs) entriesToRemoveOthers(l *groupLog, self Member) (entries [][]byte, err error) {
 	others := maps.Clone(s.members)
-	all, err := l.all()
+	all, err := l.allEntries()
 	if err != nil {
 		return nil, err
 	}
@@ -226,9 +228,9 @@ func (s *stopped) leaveMembers(l *groupLog, self Member) (entries [][]byte, err 
 	return entries, nil
 }
 
-// keepAlone makes a machine the only member of the group, and adds entries to the log.
-func (l *groupLog) keepAlone(b *pebble.Batch, id, term uint64, more [][]byte) error {
-	all, err := l.all()
+// makeSoleMember makes a node the only member of the group, and adds entries to the log.
+func (l *groupLog) makeSoleMember(b *pebble.Batch, id, term uint64, more [][]byte) error {
+	all, err := l.allEntries()
 	if err != nil {
 		return err
 	}
@@ -236,11 +238,11 @@ func (l *groupLog) keepAlone(b *pebble.Batch, id, term uint64, more [][]byte) er
 		if e.GetType() == raftpb.EntryNormal {
 			continue
 		}
-		// it would bring other machines back into the group
+		// it would bring other nodes back into the group
 		none := &raftpb.Entry{
 			Index: new(e.GetIndex()), Term: new(e.GetTerm()), Type: raftpb.EntryNormal.Enum(),
 		}
-		if err := set(b, entryKey(l.group, e.GetIndex()), none); err != nil {
+		if err := setProto(b, entryKey(l.group, e.GetIndex()), none); err != nil {
 			return err
 		}
 	}
@@ -250,7 +252,7 @@ func (l *groupLog) keepAlone(b *pebble.Batch, id, term uint64, more [][]byte) er
 		e := &raftpb.Entry{
 			Index: new(last), Term: new(term), Type: raftpb.EntryNormal.Enum(), Data: data,
 		}
-		if err := set(b, entryKey(l.group, last), e); err != nil {
+		if err := setProto(b, entryKey(l.group, last), e); err != nil {
 			return err
 		}
 	}
@@ -267,6 +269,6 @@ func (l *groupLog) keepAlone(b *pebble.Batch, id, term uint64, more [][]byte) er
 		Index: new(cmp.Or(l.conf.GetIndex(), first-1)), Term: new(uint64), ConfState: alone,
 	}
 	hard := &raftpb.HardState{Term: new(term), Commit: new(last)}
-	return errors.Join(set(b, []byte{l.group, kindBase}, base),
-		set(b, []byte{l.group, kindConf}, conf), set(b, []byte{l.group, kindHard}, hard))
+	return errors.Join(setProto(b, []byte{l.group, kindBase}, base),
+		setProto(b, []byte{l.group, kindConf}, conf), setProto(b, []byte{l.group, kindHard}, hard))
 }

@@ -112,12 +112,12 @@ func (m *alone) loseOthers(missing byte) {
 			m.t.Fatal(err)
 		}
 		l.conf.ConfState = raftpb.EnsureConfState(&raftpb.ConfState{Voters: []uint64{1, 2, 3}})
-		if err := set(b, []byte{n, kindConf}, l.conf); err != nil {
+		if err := setProto(b, []byte{n, kindConf}, l.conf); err != nil {
 			m.t.Fatal(err)
 		}
 	}
 	all, err := members{1: {ID: 1}, 2: {ID: 2}, 3: {ID: 3}}.encode()
-	err = errors.Join(err, b.Set([]byte{meta, kindMembers}, all, nil),
+	err = errors.Join(err, b.Set([]byte{metaGroup, kindMembers}, all, nil),
 		b.DeleteRange([]byte{missing}, []byte{missing + 1}, nil), db.Apply(b, pebble.Sync),
 		db.Close())
 	if err != nil {
@@ -253,7 +253,7 @@ func TestLogsThatAreOlderThanTheLeaderKnowsAreAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.r.call(func() {
-		m.r.receive(m.r.groups[3], &raftpb.Message{
+		m.r.stepMessage(m.r.groups[3], &raftpb.Message{
 			Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(2)), To: new(uint64(1)),
 			Term: new(uint64(2)), Commit: new(uint64(60)),
 		})

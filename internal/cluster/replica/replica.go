@@ -1,18 +1,18 @@
-// Package replica gives the stores of several machines the same commands in the same order. It is
+// Package replica gives the stores of several nodes the same commands in the same order. It is
 // the disk.Replicator of a cluster, by etcd's Raft.
 //
 // The shards of a store are divided into groups. Each group has a log and a leader of its own, and
-// the leader owns the shards of the group. One goroutine runs all groups of a machine, so that one
+// the leader owns the shards of the group. One goroutine runs all groups of a node, so that one
 // write to the disk serves many of them. The logs are in a Pebble database beside that of the store
 // (log.go).
 //
-// A machine that lacks what the others have removed from a log gets whole shards from another one
-// (load.go). Machines come and go by changes of the groups, one after the other (change.go). They
+// A node that lacks what the others have removed from a log gets whole shards from another one
+// (load.go). Nodes come and go by changes of the groups, one after the other (change.go). They
 // compare their copies from time to time (check.go), and tell each other how the groups are
 // (health.go). A leader serves its shards only while it holds a lease (lease.go).
 //
-// One more group has what every machine must know: the members of the cluster, and documents
-// (documents.go), which any machine may change (propose.go).
+// One more group has what every node must know: the members of the cluster, and documents
+// (documents.go), which any node may change (propose.go).
 package replica
 
 import (
@@ -38,32 +38,32 @@ import (
 )
 
 // Groups is the number of groups with shards. A shard is in the group with its number modulo
-// Groups. One more group has what all machines know of the cluster. The number is part of the
+// Groups. One more group has what all nodes know of the cluster. The number is part of the
 // format.
 const Groups = 64
 
-// meta is the group with the members of the cluster, and with documents.
-const meta = Groups
+// metaGroup is the group with the members of the cluster, and with documents.
+const metaGroup = Groups
 
 // Options of a Replica.
 type Options struct {
-	// ID is the number of this machine's disk. If the disk is lost, the machine gets another one.
+	// ID is the number of this node's disk. If the disk is lost, the node gets another one.
 	ID uint64
-	// Founders are the machines that begin a cluster, the same ones on each of them. On a machine
+	// Founders are the nodes that begin a cluster, the same ones on each of them. On a node
 	// that joins later, the list is empty, and the others add it. It counts only when Dir is new.
 	// If there are several, their stores must be empty.
 	Founders []Member
 	Dir      string       // of the logs
 	FS       vfs.FS       // nil: the file system of the operating system
 	Log      *slog.Logger // nil: none
-	// Send sends a frame to another machine. It must not wait. Frames may be lost.
+	// Send sends a frame to another node. It must not wait. Frames may be lost.
 	Send func(to uint64, frame []byte)
 	// SendUrgent is Send for small frames, which may overtake the others. nil: Send gets all.
 	SendUrgent func(to uint64, frame []byte)
-	// Fetch asks another machine for a shard, as its Replica.Export writes it. latest is for
+	// Fetch asks another node for a shard, as its Replica.Export writes it. latest is for
 	// Export.
 	Fetch func(ctx context.Context, from uint64, shard byte, latest bool) (io.ReadCloser, error)
-	// Linked reports whether another machine is connected. It must not wait. nil: all are.
+	// Linked reports whether another node is connected. It must not wait. nil: all are.
 	Linked func(id uint64) bool
 	// Unreachable reports whether a linked node has not been found at its address, so that clients
 	// may not reach it. Groups are not moved to it for the balance. It must not wait, and it
@@ -75,12 +75,12 @@ type Options struct {
 	// Diverged is called when another node stops because it has committed entries that this one's
 	// groups have lost. It must not wait, and it may be nil.
 	Diverged func(id uint64)
-	// Leaving is called before this machine gives shards to another one. It may wait, or be nil.
+	// Leaving is called before this node gives shards to another one. It may wait, or be nil.
 	Leaving func(shards []byte)
 	// Changed is called when the members of the cluster have changed. It must not wait.
 	Changed func([]Member)
 	// Document is called when a document has changed, in the order of the changes, and for all of
-	// them at the start. by is the machine that has changed it; 0: unknown. It must not wait. It
+	// them at the start. by is the node that has changed it; 0: unknown. It must not wait. It
 	// may be nil.
 	Document func(name string, d Document, by uint64)
 	Failed   func(error)      // called once when the logs cannot be written
@@ -96,11 +96,11 @@ type Options struct {
 	// CareEvery is the number of ticks after which a group takes its next step towards the members
 	// that it should have, and its log is trimmed; 0: 10.
 	CareEvery int
-	// Frozen makes the machine begin as Positions has left it.
+	// Frozen makes the node begin as Positions has left it.
 	Frozen bool
 }
 
-// Replica is this machine's part of all groups.
+// Replica is this node's part of all groups.
 type Replica struct {
 	o       Options
 	db      *pebble.DB
@@ -111,8 +111,8 @@ type Replica struct {
 	groups  [Groups + 1]*group
 	idle    [Groups + 1]bool // they have had no input since they had nothing to do
 	members members
-	hosts   []uint64 // the members that should have data
-	places  places   // on them
+	hosts   []uint64  // the members that should have data
+	places  placement // on them
 	zones   zones
 	leases  leases
 
@@ -121,18 +121,18 @@ type Replica struct {
 	share      atomic.Pointer[share]
 	copied     bool // The node has had all its replicas since its start.
 
-	heard  map[uint64]int // the tick of each machine's last message, unless it is unreachable
-	views  [Groups + 1]view
-	report []byte // the last one of this machine
+	heard  map[uint64]int // the tick of each node's last message, unless it is unreachable
+	views  [Groups + 1]groupReport
+	report []byte // the last one of this node
 	health atomic.Pointer[Health]
 
 	progress  *integrity.Tracker // below disk
 	documents *documents
-	wishes    pipe.Pipe[*wish]
+	wishes    pipe.Pipe[*changeRequest]
 	number    uint64 // of the last entry that proposeAll has proposed
 	outcome   atomic.Pointer[outcome]
 	settled   chan struct{} // gets a value when outcome has changed
-	led       atomic.Bool   // the group meta has a leader
+	led       atomic.Bool   // the meta group has a leader
 
 	mu    sync.Mutex // guards the inbox
 	inbox inbox
@@ -145,7 +145,7 @@ type Replica struct {
 	// unsynced says that the disk must have what was written before a message leaves: see process
 	unsynced bool
 	// the number of the last reading; the first one is random
-	readings    uint64
+	lastReadID  uint64
 	fetches     chan struct{} // has a value for each group that is being fetched
 	transfers   chan struct{} // the same for those that are being handed over
 	differences atomic.Int64
@@ -208,7 +208,7 @@ func Open(o Options) (*Replica, error) {
 	}
 	r := &Replica{
 		o: o, wake: make(chan struct{}, 1), out: make(map[lane][]byte),
-		readings: rand.Uint64(), settled: make(chan struct{}, 1),
+		lastReadID: rand.Uint64(), settled: make(chan struct{}, 1),
 		fetches: make(chan struct{}, maxFetches), heard: make(map[uint64]int),
 		transfers: make(chan struct{}, maxTransfers),
 	}
@@ -264,7 +264,7 @@ func (r *Replica) Close() error {
 // Closed reports whether Close was called.
 func (r *Replica) Closed() bool { return r.stop.Err() != nil }
 
-// Receive takes a frame from another machine.
+// Receive takes a frame from another node.
 func (r *Replica) Receive(frame []byte) {
 	if r.leases.logsOverdue.Load() {
 		return // The inbox would grow for as long as the disk hangs. Raft repeats what is lost.

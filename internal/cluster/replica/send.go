@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// lane is a way to another machine. Raft does not need an order between the two.
+// lane is a way to another node. Raft does not need an order between the two.
 type lane struct {
 	to     uint64
 	urgent bool
@@ -21,7 +21,7 @@ type lane struct {
 func urgent(m *raftpb.Message) bool {
 	switch m.GetType() {
 	case raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
-		raftpb.MsgVote, raftpb.MsgVoteResp, reported:
+		raftpb.MsgVote, raftpb.MsgVoteResp, msgReport:
 		return true
 	default:
 		return false
@@ -34,7 +34,7 @@ const maxReused = 64 << 10
 // send collects the messages of a group, for flush.
 func (r *Replica) send(g *group, all []*raftpb.Message) {
 	for _, m := range all {
-		if m.GetType() == raftpb.MsgApp && r.repeats(g, m) {
+		if m.GetType() == raftpb.MsgApp && r.isRepetition(g, m) {
 			continue
 		}
 		data, err := proto.MarshalOptions{}.MarshalAppend(r.encoded[:0], m)
@@ -53,13 +53,13 @@ func (r *Replica) send(g *group, all []*raftpb.Message) {
 	}
 }
 
-// needed returns the messages of a leader, without those that only announce a commit of the store's
-// entries. Followers learn that from the next entry or heartbeat, which saves half of all messages.
-// An empty append that answers a follower is a probe, and must be sent.
-func (g *group) needed(rd *raft.Ready) []*raftpb.Message {
+// messagesToSend returns the messages of a leader, without those that only announce a commit of the
+// store's entries. Followers learn that from the next entry or heartbeat, which saves half of all
+// messages. An empty append that answers a follower is a probe, and must be sent.
+func (g *group) messagesToSend(rd *raft.Ready) []*raftpb.Message {
 	probed := g.probed
 	g.probed = false
-	if probed || g.number == meta || len(rd.CommittedEntries) == 0 ||
+	if probed || g.number == metaGroup || len(rd.CommittedEntries) == 0 ||
 		slices.ContainsFunc(rd.CommittedEntries, func(e *raftpb.Entry) bool {
 			return e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0
 		}) {
@@ -70,8 +70,8 @@ func (g *group) needed(rd *raft.Ready) []*raftpb.Message {
 	})
 }
 
-// appended is the last MsgApp to a follower, if that was a large one.
-type appended struct {
+// largeAppendSent is the last MsgApp to a follower, if that was a large one.
+type largeAppendSent struct {
 	term, index uint64
 	at, wait    int // the tick, and after how many more it may be repeated
 }
@@ -81,28 +81,28 @@ const (
 	repeatLarge = 50       // ticks until the first repetition; the time doubles
 )
 
-// repeats reports whether a large MsgApp is probably still on its way. A leader that probes a
+// isRepetition reports whether a large MsgApp is probably still on its way. A leader that probes a
 // follower sends it again after each heartbeat, which would fill a slow link.
-func (r *Replica) repeats(g *group, m *raftpb.Message) bool {
+func (r *Replica) isRepetition(g *group, m *raftpb.Message) bool {
 	size, to := 0, m.GetTo()
 	for _, e := range m.GetEntries() {
 		size += len(e.GetData())
 	}
 	if size < largeAppend || !r.hears(to) {
-		delete(g.appended, to)
+		delete(g.largeAppends, to)
 		return false
 	}
-	last, now := g.appended[to], appended{m.GetTerm(), m.GetIndex(), r.ticks, repeatLarge}
+	last, now := g.largeAppends[to], largeAppendSent{m.GetTerm(), m.GetIndex(), r.ticks, repeatLarge}
 	if last.term == now.term && last.index == now.index {
 		if now.at-last.at < last.wait {
 			return true
 		}
 		now.wait = 2 * last.wait
 	}
-	if g.appended == nil {
-		g.appended = make(map[uint64]appended)
+	if g.largeAppends == nil {
+		g.largeAppends = make(map[uint64]largeAppendSent)
 	}
-	g.appended[to] = now
+	g.largeAppends[to] = now
 	return false
 }
 
@@ -118,18 +118,18 @@ func (r *Replica) flush() {
 	}
 }
 
-// senderLoads is a flag beside the number of a group in a frame. A machine follows the log while it
-// fetches the shards, so raft alone would take its copy for complete.
-const senderLoads = 0x80
+// flagLoading is a flag beside the number of a group in a frame. A node follows the log while it
+// fetches the shards, so Raft alone would take its copy for complete.
+const flagLoading = 0x80
 
 // appendPart appends a message of a group to a frame.
 func (g *group) appendPart(frame, data []byte) []byte {
 	head := g.number
 	if g.loading || g.retired { // either way it must not be given the group
-		head |= senderLoads
+		head |= flagLoading
 	}
-	if room := 1 + binary.MaxVarintLen32 + len(data); cap(frame)-len(frame) < room {
-		frame = slices.Grow(frame, max(room, len(frame))) // append would grow it by a quarter.
+	if needed := 1 + binary.MaxVarintLen32 + len(data); cap(frame)-len(frame) < needed {
+		frame = slices.Grow(frame, max(needed, len(frame))) // append would grow it by a quarter.
 	}
 	return append(binary.AppendUvarint(append(frame, head), uint64(len(data))), data...)
 }

@@ -57,7 +57,7 @@ func (r *Replica) publishShare() {
 	s := share{copies: r.countCopies(), copying: r.isCopying(), criticalZones: r.criticalZones()}
 	for _, g := range r.groups[:Groups] {
 		s.replicas = max(s.replicas, len(r.wanted(g)))
-		if g.has(r.o.ID) && !g.left || slices.Contains(r.wanted(g), r.o.ID) {
+		if g.hasMember(r.o.ID) && !g.left || slices.Contains(r.wanted(g), r.o.ID) {
 			for shard := int(g.number); shard < store.Shards; shard += Groups {
 				s.shards.Add(byte(shard))
 			}
@@ -66,7 +66,7 @@ func (r *Replica) publishShare() {
 			continue
 		}
 		s.leads++
-		if !g.settled(r.o.ID, r.wanted(g)) {
+		if !g.isSettled(r.o.ID, r.wanted(g)) {
 			s.moving++
 		}
 	}
@@ -83,7 +83,7 @@ func (r *Replica) countCopies() (n int) {
 			n++
 		}
 	}
-	if has(r.groups[meta]) {
+	if has(r.groups[metaGroup]) {
 		return max(n, 1)
 	}
 	return min(n, Groups-1)
@@ -95,7 +95,7 @@ func (r *Replica) isCopying() (copying bool) {
 		return false
 	}
 	_, isMember := r.members[r.o.ID]
-	if !isMember || !r.groups[meta].caughtUp() {
+	if !isMember || !r.groups[metaGroup].caughtUp() {
 		return true
 	}
 	complete := true
@@ -118,10 +118,10 @@ func (g *group) caughtUp() bool {
 // countsForQuorum reports whether this node has the data of a group, and a vote in it. The vote may
 // have to wait for a lost node, and then the data is enough.
 func (r *Replica) countsForQuorum(g *group) bool {
-	if g.loading || !g.has(r.o.ID) || !g.caughtUp() {
+	if g.loading || !g.hasMember(r.o.ID) || !g.caughtUp() {
 		return false
 	}
-	if g.complete(r.o.ID) && len(g.log.conf.GetConfState().GetVotersOutgoing()) == 0 {
+	if g.isCompleteVoter(r.o.ID) && len(g.log.conf.GetConfState().GetVotersOutgoing()) == 0 {
 		return true
 	}
 	return slices.ContainsFunc(r.wanted(g), func(id uint64) bool {
@@ -136,9 +136,9 @@ func (r *Replica) criticalZones() (critical []string) {
 	for _, zone := range slices.Compact(slices.Sorted(maps.Values(r.zones))) {
 		needsZone := func(g *group) bool {
 			survives := func(id uint64) bool {
-				return r.hears(id) && !g.loads[id] && r.zones[id] != zone
+				return r.hears(id) && !g.isPeerLoading[id] && r.zones[id] != zone
 			}
-			_, quorum := judge(g.log.conf.GetConfState(), survives, nil)
+			_, quorum := assessQuorum(g.log.conf.GetConfState(), survives, nil)
 			return !quorum && g.leads()
 		}
 		if slices.ContainsFunc(r.groups[:], needsZone) {

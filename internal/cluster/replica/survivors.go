@@ -11,10 +11,10 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
-// A stopped machine that recovers a cluster takes each group from the survivor with the best copy.
+// A stopped node that recovers a cluster takes each group from the survivor with the best copy.
 // The others run, but are frozen first: what they acknowledged later would be lost. ADR 86.
 
-// Position is how far the copy of a group is on one machine.
+// Position is how far the copy of a group is on one node.
 type Position struct {
 	Term     uint64   `json:"term,omitempty"`  // of the last entry
 	Index    uint64   `json:"index,omitempty"` // of the last entry; 0: there is no complete copy
@@ -37,7 +37,7 @@ var ErrFrozen = errors.New("'unio cluster recover' on another node has taken thi
 	"When that has finished, stop this node and rejoin it with 'unio cluster join --force'. If " +
 	"the recovery was abandoned, remove the file cluster/halted, and restart this node")
 
-// Positions returns how far the copies of this machine are. With freeze they stay so, because the
+// Positions returns how far the copies of this node are. With freeze they stay so, because the
 // node takes no further part in the groups.
 func (r *Replica) Positions(freeze bool) (all Positions, err error) {
 	if err := cmp.Or(r.leases.overdue(), r.store.Stalled()); isOverdue(err) {
@@ -48,7 +48,7 @@ func (r *Replica) Positions(freeze bool) (all Positions, err error) {
 			r.o.Log.Error("cluster: " + ErrFrozen.Error())
 		}
 		for n, g := range r.groups {
-			if !g.loading && g.log.has(r.o.ID) {
+			if !g.loading && g.log.hasMember(r.o.ID) {
 				all[n] = g.log.position()
 			}
 		}
@@ -58,8 +58,8 @@ func (r *Replica) Positions(freeze bool) (all Positions, err error) {
 	return all, err
 }
 
-// Best returns for each group the machine with the best copy, by the rule of Raft's elections; 0:
-// none has one. stuck says that a group has no majority among the machines.
+// Best returns for each group the node with the best copy, by the rule of Raft's elections; 0:
+// none has one. stuck says that a group has no majority among the nodes.
 func Best(of map[uint64]*Positions, self uint64) (from [Groups + 1]uint64, stuck bool) {
 	for n := range from {
 		best := &of[self][n]
@@ -72,7 +72,7 @@ func Best(of map[uint64]*Positions, self uint64) (from [Groups + 1]uint64, stuck
 				best, from[n] = at, id
 			}
 		}
-		_, ok := judge(&raftpb.ConfState{Voters: best.Voters, VotersOutgoing: best.Outgoing},
+		_, ok := assessQuorum(&raftpb.ConfState{Voters: best.Voters, VotersOutgoing: best.Outgoing},
 			func(id uint64) bool { return of[id] != nil }, nil)
 		stuck = stuck || !ok
 	}
@@ -80,26 +80,26 @@ func Best(of map[uint64]*Positions, self uint64) (from [Groups + 1]uint64, stuck
 }
 
 // Tail is the end of a log, which Export leaves out. A leader may have acknowledged these entries
-// without telling this machine.
+// without telling this node.
 type Tail struct {
-	Term      uint64   `json:"term"`    // that the machine knows
+	Term      uint64   `json:"term"`    // that the node knows
 	After     uint64   `json:"after"`   // the index before the first entry
 	Entries   [][]byte `json:"entries"` // empty ones change nothing
 	Documents []byte   `json:"documents,omitempty"`
 }
 
-// Tail returns the end of a group's log on a frozen machine.
+// Tail returns the end of a group's log on a frozen node.
 func (r *Replica) Tail(group byte) (t Tail, err error) {
-	if group > meta || !r.frozen.Load() {
+	if group > metaGroup || !r.frozen.Load() {
 		return t, fmt.Errorf("group %d is not frozen, so the node has restarted", group)
 	}
 	if !r.call(func() {
 		g := r.groups[group]
-		if t.Term, t.After = g.log.hard.GetTerm(), g.applied; group == meta {
+		if t.Term, t.After = g.log.hard.GetTerm(), g.applied; group == metaGroup {
 			t.Documents = r.documents.encode()
 		}
 		var all []*raftpb.Entry
-		all, err = g.log.all()
+		all, err = g.log.allEntries()
 		for _, e := range all {
 			if e.GetIndex() > t.After && e.GetType() == raftpb.EntryNormal {
 				t.Entries = append(t.Entries, e.GetData())

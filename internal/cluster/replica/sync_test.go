@@ -41,7 +41,7 @@ func openFollower(t *testing.T, files vfs.FS) *Replica {
 // One group of the batch has an entry, and all others only answer a heartbeat.
 func TestABatchIsSyncedIfAnyOfItsGroupsNeedsThat(t *testing.T) {
 	t.Parallel()
-	for _, appending := range []byte{0, Groups / 2, meta} {
+	for _, appending := range []byte{0, Groups / 2, metaGroup} {
 		files := vfs.NewCrashableMem()
 		r := openFollower(t, files)
 		for _, g := range r.groups {
@@ -53,9 +53,9 @@ func TestABatchIsSyncedIfAnyOfItsGroupsNeedsThat(t *testing.T) {
 				m.Type, m.Index, m.LogTerm = raftpb.MsgApp.Enum(), new(uint64(1)), m.Term
 				m.Entries = []*raftpb.Entry{{Index: new(uint64(2)), Term: m.Term}}
 			}
-			r.receive(g, m)
+			r.stepMessage(g, m)
 		}
-		if _, err := r.process(); err != nil {
+		if _, err := r.processReady(); err != nil {
 			t.Fatal(err)
 		}
 		restarted := openFollower(t, files.CrashClone(vfs.CrashCloneCfg{}))

@@ -9,8 +9,8 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// lagging is how many times longer a log may be while another machine lacks a part of it.
-const lagging = 4
+// laggingFactor is how many times longer a log may be while another node lacks a part of it.
+const laggingFactor = 4
 
 // trimOversized trims the logs without waiting for care, if together they exceed their memory.
 func (r *Replica) trimOversized() {
@@ -29,17 +29,17 @@ func (r *Replica) trimOversized() {
 }
 
 // trimLater removes from a log what is safe in the store. It leaves short logs alone, so that a
-// machine that comes back after a short time need not load everything.
+// node that comes back after a short time need not load everything.
 func (r *Replica) trimLater(g *group) {
 	if g.trimming || g.log.bytes < r.o.MaxLog {
 		return
 	}
-	if g.number == meta {
+	if g.number == metaGroup {
 		r.trimMeta(g)
 		return
 	}
 	to := g.applied
-	if g.leads() && g.log.bytes < lagging*r.o.MaxLog { // others may still need entries
+	if g.leads() && g.log.bytes < laggingFactor*r.o.MaxLog { // others may still need entries
 		g.node.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
 			to = min(to, pr.Match)
 		})
@@ -72,16 +72,16 @@ func (r *Replica) trim(g *group, to uint64) {
 	}
 }
 
-// trimMeta shortens the log of the group meta. It first writes the documents, and therefore waits
+// trimMeta shortens the log of the meta group. It first writes the documents, and therefore waits
 // until the log is larger than they are.
 func (r *Replica) trimMeta(g *group) {
 	if g.log.bytes >= r.documents.size() {
-		r.cutMeta(g)
+		r.saveAndTrimMeta(g)
 	}
 }
 
-func (r *Replica) cutMeta(g *group) {
-	err := r.db.Set([]byte{meta, kindDocuments}, r.documents.encode(), pebble.NoSync)
+func (r *Replica) saveAndTrimMeta(g *group) {
+	err := r.db.Set([]byte{metaGroup, kindDocuments}, r.documents.encode(), pebble.NoSync)
 	if err != nil {
 		r.o.Failed(err)
 		return
@@ -92,8 +92,8 @@ func (r *Replica) cutMeta(g *group) {
 // Purge removes the earlier versions of all documents from the files of the logs, with the limit of
 // disk.Store.Purge. Call it before Close.
 func (r *Replica) Purge(ctx context.Context) error {
-	if !r.call(func() { r.cutMeta(r.groups[meta]) }) {
+	if !r.call(func() { r.saveAndTrimMeta(r.groups[metaGroup]) }) {
 		return r.stop.Err()
 	}
-	return r.db.Compact(ctx, []byte{meta}, []byte{meta + 1}, false)
+	return r.db.Compact(ctx, []byte{metaGroup}, []byte{metaGroup + 1}, false)
 }
