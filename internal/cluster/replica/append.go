@@ -11,7 +11,7 @@ import (
 func (r *Replica) Propose(shard byte, entry []byte) {
 	data := append(make([]byte, 0, 1+len(entry)), shard)
 	p := proposal{shard % Groups, append(data, entry...)}
-	r.post(func(in *inbox) { in.proposals = append(in.proposals, p) })
+	r.inbox.addProposal(p)
 }
 
 // Dropped implements disk.Dropper. What a leader has appended is committed, unless it loses the

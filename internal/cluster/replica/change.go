@@ -97,7 +97,5 @@ const hurryTicks = 600
 
 // Balance makes groups that this node leads move at once to the nodes that should lead them.
 func (r *Replica) Balance() {
-	r.post(func(in *inbox) {
-		in.calls = append(in.calls, func() { r.hurry = r.ticks + hurryTicks })
-	})
+	r.inbox.callLater(func() { r.hurry = r.ticks + hurryTicks })
 }

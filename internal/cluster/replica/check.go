@@ -48,7 +48,7 @@ func (r *Replica) checkAt(g *group, e *raftpb.Entry) {
 	hash := r.store.HashLater(e.GetData()[0])
 	r.tasks.Go(func() {
 		sum, index, err := hash()
-		r.call(func() {
+		r.inbox.call(func() {
 			g.checking = false
 			if err != nil {
 				r.o.Log.Error(fmt.Sprintf("cluster: the check of group %d: %v", g.number, err))

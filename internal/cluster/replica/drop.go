@@ -36,7 +36,7 @@ func (r *Replica) dropUnneeded(g *group) {
 // dropIfLeft drops what was fetched of a group that this node has left, and reports whether it has.
 // Only the goroutine that fetches the group calls it.
 func (r *Replica) dropIfLeft(g *group) (dropped bool) {
-	r.call(func() {
+	r.inbox.call(func() {
 		dropped = g.left && r.members.level() >= clusterlevel.Reports
 		if dropped {
 			r.beginDrop(g)
@@ -64,7 +64,7 @@ func (r *Replica) dropLater(g *group) {
 			r.o.Log.Warn(fmt.Sprintf("cluster: the old replica of group %d was not removed: "+
 				"%v", g.number, err))
 		}
-		r.call(func() { g.dropping = false })
+		r.inbox.call(func() { g.dropping = false })
 	})
 }
 

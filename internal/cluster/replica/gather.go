@@ -33,7 +33,7 @@ var errNoQuorum = errors.New("the cluster has no quorum")
 // returns the groups that have left this node meanwhile.
 func (r *Replica) awaitCommitted(all ...*group) (gone []*group, err error) {
 	done := make(chan *group, len(all))
-	if !r.call(func() {
+	if !r.inbox.call(func() {
 		for _, g := range all {
 			r.lastReadID++
 			g.reads = append(g.reads, &pendingRead{number: r.lastReadID, done: done})
@@ -42,7 +42,7 @@ func (r *Replica) awaitCommitted(all ...*group) (gone []*group, err error) {
 	}) {
 		return nil, r.stop.Err()
 	}
-	defer r.call(func() { // after an error some are left
+	defer r.inbox.call(func() { // after an error some are left
 		for _, g := range all {
 			g.reads = slices.DeleteFunc(g.reads, func(read *pendingRead) bool {
 				return read.done == done
@@ -136,7 +136,7 @@ const copyTimeout = 30 * time.Second
 // copyOnce asks each node once.
 func (r *Replica) copyOnce(shard byte, read func(io.Reader) error) error {
 	var from []uint64
-	r.call(func() {
+	r.inbox.call(func() {
 		from = slices.Clone(r.wanted(r.groups[shard%Groups]))
 		for id := range r.members { // the group may be moving
 			if !slices.Contains(from, id) {

@@ -3,18 +3,16 @@ package replica
 // Unreachable says that the connection to another node has ended. If that node led groups,
 // others follow at once, and not only when its silence is noticed.
 func (r *Replica) Unreachable(id uint64) {
-	r.post(func(in *inbox) {
-		in.calls = append(in.calls, func() {
-			delete(r.heard, id)
-			for _, g := range r.groups {
-				g.node.ReportUnreachable(id)
-				delete(g.largeAppends, id)
-				if g.node.BasicStatus().Lead == id {
-					_ = g.node.ForgetLeader()
-					g.campaignIn = r.campaignDelay(g, id)
-				}
+	r.inbox.callLater(func() {
+		delete(r.heard, id)
+		for _, g := range r.groups {
+			g.node.ReportUnreachable(id)
+			delete(g.largeAppends, id)
+			if g.node.BasicStatus().Lead == id {
+				_ = g.node.ForgetLeader()
+				g.campaignIn = r.campaignDelay(g, id)
 			}
-		})
+		}
 	})
 }
 
@@ -37,31 +35,27 @@ func (r *Replica) campaignDelay(g *group, left uint64) int {
 // HandOver gives the groups that this node leads to others, if there are any that can lead them.
 // It does not wait for that.
 func (r *Replica) HandOver(which func(group byte) bool) {
-	r.post(func(in *inbox) {
-		in.calls = append(in.calls, func() {
-			for _, g := range r.groups {
-				if !g.leads() || !which(g.number) {
-					continue
-				}
-				for _, id := range g.log.conf.GetConfState().GetVoters() {
-					if id != r.o.ID && !g.isBehind(id) {
-						r.transferLeadership(g, id)
-						break
-					}
+	r.inbox.callLater(func() {
+		for _, g := range r.groups {
+			if !g.leads() || !which(g.number) {
+				continue
+			}
+			for _, id := range g.log.conf.GetConfState().GetVoters() {
+				if id != r.o.ID && !g.isBehind(id) {
+					r.transferLeadership(g, id)
+					break
 				}
 			}
-		})
+		}
 	})
 }
 
 // Retire is HandOver for all groups of a node that is about to stop. The others give none back.
 func (r *Replica) Retire() {
-	r.post(func(in *inbox) {
-		in.calls = append(in.calls, func() {
-			for _, g := range r.groups {
-				g.retired = true
-			}
-		})
+	r.inbox.callLater(func() {
+		for _, g := range r.groups {
+			g.retired = true
+		}
 	})
 	r.HandOver(func(byte) bool { return true })
 }
@@ -84,7 +78,7 @@ func (r *Replica) transferLeadership(g *group, to uint64) {
 		}
 		r.o.Leaving(g.shards())
 		_ = r.store.Settle() // a store reports its own failure
-		r.call(func() {
+		r.inbox.call(func() {
 			if g.transferring = false; g.leads() {
 				g.node.TransferLeader(to)
 			}

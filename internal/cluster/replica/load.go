@@ -183,9 +183,7 @@ func (r *Replica) fetchLater(g *group) {
 				return
 			}
 		}
-		r.post(func(in *inbox) {
-			in.calls = append(in.calls, func() { r.finishLoading(g) })
-		})
+		r.inbox.callLater(func() { r.finishLoading(g) })
 	})
 }
 
@@ -202,7 +200,7 @@ func (r *Replica) fetchShards(g *group) error {
 		return r.stop.Err()
 	}
 	var leader uint64
-	if !r.call(func() { leader = g.node.BasicStatus().Lead }) {
+	if !r.inbox.call(func() { leader = g.node.BasicStatus().Lead }) {
 		return r.stop.Err()
 	}
 	if leader == raft.None || leader == r.o.ID {
@@ -246,7 +244,7 @@ func (r *Replica) finishLoading(g *group) {
 // perhaps there is no leader before it has loaded.
 func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
 	var g *group
-	if !r.call(func() { g = r.groups[shard%Groups] }) { // it waits for Start
+	if !r.inbox.call(func() { g = r.groups[shard%Groups] }) { // it waits for Start
 		return r.stop.Err()
 	}
 	err := errIncomplete
@@ -258,7 +256,7 @@ func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
 			return errIncomplete
 		}
 	}
-	if !r.call(func() {
+	if !r.inbox.call(func() {
 		if !g.loading {
 			// so that the other node sees how far it has come
 			r.store.Apply(shard, g.applied, nil)

@@ -18,7 +18,7 @@ func (r *Replica) run() {
 		select {
 		case <-t.C:
 			r.tick()
-		case <-r.wake:
+		case <-r.inbox.wake:
 		case <-r.stop.Done():
 			return
 		}
@@ -87,10 +87,7 @@ func (r *Replica) maintain(g *group) {
 }
 
 func (r *Replica) takeInbox() {
-	r.mu.Lock()
-	in := r.inbox
-	r.inbox = inbox{}
-	r.mu.Unlock()
+	in := r.inbox.take()
 	for _, frame := range in.frames {
 		r.stepFrame(frame)
 	}
@@ -212,15 +209,13 @@ func (r *Replica) waitUntilWritable(ticks <-chan time.Time) bool {
 	for !r.canWrite() {
 		select {
 		case <-ticks:
-		case <-r.wake:
+		case <-r.inbox.wake:
 		case <-r.stop.Done():
 			return false
 		}
 		r.leases.noteLoop()
 		r.leases.logsOverdue.Store(false)
-		r.mu.Lock()
-		r.inbox.frames, r.inbox.proposals = nil, nil // both are repeated
-		r.mu.Unlock()
+		r.inbox.keepOnlyCalls()
 		r.takeInbox()
 		clear(r.out)
 	}

@@ -161,7 +161,7 @@ func (r *Replica) proposeMemberChange(c memberChange) error {
 	if err != nil {
 		return err
 	}
-	r.post(func(in *inbox) { in.proposals = append(in.proposals, proposal{metaGroup, data}) })
+	r.inbox.addProposal(proposal{metaGroup, data})
 	return nil
 }
 

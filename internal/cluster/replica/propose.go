@@ -168,7 +168,7 @@ func (r *Replica) propose(parts []changePart, wanted func() bool) (refused uint6
 	for wanted() {
 		select {
 		case <-t.C:
-			r.post(func(in *inbox) { in.proposals = append(in.proposals, proposal{metaGroup, entry}) })
+			r.inbox.addProposal(proposal{metaGroup, entry})
 			t.Reset(proposeAgain)
 		case <-r.settled:
 			if o := r.outcome.Load(); o.number >= number {

@@ -252,7 +252,7 @@ func TestLogsThatAreOlderThanTheLeaderKnowsAreAnError(t *testing.T) {
 	if err := m.r.Start(m.s); err != nil {
 		t.Fatal(err)
 	}
-	m.r.call(func() {
+	m.r.inbox.call(func() {
 		m.r.stepMessage(m.r.groups[3], &raftpb.Message{
 			Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(2)), To: new(uint64(1)),
 			Term: new(uint64(2)), Commit: new(uint64(60)),

@@ -134,9 +134,7 @@ type Replica struct {
 	settled   chan struct{} // gets a value when outcome has changed
 	led       atomic.Bool   // the meta group has a leader
 
-	mu    sync.Mutex // guards the inbox
-	inbox inbox
-	wake  chan struct{}
+	inbox *inbox
 	out   map[lane][]byte // frames that are collected
 	// encoded is the memory in which send encodes a message.
 	encoded []byte
@@ -207,7 +205,7 @@ func Open(o Options) (*Replica, error) {
 		o.Document = func(string, Document, uint64) {}
 	}
 	r := &Replica{
-		o: o, wake: make(chan struct{}, 1), out: make(map[lane][]byte),
+		o: o, out: make(map[lane][]byte),
 		lastReadID: rand.Uint64(), settled: make(chan struct{}, 1),
 		fetches: make(chan struct{}, maxFetches), heard: make(map[uint64]int),
 		transfers: make(chan struct{}, maxTransfers),
@@ -221,6 +219,7 @@ func Open(o Options) (*Replica, error) {
 	}
 	r.wishes.Init()
 	r.stop, r.cancel = context.WithCancel(context.Background())
+	r.inbox = newInbox(r.stop.Done())
 	return r, nil
 }
 
@@ -269,5 +268,5 @@ func (r *Replica) Receive(frame []byte) {
 	if r.leases.logsOverdue.Load() {
 		return // The inbox would grow for as long as the disk hangs. Raft repeats what is lost.
 	}
-	r.post(func(in *inbox) { in.frames = append(in.frames, frame) })
+	r.inbox.addFrame(frame)
 }

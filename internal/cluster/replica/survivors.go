@@ -43,7 +43,7 @@ func (r *Replica) Positions(freeze bool) (all Positions, err error) {
 	if err := cmp.Or(r.leases.overdue(), r.store.Stalled()); isOverdue(err) {
 		return all, fmt.Errorf("%w. To recover without that node, take it off the network", err)
 	}
-	if !r.call(func() {
+	if !r.inbox.call(func() {
 		if freeze && !r.frozen.Swap(true) {
 			r.o.Log.Error("cluster: " + ErrFrozen.Error())
 		}
@@ -93,7 +93,7 @@ func (r *Replica) Tail(group byte) (t Tail, err error) {
 	if group > metaGroup || !r.frozen.Load() {
 		return t, fmt.Errorf("group %d is not frozen, so the node has restarted", group)
 	}
-	if !r.call(func() {
+	if !r.inbox.call(func() {
 		g := r.groups[group]
 		if t.Term, t.After = g.log.hard.GetTerm(), g.applied; group == metaGroup {
 			t.Documents = r.documents.encode()

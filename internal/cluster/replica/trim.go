@@ -53,12 +53,10 @@ func (r *Replica) trimLater(g *group) {
 	g.trimming = true
 	r.tasks.Go(func() {
 		err := errors.Join(r.store.Settle(), r.store.Sync())
-		r.post(func(in *inbox) {
-			in.calls = append(in.calls, func() {
-				if g.trimming = false; err == nil && !g.loading {
-					r.trim(g, to)
-				}
-			})
+		r.inbox.callLater(func() {
+			if g.trimming = false; err == nil && !g.loading {
+				r.trim(g, to)
+			}
 		})
 	})
 }
@@ -92,7 +90,7 @@ func (r *Replica) saveAndTrimMeta(g *group) {
 // Purge removes the earlier versions of all documents from the files of the logs, with the limit of
 // disk.Store.Purge. Call it before Close.
 func (r *Replica) Purge(ctx context.Context) error {
-	if !r.call(func() { r.saveAndTrimMeta(r.groups[metaGroup]) }) {
+	if !r.inbox.call(func() { r.saveAndTrimMeta(r.groups[metaGroup]) }) {
 		return r.stop.Err()
 	}
 	return r.db.Compact(ctx, []byte{metaGroup}, []byte{metaGroup + 1}, false)
