@@ -31,7 +31,7 @@ func (r *Replica) changeMembers(g *group) {
 			add(raftpb.ConfChangeAddLearnerNode, id) // this also takes its vote
 		}
 	}
-	ready := r.majority(wanted) // otherwise the change would cost the group its quorum
+	ready := r.peers.hearsMajority(wanted) // otherwise the change would cost the group its quorum
 	for _, id := range wanted {
 		switch {
 		case g.isPeerLoading[id] && g.hasMember(id):
@@ -67,7 +67,7 @@ func (r *Replica) changeMembers(g *group) {
 		return
 	}
 	for _, id := range wanted { // the next leader removes this node
-		if r.hears(id) && !g.isBehind(id) {
+		if r.peers.hears(id) && !g.isBehind(id) {
 			r.transferLeadership(g, id)
 			return
 		}

@@ -71,7 +71,7 @@ func (r *Replica) tell(g *group, index uint64, hash []byte) {
 		if id == r.o.ID {
 			r.compare(g, m)
 		} else {
-			r.send(g, []*raftpb.Message{m})
+			r.outbox.add(g, []*raftpb.Message{m})
 		}
 	}
 }

@@ -11,8 +11,9 @@ import (
 func healthAfter(nodes uint64, voters []uint64, lost ...uint64) Health {
 	r := &Replica{
 		o:       Options{ID: 1, Linked: func(id uint64) bool { return !slices.Contains(lost, id) }},
-		members: members{}, heard: map[uint64]int{2: 0},
+		members: members{}, peers: newLiveness(1, 0, func() int { return 0 }),
 	}
+	r.peers.noteMessage(2)
 	for id := range nodes {
 		r.members[id+1] = Member{}
 	}

@@ -61,10 +61,10 @@ func (r *Replica) stopDiverged() {
 	}
 	for id := range r.members {
 		if id != r.o.ID && r.members.level() >= clusterlevel.Divergence {
-			r.send(r.groups[metaGroup],
+			r.outbox.add(r.groups[metaGroup],
 				[]*raftpb.Message{{Type: msgDiverged.Enum(), From: new(r.o.ID), To: new(id)}})
 		}
 	}
-	r.flush()
+	r.outbox.flush()
 	r.fail(errDiverged)
 }

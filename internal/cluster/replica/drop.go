@@ -22,7 +22,7 @@ const dropAfter = 100
 // dropUnneeded drops a group if that is due. care calls it.
 func (r *Replica) dropUnneeded(g *group) {
 	v := r.views[g.number]
-	if g.number == metaGroup || g.applied == 0 || !v.excludesSelf || r.ticks-v.at > r.silentTicks() ||
+	if g.number == metaGroup || g.applied == 0 || !v.excludesSelf || r.ticks-v.at > r.peers.maxSilence ||
 		v.copies < len(r.wanted(g)) || slices.Contains(r.wanted(g), r.o.ID) {
 		g.unneededTicks = 0
 		return

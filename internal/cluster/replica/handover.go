@@ -4,7 +4,7 @@ package replica
 // others follow at once, and not only when its silence is noticed.
 func (r *Replica) Unreachable(id uint64) {
 	r.inbox.callLater(func() {
-		delete(r.heard, id)
+		r.peers.noteDisconnect(id)
 		for _, g := range r.groups {
 			g.node.ReportUnreachable(id)
 			delete(g.largeAppends, id)

@@ -66,7 +66,7 @@ func (r *Replica) updateHealth() {
 	for _, g := range r.groups {
 		v, ok := groupReport{}, false
 		if g.leads() {
-			v, ok = assessQuorum(g.log.conf.GetConfState(), r.hears, g.isPeerLoading)
+			v, ok = assessQuorum(g.log.conf.GetConfState(), r.peers.hears, g.isPeerLoading)
 			ok = ok && (g.leaseTerm != 0 || g.number == metaGroup) // until then it serves no sessions
 			if ok && g.number != metaGroup {
 				r.leases.renew(g.number)
@@ -117,7 +117,7 @@ func (r *Replica) sendReport(to uint64, led []byte) {
 			led[i] |= flagNotMember
 		}
 	}
-	r.send(r.groups[metaGroup], []*raftpb.Message{{
+	r.outbox.add(r.groups[metaGroup], []*raftpb.Message{{
 		Type: msgReport.Enum(), From: new(r.o.ID), To: new(to), Context: led,
 	}})
 }
@@ -162,7 +162,7 @@ func (r *Replica) sumUp() {
 // discount takes the copies on lost nodes out of a report, which may be older than their loss.
 func (r *Replica) discount(g *group, v *groupReport, lost []uint64) {
 	isUp := func(id uint64) bool {
-		return !slices.Contains(lost, id) && (id != v.by || r.hears(id))
+		return !slices.Contains(lost, id) && (id != v.by || r.peers.hears(id))
 	}
 	if !isUp(v.by) {
 		v.copies, v.spare = v.copies-1, max(0, v.spare-max(1, len(lost)))

@@ -14,8 +14,5 @@ func (r *Replica) estimateWithoutReports(g *group) (groupReport, bool) {
 	} else if g.node.BasicStatus().Lead == raft.None {
 		return groupReport{}, false
 	}
-	return assessQuorum(conf, func(id uint64) bool {
-		_, heard := r.heard[id]
-		return heard || id == r.o.ID
-	}, nil)
+	return assessQuorum(conf, r.peers.isConnected, nil)
 }

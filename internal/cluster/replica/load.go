@@ -154,11 +154,11 @@ const loadRetry = 500 * time.Millisecond
 // leader that is silent, or it would refuse its vote to the next one. And it notices that this node
 // was removed from the group, which then has no leader to fetch the shards from.
 func (r *Replica) watchLoading(g *group) {
-	if g.dropped || r.ticks-g.leaderHeard <= r.silentTicks() {
+	if g.dropped || r.ticks-g.leaderHeard <= r.peers.maxSilence {
 		return
 	}
 	_ = g.node.ForgetLeader() // It never fails.
-	if v := r.views[g.number]; v.excludesSelf && v.at > g.leaderHeard+r.silentTicks() {
+	if v := r.views[g.number]; v.excludesSelf && v.at > g.leaderHeard+r.peers.maxSilence {
 		g.left = true
 	}
 }

@@ -35,7 +35,7 @@ func (r *Replica) run() {
 		if !r.waitUntilWritable(t.C) {
 			return
 		}
-		r.flush()
+		r.outbox.flush()
 	}
 }
 
@@ -116,7 +116,7 @@ func (r *Replica) processReady() (more bool, err error) {
 		rd := g.node.Ready()
 		all = append(all, ready{g, rd})
 		if g.leads() {
-			r.send(g, g.messagesToSend(&rd)) // a leader may send before its own disk has the entries
+			r.outbox.add(g, g.messagesToSend(&rd)) // a leader may send before its own disk has the entries
 		}
 		sync = sync || rd.MustSync || !raft.IsEmptySnap(rd.Snapshot) ||
 			slices.ContainsFunc(rd.CommittedEntries, isChange) // see keepConf
@@ -128,7 +128,7 @@ func (r *Replica) processReady() (more bool, err error) {
 		return false, b.Close()
 	}
 	if sync && !r.unsynced {
-		r.flush() // so that the others write at the same time
+		r.outbox.flush() // so that the others write at the same time
 	}
 	if sync && b.Empty() {
 		err = b.LogData(nil, nil) // Pebble skips an empty batch
@@ -149,7 +149,7 @@ func (r *Replica) processReady() (more bool, err error) {
 		}
 		if !g.leads() {
 			r.releaseLease(g)
-			r.send(g, w.rd.Messages)
+			r.outbox.add(g, w.rd.Messages)
 		}
 		for _, e := range w.rd.CommittedEntries {
 			if err := r.apply(g, e); err != nil {
@@ -217,7 +217,7 @@ func (r *Replica) waitUntilWritable(ticks <-chan time.Time) bool {
 		r.leases.logsOverdue.Store(false)
 		r.inbox.keepOnlyCalls()
 		r.takeInbox()
-		clear(r.out)
+		r.outbox.discard()
 	}
 	return true
 }

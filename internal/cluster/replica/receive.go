@@ -36,7 +36,7 @@ func (r *Replica) stepFrame(frame []byte) {
 			g.firstCommitSeen = m.GetCommit()
 		}
 		if m.GetType() != raftpb.MsgPreVote { // that is what a node sends that hears nobody
-			r.heard[m.GetFrom()] = r.ticks
+			r.peers.noteMessage(m.GetFrom())
 		}
 		switch {
 		case m.GetType() == msgHash:
@@ -81,7 +81,7 @@ func (r *Replica) handleDismissal(g *group, m *raftpb.Message) bool {
 		return true
 	case raftpb.MsgPreVote:
 		if led && !g.hasMember(m.GetFrom()) {
-			r.send(g, []*raftpb.Message{{
+			r.outbox.add(g, []*raftpb.Message{{
 				Type: msgGoodbye.Enum(), From: new(r.o.ID), To: new(m.GetFrom()),
 			}})
 		}

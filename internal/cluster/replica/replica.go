@@ -115,13 +115,13 @@ type Replica struct {
 	places  placement // on them
 	zones   zones
 	leases  leases
+	peers   *liveness
 
 	// memberList and share are what other goroutines read instead of asking the loop.
 	memberList atomic.Pointer[[]Member]
 	share      atomic.Pointer[share]
 	copied     bool // The node has had all its replicas since its start.
 
-	heard  map[uint64]int // the tick of each node's last message, unless it is unreachable
 	views  [Groups + 1]groupReport
 	report []byte // the last one of this node
 	health atomic.Pointer[Health]
@@ -134,12 +134,10 @@ type Replica struct {
 	settled   chan struct{} // gets a value when outcome has changed
 	led       atomic.Bool   // the meta group has a leader
 
-	inbox *inbox
-	out   map[lane][]byte // frames that are collected
-	// encoded is the memory in which send encodes a message.
-	encoded []byte
-	ticks   int
-	hurry   int // until this tick Balance has an effect
+	inbox  *inbox
+	outbox outbox
+	ticks  int
+	hurry  int // until this tick Balance has an effect
 	// unsynced says that the disk must have what was written before a message leaves: see process
 	unsynced bool
 	// the number of the last reading; the first one is random
@@ -205,10 +203,15 @@ func Open(o Options) (*Replica, error) {
 		o.Document = func(string, Document, uint64) {}
 	}
 	r := &Replica{
-		o: o, out: make(map[lane][]byte),
+		o:          o,
 		lastReadID: rand.Uint64(), settled: make(chan struct{}, 1),
-		fetches: make(chan struct{}, maxFetches), heard: make(map[uint64]int),
+		fetches:   make(chan struct{}, maxFetches),
 		transfers: make(chan struct{}, maxTransfers),
+	}
+	r.peers = newLiveness(o.ID, o.ElectionTicks, func() int { return r.ticks })
+	r.outbox = outbox{
+		send: o.Send, sendUrgent: o.SendUrgent, peers: r.peers, log: o.Log,
+		frames: make(map[lane][]byte),
 	}
 	r.frozen.Store(o.Frozen)
 	r.leases.duration = o.LeaseTicks

@@ -3,6 +3,7 @@ package replica
 import (
 	"encoding/binary"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -31,22 +32,35 @@ func urgent(m *raftpb.Message) bool {
 // maxReused is the size of the largest buffer that is kept for the next message.
 const maxReused = 64 << 10
 
-// send collects the messages of a group, for flush.
-func (r *Replica) send(g *group, all []*raftpb.Message) {
+// outbox collects the Raft messages of all groups, so that one turn of the loop sends one frame on
+// each lane. Only the Raft loop uses it.
+type outbox struct {
+	send       func(to uint64, frame []byte)
+	sendUrgent func(to uint64, frame []byte) // If it is nil, send gets all frames.
+	peers      *liveness
+	log        *slog.Logger
+
+	frames  map[lane][]byte
+	encoded []byte // This is the buffer in which add encodes a message.
+}
+
+// add appends the messages of a group to the frames for their receivers. They leave with the next
+// flush.
+func (o *outbox) add(g *group, all []*raftpb.Message) {
 	for _, m := range all {
-		if m.GetType() == raftpb.MsgApp && r.isRepetition(g, m) {
+		if m.GetType() == raftpb.MsgApp && o.isRepetition(g, m) {
 			continue
 		}
-		data, err := proto.MarshalOptions{}.MarshalAppend(r.encoded[:0], m)
+		data, err := proto.MarshalOptions{}.MarshalAppend(o.encoded[:0], m)
 		if err != nil {
-			r.o.Log.Error(fmt.Sprintf("cluster: %v", err))
+			o.log.Error(fmt.Sprintf("cluster: %v", err))
 			continue
 		}
 		if cap(data) <= maxReused {
-			r.encoded = data
+			o.encoded = data
 		}
-		l := lane{m.GetTo(), r.o.SendUrgent != nil && urgent(m)}
-		r.out[l] = g.appendPart(r.out[l], data)
+		l := lane{m.GetTo(), o.sendUrgent != nil && urgent(m)}
+		o.frames[l] = g.appendPart(o.frames[l], data)
 		if m.GetType() == raftpb.MsgSnap { // the message is small, and may be repeated
 			g.node.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
 		}
@@ -83,16 +97,16 @@ const (
 
 // isRepetition reports whether a large MsgApp is probably still on its way. A leader that probes a
 // follower sends it again after each heartbeat, which would fill a slow link.
-func (r *Replica) isRepetition(g *group, m *raftpb.Message) bool {
+func (o *outbox) isRepetition(g *group, m *raftpb.Message) bool {
 	size, to := 0, m.GetTo()
 	for _, e := range m.GetEntries() {
 		size += len(e.GetData())
 	}
-	if size < largeAppend || !r.hears(to) {
+	if size < largeAppend || !o.peers.hears(to) {
 		delete(g.largeAppends, to)
 		return false
 	}
-	last, now := g.largeAppends[to], largeAppendSent{m.GetTerm(), m.GetIndex(), r.ticks, repeatLarge}
+	last, now := g.largeAppends[to], largeAppendSent{m.GetTerm(), m.GetIndex(), o.peers.now(), repeatLarge}
 	if last.term == now.term && last.index == now.index {
 		if now.at-last.at < last.wait {
 			return true
@@ -107,14 +121,14 @@ func (r *Replica) isRepetition(g *group, m *raftpb.Message) bool {
 }
 
 // flush sends one frame on each lane.
-func (r *Replica) flush() {
-	for l, frame := range r.out {
+func (o *outbox) flush() {
+	for l, frame := range o.frames {
 		if l.urgent {
-			r.o.SendUrgent(l.to, frame)
+			o.sendUrgent(l.to, frame)
 		} else {
-			r.o.Send(l.to, frame)
+			o.send(l.to, frame)
 		}
-		delete(r.out, l)
+		delete(o.frames, l)
 	}
 }
 
@@ -133,3 +147,6 @@ func (g *group) appendPart(frame, data []byte) []byte {
 	}
 	return append(binary.AppendUvarint(append(frame, head), uint64(len(data))), data...)
 }
+
+// discard drops the frames that have not been sent.
+func (o *outbox) discard() { clear(o.frames) }

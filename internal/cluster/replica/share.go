@@ -136,7 +136,7 @@ func (r *Replica) criticalZones() (critical []string) {
 	for _, zone := range slices.Compact(slices.Sorted(maps.Values(r.zones))) {
 		needsZone := func(g *group) bool {
 			survives := func(id uint64) bool {
-				return r.hears(id) && !g.isPeerLoading[id] && r.zones[id] != zone
+				return r.peers.hears(id) && !g.isPeerLoading[id] && r.zones[id] != zone
 			}
 			_, quorum := assessQuorum(g.log.conf.GetConfState(), survives, nil)
 			return !quorum && g.leads()
