@@ -73,7 +73,7 @@ func LastUseOf(logs, storePath string) LastUse {
 // A group with other members must fetch its shards again. It cannot lead meanwhile, so they come
 // from a healthy replica. Any other group goes on with a term that is later than the epochs.
 func (r *Replica) distrustIfAlone() error {
-	s := &offlineLogs{id: r.o.ID, db: r.db, members: make(members)}
+	s := &offlineLogs{id: r.o.ID, db: r.logs.db, members: make(members)}
 	if err := s.read(); err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (r *Replica) distrustIfAlone() error {
 		return nil
 	}
 	latest := slices.Max(epochs[:])
-	b := r.db.NewBatch()
+	b := r.logs.db.NewBatch()
 	var err error
 	for n, l := range s.logs[:Groups] {
 		isOnlyVoter := slices.Equal(l.conf.GetConfState().GetVoters(), []uint64{s.id})
@@ -103,7 +103,7 @@ func (r *Replica) distrustIfAlone() error {
 	if err != nil {
 		return err
 	}
-	return r.db.Apply(b, pebble.Sync)
+	return r.logs.db.Apply(b, pebble.Sync)
 }
 
 // endDistrust is called when a group has new shards, or needs none.
@@ -128,7 +128,6 @@ func Finish(
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
-	r := &Replica{db: s.db, store: into}
 	for n, l := range s.logs[:Groups] {
 		entries, err := l.allEntries()
 		if err != nil {
@@ -136,13 +135,14 @@ func Finish(
 		}
 		for _, e := range entries {
 			if applies {
-				r.applyToStore(e)
+				applyToStore(into, e)
 			}
 		}
 	}
 	last, _ := s.logs[metaGroup].LastIndex()
-	if err := r.readDocuments(s.logs[metaGroup], last); err != nil {
+	ds, err := readDocuments(s.db, s.logs[metaGroup], last)
+	if err != nil {
 		return nil, err
 	}
-	return r.documents.all, errors.Join(into.Settle(), into.Sync())
+	return ds.all, errors.Join(into.Settle(), into.Sync())
 }

@@ -2,9 +2,12 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -14,36 +17,59 @@ import (
 	"github.com/uniomq/unio/internal/storage/spool"
 )
 
-// openDisk opens the database of the logs.
-func (r *Replica) openDisk() (err error) {
-	found, err := checkFiles(r.o.FS, r.o.Dir)
-	if err := cmp.Or(err, r.o.FS.MkdirAll(r.o.Dir, 0o755)); err != nil {
+// logDisk is the Pebble database with the Raft logs of all groups, and the layers below it. Any
+// goroutine may use it.
+type logDisk struct {
+	dir       string
+	log       *slog.Logger
+	onFailure func(error)
+
+	db       *pebble.DB
+	spool    *spool.FS          // It is below db, and keeps in memory what a full disk refuses.
+	progress *integrity.Tracker // It is below spool, and lets the next start detect damage.
+	failed   atomic.Bool
+}
+
+// open checks the files in Options.Dir, and opens the database. It refuses damaged logs.
+func (d *logDisk) open(o *Options) (err error) {
+	d.dir, d.log, d.onFailure = o.Dir, o.Log, o.Failed
+	found, err := checkFiles(o.FS, d.dir)
+	if err := cmp.Or(err, o.FS.MkdirAll(d.dir, 0o755)); err != nil {
 		return err
 	}
-	if r.progress, err = integrity.Track(r.o.FS, r.o.Dir, found, r.o.Log); err != nil {
+	if d.progress, err = integrity.Track(o.FS, d.dir, found, d.log); err != nil {
 		return err
 	}
-	r.disk = spool.New(r.progress, r.o.Dir, "cluster: "+r.o.Dir, r.o.Log)
-	threshold := r.compactionThreshold()
-	r.db, err = r.disk.OpenDB(r.o.Dir, &pebble.Options{
-		FS: r.disk, FormatMajorVersion: pebble.FormatValueSeparation, Logger: fatal{r: r},
+	d.spool = spool.New(d.progress, d.dir, "cluster: "+d.dir, d.log)
+	threshold := compactionThreshold(o.FS, d.dir)
+	d.db, err = d.spool.OpenDB(d.dir, &pebble.Options{
+		FS: d.spool, FormatMajorVersion: pebble.FormatValueSeparation, Logger: fatal{fail: d.fail},
 		L0CompactionThreshold: threshold, L0StopWritesThreshold: 3 * threshold,
 		EventListener: &pebble.EventListener{DataCorruption: func(i pebble.DataCorruptionInfo) {
-			r.fail(fmt.Errorf("%s: %w", i.Path, i.Details))
+			d.fail(fmt.Errorf("%s: %w", i.Path, i.Details))
 		}},
-	}, r.o.Memory, r.fail)
+	}, o.Memory, d.fail)
 	if err != nil {
-		r.progress.Close()
+		d.progress.Close()
 	}
 	return err
+}
+
+// close closes the database, unless it has failed.
+func (d *logDisk) close() error {
+	if d.failed.Load() {
+		return nil // The failure is reported, and Pebble may not be able to end.
+	}
+	defer d.progress.Close()
+	return d.db.Close()
 }
 
 // compactionThreshold returns Pebble's L0CompactionThreshold. The logs are read only at the start,
 // and most entries are trimmed soon, so later compactions save work. They leave up to five
 // memtables of trimmed entries on the disk, which a small volume cannot spare.
-func (r *Replica) compactionThreshold() int {
+func compactionThreshold(fsys vfs.FS, dir string) int {
 	const usual, late, minFreeBytes = 4, 12, 1 << 30
-	usage, err := r.o.FS.GetDiskUsage(r.o.Dir)
+	usage, err := fsys.GetDiskUsage(dir)
 	if err != nil || usage.AvailBytes < minFreeBytes {
 		return usual
 	}
@@ -73,22 +99,22 @@ func checkFiles(fsys vfs.FS, dir string) (*integrity.Folder, error) {
 }
 
 // fail reports that the logs cannot be used any more.
-func (r *Replica) fail(err error) {
-	if r.failed.CompareAndSwap(false, true) {
-		err = fmt.Errorf("cluster: the logs in %s have failed: %w", r.o.Dir, err)
-		r.o.Log.Error(err.Error())
-		r.o.Failed(err)
+func (d *logDisk) fail(err error) {
+	if d.failed.CompareAndSwap(false, true) {
+		err = fmt.Errorf("cluster: the logs in %s have failed: %w", d.dir, err)
+		d.log.Error(err.Error())
+		d.onFailure(err)
 	}
 }
 
 // fatal makes the Replica fail where Pebble cannot go on.
 type fatal struct {
 	integrity.Silent
-	r *Replica
+	fail func(error)
 }
 
 func (f fatal) Fatalf(format string, args ...any) {
-	f.r.fail(fmt.Errorf(format, args...))
+	f.fail(fmt.Errorf(format, args...))
 	runtime.Goexit()
 }
 
@@ -97,21 +123,21 @@ func (r *Replica) Stalled() error {
 	if r.frozen.Load() {
 		return ErrFrozen
 	}
-	return cmp.Or(r.disk.Stalled(), r.store.Stalled(), r.leases.overdue())
+	return cmp.Or(r.logs.spool.Stalled(), r.store.Stalled(), r.leases.overdue())
 }
 
 // SlowSync returns how long the last sync of the Raft logs has taken if they are slow, or 0.
-func (r *Replica) SlowSync() time.Duration { return r.disk.SlowSync() }
+func (r *Replica) SlowSync() time.Duration { return r.logs.spool.SlowSync() }
 
 // smallLog is the size in bytes below which the files of a log are not worth a compaction.
 const smallLog = 64 << 10
 
 // compact removes the trimmed entries of a group from the files. Pebble does so by itself only when
 // more is written.
-func (r *Replica) compact(group byte) error {
+func (d *logDisk) compact(ctx context.Context, group byte) error {
 	from, to := []byte{group, kindEntry}, []byte{group, kindEntry + 1}
-	if size, err := r.db.EstimateDiskUsage(from, to); err != nil || size < smallLog {
+	if size, err := d.db.EstimateDiskUsage(from, to); err != nil || size < smallLog {
 		return err
 	}
-	return r.db.Compact(r.stop, from, to, false)
+	return d.db.Compact(ctx, from, to, false)
 }

@@ -56,7 +56,7 @@ func (g *group) hasAppliedOther(index, term uint64) bool {
 
 // stopDiverged informs the other members, and makes this node fail.
 func (r *Replica) stopDiverged() {
-	if r.failed.Load() {
+	if r.logs.failed.Load() {
 		return
 	}
 	for id := range r.members {
@@ -66,5 +66,5 @@ func (r *Replica) stopDiverged() {
 		}
 	}
 	r.outbox.flush()
-	r.fail(errDiverged)
+	r.logs.fail(errDiverged)
 }

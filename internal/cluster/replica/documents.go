@@ -221,32 +221,34 @@ func (ds *documents) decode(data []byte) error {
 	return d.Err()
 }
 
-// readDocuments sets r.documents to what they are after an entry of the log of the meta group.
-func (r *Replica) readDocuments(log *groupLog, upTo uint64) error {
-	r.documents = &documents{all: make(map[string]Document), last: make(map[uint64]lastProposal)}
-	data, closer, err := r.db.Get([]byte{metaGroup, kindDocuments})
+// readDocuments returns the documents as they are after the entry upTo of the meta group's log. It
+// starts from the saved documents, and applies the log. Entries that they have already are ignored.
+func readDocuments(db *pebble.DB, log *groupLog, upTo uint64) (*documents, error) {
+	ds := &documents{all: make(map[string]Document), last: make(map[uint64]lastProposal)}
+	data, closer, err := db.Get([]byte{metaGroup, kindDocuments})
 	if err == nil {
-		err = errors.Join(r.documents.decode(data), closer.Close())
+		err = errors.Join(ds.decode(data), closer.Close())
 	}
 	if err != nil && !errors.Is(err, pebble.ErrNotFound) {
-		return fmt.Errorf("the documents of the cluster: %w", err)
+		return nil, fmt.Errorf("the documents of the cluster: %w", err)
 	}
-	if first, _ := log.FirstIndex(); first <= upTo {
-		all, err := log.Entries(first, upTo+1, 1<<62)
-		if err != nil {
-			return err
+	first, _ := log.FirstIndex()
+	if first > upTo {
+		return ds, nil
+	}
+	entries, err := log.Entries(first, upTo+1, 1<<62)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if e.GetType() != raftpb.EntryNormal || !aboutDocuments(e.GetData()) {
+			continue
 		}
-		for _, e := range all {
-			if e.GetType() != raftpb.EntryNormal || !aboutDocuments(e.GetData()) {
-				continue
-			}
-			err := r.documents.apply(e.GetData(), func(string, Document, uint64) {})
-			if err != nil {
-				return err
-			}
+		if err := ds.apply(e.GetData(), func(string, Document, uint64) {}); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return ds, nil
 }
 
 func aboutDocuments(entry []byte) bool { return len(entry) > 0 && entry[0] != '{' }

@@ -46,7 +46,7 @@ func (r *Replica) dropIfLeft(g *group) (dropped bool) {
 }
 
 func (r *Replica) beginDrop(g *group) {
-	if err := r.db.Set([]byte{g.number, kindLoad}, []byte(droppedMark), pebble.NoSync); err != nil {
+	if err := r.logs.db.Set([]byte{g.number, kindLoad}, []byte(droppedMark), pebble.NoSync); err != nil {
 		r.o.Failed(err)
 		return
 	}
@@ -69,10 +69,10 @@ func (r *Replica) dropLater(g *group) {
 }
 
 func (r *Replica) removeReplica(g *group) error {
-	if err := r.db.LogData(nil, pebble.Sync); err != nil { // the mark comes first
+	if err := r.logs.db.LogData(nil, pebble.Sync); err != nil { // the mark comes first
 		return err
 	}
-	err := r.compact(g.number)
+	err := r.logs.compact(r.stop, g.number)
 	for _, shard := range g.shards() {
 		err = errors.Join(err, r.store.Drop(r.stop, shard))
 	}

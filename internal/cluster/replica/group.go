@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
@@ -99,7 +100,7 @@ func (g *group) isSettled(leader uint64, wanted []uint64) bool {
 func isChange(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal }
 
 // applyChange applies a change of the members of a group.
-func (r *Replica) applyChange(g *group, e *raftpb.Entry) error {
+func (g *group) applyChange(db *pebble.DB, e *raftpb.Entry) error {
 	var change raftpb.ConfChangeV2
 	if e.GetType() == raftpb.EntryConfChange {
 		var v1 raftpb.ConfChange
@@ -110,7 +111,7 @@ func (r *Replica) applyChange(g *group, e *raftpb.Entry) error {
 	} else if err := proto.Unmarshal(e.GetData(), &change); err != nil {
 		return err
 	}
-	return g.log.saveConf(r.db, e.GetIndex(), g.node.ApplyConfChange(&change))
+	return g.log.saveConf(db, e.GetIndex(), g.node.ApplyConfChange(&change))
 }
 
 // raftLogger ignores what Raft logs. It panics where Raft cannot go on.

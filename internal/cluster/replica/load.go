@@ -11,12 +11,13 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/disk"
 )
 
 // openGroup continues a group where the store is.
 func (r *Replica) openGroup(n byte) (*group, error) {
 	g := &group{number: n, isPeerLoading: make(map[uint64]bool)}
-	log, err := openLog(r.db, n, r.origin(g))
+	log, err := openLog(r.logs.db, n, originOf(g, r.o.Founders, r.store))
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +50,7 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 	if n == metaGroup {
 		return g, errors.Join(r.openMembers(g), r.openDocuments(g))
 	}
-	if mark, closer, err := r.db.Get([]byte{n, kindLoad}); err == nil {
+	if mark, closer, err := r.logs.db.Get([]byte{n, kindLoad}); err == nil {
 		g.loading, g.dropped = true, string(mark) == droppedMark
 		if string(mark) == aloneMark {
 			g.isDistrusted = true
@@ -67,24 +68,24 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 	if err := g.log.checkStore(g.highestApplied(r.store.Applied)); err != nil {
 		return nil, err
 	}
-	return g, r.catchUp(g)
+	return g, g.catchUp(r.store)
 }
 
-// origin returns where the log of a group begins if there is none. The store may have been in
+// originOf returns where the log of a group begins if there is none. The store may have been in
 // another cluster before. So the new log must go on after what the store has applied there.
-func (r *Replica) origin(g *group) *origin {
+func originOf(g *group, founders []Member, s *disk.Store) *origin {
 	o := &origin{index: 1, term: 1}
-	if len(r.o.Founders) == 0 {
+	if len(founders) == 0 {
 		return o
 	}
-	for _, m := range r.o.Founders {
+	for _, m := range founders {
 		o.members = append(o.members, m.ID)
 	}
 	for _, shard := range g.shards() {
-		o.index = max(o.index, r.store.Applied(shard))
+		o.index = max(o.index, s.Applied(shard))
 	}
 	for shard := range store.Shards {
-		if epoch := r.store.Epoch(byte(shard)); epoch > firstEpoch {
+		if epoch := s.Epoch(byte(shard)); epoch > firstEpoch {
 			o.term = max(o.term, epoch-firstEpoch+recoveryTermGap)
 		}
 	}
@@ -97,10 +98,10 @@ func (r *Replica) origin(g *group) *origin {
 const recoveryTermGap = 1 << 12
 
 // catchUp gives the store the entries that it does not have, up to g.applied.
-func (r *Replica) catchUp(g *group) error {
+func (g *group) catchUp(s *disk.Store) error {
 	from := g.applied
 	for _, shard := range g.shards() {
-		from = min(from, r.store.Applied(shard))
+		from = min(from, s.Applied(shard))
 	}
 	first, _ := g.log.FirstIndex()
 	from = max(from+1, first)
@@ -109,7 +110,7 @@ func (r *Replica) catchUp(g *group) error {
 	}
 	all, err := g.log.Entries(from, g.applied+1, 1<<62)
 	for _, e := range all {
-		r.applyToStore(e)
+		applyToStore(s, e)
 	}
 	return err
 }
@@ -228,13 +229,13 @@ func (r *Replica) finishLoading(g *group) {
 			return
 		}
 	}
-	if err := r.db.Delete([]byte{g.number, kindLoad}, pebble.NoSync); err != nil {
+	if err := r.logs.db.Delete([]byte{g.number, kindLoad}, pebble.NoSync); err != nil {
 		r.o.Failed(err)
 		return
 	}
 	g.loading, r.unsynced = false, true
 	r.endDistrust(g)
-	if err := r.catchUp(g); err != nil {
+	if err := g.catchUp(r.store); err != nil {
 		r.o.Failed(err)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/uniomq/unio/store/disk"
 )
 
 // run is the loop of all groups.
@@ -29,7 +31,7 @@ func (r *Replica) run() {
 			}
 			var err error
 			if more, err = r.processReady(); err != nil {
-				r.fail(err)
+				r.logs.fail(err)
 			}
 		}
 		if !r.waitUntilWritable(t.C) {
@@ -108,7 +110,7 @@ type ready struct {
 // there was something. No heartbeat leaves during a sync, so the loop has no other one for a group.
 func (r *Replica) processReady() (more bool, err error) {
 	var all []ready
-	b, sync := r.db.NewBatch(), r.unsynced
+	b, sync := r.logs.db.NewBatch(), r.unsynced
 	for _, g := range r.groups {
 		if r.idle[g.number] = r.idle[g.number] || !g.node.HasReady(); r.idle[g.number] {
 			continue
@@ -133,7 +135,7 @@ func (r *Replica) processReady() (more bool, err error) {
 	if sync && b.Empty() {
 		err = b.LogData(nil, nil) // Pebble skips an empty batch
 	}
-	err = errors.Join(err, r.db.Apply(b, &pebble.WriteOptions{Sync: sync}), b.Close())
+	err = errors.Join(err, r.logs.db.Apply(b, &pebble.WriteOptions{Sync: sync}), b.Close())
 	if r.unsynced = false; err != nil {
 		return false, err
 	}
@@ -166,14 +168,14 @@ func (r *Replica) processReady() (more bool, err error) {
 func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 	g.applied = e.GetIndex()
 	if isChange(e) {
-		return r.applyChange(g, e)
+		return g.applyChange(r.logs.db, e)
 	}
 	if g.number == metaGroup {
 		clear(r.idle[:])
 		return r.applyMeta(e)
 	}
 	if !g.loading {
-		r.applyToStore(e)
+		applyToStore(r.store, e)
 		r.checkAt(g, e)
 	}
 	if g.leads() && e.GetTerm() == g.node.BasicStatus().GetTerm() {
@@ -183,14 +185,14 @@ func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 }
 
 // applyToStore gives an entry to the store.
-func (r *Replica) applyToStore(e *raftpb.Entry) {
+func applyToStore(s *disk.Store, e *raftpb.Entry) {
 	if data := e.GetData(); len(data) > 0 && e.GetType() == raftpb.EntryNormal {
-		r.store.Apply(data[0], e.GetIndex(), data[1:])
+		s.Apply(data[0], e.GetIndex(), data[1:])
 	}
 }
 
 func (r *Replica) canWrite() bool {
-	return !r.failed.Load() && !r.disk.Behind() && r.Stalled() == nil
+	return !r.logs.failed.Load() && !r.logs.spool.Behind() && r.Stalled() == nil
 }
 
 // waitUntilWritable returns when the disk has all that the loop has written, and can take more.

@@ -91,7 +91,7 @@ type memberChange struct {
 // openMembers reads the members of the cluster, as of the beginning of the log.
 func (r *Replica) openMembers(g *group) error {
 	r.members = make(members)
-	data, closer, err := r.db.Get([]byte{metaGroup, kindMembers})
+	data, closer, err := r.logs.db.Get([]byte{metaGroup, kindMembers})
 	switch {
 	case errors.Is(err, pebble.ErrNotFound):
 		for _, m := range r.o.Founders {

@@ -14,9 +14,11 @@ import (
 // openDocuments reads the documents, and applies what the log has after them. Raft gives us only
 // the entries after g.applied.
 func (r *Replica) openDocuments(g *group) error {
-	if err := r.readDocuments(g.log, g.applied); err != nil {
+	ds, err := readDocuments(r.logs.db, g.log, g.applied)
+	if err != nil {
 		return err
 	}
+	r.documents = ds
 	r.showDocuments(nil)
 	return nil
 }
@@ -49,7 +51,7 @@ func (r *Replica) applyMeta(e *raftpb.Entry) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.db.Set([]byte{metaGroup, kindMembers}, data, nil), r.replaceMembers())
+	return errors.Join(r.logs.db.Set([]byte{metaGroup, kindMembers}, data, nil), r.replaceMembers())
 }
 
 // showDocuments reports all documents that differ from those before.

@@ -60,7 +60,7 @@ func (r *Replica) stepMessage(g *group, m *raftpb.Message) {
 		if p := recover(); p != nil && !strings.HasPrefix(fmt.Sprint(p), "tocommit(") {
 			panic(p)
 		} else if p != nil {
-			r.fail(errors.New("they lack entries that this node has acknowledged, as in an older " +
+			r.logs.fail(errors.New("they lack entries that this node has acknowledged, as in an older " +
 				"copy; " + IfLost))
 		}
 	}()

@@ -222,7 +222,7 @@ func unstarted(t *testing.T, applied uint64, failed func(error)) *alone {
 	}
 	open()
 	m.s.Apply(3, applied, nil)
-	_, err = openLog(m.r.db, 3, &origin{index: 50, term: 2, members: []uint64{1, 2, 3}})
+	_, err = openLog(m.r.logs.db, 3, &origin{index: 50, term: 2, members: []uint64{1, 2, 3}})
 	if err := errors.Join(err, m.s.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -25,14 +25,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/sizes"
-	"github.com/uniomq/unio/internal/storage/integrity"
-	"github.com/uniomq/unio/internal/storage/spool"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -103,9 +100,7 @@ type Options struct {
 // Replica is this node's part of all groups.
 type Replica struct {
 	o       Options
-	db      *pebble.DB
-	disk    *spool.FS // below db
-	failed  atomic.Bool
+	logs    logDisk
 	frozen  atomic.Bool // see Positions
 	store   *disk.Store
 	groups  [Groups + 1]*group
@@ -126,7 +121,6 @@ type Replica struct {
 	report []byte // the last one of this node
 	health atomic.Pointer[Health]
 
-	progress  *integrity.Tracker // below disk
 	documents *documents
 	wishes    pipe.Pipe[*changeRequest]
 	number    uint64 // of the last entry that proposeAll has proposed
@@ -217,7 +211,7 @@ func Open(o Options) (*Replica, error) {
 	r.leases.duration = o.LeaseTicks
 	r.memberList.Store(new([]Member))
 	r.share.Store(&share{copying: true})
-	if err := r.openDisk(); err != nil {
+	if err := r.logs.open(&o); err != nil {
 		return nil, fmt.Errorf("cluster: %s: %w", o.Dir, err)
 	}
 	r.wishes.Init()
@@ -254,13 +248,9 @@ func (r *Replica) Start(s *disk.Store) error {
 func (r *Replica) Close() error {
 	r.cancel()
 	r.wishes.Close()
-	r.disk.Stop()
+	r.logs.spool.Stop()
 	r.tasks.Wait()
-	if r.failed.Load() {
-		return nil // it is reported, and Pebble may not be able to end
-	}
-	defer r.progress.Close()
-	return r.db.Close()
+	return r.logs.close()
 }
 
 // Closed reports whether Close was called.

@@ -65,7 +65,7 @@ func (r *Replica) trim(g *group, to uint64) {
 	if first, _ := g.log.FirstIndex(); to < first {
 		return
 	}
-	if err := g.log.trim(r.db, to); err != nil {
+	if err := g.log.trim(r.logs.db, to); err != nil {
 		r.o.Failed(err)
 	}
 }
@@ -79,7 +79,7 @@ func (r *Replica) trimMeta(g *group) {
 }
 
 func (r *Replica) saveAndTrimMeta(g *group) {
-	err := r.db.Set([]byte{metaGroup, kindDocuments}, r.documents.encode(), pebble.NoSync)
+	err := r.logs.db.Set([]byte{metaGroup, kindDocuments}, r.documents.encode(), pebble.NoSync)
 	if err != nil {
 		r.o.Failed(err)
 		return
@@ -93,5 +93,5 @@ func (r *Replica) Purge(ctx context.Context) error {
 	if !r.inbox.call(func() { r.saveAndTrimMeta(r.groups[metaGroup]) }) {
 		return r.stop.Err()
 	}
-	return r.db.Compact(ctx, []byte{metaGroup}, []byte{metaGroup + 1}, false)
+	return r.logs.db.Compact(ctx, []byte{metaGroup}, []byte{metaGroup + 1}, false)
 }
