@@ -241,5 +241,5 @@ func (r *Replica) stepDown(g *group) {
 // noteLeader notes whether the meta group has a leader. A leader that most nodes do not hear
 // gives up after some time.
 func (r *Replica) noteLeader() {
-	r.led.Store(r.groups[metaGroup].node.BasicStatus().Lead != raft.None)
+	r.metaHasLeader.Store(r.groups[metaGroup].node.BasicStatus().Lead != raft.None)
 }

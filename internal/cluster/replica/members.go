@@ -185,7 +185,7 @@ func (r *Replica) Lacks(id uint64) bool {
 	lacks := func() bool {
 		return !slices.ContainsFunc(r.Members(), func(m Member) bool { return m.ID == id })
 	}
-	if !lacks() || !r.led.Load() {
+	if !lacks() || !r.metaHasLeader.Load() {
 		return false
 	}
 	_, err := r.awaitCommitted(r.groups[metaGroup])

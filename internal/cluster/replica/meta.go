@@ -29,7 +29,7 @@ func (r *Replica) applyMeta(e *raftpb.Entry) error {
 	case len(e.GetData()) == 0:
 		return nil
 	case aboutDocuments(e.GetData()):
-		defer r.settle()
+		defer r.reportOutcome()
 		if err := r.documents.apply(e.GetData(), r.o.Document); err != nil {
 			return fmt.Errorf("entry %d of the cluster's documents: %w", e.GetIndex(), err)
 		}
@@ -61,7 +61,7 @@ func (r *Replica) showDocuments(before map[string]Document) {
 			r.o.Document(name, d, 0)
 		}
 	}
-	r.settle()
+	r.reportOutcome()
 }
 
 // loadMeta takes what another node knows of the cluster.
@@ -91,4 +91,10 @@ func splitMeta(data []byte) (members, documents []byte, err error) {
 	d := wire.Decoder{P: data}
 	members = d.Bytes(d.Uint())
 	return members, d.P, d.Err()
+}
+
+// reportOutcome passes on the result of this node's last applied entry.
+func (r *Replica) reportOutcome() {
+	last := r.documents.last[r.o.ID]
+	r.proposer.noteOutcome(outcome{last.number, last.refused})
 }

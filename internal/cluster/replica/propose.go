@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/sizes"
 )
 
@@ -50,38 +51,70 @@ const (
 	requestAbandoned // up
 )
 
+func (req *changeRequest) isAwaited() bool { return req.state.Load() != requestAbandoned }
+
 // Change changes a document on all nodes. It returns when most of them have the change, and when
 // Options.Document was called with it here. Until then nobody sees it. Changes that others ask for
 // meanwhile travel together.
-func (r *Replica) Change(ctx context.Context, c Change) error {
+func (r *Replica) Change(ctx context.Context, c Change) error { return r.proposer.change(ctx, c) }
+
+// changeProposer turns the changes of documents that this node's callers request into entries of
+// the meta group, and repeats each entry until it is applied. Only one entry is under way at a
+// time.
+type changeProposer struct {
+	self      uint64
+	stop      context.Context
+	hasLeader func() bool        // It reports whether the meta group has a leader.
+	submit    func(entry []byte) // It gives an entry to Raft, which may lose it.
+
+	queue          pipe.Pipe[*changeRequest]
+	lastNumber     uint64 // This is the number of the last entry. Only run uses it.
+	outcome        atomic.Pointer[outcome]
+	outcomeChanged chan struct{}
+}
+
+func newChangeProposer(
+	stop context.Context, self uint64, hasLeader func() bool, submit func(entry []byte),
+) *changeProposer {
+	p := &changeProposer{
+		self: self, stop: stop, hasLeader: hasLeader, submit: submit,
+		outcomeChanged: make(chan struct{}, 1),
+	}
+	p.queue.Init()
+	return p
+}
+
+// change queues a change, and waits for its result. If ctx ends first, the error tells whether the
+// change was never proposed (ErrTooFew), or may still take effect (ErrUncertain).
+func (p *changeProposer) change(ctx context.Context, c Change) error {
 	if c.Kind != Condense && len(c.Data) > MaxDocument {
 		return ErrTooLarge
 	}
-	w := &changeRequest{Change: c, done: make(chan error, 1)}
-	if !r.wishes.Put(w) {
+	req := &changeRequest{Change: c, done: make(chan error, 1)}
+	if !p.queue.Put(req) {
 		return ErrTooFew
 	}
 	select {
-	case err := <-w.done:
+	case err := <-req.done:
 		return err
 	case <-ctx.Done():
-	case <-r.stop.Done():
+	case <-p.stop.Done():
 	}
-	if w.state.Swap(requestAbandoned) == requestQueued {
+	if req.state.Swap(requestAbandoned) == requestQueued {
 		return ErrTooFew
 	}
 	select {
-	case err := <-w.done:
+	case err := <-req.done:
 		return err
 	default:
 		return ErrUncertain
 	}
 }
 
-// proposeAll proposes what Change is asked for, one entry after the other. So a number is enough to
+// run proposes what Change is asked for, one entry after the other. So a number is enough to
 // recognize the copies of an entry.
-func (r *Replica) proposeAll() {
-	for all := r.wishes.Take(nil); len(all) > 0; all = r.wishes.Take(all) {
+func (p *changeProposer) run() {
+	for all := p.queue.Take(nil); len(all) > 0; all = p.queue.Take(all) {
 		for rest := all; len(rest) > 0; {
 			n, size := 1, len(rest[0].Data)
 			for ; n < len(rest) && n < maxChangesPerEntry; n++ {
@@ -90,56 +123,56 @@ func (r *Replica) proposeAll() {
 					break
 				}
 			}
-			r.proposeTogether(rest[:n])
+			p.proposeTogether(rest[:n])
 			rest = rest[n:]
 		}
 	}
 }
 
 // proposeTogether proposes changes until they are applied, or until nobody waits for them.
-func (r *Replica) proposeTogether(all []*changeRequest) {
-	wanted := func() bool {
-		return r.stop.Err() == nil &&
-			slices.ContainsFunc(all, func(w *changeRequest) bool { return w.state.Load() != requestAbandoned })
+func (p *changeProposer) proposeTogether(all []*changeRequest) {
+	isAwaited := func() bool {
+		return p.stop.Err() == nil &&
+			slices.ContainsFunc(all, (*changeRequest).isAwaited)
 	}
-	for !r.led.Load() {
-		if !wanted() {
+	for !p.hasLeader() {
+		if !isAwaited() {
 			return
 		}
 		select {
 		case <-time.After(leaderRetry):
-		case <-r.stop.Done():
+		case <-p.stop.Done():
 		}
 	}
 	var parts []changePart
-	all = slices.DeleteFunc(slices.Clone(all), func(w *changeRequest) bool {
-		return !w.state.CompareAndSwap(requestQueued, requestProposed)
+	all = slices.DeleteFunc(slices.Clone(all), func(req *changeRequest) bool {
+		return !req.state.CompareAndSwap(requestQueued, requestProposed)
 	})
-	for _, w := range all {
-		parts = append(parts, changePart{Change: w.Change})
+	for _, req := range all {
+		parts = append(parts, changePart{Change: req.Change})
 	}
 	if len(parts) == 0 {
 		return
 	}
 	for first := &parts[0]; len(first.Data) > maxPart(); {
-		p := *first
-		p.Data, p.more = first.Data[:maxPart()], true
-		if _, ok := r.propose([]changePart{p}, wanted); !ok {
+		head := *first
+		head.Data, head.more = first.Data[:maxPart()], true
+		if _, ok := p.propose([]changePart{head}, isAwaited); !ok {
 			return
 		}
 		first.Data = first.Data[maxPart():]
 		first.offset += uint64(maxPart())
 	}
-	refused, ok := r.propose(parts, wanted)
-	for i, w := range all {
+	refused, ok := p.propose(parts, isAwaited)
+	for i, req := range all {
 		switch {
 		case !ok:
 		case refused&(1<<i) == 0:
-			w.done <- nil
-		case w.Kind == Append:
-			w.done <- ErrTooLarge
+			req.done <- nil
+		case req.Kind == Append:
+			req.done <- ErrTooLarge
 		default:
-			w.done <- ErrOutdated
+			req.done <- ErrOutdated
 		}
 	}
 }
@@ -147,34 +180,34 @@ func (r *Replica) proposeTogether(all []*changeRequest) {
 // outcome is what has become of this node's last entry.
 type outcome struct{ number, refused uint64 }
 
-// settle tells proposeAll what has become of its entry.
-func (r *Replica) settle() {
-	last := r.documents.last[r.o.ID]
-	r.outcome.Store(&outcome{last.number, last.refused})
+// noteOutcome wakes propose with the result of this node's last applied entry. It must have been
+// called once before run begins.
+func (p *changeProposer) noteOutcome(o outcome) {
+	p.outcome.Store(&o)
 	select {
-	case r.settled <- struct{}{}:
+	case p.outcomeChanged <- struct{}{}:
 	default:
 	}
 }
 
 // propose proposes an entry until it is applied, or not wanted any more.
-func (r *Replica) propose(parts []changePart, wanted func() bool) (refused uint64, ok bool) {
+func (p *changeProposer) propose(parts []changePart, isAwaited func() bool) (refused uint64, ok bool) {
 	// the time makes it higher than the numbers of this node before its last start
-	number := max(r.outcome.Load().number+1, r.number+1, uint64(time.Now().UnixNano()))
-	r.number = number
-	entry := entryOf(r.o.ID, number, parts)
+	number := max(p.outcome.Load().number+1, p.lastNumber+1, uint64(time.Now().UnixNano()))
+	p.lastNumber = number
+	entry := entryOf(p.self, number, parts)
 	t := time.NewTimer(0)
 	defer t.Stop()
-	for wanted() {
+	for isAwaited() {
 		select {
 		case <-t.C:
-			r.inbox.addProposal(proposal{metaGroup, entry})
+			p.submit(entry)
 			t.Reset(proposeAgain)
-		case <-r.settled:
-			if o := r.outcome.Load(); o.number >= number {
+		case <-p.outcomeChanged:
+			if o := p.outcome.Load(); o.number >= number {
 				return o.refused, o.number == number
 			}
-		case <-r.stop.Done():
+		case <-p.stop.Done():
 		}
 	}
 	return 0, false

@@ -28,7 +28,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/lib/limits/resources"
-	"github.com/uniomq/unio/internal/lib/pipe"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/disk"
@@ -121,12 +120,9 @@ type Replica struct {
 	report []byte // the last one of this node
 	health atomic.Pointer[Health]
 
-	documents *documents
-	wishes    pipe.Pipe[*changeRequest]
-	number    uint64 // of the last entry that proposeAll has proposed
-	outcome   atomic.Pointer[outcome]
-	settled   chan struct{} // gets a value when outcome has changed
-	led       atomic.Bool   // the meta group has a leader
+	documents     *documents
+	proposer      *changeProposer
+	metaHasLeader atomic.Bool
 
 	inbox  *inbox
 	outbox outbox
@@ -198,9 +194,9 @@ func Open(o Options) (*Replica, error) {
 	}
 	r := &Replica{
 		o:          o,
-		lastReadID: rand.Uint64(), settled: make(chan struct{}, 1),
-		fetches:   make(chan struct{}, maxFetches),
-		transfers: make(chan struct{}, maxTransfers),
+		lastReadID: rand.Uint64(),
+		fetches:    make(chan struct{}, maxFetches),
+		transfers:  make(chan struct{}, maxTransfers),
 	}
 	r.peers = newLiveness(o.ID, o.ElectionTicks, func() int { return r.ticks })
 	r.outbox = outbox{
@@ -214,9 +210,11 @@ func Open(o Options) (*Replica, error) {
 	if err := r.logs.open(&o); err != nil {
 		return nil, fmt.Errorf("cluster: %s: %w", o.Dir, err)
 	}
-	r.wishes.Init()
 	r.stop, r.cancel = context.WithCancel(context.Background())
 	r.inbox = newInbox(r.stop.Done())
+	r.proposer = newChangeProposer(r.stop, o.ID, r.metaHasLeader.Load, func(entry []byte) {
+		r.inbox.addProposal(proposal{metaGroup, entry})
+	})
 	return r, nil
 }
 
@@ -240,14 +238,14 @@ func (r *Replica) Start(s *disk.Store) error {
 	r.publishShare()
 	r.tasks.Go(r.run)
 	r.tasks.Go(func() { r.leases.run(r.o.Tick, r.stop.Done()) })
-	r.tasks.Go(r.proposeAll)
+	r.tasks.Go(r.proposer.run)
 	return nil
 }
 
 // Close ends the Replica. The others notice that after some time. The store must be closed later.
 func (r *Replica) Close() error {
 	r.cancel()
-	r.wishes.Close()
+	r.proposer.queue.Close()
 	r.logs.spool.Stop()
 	r.tasks.Wait()
 	return r.logs.close()
