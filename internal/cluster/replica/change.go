@@ -10,7 +10,7 @@ import (
 // and Raft allows one change at a time.
 func (r *Replica) changeMembers(g *group) {
 	conf := g.log.conf.GetConfState()
-	wanted, watching := r.wanted(g), r.watching(g)
+	wanted, observers := r.members.wanted(g.number), r.members.observers(g.number)
 	if len(wanted) == 0 {
 		return
 	}
@@ -26,7 +26,7 @@ func (r *Replica) changeMembers(g *group) {
 			&raftpb.ConfChangeSingle{Type: kind.Enum(), NodeId: new(id)},
 		)
 	}
-	for _, id := range watching {
+	for _, id := range observers {
 		if !slices.Contains(conf.GetLearners(), id) {
 			add(raftpb.ConfChangeAddLearnerNode, id) // this also takes its vote
 		}
@@ -53,7 +53,7 @@ func (r *Replica) changeMembers(g *group) {
 	} else {
 		for _, id := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
 			stays := id == r.o.ID && g.number != metaGroup // it hands over its clients first
-			if !stays && !slices.Contains(wanted, id) && !slices.Contains(watching, id) {
+			if !stays && !slices.Contains(wanted, id) && !slices.Contains(observers, id) {
 				add(raftpb.ConfChangeRemoveNode, id)
 			}
 		}

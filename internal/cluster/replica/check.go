@@ -94,6 +94,6 @@ func (r *Replica) compare(g *group, m *raftpb.Message) {
 		r.differences.Add(1)
 		r.o.Log.Error(fmt.Sprintf("cluster: the data of group %d differs from that of %s at "+
 			"entry %d. Replace the node that differs from both others, and please report this",
-			g.number, r.members[id].Address, g.check.index))
+			g.number, r.members.byID[id].Address, g.check.index))
 	}
 }

@@ -11,14 +11,14 @@ import (
 func healthAfter(nodes uint64, voters []uint64, lost ...uint64) Health {
 	r := &Replica{
 		o:       Options{ID: 1, Linked: func(id uint64) bool { return !slices.Contains(lost, id) }},
-		members: members{}, peers: newLiveness(1, 0, func() int { return 0 }),
+		members: newMembership(nil, nil), peers: newLiveness(1, 0, func() int { return 0 }),
 	}
 	r.peers.noteMessage(2)
 	for id := range nodes {
-		r.members[id+1] = Member{}
+		r.members.byID[id+1] = Member{}
 	}
 	conf := &raftpb.ConfState{Voters: voters}
-	r.places[0] = voters
+	r.members.places[0] = voters
 	for n := range r.groups {
 		r.groups[n] = &group{log: &groupLog{conf: &raftpb.SnapshotMetadata{ConfState: conf}}}
 		r.views[n] = groupReport{by: 2, spare: len(voters) / 2, copies: len(voters)}

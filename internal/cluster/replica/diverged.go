@@ -59,8 +59,8 @@ func (r *Replica) stopDiverged() {
 	if r.logs.failed.Load() {
 		return
 	}
-	for id := range r.members {
-		if id != r.o.ID && r.members.level() >= clusterlevel.Divergence {
+	for id := range r.members.byID {
+		if id != r.o.ID && r.members.supports(clusterlevel.Divergence) {
 			r.outbox.add(r.groups[metaGroup],
 				[]*raftpb.Message{{Type: msgDiverged.Enum(), From: new(r.o.ID), To: new(id)}})
 		}

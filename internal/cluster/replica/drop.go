@@ -23,7 +23,7 @@ const dropAfter = 100
 func (r *Replica) dropUnneeded(g *group) {
 	v := r.views[g.number]
 	if g.number == metaGroup || g.applied == 0 || !v.excludesSelf || r.ticks-v.at > r.peers.maxSilence ||
-		v.copies < len(r.wanted(g)) || slices.Contains(r.wanted(g), r.o.ID) {
+		v.copies < len(r.members.wanted(g.number)) || slices.Contains(r.members.wanted(g.number), r.o.ID) {
 		g.unneededTicks = 0
 		return
 	}
@@ -37,7 +37,7 @@ func (r *Replica) dropUnneeded(g *group) {
 // Only the goroutine that fetches the group calls it.
 func (r *Replica) dropIfLeft(g *group) (dropped bool) {
 	r.inbox.call(func() {
-		dropped = g.left && r.members.level() >= clusterlevel.Reports
+		dropped = g.left && r.members.supports(clusterlevel.Reports)
 		if dropped {
 			r.beginDrop(g)
 		}

@@ -18,13 +18,13 @@ func TestTheLogsKeepTheirLevel(t *testing.T) {
 		})
 	}
 	all := members{7: {ID: 7, Name: "a", Address: "a:1", Level: 1}}
-	r := &Replica{members: all, documents: &documents{
+	state := &metaState{members: &membership{byID: all}, documents: &documents{
 		all: map[string]Document{
 			"bans": {Version: 3, Start: 2, Data: []byte("text"), Commands: [][]byte{{1}}},
 		},
 		last: map[uint64]lastProposal{7: {number: 8, refused: 2, partial: []byte("te")}},
 	}}
-	snapshot, err := r.encodeMeta()
+	snapshot, err := state.encode()
 	if err != nil {
 		t.Fatal(err)
 	}

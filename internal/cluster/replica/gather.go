@@ -137,8 +137,8 @@ const copyTimeout = 30 * time.Second
 func (r *Replica) copyOnce(shard byte, read func(io.Reader) error) error {
 	var from []uint64
 	r.inbox.call(func() {
-		from = slices.Clone(r.wanted(r.groups[shard%Groups]))
-		for id := range r.members { // the group may be moving
+		from = slices.Clone(r.members.wanted(shard % Groups))
+		for id := range r.members.byID { // the group may be moving
 			if !slices.Contains(from, id) {
 				from = append(from, id)
 			}

@@ -20,7 +20,7 @@ func (r *Replica) Unreachable(id uint64) {
 // leader has left. The nodes do so one after the other, so that they do not compete.
 func (r *Replica) campaignDelay(g *group, left uint64) int {
 	ticks := 1
-	for _, id := range r.wanted(g) {
+	for _, id := range r.members.wanted(g.number) {
 		switch id {
 		case r.o.ID:
 			return ticks

@@ -61,7 +61,7 @@ func (r *Replica) Health() Health {
 
 // updateHealth reports the groups that this node leads, and sums up all reports.
 func (r *Replica) updateHealth() {
-	reports := r.members.level() >= clusterlevel.Reports
+	reports := r.members.supports(clusterlevel.Reports)
 	var led []byte
 	for _, g := range r.groups {
 		v, ok := groupReport{}, false
@@ -81,7 +81,7 @@ func (r *Replica) updateHealth() {
 		}
 	}
 	if reports && len(led) > 0 && (r.ticks%reportEvery == 0 || !bytes.Equal(led, r.report)) {
-		for id := range r.members {
+		for id := range r.members.byID {
 			r.sendReport(id, led)
 		}
 	}
@@ -132,9 +132,9 @@ func (r *Replica) takeReport(m *raftpb.Message) {
 
 // sumUp makes the result of Health.
 func (r *Replica) sumUp() {
-	h := Health{Replicas: len(r.places[0]), Spare: math.MaxInt}
+	h := Health{Replicas: len(r.members.places[0]), Spare: math.MaxInt}
 	var lost []uint64
-	for id := range r.members {
+	for id := range r.members.byID {
 		if id != r.o.ID && !r.o.Linked(id) {
 			lost = append(lost, id)
 		}
@@ -167,7 +167,7 @@ func (r *Replica) discount(g *group, v *groupReport, lost []uint64) {
 	if !isUp(v.by) {
 		v.copies, v.spare = v.copies-1, max(0, v.spare-max(1, len(lost)))
 	}
-	v.copies = min(v.copies, len(r.members)-len(lost))
+	v.copies = min(v.copies, len(r.members.byID)-len(lost))
 	// only a voter knows where the other copies are
 	if conf := g.log.conf.GetConfState(); !v.excludesSelf && g.isCompleteVoter(r.o.ID) && !g.left {
 		now, quorum := assessQuorum(conf, isUp, nil)

@@ -10,7 +10,7 @@ import (
 func (r *Replica) estimateWithoutReports(g *group) (groupReport, bool) {
 	conf := g.log.conf.GetConfState()
 	if !g.isCompleteVoter(r.o.ID) || g.left {
-		conf = &raftpb.ConfState{Voters: r.wanted(g)}
+		conf = &raftpb.ConfState{Voters: r.members.wanted(g.number)}
 	} else if g.node.BasicStatus().Lead == raft.None {
 		return groupReport{}, false
 	}

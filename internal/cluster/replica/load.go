@@ -48,7 +48,7 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 		_ = g.node.Campaign() // there is nobody to wait for
 	}
 	if n == metaGroup {
-		return g, errors.Join(r.openMembers(g), r.openDocuments(g))
+		return g, errors.Join(r.members.read(r.logs.db, r.o.Founders), r.meta.openDocuments(g))
 	}
 	if mark, closer, err := r.logs.db.Get([]byte{n, kindLoad}); err == nil {
 		g.loading, g.dropped = true, string(mark) == droppedMark
@@ -128,7 +128,7 @@ func (r *Replica) snapshot(g *group) (*raftpb.Snapshot, error) {
 		Index: new(g.applied), Term: new(term), ConfState: g.log.conf.GetConfState(),
 	}}
 	if g.number == metaGroup {
-		s.Data, err = r.encodeMeta()
+		s.Data, err = r.meta.encode()
 	}
 	return s, err
 }
@@ -138,7 +138,7 @@ func (r *Replica) snapshot(g *group) (*raftpb.Snapshot, error) {
 func (r *Replica) applySnapshot(g *group, s *raftpb.Snapshot) error {
 	g.applied = s.GetMetadata().GetIndex()
 	if g.number == metaGroup {
-		return r.loadMeta(s.GetData())
+		return r.meta.load(s.GetData())
 	}
 	r.releaseLease(g)
 	if !g.loading { // otherwise loaded notices that more is needed

@@ -172,7 +172,7 @@ func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 	}
 	if g.number == metaGroup {
 		clear(r.idle[:])
-		return r.applyMeta(e)
+		return r.meta.apply(e)
 	}
 	if !g.loading {
 		applyToStore(r.store, e)

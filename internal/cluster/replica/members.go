@@ -3,15 +3,10 @@ package replica
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"maps"
 	"math"
 	"slices"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2"
-
-	"github.com/uniomq/unio/store/wire"
 )
 
 // Member is a node of the cluster.
@@ -88,72 +83,6 @@ type memberChange struct {
 	Remove uint64  `json:"remove,omitempty"`
 }
 
-// openMembers reads the members of the cluster, as of the beginning of the log.
-func (r *Replica) openMembers(g *group) error {
-	r.members = make(members)
-	data, closer, err := r.logs.db.Get([]byte{metaGroup, kindMembers})
-	switch {
-	case errors.Is(err, pebble.ErrNotFound):
-		for _, m := range r.o.Founders {
-			r.members[m.ID] = m
-		}
-	case err != nil:
-		return err
-	default:
-		if err := errors.Join(r.members.decode(data), closer.Close()); err != nil {
-			return err
-		}
-	}
-	return r.replaceMembers()
-}
-
-// replaceMembers notes that the members of the cluster have changed. It fails if they all know a
-// level of the format that this program does not know: then it was replaced by an earlier version.
-func (r *Replica) replaceMembers() error {
-	level := r.members.level()
-	if err := wire.CheckLevel(level); err != nil {
-		return err
-	}
-	r.store.SetLevel(level)
-	all := r.members.list()
-	r.hosts, r.zones = nil, make(zones)
-	for _, m := range all {
-		if m.Zone != "" && !m.Front {
-			r.zones[m.ID] = m.Zone
-		}
-		if m.Hosts() {
-			r.hosts = append(r.hosts, m.ID)
-		}
-	}
-	r.places = placeGroups(r.hosts, r.zones, Replicas(all))
-	r.memberList.Store(new(slices.Clone(all)))
-	r.o.Changed(all)
-	return nil
-}
-
-// wanted returns the nodes that should have a group, first the one that should lead it.
-func (r *Replica) wanted(g *group) []uint64 {
-	if g.number == metaGroup {
-		return byWeight(r.hosts, metaGroup)
-	}
-	return r.places[g.number]
-}
-
-// watching returns the nodes that should learn what a group has, without a vote. Nodes
-// without data may come and go in any number, so the meta group must not need them. One that leaves
-// learns there that it does.
-func (r *Replica) watching(g *group) (all []uint64) {
-	if g.number != metaGroup || len(r.hosts) == 0 {
-		return nil
-	}
-	for id, m := range r.members {
-		if m.Front || m.Leaving {
-			all = append(all, id)
-		}
-	}
-	return all
-}
-
 // proposeMemberChange proposes a change of the members. If it gets lost, the caller must try again:
 // see Members.
 func (r *Replica) proposeMemberChange(c memberChange) error {
@@ -177,7 +106,7 @@ func (r *Replica) Replace(old uint64, m Member) error {
 }
 
 // Members returns the members of the cluster.
-func (r *Replica) Members() []Member { return slices.Clone(*r.memberList.Load()) }
+func (r *Replica) Members() []Member { return r.members.list() }
 
 // Lacks reports whether a node is certainly no member. It asks the leader, because this node
 // may not know of a new one yet.

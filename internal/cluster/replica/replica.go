@@ -104,23 +104,18 @@ type Replica struct {
 	store   *disk.Store
 	groups  [Groups + 1]*group
 	idle    [Groups + 1]bool // they have had no input since they had nothing to do
-	members members
-	hosts   []uint64  // the members that should have data
-	places  placement // on them
-	zones   zones
+	members *membership
 	leases  leases
 	peers   *liveness
 
-	// memberList and share are what other goroutines read instead of asking the loop.
-	memberList atomic.Pointer[[]Member]
-	share      atomic.Pointer[share]
-	copied     bool // The node has had all its replicas since its start.
+	share  atomic.Pointer[share]
+	copied bool // The node has had all its replicas since its start.
 
 	views  [Groups + 1]groupReport
 	report []byte // the last one of this node
 	health atomic.Pointer[Health]
 
-	documents     *documents
+	meta          metaState
 	proposer      *changeProposer
 	metaHasLeader atomic.Bool
 
@@ -205,7 +200,7 @@ func Open(o Options) (*Replica, error) {
 	}
 	r.frozen.Store(o.Frozen)
 	r.leases.duration = o.LeaseTicks
-	r.memberList.Store(new([]Member))
+	r.members = newMembership(func(level int) { r.store.SetLevel(level) }, o.Changed)
 	r.share.Store(&share{copying: true})
 	if err := r.logs.open(&o); err != nil {
 		return nil, fmt.Errorf("cluster: %s: %w", o.Dir, err)
@@ -215,6 +210,10 @@ func Open(o Options) (*Replica, error) {
 	r.proposer = newChangeProposer(r.stop, o.ID, r.metaHasLeader.Load, func(entry []byte) {
 		r.inbox.addProposal(proposal{metaGroup, entry})
 	})
+	r.meta = metaState{
+		self: o.ID, db: r.logs.db, members: r.members,
+		onDocument: o.Document, onOutcome: r.proposer.noteOutcome,
+	}
 	return r, nil
 }
 

@@ -56,8 +56,8 @@ func (r *Replica) Shards() (here store.ShardSet, replicas int) {
 func (r *Replica) publishShare() {
 	s := share{copies: r.countCopies(), copying: r.isCopying(), criticalZones: r.criticalZones()}
 	for _, g := range r.groups[:Groups] {
-		s.replicas = max(s.replicas, len(r.wanted(g)))
-		if g.hasMember(r.o.ID) && !g.left || slices.Contains(r.wanted(g), r.o.ID) {
+		s.replicas = max(s.replicas, len(r.members.wanted(g.number)))
+		if g.hasMember(r.o.ID) && !g.left || slices.Contains(r.members.wanted(g.number), r.o.ID) {
 			for shard := int(g.number); shard < store.Shards; shard += Groups {
 				s.shards.Add(byte(shard))
 			}
@@ -66,7 +66,7 @@ func (r *Replica) publishShare() {
 			continue
 		}
 		s.leads++
-		if !g.isSettled(r.o.ID, r.wanted(g)) {
+		if !g.isSettled(r.o.ID, r.members.wanted(g.number)) {
 			s.moving++
 		}
 	}
@@ -76,7 +76,7 @@ func (r *Replica) publishShare() {
 func (r *Replica) countCopies() (n int) {
 	has := func(g *group) bool {
 		return slices.Contains(g.log.conf.GetConfState().GetVoters(), r.o.ID) && !g.left &&
-			!g.dropped && (!g.loading || r.members[r.o.ID].Leaving)
+			!g.dropped && (!g.loading || r.members.byID[r.o.ID].Leaving)
 	}
 	for _, g := range r.groups[:Groups] {
 		if has(g) {
@@ -94,13 +94,13 @@ func (r *Replica) isCopying() (copying bool) {
 	if r.copied {
 		return false
 	}
-	_, isMember := r.members[r.o.ID]
+	_, isMember := r.members.byID[r.o.ID]
 	if !isMember || !r.groups[metaGroup].caughtUp() {
 		return true
 	}
 	complete := true
 	for _, g := range r.groups {
-		if slices.Contains(r.wanted(g), r.o.ID) && !r.countsForQuorum(g) {
+		if slices.Contains(r.members.wanted(g.number), r.o.ID) && !r.countsForQuorum(g) {
 			complete = false
 			copying = copying || r.isCurrent(r.views[g.number])
 		}
@@ -124,19 +124,19 @@ func (r *Replica) countsForQuorum(g *group) bool {
 	if g.isCompleteVoter(r.o.ID) && len(g.log.conf.GetConfState().GetVotersOutgoing()) == 0 {
 		return true
 	}
-	return slices.ContainsFunc(r.wanted(g), func(id uint64) bool {
+	return slices.ContainsFunc(r.members.wanted(g.number), func(id uint64) bool {
 		return id != r.o.ID && !r.o.Linked(id)
 	})
 }
 
 func (r *Replica) criticalZones() (critical []string) {
-	if len(r.zones) == 0 {
+	if len(r.members.zones) == 0 {
 		return nil
 	}
-	for _, zone := range slices.Compact(slices.Sorted(maps.Values(r.zones))) {
+	for _, zone := range slices.Compact(slices.Sorted(maps.Values(r.members.zones))) {
 		needsZone := func(g *group) bool {
 			survives := func(id uint64) bool {
-				return r.peers.hears(id) && !g.isPeerLoading[id] && r.zones[id] != zone
+				return r.peers.hears(id) && !g.isPeerLoading[id] && r.members.zones[id] != zone
 			}
 			_, quorum := assessQuorum(g.log.conf.GetConfState(), survives, nil)
 			return !quorum && g.leads()

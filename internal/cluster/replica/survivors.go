@@ -96,7 +96,7 @@ func (r *Replica) Tail(group byte) (t Tail, err error) {
 	if !r.inbox.call(func() {
 		g := r.groups[group]
 		if t.Term, t.After = g.log.hard.GetTerm(), g.applied; group == metaGroup {
-			t.Documents = r.documents.encode()
+			t.Documents = r.meta.documents.encode()
 		}
 		var all []*raftpb.Entry
 		all, err = g.log.allEntries()

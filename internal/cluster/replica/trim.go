@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/cockroachdb/pebble/v2"
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 )
@@ -73,14 +72,13 @@ func (r *Replica) trim(g *group, to uint64) {
 // trimMeta shortens the log of the meta group. It first writes the documents, and therefore waits
 // until the log is larger than they are.
 func (r *Replica) trimMeta(g *group) {
-	if g.log.bytes >= r.documents.size() {
+	if g.log.bytes >= r.meta.documents.size() {
 		r.saveAndTrimMeta(g)
 	}
 }
 
 func (r *Replica) saveAndTrimMeta(g *group) {
-	err := r.logs.db.Set([]byte{metaGroup, kindDocuments}, r.documents.encode(), pebble.NoSync)
-	if err != nil {
+	if err := r.meta.saveDocuments(); err != nil {
 		r.o.Failed(err)
 		return
 	}
