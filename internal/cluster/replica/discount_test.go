@@ -9,22 +9,23 @@ import (
 
 // healthAfter returns the Health of node 1, whose reports from node 2 are older than the losses.
 func healthAfter(nodes uint64, voters []uint64, lost ...uint64) Health {
-	r := &Replica{
-		o:       Options{ID: 1, Linked: func(id uint64) bool { return !slices.Contains(lost, id) }},
+	h := &healthTracker{
+		self: 1, isLinked: func(id uint64) bool { return !slices.Contains(lost, id) },
 		members: newMembership(nil, nil), peers: newLiveness(1, 0, func() int { return 0 }),
+		groups: new([Groups + 1]*group),
 	}
-	r.peers.noteMessage(2)
+	h.peers.noteMessage(2)
 	for id := range nodes {
-		r.members.byID[id+1] = Member{}
+		h.members.byID[id+1] = Member{}
 	}
 	conf := &raftpb.ConfState{Voters: voters}
-	r.members.places[0] = voters
-	for n := range r.groups {
-		r.groups[n] = &group{log: &groupLog{conf: &raftpb.SnapshotMetadata{ConfState: conf}}}
-		r.views[n] = groupReport{by: 2, spare: len(voters) / 2, copies: len(voters)}
+	h.members.places[0] = voters
+	for n := range h.groups {
+		h.groups[n] = &group{log: &groupLog{conf: &raftpb.SnapshotMetadata{ConfState: conf}}}
+		h.reports[n] = groupReport{by: 2, spare: len(voters) / 2, copies: len(voters)}
 	}
-	r.sumUp()
-	return r.Health()
+	h.summarize()
+	return *h.summary.Load()
 }
 
 func TestFiveNodesWithoutTheLeaderTolerateOneMore(t *testing.T) {

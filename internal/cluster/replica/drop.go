@@ -21,7 +21,7 @@ const dropAfter = 100
 
 // dropUnneeded drops a group if that is due. care calls it.
 func (r *Replica) dropUnneeded(g *group) {
-	v := r.views[g.number]
+	v := r.health.reports[g.number]
 	if g.number == metaGroup || g.applied == 0 || !v.excludesSelf || r.ticks-v.at > r.peers.maxSilence ||
 		v.copies < len(r.members.wanted(g.number)) || slices.Contains(r.members.wanted(g.number), r.o.ID) {
 		g.unneededTicks = 0

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -23,11 +24,6 @@ const flagNotMember = 0x80
 
 // reportEvery is the number of ticks between two reports.
 const reportEvery = 5
-
-// reportLife is for how many ticks a report is valid. That is longer than an election takes.
-func (r *Replica) reportLife() int { return 3 * r.o.ElectionTicks }
-
-func (r *Replica) isCurrent(v groupReport) bool { return r.ticks-v.at <= r.reportLife() }
 
 // Health is how the groups are, as one node sees them.
 type Health struct {
@@ -49,7 +45,7 @@ type groupReport struct {
 
 // Health returns how the groups are. It does not wait.
 func (r *Replica) Health() Health {
-	h := r.health.Load()
+	h := r.health.summary.Load()
 	switch {
 	case h == nil:
 		return Health{}
@@ -59,35 +55,57 @@ func (r *Replica) Health() Health {
 	return *h
 }
 
-// updateHealth reports the groups that this node leads, and sums up all reports.
-func (r *Replica) updateHealth() {
-	reports := r.members.supports(clusterlevel.Reports)
+// healthTracker reports the groups that this node leads to the other nodes, and sums up the reports
+// of all leaders. Only the Raft loop uses it, except for summary.
+type healthTracker struct {
+	self uint64
+	// reportLife is for how many ticks a report is valid. That is longer than an election takes.
+	reportLife int
+	groups     *[Groups + 1]*group
+	members    *membership
+	peers      *liveness
+	isLinked   func(id uint64) bool
+	send       func(*group, []*raftpb.Message)
+	renewLease func(group byte)
+
+	reports  [Groups + 1]groupReport
+	lastSent []byte // This is this node's own report of the last tick.
+	summary  atomic.Pointer[Health]
+}
+
+// hasQuorum reports whether a leader has reported a group lately.
+func (t *healthTracker) hasQuorum(group byte) bool {
+	return t.peers.now()-t.reports[group].at <= t.reportLife
+}
+
+// update reports the groups that this node leads, and sums up all reports.
+func (t *healthTracker) update() {
+	reports := t.members.supports(clusterlevel.Reports)
 	var led []byte
-	for _, g := range r.groups {
+	for _, g := range t.groups {
 		v, ok := groupReport{}, false
 		if g.leads() {
-			v, ok = assessQuorum(g.log.conf.GetConfState(), r.peers.hears, g.isPeerLoading)
+			v, ok = assessQuorum(g.log.conf.GetConfState(), t.peers.hears, g.isPeerLoading)
 			ok = ok && (g.leaseTerm != 0 || g.number == metaGroup) // until then it serves no sessions
 			if ok && g.number != metaGroup {
-				r.leases.renew(g.number)
+				t.renewLease(g.number)
 			}
 		} else if !reports {
-			v, ok = r.estimateWithoutReports(g)
+			v, ok = t.estimateWithoutReports(g)
 		}
 		if ok {
-			v.by, v.at = r.o.ID, r.ticks
-			r.views[g.number] = v
+			v.by, v.at = t.self, t.peers.now()
+			t.reports[g.number] = v
 			led = append(led, g.number, byte(v.spare), byte(min(v.copies, math.MaxUint8)))
 		}
 	}
-	if reports && len(led) > 0 && (r.ticks%reportEvery == 0 || !bytes.Equal(led, r.report)) {
-		for id := range r.members.byID {
-			r.sendReport(id, led)
+	if reports && len(led) > 0 && (t.peers.now()%reportEvery == 0 || !bytes.Equal(led, t.lastSent)) {
+		for id := range t.members.byID {
+			t.sendReport(id, led)
 		}
 	}
-	r.report = led
-	r.sumUp()
-	r.publishShare()
+	t.lastSent = led
+	t.summarize()
 }
 
 // assessQuorum returns how a group is, and whether it has a quorum.
@@ -107,44 +125,44 @@ func assessQuorum(conf *raftpb.ConfState, isUp func(uint64) bool, isLoading map[
 	return v, true
 }
 
-func (r *Replica) sendReport(to uint64, led []byte) {
-	if to == r.o.ID {
+func (t *healthTracker) sendReport(to uint64, led []byte) {
+	if to == t.self {
 		return
 	}
 	led = slices.Clone(led)
 	for i := 0; i < len(led); i += 3 {
-		if !r.groups[led[i]].hasMember(to) {
+		if !t.groups[led[i]].hasMember(to) {
 			led[i] |= flagNotMember
 		}
 	}
-	r.outbox.add(r.groups[metaGroup], []*raftpb.Message{{
-		Type: msgReport.Enum(), From: new(r.o.ID), To: new(to), Context: led,
+	t.send(t.groups[metaGroup], []*raftpb.Message{{
+		Type: msgReport.Enum(), From: new(t.self), To: new(to), Context: led,
 	}})
 }
 
-func (r *Replica) takeReport(m *raftpb.Message) {
+func (t *healthTracker) receive(m *raftpb.Message) {
 	for b := range slices.Chunk(m.GetContext(), 3) {
 		if n := b[0] &^ flagNotMember; len(b) == 3 && n <= metaGroup {
-			r.views[n] = groupReport{m.GetFrom(), r.ticks, int(b[1]), int(b[2]), b[0]&flagNotMember != 0}
+			t.reports[n] = groupReport{m.GetFrom(), t.peers.now(), int(b[1]), int(b[2]), b[0]&flagNotMember != 0}
 		}
 	}
 }
 
-// sumUp makes the result of Health.
-func (r *Replica) sumUp() {
-	h := Health{Replicas: len(r.members.places[0]), Spare: math.MaxInt}
+// summarize makes the result of Health.
+func (t *healthTracker) summarize() {
+	h := Health{Replicas: len(t.members.places[0]), Spare: math.MaxInt}
 	var lost []uint64
-	for id := range r.members.byID {
-		if id != r.o.ID && !r.o.Linked(id) {
+	for id := range t.members.byID {
+		if id != t.self && !t.isLinked(id) {
 			lost = append(lost, id)
 		}
 	}
-	for n, v := range r.views {
-		led := r.isCurrent(v)
+	for n, v := range t.reports {
+		led := t.hasQuorum(byte(n))
 		if !led {
 			v.spare = 0
 		} else if v.by != 0 {
-			r.discount(r.groups[n], &v, lost)
+			t.discount(t.groups[n], &v, lost)
 		}
 		h.Spare = min(h.Spare, v.spare)
 		switch {
@@ -156,20 +174,20 @@ func (r *Replica) sumUp() {
 			h.Short++
 		}
 	}
-	r.health.Store(&h)
+	t.summary.Store(&h)
 }
 
 // discount takes the copies on lost nodes out of a report, which may be older than their loss.
-func (r *Replica) discount(g *group, v *groupReport, lost []uint64) {
+func (t *healthTracker) discount(g *group, v *groupReport, lost []uint64) {
 	isUp := func(id uint64) bool {
-		return !slices.Contains(lost, id) && (id != v.by || r.peers.hears(id))
+		return !slices.Contains(lost, id) && (id != v.by || t.peers.hears(id))
 	}
 	if !isUp(v.by) {
 		v.copies, v.spare = v.copies-1, max(0, v.spare-max(1, len(lost)))
 	}
-	v.copies = min(v.copies, len(r.members.byID)-len(lost))
+	v.copies = min(v.copies, len(t.members.byID)-len(lost))
 	// only a voter knows where the other copies are
-	if conf := g.log.conf.GetConfState(); !v.excludesSelf && g.isCompleteVoter(r.o.ID) && !g.left {
+	if conf := g.log.conf.GetConfState(); !v.excludesSelf && g.isCompleteVoter(t.self) && !g.left {
 		now, quorum := assessQuorum(conf, isUp, nil)
 		if v.copies, v.spare = min(v.copies, now.copies), min(v.spare, now.spare); !quorum {
 			v.spare = 0
@@ -177,11 +195,10 @@ func (r *Replica) discount(g *group, v *groupReport, lost []uint64) {
 	}
 }
 
-// forgetReports makes Health say that this node is cut off.
-func (r *Replica) forgetReports() {
-	for n := range r.views {
-		r.views[n] = groupReport{at: -r.reportLife() - 1}
+// forget makes Health say that this node is cut off.
+func (t *healthTracker) forget() {
+	for n := range t.reports {
+		t.reports[n] = groupReport{at: -t.reportLife - 1}
 	}
-	r.sumUp()
-	r.publishShare()
+	t.summarize()
 }

@@ -7,12 +7,12 @@ import (
 
 // estimateWithoutReports judges a group of another leader at level 1, which has no reports.
 // Followers are silent among each other, so a node runs unless it is unreachable.
-func (r *Replica) estimateWithoutReports(g *group) (groupReport, bool) {
+func (t *healthTracker) estimateWithoutReports(g *group) (groupReport, bool) {
 	conf := g.log.conf.GetConfState()
-	if !g.isCompleteVoter(r.o.ID) || g.left {
-		conf = &raftpb.ConfState{Voters: r.members.wanted(g.number)}
+	if !g.isCompleteVoter(t.self) || g.left {
+		conf = &raftpb.ConfState{Voters: t.members.wanted(g.number)}
 	} else if g.node.BasicStatus().Lead == raft.None {
 		return groupReport{}, false
 	}
-	return assessQuorum(conf, r.peers.isConnected, nil)
+	return assessQuorum(conf, t.peers.isConnected, nil)
 }

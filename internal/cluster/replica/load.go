@@ -159,7 +159,7 @@ func (r *Replica) watchLoading(g *group) {
 		return
 	}
 	_ = g.node.ForgetLeader() // It never fails.
-	if v := r.views[g.number]; v.excludesSelf && v.at > g.leaderHeard+r.peers.maxSilence {
+	if v := r.health.reports[g.number]; v.excludesSelf && v.at > g.leaderHeard+r.peers.maxSilence {
 		g.left = true
 	}
 }

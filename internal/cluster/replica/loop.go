@@ -62,7 +62,8 @@ func (r *Replica) tick() {
 		}
 	}
 	r.noteLeader()
-	r.updateHealth()
+	r.health.update()
+	r.share.publish()
 	if r.ticks%r.o.CheckEvery == 0 {
 		r.proposeCheck()
 	}
@@ -207,7 +208,8 @@ func (r *Replica) waitUntilWritable(ticks <-chan time.Time) bool {
 		r.stepDown(g)
 	}
 	r.noteLeader()
-	r.forgetReports()
+	r.health.forget()
+	r.share.publish()
 	for !r.canWrite() {
 		select {
 		case <-ticks:

@@ -42,7 +42,7 @@ func (r *Replica) stepFrame(frame []byte) {
 		case m.GetType() == msgHash:
 			r.compare(g, m)
 		case m.GetType() == msgReport:
-			r.takeReport(m)
+			r.health.receive(m)
 		case m.GetType() == msgDiverged:
 			r.o.Diverged(m.GetFrom())
 		case g.isContradictedBy(m):

@@ -108,12 +108,9 @@ type Replica struct {
 	leases  leases
 	peers   *liveness
 
-	share  atomic.Pointer[share]
-	copied bool // The node has had all its replicas since its start.
+	share shareTracker
 
-	views  [Groups + 1]groupReport
-	report []byte // the last one of this node
-	health atomic.Pointer[Health]
+	health healthTracker
 
 	meta          metaState
 	proposer      *changeProposer
@@ -201,7 +198,15 @@ func Open(o Options) (*Replica, error) {
 	r.frozen.Store(o.Frozen)
 	r.leases.duration = o.LeaseTicks
 	r.members = newMembership(func(level int) { r.store.SetLevel(level) }, o.Changed)
-	r.share.Store(&share{copying: true})
+	r.health = healthTracker{
+		self: o.ID, reportLife: 3 * o.ElectionTicks, groups: &r.groups, members: r.members,
+		peers: r.peers, isLinked: o.Linked, send: r.outbox.add, renewLease: r.leases.renew,
+	}
+	r.share = shareTracker{
+		self: o.ID, groups: &r.groups, members: r.members, peers: r.peers, isLinked: o.Linked,
+		hasQuorum: r.health.hasQuorum,
+	}
+	r.share.latest.Store(&share{copying: true})
 	if err := r.logs.open(&o); err != nil {
 		return nil, fmt.Errorf("cluster: %s: %w", o.Dir, err)
 	}
@@ -233,8 +238,8 @@ func (r *Replica) Start(s *disk.Store) error {
 		}
 		r.groups[n] = g
 	}
-	r.sumUp()
-	r.publishShare()
+	r.health.summarize()
+	r.share.publish()
 	r.tasks.Go(r.run)
 	r.tasks.Go(func() { r.leases.run(r.o.Tick, r.stop.Done()) })
 	r.tasks.Go(r.proposer.run)

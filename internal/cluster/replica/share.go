@@ -3,6 +3,7 @@ package replica
 import (
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
 
@@ -22,7 +23,7 @@ type share struct {
 // Leads returns how many groups this node serves. A stalled node serves none, even while it is
 // still giving up its leases.
 func (r *Replica) Leads() int {
-	leads := min(r.share.Load().leads, r.leases.count())
+	leads := min(r.share.latest.Load().leads, r.leases.count())
 	if leads > 0 && r.Stalled() != nil {
 		return 0
 	}
@@ -32,32 +33,46 @@ func (r *Replica) Leads() int {
 // Copies returns of how many groups this node has a complete replica. While the node leaves the
 // cluster, incomplete ones count too, because they are still needed there. The result is neither
 // none nor all until the same is true of the group with the members.
-func (r *Replica) Copies() int { return r.share.Load().copies }
+func (r *Replica) Copies() int { return r.share.latest.Load().copies }
 
 // Moving returns how many of the groups that this node leads will get another leader, or other
 // members.
-func (r *Replica) Moving() int { return r.share.Load().moving }
+func (r *Replica) Moving() int { return r.share.latest.Load().moving }
 
 // Copying reports whether this node still lacks replicas that it should have had since its start.
 // Once it has had all of them, later moves do not count: a drain adds replicas to all other nodes
 // at once, and they must stay ready.
-func (r *Replica) Copying() bool { return r.share.Load().copying }
+func (r *Replica) Copying() bool { return r.share.latest.Load().copying }
 
 // CriticalZones returns the zones whose loss would cost a group that this node leads its quorum.
-func (r *Replica) CriticalZones() []string { return r.share.Load().criticalZones }
+func (r *Replica) CriticalZones() []string { return r.share.latest.Load().criticalZones }
 
 // Shards returns the shards of which this node is or should be a replica, and how many replicas a
 // shard should have.
 func (r *Replica) Shards() (here store.ShardSet, replicas int) {
-	s := r.share.Load()
+	s := r.share.latest.Load()
 	return s.shards, s.replicas
 }
 
-func (r *Replica) publishShare() {
-	s := share{copies: r.countCopies(), copying: r.isCopying(), criticalZones: r.criticalZones()}
-	for _, g := range r.groups[:Groups] {
-		s.replicas = max(s.replicas, len(r.members.wanted(g.number)))
-		if g.hasMember(r.o.ID) && !g.left || slices.Contains(r.members.wanted(g.number), r.o.ID) {
+// shareTracker computes this node's share from the groups. Only the Raft loop uses it, except for
+// latest.
+type shareTracker struct {
+	self      uint64
+	groups    *[Groups + 1]*group
+	members   *membership
+	peers     *liveness
+	isLinked  func(id uint64) bool
+	hasQuorum func(group byte) bool
+
+	hasCopied bool // The node has had all its replicas at some time since its start.
+	latest    atomic.Pointer[share]
+}
+
+func (t *shareTracker) publish() {
+	s := share{copies: t.countCopies(), copying: t.isCopying(), criticalZones: t.criticalZones()}
+	for _, g := range t.groups[:Groups] {
+		s.replicas = max(s.replicas, len(t.members.wanted(g.number)))
+		if g.hasMember(t.self) && !g.left || slices.Contains(t.members.wanted(g.number), t.self) {
 			for shard := int(g.number); shard < store.Shards; shard += Groups {
 				s.shards.Add(byte(shard))
 			}
@@ -66,46 +81,46 @@ func (r *Replica) publishShare() {
 			continue
 		}
 		s.leads++
-		if !g.isSettled(r.o.ID, r.members.wanted(g.number)) {
+		if !g.isSettled(t.self, t.members.wanted(g.number)) {
 			s.moving++
 		}
 	}
-	r.share.Store(&s)
+	t.latest.Store(&s)
 }
 
-func (r *Replica) countCopies() (n int) {
+func (t *shareTracker) countCopies() (n int) {
 	has := func(g *group) bool {
-		return slices.Contains(g.log.conf.GetConfState().GetVoters(), r.o.ID) && !g.left &&
-			!g.dropped && (!g.loading || r.members.byID[r.o.ID].Leaving)
+		return slices.Contains(g.log.conf.GetConfState().GetVoters(), t.self) && !g.left &&
+			!g.dropped && (!g.loading || t.members.byID[t.self].Leaving)
 	}
-	for _, g := range r.groups[:Groups] {
+	for _, g := range t.groups[:Groups] {
 		if has(g) {
 			n++
 		}
 	}
-	if has(r.groups[metaGroup]) {
+	if has(t.groups[metaGroup]) {
 		return max(n, 1)
 	}
 	return min(n, Groups-1)
 }
 
 // isCopying leaves out the groups without a quorum, because nothing can be copied from them.
-func (r *Replica) isCopying() (copying bool) {
-	if r.copied {
+func (t *shareTracker) isCopying() (copying bool) {
+	if t.hasCopied {
 		return false
 	}
-	_, isMember := r.members.byID[r.o.ID]
-	if !isMember || !r.groups[metaGroup].caughtUp() {
+	_, isMember := t.members.byID[t.self]
+	if !isMember || !t.groups[metaGroup].caughtUp() {
 		return true
 	}
 	complete := true
-	for _, g := range r.groups {
-		if slices.Contains(r.members.wanted(g.number), r.o.ID) && !r.countsForQuorum(g) {
+	for _, g := range t.groups {
+		if slices.Contains(t.members.wanted(g.number), t.self) && !t.countsForQuorum(g) {
 			complete = false
-			copying = copying || r.isCurrent(r.views[g.number])
+			copying = copying || t.hasQuorum(g.number)
 		}
 	}
-	r.copied = complete
+	t.hasCopied = complete
 	return copying
 }
 
@@ -117,31 +132,31 @@ func (g *group) caughtUp() bool {
 
 // countsForQuorum reports whether this node has the data of a group, and a vote in it. The vote may
 // have to wait for a lost node, and then the data is enough.
-func (r *Replica) countsForQuorum(g *group) bool {
-	if g.loading || !g.hasMember(r.o.ID) || !g.caughtUp() {
+func (t *shareTracker) countsForQuorum(g *group) bool {
+	if g.loading || !g.hasMember(t.self) || !g.caughtUp() {
 		return false
 	}
-	if g.isCompleteVoter(r.o.ID) && len(g.log.conf.GetConfState().GetVotersOutgoing()) == 0 {
+	if g.isCompleteVoter(t.self) && len(g.log.conf.GetConfState().GetVotersOutgoing()) == 0 {
 		return true
 	}
-	return slices.ContainsFunc(r.members.wanted(g.number), func(id uint64) bool {
-		return id != r.o.ID && !r.o.Linked(id)
+	return slices.ContainsFunc(t.members.wanted(g.number), func(id uint64) bool {
+		return id != t.self && !t.isLinked(id)
 	})
 }
 
-func (r *Replica) criticalZones() (critical []string) {
-	if len(r.members.zones) == 0 {
+func (t *shareTracker) criticalZones() (critical []string) {
+	if len(t.members.zones) == 0 {
 		return nil
 	}
-	for _, zone := range slices.Compact(slices.Sorted(maps.Values(r.members.zones))) {
+	for _, zone := range slices.Compact(slices.Sorted(maps.Values(t.members.zones))) {
 		needsZone := func(g *group) bool {
 			survives := func(id uint64) bool {
-				return r.peers.hears(id) && !g.isPeerLoading[id] && r.members.zones[id] != zone
+				return t.peers.hears(id) && !g.isPeerLoading[id] && t.members.zones[id] != zone
 			}
 			_, quorum := assessQuorum(g.log.conf.GetConfState(), survives, nil)
 			return !quorum && g.leads()
 		}
-		if slices.ContainsFunc(r.groups[:], needsZone) {
+		if slices.ContainsFunc(t.groups[:], needsZone) {
 			critical = append(critical, zone)
 		}
 	}
