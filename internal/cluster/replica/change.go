@@ -6,11 +6,26 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
+// rebalancer moves the groups that this node leads towards the members and the leader that they
+// should have. Only the Raft loop uses it.
+type rebalancer struct {
+	self          uint64
+	interval      int // So many ticks pass between two calls for a group.
+	members       *membership
+	peers         *liveness
+	isUnreachable func(id uint64) bool
+	transfer      func(g *group, to uint64) // It makes another node the leader.
+
+	// readyTicks is for how long the node that should lead each group has been able to.
+	readyTicks [Groups + 1]int
+	hurryUntil int // Before this tick, groups move without waiting for readyTicks.
+}
+
 // changeMembers brings the members of a group nearer to the wanted ones. Only the leader calls it,
 // and Raft allows one change at a time.
-func (r *Replica) changeMembers(g *group) {
+func (b *rebalancer) changeMembers(g *group) {
 	conf := g.log.conf.GetConfState()
-	wanted, observers := r.members.wanted(g.number), r.members.observers(g.number)
+	wanted, observers := b.members.wanted(g.number), b.members.observers(g.number)
 	if len(wanted) == 0 {
 		return
 	}
@@ -31,7 +46,7 @@ func (r *Replica) changeMembers(g *group) {
 			add(raftpb.ConfChangeAddLearnerNode, id) // this also takes its vote
 		}
 	}
-	ready := r.peers.hearsMajority(wanted) // otherwise the change would cost the group its quorum
+	ready := b.peers.hearsMajority(wanted) // otherwise the change would cost the group its quorum
 	for _, id := range wanted {
 		switch {
 		case g.isPeerLoading[id] && g.hasMember(id):
@@ -52,7 +67,7 @@ func (r *Replica) changeMembers(g *group) {
 		})
 	} else {
 		for _, id := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
-			stays := id == r.o.ID && g.number != metaGroup // it hands over its clients first
+			stays := id == b.self && g.number != metaGroup // it hands over its clients first
 			if !stays && !slices.Contains(wanted, id) && !slices.Contains(observers, id) {
 				add(raftpb.ConfChangeRemoveNode, id)
 			}
@@ -62,32 +77,36 @@ func (r *Replica) changeMembers(g *group) {
 		_ = g.node.ProposeConfChange(change) // care tries again
 		return
 	}
-	if !ready || slices.Contains(wanted, r.o.ID) {
-		r.balance(g, wanted)
+	if !ready || slices.Contains(wanted, b.self) {
+		b.balance(g, wanted)
 		return
 	}
 	for _, id := range wanted { // the next leader removes this node
-		if r.peers.hears(id) && !g.isBehind(id) {
-			r.transferLeadership(g, id)
+		if b.peers.hears(id) && !g.isBehind(id) {
+			b.transfer(g, id)
 			return
 		}
 	}
 }
 
-// balance gives a group to the node that should lead it, so that each leads about as many. It
-// does that only when the other node has been there for some time, because a move delays
-// clients.
-func (r *Replica) balance(g *group, wanted []uint64) {
-	to := wanted[0]
-	if to == r.o.ID || g.isBehind(to) || r.o.Unreachable(to) {
-		g.patience = 0
+// balance gives a group that this node leads to the first wanted node, so that each node leads
+// about as many groups. A move delays clients, so that node must first have been ready for
+// balanceAfter ticks, unless an operator has asked for the balance.
+func (b *rebalancer) balance(g *group, wanted []uint64) {
+	to, readyFor := wanted[0], &b.readyTicks[g.number]
+	if to == b.self || g.isBehind(to) || b.isUnreachable(to) {
+		*readyFor = 0
 		return
 	}
-	if g.patience += r.o.CareEvery; g.patience > balanceAfter || r.ticks < r.hurry {
-		g.patience = 0
-		r.transferLeadership(g, to)
+	*readyFor += b.interval
+	if *readyFor > balanceAfter || b.peers.now() < b.hurryUntil {
+		*readyFor = 0
+		b.transfer(g, to)
 	}
 }
+
+// hurry makes balance move groups without its delay, for the next hurryTicks.
+func (b *rebalancer) hurry() { b.hurryUntil = b.peers.now() + hurryTicks }
 
 // balanceAfter is for how many ticks care must find that another node should lead.
 const balanceAfter = 100
@@ -97,5 +116,5 @@ const hurryTicks = 600
 
 // Balance makes groups that this node leads move at once to the nodes that should lead them.
 func (r *Replica) Balance() {
-	r.inbox.callLater(func() { r.hurry = r.ticks + hurryTicks })
+	r.inbox.callLater(r.rebalancer.hurry)
 }

@@ -3,7 +3,9 @@ package replica
 import (
 	"bytes"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -16,14 +18,26 @@ import (
 // msgHash is the type of the message with a hash. Raft does not use it between nodes.
 const msgHash = raftpb.MsgCheckQuorum
 
-// check is what is known of one such entry.
-type check struct {
+// hashCheck has the hashes that nodes have reported for the entry at an index.
+type hashCheck struct {
 	index  uint64
-	hashes map[uint64][]byte // by node
+	hashes map[uint64][]byte // The key is the node.
+}
+
+// hashChecks exchanges the hashes with the other nodes, and compares them. Only the Raft loop uses
+// it, except for differences.
+type hashChecks struct {
+	self      uint64
+	log       *slog.Logger
+	send      func(*group, []*raftpb.Message)
+	addressOf func(id uint64) string
+
+	latest      [Groups + 1]hashCheck
+	differences atomic.Int64
 }
 
 // Differences returns how often the copy of another node was not equal to that of this one.
-func (r *Replica) Differences() int64 { return r.differences.Load() }
+func (r *Replica) Differences() int64 { return r.checks.differences.Load() }
 
 // proposeCheck begins the check of a random shard that this node owns.
 func (r *Replica) proposeCheck() {
@@ -53,7 +67,7 @@ func (r *Replica) checkAt(g *group, e *raftpb.Entry) {
 			if err != nil {
 				r.o.Log.Error(fmt.Sprintf("cluster: the check of group %d: %v", g.number, err))
 			} else if index == e.GetIndex() { // a shard that was fetched may be ahead
-				r.tell(g, index, sum[:])
+				r.checks.announce(g, index, sum[:])
 			}
 		})
 	})
@@ -62,38 +76,39 @@ func (r *Replica) checkAt(g *group, e *raftpb.Entry) {
 // maxCheckLag is how many entries may follow a check that a node still takes part in.
 const maxCheckLag = 100
 
-// tell gives a hash to all nodes of a group, also to this one.
-func (r *Replica) tell(g *group, index uint64, hash []byte) {
+// announce gives a hash to all nodes of a group, also to this one.
+func (c *hashChecks) announce(g *group, index uint64, hash []byte) {
 	for _, id := range g.log.conf.GetConfState().GetVoters() {
 		m := &raftpb.Message{
-			Type: msgHash.Enum(), From: new(r.o.ID), To: new(id), Index: new(index), Context: hash,
+			Type: msgHash.Enum(), From: new(c.self), To: new(id), Index: new(index), Context: hash,
 		}
-		if id == r.o.ID {
-			r.compare(g, m)
+		if id == c.self {
+			c.compare(g.number, m)
 		} else {
-			r.outbox.add(g, []*raftpb.Message{m})
+			c.send(g, []*raftpb.Message{m})
 		}
 	}
 }
 
 // compare takes the hash of a node, and compares those of others with that of this one.
-func (r *Replica) compare(g *group, m *raftpb.Message) {
-	if m.GetIndex() < g.check.index {
+func (c *hashChecks) compare(group byte, m *raftpb.Message) {
+	check := &c.latest[group]
+	if m.GetIndex() < check.index {
 		return
 	}
-	if m.GetIndex() > g.check.index || g.check.hashes == nil {
-		g.check = check{m.GetIndex(), make(map[uint64][]byte)}
+	if m.GetIndex() > check.index || check.hashes == nil {
+		*check = hashCheck{m.GetIndex(), make(map[uint64][]byte)}
 	}
-	g.check.hashes[m.GetFrom()] = m.GetContext()
-	own := g.check.hashes[r.o.ID]
-	for id, other := range g.check.hashes {
+	check.hashes[m.GetFrom()] = m.GetContext()
+	own := check.hashes[c.self]
+	for id, other := range check.hashes {
 		if own == nil || bytes.Equal(own, other) {
 			continue
 		}
-		delete(g.check.hashes, id)
-		r.differences.Add(1)
-		r.o.Log.Error(fmt.Sprintf("cluster: the data of group %d differs from that of %s at "+
+		delete(check.hashes, id)
+		c.differences.Add(1)
+		c.log.Error(fmt.Sprintf("cluster: the data of group %d differs from that of %s at "+
 			"entry %d. Replace the node that differs from both others, and please report this",
-			g.number, r.members.byID[id].Address, g.check.index))
+			group, c.addressOf(id), check.index))
 	}
 }

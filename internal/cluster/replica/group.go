@@ -31,11 +31,9 @@ type group struct {
 	dropping      bool // the shards are being removed
 	unneededTicks int  // ticks
 	left          bool // this node does not belong to the group any more: see dismiss
-	patience      int  // see balance
 	reads         []*pendingRead
 	// whether other nodes were loading when they sent their last message
 	isPeerLoading map[uint64]bool
-	check         check                      // the latest one
 	largeAppends  map[uint64]largeAppendSent // by follower
 	// leaseTerm is the term in which this node was granted the lease, or zero.
 	leaseTerm uint64

@@ -84,7 +84,7 @@ func (r *Replica) maintain(g *group) {
 	}
 	r.trimLater(g)
 	if g.leads() {
-		r.changeMembers(g)
+		r.rebalancer.changeMembers(g)
 	}
 	r.dropUnneeded(g)
 }

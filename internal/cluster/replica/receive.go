@@ -40,7 +40,7 @@ func (r *Replica) stepFrame(frame []byte) {
 		}
 		switch {
 		case m.GetType() == msgHash:
-			r.compare(g, m)
+			r.checks.compare(g.number, m)
 		case m.GetType() == msgReport:
 			r.health.receive(m)
 		case m.GetType() == msgDiverged:

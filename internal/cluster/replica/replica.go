@@ -116,19 +116,19 @@ type Replica struct {
 	proposer      *changeProposer
 	metaHasLeader atomic.Bool
 
-	inbox  *inbox
-	outbox outbox
-	ticks  int
-	hurry  int // until this tick Balance has an effect
+	inbox      *inbox
+	outbox     outbox
+	ticks      int
+	rebalancer rebalancer // until this tick Balance has an effect
 	// unsynced says that the disk must have what was written before a message leaves: see process
 	unsynced bool
 	// the number of the last reading; the first one is random
-	lastReadID  uint64
-	fetches     chan struct{} // has a value for each group that is being fetched
-	transfers   chan struct{} // the same for those that are being handed over
-	differences atomic.Int64
-	distrusted  atomic.Int32              // See Distrusted.
-	dropped     [store.Shards]atomic.Bool // see Dropped
+	lastReadID uint64
+	fetches    chan struct{} // has a value for each group that is being fetched
+	transfers  chan struct{} // the same for those that are being handed over
+	checks     hashChecks
+	distrusted atomic.Int32              // See Distrusted.
+	dropped    [store.Shards]atomic.Bool // see Dropped
 
 	stop   context.Context
 	cancel context.CancelFunc
@@ -205,6 +205,14 @@ func Open(o Options) (*Replica, error) {
 	r.share = shareTracker{
 		self: o.ID, groups: &r.groups, members: r.members, peers: r.peers, isLinked: o.Linked,
 		hasQuorum: r.health.hasQuorum,
+	}
+	r.checks = hashChecks{
+		self: o.ID, log: o.Log, send: r.outbox.add,
+		addressOf: func(id uint64) string { return r.members.byID[id].Address },
+	}
+	r.rebalancer = rebalancer{
+		self: o.ID, interval: o.CareEvery, members: r.members, peers: r.peers,
+		isUnreachable: o.Unreachable, transfer: r.transferLeadership,
 	}
 	r.share.latest.Store(&share{copying: true})
 	if err := r.logs.open(&o); err != nil {
