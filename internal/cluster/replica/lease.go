@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/store/disk"
 )
 
 // A node owns the shards of a group only while it holds the group's lease. The Raft loop grants the
@@ -36,10 +35,19 @@ type lease struct {
 	superseded bool
 }
 
+// shardOwner is the part of disk.Store that learns which shards this node owns.
+type shardOwner interface {
+	Gain(shard byte, epoch uint64, at time.Time)
+	Lose(shard byte)
+}
+
 // leases has the leases of all groups. Its times are ticks of its own clock.
 type leases struct {
-	store    *disk.Store
+	store    shardOwner
 	duration int
+	// A new leader waits up to maxDateWait ticks of the Raft loop for knowsDate to report true.
+	knowsDate   func() bool
+	maxDateWait int
 
 	logsOverdue atomic.Bool // The clock sets it, and the Raft loop clears it after stepping down.
 
@@ -148,10 +156,12 @@ func (l *leases) endLocked(group byte) {
 
 // Supersede reports that another node owns a shard in an epoch. If this node holds an earlier
 // lease, that ends at the next tick. Supersede does not wait.
-func (r *Replica) Supersede(shard byte, epoch uint64) {
-	r.leases.mu.Lock()
-	defer r.leases.mu.Unlock()
-	held := &r.leases.groups[shard%Groups]
+func (r *Replica) Supersede(shard byte, epoch uint64) { r.leases.supersede(shard%Groups, epoch) }
+
+func (l *leases) supersede(group byte, epoch uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	held := &l.groups[group]
 	if held.epoch != 0 && held.epoch < epoch {
 		held.superseded = true
 	}
@@ -166,34 +176,34 @@ type earnedLease struct {
 	tick int
 }
 
-// acquireLease is called when an entry of the leader's own term is applied. The leader gets one
+// earn is called when an entry of the leader's own term is applied. The leader gets one
 // lease in each term.
-func (r *Replica) acquireLease(g *group) {
+func (l *leases) earn(g *group, tick int) {
 	term := g.node.BasicStatus().GetTerm()
 	if g.leaseTerm == term || g.earned.term == term || g.loading {
 		return
 	}
-	g.earned = earnedLease{term, r.ticks}
-	r.grantEarned(g)
+	g.earned = earnedLease{term, tick}
+	l.grantEarned(g, tick)
 }
 
 // grantEarned grants a lease that is earned. A node that has just started first waits a little for
 // the date, because a new owner lets the sessions of its shards expire.
-func (r *Replica) grantEarned(g *group) {
+func (l *leases) grantEarned(g *group, tick int) {
 	switch term := g.earned.term; {
 	case term == 0:
 	case !g.leads() || g.node.BasicStatus().GetTerm() != term:
 		g.earned.term = 0
-	case r.o.KnowsDate() || r.ticks-g.earned.tick > 2*r.o.ElectionTicks:
+	case l.knowsDate() || tick-g.earned.tick > l.maxDateWait:
 		g.leaseTerm, g.earned.term = term, 0
-		r.leases.grant(g.number, firstEpoch+term)
+		l.grant(g.number, firstEpoch+term)
 	}
 }
 
-// releaseLease ends what acquireLease has begun.
-func (r *Replica) releaseLease(g *group) {
+// release ends what acquireLease has begun.
+func (l *leases) release(g *group) {
 	if g.leaseTerm != 0 {
 		g.leaseTerm = 0
-		r.leases.end(g.number)
+		l.end(g.number)
 	}
 }

@@ -140,7 +140,7 @@ func (r *Replica) applySnapshot(g *group, s *raftpb.Snapshot) error {
 	if g.number == metaGroup {
 		return r.meta.load(s.GetData())
 	}
-	r.releaseLease(g)
+	r.leases.release(g)
 	if !g.loading { // otherwise loaded notices that more is needed
 		g.loading = true
 		r.fetchLater(g)

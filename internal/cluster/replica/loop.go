@@ -53,7 +53,7 @@ func (r *Replica) tick() {
 			r.watchLoading(g)
 			continue
 		}
-		r.grantEarned(g)
+		r.leases.grantEarned(g, r.ticks)
 		g.node.Tick()
 		if g.campaignIn > 0 {
 			if g.campaignIn--; g.campaignIn == 0 && g.node.BasicStatus().Lead == raft.None {
@@ -151,7 +151,7 @@ func (r *Replica) processReady() (more bool, err error) {
 			}
 		}
 		if !g.leads() {
-			r.releaseLease(g)
+			r.leases.release(g)
 			r.outbox.add(g, w.rd.Messages)
 		}
 		for _, e := range w.rd.CommittedEntries {
@@ -180,7 +180,7 @@ func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 		r.checkAt(g, e)
 	}
 	if g.leads() && e.GetTerm() == g.node.BasicStatus().GetTerm() {
-		r.acquireLease(g)
+		r.leases.earn(g, r.ticks)
 	}
 	return nil
 }
@@ -237,7 +237,7 @@ func (r *Replica) stepDown(g *group) {
 		})
 	}
 	_ = g.node.ForgetLeader() // it never fails
-	r.releaseLease(g)
+	r.leases.release(g)
 }
 
 // noteLeader notes whether the meta group has a leader. A leader that most nodes do not hear

@@ -96,52 +96,8 @@ type Options struct {
 	Frozen bool
 }
 
-// Replica is this node's part of all groups.
-type Replica struct {
-	o       Options
-	logs    logDisk
-	frozen  atomic.Bool // see Positions
-	store   *disk.Store
-	groups  [Groups + 1]*group
-	idle    [Groups + 1]bool // they have had no input since they had nothing to do
-	members *membership
-	leases  leases
-	peers   *liveness
-
-	share shareTracker
-
-	health healthTracker
-
-	meta          metaState
-	proposer      *changeProposer
-	metaHasLeader atomic.Bool
-
-	inbox      *inbox
-	outbox     outbox
-	ticks      int
-	rebalancer rebalancer // until this tick Balance has an effect
-	// unsynced says that the disk must have what was written before a message leaves: see process
-	unsynced bool
-	// the number of the last reading; the first one is random
-	lastReadID uint64
-	fetches    chan struct{} // has a value for each group that is being fetched
-	transfers  chan struct{} // the same for those that are being handed over
-	checks     hashChecks
-	distrusted atomic.Int32              // See Distrusted.
-	dropped    [store.Shards]atomic.Bool // see Dropped
-
-	stop   context.Context
-	cancel context.CancelFunc
-	tasks  sync.WaitGroup
-}
-
-var (
-	_ disk.Replicator = (*Replica)(nil)
-	_ disk.Dropper    = (*Replica)(nil)
-)
-
-// Open opens the logs. The Replica is for the options of the store.
-func Open(o Options) (*Replica, error) {
+// setDefaults replaces the zero values by the defaults that the fields document.
+func (o *Options) setDefaults() {
 	if o.FS == nil {
 		o.FS = vfs.Default
 	}
@@ -184,20 +140,90 @@ func Open(o Options) (*Replica, error) {
 	if o.Document == nil {
 		o.Document = func(string, Document, uint64) {}
 	}
+}
+
+// Replica is this node's part of all groups.
+type Replica struct {
+	o     Options
+	store *disk.Store // Start sets it.
+
+	// Any goroutine may use these.
+	logs          logDisk
+	inbox         *inbox
+	leases        leases
+	proposer      *changeProposer
+	fetches       chan struct{} // It has a value for each group that is being fetched.
+	transfers     chan struct{} // It has a value for each group that is being handed over.
+	metaHasLeader atomic.Bool
+	frozen        atomic.Bool  // A recovery on another node has stopped this one for good.
+	distrusted    atomic.Int32 // It counts the groups with isDistrusted.
+	// dropped says for each shard that Raft has refused a proposal since the store last asked.
+	dropped [store.Shards]atomic.Bool
+
+	// These belong to the Raft loop. Other goroutines use inbox.call, or read what a part
+	// publishes.
+	ticks  int
+	groups [Groups + 1]*group
+	// idle marks the groups that had nothing to do, and have had no input since.
+	idle [Groups + 1]bool
+	// unsynced says that the disk must have what was written before the next message leaves.
+	unsynced   bool
+	lastReadID uint64 // The first one is random, so that no two nodes use the same.
+	outbox     outbox
+	peers      *liveness
+	members    *membership
+	meta       metaState
+	health     healthTracker
+	share      shareTracker
+	checks     hashChecks
+	rebalancer rebalancer
+
+	stop   context.Context
+	cancel context.CancelFunc
+	tasks  sync.WaitGroup
+}
+
+var (
+	_ disk.Replicator = (*Replica)(nil)
+	_ disk.Dropper    = (*Replica)(nil)
+)
+
+// Open opens the logs. The Replica is for the options of the store.
+func Open(o Options) (*Replica, error) {
+	o.setDefaults()
 	r := &Replica{
-		o:          o,
-		lastReadID: rand.Uint64(),
-		fetches:    make(chan struct{}, maxFetches),
-		transfers:  make(chan struct{}, maxTransfers),
+		o: o, lastReadID: rand.Uint64(),
+		fetches: make(chan struct{}, maxFetches), transfers: make(chan struct{}, maxTransfers),
 	}
+	r.frozen.Store(o.Frozen)
+	if err := r.logs.open(&o); err != nil {
+		return nil, fmt.Errorf("cluster: %s: %w", o.Dir, err)
+	}
+	r.stop, r.cancel = context.WithCancel(context.Background())
+	r.connectParts()
+	return r, nil
+}
+
+// connectParts creates the parts, and gives each one what it needs of the others.
+func (r *Replica) connectParts() {
+	o := &r.o
+	r.inbox = newInbox(r.stop.Done())
 	r.peers = newLiveness(o.ID, o.ElectionTicks, func() int { return r.ticks })
 	r.outbox = outbox{
 		send: o.Send, sendUrgent: o.SendUrgent, peers: r.peers, log: o.Log,
 		frames: make(map[lane][]byte),
 	}
-	r.frozen.Store(o.Frozen)
-	r.leases.duration = o.LeaseTicks
+	r.leases = leases{
+		duration: o.LeaseTicks, knowsDate: o.KnowsDate, maxDateWait: 2 * o.ElectionTicks,
+	}
 	r.members = newMembership(func(level int) { r.store.SetLevel(level) }, o.Changed)
+	r.proposer = newChangeProposer(r.stop, o.ID, r.metaHasLeader.Load, func(entry []byte) {
+		r.inbox.addProposal(proposal{metaGroup, entry})
+	})
+	r.meta = metaState{
+		self: o.ID, db: r.logs.db, members: r.members,
+		onDocument: o.Document, onOutcome: r.proposer.noteOutcome,
+	}
 	r.health = healthTracker{
 		self: o.ID, reportLife: 3 * o.ElectionTicks, groups: &r.groups, members: r.members,
 		peers: r.peers, isLinked: o.Linked, send: r.outbox.add, renewLease: r.leases.renew,
@@ -206,6 +232,7 @@ func Open(o Options) (*Replica, error) {
 		self: o.ID, groups: &r.groups, members: r.members, peers: r.peers, isLinked: o.Linked,
 		hasQuorum: r.health.hasQuorum,
 	}
+	r.share.latest.Store(&share{copying: true})
 	r.checks = hashChecks{
 		self: o.ID, log: o.Log, send: r.outbox.add,
 		addressOf: func(id uint64) string { return r.members.byID[id].Address },
@@ -214,20 +241,6 @@ func Open(o Options) (*Replica, error) {
 		self: o.ID, interval: o.CareEvery, members: r.members, peers: r.peers,
 		isUnreachable: o.Unreachable, transfer: r.transferLeadership,
 	}
-	r.share.latest.Store(&share{copying: true})
-	if err := r.logs.open(&o); err != nil {
-		return nil, fmt.Errorf("cluster: %s: %w", o.Dir, err)
-	}
-	r.stop, r.cancel = context.WithCancel(context.Background())
-	r.inbox = newInbox(r.stop.Done())
-	r.proposer = newChangeProposer(r.stop, o.ID, r.metaHasLeader.Load, func(entry []byte) {
-		r.inbox.addProposal(proposal{metaGroup, entry})
-	})
-	r.meta = metaState{
-		self: o.ID, db: r.logs.db, members: r.members,
-		onDocument: o.Document, onOutcome: r.proposer.noteOutcome,
-	}
-	return r, nil
 }
 
 // Start begins to take part in the groups, with a store that is started. Close must follow, also
