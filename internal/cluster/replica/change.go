@@ -21,39 +21,60 @@ type rebalancer struct {
 	hurryUntil int // Before this tick, groups move without waiting for readyTicks.
 }
 
-// changeMembers brings the members of a group nearer to the wanted ones. Only the leader calls it,
-// and Raft allows one change at a time.
+// changeMembers takes the next step for a group that this node leads: it proposes a change of the
+// members, or else moves the leadership. It is called at intervals, which also repeats a proposal
+// that is lost, or that Raft has refused because it allows one change at a time.
 func (b *rebalancer) changeMembers(g *group) {
-	conf := g.log.conf.GetConfState()
-	wanted, observers := b.members.wanted(g.number), b.members.observers(g.number)
+	wanted := b.members.wanted(g.number)
 	if len(wanted) == 0 {
 		return
 	}
-	change := new(raftpb.ConfChangeV2)
-	if len(conf.GetVotersOutgoing()) > 0 {
+	if len(g.log.conf.GetConfState().GetVotersOutgoing()) > 0 {
 		// An empty change leaves the joint configuration. Raft drops its own during a transfer.
-		_ = g.node.ProposeConfChange(change)
+		_ = g.node.ProposeConfChange(new(raftpb.ConfChangeV2))
 		return
 	}
-	add := func(kind raftpb.ConfChangeType, id uint64) {
-		change.Changes = append(
-			change.Changes,
-			&raftpb.ConfChangeSingle{Type: kind.Enum(), NodeId: new(id)},
-		)
+	changes, ready := b.nextChanges(g, wanted)
+	if len(changes) > 0 {
+		_ = g.node.ProposeConfChange(&raftpb.ConfChangeV2{Changes: changes})
+		return
 	}
-	for _, id := range observers {
-		if !slices.Contains(conf.GetLearners(), id) {
-			add(raftpb.ConfChangeAddLearnerNode, id) // this also takes its vote
+	if !ready || slices.Contains(wanted, b.self) {
+		b.balance(g, wanted)
+		return
+	}
+	for _, id := range wanted { // This node should leave the group. The next leader removes it.
+		if b.peers.hears(id) && !g.isBehind(id) {
+			b.transfer(g, id)
+			return
 		}
 	}
-	ready := b.peers.hearsMajority(wanted) // otherwise the change would cost the group its quorum
+}
+
+// nextChanges returns the changes that bring a group nearer to its wanted voters. A new node first
+// becomes a learner, and gets the data. Votes are given and taken only when the wanted nodes are
+// ready: most of them are up, none is loading, and the learners among them have caught up.
+// Otherwise the change could cost the group its quorum.
+func (b *rebalancer) nextChanges(
+	g *group, wanted []uint64,
+) (changes []*raftpb.ConfChangeSingle, ready bool) {
+	conf, observers := g.log.conf.GetConfState(), b.members.observers(g.number)
+	add := func(kind raftpb.ConfChangeType, id uint64) {
+		changes = append(changes, &raftpb.ConfChangeSingle{Type: kind.Enum(), NodeId: new(id)})
+	}
+	for _, id := range observers { // They should follow the group without a vote.
+		if !slices.Contains(conf.GetLearners(), id) {
+			add(raftpb.ConfChangeAddLearnerNode, id) // This also takes the vote of a voter.
+		}
+	}
+	ready = b.peers.hearsMajority(wanted)
 	for _, id := range wanted {
 		switch {
 		case g.isPeerLoading[id] && g.hasMember(id):
 			ready = false
 		case slices.Contains(conf.GetVoters(), id):
 		case !slices.Contains(conf.GetLearners(), id):
-			add(raftpb.ConfChangeAddLearnerNode, id) // it gets the data before it has a vote
+			add(raftpb.ConfChangeAddLearnerNode, id)
 			ready = false
 		case g.isBehind(id):
 			ready = false
@@ -61,32 +82,19 @@ func (b *rebalancer) changeMembers(g *group) {
 			add(raftpb.ConfChangeAddNode, id)
 		}
 	}
-	if !ready { // only new learners
-		change.Changes = slices.DeleteFunc(change.Changes, func(c *raftpb.ConfChangeSingle) bool {
+	if !ready {
+		newLearners := slices.DeleteFunc(changes, func(c *raftpb.ConfChangeSingle) bool {
 			return g.hasMember(c.GetNodeId())
 		})
-	} else {
-		for _, id := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
-			stays := id == b.self && g.number != metaGroup // it hands over its clients first
-			if !stays && !slices.Contains(wanted, id) && !slices.Contains(observers, id) {
-				add(raftpb.ConfChangeRemoveNode, id)
-			}
+		return newLearners, false
+	}
+	for _, id := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
+		stays := id == b.self && g.number != metaGroup // The leader hands over its clients first.
+		if !stays && !slices.Contains(wanted, id) && !slices.Contains(observers, id) {
+			add(raftpb.ConfChangeRemoveNode, id)
 		}
 	}
-	if len(change.Changes) > 0 {
-		_ = g.node.ProposeConfChange(change) // care tries again
-		return
-	}
-	if !ready || slices.Contains(wanted, b.self) {
-		b.balance(g, wanted)
-		return
-	}
-	for _, id := range wanted { // the next leader removes this node
-		if b.peers.hears(id) && !g.isBehind(id) {
-			b.transfer(g, id)
-			return
-		}
-	}
+	return changes, true
 }
 
 // balance gives a group that this node leads to the first wanted node, so that each node leads
@@ -115,6 +123,4 @@ const balanceAfter = 100
 const hurryTicks = 600
 
 // Balance makes groups that this node leads move at once to the nodes that should lead them.
-func (r *Replica) Balance() {
-	r.inbox.callLater(r.rebalancer.hurry)
-}
+func (r *Replica) Balance() { r.inbox.callLater(r.rebalancer.hurry) }

@@ -19,18 +19,22 @@ const droppedMark = "dropped"
 // dropAfter is for how many ticks the leader must report that the node is not needed.
 const dropAfter = 100
 
-// dropUnneeded drops a group if that is due. care calls it.
+// dropUnneeded drops this node's replica of a group that has moved to other nodes. For dropAfter
+// ticks, the leader must have reported that this node is no member, and that all wanted replicas
+// are complete. It is called every Options.CareEvery ticks.
 func (r *Replica) dropUnneeded(g *group) {
-	v := r.health.reports[g.number]
-	if g.number == metaGroup || g.applied == 0 || !v.excludesSelf || r.ticks-v.at > r.peers.maxSilence ||
-		v.copies < len(r.members.wanted(g.number)) || slices.Contains(r.members.wanted(g.number), r.o.ID) {
+	report, wanted := r.health.reports[g.number], r.members.wanted(g.number)
+	hasData := g.number != metaGroup && g.applied > 0
+	isRecent := r.ticks-report.at <= r.peers.maxSilence
+	hasMoved := report.excludesSelf && report.copies >= len(wanted)
+	if !hasData || !isRecent || !hasMoved || slices.Contains(wanted, r.o.ID) {
 		g.unneededTicks = 0
 		return
 	}
-	if g.unneededTicks += r.o.CareEvery; g.unneededTicks <= dropAfter || g.trimming || g.checking {
-		return
+	g.unneededTicks += r.o.CareEvery
+	if g.unneededTicks > dropAfter && !g.trimming && !g.checking {
+		r.beginDrop(g)
 	}
-	r.beginDrop(g)
 }
 
 // dropIfLeft drops what was fetched of a group that this node has left, and reports whether it has.

@@ -144,7 +144,7 @@ func (r *Replica) copyOnce(shard byte, read func(io.Reader) error) error {
 			}
 		}
 	})
-	last := errNoQuorum
+	lastErr := errNoQuorum
 	for _, id := range from {
 		if id == r.o.ID {
 			continue
@@ -156,7 +156,7 @@ func (r *Replica) copyOnce(shard byte, read func(io.Reader) error) error {
 		if err == nil {
 			return nil
 		}
-		last = err
+		lastErr = err
 	}
-	return last
+	return lastErr
 }

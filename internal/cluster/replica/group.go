@@ -75,8 +75,8 @@ func (g *group) isCompleteVoter(id uint64) bool {
 func (g *group) isBehind(id uint64) (behind bool) {
 	behind = true
 	last, _ := g.log.LastIndex()
-	g.node.WithProgress(func(at uint64, _ raft.ProgressType, pr tracker.Progress) {
-		if at == id && pr.State == tracker.StateReplicate && pr.Match+100 >= last {
+	g.node.WithProgress(func(peer uint64, _ raft.ProgressType, pr tracker.Progress) {
+		if peer == id && pr.State == tracker.StateReplicate && pr.Match+100 >= last {
 			behind = g.isPeerLoading[id]
 		}
 	})
@@ -95,10 +95,11 @@ func (g *group) isSettled(leader uint64, wanted []uint64) bool {
 	})
 }
 
-func isChange(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal }
+func isConfChange(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryNormal }
 
-// applyChange applies a change of the members of a group.
-func (g *group) applyChange(db *pebble.DB, e *raftpb.Entry) error {
+// applyConfChange gives Raft a committed change of the members of a group, in either of its two
+// encodings, and saves the resulting members.
+func (g *group) applyConfChange(db *pebble.DB, e *raftpb.Entry) error {
 	var change raftpb.ConfChangeV2
 	if e.GetType() == raftpb.EntryConfChange {
 		var v1 raftpb.ConfChange

@@ -18,13 +18,13 @@ func (r *Replica) Unreachable(id uint64) {
 
 // campaignDelay returns after how many ticks this node should ask for the votes of a group whose
 // leader has left. The nodes do so one after the other, so that they do not compete.
-func (r *Replica) campaignDelay(g *group, left uint64) int {
+func (r *Replica) campaignDelay(g *group, oldLeader uint64) int {
 	ticks := 1
 	for _, id := range r.members.wanted(g.number) {
 		switch id {
 		case r.o.ID:
 			return ticks
-		case left:
+		case oldLeader:
 		default:
 			ticks += 3
 		}
@@ -79,7 +79,8 @@ func (r *Replica) transferLeadership(g *group, to uint64) {
 		r.o.Leaving(g.shards())
 		_ = r.store.Settle() // a store reports its own failure
 		r.inbox.call(func() {
-			if g.transferring = false; g.leads() {
+			g.transferring = false
+			if g.leads() {
 				g.node.TransferLeader(to)
 			}
 		})

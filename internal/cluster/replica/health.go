@@ -78,72 +78,82 @@ func (t *healthTracker) hasQuorum(group byte) bool {
 	return t.peers.now()-t.reports[group].at <= t.reportLife
 }
 
-// update reports the groups that this node leads, and sums up all reports.
+// update is called at each tick. It assesses the groups that this node leads, and renews the lease
+// of each one that has a quorum. It sends these results to all members when they have changed, and
+// every reportEvery ticks. Then it publishes a new summary.
 func (t *healthTracker) update() {
-	reports := t.members.supports(clusterlevel.Reports)
-	var led []byte
+	hasReports, now := t.members.supports(clusterlevel.Reports), t.peers.now()
+	var encoded []byte
 	for _, g := range t.groups {
-		v, ok := groupReport{}, false
+		report, ok := groupReport{}, false
 		if g.leads() {
-			v, ok = assessQuorum(g.log.conf.GetConfState(), t.peers.hears, g.isPeerLoading)
-			ok = ok && (g.leaseTerm != 0 || g.number == metaGroup) // until then it serves no sessions
+			report, ok = assessQuorum(g.log.conf.GetConfState(), t.peers.hears, g.isPeerLoading)
+			// A leader serves no sessions before it has the lease. The meta group has no lease.
+			ok = ok && (g.leaseTerm != 0 || g.number == metaGroup)
 			if ok && g.number != metaGroup {
 				t.renewLease(g.number)
 			}
-		} else if !reports {
-			v, ok = t.estimateWithoutReports(g)
+		} else if !hasReports {
+			report, ok = t.estimateWithoutReports(g)
 		}
 		if ok {
-			v.by, v.at = t.self, t.peers.now()
-			t.reports[g.number] = v
-			led = append(led, g.number, byte(v.spare), byte(min(v.copies, math.MaxUint8)))
+			report.by, report.at = t.self, now
+			t.reports[g.number] = report
+			encoded = append(encoded,
+				g.number, byte(report.spare), byte(min(report.copies, math.MaxUint8)))
 		}
 	}
-	if reports && len(led) > 0 && (t.peers.now()%reportEvery == 0 || !bytes.Equal(led, t.lastSent)) {
+	isDue := now%reportEvery == 0 || !bytes.Equal(encoded, t.lastSent)
+	if hasReports && len(encoded) > 0 && isDue {
 		for id := range t.members.byID {
-			t.sendReport(id, led)
+			t.sendReport(id, encoded)
 		}
 	}
-	t.lastSent = led
+	t.lastSent = encoded
 	t.summarize()
 }
 
 // assessQuorum returns how a group is, and whether it has a quorum.
-func assessQuorum(conf *raftpb.ConfState, isUp func(uint64) bool, isLoading map[uint64]bool) (groupReport, bool) {
+func assessQuorum(
+	conf *raftpb.ConfState, isUp func(uint64) bool, isLoading map[uint64]bool,
+) (groupReport, bool) {
 	complete := func(id uint64) bool { return isUp(id) && !isLoading[id] }
-	v := groupReport{spare: math.MaxUint8, copies: count(conf.GetVoters(), complete)}
+	report := groupReport{spare: math.MaxUint8, copies: count(conf.GetVoters(), complete)}
 	for i, voters := range [][]uint64{conf.GetVoters(), conf.GetVotersOutgoing()} {
 		if i > 0 && len(voters) == 0 {
 			break
 		}
 		quorum := len(voters)/2 + 1
 		if count(voters, isUp) < quorum {
-			return v, false
+			return report, false
 		}
-		v.spare = min(v.spare, max(0, count(voters, complete)-quorum))
+		report.spare = min(report.spare, max(0, count(voters, complete)-quorum))
 	}
-	return v, true
+	return report, true
 }
 
-func (t *healthTracker) sendReport(to uint64, led []byte) {
+func (t *healthTracker) sendReport(to uint64, encoded []byte) {
 	if to == t.self {
 		return
 	}
-	led = slices.Clone(led)
-	for i := 0; i < len(led); i += 3 {
-		if !t.groups[led[i]].hasMember(to) {
-			led[i] |= flagNotMember
+	encoded = slices.Clone(encoded)
+	for i := 0; i < len(encoded); i += 3 {
+		if !t.groups[encoded[i]].hasMember(to) {
+			encoded[i] |= flagNotMember
 		}
 	}
 	t.send(t.groups[metaGroup], []*raftpb.Message{{
-		Type: msgReport.Enum(), From: new(t.self), To: new(to), Context: led,
+		Type: msgReport.Enum(), From: new(t.self), To: new(to), Context: encoded,
 	}})
 }
 
 func (t *healthTracker) receive(m *raftpb.Message) {
 	for b := range slices.Chunk(m.GetContext(), 3) {
 		if n := b[0] &^ flagNotMember; len(b) == 3 && n <= metaGroup {
-			t.reports[n] = groupReport{m.GetFrom(), t.peers.now(), int(b[1]), int(b[2]), b[0]&flagNotMember != 0}
+			t.reports[n] = groupReport{
+				by: m.GetFrom(), at: t.peers.now(), spare: int(b[1]), copies: int(b[2]),
+				excludesSelf: b[0]&flagNotMember != 0,
+			}
 		}
 	}
 }
@@ -157,41 +167,43 @@ func (t *healthTracker) summarize() {
 			lost = append(lost, id)
 		}
 	}
-	for n, v := range t.reports {
-		led := t.hasQuorum(byte(n))
-		if !led {
-			v.spare = 0
-		} else if v.by != 0 {
-			t.discount(t.groups[n], &v, lost)
+	for n, report := range t.reports {
+		hasQuorum := t.hasQuorum(byte(n))
+		if !hasQuorum {
+			report.spare = 0
+		} else if report.by != 0 {
+			t.discount(t.groups[n], &report, lost)
 		}
-		h.Spare = min(h.Spare, v.spare)
+		h.Spare = min(h.Spare, report.spare)
 		switch {
 		case n == metaGroup:
-			h.Quorum = led
-		case !led:
+			h.Quorum = hasQuorum
+		case !hasQuorum:
 			h.Leaderless++
-		case v.copies < h.Replicas:
+		case report.copies < h.Replicas:
 			h.Short++
 		}
 	}
 	t.summary.Store(&h)
 }
 
-// discount takes the copies on lost nodes out of a report, which may be older than their loss.
-func (t *healthTracker) discount(g *group, v *groupReport, lost []uint64) {
+// discount takes the replicas on disconnected nodes out of a report, which may be older than their
+// loss. It only lowers the numbers.
+func (t *healthTracker) discount(g *group, report *groupReport, lost []uint64) {
 	isUp := func(id uint64) bool {
-		return !slices.Contains(lost, id) && (id != v.by || t.peers.hears(id))
+		return !slices.Contains(lost, id) && (id != report.by || t.peers.hears(id))
 	}
-	if !isUp(v.by) {
-		v.copies, v.spare = v.copies-1, max(0, v.spare-max(1, len(lost)))
+	if !isUp(report.by) { // No newer report will come, so any lost node may have been a voter.
+		report.copies, report.spare = report.copies-1, max(0, report.spare-max(1, len(lost)))
 	}
-	v.copies = min(v.copies, len(t.members.byID)-len(lost))
-	// only a voter knows where the other copies are
-	if conf := g.log.conf.GetConfState(); !v.excludesSelf && g.isCompleteVoter(t.self) && !g.left {
-		now, quorum := assessQuorum(conf, isUp, nil)
-		if v.copies, v.spare = min(v.copies, now.copies), min(v.spare, now.spare); !quorum {
-			v.spare = 0
-		}
+	report.copies = min(report.copies, len(t.members.byID)-len(lost))
+	if report.excludesSelf || !g.isCompleteVoter(t.self) || g.left {
+		return // Only a voter knows where the other replicas are.
+	}
+	now, hasQuorum := assessQuorum(g.log.conf.GetConfState(), isUp, nil)
+	report.copies, report.spare = min(report.copies, now.copies), min(report.spare, now.spare)
+	if !hasQuorum {
+		report.spare = 0
 	}
 }
 

@@ -50,25 +50,34 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 	if n == metaGroup {
 		return g, errors.Join(r.members.read(r.logs.db, r.o.Founders), r.meta.openDocuments(g))
 	}
-	if mark, closer, err := r.logs.db.Get([]byte{n, kindLoad}); err == nil {
-		g.loading, g.dropped = true, string(mark) == droppedMark
-		if string(mark) == aloneMark {
-			g.isDistrusted = true
-			r.distrusted.Add(1)
-		}
-		if !g.dropped {
-			r.fetchLater(g)
-		} else if g.highestApplied(r.store.Applied) > 0 {
-			r.dropLater(g)
-		}
+	mark, closer, err := r.logs.db.Get([]byte{n, kindLoad})
+	if err == nil {
+		r.resumeLoading(g, string(mark))
 		return g, closer.Close()
-	} else if !errors.Is(err, pebble.ErrNotFound) {
+	}
+	if !errors.Is(err, pebble.ErrNotFound) {
 		return nil, err
 	}
 	if err := g.log.checkStore(g.highestApplied(r.store.Applied)); err != nil {
 		return nil, err
 	}
 	return g, g.catchUp(r.store)
+}
+
+// resumeLoading continues with a group whose shards were not complete when the node stopped. mark
+// is the saved reason. If the group has moved to other nodes, what the store still has of it is
+// removed. Otherwise its shards are fetched.
+func (r *Replica) resumeLoading(g *group, mark string) {
+	g.loading, g.dropped = true, mark == droppedMark
+	if mark == aloneMark { // The store has run without its cluster.
+		g.isDistrusted = true
+		r.distrusted.Add(1)
+	}
+	if !g.dropped {
+		r.fetchLater(g)
+	} else if g.highestApplied(r.store.Applied) > 0 {
+		r.dropLater(g)
+	}
 }
 
 // originOf returns where the log of a group begins if there is none. The store may have been in
@@ -159,7 +168,7 @@ func (r *Replica) watchLoading(g *group) {
 		return
 	}
 	_ = g.node.ForgetLeader() // It never fails.
-	if v := r.health.reports[g.number]; v.excludesSelf && v.at > g.leaderHeard+r.peers.maxSilence {
+	if report := r.health.reports[g.number]; report.excludesSelf && report.at > g.leaderHeard+r.peers.maxSilence {
 		g.left = true
 	}
 }

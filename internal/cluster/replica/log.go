@@ -69,8 +69,8 @@ func (o *origin) write(b *pebble.Batch, group byte) error {
 		ConfState: raftpb.EnsureConfState(&raftpb.ConfState{Voters: o.members}),
 	}
 	hard := &raftpb.HardState{Term: new(o.term), Commit: new(o.index)}
-	return errors.Join(setProto(b, []byte{group, kindBase}, base), setProto(b, []byte{group, kindConf}, base),
-		setProto(b, []byte{group, kindHard}, hard))
+	return errors.Join(setProto(b, []byte{group, kindBase}, base),
+		setProto(b, []byte{group, kindConf}, base), setProto(b, []byte{group, kindHard}, hard))
 }
 
 // openLog reads the log of a group. If there is none, it begins one, unless o has no members.

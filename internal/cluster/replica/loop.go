@@ -56,7 +56,8 @@ func (r *Replica) tick() {
 		r.leases.grantEarned(g, r.ticks)
 		g.node.Tick()
 		if g.campaignIn > 0 {
-			if g.campaignIn--; g.campaignIn == 0 && g.node.BasicStatus().Lead == raft.None {
+			g.campaignIn--
+			if g.campaignIn == 0 && g.node.BasicStatus().Lead == raft.None {
 				_ = g.node.Campaign()
 			}
 		}
@@ -107,22 +108,26 @@ type ready struct {
 	rd raft.Ready
 }
 
-// processReady does what the groups have to do, with one write to the disk. It reports whether
-// there was something. No heartbeat leaves during a sync, so the loop has no other one for a group.
+// processReady handles Raft's Ready of all groups: it writes their entries and votes in one batch,
+// and then lets each group go on. It reports whether there was any work. No heartbeat leaves during
+// a sync, so the loop must have no other sync for a single group.
 func (r *Replica) processReady() (more bool, err error) {
 	var all []ready
 	b, sync := r.logs.db.NewBatch(), r.unsynced
 	for _, g := range r.groups {
-		if r.idle[g.number] = r.idle[g.number] || !g.node.HasReady(); r.idle[g.number] {
+		r.idle[g.number] = r.idle[g.number] || !g.node.HasReady()
+		if r.idle[g.number] {
 			continue
 		}
 		rd := g.node.Ready()
 		all = append(all, ready{g, rd})
-		if g.leads() {
-			r.outbox.add(g, g.messagesToSend(&rd)) // a leader may send before its own disk has the entries
+		if g.leads() { // A leader may send entries before its own disk has them.
+			r.outbox.add(g, g.messagesToSend(&rd))
 		}
+		// The result of a change of members is saved without a sync. So the disk must know first
+		// that the change is committed, or a restart could forget it.
 		sync = sync || rd.MustSync || !raft.IsEmptySnap(rd.Snapshot) ||
-			slices.ContainsFunc(rd.CommittedEntries, isChange) // see keepConf
+			slices.ContainsFunc(rd.CommittedEntries, isConfChange)
 		if err := g.log.write(b, &rd); err != nil {
 			return false, err
 		}
@@ -131,45 +136,54 @@ func (r *Replica) processReady() (more bool, err error) {
 		return false, b.Close()
 	}
 	if sync && !r.unsynced {
-		r.outbox.flush() // so that the others write at the same time
+		r.outbox.flush() // The followers then write at the same time as this node.
 	}
 	if sync && b.Empty() {
-		err = b.LogData(nil, nil) // Pebble skips an empty batch
+		err = b.LogData(nil, nil) // Pebble would skip an empty batch, and its sync.
 	}
 	err = errors.Join(err, r.logs.db.Apply(b, &pebble.WriteOptions{Sync: sync}), b.Close())
-	if r.unsynced = false; err != nil {
+	r.unsynced = false
+	if err != nil {
 		return false, err
 	}
-	for _, w := range all {
-		g := w.g
-		if err := g.log.appendInMemory(&w.rd); err != nil {
+	for i := range all {
+		if err := r.advance(all[i].g, &all[i].rd); err != nil {
 			return false, err
 		}
-		if !raft.IsEmptySnap(w.rd.Snapshot) {
-			if err := r.applySnapshot(g, w.rd.Snapshot); err != nil {
-				return false, err
-			}
-		}
-		if !g.leads() {
-			r.leases.release(g)
-			r.outbox.add(g, w.rd.Messages)
-		}
-		for _, e := range w.rd.CommittedEntries {
-			if err := r.apply(g, e); err != nil {
-				return false, err
-			}
-		}
-		g.completeReads(w.rd.ReadStates)
-		g.node.Advance(w.rd)
 	}
 	return true, nil
+}
+
+// advance finishes a Ready whose entries and votes are written. Only now may a follower answer,
+// because its answers promise that it has them. Then the committed entries are applied.
+func (r *Replica) advance(g *group, rd *raft.Ready) error {
+	if err := g.log.appendInMemory(rd); err != nil {
+		return err
+	}
+	if !raft.IsEmptySnap(rd.Snapshot) {
+		if err := r.applySnapshot(g, rd.Snapshot); err != nil {
+			return err
+		}
+	}
+	if !g.leads() {
+		r.leases.release(g)
+		r.outbox.add(g, rd.Messages)
+	}
+	for _, e := range rd.CommittedEntries {
+		if err := r.apply(g, e); err != nil {
+			return err
+		}
+	}
+	g.completeReads(rd.ReadStates)
+	g.node.Advance(*rd)
+	return nil
 }
 
 // apply applies a committed entry.
 func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 	g.applied = e.GetIndex()
-	if isChange(e) {
-		return g.applyChange(r.logs.db, e)
+	if isConfChange(e) {
+		return g.applyConfChange(r.logs.db, e)
 	}
 	if g.number == metaGroup {
 		clear(r.idle[:])

@@ -92,21 +92,27 @@ func placeGroups(nodes []uint64, z zones, copies int) (p placement) {
 			replicas[id]++
 		}
 	}
-	for p.moveOne(nodes, replicas, func(n int, from, to uint64) bool {
+	canMoveReplica := func(n int, from, to uint64) bool {
 		fitsZone := z.inZoneOf(to, p[n])-z.inZoneOf(to, []uint64{from}) < perZone
 		return slices.Contains(p[n], from) && !slices.Contains(p[n], to) && fitsZone
-	}, func(n int, from, to uint64) { p[n][slices.Index(p[n], from)] = to }) {
 	}
+	moveReplica := func(n int, from, to uint64) { p[n][slices.Index(p[n], from)] = to }
+	for p.moveOne(nodes, replicas, canMoveReplica, moveReplica) {
+	}
+
+	// The leaders are spread in the same way, among the replicas of each group.
 	for n := range p {
 		p[n] = byWeight(p[n], byte(n))
 		leads[p[n][0]]++
 	}
-	for p.moveOne(nodes, leads, func(n int, from, to uint64) bool {
+	canMoveLeader := func(n int, from, to uint64) bool {
 		return p[n][0] == from && slices.Contains(p[n], to)
-	}, func(n int, _, to uint64) {
+	}
+	moveLeader := func(n int, _, to uint64) {
 		i := slices.Index(p[n], to)
 		p[n][0], p[n][i] = p[n][i], p[n][0]
-	}) {
+	}
+	for p.moveOne(nodes, leads, canMoveLeader, moveLeader) {
 	}
 	return p
 }

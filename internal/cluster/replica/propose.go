@@ -132,8 +132,7 @@ func (p *changeProposer) run() {
 // proposeTogether proposes changes until they are applied, or until nobody waits for them.
 func (p *changeProposer) proposeTogether(all []*changeRequest) {
 	isAwaited := func() bool {
-		return p.stop.Err() == nil &&
-			slices.ContainsFunc(all, (*changeRequest).isAwaited)
+		return p.stop.Err() == nil && slices.ContainsFunc(all, (*changeRequest).isAwaited)
 	}
 	for !p.hasLeader() {
 		if !isAwaited() {
@@ -191,7 +190,9 @@ func (p *changeProposer) noteOutcome(o outcome) {
 }
 
 // propose proposes an entry until it is applied, or not wanted any more.
-func (p *changeProposer) propose(parts []changePart, isAwaited func() bool) (refused uint64, ok bool) {
+func (p *changeProposer) propose(
+	parts []changePart, isAwaited func() bool,
+) (refused uint64, ok bool) {
 	// the time makes it higher than the numbers of this node before its last start
 	number := max(p.outcome.Load().number+1, p.lastNumber+1, uint64(time.Now().UnixNano()))
 	p.lastNumber = number

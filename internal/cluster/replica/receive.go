@@ -11,7 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// stepFrame gives the messages of a frame to their groups.
+// stepFrame decodes the messages in a frame from another node, and dispatches them. Each one is a
+// byte with the group and flagLoading, then its length as a uvarint, and then a raftpb.Message.
 func (r *Replica) stepFrame(frame []byte) {
 	for len(frame) > 1 {
 		group, isLoading := frame[0]&^flagLoading, frame[0]&flagLoading != 0
@@ -31,25 +32,34 @@ func (r *Replica) stepFrame(frame []byte) {
 		}
 		g := r.groups[group]
 		g.isPeerLoading[m.GetFrom()], r.idle[g.number] = isLoading, false
-		g.probed = g.probed || m.GetType() != raftpb.MsgAppResp || m.GetReject()
-		if m.GetType() == raftpb.MsgApp && g.firstCommitSeen == 0 {
-			g.firstCommitSeen = m.GetCommit()
-		}
-		if m.GetType() != raftpb.MsgPreVote { // that is what a node sends that hears nobody
-			r.peers.noteMessage(m.GetFrom())
-		}
-		switch {
-		case m.GetType() == msgHash:
-			r.checks.compare(g.number, m)
-		case m.GetType() == msgReport:
-			r.health.receive(m)
-		case m.GetType() == msgDiverged:
-			r.o.Diverged(m.GetFrom())
-		case g.isContradictedBy(m):
-			r.stopDiverged()
-		case !r.handleDismissal(g, m) && (!g.loading || m.GetType() != raftpb.MsgTimeoutNow):
-			r.stepMessage(g, m)
-		}
+		r.dispatch(g, m)
+	}
+}
+
+// dispatch notes what a message reveals about its sender, and passes it on. Hashes, health reports,
+// notices of divergence and goodbyes are this package's own messages. All others are for Raft.
+func (r *Replica) dispatch(g *group, m *raftpb.Message) {
+	// After anything but an acknowledgement, a leader must not leave out its empty appends.
+	g.probed = g.probed || m.GetType() != raftpb.MsgAppResp || m.GetReject()
+	if m.GetType() == raftpb.MsgApp && g.firstCommitSeen == 0 {
+		g.firstCommitSeen = m.GetCommit() // This node has caught up when it has applied that.
+	}
+	if m.GetType() != raftpb.MsgPreVote { // A node that hears nobody sends those, so it is not up.
+		r.peers.noteMessage(m.GetFrom())
+	}
+	switch {
+	case m.GetType() == msgHash:
+		r.checks.compare(g.number, m)
+	case m.GetType() == msgReport:
+		r.health.receive(m)
+	case m.GetType() == msgDiverged:
+		r.o.Diverged(m.GetFrom())
+	case g.isContradictedBy(m):
+		r.stopDiverged()
+	case r.handleDismissal(g, m):
+	case g.loading && m.GetType() == raftpb.MsgTimeoutNow: // It must not lead without its shards.
+	default:
+		r.stepMessage(g, m)
 	}
 }
 
@@ -60,8 +70,8 @@ func (r *Replica) stepMessage(g *group, m *raftpb.Message) {
 		if p := recover(); p != nil && !strings.HasPrefix(fmt.Sprint(p), "tocommit(") {
 			panic(p)
 		} else if p != nil {
-			r.logs.fail(errors.New("they lack entries that this node has acknowledged, as in an older " +
-				"copy; " + IfLost))
+			r.logs.fail(errors.New("they lack entries that this node has acknowledged, as in " +
+				"an older copy; " + IfLost))
 		}
 	}()
 	_ = g.node.Step(m) // messages of earlier members are errors
@@ -74,13 +84,13 @@ const msgGoodbye = raftpb.MsgUnreachable
 
 // handleDismissal takes part in this. It reports whether the message is not for raft.
 func (r *Replica) handleDismissal(g *group, m *raftpb.Message) bool {
-	led := g.node.BasicStatus().Lead != raft.None
+	hasLeader := g.node.BasicStatus().Lead != raft.None
 	switch m.GetType() {
 	case msgGoodbye:
-		g.left = !led
+		g.left = !hasLeader
 		return true
 	case raftpb.MsgPreVote:
-		if led && !g.hasMember(m.GetFrom()) {
+		if hasLeader && !g.hasMember(m.GetFrom()) {
 			r.outbox.add(g, []*raftpb.Message{{
 				Type: msgGoodbye.Enum(), From: new(r.o.ID), To: new(m.GetFrom()),
 			}})

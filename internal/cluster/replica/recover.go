@@ -99,25 +99,25 @@ func Survey(dir string, id uint64) (Standing, error) {
 	if err != nil {
 		return Standing{}, err
 	}
-	at := Standing{Members: s.members.list()}
+	standing := Standing{Members: s.members.list()}
 	for n, l := range s.logs {
 		if s.hasReplica(n) && !s.loading[n] {
-			at.Positions[n] = l.position()
+			standing.Positions[n] = l.position()
 		}
 	}
 	for n, l := range s.logs[:Groups] {
 		if !s.hasReplica(n) {
-			at.Missing = append(at.Missing, Shards(byte(n))...)
+			standing.Missing = append(standing.Missing, Shards(byte(n))...)
 			continue
 		}
-		at.Copies++
+		standing.Copies++
 		if s.loading[n] {
-			at.Old++
+			standing.Old++
 			continue
 		}
-		at.Position += l.hard.GetCommit()
+		standing.Position += l.hard.GetCommit()
 	}
-	return at, s.close()
+	return standing, s.close()
 }
 
 // Recover makes a stopped node the only member of all groups. Everything that its logs have
@@ -136,8 +136,8 @@ func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shar
 	term := uint64(0)
 	for _, l := range s.logs {
 		last, _ := l.LastIndex()
-		at, _ := l.Term(last)
-		term = max(term, l.hard.GetTerm(), at)
+		lastTerm, _ := l.Term(last)
+		term = max(term, l.hard.GetTerm(), lastTerm)
 	}
 	for _, t := range taken {
 		term = max(term, t.Term)
@@ -185,10 +185,10 @@ func beginMetaFrom(b *pebble.Batch, t *Tail, term uint64, self Member) error {
 func (s *offlineLogs) continueAlone(
 	b *pebble.Batch, l *groupLog, n byte, term uint64, self Member,
 ) error {
-	var more [][]byte
+	var extra [][]byte
 	if n == metaGroup {
 		var err error
-		if more, err = s.entriesToRemoveOthers(l, self); err != nil {
+		if extra, err = s.entriesToRemoveOthers(l, self); err != nil {
 			return err
 		}
 		data, err := members{self.ID: self}.encode()
@@ -196,11 +196,13 @@ func (s *offlineLogs) continueAlone(
 			return err
 		}
 	}
-	return errors.Join(b.Delete([]byte{n, kindLoad}, nil), l.makeSoleMember(b, s.id, term, more))
+	return errors.Join(b.Delete([]byte{n, kindLoad}, nil), l.makeSoleMember(b, s.id, term, extra))
 }
 
 // entriesToRemoveOthers returns the entries that remove all other nodes from the cluster.
-func (s *offlineLogs) entriesToRemoveOthers(l *groupLog, self Member) (entries [][]byte, err error) {
+func (s *offlineLogs) entriesToRemoveOthers(
+	l *groupLog, self Member,
+) (entries [][]byte, err error) {
 	others := maps.Clone(s.members)
 	all, err := l.allEntries()
 	if err != nil {
@@ -229,7 +231,7 @@ func (s *offlineLogs) entriesToRemoveOthers(l *groupLog, self Member) (entries [
 }
 
 // makeSoleMember makes a node the only member of the group, and adds entries to the log.
-func (l *groupLog) makeSoleMember(b *pebble.Batch, id, term uint64, more [][]byte) error {
+func (l *groupLog) makeSoleMember(b *pebble.Batch, id, term uint64, extra [][]byte) error {
 	all, err := l.allEntries()
 	if err != nil {
 		return err
@@ -239,15 +241,15 @@ func (l *groupLog) makeSoleMember(b *pebble.Batch, id, term uint64, more [][]byt
 			continue
 		}
 		// it would bring other nodes back into the group
-		none := &raftpb.Entry{
+		empty := &raftpb.Entry{
 			Index: new(e.GetIndex()), Term: new(e.GetTerm()), Type: raftpb.EntryNormal.Enum(),
 		}
-		if err := setProto(b, entryKey(l.group, e.GetIndex()), none); err != nil {
+		if err := setProto(b, entryKey(l.group, e.GetIndex()), empty); err != nil {
 			return err
 		}
 	}
 	last, _ := l.LastIndex()
-	for _, data := range more {
+	for _, data := range extra {
 		last++
 		e := &raftpb.Entry{
 			Index: new(last), Term: new(term), Type: raftpb.EntryNormal.Enum(), Data: data,

@@ -106,7 +106,8 @@ func (o *outbox) isRepetition(g *group, m *raftpb.Message) bool {
 		delete(g.largeAppends, to)
 		return false
 	}
-	last, now := g.largeAppends[to], largeAppendSent{m.GetTerm(), m.GetIndex(), o.peers.now(), repeatLarge}
+	last := g.largeAppends[to]
+	now := largeAppendSent{m.GetTerm(), m.GetIndex(), o.peers.now(), repeatLarge}
 	if last.term == now.term && last.index == now.index {
 		if now.at-last.at < last.wait {
 			return true

@@ -95,7 +95,8 @@ func (r *Replica) Tail(group byte) (t Tail, err error) {
 	}
 	if !r.inbox.call(func() {
 		g := r.groups[group]
-		if t.Term, t.After = g.log.hard.GetTerm(), g.applied; group == metaGroup {
+		t.Term, t.After = g.log.hard.GetTerm(), g.applied
+		if group == metaGroup {
 			t.Documents = r.meta.documents.encode()
 		}
 		var all []*raftpb.Entry

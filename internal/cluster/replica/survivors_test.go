@@ -28,7 +28,8 @@ func TestEachGroupComesFromItsBestCopy(t *testing.T) {
 // The leader has told nobody that the last entry is committed.
 func TestATailHasWhatIsNotAppliedYet(t *testing.T) {
 	t.Parallel()
-	entry := entryOf(7, 1, []changePart{{Change: Change{Name: "n", Kind: Replace, Data: []byte("new")}}})
+	change := Change{Name: "n", Kind: Replace, Data: []byte("new")}
+	entry := entryOf(7, 1, []changePart{{Change: change}})
 	tail := Tail{Entries: [][]byte{nil, []byte("{}"), entry}, Documents: wire.AppendText(nil, "")}
 	data, err := tail.documents()
 	ds := new(documents)

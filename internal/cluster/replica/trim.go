@@ -53,7 +53,8 @@ func (r *Replica) trimLater(g *group) {
 	r.tasks.Go(func() {
 		err := errors.Join(r.store.Settle(), r.store.Sync())
 		r.inbox.callLater(func() {
-			if g.trimming = false; err == nil && !g.loading {
+			g.trimming = false
+			if err == nil && !g.loading {
 				r.trim(g, to)
 			}
 		})
