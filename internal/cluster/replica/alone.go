@@ -52,8 +52,9 @@ const (
 	Alone
 )
 
-// LastUseOf compares the logs and the store of a node. Both may be in use. A store that cannot be
-// read is Unrelated: whoever opens it reports why.
+// LastUseOf finds out whether the store of a node has last run in its cluster or alone. A start
+// without the cluster raises the store's epochs beyond those that the logs can have given it. Both
+// may be in use. A store that cannot be read is Unrelated: whoever opens it reports why.
 func LastUseOf(logs, storePath string) LastUse {
 	if exists, err := disk.Exists(logs); !exists && err == nil {
 		return Unrelated
@@ -69,9 +70,10 @@ func LastUseOf(logs, storePath string) LastUse {
 	return AsReplica
 }
 
-// distrustIfAlone prepares the logs for a store that has run alone, before the groups are opened.
-// A group with other members must fetch its shards again. It cannot lead meanwhile, so they come
-// from a healthy replica. Any other group goes on with a term that is later than the epochs.
+// distrustIfAlone prepares the logs if the store has run without its cluster, and so differs from
+// the other replicas. It is called before the groups are opened. A group with other voters is
+// marked to fetch its shards again. It cannot lead meanwhile, so they come from a healthy replica.
+// A group with this node alone gets a term whose epoch the store will accept.
 func (r *Replica) distrustIfAlone() error {
 	s := &offlineLogs{id: r.o.ID, db: r.logs.db, members: make(members)}
 	if err := s.read(); err != nil {
@@ -90,10 +92,10 @@ func (r *Replica) distrustIfAlone() error {
 	for n, l := range s.logs[:Groups] {
 		isOnlyVoter := slices.Equal(l.conf.GetConfState().GetVoters(), []uint64{s.id})
 		switch {
-		case !s.hasReplica(n) || s.loading[n]:
+		case !s.hasReplica(n) || s.loading[n]: // The store has nothing of it that is used.
 		case !isOnlyVoter:
 			err = errors.Join(err, b.Set([]byte{byte(n), kindLoad}, []byte(aloneMark), nil))
-		case firstEpoch+l.hard.GetTerm() < latest:
+		case firstEpoch+l.hard.GetTerm() < latest: // A leader owns shards in firstEpoch+term.
 			hard := &raftpb.HardState{
 				Term: new(latest - firstEpoch), Commit: new(l.hard.GetCommit()),
 			}
@@ -117,9 +119,9 @@ func (r *Replica) endDistrust(g *group) {
 // Distrusted returns how many groups are being fetched again, because the store has run alone.
 func (r *Replica) Distrusted() int { return int(r.distrusted.Load()) }
 
-// Finish returns the documents of a stopped node. With applies, it also gives the store all entries
-// that it lacks, which is right only for the last node of a cluster. The store must have a
-// Replicator.
+// Finish returns the documents of a stopped node, as of the end of its log. If applies is true, it
+// also gives the store all entries that it lacks, committed or not, which is right only for the
+// last node of a cluster. The store must have a Replicator.
 func Finish(
 	dir string, id uint64, into *disk.Store, applies bool,
 ) (_ map[string]Document, err error) {

@@ -7,15 +7,16 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Propose implements disk.Replicator.
+// Propose implements disk.Replicator. A group has several shards, so the entry in its log begins
+// with the shard's number.
 func (r *Replica) Propose(shard byte, entry []byte) {
 	data := append(make([]byte, 0, 1+len(entry)), shard)
 	p := proposal{shard % Groups, append(data, entry...)}
 	r.inbox.addProposal(p)
 }
 
-// Dropped implements disk.Dropper. What a leader has appended is committed, unless it loses the
-// shard.
+// Dropped implements disk.Dropper. It reports whether Raft has refused a proposal for a shard since
+// the last call. What a leader has accepted is committed, unless it loses the shard.
 func (r *Replica) Dropped(shard byte) bool { return r.dropped[shard].Swap(false) }
 
 type proposal struct {
@@ -38,7 +39,8 @@ func (r *Replica) stepProposals(all []proposal) {
 	}
 }
 
-// countTogether returns how many of the first proposals go together.
+// countTogether returns how many of the first proposals are for the same group, and fit into
+// maxTogetherBytes. That is at least one.
 func countTogether(all []proposal) int {
 	size := 0
 	for n, p := range all {
@@ -50,6 +52,8 @@ func countTogether(all []proposal) int {
 	return len(all)
 }
 
+// stepTogether gives Raft some proposals for one group in one message. If Raft refuses them, their
+// shards are marked, so that the store proposes them again.
 func (r *Replica) stepTogether(all []proposal) {
 	g := r.groups[all[0].group]
 	m := &raftpb.Message{

@@ -116,7 +116,7 @@ func (b *rebalancer) balance(g *group, wanted []uint64) {
 // hurry makes balance move groups without its delay, for the next hurryTicks.
 func (b *rebalancer) hurry() { b.hurryUntil = b.peers.now() + hurryTicks }
 
-// balanceAfter is for how many ticks care must find that another node should lead.
+// balanceAfter is for how many ticks another node must be ready to lead before it gets the group.
 const balanceAfter = 100
 
 // hurryTicks is for how long Balance has an effect.

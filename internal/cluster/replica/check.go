@@ -39,7 +39,8 @@ type hashChecks struct {
 // Differences returns how often the copy of another node was not equal to that of this one.
 func (r *Replica) Differences() int64 { return r.checks.differences.Load() }
 
-// proposeCheck begins the check of a random shard that this node owns.
+// proposeCheck proposes an empty entry for a random shard that this node owns. That makes all
+// replicas hash the shard.
 func (r *Replica) proposeCheck() {
 	var own []byte
 	for _, g := range r.groups {
@@ -52,7 +53,9 @@ func (r *Replica) proposeCheck() {
 	}
 }
 
-// checkAt makes the hash that an entry asks for, if it does. The store has just got the entry.
+// checkAt hashes a shard in a goroutine if an entry asks for that, which is so if it has only the
+// shard's number. The store must just have got the entry. A node that is still hashing, or far
+// behind the log, skips the check.
 func (r *Replica) checkAt(g *group, e *raftpb.Entry) {
 	last, _ := g.log.LastIndex()
 	if len(e.GetData()) != 1 || g.checking || e.GetIndex()+maxCheckLag < last {
@@ -66,7 +69,7 @@ func (r *Replica) checkAt(g *group, e *raftpb.Entry) {
 			g.checking = false
 			if err != nil {
 				r.o.Log.Error(fmt.Sprintf("cluster: the check of group %d: %v", g.number, err))
-			} else if index == e.GetIndex() { // a shard that was fetched may be ahead
+			} else if index == e.GetIndex() { // A shard that was fetched may be ahead.
 				r.checks.announce(g, index, sum[:])
 			}
 		})
@@ -76,7 +79,8 @@ func (r *Replica) checkAt(g *group, e *raftpb.Entry) {
 // maxCheckLag is how many entries may follow a check that a node still takes part in.
 const maxCheckLag = 100
 
-// announce gives a hash to all nodes of a group, also to this one.
+// announce sends this node's hash for the entry at an index to all voters of a group, and compares
+// it with those that have come already.
 func (c *hashChecks) announce(g *group, index uint64, hash []byte) {
 	for _, id := range g.log.conf.GetConfState().GetVoters() {
 		m := &raftpb.Message{
@@ -90,7 +94,8 @@ func (c *hashChecks) announce(g *group, index uint64, hash []byte) {
 	}
 }
 
-// compare takes the hash of a node, and compares those of others with that of this one.
+// compare records a node's hash for the latest check of a group. Once this node's own hash is
+// known, each one that differs is logged and counted, once.
 func (c *hashChecks) compare(group byte, m *raftpb.Message) {
 	check := &c.latest[group]
 	if m.GetIndex() < check.index {

@@ -118,7 +118,8 @@ func (f fatal) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-// Stalled returns why this node takes no part in the groups for now, or nil.
+// Stalled returns why this node takes no part in the groups for now, or nil: a recovery has frozen
+// it, or a disk is full or does not respond.
 func (r *Replica) Stalled() error {
 	if r.frozen.Load() {
 		return ErrFrozen

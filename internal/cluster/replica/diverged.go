@@ -54,7 +54,8 @@ func (g *group) hasAppliedOther(index, term uint64) bool {
 	return err == nil && own != term
 }
 
-// stopDiverged informs the other members, and makes this node fail.
+// stopDiverged makes this node fail, because it has applied entries that the leader lacks. First it
+// informs the other members, if their level knows that message.
 func (r *Replica) stopDiverged() {
 	if r.logs.failed.Load() {
 		return

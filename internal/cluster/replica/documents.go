@@ -83,7 +83,9 @@ const documentsLevel = 1
 // moreFlag is set in the kind of a part that others follow.
 const moreFlag = 0x80
 
-// entryOf returns an entry with changes of a node.
+// entryOf encodes an entry of the meta group with changes of documents. It has the level, the
+// proposing node and that node's number for the entry. Then come the kind, name, version, offset
+// and data of each part.
 func entryOf(node, number uint64, parts []changePart) []byte {
 	b := binary.AppendUvarint([]byte{documentsLevel}, node)
 	b = binary.AppendUvarint(b, number)
@@ -100,7 +102,9 @@ func entryOf(node, number uint64, parts []changePart) []byte {
 	return b
 }
 
-// apply applies an entry. It calls changed for each document that has changed.
+// apply applies an entry that entryOf has encoded, and calls changed for each document that it
+// changes. It ignores a repetition, whose number is not above the last one of its node. It records
+// which parts had no effect, for the proposer.
 func (ds *documents) apply(
 	entry []byte, changed func(name string, d Document, by uint64),
 ) error {
@@ -134,7 +138,8 @@ func (ds *documents) apply(
 	return nil
 }
 
-// applyPart takes one part, and returns false if it has no effect. The last part brings the Change.
+// applyPart adds the data of a part to what its node has sent before, and applies the Change when
+// it is complete. It returns false if an earlier part is missing, or the Change is refused.
 func (ds *documents) applyPart(last *lastProposal, p *changePart) bool {
 	if p.offset == 0 {
 		last.partial = nil
@@ -150,6 +155,8 @@ func (ds *documents) applyPart(last *lastProposal, p *changePart) bool {
 	return ds.applyChange(&p.Change)
 }
 
+// applyChange applies a complete Change. It returns false if the document has the wrong version for
+// it, or is too large for another command.
 func (ds *documents) applyChange(c *Change) bool {
 	d := ds.all[c.Name]
 	switch c.Kind {
@@ -184,6 +191,8 @@ func (ds *documents) size() (n int) {
 	return n
 }
 
+// encode returns the number of documents, each document, and then the last proposal of each node.
+// The number of commands follows from the versions.
 func (ds *documents) encode() []byte {
 	b := binary.AppendUvarint(make([]byte, 0, ds.size()+1024), uint64(len(ds.all)))
 	for name, d := range ds.all {
@@ -201,6 +210,7 @@ func (ds *documents) encode() []byte {
 	return b
 }
 
+// decode replaces all documents and proposals by those that encode has written.
 func (ds *documents) decode(data []byte) error {
 	d := wire.Decoder{P: slices.Clone(data)}
 	ds.all, ds.last = make(map[string]Document), make(map[uint64]lastProposal)
@@ -214,7 +224,7 @@ func (ds *documents) decode(data []byte) error {
 	}
 	for len(d.P) > 0 {
 		node := d.Uint()
-		// a copy, because more is appended to it
+		// partial is a copy, because more is appended to it.
 		p := lastProposal{number: d.Uint(), refused: d.Uint(), partial: []byte(d.Text())}
 		ds.last[node] = p
 	}
@@ -251,4 +261,6 @@ func readDocuments(db *pebble.DB, log *groupLog, upTo uint64) (*documents, error
 	return ds, nil
 }
 
+// aboutDocuments reports whether an entry of the meta group changes documents. The others are JSON,
+// and change members.
 func aboutDocuments(entry []byte) bool { return len(entry) > 0 && entry[0] != '{' }

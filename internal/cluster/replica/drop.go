@@ -13,7 +13,7 @@ import (
 // A node drops its copy of a group that has moved to others. It keeps its term and its vote, and
 // the group counts as loading. So if the group ever comes back, the node fetches the shards.
 
-// droppedMark is the value of kindLoad for such a group. It needs level 2.
+// droppedMark is the value of kindLoad for such a group. It needs clusterlevel.Reports.
 const droppedMark = "dropped"
 
 // dropAfter is for how many ticks the leader must report that the node is not needed.
@@ -49,6 +49,8 @@ func (r *Replica) dropIfLeft(g *group) (dropped bool) {
 	return dropped
 }
 
+// beginDrop gives up this node's replica of a group. It saves a mark, so that the group also counts
+// as loading after a restart, trims the log, and begins to remove the shards.
 func (r *Replica) beginDrop(g *group) {
 	if err := r.logs.db.Set([]byte{g.number, kindLoad}, []byte(droppedMark), pebble.NoSync); err != nil {
 		r.o.Failed(err)
@@ -60,11 +62,11 @@ func (r *Replica) beginDrop(g *group) {
 	r.dropLater(g)
 }
 
-// dropLater removes the shards of a group from the store, and frees the room of its log.
+// dropLater runs removeReplica in a goroutine.
 func (r *Replica) dropLater(g *group) {
 	g.dropping = true
 	r.tasks.Go(func() {
-		if err := r.removeReplica(g); err != nil && r.stop.Err() == nil { // the next start tries again
+		if err := r.removeReplica(g); err != nil && r.stop.Err() == nil { // The next start tries again.
 			r.o.Log.Warn(fmt.Sprintf("cluster: the old replica of group %d was not removed: "+
 				"%v", g.number, err))
 		}
@@ -72,8 +74,10 @@ func (r *Replica) dropLater(g *group) {
 	})
 }
 
+// removeReplica removes the shards of a dropped group from the store, and frees the disk space of
+// its log.
 func (r *Replica) removeReplica(g *group) error {
-	if err := r.logs.db.LogData(nil, pebble.Sync); err != nil { // the mark comes first
+	if err := r.logs.db.LogData(nil, pebble.Sync); err != nil { // The mark must be durable first.
 		return err
 	}
 	err := r.logs.compact(r.stop, g.number)
@@ -85,7 +89,7 @@ func (r *Replica) removeReplica(g *group) error {
 
 // refetchDropped fetches a dropped group, because its leader counts on this node again.
 func (r *Replica) refetchDropped(g *group) {
-	if g.dropped && !g.dropping { // otherwise the next heartbeat leads here again
+	if g.dropped && !g.dropping { // After the removal, the next heartbeat leads here again.
 		g.dropped = false
 		r.fetchLater(g)
 	}

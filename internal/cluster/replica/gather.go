@@ -14,12 +14,12 @@ import (
 
 var _ disk.Gatherer = (*Replica)(nil)
 
-// pendingRead is somebody who waits until this node has applied what a group had committed when he
-// asked. A node that is no leader, or not any more, asks the others for that.
+// pendingRead is a caller who waits until this node has applied all that a group had committed at
+// the time of the call. Raft's ReadIndex finds out how much that is.
 type pendingRead struct {
-	number uint64 // no other node has a reading with the same one
-	index  uint64 // that must be applied; 0: nobody has answered yet
-	// done gets nil at the end, or the group if it has left this node meanwhile
+	number uint64 // No other node has a read with the same one.
+	index  uint64 // This entry must be applied. It is 0 until the leader has answered.
+	// done gets nil at the end, or the group if this node has no complete replica of it.
 	done chan<- *group
 }
 
@@ -29,8 +29,9 @@ const readTimeout = 30 * time.Second
 // errNoQuorum is the error if a group has no leader.
 var errNoQuorum = errors.New("the cluster has no quorum")
 
-// awaitCommitted waits until this node has applied what some groups have committed until now. It
-// returns the groups that have left this node meanwhile.
+// awaitCommitted waits until this node has applied all that some groups have committed until now.
+// It returns those of which this node has no complete replica, and does not wait for them. It fails
+// if a group does not answer within readTimeout.
 func (r *Replica) awaitCommitted(all ...*group) (gone []*group, err error) {
 	done := make(chan *group, len(all))
 	if !r.inbox.call(func() {
@@ -42,7 +43,7 @@ func (r *Replica) awaitCommitted(all ...*group) (gone []*group, err error) {
 	}) {
 		return nil, r.stop.Err()
 	}
-	defer r.inbox.call(func() { // after an error some are left
+	defer r.inbox.call(func() { // After an error, some reads are still pending.
 		for _, g := range all {
 			g.reads = slices.DeleteFunc(g.reads, func(read *pendingRead) bool {
 				return read.done == done
@@ -66,11 +67,12 @@ func (r *Replica) awaitCommitted(all ...*group) (gone []*group, err error) {
 	return gone, nil
 }
 
-// requestReadIndexes asks the group what it has committed, for all readings that have no answer.
-// Questions may get lost: then care asks again.
+// requestReadIndexes asks the leader for its commit index, for each pending read that has no
+// answer. Requests may be lost, so it is called at intervals. If this node, whose ID is given, has
+// no complete replica, the reads end instead.
 func (g *group) requestReadIndexes(id uint64) {
 	g.reads = slices.DeleteFunc(g.reads, func(read *pendingRead) bool {
-		if g.number != metaGroup && !g.isCompleteVoter(id) { // nobody would answer
+		if g.number != metaGroup && !g.isCompleteVoter(id) { // Nobody would answer.
 			read.done <- g
 			return true
 		}
@@ -81,7 +83,8 @@ func (g *group) requestReadIndexes(id uint64) {
 	})
 }
 
-// completeReads ends the readings whose index is applied.
+// completeReads notes the commit indexes with which Raft has answered, and ends the pending reads
+// whose index is applied.
 func (g *group) completeReads(all []raft.ReadState) {
 	for _, s := range all {
 		for _, read := range g.reads {
@@ -99,9 +102,10 @@ func (g *group) completeReads(all []raft.ReadState) {
 	})
 }
 
-// Gather implements disk.Gatherer.
+// Gather implements disk.Gatherer. It waits until the store has everything that the cluster has
+// committed, and returns the shards of which this node has no complete replica.
 func (r *Replica) Gather() (absent []byte, err error) {
-	// a node that has just joined does not know the others yet
+	// A node that has just joined does not know the others yet.
 	if _, err := r.awaitCommitted(r.groups[metaGroup]); err != nil {
 		return nil, err
 	}
@@ -115,7 +119,8 @@ func (r *Replica) Gather() (absent []byte, err error) {
 	return absent, r.store.Settle()
 }
 
-// Copy implements disk.Gatherer. While groups move, it may have to ask again.
+// Copy implements disk.Gatherer. It calls read with the export of a shard from another node. The
+// group may be moving, so it retries for copyTimeout.
 func (r *Replica) Copy(shard byte, read func(io.Reader) error) error {
 	for end := time.Now().Add(copyTimeout); ; {
 		err := r.copyOnce(shard, read)
@@ -133,12 +138,13 @@ func (r *Replica) Copy(shard byte, read func(io.Reader) error) error {
 // copyTimeout is for how long Copy asks other nodes again.
 const copyTimeout = 30 * time.Second
 
-// copyOnce asks each node once.
+// copyOnce asks the other members for a shard until one delivers it, beginning with those that
+// should have it. It returns the last error.
 func (r *Replica) copyOnce(shard byte, read func(io.Reader) error) error {
 	var from []uint64
 	r.inbox.call(func() {
 		from = slices.Clone(r.members.wanted(shard % Groups))
-		for id := range r.members.byID { // the group may be moving
+		for id := range r.members.byID { // The group may be moving.
 			if !slices.Contains(from, id) {
 				from = append(from, id)
 			}

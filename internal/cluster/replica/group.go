@@ -13,35 +13,46 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// group is this node's part of one group.
+// group is this node's part of one Raft group. Only the Raft loop uses it, except for number.
 type group struct {
-	number        byte
-	node          *raft.RawNode
-	log           *groupLog
-	applied       uint64 // the last committed entry that the group has given us
-	loading       bool   // the shards come from another node, and are not complete
-	isDistrusted  bool   // It is loading because of aloneMark.
-	campaignIn    int    // the leader has left: after so many ticks this node asks for the votes
-	probed        bool   // a follower has sent more than an acknowledgement of entries: see needed
-	transferring  bool   // see transfer
-	retired       bool   // see Retire
-	trimming      bool
-	checking      bool
-	dropped       bool // see dropUnneeded
-	dropping      bool // the shards are being removed
-	unneededTicks int  // ticks
-	left          bool // this node does not belong to the group any more: see dismiss
-	reads         []*pendingRead
-	// whether other nodes were loading when they sent their last message
-	isPeerLoading map[uint64]bool
-	largeAppends  map[uint64]largeAppendSent // by follower
+	number  byte
+	node    *raft.RawNode
+	log     *groupLog
+	applied uint64 // This is the index of the last committed entry that Raft has delivered.
+	reads   []*pendingRead
+
+	// loading says that the store lacks the shards. The group then follows the log, but applies
+	// nothing and must not lead.
+	loading bool
+	// isDistrusted says that the group is loading because the store has run without its cluster.
+	isDistrusted bool
+	// dropped says that the group counts as loading because it has moved to other nodes. Nothing is
+	// fetched until a leader needs this node again.
+	dropped       bool
+	unneededTicks int  // For so long, the leader has reported that this replica is not needed.
+	left          bool // The others have removed this node, although its own log may not say so.
+	retired       bool // This node is about to stop, so it must not be given the leadership.
+
+	// Each of these says that a goroutine is doing that for the group.
+	transferring, trimming, checking, dropping bool
+
 	// leaseTerm is the term in which this node was granted the lease, or zero.
 	leaseTerm uint64
 	earned    earnedLease
+
+	// campaignIn is the number of ticks until this node asks for votes, because the leader has
+	// disconnected. It is zero otherwise.
+	campaignIn int
 	// leaderHeard is the tick of the last message from a leader of the group.
 	leaderHeard int
 	// firstCommitSeen is the commit index in the first append that this node has received.
 	firstCommitSeen uint64
+	// probed says that something other than an acknowledgement has come since this node last sent
+	// as the leader.
+	probed bool
+	// isPeerLoading says for each node whether its last message had flagLoading.
+	isPeerLoading map[uint64]bool
+	largeAppends  map[uint64]largeAppendSent // The key is the follower.
 }
 
 func (g *group) leads() bool { return g.node.BasicStatus().RaftState == raft.StateLeader }
@@ -66,12 +77,14 @@ func (g *group) hasMember(id uint64) bool {
 		slices.Contains(c.GetVotersOutgoing(), id)
 }
 
-// isCompleteVoter reports whether the node has a copy of the group that follows the leader.
+// isCompleteVoter reports whether this node, whose ID is given, has the shards of the group and a
+// vote in it.
 func (g *group) isCompleteVoter(id uint64) bool {
 	return !g.loading && slices.Contains(g.log.conf.GetConfState().GetVoters(), id)
 }
 
-// isBehind reports whether a node lacks the shards, or more than a little of the log.
+// isBehind reports whether a follower lacks the shards, or more than 100 entries of the log. Only a
+// leader knows that: on other nodes the result is true.
 func (g *group) isBehind(id uint64) (behind bool) {
 	behind = true
 	last, _ := g.log.LastIndex()
@@ -83,7 +96,8 @@ func (g *group) isBehind(id uint64) (behind bool) {
 	return behind
 }
 
-// isSettled reports whether a group has the wanted members, and the first one of them leads it.
+// isSettled reports whether the voters of a group are exactly the wanted nodes, no change is under
+// way, and leader is the first of them.
 func (g *group) isSettled(leader uint64, wanted []uint64) bool {
 	conf := g.log.conf.GetConfState()
 	if len(wanted) == 0 || wanted[0] != leader || len(conf.GetVoters()) != len(wanted) ||

@@ -1,7 +1,7 @@
 package replica
 
-// Unreachable says that the connection to another node has ended. If that node led groups,
-// others follow at once, and not only when its silence is noticed.
+// Unreachable reports that the connection to another node has ended. The groups that it led begin
+// their elections within a few ticks, without waiting for the election timeout.
 func (r *Replica) Unreachable(id uint64) {
 	r.inbox.callLater(func() {
 		r.peers.noteDisconnect(id)
@@ -17,7 +17,8 @@ func (r *Replica) Unreachable(id uint64) {
 }
 
 // campaignDelay returns after how many ticks this node should ask for the votes of a group whose
-// leader has left. The nodes do so one after the other, so that they do not compete.
+// leader has disconnected, or 0 if it should not. The wanted nodes ask in their order, 3 ticks
+// apart, so that they do not split the votes.
 func (r *Replica) campaignDelay(g *group, oldLeader uint64) int {
 	ticks := 1
 	for _, id := range r.members.wanted(g.number) {
@@ -50,7 +51,8 @@ func (r *Replica) HandOver(which func(group byte) bool) {
 	})
 }
 
-// Retire is HandOver for all groups of a node that is about to stop. The others give none back.
+// Retire hands over all groups that this node leads, because it is about to stop. From now on its
+// messages tell the others to give none back. It does not wait.
 func (r *Replica) Retire() {
 	r.inbox.callLater(func() {
 		for _, g := range r.groups {
@@ -63,8 +65,9 @@ func (r *Replica) Retire() {
 // maxTransfers is how many groups are handed over at once. Their clients all log in again.
 const maxTransfers = 4
 
-// transferLeadership makes another node the leader of a group. First the store proposes what it
-// holds back, or clients would get messages again that they have acknowledged.
+// transferLeadership begins to make another node the leader of a group, unless that is under way.
+// At most maxTransfers run at once. First the store proposes the acknowledgements that it holds
+// back, or clients would get those messages again.
 func (r *Replica) transferLeadership(g *group, to uint64) {
 	if g.transferring {
 		return
@@ -77,7 +80,7 @@ func (r *Replica) transferLeadership(g *group, to uint64) {
 			return
 		}
 		r.o.Leaving(g.shards())
-		_ = r.store.Settle() // a store reports its own failure
+		_ = r.store.Settle() // The store reports its own failure.
 		r.inbox.call(func() {
 			g.transferring = false
 			if g.leads() {

@@ -11,7 +11,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
-// Only the leader of a group knows how it is. So each node reports the groups that it leads to
+// Only the leader of a group knows its health. So each node reports the groups that it leads to
 // all others, while it hears most of their voters. A group that nobody reports has no quorum.
 
 // msgReport is the type of the message with a report. Raft does not use it between nodes. Its
@@ -25,25 +25,26 @@ const flagNotMember = 0x80
 // reportEvery is the number of ticks between two reports.
 const reportEvery = 5
 
-// Health is how the groups are, as one node sees them.
+// Health is the state of all groups, as one node sees it.
 type Health struct {
-	Quorum     bool // the node is with most others
-	Replicas   int  // how many copies each group should have
-	Leaderless int  // groups without a quorum
-	Short      int  // other groups with too few complete copies on nodes that run
-	Spare      int  // how many more nodes may fail, whichever they are
+	Quorum     bool // The node reaches a majority of the cluster.
+	Replicas   int  // Each group should have so many replicas.
+	Leaderless int  // So many groups have no quorum.
+	Short      int  // So many others have too few complete replicas on nodes that are up.
+	Spare      int  // So many more nodes may fail, whichever they are.
 }
 
 // groupReport is the last report of a group.
 type groupReport struct {
-	by           uint64 // 0: there is none since the start
-	at           int    // the tick
-	spare        int    // voters that it does not need
-	copies       int
-	excludesSelf bool
+	by           uint64 // This is the leader. It is 0 if none has reported since the start.
+	at           int    // This is the tick at which the report came.
+	spare        int    // The group keeps its quorum without so many voters.
+	copies       int    // So many voters are up and have the shards.
+	excludesSelf bool   // This node is no member of the group.
 }
 
-// Health returns how the groups are. It does not wait.
+// Health returns this node's view of the groups as of the last tick. It does not wait. While the
+// disk of the logs hangs, all groups count as leaderless.
 func (r *Replica) Health() Health {
 	h := r.health.summary.Load()
 	switch {
@@ -113,7 +114,9 @@ func (t *healthTracker) update() {
 	t.summarize()
 }
 
-// assessQuorum returns how a group is, and whether it has a quorum.
+// assessQuorum counts the voters of a group that are up and have its shards, and how many of them
+// it could lose. The result is false if no majority of the voters is up. During a change of
+// members, the old voters need a majority too.
 func assessQuorum(
 	conf *raftpb.ConfState, isUp func(uint64) bool, isLoading map[uint64]bool,
 ) (groupReport, bool) {
@@ -132,6 +135,8 @@ func assessQuorum(
 	return report, true
 }
 
+// sendReport sends this node's report to another one, and flags the groups of which that node is no
+// member. The report has three bytes for each group, of which the first is its number.
 func (t *healthTracker) sendReport(to uint64, encoded []byte) {
 	if to == t.self {
 		return
@@ -147,6 +152,7 @@ func (t *healthTracker) sendReport(to uint64, encoded []byte) {
 	}})
 }
 
+// receive notes what a leader reports about its groups.
 func (t *healthTracker) receive(m *raftpb.Message) {
 	for b := range slices.Chunk(m.GetContext(), 3) {
 		if n := b[0] &^ flagNotMember; len(b) == 3 && n <= metaGroup {
@@ -158,7 +164,8 @@ func (t *healthTracker) receive(m *raftpb.Message) {
 	}
 }
 
-// summarize makes the result of Health.
+// summarize computes Health from the latest report of each group, and publishes it. A group without
+// a recent report has no quorum.
 func (t *healthTracker) summarize() {
 	h := Health{Replicas: len(t.members.places[0]), Spare: math.MaxInt}
 	var lost []uint64
@@ -207,7 +214,7 @@ func (t *healthTracker) discount(g *group, report *groupReport, lost []uint64) {
 	}
 }
 
-// forget makes Health say that this node is cut off.
+// forget makes all reports too old, so that Health shows this node as cut off.
 func (t *healthTracker) forget() {
 	for n := range t.reports {
 		t.reports[n] = groupReport{at: -t.reportLife - 1}

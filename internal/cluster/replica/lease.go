@@ -21,8 +21,8 @@ import (
 // errLogsOverdue says why a node is stalled although its disk has room.
 var errLogsOverdue = errors.New("the disk does not respond: a write to the Raft logs is overdue")
 
-// DiskPatience returns how long the watchdog of the store waits for the disk. The store writes much
-// at once, so it gets the time of several leases.
+// DiskPatience returns the timeout after which the store takes its disk for hanging. The store
+// writes much at once, so it gets the time of several leases.
 func (r *Replica) DiskPatience() time.Duration {
 	const leases = 4
 	return leases * time.Duration(r.o.LeaseTicks) * r.o.Tick
@@ -71,7 +71,8 @@ func (l *leases) run(tick time.Duration, stop <-chan struct{}) {
 	}
 }
 
-// advance ends the leases that are due.
+// advance counts a tick. It notes if the Raft loop has been stuck for the time of a lease, and ends
+// the leases that have expired or are superseded.
 func (l *leases) advance() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -167,7 +168,8 @@ func (l *leases) supersede(group byte, epoch uint64) {
 	}
 }
 
-// firstEpoch is more than the epochs of a store that was not in a cluster: they count its starts.
+// firstEpoch plus its term is the epoch in which a leader owns shards. That is more than the epochs
+// of a store that was not in a cluster, which count its starts.
 const firstEpoch = 1 << 32
 
 // earnedLease says that a leader has everything that earlier ones have committed.
@@ -176,8 +178,8 @@ type earnedLease struct {
 	tick int
 }
 
-// earn is called when an entry of the leader's own term is applied. The leader gets one
-// lease in each term.
+// earn is called when a leader has applied an entry of its own term, and so has everything that
+// earlier leaders have committed. It gets one lease in each term. tick is that of the Raft loop.
 func (l *leases) earn(g *group, tick int) {
 	term := g.node.BasicStatus().GetTerm()
 	if g.leaseTerm == term || g.earned.term == term || g.loading {
@@ -187,8 +189,9 @@ func (l *leases) earn(g *group, tick int) {
 	l.grantEarned(g, tick)
 }
 
-// grantEarned grants a lease that is earned. A node that has just started first waits a little for
-// the date, because a new owner lets the sessions of its shards expire.
+// grantEarned grants the lease that a leader has earned, unless it has lost the leadership since. A
+// node that has just started first waits a little until it has checked its clock, because a new
+// owner lets the sessions of its shards expire.
 func (l *leases) grantEarned(g *group, tick int) {
 	switch term := g.earned.term; {
 	case term == 0:
@@ -200,7 +203,7 @@ func (l *leases) grantEarned(g *group, tick int) {
 	}
 }
 
-// release ends what acquireLease has begun.
+// release gives up the lease of a group that this node no longer leads.
 func (l *leases) release(g *group) {
 	if g.leaseTerm != 0 {
 		g.leaseTerm = 0

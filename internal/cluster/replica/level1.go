@@ -5,8 +5,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// estimateWithoutReports judges a group of another leader at level 1, which has no reports.
-// Followers are silent among each other, so a node runs unless it is unreachable.
+// estimateWithoutReports assesses a group that another node leads, in a cluster whose level has no
+// health reports. Followers send nothing to each other, so a node counts as up until its connection
+// ends. The result is false if the group seems to have no quorum.
 func (t *healthTracker) estimateWithoutReports(g *group) (groupReport, bool) {
 	conf := g.log.conf.GetConfState()
 	if !g.isCompleteVoter(t.self) || g.left {

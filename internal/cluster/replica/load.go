@@ -14,7 +14,9 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
-// openGroup continues a group where the store is.
+// openGroup reads the log of a group, and starts its Raft node. Then it brings the group's data up
+// to the log: it reads the members and documents, resumes a fetch, or gives the store the entries
+// that it lacks.
 func (r *Replica) openGroup(n byte) (*group, error) {
 	g := &group{number: n, isPeerLoading: make(map[uint64]bool)}
 	log, err := openLog(r.logs.db, n, originOf(g, r.o.Founders, r.store))
@@ -24,10 +26,10 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 	g.log = log
 	log.currentSnapshot = func() (*raftpb.Snapshot, error) { return r.snapshot(g) }
 	base, _ := log.FirstIndex()
-	// Raft gives us the entries after this one. The store has perhaps not all before it.
+	// Raft delivers the entries after this one. The store may lack some before it.
 	g.applied = max(log.conf.GetIndex(), base-1)
 	if log.hard.GetCommit() < g.applied {
-		// the entry was committed, but the node stopped before it could note that
+		// The entry was committed, but the node stopped before it could save that.
 		hard := log.hard
 		log.hard = &raftpb.HardState{
 			Term: new(hard.GetTerm()), Vote: new(hard.GetVote()), Commit: new(g.applied),
@@ -45,7 +47,7 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 	}
 	if conf := log.conf.GetConfState(); len(conf.GetVoters()) == 1 &&
 		conf.GetVoters()[0] == r.o.ID {
-		_ = g.node.Campaign() // there is nobody to wait for
+		_ = g.node.Campaign() // The only voter need not wait for the election timeout.
 	}
 	if n == metaGroup {
 		return g, errors.Join(r.members.read(r.logs.db, r.o.Founders), r.meta.openDocuments(g))
@@ -80,8 +82,9 @@ func (r *Replica) resumeLoading(g *group, mark string) {
 	}
 }
 
-// originOf returns where the log of a group begins if there is none. The store may have been in
-// another cluster before. So the new log must go on after what the store has applied there.
+// originOf returns where the log of a group begins if there is none. A node that joins has no
+// founders, and gets its log from the leader. The store of a founder may have been in another
+// cluster before, so the new log begins after the indexes and terms that the store has seen there.
 func originOf(g *group, founders []Member, s *disk.Store) *origin {
 	o := &origin{index: 1, term: 1}
 	if len(founders) == 0 {
@@ -102,11 +105,12 @@ func originOf(g *group, founders []Member, s *disk.Store) *origin {
 }
 
 // recoveryTermGap is how much the terms grow when a cluster begins anew, after a recovery or from a
-// backup. The nodes that are lost may have had later terms than those that are known. Numbers that
-// they have given out must not come twice: see disk.Store.Gain.
+// backup. The lost nodes may have had later terms than those that are known. A store derives its
+// IDs from the term, and those must not be given out twice.
 const recoveryTermGap = 1 << 12
 
-// catchUp gives the store the entries that it does not have, up to g.applied.
+// catchUp gives the store the entries up to g.applied that one of its shards may lack. A shard
+// ignores those that it has already.
 func (g *group) catchUp(s *disk.Store) error {
 	from := g.applied
 	for _, shard := range g.shards() {
@@ -124,7 +128,9 @@ func (g *group) catchUp(s *disk.Store) error {
 	return err
 }
 
-// snapshot returns where the data of a group is now, for a node that must load it.
+// snapshot returns the snapshot that Raft sends to a follower that needs trimmed entries. That of
+// the meta group has its data. Any other only has the index, the term and the members, because the
+// follower fetches the shards itself.
 func (r *Replica) snapshot(g *group) (*raftpb.Snapshot, error) {
 	if g.loading || g.applied == 0 {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
@@ -142,15 +148,16 @@ func (r *Replica) snapshot(g *group) (*raftpb.Snapshot, error) {
 	return s, err
 }
 
-// applySnapshot takes the data of a group from its leader, because the log does not go back far
-// enough.
+// applySnapshot takes a snapshot that the leader has sent because its log does not go back far
+// enough. That of the meta group has the data. For any other group, this node gives up the shards
+// and begins to fetch them.
 func (r *Replica) applySnapshot(g *group, s *raftpb.Snapshot) error {
 	g.applied = s.GetMetadata().GetIndex()
 	if g.number == metaGroup {
 		return r.meta.load(s.GetData())
 	}
 	r.leases.release(g)
-	if !g.loading { // otherwise loaded notices that more is needed
+	if !g.loading { // A fetch that is under way is repeated if its shards are too old.
 		g.loading = true
 		r.fetchLater(g)
 	}
@@ -173,8 +180,8 @@ func (r *Replica) watchLoading(g *group) {
 	}
 }
 
-// fetchLater fetches the shards of a group in a goroutine, until that has succeeded or the node has
-// left the group.
+// fetchLater fetches the shards of a loading group in a goroutine. It retries until it succeeds,
+// the node has left the group, or the Replica is closed.
 func (r *Replica) fetchLater(g *group) {
 	r.tasks.Go(func() {
 		for {
@@ -202,6 +209,8 @@ var errNoLeader = errors.New("the group has no leader")
 // maxFetches is how many groups a node fetches at the same time.
 const maxFetches = 16
 
+// fetchShards makes one attempt to copy all shards of a group from its leader into the store. It
+// waits while maxFetches other groups are being fetched. The Raft loop must not call it.
 func (r *Replica) fetchShards(g *group) error {
 	select {
 	case r.fetches <- struct{}{}:
@@ -228,8 +237,8 @@ func (r *Replica) fetchShards(g *group) error {
 	return nil
 }
 
-// finishLoading continues a group whose shards were fetched. If the log begins after one of them by
-// now, it fetches them again.
+// finishLoading lets a group whose shards were fetched apply entries again. If its log has been
+// replaced meanwhile, and now begins after one of the shards, it fetches them again.
 func (r *Replica) finishLoading(g *group) {
 	first, _ := g.log.FirstIndex()
 	for _, shard := range g.shards() {
@@ -242,6 +251,7 @@ func (r *Replica) finishLoading(g *group) {
 		r.o.Failed(err)
 		return
 	}
+	// No message may say that the shards are complete before the disk has lost the mark.
 	g.loading, r.unsynced = false, true
 	r.endDistrust(g)
 	if err := g.catchUp(r.store); err != nil {
@@ -249,12 +259,13 @@ func (r *Replica) finishLoading(g *group) {
 	}
 }
 
-// Export writes a shard for another node. If latest is true, it has everything that was
-// acknowledged before. This needs a leader, so a node that loads a group does not ask for it:
-// perhaps there is no leader before it has loaded.
+// Export writes a shard for another node. It fails if this node is itself fetching the shard. If
+// latest is true, the copy has everything that was acknowledged before the call. That needs a
+// leader, so a node that loads a group does not ask for it: there may be no leader before it has
+// loaded.
 func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
 	var g *group
-	if !r.inbox.call(func() { g = r.groups[shard%Groups] }) { // it waits for Start
+	if !r.inbox.call(func() { g = r.groups[shard%Groups] }) { // This waits for Start.
 		return r.stop.Err()
 	}
 	err := errIncomplete
@@ -268,7 +279,7 @@ func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
 	}
 	if !r.inbox.call(func() {
 		if !g.loading {
-			// so that the other node sees how far it has come
+			// An empty entry gives the shard the index of its group, which the export then has.
 			r.store.Apply(shard, g.applied, nil)
 			err = nil
 		}

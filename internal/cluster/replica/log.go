@@ -35,7 +35,7 @@ type groupLog struct {
 	conf  *raftpb.SnapshotMetadata // the members, and the index of the last change
 	hard  *raftpb.HardState
 	bytes int // This is the sum of entryCost over the entries.
-	// returns what a node needs that must load the group: see Snapshot
+	// currentSnapshot makes the snapshot for a follower that needs trimmed entries.
 	currentSnapshot func() (*raftpb.Snapshot, error)
 }
 
@@ -73,7 +73,8 @@ func (o *origin) write(b *pebble.Batch, group byte) error {
 		setProto(b, []byte{group, kindConf}, base), setProto(b, []byte{group, kindHard}, hard))
 }
 
-// openLog reads the log of a group. If there is none, it begins one, unless o has no members.
+// openLog reads the log of a group into memory: where it begins, its members, its entries and its
+// vote. If there is none, it creates one that begins at o, unless o has no members.
 func openLog(db *pebble.DB, group byte, o *origin) (*groupLog, error) {
 	l := &groupLog{MemoryStorage: raft.NewMemoryStorage(), group: group}
 	var base raftpb.SnapshotMetadata
@@ -111,6 +112,7 @@ func openLog(db *pebble.DB, group byte, o *origin) (*groupLog, error) {
 	return l, nil
 }
 
+// readEntries reads all saved entries of the group into memory, and counts their size.
 func (l *groupLog) readEntries(db *pebble.DB) error {
 	it, err := db.NewIter(&pebble.IterOptions{
 		LowerBound: []byte{l.group, kindEntry}, UpperBound: []byte{l.group, kindEntry + 1},
@@ -133,7 +135,7 @@ func (l *groupLog) readEntries(db *pebble.DB) error {
 	return l.Append(all)
 }
 
-// readProto decodes the value of a key.
+// readProto decodes the value of a key, if there is one.
 func readProto(db *pebble.DB, key []byte, to proto.Message) (found bool, err error) {
 	v, closer, err := db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -156,7 +158,9 @@ func setProto(b *pebble.Batch, key []byte, value proto.Message) error {
 	return errors.Join(err, op.Finish())
 }
 
-// write adds what a group wants to keep to a batch.
+// write adds to a batch what Raft wants saved: a snapshot, new entries, and the term and vote. A
+// snapshot replaces the whole log. That of the meta group brings its data, and any other marks the
+// group as loading, so that a restart fetches the shards.
 func (l *groupLog) write(b *pebble.Batch, rd *raft.Ready) error {
 	last, err := l.LastIndex()
 	if err != nil {
@@ -177,11 +181,11 @@ func (l *groupLog) write(b *pebble.Batch, rd *raft.Ready) error {
 		if err != nil {
 			return err
 		}
-		last = 0
+		last = 0 // No old entry is left.
 	}
 	if n := len(rd.Entries); n > 0 {
 		if after := rd.Entries[n-1].GetIndex() + 1; after <= last {
-			// a new leader replaces the end of the log
+			// A new leader replaces the end of the log.
 			if err := b.DeleteRange(
 				entryKey(l.group, after),
 				entryKey(l.group, last+1),
@@ -202,7 +206,8 @@ func (l *groupLog) write(b *pebble.Batch, rd *raft.Ready) error {
 	return setProto(b, []byte{l.group, kindHard}, rd.HardState)
 }
 
-// appendInMemory makes what write has written visible to raft.
+// appendInMemory makes the snapshot, the entries and the vote that were just written visible to
+// Raft.
 func (l *groupLog) appendInMemory(rd *raft.Ready) error {
 	if !raft.IsEmptySnap(rd.Snapshot) {
 		if err := l.ApplySnapshot(rd.Snapshot); err != nil {
@@ -227,7 +232,8 @@ func (l *groupLog) saveConf(db *pebble.DB, index uint64, conf *raftpb.ConfState)
 	return errors.Join(setProto(b, []byte{l.group, kindConf}, l.conf), db.Apply(b, pebble.NoSync))
 }
 
-// trim removes the entries up to an index. The store must have their effects on the disk.
+// trim removes the entries up to an index from the disk and from memory, and saves where the log
+// now begins. The store must have their effects on the disk.
 func (l *groupLog) trim(db *pebble.DB, to uint64) error {
 	term, err := l.Term(to)
 	if err != nil {

@@ -12,7 +12,9 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
-// run is the loop of all groups.
+// run is the Raft loop. In each turn it takes a tick or the inbox, works until no group has
+// anything left to do, and sends the messages that have been collected. It pauses while the disk
+// cannot be written, and returns when the Replica is closed.
 func (r *Replica) run() {
 	t := time.NewTicker(r.o.Tick)
 	defer t.Stop()
@@ -41,12 +43,14 @@ func (r *Replica) run() {
 	}
 }
 
+// tick advances the clock of all groups, which drives Raft's heartbeats and elections. Then it
+// publishes this node's health and its share of the groups, and does the periodic work that is due.
 func (r *Replica) tick() {
 	r.ticks++
-	clear(r.idle[:])
+	clear(r.idle[:]) // A tick may give any group something to do.
 	r.leases.noteLoop()
 	for _, g := range r.groups {
-		if g.leaseTerm != 0 && !r.leases.holds(g.number) {
+		if g.leaseTerm != 0 && !r.leases.holds(g.number) { // The lease has ended meanwhile.
 			r.stepDown(g)
 		}
 		if g.loading { // Raft does not tick, because it must not lead without its data.
@@ -55,7 +59,7 @@ func (r *Replica) tick() {
 		}
 		r.leases.grantEarned(g, r.ticks)
 		g.node.Tick()
-		if g.campaignIn > 0 {
+		if g.campaignIn > 0 { // The leader has disconnected, so the election begins early.
 			g.campaignIn--
 			if g.campaignIn == 0 && g.node.BasicStatus().Lead == raft.None {
 				_ = g.node.Campaign()
@@ -77,7 +81,8 @@ func (r *Replica) tick() {
 	}
 }
 
-// maintain looks after a group from time to time: its log, its members and its leader.
+// maintain does the periodic work for a group. It repeats the reads that have no answer, trims the
+// log, lets a leader move towards the wanted members, and drops a replica that is no longer needed.
 func (r *Replica) maintain(g *group) {
 	g.requestReadIndexes(r.o.ID)
 	if g.loading {
@@ -90,6 +95,8 @@ func (r *Replica) maintain(g *group) {
 	r.dropUnneeded(g)
 }
 
+// takeInbox handles what other goroutines have left for the loop: frames, proposals, and then
+// calls.
 func (r *Replica) takeInbox() {
 	in := r.inbox.take()
 	for _, frame := range in.frames {
@@ -98,11 +105,11 @@ func (r *Replica) takeInbox() {
 	r.stepProposals(in.proposals)
 	for _, fn := range in.calls {
 		fn()
-		clear(r.idle[:])
+		clear(r.idle[:]) // A call may give any group something to do.
 	}
 }
 
-// ready is what a group has to do.
+// ready is the work that Raft has for one group.
 type ready struct {
 	g  *group
 	rd raft.Ready
@@ -179,14 +186,15 @@ func (r *Replica) advance(g *group, rd *raft.Ready) error {
 	return nil
 }
 
-// apply applies a committed entry.
+// apply applies a committed entry: a change of members to Raft, an entry of the meta group to the
+// members or documents, and any other to the store.
 func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 	g.applied = e.GetIndex()
 	if isConfChange(e) {
 		return g.applyConfChange(r.logs.db, e)
 	}
 	if g.number == metaGroup {
-		clear(r.idle[:])
+		clear(r.idle[:]) // All groups are looked at again after the members may have changed.
 		return r.meta.apply(e)
 	}
 	if !g.loading {
@@ -194,12 +202,14 @@ func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 		r.checkAt(g, e)
 	}
 	if g.leads() && e.GetTerm() == g.node.BasicStatus().GetTerm() {
+		// The leader now has everything that earlier leaders have committed.
 		r.leases.earn(g, r.ticks)
 	}
 	return nil
 }
 
-// applyToStore gives an entry to the store.
+// applyToStore gives an entry to the store, unless it is one of Raft itself. Its first byte is the
+// shard.
 func applyToStore(s *disk.Store, e *raftpb.Entry) {
 	if data := e.GetData(); len(data) > 0 && e.GetType() == raftpb.EntryNormal {
 		s.Apply(data[0], e.GetIndex(), data[1:])
@@ -231,6 +241,7 @@ func (r *Replica) waitUntilWritable(ticks <-chan time.Time) bool {
 		case <-r.stop.Done():
 			return false
 		}
+		// The loop is not stuck in a write, and has stepped down from all groups.
 		r.leases.noteLoop()
 		r.leases.logsOverdue.Store(false)
 		r.inbox.keepOnlyCalls()
@@ -245,12 +256,12 @@ func (r *Replica) waitUntilWritable(ticks <-chan time.Time) bool {
 func (r *Replica) stepDown(g *group) {
 	r.idle[g.number] = false
 	if g.leads() {
-		_ = g.node.Step(&raftpb.Message{ // it fails only for a node that has left the group
+		_ = g.node.Step(&raftpb.Message{ // A message of a later term makes a leader step down.
 			Type: raftpb.MsgAppResp.Enum(), From: new(r.o.ID), To: new(r.o.ID),
 			Term: new(g.node.BasicStatus().GetTerm() + 1),
 		})
 	}
-	_ = g.node.ForgetLeader() // it never fails
+	_ = g.node.ForgetLeader() // It never fails.
 	r.leases.release(g)
 }
 

@@ -19,10 +19,10 @@ type Member struct {
 	Over    time.Duration `json:"over,omitempty"`
 	// Front says that it only takes clients, and gets no data.
 	Front bool `json:"front,omitempty"`
-	// Level is the highest level of the format that its program knows: see wire.Newest.
+	// Level is the highest level of the package clusterlevel that its program knows.
 	Level int `json:"level,omitempty"`
-	// Replicas is its cluster_replicas, and Grows says that its cluster was begun at level 2 or
-	// later: see Replicas.
+	// Replicas is its cluster_replicas, and Grows says that its cluster goes from 3 to 5 replicas
+	// by itself. Clusters that were begun at level 1 do not.
 	Replicas int  `json:"replicas,omitempty"`
 	Grows    bool `json:"grows,omitempty"`
 	// Zone is its cluster_zone. It is set from clusterlevel.Zones on.
@@ -65,7 +65,7 @@ func (ms members) level() int {
 	if len(ms) == 0 {
 		return 1
 	}
-	return max(1, least) // a member without a level is that of a test
+	return max(1, least) // Only tests have members without a level.
 }
 
 // clearZones gives the members the form in which nodes of an earlier level store them. Otherwise
@@ -83,8 +83,8 @@ type memberChange struct {
 	Remove uint64  `json:"remove,omitempty"`
 }
 
-// proposeMemberChange proposes a change of the members. If it gets lost, the caller must try again:
-// see Members.
+// proposeMemberChange proposes a change of the members once. It may be lost, so the caller must
+// watch Members, and try again.
 func (r *Replica) proposeMemberChange(c memberChange) error {
 	data, err := json.Marshal(c)
 	if err != nil {
@@ -100,7 +100,7 @@ func (r *Replica) Set(m Member) error { return r.proposeMemberChange(memberChang
 // Remove removes a member that has left, or will not come back. Its groups get others instead.
 func (r *Replica) Remove(id uint64) error { return r.proposeMemberChange(memberChange{Remove: id}) }
 
-// Replace is Remove and Set in one step.
+// Replace removes a member and adds another one in a single entry. It does not wait for that.
 func (r *Replica) Replace(old uint64, m Member) error {
 	return r.proposeMemberChange(memberChange{Set: &m, Remove: old})
 }
@@ -108,8 +108,9 @@ func (r *Replica) Replace(old uint64, m Member) error {
 // Members returns the members of the cluster.
 func (r *Replica) Members() []Member { return r.members.list() }
 
-// Lacks reports whether a node is certainly no member. It asks the leader, because this node
-// may not know of a new one yet.
+// Lacks reports whether a node is certainly no member. This node may not know of a new member yet,
+// so it first waits for all that the meta group has committed. Without a leader the result is
+// false.
 func (r *Replica) Lacks(id uint64) bool {
 	lacks := func() bool {
 		return !slices.ContainsFunc(r.Members(), func(m Member) bool { return m.ID == id })
@@ -121,7 +122,7 @@ func (r *Replica) Lacks(id uint64) bool {
 	return err == nil && lacks()
 }
 
-// Level returns the level of the format that the cluster uses: see wire.Newest.
+// Level returns the highest level of the package clusterlevel that all members know.
 func (r *Replica) Level() int {
 	all := make(members)
 	for _, m := range r.Members() {

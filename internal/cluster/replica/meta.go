@@ -23,8 +23,8 @@ type metaState struct {
 	documents *documents
 }
 
-// openDocuments reads the documents, and applies what the log has after them. Raft gives us only
-// the entries after g.applied.
+// openDocuments reads the documents as of the entry g.applied, after which Raft continues, and
+// announces all of them.
 func (s *metaState) openDocuments(g *group) error {
 	ds, err := readDocuments(s.db, g.log, g.applied)
 	if err != nil {
@@ -35,7 +35,9 @@ func (s *metaState) openDocuments(g *group) error {
 	return nil
 }
 
-// apply applies an entry of the meta group.
+// apply applies a committed entry of the meta group. It either changes documents, or is a
+// memberChange in JSON. The members are saved at once, and the documents only when the log is
+// trimmed.
 func (s *metaState) apply(e *raftpb.Entry) error {
 	switch {
 	case len(e.GetData()) == 0:
@@ -59,7 +61,7 @@ func (s *metaState) apply(e *raftpb.Entry) error {
 	return errors.Join(s.db.Set([]byte{metaGroup, kindMembers}, data, nil), s.members.update())
 }
 
-// announceDocuments reports all documents that differ from those before.
+// announceDocuments calls onDocument for each document that differs from its version in before.
 func (s *metaState) announceDocuments(before map[string]Document) {
 	for name, d := range s.documents.all {
 		if old := before[name]; old.Version != d.Version || old.Start != d.Start {
@@ -69,7 +71,8 @@ func (s *metaState) announceDocuments(before map[string]Document) {
 	s.reportOutcome()
 }
 
-// load takes what another node knows of the cluster.
+// load replaces the members and the documents by a snapshot that another node has made with encode,
+// and announces what has changed.
 func (s *metaState) load(data []byte) error {
 	members, rest, err := splitMeta(data)
 	if err == nil {
@@ -86,7 +89,7 @@ func (s *metaState) load(data []byte) error {
 	return s.members.update()
 }
 
-// encode returns all that the meta group has, for loadMeta of another node.
+// encode returns a snapshot: the length of the members, the members, and the documents.
 func (s *metaState) encode() ([]byte, error) {
 	members, err := s.members.byID.encode()
 	return append(wire.AppendText(nil, members), s.documents.encode()...), err

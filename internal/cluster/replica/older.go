@@ -10,7 +10,7 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
-// highestApplied returns the last entry of a group that a store has applied.
+// highestApplied returns the last entry of a group that any of its shards has applied.
 func (g *group) highestApplied(applied func(shard byte) uint64) (index uint64) {
 	for _, shard := range g.shards() {
 		index = max(index, applied(shard))
@@ -18,8 +18,8 @@ func (g *group) highestApplied(applied func(shard byte) uint64) (index uint64) {
 	return index
 }
 
-// checkStore returns an error if the store lacks entries that the log has dropped. The node
-// would take its old shards for current ones.
+// checkStore returns an error if the store lacks entries that the log has trimmed. applied is the
+// last entry that the store has. The node would otherwise take its old shards for current ones.
 func (l *groupLog) checkStore(applied uint64) error {
 	first, _ := l.FirstIndex()
 	// A new log begins after entry 1. A recovery goes on alone with what it has.
@@ -31,8 +31,8 @@ func (l *groupLog) checkStore(applied uint64) error {
 		"with %d; %s", applied, first, IfLost)
 }
 
-// peekLogs reads the logs in a folder, which may be in use. It returns nil if it cannot: Check says
-// why.
+// peekLogs reads the logs in a folder, which may be in use. It returns nil if they are missing or
+// damaged.
 func peekLogs(dir string) *offlineLogs {
 	db, _, err := integrity.Open(vfs.Default, dir, integrity.Options{})
 	if err != nil {
@@ -69,9 +69,11 @@ func Compare(logs, store string, id uint64) (warning string, err error) {
 	return warning, err
 }
 
+// compareOnce compares how far the store and the log of each complete group are. It returns an
+// error if the store is behind the beginning of a log, and a warning if it is beyond the end.
 func compareOnce(logs, store string, id uint64) (warning string, _ error) {
 	var s *offlineLogs
-	applied, err := disk.AppliedIn(store) // first, because a running broker writes it last
+	applied, err := disk.AppliedIn(store) // A running broker writes it last, so it is read first.
 	if err == nil {
 		s = peekLogs(logs)
 	}

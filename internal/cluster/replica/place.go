@@ -27,8 +27,9 @@ func Grows(all []Member) bool {
 	return slices.ContainsFunc(all, func(m Member) bool { return m.Grows })
 }
 
-// Replicas returns how many nodes should have each group. It depends on the members alone, so
-// all of them agree, whatever their own configuration says.
+// Replicas returns how many nodes should have each group: cluster_replicas, or else 3, or 5 in a
+// cluster that grows and has that many data nodes. It is never more than the data nodes. It depends
+// on the members alone, so all of them agree, whatever their own configuration says.
 func Replicas(all []Member) int {
 	hosts := 0
 	for _, m := range all {
@@ -117,9 +118,9 @@ func placeGroups(nodes []uint64, z zones, copies int) (p placement) {
 	return p
 }
 
-// moveOne moves one group from a node that has too many to one that has too few. count says how
-// many each node has, and may says whether a group can move. It returns false if nothing is to
-// be done.
+// moveOne moves one group from a node that has many to one that has at least two fewer, and updates
+// count, which has the number of groups for each node. It tries the fullest and the emptiest nodes
+// first. It returns false if canMove allows no such move.
 func (p *placement) moveOne(
 	nodes []uint64, count map[uint64]int, canMove func(n int, from, to uint64) bool,
 	move func(n int, from, to uint64),
@@ -133,7 +134,7 @@ func (p *placement) moveOne(
 			if count[from] <= count[to]+1 {
 				break
 			}
-			best := -1 // the group that the other node wants most
+			best := -1 // This is the group that prefers the receiving node most.
 			for n := range p {
 				if canMove(n, from, to) &&
 					(best < 0 || weight(to, byte(n)) < weight(to, byte(best))) {
@@ -158,6 +159,8 @@ func byWeight(nodes []uint64, group byte) []uint64 {
 	})
 }
 
+// weight is a hash of a node and a group. A group prefers the nodes with the lowest weights. All
+// releases must compute the same.
 func weight(id uint64, group byte) uint64 {
 	h := (id ^ uint64(group)<<56 ^ uint64(group)) * 0x9E3779B97F4A7C15
 	h = (h ^ h>>29) * 0xBF58476D1CE4E5B9

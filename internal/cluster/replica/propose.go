@@ -24,16 +24,16 @@ var (
 		"cluster share")
 )
 
-// maxChangesPerEntry is how many changes one entry has.
+// maxChangesPerEntry is limited by the bits of outcome.refused.
 const maxChangesPerEntry = 64
 
-// maxPart is how many bytes of Data one entry has. A longer Data comes in several, so that it
-// delays no election.
+// maxPart returns how many bytes of Data one entry may have. A longer Data is split over several
+// entries, so that it delays no election.
 func maxPart() int { return sizes.Choose("part of a document", 256<<10, 128) }
 
 // The times of a proposal.
 const (
-	proposeAgain = 300 * time.Millisecond // it may be lost
+	proposeAgain = 300 * time.Millisecond // An entry is repeated after this time.
 	leaderRetry  = 20 * time.Millisecond
 )
 
@@ -44,11 +44,11 @@ type changeRequest struct {
 	done  chan error
 }
 
-// The states of a wish.
+// These are the states of a changeRequest.
 const (
 	requestQueued    = iota
-	requestProposed  // others may have it already
-	requestAbandoned // up
+	requestProposed  // Other nodes may have it already.
+	requestAbandoned // The caller has stopped waiting.
 )
 
 func (req *changeRequest) isAwaited() bool { return req.state.Load() != requestAbandoned }
@@ -111,8 +111,9 @@ func (p *changeProposer) change(ctx context.Context, c Change) error {
 	}
 }
 
-// run proposes what Change is asked for, one entry after the other. So a number is enough to
-// recognize the copies of an entry.
+// run proposes the queued changes until the queue is closed. It puts as many into one entry as fit,
+// and finishes each entry before the next. So a rising number is enough to recognize repeated
+// entries.
 func (p *changeProposer) run() {
 	for all := p.queue.Take(nil); len(all) > 0; all = p.queue.Take(all) {
 		for rest := all; len(rest) > 0; {
@@ -129,7 +130,9 @@ func (p *changeProposer) run() {
 	}
 }
 
-// proposeTogether proposes changes until they are applied, or until nobody waits for them.
+// proposeTogether waits for a leader, proposes the changes that are still awaited as one entry, and
+// gives each caller its result. It gives up when nobody waits any more. A change that is larger
+// than maxPart comes alone, and all but its end goes ahead in entries of its own.
 func (p *changeProposer) proposeTogether(all []*changeRequest) {
 	isAwaited := func() bool {
 		return p.stop.Err() == nil && slices.ContainsFunc(all, (*changeRequest).isAwaited)
@@ -165,10 +168,10 @@ func (p *changeProposer) proposeTogether(all []*changeRequest) {
 	refused, ok := p.propose(parts, isAwaited)
 	for i, req := range all {
 		switch {
-		case !ok:
+		case !ok: // Nobody waits for a result that is not known.
 		case refused&(1<<i) == 0:
 			req.done <- nil
-		case req.Kind == Append:
+		case req.Kind == Append: // It needs no version, so it counts as refused for its size.
 			req.done <- ErrTooLarge
 		default:
 			req.done <- ErrOutdated
@@ -176,7 +179,8 @@ func (p *changeProposer) proposeTogether(all []*changeRequest) {
 	}
 }
 
-// outcome is what has become of this node's last entry.
+// outcome is the result of this node's last applied entry. refused has a bit for each of its
+// changes that had no effect.
 type outcome struct{ number, refused uint64 }
 
 // noteOutcome wakes propose with the result of this node's last applied entry. It must have been
@@ -189,11 +193,12 @@ func (p *changeProposer) noteOutcome(o outcome) {
 	}
 }
 
-// propose proposes an entry until it is applied, or not wanted any more.
+// propose submits an entry again and again, until it is applied or no longer awaited. refused has a
+// bit for each part that had no effect. ok is false if the result is not known.
 func (p *changeProposer) propose(
 	parts []changePart, isAwaited func() bool,
 ) (refused uint64, ok bool) {
-	// the time makes it higher than the numbers of this node before its last start
+	// The time makes it higher than the numbers of this node before its last start.
 	number := max(p.outcome.Load().number+1, p.lastNumber+1, uint64(time.Now().UnixNano()))
 	p.lastNumber = number
 	entry := entryOf(p.self, number, parts)

@@ -64,7 +64,8 @@ func (r *Replica) dispatch(g *group, m *raftpb.Message) {
 }
 
 // stepMessage gives a message to Raft. Raft panics if the leader knows that this node had more
-// entries than it has now.
+// entries than it has now. That panic becomes a failure of the logs, with a remedy for the
+// operator.
 func (r *Replica) stepMessage(g *group, m *raftpb.Message) {
 	defer func() {
 		if p := recover(); p != nil && !strings.HasPrefix(fmt.Sprint(p), "tocommit(") {
@@ -74,15 +75,17 @@ func (r *Replica) stepMessage(g *group, m *raftpb.Message) {
 				"an older copy; " + IfLost))
 		}
 	}()
-	_ = g.node.Step(m) // messages of earlier members are errors
+	_ = g.node.Step(m) // It fails for messages of former members, which are ignored.
 }
 
-// A node that leaves a group may not hear of that: Raft drops it when the others know, and says
-// nothing to it from then on. So it goes on to ask for votes. One that has a leader then answers
-// with goodbye, which Raft does not use between nodes.
+// msgGoodbye tells a node that it is no longer in a group. Raft does not use this type between
+// nodes.
 const msgGoodbye = raftpb.MsgUnreachable
 
-// handleDismissal takes part in this. It reports whether the message is not for raft.
+// handleDismissal lets a removed node find out that it has left a group. Raft stops sending to such
+// a node, perhaps before it has seen its removal, so it goes on to ask for votes. A node that has a
+// leader answers that with msgGoodbye. Any message from a leader shows that the node is a member
+// after all. The result is true for a goodbye, which Raft must not see.
 func (r *Replica) handleDismissal(g *group, m *raftpb.Message) bool {
 	hasLeader := g.node.BasicStatus().Lead != raft.None
 	switch m.GetType() {

@@ -15,8 +15,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// Standing is what the logs of a stopped node have. If most nodes of a cluster are lost for
-// ever, Recover makes a new one of it.
+// Standing summarizes the logs of a stopped node. If most nodes of a cluster are lost for ever, it
+// shows what a new cluster would have that Recover makes of this node.
 type Standing struct {
 	Members  []Member `json:"members"`
 	Copies   int      `json:"copies"`   // groups whose data is here
@@ -41,6 +41,8 @@ type offlineLogs struct {
 	members members
 }
 
+// openOffline locks, checks and reads the logs of a stopped node. The error wraps ErrRunning if a
+// process has them open. The caller must close the result.
 func openOffline(dir string, id uint64, readOnly bool) (*offlineLogs, error) {
 	lock, err := pebble.LockDirectory(dir, vfs.Default)
 	if err != nil {
@@ -64,6 +66,8 @@ func openOffline(dir string, id uint64, readOnly bool) (*offlineLogs, error) {
 
 func (s *offlineLogs) close() error { return errors.Join(s.db.Close(), s.lock.Close()) }
 
+// read reads the logs of all groups, whether each group is loading or dropped, and the members of
+// the cluster.
 func (s *offlineLogs) read() (err error) {
 	for n := range s.logs {
 		if s.logs[n], err = openLog(s.db, byte(n), new(origin)); err != nil {
@@ -82,7 +86,7 @@ func (s *offlineLogs) read() (err error) {
 	if err == nil {
 		return errors.Join(s.members.decode(data), closer.Close())
 	}
-	if errors.Is(err, pebble.ErrNotFound) { // the node is the only one, or has got nothing yet
+	if errors.Is(err, pebble.ErrNotFound) { // The node is the only one, or has got nothing yet.
 		return nil
 	}
 	return err
@@ -93,7 +97,8 @@ func (s *offlineLogs) hasReplica(group int) bool {
 	return s.logs[group].hasMember(s.id) && !s.dropped[group]
 }
 
-// Survey returns what the logs of a stopped node have. It changes nothing.
+// Survey returns of which groups a stopped node has a replica, and how far each one is. It changes
+// nothing.
 func Survey(dir string, id uint64) (Standing, error) {
 	s, err := openOffline(dir, id, true)
 	if err != nil {
@@ -120,10 +125,11 @@ func Survey(dir string, id uint64) (Standing, error) {
 	return standing, s.close()
 }
 
-// Recover makes a stopped node the only member of all groups. Everything that its logs have
-// counts as committed. taken has the groups that it has from other nodes instead, and applied is
-// disk.AppliedIn after that. Other groups in Standing.Missing begin without data, so the store must
-// have nothing of them.
+// Recover makes a stopped node the only member of all groups, in a term that is far later than any
+// that it knows. Everything that its logs have counts as committed. taken has the groups that it
+// has copied from other nodes instead, and applied has the last entry of each shard in the store
+// after that. Other groups in Standing.Missing begin without data, so the store must have nothing
+// of them.
 func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shards]uint64) error {
 	s, err := openOffline(dir, self.ID, false)
 	if err != nil {
@@ -151,6 +157,8 @@ func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shar
 		case err != nil:
 		case t != nil && n == metaGroup:
 			err = beginMetaFrom(b, t, term+recoveryTermGap, self)
+		// The log is useless if the group comes from another node, is missing here, is older than
+		// the store, or if nothing was fetched for it.
 		case t != nil, !s.hasReplica(n), stored > last, s.loading[n] && stored == 0:
 			err = beginEmptyLog(b, byte(n), max(1, stored), term+recoveryTermGap, s.id)
 		default:
@@ -163,7 +171,8 @@ func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shar
 	return errors.Join(err, s.close())
 }
 
-// beginEmptyLog replaces the log of a group by an empty one with one member.
+// beginEmptyLog replaces the log of a group by an empty one that begins after index, and has one
+// member.
 func beginEmptyLog(b *pebble.Batch, n byte, index, term, id uint64) error {
 	o := &origin{index: index, term: term, members: []uint64{id}}
 	return errors.Join(b.DeleteRange([]byte{n}, []byte{n + 1}, nil), o.write(b, n))
@@ -181,7 +190,9 @@ func beginMetaFrom(b *pebble.Batch, t *Tail, term uint64, self Member) error {
 		b.Set([]byte{metaGroup, kindDocuments}, documents, nil))
 }
 
-// continueAlone makes the node the only member of a group.
+// continueAlone keeps the log of a group, and makes this node its only member. The group no longer
+// counts as loading, because there is nobody to fetch it from. In the meta group, all other nodes
+// are also removed from the cluster.
 func (s *offlineLogs) continueAlone(
 	b *pebble.Batch, l *groupLog, n byte, term uint64, self Member,
 ) error {
@@ -199,7 +210,9 @@ func (s *offlineLogs) continueAlone(
 	return errors.Join(b.Delete([]byte{n, kindLoad}, nil), l.makeSoleMember(b, s.id, term, extra))
 }
 
-// entriesToRemoveOthers returns the entries that remove all other nodes from the cluster.
+// entriesToRemoveOthers returns entries for the meta group that set this node, and remove all
+// others. That includes the nodes that entries in the log add, because the next start may apply
+// those again.
 func (s *offlineLogs) entriesToRemoveOthers(
 	l *groupLog, self Member,
 ) (entries [][]byte, err error) {
@@ -230,7 +243,8 @@ func (s *offlineLogs) entriesToRemoveOthers(
 	return entries, nil
 }
 
-// makeSoleMember makes a node the only member of the group, and adds entries to the log.
+// makeSoleMember adds to a batch what makes a node the only voter of the group, in a new term. It
+// appends the extra entries, and marks the whole log as committed.
 func (l *groupLog) makeSoleMember(b *pebble.Batch, id, term uint64, extra [][]byte) error {
 	all, err := l.allEntries()
 	if err != nil {
@@ -240,7 +254,7 @@ func (l *groupLog) makeSoleMember(b *pebble.Batch, id, term uint64, extra [][]by
 		if e.GetType() == raftpb.EntryNormal {
 			continue
 		}
-		// it would bring other nodes back into the group
+		// This change of members could bring other nodes back, so an empty entry replaces it.
 		empty := &raftpb.Entry{
 			Index: new(e.GetIndex()), Term: new(e.GetTerm()), Type: raftpb.EntryNormal.Enum(),
 		}

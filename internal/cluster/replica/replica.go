@@ -1,18 +1,19 @@
-// Package replica gives the stores of several nodes the same commands in the same order. It is
-// the disk.Replicator of a cluster, by etcd's Raft.
+// Package replica gives the stores of several nodes the same commands in the same order. It is the
+// disk.Replicator of a cluster, by etcd's Raft.
 //
 // The shards of a store are divided into groups. Each group has a log and a leader of its own, and
-// the leader owns the shards of the group. One goroutine runs all groups of a node, so that one
-// write to the disk serves many of them. The logs are in a Pebble database beside that of the store
-// (log.go).
+// the leader owns the shards of the group while it holds a lease (lease.go). The logs are in a
+// Pebble database beside that of the store (log.go). One more group, the meta group, has what every
+// node must know: the members of the cluster (membership.go), and documents (documents.go), which
+// any node may change (propose.go).
 //
-// A node that lacks what the others have removed from a log gets whole shards from another one
-// (load.go). Nodes come and go by changes of the groups, one after the other (change.go). They
-// compare their copies from time to time (check.go), and tell each other how the groups are
-// (health.go). A leader serves its shards only while it holds a lease (lease.go).
+// One goroutine, the Raft loop, runs all groups of a node, so that one write to the disk serves
+// many of them (loop.go). Other goroutines reach it through its inbox.
 //
-// One more group has what every node must know: the members of the cluster, and documents
-// (documents.go), which any node may change (propose.go).
+// A node that lacks what the others have trimmed from a log fetches whole shards from the leader.
+// Meanwhile the group is "loading" there: it follows the log, but applies nothing (load.go). Nodes
+// come and go by changes of the groups, one after the other (change.go). They compare their
+// replicas from time to time (check.go), and report the health of the groups (health.go).
 package replica
 
 import (
@@ -243,8 +244,8 @@ func (r *Replica) connectParts() {
 	}
 }
 
-// Start begins to take part in the groups, with a store that is started. Close must follow, also
-// after an error.
+// Start opens all groups, and starts the Raft loop, the clock of the leases, and the proposer of
+// changes. The store must be started. Close must follow, also after an error.
 func (r *Replica) Start(s *disk.Store) error {
 	r.store, r.leases.store = s, s
 	if err := r.distrustIfAlone(); err != nil {
@@ -254,7 +255,7 @@ func (r *Replica) Start(s *disk.Store) error {
 	for n := range r.groups {
 		g, err := r.openGroup(byte(n))
 		if err != nil {
-			r.cancel() // nobody will answer calls
+			r.cancel() // The loop will not run, so no call may wait for it.
 			return fmt.Errorf("cluster: %s: group %d: %w", r.o.Dir, n, err)
 		}
 		r.groups[n] = g
@@ -267,7 +268,8 @@ func (r *Replica) Start(s *disk.Store) error {
 	return nil
 }
 
-// Close ends the Replica. The others notice that after some time. The store must be closed later.
+// Close stops all goroutines, and closes the logs. The other nodes notice that only after some
+// time. The store must be closed later.
 func (r *Replica) Close() error {
 	r.cancel()
 	r.proposer.queue.Close()

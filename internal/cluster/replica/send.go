@@ -61,7 +61,7 @@ func (o *outbox) add(g *group, all []*raftpb.Message) {
 		}
 		l := lane{m.GetTo(), o.sendUrgent != nil && urgent(m)}
 		o.frames[l] = g.appendPart(o.frames[l], data)
-		if m.GetType() == raftpb.MsgSnap { // the message is small, and may be repeated
+		if m.GetType() == raftpb.MsgSnap { // It is small, so Raft need not wait for it.
 			g.node.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
 		}
 	}
@@ -87,7 +87,7 @@ func (g *group) messagesToSend(rd *raft.Ready) []*raftpb.Message {
 // largeAppendSent is the last MsgApp to a follower, if that was a large one.
 type largeAppendSent struct {
 	term, index uint64
-	at, wait    int // the tick, and after how many more it may be repeated
+	at, wait    int // It was sent at this tick, and may be repeated wait ticks later.
 }
 
 const (
@@ -137,10 +137,10 @@ func (o *outbox) flush() {
 // fetches the shards, so Raft alone would take its copy for complete.
 const flagLoading = 0x80
 
-// appendPart appends a message of a group to a frame.
+// appendPart appends an encoded message to a frame, after the number of the group and its length.
 func (g *group) appendPart(frame, data []byte) []byte {
 	head := g.number
-	if g.loading || g.retired { // either way it must not be given the group
+	if g.loading || g.retired { // Either way, this node must not be made the leader.
 		head |= flagLoading
 	}
 	if needed := 1 + binary.MaxVarintLen32 + len(data); cap(frame)-len(frame) < needed {

@@ -68,6 +68,8 @@ type shareTracker struct {
 	latest    atomic.Pointer[share]
 }
 
+// publish computes this node's share from the groups, and makes it visible to other goroutines. A
+// group counts as led only while the node holds its lease.
 func (t *shareTracker) publish() {
 	s := share{copies: t.countCopies(), copying: t.isCopying(), criticalZones: t.criticalZones()}
 	for _, g := range t.groups[:Groups] {
@@ -88,6 +90,9 @@ func (t *shareTracker) publish() {
 	t.latest.Store(&s)
 }
 
+// countCopies returns in how many groups this node is a voter with the shards. On a leaving node,
+// loading groups count too. The result is at least 1 while the node votes in the meta group, and
+// less than Groups until it does, so that whoever waits for none or all also waits for that group.
 func (t *shareTracker) countCopies() (n int) {
 	has := func(g *group) bool {
 		return slices.Contains(g.log.conf.GetConfState().GetVoters(), t.self) && !g.left &&
@@ -104,7 +109,9 @@ func (t *shareTracker) countCopies() (n int) {
 	return min(n, Groups-1)
 }
 
-// isCopying leaves out the groups without a quorum, because nothing can be copied from them.
+// isCopying reports whether this node has yet to get replicas that it should have. It leaves out
+// the groups without a quorum, because nothing can be copied from them. Once the node has had all
+// its replicas, the result stays false.
 func (t *shareTracker) isCopying() (copying bool) {
 	if t.hasCopied {
 		return false
@@ -144,6 +151,8 @@ func (t *shareTracker) countsForQuorum(g *group) bool {
 	})
 }
 
+// criticalZones returns the zones without which a group that this node leads would have no quorum
+// of voters that are up and have the shards.
 func (t *shareTracker) criticalZones() (critical []string) {
 	if len(t.members.zones) == 0 {
 		return nil

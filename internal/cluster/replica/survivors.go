@@ -37,8 +37,9 @@ var ErrFrozen = errors.New("'unio cluster recover' on another node has taken thi
 	"When that has finished, stop this node and rejoin it with 'unio cluster join --force'. If " +
 	"the recovery was abandoned, remove the file cluster/halted, and restart this node")
 
-// Positions returns how far the copies of this node are. With freeze they stay so, because the
-// node takes no further part in the groups.
+// Positions returns how far each complete replica of this node is, for a recovery on another node.
+// With freeze they stay so, because the node takes no further part in the groups. It fails while a
+// disk does not respond, because the Raft loop might never answer.
 func (r *Replica) Positions(freeze bool) (all Positions, err error) {
 	if err := cmp.Or(r.leases.overdue(), r.store.Stalled()); isOverdue(err) {
 		return all, fmt.Errorf("%w. To recover without that node, take it off the network", err)
@@ -58,8 +59,9 @@ func (r *Replica) Positions(freeze bool) (all Positions, err error) {
 	return all, err
 }
 
-// Best returns for each group the node with the best copy, by the rule of Raft's elections; 0:
-// none has one. stuck says that a group has no majority among the nodes.
+// Best returns for each group the node with the best replica, or 0 if none has one. As in Raft's
+// elections, that is the one with the latest term, and then the longest log. self wins a tie. stuck
+// says that these nodes are no majority of the voters of some group.
 func Best(of map[uint64]*Positions, self uint64) (from [Groups + 1]uint64, stuck bool) {
 	for n := range from {
 		best := &of[self][n]
@@ -88,7 +90,9 @@ type Tail struct {
 	Documents []byte   `json:"documents,omitempty"`
 }
 
-// Tail returns the end of a group's log on a frozen node.
+// Tail returns the entries of a group that a frozen node has not applied, and for the meta group
+// also the documents before them. Changes of the group's members become empty entries, so that the
+// indexes stay.
 func (r *Replica) Tail(group byte) (t Tail, err error) {
 	if group > metaGroup || !r.frozen.Load() {
 		return t, fmt.Errorf("group %d is not frozen, so the node has restarted", group)

@@ -11,7 +11,8 @@ import (
 // laggingFactor is how many times longer a log may be while another node lacks a part of it.
 const laggingFactor = 4
 
-// trimOversized trims the logs without waiting for care, if together they exceed their memory.
+// trimOversized trims the logs between two rounds of maintenance, if together they exceed their
+// memory.
 func (r *Replica) trimOversized() {
 	total := 0
 	for _, g := range r.groups[:Groups] {
@@ -27,8 +28,9 @@ func (r *Replica) trimOversized() {
 	}
 }
 
-// trimLater removes from a log what is safe in the store. It leaves short logs alone, so that a
-// node that comes back after a short time need not load everything.
+// trimLater begins to remove the applied entries from a log that has reached Options.MaxLog. A
+// goroutine first makes them durable in the store. Shorter logs stay, so that a node that comes
+// back soon need not fetch whole shards.
 func (r *Replica) trimLater(g *group) {
 	if g.trimming || g.log.bytes < r.o.MaxLog {
 		return
@@ -38,7 +40,7 @@ func (r *Replica) trimLater(g *group) {
 		return
 	}
 	to := g.applied
-	if g.leads() && g.log.bytes < laggingFactor*r.o.MaxLog { // others may still need entries
+	if g.leads() && g.log.bytes < laggingFactor*r.o.MaxLog { // Followers may still need entries.
 		g.node.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
 			to = min(to, pr.Match)
 		})
@@ -47,7 +49,7 @@ func (r *Replica) trimLater(g *group) {
 		return
 	}
 	for _, shard := range g.shards() {
-		r.store.Apply(shard, to, nil)
+		r.store.Apply(shard, to, nil) // An empty entry moves an idle shard up to the index.
 	}
 	g.trimming = true
 	r.tasks.Go(func() {
@@ -61,6 +63,7 @@ func (r *Replica) trimLater(g *group) {
 	})
 }
 
+// trim removes the entries up to an index, if the log still has any of them.
 func (r *Replica) trim(g *group, to uint64) {
 	if first, _ := g.log.FirstIndex(); to < first {
 		return
@@ -86,8 +89,9 @@ func (r *Replica) saveAndTrimMeta(g *group) {
 	r.trim(g, g.applied)
 }
 
-// Purge removes the earlier versions of all documents from the files of the logs, with the limit of
-// disk.Store.Purge. Call it before Close.
+// Purge removes the earlier versions of all documents from the files of the logs. It is for secrets
+// that an earlier run has stored, because a write-ahead log of this run is used again without being
+// emptied. Call it before Close.
 func (r *Replica) Purge(ctx context.Context) error {
 	if !r.inbox.call(func() { r.saveAndTrimMeta(r.groups[metaGroup]) }) {
 		return r.stop.Err()
