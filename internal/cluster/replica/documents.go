@@ -37,7 +37,7 @@ func (d *Document) size() (n int) {
 type Change struct {
 	Name    string
 	Kind    Kind
-	Version uint64 // see Kind
+	Version uint64 // Each Kind says what it means.
 	Data    []byte
 }
 
@@ -76,7 +76,7 @@ type changePart struct {
 	more   bool   // others follow
 }
 
-// An entry of the meta group begins with its level (see wire.Newest), or it is JSON and about a
+// An entry of the meta group begins with its cluster level, or it is JSON and about a
 // member.
 const documentsLevel = 1
 

@@ -52,7 +52,8 @@ func (r *Replica) dropIfLeft(g *group) (dropped bool) {
 // beginDrop gives up this node's replica of a group. It saves a mark, so that the group also counts
 // as loading after a restart, trims the log, and begins to remove the shards.
 func (r *Replica) beginDrop(g *group) {
-	if err := r.logs.db.Set([]byte{g.number, kindLoad}, []byte(droppedMark), pebble.NoSync); err != nil {
+	err := r.logs.db.Set([]byte{g.number, kindLoad}, []byte(droppedMark), pebble.NoSync)
+	if err != nil {
 		r.o.Failed(err)
 		return
 	}
@@ -66,7 +67,8 @@ func (r *Replica) beginDrop(g *group) {
 func (r *Replica) dropLater(g *group) {
 	g.dropping = true
 	r.tasks.Go(func() {
-		if err := r.removeReplica(g); err != nil && r.stop.Err() == nil { // The next start tries again.
+		if err := r.removeReplica(g); err != nil && r.stop.Err() == nil {
+			// The next start tries again.
 			r.o.Log.Warn(fmt.Sprintf("cluster: the old replica of group %d was not removed: "+
 				"%v", g.number, err))
 		}

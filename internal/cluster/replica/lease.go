@@ -18,7 +18,7 @@ import (
 // lease makes a former owner let go of its clients. Its clock counts ticks and not wall time, so a
 // pause of the whole host does not end the leases of all nodes at once.
 
-// errLogsOverdue says why a node is stalled although its disk has room.
+// errLogsOverdue says why a node is stalled although its disk is not full.
 var errLogsOverdue = errors.New("the disk does not respond: a write to the Raft logs is overdue")
 
 // DiskPatience returns the timeout after which the store takes its disk for hanging. The store

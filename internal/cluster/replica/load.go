@@ -175,7 +175,8 @@ func (r *Replica) watchLoading(g *group) {
 		return
 	}
 	_ = g.node.ForgetLeader() // It never fails.
-	if report := r.health.reports[g.number]; report.excludesSelf && report.at > g.leaderHeard+r.peers.maxSilence {
+	report := r.health.reports[g.number]
+	if report.excludesSelf && report.at > g.leaderHeard+r.peers.maxSilence {
 		g.left = true
 	}
 }

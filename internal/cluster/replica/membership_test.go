@@ -72,7 +72,8 @@ func TestASnapshotAnnouncesOnlyTheDocumentsThatDiffer(t *testing.T) {
 	if err := errors.Join(err, follower.load(snapshot)); err != nil {
 		t.Fatal(err)
 	}
-	if all := follower.members.list(); len(all) != 2 || !slices.Equal(announced, []string{"newer"}) {
+	all := follower.members.list()
+	if len(all) != 2 || !slices.Equal(announced, []string{"newer"}) {
 		t.Errorf("the members are %+v, and %v are announced", all, announced)
 	}
 }

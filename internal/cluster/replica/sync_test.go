@@ -28,7 +28,8 @@ func openFollower(t *testing.T, files vfs.FS) *Replica {
 	})
 	r.store = new(disk.Store) // Nothing is committed, so it is only asked what it has applied.
 	for n := range r.groups {
-		_, err := openLog(r.logs.db, byte(n), &origin{index: 1, term: 1, members: []uint64{1, 2, 3}})
+		start := &origin{index: 1, term: 1, members: []uint64{1, 2, 3}}
+		_, err := openLog(r.logs.db, byte(n), start)
 		g, failed := r.openGroup(byte(n))
 		if err := errors.Join(err, failed); err != nil {
 			t.Fatal(err)
