@@ -70,7 +70,7 @@ func (m *machine) dropEndedBody(b *pebble.Batch, id store.Ref, n int) error {
 // or after an import. all says which keys it reads; nil: those of all shards.
 func (s *Store) countBodies(then *pebble.Snapshot, all *pebble.IterOptions) {
 	defer func() { _ = then.Close() }()
-	count, err := s.readReferences(then, all)
+	count, err := readReferences(then, all, s.stop)
 	if errors.Is(err, errStopped) {
 		return
 	}
@@ -99,8 +99,8 @@ func (s *Store) countBodies(then *pebble.Snapshot, all *pebble.IterOptions) {
 
 // readReferences returns the number of entries that refer to each body. The number is 0 for a body
 // that no entry needs any more.
-func (s *Store) readReferences(
-	then *pebble.Snapshot, all *pebble.IterOptions,
+func readReferences(
+	then *pebble.Snapshot, all *pebble.IterOptions, stop <-chan struct{},
 ) (map[store.Ref]int, error) {
 	count := make(map[store.Ref]int)
 	bodies, err := openCursor(then, kindBody, all)
@@ -109,7 +109,7 @@ func (s *Store) readReferences(
 	}
 	err = bodies.each(func(key, _ []byte) error {
 		count[refOf(key)] = 0
-		return s.stopped()
+		return stopped(stop)
 	})
 	if err != nil || len(count) == 0 {
 		return count, err
@@ -126,6 +126,6 @@ func (s *Store) readReferences(
 		if e.body != 0 {
 			count[e.body]++
 		}
-		return s.stopped()
+		return stopped(stop)
 	})
 }

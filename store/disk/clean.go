@@ -63,9 +63,10 @@ func (s *Store) clean() {
 // errStopped means that the store is being closed.
 var errStopped = errors.New("stopped")
 
-func (s *Store) stopped() error {
+// stopped returns errStopped if a channel is closed. A nil channel never is.
+func stopped(stop <-chan struct{}) error {
 	select {
-	case <-s.stop:
+	case <-stop:
 		return errStopped
 	default:
 		return nil
@@ -182,7 +183,7 @@ func (r *remains) from(kind byte) []byte {
 
 // cleanSome deletes some keys of a kind, except those of orphans.
 func (s *Store) cleanSome(kind byte, r *remains) (done bool, err error) {
-	if err := s.stopped(); err != nil {
+	if err := stopped(s.stop); err != nil {
 		return false, err
 	}
 	s.cleaning.Lock()

@@ -340,7 +340,7 @@ func (s *Store) Start(wake func([]any), r store.Recovery) error {
 		defer close(s.counted)
 		s.countBodies(then, nil)
 		for n := range store.Shards {
-			s.fail(s.readLengths(byte(n)))
+			s.fail(s.machine.lengths.read(s.db, byte(n), s.stop))
 		}
 	})
 	s.checkSpace()

@@ -46,7 +46,7 @@ func (s *Store) complete(folder string, absent []byte) error {
 	}
 	to := &Store{o: s.o, db: db, fs: s.fs, dir: folder}
 	for _, n := range absent {
-		if err = s.stopped(); err != nil {
+		if err = stopped(s.stop); err != nil {
 			break
 		}
 		err = s.o.Replicator.(Gatherer).Copy(n, func(r io.Reader) error { return to.replace(n, r) })

@@ -48,7 +48,7 @@ func (s *Store) hash(then *pebble.Snapshot, n byte) (sum [sha256.Size]byte, _ ui
 	alive := make(map[store.Ref]bool)
 	err = eachOf(then, n, kindSession, func(key, _ []byte) error {
 		alive[refOf(key)] = true
-		return s.stopped()
+		return stopped(s.stop)
 	})
 	if err != nil {
 		return sum, 0, err
@@ -84,7 +84,7 @@ func (s *Store) hash(then *pebble.Snapshot, n byte) (sum [sha256.Size]byte, _ ui
 		record = wire.AppendText(wire.AppendText(record[:0], key), value)
 		_, _ = h.Write(record)
 		if err == nil {
-			err = s.stopped()
+			err = stopped(s.stop)
 		}
 	}
 	h.Sum(sum[:0])

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/uniomq/unio/store"
 )
 
@@ -79,21 +81,21 @@ func (ls *lengths) forget(shard byte) {
 	sh.byRef, sh.isComplete = nil, false
 }
 
-// readLengths completes the lengths of a shard from the disk.
-func (s *Store) readLengths(shard byte) error {
-	entries, err := newShardCursor(s.db, shard, kindEntry)
+// read completes the lengths of a shard from the disk.
+func (ls *lengths) read(db *pebble.DB, shard byte, stop <-chan struct{}) error {
+	entries, err := newShardCursor(db, shard, kindEntry)
 	if err != nil {
 		return err
 	}
-	sent, err := newShardCursor(s.db, shard, kindProgress)
+	sent, err := newShardCursor(db, shard, kindProgress)
 	if err != nil {
 		return errors.Join(err, entries.close())
 	}
-	for err == nil && entries.valid && s.stopped() == nil {
-		err = s.machine.lengths.readQueue(entries, sent)
+	for err == nil && entries.valid && stopped(stop) == nil {
+		err = ls.readQueue(entries, sent)
 	}
 	err = errors.Join(err, entries.close(), sent.close())
-	sh := &s.machine.lengths[shard]
+	sh := &ls[shard]
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	sh.isComplete = err == nil && !entries.valid

@@ -76,7 +76,7 @@ func (u *upgrade) unmix(db *pebble.DB) (*Content, error) {
 	var before, after *Content
 	read := func(to **Content) func(*pebble.DB) error {
 		return func(db *pebble.DB) (err error) {
-			*to, err = (&Reader{s: Store{db: db}}).content()
+			*to, err = (&Reader{db: db}).content()
 			return err
 		}
 	}

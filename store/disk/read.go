@@ -116,7 +116,7 @@ func (s *Store) Peek(
 	sent, _, err := ends(s.db, ref)
 	for w := (&window{ref: ref}); err == nil && len(dst) < cap(dst); {
 		var entries []entry
-		entries, after, err = s.readEntries(ref, after, math.MaxUint64, cap(dst)-len(dst))
+		entries, after, err = readEntries(s.db, ref, after, math.MaxUint64, cap(dst)-len(dst))
 		for i := range entries {
 			e := &entries[i]
 			if e.state == store.Queued && e.ordinal <= sent.ordinal {
@@ -171,7 +171,7 @@ func (s *Store) fill(w *window) (owner any, wake bool, err error) {
 				return nil, false, err
 			}
 		}
-		entries, end, err := s.readEntries(w.ref, after, to, room)
+		entries, end, err := readEntries(s.db, w.ref, after, to, room)
 		if err != nil {
 			return nil, false, err
 		}
@@ -204,14 +204,14 @@ func (s *Store) fill(w *window) (owner any, wake bool, err error) {
 
 // readEntries reads the entries with ordinals above after, up to to. It returns how far it has
 // come.
-func (s *Store) readEntries(
-	ref store.Ref, after, to uint64, room int,
+func readEntries(
+	db *pebble.DB, ref store.Ref, after, to uint64, room int,
 ) (entries []entry, end uint64, err error) {
 	if after >= to {
 		return nil, to, nil
 	}
 	bound := entryKey(nil, kindEntry, ref, to)
-	it, err := s.db.NewIter(&pebble.IterOptions{
+	it, err := db.NewIter(&pebble.IterOptions{
 		LowerBound: entryKey(nil, kindEntry, ref, after+1), UpperBound: append(bound, 0),
 	})
 	if err != nil {
@@ -231,7 +231,7 @@ func (s *Store) readEntries(
 		}
 		e, err := decodeEntry(ref, ordinalOf(it.Key()), it.Value(), true)
 		if err == nil && e.body != 0 {
-			e.message, err = readBody(s.db, e.body)
+			e.message, err = readBody(db, e.body)
 		}
 		if err != nil {
 			return nil, after, damaged(it.Key(), err)
@@ -242,7 +242,7 @@ func (s *Store) readEntries(
 	if len(entries) == 0 {
 		return nil, end, nil
 	}
-	return entries, end, s.readReleased(ref, entries)
+	return entries, end, readReleased(db, ref, entries)
 }
 
 func readBody(from pebble.Reader, id store.Ref) (*store.Message, error) {
@@ -258,9 +258,9 @@ func readBody(from pebble.Reader, id store.Ref) (*store.Message, error) {
 }
 
 // readReleased marks the entries for which PUBREC has come.
-func (s *Store) readReleased(ref store.Ref, entries []entry) error {
+func readReleased(db *pebble.DB, ref store.Ref, entries []entry) error {
 	first, last := entries[0].ordinal, entries[len(entries)-1].ordinal
-	it, err := s.db.NewIter(&pebble.IterOptions{
+	it, err := db.NewIter(&pebble.IterOptions{
 		LowerBound: entryKey(nil, kindReleased, ref, first),
 		UpperBound: append(entryKey(nil, kindReleased, ref, last), 0),
 	})

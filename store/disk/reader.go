@@ -21,7 +21,7 @@ var ErrNoStore = errors.New("there is no store")
 
 // Reader reads a store that no broker has open. It changes nothing.
 type Reader struct {
-	s    Store // only for its functions that read
+	db   *pebble.DB
 	lock *pebble.Lock
 }
 
@@ -39,7 +39,7 @@ func OpenReader(dir string) (*Reader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("store: %s: %w", dir, errors.Join(err, lock.Close()))
 	}
-	return &Reader{s: Store{dir: dir, db: db}, lock: lock}, nil
+	return &Reader{db: db, lock: lock}, nil
 }
 
 // openToRead checks and opens a store of any known format. It writes nothing, and takes no lock.
@@ -86,12 +86,12 @@ func corrupt(err error) error {
 
 // Close closes the store.
 func (r *Reader) Close() error {
-	return errors.Join(r.s.db.Close(), r.lock.Close())
+	return errors.Join(r.db.Close(), r.lock.Close())
 }
 
 // release closes the store but keeps its lock. The caller must close the lock.
 func (r *Reader) release() (*pebble.Lock, error) {
-	if err := r.s.db.Close(); err != nil {
+	if err := r.db.Close(); err != nil {
 		return nil, errors.Join(err, r.lock.Close())
 	}
 	return r.lock, nil
@@ -100,7 +100,7 @@ func (r *Reader) release() (*pebble.Lock, error) {
 // empty reports whether the store has no session, no retained message and no value.
 func (r *Reader) empty() (bool, error) {
 	for _, kind := range [...]byte{kindSession, kindRetained, kindValue} {
-		c, err := newCursor(r.s.db, kind)
+		c, err := newCursor(r.db, kind)
 		if err != nil {
 			return false, err
 		}
@@ -131,7 +131,7 @@ func (s *Stored) end(now time.Time) {
 
 // Sessions calls fn for each session.
 func (r *Reader) Sessions(fn func(*Stored) error) error {
-	return each(r.s.db, kindSession, func(key, value []byte) error {
+	return each(r.db, kindSession, func(key, value []byte) error {
 		sess, err := decodeSession(refOf(key), value)
 		if err != nil {
 			return err
@@ -181,7 +181,7 @@ func (r *Reader) fill(s *Stored) error {
 // sent returns the ordinal up to which a session's queue was sent.
 func (r *Reader) sent(ref store.Ref) (uint64, error) {
 	key := refKey(nil, kindProgress, ref)
-	v, err := get(r.s.db, key)
+	v, err := get(r.db, key)
 	if err != nil || v == nil {
 		return 0, err
 	}
@@ -194,7 +194,7 @@ func (r *Reader) sent(ref store.Ref) (uint64, error) {
 
 // of calls fn for each key of a kind that belongs to a session.
 func (r *Reader) of(kind byte, ref store.Ref, fn func(key, value []byte) error) error {
-	c, err := newCursor(r.s.db, kind)
+	c, err := newCursor(r.db, kind)
 	if err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ func (r *Reader) Queue(ref store.Ref, fn func(*store.Delivery) error) error {
 	}
 	w := &window{ref: ref}
 	for after := uint64(0); after < math.MaxUint64; {
-		entries, end, err := r.s.readEntries(ref, after, math.MaxUint64, windowMessages())
+		entries, end, err := readEntries(r.db, ref, after, math.MaxUint64, windowMessages())
 		if err != nil {
 			return err
 		}
@@ -231,7 +231,7 @@ func (r *Reader) Queue(ref store.Ref, fn func(*store.Delivery) error) error {
 
 // Retained calls fn for each retained message, in the order of the topics.
 func (r *Reader) Retained(fn func(*store.Message) error) error {
-	return inOrder(r.s.db, kindRetained, nil, nil, func(topic, value []byte) error {
+	return inOrder(r.db, kindRetained, nil, nil, func(topic, value []byte) error {
 		m, err := wire.DecodeMessage(value)
 		if err != nil {
 			return damaged(topic, err)

@@ -66,7 +66,7 @@ func (s *Store) exchange(n byte, replace func() error) error {
 		return err
 	}
 	s.countBodies(then, wholeShard(n))
-	if err := s.readLengths(n); err != nil {
+	if err := s.machine.lengths.read(s.db, n, s.stop); err != nil {
 		return err
 	}
 	// after swap, so that shards that arrive together share a sync

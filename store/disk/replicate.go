@@ -346,7 +346,7 @@ func (s *Store) feed(c *change) error {
 		return err
 	}
 	for i := range c.sessions {
-		if err = s.stopped(); err != nil {
+		if err = stopped(s.stop); err != nil {
 			break
 		}
 		out := &c.sessions[i]
@@ -363,9 +363,9 @@ func (s *Store) feed(c *change) error {
 		return err
 	}
 	var retained []*store.Message
-	err = s.feedRetained(c.shard, &store.Recovery{Retained: func(m *store.Message) error {
+	err = feedRetained(s.db, c.shard, &store.Recovery{Retained: func(m *store.Message) error {
 		retained = append(retained, m)
-		return s.stopped()
+		return stopped(s.stop)
 	}})
 	if err != nil {
 		return err
@@ -373,5 +373,5 @@ func (s *Store) feed(c *change) error {
 	if r.RetainedOf != nil {
 		r.RetainedOf(c.shard, retained)
 	}
-	return s.feedParcels(c.shard, r)
+	return feedParcels(s.db, c.shard, r)
 }

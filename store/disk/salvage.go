@@ -112,7 +112,7 @@ func (s *Salvaged) copy(from, to string, o NewFolder) (err error) {
 		}
 		return s.copy(converted, to, o)
 	}
-	c := &salvager{Salvaged: s, importer: new(importer), r: &Reader{s: Store{db: db}}}
+	c := &salvager{Salvaged: s, importer: new(importer), r: &Reader{db: db}}
 	return c.create(vfs.Default, to, o.Sync, measure(vfs.Default, to).memTableSize(), c.copyAll)
 }
 
@@ -149,7 +149,7 @@ func (s *Salvaged) lose(n int, text string, args ...any) {
 }
 
 func (c *salvager) copyAll() error {
-	db := c.r.s.db
+	db := c.r.db
 	// An ended session whose deletion is lost may be there beside the next one of its client.
 	newest, known := make(map[string]store.Ref), make(map[store.Ref]bool)
 	err := each(db, kindSession, func(key, value []byte) error {
@@ -209,7 +209,7 @@ func (c *salvager) copySession(s *Stored) error {
 	err = c.r.of(kindEntry, s.Ref, func(key, value []byte) error {
 		e, err := decodeEntry(s.Ref, ordinalOf(key), value, true)
 		if err == nil && e.body != 0 {
-			e.message, err = readBody(c.r.s.db, e.body)
+			e.message, err = readBody(c.r.db, e.body)
 		}
 		if errors.Is(err, pebble.ErrNotFound) {
 			lost++
@@ -219,7 +219,7 @@ func (c *salvager) copySession(s *Stored) error {
 		return err
 	})
 	if err == nil && len(entries) > 0 {
-		err = c.r.s.readReleased(s.Ref, entries)
+		err = readReleased(c.r.db, s.Ref, entries)
 	}
 	for _, e := range entries {
 		if e.state == store.Released { // in case the record of what was sent is lost

@@ -110,15 +110,15 @@ func (s *Store) loadShard(n byte, r *store.Recovery) error {
 	if err := s.loadSources(n); err != nil {
 		return err
 	}
-	return errors.Join(s.feedRetained(n, r), s.feedParcels(n, r))
+	return errors.Join(feedRetained(s.db, n, r), feedParcels(s.db, n, r))
 }
 
 // feedParcels gives what the outbox of a shard has to the Recovery.
-func (s *Store) feedParcels(n byte, r *store.Recovery) error {
+func feedParcels(db *pebble.DB, n byte, r *store.Recovery) error {
 	if r.Parcel == nil {
 		return nil
 	}
-	return eachOf(s.db, n, kindParcel, func(key, value []byte) error {
+	return eachOf(db, n, kindParcel, func(key, value []byte) error {
 		if len(key) != headSize+8 {
 			return wire.ErrMalformed
 		}
@@ -127,11 +127,11 @@ func (s *Store) feedParcels(n byte, r *store.Recovery) error {
 }
 
 // feedRetained gives the retained messages of a shard to the Recovery.
-func (s *Store) feedRetained(n byte, r *store.Recovery) error {
+func feedRetained(db *pebble.DB, n byte, r *store.Recovery) error {
 	if r.Retained == nil {
 		return nil
 	}
-	return eachOf(s.db, n, kindRetained, func(_, value []byte) error {
+	return eachOf(db, n, kindRetained, func(_, value []byte) error {
 		m, err := wire.DecodeMessage(value)
 		if err != nil {
 			return err

@@ -217,7 +217,7 @@ func (u *upgrade) content(old *pebble.DB, l layout) (*Content, error) {
 	if l.mixed {
 		return u.unmix(old)
 	}
-	return (&Reader{s: Store{db: old}}).content()
+	return (&Reader{db: old}).content()
 }
 
 // progressEvery is the time between two lines about the progress of an upgrade.
@@ -248,7 +248,7 @@ func (u *upgrade) compare(folder string, want Counts) error {
 		err = fmt.Errorf("the new store has %+v, and the old one %+v", got, want)
 	}
 	if err == nil {
-		err = (&Reader{s: Store{db: db}}).verify()
+		err = (&Reader{db: db}).verify()
 	}
 	return errors.Join(err, db.Close())
 }

@@ -63,7 +63,7 @@ func (s *Store) Scan(r store.Range, fn func(key string, data []byte) bool) error
 		return err
 	}
 	defer s.inUse.RUnlock()
-	err := s.scan(r, fn)
+	err := scanValues(s.db, s.stop, r, fn)
 	if errors.Is(err, errStopped) {
 		return store.ErrClosed
 	}
@@ -71,12 +71,15 @@ func (s *Store) Scan(r store.Range, fn func(key string, data []byte) bool) error
 	return err
 }
 
-func (s *Store) scan(r store.Range, fn func(key string, data []byte) bool) error {
+// scanValues calls fn for the values of a range in the order of their keys, until it returns false.
+func scanValues(
+	db *pebble.DB, stop <-chan struct{}, r store.Range, fn func(key string, data []byte) bool,
+) error {
 	beforeKey := len(valueKey(nil, 0, r.Table, "")) - headSize
 	begin := valueKey(nil, 0, r.Table, r.Prefix)[headSize:]
 	from := valueKey(nil, 0, r.Table, r.After+"\x00")[headSize:]
-	err := inOrder(s.db, kindValue, begin, from, func(key, data []byte) error {
-		if err := s.stopped(); err != nil {
+	err := inOrder(db, kindValue, begin, from, func(key, data []byte) error {
+		if err := stopped(stop); err != nil {
 			return err
 		}
 		if !fn(string(key[beforeKey:]), bytes.Clone(data)) {
@@ -103,7 +106,7 @@ func (s *Store) ValueSizes(
 	if err != nil {
 		return err
 	}
-	for c.valid && s.stopped() == nil {
+	for c.valid && stopped(s.stop) == nil {
 		v, err := decodeValue(c.it.Key()[headSize:], nil)
 		if err != nil {
 			return errors.Join(damaged(c.it.Key(), err), c.close())
@@ -116,7 +119,7 @@ func (s *Store) ValueSizes(
 			c.seek(valueKey(nil, shard, v.Table, max("\xff", v.Key+"\x00")))
 		}
 	}
-	return errors.Join(s.stopped(), c.close())
+	return errors.Join(stopped(s.stop), c.close())
 }
 
 // Tables has a check for the values of some tables, by the name of the table. An error refuses the
@@ -127,10 +130,9 @@ func (t Tables) check(db *pebble.DB, l layout) error {
 	if l.version < hashFormat { // no later release writes there
 		return nil
 	}
-	s := &Store{db: db}
 	for _, table := range slices.Sorted(maps.Keys(t)) {
 		var wrong error
-		err := s.scan(store.Range{Table: table}, func(key string, data []byte) bool {
+		err := scanValues(db, nil, store.Range{Table: table}, func(key string, data []byte) bool {
 			if err := t[table](data); err != nil {
 				wrong = fmt.Errorf("%q in the table %s: %w", key, table, err)
 			}
@@ -149,7 +151,7 @@ var errEnough = errors.New("enough")
 // Values calls fn for each value of each table. The values of a table are in the order of their
 // keys.
 func (r *Reader) Values(fn func(*store.Value) error) error {
-	return inOrder(r.s.db, kindValue, nil, nil, func(key, data []byte) error {
+	return inOrder(r.db, kindValue, nil, nil, func(key, data []byte) error {
 		v, err := decodeValue(key, data)
 		if err != nil {
 			return damaged(key, err)
