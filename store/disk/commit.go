@@ -161,9 +161,9 @@ func (s *Store) write(g *group) error {
 			*w = work{}
 			s.proposeAttach(g, a)
 		case w.tx != nil:
-			err = s.execute(g, w.tx.Commands, w.tx.Wait, false)
+			err = s.machine.execute(g, w.tx.Commands, w.tx.Wait, false)
 		case w.attach != nil:
-			err = s.applyAttach(g, w.attach)
+			err = s.machine.applyAttach(g, w.attach)
 		default:
 			err = w.apply(g)
 		}
@@ -234,12 +234,12 @@ func (s *Store) between(fn func(g *group) error) <-chan error {
 }
 
 // applyAttach gives the session to the caller, as the request says.
-func (s *Store) applyAttach(g *group, a *attach) error {
+func (m *machine) applyAttach(g *group, a *attach) error {
 	if a.ctx.Err() != nil {
 		a.late = context.Cause(a.ctx)
 		return nil
 	}
-	sess, err := s.machine.attach(g, &a.Attach, &a.at)
+	sess, err := m.attach(g, &a.Attach, &a.at)
 	if sess == nil || err != nil {
 		return err
 	}
@@ -257,7 +257,7 @@ func (s *Store) applyAttach(g *group, a *attach) error {
 
 // execute applies the commands of a transaction. wait says that somebody waits until they are
 // durable. resolved says that the commands are complete: see resolve.
-func (s *Store) execute(g *group, cs []store.Command, wait, resolved bool) error {
+func (m *machine) execute(g *group, cs []store.Command, wait, resolved bool) error {
 	for i := 0; i < len(cs); i++ {
 		c := &cs[i]
 		var err error
@@ -266,21 +266,21 @@ func (s *Store) execute(g *group, cs []store.Command, wait, resolved bool) error
 			continue
 		case c.Op == store.Enqueue:
 			var n int
-			n, err = s.machine.enqueue(g, cs[i:])
+			n, err = m.enqueue(g, cs[i:])
 			i += n - 1
 		case c.Op == store.Once:
-			err = s.machine.once(g.batch, cs[i:])
+			err = m.once(g.batch, cs[i:])
 		case c.Op == store.Put && i > 0 && cs[i-1].Op == store.Retain:
-			err = s.machine.putBesideRetained(g.batch, c)
+			err = m.putBesideRetained(g.batch, c)
 		case !resolved && resolves(c.Op):
 			var changes bool
-			if changes, err = s.resolve(c); err == nil && !changes {
+			if changes, err = m.resolve(c); err == nil && !changes {
 				continue
 			}
 			fallthrough
 		default:
 			if err == nil {
-				err = s.machine.apply(g, c)
+				err = m.apply(g, c)
 			}
 		}
 		if err != nil {

@@ -276,7 +276,7 @@ func Open(dir string, o Options) (*Store, error) {
 		memory = cmp.Or(memory, min(resources.Plenty, resources.Available()))
 	}
 	s.db, err = s.spool.OpenDB(dir, library, memory, s.fail)
-	s.machine.db = s.db
+	s.machine.db, s.machine.isReplicated = s.db, o.Replicator != nil
 	if err == nil {
 		err = s.begin(l)
 	}
@@ -322,7 +322,7 @@ func (s *Store) Start(wake func([]any), r store.Recovery) error {
 	if s.o.Replicator != nil {
 		r = store.Recovery{} // the broker gets a shard when this process owns it
 	}
-	if err := s.load(&r); err != nil {
+	if err := s.machine.loadAll(&r); err != nil {
 		return fmt.Errorf("store: %s: %w", s.dir, err)
 	}
 	m := &s.machine

@@ -20,7 +20,9 @@ import (
 // Two things may differ between processes with the same shard: how much the cleaner has already
 // deleted of sessions that have ended, and whether a body is deleted that no queue needs any more.
 type machine struct {
-	db       *pebble.DB
+	db           *pebble.DB
+	isReplicated bool // A Replicator decides who owns a shard.
+
 	shards   [store.Shards]shard
 	changed  []byte // the shards whose states the group has changed
 	bodies   bodies
@@ -119,7 +121,7 @@ func (m *machine) writeSession(b *pebble.Batch, sess *session) error {
 }
 
 // apply applies one command that is not Enqueue. The command says all that is needed: see
-// Store.resolve.
+// resolve.
 func (m *machine) apply(g *group, c *store.Command) error {
 	b, key := g.batch, m.scratch[0]
 	switch c.Op {

@@ -60,7 +60,7 @@ func (s *Store) proposeTx(g *group, tx *store.Tx) error {
 			continue
 		}
 		if resolves(c.Op) {
-			if changes, err := s.resolve(c); err != nil {
+			if changes, err := s.machine.resolve(c); err != nil {
 				return err
 			} else if !changes {
 				continue

@@ -101,7 +101,7 @@ func (s *Store) swap(n byte, replace func() error) (then *pebble.Snapshot, err e
 		s.machine.lengths.forget(n)
 		s.machine.bodies.older[n] = st.counter
 		s.applied[n].Store(st.index)
-		return s.loadShard(n, &store.Recovery{})
+		return s.machine.loadShard(n, &store.Recovery{})
 	})
 	if err != nil {
 		return nil, err

@@ -150,13 +150,13 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 // applyOwn applies a unit that this process has proposed.
 func (s *Store) applyOwn(g *group, u *unit) error {
 	if u.attach != nil {
-		err := s.applyAttach(g, u.attach)
+		err := s.machine.applyAttach(g, u.attach)
 		if err == nil {
 			g.works = append(g.works, work{attach: u.attach})
 		}
 		return err
 	}
-	if err := s.execute(g, u.commands, false, true); err != nil {
+	if err := s.machine.execute(g, u.commands, false, true); err != nil {
 		return err
 	}
 	for i, at := range u.at {
@@ -200,7 +200,7 @@ func (s *Store) applyUnits(g *group, d *wire.Decoder, size int, wasOwn bool) err
 				return unreadable(at, err)
 			}
 			used = max(used, len(cs))
-			if err := s.execute(g, cs, false, true); err != nil {
+			if err := s.machine.execute(g, cs, false, true); err != nil {
 				return err
 			}
 			if wasOwn {

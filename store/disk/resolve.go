@@ -1,16 +1,14 @@
 package disk
 
-import (
-	"github.com/uniomq/unio/store"
-)
+import "github.com/uniomq/unio/store"
 
 // resolve completes a command about a delivery with what the owner's window knows, or else the
 // disk. So the machine can apply the command without reading, and gives the same result everywhere.
 // resolve also changes the window as the command says. It returns false if the command would change
 // nothing, for example because the delivery is settled already.
-func (s *Store) resolve(c *store.Command) (bool, error) {
+func (m *machine) resolve(c *store.Command) (bool, error) {
 	var w *window
-	if sess := s.machine.session(c.Ref); sess != nil {
+	if sess := m.session(c.Ref); sess != nil {
 		w = sess.window
 	} else if c.Op != store.Forget { // which is for deliveries of ended sessions
 		return false, nil
@@ -21,7 +19,7 @@ func (s *Store) resolve(c *store.Command) (bool, error) {
 		}
 	}
 	var e entry
-	found, err := s.lookup(c.Ref, c.Ordinal, &e)
+	found, err := m.lookup(c.Ref, c.Ordinal, &e)
 	if err != nil || !found {
 		return false, err
 	}
@@ -88,19 +86,19 @@ func (w *window) take(c *store.Command, e *entry) bool {
 }
 
 // lookup reads an unsettled delivery from the disk, without its message.
-func (s *Store) lookup(ref store.Ref, ordinal uint64, e *entry) (found bool, err error) {
-	if found, known := s.machine.cache.lookup(s.machine.session(ref), ordinal, e); known {
+func (m *machine) lookup(ref store.Ref, ordinal uint64, e *entry) (found bool, err error) {
+	if found, known := m.cache.lookup(m.session(ref), ordinal, e); known {
 		return found, nil
 	}
 	key := entryKey(nil, kindEntry, ref, ordinal)
-	v, err := get(s.db, key)
+	v, err := get(m.db, key)
 	if err != nil || v == nil {
 		return false, err
 	}
 	if *e, err = decodeEntry(ref, ordinal, v, false); err != nil {
 		return false, damaged(key, err)
 	}
-	v, err = get(s.db, entryKey(nil, kindReleased, ref, ordinal))
+	v, err = get(m.db, entryKey(nil, kindReleased, ref, ordinal))
 	if v != nil {
 		e.state = store.Released
 	}

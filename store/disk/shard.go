@@ -70,8 +70,8 @@ func (sh *shard) remove(sess *session) {
 	}
 }
 
-// load reads all shards, as many at once as there are processors.
-func (s *Store) load(r *store.Recovery) error {
+// loadAll reads all shards, as many at once as there are processors.
+func (m *machine) loadAll(r *store.Recovery) error {
 	var (
 		next   atomic.Int32
 		failed atomic.Bool
@@ -85,7 +85,7 @@ func (s *Store) load(r *store.Recovery) error {
 				if n >= store.Shards {
 					return
 				}
-				if errs[i] = s.loadShard(byte(n), r); errs[i] != nil {
+				if errs[i] = m.loadShard(byte(n), r); errs[i] != nil {
 					failed.Store(true)
 				}
 			}
@@ -96,21 +96,21 @@ func (s *Store) load(r *store.Recovery) error {
 }
 
 // loadShard reads the sessions of a shard, with their subscriptions, and its retained messages.
-func (s *Store) loadShard(n byte, r *store.Recovery) error {
-	sh := &s.machine.shards[n]
+func (m *machine) loadShard(n byte, r *store.Recovery) error {
+	sh := &m.shards[n]
 	sh.byKey, sh.byRef = make(map[string]*session), make(map[store.Ref]*session)
 	if sh.state.counter > 0 {
-		if s.o.Replicator == nil { // this process is the owner, and begins a new epoch
+		if !m.isReplicated { // this process is the owner, and begins a new epoch
 			sh.state.epoch, sh.state.since = sh.state.epoch+1, r.Now
 		}
-		if err := s.loadSessions(n, r); err != nil {
+		if err := m.loadSessions(n, r); err != nil {
 			return err
 		}
 	}
-	if err := s.loadSources(n); err != nil {
+	if err := m.loadSources(n); err != nil {
 		return err
 	}
-	return errors.Join(feedRetained(s.db, n, r), feedParcels(s.db, n, r))
+	return errors.Join(feedRetained(m.db, n, r), feedParcels(m.db, n, r))
 }
 
 // feedParcels gives what the outbox of a shard has to the Recovery.
@@ -141,9 +141,9 @@ func feedRetained(db *pebble.DB, n byte, r *store.Recovery) error {
 }
 
 // loadSources reads what store.Once has seen.
-func (s *Store) loadSources(n byte) error {
-	sh := &s.machine.shards[n]
-	return eachOf(s.db, n, kindSource, func(key, value []byte) error {
+func (m *machine) loadSources(n byte) error {
+	sh := &m.shards[n]
+	return eachOf(m.db, n, kindSource, func(key, value []byte) error {
 		if len(key) != headSize+8 {
 			return wire.ErrMalformed
 		}
@@ -156,17 +156,17 @@ func (s *Store) loadSources(n byte) error {
 	})
 }
 
-func (s *Store) loadSessions(n byte, r *store.Recovery) error {
-	sh := &s.machine.shards[n]
-	sessions, err := newShardCursor(s.db, n, kindSession)
+func (m *machine) loadSessions(n byte, r *store.Recovery) error {
+	sh := &m.shards[n]
+	sessions, err := newShardCursor(m.db, n, kindSession)
 	if err != nil {
 		return err
 	}
-	subscriptions, err := newShardCursor(s.db, n, kindSubscription)
+	subscriptions, err := newShardCursor(m.db, n, kindSubscription)
 	if err != nil {
 		return errors.Join(err, sessions.close())
 	}
-	received, err := newShardCursor(s.db, n, kindReceived)
+	received, err := newShardCursor(m.db, n, kindReceived)
 	if err != nil {
 		return errors.Join(err, sessions.close(), subscriptions.close())
 	}
