@@ -126,7 +126,7 @@ func (s *Store) commitAll() {
 		s.machine.cache.stored()
 		if unchecked += g.size; unchecked > int(s.o.Reserve/8) {
 			unchecked = 0
-			s.checkSpace()
+			s.space.check()
 		}
 		if g.garbage {
 			s.wakeCleaner()

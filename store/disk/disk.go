@@ -181,8 +181,7 @@ type Store struct {
 
 	spool   *spool.FS // below fs
 	lazy    lazyWrites
-	full    atomic.Bool
-	free    atomic.Uint64 // bytes on the volume, at the last look
+	space   spaceMonitor
 	failure atomic.Pointer[error]
 	damaged atomic.Pointer[error] // see Damaged
 
@@ -237,6 +236,7 @@ func Open(dir string, o Options) (*Store, error) {
 		limit := batchLimit(resources.Memory(o.MemoryLimit))
 		s.machine.aheadFrom = sizes.Choose("batch of the store", limit, 64)
 	}
+	s.space = spaceMonitor{fs: s.fs, dir: dir, reserve: o.Reserve, log: o.Log}
 	s.lazy.init(o.LazySync)
 	s.windows.init()
 	s.work.Init()
@@ -343,7 +343,7 @@ func (s *Store) Start(wake func([]any), r store.Recovery) error {
 			s.fail(s.machine.lengths.read(s.db, byte(n), s.stop))
 		}
 	})
-	s.checkSpace()
+	s.space.check()
 	s.tasks.Add(2)
 	go s.commitAll()
 	go s.completeAll()
@@ -353,7 +353,7 @@ func (s *Store) Start(wake func([]any), r store.Recovery) error {
 	s.helpers.Go(s.clean)
 	s.helpers.Go(s.reclaimAll)
 	s.helpers.Go(s.watch)
-	s.helpers.Go(s.guard)
+	s.helpers.Go(func() { s.watchdog.run(diskTimeout(s.o.Replicator), s.stop, s.log, s.dir) })
 	s.wakeCleaner() // for what was left before the start
 	if s.o.Replicator != nil {
 		s.helpers.Go(s.follow)
@@ -412,7 +412,7 @@ func (s *Store) failed() error {
 }
 
 // Full implements store.Store.
-func (s *Store) Full() bool { return s.full.Load() || s.Stalled() != nil }
+func (s *Store) Full() bool { return s.space.full.Load() || s.Stalled() != nil }
 
 // Stats has the numbers of a store. The first three count from when it was opened.
 type Stats struct {
@@ -439,7 +439,7 @@ func (s *Store) readStats() Stats {
 	return Stats{
 		Syncs: s.fs.syncs.Load(), BytesLogged: m.WAL.BytesWritten,
 		BytesWritten: m.WAL.BytesWritten + total.TableBytesFlushed + total.TableBytesCompacted,
-		Size:         m.DiskSpaceUsage(), Free: s.free.Load(),
+		Size:         m.DiskSpaceUsage(), Free: s.space.free.Load(),
 	}
 }
 

@@ -175,7 +175,7 @@ func (s *Store) watch() {
 			space.Reset(clock.UntilSecond())
 			s.watchdog.begin(watching)
 			s.touchFolder()
-			s.checkSpace()
+			s.space.check()
 			flushed = s.flushWhileFull(flushed)
 			s.wakeReclaimer(&trigger)
 			s.syncDeferred()

@@ -91,7 +91,7 @@ func (s *Store) minGain() int64 { return int64(min(s.o.Reserve/64, 1<<20)) }
 // wakeReclaimer is called once a second.
 func (s *Store) wakeReclaimer(t *reclaimTrigger) {
 	shrunk := s.machine.shrunk.total()
-	if !t.isDue(shrunk, s.full.Load()) || shrunk < s.minGain() && s.isSurveyed.Load() {
+	if !t.isDue(shrunk, s.space.full.Load()) || shrunk < s.minGain() && s.isSurveyed.Load() {
 		return
 	}
 	select {
@@ -144,7 +144,7 @@ func (s *Store) reclaim(ctx context.Context) error {
 		return err
 	}
 	rule := reclaimRule{ratio: rewriteRatio, minGain: s.minGain(), maxSize: int64(s.o.Reserve / 2)}
-	if s.full.Load() {
+	if s.space.full.Load() {
 		rule.ratio = fullRewriteRatio
 	}
 	for _, r := range rule.choose(shards) {

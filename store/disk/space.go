@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -85,49 +87,60 @@ func (v volume) full(reserve uint64) error {
 
 func megabytes(n uint64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
-// checkSpace compares the free space with the reserve. The store is full when less than the reserve
+// spaceMonitor decides whether the volume of a store is full. Any goroutine may use it.
+type spaceMonitor struct {
+	fs      vfs.FS
+	dir     string
+	reserve uint64 // So many bytes must stay free.
+	log     *slog.Logger
+
+	full atomic.Bool
+	free atomic.Uint64 // The volume had so many bytes free at the last check.
+}
+
+// check compares the free space with the reserve. The store is full when less than the reserve
 // is free. It has room again only when a quarter more than the reserve is free. So a disk near the
 // limit does not change the state all the time.
-func (s *Store) checkSpace() {
-	v := measure(s.fs, s.dir)
+func (m *spaceMonitor) check() {
+	v := measure(m.fs, m.dir)
 	if v == (volume{}) {
 		return // if the disk is full, a write will fail
 	}
-	s.free.Store(v.free)
-	full := s.full.Load()
+	m.free.Store(v.free)
+	full := m.full.Load()
 	switch {
-	case !full && v.free < s.o.Reserve:
-		s.full.Store(true)
-		s.log.Error(fmt.Sprintf("store: %s: the disk is full: %v. New sessions, and messages that "+
+	case !full && v.free < m.reserve:
+		m.full.Store(true)
+		m.log.Error(fmt.Sprintf("store: %s: the disk is full: %v. New sessions, and messages that "+
 			"must be stored, are refused until %s are free.",
-			s.dir, v.full(s.o.Reserve), megabytes(s.enough())))
-	case full && v.free >= s.enough():
-		s.full.Store(false)
-		s.log.Warn(fmt.Sprintf("store: %s: the disk has space again: %s are free.",
-			s.dir, megabytes(v.free)))
+			m.dir, v.full(m.reserve), megabytes(m.enough())))
+	case full && v.free >= m.enough():
+		m.full.Store(false)
+		m.log.Warn(fmt.Sprintf("store: %s: the disk has space again: %s are free.",
+			m.dir, megabytes(v.free)))
 	}
 }
 
 // Space returns the free bytes of the volume at the last look, and those below which the store is
 // full. ok is false if the volume does not tell.
 func (s *Store) Space() (free, reserve uint64, ok bool) {
-	free = s.free.Load()
-	return free, s.o.Reserve, free > 0 || s.full.Load()
+	free = s.space.free.Load()
+	return free, s.o.Reserve, free > 0 || s.space.full.Load()
 }
 
 // enough returns the free space with which a full store has room again.
-func (s *Store) enough() uint64 { return s.o.Reserve + s.o.Reserve/4 }
+func (m *spaceMonitor) enough() uint64 { return m.reserve + m.reserve/4 }
 
 // flushWhileFull frees the room of the log, and of deleted messages that are only there. Pebble
 // does this when the memory table is full, which would take too long, because hardly anything is
 // written to a full store. flushed is what the last call returned: the size of all logs then.
 func (s *Store) flushWhileFull(flushed uint64) uint64 {
-	if !s.full.Load() || s.failed() != nil {
+	if !s.space.full.Load() || s.failed() != nil {
 		return flushed
 	}
 	m := s.db.Metrics()
 	// A flush needs room itself. And if compactions lack room, many flushes stop all writes.
-	if m.WAL.BytesIn == flushed || s.Stalled() != nil || s.free.Load() < m.WAL.Size ||
+	if m.WAL.BytesIn == flushed || s.Stalled() != nil || s.space.free.Load() < m.WAL.Size ||
 		m.Levels[0].Sublevels >= maxSublevels {
 		return flushed
 	}

@@ -26,7 +26,7 @@ func (s *Store) surveyIfDue(ctx context.Context) error {
 	}
 	m := s.db.Metrics()
 	size, garbage := m.Total().TablesSize, int64(m.Table.Garbage.PointDeletionsBytesEstimate)
-	if size > smallTables && !s.full.Load() && garbage*rewriteRatio < size-garbage {
+	if size > smallTables && !s.space.full.Load() && garbage*rewriteRatio < size-garbage {
 		return nil
 	}
 	for n := range store.Shards {

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"log/slog"
 	"os"
 	"sync/atomic"
 	"time"
@@ -11,11 +12,19 @@ import (
 // A disk that hangs returns no error, so the watchdog looks at how long the store waits for it. It
 // counts its own ticks, so a pause of the whole process is not blamed on the disk.
 
-// defaultPatience is how long one step may wait for the disk.
-const defaultPatience = 7 * time.Second
+// defaultDiskTimeout is how long one step may wait for the disk.
+const defaultDiskTimeout = 7 * time.Second
 
 // patientReplicator is a Replicator whose cluster has its own limit for that.
 type patientReplicator interface{ DiskPatience() time.Duration }
+
+// diskTimeout returns how long one step may wait for the disk. r may be nil.
+func diskTimeout(r Replicator) time.Duration {
+	if r, ok := r.(patientReplicator); ok {
+		return r.DiskPatience()
+	}
+	return defaultDiskTimeout
+}
 
 // overdueError is an os.ErrDeadlineExceeded.
 type overdueError struct{}
@@ -48,12 +57,12 @@ func (w *watchdog) begin(s step) { w.began[s].Store(w.ticks.Load() + 1) }
 
 func (w *watchdog) end(s step) { w.began[s].Store(0) }
 
-// tick counts a second, and reports whether a step has taken longer than patience.
-func (w *watchdog) tick(patience time.Duration) bool {
+// tick counts a second, and reports whether a step has taken longer than timeout.
+func (w *watchdog) tick(timeout time.Duration) bool {
 	now := w.ticks.Add(1)
 	for i := range w.began {
 		began := w.began[i].Load()
-		if began != 0 && time.Duration(now-began)*time.Second >= patience {
+		if began != 0 && time.Duration(now-began)*time.Second >= timeout {
 			return true
 		}
 	}
@@ -64,28 +73,24 @@ func (w *watchdog) tick(patience time.Duration) bool {
 // does not exist. So a store that is idle also waits for a file system that is frozen.
 func (s *Store) touchFolder() { _ = s.o.FS.Remove(s.o.FS.PathJoin(s.dir, "no-such-file")) }
 
-// guard is the goroutine of the watchdog. It never touches the disk.
-func (s *Store) guard() {
-	patience := defaultPatience
-	if r, ok := s.o.Replicator.(patientReplicator); ok {
-		patience = r.DiskPatience()
-	}
+// run is the goroutine of the watchdog. It never touches the disk.
+func (w *watchdog) run(timeout time.Duration, stop <-chan struct{}, log *slog.Logger, dir string) {
 	beat := time.NewTimer(clock.UntilSecond())
 	defer beat.Stop()
 	for {
 		select {
 		case <-beat.C:
 			beat.Reset(clock.UntilSecond())
-		case <-s.stop:
+		case <-stop:
 			return
 		}
-		switch isOverdue := s.watchdog.tick(patience); {
-		case s.watchdog.isOverdue.Swap(isOverdue) == isOverdue:
+		switch isOverdue := w.tick(timeout); {
+		case w.isOverdue.Swap(isOverdue) == isOverdue:
 		case isOverdue:
-			s.log.Error("store: " + s.dir + ": " + errOverdue.Error() +
+			log.Error("store: " + dir + ": " + errOverdue.Error() +
 				". Everything that needs the disk is refused until it responds.")
 		default:
-			s.log.Warn("store: " + s.dir + ": the disk responds again.")
+			log.Warn("store: " + dir + ": the disk responds again.")
 		}
 	}
 }
