@@ -2,6 +2,7 @@ package disk
 
 import (
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -16,25 +17,44 @@ func seconds(n uint32) time.Duration { return time.Duration(n) * time.Second }
 // cleanKeys is the largest number of keys that the cleaner deletes in one batch.
 func cleanKeys() int { return sizes.Choose("cleaned keys", 512, 1) }
 
-// wakeCleaner makes the cleaner look for keys of ended sessions.
-func (s *Store) wakeCleaner() {
+// cleaner deletes the keys that ended sessions have left. Their deliveries of shared subscriptions
+// are orphans, which it gives to the broker for other sessions.
+type cleaner struct {
+	db     *pebble.DB
+	stop   <-chan struct{}
+	shrunk *shrinkage
+	fail   func(error)
+	commit func(*store.Tx)
+	// dropBodies gets the number of deleted entries that have referred to each body.
+	dropBodies func(references map[store.Ref]int)
+	// handsOver reports whether the orphans of a shard are for this process, and not another one.
+	handsOver func(shard byte) bool
+	// orphaned is store.Recovery.Orphaned. If it is nil, orphans are deleted like other entries.
+	orphaned func(from store.Ref, orphans []store.Delivery, done func())
+
+	due chan struct{} // It has a value when an ended session may have left keys.
+	mu  sync.Mutex    // It is held for each step. Whoever replaces a shard holds it, too.
+}
+
+// wake makes the cleaner look for keys of ended sessions.
+func (c *cleaner) wake() {
 	select {
-	case s.garbage <- struct{}{}:
+	case c.due <- struct{}{}:
 	default:
 	}
 }
 
-// clean deletes the keys that ended sessions have left, in small steps. It needs no sync: if a step
+// run deletes the keys that ended sessions have left, in small steps. It needs no sync: if a step
 // is lost, the cleaner does it again.
-func (s *Store) clean() {
+func (c *cleaner) run() {
 	for {
 		select {
-		case <-s.garbage:
-		case <-s.stop:
+		case <-c.due:
+		case <-c.stop:
 			return
 		}
 		var all []remains
-		err := each(s.db, kindGarbage, func(key, value []byte) error {
+		err := each(c.db, kindGarbage, func(key, value []byte) error {
 			r := remains{ref: refOf(key)}
 			if len(value) > 0 { // older versions wrote no value
 				d := wire.Decoder{P: value}
@@ -47,14 +67,14 @@ func (s *Store) clean() {
 		})
 		for _, r := range all {
 			if err == nil {
-				err = s.cleanSession(&r)
+				err = c.cleanSession(&r)
 			}
 		}
 		if errors.Is(err, errStopped) {
 			return
 		}
 		if err != nil {
-			s.fail(err)
+			c.fail(err)
 			return
 		}
 	}
@@ -86,8 +106,8 @@ type remains struct {
 }
 
 // cleanSession deletes everything that one session has left.
-func (s *Store) cleanSession(r *remains) error {
-	v, err := get(s.db, refKey(nil, kindProgress, r.ref))
+func (c *cleaner) cleanSession(r *remains) error {
+	v, err := get(c.db, refKey(nil, kindProgress, r.ref))
 	if err != nil {
 		return err
 	}
@@ -100,9 +120,9 @@ func (s *Store) cleanSession(r *remains) error {
 	}
 	for _, kind := range ofSession {
 		for {
-			done, err := s.cleanSome(kind, r)
+			done, err := c.cleanSome(kind, r)
 			if err == nil {
-				err = s.handOver(r)
+				err = c.handOver(r)
 			}
 			if err != nil {
 				return err
@@ -115,28 +135,28 @@ func (s *Store) cleanSession(r *remains) error {
 			return nil
 		}
 	}
-	return s.db.Delete(refKey(nil, kindGarbage, r.ref), pebble.NoSync)
+	return c.db.Delete(refKey(nil, kindGarbage, r.ref), pebble.NoSync)
 }
 
 // handOver gives the orphans to Recovery.Orphaned. It waits until the broker has committed them for
 // other sessions.
-func (s *Store) handOver(r *remains) error {
+func (c *cleaner) handOver(r *remains) error {
 	if len(r.orphans) == 0 {
 		return nil
 	}
 	ds := r.orphans
 	r.orphans, r.bytes = nil, 0
 	given := make(chan struct{})
-	s.recovery.Orphaned(r.ref, ds, func() { close(given) })
+	c.orphaned(r.ref, ds, func() { close(given) })
 	select {
 	case <-given:
-	case <-s.stop:
+	case <-c.stop:
 		return errStopped
 	}
 	committed := make(chan error, 1) // gets the result when everything committed before is done
 	tx := &store.Tx{Done: func(err error) { committed <- err }}
 	tx.Unsend(r.ref.Shard(), 0) // there is no such parcel
-	s.Commit(tx)
+	c.commit(tx)
 	switch err := <-committed; {
 	case errors.Is(err, store.ErrNotOwner): // another process continues
 		r.kept = ds[len(ds)-1].Ordinal
@@ -148,19 +168,14 @@ func (s *Store) handOver(r *remains) error {
 	}
 }
 
-// handsOver reports whether this process gives the orphans of a shard to the broker.
-func (s *Store) handsOver(shard byte) bool {
-	return s.o.Replicator == nil || s.opened[shard].Load()
-}
-
 // orphan adds an entry of a shared subscription to the orphans.
-func (s *Store) orphan(r *remains, ordinal uint64, value []byte) error {
+func (c *cleaner) orphan(r *remains, ordinal uint64, value []byte) error {
 	e, err := decodeEntry(r.ref, ordinal, value, true)
 	if err != nil {
 		return err
 	}
 	if e.body != 0 {
-		if e.message, err = readBody(s.db, e.body); err != nil {
+		if e.message, err = readBody(c.db, e.body); err != nil {
 			return err
 		}
 	}
@@ -182,13 +197,13 @@ func (r *remains) from(kind byte) []byte {
 }
 
 // cleanSome deletes some keys of a kind, except those of orphans.
-func (s *Store) cleanSome(kind byte, r *remains) (done bool, err error) {
-	if err := stopped(s.stop); err != nil {
+func (c *cleaner) cleanSome(kind byte, r *remains) (done bool, err error) {
+	if err := stopped(c.stop); err != nil {
 		return false, err
 	}
-	s.cleaning.Lock()
-	defer s.cleaning.Unlock()
-	it, err := s.db.NewIter(&pebble.IterOptions{
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	it, err := c.db.NewIter(&pebble.IterOptions{
 		LowerBound: r.from(kind), UpperBound: refKey(nil, kind, r.ref+1),
 	})
 	if err != nil {
@@ -199,14 +214,14 @@ func (s *Store) cleanSome(kind byte, r *remains) (done bool, err error) {
 			err = closeErr
 		}
 	}()
-	b := s.db.NewBatch()
+	b := c.db.NewBatch()
 	shared := make(map[store.Ref]int)
 	more, deleted := it.First(), 0
 	for n := 0; more && n < cleanKeys() && r.bytes < windowBytes(); n++ {
 		if kind != kindEntry {
 			err = b.Delete(it.Key(), nil)
 		} else {
-			err = s.cleanEntry(b, r, it, shared)
+			err = c.cleanEntry(b, r, it, shared)
 		}
 		if err != nil {
 			return false, err
@@ -214,26 +229,19 @@ func (s *Store) cleanSome(kind byte, r *remains) (done bool, err error) {
 		deleted += len(it.Key()) + len(it.Value())
 		more = it.Next()
 	}
-	if err := s.db.Apply(b, pebble.NoSync); err != nil {
+	if err := c.db.Apply(b, pebble.NoSync); err != nil {
 		return false, err
 	}
-	s.machine.shrunk.deleted(r.ref.Shard(), int64(deleted))
+	c.shrunk.deleted(r.ref.Shard(), int64(deleted))
 	if len(shared) > 0 { // only now, because a body must be deleted after its last entry
-		s.work.Put(work{apply: func(g *group) error {
-			for id, n := range shared {
-				if err := s.machine.dropEndedBody(g.batch, id, n); err != nil {
-					return err
-				}
-			}
-			return nil
-		}})
+		c.dropBodies(shared)
 	}
 	return !more, nil
 }
 
 // cleanEntry deletes an entry and counts its reference to a body. If the entry came by a shared
 // subscription, it becomes an orphan instead.
-func (s *Store) cleanEntry(
+func (c *cleaner) cleanEntry(
 	b *pebble.Batch, r *remains, it *pebble.Iterator, shared map[store.Ref]int,
 ) error {
 	e, err := decodeEntry(r.ref, ordinalOf(it.Key()), it.Value(), false)
@@ -241,9 +249,9 @@ func (s *Store) cleanEntry(
 		return damaged(it.Key(), err)
 	}
 	switch {
-	case e.group == "" || s.recovery.Orphaned == nil:
-	case s.handsOver(r.ref.Shard()):
-		return s.orphan(r, e.ordinal, it.Value())
+	case e.group == "" || c.orphaned == nil:
+	case c.handsOver(r.ref.Shard()):
+		return c.orphan(r, e.ordinal, it.Value())
 	default:
 		r.kept = e.ordinal
 		return nil
@@ -252,4 +260,22 @@ func (s *Store) cleanEntry(
 		shared[e.body]++
 	}
 	return deleteEntry(b, r.ref, e.ordinal, e.state)
+}
+
+// handsOver reports whether this process gives the orphans of a shard to the broker.
+func (s *Store) handsOver(shard byte) bool {
+	return s.o.Replicator == nil || s.opened[shard].Load()
+}
+
+// dropEndedBodies has the committer remove so many references to each body, and delete the bodies
+// that have none left.
+func (s *Store) dropEndedBodies(references map[store.Ref]int) {
+	s.work.Put(work{apply: func(g *group) error {
+		for id, n := range references {
+			if err := s.machine.dropEndedBody(g.batch, id, n); err != nil {
+				return err
+			}
+		}
+		return nil
+	}})
 }

@@ -129,7 +129,7 @@ func (s *Store) commitAll() {
 			s.space.check()
 		}
 		if g.garbage {
-			s.wakeCleaner()
+			s.cleaner.wake()
 		}
 		s.groups <- g
 	}

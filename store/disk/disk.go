@@ -150,9 +150,6 @@ type Store struct {
 	proposedBytes int    // of the entries that have not come back
 	nextProposer  byte   // the shard whose large entries go first
 
-	// held for each step of the cleaner, and while a shard is replaced
-	cleaning sync.Mutex
-
 	windows  table
 	wake     func([]any)
 	recovery store.Recovery
@@ -165,11 +162,9 @@ type Store struct {
 	work     pipe.Pipe[work]             // to the committer
 	groups   chan *group                 // to the completer
 	reads    pipe.Pipe[read]             // to the readers
-	garbage  chan struct{}               // an ended session has left keys
 
-	// reclaimable wakes the reclaimer.
-	reclaimable chan struct{}
-	isSurveyed  atomic.Bool // The shrinkage includes what was deleted before the start.
+	cleaner   cleaner
+	reclaimer reclaimer
 
 	stop     chan struct{}
 	stopOnce sync.Once
@@ -221,9 +216,8 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	s := &Store{
 		o: o, dir: dir, log: o.Log, wake: func([]any) {},
-		groups: make(chan *group, pipeline), garbage: make(chan struct{}, 1),
-		stop: make(chan struct{}), counted: make(chan struct{}),
-		reclaimable: make(chan struct{}, 1),
+		groups: make(chan *group, pipeline),
+		stop:   make(chan struct{}), counted: make(chan struct{}),
 	}
 	s.fs = &syncFS{FS: o.FS, now: o.Sync == SyncAlways}
 	if o.Sync == SyncInterval && o.Interval > 0 {
@@ -287,7 +281,21 @@ func Open(dir string, o Options) (*Store, error) {
 		s.progress.Close()
 		return nil, fmt.Errorf("store: %s: %w", dir, errors.Join(err, s.lock.Close()))
 	}
+	s.connectParts()
 	return s, nil
+}
+
+// connectParts gives each part the open database, and what it needs of the others.
+func (s *Store) connectParts() {
+	s.cleaner = cleaner{
+		db: s.db, stop: s.stop, shrunk: &s.machine.shrunk, fail: s.fail, commit: s.Commit,
+		dropBodies: s.dropEndedBodies, handsOver: s.handsOver, due: make(chan struct{}, 1),
+	}
+	s.reclaimer = reclaimer{
+		db: s.db, dir: s.dir, reserve: s.o.Reserve, log: s.log, stop: s.stop,
+		shrunk: &s.machine.shrunk, isFull: s.space.full.Load, failed: s.failed, stalled: s.Stalled,
+		due: make(chan struct{}, 1),
+	}
 }
 
 // begin writes the format if the store lacks it, and reads the states of the shards.
@@ -318,7 +326,7 @@ func get(from pebble.Reader, key []byte) ([]byte, error) {
 
 // Start implements store.Store.
 func (s *Store) Start(wake func([]any), r store.Recovery) error {
-	s.wake, s.recovery = wake, r
+	s.wake, s.recovery, s.cleaner.orphaned = wake, r, r.Orphaned
 	if s.o.Replicator != nil {
 		r = store.Recovery{} // the broker gets a shard when this process owns it
 	}
@@ -350,11 +358,11 @@ func (s *Store) Start(wake func([]any), r store.Recovery) error {
 	for range readers {
 		s.helpers.Go(s.readAll)
 	}
-	s.helpers.Go(s.clean)
-	s.helpers.Go(s.reclaimAll)
+	s.helpers.Go(s.cleaner.run)
+	s.helpers.Go(s.reclaimer.run)
 	s.helpers.Go(s.watch)
 	s.helpers.Go(func() { s.watchdog.run(diskTimeout(s.o.Replicator), s.stop, s.log, s.dir) })
-	s.wakeCleaner() // for what was left before the start
+	s.cleaner.wake() // for what was left before the start
 	if s.o.Replicator != nil {
 		s.helpers.Go(s.follow)
 		s.helpers.Go(s.repeatAll)

@@ -166,7 +166,6 @@ func (s *Store) watch() {
 	var late <-chan time.Time // nil while there is nothing to sync
 	began := time.Now()
 	var flushed uint64
-	var trigger reclaimTrigger
 	defer s.watchdog.end(watching)
 	for {
 		s.watchdog.end(watching)
@@ -177,7 +176,7 @@ func (s *Store) watch() {
 			s.touchFolder()
 			s.space.check()
 			flushed = s.flushWhileFull(flushed)
-			s.wakeReclaimer(&trigger)
+			s.reclaimer.wakeIfDue()
 			s.syncDeferred()
 			s.syncLazy()
 		case <-s.fs.delayed:

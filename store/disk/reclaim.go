@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -64,7 +65,7 @@ func (m *machine) noteDeletion(key []byte) error {
 	return closer.Close()
 }
 
-// reclaimTrigger decides when the reclaimer has work. It belongs to Store.watch.
+// reclaimTrigger decides when the reclaimer has work.
 type reclaimTrigger struct {
 	last    int64 // This was the total shrinkage a second ago.
 	waited  int   // For so many seconds it has been growing.
@@ -85,45 +86,63 @@ func (t *reclaimTrigger) isDue(shrunk int64, isFull bool) bool {
 	return isDue
 }
 
-// minGain returns the least number of bytes for which a compaction is started.
-func (s *Store) minGain() int64 { return int64(min(s.o.Reserve/64, 1<<20)) }
+// reclaimer gives the disk space of deleted data back, by compactions.
+type reclaimer struct {
+	db      *pebble.DB
+	dir     string
+	reserve uint64 // This is Options.Reserve.
+	log     *slog.Logger
+	stop    <-chan struct{}
+	shrunk  *shrinkage
+	isFull  func() bool
+	// While one of these returns an error, no compaction begins.
+	failed, stalled func() error
 
-// wakeReclaimer is called once a second.
-func (s *Store) wakeReclaimer(t *reclaimTrigger) {
-	shrunk := s.machine.shrunk.total()
-	if !t.isDue(shrunk, s.space.full.Load()) || shrunk < s.minGain() && s.isSurveyed.Load() {
+	trigger    reclaimTrigger // Only wakeIfDue uses it.
+	due        chan struct{}  // It wakes run.
+	isSurveyed atomic.Bool    // The shrinkage includes what was deleted before the start.
+}
+
+// minGain returns the least number of bytes for which a compaction is started.
+func (rc *reclaimer) minGain() int64 { return int64(min(rc.reserve/64, 1<<20)) }
+
+// wakeIfDue wakes run when a deletion has ended that may be worth a compaction. One goroutine calls
+// it, once a second.
+func (rc *reclaimer) wakeIfDue() {
+	shrunk := rc.shrunk.total()
+	if !rc.trigger.isDue(shrunk, rc.isFull()) || shrunk < rc.minGain() && rc.isSurveyed.Load() {
 		return
 	}
 	select {
-	case s.reclaimable <- struct{}{}:
+	case rc.due <- struct{}{}:
 	default:
 	}
 }
 
-// reclaimAll is the reclaimer.
-func (s *Store) reclaimAll() {
+// run reclaims once after the start, and then whenever that is due, until the store is closed.
+func (rc *reclaimer) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() {
-		<-s.stop
+		<-rc.stop
 		cancel()
 	}()
 	afterStart := time.After(surveyDelay)
 	for {
 		select {
 		case <-afterStart:
-		case <-s.reclaimable:
-		case <-s.stop:
+		case <-rc.due:
+		case <-rc.stop:
 			return
 		}
 		for failures := 0; ; failures++ {
-			err := s.reclaim(ctx)
+			err := rc.reclaim(ctx)
 			if err == nil || ctx.Err() != nil {
 				break
 			}
 			pause := backoff.Delay(minReclaimPause, maxReclaimPause, failures)
-			s.log.Warn(fmt.Sprintf("store: %s: the room of deleted data cannot be freed now: %v; "+
-				"retrying in %v", s.dir, err, pause))
+			rc.log.Warn(fmt.Sprintf("store: %s: the room of deleted data cannot be freed now: %v; "+
+				"retrying in %v", rc.dir, err, pause))
 			if !clock.Sleep(ctx, pause) {
 				return
 			}
@@ -132,33 +151,33 @@ func (s *Store) reclaimAll() {
 }
 
 // reclaim compacts the shards that have shrunk enough.
-func (s *Store) reclaim(ctx context.Context) error {
-	if s.failed() != nil {
+func (rc *reclaimer) reclaim(ctx context.Context) error {
+	if rc.failed() != nil {
 		return nil
 	}
-	if err := s.surveyIfDue(ctx); err != nil {
+	if err := rc.surveyIfDue(ctx); err != nil {
 		return err
 	}
-	shards, err := s.measureShards()
+	shards, err := rc.measureShards()
 	if err != nil {
 		return err
 	}
-	rule := reclaimRule{ratio: rewriteRatio, minGain: s.minGain(), maxSize: int64(s.o.Reserve / 2)}
-	if s.space.full.Load() {
+	rule := reclaimRule{ratio: rewriteRatio, minGain: rc.minGain(), maxSize: int64(rc.reserve / 2)}
+	if rc.isFull() {
 		rule.ratio = fullRewriteRatio
 	}
 	for _, r := range rule.choose(shards) {
 		// A compaction begins with a flush, whose table would wait in memory.
-		if err := errors.Join(s.failed(), s.Stalled()); err != nil {
+		if err := errors.Join(rc.failed(), rc.stalled()); err != nil {
 			return err
 		}
 		lower, upper := wholeShard(byte(r.first)).LowerBound, wholeShard(byte(r.last)).UpperBound
 		// With parallelize Pebble works in pieces, and each frees its room before the next begins.
-		if err := s.db.Compact(ctx, lower, upper, true); err != nil {
+		if err := rc.db.Compact(ctx, lower, upper, true); err != nil {
 			return err
 		}
 		for n := r.first; n <= r.last; n++ {
-			s.machine.shrunk.added(byte(n), shards[n].gain)
+			rc.shrunk.added(byte(n), shards[n].gain)
 		}
 	}
 	return nil
@@ -172,17 +191,17 @@ type shardRange struct {
 }
 
 // measureShards returns a range for each shard.
-func (s *Store) measureShards() ([]shardRange, error) {
+func (rc *reclaimer) measureShards() ([]shardRange, error) {
 	shards := make([]shardRange, store.Shards)
 	for n := range shards {
 		keys := wholeShard(byte(n))
-		size, err := s.db.EstimateDiskUsage(keys.LowerBound, keys.UpperBound)
+		size, err := rc.db.EstimateDiskUsage(keys.LowerBound, keys.UpperBound)
 		if err != nil {
 			return nil, err
 		}
-		shrunk := s.machine.shrunk[n].Load()
+		shrunk := rc.shrunk[n].Load()
 		gain := min(shrunk, int64(size))
-		s.machine.shrunk.added(byte(n), shrunk-gain) // That much has never reached a table.
+		rc.shrunk.added(byte(n), shrunk-gain) // That much has never reached a table.
 		shards[n] = shardRange{first: n, last: n, size: int64(size), gain: gain}
 	}
 	return shards, nil

@@ -1,9 +1,11 @@
 package disk
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/store"
@@ -62,5 +64,19 @@ func TestOnlyCompactionsThatPayAreChosen(t *testing.T) {
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+func TestTheSurveyFindsWhatWasDeletedBeforeTheStart(t *testing.T) {
+	t.Parallel()
+	rc := reclaimer{db: openDatabase(t, vfs.NewMem()), shrunk: new(shrinkage)}
+	key := valueKey(nil, 3, "table", "key")
+	err := errors.Join(rc.db.Set(key, make([]byte, 5000), pebble.NoSync),
+		rc.db.Set(key, nil, pebble.NoSync), rc.surveyIfDue(t.Context()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := rc.shrunk[3].Load(); got < 5000 || got != rc.shrunk.total() {
+		t.Errorf("the shard has shrunk by %d of %d bytes", got, rc.shrunk.total())
 	}
 }

@@ -79,8 +79,8 @@ func (s *Store) exchange(n byte, replace func() error) error {
 // swap replaces the keys of a shard, and what the store knows of them. It returns the database as
 // it is after that.
 func (s *Store) swap(n byte, replace func() error) (then *pebble.Snapshot, err error) {
-	s.cleaning.Lock()
-	defer s.cleaning.Unlock()
+	s.cleaner.mu.Lock()
+	defer s.cleaner.mu.Unlock()
 	err = s.onCommitter(func(g *group) error {
 		s.lose(g, n, store.ErrNotOwner)
 		return nil

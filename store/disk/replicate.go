@@ -331,7 +331,7 @@ func (s *Store) follow() {
 				if r.Gained != nil {
 					r.Gained(c.shard, c.epoch)
 				}
-				s.wakeCleaner()
+				s.cleaner.wake()
 			})
 			return nil
 		}})

@@ -20,30 +20,30 @@ const (
 )
 
 // surveyIfDue surveys the store once, if that is cheap or may be needed.
-func (s *Store) surveyIfDue(ctx context.Context) error {
-	if s.isSurveyed.Load() {
+func (rc *reclaimer) surveyIfDue(ctx context.Context) error {
+	if rc.isSurveyed.Load() {
 		return nil
 	}
-	m := s.db.Metrics()
+	m := rc.db.Metrics()
 	size, garbage := m.Total().TablesSize, int64(m.Table.Garbage.PointDeletionsBytesEstimate)
-	if size > smallTables && !s.space.full.Load() && garbage*rewriteRatio < size-garbage {
+	if size > smallTables && !rc.isFull() && garbage*rewriteRatio < size-garbage {
 		return nil
 	}
 	for n := range store.Shards {
-		dead, err := s.deadBytes(ctx, byte(n))
+		dead, err := rc.deadBytes(ctx, byte(n))
 		if err != nil {
 			return err
 		}
-		s.machine.shrunk.deleted(byte(n), max(dead-s.machine.shrunk[n].Load(), 0))
+		rc.shrunk.deleted(byte(n), max(dead-rc.shrunk[n].Load(), 0))
 	}
-	s.isSurveyed.Store(true)
+	rc.isSurveyed.Store(true)
 	return nil
 }
 
 // deadBytes returns the size of the keys and values of a shard that an iterator passes over,
 // because they are deleted or replaced.
-func (s *Store) deadBytes(ctx context.Context, shard byte) (int64, error) {
-	it, err := s.db.NewIter(wholeShard(shard))
+func (rc *reclaimer) deadBytes(ctx context.Context, shard byte) (int64, error) {
+	it, err := rc.db.NewIter(wholeShard(shard))
 	if err != nil {
 		return 0, err
 	}
