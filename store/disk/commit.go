@@ -155,11 +155,11 @@ func (s *Store) write(g *group) error {
 		case w.tx != nil && s.o.Replicator != nil:
 			tx := w.tx
 			*w = work{}
-			err = s.proposeTx(g, tx)
+			err = s.proposer.addTx(g, tx)
 		case w.attach != nil && s.o.Replicator != nil:
 			a := w.attach
 			*w = work{}
-			s.proposeAttach(g, a)
+			s.proposer.addAttach(g, a)
 		case w.tx != nil:
 			err = s.machine.execute(g, w.tx.Commands, w.tx.Wait, false)
 		case w.attach != nil:
@@ -176,7 +176,7 @@ func (s *Store) write(g *group) error {
 	}
 	if s.o.Replicator != nil {
 		g.sync = false // the log of the Replicator is durable
-		s.propose()
+		s.proposer.proposeDue()
 	}
 	g.size, s.machine.aheadBytes = g.batch.Len()+s.machine.aheadBytes, 0
 	switch {

@@ -139,16 +139,10 @@ type Store struct {
 	// hasManifest says that Pebble has begun a manifest in this run: see Store.beginManifest.
 	hasManifest atomic.Bool
 
-	machine machine                  // only the committer uses it
-	owned   [store.Shards]*ownership // with a Replicator: of the committer
-	// lostEpochs has the last epoch in which this process has owned each shard. It is of the
-	// committer, too.
-	lostEpochs [store.Shards]uint64
-	due        store.ShardSet // whose units it proposes with this group
-	// These belong to the committer: see large.go.
-	postponed     []work // for the next group
-	proposedBytes int    // of the entries that have not come back
-	nextProposer  byte   // the shard whose large entries go first
+	// These belong to the committer.
+	machine   machine
+	proposer  proposer // It is used only with a Replicator.
+	postponed []work   // It did not fit into the last group.
 
 	windows  table
 	wake     func([]any)
@@ -156,7 +150,6 @@ type Store struct {
 	opened   [store.Shards]atomic.Bool   // with a Replicator: the shards that can be used here
 	applied  [store.Shards]atomic.Uint64 // see Applied
 	epochs   [store.Shards]uint64        // see Epoch
-	level    atomic.Int32                // see SetLevel
 	counted  chan struct{}               // closed when bodies and queues are counted
 	changes  pipe.Pipe[change]           // with a Replicator
 	work     pipe.Pipe[work]             // to the committer
@@ -287,6 +280,10 @@ func Open(dir string, o Options) (*Store, error) {
 
 // connectParts gives each part the open database, and what it needs of the others.
 func (s *Store) connectParts() {
+	s.proposer = proposer{
+		replicator: s.o.Replicator, memory: resources.Memory(s.o.MemoryLimit),
+		resolve: s.machine.resolve, scratch: &s.machine.scratch[1],
+	}
 	s.cleaner = cleaner{
 		db: s.db, stop: s.stop, shrunk: &s.machine.shrunk, fail: s.fail, commit: s.Commit,
 		dropBodies: s.dropEndedBodies, handsOver: s.handsOver, due: make(chan struct{}, 1),

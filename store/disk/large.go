@@ -75,8 +75,8 @@ func (u *unit) size() (bytes int) {
 }
 
 // proposable returns how many units of a shard may be proposed now. The others keep their order.
-func (s *Store) proposable(own *ownership) int {
-	room := proposalLimit(resources.Memory(s.o.MemoryLimit)) - s.proposedBytes
+func (p *proposer) proposable(own *ownership) int {
+	room := proposalLimit(p.memory) - p.proposedBytes
 	for i := range own.units {
 		size := own.units[i].size()
 		if int64(size) >= largeWrite() && room <= 0 {

@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
@@ -48,27 +50,70 @@ type parted struct {
 	err  error
 }
 
-// proposeTx adds the commands of a transaction to the next proposals of their shards.
-func (s *Store) proposeTx(g *group, tx *store.Tx) error {
-	p := &parted{tx: tx, left: 1} // this call
-	defer g.finish(p)
+// proposer turns the work for the shards that this process owns into entries for the Replicator,
+// and keeps each entry until it has come back. Only the committer uses it, except for level.
+type proposer struct {
+	replicator Replicator
+	memory     resources.Memory // This is the limit of the process.
+	// resolve completes a command about a delivery. It returns false if it would change nothing.
+	resolve func(*store.Command) (bool, error)
+	scratch *[]byte // The committer lends this buffer for the encoding.
+
+	level atomic.Int32 // Entries are written at this level of the cluster.
+
+	owned [store.Shards]*ownership
+	// lostEpochs has the last epoch in which this process has owned each shard.
+	lostEpochs    [store.Shards]uint64
+	due           store.ShardSet // The units of these shards are proposed with this group.
+	proposedBytes int            // The entries that have not come back have so many bytes.
+	firstShard    byte           // Its large entries go first next time.
+}
+
+// gain begins the ownership of a shard. Its first entry begins the epoch in all stores.
+func (p *proposer) gain(shard byte, epoch uint64, at time.Time) {
+	begin := store.Command{Op: store.Begin, Ref: store.RefOf(shard, 0), Ordinal: epoch, At: at}
+	p.owned[shard] = &ownership{epoch: epoch, units: []unit{{commands: []store.Command{begin}}}}
+	p.due.Add(shard)
+}
+
+// lose ends the ownership of a shard that this process owns. What waits for it gets the error.
+func (p *proposer) lose(g *group, shard byte, err error) {
+	own := p.owned[shard]
+	p.owned[shard], p.lostEpochs[shard] = nil, own.epoch
+	for _, sent := range own.proposed {
+		p.proposedBytes -= len(sent.entry)
+		failUnits(g, sent.units, err)
+	}
+	failUnits(g, own.units, err)
+}
+
+// confirm forgets the oldest proposal of a shard, which has come back and is applied.
+func (p *proposer) confirm(own *ownership) {
+	p.proposedBytes -= len(own.proposed[0].entry)
+	own.proposed, own.stuck = slices.Delete(own.proposed, 0, 1), false
+}
+
+// addTx adds the commands of a transaction to the next proposals of their shards.
+func (p *proposer) addTx(g *group, tx *store.Tx) error {
+	part := &parted{tx: tx, left: 1} // this call
+	defer g.finish(part)
 	for i := range tx.Commands {
 		c := &tx.Commands[i]
-		own := s.owned[c.Shard()]
+		own := p.owned[c.Shard()]
 		if own == nil || !own.open {
-			p.err = store.ErrNotOwner
+			part.err = store.ErrNotOwner
 			continue
 		}
 		if resolves(c.Op) {
-			if changes, err := s.machine.resolve(c); err != nil {
+			if changes, err := p.resolve(c); err != nil {
 				return err
 			} else if !changes {
 				continue
 			}
 		}
-		own.unit(p).add(tx.Commands, i)
+		own.unit(part).add(tx.Commands, i)
 		if tx.Wait || !mayWait(c) || own.held == sizes.Choose("held commands", maxHeld, 1) {
-			s.due.Add(c.Shard())
+			p.due.Add(c.Shard())
 		} else if own.held++; own.held == 1 {
 			own.heldAt = time.Now()
 		}
@@ -119,10 +164,11 @@ func (g *group) finish(p *parted) {
 	}
 }
 
-func (s *Store) proposeAttach(g *group, a *attach) {
-	a.KnowsUser = a.KnowsUser && s.level.Load() >= clusterlevel.StoredUsernames
+// addAttach adds a request for a session to the next proposal of its shard, or makes it fail.
+func (p *proposer) addAttach(g *group, a *attach) {
+	a.KnowsUser = a.KnowsUser && p.level.Load() >= clusterlevel.StoredUsernames
 	shard := store.ShardOf(store.Key(a.ClientID, a.MountPoint))
-	own := s.owned[shard]
+	own := p.owned[shard]
 	switch {
 	case a.ctx.Err() != nil:
 		a.late = context.Cause(a.ctx)
@@ -130,78 +176,80 @@ func (s *Store) proposeAttach(g *group, a *attach) {
 		a.late = store.ErrNotOwner
 	default:
 		own.units = append(own.units, unit{attach: a})
-		s.due.Add(shard)
+		p.due.Add(shard)
 		return
 	}
 	g.works = append(g.works, work{attach: a})
 }
 
-// propose proposes what the group has added, in one entry for each shard. Shards whose large units
-// must wait stay due, and take turns.
-func (s *Store) propose() {
-	due, first := s.due, s.nextProposer
-	s.due = store.ShardSet{}
+// proposeDue proposes what the group has added, in one entry for each shard. Shards whose large
+// units must wait stay due, and take turns.
+func (p *proposer) proposeDue() {
+	due, first := p.due, p.firstShard
+	p.due = store.ShardSet{}
 	for shard := range due.All {
 		if shard >= first {
-			s.proposeShard(shard)
+			p.proposeShard(shard)
 		}
 	}
 	for shard := range due.All {
 		if shard < first {
-			s.proposeShard(shard)
+			p.proposeShard(shard)
 		}
 	}
 }
 
-func (s *Store) proposeShard(shard byte) {
-	own := s.owned[shard]
+// proposeShard proposes those units of a shard that need not wait, as one entry. An entry has the
+// level, the epoch, its number in the epoch, and then the units.
+func (p *proposer) proposeShard(shard byte) {
+	own := p.owned[shard]
 	if own == nil {
 		return
 	}
-	n := s.proposable(own)
+	n := p.proposable(own)
 	if n < len(own.units) {
-		if s.due.Empty() {
-			s.nextProposer = shard
+		if p.due.Empty() {
+			p.firstShard = shard
 		}
-		s.due.Add(shard)
+		p.due.Add(shard)
 	}
 	if n == 0 {
 		return
 	}
-	p := proposal{number: own.last, units: own.units[:n:n]}
+	next := proposal{number: own.last, units: own.units[:n:n]}
 	own.last++
 	own.units, own.held = append([]unit(nil), own.units[n:]...), 0
-	b := append(s.machine.scratch[1][:0], byte(max(1, s.level.Load())))
-	b = binary.AppendUvarint(binary.AppendUvarint(b, own.epoch), p.number)
-	for i := range p.units {
-		if u := &p.units[i]; u.attach != nil {
+	b := append((*p.scratch)[:0], byte(max(1, p.level.Load())))
+	b = binary.AppendUvarint(binary.AppendUvarint(b, own.epoch), next.number)
+	for i := range next.units {
+		if u := &next.units[i]; u.attach != nil {
 			b = wire.AppendAttach(append(b, unitAttach), &u.attach.Attach)
 		} else {
 			b = wire.AppendCommands(append(b, unitCommands), u.commands)
 		}
 	}
-	p.entry = slices.Clone(b)
+	next.entry = slices.Clone(b)
 	if len(b) < 1<<20 {
-		s.machine.scratch[1] = b
+		*p.scratch = b
 	}
-	s.proposedBytes += len(p.entry)
-	own.proposed = append(own.proposed, p)
-	s.o.Replicator.Propose(shard, p.entry)
+	p.proposedBytes += len(next.entry)
+	own.proposed = append(own.proposed, next)
+	p.replicator.Propose(shard, next.entry)
 }
 
 // repeat proposes again what has not come back for some time, and what was held long enough.
-func (s *Store) repeat() {
-	d, knows := s.o.Replicator.(Dropper)
-	for shard, own := range s.owned {
+func (p *proposer) repeat() {
+	d, knows := p.replicator.(Dropper)
+	for shard, own := range p.owned {
 		if own != nil && own.held > 0 && time.Since(own.heldAt) >= holdTime {
-			s.due.Add(byte(shard))
+			p.due.Add(byte(shard))
 		}
 		if own == nil || len(own.proposed) == 0 {
 			continue
 		}
 		if own.stuck && (!knows || d.Dropped(byte(shard))) {
 			for i := range own.proposed {
-				s.o.Replicator.Propose(byte(shard), own.proposed[i].entry)
+				p.replicator.Propose(byte(shard), own.proposed[i].entry)
 			}
 		}
 		own.stuck = true
@@ -216,7 +264,8 @@ func (s *Store) repeatAll() {
 		select {
 		case <-t.C:
 			s.work.Put(work{apply: func(*group) error {
-				if s.repeat(); passed%writeBackEvery == 0 {
+				s.proposer.repeat()
+				if passed%writeBackEvery == 0 {
 					s.machine.changeAll()
 				}
 				return nil

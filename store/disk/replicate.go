@@ -52,13 +52,7 @@ const (
 func (s *Store) Gain(shard byte, epoch uint64, at time.Time) {
 	s.work.Put(work{apply: func(g *group) error {
 		s.lose(g, shard, store.ErrNotOwner)
-		own := &ownership{epoch: epoch}
-		s.owned[shard] = own
-		begin := store.Command{
-			Op: store.Begin, Ref: store.RefOf(shard, 0), Ordinal: epoch, At: at,
-		}
-		own.units = []unit{{commands: []store.Command{begin}}}
-		s.due.Add(shard)
+		s.proposer.gain(shard, epoch, at)
 		return nil
 	}})
 }
@@ -95,13 +89,13 @@ func (s *Store) Epoch(shard byte) uint64 { return s.epochs[shard] }
 
 // SetLevel says at which level of the format the store writes entries: see wire.Newest. Before that
 // it is the first one.
-func (s *Store) SetLevel(level int) { s.level.Store(int32(level)) }
+func (s *Store) SetLevel(level int) { s.proposer.level.Store(int32(level)) }
 
 // Settle waits until everything that Apply has got before is in the database, and everything that
 // was committed before is proposed, unless it waits behind large messages.
 func (s *Store) Settle() error {
 	return s.onCommitter(func(*group) error {
-		s.due = store.AllShards
+		s.proposer.due = store.AllShards
 		return nil
 	})
 }
@@ -128,9 +122,9 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 		return nil // of an earlier owner; repeated; or too early, and then the owner repeats it
 	}
 	st.proposal = number
-	own := s.owned[shard]
+	own := s.proposer.owned[shard]
 	if own == nil || own.epoch != epoch {
-		return s.applyUnits(g, &d, len(entry), epoch == s.lostEpochs[shard])
+		return s.applyUnits(g, &d, len(entry), epoch == s.proposer.lostEpochs[shard])
 	}
 	// It is the first one: only this process proposes in this epoch. After an error, lose finds the
 	// units that are left.
@@ -139,8 +133,7 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 			return err
 		}
 	}
-	s.proposedBytes -= len(own.proposed[0].entry)
-	own.proposed, own.stuck = slices.Delete(own.proposed, 0, 1), false
+	s.proposer.confirm(own)
 	if number == 0 {
 		s.open(g, shard, epoch)
 	}
@@ -240,17 +233,12 @@ func unreadable(at int, err error) error {
 
 // lose ends the ownership of a shard, if there is one. What waits for it gets the error.
 func (s *Store) lose(g *group, shard byte, err error) {
-	own := s.owned[shard]
+	own := s.proposer.owned[shard]
 	if own == nil {
 		return
 	}
-	s.owned[shard], s.lostEpochs[shard] = nil, own.epoch
 	s.opened[shard].Store(false)
-	for _, p := range own.proposed {
-		s.proposedBytes -= len(p.entry)
-		failUnits(g, p.units, err)
-	}
-	failUnits(g, own.units, err)
+	s.proposer.lose(g, shard, err)
 	for _, sess := range s.machine.shards[shard].byRef {
 		g.detached(sess)
 		sess.window = nil // another owner continues
@@ -259,7 +247,7 @@ func (s *Store) lose(g *group, shard byte, err error) {
 }
 
 func (s *Store) loseAll(g *group, err error) {
-	for shard := range s.owned {
+	for shard := range s.proposer.owned {
 		s.lose(g, byte(shard), err)
 	}
 }
@@ -321,7 +309,7 @@ func (s *Store) follow() {
 			continue
 		}
 		s.work.Put(work{apply: func(g *group) error {
-			own := s.owned[c.shard]
+			own := s.proposer.owned[c.shard]
 			if own == nil || own.epoch != c.epoch {
 				return nil
 			}
