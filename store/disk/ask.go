@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -43,11 +44,16 @@ const askable = runtime.GOOS != "windows"
 
 // backupServer answers requests for a backup until the store is closed.
 type backupServer struct {
-	s        *Store
+	dir      string
+	log      *slog.Logger
+	stop     <-chan struct{}
+	backups  *backups
+	answers  map[string]func(io.Writer) error
 	listener net.Listener
-	mu       sync.Mutex
-	conns    map[net.Conn]struct{} // nil: closed
-	busy     sync.WaitGroup
+
+	mu    sync.Mutex
+	conns map[net.Conn]struct{} // nil: closed
+	busy  sync.WaitGroup
 }
 
 // ListenForBackups lets other processes ask for a backup with AskBackup, until Close. On Windows it
@@ -75,7 +81,10 @@ func (s *Store) ListenForBackups() error {
 	}
 	// its path may be a short one that no longer exists; close removes the socket
 	l.(*net.UnixListener).SetUnlinkOnClose(false)
-	b := &backupServer{s: s, listener: l, conns: make(map[net.Conn]struct{})}
+	b := &backupServer{
+		dir: s.dir, log: s.log, stop: s.stop, backups: &s.backups, answers: s.o.Answers,
+		listener: l, conns: make(map[net.Conn]struct{}),
+	}
 	s.helpers.Go(b.serve)
 	s.helpers.Go(func() {
 		<-s.stop
@@ -93,7 +102,7 @@ func (b *backupServer) serve() {
 			select {
 			case <-time.After(time.Second):
 				continue
-			case <-b.s.stop:
+			case <-b.stop:
 			}
 		}
 		if err != nil {
@@ -120,7 +129,7 @@ func (b *backupServer) serve() {
 // close stops accepting connections, and also ends the backups that are being sent.
 func (b *backupServer) close() {
 	_ = b.listener.Close()
-	_ = os.Remove(filepath.Join(b.s.dir, socketName)) // if this fails, the next start removes it
+	_ = os.Remove(filepath.Join(b.dir, socketName)) // if this fails, the next start removes it
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for c := range b.conns {
@@ -140,7 +149,7 @@ func (b *backupServer) answer(c net.Conn) {
 		return
 	}
 	begun := false
-	err = b.s.backup(func(write func(io.Writer) error) error {
+	err = b.backups.create(func(write func(io.Writer) error) error {
 		begun = true
 		w := bufio.NewWriterSize(timeoutConn{c}, 1<<16)
 		if _, err := w.WriteString(accepted); err != nil {
@@ -153,19 +162,19 @@ func (b *backupServer) answer(c net.Conn) {
 	})
 	switch {
 	case err != nil && !begun:
-		b.s.log.Error(fmt.Sprintf("store: %s: backup: %v", b.s.dir, err))
+		b.log.Error(fmt.Sprintf("store: %s: backup: %v", b.dir, err))
 		_, _ = io.WriteString(timeoutConn{c},
 			"error: "+strings.ReplaceAll(err.Error(), "\n", "; ")+"\n")
 	case err != nil:
-		b.s.log.Warn(fmt.Sprintf("store: %s: a backup was not finished: %v", b.s.dir, err))
+		b.log.Warn(fmt.Sprintf("store: %s: a backup was not finished: %v", b.dir, err))
 	default:
-		b.s.log.Info(fmt.Sprintf("store: %s: a backup was created", b.s.dir))
+		b.log.Info(fmt.Sprintf("store: %s: a backup was created", b.dir))
 	}
 }
 
 // answerOther answers a question of Options.Answers.
 func (b *backupServer) answerOther(c net.Conn, question string) {
-	answer := b.s.o.Answers[question]
+	answer := b.answers[question]
 	if answer == nil {
 		_, _ = io.WriteString(timeoutConn{c}, "error: this broker does not know the question\n")
 		return
@@ -173,7 +182,7 @@ func (b *backupServer) answerOther(c net.Conn, question string) {
 	w := bufio.NewWriter(timeoutConn{c})
 	_, _ = w.WriteString(accepted) // Flush returns the error
 	if err := errors.Join(answer(w), w.Flush()); err != nil {
-		b.s.log.Warn(fmt.Sprintf("store: %s: the answer to %q: %v", b.s.dir, question, err))
+		b.log.Warn(fmt.Sprintf("store: %s: the answer to %q: %v", b.dir, question, err))
 	}
 }
 

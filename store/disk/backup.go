@@ -11,9 +11,12 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -51,71 +54,92 @@ const checkpointName = "checkpoint"
 // Backup writes a copy of the store as it is now to w. The store stays in use. Only one backup can
 // be made at a time. With a Gatherer it also has the shards that other machines have.
 func (s *Store) Backup(w io.Writer) error {
-	return s.backup(func(write func(io.Writer) error) error { return write(w) })
+	return s.backups.create(func(write func(io.Writer) error) error { return write(w) })
 }
 
-// backup makes a copy of the store as it is now, and calls fn with the function that writes it.
-func (s *Store) backup(fn func(write func(io.Writer) error) error) (err error) {
-	if !s.copying.TryLock() {
+// backups makes copies of an open store, one at a time. It also keeps the damage that it finds.
+type backups struct {
+	db         *pebble.DB
+	dir        string
+	fs         vfs.FS // The database uses it.
+	plainFS    vfs.FS // This is Options.FS, which keeps nothing back while the disk is full.
+	replicator Replicator
+	log        *slog.Logger
+	stop       <-chan struct{}
+
+	failed   func() error // It returns the error with which the store has failed.
+	settle   func() error // It waits until the database has all entries of the Replicator.
+	isBehind func() bool  // It reports whether writes wait in memory for the disk.
+	behind   func() error // It returns the error for that case.
+
+	copying sync.Mutex // It is held while a backup is made.
+	// hasManifest says that Pebble has begun a manifest in this run.
+	hasManifest atomic.Bool
+	damaged     atomic.Pointer[error] // The last check of the files has found this.
+}
+
+// create makes a copy of the store as it is now, and calls fn with the function that writes it.
+func (b *backups) create(fn func(write func(io.Writer) error) error) (err error) {
+	if !b.copying.TryLock() {
 		return errors.New("another backup is in progress")
 	}
-	defer s.copying.Unlock()
-	if err := s.failed(); err != nil {
+	defer b.copying.Unlock()
+	if err := b.failed(); err != nil {
 		return err
 	}
-	absent, err := s.gather()
+	absent, err := b.gather()
 	if err != nil {
 		return err
 	}
-	folder := s.fs.PathJoin(s.dir, checkpointName)
-	if err := s.fs.RemoveAll(folder); err != nil { // left by a process that ended during a backup
+	folder := b.fs.PathJoin(b.dir, checkpointName)
+	if err := b.fs.RemoveAll(folder); err != nil { // left by a process that ended during a backup
 		return err
 	}
-	defer func() { err = errors.Join(err, s.fs.RemoveAll(folder)) }()
-	if err := s.beginManifest(); err != nil {
+	defer func() { err = errors.Join(err, b.fs.RemoveAll(folder)) }()
+	if err := b.beginManifest(); err != nil {
 		return fmt.Errorf("no backup was created: %w", err)
 	}
 	// Checkpoint flushes the whole log, not only the synced part. So the backup has everything that
 	// was acknowledged before. It has the state of one moment, because the log has a batch as a
 	// whole or not at all.
-	if s.spool.Behind() {
-		return s.behind()
+	if b.isBehind() {
+		return b.behind()
 	}
-	if err := s.db.Checkpoint(folder, pebble.WithFlushedWAL()); err != nil {
-		return fmt.Errorf("no backup was created: %w", s.noteDamage(cmp.Or(s.findDamage(), err)))
+	if err := b.db.Checkpoint(folder, pebble.WithFlushedWAL()); err != nil {
+		return fmt.Errorf("no backup was created: %w", b.noteDamage(cmp.Or(b.findDamage(), err)))
 	}
-	if s.spool.Behind() { // the files that were copied may lack their ends
-		return s.behind()
+	if b.isBehind() { // the files that were copied may lack their ends
+		return b.behind()
 	}
-	if err := s.noteDamage(s.checkCopy(folder)); err != nil {
+	if err := b.noteDamage(b.checkCopy(folder)); err != nil {
 		return fmt.Errorf("no backup was created: %w", err)
 	}
-	if err := s.complete(folder, absent); err != nil {
+	if err := b.complete(folder, absent); err != nil {
 		return err
 	}
 	var more map[string][]byte
-	if a, ok := s.o.Replicator.(Attacher); ok {
+	if a, ok := b.replicator.(Attacher); ok {
 		if more, err = a.Attachments(); err != nil {
 			return fmt.Errorf("no backup was created: %w", err)
 		}
 	}
-	return fn(func(w io.Writer) error { return writeBackup(w, s.fs, folder, format, more) })
+	return fn(func(w io.Writer) error { return writeBackup(w, b.fs, folder, format, more) })
 }
 
 // beginManifest makes sure that Pebble has written a manifest in this run, because a checkpoint
 // would get an empty one otherwise. Pebble does that when it opens, unless there is no log to
 // replay. A start that was killed can leave that.
-func (s *Store) beginManifest() error {
-	if s.hasManifest.Load() {
+func (b *backups) beginManifest() error {
+	if b.hasManifest.Load() {
 		return nil
 	}
-	return s.db.Flush()
+	return b.db.Flush()
 }
 
 // findDamage returns the error with which the next start would refuse the files, if there is one.
-func (s *Store) findDamage() error {
+func (b *backups) findDamage() error {
 	err := integrity.Retry(func() error {
-		db, _, err := openToRead(s.o.FS, s.dir)
+		db, _, err := openToRead(b.plainFS, b.dir)
 		if err != nil {
 			return err
 		}
@@ -128,11 +152,11 @@ func (s *Store) findDamage() error {
 }
 
 // checkCopy returns an error if files were damaged while the store was open.
-func (s *Store) checkCopy(folder string) error {
-	if err := integrity.CheckInUse(s.o.FS, s.dir); err != nil {
+func (b *backups) checkCopy(folder string) error {
+	if err := integrity.CheckInUse(b.plainFS, b.dir); err != nil {
 		return corrupt(err)
 	}
-	db, _, err := integrity.Open(s.o.FS, folder,
+	db, _, err := integrity.Open(b.plainFS, folder,
 		integrity.Options{Whole: true, Ingests: replicated})
 	if err != nil {
 		return corrupt(err)

@@ -136,8 +136,6 @@ type Store struct {
 	log  *slog.Logger
 
 	progress *integrity.Tracker
-	// hasManifest says that Pebble has begun a manifest in this run: see Store.beginManifest.
-	hasManifest atomic.Bool
 
 	// These belong to the committer.
 	machine   machine
@@ -158,12 +156,12 @@ type Store struct {
 
 	cleaner   cleaner
 	reclaimer reclaimer
+	backups   backups
 
 	stop     chan struct{}
 	stopOnce sync.Once
 	tasks    sync.WaitGroup // committer and completer
 	helpers  sync.WaitGroup // all other goroutines
-	copying  sync.Mutex     // held while a backup is made
 	// held for reading by every call that reads the disk for its caller, and for good after Close
 	inUse sync.RWMutex
 
@@ -171,7 +169,6 @@ type Store struct {
 	lazy    lazyWrites
 	space   spaceMonitor
 	failure atomic.Pointer[error]
-	damaged atomic.Pointer[error] // see Damaged
 
 	watchdog  watchdog
 	lastStats atomic.Pointer[Stats]
@@ -246,6 +243,10 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	s.spool = spool.New(s.progress, dir, "store: "+dir, o.Log)
 	s.fs.FS = s.spool
+	s.backups = backups{ // Pebble reports its manifest while it opens.
+		dir: dir, fs: s.fs, plainFS: o.FS, replicator: o.Replicator, log: o.Log, stop: s.stop,
+		failed: s.failed, settle: s.Settle, isBehind: s.spool.Behind, behind: s.behind,
+	}
 	library, memory := &pebble.Options{
 		FS: s.fs, Lock: s.lock, Logger: (*logger)(s),
 		FormatMajorVersion: o.Sync.libraryFormat(),
@@ -255,7 +256,7 @@ func Open(dir string, o Options) (*Store, error) {
 			// Without this listener Pebble ends the goroutine that reads. That goroutine gets an
 			// error too, but fail reports only the first one.
 			DataCorruption:  func(i pebble.DataCorruptionInfo) { s.fail(damage(i)) },
-			ManifestCreated: func(pebble.ManifestCreateInfo) { s.hasManifest.Store(true) },
+			ManifestCreated: func(pebble.ManifestCreateInfo) { s.backups.hasManifest.Store(true) },
 		},
 	}, resources.Memory(o.MemoryLimit)
 	if o.ManyValues {
@@ -280,6 +281,7 @@ func Open(dir string, o Options) (*Store, error) {
 
 // connectParts gives each part the open database, and what it needs of the others.
 func (s *Store) connectParts() {
+	s.backups.db = s.db
 	s.proposer = proposer{
 		replicator: s.o.Replicator, memory: resources.Memory(s.o.MemoryLimit),
 		resolve: s.machine.resolve, scratch: &s.machine.scratch[1],

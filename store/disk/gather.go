@@ -24,45 +24,41 @@ type Gatherer interface {
 
 // gather returns the shards that a backup must get from other machines. Without a Gatherer there
 // are none.
-func (s *Store) gather() ([]byte, error) {
-	if g, ok := s.o.Replicator.(Gatherer); ok {
+func (b *backups) gather() ([]byte, error) {
+	if g, ok := b.replicator.(Gatherer); ok {
 		return g.Gather()
 	}
-	if s.o.Replicator != nil {
-		return nil, s.Settle()
+	if b.replicator != nil {
+		return nil, b.settle()
 	}
 	return nil, nil
 }
 
 // complete adds shards of other machines to a copy of the store. Each of them is as it was at one
 // moment, but not all at the same.
-func (s *Store) complete(folder string, absent []byte) error {
+func (b *backups) complete(folder string, absent []byte) error {
 	if len(absent) == 0 {
 		return nil
 	}
-	db, err := pebble.Open(folder, &pebble.Options{FS: s.fs, Logger: integrity.Silent{}})
+	db, err := pebble.Open(folder, &pebble.Options{FS: b.fs, Logger: integrity.Silent{}})
 	if err != nil {
 		return err
 	}
-	to := &Store{o: s.o, db: db, fs: s.fs, dir: folder}
 	for _, n := range absent {
-		if err = stopped(s.stop); err != nil {
+		if err = stopped(b.stop); err != nil {
 			break
 		}
-		err = s.o.Replicator.(Gatherer).Copy(n, func(r io.Reader) error { return to.replace(n, r) })
+		err = b.replicator.(Gatherer).Copy(n, func(r io.Reader) error {
+			replace, err := receiveShard(db, b.plainFS, folder, r, n)
+			if err != nil {
+				return err
+			}
+			return replace()
+		})
 		if err != nil {
 			err = fmt.Errorf("shard %d from another node: %w", n, err)
 			break
 		}
 	}
 	return errors.Join(err, db.Flush(), db.Close())
-}
-
-// replace replaces a shard in a database that nobody else uses.
-func (s *Store) replace(n byte, r io.Reader) error {
-	replace, err := s.receive(r, n)
-	if err != nil {
-		return err
-	}
-	return replace()
 }

@@ -27,7 +27,7 @@ func (s *Store) Import(r io.Reader, n byte) error {
 	case <-s.stop:
 		return store.ErrClosed
 	}
-	replace, err := s.receive(r, n)
+	replace, err := receiveShard(s.db, s.o.FS, s.dir, r, n)
 	if err != nil {
 		return err
 	}
@@ -113,30 +113,32 @@ func (s *Store) swap(n byte, replace func() error) (then *pebble.Snapshot, err e
 // a table of Pebble at once, so its data is written only one time.
 func smallShard() int { return sizes.Choose("small shard", 1<<16, 128) }
 
-// receive reads an exported shard. The result replaces the shard by it, in one step.
-func (s *Store) receive(r io.Reader, n byte) (replace func() error, err error) {
+// receiveShard reads an exported shard. The result replaces the shard by it, in one step.
+func receiveShard(
+	db *pebble.DB, fsys vfs.FS, dir string, r io.Reader, n byte,
+) (replace func() error, err error) {
 	in, all := bufio.NewReaderSize(r, smallShard()), wholeShard(n)
 	if _, err := in.Peek(smallShard()); errors.Is(err, io.EOF) {
-		b := s.db.NewBatch()
+		b := db.NewBatch()
 		err := errors.Join(b.DeleteRange(all.LowerBound, all.UpperBound, nil),
 			readExport(in, n, func(key, value []byte) error { return b.Set(key, value, nil) }))
-		return func() error { return s.db.Apply(b, pebble.NoSync) }, err
+		return func() error { return db.Apply(b, pebble.NoSync) }, err
 	} else if err != nil {
 		return nil, err
 	}
 	// if the process ends, the next attempt replaces the file
-	path := s.fs.PathJoin(s.dir, fmt.Sprintf("shard-%d.import", n))
-	f, err := s.o.FS.Create(path, vfs.WriteCategoryUnspecified)
+	path := fsys.PathJoin(dir, fmt.Sprintf("shard-%d.import", n))
+	f, err := fsys.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
 	}
 	w := sstable.NewWriter(objstorageprovider.NewFileWritable(f),
-		sstable.WriterOptions{TableFormat: s.db.TableFormat()})
+		sstable.WriterOptions{TableFormat: db.TableFormat()})
 	if err := errors.Join(readExport(in, n, w.Set), w.Close()); err != nil {
-		return nil, errors.Join(err, s.o.FS.Remove(path))
+		return nil, errors.Join(err, fsys.Remove(path))
 	}
 	return func() error {
-		_, err := s.db.IngestAndExcise(context.Background(), []string{path}, nil, nil,
+		_, err := db.IngestAndExcise(context.Background(), []string{path}, nil, nil,
 			pebble.KeyRange{Start: all.LowerBound, End: all.UpperBound})
 		return err
 	}, nil

@@ -13,20 +13,20 @@ import (
 // Damaged returns the damage that the last backup has found in the files of the store, or nil. The
 // store still works, but Open would refuse these files.
 func (s *Store) Damaged() error {
-	if err := s.damaged.Load(); err != nil {
+	if err := s.backups.damaged.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
 // noteDamage keeps the result of a check of all files for Damaged, and returns it.
-func (s *Store) noteDamage(err error) error {
+func (b *backups) noteDamage(err error) error {
 	switch {
 	case err == nil:
-		s.damaged.Store(nil)
+		b.damaged.Store(nil)
 	case errors.Is(err, ErrDamaged):
-		if s.damaged.Swap(&err) == nil {
-			s.log.Error(fmt.Sprintf("store: %s: no backup was created: %v", s.dir, err))
+		if b.damaged.Swap(&err) == nil {
+			b.log.Error(fmt.Sprintf("store: %s: no backup was created: %v", b.dir, err))
 		}
 	}
 	return err
