@@ -206,8 +206,8 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	s := &Store{
 		o: o, dir: dir, log: o.Log, wake: func([]any) {},
-		groups: make(chan *group, pipeline),
-		stop:   make(chan struct{}), counted: make(chan struct{}),
+		groups: make(chan *group, pipeline), stop: make(chan struct{}),
+		counted: make(chan struct{}),
 	}
 	s.fs = &syncFS{FS: o.FS, now: o.Sync == SyncAlways}
 	if o.Sync == SyncInterval && o.Interval > 0 {

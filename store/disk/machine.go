@@ -19,6 +19,9 @@ import (
 //
 // Two things may differ between processes with the same shard: how much the cleaner has already
 // deleted of sessions that have ended, and whether a body is deleted that no queue needs any more.
+//
+// resolve and applyAttach are outside that rule. Only the owner of a shard calls them, and they use
+// what only it has: the windows, and the caller's context.
 type machine struct {
 	db           *pebble.DB
 	isReplicated bool // A Replicator decides who owns a shard.
@@ -120,8 +123,8 @@ func (m *machine) writeSession(b *pebble.Batch, sess *session) error {
 	return b.Set(m.scratch[0], m.scratch[1], nil)
 }
 
-// apply applies one command that is not Enqueue. The command says all that is needed: see
-// resolve.
+// apply applies one command that is not Enqueue. The command says all that is needed: the owner
+// of the shard has completed it with machine.resolve.
 func (m *machine) apply(g *group, c *store.Command) error {
 	b, key := g.batch, m.scratch[0]
 	switch c.Op {

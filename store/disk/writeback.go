@@ -105,7 +105,7 @@ func (q *cachedQueue) search(ordinal uint64) (int, bool) {
 	})
 }
 
-// lookup is Store.lookup. known is false if the database has the answer.
+// lookup finds an unsettled delivery in the cache. known is false if the database has the answer.
 func (c *cache) lookup(sess *session, ordinal uint64, e *entry) (found, known bool) {
 	q := c.of(sess)
 	if q == nil {
