@@ -57,7 +57,8 @@ type leases struct {
 	groups   [Groups]lease
 }
 
-// run is the clock. It returns when stop is closed.
+// run advances the clock of the leases at each tick, until stop is closed. It has a goroutine of
+// its own, so that leases also end while the Raft loop waits for the disk.
 func (l *leases) run(tick time.Duration, stop <-chan struct{}) {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()

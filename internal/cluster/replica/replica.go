@@ -189,7 +189,8 @@ var (
 	_ disk.Dropper    = (*Replica)(nil)
 )
 
-// Open opens the logs. The Replica is for the options of the store.
+// Open checks and opens the logs. Give the Replica to the store as its Replicator, and then call
+// Start with that store.
 func Open(o Options) (*Replica, error) {
 	o.setDefaults()
 	r := &Replica{
