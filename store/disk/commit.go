@@ -162,6 +162,8 @@ func (s *Store) write(g *group) error {
 			s.proposer.addAttach(g, a)
 		case w.tx != nil:
 			err = s.machine.execute(g, w.tx.Commands, w.tx.Wait, false)
+		case w.attach != nil && w.attach.ctx.Err() != nil:
+			w.attach.late = context.Cause(w.attach.ctx)
 		case w.attach != nil:
 			err = s.machine.applyAttach(g, w.attach)
 		default:
@@ -233,12 +235,9 @@ func (s *Store) between(fn func(g *group) error) <-chan error {
 	return done
 }
 
-// applyAttach gives the session to the caller, as the request says.
+// applyAttach gives the session to the caller, as the request says. It does so even if the
+// caller's context has ended: the other replicas apply a request that was proposed, too.
 func (m *machine) applyAttach(g *group, a *attach) error {
-	if a.ctx.Err() != nil {
-		a.late = context.Cause(a.ctx)
-		return nil
-	}
 	sess, err := m.attach(g, &a.Attach, &a.at)
 	if sess == nil || err != nil {
 		return err

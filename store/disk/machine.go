@@ -21,7 +21,7 @@ import (
 // deleted of sessions that have ended, and whether a body is deleted that no queue needs any more.
 //
 // resolve and applyAttach are outside that rule. Only the owner of a shard calls them, and they use
-// what only it has: the windows, and the caller's context.
+// what only it has: the windows.
 type machine struct {
 	db           *pebble.DB
 	isReplicated bool // A Replicator decides who owns a shard.

@@ -1,6 +1,7 @@
 package disk_test
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -220,5 +221,35 @@ func TestWhatWaitsForTheLogGetsTheErrorOfAFailedStore(t *testing.T) {
 		case <-time.After(10 * time.Second):
 			t.Fatal("a call still waits")
 		}
+	}
+}
+
+// The followers apply a proposed Attach whatever becomes of its context, so the owner must, too.
+func TestAnAttachWhoseContextEndsAfterItsProposalLeavesTheReplicasEqual(t *testing.T) {
+	t.Parallel()
+	m := newReplicated().(replicated)
+	s := m.Open(t)
+	defer s.Close()
+	startStore(t, s, store.Recovery{})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	m.BeforeProposal(cancel)
+	done := make(chan error, 1)
+	s.Attach(ctx, store.Attach{ClientID: "c", Keep: true, Expiry: 100},
+		func(_ store.Attached, err error) { done <- err })
+	if err := <-done; err != nil {
+		t.Errorf("the Attach has failed, although it was proposed: %v", err)
+	}
+	shard := store.ShardOf(store.Key("c", ""))
+	follower := openReplica(t, vfs.NewMem(), new(loopback))
+	defer follower.Close()
+	startStore(t, follower, store.Recovery{})
+	for i, entry := range m.log.entries[shard] {
+		follower.Apply(shard, uint64(i+1), entry)
+	}
+	want, _, errOfOwner := m.log.s.Hash(shard)
+	got, _, errOfFollower := follower.Hash(shard)
+	if err := errors.Join(errOfOwner, errOfFollower); err != nil || got != want {
+		t.Errorf("the follower has %x, and the owner %x: %v", got, want, err)
 	}
 }
