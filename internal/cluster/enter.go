@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,7 +16,6 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // enter makes this node one of a cluster. It asks the seeds to let it in, and the members that
@@ -140,33 +138,6 @@ func (p *Part) join(o *mesh.Options, id *identity, seed string) error {
 	return nil
 }
 
-// greetSeeds looks for lost members at the addresses in cluster_seed, until the part stops.
-//
-// A node with a new address returns without this, because it invites each member to which it has
-// no link, and that greeting has its address. The seeds are for members that have all moved, so
-// that none of them knows where another one is.
-func (p *Part) greetSeeds() {
-	seeds, _ := seedsOf(p.cfg, p.address)
-	isLost := func(m replica.Member) bool { return !p.linked(m.ID) }
-	t := time.NewTicker(p.Timeouts.JoinRetry)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-		case <-p.stop.Done():
-			return
-		}
-		if !slices.ContainsFunc(p.Members(), isLost) {
-			continue
-		}
-		var greeting sync.WaitGroup
-		for _, seed := range seeds {
-			greeting.Go(func() { _ = p.mesh.ExchangeAddresses(p.stop, seed) }) // it may be down
-		}
-		greeting.Wait()
-	}
-}
-
 // callTime is how long a seed may take. To let a node in, it may change the members twice.
 const callTime = 15 * time.Second
 
@@ -175,21 +146,6 @@ func (p *Part) call(o *mesh.Options, from uint64, address string, r request, ans
 	ctx, cancel := context.WithTimeout(p.sound, callTime)
 	defer cancel()
 	return call(ctx, o, from, address, r, answer)
-}
-
-func call(
-	ctx context.Context, o *mesh.Options, from uint64, address string, r request, answer any,
-) error {
-	conn, err := mesh.Ask(ctx, *o, from, address, r)
-	if err == nil {
-		defer func() { _ = conn.Close() }()
-		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-		err = json.NewDecoder(conn).Decode(answer)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", address, err)
-	}
-	return nil
 }
 
 // seedsOf returns the seeds that are other machines, and whether this one begins a cluster if there
@@ -220,62 +176,4 @@ func sameMachine(seed, address string) bool {
 	host, port, _ := net.SplitHostPort(seed)
 	full, its, _ := net.SplitHostPort(address)
 	return port == its && (host == full || strings.HasPrefix(full, host+"."))
-}
-
-// letIn adds a machine to the cluster, and waits for that.
-func (p *Part) letIn(m replica.Member) error {
-	host, _, err := net.SplitHostPort(m.Address)
-	if err != nil || strings.TrimSpace(host) == "" {
-		return fmt.Errorf(
-			"its address is %q, expected a host and a port: set cluster_address there",
-			m.Address,
-		)
-	}
-	if level := p.replica.Level(); m.Level < level {
-		return fmt.Errorf(
-			"the cluster uses format level %d, and the new node supports only %d: install a "+
-				"newer version of Unio there",
-			level,
-			m.Level,
-		)
-	}
-	all := p.replica.Members()
-	m.Grows = replica.Grows(all)
-	if p.Level() < clusterlevel.Reports {
-		m.Replicas = 0 // see announce
-	}
-	for _, old := range all {
-		if old.ID != m.ID && old.Address == m.Address {
-			if err := p.replace(&old, m); err != nil {
-				return err
-			}
-		}
-	}
-	return p.settle(func(all []replica.Member) bool { return has(all, m.ID) },
-		func() error { return p.replica.Set(m) })
-}
-
-// replace gives the place of a member to a new node at the same address. That one has lost its
-// disk, or has forgotten the cluster.
-func (p *Part) replace(old *replica.Member, m replica.Member) error {
-	if old.ID == p.id.Machine || p.mesh.Linked(old.ID) {
-		return fmt.Errorf("its address %s belongs to a running node: set cluster_address there",
-			m.Address)
-	}
-	err := p.settle(func(all []replica.Member) bool { return !has(all, old.ID) },
-		func() error { return p.replica.Replace(old.ID, m) })
-	if err == nil {
-		p.log.Warn(fmt.Sprintf("cluster: %s is back without its data: node %d replaces node %d",
-			m.Address, m.ID, old.ID))
-	}
-	return err
-}
-
-// hasNew reports whether a list has a member that an earlier one lacks.
-func hasNew(all, before []replica.Member) bool {
-	return slices.ContainsFunc(all, func(m replica.Member) bool { return !has(before, m.ID) })
-}
-
-func has(all []replica.Member, id uint64) bool {
-	return slices.ContainsFunc(all, func(m replica.Member) bool { return m.ID == id })
 }

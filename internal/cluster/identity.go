@@ -1,6 +1,9 @@
 package cluster
 
 import (
+	"crypto/rand"
+	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -167,3 +170,12 @@ func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 	}
 	return warnings, err
 }
+
+func number() uint64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // rand.Read never fails
+	return binary.BigEndian.Uint64(b[:])>>1 | 1
+}
+
+// newNumber returns the number of a new cluster.
+func newNumber() string { return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, number())) }

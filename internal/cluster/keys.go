@@ -15,31 +15,6 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
-// Level returns the level of the format that all nodes know: see wire.Newest. It is 0 without a
-// cluster, and before the members are known.
-func (p *Part) Level() (level int) {
-	for i, m := range p.Members() {
-		if i == 0 || m.Level < level {
-			level = m.Level
-		}
-	}
-	return level
-}
-
-// Upgraded returns files.ErrOlder while a node would ignore those.
-func (p *Part) Upgraded() error {
-	if len(p.Members()) > 0 && p.Level() < clusterlevel.Console {
-		return files.ErrOlder
-	}
-	return nil
-}
-
-// otherNodes returns all members but this one.
-func (p *Part) otherNodes() []replica.Member {
-	return slices.DeleteFunc(slices.Clone(p.Members()),
-		func(m replica.Member) bool { return m.ID == p.id.Machine })
-}
-
 // ShareKeys calls TakeKeys on all other nodes, and returns their answers; nil for one that gives
 // none. The keys of flow_key_file go this way, so that they are in no log. It needs level 2.
 func (p *Part) ShareKeys(ctx context.Context, keys []string) [][]string {
@@ -118,9 +93,6 @@ func (p *Part) syncKeys(ctx context.Context, offered offeredKeys) {
 		}
 	}
 }
-
-// PurgeLogs removes the earlier versions of shared documents from the disk of this node.
-func (p *Part) PurgeLogs(ctx context.Context) error { return p.replica.Purge(ctx) }
 
 func (p *Part) serveKeys(conn net.Conn) {
 	if keys, err := receiveKeys(conn); err == nil {

@@ -42,13 +42,3 @@ func (p *Part) hasRemovedUs(m replica.Member) (removed bool) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	return json.NewDecoder(conn).Decode(&removed) == nil && removed // 0.2.0 does not answer
 }
-
-// isRemoved reports whether this node is no member any more. all may be outdated, or empty.
-func (p *Part) isRemoved(all []replica.Member) bool {
-	select {
-	case <-p.removed:
-		return true
-	default:
-		return len(all) > 0 && !has(all, p.id.Machine)
-	}
-}

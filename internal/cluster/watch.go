@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -101,5 +102,32 @@ func (p *Part) warnOfFounding() {
 	if founds && len(seeds) == 0 && p.meshOptions.TLS != nil && p.cfg.Cluster.SecretFile == "" {
 		p.log.Warn(fmt.Sprintf("cluster: if %s is ever lost, this node creates a second cluster. "+
 			"Prevent that with the line 'cluster_bootstrap false'", p.cfg.ClusterFolder()))
+	}
+}
+
+// greetSeeds looks for lost members at the addresses in cluster_seed, until the part stops.
+//
+// A node with a new address returns without this, because it invites each member to which it has
+// no link, and that greeting has its address. The seeds are for members that have all moved, so
+// that none of them knows where another one is.
+func (p *Part) greetSeeds() {
+	seeds, _ := seedsOf(p.cfg, p.address)
+	isLost := func(m replica.Member) bool { return !p.linked(m.ID) }
+	t := time.NewTicker(p.Timeouts.JoinRetry)
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+		case <-p.stop.Done():
+			return
+		}
+		if !slices.ContainsFunc(p.Members(), isLost) {
+			continue
+		}
+		var greeting sync.WaitGroup
+		for _, seed := range seeds {
+			greeting.Go(func() { _ = p.mesh.ExchangeAddresses(p.stop, seed) }) // it may be down
+		}
+		greeting.Wait()
 	}
 }

@@ -1,15 +1,12 @@
 package cluster
 
 import (
-	"errors"
 	"log/slog"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/files"
 )
 
 func TestARemovedNodeStaysDrained(t *testing.T) {
@@ -41,24 +38,4 @@ func TestARemovedNodeStaysDrained(t *testing.T) {
 			t.Error(err)
 		}
 	})
-}
-
-func TestASlowClusterIsNotSaidToHaveNoQuorum(t *testing.T) {
-	t.Parallel()
-	longest := DefaultTimeouts.Agree
-	for _, c := range []struct {
-		waited    time.Duration
-		hasQuorum bool
-		want      error
-	}{
-		{time.Second, false, nil},
-		{quorumPatience, false, files.ErrTooFew},
-		{quorumPatience, true, nil},
-		{longest, true, files.ErrUncertain},
-		{longest, false, files.ErrTooFew},
-	} {
-		if got := whyUnsettled(c.waited, longest, c.hasQuorum); !errors.Is(got, c.want) {
-			t.Errorf("%+v: got %v", c, got)
-		}
-	}
 }

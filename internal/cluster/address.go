@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"cmp"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/uniomq/unio/config"
+)
+
+// checkAdvertised warns of a cluster_address that leads nodes on other hosts to themselves.
+func checkAdvertised(cfg *config.Config) []config.Warning {
+	host, _, err := net.SplitHostPort(cfg.Cluster.Advertised)
+	if err != nil || host != "" && !net.ParseIP(host).IsUnspecified() {
+		return nil
+	}
+	at := cfg.Origin("cluster_address", -1)
+	return []config.Warning{{
+		File: at.File, Line: at.Line, Option: "cluster_address",
+		Msg: "nodes on other hosts cannot reach this one at " + cfg.Cluster.Advertised + ": name " +
+			"this host here, and put the address to listen on into cluster_listener",
+	}}
+}
+
+// places returns where a machine listens to the others, and the address that it tells them. Without
+// a secret it speaks only to others on the same machine.
+func places(cfg *config.Config, secret bool) (listen, advertised string) {
+	c := &cfg.Cluster
+	address, port := c.Address, strconv.Itoa(int(cmp.Or(c.Port, config.DefaultClusterPort)))
+	local := !secret && !c.Insecure
+	if local && address == "" {
+		address = "127.0.0.1"
+	}
+	listen = net.JoinHostPort(address, port)
+	if local && c.Advertised == "" {
+		return listen, listen
+	}
+	return listen, Advertised(cfg)
+}
+
+// Advertised returns the address under which other machines reach the one with a configuration.
+func Advertised(cfg *config.Config) string {
+	if cfg.Cluster.Advertised != "" {
+		name, _ := os.Hostname()
+		return strings.ReplaceAll(cfg.Cluster.Advertised, "%h", name)
+	}
+	host := cfg.Cluster.Address
+	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
+		if name, err := os.Hostname(); err == nil {
+			host = name
+		}
+	}
+	port := cmp.Or(cfg.Cluster.Port, config.DefaultClusterPort)
+	return net.JoinHostPort(host, strconv.Itoa(int(port)))
+}

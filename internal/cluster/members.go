@@ -1,0 +1,147 @@
+package cluster
+
+import (
+	"cmp"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
+	"github.com/uniomq/unio/internal/lib/files"
+	"github.com/uniomq/unio/store/wire"
+)
+
+// Members returns the machines that the cluster has, as this one knows them.
+func (p *Part) Members() []replica.Member {
+	if all := p.members.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// nameOf returns the address of a machine, by which operators can tell it from the others.
+func (p *Part) nameOf(id uint64) string {
+	all := p.Members()
+	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == id })
+	if i < 0 {
+		return "another node"
+	}
+	return all[i].Address
+}
+
+// Level returns the level of the format that all nodes know: see wire.Newest. It is 0 without a
+// cluster, and before the members are known.
+func (p *Part) Level() (level int) {
+	for i, m := range p.Members() {
+		if i == 0 || m.Level < level {
+			level = m.Level
+		}
+	}
+	return level
+}
+
+// Upgraded returns files.ErrOlder while a node would ignore those.
+func (p *Part) Upgraded() error {
+	if len(p.Members()) > 0 && p.Level() < clusterlevel.Console {
+		return files.ErrOlder
+	}
+	return nil
+}
+
+// otherNodes returns all members but this one.
+func (p *Part) otherNodes() []replica.Member {
+	return slices.DeleteFunc(slices.Clone(p.Members()),
+		func(m replica.Member) bool { return m.ID == p.id.Machine })
+}
+
+// isRemoved reports whether this node is no member any more. all may be outdated, or empty.
+func (p *Part) isRemoved(all []replica.Member) bool {
+	select {
+	case <-p.removed:
+		return true
+	default:
+		return len(all) > 0 && !has(all, p.id.Machine)
+	}
+}
+
+// member describes this machine, which has a number already, but perhaps no cluster yet.
+func (p *Part) member(id uint64) replica.Member {
+	name, _ := os.Hostname()
+	zone, _ := p.zone.Load().(string)
+	return replica.Member{
+		ID: id, Name: name, Address: p.address, Level: cmp.Or(p.KnownLevel, wire.Newest()),
+		Front: p.front, Replicas: int(p.replicas.Load()), Zone: zone,
+	}
+}
+
+// announce tells the others what has changed about this machine, until the part stops.
+func (p *Part) announce() {
+	t := time.NewTicker(p.Timeouts.JoinRetry)
+	defer t.Stop()
+	for {
+		all := p.replica.Members()
+		i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.id.Machine })
+		if i >= 0 { // otherwise the machine has not got the members yet
+			now := p.member(p.id.Machine)
+			now.Leaving, now.Over, now.Grows = all[i].Leaving, all[i].Over, all[i].Grows
+			if p.Level() < clusterlevel.Reports {
+				now.Replicas = 0 // an earlier release would place the groups without it
+			}
+			if p.Level() < clusterlevel.Zones {
+				now.Zone = ""
+			}
+			if now != all[i] {
+				_ = p.replica.Set(now) // it is tried again
+			}
+		}
+		select {
+		case <-t.C:
+		case <-p.stop.Done():
+			return
+		}
+	}
+}
+
+func (p *Part) membersChanged(all []replica.Member) {
+	if len(all) == 0 { // the logs do not say it yet
+		all = p.id.Members
+	}
+	peers := make([]mesh.Peer, len(all))
+	for i, m := range all {
+		peers[i] = mesh.Peer{ID: m.ID, Address: m.Address}
+	}
+	if before := p.members.Swap(&all); before != nil && hasNew(all, *before) {
+		p.node.MemberAdded()
+	}
+	p.mesh.SetLevel(p.Level())
+	p.mesh.SetPeers(peers)
+	p.node.SetLevel(p.Level())
+	data := voters(all, p.Level())
+	p.node.SetVoters(len(data), func(node uint64) bool {
+		id := p.id.Machine
+		if node != p.node.Node() {
+			id = p.mesh.Machine(node)
+		}
+		return slices.ContainsFunc(data, func(m replica.Member) bool { return m.ID == id })
+	})
+	p.node.SetMembers(len(all))
+	p.follow(all)
+}
+
+// voters returns the members that count for a majority.
+func voters(all []replica.Member, level int) []replica.Member {
+	return slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool {
+		return m.Front || m.Leaving && level >= clusterlevel.LeaversAbstain
+	})
+}
+
+// hasNew reports whether a list has a member that an earlier one lacks.
+func hasNew(all, before []replica.Member) bool {
+	return slices.ContainsFunc(all, func(m replica.Member) bool { return !has(before, m.ID) })
+}
+
+func has(all []replica.Member, id uint64) bool {
+	return slices.ContainsFunc(all, func(m replica.Member) bool { return m.ID == id })
+}

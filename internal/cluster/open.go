@@ -1,0 +1,141 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/cluster/routing"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
+	"github.com/uniomq/unio/store/disk"
+)
+
+// Open opens what the store and the broker need of the cluster. Both results are nil without one.
+func (p *Part) Open() (disk.Replicator, broker.Cluster, error) {
+	if p.cfg.Cluster.Name == "" {
+		return nil, nil, nil
+	}
+	if err := p.open(); err != nil {
+		return nil, nil, fmt.Errorf("cluster %s: %w", p.cfg.Cluster.Name, err)
+	}
+	return replicator{p.replica, p.Files}, p.node, nil
+}
+
+// replicator adds the documents to a backup.
+type replicator struct {
+	*replica.Replica
+	files *documents.Keeper
+}
+
+// Attachments implements disk.Attacher.
+func (r replicator) Attachments() (map[string][]byte, error) { return r.files.Texts() }
+
+func (p *Part) open() error {
+	c := &p.cfg.Cluster
+	p.front = !c.Data
+	p.Timeouts = p.Timeouts.scaled(c.FailureTimeout)
+	if _, err := CheckSecret(p.cfg); err != nil {
+		return err
+	}
+	k, err := openKeys(p.cfg.ClusterSecret(), c.Name, p.log)
+	if err != nil {
+		return err
+	}
+	var place string
+	place, p.address = places(p.cfg, k != nil)
+	l, err := p.Network.Listen(context.Background(), new(net.ListenConfig), "tcp", place)
+	if err != nil {
+		return fmt.Errorf("cluster_listener: %w", err)
+	}
+	if k == nil && !c.Insecure && !l.Addr().(*net.TCPAddr).IP.IsLoopback() {
+		return errors.Join(
+			fmt.Errorf(
+				"there is no secret in %s, so other nodes cannot be authenticated: create one "+
+					"with unio cluster init, copy it from another node, or set cluster_insecure "+
+					"true",
+				p.cfg.ClusterSecret(),
+			),
+			l.Close(),
+		)
+	}
+	if p.id, err = readState(p.cfg); err != nil {
+		return errors.Join(err, l.Close())
+	}
+	if err := p.connect(l, k); err != nil {
+		return errors.Join(err, l.Close())
+	}
+	return nil
+}
+
+// connect opens the logs, and begins to speak with other machines.
+func (p *Part) connect(l net.Listener, k *keys) error {
+	o := mesh.Options{Cluster: p.cfg.Cluster.Name, Listener: l, Handler: p, Log: p.log}
+	o.Silence, o.Network = p.Timeouts.Silence, p.Network
+	if k != nil {
+		o.TLS = k.TLS
+	}
+	fresh := p.id == nil
+	if fresh {
+		var err error
+		if p.id, err = p.enter(&o); err != nil {
+			return err
+		}
+	}
+	ro := replica.Options{
+		ID: p.id.Machine, Dir: logsFolder(p.cfg), FS: p.FS, Log: p.log,
+		Send:       func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
+		SendUrgent: func(to uint64, frame []byte) { p.mesh.SendUrgent(to, frame) },
+		Fetch:      p.fetch, Changed: p.membersChanged, Document: p.Files.Document,
+		Failed: p.failed, Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
+		ElectionTicks: p.Timeouts.ElectionTicks, LeaseTicks: p.Timeouts.LeaseTicks,
+		Memory: resources.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
+		Unreachable: func(id uint64) bool { return p.mesh.Unproven(id) },
+		KnowsDate:   func() bool { return p.node.Pulse().KnowsDate() },
+		Diverged:    func(id uint64) { p.diverged.Store(id, nil) },
+		Leaving:     func(shards []byte) { p.b.HandOver(shards, p.stopping.Load()) },
+	}
+	if p.id.Founder {
+		ro.Founders = []replica.Member{p.member(p.id.Machine)}
+		ro.Founders[0].Grows = p.id.Grows
+	}
+	if err := os.MkdirAll(ro.Dir, 0o700); err != nil {
+		return err
+	}
+	kept, err := p.readOwnerless()
+	if err != nil {
+		return err
+	}
+	held, err := p.readHeldWills()
+	if err != nil {
+		return err
+	}
+	if p.replica, err = replica.Open(ro); err != nil {
+		return err
+	}
+	if fresh { // only now, so that a machine that fails here begins again
+		if err := p.id.write(p.cfg.ClusterFolder()); err != nil {
+			err = errors.Join(err, p.replica.Close())
+			p.replica = nil
+			return err
+		}
+	}
+	p.self.Init()
+	p.node = routing.New(p.b, routing.Options{
+		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
+		Kept: kept, Keep: p.keepOwnerless, Superseded: p.replica.Supersede, Serves: p.serves,
+		Replicas: p.replica.Shards, Held: held,
+		HeldWillsSettled: func() { p.wg.Go(p.forgetHeldWills) },
+		SendSoon:         func(to uint64, frame []byte) { p.mesh.SendSoon(to, frame) },
+	})
+	p.node.SetRetainedCache(p.cfg.Cluster.RetainedCache)
+	o.ID, o.Node, o.Number = p.id.Machine, p.node.Node(), p.id.Cluster
+	o.Address = p.address
+	p.meshOptions = o
+	return nil
+}

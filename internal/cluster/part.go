@@ -1,0 +1,207 @@
+// Package cluster is the part of a server that makes it a machine of a cluster. It connects what
+// its sub-packages do, and lets the machine in when it is new.
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/time/rate"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
+	"github.com/uniomq/unio/internal/cluster/documents"
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/cluster/routing"
+	"github.com/uniomq/unio/internal/lib/network"
+	"github.com/uniomq/unio/internal/lib/pipe"
+	"github.com/uniomq/unio/internal/part"
+	"github.com/uniomq/unio/store/disk"
+)
+
+// Part is the part of a server that connects it with the others of its cluster. Without
+// cluster_name it does nothing.
+type Part struct {
+	// Files are those that all machines have in the same version.
+	Files *documents.Keeper
+	// Timeouts may be changed before Open.
+	Timeouts Timeouts
+	// Network has the links to the other nodes, and FS the Raft logs. Both may be set before Open.
+	// By default they are those of the operating system.
+	Network network.Network
+	FS      vfs.FS
+	// KnownLevel lets a simulation begin below wire.Newest. It may be set before Open.
+	KnownLevel int
+
+	log      *slog.Logger
+	b        *broker.Broker
+	failed   func(error)
+	handlers Handlers
+
+	cfg         *config.Config // in force
+	stale       string         // See checkAlone.
+	id          *identity
+	node        *routing.Node
+	replica     *replica.Replica
+	mesh        *mesh.Mesh
+	meshOptions mesh.Options
+	store       *disk.Store
+	address     string        // of this machine, for others
+	front       bool          // this machine gets no data
+	replicas    atomic.Int32  // cluster_replicas
+	copying     *rate.Limiter // of the bytes of shards that this machine fetches
+	copySlots   chan struct{}
+	members     atomic.Pointer[[]replica.Member]
+	full        *fullness
+	trunks      sync.Map     // a *trunk for each way
+	zone        atomic.Value // It holds cluster_zone as a string.
+	started     atomic.Bool
+	enforced    atomic.Pointer[assessment] // It is nil until the start has ended.
+	stopping    atomic.Bool
+	estranged   sync.Map // IDs of lost members that are in another cluster
+	diverged    sync.Map // Its keys are the IDs that replica.Options.Diverged has got.
+	copyCheck   copyCheck
+	outside     atomic.Pointer[string] // why the machine is in no cluster yet
+
+	removed chan struct{}      // closed when another node has said so
+	drainMu sync.Mutex         // guards undrain
+	undrain context.CancelFunc // ends Broker.Drain; nil: the machine is not drained
+	// hasHandedOver says that Handlers.Drained has returned.
+	hasHandedOver atomic.Bool
+
+	// frames of the node for itself: it must not wait for itself. What clients may send before they
+	// are answered limits them
+	self pipe.Pipe[[]byte]
+	stop context.Context
+	end  context.CancelFunc
+	wg   sync.WaitGroup
+
+	sound context.Context // ends with stop, or by Abort
+	abort context.CancelCauseFunc
+}
+
+// Handlers are what the cluster calls in the rest of the server.
+type Handlers struct {
+	// Describe returns what other nodes tell operators about this one.
+	Describe func() any
+	// Answer gets a connection that Ask of another node has made. The connection is closed when it
+	// returns.
+	Answer func(net.Conn)
+	// TakeKeys answers ShareKeys of another node.
+	TakeKeys func(keys []string) []string
+	// Drained gives other nodes what only this one has. It may be nil.
+	Drained func(context.Context) error
+	// Failed is told when the node cannot go on.
+	Failed func(error)
+}
+
+// New returns the part.
+func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
+	p := &Part{log: log, b: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
+	p.Timeouts = DefaultTimeouts
+	p.copying, p.copySlots = rate.NewLimiter(rate.Inf, copyBurst), newCopySlots()
+	p.full, p.removed = newFullness(), make(chan struct{})
+	p.Files.NameOf, p.Files.Level = p.nameOf, p.Level
+	p.stop, p.end = context.WithCancel(context.Background())
+	p.sound, p.abort = context.WithCancelCause(p.stop)
+	return p
+}
+
+// Abort says that the server has failed. Start then waits no longer, and returns err.
+func (p *Part) Abort(err error) { p.abort(err) }
+
+// Prepare implements part.Part.
+func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
+	c := &cfg.Cluster
+	ready := part.Prepared{Use: func() {
+		if p.cfg == nil {
+			p.cfg = cfg
+		}
+		p.Files.Follow(cfg)
+		if p.node != nil {
+			p.node.SetRetainedCache(c.RetainedCache)
+		}
+		p.replicas.Store(int32(c.Replicas))
+		p.zone.Store(cmp.Or(c.Zone, os.Getenv(zoneVariable)))
+		p.copying.SetLimit(cmp.Or(rate.Limit(c.CopyRate), rate.Inf))
+	}}
+	if p.cfg != nil {
+		if c.Name != p.cfg.Cluster.Name {
+			ready.Restart = append(ready.Restart, "cluster_name has changed")
+		}
+		if c.ShareAccess != p.cfg.Cluster.ShareAccess {
+			ready.Restart = append(ready.Restart, "cluster_share_access has changed")
+		}
+		return ready, p.Files.Prepare(cfg)
+	}
+	at := cfg.Origin("cluster_name", -1)
+	if c.Name == "" {
+		var err error
+		p.stale, err = checkAlone(cfg)
+		if err != nil {
+			return ready, config.Errors{}.Add(err, at.File, at.Line, "cluster_name")
+		}
+		ready.Warnings = aboutStale(cfg, p.stale)
+		return ready, nil
+	}
+	if !cfg.Persistence {
+		return ready, config.Errors{}.Add(
+			errors.New(
+				"needs persistence true: cluster nodes store sessions on disk",
+			),
+			at.File,
+			at.Line,
+			"cluster_name",
+		)
+	}
+	ready.Warnings, _ = CheckSecret(cfg) // Open returns the error
+	ready.Warnings = append(ready.Warnings, checkAdvertised(cfg)...)
+	return ready, nil
+}
+
+// Recall makes Files have what this machine had at its last end. Call it before all parts prepare a
+// configuration, because some of them read these files.
+func (p *Part) Recall(cfg *config.Config, kinds []documents.Kind) {
+	if cfg.Cluster.Name == "" {
+		return
+	}
+	p.Files.Recall(cfg, Joins(cfg), kinds)
+}
+
+// Joins reports whether the next start joins a cluster, and gets the shared files from there.
+func Joins(cfg *config.Config) bool {
+	if cfg.Cluster.Name == "" {
+		return false
+	}
+	id, _ := readIdentity(cfg.ClusterFolder()) // Open reports what is wrong here
+	return id == nil && !wouldFound(cfg)
+}
+
+// Identity returns a text that only the machines of this cluster have. It is empty without one.
+func (p *Part) Identity() string {
+	if p.id == nil {
+		return ""
+	}
+	return p.id.Cluster
+}
+
+// Use tells the part which store is open.
+func (p *Part) Use(s *disk.Store) { p.store = s }
+
+// Settle makes files and documents equal, after the broker has read its files again.
+func (p *Part) Settle() {
+	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Agree)
+	defer cancel()
+	p.Files.Settle(ctx)
+}
+
+// PurgeLogs removes the earlier versions of shared documents from the disk of this node.
+func (p *Part) PurgeLogs(ctx context.Context) error { return p.replica.Purge(ctx) }

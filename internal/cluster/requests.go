@@ -1,0 +1,127 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
+)
+
+// request is what a machine wants with a connection of its own.
+type request struct {
+	Join   *replica.Member   `json:"join,omitempty"`   // to be let in
+	Shard  *byte             `json:"shard,omitempty"`  // a copy of this shard
+	Latest bool              `json:"latest,omitempty"` // see replica.Replica.Export
+	Client *broker.Forwarded `json:"client,omitempty"` // to be served
+	About  bool              `json:"about,omitempty"`  // what the machine says of itself
+	// whether the machine runs the program with this client id
+	Program *string `json:"program,omitempty"`
+	// Subscriber is for Part.Subscribes, and Arrivals has the shard for Part.AwaitArrivals.
+	Subscriber *subscriber `json:"subscriber,omitempty"`
+	Arrivals   *byte       `json:"arrivals,omitempty"`
+	// Clients makes the connection a mux.Session, with a stream for each client.
+	Clients bool `json:"clients,omitempty"`
+	// Balance makes it give away at once what others should have.
+	Balance bool `json:"balance,omitempty"`
+	// Operator is for the questions and orders of operators: see Handlers.Answer.
+	Operator bool `json:"operator,omitempty"`
+	// Keys is for Part.ShareKeys. Each side then sends an array of texts.
+	Keys bool `json:"keys,omitempty"`
+	// Full has the ids of mailboxes that are full: see Part.ShareFull.
+	Full []string `json:"full,omitempty"`
+	// Removed asks whether the node with this ID, which was a member, is none any more.
+	Removed uint64 `json:"removed,omitempty"`
+	// Invite is the address of a member that misses a node. If a new one is there, it joins.
+	Invite  string    `json:"invite,omitempty"`
+	Recover *recovery `json:"recover,omitempty"`
+}
+
+type joinAnswer struct {
+	Cluster string           `json:"cluster"`
+	Members []replica.Member `json:"members"`
+	Error   string           `json:"error,omitempty"`
+	Keys    []string         `json:"keys,omitempty"` // see Part.ShareKeys
+}
+
+// Serve implements mesh.Handler.
+func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
+	var r request
+	if err := json.Unmarshal(wanted, &r); err != nil {
+		return
+	}
+	switch {
+	case r.Operator:
+		p.handlers.Answer(conn)
+	case r.Keys:
+		p.serveKeys(conn)
+	case r.Full != nil:
+		p.serveFull(r.Full)
+	case r.About:
+		if a := p.about(); !p.replica.Closed() { // then it would seem to have no data
+			_ = json.NewEncoder(conn).Encode(a) // the other machine notices an error
+		}
+	case r.Program != nil:
+		_ = json.NewEncoder(conn).Encode(p.runs(*r.Program))
+	case r.Subscriber != nil:
+		p.serveSubscriber(r.Subscriber, conn)
+	case r.Arrivals != nil:
+		p.serveArrivals(*r.Arrivals, conn)
+	case r.Removed != 0:
+		_ = json.NewEncoder(conn).Encode(p.replica.Lacks(r.Removed))
+	case r.Recover != nil:
+		p.serveRecovery(r.Recover, conn)
+	case r.Balance:
+		p.replica.Balance()
+	case r.Clients:
+		p.serveClients(conn)
+	case r.Client != nil:
+		if err := resources.Spare(); err != nil {
+			p.b.Refuse(conn.RemoteAddr(), conn.LocalAddr(), err)
+			return
+		}
+		p.b.ServeForwarded(r.Client, conn)
+	case r.Shard != nil:
+		if err := p.replica.Export(conn, *r.Shard, r.Latest); err != nil {
+			p.log.Warn(fmt.Sprintf("cluster: shard %d for another node: %v", *r.Shard, err))
+		}
+	case r.Join != nil:
+		a := joinAnswer{Cluster: p.id.Cluster}
+		if err := p.letIn(*r.Join); err != nil {
+			a.Error = err.Error()
+		} else {
+			a.Members, a.Keys = p.replica.Members(), p.storedKeys()
+		}
+		_ = json.NewEncoder(conn).Encode(a)
+	}
+}
+
+// inquire sends a request to another machine, and decodes its answer.
+func (p *Part) inquire(ctx context.Context, machine uint64, r request, answer any) error {
+	conn, err := p.mesh.Open(ctx, machine, r)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	return json.NewDecoder(conn).Decode(answer)
+}
+
+func call(
+	ctx context.Context, o *mesh.Options, from uint64, address string, r request, answer any,
+) error {
+	conn, err := mesh.Ask(ctx, *o, from, address, r)
+	if err == nil {
+		defer func() { _ = conn.Close() }()
+		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+		err = json.NewDecoder(conn).Decode(answer)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", address, err)
+	}
+	return nil
+}

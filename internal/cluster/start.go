@@ -1,0 +1,164 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/store"
+)
+
+// Start implements part.Part. It returns when the machine knows who has which sessions, so that
+// clients can come.
+func (p *Part) Start() error {
+	if p.replica == nil {
+		return nil
+	}
+	if !p.noteStart() {
+		p.wg.Go(p.noteStartLater)
+	}
+	p.mesh = mesh.New(p.meshOptions)
+	p.wg.Go(p.loop)
+	p.node.Up(p.node.Node())
+	p.Files.Start(p.replica, p.id.Machine)
+	err := p.replica.Start(p.store)
+	if err != nil {
+		return err
+	}
+	if p.replica.Distrusted() > 0 {
+		p.log.Error("cluster: " + hasRunAlone)
+	}
+	if err := p.refuseCopy(); err != nil {
+		return err
+	}
+	p.mesh.Start() // only now can requests of other nodes be served
+	p.wg.Go(p.announce)
+	p.wg.Go(p.greetSeeds)
+	p.wg.Go(p.keepKeysEqual)
+	p.wg.Go(p.tellFull)
+	p.wg.Go(p.watch)
+	p.wg.Go(p.watchRemoval)
+	p.wg.Go(newSlowNodes(p).watch)
+	defer func() {
+		p.started.Store(true)
+		p.enforceState()
+		p.wg.Go(p.watchState)
+	}()
+	patience := p.Timeouts.Ready
+	if p.replica.Stalled() != nil {
+		patience = p.Timeouts.Grace // the groups may have no leader without this machine
+	}
+	select {
+	case <-p.node.Ready():
+		err = p.agree()
+	case <-time.After(patience):
+		p.log.Warn(
+			fmt.Sprintf(
+				"cluster %s: no quorum. Until more nodes are up, clients get no persistent "+
+					"sessions here",
+				p.cfg.Cluster.Name,
+			),
+		)
+		p.wg.Go(func() {
+			select {
+			case <-p.node.Ready():
+				if err := p.agree(); err != nil {
+					p.log.Error("cluster: " + err.Error())
+				}
+			case <-p.stop.Done():
+			}
+		})
+	case <-p.removed:
+	case <-p.sound.Done():
+	}
+	if p.stop.Err() != nil {
+		return err
+	}
+	return cmp.Or(context.Cause(p.sound), err)
+}
+
+// Patience returns how long the requests of operators should wait for the start. It is 0 without a
+// cluster, where the start waits for nobody.
+func (p *Part) Patience() time.Duration {
+	if p.cfg.Cluster.Name == "" {
+		return 0
+	}
+	return p.Timeouts.Hold
+}
+
+// awaited returns what a node that starts is waiting for.
+func (p *Part) awaited() error {
+	if lost := p.unlinked(); len(lost) > 0 {
+		return errors.New("waiting for a quorum, with no link to " + strings.Join(lost, ", "))
+	}
+	return errors.New("waiting for all shards to have an owner")
+}
+
+// agree makes this machine have the same files as all others.
+func (p *Part) agree() error {
+	patience := p.Timeouts.Agree
+	if p.replica.Stalled() != nil {
+		patience = 0 // the machine can propose nothing
+	}
+	ctx, cancel := context.WithTimeout(p.sound, patience)
+	defer cancel()
+	p.syncKeys(ctx, make(offeredKeys))
+	return p.Files.Agree(ctx)
+}
+
+// Close implements part.Part. The others take over the sessions of this machine.
+func (p *Part) Close(ctx context.Context) error {
+	if p.replica == nil {
+		p.end()
+		p.Files.Close()
+		return nil
+	}
+	if p.mesh == nil { // the store could not be opened, so Start was not called
+		p.end()
+		p.Files.Close()
+		p.node.Close()
+		return errors.Join(p.replica.Close(), p.meshOptions.Listener.Close())
+	}
+	p.b.HandOver(nil, true) // so that no further wills come
+	wills, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
+	p.node.EndWills(wills)
+	cancel()
+	p.handOver(ctx)
+	events, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
+	p.node.Flush(events)
+	cancel()
+	err := p.replica.Close()
+	p.Files.Close()
+	for shard := range store.Shards {
+		p.store.Lose(byte(shard))
+	}
+	p.stopTrunks(ctx)
+	p.mesh.Close()
+	p.node.Close()
+	p.end()
+	p.self.Close()
+	p.wg.Wait()
+	p.holdWills(p.node.Held())
+	return err
+}
+
+// handOver gives all sessions to other nodes. While that makes progress, it may take twice as long
+// as Timeouts.Leave.
+func (p *Part) handOver(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*p.Timeouts.Leave)
+	defer cancel()
+	p.stopping.Store(true)
+	p.replica.Retire()
+	leads, progress := p.replica.Leads(), time.Now()
+	for len(p.replica.Members()) > 1 && leads > 0 &&
+		time.Since(progress) < p.Timeouts.Leave && ctx.Err() == nil {
+		time.Sleep(20 * time.Millisecond)
+		if now := p.replica.Leads(); now < leads {
+			leads, progress = now, time.Now()
+		}
+	}
+}
