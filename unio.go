@@ -478,7 +478,7 @@ func (s *Server) start() error {
 			return err
 		}
 	}
-	started := s.admin.Starting(s.cluster.Patience(), s.starts)
+	started := s.admin.Starting(s.cluster.StartWait(), s.starts)
 	if err := s.parts.Start(); err != nil {
 		return err
 	}

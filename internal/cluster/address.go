@@ -24,9 +24,9 @@ func checkAdvertised(cfg *config.Config) []config.Warning {
 	}}
 }
 
-// places returns where a machine listens to the others, and the address that it tells them. Without
-// a secret it speaks only to others on the same machine.
-func places(cfg *config.Config, secret bool) (listen, advertised string) {
+// listenAddresses returns where a node listens to the others, and the address that it tells them.
+// Without a secret it speaks only to others on the same host.
+func listenAddresses(cfg *config.Config, secret bool) (listen, advertised string) {
 	c := &cfg.Cluster
 	address, port := c.Address, strconv.Itoa(int(cmp.Or(c.Port, config.DefaultClusterPort)))
 	local := !secret && !c.Insecure
@@ -40,7 +40,7 @@ func places(cfg *config.Config, secret bool) (listen, advertised string) {
 	return listen, Advertised(cfg)
 }
 
-// Advertised returns the address under which other machines reach the one with a configuration.
+// Advertised returns the address under which other nodes reach the one with a configuration.
 func Advertised(cfg *config.Config) string {
 	if cfg.Cluster.Advertised != "" {
 		name, _ := os.Hostname()

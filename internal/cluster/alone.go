@@ -71,8 +71,8 @@ func checkAlone(cfg *config.Config) (stale string, _ error) {
 	}
 }
 
-// aboutStale returns the warning for a result of checkAlone, if there is any.
-func aboutStale(cfg *config.Config, stale string) []config.Warning {
+// staleWarnings returns the warning for a result of checkAlone, if there is any.
+func staleWarnings(cfg *config.Config, stale string) []config.Warning {
 	if stale == "" {
 		return nil
 	}
@@ -82,8 +82,8 @@ func aboutStale(cfg *config.Config, stale string) []config.Warning {
 
 // Pending describes what is not in force, one sentence each.
 func (p *Part) Pending() []string {
-	if p.stale != "" {
-		return []string{p.stale}
+	if p.staleWarning != "" {
+		return []string{p.staleWarning}
 	}
 	return p.Files.Pending()
 }
@@ -133,7 +133,7 @@ func Dissolve(
 			"once it has a quorum, and stop it again. With --force they are lost", wills)
 	}
 	if use != replica.Unrelated {
-		texts, err := finish(cfg, id, use)
+		texts, err := applyRemainingLogs(cfg, id, use)
 		if err != nil {
 			return nil, err
 		}
@@ -148,9 +148,9 @@ func Dissolve(
 	return edited, ForgetCluster(cfg)
 }
 
-// finish applies the rest of the logs to the store, and returns the documents.
-func finish(cfg *config.Config, id *identity, use replica.LastUse) (map[string][]byte, error) {
-	standing, err := replica.Survey(logsFolder(cfg), id.Machine)
+// applyRemainingLogs applies the rest of the logs to the store, and returns the documents.
+func applyRemainingLogs(cfg *config.Config, id *identity, use replica.LastUse) (map[string][]byte, error) {
+	standing, err := replica.Survey(logsFolder(cfg), id.NodeID)
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func finish(cfg *config.Config, id *identity, use replica.LastUse) (map[string][
 	var all map[string]replica.Document
 	err = s.Start(func([]any) {}, store.Recovery{Now: clock.Now()})
 	if err == nil {
-		all, err = replica.Finish(logsFolder(cfg), id.Machine, s, use == replica.AsReplica)
+		all, err = replica.Finish(logsFolder(cfg), id.NodeID, s, use == replica.AsReplica)
 	}
 	if err := errors.Join(err, s.Close()); err != nil {
 		return nil, err
@@ -179,7 +179,7 @@ func finish(cfg *config.Config, id *identity, use replica.LastUse) (map[string][
 // first, because the store belongs to no cluster without them.
 func ForgetCluster(cfg *config.Config) error {
 	for _, path := range []string{logsFolder(cfg), documents.FolderOf(cfg)} {
-		if err := os.RemoveAll(path); err != nil && !unused(path) { // A mount point stays.
+		if err := os.RemoveAll(path); err != nil && !isEmptyFolder(path) { // A mount point stays.
 			return err
 		}
 	}

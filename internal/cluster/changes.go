@@ -21,8 +21,8 @@ var (
 	ErrNeeded  = errors.New("the cluster needs the node")
 )
 
-// Drain moves the sessions and the data of a machine to others, and disconnects its clients within
-// a time. Then the machine can be removed. Resume takes that back.
+// Drain moves the sessions and the data of a node to others, and disconnects its clients within
+// a time. Then the node can be removed. Resume takes that back.
 func (p *Part) Drain(id uint64, over time.Duration) error {
 	return p.change(id, func(m *replica.Member, others []replica.Member) error {
 		has := func(m replica.Member) bool { return !m.Leaving && !m.Front }
@@ -34,7 +34,7 @@ func (p *Part) Drain(id uint64, over time.Duration) error {
 	})
 }
 
-// Resume makes a machine take part again after Drain.
+// Resume makes a node take part again after Drain.
 func (p *Part) Resume(id uint64) error {
 	return p.change(id, func(m *replica.Member, _ []replica.Member) error {
 		m.Leaving, m.Over = false, 0
@@ -42,18 +42,18 @@ func (p *Part) Resume(id uint64) error {
 	})
 }
 
-// Remove removes a machine that is lost or stalled, or that was drained.
+// Remove removes a node that is lost or stalled, or that was drained.
 func (p *Part) Remove(ctx context.Context, id uint64) error {
 	return p.change(id, func(m *replica.Member, _ []replica.Member) error {
 		if err := p.awaitRemovable(ctx, m); err != nil {
 			return err
 		}
-		return p.settle(func(all []replica.Member) bool { return !has(all, id) },
+		return p.settle(func(all []replica.Member) bool { return !hasMember(all, id) },
 			func() error { return p.replica.Remove(id) })
 	})
 }
 
-// Balance makes all machines give sessions at once to those that should have them. Otherwise they
+// Balance makes all nodes give sessions at once to those that should have them. Otherwise they
 // wait some time, because clients must connect again.
 func (p *Part) Balance(ctx context.Context) error {
 	if p.replica == nil {
@@ -61,20 +61,20 @@ func (p *Part) Balance(ctx context.Context) error {
 			"set", ErrUnknown)
 	}
 	p.replica.Balance()
-	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
+	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Request)
 	defer cancel()
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, m := range p.replica.Members() {
-		if m.ID == p.id.Machine {
+		if m.ID == p.identity.NodeID {
 			continue
 		}
-		asked.Go(func() { // a machine that is lost leads nothing
+		wg.Go(func() { // a node that is lost leads nothing
 			if conn, err := p.mesh.Open(ctx, m.ID, request{Balance: true}); err == nil {
 				_ = conn.Close()
 			}
 		})
 	}
-	asked.Wait()
+	wg.Wait()
 	return nil
 }
 
@@ -118,14 +118,14 @@ func (p *Part) settle(done func([]replica.Member) bool, propose func() error) er
 	return nil
 }
 
-// quorumPatience is how long a change of the members waits for a quorum.
-const quorumPatience = 5 * time.Second
+// quorumTimeout is how long a change of the members waits for a quorum.
+const quorumTimeout = 5 * time.Second
 
 // whyUnsettled returns the error for a change that has waited so long, or nil if it may wait on.
 // A cluster that is only slow can still make the change later.
 func whyUnsettled(waited, longest time.Duration, hasQuorum bool) error {
 	switch {
-	case !hasQuorum && waited >= quorumPatience:
+	case !hasQuorum && waited >= quorumTimeout:
 		return files.ErrTooFew
 	case waited >= longest:
 		return files.ErrUncertain
@@ -133,7 +133,7 @@ func whyUnsettled(waited, longest time.Duration, hasQuorum bool) error {
 	return nil
 }
 
-// letIn adds a machine to the cluster, and waits for that.
+// letIn adds a node to the cluster, and waits for that.
 func (p *Part) letIn(m replica.Member) error {
 	host, _, err := net.SplitHostPort(m.Address)
 	if err != nil || strings.TrimSpace(host) == "" {
@@ -162,18 +162,18 @@ func (p *Part) letIn(m replica.Member) error {
 			}
 		}
 	}
-	return p.settle(func(all []replica.Member) bool { return has(all, m.ID) },
+	return p.settle(func(all []replica.Member) bool { return hasMember(all, m.ID) },
 		func() error { return p.replica.Set(m) })
 }
 
 // replace gives the place of a member to a new node at the same address. That one has lost its
 // disk, or has forgotten the cluster.
 func (p *Part) replace(old *replica.Member, m replica.Member) error {
-	if old.ID == p.id.Machine || p.mesh.Linked(old.ID) {
+	if old.ID == p.identity.NodeID || p.mesh.Linked(old.ID) {
 		return fmt.Errorf("its address %s belongs to a running node: set cluster_address there",
 			m.Address)
 	}
-	err := p.settle(func(all []replica.Member) bool { return !has(all, old.ID) },
+	err := p.settle(func(all []replica.Member) bool { return !hasMember(all, old.ID) },
 		func() error { return p.replica.Replace(old.ID, m) })
 	if err == nil {
 		p.log.Warn(fmt.Sprintf("cluster: %s is back without its data: node %d replaces node %d",

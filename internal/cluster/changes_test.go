@@ -17,8 +17,8 @@ func TestASlowClusterIsNotSaidToHaveNoQuorum(t *testing.T) {
 		want      error
 	}{
 		{time.Second, false, nil},
-		{quorumPatience, false, files.ErrTooFew},
-		{quorumPatience, true, nil},
+		{quorumTimeout, false, files.ErrTooFew},
+		{quorumTimeout, true, nil},
 		{longest, true, files.ErrUncertain},
 		{longest, false, files.ErrTooFew},
 	} {

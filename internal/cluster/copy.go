@@ -38,7 +38,7 @@ func (c *copyCheck) isCertain(member uint64, answer error, silence time.Duration
 func (p *Part) refuseCopy() error {
 	all := p.Members()
 	hasMoved := func(m replica.Member) bool {
-		return m.ID == p.id.Machine && m.Address != p.address
+		return m.ID == p.identity.NodeID && m.Address != p.address
 	}
 	if !slices.ContainsFunc(all, hasMoved) {
 		return nil
@@ -51,7 +51,7 @@ func (p *Part) refuseCopy() error {
 			}
 			isRefused = isRefused || errors.Is(answer, mesh.ErrCopy)
 		}
-		if !isRefused || !clock.Sleep(p.sound, p.Timeouts.Watch) {
+		if !isRefused || !clock.Sleep(p.healthy, p.Timeouts.Watch) {
 			return nil
 		}
 	}
@@ -60,7 +60,7 @@ func (p *Part) refuseCopy() error {
 // greetAll greets the members at their recorded addresses, without telling them that of this node.
 // It returns the error of each one.
 func (p *Part) greetAll(all []replica.Member) []error {
-	ctx, cancel := context.WithTimeout(p.sound, p.Timeouts.Ask)
+	ctx, cancel := context.WithTimeout(p.healthy, p.Timeouts.Request)
 	defer cancel()
 	o := p.meshOptions
 	o.Address = ""
@@ -68,7 +68,7 @@ func (p *Part) greetAll(all []replica.Member) []error {
 	var greeting sync.WaitGroup
 	for i, m := range all {
 		greeting.Go(func() {
-			conn, err := mesh.Ask(ctx, o, p.id.Machine, m.Address, request{})
+			conn, err := mesh.OpenAt(ctx, o, p.identity.NodeID, m.Address, request{})
 			if err == nil {
 				_ = conn.Close()
 			}

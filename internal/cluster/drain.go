@@ -8,12 +8,12 @@ import (
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
-// follow does what the members say about this machine. One that is removed stays drained.
+// follow does what the members say about this node. One that is removed stays drained.
 func (p *Part) follow(all []replica.Member) {
 	p.drainMu.Lock()
 	defer p.drainMu.Unlock()
 	me := replica.Member{Leaving: p.isRemoved(all)}
-	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.id.Machine })
+	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.identity.NodeID })
 	if i >= 0 && !me.Leaving {
 		me = all[i]
 	}
@@ -23,12 +23,12 @@ func (p *Part) follow(all []replica.Member) {
 		p.undrain = cancel
 		p.log.Info("cluster: this node is draining, and refuses new clients")
 		p.hasHandedOver.Store(false)
-		p.wg.Go(func() { p.b.Drain(ctx, me.Over) })
+		p.wg.Go(func() { p.broker.Drain(ctx, me.Over) })
 		p.wg.Go(func() { p.finishDrain(ctx) })
 	case !me.Leaving && p.undrain != nil:
 		p.undrain()
 		p.undrain = nil
-		p.b.Resume()
+		p.broker.Resume()
 		p.log.Info("cluster: this node accepts clients again")
 	}
 }
@@ -36,7 +36,7 @@ func (p *Part) follow(all []replica.Member) {
 // finishDrain calls Handlers.Drained when the last client and the last replica have left.
 func (p *Part) finishDrain(ctx context.Context) {
 	isEmpty := func() bool {
-		return p.started.Load() && p.replica.Copies() == 0 && p.b.Stats().Connections == 0
+		return p.started.Load() && p.replica.Copies() == 0 && p.broker.Stats().Connections == 0
 	}
 	clock.Poll(ctx, stateInterval, isEmpty)
 	if ctx.Err() != nil {

@@ -17,7 +17,7 @@ func TestARemovedNodeStaysDrained(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := New(slog.New(slog.DiscardHandler), b, Handlers{})
-		p.id = &identity{Machine: 1}
+		p.identity = &identity{NodeID: 1}
 		for _, step := range []struct {
 			members []replica.Member
 			drained bool
@@ -33,7 +33,7 @@ func TestARemovedNodeStaysDrained(t *testing.T) {
 				t.Errorf("%+v: draining is %v", step.members, b.Draining())
 			}
 		}
-		p.end()
+		p.cancel()
 		if err := b.Shutdown(t.Context()); err != nil {
 			t.Error(err)
 		}

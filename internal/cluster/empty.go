@@ -53,7 +53,7 @@ func CheckJoin(cfg *config.Config) error {
 	return nil
 }
 
-// checkEmpty returns an error if a machine without an identity cannot join, because it has data.
+// checkEmpty returns an error if a node without an identity cannot join, because it has data.
 func checkEmpty(cfg *config.Config) error {
 	if err := checkNoData(cfg.StorePath()); err != nil {
 		return fmt.Errorf("there is no %s, so this node joins as a new one and must have no "+
@@ -86,7 +86,7 @@ func discardEmptyStore(cfg *config.Config) error {
 // folder has data. It wraps disk.ErrInUse if a broker has the store open.
 func checkNoData(dir string) error {
 	found := disk.CheckEmpty(dir)
-	if found == nil || unused(dir) {
+	if found == nil || isEmptyFolder(dir) {
 		return nil
 	}
 	if !errors.Is(found, disk.ErrNotEmpty) {
@@ -108,14 +108,14 @@ func checkNoDataWhileRunning(dir string) error {
 	defer func() { _ = os.RemoveAll(temporary) }() // the result is valid in any case
 	copied := filepath.Join(temporary, "store")
 	r, w := io.Pipe()
-	var asking sync.WaitGroup
-	asking.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		_, err := disk.AskBackup(w, dir)
 		w.CloseWithError(err)
 	})
 	_, err = disk.Restore(copied, bufio.NewReader(r), disk.NewFolder{})
 	_ = r.Close() // it never fails
-	asking.Wait()
+	wg.Wait()
 	if err != nil {
 		return fmt.Errorf("%w; stop the broker first", err)
 	}

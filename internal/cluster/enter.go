@@ -22,21 +22,21 @@ import (
 // invite it. If it may begin a cluster, it does so once all seeds have said that there is none, and
 // nobody has called. ADR 85 tells why.
 func (p *Part) enter(o *mesh.Options) (*identity, error) {
-	id := &identity{Machine: number()}
+	id := &identity{NodeID: randomID()}
 	seeds, founds := seedsOf(p.cfg, p.address)
 	if !founds {
 		if err := p.mayJoin(len(seeds) > 0, o.TLS != nil); err != nil {
 			return nil, err
 		}
 	}
-	l := openLobby(*o, id.Machine)
+	l := openLobby(*o, id.NodeID)
 	defer l.close()
 	defer p.outside.Store(nil)
 	p.outside.Store(new("looking for its cluster"))
 	for began := time.Now(); ; {
-		listened := time.Since(began) >= p.Timeouts.Found
+		listened := time.Since(began) >= p.Timeouts.Founding
 		members, why := p.findMembers(o, id, l.seeds(seeds))
-		if founds && (len(members) > 0 || l.called.Load()) {
+		if founds && (len(members) > 0 || l.contacted.Load()) {
 			founds = false
 			if err := checkEmpty(p.cfg); err != nil {
 				return nil, fmt.Errorf("other nodes have already created it: %w", err)
@@ -50,7 +50,7 @@ func (p *Part) enter(o *mesh.Options) (*identity, error) {
 		switch {
 		case founds && why == nil && listened:
 			p.log.Info(fmt.Sprintf("cluster %s: this node creates it", o.Cluster))
-			return founder(id.Machine), nil
+			return founder(id.NodeID), nil
 		case founds && why != nil:
 			p.waitOutside(fmt.Sprintf("cluster %s: this node creates it once all other seeds "+
 				"have reported that none exists. Start them. Remove them from cluster_seed only "+
@@ -62,9 +62,9 @@ func (p *Part) enter(o *mesh.Options) (*identity, error) {
 		}
 		select {
 		case <-time.After(p.Timeouts.JoinRetry):
-		case <-p.sound.Done():
+		case <-p.healthy.Done():
 			return nil, fmt.Errorf("stopped while waiting to join the cluster: %w",
-				context.Cause(p.sound))
+				context.Cause(p.healthy))
 		}
 	}
 }
@@ -100,13 +100,13 @@ func (p *Part) mayJoin(seeds, secret bool) error {
 // answered.
 func (p *Part) findMembers(o *mesh.Options, id *identity, seeds []string) ([]string, error) {
 	answers, errs := make([]About, len(seeds)), make([]error, len(seeds))
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, seed := range seeds {
-		asked.Go(func() {
-			errs[i] = p.call(o, id.Machine, seed, request{About: true}, &answers[i])
+		wg.Go(func() {
+			errs[i] = p.call(o, id.NodeID, seed, request{About: true}, &answers[i])
 		})
 	}
-	asked.Wait()
+	wg.Wait()
 	var members []string
 	for i, seed := range seeds {
 		if errs[i] == nil && !answers[i].New {
@@ -119,8 +119,8 @@ func (p *Part) findMembers(o *mesh.Options, id *identity, seeds []string) ([]str
 // join asks a member to let this node in.
 func (p *Part) join(o *mesh.Options, id *identity, seed string) error {
 	var a joinAnswer
-	me := p.member(id.Machine)
-	if err := p.call(o, id.Machine, seed, request{Join: &me}, &a); err != nil {
+	me := p.ownMember(id.NodeID)
+	if err := p.call(o, id.NodeID, seed, request{Join: &me}, &a); err != nil {
 		return err
 	}
 	if a.Error != "" {
@@ -138,22 +138,22 @@ func (p *Part) join(o *mesh.Options, id *identity, seed string) error {
 	return nil
 }
 
-// callTime is how long a seed may take. To let a node in, it may change the members twice.
-const callTime = 15 * time.Second
+// seedTimeout is how long a seed may take. To let a node in, it may change the members twice.
+const seedTimeout = 15 * time.Second
 
 // call sends a request to an address, and decodes the answer.
 func (p *Part) call(o *mesh.Options, from uint64, address string, r request, answer any) error {
-	ctx, cancel := context.WithTimeout(p.sound, callTime)
+	ctx, cancel := context.WithTimeout(p.healthy, seedTimeout)
 	defer cancel()
-	return call(ctx, o, from, address, r, answer)
+	return queryAddress(ctx, o, from, address, r, answer)
 }
 
-// seedsOf returns the seeds that are other machines, and whether this one begins a cluster if there
+// seedsOf returns the seeds that are other nodes, and whether this one begins a cluster if there
 // is none. One without data cannot do so.
 func seedsOf(cfg *config.Config, address string) (others []string, founds bool) {
 	founds = len(cfg.Cluster.Seeds) == 0
 	for i, seed := range cfg.Cluster.Seeds {
-		if sameMachine(seed, address) {
+		if isOwnAddress(seed, address) {
 			founds = founds || i == 0
 			continue
 		}
@@ -162,18 +162,18 @@ func seedsOf(cfg *config.Config, address string) (others []string, founds bool) 
 	return others, founds && cfg.Cluster.Data && !cfg.Cluster.JoinOnly
 }
 
-// wouldFound reports whether a new machine begins a cluster if there is none.
+// wouldFound reports whether a new node begins a cluster if there is none.
 func wouldFound(cfg *config.Config) bool {
 	_, err := os.Stat(cfg.ClusterSecret())
-	_, address := places(cfg, !errors.Is(err, fs.ErrNotExist))
+	_, address := listenAddresses(cfg, !errors.Is(err, fs.ErrNotExist))
 	_, founds := seedsOf(cfg, address)
 	return founds
 }
 
-// sameMachine reports whether a seed is the machine with an address. The seed may have only the
+// isOwnAddress reports whether a seed is the node with an address. The seed may have only the
 // beginning of its name.
-func sameMachine(seed, address string) bool {
+func isOwnAddress(seed, address string) bool {
 	host, port, _ := net.SplitHostPort(seed)
-	full, its, _ := net.SplitHostPort(address)
-	return port == its && (host == full || strings.HasPrefix(full, host+"."))
+	full, otherPort, _ := net.SplitHostPort(address)
+	return port == otherPort && (host == full || strings.HasPrefix(full, host+"."))
 }

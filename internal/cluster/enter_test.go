@@ -31,7 +31,7 @@ func newNewcomer(t *testing.T) *newcomer {
 	n.Part = New(slog.New(slog.NewTextHandler(&n.said, nil)), nil, Handlers{})
 	n.cfg, n.address = config.Default(), l.Addr().String()
 	n.cfg.PersistenceLocation = t.TempDir()
-	n.Timeouts.JoinRetry, n.Timeouts.Found = 10*time.Millisecond, 0
+	n.Timeouts.JoinRetry, n.Timeouts.Founding = 10*time.Millisecond, 0
 	n.o = mesh.Options{Cluster: "c", Listener: l, Log: n.log}
 	return n
 }
@@ -43,7 +43,7 @@ func (n *newcomer) start(t *testing.T) {
 		n.entered <- id
 	})
 	t.Cleanup(func() {
-		n.end()
+		n.cancel()
 		n.wg.Wait()
 	})
 }
@@ -77,9 +77,9 @@ func TestTheFirstSeedWaitsUntilTheOthersHaveNoCluster(t *testing.T) {
 func TestANodeThatIsInvitedBeginsNoCluster(t *testing.T) {
 	t.Parallel()
 	n, member := newNewcomer(t), newNewcomer(t)
-	n.Timeouts.Found = time.Hour
+	n.Timeouts.Founding = time.Hour
 	n.start(t)
-	member.id, member.meshOptions, member.address = &identity{Machine: 1}, member.o, "127.0.0.1:0"
+	member.identity, member.meshOptions, member.address = &identity{NodeID: 1}, member.o, "127.0.0.1:0"
 	member.invite(&replica.Member{Address: n.address})
 	n.awaitLog(t, "no node has admitted this one")
 }
@@ -101,13 +101,13 @@ func TestANodeThatIsRefusedGetsNoKeys(t *testing.T) {
 	member := New(slog.New(slog.DiscardHandler), nil, Handlers{
 		TakeKeys: func([]string) []string { return []string{"secret"} },
 	})
-	member.id = &identity{Machine: 1}
-	wanted, err := json.Marshal(request{Join: &replica.Member{Address: "no port"}})
+	member.identity = &identity{NodeID: 1}
+	encoded, err := json.Marshal(request{Join: &replica.Member{Address: "no port"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	server, client := testenv.Loopback(t)
-	member.Serve(wanted, server)
+	member.Serve(encoded, server)
 	var answer joinAnswer
 	if err := json.NewDecoder(client).Decode(&answer); err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 
 const (
 	copyBurst = 1 << 20 // bytes
-	// How long another machine may send nothing of a shard. For the latest state it must first ask
+	// How long another node may send nothing of a shard. For the latest state it must first ask
 	// the others.
 	copySilence   = 15 * time.Second
 	latestSilence = time.Minute
@@ -41,7 +41,7 @@ func (p *Part) fetch(
 	return t, nil
 }
 
-// transfer reads a shard from another machine, no faster than a limit. It fails if that machine is
+// transfer reads a shard from another node, no faster than a limit. It fails if that node is
 // silent, or if the context ends.
 type transfer struct {
 	ctx     context.Context
@@ -84,6 +84,6 @@ func (t *transfer) Close() error {
 		t.holds = false
 		<-t.slots
 	}
-	_ = t.conn.Close() // the other machine may have closed first, and the shard has a sum
+	_ = t.conn.Close() // the other node may have closed first, and the shard has a sum
 	return nil
 }

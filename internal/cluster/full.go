@@ -124,7 +124,7 @@ func (p *Part) hearFull(ids []string) bool {
 	for o := range f.unopened {
 		refusing = append(refusing, *o)
 	}
-	p.b.SetFullElsewhere(refusing)
+	p.broker.SetFullElsewhere(refusing)
 	return len(f.heard) > 0
 }
 

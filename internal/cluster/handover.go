@@ -32,18 +32,18 @@ const routingTime = 250 * time.Millisecond
 // nodes know that.
 func (p *Part) Subscribes(ctx context.Context, id string, filters []string) (bool, error) {
 	s := &subscriber{ID: id, Filters: filters}
-	home := p.home(id)
-	if home == p.id.Machine {
-		return p.subscribes(ctx, s), nil
+	home := p.ownerOf(id)
+	if home == p.identity.NodeID {
+		return p.subscribesHere(ctx, s), nil
 	}
 	var subscribes bool
-	err := p.inquire(ctx, home, request{Subscriber: s}, &subscribes)
+	err := p.query(ctx, home, request{Subscriber: s}, &subscribes)
 	return subscribes, err
 }
 
 // hasFilters reports whether this node has a session with an id and some filters.
 func (p *Part) hasFilters(id string, filters []string) bool {
-	session, exists := p.b.Session(id, "")
+	session, exists := p.broker.Session(id, "")
 	if !exists {
 		return false
 	}
@@ -54,12 +54,12 @@ func (p *Part) hasFilters(id string, filters []string) bool {
 	return !slices.ContainsFunc(filters, func(filter string) bool { return !has[filter] })
 }
 
-func (p *Part) subscribes(ctx context.Context, s *subscriber) bool {
+func (p *Part) subscribesHere(ctx context.Context, s *subscriber) bool {
 	if !p.hasFilters(s.ID, s.Filters) {
 		return false
 	}
 	known := make(chan struct{})
-	p.node.Announced(func() { close(known) })
+	p.router.Announced(func() { close(known) })
 	select {
 	case <-known:
 		return true
@@ -71,7 +71,7 @@ func (p *Part) subscribes(ctx context.Context, s *subscriber) bool {
 func (p *Part) serveSubscriber(s *subscriber, conn net.Conn) {
 	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Agree)
 	defer cancel()
-	_ = json.NewEncoder(conn).Encode(p.subscribes(ctx, s)) // The other node notices an error.
+	_ = json.NewEncoder(conn).Encode(p.subscribesHere(ctx, s)) // The other node notices an error.
 }
 
 // AwaitArrivals waits until the stored session of a client id has all messages that any node has
@@ -79,16 +79,16 @@ func (p *Part) serveSubscriber(s *subscriber, conn net.Conn) {
 // some.
 func (p *Part) AwaitArrivals(ctx context.Context, id string) error {
 	shard := store.ShardOf(id)
-	others := slices.DeleteFunc(p.linkedMembers(), func(m uint64) bool { return m == p.id.Machine })
+	others := slices.DeleteFunc(p.linkedMembers(), func(m uint64) bool { return m == p.identity.NodeID })
 	type answer struct {
 		outboxes store.ShardSet
 		err      error
 	}
 	answers := make(chan answer, len(others))
-	for _, machine := range others {
+	for _, other := range others {
 		go func() {
 			var a answer
-			a.err = p.inquire(ctx, machine, request{Arrivals: &shard}, &a.outboxes)
+			a.err = p.query(ctx, other, request{Arrivals: &shard}, &a.outboxes)
 			answers <- a
 		}()
 	}
@@ -115,9 +115,9 @@ func (p *Part) sendRouted(ctx context.Context, to byte) (outboxes store.ShardSet
 	if !clock.Sleep(ctx, routingTime) {
 		return outboxes, ctx.Err()
 	}
-	owned, version := p.b.Shards()
+	owned, version := p.broker.Shards()
 	// An outbox hands out a message when it is committed, and commits keep their order.
-	err := state.Commit(p.b.Store(), func(tx *store.Tx) error {
+	err := state.Commit(p.broker.Store(), func(tx *store.Tx) error {
 		for shard := range owned.All {
 			tx.Unsend(shard, 0) // No message has this number.
 		}
@@ -126,10 +126,10 @@ func (p *Part) sendRouted(ctx context.Context, to byte) (outboxes store.ShardSet
 	if err != nil {
 		return outboxes, err
 	}
-	if err := p.node.AwaitArrivals(ctx, to); err != nil {
+	if err := p.router.AwaitArrivals(ctx, to); err != nil {
 		return outboxes, err
 	}
-	if _, now := p.b.Shards(); now != version {
+	if _, now := p.broker.Shards(); now != version {
 		return outboxes, errors.New("shards are moving")
 	}
 	return owned, nil

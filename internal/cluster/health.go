@@ -34,12 +34,12 @@ func (p *Part) Health() (h Health, ok bool) {
 		return h, false
 	}
 	const shards = ShardsPerGroup
-	of := p.replica.Health()
+	groups := p.replica.Health()
 	return Health{
-		Quorum: p.hasQuorum(of), Replicas: of.Replicas, Tolerates: of.Spare,
-		WithoutQuorum: shards * of.Leaderless, Underreplicated: shards * of.Short,
-		BrokenLinks: len(p.relayed()), blocked: of.Leaderless > 0 && p.node.Blocking() > 0,
-		linked: len(p.unlinked()) == 0, Level: p.Level(),
+		Quorum: p.hasQuorum(groups), Replicas: groups.Replicas, Tolerates: groups.Spare,
+		WithoutQuorum: shards * groups.Leaderless, Underreplicated: shards * groups.Short,
+		BrokenLinks: len(p.relayed()), blocked: groups.Leaderless > 0 && p.router.Blocking() > 0,
+		linked: len(p.unlinkedAddresses()) == 0, Level: p.Level(),
 	}, true
 }
 
@@ -66,8 +66,8 @@ func (p *Part) unreachable() (ids []uint64) {
 const isUnreachable = "has a link, but cannot be reached at its address, so other nodes cannot " +
 	"pass on clients to it. Check its cluster_address"
 
-// unlinked returns the addresses of the data nodes to which this one has no link.
-func (p *Part) unlinked() (lost []string) {
+// unlinkedAddresses returns the addresses of the data nodes to which this one has no link.
+func (p *Part) unlinkedAddresses() (lost []string) {
 	for _, m := range p.Members() {
 		if !m.Front && !p.linked(m.ID) {
 			lost = append(lost, m.Address)
@@ -79,9 +79,9 @@ func (p *Part) unlinked() (lost []string) {
 	return lost
 }
 
-// noQuorum returns the error of a node without a quorum.
-func (p *Part) noQuorum() error {
-	lost := p.unlinked()
+// noQuorumError returns the error of a node without a quorum.
+func (p *Part) noQuorumError() error {
+	lost := p.unlinkedAddresses()
 	if len(lost) == 0 {
 		return errors.New("no quorum: too few nodes respond in time, so persistent sessions and " +
 			"messages for them may be refused. " + checkLoad)
@@ -92,7 +92,7 @@ func (p *Part) noQuorum() error {
 
 const checkLoad = "No link is down: check the nodes' status, network, disks and CPUs"
 
-func (h *Health) lacksQuorum() string {
+func (h *Health) describeLostQuorum() string {
 	also := ""
 	if h.blocked {
 		also = ", and no QoS 1 or 2 message is acknowledged"
@@ -107,7 +107,7 @@ func (h *Health) lacksQuorum() string {
 		h.WithoutQuorum, store.Shards, also, advice)
 }
 
-func (h *Health) lacksCopies() string {
+func (h *Health) describeMissingReplicas() string {
 	return fmt.Sprintf("%d of %d shards have fewer than %d replicas", h.Underreplicated,
 		store.Shards, h.Replicas)
 }
@@ -134,8 +134,8 @@ func (h *Health) AboutLevel() string {
 }
 
 // Discount lowers Tolerates for the data nodes that have not answered, which Raft may not have
-// noticed yet. all is the result of Machines.
-func (h *Health) Discount(all []Machine) {
+// noticed yet. all is the result of Nodes.
+func (h *Health) Discount(all []Node) {
 	silent := 0
 	for i := range all {
 		if all[i].About == nil && all[i].Hosts() {
@@ -147,12 +147,12 @@ func (h *Health) Discount(all []Machine) {
 	}
 }
 
-// Problems returns what is wrong with a cluster, one sentence each. all is the result of Machines.
-func (h *Health) Problems(all []Machine) (found []string) {
+// Problems returns what is wrong with a cluster, one sentence each. all is the result of Nodes.
+func (h *Health) Problems(all []Node) (found []string) {
 	othersServe := slices.ContainsFunc(all,
-		func(m Machine) bool { return !m.Here && m.About != nil && m.Leads > 0 })
+		func(m Node) bool { return !m.Here && m.About != nil && m.Leads > 0 })
 	stalled := slices.ContainsFunc(all,
-		func(m Machine) bool { return m.Here && m.About != nil && m.State == Stalled })
+		func(m Node) bool { return m.Here && m.About != nil && m.State == Stalled })
 	if stalled && othersServe {
 		found = append(found, "this node cannot write, and others serve its sessions. Check its "+
 			"disk, and ask one of those for the status")
@@ -160,21 +160,21 @@ func (h *Health) Problems(all []Machine) (found []string) {
 		found = append(found, "this node has no quorum, but others have one and serve clients. "+
 			"Check the network between them, and ask one of those for the status")
 	} else if h.WithoutQuorum > 0 {
-		found = append(found, h.lacksQuorum())
+		found = append(found, h.describeLostQuorum())
 	}
 	if h.Underreplicated > 0 {
-		found = append(found, h.lacksCopies())
+		found = append(found, h.describeMissingReplicas())
 	}
 	for i := range all {
 		m := &all[i]
-		misses := func(other Machine) bool {
+		misses := func(other Node) bool {
 			return other.About != nil && slices.Contains(other.Unreachable, m.ID)
 		}
-		switch trip := slowness(all, m.ID); {
+		switch trip := slowNodeRoundTrip(all, m.ID); {
 		case slices.ContainsFunc(all, misses):
 			found = append(found, m.Name+" "+isUnreachable)
 		case trip > 0:
-			found = append(found, m.Name+" "+isSlow(trip))
+			found = append(found, m.Name+" "+describeSlow(trip))
 		case m.About == nil && m.linked:
 			found = append(found, m.Name+" is lost, or overloaded: it has a link, but has not "+
 				"responded in time")
@@ -186,12 +186,12 @@ func (h *Health) Problems(all []Machine) (found []string) {
 			found = append(found, m.Name+" is still copying its replicas")
 		}
 		if m.About != nil && m.ClockError != 0 {
-			found = append(found, m.Name+" "+hasWrongClock(m.ClockError))
+			found = append(found, m.Name+" "+describeWrongClock(m.ClockError))
 		}
 		for k := range all[:i] {
-			if trip := slowLink(all, m, &all[k]); trip > 0 {
+			if trip := slowLinkRoundTrip(all, m, &all[k]); trip > 0 {
 				found = append(found, fmt.Sprintf("the link between %s and %s %s", all[k].Name,
-					m.Name, isSlow(trip)))
+					m.Name, describeSlow(trip)))
 			}
 			if m.relays(all[k].ID) || all[k].relays(m.ID) {
 				found = append(found, fmt.Sprintf("the link between %s and %s is broken, and a "+
@@ -202,8 +202,8 @@ func (h *Health) Problems(all []Machine) (found []string) {
 	return found
 }
 
-// hasWrongClock describes a node whose clock is ahead by some time, which may be negative.
-func hasWrongClock(by time.Duration) string {
+// describeWrongClock describes a node whose clock is ahead by some time, which may be negative.
+func describeWrongClock(by time.Duration) string {
 	side := "ahead of"
 	if by < 0 {
 		side = "behind"
@@ -214,10 +214,10 @@ func hasWrongClock(by time.Duration) string {
 }
 
 // WhySilent returns why a member has not answered, if more is known than that it is lost. Otherwise
-// the text is empty. all is the result of Machines.
-func (m *Machine) WhySilent(all []Machine) string {
-	if trip := slowness(all, m.ID); trip > 0 {
-		return m.Name + " " + isSlow(trip)
+// the text is empty. all is the result of Nodes.
+func (m *Node) WhySilent(all []Node) string {
+	if trip := slowNodeRoundTrip(all, m.ID); trip > 0 {
+		return m.Name + " " + describeSlow(trip)
 	}
 	if m.loss == hasDiverged || m.loss == isTooSlow {
 		return m.Name + " " + m.loss
@@ -225,11 +225,11 @@ func (m *Machine) WhySilent(all []Machine) string {
 	return ""
 }
 
-func (m *Machine) relays(to uint64) bool { return m.About != nil && slices.Contains(m.Relayed, to) }
+func (m *Node) relays(to uint64) bool { return m.About != nil && slices.Contains(m.Relayed, to) }
 
 // DrainRisk returns why a node should not be drained, or an empty text. all is the result of
-// Machines.
-func DrainRisk(all []Machine, id uint64) string {
+// Nodes.
+func DrainRisk(all []Node, id uint64) string {
 	left, members := 0, make([]replica.Member, len(all))
 	for i := range all {
 		m := &all[i]
@@ -240,9 +240,9 @@ func DrainRisk(all []Machine, id uint64) string {
 			left++
 		}
 	}
-	if least := replica.MinReplicas(members); left < least {
+	if wanted := replica.MinReplicas(members); left < wanted {
 		return fmt.Sprintf("without it, running nodes have at most %d of the %d replicas that "+
-			"each shard should have", left, least)
+			"each shard should have", left, wanted)
 	}
 	return ""
 }

@@ -14,7 +14,7 @@ import (
 
 func TestOperatorsAreToldWhatIsWrong(t *testing.T) {
 	t.Parallel()
-	all := []Machine{
+	all := []Node{
 		{Member: replica.Member{ID: 1, Name: "a"}, About: &About{Copies: 48, Relayed: []uint64{2}}},
 		{Member: replica.Member{ID: 2, Name: "b"}, About: &About{Copies: 48, Relayed: []uint64{1}}},
 		{Member: replica.Member{ID: 3, Name: "c"}},
@@ -39,14 +39,14 @@ func TestOperatorsAreToldWhatIsWrong(t *testing.T) {
 func TestTheLogTellsOnceWhatLasts(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
-	n, now := newsOf(slog.New(slog.NewTextHandler(&log, nil))), time.Now()
+	n, now := newFactLogger(slog.New(slog.NewTextHandler(&log, nil))), time.Now()
 	for _, c := range "..x...xxxxx.x...." {
 		f := fact{text: "back"}
 		if c == 'x' {
 			f = fact{"lost", slog.LevelWarn, "lost"}
 		}
 		now = now.Add(500 * time.Millisecond)
-		n.tell(now, map[string]fact{"a": f})
+		n.logChanges(now, map[string]fact{"a": f})
 	}
 	lines := strings.Split(log.String(), "\n")
 	if len(lines) != 3 || !strings.Contains(lines[0], "lost") ||
@@ -58,7 +58,7 @@ func TestTheLogTellsOnceWhatLasts(t *testing.T) {
 func TestANodeThatIsCutOffAdvisesNoRecovery(t *testing.T) {
 	t.Parallel()
 	for leads, advised := range map[int]bool{0: true, Groups: false} {
-		got := (&Health{WithoutQuorum: 256}).Problems([]Machine{
+		got := (&Health{WithoutQuorum: 256}).Problems([]Node{
 			{Here: true, About: &About{Copies: Groups}},
 			{About: &About{Copies: Groups, Leads: leads}},
 		})
@@ -81,7 +81,7 @@ func TestStatusSaysThatAllMessagesWait(t *testing.T) {
 func TestANodeThatDoesNotAnswerIsNoSpare(t *testing.T) {
 	t.Parallel()
 	h := Health{Quorum: true, Replicas: 3, Tolerates: 1}
-	all := []Machine{{About: &About{Copies: Groups}}, {linked: true}}
+	all := []Node{{About: &About{Copies: Groups}}, {linked: true}}
 	h.Discount(all)
 	if got := h.Problems(all); h.Tolerates != 0 || !strings.Contains(got[0], "has a link") {
 		t.Errorf("%s: %q", h.Tolerance(), got)
@@ -91,10 +91,10 @@ func TestANodeThatDoesNotAnswerIsNoSpare(t *testing.T) {
 func TestTheLogTellsACountThatLasts(t *testing.T) {
 	t.Parallel()
 	var log strings.Builder
-	n, now := newsOf(slog.New(slog.NewTextHandler(&log, nil))), time.Now()
+	n, now := newFactLogger(slog.New(slog.NewTextHandler(&log, nil))), time.Now()
 	for _, c := range "112233445566" + strings.Repeat("7", 30) {
 		now = now.Add(time.Second)
-		n.tell(now, map[string]fact{"a": {"short", slog.LevelWarn, string(c) + " shards"}})
+		n.logChanges(now, map[string]fact{"a": {"short", slog.LevelWarn, string(c) + " shards"}})
 	}
 	if got := log.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "7 shards") {
 		t.Errorf("the log is\n%s", got)
@@ -103,7 +103,7 @@ func TestTheLogTellsACountThatLasts(t *testing.T) {
 
 func TestAZoneIsSurvivableOnlyIfNoLeaderNeedsIt(t *testing.T) {
 	t.Parallel()
-	all := []Machine{
+	all := []Node{
 		{Member: replica.Member{Zone: "b"}, About: &About{CriticalZones: []string{"a"}}},
 		{Member: replica.Member{Zone: "a"}, About: new(About)},
 		{Member: replica.Member{Zone: "a"}, About: new(About)},
@@ -145,7 +145,7 @@ func TestADrainedNodeDoesNotCountForTheMajority(t *testing.T) {
 
 func TestANodeLearnsThatOthersDoNotFindIt(t *testing.T) {
 	t.Parallel()
-	got := (&Health{Quorum: true}).Problems([]Machine{
+	got := (&Health{Quorum: true}).Problems([]Node{
 		{Member: replica.Member{ID: 1, Name: "a"}, Here: true, About: &About{Copies: Groups}},
 		{Member: replica.Member{ID: 2}, About: &About{Copies: Groups, Unreachable: []uint64{1}}},
 	})

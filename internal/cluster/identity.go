@@ -19,31 +19,31 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
-// identity is what a machine keeps about itself: who it is, and which cluster it belongs to.
+// identity is what a node keeps about itself: who it is, and which cluster it belongs to.
 type identity struct {
-	Machine uint64 `json:"machine,string"`
-	Cluster string `json:"cluster"` // a random number that its first machine has chosen
+	NodeID  uint64 `json:"machine,string"`
+	Cluster string `json:"cluster"` // a random number that its first node has chosen
 	Founder bool   `json:"founder,omitempty"`
 	// Grows is replica.Member.Grows of a founder. Releases up to 0.2.0 do not set it.
 	Grows bool `json:"grows,omitempty"`
 	// Former is the cluster before a recovery, until that has ended.
 	Former string `json:"former,omitempty"`
-	// Members are those that the machine knew when it was let in. Later the logs have them.
+	// Members are those that the node knew when it was let in. Later the logs have them.
 	Members []replica.Member `json:"members,omitempty"`
-	// Started says that the machine has a store and logs. Releases up to 0.2.0 do not set it.
+	// Started says that the node has a store and logs. Releases up to 0.2.0 do not set it.
 	Started bool `json:"started,omitempty"`
 }
 
 // founder returns the identity of a node that begins a cluster.
-func founder(machine uint64) *identity {
-	return &identity{Machine: machine, Cluster: newNumber(), Founder: true, Grows: true}
+func founder(id uint64) *identity {
+	return &identity{NodeID: id, Cluster: newClusterNumber(), Founder: true, Grows: true}
 }
 
 const identityFile = "machine.json"
 
 const identityVersion format.Version = 1
 
-// readIdentity returns the identity of this machine, or nil if it belongs to no cluster yet.
+// readIdentity returns the identity of this node, or nil if it belongs to no cluster yet.
 func readIdentity(folder string) (*identity, error) {
 	path := filepath.Join(folder, identityFile)
 	data, err := files.Read(path, files.MaxSecret)
@@ -58,7 +58,7 @@ func readIdentity(folder string) (*identity, error) {
 	if errors.Is(err, format.ErrNewer) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if err == nil && (id.Machine == 0 || id.Cluster == "") {
+	if err == nil && (id.NodeID == 0 || id.Cluster == "") {
 		err = errors.New("it names no node or no cluster; restore it")
 	}
 	if err != nil {
@@ -78,7 +78,7 @@ func (id *identity) write(folder string) error {
 	return files.Replace(filepath.Join(folder, identityFile), data)
 }
 
-// readState is readIdentity for a machine that has all its other files.
+// readState is readIdentity for a node that has all its other files.
 func readState(cfg *config.Config) (*identity, error) {
 	id, err := readIdentity(cfg.ClusterFolder())
 	if err != nil {
@@ -113,16 +113,16 @@ func missingData(cfg *config.Config) string {
 	return ""
 }
 
-// noteStart records that the store and the logs exist, and reports whether they do. A node also
+// recordStart records that the store and the logs exist, and reports whether they do. A node also
 // starts on a disk that is too full to create them.
-func (p *Part) noteStart() bool {
-	if p.id.Started {
+func (p *Part) recordStart() bool {
+	if p.identity.Started {
 		return true
 	}
 	if missingData(p.cfg) != "" {
 		return false
 	}
-	id := *p.id
+	id := *p.identity
 	id.Started = true
 	if err := id.write(p.cfg.ClusterFolder()); err != nil { // The next start tries again.
 		p.log.Warn("cluster: " + err.Error())
@@ -130,10 +130,10 @@ func (p *Part) noteStart() bool {
 	return true
 }
 
-// noteStartLater repeats noteStart until the disk has had room for the store and the logs.
-func (p *Part) noteStartLater() {
+// recordStartLater repeats recordStart until the disk has had room for the store and the logs.
+func (p *Part) recordStartLater() {
 	for clock.Sleep(p.stop, p.Timeouts.JoinRetry) {
-		if p.noteStart() {
+		if p.recordStart() {
 			return
 		}
 	}
@@ -144,7 +144,7 @@ func (p *Part) noteStartLater() {
 func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 	if cfg.Cluster.Name == "" {
 		stale, err := checkAlone(cfg)
-		return aboutStale(cfg, stale), err
+		return staleWarnings(cfg, stale), err
 	}
 	id, err := readState(cfg)
 	if err == nil {
@@ -154,7 +154,7 @@ func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 	switch {
 	case err != nil:
 	case id != nil:
-		warning, err = replica.Compare(logsFolder(cfg), cfg.StorePath(), id.Machine)
+		warning, err = replica.Compare(logsFolder(cfg), cfg.StorePath(), id.NodeID)
 	case !wouldFound(cfg):
 		if found := checkEmpty(cfg); errors.Is(found, disk.ErrNotEmpty) {
 			err = found
@@ -171,11 +171,13 @@ func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 	return warnings, err
 }
 
-func number() uint64 {
+func randomID() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // rand.Read never fails
 	return binary.BigEndian.Uint64(b[:])>>1 | 1
 }
 
-// newNumber returns the number of a new cluster.
-func newNumber() string { return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, number())) }
+// newClusterNumber returns the number of a new cluster.
+func newClusterNumber() string {
+	return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, randomID()))
+}

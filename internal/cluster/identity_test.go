@@ -22,7 +22,7 @@ func TestASeedMayHaveAShortName(t *testing.T) {
 		{"node1:7883", "node1:7884", false},
 		{"127.0.0.1:1", "127.0.0.1:1", true},
 	} {
-		if got := sameMachine(c.seed, c.address); got != c.want {
+		if got := isOwnAddress(c.seed, c.address); got != c.want {
 			t.Errorf("%s is %s: %v", c.seed, c.address, got)
 		}
 	}
@@ -56,11 +56,11 @@ func TestADamagedIdentityIsRefused(t *testing.T) {
 	if id, err := readIdentity(dir); id != nil || err != nil {
 		t.Errorf("a new machine has the identity %v: %v", id, err)
 	}
-	want := &identity{Machine: 5, Cluster: "x"}
+	want := &identity{NodeID: 5, Cluster: "x"}
 	if err := want.write(dir); err != nil {
 		t.Fatal(err)
 	}
-	if id, err := readIdentity(dir); err != nil || id.Machine != 5 {
+	if id, err := readIdentity(dir); err != nil || id.NodeID != 5 {
 		t.Errorf("got %v, %v, want what was written", id, err)
 	}
 	servertest.Write(t, filepath.Join(dir, identityFile), "{}")
@@ -72,7 +72,7 @@ func TestADamagedIdentityIsRefused(t *testing.T) {
 func TestAnInterruptedRecoveryIsNamed(t *testing.T) {
 	t.Parallel()
 	cfg := &config.Config{PersistenceLocation: t.TempDir()}
-	id := &identity{Machine: 5, Cluster: "new", Former: "old"}
+	id := &identity{NodeID: 5, Cluster: "new", Former: "old"}
 	if err := id.write(cfg.ClusterFolder()); err != nil {
 		t.Fatal(err)
 	}

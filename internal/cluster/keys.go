@@ -20,19 +20,19 @@ import (
 func (p *Part) ShareKeys(ctx context.Context, keys []string) [][]string {
 	others := p.otherNodes()
 	answers := make([][]string, len(others))
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, m := range others {
-		asked.Go(func() {
+		wg.Go(func() {
 			answers[i], _ = p.exchangeKeys(ctx, m.ID, keys) // after an error there is no answer
 		})
 	}
-	asked.Wait()
+	wg.Wait()
 	return answers
 }
 
 // exchangeKeys gives keys to another node, and returns those that it has stored.
 func (p *Part) exchangeKeys(ctx context.Context, id uint64, keys []string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
+	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Request)
 	defer cancel()
 	conn, err := p.mesh.Open(ctx, id, request{Keys: true})
 	if err != nil {
@@ -81,11 +81,11 @@ func (p *Part) syncKeys(ctx context.Context, offered offeredKeys) {
 		return !p.linked(m.ID) || exchanged && slices.Equal(last, keys)
 	})
 	answers, errs := make([][]string, len(due)), make([]error, len(due))
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, m := range due {
-		asked.Go(func() { answers[i], errs[i] = p.exchangeKeys(ctx, m.ID, keys) })
+		wg.Go(func() { answers[i], errs[i] = p.exchangeKeys(ctx, m.ID, keys) })
 	}
-	asked.Wait()
+	wg.Wait()
 	for i, m := range due {
 		if errs[i] == nil {
 			p.handlers.TakeKeys(answers[i])

@@ -1,9 +1,9 @@
 package cluster
 
 // Send implements cluster.Mesh.
-func (p *Part) Send(to uint64, frame []byte) {
-	if to != p.node.Node() {
-		p.mesh.Send(to, frame)
+func (p *Part) Send(run uint64, frame []byte) {
+	if run != p.router.Node() {
+		p.mesh.Send(run, frame)
 		return
 	}
 	p.self.Put(frame)
@@ -12,25 +12,25 @@ func (p *Part) Send(to uint64, frame []byte) {
 // loop gives the node what it has sent to itself.
 func (p *Part) loop() {
 	for frames := p.self.Take(nil); len(frames) > 0; frames = p.self.Take(frames) {
-		if err := p.node.Receive(p.node.Node(), frames...); err != nil {
+		if err := p.router.Receive(p.router.Node(), frames...); err != nil {
 			p.failed(err)
 		}
 	}
 }
 
 // Up implements mesh.Handler.
-func (p *Part) Up(node uint64) { p.node.Up(node) }
+func (p *Part) Up(node uint64) { p.router.Up(node) }
 
 // Down implements mesh.Handler.
-func (p *Part) Down(node uint64) { p.node.Down(node) }
+func (p *Part) Down(node uint64) { p.router.Down(node) }
 
 // Receive implements mesh.Handler.
 func (p *Part) Receive(node uint64, frames ...[]byte) error {
-	return p.node.Receive(node, frames...)
+	return p.router.Receive(node, frames...)
 }
 
 // ReceiveLog implements mesh.Handler.
 func (p *Part) ReceiveLog(_ uint64, frame []byte) { p.replica.Receive(frame) }
 
 // Unreachable implements mesh.Handler.
-func (p *Part) Unreachable(machine uint64) { p.replica.Unreachable(machine) }
+func (p *Part) Unreachable(id uint64) { p.replica.Unreachable(id) }

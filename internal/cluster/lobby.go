@@ -13,15 +13,15 @@ import (
 // A lobby answers at cluster_listener while the node is in no cluster. It tells other new nodes so,
 // and notices members that look for an earlier node at this address.
 type lobby struct {
-	id       uint64
-	mesh     *mesh.Mesh
-	listener borrowed
-	called   atomic.Bool            // by a member
-	inviter  atomic.Pointer[string] // the address of the last one that has told it
+	id        uint64
+	mesh      *mesh.Mesh
+	listener  borrowedListener
+	contacted atomic.Bool            // by a member
+	inviter   atomic.Pointer[string] // the address of the last one that has told it
 }
 
-// borrowed is a listener that stays open for its owner.
-type borrowed struct{ listenerWithDeadline }
+// borrowedListener is a listener that stays open for its owner.
+type borrowedListener struct{ listenerWithDeadline }
 
 type listenerWithDeadline interface {
 	net.Listener
@@ -29,10 +29,10 @@ type listenerWithDeadline interface {
 }
 
 // Close makes Accept fail.
-func (b borrowed) Close() error { return b.SetDeadline(time.Unix(1, 0)) }
+func (b borrowedListener) Close() error { return b.SetDeadline(time.Unix(1, 0)) }
 
 func openLobby(o mesh.Options, id uint64) *lobby {
-	l := &lobby{id: id, listener: borrowed{o.Listener.(listenerWithDeadline)}}
+	l := &lobby{id: id, listener: borrowedListener{o.Listener.(listenerWithDeadline)}}
 	o.ID, o.Listener, o.Handler = id, l.listener, l
 	l.mesh = mesh.New(o)
 	l.mesh.Start()
@@ -53,9 +53,9 @@ func (l *lobby) seeds(configured []string) []string {
 }
 
 // Serve implements mesh.Handler.
-func (l *lobby) Serve(wanted json.RawMessage, conn net.Conn) {
+func (l *lobby) Serve(encoded json.RawMessage, conn net.Conn) {
 	var r request
-	switch err := json.Unmarshal(wanted, &r); {
+	switch err := json.Unmarshal(encoded, &r); {
 	case err != nil:
 	case r.About:
 		_ = json.NewEncoder(conn).Encode(About{Self: l.id, New: true}) // the other side notices
@@ -63,12 +63,12 @@ func (l *lobby) Serve(wanted json.RawMessage, conn net.Conn) {
 		_ = json.NewEncoder(conn).Encode(joinAnswer{Error: "it is not in a cluster yet"})
 	case r.Invite != "":
 		l.inviter.Store(&r.Invite)
-		l.called.Store(true)
+		l.contacted.Store(true)
 	}
 }
 
 // Up implements mesh.Handler. Only members make links, also those of level 1, which invite nobody.
-func (l *lobby) Up(uint64) { l.called.Store(true) }
+func (l *lobby) Up(uint64) { l.contacted.Store(true) }
 
 // Down implements mesh.Handler.
 func (*lobby) Down(uint64) {}

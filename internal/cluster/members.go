@@ -13,7 +13,7 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
-// Members returns the machines that the cluster has, as this one knows them.
+// Members returns the nodes that the cluster has, as this one knows them.
 func (p *Part) Members() []replica.Member {
 	if all := p.members.Load(); all != nil {
 		return *all
@@ -21,7 +21,7 @@ func (p *Part) Members() []replica.Member {
 	return nil
 }
 
-// nameOf returns the address of a machine, by which operators can tell it from the others.
+// displayName returns the address of a node, by which operators can tell it from the others.
 func (p *Part) nameOf(id uint64) string {
 	all := p.Members()
 	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == id })
@@ -53,7 +53,7 @@ func (p *Part) Upgraded() error {
 // otherNodes returns all members but this one.
 func (p *Part) otherNodes() []replica.Member {
 	return slices.DeleteFunc(slices.Clone(p.Members()),
-		func(m replica.Member) bool { return m.ID == p.id.Machine })
+		func(m replica.Member) bool { return m.ID == p.identity.NodeID })
 }
 
 // isRemoved reports whether this node is no member any more. all may be outdated, or empty.
@@ -62,29 +62,29 @@ func (p *Part) isRemoved(all []replica.Member) bool {
 	case <-p.removed:
 		return true
 	default:
-		return len(all) > 0 && !has(all, p.id.Machine)
+		return len(all) > 0 && !hasMember(all, p.identity.NodeID)
 	}
 }
 
-// member describes this machine, which has a number already, but perhaps no cluster yet.
-func (p *Part) member(id uint64) replica.Member {
+// ownMember describes this node, which has a number already, but perhaps no cluster yet.
+func (p *Part) ownMember(id uint64) replica.Member {
 	name, _ := os.Hostname()
 	zone, _ := p.zone.Load().(string)
 	return replica.Member{
 		ID: id, Name: name, Address: p.address, Level: cmp.Or(p.KnownLevel, wire.Newest()),
-		Front: p.front, Replicas: int(p.replicas.Load()), Zone: zone,
+		Front: p.isFront, Replicas: int(p.replicas.Load()), Zone: zone,
 	}
 }
 
-// announce tells the others what has changed about this machine, until the part stops.
-func (p *Part) announce() {
+// keepOwnMemberCurrent tells the others what has changed about this node, until the part stops.
+func (p *Part) keepOwnMemberCurrent() {
 	t := time.NewTicker(p.Timeouts.JoinRetry)
 	defer t.Stop()
 	for {
 		all := p.replica.Members()
-		i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.id.Machine })
-		if i >= 0 { // otherwise the machine has not got the members yet
-			now := p.member(p.id.Machine)
+		i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.identity.NodeID })
+		if i >= 0 { // otherwise the node has not got the members yet
+			now := p.ownMember(p.identity.NodeID)
 			now.Leaving, now.Over, now.Grows = all[i].Leaving, all[i].Over, all[i].Grows
 			if p.Level() < clusterlevel.Reports {
 				now.Replicas = 0 // an earlier release would place the groups without it
@@ -106,27 +106,27 @@ func (p *Part) announce() {
 
 func (p *Part) membersChanged(all []replica.Member) {
 	if len(all) == 0 { // the logs do not say it yet
-		all = p.id.Members
+		all = p.identity.Members
 	}
 	peers := make([]mesh.Peer, len(all))
 	for i, m := range all {
 		peers[i] = mesh.Peer{ID: m.ID, Address: m.Address}
 	}
-	if before := p.members.Swap(&all); before != nil && hasNew(all, *before) {
-		p.node.MemberAdded()
+	if before := p.members.Swap(&all); before != nil && hasNewMember(all, *before) {
+		p.router.MemberAdded()
 	}
 	p.mesh.SetLevel(p.Level())
 	p.mesh.SetPeers(peers)
-	p.node.SetLevel(p.Level())
+	p.router.SetLevel(p.Level())
 	data := voters(all, p.Level())
-	p.node.SetVoters(len(data), func(node uint64) bool {
-		id := p.id.Machine
-		if node != p.node.Node() {
-			id = p.mesh.Machine(node)
+	p.router.SetVoters(len(data), func(run uint64) bool {
+		id := p.identity.NodeID
+		if run != p.router.Node() {
+			id = p.mesh.NodeOf(run)
 		}
 		return slices.ContainsFunc(data, func(m replica.Member) bool { return m.ID == id })
 	})
-	p.node.SetMembers(len(all))
+	p.router.SetMembers(len(all))
 	p.follow(all)
 }
 
@@ -137,11 +137,11 @@ func voters(all []replica.Member, level int) []replica.Member {
 	})
 }
 
-// hasNew reports whether a list has a member that an earlier one lacks.
-func hasNew(all, before []replica.Member) bool {
-	return slices.ContainsFunc(all, func(m replica.Member) bool { return !has(before, m.ID) })
+// hasNewMember reports whether a list has a member that an earlier one lacks.
+func hasNewMember(all, before []replica.Member) bool {
+	return slices.ContainsFunc(all, func(m replica.Member) bool { return !hasMember(before, m.ID) })
 }
 
-func has(all []replica.Member, id uint64) bool {
+func hasMember(all []replica.Member, id uint64) bool {
 	return slices.ContainsFunc(all, func(m replica.Member) bool { return m.ID == id })
 }

@@ -39,13 +39,13 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 		facts["quorum"] = fact{string(state), slog.LevelError, cause.Error()}
 		facts["shards"] = fact{}
 	case !h.Quorum: // The node is still joining.
-		facts["quorum"] = fact{string(WithoutQuorum), slog.LevelError, p.noQuorum().Error()}
+		facts["quorum"] = fact{string(WithoutQuorum), slog.LevelError, p.noQuorumError().Error()}
 		facts["shards"] = fact{}
 	case h.WithoutQuorum > 0:
 		state := fmt.Sprint("leaderless", h.blocked)
-		facts["shards"] = fact{state, slog.LevelError, h.lacksQuorum()}
+		facts["shards"] = fact{state, slog.LevelError, h.describeLostQuorum()}
 	case h.Underreplicated > 0:
-		text := h.lacksCopies() + "; " + h.Tolerance()
+		text := h.describeMissingReplicas() + "; " + h.Tolerance()
 		facts["shards"] = fact{fmt.Sprint("short", h.Tolerates), slog.LevelWarn, text}
 	}
 	for _, m := range all {
@@ -66,12 +66,12 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	}
 	facts["level"] = fact{fmt.Sprint(h.Level), slog.LevelInfo, h.AboutLevel()}
 	facts["clock"] = fact{text: "this node's clock agrees with those of most nodes again"}
-	if by := p.node.Pulse().ClockError(); by != 0 {
-		facts["clock"] = fact{"wrong", slog.LevelWarn, "this node " + hasWrongClock(by)}
+	if by := p.router.Pulse().ClockError(); by != 0 {
+		facts["clock"] = fact{"wrong", slog.LevelWarn, "this node " + describeWrongClock(by)}
 	}
-	if own, most := int(p.replicas.Load()), replica.MinReplicas(all); own != 0 && own < most {
-		facts["option"] = fact{fmt.Sprint(own, most), slog.LevelWarn, fmt.Sprintf(
-			"cluster_replicas is %d here, but another node's %d applies", own, most)}
+	if own, inForce := int(p.replicas.Load()), replica.MinReplicas(all); own != 0 && own < inForce {
+		facts["option"] = fact{fmt.Sprint(own, inForce), slog.LevelWarn, fmt.Sprintf(
+			"cluster_replicas is %d here, but another node's %d applies", own, inForce)}
 	}
 	if zone, _ := p.zone.Load().(string); zone != "" && p.Level() < clusterlevel.Zones {
 		facts["zone"] = fact{zone, slog.LevelWarn, "cluster_zone has no effect until all nodes " +
@@ -80,56 +80,59 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	return facts
 }
 
-// newsAfter is how long a state must last to be told, so that a node that joins is not called lost.
-const newsAfter = 900 * time.Millisecond
+// logStateAfter is how long a state must last to be told, so that a node that joins is not called
+// lost.
+const logStateAfter = 900 * time.Millisecond
 
-// detailsAfter is how long another text of the same state must last to be told. Counts change all
+// logTextAfter is how long another text of the same state must last to be told. Counts change all
 // the time while data moves.
-const detailsAfter = 10 * time.Second
+const logTextAfter = 10 * time.Second
 
-// news writes the changes of facts to a log.
-type news struct {
-	log    *slog.Logger
-	things map[string]*thing
+// factLogger writes the changes of facts to a log.
+type factLogger struct {
+	log       *slog.Logger
+	histories map[string]*factHistory
 }
 
-type thing struct {
-	told, seen fact
-	since      time.Time // of the state that is seen
-	worded     time.Time // of its text
+type factHistory struct {
+	logged, seen fact
+	stateSince   time.Time // of the state that is seen
+	textSince    time.Time // of its text
 }
 
-// due notes a fact, and reports whether it is to be told now.
-func (t *thing) due(now time.Time, f fact) bool {
+// observe notes a fact, and reports whether it is to be told now.
+func (t *factHistory) observe(now time.Time, f fact) bool {
 	if f.state != t.seen.state {
-		t.since = now
+		t.stateSince = now
 	}
 	if f != t.seen {
-		t.seen, t.worded = f, now
+		t.seen, t.textSince = f, now
 	}
-	if f.state != t.told.state {
-		return now.Sub(t.since) >= newsAfter
+	if f.state != t.logged.state {
+		return now.Sub(t.stateSince) >= logStateAfter
 	}
-	return f.state != "" && f != t.told && now.Sub(t.worded) >= detailsAfter
+	return f.state != "" && f != t.logged && now.Sub(t.textSince) >= logTextAfter
 }
 
-func newsOf(log *slog.Logger) *news { return &news{log, make(map[string]*thing)} }
+func newFactLogger(log *slog.Logger) *factLogger {
+	return &factLogger{log, make(map[string]*factHistory)}
+}
 
-func (n *news) tell(now time.Time, facts map[string]fact) {
-	maps.DeleteFunc(n.things, func(name string, _ *thing) bool {
+func (n *factLogger) logChanges(now time.Time, facts map[string]fact) {
+	maps.DeleteFunc(n.histories, func(name string, _ *factHistory) bool {
 		_, is := facts[name]
 		return !is
 	})
 	for _, name := range slices.Sorted(maps.Keys(facts)) {
-		f, t := facts[name], n.things[name]
+		f, t := facts[name], n.histories[name]
 		if t == nil {
-			t = new(thing)
-			n.things[name] = t
+			t = new(factHistory)
+			n.histories[name] = t
 		}
-		if !t.due(now, f) {
+		if !t.observe(now, f) {
 			continue
 		}
-		if t.told = f; f.text != "" {
+		if t.logged = f; f.text != "" {
 			n.log.Log(context.Background(), f.level, "cluster: "+f.text)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// Machine is what this machine knows of one in its cluster.
-type Machine struct {
+// Node is what this node knows of one in its cluster.
+type Node struct {
 	replica.Member
 	Here   bool
 	*About // nil: it does not answer
@@ -22,14 +22,14 @@ type Machine struct {
 	linked bool
 }
 
-// About is what a machine says of itself.
+// About is what a node says of itself.
 type About struct {
 	Self uint64 `json:"self,omitempty"` // its ID; 0: a node of level 1
 	New  bool   `json:"new,omitempty"`  // it is in no cluster yet
 
 	Leads   int `json:"leads"`  // groups of shards whose sessions it has
 	Copies  int `json:"copies"` // groups of shards that are on its disk
-	Moving  int `json:"moving"` // groups that it leads, and that move to other machines
+	Moving  int `json:"moving"` // groups that it leads, and that move to other nodes
 	Clients int `json:"clients"`
 	Proxied int `json:"proxied,omitempty"` // clients whose sockets it has for an owner
 	// HandsOver says that it is being drained, and Handlers.Drained has not returned yet.
@@ -58,94 +58,94 @@ const Groups = replica.Groups
 // ShardsPerGroup is how many shards a group has.
 const ShardsPerGroup = store.Shards / Groups
 
-// Machines returns the machines of the cluster, in the order of their names. It is empty without a
+// Nodes returns the nodes of the cluster, in the order of their names. It is empty without a
 // cluster.
-func (p *Part) Machines(ctx context.Context) []Machine {
+func (p *Part) Nodes(ctx context.Context) []Node {
 	if p.replica == nil || p.store == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Ask)
+	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Request)
 	defer cancel()
 	members := p.replica.Members()
 	if p.isRemoved(members) {
 		members = slices.DeleteFunc(members,
-			func(m replica.Member) bool { return m.ID == p.id.Machine })
+			func(m replica.Member) bool { return m.ID == p.identity.NodeID })
 	}
-	all := make([]Machine, len(members))
-	var asked sync.WaitGroup
+	all := make([]Node, len(members))
+	var wg sync.WaitGroup
 	for i, m := range members {
-		all[i] = Machine{Member: m, Here: m.ID == p.id.Machine, loss: p.loss(m.ID)}
-		all[i].Name, all[i].linked = nameOf(&m, members), p.linked(m.ID)
-		asked.Go(func() { all[i].About = p.ask(ctx, m.ID) })
+		all[i] = Node{Member: m, Here: m.ID == p.identity.NodeID, loss: p.loss(m.ID)}
+		all[i].Name, all[i].linked = displayName(&m, members), p.linked(m.ID)
+		wg.Go(func() { all[i].About = p.statusOf(ctx, m.ID) })
 	}
-	asked.Wait()
-	slices.SortStableFunc(all, func(a, b Machine) int {
+	wg.Wait()
+	slices.SortStableFunc(all, func(a, b Node) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address))
 	})
 	return all
 }
 
-// Home returns the name of the machine that has the stored session of a client id, as in Peers. It
-// is empty if no machine has the session, and without a cluster.
+// Home returns the name of the node that has the stored session of a client id, as in Peers. It
+// is empty if no node has the session, and without a cluster.
 func (p *Part) Home(id string) string {
 	all := p.Members()
-	home := p.home(id)
+	home := p.ownerOf(id)
 	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == home })
 	if i < 0 {
 		return ""
 	}
-	return nameOf(&all[i], all)
+	return displayName(&all[i], all)
 }
 
-// home returns the machine that has the stored session of a client id; 0: there is none.
-func (p *Part) home(id string) uint64 {
+// ownerOf returns the node that has the stored session of a client id; 0: there is none.
+func (p *Part) ownerOf(id string) uint64 {
 	if p.mesh == nil {
 		return 0
 	}
-	switch node := p.node.Owner(store.ShardOf(id)); node {
+	switch run := p.router.Owner(store.ShardOf(id)); run {
 	case 0:
 		return 0
-	case p.node.Node():
-		return p.id.Machine
+	case p.router.Node():
+		return p.identity.NodeID
 	default:
-		return p.mesh.Machine(node)
+		return p.mesh.NodeOf(run)
 	}
 }
 
-// Runs asks the machine that has the stored session of a client id whether a program has opened it,
+// Runs asks the node that has the stored session of a client id whether a program has opened it,
 // such as a bridge.
 func (p *Part) Runs(ctx context.Context, id string) (bool, error) {
-	home := p.home(id)
-	if home == p.id.Machine {
-		return p.runs(id), nil
+	home := p.ownerOf(id)
+	if home == p.identity.NodeID {
+		return p.runsHere(id), nil
 	}
 	var runs bool
-	err := p.inquire(ctx, home, request{Program: &id}, &runs)
+	err := p.query(ctx, home, request{Program: &id}, &runs)
 	return runs, err
 }
 
-func (p *Part) runs(id string) bool {
-	session, ok := p.b.Session(id, "")
+func (p *Part) runsHere(id string) bool {
+	session, ok := p.broker.Session(id, "")
 	return ok && session.Internal()
 }
 
 // Counts returns the numbers of cluster.Node.Counts; without a cluster they are 0.
 func (p *Part) Counts() (machines, linked, shards int) {
-	if p.node == nil {
+	if p.router == nil {
 		return 0, 0, 0
 	}
-	return p.node.Counts()
+	return p.router.Counts()
 }
 
 // Gaps returns the numbers of cluster.Node.Gaps; without a cluster they are 0.
 func (p *Part) Gaps() (clients, shared int64) {
-	if p.node == nil {
+	if p.router == nil {
 		return 0, 0
 	}
-	return p.node.Gaps()
+	return p.router.Gaps()
 }
 
-// Differences returns how often the data of another machine was not equal to that of this one.
+// Differences returns how often the data of another node was not equal to that of this one.
 func (p *Part) Differences() int64 {
 	if p.replica == nil {
 		return 0
@@ -153,10 +153,10 @@ func (p *Part) Differences() int64 {
 	return p.replica.Differences()
 }
 
-// ask asks a machine about itself. It returns nil without an answer.
-func (p *Part) ask(ctx context.Context, id uint64) *About {
-	if id == p.id.Machine {
-		return p.about()
+// statusOf asks a node about itself. It returns nil without an answer.
+func (p *Part) statusOf(ctx context.Context, id uint64) *About {
+	if id == p.identity.NodeID {
+		return p.ownStatus()
 	}
 	conn, err := p.mesh.Open(ctx, id, request{About: true})
 	if err != nil {
@@ -165,27 +165,27 @@ func (p *Part) ask(ctx context.Context, id uint64) *About {
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	a := new(About)
-	if json.NewDecoder(conn).Decode(a) != nil || !a.is(id) {
+	if json.NewDecoder(conn).Decode(a) != nil || !a.isFrom(id) {
 		return nil
 	}
 	return a
 }
 
-// is reports whether a member has answered, and not another node that has its address now.
-func (a *About) is(id uint64) bool { return a.Self == id || a.Self == 0 }
+// isFrom reports whether a member has answered, and not another node that has its address now.
+func (a *About) isFrom(id uint64) bool { return a.Self == id || a.Self == 0 }
 
-func (p *Part) about() *About {
+func (p *Part) ownStatus() *About {
 	description, err := json.Marshal(p.handlers.Describe())
 	if err != nil {
 		description = []byte("{}")
 	}
 	state, _ := p.State()
 	return &About{
-		Self: p.id.Machine, State: state, CriticalZones: p.replica.CriticalZones(),
+		Self: p.identity.NodeID, State: state, CriticalZones: p.replica.CriticalZones(),
 		Unreachable: p.unreachable(), Linked: p.linkedMembers(), Slow: p.slowLinks(),
-		ClockError: p.node.Pulse().ClockError(),
+		ClockError: p.router.Pulse().ClockError(),
 		Leads:      p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
-		Proxied: p.b.Proxied(), HandsOver: p.b.Draining() && !p.hasHandedOver.Load(),
-		Clients: int(p.b.Stats().Connections), Description: description, Relayed: p.relayed(),
+		Proxied: p.broker.Proxied(), HandsOver: p.broker.Draining() && !p.hasHandedOver.Load(),
+		Clients: int(p.broker.Stats().Connections), Description: description, Relayed: p.relayed(),
 	}
 }

@@ -24,7 +24,7 @@ func (p *Part) Open() (disk.Replicator, broker.Cluster, error) {
 	if err := p.open(); err != nil {
 		return nil, nil, fmt.Errorf("cluster %s: %w", p.cfg.Cluster.Name, err)
 	}
-	return replicator{p.replica, p.Files}, p.node, nil
+	return replicator{p.replica, p.Files}, p.router, nil
 }
 
 // replicator adds the documents to a backup.
@@ -38,18 +38,18 @@ func (r replicator) Attachments() (map[string][]byte, error) { return r.files.Te
 
 func (p *Part) open() error {
 	c := &p.cfg.Cluster
-	p.front = !c.Data
+	p.isFront = !c.Data
 	p.Timeouts = p.Timeouts.scaled(c.FailureTimeout)
 	if _, err := CheckSecret(p.cfg); err != nil {
 		return err
 	}
-	k, err := openKeys(p.cfg.ClusterSecret(), c.Name, p.log)
+	k, err := openCredentials(p.cfg.ClusterSecret(), c.Name, p.log)
 	if err != nil {
 		return err
 	}
-	var place string
-	place, p.address = places(p.cfg, k != nil)
-	l, err := p.Network.Listen(context.Background(), new(net.ListenConfig), "tcp", place)
+	var listenAt string
+	listenAt, p.address = listenAddresses(p.cfg, k != nil)
+	l, err := p.Network.Listen(context.Background(), new(net.ListenConfig), "tcp", listenAt)
 	if err != nil {
 		return fmt.Errorf("cluster_listener: %w", err)
 	}
@@ -64,31 +64,31 @@ func (p *Part) open() error {
 			l.Close(),
 		)
 	}
-	if p.id, err = readState(p.cfg); err != nil {
+	if p.identity, err = readState(p.cfg); err != nil {
 		return errors.Join(err, l.Close())
 	}
-	if err := p.connect(l, k); err != nil {
+	if err := p.openComponents(l, k); err != nil {
 		return errors.Join(err, l.Close())
 	}
 	return nil
 }
 
-// connect opens the logs, and begins to speak with other machines.
-func (p *Part) connect(l net.Listener, k *keys) error {
+// openComponents opens the logs, and begins to speak with other nodes.
+func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	o := mesh.Options{Cluster: p.cfg.Cluster.Name, Listener: l, Handler: p, Log: p.log}
 	o.Silence, o.Network = p.Timeouts.Silence, p.Network
 	if k != nil {
 		o.TLS = k.TLS
 	}
-	fresh := p.id == nil
+	fresh := p.identity == nil
 	if fresh {
 		var err error
-		if p.id, err = p.enter(&o); err != nil {
+		if p.identity, err = p.enter(&o); err != nil {
 			return err
 		}
 	}
 	ro := replica.Options{
-		ID: p.id.Machine, Dir: logsFolder(p.cfg), FS: p.FS, Log: p.log,
+		ID: p.identity.NodeID, Dir: logsFolder(p.cfg), FS: p.FS, Log: p.log,
 		Send:       func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
 		SendUrgent: func(to uint64, frame []byte) { p.mesh.SendUrgent(to, frame) },
 		Fetch:      p.fetch, Changed: p.membersChanged, Document: p.Files.Document,
@@ -96,13 +96,13 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 		ElectionTicks: p.Timeouts.ElectionTicks, LeaseTicks: p.Timeouts.LeaseTicks,
 		Memory: resources.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
 		Unreachable: func(id uint64) bool { return p.mesh.Unproven(id) },
-		KnowsDate:   func() bool { return p.node.Pulse().KnowsDate() },
+		KnowsDate:   func() bool { return p.router.Pulse().KnowsDate() },
 		Diverged:    func(id uint64) { p.diverged.Store(id, nil) },
-		Leaving:     func(shards []byte) { p.b.HandOver(shards, p.stopping.Load()) },
+		Leaving:     func(shards []byte) { p.broker.HandOver(shards, p.stopping.Load()) },
 	}
-	if p.id.Founder {
-		ro.Founders = []replica.Member{p.member(p.id.Machine)}
-		ro.Founders[0].Grows = p.id.Grows
+	if p.identity.Founder {
+		ro.Founders = []replica.Member{p.ownMember(p.identity.NodeID)}
+		ro.Founders[0].Grows = p.identity.Grows
 	}
 	if err := os.MkdirAll(ro.Dir, 0o700); err != nil {
 		return err
@@ -118,23 +118,23 @@ func (p *Part) connect(l net.Listener, k *keys) error {
 	if p.replica, err = replica.Open(ro); err != nil {
 		return err
 	}
-	if fresh { // only now, so that a machine that fails here begins again
-		if err := p.id.write(p.cfg.ClusterFolder()); err != nil {
+	if fresh { // only now, so that a node that fails here begins again
+		if err := p.identity.write(p.cfg.ClusterFolder()); err != nil {
 			err = errors.Join(err, p.replica.Close())
 			p.replica = nil
 			return err
 		}
 	}
 	p.self.Init()
-	p.node = routing.New(p.b, routing.Options{
+	p.router = routing.New(p.broker, routing.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
 		Kept: kept, Keep: p.keepOwnerless, Superseded: p.replica.Supersede, Serves: p.serves,
 		Replicas: p.replica.Shards, Held: held,
 		HeldWillsSettled: func() { p.wg.Go(p.forgetHeldWills) },
 		SendSoon:         func(to uint64, frame []byte) { p.mesh.SendSoon(to, frame) },
 	})
-	p.node.SetRetainedCache(p.cfg.Cluster.RetainedCache)
-	o.ID, o.Node, o.Number = p.id.Machine, p.node.Node(), p.id.Cluster
+	p.router.SetRetainedCache(p.cfg.Cluster.RetainedCache)
+	o.ID, o.Run, o.Number = p.identity.NodeID, p.router.Node(), p.identity.Cluster
 	o.Address = p.address
 	p.meshOptions = o
 	return nil

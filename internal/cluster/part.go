@@ -1,5 +1,5 @@
-// Package cluster is the part of a server that makes it a machine of a cluster. It connects what
-// its sub-packages do, and lets the machine in when it is new.
+// Package cluster is the part of a server that makes it a node of a cluster. It connects what
+// its sub-packages do, and lets the node in when it is new.
 package cluster
 
 import (
@@ -30,7 +30,7 @@ import (
 // Part is the part of a server that connects it with the others of its cluster. Without
 // cluster_name it does nothing.
 type Part struct {
-	// Files are those that all machines have in the same version.
+	// Files are those that all nodes have in the same version.
 	Files *documents.Keeper
 	// Timeouts may be changed before Open.
 	Timeouts Timeouts
@@ -42,50 +42,50 @@ type Part struct {
 	KnownLevel int
 
 	log      *slog.Logger
-	b        *broker.Broker
+	broker   *broker.Broker
 	failed   func(error)
 	handlers Handlers
 
-	cfg         *config.Config // in force
-	stale       string         // See checkAlone.
-	id          *identity
-	node        *routing.Node
-	replica     *replica.Replica
-	mesh        *mesh.Mesh
-	meshOptions mesh.Options
-	store       *disk.Store
-	address     string        // of this machine, for others
-	front       bool          // this machine gets no data
-	replicas    atomic.Int32  // cluster_replicas
-	copying     *rate.Limiter // of the bytes of shards that this machine fetches
-	copySlots   chan struct{}
-	members     atomic.Pointer[[]replica.Member]
-	full        *fullness
-	trunks      sync.Map     // a *trunk for each way
-	zone        atomic.Value // It holds cluster_zone as a string.
-	started     atomic.Bool
-	enforced    atomic.Pointer[assessment] // It is nil until the start has ended.
-	stopping    atomic.Bool
-	estranged   sync.Map // IDs of lost members that are in another cluster
-	diverged    sync.Map // Its keys are the IDs that replica.Options.Diverged has got.
-	copyCheck   copyCheck
-	outside     atomic.Pointer[string] // why the machine is in no cluster yet
+	cfg          *config.Config // in force
+	staleWarning string         // See checkAlone.
+	identity     *identity
+	router       *routing.Node
+	replica      *replica.Replica
+	mesh         *mesh.Mesh
+	meshOptions  mesh.Options
+	store        *disk.Store
+	address      string        // of this node, for others
+	isFront      bool          // this node gets no data
+	replicas     atomic.Int32  // cluster_replicas
+	copying      *rate.Limiter // of the bytes of shards that this node fetches
+	copySlots    chan struct{}
+	members      atomic.Pointer[[]replica.Member]
+	full         *fullness
+	trunks       sync.Map     // a *trunk for each way
+	zone         atomic.Value // It holds cluster_zone as a string.
+	started      atomic.Bool
+	enforced     atomic.Pointer[assessment] // It is nil until the start has ended.
+	stopping     atomic.Bool
+	estranged    sync.Map // IDs of lost members that are in another cluster
+	diverged     sync.Map // Its keys are the IDs that replica.Options.Diverged has got.
+	copyCheck    copyCheck
+	outside      atomic.Pointer[string] // why the node is in no cluster yet
 
 	removed chan struct{}      // closed when another node has said so
 	drainMu sync.Mutex         // guards undrain
-	undrain context.CancelFunc // ends Broker.Drain; nil: the machine is not drained
+	undrain context.CancelFunc // ends Broker.Drain; nil: the node is not drained
 	// hasHandedOver says that Handlers.Drained has returned.
 	hasHandedOver atomic.Bool
 
 	// frames of the node for itself: it must not wait for itself. What clients may send before they
 	// are answered limits them
-	self pipe.Pipe[[]byte]
-	stop context.Context
-	end  context.CancelFunc
-	wg   sync.WaitGroup
+	self   pipe.Pipe[[]byte]
+	stop   context.Context
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
 
-	sound context.Context // ends with stop, or by Abort
-	abort context.CancelCauseFunc
+	healthy context.Context // ends with stop, or by Abort
+	abort   context.CancelCauseFunc
 }
 
 // Handlers are what the cluster calls in the rest of the server.
@@ -105,13 +105,13 @@ type Handlers struct {
 
 // New returns the part.
 func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
-	p := &Part{log: log, b: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
+	p := &Part{log: log, broker: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
 	p.Timeouts = DefaultTimeouts
 	p.copying, p.copySlots = rate.NewLimiter(rate.Inf, copyBurst), newCopySlots()
 	p.full, p.removed = newFullness(), make(chan struct{})
 	p.Files.NameOf, p.Files.Level = p.nameOf, p.Level
-	p.stop, p.end = context.WithCancel(context.Background())
-	p.sound, p.abort = context.WithCancelCause(p.stop)
+	p.stop, p.cancel = context.WithCancel(context.Background())
+	p.healthy, p.abort = context.WithCancelCause(p.stop)
 	return p
 }
 
@@ -126,8 +126,8 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 			p.cfg = cfg
 		}
 		p.Files.Follow(cfg)
-		if p.node != nil {
-			p.node.SetRetainedCache(c.RetainedCache)
+		if p.router != nil {
+			p.router.SetRetainedCache(c.RetainedCache)
 		}
 		p.replicas.Store(int32(c.Replicas))
 		p.zone.Store(cmp.Or(c.Zone, os.Getenv(zoneVariable)))
@@ -145,11 +145,11 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 	at := cfg.Origin("cluster_name", -1)
 	if c.Name == "" {
 		var err error
-		p.stale, err = checkAlone(cfg)
+		p.staleWarning, err = checkAlone(cfg)
 		if err != nil {
 			return ready, config.Errors{}.Add(err, at.File, at.Line, "cluster_name")
 		}
-		ready.Warnings = aboutStale(cfg, p.stale)
+		ready.Warnings = staleWarnings(cfg, p.staleWarning)
 		return ready, nil
 	}
 	if !cfg.Persistence {
@@ -167,7 +167,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 	return ready, nil
 }
 
-// Recall makes Files have what this machine had at its last end. Call it before all parts prepare a
+// Recall makes Files have what this node had at its last end. Call it before all parts prepare a
 // configuration, because some of them read these files.
 func (p *Part) Recall(cfg *config.Config, kinds []documents.Kind) {
 	if cfg.Cluster.Name == "" {
@@ -185,12 +185,12 @@ func Joins(cfg *config.Config) bool {
 	return id == nil && !wouldFound(cfg)
 }
 
-// Identity returns a text that only the machines of this cluster have. It is empty without one.
+// Identity returns a text that only the nodes of this cluster have. It is empty without one.
 func (p *Part) Identity() string {
-	if p.id == nil {
+	if p.identity == nil {
 		return ""
 	}
-	return p.id.Cluster
+	return p.identity.Cluster
 }
 
 // Use tells the part which store is open.

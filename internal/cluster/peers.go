@@ -10,16 +10,16 @@ import (
 	"github.com/uniomq/unio/internal/cluster/replica"
 )
 
-// Peers returns the machines of the cluster in the order of their names, this one included. It is
+// Peers returns the nodes of the cluster in the order of their names, this one included. It is
 // empty without a cluster.
 func (p *Part) Peers() []peer.Peer {
 	members := p.Members()
 	all := make([]peer.Peer, len(members))
 	for i := range members {
 		m := &members[i]
-		here := m.ID == p.id.Machine
+		here := m.ID == p.identity.NodeID
 		all[i] = peer.Peer{
-			ID: m.ID, Name: nameOf(m, members), Here: here, Linked: here || p.mesh.Linked(m.ID),
+			ID: m.ID, Name: displayName(m, members), Here: here, Linked: here || p.mesh.Linked(m.ID),
 			Leaving: m.Leaving,
 		}
 	}
@@ -27,20 +27,20 @@ func (p *Part) Peers() []peer.Peer {
 	return all
 }
 
-// Ask connects to another machine, whose Part gives the connection to its Answer.
-func (p *Part) Ask(ctx context.Context, machine uint64) (net.Conn, error) {
-	return p.mesh.Open(ctx, machine, request{Operator: true})
+// Ask connects to another node, whose Part gives the connection to its Answer.
+func (p *Part) Ask(ctx context.Context, id uint64) (net.Conn, error) {
+	return p.mesh.Open(ctx, id, request{Operator: true})
 }
 
-// nameOf returns the name of a machine. If others have the same, because they are processes of one
-// computer, it has the port, or else it is the address.
-func nameOf(m *replica.Member, all []replica.Member) string {
+// displayName returns the name of a node. If others have the same, because they are processes of
+// one computer, it has the port, or else it is the address.
+func displayName(m *replica.Member, all []replica.Member) string {
 	_, port, _ := net.SplitHostPort(m.Address)
 	name := m.Name
 	for i := range all {
 		if o := &all[i]; o.ID != m.ID && o.Name == m.Name {
 			name = net.JoinHostPort(m.Name, port)
-			if _, its, _ := net.SplitHostPort(o.Address); its == port {
+			if _, otherPort, _ := net.SplitHostPort(o.Address); otherPort == port {
 				return m.Address
 			}
 		}

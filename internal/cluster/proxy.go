@@ -20,11 +20,11 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// stopPatience is how long a node that stops waits until the owners know that.
-const stopPatience = time.Second
+// stopTimeout is how long a node that stops waits until the owners know that.
+const stopTimeout = time.Second
 
-// way is one run of another node, and the node that relays to it, if any.
-type way struct{ node, via uint64 }
+// trunkKey is one run of another node, and the node that relays to it, if any.
+type trunkKey struct{ run, via uint64 }
 
 // trunk is the connection for all clients that go one way.
 type trunk struct {
@@ -34,19 +34,19 @@ type trunk struct {
 }
 
 // Forward implements routing.Mesh.
-func (p *Part) Forward(ctx context.Context, node uint64, f *broker.Forwarded) (net.Conn, error) {
-	machine := p.mesh.Machine(node)
+func (p *Part) Forward(ctx context.Context, run uint64, f *broker.Forwarded) (net.Conn, error) {
+	id := p.mesh.NodeOf(run)
 	if p.Level() < clusterlevel.Multiplexing {
 		if err := resources.Spare(); err != nil {
 			return nil, err
 		}
-		return p.mesh.Open(ctx, machine, request{Client: f})
+		return p.mesh.Open(ctx, id, request{Client: f})
 	}
-	w := way{node, p.mesh.Via(machine)}
+	w := trunkKey{run, p.mesh.Via(id)}
 	found, known := p.trunks.LoadOrStore(w, &trunk{dialled: make(chan struct{})})
 	t := found.(*trunk)
 	if !known {
-		go p.runTrunk(t, w, machine)
+		go p.runTrunk(t, w, id)
 	}
 	select {
 	case <-t.dialled:
@@ -83,7 +83,7 @@ func (p *Part) stopTrunks(ctx context.Context) {
 	if p.Level() < clusterlevel.OrderlyEnds {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, stopPatience)
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	var stopping sync.WaitGroup
 	for _, found := range p.trunks.Range {
@@ -99,9 +99,9 @@ func (p *Part) stopTrunks(ctx context.Context) {
 	stopping.Wait()
 }
 
-func (p *Part) runTrunk(t *trunk, w way, machine uint64) {
+func (p *Part) runTrunk(t *trunk, w trunkKey, id uint64) {
 	defer p.trunks.CompareAndDelete(w, t)
-	conn, err := p.dialTrunk(w.node, machine)
+	conn, err := p.dialTrunk(w.run, id)
 	if t.err = err; err == nil {
 		t.session = mux.New(conn)
 	}
@@ -111,9 +111,9 @@ func (p *Part) runTrunk(t *trunk, w way, machine uint64) {
 	}
 }
 
-func (p *Part) dialTrunk(node, machine uint64) (net.Conn, error) {
-	if node != p.node.Node() {
-		return p.mesh.Open(p.stop, machine, request{Clients: true})
+func (p *Part) dialTrunk(node, id uint64) (net.Conn, error) {
+	if node != p.router.Node() {
+		return p.mesh.Open(p.stop, id, request{Clients: true})
 	}
 	here, there := net.Pipe() // a session has moved to the node that proxies its client
 	go p.serveClients(there)
@@ -122,7 +122,7 @@ func (p *Part) dialTrunk(node, machine uint64) (net.Conn, error) {
 
 // serveClients serves the other end of a trunk.
 func (p *Part) serveClients(conn net.Conn) {
-	var entry atomic.Uint64 // This machine has the sockets of the clients. It is 0 until one comes.
+	var entry atomic.Uint64 // This node has the sockets of the clients. It is 0 until one comes.
 	session := mux.New(conn)
 	session.Explain = func(err error) error { return p.explainEnd(entry.Load(), err) }
 	p.trunkEnded(conn, session.Run(func(request []byte, st *mux.Stream) {
@@ -133,20 +133,20 @@ func (p *Part) serveClients(conn net.Conn) {
 				return
 			}
 			if entry.Load() == 0 {
-				entry.CompareAndSwap(0, p.mesh.Machine(f.Node))
+				entry.CompareAndSwap(0, p.mesh.NodeOf(f.Node))
 			}
-			p.b.AcceptForwarded(&f, st)
+			p.broker.AcceptForwarded(&f, st)
 		}()
 	}))
 }
 
-// explainEnd returns why a connection has ended that the machine entry has proxied, given the error
+// explainEnd returns why a connection has ended that the node entry has proxied, given the error
 // of its stream.
 func (p *Part) explainEnd(entry uint64, err error) error {
 	members, name := p.Members(), ""
 	for i := range members {
 		if members[i].ID == entry {
-			name = nameOf(&members[i], members)
+			name = displayName(&members[i], members)
 		}
 	}
 	switch {

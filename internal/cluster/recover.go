@@ -22,26 +22,26 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
-// Remains is what a stopped machine has of its cluster. It is for the case that most machines are
+// Remains is what a stopped node has of its cluster. It is for the case that most nodes are
 // lost for ever: Recover then makes a new cluster of this one.
 type Remains struct {
 	Cluster string    `json:"cluster"` // its name
-	Machine uint64    `json:"machine,string"`
-	Written time.Time `json:"written"` // when the machine has got something for the last time
+	NodeID  uint64    `json:"machine,string"`
+	Written time.Time `json:"written"` // when the node has got something for the last time
 	replica.Standing
 	// Answering are the IDs of other members that run.
 	Answering []uint64 `json:"answering"`
 	Taken     int      `json:"taken"`   // groups of which one of those has a better copy
-	Lost      int      `json:"lost"`    // groups of which neither they nor this machine have one
+	Lost      int      `json:"lost"`    // groups of which neither they nor this node have one
 	Partial   int      `json:"partial"` // groups of which there is only an incomplete copy
-	Stuck     bool     `json:"stuck"`   // a group has no majority among them and this machine
+	Stuck     bool     `json:"stuck"`   // a group has no majority among them and this node
 
-	others survivors
-	from   [Groups + 1]uint64 // the machine with the best copy
+	others     survivors
+	bestCopyAt [Groups + 1]uint64 // the node with the best copy
 }
 
-// Survey returns what this machine has of its cluster. The broker must be stopped. Survey changes
-// nothing, but asks the other machines whether they run.
+// Survey returns what this node has of its cluster. The broker must be stopped. Survey changes
+// nothing, but asks the other nodes whether they run.
 func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
 	id, err := readIdentity(cfg.ClusterFolder())
 	if err == nil && (id == nil || cfg.Cluster.Name == "") {
@@ -59,26 +59,26 @@ func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
 		return nil, fmt.Errorf("this node's data is missing, so it cannot recover the cluster: "+
 			"%w", err)
 	}
-	r := &Remains{Cluster: cfg.Cluster.Name, Machine: id.Machine}
+	r := &Remains{Cluster: cfg.Cluster.Name, NodeID: id.NodeID}
 	if r.Written, err = lastWrite(logsFolder(cfg)); err != nil {
 		return nil, err
 	}
-	if r.Standing, err = replica.Survey(logsFolder(cfg), id.Machine); err != nil {
+	if r.Standing, err = replica.Survey(logsFolder(cfg), id.NodeID); err != nil {
 		return nil, err
 	}
 	if len(r.Members) == 0 {
 		r.Members = id.Members
 	}
 	o := mesh.Options{Cluster: cfg.Cluster.Name, Number: cmp.Or(id.Former, id.Cluster)}
-	k, err := openKeys(cfg.ClusterSecret(), cfg.Cluster.Name, slog.New(slog.DiscardHandler))
+	k, err := openCredentials(cfg.ClusterSecret(), cfg.Cluster.Name, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}
 	if k != nil {
 		o.TLS = k.TLS
 	}
-	r.Answering = answering(ctx, o, id, r.Members)
-	r.others = survivors{o, id.Machine, make(map[uint64]string)}
+	r.Answering = runningMembers(ctx, o, id, r.Members)
+	r.others = survivors{o, id.NodeID, make(map[uint64]string)}
 	old := slices.ContainsFunc(r.Members,
 		func(m replica.Member) bool { return m.Level < clusterlevel.Reports })
 	for _, m := range r.Members {
@@ -86,7 +86,7 @@ func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
 			r.others.address[m.ID] = m.Address
 		}
 	}
-	return r, r.others.choose(ctx, r, false)
+	return r, r.others.chooseBestCopies(ctx, r, false)
 }
 
 func logsFolder(cfg *config.Config) string { return filepath.Join(cfg.ClusterFolder(), "logs") }
@@ -112,36 +112,36 @@ func lastWrite(folder string) (last time.Time, err error) {
 	return last, nil
 }
 
-// answering returns the IDs of the other members that run.
-func answering(
+// runningMembers returns the IDs of the other members that run.
+func runningMembers(
 	ctx context.Context, o mesh.Options, id *identity, all []replica.Member,
 ) (ids []uint64) {
-	ctx, cancel := context.WithTimeout(ctx, DefaultTimeouts.Ask)
+	ctx, cancel := context.WithTimeout(ctx, DefaultTimeouts.Request)
 	defer cancel()
-	there := make([]bool, len(all))
-	var asked sync.WaitGroup
+	runs := make([]bool, len(all))
+	var wg sync.WaitGroup
 	for i, m := range all {
-		if m.ID != id.Machine {
-			asked.Go(func() { there[i] = answers(ctx, o, m) })
+		if m.ID != id.NodeID {
+			wg.Go(func() { runs[i] = isRunning(ctx, o, m) })
 		}
 	}
-	asked.Wait()
+	wg.Wait()
 	for i, m := range all {
-		if there[i] {
+		if runs[i] {
 			ids = append(ids, m.ID)
 		}
 	}
 	return ids
 }
 
-// answers reports whether a member runs.
-func answers(ctx context.Context, o mesh.Options, m replica.Member) bool {
+// isRunning reports whether a member runs.
+func isRunning(ctx context.Context, o mesh.Options, m replica.Member) bool {
 	var a About
-	return call(ctx, &o, outsider, m.Address, request{About: true}, &a) == nil && a.is(m.ID)
+	return queryAddress(ctx, &o, outsiderID, m.Address, request{About: true}, &a) == nil && a.isFrom(m.ID)
 }
 
-// Name returns the name of a member, as in Part.Machines.
-func (r *Remains) Name(m *replica.Member) string { return nameOf(m, r.Members) }
+// Name returns the name of a member, as in Part.Nodes.
+func (r *Remains) Name(m *replica.Member) string { return displayName(m, r.Members) }
 
 // Majority reports whether the members that run need no recovery.
 func (r *Remains) Majority() bool {
@@ -157,8 +157,8 @@ func (r *Remains) Majority() bool {
 	return run > all/2 && !r.Stuck
 }
 
-// Recover makes this machine the only one of a new cluster, with the best copy of each group that
-// it or another one that runs has. The broker must be stopped. Other machines of the old cluster
+// Recover makes this node the only one of a new cluster, with the best copy of each group that
+// it or another one that runs has. The broker must be stopped. Other nodes of the old cluster
 // are refused from then on.
 func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	folder := cfg.ClusterFolder()
@@ -166,20 +166,20 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	if err != nil {
 		return err
 	}
-	self := (&Part{address: Advertised(cfg)}).member(r.Machine)
+	self := (&Part{address: Advertised(cfg)}).ownMember(r.NodeID)
 	self.Grows = replica.Grows(r.Members)
 	for _, m := range r.Members {
 		if m.ID == self.ID {
-			self.Address = m.Address // perhaps the machine itself has chosen it: see Part.open
+			self.Address = m.Address // perhaps the node itself has chosen it: see Part.open
 		}
 	}
-	if err := r.others.choose(ctx, r, true); err != nil {
+	if err := r.others.chooseBestCopies(ctx, r, true); err != nil {
 		return fmt.Errorf("%w. Nodes that responded are halted: run the command again", err)
 	}
-	// The new number comes first. If something fails later, the machine does not start, and another
+	// The new number comes first. If something fails later, the node does not start, and another
 	// call continues.
 	id.Former = cmp.Or(id.Former, id.Cluster)
-	id.Cluster, id.Founder, id.Members = newNumber(), false, nil
+	id.Cluster, id.Founder, id.Members = newClusterNumber(), false, nil
 	if err := id.write(folder); err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 			return err
 		}
 	}
-	taken, err := r.others.take(ctx, cfg.StorePath(), r)
+	taken, err := r.others.copyBestGroups(ctx, cfg.StorePath(), r)
 	if err != nil {
 		return fmt.Errorf("copy from other nodes: %w. Run the command again", err)
 	}
@@ -213,16 +213,16 @@ func removeMarks(cfg *config.Config) error {
 	return errors.Join(os.RemoveAll(ownerlessPath(cfg)), os.RemoveAll(haltedPath(cfg)))
 }
 
-// Begin makes a stopped machine the first one of a new cluster, which has the content of the store.
+// Begin makes a stopped node the first one of a new cluster, which has the content of the store.
 func Begin(cfg *config.Config) error {
 	if err := errors.Join(os.RemoveAll(logsFolder(cfg)), os.RemoveAll(heldWillsPath(cfg)),
 		removeMarks(cfg)); err != nil {
 		return err
 	}
-	return founder(number()).write(cfg.ClusterFolder())
+	return founder(randomID()).write(cfg.ClusterFolder())
 }
 
-// Init is Begin, unless the machine has been in a cluster.
+// Init is Begin, unless the node has been in a cluster.
 func Init(cfg *config.Config) error {
 	if id, err := readState(cfg); id != nil || err != nil {
 		return err
@@ -242,8 +242,8 @@ func CheckStopped(cfg *config.Config) error {
 	return nil // there is no store, or a damaged one
 }
 
-// Forget removes everything that a stopped machine has stored, and its secret, so that it can join
-// a cluster as a new machine.
+// Forget removes everything that a stopped node has stored, and its secret, so that it can join
+// a cluster as a new node.
 func Forget(cfg *config.Config) error {
 	if err := CheckStopped(cfg); err != nil {
 		return err
@@ -253,15 +253,15 @@ func Forget(cfg *config.Config) error {
 		cfg.StorePath(), logsFolder(cfg), documents.FolderOf(cfg), heldWillsPath(cfg),
 		filepath.Join(cfg.ClusterFolder(), identityFile),
 	} {
-		if err := os.RemoveAll(path); err != nil && !unused(path) { // a mount point stays
+		if err := os.RemoveAll(path); err != nil && !isEmptyFolder(path) { // a mount point stays
 			return err
 		}
 	}
 	return removeMarks(cfg)
 }
 
-// unused reports whether a folder has only what a new file system has.
-func unused(folder string) bool {
+// isEmptyFolder reports whether a folder has only what a new file system has.
+func isEmptyFolder(folder string) bool {
 	all, err := os.ReadDir(folder)
 	return err == nil &&
 		!slices.ContainsFunc(all, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })

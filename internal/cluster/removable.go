@@ -27,7 +27,7 @@ var (
 func (p *Part) awaitRemovable(ctx context.Context, m *replica.Member) error {
 	deadline := time.Now().Add(p.Timeouts.Silence * 3 / 2)
 	for {
-		err := checkRemovable(m, p.Machines(ctx), p.Level())
+		err := checkRemovable(m, p.Nodes(ctx), p.Level())
 		if !errors.Is(err, errStillLinked) || time.Now().After(deadline) ||
 			!clock.Sleep(ctx, stateInterval) {
 			return err
@@ -35,8 +35,8 @@ func (p *Part) awaitRemovable(ctx context.Context, m *replica.Member) error {
 	}
 }
 
-// checkRemovable is awaitRemovable for one result of Machines.
-func checkRemovable(m *replica.Member, all []Machine, level int) error {
+// checkRemovable is awaitRemovable for one result of Nodes.
+func checkRemovable(m *replica.Member, all []Node, level int) error {
 	var witnesses, members []replica.Member
 	isLinked := false
 	for _, other := range all {

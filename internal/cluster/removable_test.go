@@ -9,12 +9,12 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
-// threeMachines returns a result of Machines. The nodes are called a, b and c, and have the IDs
+// threeNodes returns a result of Nodes. The nodes are called a, b and c, and have the IDs
 // from 1 on.
-func threeMachines(answers [3]*About) (all []Machine) {
+func threeNodes(answers [3]*About) (all []Node) {
 	for i, a := range answers {
 		m := replica.Member{ID: uint64(i + 1), Name: string(rune('a' + i))}
-		all = append(all, Machine{Member: m, About: a})
+		all = append(all, Node{Member: m, About: a})
 	}
 	return all
 }
@@ -32,7 +32,7 @@ func TestOnlyANodeThatNobodyHearsIsLost(t *testing.T) {
 		"behind a cut link":  {[3]*About{{}, hears, nil}, errStillLinked},
 		"asked in isolation": {[3]*About{{}, nil, nil}, files.ErrTooFew},
 	} {
-		all := threeMachines(c.answers)
+		all := threeNodes(c.answers)
 		if err := checkRemovable(&all[2].Member, all, wire.Newest()); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}

@@ -16,7 +16,7 @@ import (
 func (p *Part) watchRemoval() {
 	t := time.NewTicker(p.Timeouts.Watch)
 	defer t.Stop()
-	for p.hasQuorum(p.replica.Health()) || !slices.ContainsFunc(p.Members(), p.hasRemovedUs) {
+	for p.hasQuorum(p.replica.Health()) || !slices.ContainsFunc(p.Members(), p.confirmsRemoval) {
 		select {
 		case <-t.C:
 		case <-p.stop.Done():
@@ -28,13 +28,13 @@ func (p *Part) watchRemoval() {
 	p.mesh.Unlink() // the members would count this node, and wait for its answers
 }
 
-func (p *Part) hasRemovedUs(m replica.Member) (removed bool) {
-	if m.ID == p.id.Machine {
+func (p *Part) confirmsRemoval(m replica.Member) (removed bool) {
+	if m.ID == p.identity.NodeID {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Ask)
+	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Request)
 	defer cancel()
-	conn, err := p.mesh.Open(ctx, m.ID, request{Removed: p.id.Machine})
+	conn, err := p.mesh.Open(ctx, m.ID, request{Removed: p.identity.NodeID})
 	if err != nil {
 		return false
 	}

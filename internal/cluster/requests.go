@@ -12,14 +12,14 @@ import (
 	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
-// request is what a machine wants with a connection of its own.
+// request is what a node wants with a connection of its own.
 type request struct {
 	Join   *replica.Member   `json:"join,omitempty"`   // to be let in
 	Shard  *byte             `json:"shard,omitempty"`  // a copy of this shard
 	Latest bool              `json:"latest,omitempty"` // see replica.Replica.Export
 	Client *broker.Forwarded `json:"client,omitempty"` // to be served
-	About  bool              `json:"about,omitempty"`  // what the machine says of itself
-	// whether the machine runs the program with this client id
+	About  bool              `json:"about,omitempty"`  // what the node says of itself
+	// whether the node runs the program with this client id
 	Program *string `json:"program,omitempty"`
 	// Subscriber is for Part.Subscribes, and Arrivals has the shard for Part.AwaitArrivals.
 	Subscriber *subscriber `json:"subscriber,omitempty"`
@@ -37,8 +37,8 @@ type request struct {
 	// Removed asks whether the node with this ID, which was a member, is none any more.
 	Removed uint64 `json:"removed,omitempty"`
 	// Invite is the address of a member that misses a node. If a new one is there, it joins.
-	Invite  string    `json:"invite,omitempty"`
-	Recover *recovery `json:"recover,omitempty"`
+	Invite  string           `json:"invite,omitempty"`
+	Recover *recoveryRequest `json:"recover,omitempty"`
 }
 
 type joinAnswer struct {
@@ -49,9 +49,9 @@ type joinAnswer struct {
 }
 
 // Serve implements mesh.Handler.
-func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
+func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 	var r request
-	if err := json.Unmarshal(wanted, &r); err != nil {
+	if err := json.Unmarshal(encoded, &r); err != nil {
 		return
 	}
 	switch {
@@ -62,11 +62,11 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 	case r.Full != nil:
 		p.serveFull(r.Full)
 	case r.About:
-		if a := p.about(); !p.replica.Closed() { // then it would seem to have no data
-			_ = json.NewEncoder(conn).Encode(a) // the other machine notices an error
+		if a := p.ownStatus(); !p.replica.Closed() { // then it would seem to have no data
+			_ = json.NewEncoder(conn).Encode(a) // the other node notices an error
 		}
 	case r.Program != nil:
-		_ = json.NewEncoder(conn).Encode(p.runs(*r.Program))
+		_ = json.NewEncoder(conn).Encode(p.runsHere(*r.Program))
 	case r.Subscriber != nil:
 		p.serveSubscriber(r.Subscriber, conn)
 	case r.Arrivals != nil:
@@ -81,16 +81,16 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 		p.serveClients(conn)
 	case r.Client != nil:
 		if err := resources.Spare(); err != nil {
-			p.b.Refuse(conn.RemoteAddr(), conn.LocalAddr(), err)
+			p.broker.Refuse(conn.RemoteAddr(), conn.LocalAddr(), err)
 			return
 		}
-		p.b.ServeForwarded(r.Client, conn)
+		p.broker.ServeForwarded(r.Client, conn)
 	case r.Shard != nil:
 		if err := p.replica.Export(conn, *r.Shard, r.Latest); err != nil {
 			p.log.Warn(fmt.Sprintf("cluster: shard %d for another node: %v", *r.Shard, err))
 		}
 	case r.Join != nil:
-		a := joinAnswer{Cluster: p.id.Cluster}
+		a := joinAnswer{Cluster: p.identity.Cluster}
 		if err := p.letIn(*r.Join); err != nil {
 			a.Error = err.Error()
 		} else {
@@ -100,9 +100,9 @@ func (p *Part) Serve(wanted json.RawMessage, conn net.Conn) {
 	}
 }
 
-// inquire sends a request to another machine, and decodes its answer.
-func (p *Part) inquire(ctx context.Context, machine uint64, r request, answer any) error {
-	conn, err := p.mesh.Open(ctx, machine, r)
+// query sends a request to another node, and decodes its answer.
+func (p *Part) query(ctx context.Context, id uint64, r request, answer any) error {
+	conn, err := p.mesh.Open(ctx, id, r)
 	if err != nil {
 		return err
 	}
@@ -111,10 +111,10 @@ func (p *Part) inquire(ctx context.Context, machine uint64, r request, answer an
 	return json.NewDecoder(conn).Decode(answer)
 }
 
-func call(
+func queryAddress(
 	ctx context.Context, o *mesh.Options, from uint64, address string, r request, answer any,
 ) error {
-	conn, err := mesh.Ask(ctx, *o, from, address, r)
+	conn, err := mesh.OpenAt(ctx, *o, from, address, r)
 	if err == nil {
 		defer func() { _ = conn.Close() }()
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()

@@ -104,23 +104,23 @@ func CheckSecret(cfg *config.Config) ([]config.Warning, error) {
 	return nil, nil
 }
 
-// The certificates are valid at any date, so that a machine with a wrong clock reaches the others
+// The certificates are valid at any date, so that a node with a wrong clock reaches the others
 // and learns the time from them.
 var (
 	validFrom  = time.Unix(0, 0)
 	validUntil = time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC)
 )
 
-// memberName is the name in the certificates of all machines: who has the secret is one of them.
+// memberName is the name in the certificates of all nodes: who has the secret is one of them.
 const memberName = "member.cluster.unio"
 
-// keys makes the TLS configurations of a machine. All machines derive the same authority from a
+// credentials makes the TLS configurations of a node. All nodes derive the same authority from a
 // secret, and each one issues its own certificate. So nothing has to be handed out or renewed.
 //
-// The file with the secrets is read again when it has changed. Then a machine accepts those who
+// The file with the secrets is read again when it has changed. Then a node accepts those who
 // know any of the secrets. Its own certificate is that of the last secret, and the earlier ones
-// vouch for it. So each machine may get the new secret, and lose the old one, at another time.
-type keys struct {
+// vouch for it. So each node may get the new secret, and lose the old one, at another time.
+type credentials struct {
 	path, cluster string
 	log           *slog.Logger
 
@@ -130,15 +130,15 @@ type keys struct {
 	config  *tls.Config
 }
 
-// openKeys reads the secrets. It returns nil if there are none.
-func openKeys(path, cluster string, log *slog.Logger) (*keys, error) {
-	k := &keys{path: path, cluster: cluster, log: log}
+// openCredentials reads the secrets. It returns nil if there are none.
+func openCredentials(path, cluster string, log *slog.Logger) (*credentials, error) {
+	k := &credentials{path: path, cluster: cluster, log: log}
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err == nil {
-		err = k.read(info)
+		err = k.reload(info)
 	}
 	if err != nil {
 		return nil, err
@@ -147,12 +147,12 @@ func openKeys(path, cluster string, log *slog.Logger) (*keys, error) {
 }
 
 // TLS returns the configuration for a new connection, in both directions.
-func (k *keys) TLS() *tls.Config {
+func (k *credentials) TLS() *tls.Config {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	info, err := os.Stat(k.path)
 	if err == nil && (!info.ModTime().Equal(k.changed) || info.Size() != k.size) {
-		if err = k.read(info); err == nil {
+		if err = k.reload(info); err == nil {
 			k.log.Info(fmt.Sprintf("cluster: %s has changed, and the new secret is now in "+
 				"use", k.path))
 		} else {
@@ -162,22 +162,22 @@ func (k *keys) TLS() *tls.Config {
 	return k.config
 }
 
-func (k *keys) read(info fs.FileInfo) error {
+func (k *credentials) reload(info fs.FileInfo) error {
 	// also after an error, which is then reported once
 	k.changed, k.size = info.ModTime(), info.Size()
 	secrets, err := ReadSecrets(k.path)
 	if err != nil {
 		return err
 	}
-	config, err := security(k.cluster, secrets)
+	config, err := tlsConfig(k.cluster, secrets)
 	if err == nil {
 		k.config = config
 	}
 	return err
 }
 
-// security returns the TLS configuration for the secrets of a cluster.
-func security(cluster string, secrets []string) (*tls.Config, error) {
+// tlsConfig returns the TLS configuration for the secrets of a cluster.
+func tlsConfig(cluster string, secrets []string) (*tls.Config, error) {
 	pool := x509.NewCertPool()
 	var all []*pki.Pair
 	for _, secret := range secrets {
@@ -190,7 +190,7 @@ func security(cluster string, secrets []string) (*tls.Config, error) {
 	}
 	last := len(all) - 1
 	var vouchers [][]byte
-	for _, earlier := range all[:last] { // for machines that do not know the last secret yet
+	for _, earlier := range all[:last] { // for nodes that do not know the last secret yet
 		a, err := authority(cluster, secrets[last], earlier)
 		if err != nil {
 			return nil, err
@@ -232,7 +232,7 @@ func authority(cluster, secret string, by *pki.Pair) (*pki.Pair, error) {
 	}, ed25519.NewKeyFromSeed(seed), by)
 }
 
-// memberCertificate returns a new certificate for this machine. The vouchers are certificates of
+// memberCertificate returns a new certificate for this node. The vouchers are certificates of
 // the authority by earlier ones.
 func memberCertificate(authority *pki.Pair, vouchers [][]byte) (*tls.Certificate, error) {
 	p, err := pki.Issue(&x509.Certificate{

@@ -14,7 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/testkit/servertest"
 )
 
-// connect makes a connection between two machines. Both check each other.
+// connect makes a connection between two nodes. Both check each other.
 func connect(t *testing.T, client, server *tls.Config) (net.Conn, net.Conn, error) {
 	t.Helper()
 	a, b := net.Pipe()
@@ -43,15 +43,15 @@ func closeAfter(err error, c net.Conn) error {
 	return c.Close()
 }
 
-func TestMachinesConnectWhateverTheirClocksSay(t *testing.T) {
+func TestNodesConnectWhateverTheirClocksSay(t *testing.T) {
 	t.Parallel()
 	secret := []string{NewSecret()}
-	right, err := security("home", secret)
+	right, err := tlsConfig("home", secret)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, date := range []time.Time{time.Unix(1, 0), time.Now().AddDate(50, 0, 0)} {
-		wrong, err := security("home", secret)
+		wrong, err := tlsConfig("home", secret)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +65,7 @@ func TestMachinesConnectWhateverTheirClocksSay(t *testing.T) {
 	}
 }
 
-// While the secret is replaced, some machines know only the old one, some only the new one, and
+// While the secret is replaced, some nodes know only the old one, some only the new one, and
 // some both. Those that have one in common accept each other.
 func TestASecretIsReplacedWithoutAPause(t *testing.T) {
 	t.Parallel()
@@ -76,7 +76,7 @@ func TestASecretIsReplacedWithoutAPause(t *testing.T) {
 		servertest.Write(t, path, strings.Join(secrets, "\n")+"\n")
 	}
 	write(before)
-	k, err := openKeys(path, "home", slog.New(slog.DiscardHandler))
+	k, err := openCredentials(path, "home", slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,7 @@ func TestASecretIsReplacedWithoutAPause(t *testing.T) {
 	for name, secrets := range map[string][]string{
 		"old": {before}, "both": {before, after}, "new": {after}, "strange": {NewSecret()},
 	} {
-		if others[name], err = security("home", secrets); err != nil {
+		if others[name], err = tlsConfig("home", secrets); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -99,11 +99,11 @@ func TestASecretIsReplacedWithoutAPause(t *testing.T) {
 	} {
 		write(step.secrets...)
 		for name, other := range others {
-			wanted := strings.Contains(step.accepts, name)
-			if _, _, err := connect(t, k.TLS(), other); (err == nil) != wanted {
+			encoded := strings.Contains(step.accepts, name)
+			if _, _, err := connect(t, k.TLS(), other); (err == nil) != encoded {
 				t.Errorf("with %d secrets, %s: %v", len(step.secrets), name, err)
 			}
-			if _, _, err := connect(t, other, k.TLS()); (err == nil) != wanted {
+			if _, _, err := connect(t, other, k.TLS()); (err == nil) != encoded {
 				t.Errorf("with %d secrets, from %s: %v", len(step.secrets), name, err)
 			}
 		}

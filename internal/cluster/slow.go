@@ -32,13 +32,13 @@ const isTooSlow = "is too slow, and is treated as failed until it keeps up again
 
 // slowNodes decides which direct links are too slow. Only the goroutine of watch uses spells.
 type slowNodes struct {
-	p      *Part
-	spells map[uint64]spell
-	past   sync.Map // It has the last readmission of each member.
+	p       *Part
+	periods map[uint64]slowPeriod
+	past    sync.Map // It has the last readmission of each member.
 }
 
-// spell is a time in which a member was too slow whenever it had a link.
-type spell struct{ first, last time.Time }
+// slowPeriod is a time in which a member was too slow whenever it had a link.
+type slowPeriod struct{ first, last time.Time }
 
 // readmission is the end of a time in which a member was avoided.
 type readmission struct {
@@ -46,13 +46,13 @@ type readmission struct {
 	hold time.Duration
 }
 
-func newSlowNodes(p *Part) *slowNodes { return &slowNodes{p: p, spells: map[uint64]spell{}} }
+func newSlowNodes(p *Part) *slowNodes { return &slowNodes{p: p, periods: map[uint64]slowPeriod{}} }
 
 // roundTrips returns the round trips to the linked members, by their IDs.
 func (p *Part) roundTrips() map[uint64]routing.RoundTrip {
 	all := make(map[uint64]routing.RoundTrip)
-	for node, trip := range p.node.Pulse().RoundTrips() {
-		if id := p.mesh.Machine(node); id != 0 {
+	for run, trip := range p.router.Pulse().RoundTrips() {
+		if id := p.mesh.NodeOf(run); id != 0 {
 			all[id] = trip
 		}
 	}
@@ -75,7 +75,7 @@ func (s *slowNodes) watch() {
 	p := s.p
 	for last := time.Now(); clock.Sleep(p.stop, p.Timeouts.Watch); last = time.Now() {
 		if time.Since(last) > p.Timeouts.Watch+p.Timeouts.Silence/2 {
-			clear(s.spells) // This node has stood still itself.
+			clear(s.periods) // This node has stood still itself.
 			continue
 		}
 		s.check(time.Now())
@@ -86,17 +86,17 @@ func (s *slowNodes) watch() {
 // link, because one that is too slow often ends by its silence, and then begins again.
 func (s *slowNodes) check(now time.Time) {
 	p, period := s.p, slowPeriods*s.p.Timeouts.Silence
-	maps.DeleteFunc(s.spells, func(_ uint64, sp spell) bool { return now.Sub(sp.last) > 2*period })
+	maps.DeleteFunc(s.periods, func(_ uint64, sp slowPeriod) bool { return now.Sub(sp.last) > 2*period })
 	for id, trip := range p.roundTrips() {
 		// The queue of a node that is busy with messages says nothing about the network.
 		if trip.Least <= p.Timeouts.Silence || trip.IsBusy {
 			if trip.HasAnswer {
-				delete(s.spells, id)
+				delete(s.periods, id)
 			}
 			continue
 		}
-		sp := spell{first: cmp.Or(s.spells[id].first, now), last: now}
-		s.spells[id] = sp
+		sp := slowPeriod{first: cmp.Or(s.periods[id].first, now), last: now}
+		s.periods[id] = sp
 		if now.Sub(sp.first) >= period && p.mesh.Via(id) == 0 && !p.mesh.Avoids(id) &&
 			s.canDoWithout(id) {
 			p.log.Warn(fmt.Sprintf("cluster: the round trip to %s stays above %v, so this node "+
@@ -114,11 +114,11 @@ func (s *slowNodes) canDoWithout(id uint64) bool {
 	all, trips, unfit := p.Members(), p.roundTrips(), 0
 	for _, m := range voters(all, p.Level()) {
 		isFast := trips[m.ID].HasAnswer && trips[m.ID].Least <= p.Timeouts.Silence/2
-		if m.ID != p.id.Machine && (m.ID == id || !isFast) {
+		if m.ID != p.identity.NodeID && (m.ID == id || !isFast) {
 			unfit++
 		}
 	}
-	return has(all, id) && 2*unfit < replica.Replicas(all)
+	return hasMember(all, id) && 2*unfit < replica.Replicas(all)
 }
 
 // awaitRecovery readmits a member once it keeps up, or once the cluster needs it.
@@ -148,9 +148,9 @@ func (s *slowNodes) answersQuickly(id uint64) bool {
 	return p.mesh.ExchangeAddresses(ctx, p.nameOf(id)) == nil && time.Since(began) < limit
 }
 
-// slowness returns the longest round trip to a member if it is slow for most of the other nodes
-// that have answered. Otherwise it returns 0. all is the result of Machines.
-func slowness(all []Machine, id uint64) time.Duration {
+// slowNodeRoundTrip returns the longest round trip to a member if it is slow for most of the other
+// nodes that have answered. Otherwise it returns 0. all is the result of Nodes.
+func slowNodeRoundTrip(all []Node, id uint64) time.Duration {
 	var trips []time.Duration
 	others := 0
 	for _, m := range all {
@@ -168,23 +168,24 @@ func slowness(all []Machine, id uint64) time.Duration {
 	return slices.Max(trips)
 }
 
-// slowLink returns the round trip between two members if only their link is slow, or else 0.
-func slowLink(all []Machine, a, b *Machine) time.Duration {
-	if slowness(all, a.ID) > 0 || slowness(all, b.ID) > 0 {
+// slowLinkRoundTrip returns the round trip between two members if only their link is slow, or else
+// 0.
+func slowLinkRoundTrip(all []Node, a, b *Node) time.Duration {
+	if slowNodeRoundTrip(all, a.ID) > 0 || slowNodeRoundTrip(all, b.ID) > 0 {
 		return 0
 	}
 	return max(a.roundTripTo(b.ID), b.roundTripTo(a.ID))
 }
 
-func (m *Machine) roundTripTo(id uint64) time.Duration {
+func (m *Node) roundTripTo(id uint64) time.Duration {
 	if m.About == nil {
 		return 0
 	}
 	return m.Slow[id]
 }
 
-// isSlow describes a node or a link. Only what follows the comma changes with the round trip.
-func isSlow(trip time.Duration) string {
+// describeSlow describes a node or a link. Only what follows the comma changes with the round trip.
+func describeSlow(trip time.Duration) string {
 	return fmt.Sprintf("is slow, with a round trip of %v. Subscriptions and retained messages "+
 		"wait at least that long. Check the network and the CPUs", trip.Round(10*time.Millisecond))
 }

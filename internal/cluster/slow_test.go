@@ -24,7 +24,7 @@ func TestTheStatusNamesWhatIsSlowOrHasAWrongClock(t *testing.T) {
 		{[3]*About{slowTo(3), slowTo(), slowTo(1)}, "the link between a and c is slow"},
 		{[3]*About{slowTo(), late, slowTo()}, "b has a different clock, which is 2h0m0s behind"},
 	} {
-		got := (&Health{Quorum: true}).Problems(threeMachines(c.answers))
+		got := (&Health{Quorum: true}).Problems(threeNodes(c.answers))
 		if len(got) != 1 || !strings.HasPrefix(got[0], c.want) {
 			t.Errorf("got %q, want %q", got, c.want)
 		}

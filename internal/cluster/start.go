@@ -12,19 +12,19 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// Start implements part.Part. It returns when the machine knows who has which sessions, so that
+// Start implements part.Part. It returns when the node knows who has which sessions, so that
 // clients can come.
 func (p *Part) Start() error {
 	if p.replica == nil {
 		return nil
 	}
-	if !p.noteStart() {
-		p.wg.Go(p.noteStartLater)
+	if !p.recordStart() {
+		p.wg.Go(p.recordStartLater)
 	}
 	p.mesh = mesh.New(p.meshOptions)
 	p.wg.Go(p.loop)
-	p.node.Up(p.node.Node())
-	p.Files.Start(p.replica, p.id.Machine)
+	p.router.Up(p.router.Node())
+	p.Files.Start(p.replica, p.identity.NodeID)
 	err := p.replica.Start(p.store)
 	if err != nil {
 		return err
@@ -36,11 +36,11 @@ func (p *Part) Start() error {
 		return err
 	}
 	p.mesh.Start() // only now can requests of other nodes be served
-	p.wg.Go(p.announce)
+	p.wg.Go(p.keepOwnMemberCurrent)
 	p.wg.Go(p.greetSeeds)
 	p.wg.Go(p.keepKeysEqual)
 	p.wg.Go(p.tellFull)
-	p.wg.Go(p.watch)
+	p.wg.Go(p.watchMembers)
 	p.wg.Go(p.watchRemoval)
 	p.wg.Go(newSlowNodes(p).watch)
 	defer func() {
@@ -48,14 +48,14 @@ func (p *Part) Start() error {
 		p.enforceState()
 		p.wg.Go(p.watchState)
 	}()
-	patience := p.Timeouts.Ready
+	timeout := p.Timeouts.Ready
 	if p.replica.Stalled() != nil {
-		patience = p.Timeouts.Grace // the groups may have no leader without this machine
+		timeout = p.Timeouts.Grace // the groups may have no leader without this node
 	}
 	select {
-	case <-p.node.Ready():
-		err = p.agree()
-	case <-time.After(patience):
+	case <-p.router.Ready():
+		err = p.syncSharedFiles()
+	case <-time.After(timeout):
 		p.log.Warn(
 			fmt.Sprintf(
 				"cluster %s: no quorum. Until more nodes are up, clients get no persistent "+
@@ -65,71 +65,71 @@ func (p *Part) Start() error {
 		)
 		p.wg.Go(func() {
 			select {
-			case <-p.node.Ready():
-				if err := p.agree(); err != nil {
+			case <-p.router.Ready():
+				if err := p.syncSharedFiles(); err != nil {
 					p.log.Error("cluster: " + err.Error())
 				}
 			case <-p.stop.Done():
 			}
 		})
 	case <-p.removed:
-	case <-p.sound.Done():
+	case <-p.healthy.Done():
 	}
 	if p.stop.Err() != nil {
 		return err
 	}
-	return cmp.Or(context.Cause(p.sound), err)
+	return cmp.Or(context.Cause(p.healthy), err)
 }
 
-// Patience returns how long the requests of operators should wait for the start. It is 0 without a
+// StartWait returns how long the requests of operators should wait for the start. It is 0 without a
 // cluster, where the start waits for nobody.
-func (p *Part) Patience() time.Duration {
+func (p *Part) StartWait() time.Duration {
 	if p.cfg.Cluster.Name == "" {
 		return 0
 	}
-	return p.Timeouts.Hold
+	return p.Timeouts.StartWait
 }
 
-// awaited returns what a node that starts is waiting for.
-func (p *Part) awaited() error {
-	if lost := p.unlinked(); len(lost) > 0 {
+// whyNotStarted returns what a node that starts is waiting for.
+func (p *Part) whyNotStarted() error {
+	if lost := p.unlinkedAddresses(); len(lost) > 0 {
 		return errors.New("waiting for a quorum, with no link to " + strings.Join(lost, ", "))
 	}
 	return errors.New("waiting for all shards to have an owner")
 }
 
-// agree makes this machine have the same files as all others.
-func (p *Part) agree() error {
-	patience := p.Timeouts.Agree
+// syncSharedFiles makes this node have the same files as all others.
+func (p *Part) syncSharedFiles() error {
+	timeout := p.Timeouts.Agree
 	if p.replica.Stalled() != nil {
-		patience = 0 // the machine can propose nothing
+		timeout = 0 // the node can propose nothing
 	}
-	ctx, cancel := context.WithTimeout(p.sound, patience)
+	ctx, cancel := context.WithTimeout(p.healthy, timeout)
 	defer cancel()
 	p.syncKeys(ctx, make(offeredKeys))
 	return p.Files.Agree(ctx)
 }
 
-// Close implements part.Part. The others take over the sessions of this machine.
+// Close implements part.Part. The others take over the sessions of this node.
 func (p *Part) Close(ctx context.Context) error {
 	if p.replica == nil {
-		p.end()
+		p.cancel()
 		p.Files.Close()
 		return nil
 	}
 	if p.mesh == nil { // the store could not be opened, so Start was not called
-		p.end()
+		p.cancel()
 		p.Files.Close()
-		p.node.Close()
+		p.router.Close()
 		return errors.Join(p.replica.Close(), p.meshOptions.Listener.Close())
 	}
-	p.b.HandOver(nil, true) // so that no further wills come
+	p.broker.HandOver(nil, true) // so that no further wills come
 	wills, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
-	p.node.EndWills(wills)
+	p.router.EndWills(wills)
 	cancel()
-	p.handOver(ctx)
+	p.handOverShards(ctx)
 	events, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
-	p.node.Flush(events)
+	p.router.Flush(events)
 	cancel()
 	err := p.replica.Close()
 	p.Files.Close()
@@ -138,17 +138,17 @@ func (p *Part) Close(ctx context.Context) error {
 	}
 	p.stopTrunks(ctx)
 	p.mesh.Close()
-	p.node.Close()
-	p.end()
+	p.router.Close()
+	p.cancel()
 	p.self.Close()
 	p.wg.Wait()
-	p.holdWills(p.node.Held())
+	p.holdWills(p.router.Held())
 	return err
 }
 
-// handOver gives all sessions to other nodes. While that makes progress, it may take twice as long
-// as Timeouts.Leave.
-func (p *Part) handOver(ctx context.Context) {
+// handOverShards gives all sessions to other nodes. While that makes progress, it may take twice as
+// long as Timeouts.Leave.
+func (p *Part) handOverShards(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*p.Timeouts.Leave)
 	defer cancel()
 	p.stopping.Store(true)

@@ -79,10 +79,10 @@ func (p *Part) assess() (State, error) {
 	}
 	switch {
 	case !p.started.Load():
-		return Joining, p.awaited()
+		return Joining, p.whyNotStarted()
 	case !p.hasQuorum(p.replica.Health()):
-		return WithoutQuorum, p.noQuorum()
-	case p.b.Draining():
+		return WithoutQuorum, p.noQuorumError()
+	case p.broker.Draining():
 		return Draining, errDraining
 	case p.replica.Copying():
 		return Copying, errCopying
@@ -94,7 +94,7 @@ func (p *Part) assess() (State, error) {
 // shard with an owner, and a majority of the data nodes. Either the group of all data nodes or the
 // links prove the majority, so that neither one election nor one broken link changes the state.
 func (p *Part) hasQuorum(groups replica.Health) bool {
-	return groups.Leaderless < Groups && (groups.Quorum || p.node.HasQuorum())
+	return groups.Leaderless < Groups && (groups.Quorum || p.router.HasQuorum())
 }
 
 // serves is routing.Options.Serves.
@@ -107,7 +107,7 @@ func (p *Part) serves() bool {
 // away at once, because each part that writes waits for as long as the disk hangs.
 func (p *Part) BeginShutdown() {
 	if state, _ := p.State(); state == Stalled {
-		p.wg.Go(func() { p.b.Drain(p.stop, 0) })
+		p.wg.Go(func() { p.broker.Drain(p.stop, 0) })
 	}
 }
 
@@ -136,9 +136,9 @@ func (p *Part) enforceState() {
 	switch {
 	case last != nil && last.state == state:
 	case state.Impaired():
-		p.node.Suspend(cause, state == Stalled)
+		p.router.Suspend(cause, state == Stalled)
 	default:
-		p.node.Suspend(nil, false)
+		p.router.Suspend(nil, false)
 	}
 	p.enforced.Store(&assessment{state, cause})
 }

@@ -21,9 +21,9 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
-// recovery is what a node that recovers the cluster wants of another one. Without Tail it gets the
-// positions. It needs level 2.
-type recovery struct {
+// recoveryRequest is what a node that recovers the cluster wants of another one. Without Tail it
+// gets the positions. It needs level 2.
+type recoveryRequest struct {
 	Freeze bool  `json:"freeze,omitempty"`
 	Tail   *byte `json:"tail,omitempty"` // of this group
 }
@@ -34,7 +34,7 @@ type recoveryAnswer struct {
 	Error     string             `json:"error,omitempty"`
 }
 
-func (p *Part) serveRecovery(r *recovery, conn net.Conn) {
+func (p *Part) serveRecovery(r *recoveryRequest, conn net.Conn) {
 	var a recoveryAnswer
 	var err error
 	if r.Tail != nil {
@@ -71,41 +71,41 @@ func (p *Part) halted() bool {
 	return err == nil
 }
 
-// outsider is the ID that a stopped node uses. Connections under its own one would end with its
+// outsiderID is the ID that a stopped node uses. Connections under its own one would end with its
 // links.
-const outsider = 2 // those of nodes are odd
+const outsiderID = 2 // those of nodes are odd
 
 // survivors are the other members that run and can give their copies, for a stopped node.
 type survivors struct {
-	o       mesh.Options
+	opts    mesh.Options
 	self    uint64
 	address map[uint64]string
 }
 
-func (s *survivors) ask(ctx context.Context, id uint64, r recovery) (a recoveryAnswer, err error) {
+func (s *survivors) query(ctx context.Context, id uint64, r recoveryRequest) (a recoveryAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, latestSilence)
 	defer cancel()
-	err = call(ctx, &s.o, outsider, s.address[id], request{Recover: &r}, &a)
+	err = queryAddress(ctx, &s.opts, outsiderID, s.address[id], request{Recover: &r}, &a)
 	if err == nil && (r.Tail == nil && a.Positions == nil || r.Tail != nil && a.Tail == nil) {
 		err = fmt.Errorf("%s: %s", s.address[id], cmp.Or(a.Error, "the response is empty"))
 	}
 	return a, err
 }
 
-// choose finds the best copy of each group, and notes the result in r.
-func (s *survivors) choose(ctx context.Context, r *Remains, freeze bool) error {
-	of := map[uint64]*replica.Positions{s.self: &r.Positions}
+// chooseBestCopies finds the best copy of each group, and notes the result in r.
+func (s *survivors) chooseBestCopies(ctx context.Context, r *Remains, freeze bool) error {
+	positions := map[uint64]*replica.Positions{s.self: &r.Positions}
 	for id := range s.address {
-		a, err := s.ask(ctx, id, recovery{Freeze: freeze})
+		a, err := s.query(ctx, id, recoveryRequest{Freeze: freeze})
 		if err != nil {
 			return fmt.Errorf("ask another node what it has: %w", err)
 		}
-		of[id] = a.Positions
+		positions[id] = a.Positions
 	}
-	r.from, r.Stuck = replica.Best(of, s.self)
+	r.bestCopyAt, r.Stuck = replica.Best(positions, s.self)
 	r.Stuck = r.Stuck && len(s.address) > 0 // nodes of level 1 run, but do not say what they have
 	r.Taken, r.Lost, r.Partial = 0, 0, 0
-	for n, id := range r.from[:Groups] {
+	for n, id := range r.bestCopyAt[:Groups] {
 		switch {
 		case id != 0 && id != s.self:
 			r.Taken++
@@ -124,8 +124,8 @@ type unreplicated struct{}
 // Propose implements disk.Replicator.
 func (unreplicated) Propose(byte, []byte) {}
 
-// take copies the groups for which others have the best copy into a stopped store.
-func (s *survivors) take(ctx context.Context, dir string, r *Remains) (
+// copyBestGroups copies the groups for which others have the best copy into a stopped store.
+func (s *survivors) copyBestGroups(ctx context.Context, dir string, r *Remains) (
 	taken map[byte]*replica.Tail, err error,
 ) {
 	if len(s.address) == 0 {
@@ -140,11 +140,11 @@ func (s *survivors) take(ctx context.Context, dir string, r *Remains) (
 		return nil, err
 	}
 	taken = make(map[byte]*replica.Tail)
-	for n, id := range r.from {
+	for n, id := range r.bestCopyAt {
 		if id == 0 || id == s.self {
 			continue
 		}
-		taken[byte(n)], err = takeGroup(ctx, s, to, id, byte(n))
+		taken[byte(n)], err = copyGroup(ctx, s, to, id, byte(n))
 		if err != nil {
 			return nil, fmt.Errorf("group %d of %s: %w", n, s.address[id], err)
 		}
@@ -152,13 +152,13 @@ func (s *survivors) take(ctx context.Context, dir string, r *Remains) (
 	return taken, errors.Join(to.Settle(), to.Sync())
 }
 
-// takeGroup copies one group. As a method it would let each user of Remains reach Pebble's generic
+// copyGroup copies one group. As a method it would let each user of Remains reach Pebble's generic
 // types, which Go then compiles again (ADR 109).
-func takeGroup(
+func copyGroup(
 	ctx context.Context, s *survivors, to *disk.Store, from uint64, group byte,
 ) (*replica.Tail, error) {
 	for _, shard := range replica.Shards(group) {
-		conn, err := mesh.Ask(ctx, s.o, outsider, s.address[from], request{Shard: &shard})
+		conn, err := mesh.OpenAt(ctx, s.opts, outsiderID, s.address[from], request{Shard: &shard})
 		if err != nil {
 			return nil, err
 		}
@@ -168,7 +168,7 @@ func takeGroup(
 		}
 	}
 	// last, because it fails unless the node is still frozen
-	a, err := s.ask(ctx, from, recovery{Tail: &group})
+	a, err := s.query(ctx, from, recoveryRequest{Tail: &group})
 	if err != nil {
 		return nil, err
 	}

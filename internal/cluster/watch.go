@@ -12,12 +12,12 @@ import (
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
-// watch looks after the other nodes until the part stops.
-func (p *Part) watch() {
+// watchMembers looks after the other nodes until the part stops.
+func (p *Part) watchMembers() {
 	t := time.NewTicker(p.Timeouts.Watch)
 	defer t.Stop()
 	var contacting sync.Map // by the ID of a member
-	news := newsOf(p.log)
+	news := newFactLogger(p.log)
 	for warned := false; ; {
 		select {
 		case <-t.C:
@@ -29,7 +29,7 @@ func (p *Part) watch() {
 			warned = true
 			p.warnOfFounding()
 		}
-		news.tell(time.Now(), p.facts(all))
+		news.logChanges(time.Now(), p.facts(all))
 		for _, m := range all {
 			contact := p.invite
 			switch {
@@ -48,7 +48,7 @@ func (p *Part) watch() {
 	}
 }
 
-func (p *Part) linked(id uint64) bool { return id == p.id.Machine || p.mesh.Linked(id) }
+func (p *Part) linked(id uint64) bool { return id == p.identity.NodeID || p.mesh.Linked(id) }
 
 // probe makes the mesh find out whether a linked node is at its address.
 func (p *Part) probe(m *replica.Member) {
@@ -61,7 +61,7 @@ func (p *Part) probe(m *replica.Member) {
 // invite tells whoever is at the address of a lost node that the cluster exists.
 func (p *Part) invite(m *replica.Member) {
 	o, r := p.meshOptions, request{Invite: p.address}
-	conn, err := mesh.Ask(p.stop, o, p.id.Machine, m.Address, r)
+	conn, err := mesh.OpenAt(p.stop, o, p.identity.NodeID, m.Address, r)
 	if err == nil {
 		_ = conn.Close()
 	}

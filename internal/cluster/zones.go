@@ -16,9 +16,9 @@ type Zone struct {
 	Survivable bool   `json:"survivable" doc:"every shard keeps its quorum if this zone is lost now"`
 }
 
-// Zones returns the zones of the data nodes, ordered by name. all is the result of Machines. The
+// Zones returns the zones of the data nodes, ordered by name. all is the result of Nodes. The
 // leaders judge the replicas where they are now, and not where they should be.
-func (h *Health) Zones(all []Machine) []Zone {
+func (h *Health) Zones(all []Node) []Zone {
 	var names, critical []string
 	unknown := h.WithoutQuorum > 0
 	for i := range all {

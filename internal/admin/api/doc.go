@@ -44,7 +44,7 @@ import (
 type Cluster interface {
 	Health() (h cluster.Health, ok bool)
 	Level() int
-	Machines(ctx context.Context) []cluster.Machine
+	Nodes(ctx context.Context) []cluster.Node
 	Drain(id uint64, over time.Duration) error
 	Resume(id uint64) error
 	Remove(ctx context.Context, id uint64) error

@@ -129,7 +129,7 @@ func (n nodes) change(name string, fn func(id uint64) error) error {
 
 // isDisagreement reports whether the machines of the cluster have not agreed on a change.
 func (n nodes) list(ctx context.Context) []Node {
-	machines := n.Cluster.Machines(ctx)
+	machines := n.Cluster.Nodes(ctx)
 	if len(machines) == 0 {
 		return []Node{{
 			Description: n.Describe(), Here: true, State: "running", Sessions: 100, Copies: 100,

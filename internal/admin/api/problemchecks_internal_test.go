@@ -185,7 +185,7 @@ func (*shortCluster) Health() (cluster.Health, bool) {
 	return h, true
 }
 
-func (*shortCluster) Machines(context.Context) []cluster.Machine { return nil }
+func (*shortCluster) Nodes(context.Context) []cluster.Node { return nil }
 
 func TestAnErrorOfTheClusterIsNotDatedAtTheNoteOfItsForming(t *testing.T) {
 	t.Parallel()

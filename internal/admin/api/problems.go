@@ -94,8 +94,8 @@ func (o *Operations) ofCluster(ctx context.Context) (all []Finding, _ error) {
 	if !ok {
 		return nil, nil
 	}
-	var running []cluster.Machine
-	machines := o.Cluster.Machines(ctx)
+	var running []cluster.Node
+	machines := o.Cluster.Nodes(ctx)
 	for _, m := range machines {
 		if m.About == nil {
 			if text := m.WhySilent(machines); text != "" {

@@ -105,7 +105,7 @@ func describeRemains(out io.Writer, r *cluster.Remains) error {
 	for _, m := range r.Members {
 		state := cell{text: "not responding", style: trouble}
 		switch {
-		case m.ID == r.Machine:
+		case m.ID == r.NodeID:
 			state = text("this node")
 		case slices.Contains(r.Answering, m.ID):
 			state = text("runs")

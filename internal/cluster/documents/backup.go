@@ -20,7 +20,7 @@ var errStopping = errors.New("the broker is shutting down")
 // Texts returns all documents as files, by name, with each change that Document has got before.
 func (k *Keeper) Texts() (map[string][]byte, error) {
 	all, done := make(map[string][]byte), make(chan error, 1)
-	if !k.work.Put(func() { done <- k.collect(all) }) {
+	if !k.work.Put(func() { done <- k.collectTexts(all) }) {
 		return nil, errStopping
 	}
 	select {
@@ -31,27 +31,27 @@ func (k *Keeper) Texts() (map[string][]byte, error) {
 	}
 }
 
-func (k *Keeper) collect(texts map[string][]byte) error {
-	entries := k.list()
+func (k *Keeper) collectTexts(texts map[string][]byte) error {
+	entries := k.allEntries()
 	for name, d := range k.documents {
 		if texts[name] = d.Data; len(d.Commands) == 0 {
 			continue
 		}
-		var x Executor
+		var executor Executor
 		for _, e := range entries {
 			if e.Name == name && e.refusal == nil {
-				x = k.kinds.executor(&e.File)
+				executor = k.kinds.executor(&e.File)
 			}
 		}
-		if x == nil {
+		if executor == nil {
 			return fmt.Errorf("%s is not active on this node: use a node where it is", name)
 		}
-		texts[name] = x.Text()
+		texts[name] = executor.Text()
 	}
 	return nil
 }
 
-// Saved is Texts for a machine that does not run.
+// Saved is Texts for a node that does not run.
 func Saved(cfg *config.Config) (map[string][]byte, error) {
 	names, err := savedNames(cfg)
 	if err != nil {
@@ -83,10 +83,10 @@ func savedNames(cfg *config.Config) (names []string, err error) {
 	return names, err
 }
 
-// Restore makes a stopped machine begin its next cluster with texts. A file that they will replace
+// Restore makes a stopped node begin its next cluster with texts. A file that they will replace
 // is kept in the folder of the Keeper. It returns the names that the configuration has no use for.
 func Restore(cfg *config.Config, texts map[string][]byte) (unused []string, err error) {
-	k, left := &Keeper{folder: FolderOf(cfg)}, maps.Clone(texts)
+	k, remaining := &Keeper{folder: FolderOf(cfg)}, maps.Clone(texts)
 	names, err := savedNames(cfg)
 	if err != nil {
 		return nil, err
@@ -95,29 +95,29 @@ func Restore(cfg *config.Config, texts map[string][]byte) (unused []string, err 
 	records := make(map[string]record)
 	for _, f := range withNames(cfg, slices.Values(names)) {
 		text, ok := texts[f.Name]
-		if delete(left, f.Name); !ok {
+		if delete(remaining, f.Name); !ok {
 			if err := os.RemoveAll(filepath.Join(k.folder, f.Name)); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		if err := k.replace(f.Name, text); err != nil {
+		if err := k.writeToFolder(f.Name, text); err != nil {
 			return nil, err
 		}
 		if f.Path == "" {
 			continue
 		}
-		own, _ := files.Read(f.Path, files.MaxUsers) // the broker says what is wrong with it
-		if len(own) > 0 && !bytes.Equal(own, text) {
-			if err := k.replace(f.Name+".before-restore", own); err != nil {
+		local, _ := files.Read(f.Path, files.MaxUsers) // the broker says what is wrong with it
+		if len(local) > 0 && !bytes.Equal(local, text) {
+			if err := k.writeToFolder(f.Name+".before-restore", local); err != nil {
 				return nil, err
 			}
 		}
-		records[f.Name] = record{Version: 1, Sums: []string{sumOf(own)}} // so it is no change
+		records[f.Name] = record{Version: 1, Sums: []string{sumOf(local)}} // so it is no change
 	}
 	data, err := json.Marshal(records)
 	if err == nil {
-		err = k.replace(recordsFile, data)
+		err = k.writeToFolder(recordsFile, data)
 	}
-	return slices.Sorted(maps.Keys(left)), err
+	return slices.Sorted(maps.Keys(remaining)), err
 }

@@ -38,11 +38,11 @@ func Final(cfg *config.Config, all map[string]replica.Document) (map[string][]by
 // compareFile returns whether a shared file lacks a text, and if so, whether somebody has edited
 // it.
 func compareFile(f *File, text []byte, r record) (lacks, isEdited bool) {
-	own, err := files.Read(f.Path, files.MaxUsers)
-	if err == nil && bytes.Equal(own, text) {
+	local, err := files.Read(f.Path, files.MaxUsers)
+	if err == nil && bytes.Equal(local, text) {
 		return false, false
 	}
-	return true, !errors.Is(err, fs.ErrNotExist) && len(own) > 0 && !r.knows(own)
+	return true, !errors.Is(err, fs.ErrNotExist) && len(local) > 0 && !r.hasSumOf(local)
 }
 
 // WriteFiles gives the shared files of a stopped node their texts. It leaves those alone that

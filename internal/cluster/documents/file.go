@@ -13,11 +13,11 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
-// File is a file that all machines have in the same version, or something that is in no file.
+// File is a file that all nodes have in the same version, or something that is in no file.
 type File struct {
-	Name   string // of the document, which is the same on all machines
+	Name   string // of the document, which is the same on all nodes
 	Option string // which names the file
-	Path   string // on this machine; empty: it is in no file
+	Path   string // on this node; empty: it is in no file
 }
 
 // The options whose files are shared.
@@ -41,7 +41,7 @@ func (f *File) key() string {
 // FilesOf returns the files that a node with a configuration shares with the others of its cluster.
 //
 // If all listeners have the same file, the document is called as the option. Otherwise the name
-// also has the number of the listener: the listeners of all machines correspond in their order.
+// also has the number of the listener: the listeners of all nodes correspond in their order.
 func FilesOf(cfg *config.Config) []File {
 	if cfg.Cluster.Name == "" || !cfg.Cluster.ShareAccess {
 		return nil
@@ -58,16 +58,16 @@ func FilesOf(cfg *config.Config) []File {
 		{Keys, func(l *config.Listener) string { return l.TLS.PSKFile }},
 		{DynamicSecurity, func(l *config.Listener) string { return l.DynamicSecurity.ConfigFile }},
 	} {
-		same := true
+		isSameForAll := true
 		for i := range cfg.Listeners {
-			same = same && option.path(&cfg.Listeners[i]) == option.path(&cfg.Listeners[0])
+			isSameForAll = isSameForAll && option.path(&cfg.Listeners[i]) == option.path(&cfg.Listeners[0])
 		}
 		for i := range cfg.Listeners {
 			path, name := option.path(&cfg.Listeners[i]), option.name
 			if known[path] {
 				continue
 			}
-			if known[path] = true; !same {
+			if known[path] = true; !isSameForAll {
 				name = fmt.Sprintf("%s-%d", name, i+1)
 			}
 			all = append(all, File{name, option.name, path})
@@ -87,9 +87,9 @@ func withNames(cfg *config.Config, names iter.Seq[string]) []File {
 	return all
 }
 
-// empty returns the text of a file without content, for a machine that lacks the file and will get
-// it from the others. ok is false if the broker can do without the file.
-func (f *File) empty() (text []byte, ok bool) {
+// placeholder returns the text of a file without content, for a node that lacks the file and will
+// get it from the others. ok is false if the broker can do without the file.
+func (f *File) placeholder() (text []byte, ok bool) {
 	switch f.Option {
 	case Passwords, ACL, Rules, Keys:
 		return []byte{}, true
@@ -100,11 +100,11 @@ func (f *File) empty() (text []byte, ok bool) {
 }
 
 // Absent returns the files of a configuration that do not exist, but that a start will not miss:
-// the machine has a copy, or joins a cluster. They are empty. It is for checks.
+// the node has a copy, or joins a cluster. They are empty. It is for checks.
 func Absent(cfg *config.Config, joins bool) files.Shared {
 	all := absent{texts: make(map[string][]byte)}
 	for _, f := range FilesOf(cfg) {
-		text, needed := f.empty()
+		text, needed := f.placeholder()
 		if _, err := os.Stat(f.Path); !needed || !errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

@@ -1,13 +1,13 @@
-// Package documents keeps the files that say who may do what the same on all machines of a cluster.
+// Package documents keeps the files that say who may do what the same on all nodes of a cluster.
 //
 // Each such file has a document in the logs (replica.Document), and what is in force is the
 // document. A [Keeper] makes a document of a file that somebody has changed, and writes documents
-// into the files of the other machines. It also has a copy of each document in a folder of its own.
-// So a machine has them at its next start, even if it may not write the file.
+// into the files of the other nodes. It also has a copy of each document in a folder of its own.
+// So a node has them at its next start, even if it may not write the file.
 //
 // Most documents are replaced as a whole, and who is too late begins again with the new text.
 // Dynamic security changes often, and the change is small. So its document has the commands, which
-// all machines execute in the same order.
+// all nodes execute in the same order.
 //
 // One goroutine of the Keeper does everything with files and documents. It ends with Close.
 package documents
@@ -32,13 +32,13 @@ import (
 	"github.com/uniomq/unio/internal/lib/pipe"
 )
 
-// Log changes documents on all machines. It is a *replica.Replica.
+// Log changes documents on all nodes. It is a *replica.Replica.
 type Log interface {
 	Change(ctx context.Context, c replica.Change) error
 }
 
 // Executor has the content of a file that commands change. It comes to the same text on all
-// machines.
+// nodes.
 type Executor interface {
 	// Load replaces the content by a text, and executes the commands that came after it. They are
 	// not new.
@@ -46,14 +46,14 @@ type Executor interface {
 	// Execute executes a command. mine is as for files.Shared.
 	Execute(command []byte, mine any)
 	Text() []byte
-	// Create makes the first content, because no machine has any.
+	// Create makes the first content, because no node has any.
 	Create() error
 }
 
-// Keeper keeps the files of one machine. It implements files.Shared.
+// Keeper keeps the files of one node. It implements files.Shared.
 type Keeper struct {
-	// NameOf returns the name of a machine for operators. Set it before Start.
-	NameOf func(machine uint64) string
+	// NameOf returns the name of a node for operators. Set it before Start.
+	NameOf func(id uint64) string
 	// Level returns that of the cluster, or 0 if it is not known. Set it before Start.
 	Level func() int
 
@@ -61,20 +61,20 @@ type Keeper struct {
 	kinds   kinds
 	folder  string // of copies and records
 	changes Log    // nil before Start
-	machine uint64
+	self    uint64
 	work    pipe.Pipe[func()] // for the goroutine
 	stop    context.Context
-	end     context.CancelFunc
+	cancel  context.CancelFunc
 	tasks   sync.WaitGroup
 	// hasAgreed says that the documents have been current since the start. Only the goroutine uses
 	// it.
 	hasAgreed bool
 
-	mu        sync.Mutex // guards the rest, which only the goroutine changes after Start
-	entries   map[string]*entry
-	documents map[string]document
-	changed   chan struct{}       // closed and replaced when an entry has changed
-	asked     map[uint64]*command // those of this machine that are not executed yet
+	mu          sync.Mutex // guards the rest, which only the goroutine changes after Start
+	entries     map[string]*entry
+	documents   map[string]document
+	changed     chan struct{}       // closed and replaced when an entry has changed
+	ownCommands map[uint64]*command // those of this node that are not executed yet
 }
 
 var _ files.Shared = (*Keeper)(nil)
@@ -82,26 +82,26 @@ var _ files.Shared = (*Keeper)(nil)
 // document is the last version of a document.
 type document struct {
 	replica.Document
-	by uint64 // the machine that has changed it; 0: unknown
+	by uint64 // the node that has changed it; 0: unknown
 }
 
 // entry is a File with what is in force of it.
 type entry struct {
 	File
 	record
-	text    []byte
-	has     bool   // text is in force; otherwise the file itself is
-	version uint64 // of the document in force; 0: not known since the start
-	start   uint64 // of that document
-	refusal error  // why this machine cannot use the document, and goes on with text
-	busy    int    // proposals of this machine's file that have not ended
-	told    string // the last warning about the file
-	pending string // why a change of this machine's file is not in force yet
+	text        []byte
+	hasText     bool   // text is in force; otherwise the file itself is
+	version     uint64 // of the document in force; 0: not known since the start
+	start       uint64 // of that document
+	refusal     error  // why this node cannot use the document, and goes on with text
+	proposals   int    // proposals of this node's file that have not ended
+	lastWarning string // the last warning about the file
+	pending     string // why a change of this node's file is not in force yet
 	// inFile is the sum of the last version that this run has found in the file, or has written
 	// there. It is empty while that is not known.
 	inFile string
 
-	saves, condenses bool
+	saveDue, isCondensing bool
 }
 
 // New returns a Keeper without any files.
@@ -109,19 +109,19 @@ func New(log *slog.Logger) *Keeper {
 	k := &Keeper{
 		log: log, kinds: make(kinds), entries: make(map[string]*entry),
 		documents: make(map[string]document), changed: make(chan struct{}),
-		asked: make(map[uint64]*command), NameOf: func(uint64) string { return "another node" },
+		ownCommands: make(map[uint64]*command), NameOf: func(uint64) string { return "another node" },
 		Level: func() int { return 0 },
 	}
 	k.work.Init()
-	k.stop, k.end = context.WithCancel(context.Background())
+	k.stop, k.cancel = context.WithCancel(context.Background())
 	return k
 }
 
-// FolderOf returns the folder with the copies that a machine has of what is in force.
+// FolderOf returns the folder with the copies that a node has of what is in force.
 func FolderOf(cfg *config.Config) string { return filepath.Join(cfg.ClusterFolder(), "access") }
 
-// Recall makes Read return what this machine had at its last end. Call it before anything else. If
-// the machine joins a cluster, files that it lacks count as empty until Agree.
+// Recall makes Read return what this node had at its last end. Call it before anything else. If
+// the node joins a cluster, files that it lacks count as empty until Agree.
 func (k *Keeper) Recall(cfg *config.Config, joins bool, kinds []Kind) {
 	k.folder = FolderOf(cfg)
 	for _, kind := range kinds {
@@ -135,9 +135,9 @@ func (k *Keeper) Recall(cfg *config.Config, joins bool, kinds []Kind) {
 	for _, f := range all {
 		e := &entry{File: f, record: records[f.Name]}
 		text, err := files.Read(filepath.Join(k.folder, f.Name), files.MaxUsers)
-		if e.text, e.has = text, err == nil; err != nil && joins {
+		if e.text, e.hasText = text, err == nil; err != nil && joins {
 			if _, missing := os.Stat(f.Path); errors.Is(missing, fs.ErrNotExist) {
-				e.text, e.has = f.empty()
+				e.text, e.hasText = f.placeholder()
 			}
 		}
 		k.entries[f.key()] = e
@@ -145,15 +145,15 @@ func (k *Keeper) Recall(cfg *config.Config, joins bool, kinds []Kind) {
 }
 
 // Start begins to follow the documents.
-func (k *Keeper) Start(changes Log, machine uint64) {
-	k.changes, k.machine = changes, machine
+func (k *Keeper) Start(changes Log, id uint64) {
+	k.changes, k.self = changes, id
 	k.tasks.Go(func() {
 		for do, ok := k.work.One(); ok; do, ok = k.work.One() {
 			do()
 		}
-		for _, e := range k.list() {
-			if e.saves {
-				k.save(e)
+		for _, e := range k.allEntries() {
+			if e.saveDue {
+				k.saveResult(e)
 			}
 		}
 	})
@@ -161,13 +161,13 @@ func (k *Keeper) Start(changes Log, machine uint64) {
 
 // Close ends the Keeper.
 func (k *Keeper) Close() {
-	k.end()
+	k.cancel()
 	k.work.Close()
 	k.tasks.Wait()
 }
 
-// set changes what mu guards, and tells those who wait for it.
-func (k *Keeper) set(change func()) {
+// mutate changes what mu guards, and tells those who wait for it.
+func (k *Keeper) mutate(change func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	change()
@@ -175,7 +175,7 @@ func (k *Keeper) set(change func()) {
 	k.changed = make(chan struct{})
 }
 
-func (k *Keeper) list() (all []*entry) {
+func (k *Keeper) allEntries() (all []*entry) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, e := range k.entries {
@@ -187,38 +187,38 @@ func (k *Keeper) list() (all []*entry) {
 // Document takes a document that has changed. It is for replica.Options.
 func (k *Keeper) Document(name string, d replica.Document, by uint64) {
 	k.work.Put(func() {
-		k.set(func() { k.documents[name] = document{d, by} })
-		for _, e := range k.list() {
+		k.mutate(func() { k.documents[name] = document{d, by} })
+		for _, e := range k.allEntries() {
 			if e.Name == name {
-				k.update(e)
+				k.applyDocument(e)
 			}
 		}
 	})
 }
 
-// update puts in force what a document has become.
-func (k *Keeper) update(e *entry) {
+// applyDocument puts in force what a document has become.
+func (k *Keeper) applyDocument(e *entry) {
 	d := k.documents[e.Name]
 	if d.Version == 0 || k.isReplaying(e) || k.stop.Err() != nil {
 		return
 	}
 	if e.Option == DynamicSecurity {
-		if x := k.kinds.executor(&e.File); x != nil {
-			k.execute(e, x, &d)
+		if executor := k.kinds.executor(&e.File); executor != nil {
+			k.applyCommands(e, executor, &d)
 		}
 		return
 	}
 	if d.Version == e.version {
 		return
 	}
-	here := d.by == k.machine
-	if !e.has || !bytes.Equal(e.text, d.Data) {
-		old, had := e.text, e.has
+	here := d.by == k.self
+	if !e.hasText || !bytes.Equal(e.text, d.Data) {
+		old, had := e.text, e.hasText
 		// first, so that a broker that reads its files at this moment does not undo the change
-		k.set(func() { e.text, e.has = d.Data, true })
+		k.mutate(func() { e.text, e.hasText = d.Data, true })
 		if err := k.kinds.use(&e.File, d.Data, here); err != nil {
-			k.set(func() { e.text, e.has = old, had })
-			k.refuse(e, &d, err)
+			k.mutate(func() { e.text, e.hasText = old, had })
+			k.markUnusable(e, &d, err)
 			return
 		}
 		if !here && d.by != 0 {
@@ -226,26 +226,26 @@ func (k *Keeper) update(e *entry) {
 				e.Name, k.NameOf(d.by)))
 		}
 	}
-	k.set(func() { e.version, e.refusal = d.Version, nil })
-	k.keep(e)
-	k.compare(e, false)
+	k.mutate(func() { e.version, e.refusal = d.Version, nil })
+	k.saveCopy(e)
+	k.reconcile(e, false)
 }
 
-// refuse notes that this machine cannot use a document.
-func (k *Keeper) refuse(e *entry, d *document, err error) {
+// markUnusable notes that this node cannot use a document.
+func (k *Keeper) markUnusable(e *entry, d *document, err error) {
 	if k.stop.Err() != nil {
 		return // it is not the fault of the document
 	}
-	k.set(func() { e.version, e.refusal = d.Version, err })
+	k.mutate(func() { e.version, e.refusal = d.Version, err })
 	k.log.Error(fmt.Sprintf("cluster: node %s cannot use %s as it was changed on %s, and keeps "+
-		"the previous version: %v", k.NameOf(k.machine), e.Name, k.NameOf(d.by), err))
+		"the previous version: %v", k.NameOf(k.self), e.Name, k.NameOf(d.by), err))
 }
 
-// Agree makes this machine have the same as all others, at its start. It returns an error if the
-// configuration needs a file that no machine has. If too few machines are there until ctx ends, the
-// machine goes on with what it had before.
+// Agree makes this node have the same as all others, at its start. It returns an error if the
+// configuration needs a file that no node has. If too few nodes are there until ctx ends, the
+// node goes on with what it had before.
 func (k *Keeper) Agree(ctx context.Context) error {
-	if len(k.list()) == 0 {
+	if len(k.allEntries()) == 0 {
 		return nil
 	}
 	if err := k.changes.Change(ctx, replica.Change{Kind: replica.Nothing}); err != nil {
@@ -258,16 +258,16 @@ func (k *Keeper) Agree(ctx context.Context) error {
 	}
 	k.work.Put(func() { k.hasAgreed = true }) // A recovery may have lost the last versions.
 	k.Settle(ctx)
-	return k.missing()
+	return k.checkMissingFiles()
 }
 
-// missing returns an error if there are files that the broker needs, but no machine has.
-func (k *Keeper) missing() error {
+// checkMissingFiles returns an error if there are files that the broker needs, but no node has.
+func (k *Keeper) checkMissingFiles() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var all []error
 	for _, e := range k.entries {
-		if _, needed := e.empty(); !needed || e.version > 0 {
+		if _, needed := e.placeholder(); !needed || e.version > 0 {
 			continue
 		}
 		if _, err := os.Stat(e.Path); errors.Is(err, fs.ErrNotExist) {
@@ -281,24 +281,24 @@ func (k *Keeper) missing() error {
 // Settle makes files and documents equal, after somebody may have changed files. It waits until the
 // changes are in force here, or until ctx ends.
 func (k *Keeper) Settle(ctx context.Context) {
-	looked := make(chan struct{})
+	compared := make(chan struct{})
 	if k.changes == nil || !k.work.Put(func() {
-		for _, e := range k.list() {
-			k.update(e)
-			k.compare(e, true)
+		for _, e := range k.allEntries() {
+			k.applyDocument(e)
+			k.reconcile(e, true)
 		}
-		close(looked)
+		close(compared)
 	}) {
 		return
 	}
 	select {
-	case <-looked:
+	case <-compared:
 	case <-ctx.Done():
 		return
 	}
 	k.await(ctx, func() bool {
 		for _, e := range k.entries {
-			if e.busy > 0 {
+			if e.proposals > 0 {
 				return false
 			}
 		}
@@ -306,7 +306,7 @@ func (k *Keeper) Settle(ctx context.Context) {
 	})
 }
 
-// Pending describes the changed files of this machine that the cluster has not accepted yet.
+// Pending describes the changed files of this node that the cluster has not accepted yet.
 func (k *Keeper) Pending() (all []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -343,21 +343,21 @@ func (k *Keeper) Prepare(cfg *config.Config) error {
 	for _, f := range FilesOf(cfg) {
 		k.mu.Lock()
 		e := k.entries[f.key()]
-		shared := e != nil && e.has && f.Path != ""
+		shared := e != nil && e.hasText && f.Path != ""
 		k.mu.Unlock()
 		if !shared {
 			continue // who uses the file has read it
 		}
-		own, err := files.Read(f.Path, files.MaxUsers)
+		local, err := files.Read(f.Path, files.MaxUsers)
 		if err != nil {
 			continue // the document is in force, and Settle will say what is wrong
 		}
 		k.mu.Lock()
-		known := e.knows(own) || bytes.Equal(own, e.text)
+		known := e.hasSumOf(local) || bytes.Equal(local, e.text)
 		k.mu.Unlock()
 		if !known {
 			at := cfg.Origin(f.Option, -1)
-			mistakes = mistakes.Add(k.kinds.check(&f, own), at.File, at.Line, f.Option)
+			mistakes = mistakes.Add(k.kinds.check(&f, local), at.File, at.Line, f.Option)
 		}
 	}
 	if len(mistakes) > 0 {
@@ -377,7 +377,7 @@ func (k *Keeper) Follow(cfg *config.Config) {
 		for _, f := range all {
 			next[f.key()] = k.entryOf(f)
 		}
-		k.set(func() { k.entries = next })
+		k.mutate(func() { k.entries = next })
 	})
 }
 
@@ -389,8 +389,8 @@ func (k *Keeper) entryOf(f File) *entry {
 			return e
 		case e.Name == f.Name: // what the new file has is meant as a change
 			moved := *e
-			moved.File, moved.record, moved.told = f, record{Version: e.version}, ""
-			moved.busy, moved.saves, moved.condenses = 0, false, false
+			moved.File, moved.record, moved.lastWarning = f, record{Version: e.version}, ""
+			moved.proposals, moved.saveDue, moved.isCondensing = 0, false, false
 			return &moved
 		}
 	}
@@ -399,7 +399,7 @@ func (k *Keeper) entryOf(f File) *entry {
 
 // The times of the Keeper.
 const (
-	changeTime = 5 * time.Second // within which most machines must agree
-	retry      = 5 * time.Second // until a file is proposed again
-	saveAfter  = time.Second     // until the result of commands is written
+	changeTimeout = 5 * time.Second // within which most nodes must agree
+	retryInterval = 5 * time.Second // until a file is proposed again
+	saveAfter     = time.Second     // until the result of commands is written
 )

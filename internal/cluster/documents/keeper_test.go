@@ -20,7 +20,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
-// two starts two machines with the same files.
+// two starts two nodes with the same files.
 func two(t *testing.T) (*cluster, *machine, *machine) {
 	t.Helper()
 	c := newCluster(t)
@@ -36,7 +36,7 @@ func two(t *testing.T) (*cluster, *machine, *machine) {
 	return c, a, b
 }
 
-// has checks what a machine has in force, and in its file.
+// has checks what a node has in force, and in its file.
 func has(t *testing.T, m *machine, want string) {
 	t.Helper()
 	if got := m.has(Passwords); got != want {
@@ -52,7 +52,7 @@ func beside(m *machine) string {
 	return string(text)
 }
 
-func TestAChangedFileComesToAllMachines(t *testing.T) {
+func TestAChangedFileComesToAllNodes(t *testing.T) {
 	t.Parallel()
 	c, a, b := two(t)
 	a.write("passwd", "new")
@@ -83,7 +83,7 @@ func TestAnEditMayReturnToAnEarlierText(t *testing.T) {
 	}
 }
 
-func TestAMachineThatWasOffGetsWhatHasChanged(t *testing.T) {
+func TestANodeThatWasOffGetsWhatHasChanged(t *testing.T) {
 	t.Parallel()
 	c, a, b := two(t)
 	b.stop()
@@ -95,7 +95,7 @@ func TestAMachineThatWasOffGetsWhatHasChanged(t *testing.T) {
 		t.Errorf("the old file was set aside: %q", text)
 	}
 
-	// what has changed only on the machine that was off, counts
+	// what has changed only on the node that was off, counts
 	b.stop()
 	b.write("passwd", "newer")
 	b.start()
@@ -128,7 +128,7 @@ func TestTheFileOfTheClusterWinsOverOneThatHasChanged(t *testing.T) {
 	}
 }
 
-func TestAMachineThatJoinsGetsMissingFiles(t *testing.T) {
+func TestANodeThatJoinsGetsMissingFiles(t *testing.T) {
 	t.Parallel()
 	c, _, _ := two(t)
 	m := c.add(nil).start()
@@ -141,7 +141,7 @@ func TestAMachineThatJoinsGetsMissingFiles(t *testing.T) {
 	}
 }
 
-func TestANewClusterBeginsWithWhatAMachineHadInForce(t *testing.T) {
+func TestANewClusterBeginsWithWhatANodeHadInForce(t *testing.T) {
 	t.Parallel()
 	c, a, b := two(t)
 	a.write("passwd", "new")
@@ -163,7 +163,7 @@ func TestANewClusterBeginsWithWhatAMachineHadInForce(t *testing.T) {
 	}
 }
 
-func TestAFileThatNoMachineHasIsAnError(t *testing.T) {
+func TestAFileThatNoNodeHasIsAnError(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	a := c.add(map[string]string{"dynsec": "zero\n"})
@@ -189,7 +189,7 @@ func TestAFileWithAMistakeReplacesNoGoodOne(t *testing.T) {
 	}
 	has(t, b, "old")
 
-	// one that an older machine does not understand
+	// one that an older node does not understand
 	b.cannot = "modern"
 	a.write("passwd", "modern")
 	c.settle(a)
@@ -227,7 +227,7 @@ func TestAFileThatCannotBeWrittenIsInForceAllTheSame(t *testing.T) {
 	}
 }
 
-func TestNoChangeOfTwoMachinesIsLost(t *testing.T) {
+func TestNoChangeOfTwoNodesIsLost(t *testing.T) {
 	t.Parallel()
 	c, a, b := two(t)
 	const each = 50
@@ -256,7 +256,7 @@ func TestNoChangeOfTwoMachinesIsLost(t *testing.T) {
 	}
 }
 
-func TestAMachineThatLagsDoesNotTakeAChangeForDone(t *testing.T) {
+func TestANodeThatLagsDoesNotTakeAChangeForDone(t *testing.T) {
 	t.Parallel()
 	c, a, b := two(t)
 	set := func(m *machine, text string) error {
@@ -297,7 +297,7 @@ func TestCommandsAreExecutedInTheSameOrder(t *testing.T) {
 	var all sync.WaitGroup
 	for _, m := range []*machine{a, b} {
 		all.Go(func() {
-			for n := range 200 { // more than manyCommands
+			for n := range 200 { // more than minCondenseSize
 				line, answer := fmt.Sprint(m.id, n, long), ""
 				if ok, err := m.Append(m.path("dynsec"), []byte(line), &answer); !ok || err != nil {
 					t.Errorf("%v, %v", ok, err)
@@ -332,7 +332,7 @@ func TestCommandsAreExecutedInTheSameOrder(t *testing.T) {
 	}
 }
 
-func TestWithTooFewMachinesNothingChanges(t *testing.T) {
+func TestWithTooFewNodesNothingChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, a, b := two(t)
@@ -359,7 +359,7 @@ func TestWithTooFewMachinesNothingChanges(t *testing.T) {
 		c.mu.Lock()
 		c.tooFew = false
 		c.mu.Unlock()
-		time.Sleep(2 * retry)
+		time.Sleep(2 * retryInterval)
 		has(t, a, "new")
 		has(t, b, "new")
 		if pending := a.Pending(); len(pending) > 0 {
@@ -403,7 +403,7 @@ func TestATextThatANodeCouldNotUseWaitsForTheUpgrade(t *testing.T) {
 			t.Errorf("%q is pending", pending)
 		}
 		level.Store(6)
-		time.Sleep(2 * retry)
+		time.Sleep(2 * retryInterval)
 		has(t, b, "novel")
 		if all := a.Problems(); len(all) > 0 {
 			t.Errorf("the problems are %q", all)
@@ -460,7 +460,7 @@ func TestANewClusterBeginsWithAFileThatWasNeverWritten(t *testing.T) {
 	}
 }
 
-func TestABackupBringsTheDocumentsToANewMachine(t *testing.T) {
+func TestABackupBringsTheDocumentsToANewNode(t *testing.T) {
 	t.Parallel()
 	c, a, b := two(t)
 	_, err := a.Keeper.Change(Bans, func([]byte) ([]byte, error) { return []byte("joe"), nil })

@@ -18,7 +18,7 @@ import (
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
-// cluster is a log for machines in one process. All agree at once, unless too few are there.
+// cluster is a log for nodes in one process. All agree at once, unless too few are there.
 type cluster struct {
 	t        *testing.T
 	mu       sync.Mutex
@@ -27,7 +27,7 @@ type cluster struct {
 	tooFew   bool
 }
 
-// machine has a folder with the files of one machine.
+// node has a folder with the files of one node.
 type machine struct {
 	*cluster
 	*Keeper // nil: it is off
@@ -38,7 +38,7 @@ type machine struct {
 	using   sync.Mutex
 	inForce map[string]string // by option
 	lines   *lines            // of dynamic security
-	cannot  string            // text that the machine does not understand
+	cannot  string            // text that the node does not understand
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -47,7 +47,7 @@ func newCluster(t *testing.T) *cluster {
 	}
 }
 
-// add adds a machine that is off. Its files have these texts.
+// add adds a node that is off. Its files have these texts.
 func (c *cluster) add(files map[string]string) *machine {
 	c.t.Helper()
 	m := &machine{cluster: c, id: uint64(len(c.machines) + 1), dir: c.t.TempDir()}
@@ -82,7 +82,7 @@ func (m *machine) config() *config.Config {
 	return c.Parse(m.t)
 }
 
-// start starts the machine.
+// start starts the node.
 func (m *machine) start() *machine {
 	m.t.Helper()
 	m.out, m.inForce, m.lines = new(strings.Builder), make(map[string]string), new(lines)
@@ -120,7 +120,7 @@ func (m *machine) stop() {
 	k.Close()
 }
 
-// settle reads the files again, as a reload does, and waits for the other machines.
+// settle reads the files again, as a reload does, and waits for the other nodes.
 func (c *cluster) settle(m *machine) {
 	c.t.Helper()
 	if err := m.Prepare(m.config()); err != nil {

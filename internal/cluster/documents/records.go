@@ -16,7 +16,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/format"
 )
 
-// record is what a machine keeps about one of its files. So it knows later whether somebody has
+// record is what a node keeps about one of its files. So it knows later whether somebody has
 // changed the file.
 type record struct {
 	Version uint64   `json:"version"` // of the document that the file has; 0: none
@@ -34,14 +34,14 @@ func sumOf(text []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// knows reports whether a text is not a change by somebody else.
-func (r *record) knows(text []byte) bool { return slices.Contains(r.Sums, sumOf(text)) }
+// hasSumOf reports whether a text is not a change by somebody else.
+func (r *record) hasSumOf(text []byte) bool { return slices.Contains(r.Sums, sumOf(text)) }
 
 // isUnedited reports whether the text in a file is one that the Keeper has left there. Any recent
 // version may be that at a start, because a write may have failed or been undone. Later, a return
 // to an earlier version is an edit, such as the removal of the user that was added last.
-func (e *entry) isUnedited(own []byte) bool {
-	return e.knows(own) && (e.inFile == "" || e.inFile == sumOf(own))
+func (e *entry) isUnedited(local []byte) bool {
+	return e.hasSumOf(local) && (e.inFile == "" || e.inFile == sumOf(local))
 }
 
 // recordsFile has the records of all files, by name.
@@ -77,43 +77,43 @@ func CheckRecords(cfg *config.Config) error {
 	return err
 }
 
-// noteInFile is note for a text that the file is known to have.
-func (k *Keeper) noteInFile(e *entry, text []byte, version uint64) {
-	k.set(func() { e.inFile = sumOf(text) })
-	k.note(e, text, version)
+// recordInFile is note for a text that the file is known to have.
+func (k *Keeper) recordInFile(e *entry, text []byte, version uint64) {
+	k.mutate(func() { e.inFile = sumOf(text) })
+	k.recordSum(e, text, version)
 }
 
-// note notes that the file of an entry has a text, or gets it. The text is that of a version.
-func (k *Keeper) note(e *entry, text []byte, version uint64) {
+// recordSum notes that the file of an entry has a text, or gets it. The text is that of a version.
+func (k *Keeper) recordSum(e *entry, text []byte, version uint64) {
 	sum := sumOf(text)
 	if n := len(e.Sums); n > 0 && e.Sums[n-1] == sum && e.Version == version {
 		return
 	}
 	sums := slices.DeleteFunc(slices.Clone(e.Sums), func(s string) bool { return s == sum })
 	sums = append(sums, sum)
-	k.set(func() { e.Version, e.Sums = version, sums[max(0, len(sums)-maxSums):] })
+	k.mutate(func() { e.Version, e.Sums = version, sums[max(0, len(sums)-maxSums):] })
 	k.saveRecords()
 }
 
 func (k *Keeper) saveRecords() {
 	all := make(map[string]record)
-	for _, e := range k.list() {
+	for _, e := range k.allEntries() {
 		all[e.Name] = e.record
 	}
 	data, err := json.Marshal(all)
 	if err == nil {
-		err = k.replace(recordsFile, data)
+		err = k.writeToFolder(recordsFile, data)
 	}
-	k.report(err)
+	k.logSaveError(err)
 }
 
-// keep writes what is in force into the folder of the Keeper.
-func (k *Keeper) keep(e *entry) {
-	if err := k.replace(e.Name, e.text); err != nil {
-		k.report(err)
+// saveCopy writes what is in force into the folder of the Keeper.
+func (k *Keeper) saveCopy(e *entry) {
+	if err := k.writeToFolder(e.Name, e.text); err != nil {
+		k.logSaveError(err)
 		return
 	}
-	k.set(func() { e.Kept = e.version })
+	k.mutate(func() { e.Kept = e.version })
 	k.saveRecords()
 }
 
@@ -123,14 +123,14 @@ func (k *Keeper) isReplaying(e *entry) bool {
 	return !k.hasAgreed && k.documents[e.Name].Version < e.Kept
 }
 
-func (k *Keeper) replace(name string, data []byte) error {
+func (k *Keeper) writeToFolder(name string, data []byte) error {
 	if err := os.MkdirAll(k.folder, 0o700); err != nil {
 		return err
 	}
 	return files.Replace(filepath.Join(k.folder, name), data)
 }
 
-func (k *Keeper) report(err error) {
+func (k *Keeper) logSaveError(err error) {
 	if err != nil {
 		k.log.Error(fmt.Sprintf("cluster: the shared state is active, but was not saved for the "+
 			"next start: %v", files.Explain(err)))

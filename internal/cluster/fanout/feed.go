@@ -18,7 +18,7 @@ import (
 // A Feed is a function that every node has under the same name, and that tells one thing after
 // the other. What it gets and tells must survive as JSON.
 type Feed[I, O any] struct {
-	m       *Nodes
+	nodes   *Nodes
 	name    string
 	produce func(ctx context.Context, in I, emit func(O) error) error
 }
@@ -26,22 +26,22 @@ type Feed[I, O any] struct {
 // AddFeed adds a feed with the function that tells what this node knows. It returns when it has
 // nothing more to tell, when ctx ends, or with the error of emit. emit must not keep what it gets.
 func AddFeed[I, O any](
-	m *Nodes, name string, produce func(ctx context.Context, in I, emit func(O) error) error,
+	nodes *Nodes, name string, produce func(ctx context.Context, in I, emit func(O) error) error,
 ) *Feed[I, O] {
-	m.handle(name, reflect.TypeFor[I](), reflect.TypeFor[O](),
+	nodes.handle(name, reflect.TypeFor[I](), reflect.TypeFor[O](),
 		func(w http.ResponseWriter, r *http.Request, in any) error {
-			c, e, begun := http.NewResponseController(w), json.NewEncoder(w), false
+			controller, encoder, begun := http.NewResponseController(w), json.NewEncoder(w), false
 			err := produce(r.Context(), *in.(*I), func(v O) error {
 				begun = true
-				return errors.Join(c.SetWriteDeadline(time.Now().Add(sendTime)), e.Encode(v),
-					c.Flush())
+				return errors.Join(controller.SetWriteDeadline(time.Now().Add(sendTimeout)), encoder.Encode(v),
+					controller.Flush())
 			})
 			if err != nil && begun {
 				panic(http.ErrAbortHandler) // the other node must not take it for the end
 			}
 			return err
 		})
-	return &Feed[I, O]{m, name, produce}
+	return &Feed[I, O]{nodes, name, produce}
 }
 
 // retryPause is the time after which a node is asked again that has not answered.
@@ -54,17 +54,17 @@ func (f *Feed[I, O]) All(
 	ctx context.Context, in func(node string) I, consume func(node string, v O) error,
 ) error {
 	here := ""
-	if all := f.m.Peers(); len(all) > 0 {
+	if all := f.nodes.Peers(); len(all) > 0 {
 		here = all[slices.IndexFunc(all, isHere)].Name
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var mu sync.Mutex // held while in or consume runs
-	ask := func(node string) I {
+	lockedIn := func(node string) I {
 		mu.Lock()
 		defer mu.Unlock()
 		return in(node)
 	}
-	consumed := func(node string, v O) error {
+	lockedConsume := func(node string, v O) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if ctx.Err() != nil {
@@ -81,8 +81,8 @@ func (f *Feed[I, O]) All(
 		cancel(nil)
 		others.Wait()
 	}()
-	others.Go(func() { f.Others(ctx, ask, consumed) })
-	err := f.produce(ctx, ask(here), func(v O) error { return consumed(here, v) })
+	others.Go(func() { f.Others(ctx, lockedIn, lockedConsume) })
+	err := f.produce(ctx, lockedIn(here), func(v O) error { return lockedConsume(here, v) })
 	if err == nil {
 		others.Wait()
 	}
@@ -101,14 +101,14 @@ func (f *Feed[I, O]) Others(
 	var mu sync.Mutex // held while in or consume runs
 	var running sync.WaitGroup
 	defer running.Wait()
-	for _, p := range f.m.Peers() {
+	for _, p := range f.nodes.Peers() {
 		if p.Here {
 			continue
 		}
 		running.Go(func() {
 			defer func() {
 				if v := recover(); v != nil {
-					f.m.operators.Panicked("the feed "+f.name+" of another node", v)
+					f.nodes.operators.Panicked("the feed "+f.name+" of another node", v)
 				}
 			}()
 			f.follow(ctx, p.ID, func() I {
@@ -126,7 +126,7 @@ func (f *Feed[I, O]) Others(
 
 // From calls consume for what one node tells, as All does. node is the name that Find has returned.
 func (f *Feed[I, O]) From(ctx context.Context, node string, in I, consume func(O) error) error {
-	all := f.m.Peers()
+	all := f.nodes.Peers()
 	i := slices.IndexFunc(all, func(p peer.Peer) bool { return p.Name == node })
 	if i < 0 || all[i].Here {
 		return f.produce(ctx, in, consume)
@@ -138,7 +138,7 @@ func (f *Feed[I, O]) From(ctx context.Context, node string, in I, consume func(O
 // follow hears another node, and begins again when the connection is lost.
 func (f *Feed[I, O]) follow(ctx context.Context, id uint64, in func() I, consume func(O) error) {
 	for ctx.Err() == nil {
-		all := f.m.Peers()
+		all := f.nodes.Peers()
 		i := slices.IndexFunc(all, func(p peer.Peer) bool { return p.ID == id })
 		if i < 0 {
 			return // it was removed
@@ -157,7 +157,7 @@ func (f *Feed[I, O]) follow(ctx context.Context, id uint64, in func() I, consume
 func (f *Feed[I, O]) receive(
 	ctx context.Context, from *peer.Peer, in I, consume func(O) error,
 ) (done bool, err error) {
-	body, err := send(ctx, f.m, from, f.name, in)
+	body, err := send(ctx, f.nodes, from, f.name, in)
 	if err != nil {
 		p, answered := errors.AsType[*problem.Problem](err)
 		return answered && p.Status < http.StatusInternalServerError, err

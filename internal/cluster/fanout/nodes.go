@@ -46,10 +46,10 @@ const IdleConnections = 16
 
 // The limits of the connections between nodes.
 const (
-	idleTime       = httpserver.IdleTimeout / 2 // the one who asks closes first
+	idleTimeout    = httpserver.IdleTimeout / 2 // the one who asks closes first
 	maxConnections = 4096
-	sendTime       = 10 * time.Second // for one value of a Feed
-	maxText        = 64 << 20         // bytes of a request or an answer
+	sendTimeout    = 10 * time.Second // for one value of a Feed
+	maxBodySize    = 64 << 20         // bytes of a request or an answer
 )
 
 // Network connects the nodes. A cluster.Part is one.
@@ -62,14 +62,14 @@ type Network interface {
 	Ask(ctx context.Context, node uint64) (net.Conn, error)
 }
 
-// alone is the Network of a node without others.
-type alone struct{}
+// noNetwork is the Network of a node without others.
+type noNetwork struct{}
 
-func (alone) Peers() []peer.Peer { return nil }
+func (noNetwork) Peers() []peer.Peer { return nil }
 
-func (alone) Home(string) string { return "" }
+func (noNetwork) Home(string) string { return "" }
 
-func (alone) Ask(context.Context, uint64) (net.Conn, error) { return nil, errLost }
+func (noNetwork) Ask(context.Context, uint64) (net.Conn, error) { return nil, errLost }
 
 // Nodes are the nodes with this broker, for operators.
 type Nodes struct {
@@ -87,18 +87,18 @@ type Nodes struct {
 // only this node. operators may be nil, too.
 func New(operators Operators, n Network) *Nodes {
 	if n == nil {
-		n = alone{}
+		n = noNetwork{}
 	}
 	if operators == nil {
 		operators = noOperators{}
 	}
-	m := &Nodes{Network: n, operators: operators, mux: http.NewServeMux()}
-	m.types = make(map[string]reflect.Type)
-	m.listener = listener{arrived: make(chan net.Conn), closed: make(chan struct{})}
-	m.server = httpserver.New(httpserver.Options{
-		Handler: m.mux, MaxConnections: maxConnections, Timeout: 2 * Timeout,
+	nodes := &Nodes{Network: n, operators: operators, mux: http.NewServeMux()}
+	nodes.types = make(map[string]reflect.Type)
+	nodes.listener = listener{arrived: make(chan net.Conn), closed: make(chan struct{})}
+	nodes.server = httpserver.New(httpserver.Options{
+		Handler: nodes.mux, MaxConnections: maxConnections, Timeout: 2 * Timeout,
 	})
-	m.client = &http.Client{Transport: &http.Transport{
+	nodes.client = &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			id, _, _ := net.SplitHostPort(address)
 			node, err := strconv.ParseUint(id, 10, 64)
@@ -107,14 +107,14 @@ func New(operators Operators, n Network) *Nodes {
 			}
 			return n.Ask(ctx, node)
 		},
-		IdleConnTimeout: idleTime, MaxIdleConnsPerHost: IdleConnections, DisableCompression: true,
+		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: IdleConnections, DisableCompression: true,
 	}}
-	return m
+	return nodes
 }
 
 // Here returns the name of this node. It is empty without a cluster.
-func (m *Nodes) Here() string {
-	for _, p := range m.Peers() {
+func (nodes *Nodes) Here() string {
+	for _, p := range nodes.Peers() {
 		if p.Here {
 			return p.Name
 		}
@@ -123,25 +123,25 @@ func (m *Nodes) Here() string {
 }
 
 // Start begins to answer other nodes. Until then they wait.
-func (m *Nodes) Start() {
-	m.served.Go(func() { _ = m.server.Serve(&m.listener) }) // it only ends by Close
+func (nodes *Nodes) Start() {
+	nodes.served.Go(func() { _ = nodes.server.Serve(&nodes.listener) }) // it only ends by Close
 }
 
 // Close ends all answers to other nodes, and waits for them.
-func (m *Nodes) Close() {
-	_ = m.listener.Close()
-	m.server.Close()
-	m.served.Wait()
-	m.client.CloseIdleConnections()
+func (nodes *Nodes) Close() {
+	_ = nodes.listener.Close()
+	nodes.server.Close()
+	nodes.served.Wait()
+	nodes.client.CloseIdleConnections()
 }
 
 // Serve answers the requests that come on a connection from another node, until it ends.
-func (m *Nodes) Serve(conn net.Conn) {
-	v := &servedConn{Conn: conn, over: make(chan struct{})}
+func (nodes *Nodes) Serve(conn net.Conn) {
+	v := &servedConn{Conn: conn, closed: make(chan struct{})}
 	select {
-	case m.listener.arrived <- v:
-		<-v.over
-	case <-m.listener.closed:
+	case nodes.listener.arrived <- v:
+		<-v.closed
+	case <-nodes.listener.closed:
 	}
 }
 
@@ -174,13 +174,13 @@ func (*listener) Addr() net.Addr { return &net.TCPAddr{} }
 // servedConn is a connection whose end Serve awaits.
 type servedConn struct {
 	net.Conn
-	over chan struct{}
-	once sync.Once
+	closed chan struct{}
+	once   sync.Once
 }
 
 // Close implements net.Conn.
 func (v *servedConn) Close() error {
-	defer v.once.Do(func() { close(v.over) })
+	defer v.once.Do(func() { close(v.closed) })
 	return v.Conn.Close()
 }
 
@@ -192,44 +192,44 @@ type envelope struct {
 
 // handle adds the handler of a request from another node. An error of answer before its first
 // write reaches the sender.
-func (m *Nodes) handle(name string, input, output reflect.Type, answer handler) {
-	m.types[name+" asks"] = reflect.StructOf([]reflect.StructField{
-		{Name: "By", Tag: `json:"by"`, Type: reflect.TypeOf(m.operators.NewOperator())},
+func (nodes *Nodes) handle(name string, input, output reflect.Type, answer handler) {
+	nodes.types[name+" asks"] = reflect.StructOf([]reflect.StructField{
+		{Name: "By", Tag: `json:"by"`, Type: reflect.TypeOf(nodes.operators.NewOperator())},
 		{Name: "In", Tag: `json:"in"`, Type: input},
 	})
-	m.types[name+" answers"] = output
-	m.route(name, input, answer)
+	nodes.types[name+" answers"] = output
+	nodes.route(name, input, answer)
 }
 
 // handler answers another node. in points to the input of the request.
 type handler func(w http.ResponseWriter, r *http.Request, in any) error
 
 // route adds the HTTP handler that decodes a request, and turns an error into a problem.
-func (m *Nodes) route(name string, input reflect.Type, answer handler) {
-	m.mux.HandleFunc("POST /"+name, func(w http.ResponseWriter, r *http.Request) {
+func (nodes *Nodes) route(name string, input reflect.Type, answer handler) {
+	nodes.mux.HandleFunc("POST /"+name, func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			if v := recover(); v != nil {
 				if v != http.ErrAbortHandler { //nolint:errorlint // net/http's own value, not wrapped
-					m.operators.Panicked("another node about "+name, v)
+					nodes.operators.Panicked("another node about "+name, v)
 				}
 				panic(http.ErrAbortHandler)
 			}
 		}()
 		httpserver.Keep(r)
 		in := reflect.New(input).Interface()
-		q := envelope{By: m.operators.NewOperator(), In: in}
-		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxText)).Decode(&q); err != nil {
+		q := envelope{By: nodes.operators.NewOperator(), In: in}
+		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBodySize)).Decode(&q); err != nil {
 			problem.New(http.StatusBadRequest, "bad_request", err.Error()).Write(w)
 			return
 		}
-		ctx := m.operators.WithOperator(r.Context(), q.By)
+		ctx := nodes.operators.WithOperator(r.Context(), q.By)
 		err := answer(w, r.WithContext(ctx), in)
 		if err == nil || r.Context().Err() != nil {
 			return
 		}
 		p, ok := errors.AsType[*problem.Problem](err)
 		if !ok {
-			if m.operators.TenantOf(ctx) != "" {
+			if nodes.operators.TenantOf(ctx) != "" {
 				err = errors.New("an internal error") // the text may name nodes and files
 			}
 			p = problem.New(http.StatusInternalServerError, "internal", err.Error())
@@ -244,12 +244,12 @@ var errLost = errors.New("the node is lost")
 // send sends a request to another node, and returns the body of the answer. An error that the
 // other node has answered is a *problem.Problem.
 func send(
-	ctx context.Context, m *Nodes, to *peer.Peer, name string, in any,
+	ctx context.Context, nodes *Nodes, to *peer.Peer, name string, in any,
 ) (io.ReadCloser, error) {
 	if !to.Linked {
 		return nil, errLost
 	}
-	text, err := json.Marshal(envelope{m.operators.OperatorOf(ctx), in})
+	text, err := json.Marshal(envelope{nodes.operators.OperatorOf(ctx), in})
 	if err != nil {
 		return nil, err
 	}
@@ -258,21 +258,21 @@ func send(
 	if err != nil {
 		return nil, err
 	}
-	a, err := m.client.Do(r)
+	response, err := nodes.client.Do(r)
 	if err != nil {
 		return nil, err
 	}
-	if a.StatusCode == http.StatusOK {
-		return a.Body, nil
+	if response.StatusCode == http.StatusOK {
+		return response.Body, nil
 	}
-	defer a.Body.Close()
+	defer response.Body.Close()
 	p := new(problem.Problem)
-	if err := json.NewDecoder(a.Body).Decode(p); err != nil {
-		return nil, fmt.Errorf("%s: %w", a.Status, err)
+	if err := json.NewDecoder(response.Body).Decode(p); err != nil {
+		return nil, fmt.Errorf("%s: %w", response.Status, err)
 	}
 	return nil, p
 }
 
 // Types returns the types whose JSON the nodes send, by the name of their request or feed. A test
 // holds them to the cluster's level.
-func (m *Nodes) Types() map[string]reflect.Type { return m.types }
+func (nodes *Nodes) Types() map[string]reflect.Type { return nodes.types }

@@ -17,25 +17,25 @@ type Request[I, O any] struct{ untyped *untypedRequest }
 // Add adds a request with the function that answers it on this node. Its ctx has the operator
 // who asks, see admin.CallerOf. An error for the operator is a *problem.Problem.
 func Add[I, O any](
-	m *Nodes, name string, answer func(context.Context, I) (O, error),
+	nodes *Nodes, name string, answer func(context.Context, I) (O, error),
 ) *Request[I, O] {
 	q := &untypedRequest{
-		m: m, name: name, newOutput: func() any { return new(O) },
+		nodes: nodes, name: name, newOutput: func() any { return new(O) },
 		answer: func(ctx context.Context, in any) (any, error) {
 			out, err := answer(ctx, *in.(*I))
 			return &out, err
 		},
 	}
-	m.handle(name, reflect.TypeFor[I](), reflect.TypeFor[O](), q.serve)
+	nodes.handle(name, reflect.TypeFor[I](), reflect.TypeFor[O](), q.serve)
 	return &Request[I, O]{q}
 }
 
 // AddInternal is Add for a request that the nodes send on their own behalf. It never carries an
 // operator, even if one has caused it.
 func AddInternal[I, O any](
-	m *Nodes, name string, answer func(context.Context, I) (O, error),
+	nodes *Nodes, name string, answer func(context.Context, I) (O, error),
 ) *Request[I, O] {
-	q := Add(m, name, answer)
+	q := Add(nodes, name, answer)
 	q.untyped.isInternal = true
 	return q
 }

@@ -19,7 +19,7 @@ import (
 // untypedRequest is a Request without type parameters. Each input is a pointer to the Request's
 // I, and each output a pointer to its O.
 type untypedRequest struct {
-	m         *Nodes
+	nodes     *Nodes
 	name      string
 	answer    func(ctx context.Context, in any) (out any, err error)
 	newOutput func() any
@@ -27,10 +27,10 @@ type untypedRequest struct {
 	isInternal bool
 }
 
-// sender returns the context in which the request is sent.
-func (q *untypedRequest) sender(ctx context.Context) context.Context {
+// senderContext returns the context in which the request is sent.
+func (q *untypedRequest) senderContext(ctx context.Context) context.Context {
 	if q.isInternal {
-		return q.m.operators.WithOperator(ctx, q.m.operators.NewOperator())
+		return q.nodes.operators.WithOperator(ctx, q.nodes.operators.NewOperator())
 	}
 	return ctx
 }
@@ -40,8 +40,8 @@ var ErrNoOwner = errors.New("the shard has no owner that responds")
 
 // sendToOwner is Request.SendToOwner.
 func (q *untypedRequest) sendToOwner(ctx context.Context, key string, in any) (any, error) {
-	node := q.m.Home(key)
-	if node == "" && len(q.m.Peers()) > 0 {
+	node := q.nodes.Home(key)
+	if node == "" && len(q.nodes.Peers()) > 0 {
 		return nil, ErrNoOwner
 	}
 	found, err := q.sendAll(ctx, in, node)
@@ -65,7 +65,7 @@ func (q *untypedRequest) serve(w http.ResponseWriter, r *http.Request, in any) e
 
 // sendAll is Request.Send.
 func (q *untypedRequest) sendAll(ctx context.Context, in any, node string) (*Answers[any], error) {
-	ctx, all := q.sender(ctx), q.m.Peers()
+	ctx, all := q.senderContext(ctx), q.nodes.Peers()
 	if node != "" {
 		i := slices.IndexFunc(all, func(p peer.Peer) bool {
 			return p.Name == node || strconv.FormatUint(p.ID, 10) == node
@@ -86,11 +86,11 @@ func (q *untypedRequest) sendAll(ctx context.Context, in any, node string) (*Ans
 
 // sendEach is Request.Each.
 func (q *untypedRequest) sendEach(ctx context.Context, in map[string]any) (*Answers[any], error) {
-	some := slices.DeleteFunc(q.m.Peers(), func(p peer.Peer) bool {
+	some := slices.DeleteFunc(q.nodes.Peers(), func(p peer.Peer) bool {
 		_, wanted := in[p.Name]
 		return !wanted
 	})
-	return q.sendTo(q.sender(ctx), some, func(name string) any { return in[name] })
+	return q.sendTo(q.senderContext(ctx), some, func(name string) any { return in[name] })
 }
 
 func (q *untypedRequest) sendTo(
@@ -99,7 +99,7 @@ func (q *untypedRequest) sendTo(
 	answers, errs := make([]Answer[any], len(all)), make([]error, len(all))
 	var sending sync.WaitGroup
 	defer sending.Wait()
-	late, cancel := context.WithTimeout(ctx, Timeout)
+	withTimeout, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	here := -1
 	for i := range all {
@@ -110,7 +110,7 @@ func (q *untypedRequest) sendTo(
 		}
 		sending.Go(func() {
 			answers[i].Value,
-				errs[i] = q.sendToPeer(late, &all[i], in(all[i].Name))
+				errs[i] = q.sendToPeer(withTimeout, &all[i], in(all[i].Name))
 		})
 	}
 	if here >= 0 { // in this goroutine, because the caller can contain a panic
@@ -126,7 +126,7 @@ func (q *untypedRequest) sendTo(
 			return nil, err
 		}
 		if err != nil {
-			out.Missing = append(out.Missing, q.m.nameFor(ctx, all[i].Name))
+			out.Missing = append(out.Missing, q.nodes.visibleName(ctx, all[i].Name))
 			continue
 		}
 		out.All = append(out.All, answers[i])
@@ -138,13 +138,13 @@ func (q *untypedRequest) sendTo(
 func (q *untypedRequest) sendToPeer(
 	ctx context.Context, p *peer.Peer, in any,
 ) (out any, err error) {
-	body, err := send(ctx, q.m, p, q.name, in)
+	body, err := send(ctx, q.nodes, p, q.name, in)
 	if err != nil {
 		return out, err
 	}
 	defer body.Close()
 	out = q.newOutput()
-	if err := json.NewDecoder(io.LimitReader(body, maxText)).Decode(out); err != nil {
+	if err := json.NewDecoder(io.LimitReader(body, maxBodySize)).Decode(out); err != nil {
 		return out, err
 	}
 	_, err = io.Copy(io.Discard, body) // otherwise the connection could not be used again
@@ -153,23 +153,23 @@ func (q *untypedRequest) sendToPeer(
 
 // find is Request.Find.
 func (q *untypedRequest) find(
-	ctx context.Context, in any, unknown string,
+	ctx context.Context, in any, unknownCode string,
 ) (out any, node string, err error) {
-	ctx, all := q.sender(ctx), q.m.Peers()
+	ctx, all := q.senderContext(ctx), q.nodes.Peers()
 	out, err = q.answer(ctx, in)
-	if len(all) == 0 || !hasCode(err, unknown) {
+	if len(all) == 0 || !hasCode(err, unknownCode) {
 		if i := slices.IndexFunc(all, isHere); i >= 0 {
 			node = all[i].Name
 		}
 		return out, node, err
 	}
-	return q.search(ctx, slices.DeleteFunc(all, isHere), in, unknown, err)
+	return q.search(ctx, slices.DeleteFunc(all, isHere), in, unknownCode, err)
 }
 
 // search asks other nodes, and returns as soon as one says something else than unknown. notHere
 // is what this node has said.
 func (q *untypedRequest) search(
-	ctx context.Context, all []peer.Peer, in any, unknown string, notHere error,
+	ctx context.Context, all []peer.Peer, in any, unknownCode string, notHere error,
 ) (out any, node string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	type answer struct {
@@ -191,22 +191,22 @@ func (q *untypedRequest) search(
 	for range all {
 		a := <-answers
 		switch _, refused := errors.AsType[*problem.Problem](a.err); {
-		case a.err == nil || refused && !hasCode(a.err, unknown):
+		case a.err == nil || refused && !hasCode(a.err, unknownCode):
 			return a.out, a.from, a.err
 		case !refused:
-			missing = append(missing, q.m.nameFor(ctx, a.from))
+			missing = append(missing, q.nodes.visibleName(ctx, a.from))
 		}
 	}
 	slices.Sort(missing)
-	return out, "", unlessMissing(notHere, missing)
+	return out, "", notFoundError(notHere, missing)
 }
 
 // HiddenName stands for the name of a node in what the operators of tenants get.
 const HiddenName = "(hidden)"
 
-// nameFor returns the name of a missing node. The operators of tenants learn no names.
-func (m *Nodes) nameFor(ctx context.Context, name string) string {
-	if m.operators.TenantOf(ctx) != "" {
+// visibleName returns the name of a missing node. The operators of tenants learn no names.
+func (nodes *Nodes) visibleName(ctx context.Context, name string) string {
+	if nodes.operators.TenantOf(ctx) != "" {
 		return HiddenName
 	}
 	return name
@@ -219,9 +219,9 @@ func hasCode(err error, code string) bool {
 	return ok && p.Code == code
 }
 
-// unlessMissing returns the error for something that no node has, or perhaps one that does not
+// notFoundError returns the error for something that no node has, or perhaps one that does not
 // answer.
-func unlessMissing(unknown error, missing []string) error {
+func notFoundError(unknown error, missing []string) error {
 	if len(missing) == 0 {
 		return unknown
 	}

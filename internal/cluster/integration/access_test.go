@@ -18,7 +18,7 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// lets waits until a machine answers a login in a way.
+// lets waits until a node answers a login in a way.
 func (m *machine) lets(user, password string, want mqtt.ReasonCode) {
 	m.t.Helper()
 	testenv.Eventually(m.t, func() error {
@@ -106,7 +106,7 @@ func TestWhoMayDoWhatIsTheSameOnAllMachines(t *testing.T) {
 		m.lets("emil", "y", mqtt.Success)
 	}
 
-	// a machine that was off must not let in who is gone
+	// a node that was off must not let in who is gone
 	a.await(a, toleratesOneFailure)
 	c.stop()
 	dynamic(a, map[string]any{"command": "deleteClient", "username": "dora"})
@@ -140,7 +140,7 @@ func TestWhoMayDoWhatIsTheSameOnAllMachines(t *testing.T) {
 	a.stop()
 }
 
-// refusesChanges checks what a machine answers when the others have gone.
+// refusesChanges checks what a node answers when the others have gone.
 func (m *machine) refusesChanges() {
 	m.t.Helper()
 	var err error
@@ -161,7 +161,7 @@ func (m *machine) refusesChanges() {
 	}
 }
 
-// roam checks that olga's session counts at another machine, and ends there.
+// roam checks that olga's session counts at another node, and ends there.
 func roam(t *testing.T, home, other int) {
 	t.Helper()
 	jar, _ := cookiejar.New(nil) // it never fails
@@ -188,7 +188,7 @@ func roam(t *testing.T, home, other int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// on a busy computer the first machine may answer too late
+	// on a busy computer the first node may answer too late
 	testenv.Eventually(t, func() error { return ask(other, "GET", "/me", "", http.StatusOK) })
 	testenv.Eventually(t, func() error {
 		return errors.Join(ask(other, "POST", "/logout", "", http.StatusNoContent),

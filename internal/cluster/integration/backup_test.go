@@ -16,7 +16,7 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
-// backup returns a backup that the machine makes.
+// backup returns a backup that the node makes.
 func (m *machine) backup() []byte {
 	m.t.Helper()
 	r, err := m.admin.Backup(m.t.Context())
@@ -45,7 +45,7 @@ func (m *machine) expectRetained() {
 	}
 }
 
-// With four machines, none of them has everything. A backup has, also while data moves. It begins a
+// With four nodes, none of them has everything. A backup has, also while data moves. It begins a
 // new cluster, or is for a broker alone.
 func TestABackupHasTheWholeCluster(t *testing.T) {
 	t.Parallel()

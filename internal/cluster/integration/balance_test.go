@@ -15,7 +15,7 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// After a machine has come, each one gets as many sessions. This takes some time, or begins at
+// After a node has come, each one gets as many sessions. This takes some time, or begins at
 // once.
 func TestSessionsAreBalancedAtOnce(t *testing.T) {
 	t.Parallel()

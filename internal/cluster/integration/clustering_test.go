@@ -22,7 +22,7 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// machine is a server of a cluster, on a folder of its own.
+// node is a server of a cluster, on a folder of its own.
 type machine struct {
 	t          *testing.T
 	dir        string
@@ -37,7 +37,7 @@ type machine struct {
 	*unio.Server
 }
 
-// newMachine returns a machine that has not started yet. Without a secret its cluster uses no TLS.
+// newMachine returns a node that has not started yet. Without a secret its cluster uses no TLS.
 func newMachine(t *testing.T, seed, secret string) *machine {
 	t.Helper()
 	m := &machine{t: t, dir: t.TempDir(), membership: nodetest.NewMember(t)}
@@ -73,7 +73,7 @@ func (m *machine) startError() error {
 	return err
 }
 
-// start starts the machine. It joins the cluster if it is new, and stops at the end of the test.
+// start starts the node. It joins the cluster if it is new, and stops at the end of the test.
 func (m *machine) start() {
 	m.t.Helper()
 	node := uniotest.Start(m.t, m.config(), slog.New(slog.NewTextHandler(&m.log, nil)))
@@ -87,7 +87,7 @@ func (m *machine) stop() {
 	}
 }
 
-// nodes returns what the machine says of the cluster.
+// nodes returns what the node says of the cluster.
 func (m *machine) nodes() []api.Node {
 	m.t.Helper()
 	var all struct{ Items []api.Node }
@@ -106,7 +106,7 @@ func (m *machine) try(method, path string, body, answer any) error {
 	return m.admin.Do(m.t.Context(), method, path, nil, body, answer)
 }
 
-// await waits until the machine says of another one what is wanted.
+// await waits until the node says of another one what is wanted.
 func (m *machine) await(other *machine, wanted func(*api.Node) bool) (id string) {
 	m.t.Helper()
 	err := testenv.Poll(5*time.Minute, func() error { // shards move slowly under the race detector
@@ -142,14 +142,14 @@ func (m *machine) connect(id string) (conn *servertest.Client, present bool) {
 }
 
 // ask connects a client, sends a packet unless it is nil, and returns the first one that comes
-// back. If the session moves to another machine meanwhile, the client does all this again.
+// back. If the session moves to another node meanwhile, the client does all this again.
 func (m *machine) ask(id string, p mqtt.Packet) (answer mqtt.Packet, present bool) {
 	m.t.Helper()
 	for range 10 {
 		var conn *servertest.Client
 		conn, present = m.connect(id)
 		if p != nil {
-			// If this fails, the machine has closed the connection, and its DISCONNECT says why.
+			// If this fails, the node has closed the connection, and its DISCONNECT says why.
 			_ = conn.TrySend(p)
 		}
 		answer = conn.Receive()
@@ -166,7 +166,7 @@ func hasAll(n *api.Node) bool { return n.Copies == 100 }
 // node is a majority by itself, and the others are none.
 func toleratesOneFailure(n *api.Node) bool { return n.Cluster.Tolerates == 1 }
 
-// A session goes on when the first machine comes back with an empty disk, and when it is drained,
+// A session goes on when the first node comes back with an empty disk, and when it is drained,
 // removed and stopped.
 func TestAMachineIsReplaced(t *testing.T) {
 	t.Parallel()
@@ -248,7 +248,7 @@ func TestAWrongSecretIsExplained(t *testing.T) {
 	}
 }
 
-// If the store cannot be opened, the machine says so and stops.
+// If the store cannot be opened, the node says so and stops.
 func TestAMachineWithADamagedStoreStops(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, "", cluster.NewSecret())
@@ -298,7 +298,7 @@ func TestAMachineWithoutDataBeginsNoCluster(t *testing.T) {
 	}
 }
 
-// trio starts a cluster of three machines, and waits until all have the data.
+// trio starts a cluster of three nodes, and waits until all have the data.
 func trio(t *testing.T, secret string, lines ...string) (a, b, c *machine) {
 	t.Helper()
 	a = newMachine(t, "", secret)

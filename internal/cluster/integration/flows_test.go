@@ -19,7 +19,7 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// Only the machine with the action knows that its queue is full. The others acknowledge messages,
+// Only the node with the action knows that its queue is full. The others acknowledge messages,
 // so these must not be dropped.
 func TestAFlowThatRefusesDropsNothingInACluster(t *testing.T) {
 	t.Parallel()
@@ -58,7 +58,7 @@ func TestAllNodesRefuseForABridgeThatIsFull(t *testing.T) {
 func untilAllRefuse(t *testing.T, all ...*machine) (acknowledged int) {
 	t.Helper()
 	for i, m := range all {
-		// a session that is not stored stays at its machine
+		// a session that is not stored stays at its node
 		conn, _ := servertest.Connect(t, m.Addrs()[0],
 			mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint("pub", i), CleanStart: true})
 		testenv.Until(t, "each node refuses", func() bool {
@@ -76,7 +76,7 @@ func untilAllRefuse(t *testing.T, all ...*machine) (acknowledged int) {
 	return acknowledged
 }
 
-// An operator makes a flow at one machine. Its message waits for the target, and the machine that
+// An operator makes a flow at one node. Its message waits for the target, and the node that
 // runs it stops.
 func TestAFlowGoesOnAtAnotherMachine(t *testing.T) {
 	t.Parallel()

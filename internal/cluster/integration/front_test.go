@@ -10,7 +10,7 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// A machine without data takes clients with stored sessions. The others do not need it, and it gets
+// A node without data takes clients with stored sessions. The others do not need it, and it gets
 // data when its configuration allows that.
 func TestAMachineWithoutDataTakesClients(t *testing.T) {
 	t.Parallel()
@@ -35,7 +35,7 @@ func TestAMachineWithoutDataTakesClients(t *testing.T) {
 	a.await(front, func(n *api.Node) bool { return n.Copies == 0 && n.State == "running" })
 
 	front.stop()
-	c.stop() // two of four machines are left, but most of those with data
+	c.stop() // two of four nodes are left, but most of those with data
 	a.ask("y", &mqtt.Publish{PacketID: 1, QoS: 1, Topic: []byte("t")})
 	c.start()
 

@@ -39,7 +39,7 @@ func (m *machine) page(query ...string) (p clientPage) {
 	return p
 }
 
-// The list is read in pages. Between two of them a machine goes, and its sessions move to others.
+// The list is read in pages. Between two of them a node goes, and its sessions move to others.
 func TestAListOverAllMachinesIsCompleteWhileOneGoes(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t)
@@ -141,7 +141,7 @@ func TestManyClientsOfAllMachinesAreDisconnected(t *testing.T) {
 	}
 }
 
-// Each machine publishes its own numbers for its clients, and the sums beside them.
+// Each node publishes its own numbers for its clients, and the sums beside them.
 func TestSysHasTheNumbersOfTheMachineAndTheirSums(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t)
@@ -228,7 +228,7 @@ func TestOperatorsSeeTopicsAndSubscriptionsOfAllMachines(t *testing.T) {
 	}
 }
 
-// tapped lets all clients publish until somebody who watches the topics of this machine has seen a
+// tapped lets all clients publish until somebody who watches the topics of this node has seen a
 // message of each.
 func (m *machine) tapped(conns []*servertest.Client) {
 	m.t.Helper()

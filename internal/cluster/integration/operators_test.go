@@ -19,7 +19,7 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// three starts a cluster of three machines.
+// three starts a cluster of three nodes.
 func three(t *testing.T, lines ...string) (a, b, c *machine) {
 	t.Helper()
 	return trio(t, "", append([]string{"sys_interval 1"}, lines...)...)
@@ -35,7 +35,7 @@ func balance(a, b, c *machine) {
 	}
 }
 
-// name returns the name that operators have for the machine.
+// name returns the name that operators have for the node.
 func (m *machine) name() string {
 	m.t.Helper()
 	for _, n := range m.nodes() {
@@ -124,7 +124,7 @@ func (m *machine) text(path string) string {
 	return string(text)
 }
 
-// The key is deleted on one machine, its stream is on another, and the trace on the third.
+// The key is deleted on one node, its stream is on another, and the trace on the third.
 func TestAStreamEndsWhenAnotherMachineDeletesItsKey(t *testing.T) {
 	t.Parallel()
 	a, b, c := three(t)

@@ -67,7 +67,7 @@ func retains(t *testing.T, c *servertest.Client, topic string, size int, want bo
 	}
 }
 
-// awaitStored waits until the machines together count the bytes for a tenant.
+// awaitStored waits until the nodes together count the bytes for a tenant.
 func awaitStored(t *testing.T, tenant string, want int64, all ...*machine) {
 	t.Helper()
 	testenv.Eventually(t, func() error {

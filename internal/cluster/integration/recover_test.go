@@ -11,7 +11,7 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
-// One machine begins a new cluster. It gets what it has missed from another one that is left.
+// One node begins a new cluster. It gets what it has missed from another one that is left.
 func TestOneMachineOfThreeBeginsANewCluster(t *testing.T) {
 	t.Parallel()
 	secret := cluster.NewSecret()

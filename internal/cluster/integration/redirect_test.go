@@ -23,8 +23,8 @@ func (m *machine) visit(
 	return servertest.Connect(m.t, m.Addrs()[0], p)
 }
 
-// A client that connects to the wrong machine is told where its session is. If it comes back, it is
-// served. The same is true for one whose machine is drained.
+// A client that connects to the wrong node is told where its session is. If it comes back, it is
+// served. The same is true for one whose node is drained.
 func TestAClientIsSentToItsSession(t *testing.T) {
 	t.Parallel()
 	a := newMachine(t, "", "")
@@ -78,7 +78,7 @@ func TestAClientIsSentToItsSession(t *testing.T) {
 	drain := func() {
 		b.do("POST", "/nodes/"+number+"/drain", map[string]any{"seconds": 0}, nil)
 	}
-	// every machine serves such a client
+	// every node serves such a client
 	guest := func(wanted func(*mqtt.Connack) bool) (conn *servertest.Client) {
 		testenv.Eventually(t, func() error {
 			var ack mqtt.Connack

@@ -8,15 +8,15 @@ import (
 	"net"
 )
 
-// The list of members cannot be the only source of addresses: a machine needs links to change its
+// The list of members cannot be the only source of addresses: a node needs links to change its
 // entry there. So the latest news of an address counts, whether it is a change of the list or a
-// greeting. A machine that has moved only has to reach the others, with any request.
+// greeting. A node that has moved only has to reach the others, with any request.
 
-// learnAddress takes the address of a known machine from its greeting.
+// learnAddress takes the address of a known node from its greeting.
 func (m *Mesh) learnAddress(h *hello) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p := m.peers[h.Machine]; p != nil && h.Address != "" && !p.runsAsOther(h.Node) {
+	if p := m.peers[h.ID]; p != nil && h.Address != "" && !p.isLinkedToOtherRun(h.Run) {
 		p.Address = h.Address
 	}
 }
@@ -33,11 +33,11 @@ func wrongNode(found, expected uint64) error {
 // and so learns that there is one.
 func (m *Mesh) checkRecipient(h *hello) error {
 	switch {
-	case m.o.Number == "":
+	case m.opts.Number == "":
 		return nil
-	case h.For != 0 && h.For != m.o.ID:
-		return wrongNode(m.o.ID, h.For)
-	case h.Kind != "" && h.Machine == m.o.ID:
+	case h.For != 0 && h.For != m.opts.ID:
+		return wrongNode(m.opts.ID, h.For)
+	case h.Kind != "" && h.ID == m.opts.ID:
 		return errors.New("the caller has the id of this node")
 	}
 	return nil
@@ -54,28 +54,28 @@ func (m *Mesh) noteReachability(p *peer, err error) {
 
 // Unreachable reports whether a node has a link, but is not at the address that it has announced.
 // It has made that link itself, and clients cannot be passed on to it.
-func (m *Mesh) Unreachable(machine uint64) bool {
+func (m *Mesh) Unreachable(id uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := m.peers[machine]
-	return p.direct() && p.unreachable
+	p := m.peers[id]
+	return p.hasDirectLink() && p.unreachable
 }
 
 // Unproven reports whether a node has a direct link, but Open has not found it at its address yet.
-func (m *Mesh) Unproven(machine uint64) bool {
+func (m *Mesh) Unproven(id uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := m.peers[machine]
-	return p.direct() && (!p.dialled || p.unreachable)
+	p := m.peers[id]
+	return p.hasDirectLink() && (!p.dialled || p.unreachable)
 }
 
-// ExchangeAddresses greets the machine at an address, and asks for nothing. If it is a peer, each
+// ExchangeAddresses greets the node at an address, and asks for nothing. If it is a peer, each
 // of the two then knows where the other one is.
 func (m *Mesh) ExchangeAddresses(ctx context.Context, address string) error {
-	c, err := m.dial(ctx, address, hello{Request: json.RawMessage("{}")}, dialTime)
+	c, err := m.dial(ctx, address, hello{Request: json.RawMessage("{}")}, dialTimeout)
 	if err != nil {
 		return err
 	}
-	release(c.r)
+	releaseReader(c.r)
 	return c.conn.Close()
 }

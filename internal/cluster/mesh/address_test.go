@@ -6,10 +6,10 @@ import (
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
-// nowhere is an address at which no machine listens.
+// nowhere is an address at which no node listens.
 const nowhere = "127.0.0.1:0"
 
-func TestOneGreetingLinksTwoMachinesThatHaveMoved(t *testing.T) {
+func TestOneGreetingLinksTwoNodesThatHaveMoved(t *testing.T) {
 	t.Parallel()
 	for _, ids := range [][2]uint64{{1, 2}, {2, 1}} {
 		caller, _ := start(t, ids[0], "1")

@@ -4,12 +4,12 @@ import "errors"
 
 var errAvoided = errors.New("the direct link is too slow")
 
-// Avoid ends the direct links to a machine, and allows none until Readmit. A third machine may
+// Avoid ends the direct links to a node, and allows none until Readmit. A third node may
 // relay them, and Open still works.
-func (m *Mesh) Avoid(machine uint64) {
+func (m *Mesh) Avoid(id uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := m.peers[machine]
+	p := m.peers[id]
 	if p == nil {
 		return
 	}
@@ -22,25 +22,25 @@ func (m *Mesh) Avoid(machine uint64) {
 }
 
 // Readmit ends the effect of Avoid.
-func (m *Mesh) Readmit(machine uint64) {
+func (m *Mesh) Readmit(id uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if p := m.peers[machine]; p != nil {
+	if p := m.peers[id]; p != nil {
 		p.avoided = false
 	}
 }
 
-// Avoids reports whether Avoid applies to a machine.
-func (m *Mesh) Avoids(machine uint64) bool {
+// Avoids reports whether Avoid applies to a node.
+func (m *Mesh) Avoids(id uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := m.peers[machine]
+	p := m.peers[id]
 	return p != nil && p.avoided
 }
 
-// checkAvoided refuses the greeting for a direct link from a machine that is avoided.
+// checkAvoided refuses the greeting for a direct link from a node that is avoided.
 func (m *Mesh) checkAvoided(h *hello) error {
-	if h.Kind != "" && h.Via == 0 && m.Avoids(h.Machine) {
+	if h.Kind != "" && h.Via == 0 && m.Avoids(h.ID) {
 		return errAvoided
 	}
 	return nil

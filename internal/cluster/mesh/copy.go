@@ -11,32 +11,32 @@ import (
 // ErrCopy is the error for a process with the id of a node that is running.
 var ErrCopy = errors.New("another process with the id of the caller is running")
 
-// refusal returns the error with which the other side has answered a greeting.
-func refusal(text string) error {
+// refusalError returns the error with which the other side has answered a greeting.
+func refusalError(text string) error {
 	if text == ErrCopy.Error() {
 		return ErrCopy
 	}
 	return errors.New(text)
 }
 
-// runsAsOther reports whether a link leads to another process than one with a number. The lock is
-// held.
-func (p *peer) runsAsOther(node uint64) bool {
+// isLinkedToOtherRun reports whether a link leads to another process than one with a number. The
+// lock is held.
+func (p *peer) isLinkedToOtherRun(run uint64) bool {
 	return slices.ContainsFunc(p.links[:], func(l *link) bool {
-		return l != nil && l.node != node && !l.isClosed()
+		return l != nil && l.run != run && !l.isClosed()
 	})
 }
 
 // checkCopy refuses the greeting of a copy of this node, or of one that has a link. Commands and
 // nodes that are joining have no number.
 func (m *Mesh) checkCopy(h *hello) error {
-	if h.Node == 0 || m.o.Node == 0 {
+	if h.Run == 0 || m.opts.Run == 0 {
 		return nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := m.peers[h.Machine]
-	if h.Machine == m.o.ID && h.Node != m.o.Node || p != nil && p.runsAsOther(h.Node) {
+	p := m.peers[h.ID]
+	if h.ID == m.opts.ID && h.Run != m.opts.Run || p != nil && p.isLinkedToOtherRun(h.Run) {
 		return ErrCopy
 	}
 	return nil

@@ -7,41 +7,41 @@ import (
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
-// linkedPair returns two machines that have a link.
+// linkedPair returns two nodes that have a link.
 func linkedPair(t *testing.T) (one, two *Mesh) {
 	t.Helper()
 	one, seen := start(t, 1, "a")
 	two, _ = start(t, 2, "a")
-	all := []Peer{{1, one.o.Address}, {2, two.o.Address}}
+	all := []Peer{{1, one.opts.Address}, {2, two.opts.Address}}
 	one.SetPeers(all)
 	two.SetPeers(all)
 	testenv.Receive(t, seen.up)
 	return one, two
 }
 
-func TestACopyOfALinkedMachineIsRefused(t *testing.T) {
+func TestACopyOfALinkedNodeIsRefused(t *testing.T) {
 	one, two := linkedPair(t)
-	copied := two.o
-	copied.Node, copied.Address = 22, "127.0.0.1:1"
+	copied := two.opts
+	copied.Run, copied.Address = 22, "127.0.0.1:1"
 	for _, m := range []*Mesh{one, two} {
-		if _, err := Ask(t.Context(), copied, 2, m.o.Address, nil); !errors.Is(err, ErrCopy) {
-			t.Errorf("machine %d answers %v", m.o.ID, err)
+		if _, err := OpenAt(t.Context(), copied, 2, m.opts.Address, nil); !errors.Is(err, ErrCopy) {
+			t.Errorf("machine %d answers %v", m.opts.ID, err)
 		}
 	}
-	if got := one.addressOf(one.peers[2]); got != two.o.Address {
+	if got := one.addressOf(one.peers[2]); got != two.opts.Address {
 		t.Errorf("the machine has the address %s now", got)
 	}
 }
 
-func TestAnAvoidedMachineGetsNoLinkUntilItIsReadmitted(t *testing.T) {
+func TestAnAvoidedNodeGetsNoLinkUntilItIsReadmitted(t *testing.T) {
 	one, two := linkedPair(t)
 	two.Avoid(1)
 	testenv.Until(t, "the end of the link", func() bool { return !one.Linked(2) })
-	_, err := one.dial(t.Context(), two.o.Address, hello{Kind: kinds[forNodes]}, dialTime)
+	_, err := one.dial(t.Context(), two.opts.Address, hello{Kind: kinds[forRouting]}, dialTimeout)
 	if err == nil || err.Error() != errAvoided.Error() {
 		t.Errorf("a new link: %v", err)
 	}
-	if err := one.ExchangeAddresses(t.Context(), two.o.Address); err != nil {
+	if err := one.ExchangeAddresses(t.Context(), two.opts.Address); err != nil {
 		t.Errorf("a request: %v", err)
 	}
 	two.Readmit(1)

@@ -24,18 +24,18 @@ func (c *from) Close() error {
 func TestStrangersMakeRoomForNodesAndNodesWaitForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const node, stranger = "192.0.2.1", "192.0.2.2"
-		d, began := newDoor(), time.Now()
-		defer d.pass(&from{host: node})()
+		d, began := newHandshakeLimiter(), time.Now()
+		defer d.trust(&from{host: node})()
 		enter := func(host string, n int) (all []*from) {
 			for range n {
 				all = append(all, &from{host: host})
-				d.enter(t.Context(), all[len(all)-1])
+				d.admit(t.Context(), all[len(all)-1])
 			}
 			return all
 		}
 		first := enter(node, 1)[0]
-		strangers := enter(stranger, 10*maxUnproved)
-		enter(node, maxUnproved-1)
+		strangers := enter(stranger, 10*maxHandshakes)
+		enter(node, maxHandshakes-1)
 		for i, c := range strangers {
 			if !c.closed {
 				t.Fatalf("stranger %d is still there", i)
@@ -44,12 +44,12 @@ func TestStrangersMakeRoomForNodesAndNodesWaitForEachOther(t *testing.T) {
 		if first.closed || time.Since(began) > 0 {
 			t.Fatalf("strangers have closed or delayed a node: %v", time.Since(began))
 		}
-		time.AfterFunc(patience/2, func() { d.leave(first) })
-		if enter(node, 1); first.closed || time.Since(began) != patience/2 {
+		time.AfterFunc(handshakeGrace/2, func() { d.finish(first) })
+		if enter(node, 1); first.closed || time.Since(began) != handshakeGrace/2 {
 			t.Errorf("a node got the place of another after %v", time.Since(began))
 		}
-		if enter(node, 1); time.Since(began) != patience || len(d.visitors) != maxUnproved {
-			t.Errorf("%d handshakes after %v", len(d.visitors), time.Since(began))
+		if enter(node, 1); time.Since(began) != handshakeGrace || len(d.pending) != maxHandshakes {
+			t.Errorf("%d handshakes after %v", len(d.pending), time.Since(began))
 		}
 	})
 }

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Of two machines, the one with the lower number makes the links. But it does not know a machine
-// that has joined while it was down, and that machine may be the only one that could tell it. So
-// the machine with the higher number knocks while it has no link.
+// Of two nodes, the one with the lower number makes the links. But it does not know a node
+// that has joined while it was down, and that node may be the only one that could tell it. So
+// the node with the higher number knocks while it has no link.
 
-// keepKnocking asks a machine to make the links, as long as there are none.
+// keepKnocking asks a node to make the links, as long as there are none.
 func (m *Mesh) keepKnocking(p *peer) {
 	select {
 	case <-m.started:
@@ -30,29 +30,29 @@ func (m *Mesh) keepKnocking(p *peer) {
 func (m *Mesh) lacksLink(p *peer) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return p.links[forNodes] == nil && !p.avoided
+	return p.links[forRouting] == nil && !p.avoided
 }
 
-// knock greets a machine once. It does not report that the machine is down.
+// knock greets a node once. It does not report that the node is down.
 func (m *Mesh) knock(p *peer) {
 	h := hello{Request: json.RawMessage("{}"), For: p.ID, Knock: true}
-	if c, err := m.dial(p.ctx, m.addressOf(p), h, dialTime); err == nil {
-		release(c.r)
+	if c, err := m.dial(p.ctx, m.addressOf(p), h, dialTimeout); err == nil {
+		releaseReader(c.r)
 		_ = c.conn.Close()
 	}
 }
 
-// answerKnock begins to connect to a machine of this cluster that has knocked.
+// answerKnock begins to connect to a node of this cluster that has knocked.
 func (m *Mesh) answerKnock(h *hello) {
-	if m.o.Number == "" || h.Number != m.o.Number || h.Machine <= m.o.ID {
+	if m.opts.Number == "" || h.Number != m.opts.Number || h.ID <= m.opts.ID {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.peers[h.Machine] != nil || m.isUnlinked {
+	if m.peers[h.ID] != nil || m.isUnlinked {
 		return
 	}
-	p := m.addPeer(h.Machine)
+	p := m.addPeer(h.ID)
 	p.Address = h.Address
-	m.connect(p)
+	m.startDialling(p)
 }

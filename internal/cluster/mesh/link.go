@@ -13,60 +13,61 @@ import (
 	"time"
 )
 
-// link is one lasting connection to a machine.
+// link is one lasting connection to a node.
 type link struct {
 	conn net.Conn
-	node uint64 // It is the number of the process at the other end.
-	via  uint64 // the machine that relays it; 0: none
+	run  uint64 // It is the number of the process at the other end.
+	via  uint64 // the node that relays it; 0: none
 	// stall is how long the other node may stand still. A write waits at least that long.
 	stall time.Duration
 
 	mu     sync.Mutex // guards the rest
-	more   sync.Cond
+	wake   sync.Cond
 	queue  []byte // frames with their lengths
 	closed bool
 	due    bool // The queue must be written now, or else a sign of life.
-	// soon makes the queue due. It is nil before the first frame that may wait.
-	soon *time.Timer
+	// flushTimer makes the queue due. It is nil before the first frame that may wait.
+	flushTimer *time.Timer
 }
 
-// run uses a connection until it ends. It returns false if the connection has not become a link.
-func (m *Mesh) run(p *peer, kind int, c *call, via uint64) (linked bool) {
-	conn, r, node := c.conn, c.r, c.theirs.Node
-	defer m.hold(conn)()
-	l := &link{conn: conn, node: node, via: via, stall: m.o.Silence}
-	l.more.L = &l.mu
+// runLink uses a connection until it ends. It returns false if the connection has not become a
+// link.
+func (m *Mesh) runLink(p *peer, kind int, c *greetedConn, via uint64) (linked bool) {
+	conn, r, run := c.conn, c.r, c.theirs.Run
+	defer m.track(conn)()
+	l := &link{conn: conn, run: run, via: via, stall: m.opts.Silence}
+	l.wake.L = &l.mu
 	m.mu.Lock()
-	// During the handshake, the machine may have left, or got another link, or become too slow.
-	if p.ctx.Err() != nil || p.runsAsOther(node) || p.avoided && via == 0 {
+	// During the handshake, the node may have left, or got another link, or become too slow.
+	if p.ctx.Err() != nil || p.isLinkedToOtherRun(run) || p.avoided && via == 0 {
 		m.mu.Unlock()
 		return false
 	}
 	old := p.links[kind]
 	p.links[kind] = l
-	if kind == forNodes {
-		p.node = 0 // until Down of the old link, frames would go to the new one
+	if kind == forRouting {
+		p.run = 0 // until Down of the old link, frames would go to the new one
 	}
 	m.mu.Unlock()
 	if old != nil { // It is relayed, or its end is not noticed yet.
 		old.close()
 	}
 	switch kind {
-	case forNodes:
-		p.up.Lock()
-		defer p.up.Unlock()
+	case forRouting:
+		p.upLock.Lock()
+		defer p.upLock.Unlock()
 		m.mu.Lock()
-		p.node, p.dialled, p.unreachable = node, false, false
+		p.run, p.dialled, p.unreachable = run, false, false
 		m.mu.Unlock()
-		m.o.Handler.Up(node)
-		defer m.o.Handler.Down(node)
+		m.opts.Handler.Up(run)
+		defer m.opts.Handler.Down(run)
 	case forLogs:
-		defer m.o.Handler.Unreachable(p.ID)
+		defer m.opts.Handler.Unreachable(p.ID)
 	}
-	defer m.forget(p, kind, l)
-	m.tasks.Go(l.write)
-	if err := m.read(p, kind, conn, r, node); m.stop.Err() == nil && !errors.Is(err, io.EOF) {
-		m.o.Log.Debug(
+	defer m.removeLink(p, kind, l)
+	m.tasks.Go(l.writeLoop)
+	if err := m.readFrames(p, kind, conn, r, run); m.stop.Err() == nil && !errors.Is(err, io.EOF) {
+		m.opts.Log.Debug(
 			fmt.Sprintf("cluster: the connection to %s has ended: %v", m.addressOf(p), err),
 		)
 	}
@@ -74,26 +75,26 @@ func (m *Mesh) run(p *peer, kind int, c *call, via uint64) (linked bool) {
 	return true
 }
 
-func (m *Mesh) forget(p *peer, kind int, l *link) {
+func (m *Mesh) removeLink(p *peer, kind int, l *link) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if kind == forNodes && l.via == 0 {
-		m.loosen(p)
+	if kind == forRouting && l.via == 0 {
+		m.closeTiedLater(p)
 	}
 	if p.links[kind] == l {
 		p.links[kind] = nil
-		if kind == forNodes {
-			p.node = 0
+		if kind == forRouting {
+			p.run = 0
 		}
 	}
 }
 
-func (m *Mesh) read(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint64) error {
+func (m *Mesh) readFrames(p *peer, kind int, conn net.Conn, r *bufio.Reader, run uint64) error {
 	var head [4]byte
 	var frames [][]byte // that have come together
 	// The first frame may take a whole round trip. Otherwise a slow link would begin and end for
 	// ever, and nobody could measure it.
-	if err := conn.SetReadDeadline(time.Now().Add(max(dialTime, m.o.Silence))); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(max(dialTimeout, m.opts.Silence))); err != nil {
 		return err
 	}
 	if _, err := r.Peek(1); err != nil {
@@ -101,8 +102,8 @@ func (m *Mesh) read(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint
 	}
 	for {
 		if len(frames) > 0 && !hasFrame(r) {
-			if err := m.o.Handler.Receive(node, frames...); err != nil {
-				m.o.Log.Error(fmt.Sprintf("cluster: %s: %v", m.addressOf(p), err))
+			if err := m.opts.Handler.Receive(run, frames...); err != nil {
+				m.opts.Log.Error(fmt.Sprintf("cluster: %s: %v", m.addressOf(p), err))
 				return err
 			}
 			frames = slices.Delete(frames, 0, len(frames))
@@ -121,10 +122,10 @@ func (m *Mesh) read(p *peer, kind int, conn net.Conn, r *bufio.Reader, node uint
 		if err := m.readSlowly(conn, r, frame); err != nil {
 			return err
 		}
-		if kind == forNodes {
+		if kind == forRouting {
 			frames = append(frames, frame)
 		} else {
-			m.o.Handler.ReceiveLog(p.ID, frame)
+			m.opts.Handler.ReceiveLog(p.ID, frame)
 		}
 	}
 }
@@ -139,7 +140,7 @@ func hasFrame(r *bufio.Reader) bool {
 func (m *Mesh) readSlowly(conn net.Conn, r *bufio.Reader, frame []byte) error {
 	for len(frame) > 0 {
 		if r.Buffered() == 0 {
-			if err := conn.SetReadDeadline(time.Now().Add(m.o.Silence)); err != nil {
+			if err := conn.SetReadDeadline(time.Now().Add(m.opts.Silence)); err != nil {
 				return err
 			}
 		}
@@ -151,11 +152,11 @@ func (m *Mesh) readSlowly(conn net.Conn, r *bufio.Reader, frame []byte) error {
 	return nil
 }
 
-// shortly is how long a frame of SendSoon waits for another one.
-const shortly = 50 * time.Millisecond
+// coalesceDelay is how long a frame of SendSoon waits for another one.
+const coalesceDelay = 50 * time.Millisecond
 
-// put adds a frame to what is to be written, after a delay that is 0 or shortly.
-func (l *link) put(frame []byte, delay time.Duration) {
+// enqueue adds a frame to what is to be written, after a delay that is 0 or shortly.
+func (l *link) enqueue(frame []byte, delay time.Duration) {
 	if l == nil {
 		return
 	}
@@ -174,12 +175,12 @@ func (l *link) put(frame []byte, delay time.Duration) {
 	switch {
 	case delay == 0 || len(l.queue) > maxDelayed:
 		l.due = true
-		l.more.Signal()
+		l.wake.Signal()
 	case !isFirst:
-	case l.soon == nil:
-		l.soon = time.AfterFunc(delay, l.flush)
+	case l.flushTimer == nil:
+		l.flushTimer = time.AfterFunc(delay, l.flush)
 	default:
-		l.soon.Reset(delay)
+		l.flushTimer.Reset(delay)
 	}
 }
 
@@ -192,14 +193,14 @@ func (l *link) flush() {
 	defer l.mu.Unlock()
 	if len(l.queue) > 0 {
 		l.due = true
-		l.more.Signal()
+		l.wake.Signal()
 	}
 }
 
 func (l *link) close() {
 	l.mu.Lock()
 	l.closed = true
-	l.more.Signal()
+	l.wake.Signal()
 	l.mu.Unlock()
 	_ = l.conn.Close()
 }
@@ -210,20 +211,20 @@ func (l *link) isClosed() bool {
 	return l.closed
 }
 
-// write writes frames, and from time to time a sign of life.
-func (l *link) write() {
-	alive := time.AfterFunc(beat, func() {
+// writeLoop writes frames, and from time to time a sign of life.
+func (l *link) writeLoop() {
+	alive := time.AfterFunc(heartbeatInterval, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.due = true // a write may take longer than a beat
-		l.more.Signal()
+		l.wake.Signal()
 	})
 	defer alive.Stop()
 	var out []byte
 	for {
 		l.mu.Lock()
 		for !l.closed && !l.due {
-			l.more.Wait()
+			l.wake.Wait()
 		}
 		out, l.queue, l.due = l.queue, out[:0], false
 		closed := l.closed
@@ -234,7 +235,7 @@ func (l *link) write() {
 		if len(out) == 0 {
 			out = append(out, 0, 0, 0, 0)
 		}
-		alive.Reset(beat)
+		alive.Reset(heartbeatInterval)
 		if err := l.writeSlowly(out); err != nil {
 			l.close()
 			return
@@ -247,11 +248,11 @@ func (l *link) write() {
 
 // writeSlowly writes frames, which may take as long as something leaves.
 func (l *link) writeSlowly(out []byte) error {
-	const most = 256 << 10
+	const maxWrite = 256 << 10
 	for len(out) > 0 {
-		part := out[:min(len(out), most)]
+		part := out[:min(len(out), maxWrite)]
 		out = out[len(part):]
-		deadline := time.Now().Add(max(4*silence, l.stall))
+		deadline := time.Now().Add(max(4*defaultSilence, l.stall))
 		if err := l.conn.SetWriteDeadline(deadline); err != nil {
 			return err
 		}
@@ -263,55 +264,55 @@ func (l *link) writeSlowly(out []byte) error {
 }
 
 // Send sends a frame to a node. It does not wait. If there is no link, the frame is lost.
-func (m *Mesh) Send(node uint64, frame []byte) { m.linkTo(node).put(frame, 0) }
+func (m *Mesh) Send(run uint64, frame []byte) { m.linkTo(run).enqueue(frame, 0) }
 
 // SendSoon is Send for a frame that may wait shortly for the next one. They keep their order, and
 // share one write here and one read there.
-func (m *Mesh) SendSoon(node uint64, frame []byte) { m.linkTo(node).put(frame, shortly) }
+func (m *Mesh) SendSoon(run uint64, frame []byte) { m.linkTo(run).enqueue(frame, coalesceDelay) }
 
 // linkTo returns the link for the frames of a node, or nil.
-func (m *Mesh) linkTo(node uint64) (l *link) {
+func (m *Mesh) linkTo(run uint64) (l *link) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, p := range m.peers {
-		if p.node == node {
-			l = p.links[forNodes]
+		if p.run == run {
+			l = p.links[forRouting]
 		}
 	}
 	return l
 }
 
-// SendLog sends a frame of the logs to a machine. It does not wait.
-func (m *Mesh) SendLog(machine uint64, frame []byte) { m.sendLog(machine, forLogs, frame) }
+// SendLog sends a frame of the logs to a node. It does not wait.
+func (m *Mesh) SendLog(id uint64, frame []byte) { m.sendLog(id, forLogs, frame) }
 
 // SendUrgent is SendLog for a small frame, which may overtake the others.
-func (m *Mesh) SendUrgent(machine uint64, frame []byte) { m.sendLog(machine, forBeats, frame) }
+func (m *Mesh) SendUrgent(id uint64, frame []byte) { m.sendLog(id, forBeats, frame) }
 
-func (m *Mesh) sendLog(machine uint64, kind int, frame []byte) {
+func (m *Mesh) sendLog(id uint64, kind int, frame []byte) {
 	m.mu.Lock()
 	var l *link
-	// A machine must not stay the leader of groups while its entries or messages cannot pass.
-	if p := m.peers[machine]; p != nil && p.links[forLogs] != nil && p.links[forNodes] != nil {
+	// A node must not stay the leader of groups while its entries or messages cannot pass.
+	if p := m.peers[id]; p != nil && p.links[forLogs] != nil && p.links[forRouting] != nil {
 		l = cmp.Or(p.links[kind], p.links[forLogs])
 	}
 	m.mu.Unlock()
-	l.put(frame, 0)
+	l.enqueue(frame, 0)
 }
 
-// Linked reports whether there is a link to a machine.
-func (m *Mesh) Linked(machine uint64) bool {
+// Linked reports whether there is a link to a node.
+func (m *Mesh) Linked(id uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := m.peers[machine]
-	return p != nil && p.links[forNodes] != nil
+	p := m.peers[id]
+	return p != nil && p.links[forRouting] != nil
 }
 
-// Machine returns the machine at the other end of a node's link; 0: there is none.
-func (m *Mesh) Machine(node uint64) uint64 {
+// NodeOf returns the node at the other end of a node's link; 0: there is none.
+func (m *Mesh) NodeOf(run uint64) uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, p := range m.peers {
-		if p.node == node {
+		if p.run == run {
 			return id
 		}
 	}

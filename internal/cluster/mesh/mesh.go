@@ -1,13 +1,13 @@
-// Package mesh connects the machines of a cluster by TCP, with TLS and certificates on both sides.
+// Package mesh connects the nodes of a cluster by TCP, with TLS and certificates on both sides.
 // It knows nothing of what it carries.
 //
-// Each pair of machines has three lasting connections: for the frames of the nodes, for those of
+// Each pair of nodes has three lasting connections: for the frames of the routing, for those of
 // the logs, and for Raft's heartbeats and votes, which must not wait behind large messages. More
-// are made for what has an end: a shard that is copied, and a client that another machine serves.
-// Those end when the lasting ones stay away (tied.go). A third machine relays all of them if two
+// are made for what has an end: a shard that is copied, and a client that another node serves.
+// Those end when the lasting ones stay away (tied.go). A third node relays all of them if two
 // cannot reach each other (relay.go).
 //
-// Each greeting has the address of its sender. So any connection between two machines, in either
+// Each greeting has the address of its sender. So any connection between two nodes, in either
 // direction, tells both where the other one is now (address.go).
 package mesh
 
@@ -30,33 +30,33 @@ import (
 	"github.com/uniomq/unio/internal/lib/network"
 )
 
-// Peer is another machine.
+// Peer is another node.
 type Peer struct {
 	ID      uint64
 	Address string
 }
 
-// Handler gets what comes from other machines. The Mesh calls Up, then Receive for the frames in
+// Handler gets what comes from other nodes. The Mesh calls Up, then Receive for the frames in
 // their order, then Down.
 type Handler interface {
-	Up(node uint64)
-	Down(node uint64)
-	Receive(node uint64, frames ...[]byte) error
+	Up(run uint64)
+	Down(run uint64)
+	Receive(run uint64, frames ...[]byte) error
 	// ReceiveLog gets a frame of the logs, and Unreachable is called when the connection for them
 	// has ended.
-	ReceiveLog(machine uint64, frame []byte)
-	Unreachable(machine uint64)
+	ReceiveLog(id uint64, frame []byte)
+	Unreachable(id uint64)
 	// Serve answers a connection that Open has made. conn is closed when it returns.
 	Serve(request json.RawMessage, conn net.Conn)
 }
 
 // Options of a Mesh.
 type Options struct {
-	Cluster  string // its name; machines of other clusters are refused
-	Number   string // of the cluster; empty: the machine is in none yet
-	ID       uint64 // of this machine
-	Node     uint64 // another number after each start
-	Address  string // where the others reach this machine; empty: greetings do not have it
+	Cluster  string // its name; nodes of other clusters are refused
+	Number   string // of the cluster; empty: the node is in none yet
+	ID       uint64 // of this node; it stays the same across restarts
+	Run      uint64 // identifies this process: a node gets a new run number at each start
+	Address  string // where the others reach this node; empty: greetings do not have it
 	Listener net.Listener
 	Network  network.Network    // It opens the connections to other nodes.
 	TLS      func() *tls.Config // for a new connection, in both directions; nil: none
@@ -65,59 +65,59 @@ type Options struct {
 	Silence  time.Duration // replaces the constant silence for what is read, unless it is 0
 }
 
-// The times of a connection. A machine that is silent for longer than silence counts as gone.
+// The times of a connection. A node that is silent for longer than silence counts as gone.
 const (
-	beat       = 200 * time.Millisecond
-	silence    = 5 * beat
-	dialTime   = 3 * time.Second
-	firstRetry = 50 * time.Millisecond
-	lastRetry  = time.Second
+	heartbeatInterval = 200 * time.Millisecond
+	defaultSilence    = 5 * heartbeatInterval
+	dialTimeout       = 3 * time.Second
+	firstRetry        = 50 * time.Millisecond
+	lastRetry         = time.Second
 )
 
 // maxFrame is the largest frame, in bytes.
 const maxFrame = 512 << 20
 
-// maxQueued is how many bytes may wait for a machine. The next frame ends the connection, because
+// maxQueued is how many bytes may wait for a node. The next frame ends the connection, because
 // the other side does not keep up.
 const maxQueued = 256 << 20
 
-// Mesh is this machine's part of the network.
+// Mesh is this node's part of the network.
 type Mesh struct {
-	o     Options
-	stop  context.Context
-	end   context.CancelFunc
-	tasks sync.WaitGroup
-	door  *door
+	opts       Options
+	stop       context.Context
+	cancel     context.CancelFunc
+	tasks      sync.WaitGroup
+	handshakes *handshakeLimiter
 	// started is closed by Start. No link is made before that.
 	started chan struct{}
 
-	mu    sync.Mutex // guards the rest
-	level int        // see SetLevel
-	peers map[uint64]*peer
-	ups   map[uint64]*sync.Mutex // of all machines that there were
-	conns map[net.Conn]struct{}
-	said  map[string]time.Time // when the log has got a complaint for the last time
+	mu            sync.Mutex // guards the rest
+	level         int        // see SetLevel
+	peers         map[uint64]*peer
+	upLocks       map[uint64]*sync.Mutex // of all nodes that there were
+	conns         map[net.Conn]struct{}
+	refusalLogged map[string]time.Time // when the log has got a complaint for the last time
 
 	isUnlinked bool // See Unlink.
 }
 
 type peer struct {
 	Peer
-	// listed is the address that SetPeers has got last. Address differs from it if the machine has
-	// greeted with another one since then.
-	listed string
+	// listedAddress is the address that SetPeers has got last. Address differs from it if the node
+	// has greeted with another one since then.
+	listedAddress string
 	// dialled is set if Open has tried the node's address since its link began, and unreachable if
 	// the last try has not found it there.
 	dialled, unreachable bool
 	avoided              bool // See Avoid.
 	knocking             sync.Once
 
-	links [len(kinds)]*link // by kind; nil: there is none
-	dials int               // how many kinds of connections this machine makes to it
-	ctx   context.Context
-	quit  context.CancelFunc
-	up    *sync.Mutex // held from Up to Down, so that they alternate
-	node  uint64      // at the other end of the link; 0: there is none
+	links        [len(kinds)]*link // by kind; nil: there is none
+	dialledKinds int               // how many kinds of connections this node makes to it
+	ctx          context.Context
+	cancel       context.CancelFunc
+	upLock       *sync.Mutex // held from Up to Down, so that they alternate
+	run          uint64      // the run number at the other end of the link; 0: there is no link
 
 	tied   sync.Map // its keys are of the type *tied
 	breaks int      // how often the direct link has ended
@@ -125,7 +125,7 @@ type peer struct {
 
 // The kinds of lasting connections.
 const (
-	forNodes = iota
+	forRouting = iota
 	forLogs
 	forBeats
 )
@@ -134,13 +134,13 @@ var kinds = [...]string{"nodes", "logs", "beats"}
 
 // New returns a Mesh. Close ends it.
 func New(o Options) *Mesh {
-	o.Silence = cmp.Or(o.Silence, silence)
+	o.Silence = cmp.Or(o.Silence, defaultSilence)
 	m := &Mesh{
-		o: o, peers: make(map[uint64]*peer), ups: make(map[uint64]*sync.Mutex),
-		conns: make(map[net.Conn]struct{}), said: make(map[string]time.Time), door: newDoor(),
+		opts: o, peers: make(map[uint64]*peer), upLocks: make(map[uint64]*sync.Mutex),
+		conns: make(map[net.Conn]struct{}), refusalLogged: make(map[string]time.Time), handshakes: newHandshakeLimiter(),
 		started: make(chan struct{}),
 	}
-	m.stop, m.end = context.WithCancel(context.Background())
+	m.stop, m.cancel = context.WithCancel(context.Background())
 	return m
 }
 
@@ -152,8 +152,8 @@ func (m *Mesh) Start() {
 
 // Close ends all connections, and waits for the Handler.
 func (m *Mesh) Close() {
-	m.end()
-	_ = m.o.Listener.Close()
+	m.cancel()
+	_ = m.opts.Listener.Close()
 	m.mu.Lock()
 	for c := range m.conns {
 		_ = c.Close()
@@ -162,45 +162,45 @@ func (m *Mesh) Close() {
 	m.tasks.Wait()
 }
 
-// SetPeers says which other machines there are. The Mesh keeps connections to all of them.
+// SetPeers says which other nodes there are. The Mesh keeps connections to all of them.
 func (m *Mesh) SetPeers(all []Peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	there := make(map[uint64]bool)
+	listed := make(map[uint64]bool)
 	for _, to := range all {
-		if there[to.ID] = true; to.ID == m.o.ID {
+		if listed[to.ID] = true; to.ID == m.opts.ID {
 			continue
 		}
 		p := m.peers[to.ID]
 		if p == nil {
 			p = m.addPeer(to.ID)
 		}
-		if to.Address != p.listed {
-			p.Address, p.listed = to.Address, to.Address
+		if to.Address != p.listedAddress {
+			p.Address, p.listedAddress = to.Address, to.Address
 		}
-		m.connect(p)
+		m.startDialling(p)
 	}
 	for id, p := range m.peers {
-		if !there[id] {
-			p.leave()
+		if !listed[id] {
+			p.disconnect()
 			delete(m.peers, id)
 		}
 	}
 }
 
-// Unlink ends the links to all machines, and dials none again. Open still works.
+// Unlink ends the links to all nodes, and dials none again. Open still works.
 func (m *Mesh) Unlink() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.isUnlinked = true
 	for _, p := range m.peers {
-		p.leave()
+		p.disconnect()
 	}
 }
 
-// leave ends the connections to a machine.
-func (p *peer) leave() {
-	p.quit()
+// disconnect ends the connections to a node.
+func (p *peer) disconnect() {
+	p.cancel()
 	for _, l := range p.links {
 		if l != nil {
 			l.close()
@@ -208,56 +208,56 @@ func (p *peer) leave() {
 	}
 }
 
-// addPeer returns a new machine.
+// addPeer returns a new node.
 func (m *Mesh) addPeer(id uint64) *peer {
-	p := &peer{Peer: Peer{ID: id}, up: m.ups[id]}
-	if p.up == nil {
-		p.up = new(sync.Mutex)
-		m.ups[id] = p.up
+	p := &peer{Peer: Peer{ID: id}, upLock: m.upLocks[id]}
+	if p.upLock == nil {
+		p.upLock = new(sync.Mutex)
+		m.upLocks[id] = p.upLock
 	}
-	p.ctx, p.quit = context.WithCancel(m.stop)
+	p.ctx, p.cancel = context.WithCancel(m.stop)
 	m.peers[id] = p
 	return p
 }
 
-// connect begins to connect to a machine. Of two machines, the one with the lower number does so.
-func (m *Mesh) connect(p *peer) {
+// startDialling begins to connect to a node. Of two nodes, the one with the lower number does so.
+func (m *Mesh) startDialling(p *peer) {
 	if p.Address == "" {
 		return
 	}
-	if m.o.ID > p.ID {
+	if m.opts.ID > p.ID {
 		p.knocking.Do(func() { m.tasks.Go(func() { m.keepKnocking(p) }) })
 		return
 	}
-	for ; p.dials < forBeats || p.dials == forBeats && m.level >= clusterlevel.Beats; p.dials++ {
-		kind := p.dials
-		m.tasks.Go(func() { m.keep(p, kind) })
+	for ; p.dialledKinds < forBeats || p.dialledKinds == forBeats && m.level >= clusterlevel.Beats; p.dialledKinds++ {
+		kind := p.dialledKinds
+		m.tasks.Go(func() { m.keepLink(p, kind) })
 	}
 }
 
-// addressOf returns the address of a machine, which may change.
+// addressOf returns the address of a node, which may change.
 func (m *Mesh) addressOf(p *peer) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return p.Address
 }
 
-// keep keeps a connection to a machine. It tries a direct one even while a relayed one works.
-func (m *Mesh) keep(p *peer, kind int) {
+// keepLink keeps a connection to a node. It tries a direct one even while a relayed one works.
+func (m *Mesh) keepLink(p *peer, kind int) {
 	select {
 	case <-m.started:
 	case <-p.ctx.Done():
 	}
 	failures := 0
 	for p.ctx.Err() == nil {
-		address, patience := m.addressOf(p), dialTime
+		address, timeout := m.addressOf(p), dialTimeout
 		if m.relayFor(p) != nil {
-			patience = silence
+			timeout = defaultSilence
 		}
-		c, err := m.dialLink(p, address, kind, patience)
+		c, err := m.dialLink(p, address, kind, timeout)
 		if err == nil {
 			failures = 0
-			if m.run(p, kind, c, 0) {
+			if m.runLink(p, kind, c, 0) {
 				continue
 			}
 		}
@@ -267,9 +267,9 @@ func (m *Mesh) keep(p *peer, kind int) {
 		pause := backoff.Delay(firstRetry, lastRetry, failures)
 		switch {
 		case errors.Is(err, ErrOther), errors.Is(err, errWrongNode):
-			m.complain(address, err)
+			m.logRefusal(address, err)
 		case pause == lastRetry:
-			m.o.Log.Debug(fmt.Sprintf("cluster: %s: %v", address, err))
+			m.opts.Log.Debug(fmt.Sprintf("cluster: %s: %v", address, err))
 		}
 		clock.Sleep(p.ctx, pause)
 		failures++
@@ -277,80 +277,80 @@ func (m *Mesh) keep(p *peer, kind int) {
 }
 
 // dialLink makes the connection for a direct link.
-func (m *Mesh) dialLink(p *peer, address string, kind int, patience time.Duration) (*call, error) {
+func (m *Mesh) dialLink(p *peer, address string, kind int, timeout time.Duration) (*greetedConn, error) {
 	if m.Avoids(p.ID) {
 		return nil, errAvoided
 	}
-	return m.dial(p.ctx, address, hello{Kind: kinds[kind], For: p.ID}, patience)
+	return m.dial(p.ctx, address, hello{Kind: kinds[kind], For: p.ID}, timeout)
 }
 
-// Ask is Open for a machine that is not in the cluster yet. The options need no Listener and no
+// OpenAt is Open for a node that is not in the cluster yet. The options need no Listener and no
 // Handler.
-func Ask(ctx context.Context, o Options, id uint64, address string, request any) (net.Conn, error) {
+func OpenAt(ctx context.Context, o Options, id uint64, address string, request any) (net.Conn, error) {
 	data, err := json.Marshal(request)
 	if err != nil {
 		return nil, err
 	}
 	o.ID = id
-	c, err := (&Mesh{o: o}).dial(ctx, address, hello{Request: data}, dialTime)
+	c, err := (&Mesh{opts: o}).dial(ctx, address, hello{Request: data}, dialTimeout)
 	if err != nil {
 		return nil, err
 	}
 	return unbuffered(c.conn, c.r), nil
 }
 
-// dial connects to a machine, and says what for. TCP must connect within patience.
+// dial connects to a node, and says what for. TCP must connect within patience.
 func (m *Mesh) dial(
-	ctx context.Context, address string, h hello, patience time.Duration,
-) (*call, error) {
-	conn, err := m.o.Network.Dial(ctx, &net.Dialer{Timeout: patience}, "tcp", address)
+	ctx context.Context, address string, h hello, timeout time.Duration,
+) (*greetedConn, error) {
+	conn, err := m.opts.Network.Dial(ctx, &net.Dialer{Timeout: timeout}, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	return m.introduce(conn, h)
+	return m.exchangeHellos(conn, h)
 }
 
-// errStillJoining is the error for a link to a machine that is admitted, but has no node number
+// errStillJoining is the error for a link to a node that is admitted, but has no node number
 // yet. The Handler must never get the number 0, which stands for no node.
 var errStillJoining = errors.New("it has not finished joining")
 
-// ErrOther is the error if two machines are in clusters that only have the same name.
+// ErrOther is the error if two nodes are in clusters that only have the same name.
 var ErrOther = errors.New("it is in another cluster with the same name. If the cluster was " +
 	"recovered or restored in the meantime, stop the node that missed this, and rejoin it as a " +
 	"new one with 'unio cluster join --force'")
 
-// The log says once in complainEvery why a machine is refused, and speaks of no more than
-// maxComplaints machines in this time.
+// The log says once in refusalLogInterval why a node is refused, and speaks of no more than
+// maxLoggedRefusals nodes in this time.
 const (
-	complainEvery = time.Minute
-	maxComplaints = 100
+	refusalLogInterval = time.Minute
+	maxLoggedRefusals  = 100
 )
 
-// complain writes to the log why a machine is refused, or refuses this one.
-func (m *Mesh) complain(host string, err error) {
+// logRefusal writes to the log why a node is refused, or refuses this one.
+func (m *Mesh) logRefusal(host string, err error) {
 	now := time.Now()
 	m.mu.Lock()
-	maps.DeleteFunc(m.said, func(_ string, at time.Time) bool {
-		return now.Sub(at) > complainEvery
+	maps.DeleteFunc(m.refusalLogged, func(_ string, at time.Time) bool {
+		return now.Sub(at) > refusalLogInterval
 	})
-	_, quiet := m.said[host]
-	if quiet = quiet || len(m.said) == maxComplaints; !quiet {
-		m.said[host] = now
+	_, quiet := m.refusalLogged[host]
+	if quiet = quiet || len(m.refusalLogged) == maxLoggedRefusals; !quiet {
+		m.refusalLogged[host] = now
 	}
 	m.mu.Unlock()
 	switch {
 	case quiet:
 	case errors.Is(err, ErrOther):
-		m.o.Log.Error(fmt.Sprintf("cluster: %s: %v", host, err))
+		m.opts.Log.Error(fmt.Sprintf("cluster: %s: %v", host, err))
 	default:
-		m.o.Log.Warn(fmt.Sprintf("cluster: %s: %v", host, err))
+		m.opts.Log.Warn(fmt.Sprintf("cluster: %s: %v", host, err))
 	}
 }
 
-// accept takes connections from other machines.
+// accept takes connections from other nodes.
 func (m *Mesh) accept() {
 	for {
-		conn, err := m.o.Listener.Accept()
+		conn, err := m.opts.Listener.Accept()
 		if err != nil {
 			if m.stop.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
@@ -361,46 +361,46 @@ func (m *Mesh) accept() {
 			}
 			continue
 		}
-		m.door.enter(m.stop, conn)
-		m.tasks.Go(func() { m.greet(conn) })
+		m.handshakes.admit(m.stop, conn)
+		m.tasks.Go(func() { m.serveIncoming(conn) })
 	}
 }
 
-// greet finds out what a connection from another machine is for.
-func (m *Mesh) greet(plain net.Conn) {
-	defer m.hold(plain)()
+// serveIncoming finds out what a connection from another node is for.
+func (m *Mesh) serveIncoming(plain net.Conn) {
+	defer m.track(plain)()
 	conn := plain
-	if m.o.TLS != nil {
-		conn = tls.Server(conn, m.o.TLS())
+	if m.opts.TLS != nil {
+		conn = tls.Server(conn, m.opts.TLS())
 	}
-	_ = conn.SetDeadline(time.Now().Add(dialTime))
-	r := reader(conn)
-	h, err := m.hear(r)
+	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
+	r := pooledReader(conn)
+	h, err := m.readHello(r)
 	if err == nil {
 		err = cmp.Or(m.checkCopy(&h), m.checkRecipient(&h), m.checkAvoided(&h))
 	}
 	if err != nil {
-		defer m.door.leave(plain)
+		defer m.handshakes.finish(plain)
 		if !errors.Is(err, errAvoided) {
-			m.complain(hostOf(conn), fmt.Errorf("refused: %w", err))
+			m.logRefusal(hostOf(conn), fmt.Errorf("refused: %w", err))
 		}
-		_ = m.say(conn, hello{Error: err.Error()})
+		_ = m.writeHello(conn, hello{Error: err.Error()})
 		return
 	}
-	m.door.leave(plain)
-	defer m.door.pass(plain)()
+	m.handshakes.finish(plain)
+	defer m.handshakes.trust(plain)()
 	m.learnAddress(&h)
 	if h.Knock {
 		m.answerKnock(&h)
 	}
 	if h.Kind == "" || h.Via != 0 {
-		defer m.hold(m.tie(cmp.Or(h.Via, h.Machine), plain))()
+		defer m.track(m.tie(cmp.Or(h.Via, h.ID), plain))()
 	}
 	if h.To != 0 {
 		m.relay(conn, r, h.To)
 		return
 	}
-	if m.welcome(conn) != nil {
+	if m.acceptHello(conn) != nil {
 		return
 	}
 	for kind, name := range kinds {
@@ -408,20 +408,20 @@ func (m *Mesh) greet(plain net.Conn) {
 			continue
 		}
 		m.mu.Lock()
-		p := m.peers[h.Machine]
+		p := m.peers[h.ID]
 		if p == nil { // it knows of us earlier than we of it
-			p = m.addPeer(h.Machine)
+			p = m.addPeer(h.ID)
 		}
 		m.mu.Unlock()
-		m.run(p, kind, &call{conn, r, h}, h.Via)
+		m.runLink(p, kind, &greetedConn{conn, r, h}, h.Via)
 		return
 	}
-	m.o.Handler.Serve(h.Request, unbuffered(conn, r))
+	m.opts.Handler.Serve(h.Request, unbuffered(conn, r))
 }
 
-// hold makes Close close a connection. The caller must call the result when it does not use the
+// track makes Close close a connection. The caller must call the result when it does not use the
 // connection any more.
-func (m *Mesh) hold(conn net.Conn) func() {
+func (m *Mesh) track(conn net.Conn) func() {
 	m.mu.Lock()
 	m.conns[conn] = struct{}{}
 	m.mu.Unlock()
@@ -436,33 +436,33 @@ func (m *Mesh) hold(conn net.Conn) func() {
 	}
 }
 
-// Open makes a connection to a machine for something that ends. The machine's Handler gets the
+// Open makes a connection to a node for something that ends. The node's Handler gets the
 // request.
-func (m *Mesh) Open(ctx context.Context, machine uint64, request any) (net.Conn, error) {
+func (m *Mesh) Open(ctx context.Context, id uint64, request any) (net.Conn, error) {
 	data, err := json.Marshal(request)
 	if err != nil {
 		return nil, err
 	}
-	relay := m.Via(machine)
+	relay := m.Via(id)
 	m.mu.Lock()
-	p, via := m.peers[machine], m.peers[relay]
+	p, via := m.peers[id], m.peers[relay]
 	m.mu.Unlock()
 	if p == nil || m.addressOf(p) == "" {
-		return nil, fmt.Errorf("node %d is unknown", machine)
+		return nil, fmt.Errorf("node %d is unknown", id)
 	}
 	if via != nil {
-		c, err := m.dialVia(ctx, via, machine, hello{Request: data})
+		c, err := m.dialVia(ctx, via, id, hello{Request: data})
 		if err != nil {
 			return nil, err
 		}
 		return unbuffered(c.conn, c.r), nil
 	}
-	c, err := m.dial(ctx, m.addressOf(p), hello{Request: data, For: machine}, dialTime)
+	c, err := m.dial(ctx, m.addressOf(p), hello{Request: data, For: id}, dialTimeout)
 	if ctx.Err() == nil {
 		m.noteReachability(p, err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return m.tie(machine, unbuffered(c.conn, c.r)), nil
+	return m.tie(id, unbuffered(c.conn, c.r)), nil
 }

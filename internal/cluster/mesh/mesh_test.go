@@ -14,7 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
-// witness is the Handler and the log of one machine.
+// witness is the Handler and the log of one node.
 type witness struct {
 	up, said chan string
 }
@@ -37,7 +37,7 @@ func (w *witness) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// start starts a machine of the cluster with a number.
+// start starts a node of the cluster with a number.
 func start(t *testing.T, id uint64, number string) (*Mesh, *witness) {
 	t.Helper()
 	l := testenv.Listen(t)
@@ -51,7 +51,7 @@ func startAnnouncing(
 	t.Helper()
 	w := &witness{make(chan string, 100), make(chan string, 100)}
 	m := New(Options{
-		Cluster: "home", Number: number, ID: id, Node: id, Listener: l, Handler: w,
+		Cluster: "home", Number: number, ID: id, Run: id, Listener: l, Handler: w,
 		Log: slog.New(slog.NewTextHandler(w, nil)), Address: announced,
 	})
 	m.Start()
@@ -59,7 +59,7 @@ func startAnnouncing(
 	return m, w
 }
 
-func TestAMachineOfAnEarlierClusterIsRefused(t *testing.T) {
+func TestANodeOfAnEarlierClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	now, there := start(t, 2, "new")
 	for _, c := range []struct {
@@ -68,8 +68,8 @@ func TestAMachineOfAnEarlierClusterIsRefused(t *testing.T) {
 		log    string
 	}{{1, "old", "in another cluster with the same name"}, {3, "new", ""}} {
 		m, w := start(t, c.id, c.number)
-		m.SetPeers([]Peer{{2, now.o.Listener.Addr().String()}})
-		now.SetPeers([]Peer{{c.id, m.o.Listener.Addr().String()}})
+		m.SetPeers([]Peer{{2, now.opts.Listener.Addr().String()}})
+		now.SetPeers([]Peer{{c.id, m.opts.Listener.Addr().String()}})
 		if c.log == "" {
 			testenv.Receive(t, there.up)
 			testenv.Receive(t, w.up)
@@ -87,12 +87,12 @@ func TestAMachineOfAnEarlierClusterIsRefused(t *testing.T) {
 	}
 }
 
-// A client of another machine has a connection for as long as it is there. While it is idle, no
+// A client of another node has a connection for as long as it is there. While it is idle, no
 // buffer waits for it.
 func TestAnIdleConnectionHoldsNoBuffer(t *testing.T) { // not in parallel: it measures memory
 	there, _ := start(t, 2, "1")
 	here, _ := start(t, 1, "1")
-	here.SetPeers([]Peer{{2, there.o.Listener.Addr().String()}})
+	here.SetPeers([]Peer{{2, there.opts.Listener.Addr().String()}})
 	const count = 200
 	before := inUse()
 	for range count {
@@ -122,7 +122,7 @@ func inUse() int {
 	return int(m.HeapAlloc)
 }
 
-func TestAnUnlinkedMachineCanOnlyAsk(t *testing.T) {
+func TestAnUnlinkedNodeCanOnlyAsk(t *testing.T) {
 	t.Parallel()
 	a, _ := start(t, 1, "1")
 	b, _ := start(t, 2, "1")
@@ -134,7 +134,7 @@ func TestAnUnlinkedMachineCanOnlyAsk(t *testing.T) {
 }
 
 // Such a link would bring subscriptions, and no message could be sent to them.
-func TestAMachineThatIsRemovedDuringItsHandshakeGetsNoLink(t *testing.T) {
+func TestANodeThatIsRemovedDuringItsHandshakeGetsNoLink(t *testing.T) {
 	t.Parallel()
 	a, w := start(t, 1, "1")
 	paused := testenv.Listen(t)
@@ -148,7 +148,7 @@ func TestAMachineThatIsRemovedDuringItsHandshakeGetsNoLink(t *testing.T) {
 	}
 	a.SetPeers(nil)
 	for _, conn := range dialled {
-		_ = New(Options{Cluster: "home", ID: 2, Node: 2}).welcome(conn) // it may be closed
+		_ = New(Options{Cluster: "home", ID: 2, Run: 2}).acceptHello(conn) // it may be closed
 		_, _ = io.Copy(io.Discard, conn)
 		_ = conn.Close()
 	}
@@ -157,8 +157,8 @@ func TestAMachineThatIsRemovedDuringItsHandshakeGetsNoLink(t *testing.T) {
 	}
 }
 
-// The members learn of a new machine before it has a node number.
-func TestAMachineThatIsStillJoiningGetsNoLink(t *testing.T) {
+// The members learn of a new node before it has a node number.
+func TestANodeThatIsStillJoiningGetsNoLink(t *testing.T) {
 	t.Parallel()
 	member, memberWitness := start(t, 1, "1")
 	l := testenv.Listen(t)
@@ -186,7 +186,7 @@ func TestAWrongAddressReplacesNoLink(t *testing.T) {
 	t.Parallel()
 	first, firstWitness := start(t, 1, "1")
 	second, secondWitness := start(t, 2, "1")
-	peers := []Peer{{1, first.o.Address}, {2, second.o.Address}, {3, second.o.Address}}
+	peers := []Peer{{1, first.opts.Address}, {2, second.opts.Address}, {3, second.opts.Address}}
 	first.SetPeers(peers)
 	second.SetPeers(peers)
 	testenv.Receive(t, firstWitness.up)
@@ -208,7 +208,7 @@ func TestALinkedNodeThatIsNotAtItsAddressIsUnreachable(t *testing.T) {
 	t.Parallel()
 	first, _ := start(t, 1, "1")
 	second, witness := start(t, 2, "1")
-	first.SetPeers([]Peer{{2, second.o.Address}})
+	first.SetPeers([]Peer{{2, second.opts.Address}})
 	testenv.Receive(t, witness.up)
 	// The greeting of a later connection would correct the wrong address.
 	testenv.Until(t, "all connections are there", func() bool {
@@ -219,13 +219,13 @@ func TestALinkedNodeThatIsNotAtItsAddressIsUnreachable(t *testing.T) {
 	if !second.Unproven(1) {
 		t.Error("the address counts as proven before anybody has dialled it")
 	}
-	for _, address := range []string{second.o.Address, first.o.Address} {
+	for _, address := range []string{second.opts.Address, first.opts.Address} {
 		second.SetPeers([]Peer{{1, address}})
 		conn, err := second.Open(t.Context(), 1, "client")
 		if err == nil {
 			_ = conn.Close()
 		}
-		want := address != first.o.Address
+		want := address != first.opts.Address
 		if second.Unreachable(1) != want || second.Unproven(1) != want {
 			t.Errorf("at %s, unreachable is not %t: %v", address, want, err)
 		}

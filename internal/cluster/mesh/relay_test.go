@@ -10,14 +10,14 @@ import (
 	"github.com/uniomq/unio/internal/testkit/testenv"
 )
 
-func address(m *Mesh) string { return m.o.Listener.Addr().String() }
+func address(m *Mesh) string { return m.opts.Listener.Addr().String() }
 
 // open makes a connection as for a client.
-func open(t *testing.T, m *Mesh, machine uint64) net.Conn {
+func open(t *testing.T, m *Mesh, id uint64) net.Conn {
 	t.Helper()
 	var conn net.Conn
 	testenv.Eventually(t, func() (err error) { // the link may be changing
-		if conn, err = m.Open(t.Context(), machine, "client"); err == nil {
+		if conn, err = m.Open(t.Context(), id, "client"); err == nil {
 			_, err = io.ReadFull(conn, make([]byte, 1))
 		}
 		return err
@@ -26,7 +26,7 @@ func open(t *testing.T, m *Mesh, machine uint64) net.Conn {
 	return conn
 }
 
-func TestAThirdMachineRelaysABrokenLink(t *testing.T) {
+func TestAThirdNodeRelaysABrokenLink(t *testing.T) {
 	t.Parallel()
 	// These two have wrong addresses of each other, which their greetings must not correct.
 	a, _ := startAnnouncing(t, 1, "1", testenv.Listen(t), "")
@@ -50,17 +50,17 @@ func TestAThirdMachineRelaysABrokenLink(t *testing.T) {
 	testenv.Until(t, "a direct link", func() bool { return a.Linked(2) && a.Via(2) == 0 })
 }
 
-func TestAConnectionEndsWithTheLinkToItsMachine(t *testing.T) {
+func TestAConnectionEndsWithTheLinkToItsNode(t *testing.T) {
 	t.Parallel()
 	a, w := start(t, 1, "1")
 	b, _ := start(t, 2, "1")
 	a.SetPeers([]Peer{{2, address(b)}})
 	testenv.Receive(t, w.up)
 	conn := open(t, a, 2)
-	_ = b.o.Listener.Close()
+	_ = b.opts.Listener.Close()
 	b.mu.Lock()
-	b.peers[1].tied.Clear() // like a machine without power, it closes nothing
-	b.peers[1].leave()
+	b.peers[1].tied.Clear() // like a node without power, it closes nothing
+	b.peers[1].disconnect()
 	b.mu.Unlock()
 	ended := make(chan string)
 	go func() {

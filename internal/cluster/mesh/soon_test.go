@@ -11,8 +11,8 @@ func TestAFrameThatMayWaitLeavesWithTheNextOneOrShortlyAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
 		l := &link{conn: ours}
-		l.more.L = &l.mu
-		go l.write()
+		l.wake.L = &l.mu
+		go l.writeLoop()
 		defer l.close()
 		expect := func(want string, after time.Duration) {
 			t.Helper()
@@ -23,11 +23,11 @@ func TestAFrameThatMayWaitLeavesWithTheNextOneOrShortlyAfter(t *testing.T) {
 				t.Fatalf("read %q after %v (%v), want %q after %v", got, waited, err, want, after)
 			}
 		}
-		l.put([]byte("a"), shortly)
+		l.enqueue([]byte("a"), coalesceDelay)
 		synctest.Wait()
-		l.put([]byte("b"), 0)
+		l.enqueue([]byte("b"), 0)
 		expect("\x00\x00\x00\x01a\x00\x00\x00\x01b", 0)
-		l.put([]byte("c"), shortly)
-		expect("\x00\x00\x00\x01c", shortly)
+		l.enqueue([]byte("c"), coalesceDelay)
+		expect("\x00\x00\x00\x01c", coalesceDelay)
 	})
 }

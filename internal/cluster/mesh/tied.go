@@ -5,23 +5,23 @@ import (
 	"time"
 )
 
-// Only links have signs of life. The other connections of a machine that loses its power would stay
+// Only links have signs of life. The other connections of a node that loses its power would stay
 // open for minutes. So they are tied to its link, and end if that stays away.
 
-// linger is how long a tied connection outlives the direct link to its machine.
-const linger = 3 * silence / 2
+// linger is how long a tied connection outlives the direct link to its node.
+const linger = 3 * defaultSilence / 2
 
-// tied is a connection that ends with the link to a machine.
+// tied is a connection that ends with the link to a node.
 type tied struct {
 	net.Conn
 	p *peer
 }
 
-// tie ties a connection to the link to a machine, if the machine is known.
-func (m *Mesh) tie(machine uint64, conn net.Conn) net.Conn {
+// tie ties a connection to the link to a node, if the node is known.
+func (m *Mesh) tie(id uint64, conn net.Conn) net.Conn {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := m.peers[machine]
+	p := m.peers[id]
 	if p == nil {
 		return conn
 	}
@@ -35,15 +35,15 @@ func (t *tied) Close() error {
 	return t.Conn.Close()
 }
 
-// loosen ends what is tied to a machine, unless its direct link comes back in time. The lock is
-// held.
-func (m *Mesh) loosen(p *peer) {
+// closeTiedLater ends what is tied to a node, unless its direct link comes back in time. The lock
+// is held.
+func (m *Mesh) closeTiedLater(p *peer) {
 	p.breaks++
 	breaks := p.breaks
 	time.AfterFunc(linger, func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if p.direct() || p.breaks != breaks {
+		if p.hasDirectLink() || p.breaks != breaks {
 			return
 		}
 		for t := range p.tied.Range {

@@ -27,16 +27,16 @@ func TestAnUrgentFrameOvertakesEntries(t *testing.T) {
 	there, w := start(t, 2, "1")
 	log := &slowLog{w, t, make(chan struct{}, 1)}
 	there.mu.Lock() // which a connection takes before it calls the Handler
-	there.o.Handler = log
+	there.opts.Handler = log
 	there.mu.Unlock()
 	here, _ := start(t, 1, "1")
-	here.SetPeers([]Peer{{2, there.o.Listener.Addr().String()}})
+	here.SetPeers([]Peer{{2, there.opts.Listener.Addr().String()}})
 	here.SetLevel(clusterlevel.Beats)
 	testenv.Until(t, "all connections are there", func() bool {
 		here.mu.Lock()
 		defer here.mu.Unlock()
 		links := here.peers[2].links
-		return links[forNodes] != nil && links[forLogs] != nil && links[forBeats] != nil
+		return links[forRouting] != nil && links[forLogs] != nil && links[forBeats] != nil
 	})
 	here.SendLog(2, []byte("entries"))
 	here.SendUrgent(2, []byte{1})

@@ -74,7 +74,7 @@ func TestManyStreamsArriveWholeBesideAStalledOne(t *testing.T) {
 			})
 			all.Go(func() {
 				defer to.Close()
-				_ = to.SetDeadline(time.Now().Add(beat / 2))
+				_ = to.SetDeadline(time.Now().Add(heartbeatInterval / 2))
 				if got, err := io.ReadAll(to); err != nil || !bytes.Equal(got, want) {
 					t.Errorf("stream %d differs: %d of %d bytes, %v", i, len(got), len(want), err)
 				}
@@ -93,9 +93,9 @@ func TestEachEventResumesAParkedReader(t *testing.T) {
 		nil:                    func(_, far *Stream) { far.Offer([]byte{1}) },
 		io.EOF:                 func(_, far *Stream) { _ = far.Close() },
 		net.ErrClosed:          func(near, _ *Stream) { _ = near.Close() },
-		ErrBroken:              func(_, far *Stream) { _ = far.s.conn.Close() },
+		ErrBroken:              func(_, far *Stream) { _ = far.session.conn.Close() },
 		ErrSentAway:            func(_, far *Stream) { far.SendAway() },
-		ErrStopped:             func(_, far *Stream) { far.s.Stop(context.Background()) },
+		ErrStopped:             func(_, far *Stream) { far.session.Stop(context.Background()) },
 		os.ErrDeadlineExceeded: func(near, _ *Stream) { _ = near.SetDeadline(time.Unix(1, 0)) },
 	} {
 		withPair(t, func(t *testing.T, p *pair) {
@@ -104,7 +104,7 @@ func TestEachEventResumesAParkedReader(t *testing.T) {
 			if !near.Park(func() { close(resumed) }) {
 				t.Fatal("an idle stream is not parked")
 			}
-			time.Sleep(2 * silence)
+			time.Sleep(2 * readTimeout)
 			event(near, far)
 			testenv.Receive(t, resumed)
 			if _, err := near.Read(make([]byte, 1)); !errors.Is(err, want) {
@@ -170,12 +170,12 @@ func TestTheFramesKeepTheirFormat(t *testing.T) {
 	_ = st.receive(make([]byte, window))
 	_, _ = st.Read(make([]byte, window))
 	_ = st.Close()
-	s.control(frameBeat, 0, 0)
+	s.sendControl(frameBeat, 0, 0)
 	level3 := fmt.Sprintf("%q", s.queue)
 	st, _ = s.Open(nil)
 	s.queue = nil
 	st.SendAway()
-	s.control(frameStop, 0, 0)
+	s.sendControl(frameStop, 0, 0)
 	golden.Level(t, "streams", []string{level3, fmt.Sprintf("%q", s.queue)})
 }
 

@@ -44,8 +44,8 @@ const (
 
 // The mesh notices a lost node sooner. These times end a connection that fails alone.
 const (
-	beat    = time.Second
-	silence = 10 * time.Second
+	heartbeatInterval = time.Second
+	readTimeout       = 10 * time.Second
 )
 
 // ErrBroken is the error of streams whose Session has ended.
@@ -63,14 +63,14 @@ type Session struct {
 	// before Run, and must not wait.
 	Explain func(error) error
 
-	conn       net.Conn
-	more, room chan struct{} // have a value after the queue has grown, and was taken
-	turn       chan struct{} // has a value while a writer waits for room
-	ended      chan struct{}
+	conn            net.Conn
+	queued, drained chan struct{} // have a value after the queue has grown, and was taken
+	turn            chan struct{} // has a value while a writer waits for room
+	ended           chan struct{}
 
 	mu      sync.Mutex         // guards the rest; it is taken after that of a stream
 	streams map[uint64]*Stream // nil: the session has ended
-	last    uint64
+	lastID  uint64
 	queue   []byte
 }
 
@@ -79,7 +79,7 @@ func New(conn net.Conn) *Session {
 	return &Session{
 		Explain: func(err error) error { return err },
 		conn:    conn, streams: make(map[uint64]*Stream), ended: make(chan struct{}),
-		more: make(chan struct{}, 1), room: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		queued: make(chan struct{}, 1), drained: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 	}
 }
 
@@ -87,8 +87,8 @@ func New(conn net.Conn) *Session {
 // side opens, and must not wait. It is nil on the side that opens them.
 func (s *Session) Run(accept func(request []byte, st *Stream)) error {
 	var writer sync.WaitGroup
-	writer.Go(s.write)
-	err := s.read(accept)
+	writer.Go(s.writeLoop)
+	err := s.readLoop(accept)
 	s.mu.Lock()
 	all := s.streams
 	s.streams, s.queue = nil, nil
@@ -110,7 +110,7 @@ func (s *Session) Run(accept func(request []byte, st *Stream)) error {
 // Stop ends all streams, with ErrStopped at the other side. It waits until that side has closed the
 // connection, or ctx has ended.
 func (s *Session) Stop(ctx context.Context) {
-	s.control(frameStop, 0, 0)
+	s.sendControl(frameStop, 0, 0)
 	select {
 	case <-s.ended:
 	case <-ctx.Done():
@@ -127,23 +127,23 @@ func (s *Session) Open(request []byte) (*Stream, error) {
 	if s.streams == nil {
 		return nil, ErrBroken
 	}
-	st := s.add(s.last + 1)
-	s.put(frameOpen, st.id, len(request), request)
+	st := s.addStream(s.lastID + 1)
+	s.enqueue(frameOpen, st.id, len(request), request)
 	return st, nil
 }
 
-// add and put need the lock.
-func (s *Session) add(id uint64) *Stream {
-	s.last, s.streams[id] = id, &Stream{s: s, id: id, credit: window}
+// addStream and put need the lock.
+func (s *Session) addStream(id uint64) *Stream {
+	s.lastID, s.streams[id] = id, &Stream{session: s, id: id, credit: window}
 	return s.streams[id]
 }
 
-func (s *Session) put(kind byte, id uint64, size int, p []byte) {
+func (s *Session) enqueue(kind byte, id uint64, size int, p []byte) {
 	if s.streams == nil {
 		return
 	}
 	if len(s.queue) == 0 {
-		signal(s.more)
+		signal(s.queued)
 	}
 	head := binary.AppendUvarint(binary.AppendUvarint(append(s.queue, kind), id), uint64(size))
 	s.queue = append(head, p...)
@@ -156,37 +156,37 @@ func signal(c chan struct{}) {
 	}
 }
 
-// control sends a frame without data.
-func (s *Session) control(kind byte, id uint64, size int) {
+// sendControl sends a frame without data.
+func (s *Session) sendControl(kind byte, id uint64, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.put(kind, id, size, nil)
+	s.enqueue(kind, id, size, nil)
 	if kind == frameClose || kind == frameSendAway {
 		delete(s.streams, id)
 	}
 }
 
-// send reports whether there was room for data. first says that the caller has the turn.
-func (s *Session) send(id uint64, p []byte, first bool) bool {
+// trySend reports whether there was room for data. first says that the caller has the turn.
+func (s *Session) trySend(id uint64, p []byte, hasTurn bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	fits := len(s.queue) < maxQueued && (first || len(s.turn) == 0) ||
+	fits := len(s.queue) < maxQueued && (hasTurn || len(s.turn) == 0) ||
 		len(p) <= smallWrite && len(s.queue) < maxQueuedSmall
 	if fits {
-		s.put(frameData, id, len(p), p)
+		s.enqueue(frameData, id, len(p), p)
 	}
 	return fits
 }
 
-func (s *Session) write() {
-	alive := time.NewTicker(beat)
+func (s *Session) writeLoop() {
+	alive := time.NewTicker(heartbeatInterval)
 	defer alive.Stop()
 	var out []byte
 	for {
 		select {
-		case <-s.more:
+		case <-s.queued:
 		case <-alive.C:
-			s.control(frameBeat, 0, 0)
+			s.sendControl(frameBeat, 0, 0)
 			continue
 		case <-s.ended:
 			return
@@ -194,7 +194,7 @@ func (s *Session) write() {
 		s.mu.Lock()
 		out, s.queue = s.queue, out[:0]
 		s.mu.Unlock()
-		signal(s.room)
+		signal(s.drained)
 		if _, err := s.conn.Write(out); err != nil {
 			return // the reader takes what has arrived, and then fails too
 		}
@@ -204,23 +204,23 @@ func (s *Session) write() {
 	}
 }
 
-// patient fails a read after silence.
-type patient struct{ net.Conn }
+// timeoutConn fails a read after silence.
+type timeoutConn struct{ net.Conn }
 
-func (c patient) Read(p []byte) (int, error) {
-	_ = c.SetReadDeadline(time.Now().Add(silence)) // if it is closed, Read says so
+func (c timeoutConn) Read(p []byte) (int, error) {
+	_ = c.SetReadDeadline(time.Now().Add(readTimeout)) // if it is closed, Read says so
 	return c.Conn.Read(p)
 }
 
-func (s *Session) read(accept func([]byte, *Stream)) error {
-	r := bufio.NewReaderSize(patient{s.conn}, window)
+func (s *Session) readLoop(accept func([]byte, *Stream)) error {
+	r := bufio.NewReaderSize(timeoutConn{s.conn}, window)
 	for {
 		kind, id, size, err := readHead(r)
 		if err != nil {
 			return err
 		}
 		s.mu.Lock()
-		st, last := s.streams[id], s.last
+		st, last := s.streams[id], s.lastID
 		s.mu.Unlock()
 		switch {
 		case kind == frameOpen && accept != nil && id > last && size <= maxRequest:
@@ -229,7 +229,7 @@ func (s *Session) read(accept func([]byte, *Stream)) error {
 				return err
 			}
 			s.mu.Lock()
-			st = s.add(id)
+			st = s.addStream(id)
 			s.mu.Unlock()
 			accept(request, st)
 		case kind == frameData && size <= window:

@@ -15,12 +15,12 @@ import (
 // After the other side has ended, writes are discarded without an error. So the reader always gets
 // the last packets, such as DISCONNECT, and then reports the end.
 type Stream struct {
-	s  *Session
-	id uint64
+	session *Session
+	id      uint64
 
 	mu          sync.Mutex // guards the rest
 	in          []byte
-	owed        int   // bytes that were read, and not credited yet
+	uncredited  int   // bytes that were read, and not credited yet
 	credit      int   // bytes that may be sent
 	err         error // of Read, after in
 	closed      bool
@@ -34,25 +34,25 @@ type waiter struct {
 	changed  chan struct{} // nil: nobody waits
 }
 
-func (w *waiter) late() bool { return !w.deadline.IsZero() && time.Until(w.deadline) <= 0 }
+func (w *waiter) isPastDeadline() bool { return !w.deadline.IsZero() && time.Until(w.deadline) <= 0 }
 
 // wait releases the lock until the deadline, a change, a value in from or room in to, which may be
 // nil. It reports whether it has sent to the last one.
-func (st *Stream) wait(w *waiter, from, to chan struct{}) (sent bool) {
-	var late <-chan time.Time
+func (st *Stream) wait(w *waiter, receiveFrom, sendTo chan struct{}) (sent bool) {
+	var timeout <-chan time.Time
 	if !w.deadline.IsZero() {
 		t := time.NewTimer(time.Until(w.deadline))
 		defer t.Stop()
-		late = t.C
+		timeout = t.C
 	}
 	changed := make(chan struct{}, 1)
 	w.changed = changed
 	st.mu.Unlock()
 	select {
 	case <-changed:
-	case <-late:
-	case <-from:
-	case to <- struct{}{}:
+	case <-timeout:
+	case <-receiveFrom:
+	case sendTo <- struct{}{}:
 		sent = true
 	}
 	st.mu.Lock()
@@ -84,9 +84,9 @@ func (st *Stream) Park(resume func()) bool {
 func (st *Stream) Read(p []byte) (int, error) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	for ; !st.read.late(); st.wait(&st.read, nil, nil) {
+	for ; !st.read.isPastDeadline(); st.wait(&st.read, nil, nil) {
 		if len(st.in) > 0 {
-			return st.take(p), nil
+			return st.takeInput(p), nil
 		}
 		if st.err != nil {
 			return 0, st.err
@@ -95,14 +95,14 @@ func (st *Stream) Read(p []byte) (int, error) {
 	return 0, os.ErrDeadlineExceeded
 }
 
-func (st *Stream) take(p []byte) int {
+func (st *Stream) takeInput(p []byte) int {
 	n := copy(p, st.in)
 	if st.in = st.in[n:]; len(st.in) == 0 {
 		st.in = nil
 	}
-	if st.owed += n; st.owed >= window/4 {
-		st.s.control(frameCredit, st.id, st.owed)
-		st.owed = 0
+	if st.uncredited += n; st.uncredited >= window/4 {
+		st.session.sendControl(frameCredit, st.id, st.uncredited)
+		st.uncredited = 0
 	}
 	return n
 }
@@ -114,14 +114,14 @@ func (st *Stream) Offer(p []byte) int {
 	return st.offer(p, false)
 }
 
-func (st *Stream) offer(p []byte, first bool) int {
+func (st *Stream) offer(p []byte, hasTurn bool) int {
 	n := min(len(p), st.credit)
 	switch {
 	case st.closed:
 		return 0
 	case st.err != nil:
 		return len(p)
-	case n == 0 || !st.s.send(st.id, p[:n], first):
+	case n == 0 || !st.session.trySend(st.id, p[:n], hasTurn):
 		return 0
 	}
 	st.credit -= n
@@ -132,27 +132,27 @@ func (st *Stream) offer(p []byte, first bool) int {
 func (st *Stream) Write(p []byte) (n int, _ error) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	first := false
-	yield := func() {
-		if first {
-			<-st.s.turn
-			first = false
+	hasTurn := false
+	releaseTurn := func() {
+		if hasTurn {
+			<-st.session.turn
+			hasTurn = false
 		}
 	}
-	defer yield()
-	for !st.write.late() {
-		switch n += st.offer(p[n:], first); {
+	defer releaseTurn()
+	for !st.write.isPastDeadline() {
+		switch n += st.offer(p[n:], hasTurn); {
 		case st.closed:
 			return n, net.ErrClosed
 		case n == len(p):
 			return n, nil
 		case st.credit == 0:
-			yield()
+			releaseTurn()
 			st.wait(&st.write, nil, nil)
-		case first:
-			st.wait(&st.write, st.s.room, nil)
+		case hasTurn:
+			st.wait(&st.write, st.session.drained, nil)
 		default:
-			first = st.wait(&st.write, nil, st.s.turn)
+			hasTurn = st.wait(&st.write, nil, st.session.turn)
 		}
 	}
 	return n, os.ErrDeadlineExceeded
@@ -161,7 +161,7 @@ func (st *Stream) Write(p []byte) (n int, _ error) {
 func (st *Stream) receive(p []byte) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if len(st.in)+st.owed+len(p) > window {
+	if len(st.in)+st.uncredited+len(p) > window {
 		return fmt.Errorf("stream %d has exceeded its credit", st.id)
 	}
 	if st.err == nil {
@@ -203,7 +203,7 @@ func (st *Stream) closeWith(frame byte) {
 	defer st.mu.Unlock()
 	if !st.closed {
 		st.closed, st.in, st.err = true, nil, net.ErrClosed
-		st.s.control(frame, st.id, 0)
+		st.session.sendControl(frame, st.id, 0)
 		st.wakeReader()
 		signal(st.write.changed)
 	}
@@ -233,7 +233,7 @@ func (st *Stream) SetWriteDeadline(t time.Time) error {
 }
 
 // LocalAddr implements net.Conn.
-func (st *Stream) LocalAddr() net.Addr { return st.s.conn.LocalAddr() }
+func (st *Stream) LocalAddr() net.Addr { return st.session.conn.LocalAddr() }
 
 // RemoteAddr implements net.Conn.
-func (st *Stream) RemoteAddr() net.Addr { return st.s.conn.RemoteAddr() }
+func (st *Stream) RemoteAddr() net.Addr { return st.session.conn.RemoteAddr() }

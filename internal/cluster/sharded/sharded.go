@@ -25,8 +25,8 @@ import (
 var ErrUnavailable = fmt.Errorf("the store cannot answer now: %w", mqtt.ServerUnavailable)
 
 const (
-	batch     = 256 // keys in one request
-	retryTime = 50 * time.Millisecond
+	batchSize     = 256 // keys in one request
+	retryInterval = 50 * time.Millisecond
 )
 
 // Values are the tables of all nodes.
@@ -38,21 +38,21 @@ type Values struct {
 	change *Request[write, bool]
 	scan   *fanout.Request[span, page]
 
-	turns [store.Shards]chan struct{} // for conditional writes
+	writeLocks [store.Shards]chan struct{} // for conditional writes
 
 	mu    sync.Mutex               // It guards slots.
 	slots map[string]chan struct{} // They bound the open requests to each node.
 }
 
 // New returns the Values of a broker.
-func New(b *broker.Broker, m *fanout.Nodes) *Values {
-	v := &Values{broker: b, nodes: m}
-	for i := range v.turns {
-		v.turns[i] = make(chan struct{}, 1)
+func New(b *broker.Broker, nodes *fanout.Nodes) *Values {
+	v := &Values{broker: b, nodes: nodes}
+	for i := range v.writeLocks {
+		v.writeLocks[i] = make(chan struct{}, 1)
 	}
 	v.get = Add(v, "values-get", func(r read) string { return r.Key }, v.getHere)
 	v.change = Add(v, "values-write", func(w write) string { return w.Key }, v.writeHere)
-	v.scan = fanout.AddInternal(m, "values-scan", v.scanHere)
+	v.scan = fanout.AddInternal(nodes, "values-scan", v.scanHere)
 	return v
 }
 
@@ -78,9 +78,9 @@ func Complete(sets ...store.ShardSet) bool {
 
 // A Request is a function that the owner of a shard answers, about several items at once.
 type Request[I, O any] struct {
-	v   *Values
-	q   *fanout.Request[[]I, []O]
-	key func(I) string
+	values  *Values
+	request *fanout.Request[[]I, []O]
+	key     func(I) string
 }
 
 // Add adds a Request. key returns the key whose shard an item belongs to. answer returns one
@@ -88,7 +88,7 @@ type Request[I, O any] struct {
 func Add[I, O any](
 	v *Values, name string, key func(I) string, answer func(context.Context, []I) ([]O, error),
 ) *Request[I, O] {
-	return &Request[I, O]{v: v, key: key, q: fanout.AddInternal(v.nodes, name,
+	return &Request[I, O]{values: v, key: key, request: fanout.AddInternal(v.nodes, name,
 		func(ctx context.Context, items []I) ([]O, error) {
 			owned := v.Owned()
 			for _, item := range items {
@@ -103,10 +103,10 @@ func Add[I, O any](
 // Send returns the results for the items, in their order.
 func (q *Request[I, O]) Send(ctx context.Context, items ...I) ([]O, error) {
 	out, first := make([]O, len(items)), 0
-	for part := range slices.Chunk(items, batch) {
+	for part := range slices.Chunk(items, batchSize) {
 		results, done := out[first:], make([]bool, len(part))
 		first += len(part)
-		if err := q.v.retry(ctx, func(ctx context.Context) error {
+		if err := q.values.retry(ctx, func(ctx context.Context) error {
 			return q.sendToOwners(ctx, part, results, done)
 		}); err != nil {
 			return nil, err
@@ -120,23 +120,23 @@ func (q *Request[I, O]) sendToOwners(ctx context.Context, items []I, out []O, do
 	byNode := make(map[string][]int)
 	for i, item := range items {
 		if !done[i] {
-			node := q.v.nodes.Home(q.key(item))
+			node := q.values.nodes.Home(q.key(item))
 			byNode[node] = append(byNode[node], i)
 		}
 	}
 	var failed error
-	for node, places := range byNode {
-		some := make([]I, len(places))
-		for i, place := range places {
-			some[i] = items[place]
+	for node, indexes := range byNode {
+		some := make([]I, len(indexes))
+		for i, index := range indexes {
+			some[i] = items[index]
 		}
 		results, err := q.sendToNode(ctx, node, some)
 		if err != nil {
 			failed = err
 			continue
 		}
-		for i, place := range places {
-			out[place], done[place] = results[i], true
+		for i, index := range indexes {
+			out[index], done[index] = results[i], true
 		}
 	}
 	return failed
@@ -156,14 +156,14 @@ func (v *Values) slotsOf(node string) chan struct{} {
 
 // sendToNode sends items that had one owner, node, a moment ago.
 func (q *Request[I, O]) sendToNode(ctx context.Context, node string, items []I) ([]O, error) {
-	if node != q.v.nodes.Here() {
-		leave, err := Enter(ctx, q.v.slotsOf(node))
+	if node != q.values.nodes.Here() {
+		release, err := Enter(ctx, q.values.slotsOf(node))
 		if err != nil {
 			return nil, err
 		}
-		defer leave()
+		defer release()
 	}
-	results, err := q.q.SendToOwner(ctx, q.key(items[0]), items)
+	results, err := q.request.SendToOwner(ctx, q.key(items[0]), items)
 	if err == nil && len(results) != len(items) {
 		return nil, fanout.ErrNoOwner
 	}
@@ -179,7 +179,7 @@ func (v *Values) retry(ctx context.Context, try func(context.Context) error) err
 		if err == nil {
 			return nil
 		}
-		if _, version := v.broker.Shards(); version == 0 || !clock.Sleep(ctx, retryTime) {
+		if _, version := v.broker.Shards(); version == 0 || !clock.Sleep(ctx, retryInterval) {
 			// not wrapped: a timeout would be blamed on the client that is logging in
 			return fmt.Errorf("%s: %w", err.Error(), ErrUnavailable)
 		}
@@ -187,10 +187,10 @@ func (v *Values) retry(ctx context.Context, try func(context.Context) error) err
 }
 
 // Enter waits for a place in a channel that is used as a semaphore.
-func Enter(ctx context.Context, places chan struct{}) (leave func(), _ error) {
+func Enter(ctx context.Context, semaphore chan struct{}) (release func(), _ error) {
 	select {
-	case places <- struct{}{}:
-		return func() { <-places }, nil
+	case semaphore <- struct{}{}:
+		return func() { <-semaphore }, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

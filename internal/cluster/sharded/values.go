@@ -69,16 +69,16 @@ func (v *Values) Digests(ctx context.Context, table string, keys []string) ([]Di
 }
 
 func getAll[T any](
-	ctx context.Context, v *Values, like read, keys []string, of func(found) T,
+	ctx context.Context, v *Values, template read, keys []string, extract func(found) T,
 ) ([]T, error) {
 	reads := make([]read, len(keys))
 	for i, key := range keys {
-		reads[i], reads[i].Key = like, key
+		reads[i], reads[i].Key = template, key
 	}
 	answers, err := v.get.Send(ctx, reads...)
 	all := make([]T, len(answers))
 	for i, f := range answers {
-		all[i] = of(f)
+		all[i] = extract(f)
 	}
 	return all, err
 }
@@ -94,18 +94,18 @@ func (v *Values) writeHere(ctx context.Context, writes []write) ([]bool, error) 
 		return nil, err
 	}
 	if w := writes[0]; w.If != 0 {
-		leave, err := Enter(ctx, v.turns[store.ShardOf(w.Key)])
+		release, err := Enter(ctx, v.writeLocks[store.ShardOf(w.Key)])
 		if err != nil {
 			return nil, err
 		}
-		defer leave()
-		now, err := state.Value{Store: v.broker.Store, Table: w.Table, Key: w.Key}.Load()
+		defer release()
+		current, err := state.Value{Store: v.broker.Store, Table: w.Table, Key: w.Key}.Load()
 		switch {
 		case err != nil:
 			return nil, err
-		case DigestOf(now) != w.If && !bytes.Equal(now, w.Data): // equal: this is a retry
+		case DigestOf(current) != w.If && !bytes.Equal(current, w.Data): // equal: this is a retry
 			return []bool{false}, nil
-		case len(now) == 0 && len(w.Data) > 0 && !v.broker.HasRoom():
+		case len(current) == 0 && len(w.Data) > 0 && !v.broker.HasRoom():
 			return nil, errors.New("the disk is full, or memory is short")
 		}
 	}
@@ -223,13 +223,13 @@ func (scan Scanner) Each(
 	ctx context.Context, r store.Range, fn func([]store.Value) (skipTo string, _ error),
 ) error {
 	for {
-		some, err := scan(ctx, r, batch)
+		some, err := scan(ctx, r, batchSize)
 		if err != nil || len(some) == 0 {
 			return err
 		}
 		last, n := some[len(some)-1].Key, len(some)
 		skipTo, err := fn(some)
-		if err != nil || n < batch {
+		if err != nil || n < batchSize {
 			return err
 		}
 		r.After = max(last, skipTo)
