@@ -152,7 +152,7 @@ func (p *Part) letIn(m replica.Member) error {
 	}
 	all := p.replica.Members()
 	m.Grows = replica.Grows(all)
-	if p.Level() < clusterlevel.Reports {
+	if !p.members.supports(clusterlevel.Reports) {
 		m.Replicas = 0 // see announce
 	}
 	for _, old := range all {

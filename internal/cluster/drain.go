@@ -12,7 +12,7 @@ import (
 func (p *Part) follow(all []replica.Member) {
 	p.drainMu.Lock()
 	defer p.drainMu.Unlock()
-	me := replica.Member{Leaving: p.isRemoved(all)}
+	me := replica.Member{Leaving: p.members.isRemoved(all)}
 	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.identity.NodeID })
 	if i >= 0 && !me.Leaving {
 		me = all[i]
@@ -42,7 +42,7 @@ func (p *Part) finishDrain(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	if p.handlers.Drained != nil && !p.isRemoved(p.Members()) {
+	if p.handlers.Drained != nil && !p.members.isRemoved(p.Members()) {
 		if err := p.handlers.Drained(ctx); err != nil && ctx.Err() == nil {
 			p.log.Error("cluster: other nodes do not list the offline clients of this one: " + err.Error())
 		}

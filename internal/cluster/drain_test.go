@@ -17,7 +17,7 @@ func TestARemovedNodeStaysDrained(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := New(slog.New(slog.DiscardHandler), b, Handlers{})
-		p.identity = &identity{NodeID: 1}
+		p.identity, p.members.self = &identity{NodeID: 1}, 1
 		for _, step := range []struct {
 			members []replica.Member
 			drained bool

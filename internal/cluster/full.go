@@ -153,7 +153,7 @@ func (p *Part) tellFull() {
 	for last := (time.Time{}); p.stop.Err() == nil; {
 		ids := p.full.here()
 		due := !slices.Equal(ids, told) || time.Since(last) >= fullRepeat
-		if len(ids) > 0 && due && p.Level() >= clusterlevel.FullMailboxes {
+		if len(ids) > 0 && due && p.members.supports(clusterlevel.FullMailboxes) {
 			told, last = ids, time.Now()
 			p.sendFull(ids)
 		}
@@ -174,7 +174,7 @@ func (p *Part) sendFull(ids []string) {
 	ctx, cancel := context.WithTimeout(p.stop, fullRepeat) // a node may be away
 	defer cancel()
 	var sent sync.WaitGroup
-	for _, m := range p.otherNodes() {
+	for _, m := range p.members.others() {
 		sent.Go(func() {
 			if conn, err := p.mesh.Open(ctx, m.ID, request{Full: ids}); err == nil {
 				_ = conn.Close() // there is no answer

@@ -79,7 +79,7 @@ func (p *Part) serveSubscriber(s *subscriber, conn net.Conn) {
 // some.
 func (p *Part) AwaitArrivals(ctx context.Context, id string) error {
 	shard := store.ShardOf(id)
-	others := slices.DeleteFunc(p.linkedMembers(), func(m uint64) bool { return m == p.identity.NodeID })
+	others := slices.DeleteFunc(p.members.idsWhere(p.mesh.Linked), func(m uint64) bool { return m == p.identity.NodeID })
 	type answer struct {
 		outboxes store.ShardSet
 		err      error

@@ -44,23 +44,8 @@ func (p *Part) Health() (h Health, ok bool) {
 }
 
 // relayed returns the nodes that this one reaches only by way of a third one.
-func (p *Part) relayed() (ids []uint64) {
-	for _, m := range p.Members() {
-		if p.mesh.Via(m.ID) != 0 {
-			ids = append(ids, m.ID)
-		}
-	}
-	return ids
-}
-
-// unreachable returns the linked nodes that this one does not find at their addresses.
-func (p *Part) unreachable() (ids []uint64) {
-	for _, m := range p.Members() {
-		if p.mesh.Unreachable(m.ID) {
-			ids = append(ids, m.ID)
-		}
-	}
-	return ids
+func (p *Part) relayed() []uint64 {
+	return p.members.idsWhere(func(id uint64) bool { return p.mesh.Via(id) != 0 })
 }
 
 const isUnreachable = "has a link, but cannot be reached at its address, so other nodes cannot " +

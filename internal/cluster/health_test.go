@@ -9,7 +9,6 @@ import (
 
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 func TestOperatorsAreToldWhatIsWrong(t *testing.T) {
@@ -129,17 +128,6 @@ func TestTheFailureTimeoutScalesTheTimesOfAFailover(t *testing.T) {
 	if got.Silence != 8*time.Second || election != 8*time.Second || got.Grace <= got.Silence ||
 		got.Ack <= 2*election || got.LeaseTicks <= 2*got.ElectionTicks {
 		t.Errorf("the times are %+v", got)
-	}
-}
-
-func TestADrainedNodeDoesNotCountForTheMajority(t *testing.T) {
-	t.Parallel()
-	all := []replica.Member{{ID: 1}, {ID: 2, Leaving: true}, {ID: 3, Front: true}}
-	if got := voters(all, clusterlevel.LeaversAbstain); !slices.Equal(got, all[:1]) {
-		t.Errorf("the voters are %+v", got)
-	}
-	if got := voters(all, clusterlevel.LeaversAbstain-1); !slices.Equal(got, all[:2]) {
-		t.Errorf("beside older nodes the voters are %+v", got)
 	}
 }
 

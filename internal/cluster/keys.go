@@ -18,7 +18,7 @@ import (
 // ShareKeys calls TakeKeys on all other nodes, and returns their answers; nil for one that gives
 // none. The keys of flow_key_file go this way, so that they are in no log. It needs level 2.
 func (p *Part) ShareKeys(ctx context.Context, keys []string) [][]string {
-	others := p.otherNodes()
+	others := p.members.others()
 	answers := make([][]string, len(others))
 	var wg sync.WaitGroup
 	for i, m := range others {
@@ -71,12 +71,12 @@ func (p *Part) keepKeysEqual() {
 // syncKeys exchanges keys with each linked member whose link is new, or that has not been offered
 // the keys that this node has now. It updates offered. The next call retries what has failed.
 func (p *Part) syncKeys(ctx context.Context, offered offeredKeys) {
-	if p.Level() < clusterlevel.Reports {
+	if !p.members.supports(clusterlevel.Reports) {
 		return
 	}
 	maps.DeleteFunc(offered, func(id uint64, _ []string) bool { return !p.linked(id) })
 	keys := p.storedKeys()
-	due := slices.DeleteFunc(p.otherNodes(), func(m replica.Member) bool {
+	due := slices.DeleteFunc(p.members.others(), func(m replica.Member) bool {
 		last, exchanged := offered[m.ID]
 		return !p.linked(m.ID) || exchanged && slices.Equal(last, keys)
 	})

@@ -13,57 +13,20 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
-// Members returns the nodes that the cluster has, as this one knows them.
-func (p *Part) Members() []replica.Member {
-	if all := p.members.Load(); all != nil {
-		return *all
-	}
-	return nil
-}
-
-// displayName returns the address of a node, by which operators can tell it from the others.
-func (p *Part) nameOf(id uint64) string {
-	all := p.Members()
-	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == id })
-	if i < 0 {
-		return "another node"
-	}
-	return all[i].Address
-}
+// Members returns the nodes of the cluster, as this one knows them. It is nil without a cluster.
+func (p *Part) Members() []replica.Member { return p.members.all() }
 
 // Level returns the level of the format that all nodes know: see wire.Newest. It is 0 without a
 // cluster, and before the members are known.
-func (p *Part) Level() (level int) {
-	for i, m := range p.Members() {
-		if i == 0 || m.Level < level {
-			level = m.Level
-		}
-	}
-	return level
-}
+func (p *Part) Level() int { return p.members.level() }
 
-// Upgraded returns files.ErrOlder while a node would ignore those.
+// Upgraded returns files.ErrOlder while a node has a release that would ignore what the API
+// creates, such as bridges, users and tenants.
 func (p *Part) Upgraded() error {
-	if len(p.Members()) > 0 && p.Level() < clusterlevel.Console {
+	if len(p.Members()) > 0 && !p.members.supports(clusterlevel.Console) {
 		return files.ErrOlder
 	}
 	return nil
-}
-
-// otherNodes returns all members but this one.
-func (p *Part) otherNodes() []replica.Member {
-	return slices.DeleteFunc(slices.Clone(p.Members()),
-		func(m replica.Member) bool { return m.ID == p.identity.NodeID })
-}
-
-// isRemoved reports whether this node is no member any more. all may be outdated, or empty.
-func (p *Part) isRemoved(all []replica.Member) bool {
-	select {
-	case <-p.removed:
-		return true
-	default:
-		return len(all) > 0 && !hasMember(all, p.identity.NodeID)
-	}
 }
 
 // ownMember describes this node, which has a number already, but perhaps no cluster yet.
@@ -86,10 +49,10 @@ func (p *Part) keepOwnMemberCurrent() {
 		if i >= 0 { // otherwise the node has not got the members yet
 			now := p.ownMember(p.identity.NodeID)
 			now.Leaving, now.Over, now.Grows = all[i].Leaving, all[i].Over, all[i].Grows
-			if p.Level() < clusterlevel.Reports {
+			if !p.members.supports(clusterlevel.Reports) {
 				now.Replicas = 0 // an earlier release would place the groups without it
 			}
-			if p.Level() < clusterlevel.Zones {
+			if !p.members.supports(clusterlevel.Zones) {
 				now.Zone = ""
 			}
 			if now != all[i] {
@@ -112,7 +75,7 @@ func (p *Part) membersChanged(all []replica.Member) {
 	for i, m := range all {
 		peers[i] = mesh.Peer{ID: m.ID, Address: m.Address}
 	}
-	if before := p.members.Swap(&all); before != nil && hasNewMember(all, *before) {
+	if p.members.replace(all) {
 		p.router.MemberAdded()
 	}
 	p.mesh.SetLevel(p.Level())
@@ -128,20 +91,4 @@ func (p *Part) membersChanged(all []replica.Member) {
 	})
 	p.router.SetMembers(len(all))
 	p.follow(all)
-}
-
-// voters returns the members that count for a majority.
-func voters(all []replica.Member, level int) []replica.Member {
-	return slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool {
-		return m.Front || m.Leaving && level >= clusterlevel.LeaversAbstain
-	})
-}
-
-// hasNewMember reports whether a list has a member that an earlier one lacks.
-func hasNewMember(all, before []replica.Member) bool {
-	return slices.ContainsFunc(all, func(m replica.Member) bool { return !hasMember(before, m.ID) })
-}
-
-func hasMember(all []replica.Member, id uint64) bool {
-	return slices.ContainsFunc(all, func(m replica.Member) bool { return m.ID == id })
 }

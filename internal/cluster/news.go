@@ -52,7 +52,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 		f := fact{text: m.Address + " is back"}
 		if via := p.mesh.Via(m.ID); via != 0 {
 			f = fact{"relayed", slog.LevelWarn, fmt.Sprintf("the link to %s is broken, and %s "+
-				"relays it", m.Address, p.nameOf(via))}
+				"relays it", m.Address, p.members.addressOf(via))}
 		} else if p.mesh.Unreachable(m.ID) {
 			f = fact{"unreachable", slog.LevelError, m.Address + " " + isUnreachable}
 		} else if !p.linked(m.ID) {
@@ -73,7 +73,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 		facts["option"] = fact{fmt.Sprint(own, inForce), slog.LevelWarn, fmt.Sprintf(
 			"cluster_replicas is %d here, but another node's %d applies", own, inForce)}
 	}
-	if zone, _ := p.zone.Load().(string); zone != "" && p.Level() < clusterlevel.Zones {
+	if zone, _ := p.zone.Load().(string); zone != "" && !p.members.supports(clusterlevel.Zones) {
 		facts["zone"] = fact{zone, slog.LevelWarn, "cluster_zone has no effect until all nodes " +
 			"are upgraded"}
 	}

@@ -67,7 +67,7 @@ func (p *Part) Nodes(ctx context.Context) []Node {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Request)
 	defer cancel()
 	members := p.replica.Members()
-	if p.isRemoved(members) {
+	if p.members.isRemoved(members) {
 		members = slices.DeleteFunc(members,
 			func(m replica.Member) bool { return m.ID == p.identity.NodeID })
 	}
@@ -85,17 +85,9 @@ func (p *Part) Nodes(ctx context.Context) []Node {
 	return all
 }
 
-// Home returns the name of the node that has the stored session of a client id, as in Peers. It
-// is empty if no node has the session, and without a cluster.
-func (p *Part) Home(id string) string {
-	all := p.Members()
-	home := p.ownerOf(id)
-	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == home })
-	if i < 0 {
-		return ""
-	}
-	return displayName(&all[i], all)
-}
+// Home returns the name of the node that has the stored session of a client id, as in Peers. It is
+// empty if no node has the session, and without a cluster.
+func (p *Part) Home(id string) string { return p.members.nameOf(p.ownerOf(id)) }
 
 // ownerOf returns the node that has the stored session of a client id; 0: there is none.
 func (p *Part) ownerOf(id string) uint64 {
@@ -182,7 +174,7 @@ func (p *Part) ownStatus() *About {
 	state, _ := p.State()
 	return &About{
 		Self: p.identity.NodeID, State: state, CriticalZones: p.replica.CriticalZones(),
-		Unreachable: p.unreachable(), Linked: p.linkedMembers(), Slow: p.slowLinks(),
+		Unreachable: p.members.idsWhere(p.mesh.Unreachable), Linked: p.members.idsWhere(p.mesh.Linked), Slow: p.slowLinks(),
 		ClockError: p.router.Pulse().ClockError(),
 		Leads:      p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
 		Proxied: p.broker.Proxied(), HandsOver: p.broker.Draining() && !p.hasHandedOver.Load(),

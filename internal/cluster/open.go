@@ -87,6 +87,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 			return err
 		}
 	}
+	p.members.self = p.identity.NodeID
 	ro := replica.Options{
 		ID: p.identity.NodeID, Dir: logsFolder(p.cfg), FS: p.FS, Log: p.log,
 		Send:       func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },

@@ -59,7 +59,7 @@ type Part struct {
 	replicas     atomic.Int32  // cluster_replicas
 	copying      *rate.Limiter // of the bytes of shards that this node fetches
 	copySlots    chan struct{}
-	members      atomic.Pointer[[]replica.Member]
+	members      *memberList
 	full         *fullness
 	trunks       sync.Map     // a *trunk for each way
 	zone         atomic.Value // It holds cluster_zone as a string.
@@ -71,7 +71,6 @@ type Part struct {
 	copyCheck    copyCheck
 	outside      atomic.Pointer[string] // why the node is in no cluster yet
 
-	removed chan struct{}      // closed when another node has said so
 	drainMu sync.Mutex         // guards undrain
 	undrain context.CancelFunc // ends Broker.Drain; nil: the node is not drained
 	// hasHandedOver says that Handlers.Drained has returned.
@@ -108,8 +107,8 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p := &Part{log: log, broker: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
 	p.Timeouts = DefaultTimeouts
 	p.copying, p.copySlots = rate.NewLimiter(rate.Inf, copyBurst), newCopySlots()
-	p.full, p.removed = newFullness(), make(chan struct{})
-	p.Files.NameOf, p.Files.Level = p.nameOf, p.Level
+	p.full, p.members = newFullness(), newMemberList()
+	p.Files.NameOf, p.Files.Level = p.members.addressOf, p.Level
 	p.stop, p.cancel = context.WithCancel(context.Background())
 	p.healthy, p.abort = context.WithCancelCause(p.stop)
 	return p

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/uniomq/unio/internal/cluster/peer"
-	"github.com/uniomq/unio/internal/cluster/replica"
 )
 
 // Peers returns the nodes of the cluster in the order of their names, this one included. It is
@@ -30,20 +29,4 @@ func (p *Part) Peers() []peer.Peer {
 // Ask connects to another node, whose Part gives the connection to its Answer.
 func (p *Part) Ask(ctx context.Context, id uint64) (net.Conn, error) {
 	return p.mesh.Open(ctx, id, request{Operator: true})
-}
-
-// displayName returns the name of a node. If others have the same, because they are processes of
-// one computer, it has the port, or else it is the address.
-func displayName(m *replica.Member, all []replica.Member) string {
-	_, port, _ := net.SplitHostPort(m.Address)
-	name := m.Name
-	for i := range all {
-		if o := &all[i]; o.ID != m.ID && o.Name == m.Name {
-			name = net.JoinHostPort(m.Name, port)
-			if _, otherPort, _ := net.SplitHostPort(o.Address); otherPort == port {
-				return m.Address
-			}
-		}
-	}
-	return name
 }

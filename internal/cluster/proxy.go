@@ -36,7 +36,7 @@ type trunk struct {
 // Forward implements routing.Mesh.
 func (p *Part) Forward(ctx context.Context, run uint64, f *broker.Forwarded) (net.Conn, error) {
 	id := p.mesh.NodeOf(run)
-	if p.Level() < clusterlevel.Multiplexing {
+	if !p.members.supports(clusterlevel.Multiplexing) {
 		if err := resources.Spare(); err != nil {
 			return nil, err
 		}
@@ -80,7 +80,7 @@ func (s *proxiedStream) SendAway() {
 
 // stopTrunks ends the proxied connections, and tells the owners of their sessions why.
 func (p *Part) stopTrunks(ctx context.Context) {
-	if p.Level() < clusterlevel.OrderlyEnds {
+	if !p.members.supports(clusterlevel.OrderlyEnds) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
@@ -155,7 +155,7 @@ func (p *Part) explainEnd(entry uint64, err error) error {
 			mqtt.UseAnotherServer)
 	case errors.Is(err, mux.ErrStopped):
 		return fmt.Errorf("%s was shut down: %w", reason.Proxy(name), mqtt.ServerShuttingDown)
-	case p.Level() >= clusterlevel.OrderlyEnds:
+	case p.members.supports(clusterlevel.OrderlyEnds):
 		return reason.ProxyLostError{Node: name}
 	}
 	return err

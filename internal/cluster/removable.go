@@ -60,13 +60,3 @@ func checkRemovable(m *replica.Member, all []Node, level int) error {
 	}
 	return nil
 }
-
-// linkedMembers returns About.Linked.
-func (p *Part) linkedMembers() (ids []uint64) {
-	for _, m := range p.Members() {
-		if p.mesh.Linked(m.ID) {
-			ids = append(ids, m.ID)
-		}
-	}
-	return ids
-}

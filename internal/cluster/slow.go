@@ -100,7 +100,7 @@ func (s *slowNodes) check(now time.Time) {
 		if now.Sub(sp.first) >= period && p.mesh.Via(id) == 0 && !p.mesh.Avoids(id) &&
 			s.canDoWithout(id) {
 			p.log.Warn(fmt.Sprintf("cluster: the round trip to %s stays above %v, so this node "+
-				"ends its direct link", p.nameOf(id), p.Timeouts.Silence))
+				"ends its direct link", p.members.addressOf(id), p.Timeouts.Silence))
 			p.mesh.Avoid(id)
 			p.wg.Go(func() { s.awaitRecovery(id) })
 		}
@@ -145,7 +145,7 @@ func (s *slowNodes) answersQuickly(id uint64) bool {
 	ctx, cancel := context.WithTimeout(p.stop, limit)
 	defer cancel()
 	began := time.Now()
-	return p.mesh.ExchangeAddresses(ctx, p.nameOf(id)) == nil && time.Since(began) < limit
+	return p.mesh.ExchangeAddresses(ctx, p.members.addressOf(id)) == nil && time.Since(began) < limit
 }
 
 // slowNodeRoundTrip returns the longest round trip to a member if it is slow for most of the other

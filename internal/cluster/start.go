@@ -72,7 +72,7 @@ func (p *Part) Start() error {
 			case <-p.stop.Done():
 			}
 		})
-	case <-p.removed:
+	case <-p.members.removed:
 	case <-p.healthy.Done():
 	}
 	if p.stop.Err() != nil {

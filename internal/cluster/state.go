@@ -49,7 +49,7 @@ var (
 // change only when the broker acts on it, so a node that is not ready refuses clients already.
 func (p *Part) State() (State, error) {
 	enforced := p.enforced.Load()
-	if enforced != nil && !p.isRemoved(p.Members()) { // A removal drains the broker at once.
+	if enforced != nil && !p.members.isRemoved(p.Members()) { // A removal drains the broker at once.
 		return enforced.state, enforced.cause
 	}
 	return p.assess()
@@ -70,7 +70,7 @@ func (p *Part) assess() (State, error) {
 	if members == nil {
 		return "", nil
 	}
-	if p.isRemoved(members) {
+	if p.members.isRemoved(members) {
 		return Removed, ErrRemoved
 	}
 	if err := p.replica.Stalled(); err != nil {

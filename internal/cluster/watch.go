@@ -35,7 +35,7 @@ func (p *Part) watchMembers() {
 			switch {
 			case p.mesh.Unproven(m.ID):
 				contact = p.probe
-			case p.linked(m.ID) || p.Level() < clusterlevel.Reports:
+			case p.linked(m.ID) || !p.members.supports(clusterlevel.Reports):
 				continue
 			}
 			if _, busy := contacting.LoadOrStore(m.ID, nil); !busy {
