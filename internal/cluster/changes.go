@@ -68,11 +68,8 @@ func (p *Part) Balance(ctx context.Context) error {
 		if m.ID == p.identity.NodeID {
 			continue
 		}
-		wg.Go(func() { // a node that is lost leads nothing
-			if conn, err := p.mesh.Open(ctx, m.ID, request{Balance: true}); err == nil {
-				_ = conn.Close()
-			}
-		})
+		// A node that cannot be reached leads nothing, so it has nothing to give away.
+		wg.Go(func() { p.requests.notify(ctx, m.ID, request{Balance: true}) })
 	}
 	wg.Wait()
 	return nil

@@ -37,7 +37,7 @@ func (p *Part) Subscribes(ctx context.Context, id string, filters []string) (boo
 		return p.subscribesHere(ctx, s), nil
 	}
 	var subscribes bool
-	err := p.query(ctx, home, request{Subscriber: s}, &subscribes)
+	err := p.requests.query(ctx, home, request{Subscriber: s}, &subscribes)
 	return subscribes, err
 }
 
@@ -88,7 +88,7 @@ func (p *Part) AwaitArrivals(ctx context.Context, id string) error {
 	for _, other := range others {
 		go func() {
 			var a answer
-			a.err = p.query(ctx, other, request{Arrivals: &shard}, &a.outboxes)
+			a.err = p.requests.query(ctx, other, request{Arrivals: &shard}, &a.outboxes)
 			answers <- a
 		}()
 	}

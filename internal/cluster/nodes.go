@@ -112,7 +112,7 @@ func (p *Part) Runs(ctx context.Context, id string) (bool, error) {
 		return p.runsHere(id), nil
 	}
 	var runs bool
-	err := p.query(ctx, home, request{Program: &id}, &runs)
+	err := p.requests.query(ctx, home, request{Program: &id}, &runs)
 	return runs, err
 }
 
@@ -150,14 +150,8 @@ func (p *Part) statusOf(ctx context.Context, id uint64) *About {
 	if id == p.identity.NodeID {
 		return p.ownStatus()
 	}
-	conn, err := p.mesh.Open(ctx, id, request{About: true})
-	if err != nil {
-		return nil
-	}
-	defer func() { _ = conn.Close() }()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	a := new(About)
-	if json.NewDecoder(conn).Decode(a) != nil || !a.isFrom(id) {
+	if p.requests.query(ctx, id, request{About: true}, a) != nil || !a.isFrom(id) {
 		return nil
 	}
 	return a

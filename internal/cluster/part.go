@@ -53,6 +53,7 @@ type Part struct {
 	replica      *replica.Replica
 	mesh         *mesh.Mesh
 	meshOptions  mesh.Options
+	requests     requester
 	store        *disk.Store
 	address      string        // of this node, for others
 	isFront      bool          // this node gets no data
@@ -111,6 +112,9 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p.Files.NameOf, p.Files.Level = p.members.addressOf, p.Level
 	p.stop, p.cancel = context.WithCancel(context.Background())
 	p.healthy, p.abort = context.WithCancelCause(p.stop)
+	p.requests = func(ctx context.Context, id uint64, r request) (net.Conn, error) {
+		return p.mesh.Open(ctx, id, r) // The mesh exists only from Start on.
+	}
 	return p
 }
 

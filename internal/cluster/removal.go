@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -34,11 +33,6 @@ func (p *Part) confirmsRemoval(m replica.Member) (removed bool) {
 	}
 	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Request)
 	defer cancel()
-	conn, err := p.mesh.Open(ctx, m.ID, request{Removed: p.identity.NodeID})
-	if err != nil {
-		return false
-	}
-	defer func() { _ = conn.Close() }()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	return json.NewDecoder(conn).Decode(&removed) == nil && removed // 0.2.0 does not answer
+	err := p.requests.query(ctx, m.ID, request{Removed: p.identity.NodeID}, &removed)
+	return err == nil && removed // Release 0.2.0 does not answer.
 }

@@ -48,6 +48,27 @@ type joinAnswer struct {
 	Keys    []string         `json:"keys,omitempty"` // see Part.ShareKeys
 }
 
+// A requester opens a connection to another member, whose Part.Serve gets the request.
+type requester func(ctx context.Context, id uint64, r request) (net.Conn, error)
+
+// query sends a request, and decodes the JSON of the answer. It gives up when ctx ends.
+func (open requester) query(ctx context.Context, id uint64, r request, answer any) error {
+	conn, err := open(ctx, id, r)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	return json.NewDecoder(conn).Decode(answer)
+}
+
+// notify sends a request that has no answer. It is lost if the member cannot be reached.
+func (open requester) notify(ctx context.Context, id uint64, r request) {
+	if conn, err := open(ctx, id, r); err == nil {
+		_ = conn.Close()
+	}
+}
+
 // Serve implements mesh.Handler.
 func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 	var r request
@@ -98,17 +119,6 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 		}
 		_ = json.NewEncoder(conn).Encode(a)
 	}
-}
-
-// query sends a request to another node, and decodes its answer.
-func (p *Part) query(ctx context.Context, id uint64, r request, answer any) error {
-	conn, err := p.mesh.Open(ctx, id, r)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	return json.NewDecoder(conn).Decode(answer)
 }
 
 func queryAddress(

@@ -34,7 +34,8 @@ func (p *Part) watchMembers() {
 			contact := p.invite
 			switch {
 			case p.mesh.Unproven(m.ID):
-				contact = p.probe
+				// The empty request makes the mesh find out whether the member is at its address.
+				contact = func(m *replica.Member) { p.requests.notify(p.stop, m.ID, request{}) }
 			case p.linked(m.ID) || !p.members.supports(clusterlevel.Reports):
 				continue
 			}
@@ -49,14 +50,6 @@ func (p *Part) watchMembers() {
 }
 
 func (p *Part) linked(id uint64) bool { return id == p.identity.NodeID || p.mesh.Linked(id) }
-
-// probe makes the mesh find out whether a linked node is at its address.
-func (p *Part) probe(m *replica.Member) {
-	conn, err := p.mesh.Open(p.stop, m.ID, request{})
-	if err == nil {
-		_ = conn.Close()
-	}
-}
 
 // invite tells whoever is at the address of a lost node that the cluster exists.
 func (p *Part) invite(m *replica.Member) {
