@@ -11,43 +11,57 @@ import (
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
-// Only the node that has a mailbox sees that it is full. It tells the others, again and again as
+// Only the node that has a mailbox sees that it is full. It notifies the others, again and again as
 // long as that is so, and they forget it after a while. So nothing stays when a node is lost.
 const (
-	fullCheck   = 100 * time.Millisecond
-	fullRepeat  = 500 * time.Millisecond
-	fullTimeout = 4 * fullRepeat
+	fullCheck   = 100 * time.Millisecond // between two checks while a mailbox is full anywhere
+	fullRepeat  = 500 * time.Millisecond // between two equal notifications
+	fullTimeout = 4 * fullRepeat         // until a notification is forgotten
 )
 
-// fullness is what a node knows about the mailboxes of ShareFull.
-type fullness struct {
-	wake chan struct{}
+// fullMailboxes makes this node refuse the messages of mailboxes that are full at another node, or
+// that cannot be opened yet. Part embeds it.
+type fullMailboxes struct {
+	members  *memberList
+	requests requester
+	// setRefusing replaces the mailboxes whose messages the broker refuses. It is called with mu
+	// held, so that the last call has the latest list.
+	setRefusing func([]broker.MailboxOptions)
+	// hasFilters reports whether this node has the session of a mailbox, with some filters.
+	hasFilters func(id string, filters []string) bool
+
+	wake chan struct{} // A value makes notifyLoop check the mailboxes.
 
 	mu     sync.Mutex
 	shared map[string]*sharedMailbox // by id
-	heard  map[string]time.Time      // when another node has last called a mailbox full
+	// reportedAt is when another node has last reported a mailbox as full, by the mailbox's id.
+	reportedAt map[string]time.Time
 	// unopened has the mailboxes of RefuseUntil.
 	unopened map[*broker.MailboxOptions]struct{}
 }
 
+// sharedMailbox has the arguments of ShareFull.
 type sharedMailbox struct {
 	broker.MailboxOptions
 	full func() bool
 }
 
-func newFullness() *fullness {
-	return &fullness{
+func newFullMailboxes(
+	members *memberList, requests requester, setRefusing func([]broker.MailboxOptions),
+	hasFilters func(id string, filters []string) bool,
+) *fullMailboxes {
+	return &fullMailboxes{
+		members: members, requests: requests, setRefusing: setRefusing, hasFilters: hasFilters,
 		wake:   make(chan struct{}, 1),
-		shared: make(map[string]*sharedMailbox), heard: make(map[string]time.Time),
+		shared: make(map[string]*sharedMailbox), reportedAt: make(map[string]time.Time),
 		unopened: make(map[*broker.MailboxOptions]struct{}),
 	}
 }
 
 // ShareFull makes all nodes know when a mailbox is full, until stop is called. With o.Refuse they
 // then refuse its messages. Each node calls it, wherever the mailbox is. full reports whether this
-// node has the mailbox and it is full. It is asked after Filled.
-func (p *Part) ShareFull(o broker.MailboxOptions, full func() bool) (stop func()) {
-	f := p.full
+// node has the mailbox and it is full. It is called after Filled.
+func (f *fullMailboxes) ShareFull(o broker.MailboxOptions, full func() bool) (stop func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.shared[o.ID] = &sharedMailbox{o, full}
@@ -61,62 +75,62 @@ func (p *Part) ShareFull(o broker.MailboxOptions, full func() bool) (stop func()
 // RefuseUntil makes this node refuse the messages of a mailbox until ctx ends, unless its session
 // gets them already. It is for a mailbox that is defined, but cannot be opened yet, and also works
 // without a cluster.
-func (p *Part) RefuseUntil(ctx context.Context, o broker.MailboxOptions) {
+func (f *fullMailboxes) RefuseUntil(ctx context.Context, o broker.MailboxOptions) {
 	filters := make([]string, len(o.Filters))
 	for i, s := range o.Filters {
 		filters[i] = s.Filter
 	}
-	if ctx.Err() != nil || p.hasFilters(o.ID, filters) {
+	if ctx.Err() != nil || f.hasFilters(o.ID, filters) {
 		return
 	}
-	f := p.full
 	f.mu.Lock()
 	f.unopened[&o] = struct{}{}
 	f.mu.Unlock()
-	p.hearFull(nil)
+	f.updateRefusals(nil)
 	context.AfterFunc(ctx, func() {
 		f.mu.Lock()
 		delete(f.unopened, &o)
 		f.mu.Unlock()
-		p.hearFull(nil)
+		f.updateRefusals(nil)
 	})
 }
 
 // AwaitsMailbox reports whether RefuseUntil is in force for any mailbox.
-func (p *Part) AwaitsMailbox() bool {
-	p.full.mu.Lock()
-	defer p.full.mu.Unlock()
-	return len(p.full.unopened) > 0
+func (f *fullMailboxes) AwaitsMailbox() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.unopened) > 0
 }
 
-// Filled says that a mailbox of ShareFull may be full now. It does not wait.
-func (p *Part) Filled() {
+// Filled makes this node check soon whether a mailbox of ShareFull is full. It does not wait.
+func (f *fullMailboxes) Filled() {
 	select {
-	case p.full.wake <- struct{}{}:
+	case f.wake <- struct{}{}:
 	default:
 	}
 }
 
 // FullElsewhere reports whether the mailbox with an id is full at another node.
-func (p *Part) FullElsewhere(id string) bool {
-	p.full.mu.Lock()
-	defer p.full.mu.Unlock()
-	return !p.full.heard[id].IsZero()
+func (f *fullMailboxes) FullElsewhere(id string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.reportedAt[id].IsZero()
 }
 
-// hearFull notes the full mailboxes of another node, and forgets what is old. It reports whether
-// any is full elsewhere.
-func (p *Part) hearFull(ids []string) bool {
-	f, now := p.full, time.Now()
+// updateRefusals records that another node has reported some mailboxes as full, and drops the
+// reports that have expired. It then gives the broker all mailboxes whose messages it must refuse.
+// It reports whether any mailbox is full elsewhere.
+func (f *fullMailboxes) updateRefusals(ids []string) bool {
+	now := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, id := range ids {
-		f.heard[id] = now
+		f.reportedAt[id] = now
 	}
 	var refusing []broker.MailboxOptions
-	for id, last := range f.heard {
+	for id, last := range f.reportedAt {
 		if m := f.shared[id]; now.Sub(last) > fullTimeout {
-			delete(f.heard, id)
+			delete(f.reportedAt, id)
 		} else if m != nil && m.Refuse {
 			refusing = append(refusing, m.MailboxOptions)
 		}
@@ -124,17 +138,18 @@ func (p *Part) hearFull(ids []string) bool {
 	for o := range f.unopened {
 		refusing = append(refusing, *o)
 	}
-	p.broker.SetFullElsewhere(refusing)
-	return len(f.heard) > 0
+	f.setRefusing(refusing)
+	return len(f.reportedAt) > 0
 }
 
-func (p *Part) serveFull(ids []string) {
-	p.hearFull(ids)
-	p.Filled() // tellFull forgets them
+// receiveFull handles the notification of another node that the mailboxes with some ids are full.
+func (f *fullMailboxes) receiveFull(ids []string) {
+	f.updateRefusals(ids)
+	f.Filled() // This wakes notifyLoop, which lets the reports expire.
 }
 
-// here returns the ids of the full mailboxes of this node.
-func (f *fullness) here() (ids []string) {
+// fullHere returns the ids of the full mailboxes of this node, sorted.
+func (f *fullMailboxes) fullHere() (ids []string) {
 	f.mu.Lock()
 	all := slices.Collect(maps.Values(f.shared))
 	f.mu.Unlock()
@@ -147,39 +162,37 @@ func (f *fullness) here() (ids []string) {
 	return ids
 }
 
-// tellFull tells and forgets what is full, until the part stops. It sleeps while nothing is.
-func (p *Part) tellFull() {
-	var told []string
-	for last := (time.Time{}); p.stop.Err() == nil; {
-		ids := p.full.here()
-		due := !slices.Equal(ids, told) || time.Since(last) >= fullRepeat
-		if len(ids) > 0 && due && p.members.supports(clusterlevel.FullMailboxes) {
-			told, last = ids, time.Now()
-			p.sendFull(ids)
+// notifyLoop notifies the other nodes of the mailboxes that are full here, and lets their reports
+// expire, until ctx ends. It sleeps while nothing is full.
+func (f *fullMailboxes) notifyLoop(ctx context.Context) {
+	var notified []string
+	for last := (time.Time{}); ctx.Err() == nil; {
+		ids := f.fullHere()
+		due := !slices.Equal(ids, notified) || time.Since(last) >= fullRepeat
+		if len(ids) > 0 && due && f.members.supports(clusterlevel.FullMailboxes) {
+			notified, last = ids, time.Now()
+			f.notifyOthers(ctx, ids)
 		}
-		wake, again := p.full.wake, (<-chan time.Time)(nil)
-		if p.hearFull(nil) || len(ids) > 0 {
+		// While anything is full, the loop polls, so that many calls of Filled cost nothing.
+		wake, again := f.wake, (<-chan time.Time)(nil)
+		if f.updateRefusals(nil) || len(ids) > 0 {
 			wake, again = nil, time.After(fullCheck)
 		}
 		select {
 		case <-wake:
 		case <-again:
-		case <-p.stop.Done():
+		case <-ctx.Done():
 		}
 	}
 }
 
-// sendFull gives the ids of the full mailboxes to all other nodes.
-func (p *Part) sendFull(ids []string) {
-	ctx, cancel := context.WithTimeout(p.stop, fullRepeat) // a node may be away
+// notifyOthers sends the ids of the full mailboxes to all other nodes.
+func (f *fullMailboxes) notifyOthers(ctx context.Context, ids []string) {
+	ctx, cancel := context.WithTimeout(ctx, fullRepeat) // A node may be down.
 	defer cancel()
 	var sent sync.WaitGroup
-	for _, m := range p.members.others() {
-		sent.Go(func() {
-			if conn, err := p.mesh.Open(ctx, m.ID, request{Full: ids}); err == nil {
-				_ = conn.Close() // there is no answer
-			}
-		})
+	for _, m := range f.members.others() {
+		sent.Go(func() { f.requests.notify(ctx, m.ID, request{Full: ids}) })
 	}
 	sent.Wait()
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/state"
 	"github.com/uniomq/unio/store"
@@ -41,21 +42,8 @@ func (p *Part) Subscribes(ctx context.Context, id string, filters []string) (boo
 	return subscribes, err
 }
 
-// hasFilters reports whether this node has a session with an id and some filters.
-func (p *Part) hasFilters(id string, filters []string) bool {
-	session, exists := p.broker.Session(id, "")
-	if !exists {
-		return false
-	}
-	has := make(map[string]bool)
-	for _, s := range session.Subscriptions() {
-		has[s.Filter] = true
-	}
-	return !slices.ContainsFunc(filters, func(filter string) bool { return !has[filter] })
-}
-
 func (p *Part) subscribesHere(ctx context.Context, s *subscriber) bool {
-	if !p.hasFilters(s.ID, s.Filters) {
+	if !hasFilters(p.broker, s.ID, s.Filters) {
 		return false
 	}
 	known := make(chan struct{})
@@ -142,4 +130,17 @@ func (p *Part) serveArrivals(to byte, conn net.Conn) {
 	if outboxes, err := p.sendRouted(ctx, to); err == nil {
 		_ = json.NewEncoder(conn).Encode(outboxes)
 	}
+}
+
+// hasFilters reports whether this node has a session with an id and some filters.
+func hasFilters(b *broker.Broker, id string, filters []string) bool {
+	session, exists := b.Session(id, "")
+	if !exists {
+		return false
+	}
+	has := make(map[string]bool)
+	for _, s := range session.Subscriptions() {
+		has[s.Filter] = true
+	}
+	return !slices.ContainsFunc(filters, func(filter string) bool { return !has[filter] })
 }

@@ -30,6 +30,8 @@ import (
 // Part is the part of a server that connects it with the others of its cluster. Without
 // cluster_name it does nothing.
 type Part struct {
+	*fullMailboxes
+
 	// Files are those that all nodes have in the same version.
 	Files *documents.Keeper
 	// Timeouts may be changed before Open.
@@ -61,7 +63,6 @@ type Part struct {
 	copying      *rate.Limiter // of the bytes of shards that this node fetches
 	copySlots    chan struct{}
 	members      *memberList
-	full         *fullness
 	trunks       sync.Map     // a *trunk for each way
 	zone         atomic.Value // It holds cluster_zone as a string.
 	started      atomic.Bool
@@ -108,13 +109,15 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p := &Part{log: log, broker: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
 	p.Timeouts = DefaultTimeouts
 	p.copying, p.copySlots = rate.NewLimiter(rate.Inf, copyBurst), newCopySlots()
-	p.full, p.members = newFullness(), newMemberList()
+	p.members = newMemberList()
 	p.Files.NameOf, p.Files.Level = p.members.addressOf, p.Level
 	p.stop, p.cancel = context.WithCancel(context.Background())
 	p.healthy, p.abort = context.WithCancelCause(p.stop)
 	p.requests = func(ctx context.Context, id uint64, r request) (net.Conn, error) {
 		return p.mesh.Open(ctx, id, r) // The mesh exists only from Start on.
 	}
+	p.fullMailboxes = newFullMailboxes(p.members, p.requests, b.SetFullElsewhere,
+		func(id string, filters []string) bool { return hasFilters(b, id, filters) })
 	return p
 }
 

@@ -81,7 +81,7 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 	case r.Keys:
 		p.serveKeys(conn)
 	case r.Full != nil:
-		p.serveFull(r.Full)
+		p.fullMailboxes.receiveFull(r.Full)
 	case r.About:
 		if a := p.ownStatus(); !p.replica.Closed() { // then it would seem to have no data
 			_ = json.NewEncoder(conn).Encode(a) // the other node notices an error

@@ -39,7 +39,7 @@ func (p *Part) Start() error {
 	p.wg.Go(p.keepOwnMemberCurrent)
 	p.wg.Go(p.greetSeeds)
 	p.wg.Go(p.keepKeysEqual)
-	p.wg.Go(p.tellFull)
+	p.wg.Go(func() { p.fullMailboxes.notifyLoop(p.stop) })
 	p.wg.Go(p.watchMembers)
 	p.wg.Go(p.watchRemoval)
 	p.wg.Go(newSlowNodes(p).watch)
