@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -21,23 +22,39 @@ const (
 // largeShard is the size, in bytes, from which a copy is bound by CPU and not by round trips.
 const largeShard = 256 << 10
 
-// newCopySlots limits the copies of large shards to half of the cores. Each keeps a core busy on
-// both nodes, and clients would wait for it.
-func newCopySlots() chan struct{} { return make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)) }
+// shardFetcher copies shards from other nodes, within the limits that all such copies share.
+type shardFetcher struct {
+	requests requester
+	limit    *rate.Limiter // in bytes a second
+	// slots limits the copies of large shards to half of the cores. Each keeps a core busy on both
+	// nodes, and clients would wait for it.
+	slots chan struct{}
+}
 
-// fetch implements replica.Options.Fetch.
-func (p *Part) fetch(
+func newShardFetcher(requests requester) *shardFetcher {
+	return &shardFetcher{
+		requests: requests, limit: rate.NewLimiter(rate.Inf, copyBurst),
+		slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+	}
+}
+
+// setRate sets the bytes a second of all copies together. 0 means no limit.
+func (f *shardFetcher) setRate(limit rate.Limit) { f.limit.SetLimit(cmp.Or(limit, rate.Inf)) }
+
+// fetch opens a stream with a copy of a shard from another node. With latest, that node first makes
+// sure that its copy is current, so it may be silent for longer, and the copy waits for no slot.
+func (f *shardFetcher) fetch(
 	ctx context.Context, from uint64, shard byte, latest bool,
 ) (io.ReadCloser, error) {
-	conn, err := p.mesh.Open(ctx, from, request{Shard: &shard, Latest: latest})
+	conn, err := f.requests(ctx, from, request{Shard: &shard, Latest: latest})
 	if err != nil {
 		return nil, err
 	}
 	if latest {
-		return newTransfer(ctx, conn, p.copying, latestSilence), nil
+		return newTransfer(ctx, conn, f.limit, latestSilence), nil
 	}
-	t := newTransfer(ctx, conn, p.copying, copySilence)
-	t.slots = p.copySlots
+	t := newTransfer(ctx, conn, f.limit, copySilence)
+	t.slots = f.slots
 	return t, nil
 }
 
@@ -50,9 +67,9 @@ type transfer struct {
 	silence time.Duration
 	stop    func() bool
 
-	slots chan struct{} // see newCopySlots; nil: it needs none
-	read  int64         // bytes
-	holds bool          // a slot
+	slots     chan struct{} // a semaphore for the copies of large shards; nil: none is needed
+	read      int64         // bytes
+	holdsSlot bool
 }
 
 func newTransfer(
@@ -62,28 +79,32 @@ func newTransfer(
 	return &transfer{ctx: ctx, conn: conn, limit: limit, silence: silence, stop: stop}
 }
 
+// Read reads within the rate limit. Once the shard turns out to be large, it first waits for a
+// slot, which it holds until Close.
 func (t *transfer) Read(p []byte) (int, error) {
-	if t.slots != nil && !t.holds && t.read >= largeShard {
+	if t.slots != nil && !t.holdsSlot && t.read >= largeShard {
 		select {
 		case t.slots <- struct{}{}:
-			t.holds = true
+			t.holdsSlot = true
 		case <-t.ctx.Done():
 			return 0, t.ctx.Err()
 		}
 	}
-	_ = t.conn.SetReadDeadline(time.Now().Add(t.silence)) // if it is closed, Read says so
+	_ = t.conn.SetReadDeadline(time.Now().Add(t.silence)) // If it is closed, Read fails.
 	n, err := t.conn.Read(p[:min(len(p), copyBurst)])
-	if t.read += int64(n); err == nil {
+	t.read += int64(n)
+	if err == nil {
 		err = t.limit.WaitN(t.ctx, n)
 	}
 	return n, err
 }
 
 func (t *transfer) Close() error {
-	if t.stop(); t.holds {
-		t.holds = false
+	t.stop()
+	if t.holdsSlot {
+		t.holdsSlot = false
 		<-t.slots
 	}
-	_ = t.conn.Close() // the other node may have closed first, and the shard has a sum
+	_ = t.conn.Close() // The other node may have closed first, and the shard has a checksum.
 	return nil
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -52,4 +53,22 @@ func TestOnlyLargeShardsWaitForASlot(t *testing.T) {
 			_ = testenv.Receive(t, done).Close()
 		}
 	})
+}
+
+func TestACopyOfTheLatestStateWaitsLongerAndForNoSlot(t *testing.T) {
+	t.Parallel()
+	f := newShardFetcher(func(context.Context, uint64, request) (net.Conn, error) {
+		conn, _ := net.Pipe()
+		return conn, nil
+	})
+	for latest, silence := range map[bool]time.Duration{false: copySilence, true: latestSilence} {
+		in, err := f.fetch(t.Context(), 2, 0, latest)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := in.(*transfer); got.silence != silence || (got.slots == nil) != latest {
+			t.Errorf("latest is %t: %+v", latest, got)
+		}
+		_ = in.Close()
+	}
 }

@@ -92,7 +92,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 		ID: p.identity.NodeID, Dir: logsFolder(p.cfg), FS: p.FS, Log: p.log,
 		Send:       func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
 		SendUrgent: func(to uint64, frame []byte) { p.mesh.SendUrgent(to, frame) },
-		Fetch:      p.fetch, Changed: p.membersChanged, Document: p.Files.Document,
+		Fetch:      p.fetcher.fetch, Changed: p.membersChanged, Document: p.Files.Document,
 		Failed: p.failed, Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
 		ElectionTicks: p.Timeouts.ElectionTicks, LeaseTicks: p.Timeouts.LeaseTicks,
 		Memory: resources.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),

@@ -57,11 +57,10 @@ type Part struct {
 	meshOptions  mesh.Options
 	requests     requester
 	store        *disk.Store
-	address      string        // of this node, for others
-	isFront      bool          // this node gets no data
-	replicas     atomic.Int32  // cluster_replicas
-	copying      *rate.Limiter // of the bytes of shards that this node fetches
-	copySlots    chan struct{}
+	address      string       // of this node, for others
+	isFront      bool         // this node gets no data
+	replicas     atomic.Int32 // cluster_replicas
+	fetcher      *shardFetcher
 	members      *memberList
 	trunks       sync.Map     // a *trunk for each way
 	zone         atomic.Value // It holds cluster_zone as a string.
@@ -108,7 +107,6 @@ type Handlers struct {
 func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p := &Part{log: log, broker: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
 	p.Timeouts = DefaultTimeouts
-	p.copying, p.copySlots = rate.NewLimiter(rate.Inf, copyBurst), newCopySlots()
 	p.members = newMemberList()
 	p.Files.NameOf, p.Files.Level = p.members.addressOf, p.Level
 	p.stop, p.cancel = context.WithCancel(context.Background())
@@ -118,6 +116,7 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	}
 	p.fullMailboxes = newFullMailboxes(p.members, p.requests, b.SetFullElsewhere,
 		func(id string, filters []string) bool { return hasFilters(b, id, filters) })
+	p.fetcher = newShardFetcher(p.requests)
 	return p
 }
 
@@ -137,7 +136,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 		}
 		p.replicas.Store(int32(c.Replicas))
 		p.zone.Store(cmp.Or(c.Zone, os.Getenv(zoneVariable)))
-		p.copying.SetLimit(cmp.Or(rate.Limit(c.CopyRate), rate.Inf))
+		p.fetcher.setRate(rate.Limit(c.CopyRate))
 	}}
 	if p.cfg != nil {
 		if c.Name != p.cfg.Cluster.Name {
