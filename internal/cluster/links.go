@@ -1,5 +1,12 @@
 package cluster
 
+import (
+	"context"
+	"net"
+
+	"github.com/uniomq/unio/broker"
+)
+
 // Send implements cluster.Mesh.
 func (p *Part) Send(run uint64, frame []byte) {
 	if run != p.router.Node() {
@@ -7,6 +14,11 @@ func (p *Part) Send(run uint64, frame []byte) {
 		return
 	}
 	p.self.Put(frame)
+}
+
+// Forward implements routing.Mesh. It connects a client with the owner of its session.
+func (p *Part) Forward(ctx context.Context, run uint64, f *broker.Forwarded) (net.Conn, error) {
+	return p.trunks.forward(ctx, run, f)
 }
 
 // loop gives the node what it has sent to itself.

@@ -19,6 +19,7 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/mesh"
+	"github.com/uniomq/unio/internal/cluster/mux"
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/cluster/routing"
 	"github.com/uniomq/unio/internal/lib/network"
@@ -62,7 +63,7 @@ type Part struct {
 	replicas     atomic.Int32 // cluster_replicas
 	fetcher      *shardFetcher
 	members      *memberList
-	trunks       sync.Map     // a *trunk for each way
+	trunks       *trunks
 	zone         atomic.Value // It holds cluster_zone as a string.
 	started      atomic.Bool
 	enforced     atomic.Pointer[assessment] // It is nil until the start has ended.
@@ -117,6 +118,13 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p.fullMailboxes = newFullMailboxes(p.members, p.requests, b.SetFullElsewhere,
 		func(id string, filters []string) bool { return hasFilters(b, id, filters) })
 	p.fetcher = newShardFetcher(p.requests)
+	p.trunks = &trunks{
+		log: log, stop: p.stop, members: p.members, requests: p.requests,
+		ownRun:  func() uint64 { return p.router.Node() },
+		nodeOf:  func(run uint64) uint64 { return p.mesh.NodeOf(run) },
+		relayOf: func(id uint64) uint64 { return p.mesh.Via(id) },
+		accept:  func(f *broker.Forwarded, st *mux.Stream) { b.AcceptForwarded(f, st) },
+	}
 	return p
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
 // request is what a node wants with a connection of its own.
@@ -99,13 +98,9 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 	case r.Balance:
 		p.replica.Balance()
 	case r.Clients:
-		p.serveClients(conn)
+		p.trunks.serve(conn)
 	case r.Client != nil:
-		if err := resources.Spare(); err != nil {
-			p.broker.Refuse(conn.RemoteAddr(), conn.LocalAddr(), err)
-			return
-		}
-		p.broker.ServeForwarded(r.Client, conn)
+		serveWithoutTrunk(p.broker, r.Client, conn)
 	case r.Shard != nil:
 		if err := p.replica.Export(conn, *r.Shard, r.Latest); err != nil {
 			p.log.Warn(fmt.Sprintf("cluster: shard %d for another node: %v", *r.Shard, err))

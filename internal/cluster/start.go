@@ -136,7 +136,7 @@ func (p *Part) Close(ctx context.Context) error {
 	for shard := range store.Shards {
 		p.store.Lose(byte(shard))
 	}
-	p.stopTrunks(ctx)
+	p.trunks.stopAll(ctx)
 	p.mesh.Close()
 	p.router.Close()
 	p.cancel()

@@ -1,0 +1,31 @@
+package cluster
+
+import (
+	"context"
+	"net"
+
+	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/limits/resources"
+)
+
+// This file has what a node does only while the cluster has members of earlier releases.
+
+// forwardWithoutTrunk opens a connection of its own for a proxied client, as nodes do before
+// clusterlevel.Multiplexing. It fails if file descriptors are short.
+func forwardWithoutTrunk(
+	ctx context.Context, open requester, owner uint64, f *broker.Forwarded,
+) (net.Conn, error) {
+	if err := resources.Spare(); err != nil {
+		return nil, err
+	}
+	return open(ctx, owner, request{Client: f})
+}
+
+// serveWithoutTrunk is the owner's side of forwardWithoutTrunk. It returns when the client is gone.
+func serveWithoutTrunk(b *broker.Broker, f *broker.Forwarded, conn net.Conn) {
+	if err := resources.Spare(); err != nil {
+		b.Refuse(conn.RemoteAddr(), conn.LocalAddr(), err)
+		return
+	}
+	b.ServeForwarded(f, conn)
+}
