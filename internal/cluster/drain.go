@@ -2,50 +2,76 @@ package cluster
 
 import (
 	"context"
+	"log/slog"
 	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/lib/clock"
 )
 
-// follow does what the members say about this node. One that is removed stays drained.
-func (p *Part) follow(all []replica.Member) {
-	p.drainMu.Lock()
-	defer p.drainMu.Unlock()
-	me := replica.Member{Leaving: p.members.isRemoved(all)}
-	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.identity.NodeID })
+// drainer drains the broker while the list of members marks this node as leaving, or lacks it.
+type drainer struct {
+	log     *slog.Logger
+	stop    context.Context
+	spawn   func(func()) // It starts a goroutine for which Part.Close waits.
+	members *memberList
+	broker  interface {
+		Drain(ctx context.Context, over time.Duration)
+		Resume()
+	}
+	// isEmpty reports whether the last client and the last replica have left this node.
+	isEmpty func() bool
+	// handOver gives the other nodes what only this one has: see Handlers.Drained. It may be nil.
+	handOver func(context.Context) error
+
+	// hasHandedOver is set when handOver has returned in the current drain.
+	hasHandedOver atomic.Bool
+
+	mu     sync.Mutex         // guards cancel
+	cancel context.CancelFunc // ends the current drain; nil: there is none
+}
+
+// follow begins or ends the drain, according to this node's entry in a new list of the members. A
+// node that is removed stays drained.
+func (d *drainer) follow(all []replica.Member) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	me := replica.Member{Leaving: d.members.isRemoved(all)}
+	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == d.members.self })
 	if i >= 0 && !me.Leaving {
 		me = all[i]
 	}
 	switch {
-	case me.Leaving && p.undrain == nil:
-		ctx, cancel := context.WithCancel(p.stop)
-		p.undrain = cancel
-		p.log.Info("cluster: this node is draining, and refuses new clients")
-		p.hasHandedOver.Store(false)
-		p.wg.Go(func() { p.broker.Drain(ctx, me.Over) })
-		p.wg.Go(func() { p.finishDrain(ctx) })
-	case !me.Leaving && p.undrain != nil:
-		p.undrain()
-		p.undrain = nil
-		p.broker.Resume()
-		p.log.Info("cluster: this node accepts clients again")
+	case me.Leaving && d.cancel == nil:
+		ctx, cancel := context.WithCancel(d.stop)
+		d.cancel = cancel
+		d.log.Info("cluster: this node is draining, and refuses new clients")
+		d.hasHandedOver.Store(false)
+		d.spawn(func() { d.broker.Drain(ctx, me.Over) })
+		d.spawn(func() { d.finish(ctx) })
+	case !me.Leaving && d.cancel != nil:
+		d.cancel()
+		d.cancel = nil
+		d.broker.Resume()
+		d.log.Info("cluster: this node accepts clients again")
 	}
 }
 
-// finishDrain calls Handlers.Drained when the last client and the last replica have left.
-func (p *Part) finishDrain(ctx context.Context) {
-	isEmpty := func() bool {
-		return p.started.Load() && p.replica.Copies() == 0 && p.broker.Stats().Connections == 0
-	}
-	clock.Poll(ctx, stateInterval, isEmpty)
+// finish waits until this node is empty, and then hands over the list of its offline clients,
+// unless it is removed already. It gives up if the drain is cancelled.
+func (d *drainer) finish(ctx context.Context) {
+	clock.Poll(ctx, stateInterval, d.isEmpty)
 	if ctx.Err() != nil {
 		return
 	}
-	if p.handlers.Drained != nil && !p.members.isRemoved(p.Members()) {
-		if err := p.handlers.Drained(ctx); err != nil && ctx.Err() == nil {
-			p.log.Error("cluster: other nodes do not list the offline clients of this one: " + err.Error())
+	if d.handOver != nil && !d.members.isRemoved(d.members.all()) {
+		if err := d.handOver(ctx); err != nil && ctx.Err() == nil {
+			d.log.Error("cluster: other nodes do not list the offline clients of this one: " +
+				err.Error())
 		}
 	}
-	p.hasHandedOver.Store(ctx.Err() == nil)
+	d.hasHandedOver.Store(ctx.Err() == nil)
 }

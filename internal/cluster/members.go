@@ -90,5 +90,5 @@ func (p *Part) membersChanged(all []replica.Member) {
 		return slices.ContainsFunc(data, func(m replica.Member) bool { return m.ID == id })
 	})
 	p.router.SetMembers(len(all))
-	p.follow(all)
+	p.drainer.follow(all)
 }

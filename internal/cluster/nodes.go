@@ -171,7 +171,7 @@ func (p *Part) ownStatus() *About {
 		Unreachable: p.members.idsWhere(p.mesh.Unreachable), Linked: p.members.idsWhere(p.mesh.Linked), Slow: p.slowLinks(),
 		ClockError: p.router.Pulse().ClockError(),
 		Leads:      p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
-		Proxied: p.broker.Proxied(), HandsOver: p.broker.Draining() && !p.hasHandedOver.Load(),
+		Proxied: p.broker.Proxied(), HandsOver: p.broker.Draining() && !p.drainer.hasHandedOver.Load(),
 		Clients: int(p.broker.Stats().Connections), Description: description, Relayed: p.relayed(),
 	}
 }

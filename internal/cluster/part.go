@@ -62,6 +62,7 @@ type Part struct {
 	isFront      bool         // this node gets no data
 	replicas     atomic.Int32 // cluster_replicas
 	fetcher      *shardFetcher
+	drainer      *drainer
 	members      *memberList
 	trunks       *trunks
 	zone         atomic.Value // It holds cluster_zone as a string.
@@ -72,11 +73,6 @@ type Part struct {
 	diverged     sync.Map // Its keys are the IDs that replica.Options.Diverged has got.
 	copyCheck    copyCheck
 	outside      atomic.Pointer[string] // why the node is in no cluster yet
-
-	drainMu sync.Mutex         // guards undrain
-	undrain context.CancelFunc // ends Broker.Drain; nil: the node is not drained
-	// hasHandedOver says that Handlers.Drained has returned.
-	hasHandedOver atomic.Bool
 
 	// frames of the node for itself: it must not wait for itself. What clients may send before they
 	// are answered limits them
@@ -124,6 +120,12 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 		nodeOf:  func(run uint64) uint64 { return p.mesh.NodeOf(run) },
 		relayOf: func(id uint64) uint64 { return p.mesh.Via(id) },
 		accept:  func(f *broker.Forwarded, st *mux.Stream) { b.AcceptForwarded(f, st) },
+	}
+	p.drainer = &drainer{
+		log: log, stop: p.stop, spawn: p.wg.Go, members: p.members, broker: b, handOver: h.Drained,
+		isEmpty: func() bool {
+			return p.started.Load() && p.replica.Copies() == 0 && b.Stats().Connections == 0
+		},
 	}
 	return p
 }

@@ -23,7 +23,7 @@ func (p *Part) watchRemoval() {
 		}
 	}
 	p.members.markRemoved()
-	p.follow(nil)
+	p.drainer.follow(nil)
 	p.mesh.Unlink() // the members would count this node, and wait for its answers
 }
 
