@@ -62,6 +62,7 @@ type Part struct {
 	isFront      bool         // this node gets no data
 	replicas     atomic.Int32 // cluster_replicas
 	fetcher      *shardFetcher
+	keys         *keyExchange
 	drainer      *drainer
 	members      *memberList
 	trunks       *trunks
@@ -126,6 +127,10 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 		isEmpty: func() bool {
 			return p.started.Load() && p.replica.Copies() == 0 && b.Stats().Connections == 0
 		},
+	}
+	p.keys = &keyExchange{
+		timeouts: &p.Timeouts, members: p.members, requests: p.requests, isLinked: p.linked,
+		take: h.TakeKeys,
 	}
 	return p
 }

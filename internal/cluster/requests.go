@@ -78,7 +78,7 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 	case r.Operator:
 		p.handlers.Answer(conn)
 	case r.Keys:
-		p.serveKeys(conn)
+		p.keys.serve(conn)
 	case r.Full != nil:
 		p.fullMailboxes.receiveFull(r.Full)
 	case r.About:
@@ -110,7 +110,7 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 		if err := p.letIn(*r.Join); err != nil {
 			a.Error = err.Error()
 		} else {
-			a.Members, a.Keys = p.replica.Members(), p.storedKeys()
+			a.Members, a.Keys = p.replica.Members(), p.keys.stored()
 		}
 		_ = json.NewEncoder(conn).Encode(a)
 	}

@@ -38,7 +38,7 @@ func (p *Part) Start() error {
 	p.mesh.Start() // only now can requests of other nodes be served
 	p.wg.Go(p.keepOwnMemberCurrent)
 	p.wg.Go(p.greetSeeds)
-	p.wg.Go(p.keepKeysEqual)
+	p.wg.Go(func() { p.keys.keepEqual(p.stop) })
 	p.wg.Go(func() { p.fullMailboxes.notifyLoop(p.stop) })
 	p.wg.Go(p.watchMembers)
 	p.wg.Go(p.watchRemoval)
@@ -106,7 +106,7 @@ func (p *Part) syncSharedFiles() error {
 	}
 	ctx, cancel := context.WithTimeout(p.healthy, timeout)
 	defer cancel()
-	p.syncKeys(ctx, make(offeredKeys))
+	p.keys.sync(ctx, make(offeredKeys))
 	return p.Files.Agree(ctx)
 }
 
