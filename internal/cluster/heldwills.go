@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -37,29 +38,35 @@ func StoredWills(cfg *config.Config) int {
 	return len(held.Wills)
 }
 
-// readHeldWills returns what the last run has left. It removes a file that is damaged.
-func (p *Part) readHeldWills() (routing.Held, error) {
-	path := heldWillsPath(p.cfg)
-	held, err := loadHeldWills(p.cfg)
+// heldWillsFile keeps, from one run of a node to the next, the wills that it could not publish.
+type heldWillsFile struct {
+	cfg *config.Config
+	log *slog.Logger
+}
+
+// read returns what the last run has left. It removes a file that is damaged.
+func (f heldWillsFile) read() (routing.Held, error) {
+	path := heldWillsPath(f.cfg)
+	held, err := loadHeldWills(f.cfg)
 	switch {
 	case err == nil, errors.Is(err, fs.ErrNotExist):
 		return held, nil
 	case errors.Is(err, format.ErrNewer):
 		return routing.Held{}, fmt.Errorf("%s: %w", path, err)
 	}
-	p.log.Error(fmt.Sprintf("cluster: the wills in %s are lost: %v", path, err))
+	f.log.Error(fmt.Sprintf("cluster: the wills in %s are lost: %v", path, err))
 	return routing.Held{}, files.Remove(path)
 }
 
-// forgetHeldWills is called when no will of the last run waits any more.
-func (p *Part) forgetHeldWills() {
-	p.log.Info("cluster: the wills of the last run are published, unless their clients are back")
-	p.holdWills(routing.Held{})
+// clear removes the file, once no will of the last run waits any more.
+func (f heldWillsFile) clear() {
+	f.log.Info("cluster: the wills of the last run are published, unless their clients are back")
+	f.write(routing.Held{})
 }
 
-// holdWills replaces the file, or removes it if there is nothing to hold.
-func (p *Part) holdWills(held routing.Held) {
-	path, count := heldWillsPath(p.cfg), len(held.Wills)
+// write replaces the file, or removes it if there is nothing to hold. It logs a failure.
+func (f heldWillsFile) write(held routing.Held) {
+	path, count := heldWillsPath(f.cfg), len(held.Wills)
 	if count == 0 && len(held.Clients) == 0 {
 		// Even the removal of a missing file waits for a frozen disk.
 		if _, err := os.Lstat(path); err == nil {
@@ -73,9 +80,9 @@ func (p *Part) holdWills(held routing.Held) {
 	}
 	switch {
 	case err != nil:
-		p.log.Error(fmt.Sprintf("cluster: %d wills are lost, unless other nodes publish them, "+
+		f.log.Error(fmt.Sprintf("cluster: %d wills are lost, unless other nodes publish them, "+
 			"and outdated ones may be published: %v", count, files.Explain(err)))
 	case count > 0:
-		p.log.Info(fmt.Sprintf("cluster: %d wills wait for the next start of this node", count))
+		f.log.Info(fmt.Sprintf("cluster: %d wills wait for the next start of this node", count))
 	}
 }

@@ -108,11 +108,13 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	if err := os.MkdirAll(ro.Dir, 0o700); err != nil {
 		return err
 	}
-	kept, err := p.readOwnerless()
+	ownerless := ownerlessFile{path: ownerlessPath(p.cfg), log: p.log, isStalled: p.isStalled}
+	p.heldWills = heldWillsFile{cfg: p.cfg, log: p.log}
+	kept, err := ownerless.read()
 	if err != nil {
 		return err
 	}
-	held, err := p.readHeldWills()
+	held, err := p.heldWills.read()
 	if err != nil {
 		return err
 	}
@@ -129,9 +131,9 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	p.self.Init()
 	p.router = routing.New(p.broker, routing.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
-		Kept: kept, Keep: p.keepOwnerless, Superseded: p.replica.Supersede, Serves: p.serves,
+		Kept: kept, Keep: ownerless.write, Superseded: p.replica.Supersede, Serves: p.serves,
 		Replicas: p.replica.Shards, Held: held,
-		HeldWillsSettled: func() { p.wg.Go(p.forgetHeldWills) },
+		HeldWillsSettled: func() { p.wg.Go(p.heldWills.clear) },
 		SendSoon:         func(to uint64, frame []byte) { p.mesh.SendSoon(to, frame) },
 	})
 	p.router.SetRetainedCache(p.cfg.Cluster.RetainedCache)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -13,7 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/lib/format"
 )
 
-// ownerless is the file that keeps a node's cluster.Records. It exists only while there are any.
+// ownerless is the content of an ownerlessFile. The file exists only while there are records.
 type ownerless struct {
 	Shards routing.Records `json:"shards"`
 }
@@ -27,11 +28,18 @@ func ownerlessPath(cfg *config.Config) string {
 	return filepath.Join(cfg.ClusterFolder(), "ownerless.json")
 }
 
-// readOwnerless returns the records of the last run. A node without them is safe.
-func (p *Part) readOwnerless() (routing.Records, error) {
+// ownerlessFile keeps the last filters of the shards without an owner across restarts.
+type ownerlessFile struct {
+	path      string
+	log       *slog.Logger
+	isStalled func() bool // It reports whether the disk is full or does not respond.
+}
+
+// read returns the records of the last run. It removes a damaged file, because a node is safe
+// without the records. Only the file of a newer release is an error.
+func (f ownerlessFile) read() (routing.Records, error) {
 	var kept ownerless
-	path := ownerlessPath(p.cfg)
-	data, err := files.Read(path, maxOwnerless)
+	data, err := files.Read(f.path, maxOwnerless)
 	if err == nil {
 		err = ownerlessVersion.Unmarshal(data, &kept)
 	}
@@ -39,22 +47,23 @@ func (p *Part) readOwnerless() (routing.Records, error) {
 	case err == nil, errors.Is(err, fs.ErrNotExist):
 		return kept.Shards, nil
 	case errors.Is(err, format.ErrNewer):
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", f.path, err)
 	}
-	p.log.Warn(fmt.Sprintf("cluster: %s is removed: %v", path, err))
-	return nil, files.Remove(path)
+	f.log.Warn(fmt.Sprintf("cluster: %s is removed: %v", f.path, err))
+	return nil, files.Remove(f.path)
 }
 
-// keepOwnerless is cluster.Options.Keep. It removes the file if it cannot write it. A stalled node
-// does not try to write, because the subscriptions of all nodes would wait for its disk.
-func (p *Part) keepOwnerless(all routing.Records) error {
-	state, _ := p.State()
-	if state == Stalled {
+// write stores the records, or removes the file if it cannot. A stalled node does not try to write,
+// because the subscriptions of all nodes would wait for its disk.
+func (f ownerlessFile) write(all routing.Records) error {
+	if f.isStalled() {
 		all = nil
 	}
-	return replaceOwnerless(ownerlessPath(p.cfg), all)
+	return replaceOwnerless(f.path, all)
 }
 
+// replaceOwnerless writes the records into a file. It removes the file if there are none, or if the
+// write fails, so that no outdated records stay.
 func replaceOwnerless(path string, all routing.Records) error {
 	if len(all) > 0 {
 		data, err := ownerlessVersion.Marshal(ownerless{all})

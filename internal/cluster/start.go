@@ -142,7 +142,7 @@ func (p *Part) Close(ctx context.Context) error {
 	p.cancel()
 	p.self.Close()
 	p.wg.Wait()
-	p.holdWills(p.router.Held())
+	p.heldWills.write(p.router.Held())
 	return err
 }
 

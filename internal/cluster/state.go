@@ -103,10 +103,16 @@ func (p *Part) serves() bool {
 	return !state.Impaired()
 }
 
+// isStalled reports whether the disk of this node is full or does not respond.
+func (p *Part) isStalled() bool {
+	state, _ := p.State()
+	return state == Stalled
+}
+
 // BeginShutdown is called before any part of the server is closed. A stalled node sends its clients
 // away at once, because each part that writes waits for as long as the disk hangs.
 func (p *Part) BeginShutdown() {
-	if state, _ := p.State(); state == Stalled {
+	if p.isStalled() {
 		p.wg.Go(func() { p.broker.Drain(p.stop, 0) })
 	}
 }
