@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/config"
@@ -18,92 +20,112 @@ import (
 	"github.com/uniomq/unio/internal/cluster/replica"
 )
 
-// enter makes this node one of a cluster. It asks the seeds to let it in, and the members that
-// invite it. If it may begin a cluster, it does so once all seeds have said that there is none, and
-// nobody has called. ADR 85 tells why.
-func (p *Part) enter(o *mesh.Options) (*identity, error) {
+// joiner brings a node without an identity into a cluster, or lets it create one. ADR 85 has the
+// reasons for its rules.
+type joiner struct {
+	cfg      *config.Config
+	log      *slog.Logger
+	timeouts *Timeouts
+	ctx      context.Context // Its end stops the waiting.
+	opts     mesh.Options    // They have no ID and no cluster number yet.
+	address  string          // where the others reach this node
+	// ownMember returns this node's entry for the list of members, given its ID.
+	ownMember func(id uint64) replica.Member
+	// takeKeys stores the keys of flow_key_file that the admitting member sends.
+	takeKeys func(keys []string) []string
+	// waitReason holds why the node is in no cluster yet, for as long as enter runs.
+	waitReason *atomic.Pointer[string]
+}
+
+// enter returns the identity of this node once it is in a cluster. It requests admission from the
+// seeds, and from any member that invites it. If it may create a cluster, it does so once all seeds
+// have answered that there is none, and no member has contacted it for Timeouts.Founding. Meanwhile
+// a lobby answers other nodes at its address.
+func (j *joiner) enter() (*identity, error) {
 	id := &identity{NodeID: randomID()}
-	seeds, founds := seedsOf(p.cfg, p.address)
-	if !founds {
-		if err := p.mayJoin(len(seeds) > 0, o.TLS != nil); err != nil {
+	seeds, mayFound := seedsOf(j.cfg, j.address)
+	if !mayFound {
+		if err := j.checkCanJoin(len(seeds) > 0, j.opts.TLS != nil); err != nil {
 			return nil, err
 		}
 	}
-	l := openLobby(*o, id.NodeID)
+	l := openLobby(j.opts, id.NodeID)
 	defer l.close()
-	defer p.outside.Store(nil)
-	p.outside.Store(new("looking for its cluster"))
+	defer j.waitReason.Store(nil)
+	j.waitReason.Store(new("looking for its cluster"))
 	for began := time.Now(); ; {
-		listened := time.Since(began) >= p.Timeouts.Founding
-		members, why := p.findMembers(o, id, l.seeds(seeds))
-		if founds && (len(members) > 0 || l.contacted.Load()) {
-			founds = false
-			if err := checkEmpty(p.cfg); err != nil {
+		hasWaited := time.Since(began) >= j.timeouts.Founding
+		members, why := j.findMembers(id, l.seeds(seeds))
+		// A seed in a cluster, or a member that has contacted this node, proves that one exists.
+		if mayFound && (len(members) > 0 || l.contacted.Load()) {
+			mayFound = false
+			if err := checkEmpty(j.cfg); err != nil {
 				return nil, fmt.Errorf("other nodes have already created it: %w", err)
 			}
 		}
 		for _, member := range members {
-			if why = p.join(o, id, member); why == nil {
-				return id, discardEmptyStore(p.cfg)
+			if why = j.join(id, member); why == nil {
+				return id, discardEmptyStore(j.cfg)
 			}
 		}
 		switch {
-		case founds && why == nil && listened:
-			p.log.Info(fmt.Sprintf("cluster %s: this node creates it", o.Cluster))
+		case mayFound && why == nil && hasWaited:
+			j.log.Info(fmt.Sprintf("cluster %s: this node creates it", j.opts.Cluster))
 			return founder(id.NodeID), nil
-		case founds && why != nil:
-			p.waitOutside(fmt.Sprintf("cluster %s: this node creates it once all other seeds "+
+		case mayFound && why != nil:
+			j.reportWait(fmt.Sprintf("cluster %s: this node creates it once all other seeds "+
 				"have reported that none exists. Start them. Remove them from cluster_seed only "+
 				"if the cluster is new: %v",
-				o.Cluster, why))
-		case !founds:
-			p.waitOutside(fmt.Sprintf("cluster %s: no node has admitted this one yet: %v",
-				o.Cluster, cmp.Or(why, errNoSeed)))
+				j.opts.Cluster, why))
+		case !mayFound:
+			j.reportWait(fmt.Sprintf("cluster %s: no node has admitted this one yet: %v",
+				j.opts.Cluster, cmp.Or(why, errNoSeed)))
 		}
 		select {
-		case <-time.After(p.Timeouts.JoinRetry):
-		case <-p.healthy.Done():
+		case <-time.After(j.timeouts.JoinRetry):
+		case <-j.ctx.Done():
 			return nil, fmt.Errorf("stopped while waiting to join the cluster: %w",
-				context.Cause(p.healthy))
+				context.Cause(j.ctx))
 		}
 	}
 }
 
-// waitOutside tells the log, and those who ask, why this node is in no cluster yet.
-func (p *Part) waitOutside(why string) {
-	p.outside.Store(&why)
-	p.log.Info(why)
+// reportWait logs why this node is in no cluster yet, and publishes that for its status.
+func (j *joiner) reportWait(why string) {
+	j.waitReason.Store(&why)
+	j.log.Info(why)
 }
 
 var errNoSeed = errors.New("no seed is in the cluster. Start the first one, or name a member in " +
 	"cluster_seed")
 
-// mayJoin returns why a new node that begins no cluster cannot join one either.
-func (p *Part) mayJoin(seeds, secret bool) error {
-	c := &p.cfg.Cluster
-	switch err := checkEmpty(p.cfg); {
-	case err != nil, seeds:
+// checkCanJoin returns an error if a new node that creates no cluster cannot join one either: it
+// has data, or it has no seeds and no member could invite it.
+func (j *joiner) checkCanJoin(hasSeeds, hasSecret bool) error {
+	c := &j.cfg.Cluster
+	switch err := checkEmpty(j.cfg); {
+	case err != nil, hasSeeds:
 		return err
 	case !c.Data:
 		return errors.New("cluster_data is false, so this node cannot create a cluster: name a " +
 			"data node in cluster_seed")
-	case !secret && !c.Insecure:
+	case !hasSecret && !c.Insecure:
 		return fmt.Errorf("%s is empty, and cluster_bootstrap is false: this node has lost its "+
 			"data. Run 'unio cluster token' on another node, and 'unio cluster join --force' "+
 			"here. If there is no other one, 'unio db restore' or cluster_bootstrap true creates "+
-			"a new cluster", p.cfg.ClusterFolder())
+			"a new cluster", j.cfg.ClusterFolder())
 	}
-	return nil // the members invite it
+	return nil // It has no seeds, but the members will invite it.
 }
 
 // findMembers returns the seeds that are in a cluster. The error is that of one that has not
 // answered.
-func (p *Part) findMembers(o *mesh.Options, id *identity, seeds []string) ([]string, error) {
+func (j *joiner) findMembers(id *identity, seeds []string) ([]string, error) {
 	answers, errs := make([]About, len(seeds)), make([]error, len(seeds))
 	var wg sync.WaitGroup
 	for i, seed := range seeds {
 		wg.Go(func() {
-			errs[i] = p.call(o, id.NodeID, seed, request{About: true}, &answers[i])
+			errs[i] = j.query(id.NodeID, seed, request{About: true}, &answers[i])
 		})
 	}
 	wg.Wait()
@@ -116,11 +138,12 @@ func (p *Part) findMembers(o *mesh.Options, id *identity, seeds []string) ([]str
 	return members, cmp.Or(errs...)
 }
 
-// join asks a member to let this node in.
-func (p *Part) join(o *mesh.Options, id *identity, seed string) error {
+// join requests admission from a member. If that is granted, it fills in the cluster and the
+// members of id.
+func (j *joiner) join(id *identity, seed string) error {
 	var a joinAnswer
-	me := p.ownMember(id.NodeID)
-	if err := p.call(o, id.NodeID, seed, request{Join: &me}, &a); err != nil {
+	me := j.ownMember(id.NodeID)
+	if err := j.query(id.NodeID, seed, request{Join: &me}, &a); err != nil {
 		return err
 	}
 	if a.Error != "" {
@@ -133,41 +156,42 @@ func (p *Part) join(o *mesh.Options, id *identity, seed string) error {
 		return fmt.Errorf("%s: an earlier request from this address has been granted, too", seed)
 	}
 	id.Cluster, id.Members = a.Cluster, a.Members
-	p.handlers.TakeKeys(a.Keys) // before this node has replicas of what they decrypt
-	p.log.Info(fmt.Sprintf("cluster %s: %s admitted this node", o.Cluster, seed))
+	j.takeKeys(a.Keys) // This must precede the replicas of what they decrypt.
+	j.log.Info(fmt.Sprintf("cluster %s: %s admitted this node", j.opts.Cluster, seed))
 	return nil
 }
 
 // seedTimeout is how long a seed may take. To let a node in, it may change the members twice.
 const seedTimeout = 15 * time.Second
 
-// call sends a request to an address, and decodes the answer.
-func (p *Part) call(o *mesh.Options, from uint64, address string, r request, answer any) error {
-	ctx, cancel := context.WithTimeout(p.healthy, seedTimeout)
+// query sends a request to an address, and decodes the answer.
+func (j *joiner) query(from uint64, address string, r request, answer any) error {
+	ctx, cancel := context.WithTimeout(j.ctx, seedTimeout)
 	defer cancel()
-	return queryAddress(ctx, o, from, address, r, answer)
+	return queryAddress(ctx, &j.opts, from, address, r, answer)
 }
 
-// seedsOf returns the seeds that are other nodes, and whether this one begins a cluster if there
-// is none. One without data cannot do so.
-func seedsOf(cfg *config.Config, address string) (others []string, founds bool) {
-	founds = len(cfg.Cluster.Seeds) == 0
+// seedsOf returns the seeds that are other nodes, and whether this one creates a cluster if there
+// is none. Only the first seed does, or a node without seeds, and only if it stores data and
+// cluster_bootstrap allows it.
+func seedsOf(cfg *config.Config, address string) (others []string, mayFound bool) {
+	mayFound = len(cfg.Cluster.Seeds) == 0
 	for i, seed := range cfg.Cluster.Seeds {
 		if isOwnAddress(seed, address) {
-			founds = founds || i == 0
+			mayFound = mayFound || i == 0
 			continue
 		}
 		others = append(others, seed)
 	}
-	return others, founds && cfg.Cluster.Data && !cfg.Cluster.JoinOnly
+	return others, mayFound && cfg.Cluster.Data && !cfg.Cluster.JoinOnly
 }
 
 // wouldFound reports whether a new node begins a cluster if there is none.
 func wouldFound(cfg *config.Config) bool {
 	_, err := os.Stat(cfg.ClusterSecret())
 	_, address := listenAddresses(cfg, !errors.Is(err, fs.ErrNotExist))
-	_, founds := seedsOf(cfg, address)
-	return founds
+	_, mayFound := seedsOf(cfg, address)
+	return mayFound
 }
 
 // isOwnAddress reports whether a seed is the node with an address. The seed may have only the

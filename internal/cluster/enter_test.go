@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,8 +20,7 @@ import (
 
 // newcomer is a node with an empty folder.
 type newcomer struct {
-	*Part
-	o       mesh.Options
+	*joiner
 	said    testenv.Buffer
 	entered chan *identity
 }
@@ -28,24 +29,24 @@ func newNewcomer(t *testing.T) *newcomer {
 	t.Helper()
 	l := testenv.Listen(t)
 	n := &newcomer{entered: make(chan *identity, 1)}
-	n.Part = New(slog.New(slog.NewTextHandler(&n.said, nil)), nil, Handlers{})
-	n.cfg, n.address = config.Default(), l.Addr().String()
+	log := slog.New(slog.NewTextHandler(&n.said, nil))
+	n.joiner = &joiner{
+		cfg: config.Default(), log: log, timeouts: &Timeouts{JoinRetry: 10 * time.Millisecond},
+		ctx: t.Context(), opts: mesh.Options{Cluster: "c", Listener: l, Log: log},
+		address: l.Addr().String(), waitReason: new(atomic.Pointer[string]),
+	}
 	n.cfg.PersistenceLocation = t.TempDir()
-	n.Timeouts.JoinRetry, n.Timeouts.Founding = 10*time.Millisecond, 0
-	n.o = mesh.Options{Cluster: "c", Listener: l, Log: n.log}
 	return n
 }
 
 // start lets the node enter, until the end of the test at most.
 func (n *newcomer) start(t *testing.T) {
-	n.wg.Go(func() {
-		id, _ := n.enter(&n.o) // without an identity the test fails
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		id, _ := n.enter() // without an identity the test fails
 		n.entered <- id
 	})
-	t.Cleanup(func() {
-		n.cancel()
-		n.wg.Wait()
-	})
+	t.Cleanup(wg.Wait)
 }
 
 func (n *newcomer) awaitLog(t *testing.T, text string) {
@@ -63,7 +64,7 @@ func TestTheFirstSeedWaitsUntilTheOthersHaveNoCluster(t *testing.T) {
 	first, second := newNewcomer(t), newNewcomer(t)
 	first.cfg.Cluster.Seeds = []string{first.address, second.address}
 	second.cfg.Cluster.Seeds = first.cfg.Cluster.Seeds
-	other := mesh.Options{Cluster: "d", Listener: second.o.Listener, Log: second.log}
+	other := mesh.Options{Cluster: "d", Listener: second.opts.Listener, Log: second.log}
 	stranger := openLobby(other, 1)
 	first.start(t)
 	first.awaitLog(t, "once all other seeds have reported")
@@ -76,10 +77,12 @@ func TestTheFirstSeedWaitsUntilTheOthersHaveNoCluster(t *testing.T) {
 
 func TestANodeThatIsInvitedBeginsNoCluster(t *testing.T) {
 	t.Parallel()
-	n, member := newNewcomer(t), newNewcomer(t)
-	n.Timeouts.Founding = time.Hour
+	n := newNewcomer(t)
+	n.timeouts.Founding = time.Hour
 	n.start(t)
-	member.identity, member.meshOptions, member.address = &identity{NodeID: 1}, member.o, "127.0.0.1:0"
+	member := New(n.log, nil, Handlers{})
+	member.identity, member.address = &identity{NodeID: 1}, "127.0.0.1:0"
+	member.meshOptions = mesh.Options{Cluster: "c"}
 	member.invite(&replica.Member{Address: n.address})
 	n.awaitLog(t, "no node has admitted this one")
 }
@@ -90,7 +93,7 @@ func TestANodeOfInitThatHasLostItsFolderDoesNotStart(t *testing.T) {
 	n.cfg.Cluster.JoinOnly = true
 	// a new volume is as good as an empty folder
 	made := os.MkdirAll(filepath.Join(n.cfg.StorePath(), "lost+found"), 0o700)
-	_, err := n.enter(&n.o)
+	_, err := n.enter()
 	if err = errors.Join(made, err); err == nil || !strings.Contains(err.Error(), "lost its data") {
 		t.Errorf("got %v", err)
 	}

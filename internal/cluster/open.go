@@ -82,8 +82,13 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	}
 	fresh := p.identity == nil
 	if fresh {
+		j := &joiner{
+			cfg: p.cfg, log: p.log, timeouts: &p.Timeouts, ctx: p.healthy, opts: o,
+			address: p.address, ownMember: p.ownMember, takeKeys: p.handlers.TakeKeys,
+			waitReason: &p.outside,
+		}
 		var err error
-		if p.identity, err = p.enter(&o); err != nil {
+		if p.identity, err = j.enter(); err != nil {
 			return err
 		}
 	}
