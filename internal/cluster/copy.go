@@ -33,42 +33,43 @@ func (c *copyCheck) isCertain(member uint64, answer error, silence time.Duration
 	return time.Since(since.(time.Time)) > 3*silence
 }
 
-// refuseCopy returns errCopy if this node has a new address, and still runs elsewhere. It asks
-// before the first link, because a member that is cut off from the original would accept the copy.
-func (p *Part) refuseCopy() error {
-	all := p.Members()
+// refuseCopy returns errCopy if this node has another address than its entry among the members, and
+// still runs elsewhere. It greets the members until none refuses it, or one has done so for long
+// enough. It must run before the first link, because a member that is cut off from the original
+// would accept the copy.
+func (g *greeter) refuseCopy(ctx context.Context, all []replica.Member) error {
 	hasMoved := func(m replica.Member) bool {
-		return m.ID == p.identity.NodeID && m.Address != p.address
+		return m.ID == g.opts.ID && m.Address != g.opts.Address
 	}
 	if !slices.ContainsFunc(all, hasMoved) {
 		return nil
 	}
 	for {
-		answers, isRefused := p.greetAll(all), false
+		answers, isRefused := g.greetAll(ctx, all), false
 		for i, answer := range answers {
-			if p.copyCheck.isCertain(all[i].ID, answer, p.Timeouts.Silence) {
+			if g.copyCheck.isCertain(all[i].ID, answer, g.timeouts.Silence) {
 				return errCopy
 			}
 			isRefused = isRefused || errors.Is(answer, mesh.ErrCopy)
 		}
-		if !isRefused || !clock.Sleep(p.healthy, p.Timeouts.Watch) {
+		if !isRefused || !clock.Sleep(ctx, g.timeouts.Watch) {
 			return nil
 		}
 	}
 }
 
-// greetAll greets the members at their recorded addresses, without telling them that of this node.
-// It returns the error of each one.
-func (p *Part) greetAll(all []replica.Member) []error {
-	ctx, cancel := context.WithTimeout(p.healthy, p.Timeouts.Request)
+// greetAll greets the members at their recorded addresses, and returns the error of each one. The
+// greeting lacks the address of this node, so that no member takes that of a copy.
+func (g *greeter) greetAll(ctx context.Context, all []replica.Member) []error {
+	ctx, cancel := context.WithTimeout(ctx, g.timeouts.Request)
 	defer cancel()
-	o := p.meshOptions
+	o := g.opts
 	o.Address = ""
 	answers := make([]error, len(all))
 	var greeting sync.WaitGroup
 	for i, m := range all {
 		greeting.Go(func() {
-			conn, err := mesh.OpenAt(ctx, o, p.identity.NodeID, m.Address, request{})
+			conn, err := mesh.OpenAt(ctx, o, g.opts.ID, m.Address, request{})
 			if err == nil {
 				_ = conn.Close()
 			}

@@ -80,10 +80,10 @@ func TestANodeThatIsInvitedBeginsNoCluster(t *testing.T) {
 	n := newNewcomer(t)
 	n.timeouts.Founding = time.Hour
 	n.start(t)
-	member := New(n.log, nil, Handlers{})
-	member.identity, member.address = &identity{NodeID: 1}, "127.0.0.1:0"
-	member.meshOptions = mesh.Options{Cluster: "c"}
-	member.invite(&replica.Member{Address: n.address})
+	member := &greeter{
+		opts: mesh.Options{Cluster: "c", ID: 1, Address: "127.0.0.1:0"}, timeouts: n.timeouts,
+	}
+	member.invite(t.Context(), &replica.Member{Address: n.address})
 	n.awaitLog(t, "no node has admitted this one")
 }
 

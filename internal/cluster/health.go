@@ -56,7 +56,7 @@ func (p *Part) unlinkedAddresses() (lost []string) {
 	for _, m := range p.Members() {
 		if !m.Front && !p.linked(m.ID) {
 			lost = append(lost, m.Address)
-			if _, is := p.estranged.Load(m.ID); is {
+			if p.greeter.isEstranged(m.ID) {
 				lost[len(lost)-1] += " (which is in another cluster now: see the log)"
 			}
 		}

@@ -56,7 +56,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 		} else if p.mesh.Unreachable(m.ID) {
 			f = fact{"unreachable", slog.LevelError, m.Address + " " + isUnreachable}
 		} else if !p.linked(m.ID) {
-			loss := p.loss(m.ID)
+			loss := p.describeLoss(m.ID)
 			f = fact{loss, slog.LevelWarn, m.Address + " " + loss}
 			if loss == hasDiverged {
 				f.level = slog.LevelError

@@ -18,7 +18,7 @@ type Node struct {
 	Here   bool
 	*About // nil: it does not answer
 
-	loss   string // see Part.loss
+	loss   string // why it has no link, if it has none
 	linked bool
 }
 
@@ -74,7 +74,7 @@ func (p *Part) Nodes(ctx context.Context) []Node {
 	all := make([]Node, len(members))
 	var wg sync.WaitGroup
 	for i, m := range members {
-		all[i] = Node{Member: m, Here: m.ID == p.identity.NodeID, loss: p.loss(m.ID)}
+		all[i] = Node{Member: m, Here: m.ID == p.identity.NodeID, loss: p.describeLoss(m.ID)}
 		all[i].Name, all[i].linked = displayName(&m, members), p.linked(m.ID)
 		wg.Go(func() { all[i].About = p.statusOf(ctx, m.ID) })
 	}

@@ -103,7 +103,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 		Memory: resources.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
 		Unreachable: func(id uint64) bool { return p.mesh.Unproven(id) },
 		KnowsDate:   func() bool { return p.router.Pulse().KnowsDate() },
-		Diverged:    func(id uint64) { p.diverged.Store(id, nil) },
+		Diverged:    p.greeter.markDiverged,
 		Leaving:     func(shards []byte) { p.broker.HandOver(shards, p.stopping.Load()) },
 	}
 	if p.identity.Founder {
@@ -144,6 +144,6 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	p.router.SetRetainedCache(p.cfg.Cluster.RetainedCache)
 	o.ID, o.Run, o.Number = p.identity.NodeID, p.router.Node(), p.identity.Cluster
 	o.Address = p.address
-	p.meshOptions = o
+	p.meshOptions, p.greeter.opts = o, o
 	return nil
 }

@@ -71,9 +71,7 @@ type Part struct {
 	started      atomic.Bool
 	enforced     atomic.Pointer[assessment] // It is nil until the start has ended.
 	stopping     atomic.Bool
-	estranged    sync.Map // IDs of lost members that are in another cluster
-	diverged     sync.Map // Its keys are the IDs that replica.Options.Diverged has got.
-	copyCheck    copyCheck
+	greeter      *greeter
 	outside      atomic.Pointer[string] // why the node is in no cluster yet
 
 	// frames of the node for itself: it must not wait for itself. What clients may send before they
@@ -133,6 +131,7 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 		timeouts: &p.Timeouts, members: p.members, requests: p.requests, isLinked: p.linked,
 		take: h.TakeKeys,
 	}
+	p.greeter = &greeter{timeouts: &p.Timeouts, failed: h.Failed}
 	return p
 }
 

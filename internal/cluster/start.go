@@ -32,7 +32,7 @@ func (p *Part) Start() error {
 	if p.replica.Distrusted() > 0 {
 		p.log.Error("cluster: " + hasRunAlone)
 	}
-	if err := p.refuseCopy(); err != nil {
+	if err := p.greeter.refuseCopy(p.healthy, p.Members()); err != nil {
 		return err
 	}
 	p.mesh.Start() // only now can requests of other nodes be served

@@ -1,13 +1,11 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
@@ -31,7 +29,7 @@ func (p *Part) watchMembers() {
 		}
 		news.logChanges(time.Now(), p.facts(all))
 		for _, m := range all {
-			contact := p.invite
+			contact := func(m *replica.Member) { p.greeter.invite(p.stop, m) }
 			switch {
 			case p.mesh.Unproven(m.ID):
 				// The empty request makes the mesh find out whether the member is at its address.
@@ -51,42 +49,10 @@ func (p *Part) watchMembers() {
 
 func (p *Part) linked(id uint64) bool { return id == p.identity.NodeID || p.mesh.Linked(id) }
 
-// invite tells whoever is at the address of a lost node that the cluster exists.
-func (p *Part) invite(m *replica.Member) {
-	o, r := p.meshOptions, request{Invite: p.address}
-	conn, err := mesh.OpenAt(p.stop, o, p.identity.NodeID, m.Address, r)
-	if err == nil {
-		_ = conn.Close()
-	}
-	if p.copyCheck.isCertain(m.ID, err, p.Timeouts.Silence) {
-		p.failed(errCopy)
-	}
-	if errors.Is(err, mesh.ErrOther) {
-		p.estranged.Store(m.ID, nil)
-	} else {
-		p.estranged.Delete(m.ID)
-	}
+// describeLoss returns why a member has no link, as the rest of a sentence about it.
+func (p *Part) describeLoss(id uint64) string {
+	return p.greeter.describeLoss(id, p.mesh.Avoids(id))
 }
-
-// loss says of a member without a link what is known about it.
-func (p *Part) loss(id uint64) string {
-	if _, is := p.estranged.Load(id); is {
-		return "is lost, and " + mesh.ErrOther.Error()
-	}
-	if _, is := p.diverged.Load(id); is {
-		return hasDiverged
-	}
-	if p.mesh.Avoids(id) {
-		return isTooSlow
-	}
-	return isLost
-}
-
-const hasDiverged = "has stopped, because it has acknowledged writes that the other nodes have " +
-	"lost. One of them has started from an old copy of its disk. The log of the stopped node " +
-	"says what to do"
-
-const isLost = "is lost"
 
 // warnOfFounding warns if nothing would tell this node of its cluster after the loss of its folder:
 // it has no seeds, and without the secret it cannot be invited.
