@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
+	"github.com/uniomq/unio/internal/cluster/routing"
 	"github.com/uniomq/unio/store"
 )
 
@@ -174,4 +175,27 @@ func (p *Part) ownStatus() *About {
 		Proxied: p.broker.Proxied(), HandsOver: p.broker.Draining() && !p.drainer.hasHandedOver.Load(),
 		Clients: int(p.broker.Stats().Connections), Description: description, Relayed: p.relayed(),
 	}
+}
+
+// roundTrips returns the round trips to the linked members, by their IDs.
+func (p *Part) roundTrips() map[uint64]routing.RoundTrip {
+	all := make(map[uint64]routing.RoundTrip)
+	for run, trip := range p.router.Pulse().RoundTrips() {
+		if id := p.mesh.NodeOf(run); id != 0 {
+			all[id] = trip
+		}
+	}
+	return all
+}
+
+// slowLinks returns the round trips that are long enough to be named in the status, by the ID of
+// the other node.
+func (p *Part) slowLinks() map[uint64]time.Duration {
+	slow := make(map[uint64]time.Duration)
+	for id, trip := range p.roundTrips() {
+		if trip.Time > slowRoundTrip {
+			slow[id] = trip.Time
+		}
+	}
+	return slow
 }

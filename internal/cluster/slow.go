@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -21,8 +22,8 @@ import (
 const (
 	// slowRoundTrip is the round trip above which the status names a node.
 	slowRoundTrip = 250 * time.Millisecond
-	// slowPeriods is for how many failure timeouts a node must be too slow until it is avoided.
-	slowPeriods = 4
+	// slowTimeouts is for how many failure timeouts a node must be too slow until it is avoided.
+	slowTimeouts = 4
 	// A node that is too slow again within maxHold stays away for at least twice as long as the
 	// last time, from minHold to maxHold. A saturated link looks fast while it is not used.
 	minHold, maxHold = 2 * time.Second, time.Minute
@@ -30,11 +31,28 @@ const (
 
 const isTooSlow = "is too slow, and is treated as failed until it keeps up again. Check its network"
 
-// slowNodes decides which direct links are too slow. Only the goroutine of watch uses spells.
+// slowNodes ends the direct links that stay too slow, and allows them again when they recover.
 type slowNodes struct {
-	p       *Part
-	periods map[uint64]slowPeriod
-	past    sync.Map // It has the last readmission of each member.
+	log      *slog.Logger
+	timeouts *Timeouts
+	stop     context.Context
+	spawn    func(func()) // It starts a goroutine for which Part.Close waits.
+	members  *memberList
+	mesh     avoidingMesh
+	// roundTrips returns the round trips to the linked members, by their IDs.
+	roundTrips func() map[uint64]routing.RoundTrip
+
+	periods      map[uint64]slowPeriod // Only the goroutine of watch uses them.
+	readmissions sync.Map              // It has the last readmission of each member, by its ID.
+}
+
+// avoidingMesh is what slowNodes needs of a mesh.Mesh.
+type avoidingMesh interface {
+	Via(id uint64) uint64
+	Avoid(id uint64)
+	Avoids(id uint64) bool
+	Readmit(id uint64)
+	ExchangeAddresses(ctx context.Context, address string) error
 }
 
 // slowPeriod is a time in which a member was too slow whenever it had a link.
@@ -46,35 +64,11 @@ type readmission struct {
 	hold time.Duration
 }
 
-func newSlowNodes(p *Part) *slowNodes { return &slowNodes{p: p, periods: map[uint64]slowPeriod{}} }
-
-// roundTrips returns the round trips to the linked members, by their IDs.
-func (p *Part) roundTrips() map[uint64]routing.RoundTrip {
-	all := make(map[uint64]routing.RoundTrip)
-	for run, trip := range p.router.Pulse().RoundTrips() {
-		if id := p.mesh.NodeOf(run); id != 0 {
-			all[id] = trip
-		}
-	}
-	return all
-}
-
-// slowLinks returns About.Slow.
-func (p *Part) slowLinks() map[uint64]time.Duration {
-	slow := make(map[uint64]time.Duration)
-	for id, trip := range p.roundTrips() {
-		if trip.Time > slowRoundTrip {
-			slow[id] = trip.Time
-		}
-	}
-	return slow
-}
-
-// watch runs until the part stops.
+// watch checks the round trips regularly until the part stops. If this process has been paused
+// itself, it forgets what it has measured, because all nodes then look slow.
 func (s *slowNodes) watch() {
-	p := s.p
-	for last := time.Now(); clock.Sleep(p.stop, p.Timeouts.Watch); last = time.Now() {
-		if time.Since(last) > p.Timeouts.Watch+p.Timeouts.Silence/2 {
+	for last := time.Now(); clock.Sleep(s.stop, s.timeouts.Watch); last = time.Now() {
+		if time.Since(last) > s.timeouts.Watch+s.timeouts.Silence/2 {
 			clear(s.periods) // This node has stood still itself.
 			continue
 		}
@@ -82,14 +76,17 @@ func (s *slowNodes) watch() {
 	}
 }
 
-// check avoids the members that have been too slow for long enough. A spell outlasts the end of a
-// link, because one that is too slow often ends by its silence, and then begins again.
+// check ends the direct link to each member whose shortest round trip has stayed above the failure
+// timeout for long enough, if the cluster can do without it. A slow period outlasts the end of a
+// link, because a link that is too slow often ends by its silence, and then begins again.
 func (s *slowNodes) check(now time.Time) {
-	p, period := s.p, slowPeriods*s.p.Timeouts.Silence
-	maps.DeleteFunc(s.periods, func(_ uint64, sp slowPeriod) bool { return now.Sub(sp.last) > 2*period })
-	for id, trip := range p.roundTrips() {
+	period := slowTimeouts * s.timeouts.Silence
+	maps.DeleteFunc(s.periods, func(_ uint64, sp slowPeriod) bool {
+		return now.Sub(sp.last) > 2*period
+	})
+	for id, trip := range s.roundTrips() {
 		// The queue of a node that is busy with messages says nothing about the network.
-		if trip.Least <= p.Timeouts.Silence || trip.IsBusy {
+		if trip.Least <= s.timeouts.Silence || trip.IsBusy {
 			if trip.HasAnswer {
 				delete(s.periods, id)
 			}
@@ -97,12 +94,12 @@ func (s *slowNodes) check(now time.Time) {
 		}
 		sp := slowPeriod{first: cmp.Or(s.periods[id].first, now), last: now}
 		s.periods[id] = sp
-		if now.Sub(sp.first) >= period && p.mesh.Via(id) == 0 && !p.mesh.Avoids(id) &&
+		if now.Sub(sp.first) >= period && s.mesh.Via(id) == 0 && !s.mesh.Avoids(id) &&
 			s.canDoWithout(id) {
-			p.log.Warn(fmt.Sprintf("cluster: the round trip to %s stays above %v, so this node "+
-				"ends its direct link", p.members.addressOf(id), p.Timeouts.Silence))
-			p.mesh.Avoid(id)
-			p.wg.Go(func() { s.awaitRecovery(id) })
+			s.log.Warn(fmt.Sprintf("cluster: the round trip to %s stays above %v, so this node "+
+				"ends its direct link", s.members.addressOf(id), s.timeouts.Silence))
+			s.mesh.Avoid(id)
+			s.spawn(func() { s.awaitRecovery(id) })
 		}
 	}
 }
@@ -110,42 +107,42 @@ func (s *slowNodes) check(now time.Time) {
 // canDoWithout reports whether every shard has a quorum without a member, and without all others
 // that are lost or not fast. It is false on the slow node itself, and if the whole network is slow.
 func (s *slowNodes) canDoWithout(id uint64) bool {
-	p := s.p
-	all, trips, unfit := p.Members(), p.roundTrips(), 0
-	for _, m := range voters(all, p.Level()) {
-		isFast := trips[m.ID].HasAnswer && trips[m.ID].Least <= p.Timeouts.Silence/2
-		if m.ID != p.identity.NodeID && (m.ID == id || !isFast) {
+	all, trips, unfit := s.members.all(), s.roundTrips(), 0
+	for _, m := range voters(all, s.members.level()) {
+		isFast := trips[m.ID].HasAnswer && trips[m.ID].Least <= s.timeouts.Silence/2
+		if m.ID != s.members.self && (m.ID == id || !isFast) {
 			unfit++
 		}
 	}
 	return hasMember(all, id) && 2*unfit < replica.Replicas(all)
 }
 
-// awaitRecovery readmits a member once it keeps up, or once the cluster needs it.
+// awaitRecovery allows direct links to an avoided member again once it has answered quickly twice
+// in a row, or once the cluster needs it. A member that was readmitted shortly before stays away
+// for a minimum time, which doubles with each repetition.
 func (s *slowNodes) awaitRecovery(id uint64) {
-	p := s.p
 	began, hold := time.Now(), time.Duration(0)
-	if last, ok := s.past.Load(id); ok && began.Sub(last.(readmission).at) < maxHold {
+	if last, ok := s.readmissions.Load(id); ok && began.Sub(last.(readmission).at) < maxHold {
 		hold = min(max(minHold, 2*last.(readmission).hold), maxHold)
 	}
-	for quick := 0; quick < 2 && clock.Sleep(p.stop, p.Timeouts.Watch) && s.canDoWithout(id); {
+	for quick := 0; quick < 2 && clock.Sleep(s.stop, s.timeouts.Watch) && s.canDoWithout(id); {
 		quick++
 		if time.Since(began) < hold || !s.answersQuickly(id) {
 			quick = 0
 		}
 	}
-	s.past.Store(id, readmission{time.Now(), hold})
-	p.mesh.Readmit(id)
+	s.readmissions.Store(id, readmission{time.Now(), hold})
+	s.mesh.Readmit(id)
 }
 
 // answersQuickly times a direct greeting, which takes two round trips, or three with TLS.
 func (s *slowNodes) answersQuickly(id uint64) bool {
-	p := s.p
-	limit := p.Timeouts.Silence * 3 / 2
-	ctx, cancel := context.WithTimeout(p.stop, limit)
+	limit := s.timeouts.Silence * 3 / 2
+	ctx, cancel := context.WithTimeout(s.stop, limit)
 	defer cancel()
 	began := time.Now()
-	return p.mesh.ExchangeAddresses(ctx, p.members.addressOf(id)) == nil && time.Since(began) < limit
+	err := s.mesh.ExchangeAddresses(ctx, s.members.addressOf(id))
+	return err == nil && time.Since(began) < limit
 }
 
 // slowNodeRoundTrip returns the longest round trip to a member if it is slow for most of the other

@@ -1,9 +1,15 @@
 package cluster
 
 import (
+	"context"
+	"log/slog"
+	"net"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/uniomq/unio/internal/cluster/routing"
+	"github.com/uniomq/unio/store/wire"
 )
 
 func TestTheStatusNamesWhatIsSlowOrHasAWrongClock(t *testing.T) {
@@ -27,6 +33,48 @@ func TestTheStatusNamesWhatIsSlowOrHasAWrongClock(t *testing.T) {
 		got := (&Health{Quorum: true}).Problems(threeNodes(c.answers))
 		if len(got) != 1 || !strings.HasPrefix(got[0], c.want) {
 			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
+// fakeLinks is a mesh with direct links, of which one may be avoided. No greeting is answered.
+type fakeLinks struct{ avoided uint64 }
+
+func (*fakeLinks) Via(uint64) uint64       { return 0 }
+func (l *fakeLinks) Avoid(id uint64)       { l.avoided = id }
+func (l *fakeLinks) Avoids(id uint64) bool { return l.avoided == id }
+func (l *fakeLinks) Readmit(uint64)        { l.avoided = 0 }
+
+func (*fakeLinks) ExchangeAddresses(context.Context, string) error { return net.ErrClosed }
+
+func TestOnlyANodeThatStaysSlowAloneIsAvoided(t *testing.T) {
+	t.Parallel()
+	fast := routing.RoundTrip{Least: time.Millisecond, HasAnswer: true}
+	slow := routing.RoundTrip{Least: 2 * time.Second, HasAnswer: true}
+	busy := routing.RoundTrip{Least: 2 * time.Second, HasAnswer: true, IsBusy: true}
+	for name, c := range map[string]struct {
+		trips   map[uint64]routing.RoundTrip
+		seconds int
+		want    uint64
+	}{
+		"slow":         {map[uint64]routing.RoundTrip{2: fast, 3: slow}, slowTimeouts, 3},
+		"slow briefly": {map[uint64]routing.RoundTrip{2: fast, 3: slow}, slowTimeouts - 1, 0},
+		"busy":         {map[uint64]routing.RoundTrip{2: fast, 3: busy}, slowTimeouts, 0},
+		"all slow":     {map[uint64]routing.RoundTrip{2: slow, 3: slow}, slowTimeouts, 0},
+	} {
+		links := new(fakeLinks)
+		s := &slowNodes{
+			log: slog.New(slog.DiscardHandler), timeouts: &Timeouts{Silence: time.Second},
+			spawn: func(func()) {}, members: membersAt(wire.Newest(), 3), mesh: links,
+			roundTrips: func() map[uint64]routing.RoundTrip { return c.trips },
+			periods:    make(map[uint64]slowPeriod),
+		}
+		began := time.Now()
+		for second := range c.seconds + 1 {
+			s.check(began.Add(time.Duration(second) * time.Second))
+		}
+		if links.avoided != c.want {
+			t.Errorf("%s: node %d is avoided, want %d", name, links.avoided, c.want)
 		}
 	}
 }

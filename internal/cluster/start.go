@@ -42,7 +42,11 @@ func (p *Part) Start() error {
 	p.wg.Go(func() { p.fullMailboxes.notifyLoop(p.stop) })
 	p.wg.Go(p.watchMembers)
 	p.wg.Go(p.watchRemoval)
-	p.wg.Go(newSlowNodes(p).watch)
+	slow := &slowNodes{
+		log: p.log, timeouts: &p.Timeouts, stop: p.stop, spawn: p.wg.Go, members: p.members,
+		mesh: p.mesh, roundTrips: p.roundTrips, periods: make(map[uint64]slowPeriod),
+	}
+	p.wg.Go(slow.watch)
 	defer func() {
 		p.started.Store(true)
 		p.enforceState()
