@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // memberList is this node's view of who is in the cluster. Its methods never wait, and any
@@ -103,7 +102,7 @@ func (l *memberList) isRemoved(all []replica.Member) bool {
 // voters returns the members that count for a majority.
 func voters(all []replica.Member, level int) []replica.Member {
 	return slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool {
-		return m.Front || m.Leaving && level >= clusterlevel.LeaversAbstain
+		return m.Front || m.Leaving && !leaversVote(level)
 	})
 }
 

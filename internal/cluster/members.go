@@ -49,12 +49,8 @@ func (p *Part) keepOwnMemberCurrent() {
 		if i >= 0 { // otherwise the node has not got the members yet
 			now := p.ownMember(p.identity.NodeID)
 			now.Leaving, now.Over, now.Grows = all[i].Leaving, all[i].Over, all[i].Grows
-			if !p.members.supports(clusterlevel.Reports) {
-				now.Replicas = 0 // an earlier release would place the groups without it
-			}
-			if !p.members.supports(clusterlevel.Zones) {
-				now.Zone = ""
-			}
+			now.Replicas = replicasAtLevel(now.Replicas, p.Level())
+			now.Zone = zoneAtLevel(now.Zone, p.Level())
 			if now != all[i] {
 				_ = p.replica.Set(now) // it is tried again
 			}

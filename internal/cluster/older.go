@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
 
@@ -29,3 +30,26 @@ func serveWithoutTrunk(b *broker.Broker, f *broker.Forwarded, conn net.Conn) {
 	}
 	b.ServeForwarded(f, conn)
 }
+
+// replicasAtLevel returns the cluster_replicas that a member's entry may have at a cluster level.
+// Before clusterlevel.Reports it is 0, because an earlier release would place the groups without
+// it.
+func replicasAtLevel(replicas, level int) int {
+	if level < clusterlevel.Reports {
+		return 0
+	}
+	return replicas
+}
+
+// zoneAtLevel returns the cluster_zone that a member's entry may have at a cluster level. It is
+// empty until all nodes place replicas by zones.
+func zoneAtLevel(zone string, level int) string {
+	if level < clusterlevel.Zones {
+		return ""
+	}
+	return zone
+}
+
+// leaversVote reports whether a node that is being drained still counts for a majority at a cluster
+// level.
+func leaversVote(level int) bool { return level < clusterlevel.LeaversAbstain }

@@ -133,6 +133,10 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 			return err
 		}
 	}
+	p.editor = memberEditor{
+		log: p.log, timeouts: &p.Timeouts, stop: p.stop, members: p.members, list: p.replica,
+		hasQuorum: func() bool { return p.hasQuorum(p.replica.Health()) }, isRunning: p.linked,
+	}
 	p.self.Init()
 	p.router = routing.New(p.broker, routing.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,

@@ -62,6 +62,7 @@ type Part struct {
 	isFront      bool         // this node gets no data
 	replicas     atomic.Int32 // cluster_replicas
 	fetcher      *shardFetcher
+	editor       memberEditor
 	heldWills    heldWillsFile
 	keys         *keyExchange
 	drainer      *drainer

@@ -107,7 +107,7 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 		}
 	case r.Join != nil:
 		a := joinAnswer{Cluster: p.identity.Cluster}
-		if err := p.letIn(*r.Join); err != nil {
+		if err := p.editor.admit(*r.Join); err != nil {
 			a.Error = err.Error()
 		} else {
 			a.Members, a.Keys = p.replica.Members(), p.keys.stored()
