@@ -24,8 +24,8 @@ func checkAdvertised(cfg *config.Config) []config.Warning {
 	}}
 }
 
-// listenAddresses returns where a node listens to the others, and the address that it tells them.
-// Without a secret it speaks only to others on the same host.
+// listenAddresses returns where a node listens for the others, and the address that it announces to
+// them. Without a secret or cluster_insecure it defaults to the loopback address.
 func listenAddresses(cfg *config.Config, secret bool) (listen, advertised string) {
 	c := &cfg.Cluster
 	address, port := c.Address, strconv.Itoa(int(cmp.Or(c.Port, config.DefaultClusterPort)))

@@ -46,8 +46,9 @@ func staleNames(cfg *config.Config) string {
 	return strings.Join(names, ", ")
 }
 
-// checkAlone is for a configuration without cluster_name. It refuses the store of a member. If an
-// earlier release has already run that alone, it says what is stale instead.
+// checkAlone checks the store of a broker without cluster_name. It refuses the store of a cluster's
+// member. If an earlier release has already run such a store alone, it returns a warning that names
+// the documents which the broker lacks.
 func checkAlone(cfg *config.Config) (stale string, _ error) {
 	if !cfg.Persistence {
 		return "", nil
@@ -148,12 +149,16 @@ func Dissolve(
 	return edited, ForgetCluster(cfg)
 }
 
-// applyRemainingLogs applies the rest of the logs to the store, and returns the documents.
-func applyRemainingLogs(cfg *config.Config, id *identity, use replica.LastUse) (map[string][]byte, error) {
+// applyRemainingLogs applies to the store what only the Raft logs have so far, and returns the
+// texts of the shared documents. It refuses a member that is not the last node of its cluster.
+func applyRemainingLogs(
+	cfg *config.Config, id *identity, use replica.LastUse,
+) (map[string][]byte, error) {
 	standing, err := replica.Survey(logsFolder(cfg), id.NodeID)
 	if err != nil {
 		return nil, err
 	}
+	// The last node is the only member, and has a current copy of every group.
 	isLast := len(standing.Members) <= 1 && standing.Copies == Groups && standing.Old == 0
 	if use == replica.AsReplica && (!isLast || id.Former != "") {
 		return nil, errors.New("this is not the last node of its cluster: drain and remove the " +

@@ -99,7 +99,8 @@ func checkNoData(dir string) error {
 	return errors.Join(findData(r), r.Close())
 }
 
-// checkNoDataWhileRunning is checkNoData for a temporary copy of a store that a broker has open.
+// checkNoDataWhileRunning checks a store that a running broker has locked. It restores a backup
+// from that broker into a temporary folder, and returns an error if that has data.
 func checkNoDataWhileRunning(dir string) error {
 	temporary, err := os.MkdirTemp("", "unio-join")
 	if err != nil {
@@ -122,7 +123,8 @@ func checkNoDataWhileRunning(dir string) error {
 	return checkNoData(copied)
 }
 
-// findData returns an error about the first data in a store.
+// findData returns an error that wraps disk.ErrNotEmpty and names the first data in a store: a
+// record, a session, a queued message or a retained one. It ignores what a broker writes by itself.
 func findData(r *disk.Reader) error {
 	has := func(what string, args ...any) error {
 		return fmt.Errorf("%w: it has %s", disk.ErrNotEmpty, fmt.Sprintf(what, args...))

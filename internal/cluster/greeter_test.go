@@ -31,7 +31,8 @@ func TestOnlyALastingRefusalProvesACopy(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var c copyCheck
-		for i, answer := range []error{mesh.ErrCopy, nil, mesh.ErrCopy, mesh.ErrCopy, mesh.ErrCopy} {
+		answers := []error{mesh.ErrCopy, nil, mesh.ErrCopy, mesh.ErrCopy, mesh.ErrCopy}
+		for i, answer := range answers {
 			if got := c.isCertain(2, answer, time.Second); got != (i == 4) {
 				t.Errorf("answer %d: got %t", i, got)
 			}

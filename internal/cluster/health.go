@@ -28,16 +28,16 @@ type Health struct {
 	linked  bool // no data node is lost
 }
 
-// Health returns how the cluster is. It asks nobody. ok is false without a cluster.
+// Health returns this node's view of the cluster, without network requests. ok is false without a
+// cluster.
 func (p *Part) Health() (h Health, ok bool) {
 	if p.Members() == nil {
 		return h, false
 	}
-	const shards = ShardsPerGroup
 	groups := p.replica.Health()
 	return Health{
 		Quorum: p.hasQuorum(groups), Replicas: groups.Replicas, Tolerates: groups.Spare,
-		WithoutQuorum: shards * groups.Leaderless, Underreplicated: shards * groups.Short,
+		WithoutQuorum: ShardsPerGroup * groups.Leaderless, Underreplicated: ShardsPerGroup * groups.Short,
 		BrokenLinks: len(p.relayed()), blocked: groups.Leaderless > 0 && p.router.Blocking() > 0,
 		linked: len(p.unlinkedAddresses()) == 0, Level: p.Level(),
 	}, true
@@ -54,7 +54,7 @@ const isUnreachable = "has a link, but cannot be reached at its address, so othe
 // unlinkedAddresses returns the addresses of the data nodes to which this one has no link.
 func (p *Part) unlinkedAddresses() (lost []string) {
 	for _, m := range p.Members() {
-		if !m.Front && !p.linked(m.ID) {
+		if !m.Front && !p.isLinked(m.ID) {
 			lost = append(lost, m.Address)
 			if p.greeter.isEstranged(m.ID) {
 				lost[len(lost)-1] += " (which is in another cluster now: see the log)"
@@ -77,6 +77,8 @@ func (p *Part) noQuorumError() error {
 
 const checkLoad = "No link is down: check the nodes' status, network, disks and CPUs"
 
+// describeLostQuorum returns the sentences for operators about shards without a quorum, with advice
+// that depends on whether a link is down.
 func (h *Health) describeLostQuorum() string {
 	also := ""
 	if h.blocked {
@@ -97,7 +99,7 @@ func (h *Health) describeMissingReplicas() string {
 		store.Shards, h.Replicas)
 }
 
-// Tolerance says how many more nodes may fail.
+// Tolerance returns a sentence about how many more nodes may fail.
 func (h *Health) Tolerance() string {
 	switch h.Tolerates {
 	case 0:
@@ -108,7 +110,7 @@ func (h *Health) Tolerance() string {
 	return fmt.Sprintf("%d nodes can fail now", h.Tolerates)
 }
 
-// AboutLevel says what the level of the cluster means for its operators.
+// AboutLevel returns a sentence about what the level of the cluster means for its operators.
 func (h *Health) AboutLevel() string {
 	if h.Level < wire.Newest() {
 		return fmt.Sprintf("the cluster level is %d, until the last node is upgraded. Until then "+
@@ -152,23 +154,8 @@ func (h *Health) Problems(all []Node) (found []string) {
 	}
 	for i := range all {
 		m := &all[i]
-		misses := func(other Node) bool {
-			return other.About != nil && slices.Contains(other.Unreachable, m.ID)
-		}
-		switch trip := slowNodeRoundTrip(all, m.ID); {
-		case slices.ContainsFunc(all, misses):
-			found = append(found, m.Name+" "+isUnreachable)
-		case trip > 0:
-			found = append(found, m.Name+" "+describeSlow(trip))
-		case m.About == nil && m.linked:
-			found = append(found, m.Name+" is lost, or overloaded: it has a link, but has not "+
-				"responded in time")
-		case m.About == nil:
-			found = append(found, m.Name+" "+cmp.Or(m.loss, isLost))
-		case m.Copies == 0 && m.Hosts():
-			found = append(found, m.Name+" has no data yet")
-		case m.State == Copying:
-			found = append(found, m.Name+" is still copying its replicas")
+		if problem := m.problem(all); problem != "" {
+			found = append(found, m.Name+" "+problem)
 		}
 		if m.About != nil && m.ClockError != 0 {
 			found = append(found, m.Name+" "+describeWrongClock(m.ClockError))
@@ -185,6 +172,30 @@ func (h *Health) Problems(all []Node) (found []string) {
 		}
 	}
 	return found
+}
+
+// problem returns the worst thing that is wrong with a node, as the rest of a sentence that begins
+// with its name. It is empty for a healthy node. all is the result of Nodes.
+func (m *Node) problem(all []Node) string {
+	missesIt := func(other Node) bool {
+		return other.About != nil && slices.Contains(other.Unreachable, m.ID)
+	}
+	hasAnswered := m.About != nil
+	switch trip := slowNodeRoundTrip(all, m.ID); {
+	case slices.ContainsFunc(all, missesIt):
+		return isUnreachable
+	case trip > 0:
+		return describeSlow(trip)
+	case !hasAnswered && m.linked:
+		return "is lost, or overloaded: it has a link, but has not responded in time"
+	case !hasAnswered:
+		return cmp.Or(m.loss, isLost)
+	case m.Copies == 0 && m.Hosts():
+		return "has no data yet"
+	case m.State == Copying:
+		return "is still copying its replicas"
+	}
+	return ""
 }
 
 // describeWrongClock describes a node whose clock is ahead by some time, which may be negative.
@@ -212,13 +223,15 @@ func (m *Node) WhySilent(all []Node) string {
 
 func (m *Node) relays(to uint64) bool { return m.About != nil && slices.Contains(m.Relayed, to) }
 
-// DrainRisk returns why a node should not be drained, or an empty text. all is the result of
-// Nodes.
+// DrainRisk returns a warning if the other running data nodes are too few for the replicas that
+// each shard should have. It is empty if the node with the ID can be drained safely. all is the
+// result of Nodes.
 func DrainRisk(all []Node, id uint64) string {
 	left, members := 0, make([]replica.Member, len(all))
 	for i := range all {
 		m := &all[i]
-		switch members[i] = m.Member; {
+		members[i] = m.Member
+		switch {
 		case m.ID == id && !m.Hosts():
 			return ""
 		case m.ID != id && m.Hosts() && m.About != nil:

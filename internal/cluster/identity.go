@@ -67,6 +67,7 @@ func readIdentity(folder string) (*identity, error) {
 	return id, nil
 }
 
+// write stores the identity in a folder, which it creates if necessary.
 func (id *identity) write(folder string) error {
 	data, err := identityVersion.Marshal(id)
 	if err != nil {
@@ -78,7 +79,9 @@ func (id *identity) write(folder string) error {
 	return files.Replace(filepath.Join(folder, identityFile), data)
 }
 
-// readState is readIdentity for a node that has all its other files.
+// readState returns the identity of this node, or nil for a new one. It fails if the node's files
+// do not fit together: there are logs without an identity, a recovery was interrupted, or the data
+// of a node that has run is gone.
 func readState(cfg *config.Config) (*identity, error) {
 	id, err := readIdentity(cfg.ClusterFolder())
 	if err != nil {
@@ -113,8 +116,9 @@ func missingData(cfg *config.Config) string {
 	return ""
 }
 
-// recordStart records that the store and the logs exist, and reports whether they do. A node also
-// starts on a disk that is too full to create them.
+// recordStart marks in the identity that the store and the logs exist, so that a later start
+// notices their loss. It reports false if they do not exist yet: a node also starts on a disk that
+// is too full to create them.
 func (p *Part) recordStart() bool {
 	if p.identity.Started {
 		return true
@@ -139,8 +143,8 @@ func (p *Part) recordStartLater() {
 	}
 }
 
-// CheckState returns the error with which a start would refuse what this node keeps about itself.
-// It says nothing about files that the caller may not read.
+// CheckState checks the identity, the logs and the store of a stopped node, and returns the error
+// with which a start would refuse them. It ignores files that the caller may not read.
 func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 	if cfg.Cluster.Name == "" {
 		stale, err := checkAlone(cfg)
@@ -171,6 +175,7 @@ func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 	return warnings, err
 }
 
+// randomID returns a new ID for a node. It is odd, and below 2^63.
 func randomID() uint64 {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // rand.Read never fails

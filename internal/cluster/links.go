@@ -7,13 +7,13 @@ import (
 	"github.com/uniomq/unio/broker"
 )
 
-// Send implements cluster.Mesh.
+// Send implements routing.Mesh.
 func (p *Part) Send(run uint64, frame []byte) {
 	if run != p.router.Node() {
 		p.mesh.Send(run, frame)
 		return
 	}
-	p.self.Put(frame)
+	p.loopback.Put(frame)
 }
 
 // Forward implements routing.Mesh. It connects a client with the owner of its session.
@@ -21,9 +21,9 @@ func (p *Part) Forward(ctx context.Context, run uint64, f *broker.Forwarded) (ne
 	return p.trunks.forward(ctx, run, f)
 }
 
-// loop gives the node what it has sent to itself.
-func (p *Part) loop() {
-	for frames := p.self.Take(nil); len(frames) > 0; frames = p.self.Take(frames) {
+// deliverLoopback gives the router the frames that it has sent to this node, until Close.
+func (p *Part) deliverLoopback() {
+	for frames := p.loopback.Take(nil); len(frames) > 0; frames = p.loopback.Take(frames) {
 		if err := p.router.Receive(p.router.Node(), frames...); err != nil {
 			p.failed(err)
 		}
@@ -31,14 +31,14 @@ func (p *Part) loop() {
 }
 
 // Up implements mesh.Handler.
-func (p *Part) Up(node uint64) { p.router.Up(node) }
+func (p *Part) Up(run uint64) { p.router.Up(run) }
 
 // Down implements mesh.Handler.
-func (p *Part) Down(node uint64) { p.router.Down(node) }
+func (p *Part) Down(run uint64) { p.router.Down(run) }
 
 // Receive implements mesh.Handler.
-func (p *Part) Receive(node uint64, frames ...[]byte) error {
-	return p.router.Receive(node, frames...)
+func (p *Part) Receive(run uint64, frames ...[]byte) error {
+	return p.router.Receive(run, frames...)
 }
 
 // ReceiveLog implements mesh.Handler.

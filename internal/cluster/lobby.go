@@ -52,7 +52,8 @@ func (l *lobby) seeds(configured []string) []string {
 	return configured
 }
 
-// Serve implements mesh.Handler.
+// Serve implements mesh.Handler. It answers that this node is in no cluster yet, and records the
+// invitation of a member.
 func (l *lobby) Serve(encoded json.RawMessage, conn net.Conn) {
 	var r request
 	switch err := json.Unmarshal(encoded, &r); {

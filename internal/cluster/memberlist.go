@@ -99,7 +99,7 @@ func (l *memberList) isRemoved(all []replica.Member) bool {
 	}
 }
 
-// voters returns the members that count for a majority.
+// voters returns the members that count for a majority: those that store data, and are not leaving.
 func voters(all []replica.Member, level int) []replica.Member {
 	return slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool {
 		return m.Front || m.Leaving && !leaversVote(level)
@@ -110,8 +110,8 @@ func hasMember(all []replica.Member, id uint64) bool {
 	return slices.ContainsFunc(all, func(m replica.Member) bool { return m.ID == id })
 }
 
-// displayName returns the name of a node. If others have the same, because they are processes of
-// one computer, it has the port, or else it is the address.
+// displayName returns the name under which operators see a member. That is its host name. If
+// several members share that, the port is added, and if they share the port too, it is the address.
 func displayName(m *replica.Member, all []replica.Member) string {
 	_, port, _ := net.SplitHostPort(m.Address)
 	name := m.Name

@@ -29,7 +29,7 @@ func (p *Part) Upgraded() error {
 	return nil
 }
 
-// ownMember describes this node, which has a number already, but perhaps no cluster yet.
+// ownMember returns the entry that this node wants in the list of members, given its ID.
 func (p *Part) ownMember(id uint64) replica.Member {
 	name, _ := os.Hostname()
 	zone, _ := p.zone.Load().(string)
@@ -39,20 +39,22 @@ func (p *Part) ownMember(id uint64) replica.Member {
 	}
 }
 
-// keepOwnMemberCurrent tells the others what has changed about this node, until the part stops.
+// keepOwnMemberCurrent proposes a new entry for this node whenever its name, address, level or
+// options differ from those in the list of members. It runs until the part stops.
 func (p *Part) keepOwnMemberCurrent() {
 	t := time.NewTicker(p.Timeouts.JoinRetry)
 	defer t.Stop()
 	for {
 		all := p.replica.Members()
 		i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.identity.NodeID })
-		if i >= 0 { // otherwise the node has not got the members yet
-			now := p.ownMember(p.identity.NodeID)
-			now.Leaving, now.Over, now.Grows = all[i].Leaving, all[i].Over, all[i].Grows
-			now.Replicas = replicasAtLevel(now.Replicas, p.Level())
-			now.Zone = zoneAtLevel(now.Zone, p.Level())
-			if now != all[i] {
-				_ = p.replica.Set(now) // it is tried again
+		if i >= 0 { // Otherwise the node has not got the members yet.
+			current := p.ownMember(p.identity.NodeID)
+			// The cluster decides these fields, not the configuration of this node.
+			current.Leaving, current.Over, current.Grows = all[i].Leaving, all[i].Over, all[i].Grows
+			current.Replicas = replicasAtLevel(current.Replicas, p.Level())
+			current.Zone = zoneAtLevel(current.Zone, p.Level())
+			if current != all[i] {
+				_ = p.replica.Set(current) // The next round tries again.
 			}
 		}
 		select {
@@ -63,8 +65,10 @@ func (p *Part) keepOwnMemberCurrent() {
 	}
 }
 
+// membersChanged passes a new list of members from Raft on to the mesh, the router and the drainer,
+// with the cluster level that follows from it.
 func (p *Part) membersChanged(all []replica.Member) {
-	if len(all) == 0 { // the logs do not say it yet
+	if len(all) == 0 { // The logs of a node that has just joined do not have the list yet.
 		all = p.identity.Members
 	}
 	peers := make([]mesh.Peer, len(all))
@@ -77,13 +81,13 @@ func (p *Part) membersChanged(all []replica.Member) {
 	p.mesh.SetLevel(p.Level())
 	p.mesh.SetPeers(peers)
 	p.router.SetLevel(p.Level())
-	data := voters(all, p.Level())
-	p.router.SetVoters(len(data), func(run uint64) bool {
+	voting := voters(all, p.Level())
+	p.router.SetVoters(len(voting), func(run uint64) bool {
 		id := p.identity.NodeID
 		if run != p.router.Node() {
 			id = p.mesh.NodeOf(run)
 		}
-		return slices.ContainsFunc(data, func(m replica.Member) bool { return m.ID == id })
+		return slices.ContainsFunc(voting, func(m replica.Member) bool { return m.ID == id })
 	})
 	p.router.SetMembers(len(all))
 	p.drainer.follow(all)

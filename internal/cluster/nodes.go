@@ -23,7 +23,7 @@ type Node struct {
 	linked bool
 }
 
-// About is what a node says of itself.
+// About is the status that a node reports about itself.
 type About struct {
 	Self uint64 `json:"self,omitempty"` // its ID; 0: a node of level 1
 	New  bool   `json:"new,omitempty"`  // it is in no cluster yet
@@ -59,8 +59,8 @@ const Groups = replica.Groups
 // ShardsPerGroup is how many shards a group has.
 const ShardsPerGroup = store.Shards / Groups
 
-// Nodes returns the nodes of the cluster, in the order of their names. It is empty without a
-// cluster.
+// Nodes requests the status of all members at once, and returns them in the order of their names.
+// One that does not answer in time has no About. The result is empty without a cluster.
 func (p *Part) Nodes(ctx context.Context) []Node {
 	if p.replica == nil || p.store == nil {
 		return nil
@@ -76,7 +76,7 @@ func (p *Part) Nodes(ctx context.Context) []Node {
 	var wg sync.WaitGroup
 	for i, m := range members {
 		all[i] = Node{Member: m, Here: m.ID == p.identity.NodeID, loss: p.describeLoss(m.ID)}
-		all[i].Name, all[i].linked = displayName(&m, members), p.linked(m.ID)
+		all[i].Name, all[i].linked = displayName(&m, members), p.isLinked(m.ID)
 		wg.Go(func() { all[i].About = p.statusOf(ctx, m.ID) })
 	}
 	wg.Wait()
@@ -90,7 +90,8 @@ func (p *Part) Nodes(ctx context.Context) []Node {
 // empty if no node has the session, and without a cluster.
 func (p *Part) Home(id string) string { return p.members.nameOf(p.ownerOf(id)) }
 
-// ownerOf returns the node that has the stored session of a client id; 0: there is none.
+// ownerOf returns the ID of the node that owns the shard of a client id, and so has its stored
+// session. It is 0 if there is none.
 func (p *Part) ownerOf(id string) uint64 {
 	if p.mesh == nil {
 		return 0
@@ -108,29 +109,30 @@ func (p *Part) ownerOf(id string) uint64 {
 // Runs asks the node that has the stored session of a client id whether a program has opened it,
 // such as a bridge.
 func (p *Part) Runs(ctx context.Context, id string) (bool, error) {
-	home := p.ownerOf(id)
-	if home == p.identity.NodeID {
+	owner := p.ownerOf(id)
+	if owner == p.identity.NodeID {
 		return p.runsHere(id), nil
 	}
 	var runs bool
-	err := p.requests.query(ctx, home, request{Program: &id}, &runs)
+	err := p.requests.query(ctx, owner, request{Program: &id}, &runs)
 	return runs, err
 }
 
+// runsHere reports whether a program of this node, such as a bridge, has opened a session.
 func (p *Part) runsHere(id string) bool {
 	session, ok := p.broker.Session(id, "")
 	return ok && session.Internal()
 }
 
-// Counts returns the numbers of cluster.Node.Counts; without a cluster they are 0.
-func (p *Part) Counts() (machines, linked, shards int) {
+// Counts returns the numbers of routing.Node.Counts; without a cluster they are 0.
+func (p *Part) Counts() (nodes, linked, shards int) {
 	if p.router == nil {
 		return 0, 0, 0
 	}
 	return p.router.Counts()
 }
 
-// Gaps returns the numbers of cluster.Node.Gaps; without a cluster they are 0.
+// Gaps returns the numbers of routing.Node.Gaps; without a cluster they are 0.
 func (p *Part) Gaps() (clients, shared int64) {
 	if p.router == nil {
 		return 0, 0
@@ -146,7 +148,8 @@ func (p *Part) Differences() int64 {
 	return p.replica.Differences()
 }
 
-// statusOf asks a node about itself. It returns nil without an answer.
+// statusOf returns the status of a node, which may be this one. It is nil if that node does not
+// answer.
 func (p *Part) statusOf(ctx context.Context, id uint64) *About {
 	if id == p.identity.NodeID {
 		return p.ownStatus()
@@ -161,6 +164,7 @@ func (p *Part) statusOf(ctx context.Context, id uint64) *About {
 // isFrom reports whether a member has answered, and not another node that has its address now.
 func (a *About) isFrom(id uint64) bool { return a.Self == id || a.Self == 0 }
 
+// ownStatus returns what this node reports about itself to operators and to other nodes.
 func (p *Part) ownStatus() *About {
 	description, err := json.Marshal(p.handlers.Describe())
 	if err != nil {
@@ -169,11 +173,13 @@ func (p *Part) ownStatus() *About {
 	state, _ := p.State()
 	return &About{
 		Self: p.identity.NodeID, State: state, CriticalZones: p.replica.CriticalZones(),
-		Unreachable: p.members.idsWhere(p.mesh.Unreachable), Linked: p.members.idsWhere(p.mesh.Linked), Slow: p.slowLinks(),
-		ClockError: p.router.Pulse().ClockError(),
-		Leads:      p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
-		Proxied: p.broker.Proxied(), HandsOver: p.broker.Draining() && !p.drainer.hasHandedOver.Load(),
-		Clients: int(p.broker.Stats().Connections), Description: description, Relayed: p.relayed(),
+		Unreachable: p.members.idsWhere(p.mesh.Unreachable),
+		Linked:      p.members.idsWhere(p.mesh.Linked),
+		Slow:        p.slowLinks(), ClockError: p.router.Pulse().ClockError(),
+		Leads: p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
+		Proxied:   p.broker.Proxied(),
+		HandsOver: p.broker.Draining() && !p.drainer.hasHandedOver.Load(),
+		Clients:   int(p.broker.Stats().Connections), Description: description, Relayed: p.relayed(),
 	}
 }
 

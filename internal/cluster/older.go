@@ -3,8 +3,10 @@ package cluster
 import (
 	"context"
 	"net"
+	"slices"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/limits/resources"
 )
@@ -53,3 +55,10 @@ func zoneAtLevel(zone string, level int) string {
 // leaversVote reports whether a node that is being drained still counts for a majority at a cluster
 // level.
 func leaversVote(level int) bool { return level < clusterlevel.LeaversAbstain }
+
+// allReportPositions reports whether all members can give their copies to a node that recovers the
+// cluster. Those of level 1 cannot.
+func allReportPositions(all []replica.Member) bool {
+	return !slices.ContainsFunc(all,
+		func(m replica.Member) bool { return m.Level < clusterlevel.Reports })
+}

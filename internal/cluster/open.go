@@ -36,6 +36,8 @@ type replicator struct {
 // Attachments implements disk.Attacher.
 func (r replicator) Attachments() (map[string][]byte, error) { return r.files.Texts() }
 
+// open listens for other nodes, reads the identity of this one, and opens its components. Without a
+// secret it refuses to listen anywhere but on a loopback address, unless cluster_insecure is set.
 func (p *Part) open() error {
 	c := &p.cfg.Cluster
 	p.isFront = !c.Data
@@ -73,7 +75,9 @@ func (p *Part) open() error {
 	return nil
 }
 
-// openComponents opens the logs, and begins to speak with other nodes.
+// openComponents opens the Raft logs, creates the router, and prepares the options of the mesh,
+// which Start creates. A node without an identity first joins or creates a cluster, which may take
+// any time. k is nil if there is no secret, and so no TLS.
 func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	o := mesh.Options{Cluster: p.cfg.Cluster.Name, Listener: l, Handler: p, Log: p.log}
 	o.Silence, o.Network = p.Timeouts.Silence, p.Network
@@ -85,7 +89,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 		j := &joiner{
 			cfg: p.cfg, log: p.log, timeouts: &p.Timeouts, ctx: p.healthy, opts: o,
 			address: p.address, ownMember: p.ownMember, takeKeys: p.handlers.TakeKeys,
-			waitReason: &p.outside,
+			waitReason: &p.joinWaitReason,
 		}
 		var err error
 		if p.identity, err = j.enter(); err != nil {
@@ -93,6 +97,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 		}
 	}
 	p.members.self = p.identity.NodeID
+	// The mesh and the router do not exist yet, so the callbacks look them up when they are called.
 	ro := replica.Options{
 		ID: p.identity.NodeID, Dir: logsFolder(p.cfg), FS: p.FS, Log: p.log,
 		Send:       func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
@@ -100,7 +105,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 		Fetch:      p.fetcher.fetch, Changed: p.membersChanged, Document: p.Files.Document,
 		Failed: p.failed, Tick: p.Timeouts.Tick, CareEvery: p.Timeouts.CareEvery,
 		ElectionTicks: p.Timeouts.ElectionTicks, LeaseTicks: p.Timeouts.LeaseTicks,
-		Memory: resources.Memory(p.cfg.MemoryLimit), Linked: p.linked, Frozen: p.halted(),
+		Memory: resources.Memory(p.cfg.MemoryLimit), Linked: p.isLinked, Frozen: p.halted(),
 		Unreachable: func(id uint64) bool { return p.mesh.Unproven(id) },
 		KnowsDate:   func() bool { return p.router.Pulse().KnowsDate() },
 		Diverged:    p.greeter.markDiverged,
@@ -126,7 +131,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	if p.replica, err = replica.Open(ro); err != nil {
 		return err
 	}
-	if fresh { // only now, so that a node that fails here begins again
+	if fresh { // The identity is written last, so that a node that fails before begins anew.
 		if err := p.identity.write(p.cfg.ClusterFolder()); err != nil {
 			err = errors.Join(err, p.replica.Close())
 			p.replica = nil
@@ -135,9 +140,9 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	}
 	p.editor = memberEditor{
 		log: p.log, timeouts: &p.Timeouts, stop: p.stop, members: p.members, list: p.replica,
-		hasQuorum: func() bool { return p.hasQuorum(p.replica.Health()) }, isRunning: p.linked,
+		hasQuorum: func() bool { return p.hasQuorum(p.replica.Health()) }, isRunning: p.isLinked,
 	}
-	p.self.Init()
+	p.loopback.Init()
 	p.router = routing.New(p.broker, routing.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
 		Kept: kept, Keep: ownerless.write, Superseded: p.replica.Supersede, Serves: p.serves,

@@ -1,5 +1,14 @@
-// Package cluster is the part of a server that makes it a node of a cluster. It connects what
-// its sub-packages do, and lets the node in when it is new.
+// Package cluster is the part of a server that makes it a node of a cluster. A [Part] connects the
+// sub-packages: replica keeps the shards and the list of members with Raft, routing passes messages
+// and clients between nodes, mesh has the connections, and documents keeps the shared files equal.
+// The package also has what the commands do with a stopped node, such as [Recover] and [Dissolve].
+//
+// A node has an ID, which it keeps as long as its disk, and a run number, which is new at each
+// start. Raft and operators name a node by its ID, and routing by its run number. A member is a
+// node's entry in the replicated list of the cluster. A front node stores no data. The shards are
+// replicated in groups, and the leader of a group owns the sessions of its shards.
+//
+// What nodes do only beside members of earlier releases is in older.go.
 package cluster
 
 import (
@@ -49,46 +58,51 @@ type Part struct {
 	failed   func(error)
 	handlers Handlers
 
-	cfg          *config.Config // in force
-	staleWarning string         // See checkAlone.
-	identity     *identity
-	router       *routing.Node
-	replica      *replica.Replica
-	mesh         *mesh.Mesh
-	meshOptions  mesh.Options
-	requests     requester
-	store        *disk.Store
-	address      string       // of this node, for others
-	isFront      bool         // this node gets no data
-	replicas     atomic.Int32 // cluster_replicas
-	fetcher      *shardFetcher
-	editor       memberEditor
-	heldWills    heldWillsFile
-	keys         *keyExchange
-	drainer      *drainer
-	members      *memberList
-	trunks       *trunks
-	zone         atomic.Value // It holds cluster_zone as a string.
-	started      atomic.Bool
-	enforced     atomic.Pointer[assessment] // It is nil until the start has ended.
-	stopping     atomic.Bool
-	greeter      *greeter
-	outside      atomic.Pointer[string] // why the node is in no cluster yet
+	// These are set by Prepare.
+	cfg          *config.Config // It is the configuration of the start; a reload does not replace it.
+	staleWarning string         // It names what a former node lacks while it runs alone.
+	replicas     atomic.Int32   // It holds cluster_replicas.
+	zone         atomic.Value   // It holds cluster_zone as a string.
 
-	// frames of the node for itself: it must not wait for itself. What clients may send before they
-	// are answered limits them
-	self   pipe.Pipe[[]byte]
-	stop   context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	// These are set by Open, Use and Start. Without a cluster only store is.
+	identity    *identity
+	address     string // where the other nodes reach this one
+	isFront     bool   // This node stores no data.
+	router      *routing.Node
+	replica     *replica.Replica
+	meshOptions mesh.Options
+	mesh        *mesh.Mesh
+	store       *disk.Store
+	editor      memberEditor
+	heldWills   heldWillsFile
+	// loopback has the frames that the router sends to this node, because it must not wait for
+	// itself. What clients may send before they are answered limits them.
+	loopback pipe.Pipe[[]byte]
 
-	healthy context.Context // ends with stop, or by Abort
+	// These are set by New. None of them has a pointer to the Part.
+	members  *memberList
+	requests requester
+	fetcher  *shardFetcher
+	trunks   *trunks
+	drainer  *drainer
+	keys     *keyExchange
+	greeter  *greeter
+
+	joinWaitReason atomic.Pointer[string]     // It is nil unless the node waits to join a cluster.
+	enforced       atomic.Pointer[assessment] // It is nil until the start has ended.
+	started        atomic.Bool
+	stopping       atomic.Bool // Close has begun to hand over the shards.
+
+	stop    context.Context // It ends in Close, by cancel.
+	cancel  context.CancelFunc
+	healthy context.Context // It ends with stop, or by Abort.
 	abort   context.CancelCauseFunc
+	wg      sync.WaitGroup // Close waits for it.
 }
 
 // Handlers are what the cluster calls in the rest of the server.
 type Handlers struct {
-	// Describe returns what other nodes tell operators about this one.
+	// Describe returns what other nodes show to operators about this one.
 	Describe func() any
 	// Answer gets a connection that Ask of another node has made. The connection is closed when it
 	// returns.
@@ -97,11 +111,11 @@ type Handlers struct {
 	TakeKeys func(keys []string) []string
 	// Drained gives other nodes what only this one has. It may be nil.
 	Drained func(context.Context) error
-	// Failed is told when the node cannot go on.
+	// Failed is called when the node cannot go on.
 	Failed func(error)
 }
 
-// New returns the part.
+// New returns the part for a broker. It does nothing until it has been prepared and opened.
 func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p := &Part{log: log, broker: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
 	p.Timeouts = DefaultTimeouts
@@ -129,7 +143,7 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 		},
 	}
 	p.keys = &keyExchange{
-		timeouts: &p.Timeouts, members: p.members, requests: p.requests, isLinked: p.linked,
+		timeouts: &p.Timeouts, members: p.members, requests: p.requests, isLinked: p.isLinked,
 		take: h.TakeKeys,
 	}
 	p.greeter = &greeter{timeouts: &p.Timeouts, failed: h.Failed}
@@ -139,7 +153,9 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 // Abort says that the server has failed. Start then waits no longer, and returns err.
 func (p *Part) Abort(err error) { p.abort(err) }
 
-// Prepare implements part.Part.
+// Prepare implements part.Part. For the first configuration it checks that a node has persistence,
+// and that a single broker does not use the store of a node. For a reload it lists the options that
+// need a restart, and checks the shared files.
 func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 	c := &cfg.Cluster
 	ready := part.Prepared{Use: func() {
@@ -154,7 +170,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 		p.zone.Store(cmp.Or(c.Zone, os.Getenv(zoneVariable)))
 		p.fetcher.setRate(rate.Limit(c.CopyRate))
 	}}
-	if p.cfg != nil {
+	if p.cfg != nil { // This is a reload.
 		if c.Name != p.cfg.Cluster.Name {
 			ready.Restart = append(ready.Restart, "cluster_name has changed")
 		}
@@ -174,16 +190,10 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 		return ready, nil
 	}
 	if !cfg.Persistence {
-		return ready, config.Errors{}.Add(
-			errors.New(
-				"needs persistence true: cluster nodes store sessions on disk",
-			),
-			at.File,
-			at.Line,
-			"cluster_name",
-		)
+		err := errors.New("needs persistence true: cluster nodes store sessions on disk")
+		return ready, config.Errors{}.Add(err, at.File, at.Line, "cluster_name")
 	}
-	ready.Warnings, _ = CheckSecret(cfg) // Open returns the error
+	ready.Warnings, _ = CheckSecret(cfg) // Open returns the error.
 	ready.Warnings = append(ready.Warnings, checkAdvertised(cfg)...)
 	return ready, nil
 }
@@ -214,10 +224,11 @@ func (p *Part) Identity() string {
 	return p.identity.Cluster
 }
 
-// Use tells the part which store is open.
+// Use sets the store, once it is open. Call it before Start.
 func (p *Part) Use(s *disk.Store) { p.store = s }
 
-// Settle makes files and documents equal, after the broker has read its files again.
+// Settle makes the shared files of this node and the cluster's documents equal, after the broker
+// has read its files again.
 func (p *Part) Settle() {
 	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Agree)
 	defer cancel()

@@ -18,7 +18,7 @@ func (p *Part) Peers() []peer.Peer {
 		m := &members[i]
 		here := m.ID == p.identity.NodeID
 		all[i] = peer.Peer{
-			ID: m.ID, Name: displayName(m, members), Here: here, Linked: here || p.mesh.Linked(m.ID),
+			ID: m.ID, Name: displayName(m, members), Here: here, Linked: p.isLinked(m.ID),
 			Leaving: m.Leaving,
 		}
 	}
@@ -26,7 +26,7 @@ func (p *Part) Peers() []peer.Peer {
 	return all
 }
 
-// Ask connects to another node, whose Part gives the connection to its Answer.
+// Ask opens a connection to another node, which gives it to its Handlers.Answer.
 func (p *Part) Ask(ctx context.Context, id uint64) (net.Conn, error) {
 	return p.mesh.Open(ctx, id, request{Operator: true})
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/storage/integrity"
 	"github.com/uniomq/unio/store/disk"
 )
@@ -37,7 +36,7 @@ type Remains struct {
 	Stuck     bool     `json:"stuck"`   // a group has no majority among them and this node
 
 	others     survivors
-	bestCopyAt [Groups + 1]uint64 // the node with the best copy
+	bestCopyAt [Groups + 1]uint64 // by group, the ID of the node with the best copy, or 0
 }
 
 // Survey returns what this node has of its cluster. The broker must be stopped. Survey changes
@@ -79,10 +78,9 @@ func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
 	}
 	r.Answering = runningMembers(ctx, o, id, r.Members)
 	r.others = survivors{o, id.NodeID, make(map[uint64]string)}
-	old := slices.ContainsFunc(r.Members,
-		func(m replica.Member) bool { return m.Level < clusterlevel.Reports })
+	canCopy := allReportPositions(r.Members)
 	for _, m := range r.Members {
-		if !old && slices.Contains(r.Answering, m.ID) {
+		if canCopy && slices.Contains(r.Answering, m.ID) {
 			r.others.address[m.ID] = m.Address
 		}
 	}
@@ -137,24 +135,27 @@ func runningMembers(
 // isRunning reports whether a member runs.
 func isRunning(ctx context.Context, o mesh.Options, m replica.Member) bool {
 	var a About
-	return queryAddress(ctx, &o, outsiderID, m.Address, request{About: true}, &a) == nil && a.isFrom(m.ID)
+	err := queryAddress(ctx, &o, outsiderID, m.Address, request{About: true}, &a)
+	return err == nil && a.isFrom(m.ID)
 }
 
 // Name returns the name of a member, as in Part.Nodes.
 func (r *Remains) Name(m *replica.Member) string { return displayName(m, r.Members) }
 
-// Majority reports whether the members that run need no recovery.
+// Majority reports whether a majority of the data nodes runs without this one, and has a majority
+// in each group. The cluster then needs no recovery.
 func (r *Remains) Majority() bool {
-	run, all := 0, 0
+	running, all := 0, 0
 	for _, m := range r.Members {
 		if m.Front {
 			continue
 		}
-		if all++; slices.Contains(r.Answering, m.ID) {
-			run++
+		all++
+		if slices.Contains(r.Answering, m.ID) {
+			running++
 		}
 	}
-	return run > all/2 && !r.Stuck
+	return running > all/2 && !r.Stuck
 }
 
 // Recover makes this node the only one of a new cluster, with the best copy of each group that
@@ -170,7 +171,7 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	self.Grows = replica.Grows(r.Members)
 	for _, m := range r.Members {
 		if m.ID == self.ID {
-			self.Address = m.Address // perhaps the node itself has chosen it: see Part.open
+			self.Address = m.Address // It may differ: without a secret it is a loopback address.
 		}
 	}
 	if err := r.others.chooseBestCopies(ctx, r, true); err != nil {
@@ -183,7 +184,7 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	if err := id.write(folder); err != nil {
 		return err
 	}
-	if len(r.Missing) > 0 { // of these shards there may be an old copy
+	if len(r.Missing) > 0 { // The store may have an outdated copy of these shards.
 		if err := disk.Discard(cfg.StorePath(), r.Missing); err != nil {
 			return err
 		}
@@ -239,7 +240,7 @@ func CheckStopped(cfg *config.Config) error {
 	case err == nil:
 		return r.Close()
 	}
-	return nil // there is no store, or a damaged one
+	return nil // There is no store, or a damaged one.
 }
 
 // Forget removes everything that a stopped node has stored, and its secret, so that it can join

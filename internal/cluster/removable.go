@@ -22,8 +22,9 @@ var (
 		"has links to other nodes. Ask one of those, or stop it first", ErrNeeded)
 )
 
-// awaitRemovable returns nil if a member is lost, stalled or drained. The links of a node that has
-// just stopped get the time to end.
+// awaitRemovable returns nil if a member is lost, stalled or drained, and otherwise why it cannot
+// be removed. While other nodes still have links to it, it checks again for a while, because the
+// links of a node that has just stopped need time to end.
 func (p *Part) awaitRemovable(ctx context.Context, m *replica.Member) error {
 	deadline := time.Now().Add(p.Timeouts.Silence * 3 / 2)
 	for {
@@ -35,7 +36,9 @@ func (p *Part) awaitRemovable(ctx context.Context, m *replica.Member) error {
 	}
 }
 
-// checkRemovable is awaitRemovable for one result of Nodes.
+// checkRemovable returns nil if a member may be removed, given the status of all nodes. One that
+// has answered must be stalled, or drained completely. One that has not must be lost for all: most
+// voters have answered, and none of the nodes has a link to it.
 func checkRemovable(m *replica.Member, all []Node, level int) error {
 	var witnesses, members []replica.Member
 	isLinked := false

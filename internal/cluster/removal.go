@@ -11,7 +11,9 @@ import (
 // Raft tells a removed node nothing more, so one that was down at the time still takes itself for a
 // member. It only notices that it has no quorum. Then it asks the others.
 
-// watchRemoval runs until the node is known to be removed, or the part stops.
+// watchRemoval asks the other members, whenever this node has no quorum, whether it was removed. If
+// one confirms that, it drains this node for good, and ends its links. It returns then, or when the
+// part stops.
 func (p *Part) watchRemoval() {
 	t := time.NewTicker(p.Timeouts.Watch)
 	defer t.Stop()
@@ -27,6 +29,7 @@ func (p *Part) watchRemoval() {
 	p.mesh.Unlink() // the members would count this node, and wait for its answers
 }
 
+// confirmsRemoval asks a member whether this node was removed. No answer counts as no.
 func (p *Part) confirmsRemoval(m replica.Member) (removed bool) {
 	if m.ID == p.identity.NodeID {
 		return false

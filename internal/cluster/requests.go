@@ -11,14 +11,15 @@ import (
 	"github.com/uniomq/unio/internal/cluster/replica"
 )
 
-// request is what a node wants with a connection of its own.
+// request is the purpose of a connection that one node opens to another. An empty one only tests
+// that the node is there.
 type request struct {
-	Join   *replica.Member   `json:"join,omitempty"`   // to be let in
-	Shard  *byte             `json:"shard,omitempty"`  // a copy of this shard
-	Latest bool              `json:"latest,omitempty"` // see replica.Replica.Export
-	Client *broker.Forwarded `json:"client,omitempty"` // to be served
-	About  bool              `json:"about,omitempty"`  // what the node says of itself
-	// whether the node runs the program with this client id
+	Join   *replica.Member   `json:"join,omitempty"`   // admits this new node
+	Shard  *byte             `json:"shard,omitempty"`  // gets a copy of this shard
+	Latest bool              `json:"latest,omitempty"` // with Shard: the copy must be current
+	Client *broker.Forwarded `json:"client,omitempty"` // serves this client, without a trunk
+	About  bool              `json:"about,omitempty"`  // gets the node's About
+	// Program asks whether a program of the node, such as a bridge, has opened this client id.
 	Program *string `json:"program,omitempty"`
 	// Subscriber is for Part.Subscribes, and Arrivals has the shard for Part.AwaitArrivals.
 	Subscriber *subscriber `json:"subscriber,omitempty"`
@@ -40,6 +41,7 @@ type request struct {
 	Recover *recoveryRequest `json:"recover,omitempty"`
 }
 
+// joinAnswer is the answer to request.Join. With an Error it has neither members nor keys.
 type joinAnswer struct {
 	Cluster string           `json:"cluster"`
 	Members []replica.Member `json:"members"`
@@ -68,7 +70,8 @@ func (open requester) notify(ctx context.Context, id uint64, r request) {
 	}
 }
 
-// Serve implements mesh.Handler.
+// Serve implements mesh.Handler. It answers the request with which another node has opened a
+// connection. A request that it does not know gets no answer.
 func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 	var r request
 	if err := json.Unmarshal(encoded, &r); err != nil {
@@ -82,8 +85,8 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 	case r.Full != nil:
 		p.fullMailboxes.receiveFull(r.Full)
 	case r.About:
-		if a := p.ownStatus(); !p.replica.Closed() { // then it would seem to have no data
-			_ = json.NewEncoder(conn).Encode(a) // the other node notices an error
+		if a := p.ownStatus(); !p.replica.Closed() { // Once closed, it would seem to have no data.
+			_ = json.NewEncoder(conn).Encode(a) // The other node notices an error.
 		}
 	case r.Program != nil:
 		_ = json.NewEncoder(conn).Encode(p.runsHere(*r.Program))
@@ -116,6 +119,8 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 	}
 }
 
+// queryAddress sends a request to the node at an address, and decodes the JSON of the answer. It
+// needs no running mesh. from is the ID under which the caller greets.
 func queryAddress(
 	ctx context.Context, o *mesh.Options, from uint64, address string, r request, answer any,
 ) error {

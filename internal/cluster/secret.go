@@ -146,7 +146,8 @@ func openCredentials(path, cluster string, log *slog.Logger) (*credentials, erro
 	return k, nil
 }
 
-// TLS returns the configuration for a new connection, in both directions.
+// TLS returns the configuration for a new connection, in both directions. It first reads the file
+// with the secrets again if that has changed.
 func (k *credentials) TLS() *tls.Config {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -162,6 +163,8 @@ func (k *credentials) TLS() *tls.Config {
 	return k.config
 }
 
+// reload reads the secrets, and replaces the TLS configuration unless that fails. info describes
+// the file.
 func (k *credentials) reload(info fs.FileInfo) error {
 	// also after an error, which is then reported once
 	k.changed, k.size = info.ModTime(), info.Size()
@@ -176,7 +179,9 @@ func (k *credentials) reload(info fs.FileInfo) error {
 	return err
 }
 
-// tlsConfig returns the TLS configuration for the secrets of a cluster.
+// tlsConfig returns the TLS configuration for the secrets of a cluster. It trusts the authority of
+// each secret, and presents a certificate from that of the last one. The earlier authorities sign
+// the last one, so nodes that only know those accept it too.
 func tlsConfig(cluster string, secrets []string) (*tls.Config, error) {
 	pool := x509.NewCertPool()
 	var all []*pki.Pair
@@ -216,8 +221,8 @@ func tlsConfig(cluster string, secrets []string) (*tls.Config, error) {
 	}, nil
 }
 
-// authority returns the authority that belongs to a secret. Its certificate is signed by another
-// one, or by itself if by is nil.
+// authority derives a certificate authority from a secret, with the same key on all nodes. Its
+// certificate is signed by another authority, or by itself if by is nil.
 func authority(cluster, secret string, by *pki.Pair) (*pki.Pair, error) {
 	seed, err := hkdf.Key(
 		sha256.New, []byte(secret), nil, "unio cluster authority "+cluster, ed25519.SeedSize,

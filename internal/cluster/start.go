@@ -12,18 +12,18 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// Start implements part.Part. It returns when the node knows who has which sessions, so that
-// clients can come.
+// Start implements part.Part. It starts Raft, the mesh and the background loops. It returns when
+// the node knows who has which sessions, so that clients can come.
 func (p *Part) Start() error {
-	if p.replica == nil {
+	if p.replica == nil { // There is no cluster.
 		return nil
 	}
 	if !p.recordStart() {
 		p.wg.Go(p.recordStartLater)
 	}
 	p.mesh = mesh.New(p.meshOptions)
-	p.wg.Go(p.loop)
-	p.router.Up(p.router.Node())
+	p.wg.Go(p.deliverLoopback)
+	p.router.Up(p.router.Node()) // The loopback is the link of this node to itself.
 	p.Files.Start(p.replica, p.identity.NodeID)
 	err := p.replica.Start(p.store)
 	if err != nil {
@@ -35,7 +35,7 @@ func (p *Part) Start() error {
 	if err := p.greeter.refuseCopy(p.healthy, p.Members()); err != nil {
 		return err
 	}
-	p.mesh.Start() // only now can requests of other nodes be served
+	p.mesh.Start() // Only now can requests of other nodes be served.
 	p.wg.Go(p.keepOwnMemberCurrent)
 	p.wg.Go(p.greetSeeds)
 	p.wg.Go(func() { p.keys.keepEqual(p.stop) })
@@ -52,9 +52,16 @@ func (p *Part) Start() error {
 		p.enforceState()
 		p.wg.Go(p.watchState)
 	}()
+	return p.awaitReady()
+}
+
+// awaitReady waits until all shards have a known owner, and then brings the shared files up to
+// date. Without a quorum it returns nil after a timeout, and does the rest in the background. It
+// returns at once if the node is removed, and with the error of Abort if the server has failed.
+func (p *Part) awaitReady() (err error) {
 	timeout := p.Timeouts.Ready
 	if p.replica.Stalled() != nil {
-		timeout = p.Timeouts.Grace // the groups may have no leader without this node
+		timeout = p.Timeouts.Grace // The groups may have no leader without this node.
 	}
 	select {
 	case <-p.router.Ready():
@@ -94,7 +101,7 @@ func (p *Part) StartWait() time.Duration {
 	return p.Timeouts.StartWait
 }
 
-// whyNotStarted returns what a node that starts is waiting for.
+// whyNotStarted returns an error that names what a starting node is waiting for.
 func (p *Part) whyNotStarted() error {
 	if lost := p.unlinkedAddresses(); len(lost) > 0 {
 		return errors.New("waiting for a quorum, with no link to " + strings.Join(lost, ", "))
@@ -102,11 +109,12 @@ func (p *Part) whyNotStarted() error {
 	return errors.New("waiting for all shards to have an owner")
 }
 
-// syncSharedFiles makes this node have the same files as all others.
+// syncSharedFiles gives this node the same keys and shared files as all others. It returns an error
+// if the configuration needs a file that no node has.
 func (p *Part) syncSharedFiles() error {
 	timeout := p.Timeouts.Agree
 	if p.replica.Stalled() != nil {
-		timeout = 0 // the node can propose nothing
+		timeout = 0 // A node that cannot write can propose nothing.
 	}
 	ctx, cancel := context.WithTimeout(p.healthy, timeout)
 	defer cancel()
@@ -114,20 +122,22 @@ func (p *Part) syncSharedFiles() error {
 	return p.Files.Agree(ctx)
 }
 
-// Close implements part.Part. The others take over the sessions of this node.
+// Close implements part.Part. It publishes the wills that are due, lets the others take over the
+// sessions of this node, and flushes what it has for them. It then closes the components, and
+// stores the wills that remain for the next start.
 func (p *Part) Close(ctx context.Context) error {
 	if p.replica == nil {
 		p.cancel()
 		p.Files.Close()
 		return nil
 	}
-	if p.mesh == nil { // the store could not be opened, so Start was not called
+	if p.mesh == nil { // The store could not be opened, so Start was not called.
 		p.cancel()
 		p.Files.Close()
 		p.router.Close()
 		return errors.Join(p.replica.Close(), p.meshOptions.Listener.Close())
 	}
-	p.broker.HandOver(nil, true) // so that no further wills come
+	p.broker.HandOver(nil, true) // After this, no further wills come.
 	wills, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
 	p.router.EndWills(wills)
 	cancel()
@@ -144,14 +154,14 @@ func (p *Part) Close(ctx context.Context) error {
 	p.mesh.Close()
 	p.router.Close()
 	p.cancel()
-	p.self.Close()
+	p.loopback.Close()
 	p.wg.Wait()
 	p.heldWills.write(p.router.Held())
 	return err
 }
 
-// handOverShards gives all sessions to other nodes. While that makes progress, it may take twice as
-// long as Timeouts.Leave.
+// handOverShards makes this node give up the leadership of all its groups, and waits for that. It
+// gives up after Timeouts.Leave without progress, or after twice that time in all.
 func (p *Part) handOverShards(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*p.Timeouts.Leave)
 	defer cancel()

@@ -49,21 +49,23 @@ var (
 // change only when the broker acts on it, so a node that is not ready refuses clients already.
 func (p *Part) State() (State, error) {
 	enforced := p.enforced.Load()
-	if enforced != nil && !p.members.isRemoved(p.Members()) { // A removal drains the broker at once.
+	// A removal is shown at once, because it drains the broker at once.
+	if enforced != nil && !p.members.isRemoved(p.Members()) {
 		return enforced.state, enforced.cause
 	}
 	return p.assess()
 }
 
-// assessment is a result of assess.
+// assessment is a state with its reason, which is nil for Serving.
 type assessment struct {
 	state State
 	cause error
 }
 
-// assess is the rule for the state.
+// assess derives the current state of this node, and its reason, from the members, the disk, the
+// quorum and the broker. The first case that applies wins. The state is empty without a cluster.
 func (p *Part) assess() (State, error) {
-	if why := p.outside.Load(); why != nil {
+	if why := p.joinWaitReason.Load(); why != nil {
 		return Joining, errors.New(*why)
 	}
 	members := p.Members()
@@ -97,7 +99,7 @@ func (p *Part) hasQuorum(groups replica.Health) bool {
 	return groups.Leaderless < Groups && (groups.Quorum || p.router.HasQuorum())
 }
 
-// serves is routing.Options.Serves.
+// serves reports false while this node is without a quorum, stalled or removed.
 func (p *Part) serves() bool {
 	state, _ := p.State()
 	return !state.Impaired()

@@ -34,6 +34,9 @@ type recoveryAnswer struct {
 	Error     string             `json:"error,omitempty"`
 }
 
+// serveRecovery answers a stopped node that recovers the cluster. It sends either the end of one
+// group's log, or the positions of all logs. With Freeze, this node stops changing its copies, also
+// after a restart.
 func (p *Part) serveRecovery(r *recoveryRequest, conn net.Conn) {
 	var a recoveryAnswer
 	var err error
@@ -42,14 +45,15 @@ func (p *Part) serveRecovery(r *recoveryRequest, conn net.Conn) {
 		*a.Tail, err = p.replica.Tail(*r.Tail)
 	} else {
 		a.Positions = new(replica.Positions)
-		if *a.Positions, err = p.replica.Positions(r.Freeze); err == nil && r.Freeze {
+		*a.Positions, err = p.replica.Positions(r.Freeze)
+		if err == nil && r.Freeze {
 			p.stayHalted()
 		}
 	}
 	if err != nil {
 		a = recoveryAnswer{Error: err.Error()}
 	}
-	_ = json.NewEncoder(conn).Encode(a) // the other node notices an error
+	_ = json.NewEncoder(conn).Encode(a) // The other node notices an error.
 }
 
 // haltedPath is an empty file that keeps a node frozen across restarts. Otherwise it could form a
@@ -57,7 +61,7 @@ func (p *Part) serveRecovery(r *recoveryRequest, conn net.Conn) {
 func haltedPath(cfg *config.Config) string { return filepath.Join(cfg.ClusterFolder(), "halted") }
 
 func (p *Part) stayHalted() {
-	if err := files.Replace(haltedPath(p.cfg), nil); err != nil { // the recovery needs this node
+	if err := files.Replace(haltedPath(p.cfg), nil); err != nil { // The recovery goes on.
 		p.log.Error(fmt.Sprintf("cluster: do not restart this node before it joins: %v", err))
 	}
 }
@@ -82,7 +86,11 @@ type survivors struct {
 	address map[uint64]string
 }
 
-func (s *survivors) query(ctx context.Context, id uint64, r recoveryRequest) (a recoveryAnswer, err error) {
+// query sends a request of the recovery to a survivor. It is an error if the answer lacks what was
+// requested.
+func (s *survivors) query(
+	ctx context.Context, id uint64, r recoveryRequest,
+) (a recoveryAnswer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, latestSilence)
 	defer cancel()
 	err = queryAddress(ctx, &s.opts, outsiderID, s.address[id], request{Recover: &r}, &a)
@@ -92,7 +100,9 @@ func (s *survivors) query(ctx context.Context, id uint64, r recoveryRequest) (a 
 	return a, err
 }
 
-// chooseBestCopies finds the best copy of each group, and notes the result in r.
+// chooseBestCopies requests the log positions of all survivors, and records in r which node has the
+// best copy of each group, and how many groups are taken from others, lost or incomplete. With
+// freeze, the survivors stop changing their copies.
 func (s *survivors) chooseBestCopies(ctx context.Context, r *Remains, freeze bool) error {
 	positions := map[uint64]*replica.Positions{s.self: &r.Positions}
 	for id := range s.address {
@@ -103,13 +113,14 @@ func (s *survivors) chooseBestCopies(ctx context.Context, r *Remains, freeze boo
 		positions[id] = a.Positions
 	}
 	r.bestCopyAt, r.Stuck = replica.Best(positions, s.self)
-	r.Stuck = r.Stuck && len(s.address) > 0 // nodes of level 1 run, but do not say what they have
+	// Without survivors that report their copies, as at level 1, Stuck would be a guess.
+	r.Stuck = r.Stuck && len(s.address) > 0
 	r.Taken, r.Lost, r.Partial = 0, 0, 0
 	for n, id := range r.bestCopyAt[:Groups] {
 		switch {
 		case id != 0 && id != s.self:
 			r.Taken++
-		case slices.Contains(r.Missing, byte(n)): // the first shard of a group has its number
+		case slices.Contains(r.Missing, byte(n)): // A group has the number of its first shard.
 			r.Lost++
 		case id == 0:
 			r.Partial++
@@ -124,7 +135,8 @@ type unreplicated struct{}
 // Propose implements disk.Replicator.
 func (unreplicated) Propose(byte, []byte) {}
 
-// copyBestGroups copies the groups for which others have the best copy into a stopped store.
+// copyBestGroups copies the groups of which survivors have the best copy into the stopped store in
+// dir. It returns the end of the log of each such group, by its number.
 func (s *survivors) copyBestGroups(ctx context.Context, dir string, r *Remains) (
 	taken map[byte]*replica.Tail, err error,
 ) {
@@ -152,7 +164,8 @@ func (s *survivors) copyBestGroups(ctx context.Context, dir string, r *Remains) 
 	return taken, errors.Join(to.Settle(), to.Sync())
 }
 
-// copyGroup copies one group. As a method it would let each user of Remains reach Pebble's generic
+// copyGroup imports the shards of one group from a survivor, and applies the end of the group's
+// log, which it returns. As a method it would let each user of Remains reach Pebble's generic
 // types, which Go then compiles again (ADR 109).
 func copyGroup(
 	ctx context.Context, s *survivors, to *disk.Store, from uint64, group byte,
@@ -167,7 +180,8 @@ func copyGroup(
 			return nil, err
 		}
 	}
-	// last, because it fails unless the node is still frozen
+	// The tail comes last: its request fails unless the node is still frozen, which proves that the
+	// shards have not changed meanwhile.
 	a, err := s.query(ctx, from, recoveryRequest{Tail: &group})
 	if err != nil {
 		return nil, err

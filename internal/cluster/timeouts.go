@@ -4,24 +4,25 @@ import "time"
 
 // Timeouts are the times of a cluster.
 type Timeouts struct {
-	Grace     time.Duration // see cluster.Options; the mesh needs less
+	// Grace is the time after which a node knows that a link of it has ended, or that another node
+	// owns its shard. It must be longer than Silence.
+	Grace     time.Duration
 	Ack       time.Duration // how long a publisher waits for other nodes
-	Ready     time.Duration // how long clients wait at the start until all is known
-	Agree     time.Duration // for files that all nodes share
-	Request   time.Duration // how long a node may take to say something of itself
+	Ready     time.Duration // how long the start waits until all shards have a known owner
+	Agree     time.Duration // for a change of the members, or of the files that all nodes share
+	Request   time.Duration // for another node to answer a small request
 	StartWait time.Duration // how long requests of operators wait for the start
-	Leave     time.Duration // for others to take over the sessions
-	JoinRetry time.Duration
-	Founding  time.Duration // how long a new node listens for a cluster before it begins one
-	Watch     time.Duration // between two looks at the other nodes
-	Silence   time.Duration // see mesh.Options
-	Tick      time.Duration // see replica.Options
-	CareEvery int           // see replica.Options
-	// ElectionTicks and LeaseTicks are as in replica.Options.
-	ElectionTicks, LeaseTicks int
+	Leave     time.Duration // for others to take over the sessions of a node that stops
+	JoinRetry time.Duration // between two attempts to join, to greet seeds, or to update the entry
+	Founding  time.Duration // how long a new node listens for a cluster before it creates one
+	Watch     time.Duration // between two checks of the other nodes
+	Silence   time.Duration // after which a link without any frame counts as broken
+	// The rest is passed on to replica.Options.
+	Tick                                 time.Duration
+	CareEvery, ElectionTicks, LeaseTicks int
 }
 
-// scaled returns the times for a value of cluster_failure_timeout. They are meant for one second.
+// scaled returns the times for a value of cluster_failure_timeout, given those for one second.
 func (t Timeouts) scaled(failureTimeout time.Duration) Timeouts {
 	factor := max(failureTimeout/time.Second, 1)
 	t.Grace *= factor

@@ -10,12 +10,14 @@ import (
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
-// watchMembers looks after the other nodes until the part stops.
+// watchMembers runs until the part stops. In each round it logs what has changed in the cluster,
+// checks that linked members are at their addresses, and invites whoever is at the address of a
+// lost one. At most one such contact with a member is under way.
 func (p *Part) watchMembers() {
 	t := time.NewTicker(p.Timeouts.Watch)
 	defer t.Stop()
 	var contacting sync.Map // by the ID of a member
-	news := newFactLogger(p.log)
+	changes := newFactLogger(p.log)
 	for warned := false; ; {
 		select {
 		case <-t.C:
@@ -27,14 +29,14 @@ func (p *Part) watchMembers() {
 			warned = true
 			p.warnOfFounding()
 		}
-		news.logChanges(time.Now(), p.facts(all))
+		changes.logChanges(time.Now(), p.facts(all))
 		for _, m := range all {
 			contact := func(m *replica.Member) { p.greeter.invite(p.stop, m) }
 			switch {
 			case p.mesh.Unproven(m.ID):
 				// The empty request makes the mesh find out whether the member is at its address.
 				contact = func(m *replica.Member) { p.requests.notify(p.stop, m.ID, request{}) }
-			case p.linked(m.ID) || !p.members.supports(clusterlevel.Reports):
+			case p.isLinked(m.ID) || !p.members.supports(clusterlevel.Reports):
 				continue
 			}
 			if _, busy := contacting.LoadOrStore(m.ID, nil); !busy {
@@ -47,7 +49,8 @@ func (p *Part) watchMembers() {
 	}
 }
 
-func (p *Part) linked(id uint64) bool { return id == p.identity.NodeID || p.mesh.Linked(id) }
+// isLinked reports whether a member is this node, or has a link to it.
+func (p *Part) isLinked(id uint64) bool { return id == p.identity.NodeID || p.mesh.Linked(id) }
 
 // describeLoss returns why a member has no link, as the rest of a sentence about it.
 func (p *Part) describeLoss(id uint64) string {
@@ -71,7 +74,7 @@ func (p *Part) warnOfFounding() {
 // that none of them knows where another one is.
 func (p *Part) greetSeeds() {
 	seeds, _ := seedsOf(p.cfg, p.address)
-	isLost := func(m replica.Member) bool { return !p.linked(m.ID) }
+	isLost := func(m replica.Member) bool { return !p.isLinked(m.ID) }
 	t := time.NewTicker(p.Timeouts.JoinRetry)
 	defer t.Stop()
 	for {

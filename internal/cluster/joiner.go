@@ -118,8 +118,8 @@ func (j *joiner) checkCanJoin(hasSeeds, hasSecret bool) error {
 	return nil // It has no seeds, but the members will invite it.
 }
 
-// findMembers returns the seeds that are in a cluster. The error is that of one that has not
-// answered.
+// findMembers queries all seeds at once, and returns those that are in a cluster. The error is that
+// of a seed that has not answered, if there is any.
 func (j *joiner) findMembers(id *identity, seeds []string) ([]string, error) {
 	answers, errs := make([]About, len(seeds)), make([]error, len(seeds))
 	var wg sync.WaitGroup

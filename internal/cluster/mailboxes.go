@@ -17,8 +17,8 @@ import (
 
 // A message goes to the shards whose filters its first node knows at that moment. So a mailbox that
 // leaves its filters to another one must keep them until all nodes know the successor, and until it
-// has what they have routed before. Subscribes and AwaitArrivals tell these two things. They need
-// level 6.
+// has what they have routed before. Subscribes and AwaitArrivals establish these two things. They
+// need level 6.
 
 // subscriber names a stored session, and filters that it should have.
 type subscriber struct {
@@ -33,19 +33,22 @@ const routingTime = 250 * time.Millisecond
 // nodes know that.
 func (p *Part) Subscribes(ctx context.Context, id string, filters []string) (bool, error) {
 	s := &subscriber{ID: id, Filters: filters}
-	home := p.ownerOf(id)
-	if home == p.identity.NodeID {
+	owner := p.ownerOf(id)
+	if owner == p.identity.NodeID {
 		return p.subscribesHere(ctx, s), nil
 	}
 	var subscribes bool
-	err := p.requests.query(ctx, home, request{Subscriber: s}, &subscribes)
+	err := p.requests.query(ctx, owner, request{Subscriber: s}, &subscribes)
 	return subscribes, err
 }
 
+// subscribesHere reports whether the session of a subscriber is on this node with all its filters.
+// It returns true only once all nodes know them, and false if ctx ends before.
 func (p *Part) subscribesHere(ctx context.Context, s *subscriber) bool {
 	if !hasFilters(p.broker, s.ID, s.Filters) {
 		return false
 	}
+	// The router calls back once all nodes have the filters that this one has now.
 	known := make(chan struct{})
 	p.router.Announced(func() { close(known) })
 	select {
@@ -56,6 +59,7 @@ func (p *Part) subscribesHere(ctx context.Context, s *subscriber) bool {
 	}
 }
 
+// serveSubscriber answers Subscribes of another node.
 func (p *Part) serveSubscriber(s *subscriber, conn net.Conn) {
 	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Agree)
 	defer cancel()
@@ -63,11 +67,13 @@ func (p *Part) serveSubscriber(s *subscriber, conn net.Conn) {
 }
 
 // AwaitArrivals waits until the stored session of a client id has all messages that any node has
-// routed to it before the call. It fails while a shard has no owner, because its outbox may have
-// some.
+// routed to it before the call. Such a message may wait in the outbox of any shard, so each node
+// flushes the outboxes of its shards. It fails unless that covers all shards, as when one has no
+// owner.
 func (p *Part) AwaitArrivals(ctx context.Context, id string) error {
 	shard := store.ShardOf(id)
-	others := slices.DeleteFunc(p.members.idsWhere(p.mesh.Linked), func(m uint64) bool { return m == p.identity.NodeID })
+	isSelf := func(node uint64) bool { return node == p.identity.NodeID }
+	others := slices.DeleteFunc(p.members.idsWhere(p.mesh.Linked), isSelf)
 	type answer struct {
 		outboxes store.ShardSet
 		err      error
@@ -97,14 +103,16 @@ func (p *Part) AwaitArrivals(ctx context.Context, id string) error {
 	return nil
 }
 
-// sendRouted waits until a shard has what this node has routed to it so far. It returns the shards
-// whose outboxes that includes.
+// sendRouted waits until the shard to has received all that this node has routed to it so far. It
+// returns the shards of this node, whose outboxes then have nothing more for it. It fails if this
+// node gains or loses a shard meanwhile.
 func (p *Part) sendRouted(ctx context.Context, to byte) (outboxes store.ShardSet, _ error) {
 	if !clock.Sleep(ctx, routingTime) {
 		return outboxes, ctx.Err()
 	}
 	owned, version := p.broker.Shards()
-	// An outbox hands out a message when it is committed, and commits keep their order.
+	// An outbox hands out a message when it is committed, and commits keep their order. So after
+	// an empty change of each outbox, the router has all messages that were routed before.
 	err := state.Commit(p.broker.Store(), func(tx *store.Tx) error {
 		for shard := range owned.All {
 			tx.Unsend(shard, 0) // No message has this number.
@@ -123,6 +131,7 @@ func (p *Part) sendRouted(ctx context.Context, to byte) (outboxes store.ShardSet
 	return owned, nil
 }
 
+// serveArrivals does this node's share of AwaitArrivals for another node.
 func (p *Part) serveArrivals(to byte, conn net.Conn) {
 	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Agree)
 	defer cancel()

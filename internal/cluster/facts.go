@@ -12,14 +12,17 @@ import (
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
-// A fact is the state of one thing in the cluster. The log tells when it changes.
+// A fact is the state of one subject, such as the quorum or another node. Its text is logged when
+// the state changes.
 type fact struct {
-	state string // empty: as expected
+	state string // empty: all is well
 	level slog.Level
 	text  string
 }
 
-// facts returns how the cluster is, by the name of each thing.
+// facts returns the current state of each subject that the log reports on: the quorum, the shards,
+// each member by its address, the level, the clock, and options without effect. A fact with an
+// empty state has the text for the return to normal.
 func (p *Part) facts(all []replica.Member) map[string]fact {
 	state, cause := p.State()
 	if state == Removed {
@@ -55,7 +58,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 				"relays it", m.Address, p.members.addressOf(via))}
 		} else if p.mesh.Unreachable(m.ID) {
 			f = fact{"unreachable", slog.LevelError, m.Address + " " + isUnreachable}
-		} else if !p.linked(m.ID) {
+		} else if !p.isLinked(m.ID) {
 			loss := p.describeLoss(m.ID)
 			f = fact{loss, slog.LevelWarn, m.Address + " " + loss}
 			if loss == hasDiverged {
@@ -80,11 +83,11 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	return facts
 }
 
-// logStateAfter is how long a state must last to be told, so that a node that joins is not called
+// logStateAfter is how long a state must last to be logged, so that a node that joins is not called
 // lost.
 const logStateAfter = 900 * time.Millisecond
 
-// logTextAfter is how long another text of the same state must last to be told. Counts change all
+// logTextAfter is how long another text of the same state must last to be logged. Counts change all
 // the time while data moves.
 const logTextAfter = 10 * time.Second
 
@@ -94,13 +97,15 @@ type factLogger struct {
 	histories map[string]*factHistory
 }
 
+// factHistory has the fact that was last logged about a subject, and the one that was last seen.
 type factHistory struct {
 	logged, seen fact
-	stateSince   time.Time // of the state that is seen
-	textSince    time.Time // of its text
+	stateSince   time.Time // when the state of seen began
+	textSince    time.Time // when seen last changed in any way
 }
 
-// observe notes a fact, and reports whether it is to be told now.
+// observe records the current fact, and reports whether it is to be logged now. A new state must
+// have lasted for logStateAfter, and a new text of the same state for logTextAfter.
 func (t *factHistory) observe(now time.Time, f fact) bool {
 	if f.state != t.seen.state {
 		t.stateSince = now
@@ -118,6 +123,8 @@ func newFactLogger(log *slog.Logger) *factLogger {
 	return &factLogger{log, make(map[string]*factHistory)}
 }
 
+// logChanges logs the facts that have changed and lasted, given the current ones by subject. It
+// forgets the subjects that are gone.
 func (n *factLogger) logChanges(now time.Time, facts map[string]fact) {
 	maps.DeleteFunc(n.histories, func(name string, _ *factHistory) bool {
 		_, is := facts[name]
@@ -132,7 +139,8 @@ func (n *factLogger) logChanges(now time.Time, facts map[string]fact) {
 		if !t.observe(now, f) {
 			continue
 		}
-		if t.logged = f; f.text != "" {
+		t.logged = f
+		if f.text != "" {
 			n.log.Log(context.Background(), f.level, "cluster: "+f.text)
 		}
 	}
