@@ -16,7 +16,7 @@ func (m *Mesh) Avoid(id uint64) {
 	p.avoided = true
 	for _, l := range p.links {
 		if l != nil && l.via == 0 {
-			go l.close() // TLS says goodbye, and may wait for that.
+			go l.close() // Closing TLS writes, and so may wait.
 		}
 	}
 }

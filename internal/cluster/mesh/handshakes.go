@@ -16,15 +16,15 @@ const (
 	handshakeGrace = time.Second
 )
 
-// A handshakeLimiter bounds the connections that have not proved that they are of the cluster. If
-// it is full, a new one replaces the oldest one of a stranger. Nodes open many connections at once
-// for their clients, so a new one waits for theirs.
+// A handshakeLimiter bounds the connections that have not proved yet that they are of the cluster.
+// At the limit, a new one replaces the oldest one from an unknown host. Nodes open many connections
+// at once, so a new one waits for those from their hosts.
 type handshakeLimiter struct {
-	finished chan struct{} // has a value after a visitor has left
+	finished chan struct{} // has a value after a handshake has ended
 
 	mu      sync.Mutex
 	pending []handshake    // oldest first
-	trusted map[string]int // how many connections each host has behind the door
+	trusted map[string]int // by host, its open connections that are of the cluster
 }
 
 type handshake struct {
@@ -42,10 +42,11 @@ func hostOf(conn net.Conn) string {
 	return host
 }
 
-// admit waits until there is room for a connection, or ctx ends. One goroutine calls it.
-func (d *handshakeLimiter) admit(ctx context.Context, conn net.Conn) {
+// admit waits until a connection may begin its handshake, or ctx ends. It closes the connection
+// that has to make way. One goroutine calls it.
+func (l *handshakeLimiter) admit(ctx context.Context, conn net.Conn) {
 	for {
-		evicted, wait := d.tryAdmit(conn)
+		evicted, wait := l.tryAdmit(conn)
 		if evicted != nil {
 			_ = evicted.Close()
 		}
@@ -53,7 +54,7 @@ func (d *handshakeLimiter) admit(ctx context.Context, conn net.Conn) {
 			return
 		}
 		select {
-		case <-d.finished:
+		case <-l.finished:
 		case <-time.After(wait):
 		case <-ctx.Done():
 			return
@@ -61,44 +62,47 @@ func (d *handshakeLimiter) admit(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// tryAdmit lets a connection in, and returns the one that it replaces. Or it returns how long to
-// wait.
-func (d *handshakeLimiter) tryAdmit(conn net.Conn) (evicted net.Conn, wait time.Duration) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if len(d.pending) == maxHandshakes {
-		i := slices.IndexFunc(d.pending, func(v handshake) bool { return d.trusted[v.host] == 0 })
+// tryAdmit adds a connection to the pending ones. At the limit it evicts the oldest from a host
+// without a proved connection, or else the oldest of all, and returns it. If that one is younger
+// than handshakeGrace, it adds nothing, and returns how long to wait.
+func (l *handshakeLimiter) tryAdmit(conn net.Conn) (evicted net.Conn, wait time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.pending) == maxHandshakes {
+		i := slices.IndexFunc(l.pending, func(v handshake) bool { return l.trusted[v.host] == 0 })
 		if i < 0 {
-			if i, wait = 0, handshakeGrace-time.Since(d.pending[0].since); wait > 0 {
+			i, wait = 0, handshakeGrace-time.Since(l.pending[0].since)
+			if wait > 0 {
 				return nil, wait
 			}
 		}
-		evicted = d.pending[i].conn
-		d.pending = slices.Delete(d.pending, i, i+1)
+		evicted = l.pending[i].conn
+		l.pending = slices.Delete(l.pending, i, i+1)
 	}
-	d.pending = append(d.pending, handshake{conn, hostOf(conn), time.Now()})
+	l.pending = append(l.pending, handshake{conn, hostOf(conn), time.Now()})
 	return evicted, 0
 }
 
-// finish says that the handshake of a connection is over.
-func (d *handshakeLimiter) finish(conn net.Conn) {
-	d.mu.Lock()
-	d.pending = slices.DeleteFunc(d.pending, func(v handshake) bool { return v.conn == conn })
-	d.mu.Unlock()
+// finish records that the handshake of a connection is over, and wakes admit.
+func (l *handshakeLimiter) finish(conn net.Conn) {
+	l.mu.Lock()
+	l.pending = slices.DeleteFunc(l.pending, func(v handshake) bool { return v.conn == conn })
+	l.mu.Unlock()
 	select {
-	case d.finished <- struct{}{}:
+	case l.finished <- struct{}{}:
 	default:
 	}
 }
 
-// trust says that a connection is one of a node, until the caller calls the result.
-func (d *handshakeLimiter) trust(conn net.Conn) (end func()) {
+// trust counts the host of a connection as that of a node, until the caller calls the result.
+func (l *handshakeLimiter) trust(conn net.Conn) (end func()) {
 	host := hostOf(conn)
 	add := func(n int) {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		if d.trusted[host] += n; d.trusted[host] == 0 {
-			delete(d.trusted, host)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.trusted[host] += n
+		if l.trusted[host] == 0 {
+			delete(l.trusted, host)
 		}
 	}
 	add(1)

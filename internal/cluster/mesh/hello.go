@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// hello is what both sides of a connection say first, in one line.
+// hello is the line of JSON that both sides of a connection send first. That of a link has a Kind.
 type hello struct {
 	Unio    int             `json:"unio"` // version of the protocol
 	Cluster string          `json:"cluster"`
@@ -35,14 +35,17 @@ type hello struct {
 
 const protocol = 1
 
-// greetedConn is a connection on which both sides have said hello.
+// greetedConn is a connection on which both sides have sent their hello. r may have what came
+// after.
 type greetedConn struct {
 	conn   net.Conn
 	r      *bufio.Reader
 	theirs hello
 }
 
-// exchangeHellos says what a new connection is for. It closes the connection after an error.
+// exchangeHellos starts TLS on a dialled connection, sends h, and reads the answer. It fails, and
+// closes the connection, if the other side refuses, is not the node h.For, or is not ready for a
+// link. Otherwise it records the address that the other side has announced.
 func (m *Mesh) exchangeHellos(conn net.Conn, h hello) (*greetedConn, error) {
 	if m.opts.TLS != nil {
 		conn = tls.Client(conn, m.opts.TLS())
@@ -77,6 +80,8 @@ func (m *Mesh) acceptHello(conn net.Conn) error {
 	return errors.Join(m.writeHello(conn, hello{}), conn.SetDeadline(time.Time{}))
 }
 
+// writeHello sends a hello, after it has filled in the protocol, the cluster and the identity of
+// this node.
 func (m *Mesh) writeHello(w io.Writer, h hello) error {
 	h.Unio, h.Cluster, h.ID, h.Run = protocol, m.opts.Cluster, m.opts.ID, m.opts.Run
 	h.Number, h.Address = m.opts.Number, m.opts.Address
@@ -88,6 +93,8 @@ func (m *Mesh) writeHello(w io.Writer, h hello) error {
 	return err
 }
 
+// readHello reads the hello of the other side. It fails if that speaks another protocol, or is in
+// another cluster: one with another name, or with the same name and another number.
 func (m *Mesh) readHello(r *bufio.Reader) (h hello, err error) {
 	line, err := r.ReadSlice('\n')
 	if err != nil {
@@ -96,10 +103,11 @@ func (m *Mesh) readHello(r *bufio.Reader) (h hello, err error) {
 	if err := json.Unmarshal(line, &h); err != nil || h.Unio == 0 {
 		return h, errors.New("the peer does not speak the cluster protocol")
 	}
+	hasOtherNumber := h.Number != "" && m.opts.Number != "" && h.Number != m.opts.Number
 	switch {
-	case h.Number != "" && m.opts.Number != "" && h.Number != m.opts.Number && h.Cluster == m.opts.Cluster:
+	case hasOtherNumber && h.Cluster == m.opts.Cluster:
 		err = ErrOther
-	case h.Error != "":
+	case h.Error != "": // The caller reports the refusal.
 	case h.Unio != protocol:
 		err = fmt.Errorf("the peer speaks protocol version %d, expected %d", h.Unio, protocol)
 	case h.Cluster != m.opts.Cluster:
@@ -135,9 +143,10 @@ func releaseReader(r *bufio.Reader) {
 // bufferedConn is a connection whose first bytes are in a buffer.
 type bufferedConn struct {
 	net.Conn
-	r *bufio.Reader // nil: they were read
+	r *bufio.Reader // nil once the buffer is empty
 }
 
+// Read returns the buffered bytes first, and then gives the buffer back to the pool.
 func (c *bufferedConn) Read(p []byte) (int, error) {
 	if c.r == nil {
 		return c.Conn.Read(p)

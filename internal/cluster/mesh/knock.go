@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// Of two nodes, the one with the lower number makes the links. But it does not know a node
+// Of two nodes, the one with the lower ID makes the links. But it does not know a node
 // that has joined while it was down, and that node may be the only one that could tell it. So
-// the node with the higher number knocks while it has no link.
+// the node with the higher ID knocks while it has no link.
 
-// keepKnocking asks a node to make the links, as long as there are none.
+// keepKnocking greets a node with a lower ID once a second while there is no link to it, so that it
+// learns of this node and dials. It returns when that node is removed, or the Mesh closes.
 func (m *Mesh) keepKnocking(p *peer) {
 	select {
 	case <-m.started:
@@ -42,7 +43,8 @@ func (m *Mesh) knock(p *peer) {
 	}
 }
 
-// answerKnock begins to connect to a node of this cluster that has knocked.
+// answerKnock begins to dial a node that has knocked, if it is of this cluster, has a higher ID,
+// and is not known yet.
 func (m *Mesh) answerKnock(h *hello) {
 	if m.opts.Number == "" || h.Number != m.opts.Number || h.ID <= m.opts.ID {
 		return

@@ -16,7 +16,7 @@ import (
 // link is one lasting connection to a node.
 type link struct {
 	conn net.Conn
-	run  uint64 // It is the number of the process at the other end.
+	run  uint64 // It is the run number of the node at the other end.
 	via  uint64 // the node that relays it; 0: none
 	// stall is how long the other node may stand still. A write waits at least that long.
 	stall time.Duration
@@ -25,13 +25,15 @@ type link struct {
 	wake   sync.Cond
 	queue  []byte // frames with their lengths
 	closed bool
-	due    bool // The queue must be written now, or else a sign of life.
+	due    bool // The queue must be written now, or else a heartbeat.
 	// flushTimer makes the queue due. It is nil before the first frame that may wait.
 	flushTimer *time.Timer
 }
 
-// runLink uses a connection until it ends. It returns false if the connection has not become a
-// link.
+// runLink makes a greeted connection the link of one kind to a node, in place of an earlier one,
+// and reads its frames until it ends. via is the ID of the node that relays it, or 0. The Handler
+// gets Up and Down for a link of the routing, and Unreachable after one of the logs. runLink
+// returns false if the connection has not become a link.
 func (m *Mesh) runLink(p *peer, kind int, c *greetedConn, via uint64) (linked bool) {
 	conn, r, run := c.conn, c.r, c.theirs.Run
 	defer m.track(conn)()
@@ -46,7 +48,7 @@ func (m *Mesh) runLink(p *peer, kind int, c *greetedConn, via uint64) (linked bo
 	old := p.links[kind]
 	p.links[kind] = l
 	if kind == forRouting {
-		p.run = 0 // until Down of the old link, frames would go to the new one
+		p.run = 0 // Until Down of the old link, no frame may go to the new one.
 	}
 	m.mu.Unlock()
 	if old != nil { // It is relayed, or its end is not noticed yet.
@@ -75,6 +77,9 @@ func (m *Mesh) runLink(p *peer, kind int, c *greetedConn, via uint64) (linked bo
 	return true
 }
 
+// removeLink clears a link that has ended, unless a newer one has replaced it. The end of the
+// direct link of the routing also starts the time after which the other connections to the node are
+// closed.
 func (m *Mesh) removeLink(p *peer, kind int, l *link) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -89,9 +94,11 @@ func (m *Mesh) removeLink(p *peer, kind int, l *link) {
 	}
 }
 
+// readFrames gives the frames of a link to the Handler, until the connection fails or stays silent.
+// A frame is its size in four bytes, and that many bytes.
 func (m *Mesh) readFrames(p *peer, kind int, conn net.Conn, r *bufio.Reader, run uint64) error {
 	var head [4]byte
-	var frames [][]byte // that have come together
+	var frames [][]byte // Those that arrive together reach the Handler in one call.
 	// The first frame may take a whole round trip. Otherwise a slow link would begin and end for
 	// ever, and nobody could measure it.
 	if err := conn.SetReadDeadline(time.Now().Add(max(dialTimeout, m.opts.Silence))); err != nil {
@@ -112,7 +119,7 @@ func (m *Mesh) readFrames(p *peer, kind int, conn net.Conn, r *bufio.Reader, run
 			return err
 		}
 		size := binary.BigEndian.Uint32(head[:])
-		if size == 0 { // a sign of life
+		if size == 0 { // An empty frame is a heartbeat.
 			continue
 		}
 		if size > maxFrame {
@@ -136,7 +143,8 @@ func hasFrame(r *bufio.Reader) bool {
 	return len(p) >= 4 && binary.BigEndian.Uint32(p) <= uint32(len(p)-4)
 }
 
-// readSlowly reads a frame, which may take as long as something arrives.
+// readSlowly fills frame. The deadline is renewed with each read, so a large frame may take any
+// time while bytes keep arriving.
 func (m *Mesh) readSlowly(conn net.Conn, r *bufio.Reader, frame []byte) error {
 	for len(frame) > 0 {
 		if r.Buffered() == 0 {
@@ -145,7 +153,8 @@ func (m *Mesh) readSlowly(conn net.Conn, r *bufio.Reader, frame []byte) error {
 			}
 		}
 		n, err := r.Read(frame)
-		if frame = frame[n:]; err != nil {
+		frame = frame[n:]
+		if err != nil {
 			return err
 		}
 	}
@@ -155,7 +164,9 @@ func (m *Mesh) readSlowly(conn net.Conn, r *bufio.Reader, frame []byte) error {
 // coalesceDelay is how long a frame of SendSoon waits for another one.
 const coalesceDelay = 50 * time.Millisecond
 
-// enqueue adds a frame to what is to be written, after a delay that is 0 or shortly.
+// enqueue adds a frame to the queue. With a delay, the frame waits that long for others to share
+// its write. The frame is dropped if the link is nil or closed. A link whose queue is too long is
+// closed, because the other side does not keep up.
 func (l *link) enqueue(frame []byte, delay time.Duration) {
 	if l == nil {
 		return
@@ -176,7 +187,7 @@ func (l *link) enqueue(frame []byte, delay time.Duration) {
 	case delay == 0 || len(l.queue) > maxDelayed:
 		l.due = true
 		l.wake.Signal()
-	case !isFirst:
+	case !isFirst: // An earlier frame has set the timer, or made the queue due.
 	case l.flushTimer == nil:
 		l.flushTimer = time.AfterFunc(delay, l.flush)
 	default:
@@ -187,7 +198,7 @@ func (l *link) enqueue(frame []byte, delay time.Duration) {
 // maxDelayed is how many bytes may wait for another frame.
 const maxDelayed = 16 << 10
 
-// flush has the queue written, if it has anything.
+// flush wakes the writer, if any frames are queued.
 func (l *link) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -211,12 +222,13 @@ func (l *link) isClosed() bool {
 	return l.closed
 }
 
-// writeLoop writes frames, and from time to time a sign of life.
+// writeLoop writes the queue whenever it is due, and a heartbeat when it has been idle, until the
+// link is closed.
 func (l *link) writeLoop() {
 	alive := time.AfterFunc(heartbeatInterval, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.due = true // a write may take longer than a beat
+		l.due = true // The loop sees this even if it is writing now.
 		l.wake.Signal()
 	})
 	defer alive.Stop()
@@ -233,7 +245,7 @@ func (l *link) writeLoop() {
 			return
 		}
 		if len(out) == 0 {
-			out = append(out, 0, 0, 0, 0)
+			out = append(out, 0, 0, 0, 0) // An empty frame is a heartbeat.
 		}
 		alive.Reset(heartbeatInterval)
 		if err := l.writeSlowly(out); err != nil {
@@ -241,12 +253,13 @@ func (l *link) writeLoop() {
 			return
 		}
 		if cap(out) > 1<<20 {
-			out = nil
+			out = nil // Do not keep the buffer of a burst.
 		}
 	}
 }
 
-// writeSlowly writes frames, which may take as long as something leaves.
+// writeSlowly writes out in pieces, each with a deadline of its own, so much data may take any time
+// while it keeps leaving.
 func (l *link) writeSlowly(out []byte) error {
 	const maxWrite = 256 << 10
 	for len(out) > 0 {
@@ -263,14 +276,15 @@ func (l *link) writeSlowly(out []byte) error {
 	return nil
 }
 
-// Send sends a frame to a node. It does not wait. If there is no link, the frame is lost.
+// Send sends a frame of the routing to the node with a run number. It does not wait. If there is no
+// link, the frame is lost.
 func (m *Mesh) Send(run uint64, frame []byte) { m.linkTo(run).enqueue(frame, 0) }
 
-// SendSoon is Send for a frame that may wait shortly for the next one. They keep their order, and
-// share one write here and one read there.
+// SendSoon sends a frame of the routing that may wait shortly for the next one. They keep their
+// order, and share one write here and one read there.
 func (m *Mesh) SendSoon(run uint64, frame []byte) { m.linkTo(run).enqueue(frame, coalesceDelay) }
 
-// linkTo returns the link for the frames of a node, or nil.
+// linkTo returns the link of the routing to the node with a run number, or nil.
 func (m *Mesh) linkTo(run uint64) (l *link) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -285,9 +299,11 @@ func (m *Mesh) linkTo(run uint64) (l *link) {
 // SendLog sends a frame of the logs to a node. It does not wait.
 func (m *Mesh) SendLog(id uint64, frame []byte) { m.sendLog(id, forLogs, frame) }
 
-// SendUrgent is SendLog for a small frame, which may overtake the others.
+// SendUrgent sends a small frame of the logs, such as a heartbeat, which may overtake the others.
 func (m *Mesh) SendUrgent(id uint64, frame []byte) { m.sendLog(id, forBeats, frame) }
 
+// sendLog queues a frame of the logs on the link of a kind, or on that of the logs if there is
+// none. It drops the frame unless the links of both the logs and the routing are up.
 func (m *Mesh) sendLog(id uint64, kind int, frame []byte) {
 	m.mu.Lock()
 	var l *link
@@ -307,7 +323,7 @@ func (m *Mesh) Linked(id uint64) bool {
 	return p != nil && p.links[forRouting] != nil
 }
 
-// NodeOf returns the node at the other end of a node's link; 0: there is none.
+// NodeOf returns the ID of the linked node with a run number, or 0 if there is none.
 func (m *Mesh) NodeOf(run uint64) uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()

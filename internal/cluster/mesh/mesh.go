@@ -1,11 +1,14 @@
 // Package mesh connects the nodes of a cluster by TCP, with TLS and certificates on both sides.
 // It knows nothing of what it carries.
 //
-// Each pair of nodes has three lasting connections: for the frames of the routing, for those of
-// the logs, and for Raft's heartbeats and votes, which must not wait behind large messages. More
-// are made for what has an end: a shard that is copied, and a client that another node serves.
-// Those end when the lasting ones stay away (tied.go). A third node relays all of them if two
-// cannot reach each other (relay.go).
+// A node has an ID, which stays, and a run number, which is new at each start. Frames of the
+// routing go to a run, and all else to an ID.
+//
+// Each pair of nodes has three lasting connections, called links: for the frames of the routing,
+// for those of the logs, and for Raft's heartbeats and votes, which must not wait behind large
+// messages. More are made for what has an end: a shard that is copied, and a client that another
+// node serves. Those end when the lasting ones stay away (tied.go). A third node relays all of them
+// if two cannot reach each other (relay.go).
 //
 // Each greeting has the address of its sender. So any connection between two nodes, in either
 // direction, tells both where the other one is now (address.go).
@@ -62,10 +65,10 @@ type Options struct {
 	TLS      func() *tls.Config // for a new connection, in both directions; nil: none
 	Handler  Handler
 	Log      *slog.Logger
-	Silence  time.Duration // replaces the constant silence for what is read, unless it is 0
+	Silence  time.Duration // after which a link without any frame ends; 0: defaultSilence
 }
 
-// The times of a connection. A node that is silent for longer than silence counts as gone.
+// The times of a connection. A node that is silent for longer than Options.Silence counts as gone.
 const (
 	heartbeatInterval = 200 * time.Millisecond
 	defaultSilence    = 5 * heartbeatInterval
@@ -92,15 +95,16 @@ type Mesh struct {
 	started chan struct{}
 
 	mu            sync.Mutex // guards the rest
-	level         int        // see SetLevel
+	level         int        // the cluster level
 	peers         map[uint64]*peer
-	upLocks       map[uint64]*sync.Mutex // of all nodes that there were
+	upLocks       map[uint64]*sync.Mutex // by ID; they outlive the peers
 	conns         map[net.Conn]struct{}
-	refusalLogged map[string]time.Time // when the log has got a complaint for the last time
+	refusalLogged map[string]time.Time // by host, when its last refusal was logged
 
-	isUnlinked bool // See Unlink.
+	isUnlinked bool // No link is made any more.
 }
 
+// peer is what the Mesh knows about another node. Mesh.mu guards it.
 type peer struct {
 	Peer
 	// listedAddress is the address that SetPeers has got last. Address differs from it if the node
@@ -109,7 +113,7 @@ type peer struct {
 	// dialled is set if Open has tried the node's address since its link began, and unreachable if
 	// the last try has not found it there.
 	dialled, unreachable bool
-	avoided              bool // See Avoid.
+	avoided              bool // Direct links are refused, because they were too slow.
 	knocking             sync.Once
 
 	links        [len(kinds)]*link // by kind; nil: there is none
@@ -132,13 +136,21 @@ const (
 
 var kinds = [...]string{"nodes", "logs", "beats"}
 
+// linkKinds returns how many kinds of lasting connections the nodes have at a cluster level.
+func linkKinds(level int) int {
+	if level < clusterlevel.Beats {
+		return forBeats // Heartbeats then share the connection of the logs.
+	}
+	return len(kinds)
+}
+
 // New returns a Mesh. Close ends it.
 func New(o Options) *Mesh {
 	o.Silence = cmp.Or(o.Silence, defaultSilence)
 	m := &Mesh{
 		opts: o, peers: make(map[uint64]*peer), upLocks: make(map[uint64]*sync.Mutex),
-		conns: make(map[net.Conn]struct{}), refusalLogged: make(map[string]time.Time), handshakes: newHandshakeLimiter(),
-		started: make(chan struct{}),
+		conns: make(map[net.Conn]struct{}), refusalLogged: make(map[string]time.Time),
+		handshakes: newHandshakeLimiter(), started: make(chan struct{}),
 	}
 	m.stop, m.cancel = context.WithCancel(context.Background())
 	return m
@@ -162,13 +174,15 @@ func (m *Mesh) Close() {
 	m.tasks.Wait()
 }
 
-// SetPeers says which other nodes there are. The Mesh keeps connections to all of them.
+// SetPeers sets the other nodes. The Mesh keeps links to all of them, and ends those to any other.
+// An address that a node has announced itself stays in use until the one in the list changes.
 func (m *Mesh) SetPeers(all []Peer) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	listed := make(map[uint64]bool)
 	for _, to := range all {
-		if listed[to.ID] = true; to.ID == m.opts.ID {
+		listed[to.ID] = true
+		if to.ID == m.opts.ID {
 			continue
 		}
 		p := m.peers[to.ID]
@@ -198,7 +212,7 @@ func (m *Mesh) Unlink() {
 	}
 }
 
-// disconnect ends the connections to a node.
+// disconnect ends the links to a node, and the attempts to make them.
 func (p *peer) disconnect() {
 	p.cancel()
 	for _, l := range p.links {
@@ -208,7 +222,8 @@ func (p *peer) disconnect() {
 	}
 }
 
-// addPeer returns a new node.
+// addPeer creates the entry of a node. The lock is held. A node that was removed and added again
+// gets its former upLock, so that Up cannot overtake the Down of its old link.
 func (m *Mesh) addPeer(id uint64) *peer {
 	p := &peer{Peer: Peer{ID: id}, upLock: m.upLocks[id]}
 	if p.upLock == nil {
@@ -220,7 +235,9 @@ func (m *Mesh) addPeer(id uint64) *peer {
 	return p
 }
 
-// startDialling begins to connect to a node. Of two nodes, the one with the lower number does so.
+// startDialling starts the goroutines that keep the links to a node, unless they run already. Of
+// two nodes, the one with the lower ID dials. The other one only knocks, to prompt that. The lock
+// is held.
 func (m *Mesh) startDialling(p *peer) {
 	if p.Address == "" {
 		return
@@ -229,7 +246,7 @@ func (m *Mesh) startDialling(p *peer) {
 		p.knocking.Do(func() { m.tasks.Go(func() { m.keepKnocking(p) }) })
 		return
 	}
-	for ; p.dialledKinds < forBeats || p.dialledKinds == forBeats && m.level >= clusterlevel.Beats; p.dialledKinds++ {
+	for ; p.dialledKinds < linkKinds(m.level); p.dialledKinds++ {
 		kind := p.dialledKinds
 		m.tasks.Go(func() { m.keepLink(p, kind) })
 	}
@@ -242,7 +259,9 @@ func (m *Mesh) addressOf(p *peer) string {
 	return p.Address
 }
 
-// keepLink keeps a connection to a node. It tries a direct one even while a relayed one works.
+// keepLink dials one kind of link to a node, and again whenever it ends, with growing pauses. If
+// the direct link fails, it makes a relayed one, and goes on trying the direct one. It returns when
+// the node is removed, or the Mesh closes.
 func (m *Mesh) keepLink(p *peer, kind int) {
 	select {
 	case <-m.started:
@@ -252,7 +271,7 @@ func (m *Mesh) keepLink(p *peer, kind int) {
 	for p.ctx.Err() == nil {
 		address, timeout := m.addressOf(p), dialTimeout
 		if m.relayFor(p) != nil {
-			timeout = defaultSilence
+			timeout = defaultSilence // A relay could help, so do not wait long.
 		}
 		c, err := m.dialLink(p, address, kind, timeout)
 		if err == nil {
@@ -277,16 +296,20 @@ func (m *Mesh) keepLink(p *peer, kind int) {
 }
 
 // dialLink makes the connection for a direct link.
-func (m *Mesh) dialLink(p *peer, address string, kind int, timeout time.Duration) (*greetedConn, error) {
+func (m *Mesh) dialLink(
+	p *peer, address string, kind int, timeout time.Duration,
+) (*greetedConn, error) {
 	if m.Avoids(p.ID) {
 		return nil, errAvoided
 	}
 	return m.dial(p.ctx, address, hello{Kind: kinds[kind], For: p.ID}, timeout)
 }
 
-// OpenAt is Open for a node that is not in the cluster yet. The options need no Listener and no
-// Handler.
-func OpenAt(ctx context.Context, o Options, id uint64, address string, request any) (net.Conn, error) {
+// OpenAt opens a connection for a request to whichever node is at an address, without a running
+// Mesh. id is the ID under which the caller greets. The options need no Listener and no Handler.
+func OpenAt(
+	ctx context.Context, o Options, id uint64, address string, request any,
+) (net.Conn, error) {
 	data, err := json.Marshal(request)
 	if err != nil {
 		return nil, err
@@ -299,7 +322,8 @@ func OpenAt(ctx context.Context, o Options, id uint64, address string, request a
 	return unbuffered(c.conn, c.r), nil
 }
 
-// dial connects to a node, and says what for. TCP must connect within patience.
+// dial connects to an address, and exchanges hellos, of which h is ours. TCP must connect within
+// the timeout.
 func (m *Mesh) dial(
 	ctx context.Context, address string, h hello, timeout time.Duration,
 ) (*greetedConn, error) {
@@ -326,7 +350,8 @@ const (
 	maxLoggedRefusals  = 100
 )
 
-// logRefusal writes to the log why a node is refused, or refuses this one.
+// logRefusal logs why a node is refused, or refuses this one. It does so once a minute for each
+// host, and for a limited number of hosts.
 func (m *Mesh) logRefusal(host string, err error) {
 	now := time.Now()
 	m.mu.Lock()
@@ -334,7 +359,8 @@ func (m *Mesh) logRefusal(host string, err error) {
 		return now.Sub(at) > refusalLogInterval
 	})
 	_, quiet := m.refusalLogged[host]
-	if quiet = quiet || len(m.refusalLogged) == maxLoggedRefusals; !quiet {
+	quiet = quiet || len(m.refusalLogged) == maxLoggedRefusals
+	if !quiet {
 		m.refusalLogged[host] = now
 	}
 	m.mu.Unlock()
@@ -347,7 +373,8 @@ func (m *Mesh) logRefusal(host string, err error) {
 	}
 }
 
-// accept takes connections from other nodes.
+// accept accepts connections from other nodes until the Mesh closes. It waits while too many are in
+// their handshake.
 func (m *Mesh) accept() {
 	for {
 		conn, err := m.opts.Listener.Accept()
@@ -355,7 +382,7 @@ func (m *Mesh) accept() {
 			if m.stop.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			select { // too many open files, perhaps
+			select { // The process may have too many open files.
 			case <-time.After(firstRetry):
 			case <-m.stop.Done():
 			}
@@ -366,7 +393,10 @@ func (m *Mesh) accept() {
 	}
 }
 
-// serveIncoming finds out what a connection from another node is for.
+// serveIncoming reads the hello of an accepted connection, and serves it until it ends: as a relay
+// to a third node, as a link, or as a request for the Handler. It refuses, with the reason, a
+// caller from another cluster, a copy of a running node, a caller that wants another node, and a
+// direct link that is avoided.
 func (m *Mesh) serveIncoming(plain net.Conn) {
 	defer m.track(plain)()
 	conn := plain
@@ -393,7 +423,7 @@ func (m *Mesh) serveIncoming(plain net.Conn) {
 	if h.Knock {
 		m.answerKnock(&h)
 	}
-	if h.Kind == "" || h.Via != 0 {
+	if h.Kind == "" || h.Via != 0 { // All but direct links end with the link to their carrier.
 		defer m.track(m.tie(cmp.Or(h.Via, h.ID), plain))()
 	}
 	if h.To != 0 {
@@ -409,7 +439,7 @@ func (m *Mesh) serveIncoming(plain net.Conn) {
 		}
 		m.mu.Lock()
 		p := m.peers[h.ID]
-		if p == nil { // it knows of us earlier than we of it
+		if p == nil { // The other node has got the new list of members first.
 			p = m.addPeer(h.ID)
 		}
 		m.mu.Unlock()
@@ -419,8 +449,8 @@ func (m *Mesh) serveIncoming(plain net.Conn) {
 	m.opts.Handler.Serve(h.Request, unbuffered(conn, r))
 }
 
-// track makes Close close a connection. The caller must call the result when it does not use the
-// connection any more.
+// track registers a connection, so that Close closes it. The caller must call the result when it is
+// done, which closes the connection too.
 func (m *Mesh) track(conn net.Conn) func() {
 	m.mu.Lock()
 	m.conns[conn] = struct{}{}
@@ -436,8 +466,8 @@ func (m *Mesh) track(conn net.Conn) func() {
 	}
 }
 
-// Open makes a connection to a node for something that ends. The node's Handler gets the
-// request.
+// Open opens a connection to a node for one request, which that node's Handler gets. It takes the
+// same route as the link to the node, direct or relayed, and is closed if that link stays away.
 func (m *Mesh) Open(ctx context.Context, id uint64, request any) (net.Conn, error) {
 	data, err := json.Marshal(request)
 	if err != nil {

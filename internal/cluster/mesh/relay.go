@@ -15,7 +15,7 @@ import (
 // If two nodes cannot reach each other, a third one relays their connections. It only copies
 // bytes: TLS and the greeting are between the two.
 
-// SetLevel tells the level of the format that all nodes know.
+// SetLevel sets the cluster level, and dials the links that it adds.
 func (m *Mesh) SetLevel(level int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -46,15 +46,19 @@ func (p *peer) hasDirectLink() bool {
 func (m *Mesh) relayFor(p *peer) *peer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, other := range m.peers { // in any order, so each gets its turn
-		if m.level >= clusterlevel.Relays && other != p && other.hasDirectLink() {
+	if m.level < clusterlevel.Relays {
+		return nil
+	}
+	for _, other := range m.peers { // The order is random, so each gets its turn.
+		if other != p && other.hasDirectLink() {
 			return other
 		}
 	}
 	return nil
 }
 
-// dialVia is dial for a connection that another node relays.
+// dialVia connects to the node to by way of the node via. It greets the relay first, and then the
+// target through it, with h.
 func (m *Mesh) dialVia(ctx context.Context, via *peer, to uint64, h hello) (*greetedConn, error) {
 	c, err := m.dial(ctx, m.addressOf(via), hello{To: to, For: via.ID}, dialTimeout)
 	if err != nil {
@@ -64,7 +68,8 @@ func (m *Mesh) dialVia(ctx context.Context, via *peer, to uint64, h hello) (*gre
 	return m.exchangeHellos(m.tie(via.ID, unbuffered(c.conn, c.r)), h)
 }
 
-// keepRelayed makes a relayed link to a node that has none.
+// keepRelayed makes a link of one kind to p by way of via, unless p has one. It does not wait for
+// the link to end.
 func (m *Mesh) keepRelayed(p, via *peer, kind int) {
 	m.mu.Lock()
 	linked := p.links[kind] != nil
@@ -78,7 +83,8 @@ func (m *Mesh) keepRelayed(p, via *peer, kind int) {
 	}
 }
 
-// relay connects the node that has asked for it with another one, until either side ends.
+// relay connects the node that has requested it with the node id, and copies bytes in both
+// directions until either side ends. r has what was read from the caller beyond its hello.
 func (m *Mesh) relay(from net.Conn, r *bufio.Reader, id uint64) {
 	to, err := m.dialForRelay(id)
 	if err != nil {
@@ -96,7 +102,8 @@ func (m *Mesh) relay(from net.Conn, r *bufio.Reader, id uint64) {
 	back.Wait()
 }
 
-// dialForRelay connects to a node for another one.
+// dialForRelay opens a plain connection to a node, on which another one will greet it. It fails
+// unless this node has a direct link there.
 func (m *Mesh) dialForRelay(id uint64) (net.Conn, error) {
 	m.mu.Lock()
 	p := m.peers[id]
@@ -105,7 +112,8 @@ func (m *Mesh) dialForRelay(id uint64) (net.Conn, error) {
 	if !direct {
 		return nil, errors.New("the relay has no link to it either")
 	}
-	conn, err := m.opts.Network.Dial(m.stop, &net.Dialer{Timeout: defaultSilence}, "tcp", m.addressOf(p))
+	dialer := &net.Dialer{Timeout: defaultSilence}
+	conn, err := m.opts.Network.Dial(m.stop, dialer, "tcp", m.addressOf(p))
 	if err != nil {
 		return nil, fmt.Errorf("the relay: %w", err)
 	}

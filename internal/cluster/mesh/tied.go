@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Only links have signs of life. The other connections of a node that loses its power would stay
+// Only links have heartbeats. The other connections of a node that loses its power would stay
 // open for minutes. So they are tied to its link, and end if that stays away.
 
 // linger is how long a tied connection outlives the direct link to its node.
@@ -17,7 +17,8 @@ type tied struct {
 	p *peer
 }
 
-// tie ties a connection to the link to a node, if the node is known.
+// tie returns a connection that is closed if the direct link to a node ends and does not come back
+// soon. For an unknown node it returns conn itself.
 func (m *Mesh) tie(id uint64, conn net.Conn) net.Conn {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -35,8 +36,9 @@ func (t *tied) Close() error {
 	return t.Conn.Close()
 }
 
-// closeTiedLater ends what is tied to a node, unless its direct link comes back in time. The lock
-// is held.
+// closeTiedLater closes the connections that are tied to a node after the time linger, unless its
+// direct link is back by then. If that link has ended again meanwhile, the later call decides. The
+// lock is held.
 func (m *Mesh) closeTiedLater(p *peer) {
 	p.breaks++
 	breaks := p.breaks
@@ -47,7 +49,7 @@ func (m *Mesh) closeTiedLater(p *peer) {
 			return
 		}
 		for t := range p.tied.Range {
-			go func() { _ = t.(*tied).Close() }() // TLS says goodbye, and may wait for that
+			go func() { _ = t.(*tied).Close() }() // Closing TLS writes, and so may wait.
 		}
 	})
 }
