@@ -17,7 +17,8 @@ import (
 
 var errStopping = errors.New("the broker is shutting down")
 
-// Texts returns all documents as files, by name, with each change that Document has got before.
+// Texts returns the texts of all documents by name, for a backup. They have each change that
+// Document has received before the call.
 func (k *Keeper) Texts() (map[string][]byte, error) {
 	all, done := make(map[string][]byte), make(chan error, 1)
 	if !k.work.Put(func() { done <- k.collectTexts(all) }) {
@@ -31,10 +32,14 @@ func (k *Keeper) Texts() (map[string][]byte, error) {
 	}
 }
 
+// collectTexts adds the text of each document to texts. One with commands gets its text from its
+// Executor, and it is an error if this node has none in force. Only the goroutine of the Keeper
+// calls it.
 func (k *Keeper) collectTexts(texts map[string][]byte) error {
 	entries := k.allEntries()
 	for name, d := range k.documents {
-		if texts[name] = d.Data; len(d.Commands) == 0 {
+		texts[name] = d.Data
+		if len(d.Commands) == 0 {
 			continue
 		}
 		var executor Executor
@@ -51,7 +56,7 @@ func (k *Keeper) collectTexts(texts map[string][]byte) error {
 	return nil
 }
 
-// Saved is Texts for a node that does not run.
+// Saved returns the texts of all documents by name, from the copies of a stopped node.
 func Saved(cfg *config.Config) (map[string][]byte, error) {
 	names, err := savedNames(cfg)
 	if err != nil {
@@ -83,8 +88,9 @@ func savedNames(cfg *config.Config) (names []string, err error) {
 	return names, err
 }
 
-// Restore makes a stopped node begin its next cluster with texts. A file that they will replace
-// is kept in the folder of the Keeper. It returns the names that the configuration has no use for.
+// Restore makes a stopped node begin its next cluster with texts, by replacing its copies of the
+// documents. The content of a file that they will replace is kept in the folder of the Keeper. It
+// returns the names that the configuration has no use for.
 func Restore(cfg *config.Config, texts map[string][]byte) (unused []string, err error) {
 	k, remaining := &Keeper{folder: FolderOf(cfg)}, maps.Clone(texts)
 	names, err := savedNames(cfg)
@@ -95,7 +101,8 @@ func Restore(cfg *config.Config, texts map[string][]byte) (unused []string, err 
 	records := make(map[string]record)
 	for _, f := range withNames(cfg, slices.Values(names)) {
 		text, ok := texts[f.Name]
-		if delete(remaining, f.Name); !ok {
+		delete(remaining, f.Name)
+		if !ok {
 			if err := os.RemoveAll(filepath.Join(k.folder, f.Name)); err != nil {
 				return nil, err
 			}
@@ -107,13 +114,14 @@ func Restore(cfg *config.Config, texts map[string][]byte) (unused []string, err 
 		if f.Path == "" {
 			continue
 		}
-		local, _ := files.Read(f.Path, files.MaxUsers) // the broker says what is wrong with it
+		local, _ := files.Read(f.Path, files.MaxUsers) // The broker reports an error.
 		if len(local) > 0 && !bytes.Equal(local, text) {
 			if err := k.writeToFolder(f.Name+".before-restore", local); err != nil {
 				return nil, err
 			}
 		}
-		records[f.Name] = record{Version: 1, Sums: []string{sumOf(local)}} // so it is no change
+		// With its sum in the record, the file does not count as an edit, and is overwritten.
+		records[f.Name] = record{Version: 1, Sums: []string{sumOf(local)}}
 	}
 	data, err := json.Marshal(records)
 	if err == nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/uniomq/unio/internal/lib/sizes"
 )
 
-// Read implements files.Shared.
+// Read implements files.Shared. It returns the text that is in force for a shared file. ok is false
+// if the file itself counts.
 func (k *Keeper) Read(path string) (text []byte, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -24,7 +25,10 @@ func (k *Keeper) Read(path string) (text []byte, ok bool) {
 	return nil, false
 }
 
-// Change implements files.Shared.
+// Change implements files.Shared. It calls change with the current text of a document, proposes the
+// result to the cluster, and waits until that is in force here. If another change was faster, it
+// begins again with the new text. If change fails or changes nothing, that counts only once the
+// cluster has confirmed that the text was current. ok is false if the file is not shared.
 func (k *Keeper) Change(
 	path string, change func(text []byte) ([]byte, error),
 ) (ok bool, err error) {
@@ -49,12 +53,13 @@ func (k *Keeper) Change(
 		} else if err = k.confirmVersion(ctx, file.Name, d.Version); err == nil {
 			return true, refusal
 		}
-		if retry && errors.Is(err, replica.ErrTooFew) { // a quorum has just accepted another one
+		if retry && errors.Is(err, replica.ErrTooFew) { // A quorum has just accepted another change.
 			return true, files.ErrBusy
 		}
 		if err != nil && !errors.Is(err, replica.ErrOutdated) {
 			return true, sharedError(err)
 		}
+		// Whether this change has won or another one, wait until the newer version is in force.
 		inForce := k.await(ctx, func() bool {
 			return k.entries[path] != e || e.version > d.Version
 		})
@@ -67,9 +72,8 @@ func (k *Keeper) Change(
 	}
 }
 
-// confirmVersion asks the cluster whether a version of a document is the newest one, and otherwise
-// returns replica.ErrOutdated. What the copy of a node that lags refuses, or has already, may be a
-// valid change.
+// confirmVersion returns replica.ErrOutdated unless a version of a document is the newest one in
+// the cluster. It commits an empty change, after which this node has all earlier ones.
 func (k *Keeper) confirmVersion(ctx context.Context, name string, version uint64) error {
 	if err := k.changes.Change(ctx, replica.Change{Kind: replica.Nothing}); err != nil {
 		return err
@@ -87,18 +91,19 @@ func (k *Keeper) confirmVersion(ctx context.Context, name string, version uint64
 	}
 }
 
-// textWithoutDocument returns what counts while there is no document.
+// textWithoutDocument returns the text of an entry while the cluster has no document for it: the
+// copy from the last run, or else the file.
 func (k *Keeper) textWithoutDocument(e *entry) []byte {
 	k.mu.Lock()
 	text, has := e.text, e.hasText
 	k.mu.Unlock()
 	if !has && e.Path != "" {
-		text, _ = files.Read(e.Path, files.MaxUsers) // without a file it is empty
+		text, _ = files.Read(e.Path, files.MaxUsers) // Without a file it is empty.
 	}
 	return text
 }
 
-// sharedError says an error of the logs in the words of files.Shared.
+// sharedError translates an error of the Raft logs into that of files.Shared.
 func sharedError(err error) error {
 	switch {
 	case errors.Is(err, replica.ErrTooFew):
@@ -115,10 +120,12 @@ type command struct {
 	done chan struct{}
 }
 
-// idSize is the size of the number before each command, which tells whose it is.
+// idSize is the size of the number before each command, by which its sender recognizes it.
 const idSize = 8
 
-// Append implements files.Shared.
+// Append implements files.Shared. It proposes a command for a document, which all nodes execute,
+// and waits until this one has. Only this node's Executor gets mine with the command. ok is false
+// if the file is not shared.
 func (k *Keeper) Append(path string, data []byte, mine any) (ok bool, err error) {
 	id, c := rand.Uint64(), &command{mine, make(chan struct{})}
 	k.mu.Lock()
@@ -143,14 +150,15 @@ func (k *Keeper) Append(path string, data []byte, mine any) (ok bool, err error)
 			err = replica.ErrUncertain
 		}
 	}
-	if k.takeOwnCommand(id) == nil { // it is being executed
+	if k.takeOwnCommand(id) == nil { // It is being executed after all.
 		<-c.done
 		return true, nil
 	}
 	return true, sharedError(err)
 }
 
-// takeOwnCommand returns a command of this node, once.
+// takeOwnCommand removes and returns a waiting command of this node. It is nil for that of another
+// node, and for one that was taken before.
 func (k *Keeper) takeOwnCommand(id uint64) *command {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -159,11 +167,13 @@ func (k *Keeper) takeOwnCommand(id uint64) *command {
 	return c
 }
 
-// applyCommands makes an Executor follow its document.
+// applyCommands brings an Executor up to the version of a document, which is a text at version
+// d.Start and one command for each later version. It executes the new commands, or loads all anew
+// if it is too far behind. The result is saved at once the first time, and later after a delay.
 func (k *Keeper) applyCommands(e *entry, executor Executor, d *document) {
 	mine := false
 	switch {
-	case e.version == 0, e.version < d.Start:
+	case e.version == 0, e.version < d.Start: // The missing commands are not there one by one.
 		commands := make([][]byte, len(d.Commands))
 		for i, c := range d.Commands {
 			commands[i] = c[min(len(c), idSize):]
@@ -176,10 +186,11 @@ func (k *Keeper) applyCommands(e *entry, executor Executor, d *document) {
 		for _, c := range d.Commands[e.version-d.Start:] {
 			mine = k.executeOne(executor, c) || mine
 		}
-	case e.start == d.Start:
+	case e.start == d.Start: // Nothing is new.
 		return
 	case d.Start == d.Version && !bytes.Equal(executor.Text(), d.Data):
-		// another version of Unio, perhaps, which understands a command in another way
+		// The commands were condensed into another text than this node has. The other node may run
+		// a release that understands a command in another way.
 		k.log.Warn(fmt.Sprintf("cluster: %s has diverged from the version on %s, and is copied "+
 			"from there", e.Path, k.NameOf(d.by)))
 		if err := executor.Load(d.Data, nil); err != nil {
@@ -200,7 +211,8 @@ func (k *Keeper) applyCommands(e *entry, executor Executor, d *document) {
 	}
 }
 
-// executeOne executes a command, and reports whether this node has asked for it.
+// executeOne executes a command, which begins with its ID. If this node has proposed it, it wakes
+// the caller of Append, and reports true.
 func (k *Keeper) executeOne(executor Executor, c []byte) (mine bool) {
 	if len(c) < idSize {
 		return false
@@ -215,8 +227,8 @@ func (k *Keeper) executeOne(executor Executor, c []byte) (mine bool) {
 	return true
 }
 
-// saveResult writes what commands have made of a file. This takes longer than a command, so it is
-// done after some time for many of them.
+// saveResult stores the text that results from the commands of a document, as the Keeper's copy and
+// in the file. This takes longer than a command, so it is done after some time for many of them.
 func (k *Keeper) saveResult(e *entry) {
 	k.mutate(func() { e.saveDue = false })
 	executor := k.kinds.executor(&e.File)
@@ -235,8 +247,8 @@ func (k *Keeper) saveResult(e *entry) {
 // minCondenseSize is how many bytes of commands a document has at least before they are condensed.
 func minCondenseSize() int { return sizes.Choose("commands of a document", 64<<10, 64) }
 
-// condense replaces the commands of a document by their result, if they are much of it. The node
-// that has asked for the last one does so.
+// condense proposes to replace the commands of a document by their result, once they are large, and
+// at least half the size of its text. Only the node that has proposed the last command calls it.
 func (k *Keeper) condense(e *entry, executor Executor, d *document) {
 	size := 0
 	for _, c := range d.Commands {
@@ -250,7 +262,7 @@ func (k *Keeper) condense(e *entry, executor Executor, d *document) {
 	k.tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(k.stop, changeTimeout)
 		defer cancel()
-		// if it fails, one of the next commands leads here again
+		// If it fails, one of the next commands leads here again.
 		_ = k.changes.Change(ctx, replica.Change{
 			Name: e.Name, Kind: replica.Condense, Version: d.Version, Data: text,
 		})

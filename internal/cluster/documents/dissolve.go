@@ -65,7 +65,8 @@ func WriteFiles(cfg *config.Config, texts map[string][]byte) (edited []string, _
 	return edited, nil
 }
 
-// Stale returns the names of the documents that a former node lacks while it runs alone.
+// Stale returns the names of the documents that a former node lacks while it runs alone: it has a
+// copy from its cluster, which is in no file, or which an unedited file does not have.
 func Stale(cfg *config.Config) []string {
 	texts, _ := Saved(cfg)
 	records, _ := readRecords(FolderOf(cfg))

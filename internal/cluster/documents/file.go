@@ -60,14 +60,16 @@ func FilesOf(cfg *config.Config) []File {
 	} {
 		isSameForAll := true
 		for i := range cfg.Listeners {
-			isSameForAll = isSameForAll && option.path(&cfg.Listeners[i]) == option.path(&cfg.Listeners[0])
+			isSameForAll = isSameForAll &&
+				option.path(&cfg.Listeners[i]) == option.path(&cfg.Listeners[0])
 		}
 		for i := range cfg.Listeners {
 			path, name := option.path(&cfg.Listeners[i]), option.name
 			if known[path] {
 				continue
 			}
-			if known[path] = true; !isSameForAll {
+			known[path] = true
+			if !isSameForAll {
 				name = fmt.Sprintf("%s-%d", name, i+1)
 			}
 			all = append(all, File{name, option.name, path})
@@ -76,7 +78,8 @@ func FilesOf(cfg *config.Config) []File {
 	return all
 }
 
-// withNames returns FilesOf, and those of some names that are of documents in no file.
+// withNames returns the shared files of a configuration, and a File without a path for each of the
+// names that stands for a document in no file.
 func withNames(cfg *config.Config, names iter.Seq[string]) []File {
 	all := FilesOf(cfg)
 	for _, name := range slices.Compact(slices.Sorted(names)) {
@@ -99,8 +102,9 @@ func (f *File) placeholder() (text []byte, ok bool) {
 	return nil, false
 }
 
-// Absent returns the files of a configuration that do not exist, but that a start will not miss:
-// the node has a copy, or joins a cluster. They are empty. It is for checks.
+// Absent returns empty texts for the shared files that do not exist, but that a start will not
+// miss, because the node has a copy or joins a cluster. A check of the configuration reads them in
+// place of the files.
 func Absent(cfg *config.Config, joins bool) files.Shared {
 	all := absent{texts: make(map[string][]byte)}
 	for _, f := range FilesOf(cfg) {

@@ -5,9 +5,9 @@
 // into the files of the other nodes. It also has a copy of each document in a folder of its own.
 // So a node has them at its next start, even if it may not write the file.
 //
-// Most documents are replaced as a whole, and who is too late begins again with the new text.
-// Dynamic security changes often, and the change is small. So its document has the commands, which
-// all nodes execute in the same order.
+// Most documents are replaced as a whole, and a writer that is too late begins again with the new
+// text. Dynamic security changes often, and the change is small. So its document has the commands,
+// which all nodes execute in the same order.
 //
 // One goroutine of the Keeper does everything with files and documents. It ends with Close.
 package documents
@@ -74,7 +74,7 @@ type Keeper struct {
 	entries     map[string]*entry
 	documents   map[string]document
 	changed     chan struct{}       // closed and replaced when an entry has changed
-	ownCommands map[uint64]*command // those of this node that are not executed yet
+	ownCommands map[uint64]*command // by ID, those that are not executed yet
 }
 
 var _ files.Shared = (*Keeper)(nil)
@@ -92,7 +92,7 @@ type entry struct {
 	text        []byte
 	hasText     bool   // text is in force; otherwise the file itself is
 	version     uint64 // of the document in force; 0: not known since the start
-	start       uint64 // of that document
+	start       uint64 // the version at which the commands of that document begin
 	refusal     error  // why this node cannot use the document, and goes on with text
 	proposals   int    // proposals of this node's file that have not ended
 	lastWarning string // the last warning about the file
@@ -101,7 +101,8 @@ type entry struct {
 	// there. It is empty while that is not known.
 	inFile string
 
-	saveDue, isCondensing bool
+	saveDue      bool // The result of commands is still to be saved.
+	isCondensing bool // A proposal to condense the commands is under way.
 }
 
 // New returns a Keeper without any files.
@@ -109,8 +110,9 @@ func New(log *slog.Logger) *Keeper {
 	k := &Keeper{
 		log: log, kinds: make(kinds), entries: make(map[string]*entry),
 		documents: make(map[string]document), changed: make(chan struct{}),
-		ownCommands: make(map[uint64]*command), NameOf: func(uint64) string { return "another node" },
-		Level: func() int { return 0 },
+		ownCommands: make(map[uint64]*command),
+		NameOf:      func(uint64) string { return "another node" },
+		Level:       func() int { return 0 },
 	}
 	k.work.Init()
 	k.stop, k.cancel = context.WithCancel(context.Background())
@@ -120,8 +122,9 @@ func New(log *slog.Logger) *Keeper {
 // FolderOf returns the folder with the copies that a node has of what is in force.
 func FolderOf(cfg *config.Config) string { return filepath.Join(cfg.ClusterFolder(), "access") }
 
-// Recall makes Read return what this node had at its last end. Call it before anything else. If
-// the node joins a cluster, files that it lacks count as empty until Agree.
+// Recall loads the copies of the documents that this node had when it last stopped, so that Read
+// returns them. Call it before anything else. If the node joins a cluster, files that it lacks
+// count as empty until Agree.
 func (k *Keeper) Recall(cfg *config.Config, joins bool, kinds []Kind) {
 	k.folder = FolderOf(cfg)
 	for _, kind := range kinds {
@@ -131,11 +134,12 @@ func (k *Keeper) Recall(cfg *config.Config, joins bool, kinds []Kind) {
 	if len(all) == 0 {
 		return
 	}
-	records, _ := readRecords(k.folder) // see CheckRecords
+	records, _ := readRecords(k.folder) // CheckRecords refuses the start after an error.
 	for _, f := range all {
 		e := &entry{File: f, record: records[f.Name]}
 		text, err := files.Read(filepath.Join(k.folder, f.Name), files.MaxUsers)
-		if e.text, e.hasText = text, err == nil; err != nil && joins {
+		e.text, e.hasText = text, err == nil
+		if err != nil && joins {
 			if _, missing := os.Stat(f.Path); errors.Is(missing, fs.ErrNotExist) {
 				e.text, e.hasText = f.placeholder()
 			}
@@ -144,7 +148,8 @@ func (k *Keeper) Recall(cfg *config.Config, joins bool, kinds []Kind) {
 	}
 }
 
-// Start begins to follow the documents.
+// Start starts the goroutine of the Keeper. changes proposes changes to all nodes, and id is the ID
+// of this one. When the goroutine ends, it saves the results of commands that are still unsaved.
 func (k *Keeper) Start(changes Log, id uint64) {
 	k.changes, k.self = changes, id
 	k.tasks.Go(func() {
@@ -166,7 +171,7 @@ func (k *Keeper) Close() {
 	k.tasks.Wait()
 }
 
-// mutate changes what mu guards, and tells those who wait for it.
+// mutate changes what mu guards, and wakes those who wait for a change.
 func (k *Keeper) mutate(change func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -184,7 +189,8 @@ func (k *Keeper) allEntries() (all []*entry) {
 	return all
 }
 
-// Document takes a document that has changed. It is for replica.Options.
+// Document receives a new version of a document from the Raft logs. by is the ID of the node that
+// has changed it, or 0.
 func (k *Keeper) Document(name string, d replica.Document, by uint64) {
 	k.work.Put(func() {
 		k.mutate(func() { k.documents[name] = document{d, by} })
@@ -196,9 +202,12 @@ func (k *Keeper) Document(name string, d replica.Document, by uint64) {
 	})
 }
 
-// applyDocument puts in force what a document has become.
+// applyDocument puts the latest version of an entry's document in force on this node, saves a copy,
+// and updates the file. If this node cannot use that version, the previous text stays in force. Old
+// versions that the logs replay at a start are skipped.
 func (k *Keeper) applyDocument(e *entry) {
 	d := k.documents[e.Name]
+	// Version 0 means that there is no document yet.
 	if d.Version == 0 || k.isReplaying(e) || k.stop.Err() != nil {
 		return
 	}
@@ -214,7 +223,7 @@ func (k *Keeper) applyDocument(e *entry) {
 	here := d.by == k.self
 	if !e.hasText || !bytes.Equal(e.text, d.Data) {
 		old, had := e.text, e.hasText
-		// first, so that a broker that reads its files at this moment does not undo the change
+		// This comes first, so that a broker that reads its files now does not undo the change.
 		k.mutate(func() { e.text, e.hasText = d.Data, true })
 		if err := k.kinds.use(&e.File, d.Data, here); err != nil {
 			k.mutate(func() { e.text, e.hasText = old, had })
@@ -231,19 +240,20 @@ func (k *Keeper) applyDocument(e *entry) {
 	k.reconcile(e, false)
 }
 
-// markUnusable notes that this node cannot use a document.
+// markUnusable records and logs that this node cannot use a version of a document.
 func (k *Keeper) markUnusable(e *entry, d *document, err error) {
 	if k.stop.Err() != nil {
-		return // it is not the fault of the document
+		return // The document is not at fault.
 	}
 	k.mutate(func() { e.version, e.refusal = d.Version, err })
 	k.log.Error(fmt.Sprintf("cluster: node %s cannot use %s as it was changed on %s, and keeps "+
 		"the previous version: %v", k.NameOf(k.self), e.Name, k.NameOf(d.by), err))
 }
 
-// Agree makes this node have the same as all others, at its start. It returns an error if the
-// configuration needs a file that no node has. If too few nodes are there until ctx ends, the
-// node goes on with what it had before.
+// Agree brings this node up to date with the cluster at its start. It commits an empty change,
+// after which it has all earlier ones, and then makes files and documents equal. It returns an
+// error if the configuration needs a file that no node has. If there is no quorum until ctx ends,
+// the node goes on with what it had before.
 func (k *Keeper) Agree(ctx context.Context) error {
 	if len(k.allEntries()) == 0 {
 		return nil
@@ -336,8 +346,8 @@ func (k *Keeper) await(ctx context.Context, done func() bool) bool {
 	}
 }
 
-// Prepare returns what is wrong with the files that somebody has changed. They come into force by
-// Settle.
+// Prepare checks the shared files that somebody has edited on this node, and returns their errors.
+// Only Settle puts them in force.
 func (k *Keeper) Prepare(cfg *config.Config) error {
 	var mistakes config.Errors
 	for _, f := range FilesOf(cfg) {
@@ -346,11 +356,11 @@ func (k *Keeper) Prepare(cfg *config.Config) error {
 		shared := e != nil && e.hasText && f.Path != ""
 		k.mu.Unlock()
 		if !shared {
-			continue // who uses the file has read it
+			continue // The part that uses the file has checked it.
 		}
 		local, err := files.Read(f.Path, files.MaxUsers)
 		if err != nil {
-			continue // the document is in force, and Settle will say what is wrong
+			continue // The document is in force, and Settle will log what is wrong.
 		}
 		k.mu.Lock()
 		known := e.hasSumOf(local) || bytes.Equal(local, e.text)
@@ -366,7 +376,7 @@ func (k *Keeper) Prepare(cfg *config.Config) error {
 	return nil
 }
 
-// Follow makes the Keeper keep the files of another configuration.
+// Follow switches to the shared files of a reloaded configuration. It does nothing before Start.
 func (k *Keeper) Follow(cfg *config.Config) {
 	if k.changes == nil {
 		return
@@ -381,13 +391,14 @@ func (k *Keeper) Follow(cfg *config.Config) {
 	})
 }
 
-// entryOf returns the entry of a file in another configuration.
+// entryOf returns the entry for a file of a reloaded configuration: the existing one, a copy with
+// the new path if the document has moved to another file, or a new one.
 func (k *Keeper) entryOf(f File) *entry {
 	for _, e := range k.entries {
 		switch {
 		case e.File == f:
 			return e
-		case e.Name == f.Name: // what the new file has is meant as a change
+		case e.Name == f.Name: // The path has changed, so the content counts as an edit.
 			moved := *e
 			moved.File, moved.record, moved.lastWarning = f, record{Version: e.version}, ""
 			moved.proposals, moved.saveDue, moved.isCondensing = 0, false, false

@@ -10,8 +10,9 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
-// replaceDocument gives a document a new text, if it still has a version. It refuses a text that a
-// node could not use, because that node would go on with the old one.
+// replaceDocument proposes a new text for a document, which takes effect only if that still has the
+// given version. It returns files.ErrOlder for a text that a node of an earlier release could not
+// use, because that node would go on with the old one.
 func (k *Keeper) replaceDocument(ctx context.Context, f *File, version uint64, text []byte) error {
 	if level := k.Level(); level > 0 && level < k.kinds.level(f, text) {
 		return files.ErrOlder

@@ -13,9 +13,10 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
-// reconcile makes the file of this node and the document equal. asked says that an operator means
-// what is in the file now: the broker starts, or was told to read its files again. Otherwise
-// somebody may be writing it.
+// reconcile makes the file of an entry and its document equal, unless a proposal of the file is
+// under way, or the logs are still replaying old versions. mayPropose is set if an operator means
+// what is in the file now: the broker starts, or reloads. Otherwise somebody may be writing it, and
+// an edit is left alone.
 func (k *Keeper) reconcile(e *entry, mayPropose bool) {
 	if e.proposals > 0 {
 		return
@@ -27,18 +28,22 @@ func (k *Keeper) reconcile(e *entry, mayPropose bool) {
 		return
 	}
 	k.reconcileNow(e, mayPropose)
-	if mayPropose && e.proposals == 0 { // there was nothing to propose
+	if mayPropose && e.proposals == 0 { // There was nothing to propose.
 		k.mutate(func() { e.pending = "" })
 	}
 }
 
+// reconcileNow compares the file of an entry with its document, which has version 0 while the
+// cluster has none. A file that nobody has edited is overwritten. An edit is proposed to the
+// cluster if mayPropose is set, or is set aside if the document has changed too. Without a
+// document, what this node has becomes the first one.
 func (k *Keeper) reconcileNow(e *entry, mayPropose bool) {
 	d := k.documents[e.Name]
 	switch {
 	case e.refusal != nil:
 		return
-	case e.Path == "":
-		if d.Version == 0 && e.hasText { // the node has begun a new cluster
+	case e.Path == "": // The document is in no file.
+		if d.Version == 0 && e.hasText { // The node has begun a new cluster.
 			k.propose(e, e.text, 0)
 		}
 		return
@@ -63,15 +68,15 @@ func (k *Keeper) reconcileNow(e *entry, mayPropose bool) {
 		k.recordInFile(e, local, e.version)
 	case missing || e.isUnedited(local):
 		k.writeFile(e)
-	case !mayPropose:
-	case e.Version == d.Version:
+	case !mayPropose: // The file is edited, but its editor may not have finished.
+	case e.Version == d.Version: // The edit is based on the current document.
 		k.propose(e, local, d.Version)
-	default:
+	default: // Both the file and the document have changed.
 		k.setAside(e, local)
 	}
 }
 
-// warnOnce logs a warning about a file, but not again and again.
+// warnOnce logs a warning about a file, unless it is the same as the last one.
 func (k *Keeper) warnOnce(e *entry, text string) {
 	if e.lastWarning != text {
 		k.log.Warn("cluster: " + text)
@@ -79,8 +84,8 @@ func (k *Keeper) warnOnce(e *entry, text string) {
 	k.mutate(func() { e.lastWarning = text })
 }
 
-// createFirstDocument makes the first file of dynamic security, after the broker has started
-// without one. No node has any.
+// createFirstDocument creates and proposes the first content of dynamic security, if the broker has
+// started without a file and no node has one. It does nothing for other files.
 func (k *Keeper) createFirstDocument(e *entry) {
 	if e.Option != DynamicSecurity || !e.hasText {
 		return
@@ -96,7 +101,8 @@ func (k *Keeper) createFirstDocument(e *entry) {
 	k.propose(e, executor.Text(), 0)
 }
 
-// propose makes the file of this node the next version of the document.
+// propose checks a text, and proposes it in the background as the version of the document that
+// follows the version after. finishProposal gets the result.
 func (k *Keeper) propose(e *entry, local []byte, after uint64) {
 	if err := k.kinds.check(&e.File, local); err != nil {
 		k.log.Error(fmt.Sprintf("cluster: %s was changed, but has errors, so the previous "+
@@ -117,12 +123,14 @@ func (k *Keeper) propose(e *entry, local []byte, after uint64) {
 	})
 }
 
-// finishProposal continues after propose. If the document has changed, update was called before.
+// finishProposal handles the result of proposing a text as the successor of the version after. If
+// another change was faster, the file is compared again at once. If a quorum or an upgrade is
+// missing, that happens later. A new version of the document has been applied before this call.
 func (k *Keeper) finishProposal(e *entry, local []byte, after uint64, err error) {
-	defer k.mutate(func() { e.proposals-- }) // at the end, because Settle waits for that
+	defer k.mutate(func() { e.proposals-- }) // It is last, because Settle waits for it.
 	switch {
 	case err == nil:
-		// The text need not be from the file, so match must find out what that has.
+		// The text need not be from the file, so reconcileNow must find out what that has.
 		k.mutate(func() { e.lastWarning, e.pending, e.inFile = "", "", "" })
 		k.recordSum(e, local, after+1)
 		k.reconcileNow(e, false)
@@ -149,10 +157,11 @@ func (k *Keeper) reconcileLater(e *entry) {
 	time.AfterFunc(retryInterval, func() { k.work.Put(func() { k.reconcile(e, true) }) })
 }
 
-// setAside keeps a changed file under another name, because the document has changed, too.
+// setAside saves an edited file under another name, and overwrites it with the document, which has
+// changed too and wins.
 func (k *Keeper) setAside(e *entry, local []byte) {
 	backup := e.Path + ".before-cluster"
-	if files.Replace(backup, local) != nil { // the broker may not write there
+	if files.Replace(backup, local) != nil { // The broker may not write there.
 		backup = filepath.Join(k.folder, e.Name+".before-cluster")
 		if err := files.Replace(backup, local); err != nil {
 			k.warnOnce(e, fmt.Sprintf("%s differs from the version on the other nodes, and cannot be "+
@@ -168,9 +177,11 @@ func (k *Keeper) setAside(e *entry, local []byte) {
 	k.writeFile(e)
 }
 
-// writeFile writes the document into the file of this node.
+// writeFile writes the text that is in force into the file of this node. It only warns if it may
+// not.
 func (k *Keeper) writeFile(e *entry) {
-	k.recordSum(e, e.text, e.Version) // first, so that after a crash it is not taken for a change
+	// The sum is recorded first, so that after a crash the text is not taken for an edit.
+	k.recordSum(e, e.text, e.Version)
 	if err := files.Replace(e.Path, e.text); err != nil {
 		k.warnOnce(e, fmt.Sprintf("%s is unchanged, because the broker may not write it. %s is "+
 			"active, as on all nodes: %v", e.Path, filepath.Join(k.folder, e.Name), err))

@@ -34,7 +34,8 @@ func sumOf(text []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// hasSumOf reports whether a text is not a change by somebody else.
+// hasSumOf reports whether a text is one that the Keeper has recently seen in the file or written
+// there, and so no edit.
 func (r *record) hasSumOf(text []byte) bool { return slices.Contains(r.Sums, sumOf(text)) }
 
 // isUnedited reports whether the text in a file is one that the Keeper has left there. Any recent
@@ -51,6 +52,8 @@ const recordsFile = "records.json"
 // each field for a record.
 const recordsVersion format.Version = 1
 
+// readRecords returns the records in the folder of a Keeper, by the names of their documents. There
+// are none if the file is missing.
 func readRecords(folder string) (all map[string]record, err error) {
 	path := filepath.Join(folder, recordsFile)
 	text, err := files.Read(path, files.MaxText)
@@ -77,13 +80,15 @@ func CheckRecords(cfg *config.Config) error {
 	return err
 }
 
-// recordInFile is note for a text that the file is known to have.
+// recordInFile records that the file of an entry is known to have a text, which is that of a
+// version.
 func (k *Keeper) recordInFile(e *entry, text []byte, version uint64) {
 	k.mutate(func() { e.inFile = sumOf(text) })
 	k.recordSum(e, text, version)
 }
 
-// recordSum notes that the file of an entry has a text, or gets it. The text is that of a version.
+// recordSum records on disk that the file of an entry has, or is about to get, the text of a
+// version. It keeps the sums of the last few texts, by which an edit is recognized later.
 func (k *Keeper) recordSum(e *entry, text []byte, version uint64) {
 	sum := sumOf(text)
 	if n := len(e.Sums); n > 0 && e.Sums[n-1] == sum && e.Version == version {
@@ -95,6 +100,7 @@ func (k *Keeper) recordSum(e *entry, text []byte, version uint64) {
 	k.saveRecords()
 }
 
+// saveRecords writes the records of all entries to disk, and logs a failure.
 func (k *Keeper) saveRecords() {
 	all := make(map[string]record)
 	for _, e := range k.allEntries() {
@@ -107,7 +113,7 @@ func (k *Keeper) saveRecords() {
 	k.logSaveError(err)
 }
 
-// saveCopy writes what is in force into the folder of the Keeper.
+// saveCopy writes the text that is in force into the folder of the Keeper, for the next start.
 func (k *Keeper) saveCopy(e *entry) {
 	if err := k.writeToFolder(e.Name, e.text); err != nil {
 		k.logSaveError(err)

@@ -15,16 +15,16 @@ import (
 	"github.com/uniomq/unio/internal/lib/problem"
 )
 
-// A Feed is a function that every node has under the same name, and that tells one thing after
-// the other. What it gets and tells must survive as JSON.
+// A Feed is a function that every node has under the same name, and that produces a stream of
+// values. Its input and its values must survive as JSON.
 type Feed[I, O any] struct {
 	nodes   *Nodes
 	name    string
 	produce func(ctx context.Context, in I, emit func(O) error) error
 }
 
-// AddFeed adds a feed with the function that tells what this node knows. It returns when it has
-// nothing more to tell, when ctx ends, or with the error of emit. emit must not keep what it gets.
+// AddFeed adds a feed with the function that produces the values of this node. produce returns when
+// it has no more, when ctx ends, or with the error of emit. emit must not keep what it gets.
 func AddFeed[I, O any](
 	nodes *Nodes, name string, produce func(ctx context.Context, in I, emit func(O) error) error,
 ) *Feed[I, O] {
@@ -33,11 +33,12 @@ func AddFeed[I, O any](
 			controller, encoder, begun := http.NewResponseController(w), json.NewEncoder(w), false
 			err := produce(r.Context(), *in.(*I), func(v O) error {
 				begun = true
-				return errors.Join(controller.SetWriteDeadline(time.Now().Add(sendTimeout)), encoder.Encode(v),
+				deadline := time.Now().Add(sendTimeout)
+				return errors.Join(controller.SetWriteDeadline(deadline), encoder.Encode(v),
 					controller.Flush())
 			})
 			if err != nil && begun {
-				panic(http.ErrAbortHandler) // the other node must not take it for the end
+				panic(http.ErrAbortHandler) // The other node must not take it for the end.
 			}
 			return err
 		})
@@ -47,9 +48,10 @@ func AddFeed[I, O any](
 // retryPause is the time after which a node is asked again that has not answered.
 const retryPause = time.Second
 
-// All calls consume for what all nodes tell, with the name of the node, until all have told
-// everything, until ctx ends, or until consume returns an error. Without a cluster the name is
-// empty. The rest is as for Others.
+// All calls consume for the values of all nodes, with the name of the node, until all feeds have
+// ended, ctx ends, or consume returns an error. in returns the input for a node, each time that its
+// feed begins: a lost node is retried until it is back. Calls of in and consume never overlap.
+// Without a cluster the name is empty.
 func (f *Feed[I, O]) All(
 	ctx context.Context, in func(node string) I, consume func(node string, v O) error,
 ) error {
@@ -92,9 +94,10 @@ func (f *Feed[I, O]) All(
 	return err
 }
 
-// Others is All without this node. The calls of in and consume come one after the other. in returns
-// what to ask a node, each time that this begins: a node that is lost is asked again until it
-// is back.
+// Others calls consume for the values of all nodes but this one. The feed of a node ends when that
+// has no more, when ctx ends, or when consume returns an error. in returns the input for a node,
+// each time that its feed begins: a lost node is retried until it is back. Calls of in and consume
+// never overlap.
 func (f *Feed[I, O]) Others(
 	ctx context.Context, in func(node string) I, consume func(node string, v O) error,
 ) {
@@ -124,7 +127,8 @@ func (f *Feed[I, O]) Others(
 	}
 }
 
-// From calls consume for what one node tells, as All does. node is the name that Find has returned.
+// From calls consume for the values of the node with a name, such as Request.Find returns, and does
+// not retry. An unknown name stands for this node.
 func (f *Feed[I, O]) From(ctx context.Context, node string, in I, consume func(O) error) error {
 	all := f.nodes.Peers()
 	i := slices.IndexFunc(all, func(p peer.Peer) bool { return p.Name == node })
@@ -135,13 +139,14 @@ func (f *Feed[I, O]) From(ctx context.Context, node string, in I, consume func(O
 	return err
 }
 
-// follow hears another node, and begins again when the connection is lost.
+// follow consumes the feed of another node, and requests it again after a pause when the connection
+// is lost. It returns when the feed is done, the node is removed, or ctx ends.
 func (f *Feed[I, O]) follow(ctx context.Context, id uint64, in func() I, consume func(O) error) {
 	for ctx.Err() == nil {
 		all := f.nodes.Peers()
 		i := slices.IndexFunc(all, func(p peer.Peer) bool { return p.ID == id })
 		if i < 0 {
-			return // it was removed
+			return // The node was removed.
 		}
 		if done, _ := f.receive(ctx, &all[i], in(), consume); done {
 			return
@@ -153,7 +158,8 @@ func (f *Feed[I, O]) follow(ctx context.Context, id uint64, in func() I, consume
 	}
 }
 
-// receive reads what a node tells. done says that there is nothing more to consume.
+// receive requests the feed of another node once, and calls consume for each value. done is false
+// if a retry may help: the connection has failed, or the node had an internal error.
 func (f *Feed[I, O]) receive(
 	ctx context.Context, from *peer.Peer, in I, consume func(O) error,
 ) (done bool, err error) {

@@ -46,7 +46,7 @@ const IdleConnections = 16
 
 // The limits of the connections between nodes.
 const (
-	idleTimeout    = httpserver.IdleTimeout / 2 // the one who asks closes first
+	idleTimeout    = httpserver.IdleTimeout / 2 // The client closes first.
 	maxConnections = 4096
 	sendTimeout    = 10 * time.Second // for one value of a Feed
 	maxBodySize    = 64 << 20         // bytes of a request or an answer
@@ -71,7 +71,7 @@ func (noNetwork) Home(string) string { return "" }
 
 func (noNetwork) Ask(context.Context, uint64) (net.Conn, error) { return nil, errLost }
 
-// Nodes are the nodes with this broker, for operators.
+// Nodes sends requests to the other nodes of a cluster, and answers theirs.
 type Nodes struct {
 	Network
 	operators Operators
@@ -100,6 +100,7 @@ func New(operators Operators, n Network) *Nodes {
 	})
 	nodes.client = &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			// The host of each URL is the ID of a node.
 			id, _, _ := net.SplitHostPort(address)
 			node, err := strconv.ParseUint(id, 10, 64)
 			if err != nil {
@@ -107,7 +108,8 @@ func New(operators Operators, n Network) *Nodes {
 			}
 			return n.Ask(ctx, node)
 		},
-		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: IdleConnections, DisableCompression: true,
+		IdleConnTimeout: idleTimeout, MaxIdleConnsPerHost: IdleConnections,
+		DisableCompression: true,
 	}}
 	return nodes
 }
@@ -190,8 +192,8 @@ type envelope struct {
 	In any `json:"in"`
 }
 
-// handle adds the handler of a request from another node. An error of answer before its first
-// write reaches the sender.
+// handle registers the handler of a request from another node, and records its types for Types. An
+// error of answer before its first write reaches the sender.
 func (nodes *Nodes) handle(name string, input, output reflect.Type, answer handler) {
 	nodes.types[name+" asks"] = reflect.StructOf([]reflect.StructField{
 		{Name: "By", Tag: `json:"by"`, Type: reflect.TypeOf(nodes.operators.NewOperator())},
@@ -204,7 +206,9 @@ func (nodes *Nodes) handle(name string, input, output reflect.Type, answer handl
 // handler answers another node. in points to the input of the request.
 type handler func(w http.ResponseWriter, r *http.Request, in any) error
 
-// route adds the HTTP handler that decodes a request, and turns an error into a problem.
+// route adds the HTTP handler of a request. That decodes the input and the operator, calls answer
+// on behalf of this operator, and sends an error back as a problem. After a panic it aborts the
+// connection.
 func (nodes *Nodes) route(name string, input reflect.Type, answer handler) {
 	nodes.mux.HandleFunc("POST /"+name, func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
@@ -218,7 +222,8 @@ func (nodes *Nodes) route(name string, input reflect.Type, answer handler) {
 		httpserver.Keep(r)
 		in := reflect.New(input).Interface()
 		q := envelope{By: nodes.operators.NewOperator(), In: in}
-		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBodySize)).Decode(&q); err != nil {
+		body := http.MaxBytesReader(w, r.Body, maxBodySize)
+		if err := json.NewDecoder(body).Decode(&q); err != nil {
 			problem.New(http.StatusBadRequest, "bad_request", err.Error()).Write(w)
 			return
 		}

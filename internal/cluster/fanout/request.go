@@ -93,6 +93,7 @@ func (q *Request[I, O]) Find(
 	return out, node, err
 }
 
+// typedAnswers converts answers whose values are pointers to O. nil stays nil.
 func typedAnswers[O any](found *Answers[any]) *Answers[O] {
 	if found == nil {
 		return nil

@@ -38,7 +38,8 @@ func (q *untypedRequest) senderContext(ctx context.Context) context.Context {
 // ErrNoOwner means that a shard has no owner, or that its owner does not answer.
 var ErrNoOwner = errors.New("the shard has no owner that responds")
 
-// sendToOwner is Request.SendToOwner.
+// sendToOwner sends the request once to the node that owns the shard of a key, and returns its
+// answer. It returns ErrNoOwner if there is no owner, or it does not answer.
 func (q *untypedRequest) sendToOwner(ctx context.Context, key string, in any) (any, error) {
 	node := q.nodes.Home(key)
 	if node == "" && len(q.nodes.Peers()) > 0 {
@@ -63,7 +64,8 @@ func (q *untypedRequest) serve(w http.ResponseWriter, r *http.Request, in any) e
 	return json.NewEncoder(w).Encode(out)
 }
 
-// sendAll is Request.Send.
+// sendAll sends the request to all nodes, or only to the one whose name or ID is node, if that is
+// not empty. Without a cluster it calls the function of this node.
 func (q *untypedRequest) sendAll(ctx context.Context, in any, node string) (*Answers[any], error) {
 	ctx, all := q.senderContext(ctx), q.nodes.Peers()
 	if node != "" {
@@ -77,14 +79,14 @@ func (q *untypedRequest) sendAll(ctx context.Context, in any, node string) (*Ans
 		}
 		all = all[i : i+1]
 	}
-	if len(all) == 0 {
+	if len(all) == 0 { // There is no cluster.
 		out, err := q.answer(ctx, in)
 		return &Answers[any]{All: []Answer[any]{{Value: out}}}, err
 	}
 	return q.sendTo(ctx, all, func(string) any { return in })
 }
 
-// sendEach is Request.Each.
+// sendEach sends the request to the nodes whose names are the keys of in, each with its own input.
 func (q *untypedRequest) sendEach(ctx context.Context, in map[string]any) (*Answers[any], error) {
 	some := slices.DeleteFunc(q.nodes.Peers(), func(p peer.Peer) bool {
 		_, wanted := in[p.Name]
@@ -93,6 +95,9 @@ func (q *untypedRequest) sendEach(ctx context.Context, in map[string]any) (*Answ
 	return q.sendTo(q.senderContext(ctx), some, func(name string) any { return in[name] })
 }
 
+// sendTo sends the request to some nodes at once, and collects their answers. in returns the input
+// for a node. Another node that fails or times out is listed as missing. An error of this node is
+// returned, and so is the problem that the only addressed node has answered.
 func (q *untypedRequest) sendTo(
 	ctx context.Context, all []peer.Peer, in func(name string) any,
 ) (*Answers[any], error) {
@@ -109,11 +114,10 @@ func (q *untypedRequest) sendTo(
 			continue
 		}
 		sending.Go(func() {
-			answers[i].Value,
-				errs[i] = q.sendToPeer(withTimeout, &all[i], in(all[i].Name))
+			answers[i].Value, errs[i] = q.sendToPeer(withTimeout, &all[i], in(all[i].Name))
 		})
 	}
-	if here >= 0 { // in this goroutine, because the caller can contain a panic
+	if here >= 0 { // This node answers in the goroutine of the caller, which can recover a panic.
 		answers[here].Value, errs[here] = q.answer(ctx, in(all[here].Name))
 		if errs[here] != nil {
 			return nil, errs[here]
@@ -134,7 +138,7 @@ func (q *untypedRequest) sendTo(
 	return out, ctx.Err()
 }
 
-// sendToPeer asks another node.
+// sendToPeer sends the request to another node, and decodes its answer.
 func (q *untypedRequest) sendToPeer(
 	ctx context.Context, p *peer.Peer, in any,
 ) (out any, err error) {
@@ -147,11 +151,12 @@ func (q *untypedRequest) sendToPeer(
 	if err := json.NewDecoder(io.LimitReader(body, maxBodySize)).Decode(out); err != nil {
 		return out, err
 	}
-	_, err = io.Copy(io.Discard, body) // otherwise the connection could not be used again
+	_, err = io.Copy(io.Discard, body) // Otherwise the connection could not be used again.
 	return out, err
 }
 
-// find is Request.Find.
+// find returns the answer of the node that has what is requested, and its name. It tries this node
+// first. If that answers with a problem that has unknownCode, it tries all others.
 func (q *untypedRequest) find(
 	ctx context.Context, in any, unknownCode string,
 ) (out any, node string, err error) {
@@ -166,8 +171,9 @@ func (q *untypedRequest) find(
 	return q.search(ctx, slices.DeleteFunc(all, isHere), in, unknownCode, err)
 }
 
-// search asks other nodes, and returns as soon as one says something else than unknown. notHere
-// is what this node has said.
+// search sends the request to other nodes at once, and returns the first answer or problem other
+// than unknownCode. If there is none, it returns notHere, the error of this node, or a problem that
+// names the nodes which have not answered.
 func (q *untypedRequest) search(
 	ctx context.Context, all []peer.Peer, in any, unknownCode string, notHere error,
 ) (out any, node string, err error) {
@@ -219,8 +225,8 @@ func hasCode(err error, code string) bool {
 	return ok && p.Code == code
 }
 
-// notFoundError returns the error for something that no node has, or perhaps one that does not
-// answer.
+// notFoundError returns the error for something that no node has reported. That is unknown if all
+// have answered, and otherwise a problem that names the missing nodes, which may have it.
 func notFoundError(unknown error, missing []string) error {
 	if len(missing) == 0 {
 		return unknown

@@ -27,7 +27,7 @@ const (
 	frameClose  = 'X' // of both directions
 	frameBeat   = 'B'
 	// These begin with cluster level 7.
-	frameSendAway = 'A' // is frameClose for Stream.SendAway
+	frameSendAway = 'A' // closes the stream, because its client is sent away
 	frameStop     = 'S' // asks the other side to end the session: see Session.Stop
 )
 
@@ -64,8 +64,8 @@ type Session struct {
 	Explain func(error) error
 
 	conn            net.Conn
-	queued, drained chan struct{} // have a value after the queue has grown, and was taken
-	turn            chan struct{} // has a value while a writer waits for room
+	queued, drained chan struct{} // They signal that the queue has grown, and was taken.
+	turn            chan struct{} // It has a value while a writer has the turn to wait.
 	ended           chan struct{}
 
 	mu      sync.Mutex         // guards the rest; it is taken after that of a stream
@@ -79,7 +79,8 @@ func New(conn net.Conn) *Session {
 	return &Session{
 		Explain: func(err error) error { return err },
 		conn:    conn, streams: make(map[uint64]*Stream), ended: make(chan struct{}),
-		queued: make(chan struct{}, 1), drained: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		queued: make(chan struct{}, 1), drained: make(chan struct{}, 1),
+		turn: make(chan struct{}, 1),
 	}
 }
 
@@ -132,12 +133,14 @@ func (s *Session) Open(request []byte) (*Stream, error) {
 	return st, nil
 }
 
-// addStream and put need the lock.
+// addStream creates the stream with an ID. The lock is held.
 func (s *Session) addStream(id uint64) *Stream {
 	s.lastID, s.streams[id] = id, &Stream{session: s, id: id, credit: window}
 	return s.streams[id]
 }
 
+// enqueue appends a frame to the queue, and wakes the writer. It does nothing once the session has
+// ended. The lock is held.
 func (s *Session) enqueue(kind byte, id uint64, size int, p []byte) {
 	if s.streams == nil {
 		return
@@ -156,7 +159,8 @@ func signal(c chan struct{}) {
 	}
 }
 
-// sendControl sends a frame without data.
+// sendControl queues a frame without data, however long the queue is. A frame that closes a stream
+// also removes it from the session.
 func (s *Session) sendControl(kind byte, id uint64, size int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,7 +170,9 @@ func (s *Session) sendControl(kind byte, id uint64, size int) {
 	}
 }
 
-// trySend reports whether there was room for data. first says that the caller has the turn.
+// trySend queues data of a stream, unless the queue is too long, and reports whether it did. A
+// large write must also not pass a writer that is waiting, unless the caller is that writer, and
+// hasTurn is set.
 func (s *Session) trySend(id uint64, p []byte, hasTurn bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -178,6 +184,8 @@ func (s *Session) trySend(id uint64, p []byte, hasTurn bool) bool {
 	return fits
 }
 
+// writeLoop writes the queued frames, and a heartbeat each second, until the session ends or a
+// write fails.
 func (s *Session) writeLoop() {
 	alive := time.NewTicker(heartbeatInterval)
 	defer alive.Stop()
@@ -196,7 +204,7 @@ func (s *Session) writeLoop() {
 		s.mu.Unlock()
 		signal(s.drained)
 		if _, err := s.conn.Write(out); err != nil {
-			return // the reader takes what has arrived, and then fails too
+			return // The reader takes what has arrived, and then fails too.
 		}
 		if cap(out) > 4*maxQueued {
 			out = nil
@@ -204,14 +212,17 @@ func (s *Session) writeLoop() {
 	}
 }
 
-// timeoutConn fails a read after silence.
+// timeoutConn is a connection whose reads fail if nothing arrives for readTimeout.
 type timeoutConn struct{ net.Conn }
 
 func (c timeoutConn) Read(p []byte) (int, error) {
-	_ = c.SetReadDeadline(time.Now().Add(readTimeout)) // if it is closed, Read says so
+	_ = c.SetReadDeadline(time.Now().Add(readTimeout)) // If it is closed, Read fails.
 	return c.Conn.Read(p)
 }
 
+// readLoop reads frames, and passes each to its stream. It returns when the connection fails, the
+// other side stops, or a frame breaks the protocol. accept gets the streams that the other side
+// opens.
 func (s *Session) readLoop(accept func([]byte, *Stream)) error {
 	r := bufio.NewReaderSize(timeoutConn{s.conn}, window)
 	for {
@@ -246,7 +257,7 @@ func (s *Session) readLoop(accept func([]byte, *Stream)) error {
 		case kind != frameCredit && kind != frameClose && kind != frameSendAway &&
 			kind != frameBeat || size > window:
 			return fmt.Errorf("unexpected frame %q of size %d for stream %d", kind, size, id)
-		case st == nil: // this side has closed it
+		case st == nil: // This side has closed the stream.
 		case kind == frameCredit:
 			st.grant(int(size))
 		case kind == frameClose:
@@ -257,6 +268,7 @@ func (s *Session) readLoop(accept func([]byte, *Stream)) error {
 	}
 }
 
+// readHead reads the kind of a frame, the ID of its stream, and its size.
 func readHead(r *bufio.Reader) (kind byte, id, size uint64, err error) {
 	if kind, err = r.ReadByte(); err == nil {
 		id, err = binary.ReadUvarint(r)

@@ -19,13 +19,13 @@ type Stream struct {
 	id      uint64
 
 	mu          sync.Mutex // guards the rest
-	in          []byte
-	uncredited  int   // bytes that were read, and not credited yet
-	credit      int   // bytes that may be sent
-	err         error // of Read, after in
+	in          []byte     // bytes that have arrived, and were not read yet
+	uncredited  int        // bytes that were read, and not credited yet
+	credit      int        // bytes that may be sent
+	err         error      // Read returns it once in is empty.
 	closed      bool
 	read, write waiter
-	parked      func() // see Park
+	parked      func() // It is called when a parked reader should go on.
 }
 
 // waiter is one direction of a Stream.
@@ -34,10 +34,12 @@ type waiter struct {
 	changed  chan struct{} // nil: nobody waits
 }
 
-func (w *waiter) isPastDeadline() bool { return !w.deadline.IsZero() && time.Until(w.deadline) <= 0 }
+func (w *waiter) isPastDeadline() bool {
+	return !w.deadline.IsZero() && time.Until(w.deadline) <= 0
+}
 
-// wait releases the lock until the deadline, a change, a value in from or room in to, which may be
-// nil. It reports whether it has sent to the last one.
+// wait releases the lock until the deadline of w passes, w is signalled, receiveFrom has a value,
+// or sendTo takes one. Both channels may be nil. It reports whether it has sent to sendTo.
 func (st *Stream) wait(w *waiter, receiveFrom, sendTo chan struct{}) (sent bool) {
 	var timeout <-chan time.Time
 	if !w.deadline.IsZero() {
@@ -60,9 +62,10 @@ func (st *Stream) wait(w *waiter, receiveFrom, sendTo chan struct{}) (sent bool)
 	return sent
 }
 
-// wakeReader needs the lock.
+// wakeReader wakes a Read that waits, or resumes a reader that is parked. The lock is held.
 func (st *Stream) wakeReader() {
-	if signal(st.read.changed); st.parked != nil {
+	signal(st.read.changed)
+	if st.parked != nil {
 		go st.parked()
 		st.parked = nil
 	}
@@ -80,7 +83,8 @@ func (st *Stream) Park(resume func()) bool {
 	return true
 }
 
-// Read implements net.Conn.
+// Read implements net.Conn. It returns all bytes that have arrived before it returns the error that
+// has ended the stream.
 func (st *Stream) Read(p []byte) (int, error) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -95,12 +99,16 @@ func (st *Stream) Read(p []byte) (int, error) {
 	return 0, os.ErrDeadlineExceeded
 }
 
+// takeInput moves bytes that have arrived into p. After each quarter of the window, it gives the
+// other side credit to send as much again. The lock is held.
 func (st *Stream) takeInput(p []byte) int {
 	n := copy(p, st.in)
-	if st.in = st.in[n:]; len(st.in) == 0 {
+	st.in = st.in[n:]
+	if len(st.in) == 0 {
 		st.in = nil
 	}
-	if st.uncredited += n; st.uncredited >= window/4 {
+	st.uncredited += n
+	if st.uncredited >= window/4 {
 		st.session.sendControl(frameCredit, st.id, st.uncredited)
 		st.uncredited = 0
 	}
@@ -114,6 +122,9 @@ func (st *Stream) Offer(p []byte) int {
 	return st.offer(p, false)
 }
 
+// offer queues as much of p as the credit of the stream allows, if the session has space, and
+// returns how many bytes that is. After the other side has ended the stream, it discards all of p
+// as if it were sent. The lock is held.
 func (st *Stream) offer(p []byte, hasTurn bool) int {
 	n := min(len(p), st.credit)
 	switch {
@@ -128,7 +139,9 @@ func (st *Stream) offer(p []byte, hasTurn bool) int {
 	return n
 }
 
-// Write implements net.Conn.
+// Write implements net.Conn. It waits for credit from the other side, and for space in the queue of
+// the session. Writers get that space in turns: one holds the turn and waits for the queue to
+// drain, and the others wait for the turn. A writer without credit gives up its turn.
 func (st *Stream) Write(p []byte) (n int, _ error) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -141,7 +154,8 @@ func (st *Stream) Write(p []byte) (n int, _ error) {
 	}
 	defer releaseTurn()
 	for !st.write.isPastDeadline() {
-		switch n += st.offer(p[n:], hasTurn); {
+		n += st.offer(p[n:], hasTurn)
+		switch {
 		case st.closed:
 			return n, net.ErrClosed
 		case n == len(p):
@@ -158,6 +172,8 @@ func (st *Stream) Write(p []byte) (n int, _ error) {
 	return n, os.ErrDeadlineExceeded
 }
 
+// receive buffers data from the other side, and wakes the reader. It fails if that side has sent
+// more than its credit.
 func (st *Stream) receive(p []byte) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -171,16 +187,17 @@ func (st *Stream) receive(p []byte) error {
 	return nil
 }
 
+// grant lets the stream send n more bytes, which the other side has read.
 func (st *Stream) grant(n int) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if st.credit == 0 { // a writer that waits for its turn keeps its place
+	if st.credit == 0 { // A writer that waits for its turn is not woken, and keeps its place.
 		signal(st.write.changed)
 	}
 	st.credit += n
 }
 
-// end notes that nothing more arrives.
+// end records why nothing more arrives, and wakes the reader and the writer. The first error stays.
 func (st *Stream) end(err error) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -195,9 +212,11 @@ func (st *Stream) Close() error {
 	return nil
 }
 
-// SendAway is Close, but the other side reads ErrSentAway instead of io.EOF.
+// SendAway closes the stream so that the other side reads ErrSentAway instead of io.EOF.
 func (st *Stream) SendAway() { st.closeWith(frameSendAway) }
 
+// closeWith closes the stream once, discards what was not read, and sends a frame of the given kind
+// to the other side.
 func (st *Stream) closeWith(frame byte) {
 	st.mu.Lock()
 	defer st.mu.Unlock()

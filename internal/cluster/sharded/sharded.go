@@ -3,7 +3,7 @@
 // document, a table may be large, and needs no memory. Without a cluster the requests go to the
 // local store.
 //
-// All methods may wait. While a shard has no owner they retry for fanout.Patience, and then return
+// All methods may wait. While a shard has no owner they retry for fanout.Timeout, and then return
 // an error that wraps ErrUnavailable. A write may have taken effect nevertheless.
 package sharded
 
@@ -38,7 +38,7 @@ type Values struct {
 	change *Request[write, bool]
 	scan   *fanout.Request[span, page]
 
-	writeLocks [store.Shards]chan struct{} // for conditional writes
+	writeLocks [store.Shards]chan struct{} // They serialize conditional writes, by shard.
 
 	mu    sync.Mutex               // It guards slots.
 	slots map[string]chan struct{} // They bound the open requests to each node.
@@ -59,7 +59,7 @@ func New(b *broker.Broker, nodes *fanout.Nodes) *Values {
 // Owned returns the shards of this node: all of them without a cluster.
 func (v *Values) Owned() store.ShardSet {
 	set, version := v.broker.Shards()
-	if version == 0 {
+	if version == 0 { // There is no cluster.
 		return store.AllShards
 	}
 	return set
@@ -100,7 +100,9 @@ func Add[I, O any](
 		})}
 }
 
-// Send returns the results for the items, in their order.
+// Send sends each item to the owner of its shard, in batches, and returns the results in the order
+// of the items. It retries the items that have failed, and then returns an error that wraps
+// ErrUnavailable.
 func (q *Request[I, O]) Send(ctx context.Context, items ...I) ([]O, error) {
 	out, first := make([]O, len(items)), 0
 	for part := range slices.Chunk(items, batchSize) {
@@ -115,7 +117,9 @@ func (q *Request[I, O]) Send(ctx context.Context, items ...I) ([]O, error) {
 	return out, nil
 }
 
-// sendToOwners asks once about the items that are not done.
+// sendToOwners sends each item that is not done to the owner of its shard, once. It stores the
+// results in out, and marks them in done. If a node fails, it goes on with the others, and returns
+// the last error.
 func (q *Request[I, O]) sendToOwners(ctx context.Context, items []I, out []O, done []bool) error {
 	byNode := make(map[string][]int)
 	for i, item := range items {
@@ -142,6 +146,7 @@ func (q *Request[I, O]) sendToOwners(ctx context.Context, items []I, out []O, do
 	return failed
 }
 
+// slotsOf returns the semaphore that bounds the open requests to a node.
 func (v *Values) slotsOf(node string) chan struct{} {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -154,7 +159,8 @@ func (v *Values) slotsOf(node string) chan struct{} {
 	return v.slots[node]
 }
 
-// sendToNode sends items that had one owner, node, a moment ago.
+// sendToNode sends items that had one owner, node, a moment ago, and returns a result for each. It
+// first waits while too many requests to that node are open.
 func (q *Request[I, O]) sendToNode(ctx context.Context, node string, items []I) ([]O, error) {
 	if node != q.values.nodes.Here() {
 		release, err := Enter(ctx, q.values.slotsOf(node))
@@ -170,7 +176,8 @@ func (q *Request[I, O]) sendToNode(ctx context.Context, node string, items []I) 
 	return results, err
 }
 
-// retry calls try until it succeeds. Without a cluster, an error will not go away.
+// retry calls try until it succeeds, for fanout.Timeout at most. Without a cluster it calls it only
+// once, because no other owner will come. The error wraps ErrUnavailable.
 func (v *Values) retry(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, fanout.Timeout)
 	defer cancel()
@@ -179,14 +186,17 @@ func (v *Values) retry(ctx context.Context, try func(context.Context) error) err
 		if err == nil {
 			return nil
 		}
-		if _, version := v.broker.Shards(); version == 0 || !clock.Sleep(ctx, retryInterval) {
-			// not wrapped: a timeout would be blamed on the client that is logging in
+		_, version := v.broker.Shards()
+		isStandalone := version == 0
+		if isStandalone || !clock.Sleep(ctx, retryInterval) {
+			// err is not wrapped, or a timeout would be blamed on the client that is logging in.
 			return fmt.Errorf("%s: %w", err.Error(), ErrUnavailable)
 		}
 	}
 }
 
-// Enter waits for a place in a channel that is used as a semaphore.
+// Enter acquires a slot of a channel that is used as a semaphore, and returns the function that
+// releases it. It fails if ctx ends first.
 func Enter(ctx context.Context, semaphore chan struct{}) (release func(), _ error) {
 	select {
 	case semaphore <- struct{}{}:

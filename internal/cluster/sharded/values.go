@@ -33,6 +33,7 @@ type found struct {
 	Digest Digest `json:",omitempty"`
 }
 
+// getHere answers reads from the store of this node, each with the value or only its digest.
 func (v *Values) getHere(_ context.Context, reads []read) ([]found, error) {
 	all := make([]found, len(reads))
 	for i, r := range reads {
@@ -57,17 +58,20 @@ func (v *Values) Get(ctx context.Context, table, key string) ([]byte, error) {
 	return all[0], nil
 }
 
-// GetAll is Get for several keys.
+// GetAll returns the values of several keys in their order, with nil for a key that has none.
 func (v *Values) GetAll(ctx context.Context, table string, keys []string) ([][]byte, error) {
 	return getAll(ctx, v, read{Table: table}, keys, func(f found) []byte { return f.Data })
 }
 
-// Digests is GetAll for a caller that only needs to know which values have changed.
+// Digests returns the digests of the values of several keys, for a caller that only needs to know
+// which have changed.
 func (v *Values) Digests(ctx context.Context, table string, keys []string) ([]Digest, error) {
 	return getAll(ctx, v, read{Table: table, Compare: true}, keys,
 		func(f found) Digest { return f.Digest })
 }
 
+// getAll reads several keys, each with a request like template, and returns what extract takes from
+// each answer.
 func getAll[T any](
 	ctx context.Context, v *Values, template read, keys []string, extract func(found) T,
 ) ([]T, error) {
@@ -88,7 +92,9 @@ type write struct {
 	If          Digest `json:",omitempty"` // of the present value; only for a single write
 }
 
-// writeHere reports for each write whether it was done.
+// writeHere commits writes to the store of this node, and reports for each whether it was done. A
+// conditional write, which comes alone, is done only if the current value has the digest If. It
+// creates no new value while the disk or the memory is short.
 func (v *Values) writeHere(ctx context.Context, writes []write) ([]bool, error) {
 	if err := v.broker.Stalled(); err != nil {
 		return nil, err
@@ -103,7 +109,7 @@ func (v *Values) writeHere(ctx context.Context, writes []write) ([]bool, error) 
 		switch {
 		case err != nil:
 			return nil, err
-		case DigestOf(current) != w.If && !bytes.Equal(current, w.Data): // equal: this is a retry
+		case DigestOf(current) != w.If && !bytes.Equal(current, w.Data): // If equal, this is a retry.
 			return []bool{false}, nil
 		case len(current) == 0 && len(w.Data) > 0 && !v.broker.HasRoom():
 			return nil, errors.New("the disk is full, or memory is short")
@@ -133,8 +139,8 @@ func (v *Values) Put(ctx context.Context, values []store.Value) error {
 	return err
 }
 
-// Update replaces a value by what change makes of it; nil means none. It calls change again if
-// somebody else was faster, and returns its error.
+// Update replaces a value by what change makes of it; nil means none. If another writer was faster,
+// it calls change again with the new value. An error of change is returned.
 func (v *Values) Update(
 	ctx context.Context, table, key string, change func(old []byte) ([]byte, error),
 ) error {
@@ -171,12 +177,14 @@ type page struct {
 // A Scanner returns the first values of a range, at most limit, in the order of their keys.
 type Scanner func(ctx context.Context, r store.Range, limit int) ([]store.Value, error)
 
-// ScanOwned is a Scanner for the shards of this node.
+// ScanOwned returns the first values of a range, at most limit, from the shards of this node only.
 func (v *Values) ScanOwned(ctx context.Context, r store.Range, limit int) ([]store.Value, error) {
 	p, err := v.scanHere(ctx, span{r, limit})
 	return p.Values, err
 }
 
+// scanHere returns the first values of a range in the shards that this node owns, and the set of
+// those shards.
 func (v *Values) scanHere(ctx context.Context, s span) (p page, _ error) {
 	p.Shards = v.Owned()
 	if p.Shards.Empty() {
@@ -191,12 +199,14 @@ func (v *Values) scanHere(ctx context.Context, s span) (p page, _ error) {
 	return p, errors.Join(err, ctx.Err())
 }
 
-// Scan is a Scanner for all shards.
+// Scan returns the first values of a range, at most limit, from all nodes, in the order of their
+// keys. It retries until the nodes that answer own all shards between them.
 func (v *Values) Scan(ctx context.Context, r store.Range, limit int) ([]store.Value, error) {
 	var all []store.Value
 	err := v.retry(ctx, func(ctx context.Context) error {
 		found, err := v.scan.Send(ctx, span{r, limit}, "")
-		if found == nil || err != nil && len(found.Missing) == 0 { // a silent node may own nothing
+		// A node that has not answered in time is no error yet, because it may own nothing.
+		if found == nil || err != nil && len(found.Missing) == 0 {
 			return err
 		}
 		var sets []store.ShardSet
@@ -213,12 +223,13 @@ func (v *Values) Scan(ctx context.Context, r store.Range, limit int) ([]store.Va
 		return nil, err
 	}
 	slices.SortFunc(all, func(a, b store.Value) int { return strings.Compare(a.Key, b.Key) })
+	// Two nodes may both have answered for a shard that was moving.
 	all = slices.CompactFunc(all, func(a, b store.Value) bool { return a.Key == b.Key })
 	return all[:min(len(all), limit)], nil
 }
 
-// Each calls fn for a range, page by page. If fn returns a key, the next page begins after
-// that.
+// Each calls fn for the values of a range, page by page. If fn returns a key beyond its page, the
+// next page begins after that key.
 func (scan Scanner) Each(
 	ctx context.Context, r store.Range, fn func([]store.Value) (skipTo string, _ error),
 ) error {
