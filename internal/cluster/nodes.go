@@ -179,7 +179,8 @@ func (p *Part) ownStatus() *About {
 		Leads: p.replica.Leads(), Copies: p.replica.Copies(), Moving: p.replica.Moving(),
 		Proxied:   p.broker.Proxied(),
 		HandsOver: p.broker.Draining() && !p.drainer.hasHandedOver.Load(),
-		Clients:   int(p.broker.Stats().Connections), Description: description, Relayed: p.relayed(),
+		Clients:   int(p.broker.Stats().Connections), Description: description,
+		Relayed: p.relayed(),
 	}
 }
 

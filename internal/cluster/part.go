@@ -59,7 +59,7 @@ type Part struct {
 	handlers Handlers
 
 	// These are set by Prepare.
-	cfg          *config.Config // It is the configuration of the start; a reload does not replace it.
+	cfg          *config.Config // It is that of the start. A reload does not replace it.
 	staleWarning string         // It names what a former node lacks while it runs alone.
 	replicas     atomic.Int32   // It holds cluster_replicas.
 	zone         atomic.Value   // It holds cluster_zone as a string.
@@ -79,7 +79,7 @@ type Part struct {
 	// itself. What clients may send before they are answered limits them.
 	loopback pipe.Pipe[[]byte]
 
-	// These are set by New. None of them has a pointer to the Part.
+	// These are set by New. Each gets only the few functions of the rest that it needs.
 	members  *memberList
 	requests requester
 	fetcher  *shardFetcher

@@ -142,8 +142,8 @@ func isRunning(ctx context.Context, o mesh.Options, m replica.Member) bool {
 // Name returns the name of a member, as in Part.Nodes.
 func (r *Remains) Name(m *replica.Member) string { return displayName(m, r.Members) }
 
-// Majority reports whether a majority of the data nodes runs without this one, and has a majority
-// in each group. The cluster then needs no recovery.
+// Majority reports whether the cluster needs no recovery: most data nodes run without this one, and
+// no group lacks a majority among them and this one.
 func (r *Remains) Majority() bool {
 	running, all := 0, 0
 	for _, m := range r.Members {

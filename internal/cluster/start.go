@@ -122,9 +122,9 @@ func (p *Part) syncSharedFiles() error {
 	return p.Files.Agree(ctx)
 }
 
-// Close implements part.Part. It publishes the wills that are due, lets the others take over the
-// sessions of this node, and flushes what it has for them. It then closes the components, and
-// stores the wills that remain for the next start.
+// Close implements part.Part. It publishes the wills that this node keeps, lets the others take
+// over its sessions, and flushes what it has for them. It then closes the components, and stores
+// the wills that remain for the next start.
 func (p *Part) Close(ctx context.Context) error {
 	if p.replica == nil {
 		p.cancel()

@@ -53,7 +53,8 @@ func (k *Keeper) Change(
 		} else if err = k.confirmVersion(ctx, file.Name, d.Version); err == nil {
 			return true, refusal
 		}
-		if retry && errors.Is(err, replica.ErrTooFew) { // A quorum has just accepted another change.
+		// In a retry, a quorum has just accepted another change, so the cluster is only busy.
+		if retry && errors.Is(err, replica.ErrTooFew) {
 			return true, files.ErrBusy
 		}
 		if err != nil && !errors.Is(err, replica.ErrOutdated) {

@@ -106,10 +106,11 @@ func (v *Values) writeHere(ctx context.Context, writes []write) ([]bool, error) 
 		}
 		defer release()
 		current, err := state.Value{Store: v.broker.Store, Table: w.Table, Key: w.Key}.Load()
+		// If the value has the new data already, this is the retry of a write that was done.
 		switch {
 		case err != nil:
 			return nil, err
-		case DigestOf(current) != w.If && !bytes.Equal(current, w.Data): // If equal, this is a retry.
+		case DigestOf(current) != w.If && !bytes.Equal(current, w.Data):
 			return []bool{false}, nil
 		case len(current) == 0 && len(w.Data) > 0 && !v.broker.HasRoom():
 			return nil, errors.New("the disk is full, or memory is short")
