@@ -39,8 +39,9 @@ func (p *Part) Health() (h Health, ok bool) {
 		Quorum: p.hasQuorum(groups), Replicas: groups.Replicas, Tolerates: groups.Spare,
 		WithoutQuorum:   ShardsPerGroup * groups.Leaderless,
 		Underreplicated: ShardsPerGroup * groups.Short,
-		BrokenLinks:     len(p.relayed()), blocked: groups.Leaderless > 0 && p.router.Blocking() > 0,
-		linked: len(p.unlinkedAddresses()) == 0, Level: p.Level(),
+		BrokenLinks:     len(p.relayed()),
+		blocked:         groups.Leaderless > 0 && p.router.Blocking() > 0,
+		linked:          len(p.unlinkedAddresses()) == 0, Level: p.Level(),
 	}, true
 }
 

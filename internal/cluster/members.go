@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"cmp"
-	"os"
 	"slices"
 	"time"
 
@@ -10,7 +8,6 @@ import (
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
-	"github.com/uniomq/unio/store/wire"
 )
 
 // Members returns the nodes of the cluster, as this one knows them. It is nil without a cluster.
@@ -29,16 +26,6 @@ func (p *Part) Upgraded() error {
 	return nil
 }
 
-// ownMember returns the entry that this node wants in the list of members, given its ID.
-func (p *Part) ownMember(id uint64) replica.Member {
-	name, _ := os.Hostname()
-	zone, _ := p.zone.Load().(string)
-	return replica.Member{
-		ID: id, Name: name, Address: p.address, Level: cmp.Or(p.KnownLevel, wire.Newest()),
-		Front: p.isFront, Replicas: int(p.replicas.Load()), Zone: zone,
-	}
-}
-
 // keepOwnMemberCurrent proposes a new entry for this node whenever its name, address, level or
 // options differ from those in the list of members. It runs until the part stops.
 func (p *Part) keepOwnMemberCurrent() {
@@ -48,11 +35,7 @@ func (p *Part) keepOwnMemberCurrent() {
 		all := p.replica.Members()
 		i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.identity.NodeID })
 		if i >= 0 { // Otherwise the node has not got the members yet.
-			current := p.ownMember(p.identity.NodeID)
-			// The cluster decides these fields, not the configuration of this node.
-			current.Leaving, current.Over, current.Grows = all[i].Leaving, all[i].Over, all[i].Grows
-			current.Replicas = replicasAtLevel(current.Replicas, p.Level())
-			current.Zone = zoneAtLevel(current.Zone, p.Level())
+			current := p.own.updated(all[i], p.Level())
 			if current != all[i] {
 				_ = p.replica.Set(current) // The next round tries again.
 			}

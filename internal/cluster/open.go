@@ -40,7 +40,7 @@ func (r replicator) Attachments() (map[string][]byte, error) { return r.files.Te
 // secret it refuses to listen anywhere but on a loopback address, unless cluster_insecure is set.
 func (p *Part) open() error {
 	c := &p.cfg.Cluster
-	p.isFront = !c.Data
+	p.own.isFront, p.own.level = !c.Data, p.KnownLevel
 	p.Timeouts = p.Timeouts.scaled(c.FailureTimeout)
 	if _, err := CheckSecret(p.cfg); err != nil {
 		return err
@@ -50,7 +50,7 @@ func (p *Part) open() error {
 		return err
 	}
 	var listenAt string
-	listenAt, p.address = listenAddresses(p.cfg, k != nil)
+	listenAt, p.own.address = listenAddresses(p.cfg, k != nil)
 	l, err := p.Network.Listen(context.Background(), new(net.ListenConfig), "tcp", listenAt)
 	if err != nil {
 		return fmt.Errorf("cluster_listener: %w", err)
@@ -88,7 +88,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	if fresh {
 		j := &joiner{
 			cfg: p.cfg, log: p.log, timeouts: &p.Timeouts, ctx: p.healthy, opts: o,
-			address: p.address, ownMember: p.ownMember, takeKeys: p.handlers.TakeKeys,
+			address: p.own.address, ownMember: p.own.member, takeKeys: p.handlers.TakeKeys,
 			waitReason: &p.joinWaitReason,
 		}
 		var err error
@@ -112,7 +112,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 		Leaving:     func(shards []byte) { p.broker.HandOver(shards, p.stopping.Load()) },
 	}
 	if p.identity.Founder {
-		ro.Founders = []replica.Member{p.ownMember(p.identity.NodeID)}
+		ro.Founders = []replica.Member{p.own.member(p.identity.NodeID)}
 		ro.Founders[0].Grows = p.identity.Grows
 	}
 	if err := os.MkdirAll(ro.Dir, 0o700); err != nil {
@@ -152,7 +152,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	})
 	p.router.SetRetainedCache(p.cfg.Cluster.RetainedCache)
 	o.ID, o.Run, o.Number = p.identity.NodeID, p.router.Node(), p.identity.Cluster
-	o.Address = p.address
+	o.Address = p.own.address
 	p.meshOptions, p.greeter.opts = o, o
 	return nil
 }

@@ -61,13 +61,10 @@ type Part struct {
 	// These are set by Prepare.
 	cfg          *config.Config // It is that of the start. A reload does not replace it.
 	staleWarning string         // It names what a former node lacks while it runs alone.
-	replicas     atomic.Int32   // It holds cluster_replicas.
-	zone         atomic.Value   // It holds cluster_zone as a string.
+	own          ownEntry       // Open completes it.
 
 	// These are set by Open, Use and Start. Without a cluster only store is.
 	identity    *identity
-	address     string // where the other nodes reach this one
-	isFront     bool   // This node stores no data.
 	router      *routing.Node
 	replica     *replica.Replica
 	meshOptions mesh.Options
@@ -166,8 +163,8 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 		if p.router != nil {
 			p.router.SetRetainedCache(c.RetainedCache)
 		}
-		p.replicas.Store(int32(c.Replicas))
-		p.zone.Store(cmp.Or(c.Zone, os.Getenv(zoneVariable)))
+		p.own.replicas.Store(int32(c.Replicas))
+		p.own.zone.Store(cmp.Or(c.Zone, os.Getenv(zoneVariable)))
 		p.fetcher.setRate(rate.Limit(c.CopyRate))
 	}}
 	if p.cfg != nil { // This is a reload.

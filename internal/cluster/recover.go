@@ -167,7 +167,7 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	if err != nil {
 		return err
 	}
-	self := (&Part{address: Advertised(cfg)}).ownMember(r.NodeID)
+	self := (&ownEntry{address: Advertised(cfg)}).member(r.NodeID)
 	self.Grows = replica.Grows(r.Members)
 	for _, m := range r.Members {
 		if m.ID == self.ID {

@@ -60,7 +60,7 @@ func (p *Part) describeLoss(id uint64) string {
 // warnOfFounding warns if nothing would tell this node of its cluster after the loss of its folder:
 // it has no seeds, and without the secret it cannot be invited.
 func (p *Part) warnOfFounding() {
-	seeds, founds := seedsOf(p.cfg, p.address)
+	seeds, founds := seedsOf(p.cfg, p.own.address)
 	if founds && len(seeds) == 0 && p.meshOptions.TLS != nil && p.cfg.Cluster.SecretFile == "" {
 		p.log.Warn(fmt.Sprintf("cluster: if %s is ever lost, this node creates a second cluster. "+
 			"Prevent that with the line 'cluster_bootstrap false'", p.cfg.ClusterFolder()))
@@ -73,7 +73,7 @@ func (p *Part) warnOfFounding() {
 // no link, and that greeting has its address. The seeds are for members that have all moved, so
 // that none of them knows where another one is.
 func (p *Part) greetSeeds() {
-	seeds, _ := seedsOf(p.cfg, p.address)
+	seeds, _ := seedsOf(p.cfg, p.own.address)
 	isLost := func(m replica.Member) bool { return !p.isLinked(m.ID) }
 	t := time.NewTicker(p.Timeouts.JoinRetry)
 	defer t.Stop()
