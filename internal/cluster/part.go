@@ -84,9 +84,9 @@ type Part struct {
 	drainer  *drainer
 	keys     *keyExchange
 	greeter  *greeter
+	enforcer *stateEnforcer
 
-	joinWaitReason atomic.Pointer[string]     // It is nil unless the node waits to join a cluster.
-	enforced       atomic.Pointer[assessment] // It is nil until the start has ended.
+	joinWaitReason atomic.Pointer[string] // It is nil unless the node waits to join a cluster.
 	started        atomic.Bool
 	stopping       atomic.Bool // Close has begun to hand over the shards.
 
@@ -144,6 +144,10 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 		take: h.TakeKeys,
 	}
 	p.greeter = &greeter{timeouts: &p.Timeouts, failed: h.Failed}
+	p.enforcer = &stateEnforcer{
+		assess:  p.assess,
+		suspend: func(cause error, isStalled bool) { p.router.Suspend(cause, isStalled) },
+	}
 	return p
 }
 

@@ -49,8 +49,8 @@ func (p *Part) Start() error {
 	p.wg.Go(slow.watch)
 	defer func() {
 		p.started.Store(true)
-		p.enforceState()
-		p.wg.Go(p.watchState)
+		p.enforcer.enforce()
+		p.wg.Go(func() { p.enforcer.watch(p.stop) })
 	}()
 	return p.awaitReady()
 }

@@ -48,18 +48,12 @@ var (
 // State may be called at any time, and waits neither for the network nor for the disk. It shows a
 // change only when the broker acts on it, so a node that is not ready refuses clients already.
 func (p *Part) State() (State, error) {
-	enforced := p.enforced.Load()
+	enforced := p.enforcer.enforced.Load()
 	// A removal is shown at once, because it drains the broker at once.
 	if enforced != nil && !p.members.isRemoved(p.Members()) {
 		return enforced.state, enforced.cause
 	}
 	return p.assess()
-}
-
-// assessment is a state with its reason, which is nil for Serving.
-type assessment struct {
-	state State
-	cause error
 }
 
 // assess derives the current state of this node, and its reason, from the members, the disk, the
@@ -121,35 +115,6 @@ func (p *Part) BeginShutdown() {
 
 // stateInterval is how often the state is assessed.
 const stateInterval = 100 * time.Millisecond
-
-// watchState keeps the state current from the end of the start until the part stops.
-func (p *Part) watchState() {
-	ticker := time.NewTicker(stateInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			p.enforceState()
-		case <-p.stop.Done():
-			return
-		}
-	}
-}
-
-// enforceState suspends the persistent sessions while the node is impaired, and then publishes the
-// state.
-func (p *Part) enforceState() {
-	state, cause := p.assess()
-	last := p.enforced.Load()
-	switch {
-	case last != nil && last.state == state:
-	case state.Impaired():
-		p.router.Suspend(cause, state == Stalled)
-	default:
-		p.router.Suspend(nil, false)
-	}
-	p.enforced.Store(&assessment{state, cause})
-}
 
 // SlowSync returns how long the last sync of the Raft logs has taken if they are slow, or 0.
 func (p *Part) SlowSync() time.Duration {
