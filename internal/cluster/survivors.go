@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -47,7 +48,7 @@ func (p *Part) serveRecovery(r *recoveryRequest, conn net.Conn) {
 		a.Positions = new(replica.Positions)
 		*a.Positions, err = p.replica.Positions(r.Freeze)
 		if err == nil && r.Freeze {
-			p.stayHalted()
+			markHalted(p.cfg, p.log)
 		}
 	}
 	if err != nil {
@@ -60,17 +61,18 @@ func (p *Part) serveRecovery(r *recoveryRequest, conn net.Conn) {
 // quorum with a lost node that comes back, beside the new cluster.
 func haltedPath(cfg *config.Config) string { return filepath.Join(cfg.ClusterFolder(), "halted") }
 
-func (p *Part) stayHalted() {
-	if err := files.Replace(haltedPath(p.cfg), nil); err != nil { // The recovery goes on.
-		p.log.Error(fmt.Sprintf("cluster: do not restart this node before it joins: %v", err))
+// markHalted keeps this node frozen after a restart. It only logs a failure.
+func markHalted(cfg *config.Config, log *slog.Logger) {
+	if err := files.Replace(haltedPath(cfg), nil); err != nil { // The recovery goes on.
+		log.Error(fmt.Sprintf("cluster: do not restart this node before it joins: %v", err))
 	}
 }
 
-// halted reports whether a recovery has frozen this node before its start.
-func (p *Part) halted() bool {
-	_, err := os.Stat(haltedPath(p.cfg))
+// isHalted reports whether a recovery has frozen this node before its start, and logs that.
+func isHalted(cfg *config.Config, log *slog.Logger) bool {
+	_, err := os.Stat(haltedPath(cfg))
 	if err == nil {
-		p.log.Error("cluster: " + replica.ErrFrozen.Error())
+		log.Error("cluster: " + replica.ErrFrozen.Error())
 	}
 	return err == nil
 }
