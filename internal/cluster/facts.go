@@ -72,11 +72,13 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	if by := p.router.Pulse().ClockError(); by != 0 {
 		facts["clock"] = fact{"wrong", slog.LevelWarn, "this node " + describeWrongClock(by)}
 	}
-	if own, inForce := int(p.own.replicas.Load()), replica.MinReplicas(all); own != 0 && own < inForce {
+	own, inForce := int(p.own.replicas.Load()), replica.MinReplicas(all)
+	if own != 0 && own < inForce {
 		facts["option"] = fact{fmt.Sprint(own, inForce), slog.LevelWarn, fmt.Sprintf(
 			"cluster_replicas is %d here, but another node's %d applies", own, inForce)}
 	}
-	if zone, _ := p.own.zone.Load().(string); zone != "" && !p.members.supports(clusterlevel.Zones) {
+	zone, _ := p.own.zone.Load().(string)
+	if zone != "" && !p.members.supports(clusterlevel.Zones) {
 		facts["zone"] = fact{zone, slog.LevelWarn, "cluster_zone has no effect until all nodes " +
 			"are upgraded"}
 	}
