@@ -151,7 +151,7 @@ func (o *owners) partition(id string) *partition {
 	return p
 }
 
-// ask returns the answer of a partition's owner. It retries for fanout.Patience, as long as the
+// ask returns the answer of a partition's owner. It retries for fanout.Timeout, as long as the
 // stream exists.
 func (o *owners) ask(ctx context.Context, q request, exists func() bool) (answer, error) {
 	for began := time.Now(); exists(); {

@@ -39,7 +39,7 @@ import (
 var (
 	// ErrDeleted means that the stream does not exist any more.
 	ErrDeleted = errors.New("the stream was deleted")
-	// ErrUnavailable means that a partition has had no owner that responds for fanout.Patience.
+	// ErrUnavailable means that a partition has had no owner that responds for fanout.Timeout.
 	// The Reader stays valid.
 	ErrUnavailable = errors.New("the stream cannot be read now")
 	// ErrInvalid is wrapped by the errors about an offset or a Selection.

@@ -70,7 +70,7 @@ func (s *Set) stateHere(_ context.Context, q stateQuestion) (logState, error) {
 var errNotOpen = errors.New("no node has opened it")
 
 // Await waits until some logs get each message that any node acknowledges, and until all nodes that
-// respond have their definitions. It gives up after fanout.Patience.
+// respond have their definitions. It gives up after fanout.Timeout.
 func (s *Set) Await(ctx context.Context, ids ...string) error {
 	if s.UpgradedFully() != nil {
 		return nil //nolint:nilerr // Some nodes do not know the question.

@@ -21,7 +21,7 @@ const (
 	tick = 500 * time.Millisecond
 	// maxRest bounds the wait for a message to get too old, because the clock may be set meanwhile.
 	maxRest = time.Minute
-	// pullPatience is how long a pull waits for messages. It is less than fanout.Patience.
+	// pullPatience is how long a pull waits for messages. It is less than fanout.Timeout.
 	pullPatience = 2 * time.Second
 	// maxLoans is how many messages one member may have, and how many it may have declined.
 	maxLoans = 1000
