@@ -28,15 +28,19 @@ type Feed[I, O any] struct {
 func AddFeed[I, O any](
 	nodes *Nodes, name string, produce func(ctx context.Context, in I, emit func(O) error) error,
 ) *Feed[I, O] {
+	// This handler answers another node, with one line of JSON for each value.
 	nodes.handle(name, reflect.TypeFor[I](), reflect.TypeFor[O](),
 		func(w http.ResponseWriter, r *http.Request, in any) error {
 			controller, encoder, begun := http.NewResponseController(w), json.NewEncoder(w), false
 			err := produce(r.Context(), *in.(*I), func(v O) error {
 				begun = true
+				// Each value gets a new deadline, so the feed may outlast the server's timeout.
 				deadline := time.Now().Add(sendTimeout)
 				return errors.Join(controller.SetWriteDeadline(deadline), encoder.Encode(v),
 					controller.Flush())
 			})
+			// After the first value, no error can be sent. The panic makes net/http abort the
+			// connection.
 			if err != nil && begun {
 				panic(http.ErrAbortHandler) // The other node must not take it for the end.
 			}
@@ -69,12 +73,12 @@ func (f *Feed[I, O]) All(
 	lockedConsume := func(node string, v O) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if ctx.Err() != nil {
+		if ctx.Err() != nil { // consume gets nothing more after it has failed, or ctx has ended.
 			return context.Cause(ctx)
 		}
 		err := consume(node, v)
 		if err != nil {
-			cancel(err)
+			cancel(err) // This ends the feeds of all nodes.
 		}
 		return err
 	}
@@ -85,7 +89,7 @@ func (f *Feed[I, O]) All(
 	}()
 	others.Go(func() { f.Others(ctx, lockedIn, lockedConsume) })
 	err := f.produce(ctx, lockedIn(here), func(v O) error { return lockedConsume(here, v) })
-	if err == nil {
+	if err == nil { // This node has no more values, but the others may have.
 		others.Wait()
 	}
 	if ctx.Err() != nil {
@@ -148,6 +152,7 @@ func (f *Feed[I, O]) follow(ctx context.Context, id uint64, in func() I, consume
 		if i < 0 {
 			return // The node was removed.
 		}
+		// A failure of one node is not reported.
 		if done, _ := f.receive(ctx, &all[i], in(), consume); done {
 			return
 		}

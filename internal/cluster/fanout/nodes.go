@@ -95,6 +95,8 @@ func New(operators Operators, n Network) *Nodes {
 	nodes := &Nodes{Network: n, operators: operators, mux: http.NewServeMux()}
 	nodes.types = make(map[string]reflect.Type)
 	nodes.listener = listener{arrived: make(chan net.Conn), closed: make(chan struct{})}
+	// The server's limit for reading a request is longer than Timeout, so the sender gives up
+	// first.
 	nodes.server = httpserver.New(httpserver.Options{
 		Handler: nodes.mux, MaxConnections: maxConnections, Timeout: 2 * Timeout,
 	})
@@ -219,8 +221,9 @@ func (nodes *Nodes) route(name string, input reflect.Type, answer handler) {
 				panic(http.ErrAbortHandler)
 			}
 		}()
-		httpserver.Keep(r)
+		httpserver.Keep(r) // At its limit, the server does not close this connection for a new one.
 		in := reflect.New(input).Interface()
+		// Both fields are pointers, so the decoder fills values of the right types.
 		q := envelope{By: nodes.operators.NewOperator(), In: in}
 		body := http.MaxBytesReader(w, r.Body, maxBodySize)
 		if err := json.NewDecoder(body).Decode(&q); err != nil {
@@ -229,6 +232,7 @@ func (nodes *Nodes) route(name string, input reflect.Type, answer handler) {
 		}
 		ctx := nodes.operators.WithOperator(r.Context(), q.By)
 		err := answer(w, r.WithContext(ctx), in)
+		// The answer is written, or the sender has gone.
 		if err == nil || r.Context().Err() != nil {
 			return
 		}
@@ -251,13 +255,14 @@ var errLost = errors.New("the node is lost")
 func send(
 	ctx context.Context, nodes *Nodes, to *peer.Peer, name string, in any,
 ) (io.ReadCloser, error) {
-	if !to.Linked {
+	if !to.Linked { // A lost node fails at once, instead of after a timeout.
 		return nil, errLost
 	}
 	text, err := json.Marshal(envelope{nodes.operators.OperatorOf(ctx), in})
 	if err != nil {
 		return nil, err
 	}
+	// The client's transport takes the host for the ID of a node, and connects through the cluster.
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost,
 		fmt.Sprintf("http://%d/%s", to.ID, name), bytes.NewReader(text))
 	if err != nil {

@@ -42,14 +42,14 @@ var ErrNoOwner = errors.New("the shard has no owner that responds")
 // answer. It returns ErrNoOwner if there is no owner, or it does not answer.
 func (q *untypedRequest) sendToOwner(ctx context.Context, key string, in any) (any, error) {
 	node := q.nodes.Home(key)
-	if node == "" && len(q.nodes.Peers()) > 0 {
+	if node == "" && len(q.nodes.Peers()) > 0 { // Without a cluster, this node answers.
 		return nil, ErrNoOwner
 	}
 	found, err := q.sendAll(ctx, in, node)
 	if err != nil {
 		return nil, err
 	}
-	if len(found.All) != 1 {
+	if len(found.All) != 1 { // The owner is listed as missing.
 		return nil, ErrNoOwner
 	}
 	return found.All[0].Value, nil
@@ -103,7 +103,7 @@ func (q *untypedRequest) sendTo(
 ) (*Answers[any], error) {
 	answers, errs := make([]Answer[any], len(all)), make([]error, len(all))
 	var sending sync.WaitGroup
-	defer sending.Wait()
+	defer sending.Wait() // On an early return, cancel runs first and ends the requests.
 	withTimeout, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	here := -1
@@ -183,10 +183,10 @@ func (q *untypedRequest) search(
 		out  any
 		err  error
 	}
-	answers := make(chan answer, len(all))
+	answers := make(chan answer, len(all)) // No sender waits, even after an early return.
 	var sending sync.WaitGroup
 	defer sending.Wait()
-	defer cancel()
+	defer cancel() // It runs before Wait, and ends the requests that are still open.
 	for i := range all {
 		sending.Go(func() {
 			out, err := q.sendToPeer(ctx, &all[i], in)
@@ -199,7 +199,7 @@ func (q *untypedRequest) search(
 		switch _, refused := errors.AsType[*problem.Problem](a.err); {
 		case a.err == nil || refused && !hasCode(a.err, unknownCode):
 			return a.out, a.from, a.err
-		case !refused:
+		case !refused: // The node has not answered.
 			missing = append(missing, q.nodes.visibleName(ctx, a.from))
 		}
 	}

@@ -33,11 +33,11 @@ func wrongNode(found, expected uint64) error {
 // and so learns that there is one.
 func (m *Mesh) checkRecipient(h *hello) error {
 	switch {
-	case m.opts.Number == "":
+	case m.opts.Number == "": // This node is in no cluster yet.
 		return nil
 	case h.For != 0 && h.For != m.opts.ID:
 		return wrongNode(m.opts.ID, h.For)
-	case h.Kind != "" && h.ID == m.opts.ID:
+	case h.Kind != "" && h.ID == m.opts.ID: // Only the hello of a link has a Kind.
 		return errors.New("the caller has the id of this node")
 	}
 	return nil
@@ -72,6 +72,7 @@ func (m *Mesh) Unproven(id uint64) bool {
 // ExchangeAddresses greets the node at an address, and asks for nothing. If it is a peer, each
 // of the two then knows where the other one is.
 func (m *Mesh) ExchangeAddresses(ctx context.Context, address string) error {
+	// Both sides record the address in the other's hello.
 	c, err := m.dial(ctx, address, hello{Request: json.RawMessage("{}")}, dialTimeout)
 	if err != nil {
 		return err

@@ -13,9 +13,9 @@ func (m *Mesh) Avoid(id uint64) {
 	if p == nil {
 		return
 	}
-	p.avoided = true
+	p.avoided = true // No direct link is dialled or accepted while this is set.
 	for _, l := range p.links {
-		if l != nil && l.via == 0 {
+		if l != nil && l.via == 0 { // Nobody relays this link.
 			go l.close() // Closing TLS writes, and so may wait.
 		}
 	}

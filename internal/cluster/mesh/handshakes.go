@@ -48,7 +48,7 @@ func (l *handshakeLimiter) admit(ctx context.Context, conn net.Conn) {
 	for {
 		evicted, wait := l.tryAdmit(conn)
 		if evicted != nil {
-			_ = evicted.Close()
+			_ = evicted.Close() // Its handshake fails, which ends its goroutine.
 		}
 		if wait <= 0 {
 			return

@@ -50,6 +50,7 @@ func (m *Mesh) exchangeHellos(conn net.Conn, h hello) (*greetedConn, error) {
 	if m.opts.TLS != nil {
 		conn = tls.Client(conn, m.opts.TLS())
 	}
+	// The deadline bounds TLS and both hellos. If it cannot be set, the write fails too.
 	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
 	c := &greetedConn{conn: conn, r: pooledReader(conn)}
 	err := m.writeHello(conn, h)
@@ -62,7 +63,7 @@ func (m *Mesh) exchangeHellos(conn net.Conn, h hello) (*greetedConn, error) {
 	if err == nil && c.theirs.Error != "" {
 		err = refusalError(c.theirs.Error)
 	}
-	if err == nil && h.Kind != "" && c.theirs.Run == 0 {
+	if err == nil && h.Kind != "" && c.theirs.Run == 0 { // A link needs a run number.
 		err = errStillJoining
 	}
 	if err == nil {

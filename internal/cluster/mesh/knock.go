@@ -13,12 +13,12 @@ import (
 // learns of this node and dials. It returns when that node is removed, or the Mesh closes.
 func (m *Mesh) keepKnocking(p *peer) {
 	select {
-	case <-m.started:
+	case <-m.started: // Start was called.
 	case <-p.ctx.Done():
 	}
 	for {
 		select {
-		case <-time.After(lastRetry):
+		case <-time.After(lastRetry): // That is one second.
 		case <-p.ctx.Done():
 			return
 		}
@@ -46,12 +46,13 @@ func (m *Mesh) knock(p *peer) {
 // answerKnock begins to dial a node that has knocked, if it is of this cluster, has a higher ID,
 // and is not known yet.
 func (m *Mesh) answerKnock(h *hello) {
+	// Number identifies the cluster, and is empty while this node is in none.
 	if m.opts.Number == "" || h.Number != m.opts.Number || h.ID <= m.opts.ID {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.peers[h.ID] != nil || m.isUnlinked {
+	if m.peers[h.ID] != nil || m.isUnlinked { // After Unlink, no link is made any more.
 		return
 	}
 	p := m.addPeer(h.ID)

@@ -36,7 +36,7 @@ type link struct {
 // returns false if the connection has not become a link.
 func (m *Mesh) runLink(p *peer, kind int, c *greetedConn, via uint64) (linked bool) {
 	conn, r, run := c.conn, c.r, c.theirs.Run
-	defer m.track(conn)()
+	defer m.track(conn)() // The connection is closed on return, or when the Mesh closes.
 	l := &link{conn: conn, run: run, via: via, stall: m.opts.Silence}
 	l.wake.L = &l.mu
 	m.mu.Lock()
@@ -56,9 +56,11 @@ func (m *Mesh) runLink(p *peer, kind int, c *greetedConn, via uint64) (linked bo
 	}
 	switch kind {
 	case forRouting:
-		p.upLock.Lock()
+		p.upLock.Lock() // This waits until the old link has called Down.
 		defer p.upLock.Unlock()
 		m.mu.Lock()
+		// Send finds the link from now on. The node's address is unproven until Open has tried it
+		// again.
 		p.run, p.dialled, p.unreachable = run, false, false
 		m.mu.Unlock()
 		m.opts.Handler.Up(run)
@@ -108,6 +110,7 @@ func (m *Mesh) readFrames(p *peer, kind int, conn net.Conn, r *bufio.Reader, run
 		return err
 	}
 	for {
+		// The next read may wait, so the frames that are collected are delivered first.
 		if len(frames) > 0 && !hasFrame(r) {
 			if err := m.opts.Handler.Receive(run, frames...); err != nil {
 				m.opts.Log.Error(fmt.Sprintf("cluster: %s: %v", m.addressOf(p), err))
@@ -178,7 +181,7 @@ func (l *link) enqueue(frame []byte, delay time.Duration) {
 	}
 	if len(l.queue) > maxQueued {
 		l.closed = true
-		_ = l.conn.Close()
+		_ = l.conn.Close() // The reader fails, and runLink then ends the link.
 		return
 	}
 	isFirst := len(l.queue) == 0
@@ -238,7 +241,7 @@ func (l *link) writeLoop() {
 		for !l.closed && !l.due {
 			l.wake.Wait()
 		}
-		out, l.queue, l.due = l.queue, out[:0], false
+		out, l.queue, l.due = l.queue, out[:0], false // The two buffers take turns.
 		closed := l.closed
 		l.mu.Unlock()
 		if closed {
@@ -265,6 +268,8 @@ func (l *link) writeSlowly(out []byte) error {
 	for len(out) > 0 {
 		part := out[:min(len(out), maxWrite)]
 		out = out[len(part):]
+		// The reader notices a silent node. This deadline ends the link to one that sends but does
+		// not read: a piece gets four seconds, or Options.Silence if that is longer.
 		deadline := time.Now().Add(max(4*defaultSilence, l.stall))
 		if err := l.conn.SetWriteDeadline(deadline); err != nil {
 			return err

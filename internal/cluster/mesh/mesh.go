@@ -239,7 +239,7 @@ func (m *Mesh) addPeer(id uint64) *peer {
 // two nodes, the one with the lower ID dials. The other one only knocks, to prompt that. The lock
 // is held.
 func (m *Mesh) startDialling(p *peer) {
-	if p.Address == "" {
+	if p.Address == "" { // SetPeers calls this again when it has the address.
 		return
 	}
 	if m.opts.ID > p.ID {
@@ -276,18 +276,21 @@ func (m *Mesh) keepLink(p *peer, kind int) {
 		c, err := m.dialLink(p, address, kind, timeout)
 		if err == nil {
 			failures = 0
+			// runLink returns when the link has ended, which is then dialled again at once. It
+			// returns false if the connection was not wanted any more.
 			if m.runLink(p, kind, c, 0) {
 				continue
 			}
 		}
 		if via := m.relayFor(p); via != nil {
+			// It does nothing if there is a link, and does not wait for its end.
 			m.keepRelayed(p, via, kind)
 		}
 		pause := backoff.Delay(firstRetry, lastRetry, failures)
 		switch {
-		case errors.Is(err, ErrOther), errors.Is(err, errWrongNode):
+		case errors.Is(err, ErrOther), errors.Is(err, errWrongNode): // An operator must act.
 			m.logRefusal(address, err)
-		case pause == lastRetry:
+		case pause == lastRetry: // The first few failures are not logged.
 			m.opts.Log.Debug(fmt.Sprintf("cluster: %s: %v", address, err))
 		}
 		clock.Sleep(p.ctx, pause)
@@ -315,11 +318,12 @@ func OpenAt(
 		return nil, err
 	}
 	o.ID = id
+	// dial needs only the options of a Mesh.
 	c, err := (&Mesh{opts: o}).dial(ctx, address, hello{Request: data}, dialTimeout)
 	if err != nil {
 		return nil, err
 	}
-	return unbuffered(c.conn, c.r), nil
+	return unbuffered(c.conn, c.r), nil // Its reads begin with what came after the hello.
 }
 
 // dial connects to an address, and exchanges hellos, of which h is ours. TCP must connect within
@@ -403,6 +407,7 @@ func (m *Mesh) serveIncoming(plain net.Conn) {
 	if m.opts.TLS != nil {
 		conn = tls.Server(conn, m.opts.TLS())
 	}
+	// The deadline bounds TLS and both hellos. If it cannot be set, the read fails too.
 	_ = conn.SetDeadline(time.Now().Add(dialTimeout))
 	r := pooledReader(conn)
 	h, err := m.readHello(r)
@@ -410,7 +415,9 @@ func (m *Mesh) serveIncoming(plain net.Conn) {
 		err = cmp.Or(m.checkCopy(&h), m.checkRecipient(&h), m.checkAvoided(&h))
 	}
 	if err != nil {
+		// The connection counts for the limit of handshakes until the refusal is written.
 		defer m.handshakes.finish(plain)
+		// This node has chosen to avoid the caller, which is no fault.
 		if !errors.Is(err, errAvoided) {
 			m.logRefusal(hostOf(conn), fmt.Errorf("refused: %w", err))
 		}
@@ -418,19 +425,23 @@ func (m *Mesh) serveIncoming(plain net.Conn) {
 		return
 	}
 	m.handshakes.finish(plain)
+	// While this connection lasts, other handshakes from its host are the last to be evicted.
 	defer m.handshakes.trust(plain)()
-	m.learnAddress(&h)
+	m.learnAddress(&h) // A known node is dialled at the address in its hello from now on.
 	if h.Knock {
+		// If the caller is a new node of this cluster, this one begins to dial it.
 		m.answerKnock(&h)
 	}
-	if h.Kind == "" || h.Via != 0 { // All but direct links end with the link to their carrier.
+	// Anything but a direct link is closed if the direct link to the relay, or else to the caller,
+	// stays away. track undoes the tie on return.
+	if h.Kind == "" || h.Via != 0 {
 		defer m.track(m.tie(cmp.Or(h.Via, h.ID), plain))()
 	}
-	if h.To != 0 {
+	if h.To != 0 { // The caller wants to be relayed to that node.
 		m.relay(conn, r, h.To)
 		return
 	}
-	if m.acceptHello(conn) != nil {
+	if m.acceptHello(conn) != nil { // The answer cannot be sent, so the caller has gone.
 		return
 	}
 	for kind, name := range kinds {
@@ -455,7 +466,7 @@ func (m *Mesh) track(conn net.Conn) func() {
 	m.mu.Lock()
 	m.conns[conn] = struct{}{}
 	m.mu.Unlock()
-	if m.stop.Err() != nil {
+	if m.stop.Err() != nil { // Close may have missed the connection.
 		_ = conn.Close()
 	}
 	return func() {
@@ -473,7 +484,7 @@ func (m *Mesh) Open(ctx context.Context, id uint64, request any) (net.Conn, erro
 	if err != nil {
 		return nil, err
 	}
-	relay := m.Via(id)
+	relay := m.Via(id) // It is 0 unless the link is relayed, and via is then nil.
 	m.mu.Lock()
 	p, via := m.peers[id], m.peers[relay]
 	m.mu.Unlock()
@@ -481,18 +492,21 @@ func (m *Mesh) Open(ctx context.Context, id uint64, request any) (net.Conn, erro
 		return nil, fmt.Errorf("node %d is unknown", id)
 	}
 	if via != nil {
-		c, err := m.dialVia(ctx, via, id, hello{Request: data})
+		c, err := m.dialVia(ctx, via, id, hello{Request: data}) // This ties it to the relay's link.
 		if err != nil {
 			return nil, err
 		}
-		return unbuffered(c.conn, c.r), nil
+		return unbuffered(c.conn, c.r), nil // Its reads begin with what came after the hello.
 	}
 	c, err := m.dial(ctx, m.addressOf(p), hello{Request: data, For: id}, dialTimeout)
+	// Unproven and Unreachable report whether this dial has found the node at its address. A dial
+	// that the caller has cancelled says nothing about that.
 	if ctx.Err() == nil {
 		m.noteReachability(p, err)
 	}
 	if err != nil {
 		return nil, err
 	}
+	// Only links have heartbeats, so tie closes the connection if the direct link stays away.
 	return m.tie(id, unbuffered(c.conn, c.r)), nil
 }

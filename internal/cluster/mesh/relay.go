@@ -46,7 +46,7 @@ func (p *peer) hasDirectLink() bool {
 func (m *Mesh) relayFor(p *peer) *peer {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.level < clusterlevel.Relays {
+	if m.level < clusterlevel.Relays { // Some node may run a release that cannot relay.
 		return nil
 	}
 	for _, other := range m.peers { // The order is random, so each gets its turn.
@@ -88,14 +88,15 @@ func (m *Mesh) keepRelayed(p, via *peer, kind int) {
 func (m *Mesh) relay(from net.Conn, r *bufio.Reader, id uint64) {
 	to, err := m.dialForRelay(id)
 	if err != nil {
+		// The caller gets the reason, if it is still there.
 		_ = m.writeHello(from, hello{Error: err.Error()})
 		return
 	}
-	defer m.track(to)()
-	if m.acceptHello(from) != nil {
+	defer m.track(to)()             // The connection is closed on return, or when the Mesh closes.
+	if m.acceptHello(from) != nil { // The caller has gone.
 		return
 	}
-	from = unbuffered(from, r)
+	from = unbuffered(from, r) // Its reads return what r has first.
 	var back sync.WaitGroup
 	back.Go(func() { copyAndClose(from, to) })
 	copyAndClose(to, from)
@@ -112,17 +113,19 @@ func (m *Mesh) dialForRelay(id uint64) (net.Conn, error) {
 	if !direct {
 		return nil, errors.New("the relay has no link to it either")
 	}
+	// The timeout is shorter than dialTimeout, for which the caller waits for the answer.
 	dialer := &net.Dialer{Timeout: defaultSilence}
 	conn, err := m.opts.Network.Dial(m.stop, dialer, "tcp", m.addressOf(p))
 	if err != nil {
 		return nil, fmt.Errorf("the relay: %w", err)
 	}
-	return m.tie(id, conn), nil
+	return m.tie(id, conn), nil // It is closed if the link to that node stays away.
 }
 
 // copyAndClose copies until an error, and then closes both connections. Its buffer is small,
 // because each client of another node may have such a connection.
 func copyAndClose(to, from net.Conn) {
+	// The wrappers hide ReadFrom and WriteTo, with which CopyBuffer would not use the buffer.
 	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, 4<<10))
 	_, _ = to.Close(), from.Close()
 }

@@ -92,18 +92,18 @@ func (s *Session) Run(accept func(request []byte, st *Stream)) error {
 	err := s.readLoop(accept)
 	s.mu.Lock()
 	all := s.streams
-	s.streams, s.queue = nil, nil
+	s.streams, s.queue = nil, nil // From now on, Open fails and nothing is queued.
 	s.mu.Unlock()
-	close(s.ended)
+	close(s.ended) // This ends writeLoop, and the wait of Stop.
 	cause := ErrBroken
 	if errors.Is(err, ErrStopped) {
 		cause = ErrStopped
 	}
 	cause = s.Explain(cause)
 	for _, st := range all {
-		st.end(cause)
+		st.end(cause) // Its reader gets the cause after the bytes that have arrived.
 	}
-	_ = s.conn.Close()
+	_ = s.conn.Close() // This interrupts a write that is blocked.
 	writer.Wait()
 	return err
 }
@@ -145,7 +145,7 @@ func (s *Session) enqueue(kind byte, id uint64, size int, p []byte) {
 	if s.streams == nil {
 		return
 	}
-	if len(s.queue) == 0 {
+	if len(s.queue) == 0 { // Otherwise the writer has been woken already.
 		signal(s.queued)
 	}
 	head := binary.AppendUvarint(binary.AppendUvarint(append(s.queue, kind), id), uint64(size))
@@ -200,14 +200,14 @@ func (s *Session) writeLoop() {
 			return
 		}
 		s.mu.Lock()
-		out, s.queue = s.queue, out[:0]
+		out, s.queue = s.queue, out[:0] // The two buffers take turns.
 		s.mu.Unlock()
-		signal(s.drained)
+		signal(s.drained) // This wakes the Stream.Write that waits for space in the queue.
 		if _, err := s.conn.Write(out); err != nil {
 			return // The reader takes what has arrived, and then fails too.
 		}
 		if cap(out) > 4*maxQueued {
-			out = nil
+			out = nil // The buffer of a burst is not kept.
 		}
 	}
 }
@@ -224,6 +224,7 @@ func (c timeoutConn) Read(p []byte) (int, error) {
 // other side stops, or a frame breaks the protocol. accept gets the streams that the other side
 // opens.
 func (s *Session) readLoop(accept func([]byte, *Stream)) error {
+	// Peek needs space for a whole frame of data.
 	r := bufio.NewReaderSize(timeoutConn{s.conn}, window)
 	for {
 		kind, id, size, err := readHead(r)
@@ -234,6 +235,8 @@ func (s *Session) readLoop(accept func([]byte, *Stream)) error {
 		st, last := s.streams[id], s.lastID
 		s.mu.Unlock()
 		switch {
+		// The IDs of streams only rise. A frame that fails a condition here is refused further
+		// below.
 		case kind == frameOpen && accept != nil && id > last && size <= maxRequest:
 			request := make([]byte, size)
 			if _, err := io.ReadFull(r, request); err != nil {
@@ -245,21 +248,21 @@ func (s *Session) readLoop(accept func([]byte, *Stream)) error {
 			accept(request, st)
 		case kind == frameData && size <= window:
 			p, err := r.Peek(int(size))
-			if err == nil && st != nil {
-				err = st.receive(p)
+			if err == nil && st != nil { // Data for a stream that this side has closed is dropped.
+				err = st.receive(p) // It copies p, and fails if that exceeds the credit.
 			}
 			if err != nil {
 				return err
 			}
-			_, _ = r.Discard(len(p)) // they are buffered
+			_, _ = r.Discard(len(p)) // It cannot fail, because the bytes are buffered.
 		case kind == frameStop:
 			return ErrStopped
 		case kind != frameCredit && kind != frameClose && kind != frameSendAway &&
 			kind != frameBeat || size > window:
 			return fmt.Errorf("unexpected frame %q of size %d for stream %d", kind, size, id)
-		case st == nil: // This side has closed the stream.
+		case st == nil: // This is a heartbeat, or this side has closed the stream.
 		case kind == frameCredit:
-			st.grant(int(size))
+			st.grant(int(size)) // The stream may send so many more bytes.
 		case kind == frameClose:
 			st.end(io.EOF)
 		case kind == frameSendAway:

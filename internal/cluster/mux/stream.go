@@ -105,7 +105,7 @@ func (st *Stream) takeInput(p []byte) int {
 	n := copy(p, st.in)
 	st.in = st.in[n:]
 	if len(st.in) == 0 {
-		st.in = nil
+		st.in = nil // An idle stream holds no buffer.
 	}
 	st.uncredited += n
 	if st.uncredited >= window/4 {
@@ -160,13 +160,13 @@ func (st *Stream) Write(p []byte) (n int, _ error) {
 			return n, net.ErrClosed
 		case n == len(p):
 			return n, nil
-		case st.credit == 0:
+		case st.credit == 0: // grant wakes the writer when the other side has read.
 			releaseTurn()
 			st.wait(&st.write, nil, nil)
-		case hasTurn:
+		case hasTurn: // The session signals drained when it has taken its queue.
 			st.wait(&st.write, st.session.drained, nil)
 		default:
-			hasTurn = st.wait(&st.write, nil, st.session.turn)
+			hasTurn = st.wait(&st.write, nil, st.session.turn) // A send to turn takes the turn.
 		}
 	}
 	return n, os.ErrDeadlineExceeded
@@ -177,10 +177,11 @@ func (st *Stream) Write(p []byte) (n int, _ error) {
 func (st *Stream) receive(p []byte) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
+	// Bytes that were read still use up the window until they are credited.
 	if len(st.in)+st.uncredited+len(p) > window {
 		return fmt.Errorf("stream %d has exceeded its credit", st.id)
 	}
-	if st.err == nil {
+	if st.err == nil { // Otherwise the stream has ended, and the data is dropped.
 		st.in = append(st.in, p...)
 		st.wakeReader()
 	}

@@ -20,10 +20,11 @@ import (
 const aloneMark = "alone"
 
 // hasOwnEpoch reports whether a shard that has applied an entry has a later epoch than the log can
-// have given to it. A shard that was fetched may be ahead of the log, which then says nothing.
+// have given to it, which is firstEpoch plus the term of that entry. A shard that was fetched may
+// be ahead of what the log has committed, and the result is then false.
 func (l *groupLog) hasOwnEpoch(applied, epoch uint64) bool {
 	first, _ := l.FirstIndex()
-	term, err := l.Term(max(applied, first-1))
+	term, err := l.Term(max(applied, first-1)) // A trimmed entry had no later term.
 	isCommitted := applied <= max(l.hard.GetCommit(), first-1)
 	return err == nil && isCommitted && term > 0 && epoch > firstEpoch+term
 }
@@ -59,9 +60,10 @@ func LastUseOf(logs, storePath string) LastUse {
 	if exists, err := disk.Exists(logs); !exists && err == nil {
 		return Unrelated
 	}
+	// If the store cannot be read, the epochs are zero, which leads to Unrelated.
 	applied, _ := disk.AppliedIn(storePath)
 	epochs, _ := disk.EpochsIn(storePath)
-	if slices.Max(epochs[:]) <= firstEpoch {
+	if slices.Max(epochs[:]) <= firstEpoch { // Only a cluster gives higher epochs.
 		return Unrelated
 	}
 	if s := peekLogs(logs); s != nil && s.hasRunAlone(&applied, &epochs) {
@@ -75,6 +77,7 @@ func LastUseOf(logs, storePath string) LastUse {
 // marked to fetch its shards again. It cannot lead meanwhile, so they come from a healthy replica.
 // A group with this node alone gets a term whose epoch the store will accept.
 func (r *Replica) distrustIfAlone() error {
+	// No group is open yet, so the logs are read like those of a stopped node.
 	s := &offlineLogs{id: r.o.ID, db: r.logs.db, members: make(members)}
 	if err := s.read(); err != nil {
 		return err
@@ -93,7 +96,7 @@ func (r *Replica) distrustIfAlone() error {
 		isOnlyVoter := slices.Equal(l.conf.GetConfState().GetVoters(), []uint64{s.id})
 		switch {
 		case !s.hasReplica(n) || s.loading[n]: // The store has nothing of it that is used.
-		case !isOnlyVoter:
+		case !isOnlyVoter: // openGroup finds this mark, and begins the fetch.
 			err = errors.Join(err, b.Set([]byte{byte(n), kindLoad}, []byte(aloneMark), nil))
 		case firstEpoch+l.hard.GetTerm() < latest: // A leader owns shards in firstEpoch+term.
 			hard := &raftpb.HardState{
@@ -137,7 +140,7 @@ func Finish(
 		}
 		for _, e := range entries {
 			if applies {
-				applyToStore(into, e)
+				applyToStore(into, e) // The store ignores the entries that it has already.
 			}
 		}
 	}
@@ -146,5 +149,7 @@ func Finish(
 	if err != nil {
 		return nil, err
 	}
+	// The store only queues entries. Settle waits until it has applied them, and Sync until they
+	// are durable.
 	return ds.all, errors.Join(into.Settle(), into.Sync())
 }

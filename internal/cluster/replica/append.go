@@ -62,11 +62,11 @@ func (r *Replica) stepTogether(all []proposal) {
 	for i, p := range all {
 		m.Entries[i] = &raftpb.Entry{Data: p.data}
 	}
-	r.idle[g.number] = false
+	r.idle[g.number] = false // The loop then asks the group for its new work.
 	if g.node.Step(m) == nil {
 		return
 	}
 	for _, p := range all {
-		r.dropped[p.data[0]].Store(true)
+		r.dropped[p.data[0]].Store(true) // The first byte is the shard.
 	}
 }

@@ -26,7 +26,7 @@ type rebalancer struct {
 // that is lost, or that Raft has refused because it allows one change at a time.
 func (b *rebalancer) changeMembers(g *group) {
 	wanted := b.members.wanted(g.number)
-	if len(wanted) == 0 {
+	if len(wanted) == 0 { // No member that takes data is known.
 		return
 	}
 	if len(g.log.conf.GetConfState().GetVotersOutgoing()) > 0 {
@@ -39,6 +39,8 @@ func (b *rebalancer) changeMembers(g *group) {
 		_ = g.node.ProposeConfChange(&raftpb.ConfChangeV2{Changes: changes})
 		return
 	}
+	// No member can change now. Unless this node must leave the group and the others are ready for
+	// that, only the leadership may still move.
 	if !ready || slices.Contains(wanted, b.self) {
 		b.balance(g, wanted)
 		return
@@ -70,26 +72,28 @@ func (b *rebalancer) nextChanges(
 	ready = b.peers.hearsMajority(wanted)
 	for _, id := range wanted {
 		switch {
-		case g.isPeerLoading[id] && g.hasMember(id):
+		case g.isPeerLoading[id] && g.hasMember(id): // It is fetching the shards, or about to stop.
 			ready = false
-		case slices.Contains(conf.GetVoters(), id):
-		case !slices.Contains(conf.GetLearners(), id):
+		case slices.Contains(conf.GetVoters(), id): // It has its vote already.
+		case !slices.Contains(conf.GetLearners(), id): // It is new to the group.
 			add(raftpb.ConfChangeAddLearnerNode, id)
 			ready = false
 		case g.isBehind(id):
 			ready = false
 		default:
-			add(raftpb.ConfChangeAddNode, id)
+			add(raftpb.ConfChangeAddNode, id) // The learner has caught up, and gets a vote.
 		}
 	}
-	if !ready {
+	if !ready { // Only the changes that add a new node as a learner are safe.
 		newLearners := slices.DeleteFunc(changes, func(c *raftpb.ConfChangeSingle) bool {
 			return g.hasMember(c.GetNodeId())
 		})
 		return newLearners, false
 	}
 	for _, id := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
-		stays := id == b.self && g.number != metaGroup // The leader hands over its clients first.
+		// The leader of shards does not remove itself. changeMembers moves the leadership instead,
+		// so that the clients are handed over.
+		stays := id == b.self && g.number != metaGroup
 		if !stays && !slices.Contains(wanted, id) && !slices.Contains(observers, id) {
 			add(raftpb.ConfChangeRemoveNode, id)
 		}
@@ -108,7 +112,7 @@ func (b *rebalancer) balance(g *group, wanted []uint64) {
 	}
 	*readyFor += b.interval
 	if *readyFor > balanceAfter || b.peers.now() < b.hurryUntil {
-		*readyFor = 0
+		*readyFor = 0 // If the transfer fails, the wait begins again.
 		b.transfer(g, to)
 	}
 }

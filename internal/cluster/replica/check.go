@@ -44,7 +44,7 @@ func (r *Replica) Differences() int64 { return r.checks.differences.Load() }
 func (r *Replica) proposeCheck() {
 	var own []byte
 	for _, g := range r.groups {
-		if g.leaseTerm != 0 {
+		if g.leaseTerm != 0 { // This node holds the group's lease.
 			own = append(own, g.shards()...)
 		}
 	}
@@ -61,11 +61,12 @@ func (r *Replica) checkAt(g *group, e *raftpb.Entry) {
 	if len(e.GetData()) != 1 || g.checking || e.GetIndex()+maxCheckLag < last {
 		return
 	}
-	g.checking = true
+	g.checking = true // This also keeps the replica from being dropped meanwhile.
+	// HashLater fixes the state of the shard as of this entry. Its result does the slow work.
 	hash := r.store.HashLater(e.GetData()[0])
 	r.tasks.Go(func() {
 		sum, index, err := hash()
-		r.inbox.call(func() {
+		r.inbox.call(func() { // The function runs in the Raft loop.
 			g.checking = false
 			if err != nil {
 				r.o.Log.Error(fmt.Sprintf("cluster: the check of group %d: %v", g.number, err))
@@ -98,11 +99,11 @@ func (c *hashChecks) announce(g *group, index uint64, hash []byte) {
 // known, each one that differs is logged and counted, once.
 func (c *hashChecks) compare(group byte, m *raftpb.Message) {
 	check := &c.latest[group]
-	if m.GetIndex() < check.index {
+	if m.GetIndex() < check.index { // The hash belongs to an earlier check.
 		return
 	}
 	if m.GetIndex() > check.index || check.hashes == nil {
-		*check = hashCheck{m.GetIndex(), make(map[uint64][]byte)}
+		*check = hashCheck{m.GetIndex(), make(map[uint64][]byte)} // A newer check begins.
 	}
 	check.hashes[m.GetFrom()] = m.GetContext()
 	own := check.hashes[c.self]

@@ -26,7 +26,7 @@ var errDiverged = errors.New("they have acknowledged writes that the other nodes
 // isContradictedBy reports whether a message of a current leader has another entry in the place of
 // one that this node has applied.
 func (g *group) isContradictedBy(m *raftpb.Message) bool {
-	if m.GetTerm() < g.log.hard.GetTerm() {
+	if m.GetTerm() < g.log.hard.GetTerm() { // The sender is a former leader.
 		return false
 	}
 	switch m.GetType() {
@@ -39,6 +39,7 @@ func (g *group) isContradictedBy(m *raftpb.Message) bool {
 				return true
 			}
 		}
+		// An append also names the entry that precedes its own.
 		return g.hasAppliedOther(m.GetIndex(), m.GetLogTerm())
 	default:
 		return false
@@ -57,7 +58,7 @@ func (g *group) hasAppliedOther(index, term uint64) bool {
 // stopDiverged makes this node fail, because it has applied entries that the leader lacks. First it
 // informs the other members, if their level knows that message.
 func (r *Replica) stopDiverged() {
-	if r.logs.failed.Load() {
+	if r.logs.failed.Load() { // The node is stopping already.
 		return
 	}
 	for id := range r.members.byID {
@@ -66,6 +67,6 @@ func (r *Replica) stopDiverged() {
 				[]*raftpb.Message{{Type: msgDiverged.Enum(), From: new(r.o.ID), To: new(id)}})
 		}
 	}
-	r.outbox.flush()
+	r.outbox.flush() // The loop sends nothing more once the logs have failed.
 	r.logs.fail(errDiverged)
 }

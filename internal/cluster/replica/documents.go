@@ -109,7 +109,7 @@ func (ds *documents) apply(
 	entry []byte, changed func(name string, d Document, by uint64),
 ) error {
 	d := wire.Decoder{P: entry}
-	if err := wire.CheckLevel(int(d.Byte())); err != nil {
+	if err := wire.CheckLevel(int(d.Byte())); err != nil { // It fails for a newer format.
 		return err
 	}
 	node := d.Uint()
@@ -122,7 +122,7 @@ func (ds *documents) apply(
 		p := changePart{more: kind&moreFlag != 0}
 		p.Kind, p.Name, p.Version, p.offset = Kind(kind&^moreFlag), d.Text(), d.Uint(), d.Uint()
 		p.Data = d.Bytes(d.Uint())
-		if p.Kind > Condense {
+		if p.Kind > Condense { // A later release has written this kind.
 			return &wire.UnknownError{Op: kind, Version: documentsLevel}
 		}
 		if d.Bad {
@@ -141,7 +141,7 @@ func (ds *documents) apply(
 // applyPart adds the data of a part to what its node has sent before, and applies the Change when
 // it is complete. It returns false if an earlier part is missing, or the Change is refused.
 func (ds *documents) applyPart(last *lastProposal, p *changePart) bool {
-	if p.offset == 0 {
+	if p.offset == 0 { // A new Change begins, so the parts of an abandoned one are dropped.
 		last.partial = nil
 	}
 	if uint64(len(last.partial)) != p.offset {
@@ -156,7 +156,7 @@ func (ds *documents) applyPart(last *lastProposal, p *changePart) bool {
 }
 
 // applyChange applies a complete Change. It returns false if the document has the wrong version for
-// it, or is too large for another command.
+// a Replace or a Condense, or if it is missing or too large for an Append.
 func (ds *documents) applyChange(c *Change) bool {
 	d := ds.all[c.Name]
 	switch c.Kind {
@@ -168,15 +168,19 @@ func (ds *documents) applyChange(c *Change) bool {
 		}
 		d = Document{Version: c.Version + 1, Start: c.Version + 1, Data: c.Data}
 	case Append:
+		// The text itself exceeds MaxDocument only after a Condense. The second limit bounds the
+		// commands that are not condensed yet.
 		if d.Version == 0 || len(d.Data) > MaxDocument || d.size() > 2*MaxDocument {
 			return false
 		}
 		d.Version++
 		d.Commands = append(d.Commands, c.Data)
 	case Condense:
+		// The text must be newer than the present one, and of a version that exists.
 		if c.Version <= d.Start || c.Version > d.Version {
 			return false
 		}
+		// The copy lets the memory of the condensed commands be freed.
 		d.Commands = slices.Clone(d.Commands[c.Version-d.Start:])
 		d.Data, d.Start = c.Data, c.Version
 	}
@@ -212,7 +216,7 @@ func (ds *documents) encode() []byte {
 
 // decode replaces all documents and proposals by those that encode has written.
 func (ds *documents) decode(data []byte) error {
-	d := wire.Decoder{P: slices.Clone(data)}
+	d := wire.Decoder{P: slices.Clone(data)} // The documents keep slices of this copy.
 	ds.all, ds.last = make(map[string]Document), make(map[uint64]lastProposal)
 	for n := d.Uint(); n > 0 && !d.Bad; n-- {
 		name := d.Text()
@@ -243,10 +247,10 @@ func readDocuments(db *pebble.DB, log *groupLog, upTo uint64) (*documents, error
 		return nil, fmt.Errorf("the documents of the cluster: %w", err)
 	}
 	first, _ := log.FirstIndex()
-	if first > upTo {
+	if first > upTo { // The log has no entry to apply.
 		return ds, nil
 	}
-	entries, err := log.Entries(first, upTo+1, 1<<62)
+	entries, err := log.Entries(first, upTo+1, 1<<62) // The size is not limited.
 	if err != nil {
 		return nil, err
 	}

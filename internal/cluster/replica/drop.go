@@ -32,6 +32,7 @@ func (r *Replica) dropUnneeded(g *group) {
 		return
 	}
 	g.unneededTicks += r.o.CareEvery
+	// A goroutine that trims the log or hashes a shard must finish first.
 	if g.unneededTicks > dropAfter && !g.trimming && !g.checking {
 		r.beginDrop(g)
 	}
@@ -41,6 +42,7 @@ func (r *Replica) dropUnneeded(g *group) {
 // Only the goroutine that fetches the group calls it.
 func (r *Replica) dropIfLeft(g *group) (dropped bool) {
 	r.inbox.call(func() {
+		// Below that level, a node may run a release that does not know droppedMark.
 		dropped = g.left && r.members.supports(clusterlevel.Reports)
 		if dropped {
 			r.beginDrop(g)
@@ -54,11 +56,11 @@ func (r *Replica) dropIfLeft(g *group) (dropped bool) {
 func (r *Replica) beginDrop(g *group) {
 	err := r.logs.db.Set([]byte{g.number, kindLoad}, []byte(droppedMark), pebble.NoSync)
 	if err != nil {
-		r.o.Failed(err)
+		r.o.Failed(err) // This reports that the logs cannot be written.
 		return
 	}
 	g.loading, g.dropped, g.unneededTicks = true, true, 0
-	r.endDistrust(g)
+	r.endDistrust(g) // The group no longer counts in Distrusted.
 	r.trim(g, g.applied)
 	r.dropLater(g)
 }

@@ -33,7 +33,8 @@ var errNoQuorum = errors.New("the cluster has no quorum")
 // It returns those of which this node has no complete replica, and does not wait for them. It fails
 // if a group does not answer within readTimeout.
 func (r *Replica) awaitCommitted(all ...*group) (gone []*group, err error) {
-	done := make(chan *group, len(all))
+	done := make(chan *group, len(all)) // The Raft loop never waits to send.
+	// call runs the function in the Raft loop. It returns false if the Replica is closed.
 	if !r.inbox.call(func() {
 		for _, g := range all {
 			r.lastReadID++
@@ -116,6 +117,7 @@ func (r *Replica) Gather() (absent []byte, err error) {
 	for _, g := range gone {
 		absent = append(absent, g.shards()...)
 	}
+	// The store only queues the entries that it gets. Settle waits until its database has them.
 	return absent, r.store.Settle()
 }
 
@@ -150,12 +152,12 @@ func (r *Replica) copyOnce(shard byte, read func(io.Reader) error) error {
 			}
 		}
 	})
-	lastErr := errNoQuorum
+	lastErr := errNoQuorum // This is the result if there is no other member.
 	for _, id := range from {
 		if id == r.o.ID {
 			continue
 		}
-		in, err := r.o.Fetch(r.stop, id, shard, true)
+		in, err := r.o.Fetch(r.stop, id, shard, true) // true asks for all that is acknowledged.
 		if err == nil {
 			err = errors.Join(read(in), in.Close())
 		}

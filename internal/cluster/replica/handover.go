@@ -4,13 +4,14 @@ package replica
 // their elections within a few ticks, without waiting for the election timeout.
 func (r *Replica) Unreachable(id uint64) {
 	r.inbox.callLater(func() {
-		r.peers.noteDisconnect(id)
+		r.peers.noteDisconnect(id) // The node counts as down at once.
 		for _, g := range r.groups {
-			g.node.ReportUnreachable(id)
-			delete(g.largeAppends, id)
+			g.node.ReportUnreachable(id) // A leader then probes the node before it sends more.
+			delete(g.largeAppends, id)   // A lost large append may be repeated at once.
 			if g.node.BasicStatus().Lead == id {
+				// A follower that knows a leader would refuse its vote. The call never fails.
 				_ = g.node.ForgetLeader()
-				g.campaignIn = r.campaignDelay(g, id)
+				g.campaignIn = r.campaignDelay(g, id) // tick counts it down, and then campaigns.
 			}
 		}
 	})
@@ -33,8 +34,8 @@ func (r *Replica) campaignDelay(g *group, oldLeader uint64) int {
 	return 0
 }
 
-// HandOver gives the groups that this node leads to others, if there are any that can lead them.
-// It does not wait for that.
+// HandOver gives each group that this node leads, and that which selects, to the first other voter
+// that is up to date, if there is one. It does not wait for that.
 func (r *Replica) HandOver(which func(group byte) bool) {
 	r.inbox.callLater(func() {
 		for _, g := range r.groups {
@@ -74,13 +75,14 @@ func (r *Replica) transferLeadership(g *group, to uint64) {
 	}
 	g.transferring = true
 	r.tasks.Go(func() {
-		r.transfers <- struct{}{}
+		r.transfers <- struct{}{} // This waits for one of the maxTransfers slots.
 		defer func() { <-r.transfers }()
 		if r.Closed() {
 			return
 		}
-		r.o.Leaving(g.shards())
-		_ = r.store.Settle() // The store reports its own failure.
+		r.o.Leaving(g.shards()) // The broker prepares the clients to follow their sessions.
+		// Settle makes the store propose what it holds back. The store reports its own failure.
+		_ = r.store.Settle()
 		r.inbox.call(func() {
 			g.transferring = false
 			if g.leads() {

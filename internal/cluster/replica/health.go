@@ -48,7 +48,7 @@ type groupReport struct {
 func (r *Replica) Health() Health {
 	h := r.health.summary.Load()
 	switch {
-	case h == nil:
+	case h == nil: // Start has not published a summary yet.
 		return Health{}
 	case r.leases.logsOverdue.Load(): // The loop cannot update the reports.
 		return Health{Replicas: h.Replicas, Leaderless: Groups}
@@ -94,7 +94,7 @@ func (t *healthTracker) update() {
 			if ok && g.number != metaGroup {
 				t.renewLease(g.number)
 			}
-		} else if !hasReports {
+		} else if !hasReports { // No leader reports at this cluster level, so this node estimates.
 			report, ok = t.estimateWithoutReports(g)
 		}
 		if ok {
@@ -123,7 +123,7 @@ func assessQuorum(
 	complete := func(id uint64) bool { return isUp(id) && !isLoading[id] }
 	report := groupReport{spare: math.MaxUint8, copies: count(conf.GetVoters(), complete)}
 	for i, voters := range [][]uint64{conf.GetVoters(), conf.GetVotersOutgoing()} {
-		if i > 0 && len(voters) == 0 {
+		if i > 0 && len(voters) == 0 { // No change of members is under way.
 			break
 		}
 		quorum := len(voters)/2 + 1
@@ -141,7 +141,7 @@ func (t *healthTracker) sendReport(to uint64, encoded []byte) {
 	if to == t.self {
 		return
 	}
-	encoded = slices.Clone(encoded)
+	encoded = slices.Clone(encoded) // The flags differ for each receiver.
 	for i := 0; i < len(encoded); i += 3 {
 		if !t.groups[encoded[i]].hasMember(to) {
 			encoded[i] |= flagNotMember
@@ -167,6 +167,7 @@ func (t *healthTracker) receive(m *raftpb.Message) {
 // summarize computes Health from the latest report of each group, and publishes it. A group without
 // a recent report has no quorum.
 func (t *healthTracker) summarize() {
+	// All groups should have as many replicas as the first one.
 	h := Health{Replicas: len(t.members.places[0]), Spare: math.MaxInt}
 	var lost []uint64
 	for id := range t.members.byID {
@@ -178,7 +179,7 @@ func (t *healthTracker) summarize() {
 		hasQuorum := t.hasQuorum(byte(n))
 		if !hasQuorum {
 			report.spare = 0
-		} else if report.by != 0 {
+		} else if report.by != 0 { // Just after the start, there is no report to correct.
 			t.discount(t.groups[n], &report, lost)
 		}
 		h.Spare = min(h.Spare, report.spare)
@@ -203,6 +204,7 @@ func (t *healthTracker) discount(g *group, report *groupReport, lost []uint64) {
 	if !isUp(report.by) { // No newer report will come, so any lost node may have been a voter.
 		report.copies, report.spare = report.copies-1, max(0, report.spare-max(1, len(lost)))
 	}
+	// There cannot be more copies than connected members.
 	report.copies = min(report.copies, len(t.members.byID)-len(lost))
 	if report.excludesSelf || !g.isCompleteVoter(t.self) || g.left {
 		return // Only a voter knows where the other replicas are.

@@ -49,7 +49,7 @@ func (b *inbox) callLater(fn func()) {
 // call runs fn in the loop, and waits for it. It returns false if the Replica was closed first, and
 // fn then never runs. So the caller may always read what fn writes.
 func (b *inbox) call(fn func()) (ran bool) {
-	var once sync.Once
+	var once sync.Once // It decides between the loop, which runs fn, and a caller that gives up.
 	done := make(chan struct{})
 	b.callLater(func() {
 		once.Do(func() {

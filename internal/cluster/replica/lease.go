@@ -79,6 +79,7 @@ func (l *leases) advance() {
 	defer l.mu.Unlock()
 	l.now++
 	if l.now-l.loopSeen > l.duration {
+		// The node then counts as stalled, and drops incoming frames until the loop is back.
 		l.logsOverdue.Store(true)
 	}
 	for group, held := range &l.groups {
@@ -195,7 +196,7 @@ func (l *leases) earn(g *group, tick int) {
 // owner lets the sessions of its shards expire.
 func (l *leases) grantEarned(g *group, tick int) {
 	switch term := g.earned.term; {
-	case term == 0:
+	case term == 0: // No lease waits to be granted.
 	case !g.leads() || g.node.BasicStatus().GetTerm() != term:
 		g.earned.term = 0
 	case l.knowsDate() || tick-g.earned.tick > l.maxDateWait:

@@ -35,6 +35,8 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 			Term: new(hard.GetTerm()), Vote: new(hard.GetVote()), Commit: new(g.applied),
 		}
 	}
+	// Only the owner of a shard may propose for it, so only the meta group forwards proposals to
+	// its leader.
 	g.node, err = raft.NewRawNode(&raft.Config{
 		ID: r.o.ID, ElectionTick: r.o.ElectionTicks, HeartbeatTick: 2,
 		Storage: log, Applied: g.applied,
@@ -52,6 +54,7 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 	if n == metaGroup {
 		return g, errors.Join(r.members.read(r.logs.db, r.o.Founders), r.meta.openDocuments(g))
 	}
+	// This mark exists while the store lacks the complete shards of the group.
 	mark, closer, err := r.logs.db.Get([]byte{n, kindLoad})
 	if err == nil {
 		r.resumeLoading(g, string(mark))
@@ -60,6 +63,7 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 	if !errors.Is(err, pebble.ErrNotFound) {
 		return nil, err
 	}
+	// The start fails if the store is an old copy, which lacks entries that the log has trimmed.
 	if err := g.log.checkStore(g.highestApplied(r.store.Applied)); err != nil {
 		return nil, err
 	}
@@ -72,7 +76,7 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 func (r *Replica) resumeLoading(g *group, mark string) {
 	g.loading, g.dropped = true, mark == droppedMark
 	if mark == aloneMark { // The store has run without its cluster.
-		g.isDistrusted = true
+		g.isDistrusted = true // Distrusted counts the group until it is fetched or dropped.
 		r.distrusted.Add(1)
 	}
 	if !g.dropped {
@@ -97,7 +101,7 @@ func originOf(g *group, founders []Member, s *disk.Store) *origin {
 		o.index = max(o.index, s.Applied(shard))
 	}
 	for shard := range store.Shards {
-		if epoch := s.Epoch(byte(shard)); epoch > firstEpoch {
+		if epoch := s.Epoch(byte(shard)); epoch > firstEpoch { // A cluster has given this epoch.
 			o.term = max(o.term, epoch-firstEpoch+recoveryTermGap)
 		}
 	}
@@ -117,11 +121,11 @@ func (g *group) catchUp(s *disk.Store) error {
 		from = min(from, s.Applied(shard))
 	}
 	first, _ := g.log.FirstIndex()
-	from = max(from+1, first)
+	from = max(from+1, first) // This is the first entry that a shard lacks and the log has.
 	if from > g.applied {
 		return nil
 	}
-	all, err := g.log.Entries(from, g.applied+1, 1<<62)
+	all, err := g.log.Entries(from, g.applied+1, 1<<62) // The size is not limited.
 	for _, e := range all {
 		applyToStore(s, e)
 	}
@@ -132,7 +136,7 @@ func (g *group) catchUp(s *disk.Store) error {
 // the meta group has its data. Any other only has the index, the term and the members, because the
 // follower fetches the shards itself.
 func (r *Replica) snapshot(g *group) (*raftpb.Snapshot, error) {
-	if g.loading || g.applied == 0 {
+	if g.loading || g.applied == 0 { // This node has nothing to give. Raft asks again later.
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	term, err := g.log.Term(g.applied)
@@ -156,8 +160,8 @@ func (r *Replica) applySnapshot(g *group, s *raftpb.Snapshot) error {
 	if g.number == metaGroup {
 		return r.meta.load(s.GetData())
 	}
-	r.leases.release(g)
-	if !g.loading { // A fetch that is under way is repeated if its shards are too old.
+	r.leases.release(g) // If this node still owns the shards, the store loses them.
+	if !g.loading {     // A fetch that is under way is repeated if its shards are too old.
 		g.loading = true
 		r.fetchLater(g)
 	}
@@ -171,13 +175,16 @@ const loadRetry = 500 * time.Millisecond
 // leader that is silent, or it would refuse its vote to the next one. And it notices that this node
 // was removed from the group, which then has no leader to fetch the shards from.
 func (r *Replica) watchLoading(g *group) {
+	// A dropped group expects no leader, and any other waits for maxSilence ticks.
 	if g.dropped || r.ticks-g.leaderHeard <= r.peers.maxSilence {
 		return
 	}
 	_ = g.node.ForgetLeader() // It never fails.
 	report := r.health.reports[g.number]
+	// A report that this node is no member counts only if it has come long after the leader's last
+	// message, which has shown the opposite.
 	if report.excludesSelf && report.at > g.leaderHeard+r.peers.maxSilence {
-		g.left = true
+		g.left = true // fetchLater then drops the replica instead of retrying.
 	}
 }
 
@@ -220,6 +227,7 @@ func (r *Replica) fetchShards(g *group) error {
 		return r.stop.Err()
 	}
 	var leader uint64
+	// call runs the function in the Raft loop. It returns false if the Replica is closed.
 	if !r.inbox.call(func() { leader = g.node.BasicStatus().Lead }) {
 		return r.stop.Err()
 	}
@@ -227,7 +235,7 @@ func (r *Replica) fetchShards(g *group) error {
 		return errNoLeader
 	}
 	for _, shard := range g.shards() {
-		from, err := r.o.Fetch(r.stop, leader, shard, false)
+		from, err := r.o.Fetch(r.stop, leader, shard, false) // false is latest of Export.
 		if err != nil {
 			return err
 		}
@@ -249,12 +257,13 @@ func (r *Replica) finishLoading(g *group) {
 		}
 	}
 	if err := r.logs.db.Delete([]byte{g.number, kindLoad}, pebble.NoSync); err != nil {
-		r.o.Failed(err)
+		r.o.Failed(err) // This reports that the logs cannot be written.
 		return
 	}
-	// No message may say that the shards are complete before the disk has lost the mark.
+	// No message may say that the shards are complete before the disk has lost the mark. unsynced
+	// makes the loop sync the logs before it sends again.
 	g.loading, r.unsynced = false, true
-	r.endDistrust(g)
+	r.endDistrust(g) // The group no longer counts in Distrusted.
 	if err := g.catchUp(r.store); err != nil {
 		r.o.Failed(err)
 	}
@@ -269,8 +278,10 @@ func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
 	if !r.inbox.call(func() { g = r.groups[shard%Groups] }) { // This waits for Start.
 		return r.stop.Err()
 	}
-	err := errIncomplete
+	err := errIncomplete // This stays the result if the group is loading.
 	if latest {
+		// This waits until the node has applied all that the group has committed. gone has the
+		// group if the node is no voter with all its shards.
 		switch gone, err := r.awaitCommitted(g); {
 		case err != nil:
 			return err
@@ -288,6 +299,7 @@ func (r *Replica) Export(w io.Writer, shard byte, latest bool) error {
 		err = r.stop.Err()
 	}
 	if err == nil {
+		// This waits until the database has the entries that Apply has queued.
 		err = r.store.Settle()
 	}
 	if err != nil {

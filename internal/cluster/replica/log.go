@@ -88,8 +88,9 @@ func openLog(db *pebble.DB, group byte, o *origin) (*groupLog, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The members are those at the beginning of the log, unless a later change is saved.
 	l.conf = raftpb.EnsureSnapshotMetadata(proto.Clone(&base).(*raftpb.SnapshotMetadata))
-	if base.GetIndex() > 0 {
+	if base.GetIndex() > 0 { // The snapshot only tells the log in memory where it begins.
 		if err := l.ApplySnapshot(&raftpb.Snapshot{Metadata: &base}); err != nil {
 			return nil, err
 		}
@@ -216,7 +217,7 @@ func (l *groupLog) appendInMemory(rd *raft.Ready) error {
 		l.conf, l.bytes = rd.Snapshot.GetMetadata(), 0
 	}
 	for _, e := range rd.Entries {
-		l.bytes += entryCost(e)
+		l.bytes += entryCost(e) // The loop trims the log when this sum is large.
 	}
 	if !raft.IsEmptyHardState(rd.HardState) {
 		l.hard = rd.HardState
@@ -251,7 +252,7 @@ func (l *groupLog) trim(db *pebble.DB, to uint64) error {
 	if err != nil {
 		return err
 	}
-	l.bytes = 0
+	l.bytes = 0 // The size is counted anew from the entries that are left.
 	left, err := l.allEntries()
 	for _, e := range left {
 		l.bytes += entryCost(e)

@@ -33,7 +33,7 @@ func (r *Replica) run() {
 			}
 			var err error
 			if more, err = r.processReady(); err != nil {
-				r.logs.fail(err)
+				r.logs.fail(err) // The node stops, and canWrite stays false from now on.
 			}
 		}
 		if !r.waitUntilWritable(t.C) {
@@ -47,37 +47,37 @@ func (r *Replica) run() {
 // publishes this node's health and its share of the groups, and does the periodic work that is due.
 func (r *Replica) tick() {
 	r.ticks++
-	clear(r.idle[:]) // A tick may give any group something to do.
-	r.leases.noteLoop()
+	clear(r.idle[:])    // A tick may give any group something to do.
+	r.leases.noteLoop() // Without this sign of life, the node would soon count as stalled.
 	for _, g := range r.groups {
 		if g.leaseTerm != 0 && !r.leases.holds(g.number) { // The lease has ended meanwhile.
 			r.stepDown(g)
 		}
 		if g.loading { // Raft does not tick, because it must not lead without its data.
-			r.watchLoading(g)
+			r.watchLoading(g) // It notices a silent leader, and this node's removal.
 			continue
 		}
-		r.leases.grantEarned(g, r.ticks)
+		r.leases.grantEarned(g, r.ticks) // A new leader may be waiting for the check of its clock.
 		g.node.Tick()
 		if g.campaignIn > 0 { // The leader has disconnected, so the election begins early.
 			g.campaignIn--
 			if g.campaignIn == 0 && g.node.BasicStatus().Lead == raft.None {
-				_ = g.node.Campaign()
+				_ = g.node.Campaign() // If it fails, the usual election timeout follows.
 			}
 		}
 	}
 	r.noteLeader()
-	r.health.update()
+	r.health.update() // This also renews the leases of the groups that have a quorum.
 	r.share.publish()
 	if r.ticks%r.o.CheckEvery == 0 {
-		r.proposeCheck()
+		r.proposeCheck() // The replicas of a random shard will compare their hashes.
 	}
 	if r.ticks%r.o.CareEvery == 0 {
 		for _, g := range r.groups {
 			r.maintain(g)
 		}
 	} else {
-		r.trimOversized()
+		r.trimOversized() // Logs that exceed their memory cannot wait for maintain.
 	}
 }
 
@@ -85,7 +85,7 @@ func (r *Replica) tick() {
 // log, lets a leader move towards the wanted members, and drops a replica that is no longer needed.
 func (r *Replica) maintain(g *group) {
 	g.requestReadIndexes(r.o.ID)
-	if g.loading {
+	if g.loading { // Its log is still needed after the fetch, and it does not lead.
 		return
 	}
 	r.trimLater(g)
@@ -122,6 +122,7 @@ func (r *Replica) processReady() (more bool, err error) {
 	var all []ready
 	b, sync := r.logs.db.NewBatch(), r.unsynced
 	for _, g := range r.groups {
+		// A group stays idle until it gets input, which saves most calls of HasReady.
 		r.idle[g.number] = r.idle[g.number] || !g.node.HasReady()
 		if r.idle[g.number] {
 			continue
@@ -142,6 +143,8 @@ func (r *Replica) processReady() (more bool, err error) {
 	if len(all) == 0 && !sync {
 		return false, b.Close()
 	}
+	// With unsynced, no message may leave before the sync, because it could announce shards as
+	// complete that the disk still marks as loading.
 	if sync && !r.unsynced {
 		r.outbox.flush() // The followers then write at the same time as this node.
 	}
@@ -168,12 +171,13 @@ func (r *Replica) advance(g *group, rd *raft.Ready) error {
 		return err
 	}
 	if !raft.IsEmptySnap(rd.Snapshot) {
+		// The meta group takes its data from the snapshot. Any other begins to fetch its shards.
 		if err := r.applySnapshot(g, rd.Snapshot); err != nil {
 			return err
 		}
 	}
-	if !g.leads() {
-		r.leases.release(g)
+	if !g.leads() { // processReady has queued the messages of a leader already.
+		r.leases.release(g) // A former leader gives up its shards.
 		r.outbox.add(g, rd.Messages)
 	}
 	for _, e := range rd.CommittedEntries {
@@ -181,7 +185,7 @@ func (r *Replica) advance(g *group, rd *raft.Ready) error {
 			return err
 		}
 	}
-	g.completeReads(rd.ReadStates)
+	g.completeReads(rd.ReadStates) // This wakes the callers that wait for these entries.
 	g.node.Advance(*rd)
 	return nil
 }
@@ -197,12 +201,13 @@ func (r *Replica) apply(g *group, e *raftpb.Entry) error {
 		clear(r.idle[:]) // All groups are looked at again after the members may have changed.
 		return r.meta.apply(e)
 	}
-	if !g.loading {
+	if !g.loading { // A loading group gets these entries from the log after its fetch.
 		applyToStore(r.store, e)
-		r.checkAt(g, e)
+		r.checkAt(g, e) // If the entry asks the replicas to compare a shard, this starts its hash.
 	}
 	if g.leads() && e.GetTerm() == g.node.BasicStatus().GetTerm() {
-		// The leader now has everything that earlier leaders have committed.
+		// The leader now has everything that earlier leaders have committed. So it gets the lease,
+		// and with it the shards, once in each term.
 		r.leases.earn(g, r.ticks)
 	}
 	return nil
@@ -232,8 +237,8 @@ func (r *Replica) waitUntilWritable(ticks <-chan time.Time) bool {
 		r.stepDown(g)
 	}
 	r.noteLeader()
-	r.health.forget()
-	r.share.publish()
+	r.health.forget() // Health then shows all groups without a quorum.
+	r.share.publish() // Leads then returns 0.
 	for !r.canWrite() {
 		select {
 		case <-ticks:
@@ -241,10 +246,11 @@ func (r *Replica) waitUntilWritable(ticks <-chan time.Time) bool {
 		case <-r.stop.Done():
 			return false
 		}
-		// The loop is not stuck in a write, and has stepped down from all groups.
+		// The loop is not stuck in a write, and has stepped down from all groups. So an overdue
+		// write no longer keeps the node stalled.
 		r.leases.noteLoop()
 		r.leases.logsOverdue.Store(false)
-		r.inbox.keepOnlyCalls()
+		r.inbox.keepOnlyCalls() // Frames and proposals are dropped. Their senders repeat them.
 		r.takeInbox()
 		r.outbox.discard()
 	}
@@ -254,7 +260,7 @@ func (r *Replica) waitUntilWritable(ticks <-chan time.Time) bool {
 // stepDown makes this node a follower without a leader. A leader goes to the next term, because
 // it cannot gain its shards twice in the same one.
 func (r *Replica) stepDown(g *group) {
-	r.idle[g.number] = false
+	r.idle[g.number] = false // processReady must look at the group again.
 	if g.leads() {
 		_ = g.node.Step(&raftpb.Message{ // A message of a later term makes a leader step down.
 			Type: raftpb.MsgAppResp.Enum(), From: new(r.o.ID), To: new(r.o.ID),
@@ -262,7 +268,7 @@ func (r *Replica) stepDown(g *group) {
 		})
 	}
 	_ = g.node.ForgetLeader() // It never fails.
-	r.leases.release(g)
+	r.leases.release(g)       // The store loses the shards, if this node owned them.
 }
 
 // noteLeader notes whether the meta group has a leader. A leader that most nodes do not hear

@@ -46,7 +46,7 @@ func (ms *membership) read(db *pebble.DB, founders []Member) error {
 			return err
 		}
 	}
-	return ms.update()
+	return ms.update() // This places the groups, and publishes the members.
 }
 
 // supports reports whether all members know a level from the package clusterlevel.
@@ -71,7 +71,7 @@ func (ms *membership) update() error {
 	if err := wire.CheckLevel(level); err != nil {
 		return err
 	}
-	ms.setLevel(level)
+	ms.setLevel(level) // The store writes its entries in the format of this level.
 	all := ms.byID.list()
 	ms.hosts, ms.zones = nil, make(zones)
 	for _, m := range all {
@@ -83,7 +83,7 @@ func (ms *membership) update() error {
 		}
 	}
 	ms.places = placeGroups(ms.hosts, ms.zones, Replicas(all))
-	ms.published.Store(new(slices.Clone(all)))
+	ms.published.Store(new(slices.Clone(all))) // It is a copy, because onChange gets all.
 	ms.onChange(all)
 	return nil
 }

@@ -40,10 +40,10 @@ func (s *metaState) openDocuments(g *group) error {
 // trimmed.
 func (s *metaState) apply(e *raftpb.Entry) error {
 	switch {
-	case len(e.GetData()) == 0:
+	case len(e.GetData()) == 0: // Raft adds an empty entry for each new leader.
 		return nil
 	case aboutDocuments(e.GetData()):
-		defer s.reportOutcome()
+		defer s.reportOutcome() // This wakes the proposer, if the entry is this node's own.
 		if err := s.documents.apply(e.GetData(), s.onDocument); err != nil {
 			return fmt.Errorf("entry %d of the cluster's documents: %w", e.GetIndex(), err)
 		}
@@ -58,6 +58,7 @@ func (s *metaState) apply(e *raftpb.Entry) error {
 	if err != nil {
 		return err
 	}
+	// update places the groups anew, and publishes the members.
 	return errors.Join(s.db.Set([]byte{metaGroup, kindMembers}, data, nil), s.members.update())
 }
 
@@ -86,7 +87,7 @@ func (s *metaState) load(data []byte) error {
 		return fmt.Errorf("the documents of the cluster: %w", err)
 	}
 	s.announceDocuments(before)
-	return s.members.update()
+	return s.members.update() // This places the groups anew, and publishes the members.
 }
 
 // encode returns a snapshot: the length of the members, the members, and the documents.

@@ -70,7 +70,8 @@ func Compare(logs, store string, id uint64) (warning string, err error) {
 }
 
 // compareOnce compares how far the store and the log of each complete group are. It returns an
-// error if the store is behind the beginning of a log, and a warning if it is beyond the end.
+// error if the store is behind the beginning of a log, and a warning if it is beyond the end. If
+// either cannot be read, it returns neither, because whoever opens them reports that.
 func compareOnce(logs, store string, id uint64) (warning string, _ error) {
 	var s *offlineLogs
 	applied, err := disk.AppliedIn(store) // A running broker writes it last, so it is read first.
@@ -86,6 +87,7 @@ func compareOnce(logs, store string, id uint64) (warning string, _ error) {
 		if err := l.checkStore(stored); err != nil {
 			return "", fmt.Errorf("%s: group %d: %w", logs, n, err)
 		}
+		// The log of a group in which this node is no member says nothing about the store.
 		if last, _ := l.LastIndex(); last < stored && l.hasMember(id) {
 			warning = fmt.Sprintf("%s: group %d: the logs are older than the store: they end "+
 				"with entry %d, and it has %d. If they are an older copy, the node stops when it "+

@@ -82,7 +82,7 @@ func (z zones) replicasPerZone(nodes []uint64, copies int) int {
 // First each group chooses by a hash. So only few groups move when a node comes or goes. Then
 // those nodes that have too many give some to those that have too few.
 func placeGroups(nodes []uint64, z zones, copies int) (p placement) {
-	if copies == 0 {
+	if copies == 0 { // There is no data node.
 		return p
 	}
 	replicas, leads := make(map[uint64]int), make(map[uint64]int)
@@ -94,10 +94,12 @@ func placeGroups(nodes []uint64, z zones, copies int) (p placement) {
 		}
 	}
 	canMoveReplica := func(n int, from, to uint64) bool {
+		// The replica on from leaves, so it does not count for the zone of to.
 		fitsZone := z.inZoneOf(to, p[n])-z.inZoneOf(to, []uint64{from}) < perZone
 		return slices.Contains(p[n], from) && !slices.Contains(p[n], to) && fitsZone
 	}
 	moveReplica := func(n int, from, to uint64) { p[n][slices.Index(p[n], from)] = to }
+	// It repeats until no move is left.
 	for p.moveOne(nodes, replicas, canMoveReplica, moveReplica) {
 	}
 
@@ -131,7 +133,7 @@ func (p *placement) moveOne(
 	for i := len(order) - 1; i > 0; i-- {
 		from := order[i]
 		for _, to := range order[:i] {
-			if count[from] <= count[to]+1 {
+			if count[from] <= count[to]+1 { // The remaining nodes have even more.
 				break
 			}
 			best := -1 // This is the group that prefers the receiving node most.

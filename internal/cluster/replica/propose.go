@@ -87,11 +87,12 @@ func newChangeProposer(
 // change queues a change, and waits for its result. If ctx ends first, the error tells whether the
 // change was never proposed (ErrTooFew), or may still take effect (ErrUncertain).
 func (p *changeProposer) change(ctx context.Context, c Change) error {
+	// A Condense may be larger, because its text is the result of commands that were accepted.
 	if c.Kind != Condense && len(c.Data) > MaxDocument {
 		return ErrTooLarge
 	}
 	req := &changeRequest{Change: c, done: make(chan error, 1)}
-	if !p.queue.Put(req) {
+	if !p.queue.Put(req) { // The Replica is closed.
 		return ErrTooFew
 	}
 	select {
@@ -103,7 +104,7 @@ func (p *changeProposer) change(ctx context.Context, c Change) error {
 	if req.state.Swap(requestAbandoned) == requestQueued {
 		return ErrTooFew
 	}
-	select {
+	select { // The change was proposed, and its result may have come just now.
 	case err := <-req.done:
 		return err
 	default:
@@ -115,6 +116,7 @@ func (p *changeProposer) change(ctx context.Context, c Change) error {
 // and finishes each entry before the next. So a rising number is enough to recognize repeated
 // entries.
 func (p *changeProposer) run() {
+	// Take waits for changes, and reuses the slice that it is given.
 	for all := p.queue.Take(nil); len(all) > 0; all = p.queue.Take(all) {
 		for rest := all; len(rest) > 0; {
 			n, size := 1, len(rest[0].Data)
@@ -147,6 +149,8 @@ func (p *changeProposer) proposeTogether(all []*changeRequest) {
 		}
 	}
 	var parts []changePart
+	// The changes that their callers have abandoned are left out. The others can no longer end with
+	// ErrTooFew. The copy leaves the caller's slice as it is.
 	all = slices.DeleteFunc(slices.Clone(all), func(req *changeRequest) bool {
 		return !req.state.CompareAndSwap(requestQueued, requestProposed)
 	})
@@ -159,6 +163,7 @@ func (p *changeProposer) proposeTogether(all []*changeRequest) {
 	for first := &parts[0]; len(first.Data) > maxPart(); {
 		head := *first
 		head.Data, head.more = first.Data[:maxPart()], true
+		// If this part is refused, so is the last one, which reports that.
 		if _, ok := p.propose([]changePart{head}, isAwaited); !ok {
 			return
 		}
@@ -171,7 +176,9 @@ func (p *changeProposer) proposeTogether(all []*changeRequest) {
 		case !ok: // Nobody waits for a result that is not known.
 		case refused&(1<<i) == 0:
 			req.done <- nil
-		case req.Kind == Append: // It needs no version, so it counts as refused for its size.
+		// An Append needs no version. It is refused if the document is too large or missing, or if
+		// an earlier part is missing. All of these are reported as too large.
+		case req.Kind == Append:
 			req.done <- ErrTooLarge
 		default:
 			req.done <- ErrOutdated
@@ -202,7 +209,7 @@ func (p *changeProposer) propose(
 	number := max(p.outcome.Load().number+1, p.lastNumber+1, uint64(time.Now().UnixNano()))
 	p.lastNumber = number
 	entry := entryOf(p.self, number, parts)
-	t := time.NewTimer(0)
+	t := time.NewTimer(0) // The first attempt is made at once.
 	defer t.Stop()
 	for isAwaited() {
 		select {
@@ -211,6 +218,8 @@ func (p *changeProposer) propose(
 			t.Reset(proposeAgain)
 		case <-p.outcomeChanged:
 			if o := p.outcome.Load(); o.number >= number {
+				// A higher number is from before this node's last start. This entry is then ignored
+				// as a repetition, and has no result.
 				return o.refused, o.number == number
 			}
 		case <-p.stop.Done():

@@ -31,6 +31,8 @@ func (r *Replica) stepFrame(frame []byte) {
 			continue
 		}
 		g := r.groups[group]
+		// A sender that is loading is not made a voter or the leader, and does not count as a copy.
+		// A group that is not idle is asked for its new work in this turn of the loop.
 		g.isPeerLoading[m.GetFrom()], r.idle[g.number] = isLoading, false
 		r.dispatch(g, m)
 	}
@@ -39,13 +41,14 @@ func (r *Replica) stepFrame(frame []byte) {
 // dispatch notes what a message reveals about its sender, and passes it on. Hashes, health reports,
 // notices of divergence and goodbyes are this package's own messages. All others are for Raft.
 func (r *Replica) dispatch(g *group, m *raftpb.Message) {
-	// After anything but an acknowledgement, a leader must not leave out its empty appends.
+	// After anything but an acknowledgement, a leader must not leave out its empty appends, as
+	// messagesToSend otherwise does.
 	g.probed = g.probed || m.GetType() != raftpb.MsgAppResp || m.GetReject()
 	if m.GetType() == raftpb.MsgApp && g.firstCommitSeen == 0 {
 		g.firstCommitSeen = m.GetCommit() // This node has caught up when it has applied that.
 	}
 	if m.GetType() != raftpb.MsgPreVote { // A node that hears nobody sends those, so it is not up.
-		r.peers.noteMessage(m.GetFrom())
+		r.peers.noteMessage(m.GetFrom()) // The sender counts as up for a while.
 	}
 	switch {
 	case m.GetType() == msgHash:
@@ -54,9 +57,9 @@ func (r *Replica) dispatch(g *group, m *raftpb.Message) {
 		r.health.receive(m)
 	case m.GetType() == msgDiverged:
 		r.o.Diverged(m.GetFrom())
-	case g.isContradictedBy(m):
-		r.stopDiverged()
-	case r.handleDismissal(g, m):
+	case g.isContradictedBy(m): // The leader has another entry than one that is applied here.
+		r.stopDiverged() // This informs the other members, and makes this node fail.
+	case r.handleDismissal(g, m): // It was a goodbye, which is handled now.
 	case g.loading && m.GetType() == raftpb.MsgTimeoutNow: // It must not lead without its shards.
 	default:
 		r.stepMessage(g, m)
@@ -68,6 +71,7 @@ func (r *Replica) dispatch(g *group, m *raftpb.Message) {
 // operator.
 func (r *Replica) stepMessage(g *group, m *raftpb.Message) {
 	defer func() {
+		// The text of that panic begins with "tocommit(". Any other panic goes on.
 		if p := recover(); p != nil && !strings.HasPrefix(fmt.Sprint(p), "tocommit(") {
 			panic(p)
 		} else if p != nil {
@@ -90,6 +94,8 @@ func (r *Replica) handleDismissal(g *group, m *raftpb.Message) bool {
 	hasLeader := g.node.BasicStatus().Lead != raft.None
 	switch m.GetType() {
 	case msgGoodbye:
+		// A node that still has a leader ignores the goodbye. A group that it has left no longer
+		// counts among its copies.
 		g.left = !hasLeader
 		return true
 	case raftpb.MsgPreVote:
@@ -100,7 +106,7 @@ func (r *Replica) handleDismissal(g *group, m *raftpb.Message) bool {
 		}
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		g.left, g.leaderHeard = false, r.ticks
-		r.refetchDropped(g)
+		r.refetchDropped(g) // If this node has dropped its replica, it fetches it again.
 	default:
 	}
 	return false

@@ -70,6 +70,7 @@ func (s *offlineLogs) close() error { return errors.Join(s.db.Close(), s.lock.Cl
 // the cluster.
 func (s *offlineLogs) read() (err error) {
 	for n := range s.logs {
+		// The empty origin creates no log.
 		if s.logs[n], err = openLog(s.db, byte(n), new(origin)); err != nil {
 			return fmt.Errorf("group %d: %w", n, err)
 		}
@@ -139,6 +140,8 @@ func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shar
 		return errors.Join(errors.New("this node has never received anything from its cluster"),
 			s.close())
 	}
+	// This finds the latest known term. The new one is recoveryTermGap later, because the lost
+	// nodes may have had later ones.
 	term := uint64(0)
 	for _, l := range s.logs {
 		last, _ := l.LastIndex()
@@ -149,12 +152,13 @@ func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shar
 		term = max(term, t.Term)
 	}
 	b := s.db.NewBatch()
+	// Positions includes the meta group. The counts below are only about the groups with shards.
 	for n, l := range s.logs {
 		g := group{number: byte(n)}
 		stored := g.highestApplied(func(shard byte) uint64 { return applied[shard] })
 		last, _ := l.LastIndex()
 		switch t := taken[byte(n)]; {
-		case err != nil:
+		case err != nil: // An earlier group has failed, so nothing will be written.
 		case t != nil && n == metaGroup:
 			err = beginMetaFrom(b, t, term+recoveryTermGap, self)
 		// The log is useless if the group comes from another node, is missing here, is older than
@@ -222,6 +226,7 @@ func (s *offlineLogs) entriesToRemoveOthers(
 		return nil, err
 	}
 	for _, e := range all {
+		// Entries about documents are not JSON, and so are skipped.
 		var c memberChange
 		if e.GetType() == raftpb.EntryNormal && len(e.GetData()) > 0 &&
 			json.Unmarshal(e.GetData(), &c) == nil && c.Set != nil {
@@ -277,6 +282,8 @@ func (l *groupLog) makeSoleMember(b *pebble.Batch, id, term uint64, extra [][]by
 	if err != nil {
 		return err
 	}
+	// The log keeps its beginning, and the last change of members its index, because the next start
+	// applies the entries after these. Only their members are replaced.
 	alone := raftpb.EnsureConfState(&raftpb.ConfState{Voters: []uint64{id}})
 	base := &raftpb.SnapshotMetadata{
 		Index: new(first - 1), Term: new(before), ConfState: alone,

@@ -197,7 +197,7 @@ func Open(o Options) (*Replica, error) {
 		o: o, lastReadID: rand.Uint64(),
 		fetches: make(chan struct{}, maxFetches), transfers: make(chan struct{}, maxTransfers),
 	}
-	r.frozen.Store(o.Frozen)
+	r.frozen.Store(o.Frozen) // A frozen node counts as stalled, and takes no part in the groups.
 	if err := r.logs.open(&o); err != nil {
 		return nil, fmt.Errorf("cluster: %s: %w", o.Dir, err)
 	}
@@ -234,7 +234,7 @@ func (r *Replica) connectParts() {
 		self: o.ID, groups: &r.groups, members: r.members, peers: r.peers, isLinked: o.Linked,
 		hasQuorum: r.health.hasQuorum,
 	}
-	r.share.latest.Store(&share{copying: true})
+	r.share.latest.Store(&share{copying: true}) // Until Start, the node lacks its replicas.
 	r.checks = hashChecks{
 		self: o.ID, log: o.Log, send: r.outbox.add,
 		addressOf: func(id uint64) string { return r.members.byID[id].Address },
@@ -249,8 +249,10 @@ func (r *Replica) connectParts() {
 // changes. The store must be started. Close must follow, also after an error.
 func (r *Replica) Start(s *disk.Store) error {
 	r.store, r.leases.store = s, s
+	// A store that has run without its cluster differs from the other replicas. This marks its
+	// groups in the logs, so that openGroup fetches their shards again.
 	if err := r.distrustIfAlone(); err != nil {
-		r.cancel()
+		r.cancel() // The loop will not run, so no call may wait for it.
 		return fmt.Errorf("cluster: %s: %w", r.o.Dir, err)
 	}
 	for n := range r.groups {
@@ -261,6 +263,7 @@ func (r *Replica) Start(s *disk.Store) error {
 		}
 		r.groups[n] = g
 	}
+	// Health, Copies and the like get their first values, before the loop's first tick.
 	r.health.summarize()
 	r.share.publish()
 	r.tasks.Go(r.run)
@@ -274,7 +277,7 @@ func (r *Replica) Start(s *disk.Store) error {
 func (r *Replica) Close() error {
 	r.cancel()
 	r.proposer.queue.Close()
-	r.logs.spool.Stop()
+	r.logs.spool.Stop() // A write that waits for space on a full disk gives up.
 	r.tasks.Wait()
 	return r.logs.close()
 }

@@ -73,6 +73,7 @@ func (o *outbox) add(g *group, all []*raftpb.Message) {
 func (g *group) messagesToSend(rd *raft.Ready) []*raftpb.Message {
 	probed := g.probed
 	g.probed = false
+	// Nothing is left out unless this Ready commits entries, and all of them are the store's.
 	if probed || g.number == metaGroup || len(rd.CommittedEntries) == 0 ||
 		slices.ContainsFunc(rd.CommittedEntries, func(e *raftpb.Entry) bool {
 			return e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0
@@ -102,6 +103,7 @@ func (o *outbox) isRepetition(g *group, m *raftpb.Message) bool {
 	for _, e := range m.GetEntries() {
 		size += len(e.GetData())
 	}
+	// A small append is cheap to repeat, and one to a silent follower was probably lost.
 	if size < largeAppend || !o.peers.hears(to) {
 		delete(g.largeAppends, to)
 		return false

@@ -74,15 +74,17 @@ func (t *shareTracker) publish() {
 	s := share{copies: t.countCopies(), copying: t.isCopying(), criticalZones: t.criticalZones()}
 	for _, g := range t.groups[:Groups] {
 		s.replicas = max(s.replicas, len(t.members.wanted(g.number)))
+		// This node is a replica of the group, or should become one.
 		if g.hasMember(t.self) && !g.left || slices.Contains(t.members.wanted(g.number), t.self) {
 			for shard := int(g.number); shard < store.Shards; shard += Groups {
 				s.shards.Add(byte(shard))
 			}
 		}
-		if g.leaseTerm == 0 {
+		if g.leaseTerm == 0 { // This node does not hold the lease.
 			continue
 		}
 		s.leads++
+		// Its voters or its leader will change.
 		if !g.isSettled(t.self, t.members.wanted(g.number)) {
 			s.moving++
 		}
@@ -117,7 +119,7 @@ func (t *shareTracker) isCopying() (copying bool) {
 		return false
 	}
 	_, isMember := t.members.byID[t.self]
-	if !isMember || !t.groups[metaGroup].caughtUp() {
+	if !isMember || !t.groups[metaGroup].caughtUp() { // It is not known yet what it should have.
 		return true
 	}
 	complete := true

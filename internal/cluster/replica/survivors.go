@@ -45,6 +45,7 @@ func (r *Replica) Positions(freeze bool) (all Positions, err error) {
 		return all, fmt.Errorf("%w. To recover without that node, take it off the network", err)
 	}
 	if !r.inbox.call(func() {
+		// A frozen node counts as stalled, so the loop steps down and then only answers calls.
 		if freeze && !r.frozen.Swap(true) {
 			r.o.Log.Error("cluster: " + ErrFrozen.Error())
 		}
@@ -74,6 +75,7 @@ func Best(of map[uint64]*Positions, self uint64) (from [Groups + 1]uint64, stuck
 				best, from[n] = at, id
 			}
 		}
+		// ok says that most voters of the best replica are among the nodes in of.
 		_, ok := assessQuorum(&raftpb.ConfState{Voters: best.Voters, VotersOutgoing: best.Outgoing},
 			func(id uint64) bool { return of[id] != nil }, nil)
 		stuck = stuck || !ok
@@ -128,7 +130,7 @@ func (t *Tail) Apply(s *disk.Store, group byte) {
 		}
 	}
 	for _, shard := range Shards(group) {
-		s.Apply(shard, t.last(), nil)
+		s.Apply(shard, t.last(), nil) // An empty entry moves the shard up to the last index.
 	}
 }
 

@@ -22,7 +22,7 @@ func (r *Replica) trimOversized() {
 		return
 	}
 	for _, g := range r.groups[:Groups] {
-		if !g.loading {
+		if !g.loading { // A loading group needs its entries after the fetch.
 			r.trimLater(g)
 		}
 	}
@@ -42,10 +42,10 @@ func (r *Replica) trimLater(g *group) {
 	to := g.applied
 	if g.leads() && g.log.bytes < laggingFactor*r.o.MaxLog { // Followers may still need entries.
 		g.node.WithProgress(func(_ uint64, _ raft.ProgressType, pr tracker.Progress) {
-			to = min(to, pr.Match)
+			to = min(to, pr.Match) // Match is the last entry that the follower has.
 		})
 	}
-	if first, _ := g.log.FirstIndex(); to < first {
+	if first, _ := g.log.FirstIndex(); to < first { // Nothing can be removed.
 		return
 	}
 	for _, shard := range g.shards() {
@@ -53,9 +53,11 @@ func (r *Replica) trimLater(g *group) {
 	}
 	g.trimming = true
 	r.tasks.Go(func() {
+		// Settle waits until the store has applied the entries, and Sync until they are durable.
 		err := errors.Join(r.store.Settle(), r.store.Sync())
 		r.inbox.callLater(func() {
 			g.trimming = false
+			// The store reports its own failure. A group that has begun to load keeps its log.
 			if err == nil && !g.loading {
 				r.trim(g, to)
 			}

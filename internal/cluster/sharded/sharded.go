@@ -90,6 +90,7 @@ func Add[I, O any](
 ) *Request[I, O] {
 	return &Request[I, O]{values: v, key: key, request: fanout.AddInternal(v.nodes, name,
 		func(ctx context.Context, items []I) ([]O, error) {
+			// A shard may have moved since the sender chose this node. It then retries.
 			owned := v.Owned()
 			for _, item := range items {
 				if !owned.Has(store.ShardOf(key(item))) {
@@ -162,6 +163,8 @@ func (v *Values) slotsOf(node string) chan struct{} {
 // sendToNode sends items that had one owner, node, a moment ago, and returns a result for each. It
 // first waits while too many requests to that node are open.
 func (q *Request[I, O]) sendToNode(ctx context.Context, node string, items []I) ([]O, error) {
+	// There are as many slots as idle connections, so that requests reuse those. This node answers
+	// without a connection.
 	if node != q.values.nodes.Here() {
 		release, err := Enter(ctx, q.values.slotsOf(node))
 		if err != nil {
@@ -169,8 +172,9 @@ func (q *Request[I, O]) sendToNode(ctx context.Context, node string, items []I) 
 		}
 		defer release()
 	}
+	// The first key stands for all. The receiver refuses the request unless it owns every shard.
 	results, err := q.request.SendToOwner(ctx, q.key(items[0]), items)
-	if err == nil && len(results) != len(items) {
+	if err == nil && len(results) != len(items) { // The caller needs one result for each item.
 		return nil, fanout.ErrNoOwner
 	}
 	return results, err

@@ -93,13 +93,14 @@ type write struct {
 }
 
 // writeHere commits writes to the store of this node, and reports for each whether it was done. A
-// conditional write, which comes alone, is done only if the current value has the digest If. It
+// conditional write comes alone. It is done only if the current value has the digest If, and it
 // creates no new value while the disk or the memory is short.
 func (v *Values) writeHere(ctx context.Context, writes []write) ([]bool, error) {
-	if err := v.broker.Stalled(); err != nil {
+	if err := v.broker.Stalled(); err != nil { // The commit would wait for a full or hanging disk.
 		return nil, err
 	}
 	if w := writes[0]; w.If != 0 {
+		// The lock is held until the commit, so no other conditional write follows the same read.
 		release, err := Enter(ctx, v.writeLocks[store.ShardOf(w.Key)])
 		if err != nil {
 			return nil, err
@@ -154,6 +155,7 @@ func (v *Values) Update(
 		if err != nil || bytes.Equal(data, old) {
 			return err
 		}
+		// The owner writes only if the value still has the digest of old.
 		done, err := v.change.Send(ctx,
 			write{store.Value{Table: table, Key: key, Data: data}, DigestOf(old)})
 		if err != nil || done[0] {
@@ -211,7 +213,7 @@ func (v *Values) Scan(ctx context.Context, r store.Range, limit int) ([]store.Va
 			return err
 		}
 		var sets []store.ShardSet
-		all = nil
+		all = nil // The values of an earlier attempt are dropped.
 		for _, a := range found.All {
 			all, sets = append(all, a.Value.Values...), append(sets, a.Value.Shards)
 		}
@@ -239,9 +241,10 @@ func (scan Scanner) Each(
 		if err != nil || len(some) == 0 {
 			return err
 		}
+		// These are read first, because fn may change the page.
 		last, n := some[len(some)-1].Key, len(some)
 		skipTo, err := fn(some)
-		if err != nil || n < batchSize {
+		if err != nil || n < batchSize { // A short page is the last one.
 			return err
 		}
 		r.After = max(last, skipTo)
