@@ -34,6 +34,7 @@ func (f *feeds) broadcastAbsent() {
 		clear(f.changedGroups)
 	})
 	for _, group := range groups {
+		// Only a set that differs from the last one is sent.
 		absent := f.view.broker.Absent(group)
 		f.view.read(func() {
 			if f.routes.setAbsent(f.view.id, group, absent) {

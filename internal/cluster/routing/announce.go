@@ -97,6 +97,7 @@ func (as *announcements) announceToQuorum(p quorumRound) {
 // keeps them. Each tick calls it.
 func (as *announcements) retryQuorumRounds(now time.Time) {
 	as.retries = slices.DeleteFunc(as.retries, func(p quorumRound) bool {
+		// Neither call may run under a lock. Returning true removes p from retries.
 		switch {
 		case now.After(p.deadline):
 			as.afterUnlock(func() { p.done(errTooFew) })
@@ -165,6 +166,7 @@ func (as *announcements) announceToLinked(done func()) {
 // open unless there is nothing to wait for.
 func (as *announcements) begin(a *announcement) {
 	v := as.view
+	// Feeds take numbers from the same counter, so a number identifies one barrier.
 	a.number, a.unanswered = v.lastBarrier.Add(1), make(map[uint64]bool, len(v.links))
 	for to := range v.links {
 		if to != v.id || a.kind == frameSubscribeBarrier {
@@ -206,6 +208,7 @@ func (as *announcements) learnBarrierAck(from, number uint64) {
 		return
 	}
 	a := as.open[i]
+	// The value says whether this node's answer is a vote: see sendBarrier.
 	if a.unanswered[from] {
 		a.votes++
 	}
@@ -246,6 +249,7 @@ func (as *announcements) tryToEnd(a *announcement, now time.Time) bool {
 	if len(a.unanswered) > 0 || uninformed && now.Before(as.view.graceEnds) {
 		return false
 	}
+	// The next caller of announce may then begin a round without waiting for roundGap.
 	if q := as.queueOf(a.kind); q.latest == a {
 		q.latest = nil
 	}

@@ -11,6 +11,7 @@ import (
 func (n *Node) AwaitArrivals(ctx context.Context, shard byte) error {
 	o := n.outbound
 	var last uint64
+	// Transfers are numbered in order, so those that begin later are not waited for.
 	o.do(func() { last = o.lastSequence })
 	for o.hasTransfersUpTo(shard, last) {
 		select {

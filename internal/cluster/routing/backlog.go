@@ -53,9 +53,11 @@ func (o *outbound) sendWindow(s *stream) {
 	node := o.view.nodeOf(s.destination)
 	for s.sent < len(s.transfers) {
 		t := s.transfers[s.sent]
+		// The bytes in flight are estimated from this payload. A reply or a tick continues.
 		if s.sent >= s.window || s.sent*len(t.parcel.Message.Payload) > backlogBytes {
 			return
 		}
+		// This sends the frame, and advances s.sent.
 		o.transmit(&inflightFrame{to: node, transfer: t, streams: []*stream{s}, isBacklog: true})
 	}
 	s.window = 0

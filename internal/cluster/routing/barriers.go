@@ -41,6 +41,7 @@ func (o *outbound) learnSubscribeBarrier(from, number uint64) {
 // filters.
 func (o *outbound) answerBarriers() {
 	now := time.Now()
+	// This also drops the finished entries of o.retaining, so it runs even without barriers.
 	oldest := o.oldestRetaining(now)
 	if len(o.barriers) == 0 || o.records.isWithdrawing(now) {
 		return

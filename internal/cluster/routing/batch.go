@@ -29,6 +29,8 @@ func (n *Node) SendAll(all []*broker.Parcel, done func(error)) {
 				t.more = followers(all[0], all[1:])
 			}
 			all = all[t.messages():]
+			// dispatch numbers and sends the transfer, and reports its end once for all its
+			// messages.
 			n.outbound.dispatch(t, func(err error) {
 				for range t.messages() {
 					done(err)

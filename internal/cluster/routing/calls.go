@@ -46,6 +46,7 @@ func (n *Node) Call(ctx context.Context, node uint64, request []byte) (answer []
 			return
 		}
 		number = cs.nextNumber()
+		// calls.end puts the answer into c, or nil when the link ends.
 		cs.open[number] = c
 		n.view.send(node, append(numberFrame(frameCall, number), request...))
 	})
@@ -96,6 +97,7 @@ func (n *Node) Waits(ctx context.Context, node, number uint64) bool {
 	cs, answer, query := n.calls, make(chan bool, 1), uint64(0)
 	cs.do(func() {
 		query = cs.nextNumber()
+		// learnClientStatus finds the channel by this number, which the reply repeats.
 		cs.clientQueries[query] = answer
 	})
 	defer cs.do(func() { delete(cs.clientQueries, query) })
@@ -113,7 +115,8 @@ func (n *Node) Waits(ctx context.Context, node, number uint64) bool {
 		select {
 		case connected := <-answer:
 			return connected
-		case <-t.C: // The other node has just resumed, and does not answer yet.
+		// A node that has just resumed from a pause ignores queries, so this one is repeated.
+		case <-t.C:
 		case <-ctx.Done():
 			return false
 		}

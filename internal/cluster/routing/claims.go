@@ -116,6 +116,8 @@ func (cs *claims) begin(key string, number uint64, stored bool) (c *localClaim, 
 	if old != nil {
 		old.grant() // Its connection stops waiting, and then finds that it was replaced.
 	}
+	// Node.awaitGrant waits on both channels: for the grant, or to repeat the claim for a new
+	// owner.
 	c = &localClaim{
 		number: number, stored: stored, began: time.Now(),
 		granted: make(chan struct{}), ownerChanged: make(chan struct{}, 1),
@@ -144,6 +146,7 @@ func (cs *claims) reopen(key string, number uint64) *localClaim {
 	if cs.view.owns(shard) && cs.view.shards[shard].epoch == c.ownEpoch {
 		return nil
 	}
+	// The claim is open again, so the caller can wait for the next owner's grant.
 	c.isGranted, c.granted, c.ownEpoch = false, make(chan struct{}), 0
 	cs.request(key, c)
 	return c
@@ -165,7 +168,9 @@ func (cs *claims) setHolder(key string, h holder) bool {
 	if !cs.view.owns(store.ShardOf(key)) {
 		return false // The sender repeats the claim for the next owner.
 	}
-	if !h.stored && cs.view.hasStaleOwners() { // The store checks this for stored sessions.
+	// After a pause the shard may have another owner already. For a stored session, the store
+	// checks that.
+	if !h.stored && cs.view.hasStaleOwners() {
 		return false // The sender retries.
 	}
 	previous, ok := cs.holders.lookup(key)
@@ -178,6 +183,7 @@ func (cs *claims) setHolder(key string, h holder) bool {
 	}
 	cs.holders.set(key, h)
 	if elsewhere {
+		// If the new session is clean, a stored one at the previous node ends, too.
 		cs.evictHolder(key, previous, h.stored)
 	}
 	return true
@@ -218,6 +224,7 @@ func (cs *claims) storeNumber(key string, number uint64) {
 	}
 	rec := record{subject: client}
 	rec.Stamp = number
+	// A failed write is ignored, because the register in memory has the number as well.
 	tx := &store.Tx{Done: func(error) {}}
 	// The result is nil if the register is full of later connections.
 	if v := clients.note(rec); v != nil && tx.Put(v.Table, v.Key, v.Data) == nil {
@@ -249,6 +256,7 @@ func (cs *claims) evict(key string, stored bool) {
 // this node knows as the owner of the client's shard, and the one at this node. It leaves those
 // whose numbers, at an earlier level, do not tell when they began. Stored sessions stay.
 func (cs *claims) evictEarlier(key string, claim uint64) {
+	// isOrdered says whether a number tells when its connection began.
 	h, isHeld := cs.holders.lookup(key)
 	if isHeld && cs.view.order.isOrdered(h.stored) && h.number < claim {
 		cs.holders.delete(key)
@@ -285,7 +293,8 @@ func (cs *claims) learnGrant(from uint64, key string, number uint64) {
 		return
 	}
 	if from == cs.view.id {
-		c.ownEpoch = cs.view.shards[shard].epoch // This shows later whether the shard has left.
+		// reopen compares this with the shard's epoch, to see whether the shard has left since.
+		c.ownEpoch = cs.view.shards[shard].epoch
 	}
 	c.grant()
 }
@@ -300,9 +309,11 @@ func (cs *claims) learnConnected(key string, h holder) {
 	switch previous, ok := cs.holders.lookup(key); {
 	case !ok:
 		cs.holders.set(key, h)
+	// The owner knows already that the reporting node has the client.
 	case previous.node == h.node:
 	case cs.precedes(previous, h):
 		cs.holders.set(key, h)
+		// True keeps a stored session at that node.
 		cs.evictHolder(key, previous, true)
 	default:
 		cs.evictHolder(key, h, previous.stored)

@@ -53,7 +53,9 @@ func (c *clock) settle(date time.Time) {
 		return
 	}
 	c.isSettled = true
+	// The offset is the cluster's time at c.started.
 	c.offset = max(c.heard, uint64(max(0, date.Add(-time.Since(c.started)).UnixMicro())))
+	// The clock may just have gone back, and beforePause must not return a time in the future.
 	c.lastRunning = min(c.lastRunning, c.atLocked(time.Now()))
 }
 
@@ -108,6 +110,7 @@ func (c *clock) noteRunning(tick time.Time) {
 func (c *clock) observe(other uint64) (jump uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// other-passed is the offset with which this clock would show the other time now.
 	if passed := uint64(time.Since(c.started).Microseconds()); other > passed {
 		c.heard = max(c.heard, other-passed)
 	}

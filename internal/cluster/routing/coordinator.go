@@ -80,26 +80,35 @@ func (c *coordinator) isHealthy() bool {
 // tick does the periodic work of all parts in one step: retries, timeouts, and what follows from
 // links that have been missing for long. healthy is the result of Options.Serves.
 func (c *coordinator) tick(now time.Time, healthy bool) {
+	// A client waits longer for the grant of its claim on a healthy node: see claimTimeout.
 	c.view.healthy = healthy
-	// A long gap since the last tick means that the process was paused.
+	// A long gap since the last tick means that the process was paused. The node then distrusts its
+	// view until catchUp has exchanged barriers with the other nodes.
 	c.view.noteTick(now)
 	c.catchUp(now)
-	// Send what other nodes get periodically, and what they have refused.
+	// Send what other nodes get periodically: changed listeners, the time and pings. Then send
+	// again the messages that they have refused.
 	c.listeners.broadcastChange(c.view, now)
 	c.broadcastTime(now)
 	c.pulse.tick(now)
 	c.outbound.retry()
-	// Go on without the nodes and the owners of shards that stay away.
+	// Go on without the nodes that stay away, and tell the others which these are.
 	c.gaps.announceLeftOut(now, c.pulse)
 	c.forgetLostNodes(now)
+	// If this node is the one that is cut off, disconnect the subscribers that may miss messages.
 	c.gaps.noteIsolation(now)
+	// Go on without the owners of shards that stay away, and store the last filters of these.
 	c.updateRecords()
 	c.records.save()
-	// End the waits that have lasted too long, or whose reason is gone.
+	// Fail the messages whose publishers have waited too long.
 	c.outbound.expire(now)
+	// Request new feeds of the shards whose retained messages may differ from their owner's.
 	c.inbound.tick(now)
+	// Decide for each shard here whether its retained messages are too many for all nodes.
 	c.feeds.repartition()
+	// Copy wills to other nodes, and have the due ones published.
 	c.wills.tick(now)
+	// Complete, retry or fail the rounds on which SUBACKs wait, here and at other nodes.
 	c.outbound.answerBarriers()
 	c.announcements.retryQuorumRounds(now)
 	c.announcements.complete(now)
@@ -125,14 +134,20 @@ func (c *coordinator) linkUp(to uint64) {
 		c.outbound.abandonRetained()
 	}
 	v.links[to] = true
-	v.pause.rounds = -1 // Catching up after a pause must include this link.
+	// If the node is catching up after a pause, it counts its rounds anew, to include this link.
+	v.pause.rounds = -1
 	if v.peers[to] == nil {
+		// The node is new or was forgotten. newPeer notes whether messages have left it out.
 		v.peers[to] = c.gaps.newPeer(to)
 	}
 	c.gaps.sendGapReport(to) // It must hear of missed messages before it gets new ones.
 	v.peers[to].downSince = time.Time{}
+	// Each shard refuses the node's messages until that sends from its first unanswered one.
 	c.inbound.linkUp(to)
 	if to != v.id {
+		// The node gets, in this order: the filters of the clean sessions here, the nodes that this
+		// one has lost, a ping, copies of wills, the feeds of the shards here, the listeners, and
+		// the shared subscriptions without a connected member.
 		v.send(to, cleanFiltersFrame(c.feeds.clean.list()))
 		c.gaps.sendLeftOut(to)
 		c.pulse.linkUp(to)
@@ -141,6 +156,8 @@ func (c *coordinator) linkUp(to uint64) {
 		v.send(to, c.listeners.frame)
 		c.routes.exchangeAbsent(to)
 	}
+	// Send the last filters of ownerless shards, the waiting messages, and the barriers of the
+	// SUBACKs that are pending. These steps also run for this node's link to itself.
 	c.records.linkUp(to)
 	c.outbound.linkUp(to)
 	c.announcements.linkUp(to)
@@ -152,17 +169,25 @@ func (c *coordinator) linkUp(to uint64) {
 func (c *coordinator) linkDown(to uint64) {
 	v, now := c.view, time.Now()
 	delete(v.links, to)
-	v.pause.rounds = -1 // Catching up after a pause begins anew.
+	// If the node is catching up after a pause, it counts its rounds of barriers anew.
+	v.pause.rounds = -1
+	// forgetLostNodes counts from downSince. The node's filters are soon treated as unknown.
 	v.peers[to].downSince, v.peers[to].hasSentFilters = now, false
 	// The other node may need this long to notice, and SUBACKs wait until it has.
 	v.linksNoticed = now.Add(v.timeouts.grace)
 	v.graceEnds = v.linksNoticed
+	// The silence begins after which the node's wills are published, and calls to it fail.
 	c.wills.linkDown(to, now)
 	c.calls.linkDown(to)
+	// A report of missed messages precedes the first ping on a link. So a node that has answered
+	// one has got the report, and the next link need not repeat it.
 	if c.pulse.hasAnswered(to) {
-		v.peers[to].needsGapReport = false // The report has preceded the ping that it answered.
+		v.peers[to].needsGapReport = false
 	}
+	// The node may never tell those that its messages have left out, so this one does.
 	c.gaps.reportInPlaceOf(v.peers[to])
+	// Forget its pings, its clients, its unsent feeds, the frames in flight, and its records of
+	// ownerless shards.
 	c.pulse.linkDown(to)
 	c.claims.linkDown(to)
 	c.feeds.linkDown(to)
@@ -177,6 +202,7 @@ func (c *coordinator) linkDown(to uint64) {
 		}
 	}
 	c.updateRecords()
+	// Open rounds of barriers no longer wait for the node's answer.
 	c.announcements.linkDown(to, now)
 }
 
@@ -193,7 +219,10 @@ func (c *coordinator) forgetLostNodes(now time.Time) {
 			continue
 		}
 		c.routes.removeNode(id)
+		// This decides whether the node is told of missed messages if it returns. It must precede
+		// outbound.removeNode, which ends the transfers.
 		c.gaps.noteForgotten(id, p.downSince, c.outbound.hasTransfersTo(id) || p.needsGapReport)
+		// Node.Gaps reports this count of shared messages at QoS 2 that may have reached no member.
 		c.gaps.unconfirmed += c.outbound.removeNode(id)
 		delete(c.view.peers, id)
 	}
@@ -212,8 +241,9 @@ func (c *coordinator) updateRecords() {
 // former owner, sends the other nodes the shard's feed, and delivers what has waited for an owner.
 func (c *coordinator) gainShard(shard byte, epoch uint64) {
 	v := c.view
-	// Another node has gained the shard in a later epoch already. The store is told to give it up,
-	// and the retained messages are fetched from that node.
+	// Another node has gained the shard in a later epoch already. The broker has just loaded the
+	// retained messages of the store here, so the next tick requests that node's feed. The store is
+	// told to give the shard up.
 	if latest := v.shards[shard].epoch; epoch < latest {
 		c.inbound.noteRetainedChange(shard)
 		c.reportSuperseded(shard, latest)
@@ -234,6 +264,7 @@ func (c *coordinator) gainShard(shard byte, epoch uint64) {
 	}
 	// SUBACKs wait until a node without a link here has noticed that the former owner is gone.
 	v.graceEnds = time.Now().Add(v.timeouts.grace)
+	// Send all other nodes the shard's filters and retained messages.
 	c.feeds.gainShard(shard)
 	c.resumeShard(shard)
 }
@@ -244,9 +275,12 @@ func (c *coordinator) gainShard(shard byte, epoch uint64) {
 func (c *coordinator) loseShard(shard byte) {
 	v := c.view
 	c.claims.dropHolders(shard)
+	// These registers have the latest numbers of the shard's retained topics and connections.
 	c.inbound.topics[shard], c.claims.clients[shard] = nil, nil
+	// The outbox is stored in the shard, so the next owner delivers what is left.
 	c.outbound.dropOutbox(shard)
-	// The store may have replaced retained messages in a failed gain.
+	// The store may have replaced retained messages in a failed gain. So if the view has another
+	// owner, the next tick requests its feed.
 	c.inbound.noteRetainedChange(shard)
 	own, to := c.feeds.stored[shard].list(), destination{shard: shard}
 	if v.owns(shard) {
@@ -255,6 +289,7 @@ func (c *coordinator) loseShard(shard byte) {
 		v.shards[shard].owner = 0
 		c.noteFeedLost(shard)
 	}
+	// Remove the routes that gainShard has added for the shared subscriptions here.
 	for _, filter := range own {
 		c.routes.removeOwn(filter, to)
 	}
@@ -275,6 +310,7 @@ func (c *coordinator) learnFeed(from uint64, f *shardFeed, filters *preparedFilt
 	}
 	c.setOwner(f.shard, from, f.epoch)
 	c.routes.replacePrepared(destination{shard: f.shard}, filters)
+	// The broker gets the feed's retained messages, or learns that only the owner keeps them.
 	c.feeds.learnRetainedOf(f)
 	c.outbound.dropUnwanted(f.shard)
 	c.resumeShard(f.shard)
@@ -309,12 +345,14 @@ func (c *coordinator) reportSuperseded(shard byte, epoch uint64) {
 // handled the withdrawal it acknowledges no new subscriptions, which the record would lack.
 func (c *coordinator) setOwner(shard byte, owner, epoch uint64) {
 	c.view.shards[shard] = shardState{owner: owner, epoch: epoch}
+	// From now on, only the messages that match the shard's filters are addressed to it.
 	c.view.withFeed.Add(shard)
 	if !c.records.withdraw(shard) {
 		return
 	}
 	c.announcements.announceToLinked(func() {
 		c.do(func() {
+			// The barriers of new subscriptions that the withdrawal has held up are acknowledged.
 			c.records.endWithdrawal()
 			c.outbound.answerBarriers()
 		})

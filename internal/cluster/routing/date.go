@@ -36,11 +36,14 @@ type dateSample struct {
 // own clock if last is nil. So jitter does not move it.
 func newDateSample(last *dateSample, a pong, now time.Time, trip time.Duration) *dateSample {
 	expected := wall.OwnSkew(now)
+	// a.own is the other node's date. If it was read just now, the skew is least.
 	least := expected + time.UnixMilli(int64(a.own)).Sub(wall.Own(now))
 	if last != nil {
 		expected = last.own
 	}
+	// The added millisecond makes up for a.own being rounded down to one.
 	s := &dateSample{own: min(max(expected, least), least+trip+time.Millisecond)}
+	// The node is sure of the cluster's date, which becomes a skew by its distance from a.own.
 	if a.agreed != 0 {
 		s.agreed = s.own + time.Duration(int64(a.agreed)-int64(a.own))*time.Millisecond
 		s.hasAgreed = true
@@ -73,13 +76,19 @@ func (p *Pulse) updateDate() {
 	if low, high, ok := medianRange(p.clocks(own), p.view.voterCount()); ok {
 		a.narrow(low, high, p.agreedElsewhere())
 	}
+	// Without the clocks of most voters there is no date yet.
 	if !a.exists {
 		return
 	}
+	// Only the first call of settle has an effect.
 	p.view.clock.settle(now.Add(a.skew - own))
 	difference := (own - a.skew).Abs()
+	// The two thresholds keep the state from flapping.
 	a.isWrong = difference >= wrongClock || a.isWrong && difference >= rightClock
+	// DateDoubt reads this without a lock.
 	p.uncertainty.Store(int64(a.uncertainty))
+	// wall.Agree sets the clock that all dates of the process follow. With own, it corrects
+	// nothing.
 	if a.isWrong {
 		wall.Agree(a.skew)
 	} else {
@@ -94,6 +103,7 @@ func (p *Pulse) updateDate() {
 func (a *agreement) narrow(low, high time.Duration, elsewhere []time.Duration) {
 	isGuess := !a.exists || a.uncertainty > 0
 	switch {
+	// A certain date stays, and is only clamped to the range below.
 	case !isGuess:
 	case len(elsewhere) > 0:
 		a.skew, isGuess = slices.Min(elsewhere), false
@@ -103,6 +113,7 @@ func (a *agreement) narrow(low, high time.Duration, elsewhere []time.Duration) {
 		a.skew = low
 	}
 	a.exists, a.skew, a.uncertainty = true, min(max(a.skew, low), high), 0
+	// A range that is narrower than wrongClock counts as certain.
 	if isGuess && high-a.skew >= wrongClock {
 		a.uncertainty = high - a.skew
 	}

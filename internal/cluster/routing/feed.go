@@ -97,12 +97,15 @@ func (f *feeds) countsOf(to destination) filterCounts {
 // first one to a filter is sent to all other nodes. That is left out for a shard that this node
 // does not own yet, whose feed will have the filter.
 func (f *feeds) subscribe(filter string, to destination) {
+	// For a shared subscription, the next tick tells the others where members are connected.
 	f.noteGroupChange(filter)
 	counts := f.countsOf(to)
 	counts[filter]++
 	if counts[filter] == 1 && f.view.nodeOf(to) == f.view.id {
 		frame := filterFrame(frameSubscribed, to.isShard(), to.shard, filter)
+		// The frame may wait some milliseconds, to travel with the barrier of the SUBACK.
 		f.view.broadcastBeforeRound(frame)
+		// Only a shared subscription gets a route here, so that its members can be chosen.
 		f.routes.addOwn(filter, to)
 	}
 }
@@ -110,6 +113,7 @@ func (f *feeds) subscribe(filter string, to destination) {
 // unsubscribe counts one subscription less to a filter. After the last one it tells the other nodes
 // to remove their route, unless the shard has another owner by now.
 func (f *feeds) unsubscribe(filter string, to destination) {
+	// For a shared subscription, the next tick tells the others where members are connected.
 	f.noteGroupChange(filter)
 	switch counts := f.countsOf(to); counts[filter] {
 	case 0: // The counts were dropped when the shard was lost.
@@ -117,6 +121,7 @@ func (f *feeds) unsubscribe(filter string, to destination) {
 		delete(counts, filter)
 		if f.view.nodeOf(to) == f.view.id {
 			f.view.broadcast(filterFrame(frameUnsubscribed, to.isShard(), to.shard, filter))
+			// This removes the route that a shared subscription has at this node.
 			f.routes.removeOwn(filter, to)
 		}
 	default:
@@ -169,13 +174,16 @@ func (f *feeds) flush(l *feedLink) {
 			l.unsent.Remove(shard)
 			continue
 		}
+		// The window is full. The loop goes on only to drop the shards that are not here.
 		if l.awaitedBarrier != 0 {
 			continue
 		}
 		l.unsent.Remove(shard)
 		frame := f.shardFrame(shard)
 		f.view.send(l.to, frame)
-		// Find out from when on the node sends the shard's messages at QoS 0 here.
+		// A barrier follows the first feed of a shard that has come here. Until the node
+		// acknowledges it, the shard's sessions do not get its messages at QoS 0, which went to the
+		// former owner.
 		l.confirmations.request(f.view, l.to, shard)
 		l.inflightBytes += len(frame)
 		if l.inflightBytes >= feedWindow() {
@@ -225,8 +233,10 @@ func (f *feeds) broadcastRetained(topic string) {
 // frameOfRetained returns a frame with what is retained for a topic now. That need not be the
 // message that has just arrived, which may be a retry that the store has left out.
 func (f *feeds) frameOfRetained(topic string) []byte {
+	// Only the owner keeps the messages of a partitioned shard, so the frame has just a hash of the
+	// topic.
 	if f.isPartitioned(store.ShardOf(topic)) {
-		return digestFrame(topic) // Only the owner keeps the messages of this shard.
+		return digestFrame(topic)
 	}
 	m := f.view.broker.Retained().Local().Get(topic)
 	if m == nil {

@@ -183,12 +183,14 @@ func parcelFrame(number uint64, to *inflightFrame) []byte {
 		b[0] = frameBacklog
 	}
 	b = binary.BigEndian.AppendUint64(b, t.source)
+	// restarted has the shards that must stop refusing, because the sender begins again here.
 	return p.Append(wire.AppendShards(binary.AppendUvarint(b, t.number), &to.restarted))
 }
 
 // parcel returns the Parcel with only the destinations of the frame.
 func (f *inflightFrame) parcel() broker.Parcel {
 	p := *f.transfer.parcel
+	// Served stays with the sender, which serves the shared subscriptions that it learns of late.
 	p.Shards, p.Nodes, p.Served = store.ShardSet{}, nil, nil
 	for _, s := range f.streams {
 		if s.isShard() {

@@ -85,6 +85,7 @@ func (g *gaps) addUnknownNodes(topic []byte, p *broker.Parcel, stale bool) {
 		g.noteOmission() // A node that links later is told that it may have missed messages.
 	}
 	for id, peer := range v.peers {
+		// Skip this node, those whose current filters are known, and those that are addressed.
 		if id == v.id || peer.hasSentFilters && !stale || slices.Contains(p.Nodes, id) {
 			continue
 		}
@@ -104,10 +105,14 @@ func (o *outbound) dropUnwantedByNode(node uint64) {
 	matches := func(m *store.Message) bool {
 		return o.routes.hasMatchingFilter(s.destination, m.Topic)
 	}
+	// The list is copied, because delivered removes transfers from it.
 	for _, t := range slices.Clone(s.transfers) {
-		o.serveLateGroups(t) // The filters may include shared subscriptions.
+		// The new filters may include shared subscriptions, of which one member each gets the
+		// message.
+		o.serveLateGroups(t)
 		p := t.parcel
-		// At QoS 0, the node also stands for its shards.
+		// A message for a chosen member stays. So does one at QoS 0, for which the node also stands
+		// for its shards.
 		wanted := p.Group != "" || p.Message.QoS == 0 || matches(p.Message) ||
 			slices.ContainsFunc(t.more, matches)
 		if !wanted {
@@ -121,12 +126,15 @@ func (o *outbound) dropUnwantedByNode(node uint64) {
 // Each tick calls it, so it also notes when such an absence began and ended.
 func (g *gaps) hasLastingQuorum(now time.Time) bool {
 	t := &g.view.timeouts
+	// noteForgotten uses this to tell whether the others could go on during an absence.
 	if g.othersHaveQuorum() {
 		g.lastDispensable = now
 	}
 	if !g.view.hasQuorum() {
 		return false
 	}
+	// The others forget a node after grace, and a stall of up to t.pause does not count as a pause.
+	// A longer time since the last quorum is an absence, which ends now.
 	if !g.lastQuorum.IsZero() && now.Sub(g.lastQuorum) > t.grace+t.pause {
 		g.absentFrom, g.quorumSince = g.lastQuorum, now
 	}
@@ -150,7 +158,8 @@ func (g *gaps) noteIsolation(now time.Time) {
 		g.isolatedFrom = now
 	case g.lastDisconnect.Before(g.isolatedFrom) && now.Sub(g.isolatedFrom) >= v.timeouts.grace:
 		// By now the others may acknowledge messages without this node's subscribers. This happens
-		// once for each loss of the quorum.
+		// once for each loss of the quorum. wasIsolated also makes the next link drop the retained
+		// messages that have waited here.
 		g.wasIsolated, g.lastDisconnect = true, now
 		g.disconnectSubscribers()
 	}
@@ -175,6 +184,8 @@ func (g *gaps) noteForgotten(node uint64, downSince time.Time, missed bool) {
 		g.disconnectSubscribers()
 	}
 	now := time.Now()
+	// newPeer reports a gap if lastOmission is not before the node's time in forgotten, or if it
+	// has none there.
 	if missed {
 		g.lastOmission = now
 		return

@@ -32,6 +32,7 @@ func (x *hashedRoutes) tableOf(key uint64) int {
 // add adds a route to a destination. key is the hash of the filter, with its shape in the low bits.
 // The table of that shape gets the hash with the destination's slot in these bits.
 func (x *hashedRoutes) add(key uint64, to *routeSet) {
+	// A slot is the index in x.slots by which an entry names its destination.
 	if to.hashed.isEmpty() {
 		x.assignSlot(to)
 	}
@@ -72,6 +73,7 @@ func (x *hashedRoutes) remove(key uint64, to *routeSet) {
 // after a failover is next to nothing.
 func (x *hashedRoutes) replace(keys []uint64, to *routeSet) {
 	old := to.hashed.list()
+	// Both lists are sorted, so one pass finds the keys that only one of them has.
 	for len(old) > 0 || len(keys) > 0 {
 		switch {
 		case len(keys) == 0 || len(old) > 0 && old[0] < keys[0]:
@@ -100,6 +102,7 @@ func (x *hashedRoutes) match(name []byte, found func(destination)) {
 			continue
 		}
 		hash := routeHash(filter)
+		// The entries in this range have the hash, and differ only in their slot.
 		t.entries.each(hash, hash|lowBits, func(entry uint64) {
 			found(x.slots[entry&lowBits].destination)
 		})

@@ -50,6 +50,7 @@ func (ws *wills) restoreHeld(o Options) {
 	v, held := ws.view, &ws.held
 	held.sets, held.settled = make(map[uint64]*willSet), o.HeldWillsSettled
 	for _, c := range o.Held.Clients {
+		// Each new link gets these, and ends the earlier connections and wills of the clients.
 		ws.recent.note(c.Digest, c.Claim)
 		v.clock.observe(c.Claim)
 	}
@@ -61,6 +62,7 @@ func (ws *wills) restoreHeld(o Options) {
 			held.sets[w.Origin] = &willSet{origin: w.Origin}
 		}
 		s := held.sets[w.Origin]
+		// The will is due, so requestHeld asks the owner of its shard to publish it.
 		s.submit(&will{set: s, key: w.Key, data: w.Data, number: w.Number, claim: w.Claim})
 		v.clock.observe(w.Claim)
 	}
@@ -86,6 +88,7 @@ func (n *Node) Held() (held Held) {
 				}
 			}
 		}
+		// Of this run's wills, only those count whose connection has ended, which clears own.end.
 		for _, w := range slices.SortedFunc(n.wills.own.all(), byNumber) {
 			if hasEnded := w.own.end == nil; hasEnded {
 				add(w)
@@ -110,11 +113,13 @@ func (ws *wills) requestHeld(now time.Time) {
 // the next tick request the others. After the last one it calls Options.HeldWillsSettled.
 func (ws *wills) settleHeld(shard byte, e *ledgerEntry) {
 	s := ws.held.sets[e.origin]
+	// The answer is about the wills of another origin.
 	if s == nil {
 		return
 	}
 	p := &s.shards[shard]
 	p.due = slices.DeleteFunc(p.due, func(w *will) bool { return e.has(w.number) })
+	// The request is answered, so it no longer counts as in flight, and the next need not wait.
 	s.inflightBytes -= p.inflightBytes
 	p.inflightBytes, p.requested = 0, time.Time{}
 	if len(p.due) == 0 {

@@ -90,6 +90,7 @@ func (in *inbound) receiveOwn(o *outbound, number uint64) {
 	if frame == nil { // The link has ended.
 		return
 	}
+	// The arrival gets the fields that receive would have decoded from a frame.
 	t, p := frame.transfer, frame.parcel()
 	a := &arrival{
 		in: in, from: in.view.id, frame: number, paced: frame.paced, stamp: t.stamp, more: t.more,
@@ -109,6 +110,8 @@ func (in *inbound) receiveQoS0(from uint64, d *wire.Decoder, out *broker.Flusher
 	if in.wills.isOutdatedWill(p) {
 		return nil
 	}
+	// At QoS 0, Here stands for all sessions of this node, and Shards has at most the shard that
+	// retains the topic. out collects the writes to clients.
 	a := &broker.Arrival{
 		Message: p.Message, Shards: p.Shards, Here: slices.Contains(p.Nodes, in.view.id),
 		Group: p.Group, Retain: p.Retain, Flusher: out,
@@ -136,9 +139,12 @@ func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 	d.Message, d.More, d.Shards, d.Group, d.Retain = p.Message, &a.more, p.Shards, p.Group, p.Retain
 	d.Here = slices.Contains(p.Nodes, in.view.id)
 	shard := store.ShardOf(p.Message.Topic)
+	// The stamp says when a retained message was first routed. At earlier levels it precedes the
+	// frame instead.
 	if p.Birth != nil && p.Retain {
 		a.stamp = p.Birth.Stamp
 	}
+	// This takes the lock of wills, so it comes before that of inbound.
 	isOutdatedWill := in.wills.isOutdatedWill(p)
 	// The store must get the retained messages of a shard in the order in which their stamps are
 	// compared.
@@ -151,8 +157,10 @@ func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 		switch {
 		case isOutdatedWill: // Its client has connected again, so nobody gets it.
 			d.Here, d.Shards = false, store.ShardSet{}
+		// There is no stamp to compare, or the message is not to be retained here.
 		case a.stamp == 0 || !d.Shards.Has(shard):
 		default: // It is to be retained here, unless its topic has a later value.
+			// This marks d as superseded if so. It may also refuse the message for the shard.
 			in.view.retainedOrder.compare(a, p.Birth)
 		}
 	})
@@ -161,6 +169,8 @@ func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 		a.finishStep(nil)
 		return
 	}
+	// missing has the shards that the broker does not own for sure. taken is false if no member of
+	// the shared subscription has got the message. The callback may run concurrently.
 	missing, taken := in.view.broker.Deliver(d, a.finishStep)
 	a.mu.Lock()
 	for i := range missing {
@@ -182,11 +192,14 @@ func (a *arrival) dropRefusedAndRepeated(restarted *store.ShardSet) {
 		a.missing, d.Shards, d.Here = d.Shards, store.ShardSet{}, false
 		return
 	}
+	// The sets are arrays of bits. Refusing shards move from d.Shards to a.missing.
 	for i := range refusing {
 		refusing[i] &^= restarted[i]
 		a.missing[i] = d.Shards[i] & refusing[i]
 		d.Shards[i] &^= a.missing[i]
 	}
+	// The numbers of a source rise, so one that is not above the last is a retry. For stored
+	// sessions the store checks that.
 	if d.Here && d.Source != 0 {
 		last := a.in.lastNumber[d.Source]
 		d.Here = d.Number > last
@@ -252,9 +265,12 @@ func (a *arrival) replyRetained() {
 	attempted, failed := a.delivery.Shards.Has(shard), a.missing.Has(shard)
 	in.do(func() {
 		if failed {
-			in.stamps.withdraw(a.topic, a.stamp) // It must not make other messages look outdated.
+			// The stamp of a message that was not stored must not make others look outdated.
+			in.stamps.withdraw(a.topic, a.stamp)
 		}
 		if attempted {
+			// If the shard has left meanwhile, this write may have undone the next owner's feed, so
+			// the next tick requests that again.
 			in.noteRetainedChange(shard)
 		}
 	})
@@ -262,6 +278,7 @@ func (a *arrival) replyRetained() {
 	case !attempted: // The shard has refused it before the store was asked.
 		a.reply()
 	case failed: // The store may have it nevertheless, and the sender may be gone.
+		// So the other nodes get whatever is retained now, and the reply does not wait for them.
 		in.feeds.broadcastRetained(topic)
 		a.reply()
 	default:

@@ -96,6 +96,7 @@ func (keeperCopies) positionFrame(s *willSet) []byte { return positionsOf(s).fra
 // lacks. It also tells them of which shards this node is a replica, from which they choose keepers
 // for their own wills.
 func (ws *wills) updateKeepers() {
+	// Without Options.Replicas, each member is a replica of all shards.
 	now := placement{store.AllShards, ws.view.members}
 	if ws.replicasHere != nil {
 		now.shards, now.replicas = ws.replicasHere()
@@ -122,6 +123,7 @@ func (ws *wills) learnReplicaOf(from uint64, shards store.ShardSet) {
 // node's wills: those of which it is a replica or the owner. A shard with too few keepers gets
 // further ones. A node that has not reported its replicas yet gets nothing.
 func (ws *wills) chooseKeepers() {
+	// ws.replicas has the other linked nodes. sendBatch sends them what is assigned here.
 	for _, r := range ws.replicas {
 		if r.replicaOf != nil {
 			r.assigned = *r.replicaOf
@@ -189,10 +191,14 @@ func (ws *wills) sendBatch(to uint64, r *willReplica) {
 			r.confirmedShards.Remove(shard)
 		}
 	}
-	size += ws.sendOrphans(to, r, batchSize-size) // These are wills of lost nodes.
+	// The wills that this node keeps for lost nodes get the rest of the batch.
+	size += ws.sendOrphans(to, r, batchSize-size)
+	// Nothing has changed. A new link gets a frameKeep even so.
 	if r.isCurrent && r.sent == before && size == 0 {
 		return
 	}
+	// frameKeep lists the shards to keep, and the node drops all others, also those from an earlier
+	// link. learnKept handles its confirmation.
 	r.isCurrent, r.unconfirmed = true, &keptShards{r.sent, ws.own.highest}
 	ws.view.send(to, shardsFrame(frameKeep, &r.sent))
 }
@@ -221,6 +227,7 @@ func (ws *wills) sendOrphans(to uint64, r *willReplica, limit int) (size int) {
 				return size
 			}
 			left.Remove(shard)
+			// The set may be gone by now, its origin may be back, or the shard may be published.
 			if s != nil && !ws.view.links[origin] && s.isPending(shard) {
 				size += ws.sendShard(to, s, shard)
 			}
@@ -233,6 +240,7 @@ func (ws *wills) sendOrphans(to uint64, r *willReplica, limit int) (size int) {
 // sendShard sends a node all wills that a set has in one shard, in as many frames as they need, and
 // at least one. It returns the bytes of these frames.
 func (ws *wills) sendShard(to uint64, s *willSet, shard byte) (size int) {
+	// The version says how recent this copy is, so that the node can keep the better one.
 	p := &shardPart{origin: s.origin, shard: shard, shardVersion: s.versionOf(shard)}
 	left := slices.Collect(maps.Values(s.shards[shard].wills))
 	for !p.last {
@@ -252,6 +260,7 @@ func (ws *wills) learnKept(from uint64) {
 	if r.unconfirmed == nil {
 		return
 	}
+	// By these two fields, awaitCopies counts the node as having a will.
 	r.confirmedShards = r.unconfirmed.shards
 	r.confirmedUpTo = max(r.confirmedUpTo, r.unconfirmed.highest)
 	r.unconfirmed = nil

@@ -32,6 +32,7 @@ func (o *outbound) serveLateGroups(t *transfer) {
 	for _, p := range o.routes.otherGroups(m.Topic, m.QoS, *served) {
 		*served = append(*served, p.Group)
 		p.Message, p.Birth = m, t.parcel.Birth
+		// The new transfer counts as a destination of t, and its end counts down again.
 		t.remaining++
 		o.dispatch(&transfer{parcel: p, source: o.view.id, parent: t}, nil)
 	}

@@ -95,6 +95,7 @@ func (ls *ledgers) revoke(w *will) {
 	if i < 0 {
 		i, l.requests = len(l.requests), append(l.requests, &publishRequest{origin: w.set.origin})
 	}
+	// A waiting claim revokes the same will each time that it is woken.
 	if r := l.requests[i]; !slices.Contains(r.wills, w) {
 		r.wills = append(r.wills, w)
 	}
@@ -166,6 +167,7 @@ func (t *ledgerTx) run(read bool) {
 			v.Data = encodeLedger(l.entries)
 		}
 	})
+	// The ledger has all these wills already, so the requests only get their answers.
 	if !t.changed {
 		t.end(nil)
 		return
@@ -178,11 +180,13 @@ func (t *ledgerTx) run(read bool) {
 		}
 	}
 	if t.isInEpoch() {
+		// This commits the ledger and the messages, and calls t.end with the result.
 		broker.PublishKeptWills(ws.view.broker, t.accepted, v, t.end)
 	} else {
 		t.end(store.ErrNotOwner)
 	}
-	// The next connections of these clients no longer wait for this transaction.
+	// These waits have covered the time until the wills are in the transaction. From there on,
+	// PublishKeptWills holds up the clients' next connections itself.
 	for _, end := range t.ends {
 		end()
 	}
@@ -230,6 +234,8 @@ func (t *ledgerTx) applyRequest(l *ledger, r *publishRequest) {
 			t.orphans = append(t.orphans, orphan{kept, m})
 		}
 	}
+	// All wills of the lost origin up to this number count as done from now on, also those that
+	// only an older copy still has.
 	if r.upTo > e.upTo {
 		e.upTo, changed = r.upTo, true
 	}
@@ -280,12 +286,14 @@ func (t *ledgerTx) end(err error) {
 			if set := ws.sets[r.origin]; set != nil {
 				for _, w := range r.wills {
 					if w := set.shards[t.shard].wills[w.number]; w != nil {
+						// The copy here then no longer holds up the client's next claim.
 						w.inLedger = true
 						ws.wake(w.key)
 					}
 				}
 			}
 			frame := entryFrame(t.shard, l.entry(r.origin))
+			// Both may be one node. A revocation is from node 0, to which send sends nothing.
 			for _, to := range slices.Compact([]uint64{r.from, r.origin}) {
 				ws.view.send(to, frame)
 			}

@@ -33,6 +33,7 @@ func (g *gaps) announceLeftOut(now time.Time, pulse *Pulse) {
 		}
 	}
 	for id := range g.leftOut {
+		// If all members are linked and this node is not among them, it is no member.
 		hasLeftCluster := !v.links[id] && !v.lacksLinks()
 		if hasLeftCluster || pulse.hasAnswered(id) {
 			delete(g.leftOut, id)
@@ -70,8 +71,11 @@ func (g *gaps) reportInPlaceOf(lost *peer) {
 		switch {
 		case id == g.view.id: // This node has got the report when that link began.
 		case p == nil: // It is not linked, and gets the report when it is.
+			// newPeer then marks it as needing the report.
 			g.lastOmission = time.Now()
 		default:
+			// The report makes the node disconnect its clean subscribers. Without a link, it
+			// follows on the next one.
 			p.needsGapReport = true
 			g.sendGapReport(id)
 		}

@@ -19,12 +19,15 @@ func (p *parts) chooseRules(level int) rules {
 		order: numberedOrder{p.takeover}, retainedOrder: storedStamps{p.inbound},
 		copies: keeperCopies{p.wills}, backlogs: windowedBacklogs{},
 	}
+	// Before this level, the claim that arrives last wins, and stamps are only in memory.
 	if level < clusterlevel.Numbers {
 		r.order, r.retainedOrder = arrivalOrder{p.takeover}, memoryStamps{p.inbound}
 	}
+	// Before this level, each node has the wills of all others.
 	if level < clusterlevel.Fleets {
 		r.copies = fullCopies{p.wills}
 	}
+	// Before this level, a backlog waits for its subscribers instead of exceeding their queues.
 	if level < clusterlevel.Bursts {
 		r.backlogs = pacedBacklogs{}
 	}

@@ -107,8 +107,10 @@ func newNode(id uint64, b *broker.Broker, o Options) *Node {
 	p.wills = newWills(v, p.claims, p.outbound, p.announcements, o)
 	p.inbound = newInbound(v, p.feeds, p.announcements, p.wills)
 	p.takeover = &takeover{view: v, claims: p.claims, wills: p.wills}
+	// The rules refer to the parts, so they come last. SetLevel replaces them.
 	v.rules = p.chooseRules(0)
 	n := &Node{parts: p, coordinator: newCoordinator(p, o)}
+	// This gives the Node the methods by which the broker gets the numbers of connections.
 	n.numbering = numbering{n}
 	return n
 }

@@ -60,8 +60,11 @@ func (n numbering) ClaimAs(
 	var c *localClaim
 	t := n.node.takeover
 	t.do(func() {
+		// This sends the claim to the owner. It returns nil if the connection is outdated, or has a
+		// claim already.
 		c = t.beginClaim(key, number, stored)
 		if c != nil {
+			// awaitGrant calls it before it repeats the claim.
 			c.checkConnected = stays
 		}
 	})
@@ -81,6 +84,7 @@ func (n numbering) BirthOf(origin store.Origin, key string, connection uint64) *
 	if !v.supports(clusterlevel.Numbers) {
 		return nil
 	}
+	// A client's message may have lain in its socket during a pause: see newNumber.
 	b := &broker.Birth{Stamp: v.newNumber(origin == store.OriginClient)}
 	if connection != 0 {
 		b.Client, b.Connection = digest(key), connection

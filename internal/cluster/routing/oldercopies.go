@@ -46,6 +46,7 @@ func (ws *wills) copyPart(to uint64, r *willReplica, origin uint64, first bool) 
 	}
 	p := &setPart{origin: origin, first: first, position: c.set.position}
 	p.wills, c.left = takeFrameOfWills(c.left)
+	// highest tells the node up to which number its copy is complete. The wills are sorted.
 	if len(c.left) > 0 {
 		p.highest = p.wills[len(p.wills)-1].number
 	} else {
@@ -60,6 +61,7 @@ func (ws *wills) copyPart(to uint64, r *willReplica, origin uint64, first bool) 
 // better source: a link to the origin, or a copy that is at least as recent.
 func (ws *wills) beginWholeCopy(from uint64, p *setPart) bool {
 	s := ws.sets[p.origin]
+	// position counts the changes that a copy has.
 	needless := ws.view.links[p.origin] || s != nil && s.position >= p.position
 	if from != p.origin && needless {
 		return false

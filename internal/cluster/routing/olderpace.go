@@ -97,12 +97,14 @@ func (o *outbound) paceWills(streams []*stream, t *transfer) {
 // the rest. Pacing also ends when all is sent and little is still in flight.
 func (o *outbound) sendPaced(s *stream) {
 	node, now := o.view.nodeOf(s.destination), time.Now()
+	// The destination has no link or owner, or has refused a transfer.
 	if o.isBlocked(s) {
 		s.progress = progress{since: now} // Time without a destination does not count as slow.
 		return
 	}
 	s.endPacingIfSlow(now)
 	over := now.After(s.pacedUntil)
+	// Count the messages in flight, which are those of the first s.sent transfers.
 	messages := 0
 	for _, t := range s.transfers[:min(s.sent, paceWindow)] {
 		messages += t.messages()
@@ -114,6 +116,7 @@ func (o *outbound) sendPaced(s *stream) {
 			return
 		}
 		paced := !over && o.view.supports(clusterlevel.DelayedReplies)
+		// This sends the frame, and advances s.sent.
 		o.transmit(&inflightFrame{to: node, transfer: t, streams: []*stream{s}, paced: paced})
 	}
 	if over || messages < paceWindow/4 {
@@ -139,6 +142,7 @@ func (b *willBurst) add(wills int, now time.Time) bool {
 	}
 	b.wills += wills
 	if b.wills > paceWindow {
+		// After a calm pacePeriod, this is a new burst.
 		if now.Sub(b.last) >= pacePeriod {
 			b.began = now
 		}

@@ -87,6 +87,7 @@ func (o numberedOrder) announce(key string, c *localClaim) {
 	if isUnended || o.wills.publishing[id] > 0 {
 		o.replaceEverywhere(key, c)
 	}
+	// The owner is told of a clean session that is accepted without its grant.
 	o.reportUnanswered(key, c)
 }
 

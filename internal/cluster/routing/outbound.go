@@ -126,8 +126,10 @@ func (o *outbound) send(p *broker.Parcel, done func(error)) {
 			o.dispatch(&transfer{parcel: p, source: o.view.id}, done)
 			return
 		}
+		// The shard of the topic gets a transfer of its own, which is retried. If that is declined,
+		// the shard stays in p, and gets the message once.
 		if o.retainQoS0(p, done) {
-			p.Shards = store.ShardSet{} // The shard of the topic gets a transfer of its own.
+			p.Shards = store.ShardSet{}
 		}
 		o.sendQoS0(p)
 	})
@@ -157,6 +159,7 @@ func (o *outbound) dispatch(t *transfer, done func(error)) {
 	t.number = o.lastNumber
 	o.awaitTransfer(t, done)
 	if o.closed {
+		// A retained message at QoS 0 holds up SUBACKs before it is dispatched, which must end.
 		o.endRetaining(t)
 		o.notify(t, errClosed)
 		return
@@ -187,7 +190,8 @@ func (o *outbound) isInherited(t *transfer) bool {
 // accepted it, and sends one frame to each node that has some of them. A retained message gets a
 // stamp if it has none, and holds up the SUBACKs of new subscriptions until it is retained.
 func (o *outbound) enqueue(t *transfer) {
-	if t.sequence == 0 { // A retained message at QoS 0 has been through this already.
+	// A retained message at QoS 0 has got its sequence number and stamp in retainQoS0.
+	if t.sequence == 0 {
 		t.sequence = o.nextSequence()
 		if t.parcel.Retain {
 			// A message from the outbox of an earlier owner may be old, or retained already, so it
@@ -199,8 +203,10 @@ func (o *outbound) enqueue(t *transfer) {
 		}
 	}
 	streams := o.appendStreams(make([]*stream, 0, 4), t)
-	t.remaining = len(streams) + 1 // It cannot be complete before the end of this call.
+	// The extra count keeps the transfer from completing before the countDown below.
+	t.remaining = len(streams) + 1
 	o.addTo(streams, t)
+	// A shared subscription that has become known since the message was routed gets it, too.
 	o.serveLateGroups(t)
 	o.countDown(t)
 }
@@ -216,7 +222,9 @@ func (o *outbound) addTo(streams []*stream, t *transfer) {
 	}
 	for _, s := range streams {
 		s.transfers = append(s.transfers, t)
-		if o.isInherited(t) { // It has waited in the outbox of a shard that is coming here.
+		// A transfer that has waited in the outbox of a shard that is coming here makes the stream
+		// a backlog, which limits how many are in flight.
+		if o.isInherited(t) {
 			o.view.backlogs.begin(s)
 		}
 		if s.hasBacklog() {
@@ -224,12 +232,15 @@ func (o *outbound) addTo(streams []*stream, t *transfer) {
 			continue
 		}
 		node := o.view.nodeOf(s.destination)
+		// Without a link, after a refusal, or behind unsent transfers, it waits for restartStream.
 		if !o.view.links[node] || s.refused || s.sent < len(s.transfers)-1 {
-			continue // It has to wait.
+			continue
 		}
 		i := slices.IndexFunc(frames, func(f *inflightFrame) bool { return f.to == node })
 		if i < 0 {
 			i, frames = len(frames), append(frames, &inflightFrame{to: node, transfer: t})
+			// The array in the frame saves an allocation. paced lets the receiver delay its reply,
+			// which slows down a flow or a replay while subscribers have much to take.
 			frames[i].streams, frames[i].paced = frames[i].first[:0], o.isProgramBacklog(t)
 		}
 		frames[i].streams = append(frames[i].streams, s)
@@ -244,6 +255,7 @@ func (o *outbound) addTo(streams []*stream, t *transfer) {
 // message does not wait for it.
 func (o *outbound) appendStreams(streams []*stream, t *transfer) []*stream {
 	for shard := range t.parcel.Shards.All {
+		// usesLastFilters is true only for an ownerless shard whose filters a quorum has recorded.
 		if !o.view.usesLastFilters(shard) || o.wants(shard, t) {
 			streams = append(streams, &o.shardStreams[shard])
 		}
@@ -252,7 +264,8 @@ func (o *outbound) appendStreams(streams []*stream, t *transfer) []*stream {
 		if s := o.nodeStreams[node]; s != nil {
 			streams = append(streams, s)
 		} else {
-			o.gaps.noteOmission() // The node was given up, and learns this if it returns.
+			// The node was given up. If it returns, it is told that it has missed messages.
+			o.gaps.noteOmission()
 		}
 	}
 	return streams
@@ -308,6 +321,8 @@ func (o *outbound) transmit(frame *inflightFrame) {
 		return
 	}
 	t := frame.transfer
+	// The stamp of a retained message and the further messages of a batch are prefixes, if the
+	// transfer has them.
 	o.view.send(frame.to, stamped(t.stamp, batched(t.more, parcelFrame(number, frame))))
 }
 
@@ -365,6 +380,7 @@ func (o *outbound) hasTransfersTo(node uint64) bool {
 // not, because the first member may have it [MQTT-4.8.2-5], and the result counts those.
 func (o *outbound) removeNode(node uint64) (unconfirmed int64) {
 	s := o.nodeStreams[node]
+	// The list is copied, because each case removes the transfer from it.
 	for _, t := range slices.Clone(s.transfers) {
 		switch {
 		case t.parcel.Group == "":
@@ -402,6 +418,7 @@ func (o *outbound) learnReply(number uint64, missing *store.ShardSet, taken bool
 		default:
 			o.delivered(frame.transfer, s)
 		}
+		// If the stream has a backlog, the reply has made room for its next transfers.
 		o.sendBacklog(s)
 	}
 }
@@ -415,6 +432,7 @@ func (o *outbound) delivered(t *transfer, s *stream) {
 	if s.window > 0 {
 		s.window++ // A backlog speeds up with each transfer that arrives.
 	}
+	// At earlier levels, the rate of arrivals decides whether a backlog stays paced.
 	if s.isPaced() {
 		o.notePacedArrival(s, t)
 	}
@@ -453,9 +471,12 @@ func (s *stream) remove(t *transfer) bool {
 // one, and notifies its publisher. A transfer for a shared subscription that was found late counts
 // as one destination of its parent.
 func (o *outbound) complete(t *transfer) {
+	// A retained message no longer holds up the SUBACKs of new subscriptions.
 	o.endRetaining(t)
+	// The client's next CONNACK waits for a will until no later owner can send it again. So
+	// removeWill notifies only when the removal is durable.
 	if t.inOutbox && t.isWill() {
-		o.removeWill(t) // This notifies only when the removal is durable.
+		o.removeWill(t)
 		return
 	}
 	if t.inOutbox {
@@ -485,6 +506,7 @@ func (o *outbound) reassign(t *transfer, s *stream) {
 		o.delivered(t, s)
 		return
 	}
+	// An earlier reply has handled the transfer if the stream no longer has it.
 	if !s.remove(t) {
 		return
 	}
@@ -494,10 +516,13 @@ func (o *outbound) reassign(t *transfer, s *stream) {
 		return
 	}
 	if t.inOutbox {
+		// The message stays durable, so its publisher need not wait. One transaction replaces the
+		// Parcel in the outbox, from which the new one is relayed.
 		o.notify(t, nil)
 		o.removeFromOutbox(t, next)
 		return
 	}
+	// The publisher now waits for the new transfer. send takes the lock itself.
 	delete(o.awaited, t)
 	o.afterUnlock(func() { o.send(next, t.done) })
 }
@@ -517,6 +542,7 @@ func (o *outbound) removeAll(which func(*transfer) bool) {
 // message again. A transfer in an outbox is durable, so only the wait for it ends, and it is still
 // retried. Each tick calls it.
 func (o *outbound) expire(now time.Time) {
+	// At earlier levels, deadlines are extended while a paced backlog drains.
 	now = now.Add(-o.extraTimeForPacing(now))
 	// The later messages of a publisher fail with the first, or they would overtake its retry.
 	var publishers map[string]bool
@@ -548,6 +574,7 @@ func (t *transfer) publisher() string {
 func (n *Node) Flush(ctx context.Context) {
 	o := n.outbound
 	var last uint64
+	// Transfers are numbered in order, so those that begin later are not waited for.
 	o.do(func() { last = o.lastSequence })
 	for o.awaitsUpTo(last) {
 		select {
@@ -590,6 +617,8 @@ func (o *outbound) abandon(which func(*transfer) bool, err error) {
 			o.notify(t, nil)
 		default:
 			failed[t] = true
+			// A retained message that has failed no longer holds up the SUBACKs of new
+			// subscriptions.
 			o.endRetaining(t)
 			o.notify(t, err)
 		}

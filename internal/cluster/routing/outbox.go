@@ -41,10 +41,12 @@ func (n *Node) Relayed(shard byte, number uint64, done func(error)) {
 	o.do(func() {
 		switch {
 		case !o.view.owns(shard):
+			// notify calls done after the lock is released, and the transfer only carries it.
 			o.notify(&transfer{done: done}, store.ErrNotOwner)
 		case number <= o.lastRelayed[shard] && o.outbox[parcelID{shard, number}] == nil:
 			o.notify(&transfer{done: done}, nil) // It has arrived already.
 		default:
+			// The transfer is made now if Relay has yet to bring its Parcel.
 			o.awaitTransfer(o.outboxTransfer(shard, number), done)
 		}
 	})
@@ -65,6 +67,7 @@ func (o *outbound) outboxTransfer(shard byte, number uint64) *transfer {
 // replacement, unless that is nil. If it fails, the next owner sends the first Parcel again.
 func (o *outbound) removeFromOutbox(t *transfer, replacement *broker.Parcel) {
 	delete(o.outbox, parcelID{t.outboxShard, t.number})
+	// Unsend stages the removal, and Send an addition, which the broker passes to Relay.
 	tx := &store.Tx{Done: func(error) {}}
 	tx.Unsend(t.outboxShard, t.number)
 	if replacement == nil {
@@ -86,6 +89,7 @@ func (o *outbound) removeWill(t *transfer) {
 	id := parcelID{t.outboxShard, t.number}
 	tx := &store.Tx{Done: func(err error) {
 		o.do(func() {
+			// The entry is gone, or another one, if the shard was lost meanwhile.
 			if err == nil && o.outbox[id] == t {
 				delete(o.outbox, id)
 				o.notify(t, nil)
@@ -99,16 +103,19 @@ func (o *outbound) removeWill(t *transfer) {
 // dropOutbox stops sending the Parcels in the outbox of a shard that this node has lost, and fails
 // the waits for them. The outbox is stored in the shard, so its next owner continues.
 func (o *outbound) dropOutbox(shard byte) {
+	// If the shard returns, Relayed must not take its Parcels for delivered by their numbers.
 	o.lastRelayed[shard] = 0
 	dropped := false
 	for id, t := range o.outbox {
 		if id.shard == shard {
 			dropped = true
 			delete(o.outbox, id)
+			// A retained message no longer holds up the SUBACKs of new subscriptions.
 			o.endRetaining(t)
 			o.notify(t, store.ErrNotOwner)
 		}
 	}
+	// removeAll searches all streams, which is needless if the outbox was empty.
 	if dropped {
 		o.removeAll(func(t *transfer) bool { return t.inOutbox && t.outboxShard == shard })
 	}

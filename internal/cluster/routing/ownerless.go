@@ -56,13 +56,15 @@ func (n *Node) Ownerless(shard byte) bool {
 }
 
 // Blocking returns how many shards have had no owner for some time, and hold up all messages at QoS
-// 1 and 2 because too few nodes know their filters.
+// 1 and 2 because too few nodes know their filters. The cluster's health reports it to operators.
 func (n *Node) Blocking() (shards int) {
 	v := n.view
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	unknown := v.unknownShards()
 	for shard := range unknown.All {
+		// This is twice the time after which elections count as failed, and by which the voters
+		// have sent their records. So a shard in an ordinary failover is not counted.
 		if v.timeWithoutFeed(shard) > 4*v.timeouts.grace {
 			shards++
 		}
@@ -95,6 +97,7 @@ func (r *ownerlessRecords) hasOwn(shard byte) bool {
 // ownerless. The link of this node to itself marks its start, at which it restores the records of
 // its last run.
 func (r *ownerlessRecords) linkUp(to uint64) {
+	// The other node sends its records anew on each link.
 	r.byNode[to] = make(Records)
 	if to == r.view.id {
 		r.restore()
@@ -115,6 +118,7 @@ func (r *ownerlessRecords) linkDown(to uint64) { delete(r.byNode, to) }
 // linked nodes get them.
 func (r *ownerlessRecords) restore() {
 	for shard, filters := range r.kept {
+		// A new version makes the next tick save the records.
 		r.version++
 		if r.view.withFeed.Has(shard) {
 			// The shard has an owner by now, so the next save must remove its record from the disk.
@@ -122,6 +126,8 @@ func (r *ownerlessRecords) restore() {
 			continue
 		}
 		r.routes.replace(destination{shard: shard}, filters)
+		// The time without a feed counts from now. The own record needs no filters, which are
+		// routes.
 		r.view.shards[shard].feedLostAt = time.Now()
 		r.own()[shard] = nil
 		r.durable.Add(shard)
@@ -135,6 +141,7 @@ func (r *ownerlessRecords) restore() {
 // also marked for the disk. Only a voter records anything.
 func (r *ownerlessRecords) recordShardsWithoutFeed() {
 	v := r.view
+	// The own records are nil until the node has started.
 	if r.own() == nil || !v.supports(clusterlevel.OwnerlessRecords) || !v.isVoter(v.id) {
 		return
 	}
@@ -152,6 +159,7 @@ func (r *ownerlessRecords) recordShardsWithoutFeed() {
 			added.Add(shard)
 		}
 		if failed && !r.durable.Has(shard) {
+			// The new version makes the next tick save the record.
 			r.durable.Add(shard)
 			r.version++
 		}
@@ -180,6 +188,8 @@ func (r *ownerlessRecords) withdraw(shard byte) bool {
 	}
 	delete(r.own(), shard)
 	r.view.broadcast([]byte{frameOwned, shard})
+	// No new subscription is acknowledged while a withdrawal is open, or not saved yet: see
+	// isWithdrawing.
 	r.openWithdrawals++
 	if r.durable.Has(shard) {
 		r.durable.Remove(shard)
@@ -238,6 +248,7 @@ func (r *ownerlessRecords) countVotes() (added []byte) {
 // save begins to write the durable records to the disk in a goroutine, if they have changed and no
 // write is running. Each tick calls it, so a write that fails is retried.
 func (r *ownerlessRecords) save() {
+	// Without a disk, all counts as saved, so that no withdrawal waits for it.
 	if r.persist == nil {
 		r.savedVersion = r.version
 	}
@@ -246,6 +257,7 @@ func (r *ownerlessRecords) save() {
 	}
 	all, version := r.routes.recordsOf(r.durable), r.version
 	r.saving = true
+	// Node.Close waits for the workers. The write runs without the lock.
 	r.view.workers.Go(func() {
 		err := r.persist(all)
 		r.view.mu.Lock()

@@ -26,8 +26,9 @@ func footprint(s broker.RetainedSize) int64 { return s.Topics + s.Payloads + 300
 // share of that. It then returns their size, and otherwise zero.
 func (f *feeds) partitionOf(shard byte) broker.RetainedSize {
 	limit := f.retainedCache
+	// A partitioned shard stays so down to half the limit, which keeps it from flapping.
 	if f.isPartitioned(shard) {
-		limit /= 2 // This keeps it from flapping.
+		limit /= 2
 	}
 	size, total := f.view.broker.RetainedSizes(shard)
 	if !f.view.supports(clusterlevel.Partitioning) || footprint(total) <= limit ||

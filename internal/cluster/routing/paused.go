@@ -36,10 +36,12 @@ func (v *view) noteTick(now time.Time) {
 		p.staleUntil = now.Add(v.timeouts.resume)
 	}
 	if now.Sub(p.lastTick) > v.timeouts.pause {
+		// catchUp clears these. With rounds at -1, a round that is open already does not count.
 		p.resumed, p.behind, p.staleRoutes, p.rounds = now, true, true, -1
 	}
 	if !now.Before(p.staleUntil) {
-		v.clock.noteRunning(now) // Packets that outlast a pause get a number from here.
+		// After a later pause, the packets that have lain in sockets are numbered from this time.
+		v.clock.noteRunning(now)
 	}
 	p.lastTick = now
 }
@@ -83,6 +85,7 @@ func (c *coordinator) catchUp(now time.Time) {
 	case v.hasStaleOwners(): // It first gives new owners the time to send their feeds.
 	case p.rounds >= 2 || v.lacksLinks() && now.Sub(p.resumed) > v.timeouts.claim:
 		p.behind, p.caughtUp = false, now
+	// Begin the next round. If a link changes meanwhile, rounds is -1, and this one does not count.
 	case !v.lacksLinks() && !p.isRoundOpen:
 		p.isRoundOpen, p.rounds = true, max(p.rounds, 0)
 		c.afterUnlock(func() {
@@ -134,6 +137,8 @@ func (n *Node) Confirm(ctx context.Context, key string, claim uint64) (err error
 	for {
 		known := true
 		n.claims.do(func() {
+			// A claim is removed when its client connects elsewhere. One that is still there proves
+			// nothing until the node has caught up.
 			switch c := n.claims.find(key, claim); {
 			case c == nil:
 				err = mqtt.SessionTakenOver
@@ -148,6 +153,7 @@ func (n *Node) Confirm(ctx context.Context, key string, claim uint64) (err error
 		}
 		select {
 		case <-time.After(tickEvery):
+		// ctx is that of the broker, and ends when that stops.
 		case <-ctx.Done():
 			return mqtt.ServerShuttingDown
 		}

@@ -166,6 +166,7 @@ func (p *Pulse) learnPong(from uint64, a pong) {
 	if len(l.trips) == lastingTrips {
 		l.trips = slices.Delete(l.trips, 0, 1)
 	}
+	// isBusy tells RoundTrips that a long trip may be due to load, and not to the network.
 	l.trips, l.isBusy = append(l.trips, trip), a.isBusy
 	l.date = newDateSample(l.date, a, now, trip)
 	p.updateDate()

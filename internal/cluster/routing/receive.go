@@ -17,6 +17,7 @@ const flushBytes = 16 << 10
 // node in their order. An error means that a frame is not what this version of Unio expects, and
 // that the Mesh must end the link.
 func (n *Node) Receive(from uint64, frames ...[]byte) error {
+	// The time spent on the frames of other nodes shows whether this one is busy.
 	if from != n.view.id {
 		defer n.pulse.noteHandling(time.Now())
 	}
@@ -69,9 +70,12 @@ func (r receiver) receive(frame []byte) error {
 	var h handler
 	switch kind {
 	case frameParcel, framePaced, frameBacklog:
+		// With framePaced, the reply may wait for slow subscribers. With frameBacklog, their queues
+		// may exceed their limits.
 		a := &arrival{in: r.inbound, from: r.from, paced: kind == framePaced, stamp: stamp}
 		a.more, a.delivery.Flusher, a.delivery.IsBacklog = more, r.out, kind == frameBacklog
 		return a.receive(d)
+	// This node has sent a message to itself, and the frame has only its number.
 	case frameOwn:
 		r.inbound.receiveOwn(r.outbound, d.Uint())
 		return d.Err()
@@ -131,8 +135,10 @@ func (r receiver) receiveReply(d *wire.Decoder) error {
 // sender itself. It returns the function that applies it, which needs the write lock of the view.
 func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
 	switch kind {
+	// The feed of a shard says that the sender owns it, and has its filters and retained messages.
 	case frameShard, framePartition:
 		feed := readShard(kind, d)
+		// messages.
 		filters := r.prepare(feed.filters)
 		return func() { r.coordinator.learnFeed(r.from, feed, filters) }
 	case frameLost:
@@ -144,16 +150,20 @@ func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
 	case frameListeners:
 		listeners := readListeners(d)
 		return func() { r.view.peers[r.from].listeners = listeners }
+	// The sender has lost these nodes. If it fails, this one tells them that they missed messages.
 	case frameLeftOut:
 		nodes := readLeftOut(d)
 		return func() { r.view.peers[r.from].leavesOut = nodes }
+	// The sender knows no owner of a shard, and sends its last filters. updateRecords counts these
+	// records, and with a quorum of them only matching messages wait for the shard.
 	case frameOwnerless:
 		shard, filters := d.Byte(), readFilters(d)
 		return func() {
 			r.records.learn(r.from, shard, filters)
 			r.coordinator.updateRecords()
 		}
-	default: // It is frameOwned.
+	// It is frameOwned: the sender knows an owner again, and withdraws its record.
+	default:
 		shard := d.Byte()
 		return func() {
 			delete(r.records.byNode[r.from], shard)
@@ -183,23 +193,28 @@ func (r receiver) decodeFeedChange(kind byte, stamp uint64, d *wire.Decoder) han
 		return handler{r.view.read, func() {
 			r.routes.learnFilter(r.from, to, filter, kind == frameSubscribed)
 		}}
+	// In these shards of the sender, no member of a shared subscription is connected.
 	case frameAbsent:
 		absent := d.Shards()
 		group := string(d.P)
 		return handler{r.view.read, func() { r.routes.setAbsent(r.from, group, absent) }}
+	// The sender asks for the filters and retained messages of a shard again.
 	case frameRefeed:
 		shard := d.Byte()
 		return handler{r.feeds.do, func() { r.feeds.sendTo(r.from, shard) }}
+	// Only the sender keeps this shard's retained messages, and reports their size.
 	case frameSize:
 		shard, size := d.Byte(), readSize(d)
 		return handler{r.feeds.do, func() { r.feeds.learnSize(r.from, shard, size) }}
 	case frameRetained:
 		m := d.Message()
 		return handler{r.inbound.do, func() { r.inbound.learnRetained(r.from, m, stamp) }}
+	// A retained message of such a shard has changed. Only its stamp is noted here.
 	case frameDigest:
 		shard, topic := d.Byte(), d.Fixed()
 		return handler{r.inbound.do, func() { r.inbound.learnStamp(r.from, shard, topic, stamp) }}
-	default: // It is frameGap.
+	// It is frameGap: clean subscribers here may have missed messages, and are disconnected.
+	default:
 		return handler{r.gaps.do, r.gaps.disconnectSubscribers}
 	}
 }
@@ -229,11 +244,14 @@ func (r receiver) decodeCall(kind byte, d *wire.Decoder) func() {
 	number := d.Uint()
 	switch kind {
 	case frameCall:
+		// The bytes are copied, because they are used after Receive has returned. The broker serves
+		// the request without a lock, and so in a goroutine.
 		request := bytes.Clone(d.P)
 		return func() { go r.calls.serve(r.from, number, request) }
 	case frameReturn:
 		answer := bytes.Clone(d.P)
 		return func() { r.calls.end(number, answer) }
+	// client is the number of a connection that this node proxies.
 	case frameClientQuery:
 		client := d.Uint()
 		return func() { r.calls.learnClientQuery(r.from, number, client) }
@@ -248,13 +266,18 @@ func (r receiver) decodeCall(kind byte, d *wire.Decoder) func() {
 // and otherwise only that of claims.
 func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 	switch kind {
+	// The sender has accepted a client, whose earlier connections and wills must end.
 	case frameReplaced:
 		claim, key := d.Uint(), d.Text()
 		return handler{r.takeover.do, func() { r.takeover.learnReplaced(key, claim) }}
+	// A new link lists the same for all clients that the sender has accepted lately.
 	case frameRecent:
 		claims := readRecent(d)
 		return handler{r.takeover.do, func() { r.takeover.learnRecent(claims) }}
 	}
+	// The other frames share one layout. The owner of the client's shard gets a claim before a
+	// CONNACK, and a release after the connection. It answers a claim with a grant, and evicts the
+	// client from the node that had it.
 	h := holder{node: r.from, stored: d.Byte() != 0, number: d.Uint()}
 	key := string(d.P)
 	switch kind {
@@ -266,7 +289,8 @@ func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 		return handler{r.claims.do, func() { r.claims.learnEvict(key, h.number, h.stored) }}
 	case frameRelease:
 		return handler{r.claims.do, func() { r.claims.learnRelease(key, h) }}
-	default: // It is frameConnected.
+	// It is frameConnected: the sender reports a connection that it has accepted already.
+	default:
 		return handler{r.takeover.do, func() { r.takeover.learnConnected(key, h) }}
 	}
 }
@@ -276,21 +300,26 @@ func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 // decoded makes a request to publish it a bad frame.
 func (r receiver) decodeWills(kind byte, d *wire.Decoder) func() {
 	switch kind {
+	// These wills extend this node's copy of the set of their origin, the node of their clients.
 	case frameWills:
 		p := &setPart{
 			origin: d.Uint(), position: d.Uint(), highest: d.Uint(),
 			first: d.Byte() != 0, last: d.Byte() != 0, wills: readWills(d),
 		}
 		return func() { r.wills.learnPart(r.from, p) }
+	// The sender confirms a frameWills, for which a CONNACK may wait.
 	case frameCopied:
 		origin, highest, last := d.Uint(), d.Uint(), d.Byte() != 0
 		return func() { r.wills.learnCopied(r.from, origin, highest, last) }
 	case frameDiscard:
 		shard, number, position := d.Byte(), d.Uint(), d.Uint()
 		return func() { r.wills.learnDiscard(r.from, shard, number, position) }
+	// The sender says how recent its copy of a lost node's wills is. The most recent one is
+	// published.
 	case framePosition:
 		origin, position := d.Uint(), d.Uint()
 		return func() { r.wills.learnPosition(r.from, origin, position) }
+	// The sender asks this node, as the owner of a shard, to publish wills.
 	case framePublish:
 		req := &publishRequest{
 			from: r.from, shard: d.Byte(), origin: d.Uint(), upTo: d.Uint(), wills: readWills(d),
@@ -300,6 +329,7 @@ func (r receiver) decodeWills(kind byte, d *wire.Decoder) func() {
 			req.messages, d.Bad = append(req.messages, m), d.Bad || err != nil
 		}
 		return func() { r.wills.ledgers.learnRequest(req) }
+	// An owner answers such a request with the wills that are published or revoked.
 	case frameEntry:
 		shard, e := d.Byte(), readEntry(d)
 		return func() { r.wills.learnEntry(r.from, shard, e) }
@@ -313,18 +343,22 @@ func (r receiver) decodeWills(kind byte, d *wire.Decoder) func() {
 // It returns the function that applies it, which needs the lock of wills.
 func (r receiver) decodeKeepers(kind byte, d *wire.Decoder) func() {
 	switch kind {
+	// The sender is a replica of these shards, and so is chosen to keep their wills.
 	case frameReplicaOf:
 		shards := d.Shards()
 		return func() { r.wills.learnReplicaOf(r.from, shards) }
+	// The parts of a shard together replace the copy of its wills here.
 	case frameShardPart:
 		p := readShardPart(d)
 		return func() { r.wills.learnShardPart(r.from, p) }
+	// This ends a batch of parts. Only the listed shards are kept, and frameKept confirms it.
 	case frameKeep:
 		shards := d.Shards()
 		return func() { r.wills.learnKeep(r.from, shards) }
 	case frameKept:
 		return func() { r.wills.learnKept(r.from) }
-	default: // It is framePositions.
+	// It is framePositions: how recent the sender's copy of a lost node's wills is, by shard.
+	default:
 		positions := readPositions(d)
 		return func() { r.wills.learnPositions(r.from, positions) }
 	}

@@ -76,6 +76,7 @@ func (r *latestClaims) note(client, claim uint64) {
 // for timeouts.lostNode. By then every node has heard of these connections. They are still
 // remembered in past, if the level compares the numbers of wills. Each tick calls it.
 func (r *recentClients) expire(v *view, now time.Time) {
+	// While a link or an owner is missing, the time begins anew.
 	if v.lacksLinks() || v.withFeed != store.AllShards {
 		r.since = now
 	} else if now.Sub(r.since) > v.timeouts.lostNode {

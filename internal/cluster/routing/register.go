@@ -153,6 +153,8 @@ func (r *register) note(rec record) *store.Value {
 		if r.records[i].Stamp > rec.Stamp {
 			return nil
 		}
+		// The index may point elsewhere: a new record has no subject, and restore may keep two of
+		// one.
 		if replaced := r.records[i].subject; r.bySubject[replaced] == i {
 			delete(r.bySubject, replaced)
 		}

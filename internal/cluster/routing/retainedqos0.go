@@ -25,18 +25,21 @@ func queuedSize(m *store.Message) int64 { return m.Size() + 512 }
 // nothing, if the level is too low or too many bytes are queued.
 func (o *outbound) retainQoS0(p *broker.Parcel, done func(error)) bool {
 	u, m := &o.retainedQoS0, p.Message
+	// follows says that a transfer of the topic is on its way, and t is the one that waits for it.
 	t, follows := u.next[m.Topic]
 	if !o.view.supports(clusterlevel.SharedWills) || !follows && u.bytes > maxRetainedQoS0 {
 		return false
 	}
 	if t == nil {
 		t = &transfer{source: o.view.id, sequence: o.nextSequence()}
+		// The SUBACKs of new subscriptions wait from now on until the message is retained.
 		o.beginRetaining(t)
 	} else {
 		u.bytes -= queuedSize(t.parcel.Message)
 	}
 	u.bytes += queuedSize(m)
 	t.parcel, t.stamp, t.done = &broker.Parcel{Message: m, Retain: true, Birth: p.Birth}, 0, done
+	// A stamp keeps the message from replacing a later one. A Birth has its own.
 	if p.Birth == nil {
 		t.stamp = o.view.newStamp(m)
 	}
@@ -53,6 +56,7 @@ func (o *outbound) retainQoS0(p *broker.Parcel, done func(error)) bool {
 // sends the next one of the same topic if one waits, and otherwise calls the transfer's done.
 func (o *outbound) dispatchRetainedQoS0(t *transfer) {
 	u, m, done := &o.retainedQoS0, t.parcel.Message, t.done
+	// The entry marks the topic as having a transfer on its way, and none that waits.
 	u.next[m.Topic] = nil
 	o.dispatch(t, func(err error) {
 		o.do(func() {
@@ -74,6 +78,7 @@ func (o *outbound) dispatchRetainedQoS0(t *transfer) {
 // their wills published. All other waiting messages of these publishers fail too, so that their
 // retries keep the order. What is in an outbox stays.
 func (o *outbound) abandonRetained() {
+	// First drop those at QoS 0 that wait behind another one. They no longer hold up SUBACKs.
 	for topic, t := range o.retainedQoS0.next {
 		if t != nil {
 			o.retainedQoS0.next[topic] = nil
@@ -87,6 +92,7 @@ func (o *outbound) abandonRetained() {
 			publishers[t.parcel.Message.ClientID] = true
 		}
 	}
+	// This removes the transfers from all streams, and gives their publishers the error.
 	o.abandon(func(t *transfer) bool {
 		return !t.inOutbox && publishers[t.parcel.Message.ClientID]
 	}, errTimeout)

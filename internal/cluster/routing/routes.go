@@ -60,6 +60,7 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 	n.view.mu.RLock()
 	defer n.view.mu.RUnlock()
 	groups = n.routes.route(name, qos, p)
+	// At QoS 0 a subscriber may be missed, so the known routes are enough.
 	if qos == 0 {
 		return groups
 	}
@@ -72,10 +73,12 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 	for i := range p.Shards {
 		p.Shards[i] |= unknown[i]
 	}
+	// Add the nodes whose filters of clean sessions are missing or stale.
 	known := len(p.Nodes)
 	n.gaps.addUnknownNodes(name, p, stale)
 	if n.view.supports(clusterlevel.Numbers) && (!unknown.Empty() || len(p.Nodes) > known) {
-		// Shared subscriptions among the unknown filters get the message once these have come.
+		// Served lists the shared subscriptions that have a Parcel already. Those among the unknown
+		// filters get the message once these have come.
 		p.Served = servedBy(groups)
 	}
 	return groups
@@ -115,6 +118,7 @@ func hashedKeyOf(filter string, level int) (key uint64, ok bool) {
 		return 0, false
 	}
 	s, ok := shapeOf(filter)
+	// Earlier levels keep more filters by text, because their nodes cannot read these hashes.
 	if !ok || isUnhashedAt(level, s) {
 		return 0, false
 	}
@@ -243,6 +247,7 @@ func (r *routes) replacePrepared(to destination, filters *preparedFilters) {
 // index. It removes only those that are not among the new filters.
 func (r *routes) replaceLocked(set *routeSet, filters *preparedFilters) {
 	r.hashed.replace(filters.keys, set)
+	// Subscribing again is harmless, so the filters that stay never leave the index.
 	old := set.named
 	set.named = nil
 	for _, filter := range filters.named {
@@ -389,6 +394,7 @@ func (r *routes) pickMemberByKey(group string, key uint64, qos byte) *broker.Par
 		return nil
 	}
 	s, ok := g.PickBy(func(set *routeSet) uint64 {
+		// A destination has either a node or a shard, so the sum identifies it.
 		rank := rendezvous.Rank(key, set.node+uint64(set.shard)) &^ (1 << 63)
 		if r.hasConnectedMemberLocked(group, set.destination) {
 			rank |= 1 << 63

@@ -33,6 +33,7 @@ func shapeOf(filter string) (s shape, ok bool) {
 	for level := range strings.SplitSeq(filter, "/") {
 		switch {
 		case level == "#" && levels > 0:
+			// The "#" does not count as a level.
 			s = endsWithHash
 			continue
 		case level == "+" && levels > 0 && plus == 0:
@@ -50,11 +51,13 @@ func (s shape) appendFilter(b, name []byte) (filter []byte, ok bool) {
 	levels, plus := int(s&shapeLevelMask), int(s>>shapeLevelBits&shapeLevelMask)
 	hasMore := true
 	for i := range levels {
+		// The topic has fewer levels than the shape.
 		if !hasMore {
 			return nil, false
 		}
 		var level []byte
 		level, name, hasMore = bytes.Cut(name, []byte("/"))
+		// The first level is never "+", so a plus of 0 means that there is none.
 		switch i {
 		case 0:
 			b = append(b, level...)
@@ -67,5 +70,6 @@ func (s shape) appendFilter(b, name []byte) (filter []byte, ok bool) {
 	if s&endsWithHash != 0 {
 		return append(b, "/#"...), true
 	}
+	// Without "#", the topic must have no further level.
 	return b, !hasMore
 }

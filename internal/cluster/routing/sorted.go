@@ -52,6 +52,7 @@ func (s *sortedNumbers) add(n uint64) {
 		numbers = append(make([]uint64, 0, len(numbers)+chunkGrowth), numbers...)
 	}
 	s.chunks[chunk] = slices.Insert(numbers, index, n)
+	// The limit is maxChunk. The simulator chooses a smaller one, so that splits happen.
 	if len(s.chunks[chunk]) == 2*sizes.Choose("half of a chunk", maxChunk/2, 1) {
 		s.split(chunk)
 	}
@@ -76,6 +77,7 @@ func (s *sortedNumbers) remove(n uint64) bool {
 		s.lasts = slices.Delete(s.lasts, chunk, chunk+1)
 		return true
 	}
+	// A chunk that has shrunk to less than half gives its spare memory back.
 	if cap(numbers) > 2*len(numbers)+chunkGrowth {
 		numbers = slices.Clone(numbers)
 	}

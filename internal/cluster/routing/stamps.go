@@ -63,9 +63,11 @@ func (s storedStamps) compare(a *arrival, birth *broker.Birth) {
 func (in *inbound) compareInRegister(a *arrival, birth *broker.Birth) {
 	d := &a.delivery
 	topic, topics := digest(d.Message.Topic), in.topics[store.ShardOf(d.Message.Topic)]
+	// The clock moves past the stamp, so that the messages sent from here later get higher ones.
 	in.view.clock.observe(a.stamp)
 	rec := record{subject: topic, isWill: d.Message.Origin == store.OriginWill}
 	rec.Stamp = a.stamp
+	// A Birth also names the connection, by which a will loses to its client's later messages.
 	if birth != nil {
 		rec.Birth = *birth
 	}
@@ -89,7 +91,8 @@ func (in *inbound) compareInRegister(a *arrival, birth *broker.Birth) {
 // the owner's. If there is no link to an owner, the next link or owner brings a feed anyway.
 func (in *inbound) tick(now time.Time) {
 	v := in.view
-	// A stamp is kept for as long as the sender of an older message can go on retrying it.
+	// A stamp is kept for as long as the sender of an older message can go on retrying it: its
+	// timeout, which a paced backlog extends by paceTime. rotate drops the older half.
 	if now.Sub(in.stamps.rotated) > v.timeouts.ack+paceTime {
 		in.stamps.rotate(now)
 	}

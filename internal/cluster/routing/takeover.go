@@ -53,6 +53,8 @@ func (n *Node) Claim(
 // waited long enough or the shard is known to have no owner, so that the client is served anyway.
 // It returns false, and releases the claim, if the client has left.
 func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
+	// servingClaim is the longest claimTimeout, and also bounds the calls of checkConnected. The
+	// loop reads claimTimeout anew, because that changes with the node's health.
 	ctx, cancel := context.WithTimeout(ctx, n.view.timeouts.servingClaim)
 	defer cancel()
 	retry := time.NewTicker(claimRetry)
@@ -89,11 +91,13 @@ func (t *takeover) beginClaim(key string, number uint64, stored bool) *localClai
 	} else if t.view.order.isOutdated(key, number) || t.claims.find(key, number) != nil {
 		return nil
 	}
+	// The number may be from another node, and later connections here must get higher ones.
 	t.view.clock.observe(number)
 	c, replaces := t.claims.begin(key, number, stored)
 	if replaces && t.wills.latestOwn(key) != nil && t.view.supports(clusterlevel.SharedWills) {
 		// The owner grants the claim only after the will of the earlier connection here is
-		// published, so that connection must end now.
+		// published, so that connection must end now. evict does not wait, and true keeps a stored
+		// session.
 		t.claims.evict(key, true)
 	}
 	return c
@@ -140,6 +144,7 @@ func (t *takeover) learnReplaced(key string, claim uint64) {
 // the way. Otherwise a goroutine first ends the client's stored session, or waits for its earlier
 // wills.
 func (t *takeover) learnClaim(key string, h holder) {
+	// Until its grant, the connection does not count as accepted, so it outdates no will.
 	h.pending = true
 	if t.refuseOutdated(key, h) || !t.claims.setHolder(key, h) {
 		return
@@ -163,11 +168,12 @@ func (t *takeover) learnClaim(key string, h holder) {
 
 // awaitEarlierWills runs at the owner of a client's shard. It waits until the wills of the client's
 // earlier connections have reached their subscribers, so that none follows the messages of the new
-// one. It revokes a will whose node has no link, or does not have it published in time. It returns
-// false if the claim must not be granted, because a later one has replaced it or the wait has timed
-// out. The caller holds no lock.
+// one. It revokes a will whose node has no link, or has not had it published within
+// timeouts.earlierWill. It returns false if the claim must not be granted: a later one has replaced
+// it, claimTimeout has passed, or the node stops. The caller holds no lock.
 func (t *takeover) awaitEarlierWills(key string, h holder) bool {
 	v, ws := t.view, t.wills
+	// A key is a client id with its mount point. Waits and wills in flight go by the id alone.
 	id, _ := store.SplitKey(key)
 	overdue := false
 	expire := func(anyway bool) {
@@ -175,12 +181,14 @@ func (t *takeover) awaitEarlierWills(key string, h holder) bool {
 			// At earlier levels, a healthy node delays its wills while another node is missing.
 			// Then only the second timer makes them overdue.
 			overdue = anyway || !v.order.delaysWills()
+			// This makes the condition below run again.
 			ws.wake(id)
 		})
 	}
 	defer time.AfterFunc(v.timeouts.earlierWill, func() { expire(false) }).Stop()
 	defer time.AfterFunc(v.timeouts.earlierWill+v.timeouts.lostNode, func() { expire(true) }).Stop()
 	holds := true
+	// The condition runs under the lock of wills, at once and after each change for the client.
 	ended := ws.await(context.Background(), id, func() bool {
 		t.claims.nested(func() { holds = t.claims.isHolder(key, h) })
 		if !holds {
@@ -189,9 +197,12 @@ func (t *takeover) awaitEarlierWills(key string, h holder) bool {
 		earlier := ws.blockingWills(key, h.node, h.number)
 		for _, w := range earlier {
 			if overdue || !v.links[w.set.origin] {
+				// This only queues a write that marks the will as never to be published. Its commit
+				// wakes this wait, and blockingWills then leaves the will out.
 				ws.ledgers.revoke(w)
 			}
 		}
+		// publishing counts the client's wills that are on their way to subscribers.
 		return len(earlier) == 0 && ws.publishing[id] == 0
 	})
 	return ended && holds
@@ -215,10 +226,12 @@ func (n *Node) Accept(
 		n.takeover.accept(key, c)
 		if w != nil {
 			added = &will{key: key, data: encodeWill(w), claim: claim, own: &ownWill{end: end}}
+			// This sends the will to the nodes that keep copies.
 			n.wills.addOwn(added)
 		}
 	})
 	if added != nil {
+		// The time for which the client has waited since its claim began counts towards the limit.
 		n.wills.awaitCopies(ctx, added, c.began)
 	}
 }
@@ -280,5 +293,6 @@ func (t *takeover) learnRecent(claims map[uint64]uint64) {
 			}
 		}
 	}
+	// The numbers are kept, so that earlier connections and wills that turn up later lose, too.
 	t.view.order.rememberRecent(claims)
 }

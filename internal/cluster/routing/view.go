@@ -263,6 +263,7 @@ func (n *Node) Home(ctx context.Context, shard byte) (uint64, error) {
 	for {
 		n.view.mu.RLock()
 		owner := n.view.owner(shard)
+		// An unknown owner is 0, which has no link.
 		linked := n.view.links[owner]
 		n.view.mu.RUnlock()
 		if linked {

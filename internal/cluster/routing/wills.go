@@ -83,6 +83,7 @@ var errWillPublished = fmt.Errorf("this node was cut off from its cluster, which
 	"connection as lost: %w", mqtt.ServerBusy)
 
 func newWills(v *view, cs *claims, o *outbound, as *announcements, options Options) *wills {
+	// This node's own set is no copy, so it is its own source and has all shards.
 	own := &willSet{origin: v.id, source: v.id, presentShards: store.AllShards}
 	ws := &wills{
 		guard: guard{view: v}, claims: cs, outbound: o, announcements: as,
@@ -92,6 +93,7 @@ func newWills(v *view, cs *claims, o *outbound, as *announcements, options Optio
 		lastIsolated: time.Now(), lastUnlinked: time.Now(), replicasHere: options.Replicas,
 	}
 	ws.ledgers.wills = ws
+	// Take over the unpublished wills that the last run has stored.
 	ws.restoreHeld(options)
 	return ws
 }
@@ -119,6 +121,7 @@ func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, e
 		switch w := n.wills.findOwn(key, claim); {
 		case w == nil: // It is published already, or never will be.
 		case m == nil || !kept:
+			// This also removes the copies at other nodes.
 			n.wills.discard(w)
 		default:
 			err = n.wills.queueEnded(w, m)
@@ -137,7 +140,11 @@ func (n *Node) EndWills(ctx context.Context) {
 		waits := false
 		n.wills.do(func() {
 			hasQuorum := n.view.hasQuorum()
+			// Without a quorum, Held also returns the recent connections, which the others may not
+			// know.
 			n.wills.held.endsAlone = !hasQuorum
+			// end is nil once a connection has ended, and a will leaves the set once it is
+			// published.
 			for w := range n.wills.own.all() {
 				if end := w.own.end; end != nil {
 					n.wills.afterUnlock(func() { end(mqtt.ServerShuttingDown) })
@@ -185,7 +192,9 @@ func (ws *wills) await(ctx context.Context, id string, condition func() bool) bo
 		case <-ctx.Done():
 		case <-ws.view.stop:
 		}
-		ws.do(func() { ws.wake(id) }) // This removes the channel.
+		// This removes the channel from wakeups. Others who wait on it check again, and make a new
+		// one.
+		ws.do(func() { ws.wake(id) })
 		return false
 	}
 }
@@ -250,6 +259,7 @@ func (ws *wills) blockingWills(key string, node, claim uint64) (all []*will) {
 func (ws *wills) dropEarlier(key string, claim uint64) {
 	for next := ws.byKey[key]; next != nil; {
 		w := next
+		// Removing w clears its link to the next will.
 		next = w.next
 		switch {
 		case w.claim >= claim:
@@ -257,7 +267,9 @@ func (ws *wills) dropEarlier(key string, claim uint64) {
 			ws.discard(w)
 		default:
 			if ws.view.owns(store.ShardOf(key)) {
-				ws.ledgers.revoke(w) // Its node may not hear of the later connection.
+				// Its node may not hear of the later connection, and ask to publish it. revoke
+				// queues the write that makes the ledger refuse that.
+				ws.ledgers.revoke(w)
 			}
 			ws.remove(w)
 		}
@@ -270,6 +282,7 @@ func (ws *wills) dropEarlier(key string, claim uint64) {
 func (ws *wills) queueEnded(w *will, m *store.Message) error {
 	now, shard := time.Now(), store.ShardOf(w.key)
 	switch {
+	// This is the first will to wait, so the owner's silence counts from now.
 	case ws.endedBytes[shard] == 0:
 		ws.unansweredSince[shard] = now
 	case ws.endedBytes[shard] > maxEndedBytes &&
@@ -277,6 +290,8 @@ func (ws *wills) queueEnded(w *will, m *store.Message) error {
 		ws.discard(w)
 		return errTooManyWills
 	}
+	// m has passed the broker's hooks, and replaces the will as it came. A nil end marks the
+	// connection as ended.
 	w.data, w.own.end = encodeWill(&store.Will{Message: m}), nil
 	// The will must not overtake the messages that were sent until now.
 	ws.outbound.nested(func() { w.own.lastSequence = ws.outbound.lastSequence })
@@ -324,6 +339,7 @@ func (ws *wills) submitEnded(now time.Time) {
 	}
 	ended := ws.ended
 	ws.ended, ws.announcing = nil, true
+	// announce takes its own locks, and calls back when the linked nodes have acknowledged.
 	ws.afterUnlock(func() {
 		ws.announcements.announce(frameBarrier, func(int) {
 			ws.do(func() { ws.submitAnnounced(ended) })
@@ -336,6 +352,7 @@ func (ws *wills) submitEnded(now time.Time) {
 // at QoS 1 or 2 has not arrived yet.
 func (ws *wills) submitAnnounced(ended []*will) {
 	var oldest map[string]uint64
+	// oldest has, by client id, the sequence number of the first message that has not arrived.
 	ws.outbound.nested(func() { oldest = ws.outbound.oldestAwaited() })
 	more := len(ws.ended) > 0
 	for _, w := range ended {
@@ -344,11 +361,13 @@ func (ws *wills) submitAnnounced(ended []*will) {
 		case oldest[id] != 0 && oldest[id] <= w.own.lastSequence:
 			ws.ended = append(ws.ended, w)
 		default:
+			// The will is due, and requestDue sends it to the owner.
 			ws.own.submit(w)
 		}
 	}
 	now := time.Now()
 	ws.requestDue(ws.own, now)
+	// submitEnded may begin the next round.
 	ws.announcing = false
 	if more { // Those that only went back into the queue wait for the next tick.
 		ws.submitEnded(now)
@@ -359,18 +378,22 @@ func (ws *wills) submitAnnounced(ended []*will) {
 // connection here that is still open, the other nodes have taken this one for lost, and that
 // connection is closed.
 func (ws *wills) settle(w *will) {
+	// It is only a copy of another node's will.
 	if w.own == nil {
 		ws.remove(w)
 		return
 	}
 	ws.claims.nested(func() {
 		if c := ws.claims.find(w.key, w.claim); c != nil {
+			// Node.Confirm then fails, so a retained message that has lain in the socket during a
+			// pause cannot replace the will.
 			c.willPublished = true
 		}
 	})
 	if end := w.own.end; end != nil {
 		ws.afterUnlock(func() { end(errWillPublished) })
 	}
+	// This also removes the copies at other nodes.
 	ws.discard(w)
 }
 
@@ -379,13 +402,18 @@ func (ws *wills) settle(w *will) {
 // the due wills: those of this node, of its earlier runs, and of nodes that are lost.
 func (ws *wills) tick(now time.Time) {
 	if !ws.view.hasQuorum() {
+		// Other nodes count as lost only timeouts.lostNode after this. The queue may not drain
+		// without a quorum, so the discarded wills are taken out of it.
 		ws.lastIsolated = now
 		ws.ended = slices.DeleteFunc(ws.ended, func(w *will) bool { return w.set == nil })
 	}
 	if ws.view.lacksLinks() {
+		// For a while after this, owners store the numbers of connections: see mayLackWills.
 		ws.lastUnlinked = now
 	}
+	// Retire the recent connections of which all nodes have heard.
 	ws.recent.expire(ws.view, now)
+	// This does something only for a link that came up while the level was too low for copies.
 	for to, r := range ws.replicas {
 		ws.beginCopies(to, r)
 	}
@@ -421,6 +449,7 @@ func (ws *wills) linkDown(to uint64, now time.Time) {
 // It makes the next tick repeat the requests to publish that shard's wills. If the owner is this
 // node, the next connections of clients wait for their wills that are still in the shard's outbox.
 func (ws *wills) ownerChanged(shard byte) {
+	// The owner of a shard is one of the nodes that keep copies of its wills.
 	ws.mustChooseKeepers = true
 	for _, s := range ws.sets {
 		s.shards[shard].requested = time.Time{}

@@ -156,10 +156,13 @@ func (ws *wills) addOwn(w *will) {
 	s.position++ // It counts all changes, by which copies tell which of them is more recent.
 	w.number = s.highest
 	ws.add(s, w)
+	// last makes a copy take over the position, as after the last part of a whole set.
 	frame := (&setPart{
 		origin: s.origin, last: true, position: s.position, highest: s.highest, wills: []*will{w},
 	}).frame()
 	shard := store.ShardOf(w.key)
+	// Copies of a shard are compared by changedAt. A node is relieved of the shard only when the
+	// other keepers have confirmed lastAdded.
 	s.shards[shard].changedAt, s.shards[shard].lastAdded = s.position, w.number
 	for to, r := range ws.replicas {
 		if c := r.copying[ws.view.id]; c != nil {
@@ -174,10 +177,12 @@ func (ws *wills) addOwn(w *will) {
 // shard to do the same.
 func (ws *wills) discard(w *will) {
 	shard := store.ShardOf(w.key)
-	if w.own.end == nil { // Its connection has ended, so it counts as queued.
+	// Its connection has ended, so queueEnded has counted it among the bytes that wait.
+	if w.own.end == nil {
 		ws.endedBytes[shard] -= w.size()
 	}
 	ws.remove(w)
+	// position counts all changes, by which copies tell which of them is more recent.
 	ws.own.position++
 	ws.own.shards[shard].changedAt = ws.own.position
 	frame := discardFrame(shard, w.number, ws.own.position)
@@ -195,11 +200,15 @@ func (ws *wills) discard(w *will) {
 func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
 	id, _ := store.SplitKey(w.key)
 	limit := ws.view.timeouts.claim
+	// The condition below runs only when the client id is woken, so a timer wakes it at the limit.
 	t := time.AfterFunc(limit-time.Since(began), func() { ws.do(func() { ws.wake(id) }) })
 	defer t.Stop()
 	defer ws.do(func() { delete(ws.awaitingCopies, w.number) })
+	// The result is ignored: if the wait times out, the client is accepted with fewer copies.
 	ws.await(ctx, id, func() bool {
 		late := time.Since(began) >= limit
+		// owner is nil if it is this node, is unknown, or has no link. w.set is nil if the will was
+		// removed meanwhile.
 		owner := ws.replicas[ws.view.owner(store.ShardOf(w.key))]
 		if !ws.view.supports(clusterlevel.SharedWills) || w.set == nil ||
 			ws.hasEnoughCopies(w) && (late || owner == nil || owner.has(w)) {
@@ -232,6 +241,7 @@ func (ws *wills) learnCopied(from, origin, highest uint64, last bool) {
 	if !last { // An earlier level sends a whole set, part by part.
 		ws.copyPart(from, r, origin, false)
 	}
+	// No client here waits for the copy of a lost node's wills.
 	if origin != ws.view.id {
 		return
 	}
@@ -241,6 +251,7 @@ func (ws *wills) learnCopied(from, origin, highest uint64, last bool) {
 	} else if w := ws.awaitingCopies[highest]; w != nil {
 		ws.wake(w.key)
 	}
+	// The woken clients see this, because they first need the lock.
 	r.confirmedUpTo = highest
 }
 
@@ -255,7 +266,9 @@ func (ws *wills) wakeAwaitingCopies() {
 // set, also from a third node that has lost the origin. It ignores wills from another node than the
 // one that feeds the copy.
 func (ws *wills) learnPart(from uint64, p *setPart) {
+	// Even an ignored frame is confirmed, because the sender's next part waits for that.
 	ws.view.send(from, copiedFrame(p.origin, p.highest, p.last))
+	// A first part replaces the copy by an empty one, unless the one here is better.
 	if p.first && !ws.beginWholeCopy(from, p) {
 		return
 	}
@@ -270,6 +283,7 @@ func (ws *wills) learnPart(from uint64, p *setPart) {
 			shard.changedAt = p.position
 		}
 	}
+	// isLost counts the origin's silence from lastHeard.
 	s.highest, s.lastHeard = p.highest, time.Now()
 	if !p.last {
 		return
@@ -287,6 +301,7 @@ func (ws *wills) learnPart(from uint64, p *setPart) {
 // has had.
 func (ws *wills) learnDiscard(from uint64, shard byte, number, position uint64) {
 	s := ws.sets[from]
+	// Only a copy that the sender's present link feeds follows its changes.
 	if s == nil || s.source != from {
 		return
 	}
@@ -311,18 +326,21 @@ func (ws *wills) isLost(s *willSet, now time.Time) bool {
 		ws.removeSet(s)
 		return false
 	}
+	// timeouts.lostNode is three times grace, so several reports can be answered within it.
 	if now.Sub(s.lastCompared) >= ws.view.timeouts.grace/2 {
 		s.lastCompared = now
 		ws.view.broadcast(ws.view.copies.positionFrame(s))
 	}
 	// Time in which this node had no quorum does not count.
 	silence := min(now.Sub(s.lastHeard), now.Sub(ws.lastIsolated))
+	// After a pause, the objections of the others may still be unread.
 	if silence < ws.view.timeouts.lostNode || ws.view.hasStaleOwners() {
 		return false
 	}
 	if !s.lost {
 		s.lost = true
 		for shard := range s.presentShards.All {
+			// This makes the shard's wills due, so that requestDue sends them to its owner.
 			s.submitShard(shard)
 		}
 	}
@@ -337,6 +355,7 @@ func (ws *wills) learnPosition(from, origin, position uint64) {
 	s, here := ws.sets[origin], uint64(0)
 	switch {
 	case ws.view.links[origin]:
+		// A linked origin is not lost, so this outranks every copy.
 		here = math.MaxUint64
 	case s != nil:
 		here = s.position
@@ -344,6 +363,7 @@ func (ws *wills) learnPosition(from, origin, position uint64) {
 	if here > position {
 		ws.view.send(from, positionFrame(origin, here))
 	} else if here < position && s != nil {
+		// isLost counts the origin's silence from here.
 		s.lastHeard = time.Now()
 	}
 }
@@ -372,6 +392,8 @@ func (ws *wills) requestDue(s *willSet, now time.Time) {
 // call it again.
 func (ws *wills) requestDueInShard(s *willSet, shard byte, now time.Time) {
 	p, owner := &s.shards[shard], ws.view.owner(shard)
+	// A request gets timeouts.grace for its answer. At a level without shared wills, no owner would
+	// understand it.
 	if now.Sub(p.requested) < ws.view.timeouts.grace ||
 		now.Sub(p.lastHeard) < ws.view.timeouts.lostNode ||
 		s == ws.own && !ws.view.supports(clusterlevel.SharedWills) {
@@ -411,11 +433,13 @@ func (ws *wills) learnEntry(from uint64, shard byte, e *ledgerEntry) {
 		return
 	}
 	p := &s.shards[shard]
+	// settle forgets a will, and closes its connection if that is still open here.
 	for number := range e.numbers {
 		if w := p.wills[number]; w != nil {
 			ws.settle(w)
 		}
 	}
+	// The origin was taken for lost, and all its wills up to this number are done.
 	if e.upTo > p.upTo {
 		p.upTo = e.upTo
 		for number, w := range p.wills {
@@ -424,6 +448,7 @@ func (ws *wills) learnEntry(from uint64, shard byte, e *ledgerEntry) {
 			}
 		}
 	}
+	// A settled will has no set any more.
 	p.due = slices.DeleteFunc(p.due, func(w *will) bool { return w.set == nil })
 	if from != ws.view.owner(shard) {
 		return
@@ -431,6 +456,8 @@ func (ws *wills) learnEntry(from uint64, shard byte, e *ledgerEntry) {
 	s.inflightBytes -= p.inflightBytes
 	p.inflightBytes, p.requested = 0, time.Time{}
 	switch {
+	// For a lost origin, the ledger must also cover all numbers of this copy, so that it refuses
+	// the wills that only older copies have.
 	case len(p.due) == 0 && (s == ws.own || p.upTo >= s.versionOf(shard).highest):
 		p.due = nil
 		s.needsRequest.Remove(shard)
@@ -438,6 +465,7 @@ func (ws *wills) learnEntry(from uint64, shard byte, e *ledgerEntry) {
 		ws.requestDueInShard(s, shard, now)
 	}
 	if s == ws.own {
+		// The owner answers, so queueEnded goes on accepting wills beyond maxEndedBytes.
 		ws.unansweredSince[shard] = now
 	}
 }

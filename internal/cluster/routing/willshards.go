@@ -59,6 +59,7 @@ func (s *willSet) submitShard(shard byte) {
 // an earlier link or from a third node may be out of date, so it is replaced by an empty one.
 func (ws *wills) copyFedBy(origin uint64) *willSet {
 	s := ws.sets[origin]
+	// source is the node that sends the copy. The end of the origin's link clears it.
 	if s != nil && s.source == origin {
 		return s
 	}
@@ -85,6 +86,7 @@ func (ws *wills) learnShardPart(from uint64, p *shardPart) {
 		return
 	}
 	s := ws.copyFedBy(from)
+	// p.position is that of the shard's last change, so another shard may have had a later one.
 	s.position, s.highest = max(s.position, p.position), p.highest
 	s.shards[p.shard].changedAt = p.position
 	ws.replaceShard(s, p)
@@ -103,6 +105,8 @@ func (ws *wills) learnOrphans(p *shardPart) {
 		ws.sets[p.origin] = s
 	}
 	ws.replaceShard(s, p)
+	// The shard keeps the sender's version. The sender has as recent a copy, so lastHeard puts off
+	// this node's requests to publish it for timeouts.lostNode.
 	s.shards[p.shard].passedOn, s.shards[p.shard].lastHeard = p.shardVersion, now
 	if s.lost {
 		s.submitShard(p.shard)
@@ -157,11 +161,13 @@ func (ws *wills) learnPositions(from uint64, other *shardPositions) {
 		return
 	}
 	s, now := ws.sets[other.origin], time.Now()
+	// This node has no copy to compare.
 	if s == nil {
 		return
 	}
 	for shard := range s.presentShards.All {
 		if other.positions[shard] > s.versionOf(shard).position {
+			// requestDueInShard waits for timeouts.lostNode after this.
 			s.shards[shard].lastHeard = now
 		}
 	}
