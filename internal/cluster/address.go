@@ -13,6 +13,8 @@ import (
 // checkAdvertised warns of a cluster_address that leads nodes on other hosts to themselves.
 func checkAdvertised(cfg *config.Config) []config.Warning {
 	host, _, err := net.SplitHostPort(cfg.Cluster.Advertised)
+	// Only an address without a host, or with one such as 0.0.0.0, gets the warning. An unset
+	// option does not parse.
 	if err != nil || host != "" && !net.ParseIP(host).IsUnspecified() {
 		return nil
 	}
@@ -34,13 +36,16 @@ func listenAddresses(cfg *config.Config, secret bool) (listen, advertised string
 		address = "127.0.0.1"
 	}
 	listen = net.JoinHostPort(address, port)
+	// The host's name would not lead to a listener on the loopback address.
 	if local && c.Advertised == "" {
 		return listen, listen
 	}
 	return listen, Advertised(cfg)
 }
 
-// Advertised returns the address under which other nodes reach the one with a configuration.
+// Advertised returns the address under which other nodes reach the one with a configuration. That
+// is cluster_address, where %h stands for the host's name, or else the address of the listener,
+// with the host's name if it listens on all interfaces.
 func Advertised(cfg *config.Config) string {
 	if cfg.Cluster.Advertised != "" {
 		name, _ := os.Hostname()

@@ -50,6 +50,7 @@ func staleNames(cfg *config.Config) string {
 // member. If an earlier release has already run such a store alone, it returns a warning that names
 // the documents which the broker lacks.
 func checkAlone(cfg *config.Config) (stale string, _ error) {
+	// Without persistence the broker does not open the store.
 	if !cfg.Persistence {
 		return "", nil
 	}
@@ -129,10 +130,12 @@ func Dissolve(
 			"since would be lost in: %s. Make a backup with 'unio db backup', and add --force",
 			staleNames(cfg))
 	}
+	// Only a running node publishes the wills that it has stored, and ForgetCluster deletes them.
 	if wills := StoredWills(cfg); use == replica.AsReplica && !force && wills > 0 {
 		return nil, fmt.Errorf("%d wills wait on this node. Start it, so that it publishes them "+
 			"once it has a quorum, and stop it again. With --force they are lost", wills)
 	}
+	// An Unrelated store has nothing from the cluster, so there is nothing to take over.
 	if use != replica.Unrelated {
 		texts, err := applyRemainingLogs(cfg, id, use)
 		if err != nil {
@@ -160,11 +163,13 @@ func applyRemainingLogs(
 	}
 	// The last node is the only member, and has a current copy of every group.
 	isLast := len(standing.Members) <= 1 && standing.Copies == Groups && standing.Old == 0
+	// Former is set while a recovery is unfinished.
 	if use == replica.AsReplica && (!isLast || id.Former != "") {
 		return nil, errors.New("this is not the last node of its cluster: drain and remove the " +
 			"others first. If they are lost for good, run 'unio cluster recover'. If this " +
 			"node was removed, its data is with the others: move its data folder away")
 	}
+	// The stub of a Replicator opens the store as a replica, which can take entries of the logs.
 	s, err := disk.Open(cfg.StorePath(), disk.Options{Replicator: unreplicated{}})
 	if err != nil {
 		return nil, err
@@ -172,6 +177,8 @@ func applyRemainingLogs(
 	var all map[string]replica.Document
 	err = s.Start(func([]any) {}, store.Recovery{Now: clock.Now()})
 	if err == nil {
+		// Finish reads the documents from the logs. It applies the remaining entries only to a
+		// store that has not run alone since.
 		all, err = replica.Finish(logsFolder(cfg), id.NodeID, s, use == replica.AsReplica)
 	}
 	if err := errors.Join(err, s.Close()); err != nil {
@@ -188,11 +195,13 @@ func ForgetCluster(cfg *config.Config) error {
 			return err
 		}
 	}
+	// A file that the operator has named in cluster_secret_file stays.
 	if cfg.Cluster.SecretFile == "" {
 		if err := files.Remove(cfg.ClusterSecret()); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
+	// The marks are the files about ownerless shards and about a halt by a recovery.
 	return errors.Join(removeMarks(cfg), os.RemoveAll(heldWillsPath(cfg)),
 		os.RemoveAll(filepath.Join(cfg.ClusterFolder(), identityFile)))
 }

@@ -33,6 +33,8 @@ func (p *Part) Drain(id uint64, over time.Duration) error {
 	if !slices.ContainsFunc(others, takesData) {
 		return fmt.Errorf("%w: no other node is left to take its data", ErrNeeded)
 	}
+	// Over is the time within which the node disconnects its clients. set waits until the cluster
+	// has accepted the entry.
 	m.Leaving, m.Over = true, over
 	return p.editor.set(m)
 }
@@ -76,9 +78,11 @@ func (p *Part) findMember(id uint64) (m replica.Member, others []replica.Member,
 // Balance makes all nodes give sessions at once to those that should have them. Otherwise they
 // wait some time, because clients must connect again.
 func (p *Part) Balance(ctx context.Context) error {
+	// Only a node of a cluster has a replica.
 	if p.replica == nil {
 		return errStandalone
 	}
+	// This node begins to hand over its surplus groups, and the request makes each other one do so.
 	p.replica.Balance()
 	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Request)
 	defer cancel()

@@ -23,7 +23,8 @@ var errCopy = errors.New("cluster: another process with the id of this node is r
 type copyCheck struct{ refusedSince sync.Map }
 
 // isCertain notes the answer of a member to a greeting. It reports whether the member has refused
-// this process for longer than the links of an earlier run can last.
+// this process for longer than the links of an earlier run can last. Those end within silence, so
+// three times that leaves a margin.
 func (c *copyCheck) isCertain(member uint64, answer error, silence time.Duration) bool {
 	if !errors.Is(answer, mesh.ErrCopy) {
 		c.refusedSince.Delete(member)
@@ -52,6 +53,8 @@ func (g *greeter) refuseCopy(ctx context.Context, all []replica.Member) error {
 			}
 			isRefused = isRefused || errors.Is(answer, mesh.ErrCopy)
 		}
+		// A member that does not answer does not hold up the start. If ctx has ended, the caller
+		// reports the cause.
 		if !isRefused || !clock.Sleep(ctx, g.timeouts.Watch) {
 			return nil
 		}

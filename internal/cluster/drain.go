@@ -27,7 +27,8 @@ type drainer struct {
 	// handOver gives the other nodes what only this one has: see Handlers.Drained. It may be nil.
 	handOver func(context.Context) error
 
-	// hasHandedOver is set when handOver has returned in the current drain.
+	// hasHandedOver is set when handOver has returned in the current drain. Until then the node
+	// reports About.HandsOver, which keeps the others from removing it.
 	hasHandedOver atomic.Bool
 
 	mu     sync.Mutex         // guards cancel
@@ -39,6 +40,7 @@ type drainer struct {
 func (d *drainer) follow(all []replica.Member) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	// A removed node counts as leaving, with no time over which to spread the disconnects.
 	me := replica.Member{Leaving: d.members.isRemoved(all)}
 	i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == d.members.self })
 	if i >= 0 && !me.Leaving {
@@ -73,5 +75,6 @@ func (d *drainer) finish(ctx context.Context) {
 				err.Error())
 		}
 	}
+	// This allows the removal of the node, also if the handover has failed.
 	d.hasHandedOver.Store(ctx.Err() == nil)
 }

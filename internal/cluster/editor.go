@@ -87,6 +87,8 @@ func (e *memberEditor) admit(m replica.Member) error {
 		)
 	}
 	all := e.list.Members()
+	// The new entry inherits whether the cluster goes from 3 to 5 replicas by itself. Its
+	// cluster_replicas is dropped while a member's release would not understand it.
 	m.Grows = replica.Grows(all)
 	m.Replicas = replicasAtLevel(m.Replicas, e.members.level())
 	for _, old := range all {
@@ -96,6 +98,7 @@ func (e *memberEditor) admit(m replica.Member) error {
 			}
 		}
 	}
+	// If replace has added the node already, this proposes nothing.
 	return e.proposeUntil(func(all []replica.Member) bool { return hasMember(all, m.ID) },
 		func() error { return e.list.Set(m) })
 }

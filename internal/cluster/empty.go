@@ -75,6 +75,7 @@ func discardEmptyStore(cfg *config.Config) error {
 		return nil
 	}
 	for _, e := range entries {
+		// lost+found belongs to the file system.
 		if e.Name() != "lost+found" {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(cfg.StorePath(), e.Name())))
 		}
@@ -85,6 +86,8 @@ func discardEmptyStore(cfg *config.Config) error {
 // checkNoData returns an error that wraps disk.ErrNotEmpty, and names an example, if the store in a
 // folder has data. It wraps disk.ErrInUse if a broker has the store open.
 func checkNoData(dir string) error {
+	// CheckEmpty objects to any content, also to lost+found and to what a broker writes by itself.
+	// isEmptyFolder and findData excuse these two.
 	found := disk.CheckEmpty(dir)
 	if found == nil || isEmptyFolder(dir) {
 		return nil
@@ -115,7 +118,8 @@ func checkNoDataWhileRunning(dir string) error {
 		w.CloseWithError(err)
 	})
 	_, err = disk.Restore(copied, bufio.NewReader(r), disk.NewFolder{})
-	_ = r.Close() // it never fails
+	// This unblocks the writer if Restore has stopped early. It never fails.
+	_ = r.Close()
 	wg.Wait()
 	if err != nil {
 		return fmt.Errorf("%w; stop the broker first", err)
@@ -146,6 +150,8 @@ func findData(r *disk.Reader) error {
 	err = r.Sessions(func(s *disk.Stored) error {
 		isPrefix := func(prefix string) bool { return strings.HasPrefix(s.ClientID, prefix) }
 		switch {
+		// The mailboxes of bridges, and the broker's own sessions with a reserved prefix, count
+		// only if they have messages.
 		case !bridges[s.ClientID] && !slices.ContainsFunc(broker.ReservedIDs, isPrefix):
 			return has("the session of the client %q", s.ClientID)
 		case s.Queued+s.InFlight+len(s.Received) > 0:

@@ -11,7 +11,8 @@ import (
 type stateEnforcer struct {
 	// assess derives the current state, and its reason.
 	assess func() (State, error)
-	// suspend stops the persistent sessions because of a cause, or with nil resumes them.
+	// suspend stops the persistent sessions because of a cause, or with nil resumes them. With
+	// isStalled, the broker also passes new clean sessions on to other nodes.
 	suspend func(cause error, isStalled bool)
 
 	enforced atomic.Pointer[assessment] // It is nil until the first call of enforce.
@@ -43,6 +44,7 @@ func (e *stateEnforcer) enforce() {
 	default:
 		e.suspend(nil, false)
 	}
+	// Part.State returns this to readiness, status and metrics from now on.
 	e.enforced.Store(&assessment{state, cause})
 }
 

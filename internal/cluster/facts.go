@@ -28,10 +28,12 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	if state == Removed {
 		return map[string]fact{"quorum": {string(state), slog.LevelWarn, cause.Error()}}
 	}
+	// Health has a result in any cluster, and only a cluster has facts.
 	h, _ := p.Health()
 	facts := map[string]fact{
 		"quorum": {text: "this node has a quorum again"},
 		"shards": {
+			// With the numbers in the state, a change of either one is logged.
 			state: fmt.Sprint(h.Replicas, h.Tolerates),
 			text: fmt.Sprintf("all shards are fully replicated, %d replicas each; %s", h.Replicas,
 				h.Tolerance()),
@@ -40,6 +42,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	switch {
 	case state.Impaired():
 		facts["quorum"] = fact{string(state), slog.LevelError, cause.Error()}
+		// An empty fact logs nothing, so only the cause is reported.
 		facts["shards"] = fact{}
 	case !h.Quorum: // The node is still joining.
 		facts["quorum"] = fact{string(WithoutQuorum), slog.LevelError, p.noQuorumError().Error()}
@@ -53,6 +56,8 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	}
 	for _, m := range all {
 		f := fact{text: m.Address + " is back"}
+		// Via returns the node that relays the link, or 0. An Unreachable member has a link, but
+		// this node cannot dial its address.
 		if via := p.mesh.Via(m.ID); via != 0 {
 			f = fact{"relayed", slog.LevelWarn, fmt.Sprintf("the link to %s is broken, and %s "+
 				"relays it", m.Address, p.members.addressOf(via))}
@@ -72,6 +77,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	if by := p.router.Pulse().ClockError(); by != 0 {
 		facts["clock"] = fact{"wrong", slog.LevelWarn, "this node " + describeWrongClock(by)}
 	}
+	// The highest cluster_replicas of all members applies. 0 means that the option is not set here.
 	own, inForce := int(p.own.replicas.Load()), replica.MinReplicas(all)
 	if own != 0 && own < inForce {
 		facts["option"] = fact{fmt.Sprint(own, inForce), slog.LevelWarn, fmt.Sprintf(

@@ -91,6 +91,7 @@ func (t *transfer) Read(p []byte) (int, error) {
 		}
 	}
 	_ = t.conn.SetReadDeadline(time.Now().Add(t.silence)) // If it is closed, Read fails.
+	// WaitN fails for more bytes than the limiter's burst.
 	n, err := t.conn.Read(p[:min(len(p), copyBurst)])
 	t.read += int64(n)
 	if err == nil {

@@ -169,6 +169,7 @@ func (f *fullMailboxes) notifyLoop(ctx context.Context) {
 	for last := (time.Time{}); ctx.Err() == nil; {
 		ids := f.fullHere()
 		due := !slices.Equal(ids, notified) || time.Since(last) >= fullRepeat
+		// Members of an earlier release do not know the notification.
 		if len(ids) > 0 && due && f.members.supports(clusterlevel.FullMailboxes) {
 			notified, last = ids, time.Now()
 			f.notifyOthers(ctx, ids)

@@ -34,6 +34,8 @@ func (p *Part) Health() (h Health, ok bool) {
 	if p.Members() == nil {
 		return h, false
 	}
+	// Raft counts groups, and operators see shards. Blocking counts the ownerless shards whose
+	// filters are unknown, so that no message at QoS 1 or 2 can be acknowledged.
 	groups := p.replica.Health()
 	return Health{
 		Quorum: p.hasQuorum(groups), Replicas: groups.Replicas, Tolerates: groups.Spare,
@@ -131,6 +133,7 @@ func (h *Health) Discount(all []Node) {
 			silent++
 		}
 	}
+	// If replicas are reported as missing, Raft has noticed a loss, and Tolerates includes it.
 	if h.Underreplicated == 0 && silent > 0 {
 		h.Tolerates = max(0, h.Tolerates-silent)
 	}
@@ -138,6 +141,8 @@ func (h *Health) Discount(all []Node) {
 
 // Problems returns what is wrong with a cluster, one sentence each. all is the result of Nodes.
 func (h *Health) Problems(all []Node) (found []string) {
+	// A node without About has not answered. If another one leads a group, and so serves sessions,
+	// a lack of quorum here points to this node or its links, and not to the cluster.
 	othersServe := slices.ContainsFunc(all,
 		func(m Node) bool { return !m.Here && m.About != nil && m.Leads > 0 })
 	stalled := slices.ContainsFunc(all,
@@ -162,6 +167,8 @@ func (h *Health) Problems(all []Node) (found []string) {
 		if m.About != nil && m.ClockError != 0 {
 			found = append(found, m.Name+" "+describeWrongClock(m.ClockError))
 		}
+		// Each pair of nodes is checked once. A link counts as slow only if neither node is slow as
+		// a whole.
 		for k := range all[:i] {
 			if trip := slowLinkRoundTrip(all, m, &all[k]); trip > 0 {
 				found = append(found, fmt.Sprintf("the link between %s and %s %s", all[k].Name,
@@ -179,10 +186,12 @@ func (h *Health) Problems(all []Node) (found []string) {
 // problem returns the worst thing that is wrong with a node, as the rest of a sentence that begins
 // with its name. It is empty for a healthy node. all is the result of Nodes.
 func (m *Node) problem(all []Node) string {
+	// Unreachable lists the nodes that the other one has a link to, but cannot dial.
 	missesIt := func(other Node) bool {
 		return other.About != nil && slices.Contains(other.Unreachable, m.ID)
 	}
 	hasAnswered := m.About != nil
+	// trip is 0 unless most of the other nodes find this one slow.
 	switch trip := slowNodeRoundTrip(all, m.ID); {
 	case slices.ContainsFunc(all, missesIt):
 		return isUnreachable
@@ -234,6 +243,7 @@ func DrainRisk(all []Node, id uint64) string {
 		m := &all[i]
 		members[i] = m.Member
 		switch {
+		// A front node, or one that is leaving already, is not meant to have replicas.
 		case m.ID == id && !m.Hosts():
 			return ""
 		case m.ID != id && m.Hosts() && m.About != nil:

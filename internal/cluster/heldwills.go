@@ -44,7 +44,8 @@ type heldWillsFile struct {
 	log *slog.Logger
 }
 
-// read returns what the last run has left. It removes a file that is damaged.
+// read returns what the last run has left. It removes a file that is damaged. The file of a newer
+// release stays, and its error stops the start.
 func (f heldWillsFile) read() (routing.Held, error) {
 	path := heldWillsPath(f.cfg)
 	held, err := loadHeldWills(f.cfg)
@@ -65,12 +66,16 @@ func (f heldWillsFile) clear() {
 }
 
 // write replaces the file, or removes it if there is nothing to hold. It logs a failure.
+// held.Clients are recent connections of which other nodes may not know, and which make earlier
+// wills of these clients outdated.
 func (f heldWillsFile) write(held routing.Held) {
 	path, count := heldWillsPath(f.cfg), len(held.Wills)
 	if count == 0 && len(held.Clients) == 0 {
 		// Even the removal of a missing file waits for a frozen disk.
 		if _, err := os.Lstat(path); err == nil {
-			_ = files.Remove(path) // The ledgers recognize wills that come again.
+			// If the file stays, the next run sends its wills again, and routing recognizes them as
+			// repetitions.
+			_ = files.Remove(path)
 		}
 		return
 	}

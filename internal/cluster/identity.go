@@ -102,6 +102,7 @@ func readState(cfg *config.Config) (*identity, error) {
 			return nil, fmt.Errorf("the data in %s is missing: %s", dir, replica.IfLost)
 		}
 	}
+	// The records by which edits of the shared files are recognized must be readable too.
 	return id, documents.CheckRecords(cfg)
 }
 
@@ -126,6 +127,8 @@ func (p *Part) recordStart() bool {
 	if missingData(p.cfg) != "" {
 		return false
 	}
+	// Only the file needs the mark. It is set in a copy, because this may run in the background,
+	// and p.identity is shared without a lock.
 	id := *p.identity
 	id.Started = true
 	if err := id.write(p.cfg.ClusterFolder()); err != nil { // The next start tries again.
@@ -144,9 +147,11 @@ func (p *Part) recordStartLater() {
 }
 
 // CheckState checks the identity, the logs and the store of a stopped node, and returns the error
-// with which a start would refuse them. It ignores files that the caller may not read.
+// with which a start would refuse them. It ignores files that the caller may not read, because the
+// broker may run as another user.
 func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 	if cfg.Cluster.Name == "" {
+		// A single broker must not use the store of a cluster's member.
 		stale, err := checkAlone(cfg)
 		return staleWarnings(cfg, stale), err
 	}
@@ -158,8 +163,11 @@ func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 	switch {
 	case err != nil:
 	case id != nil:
+		// Compare returns an error if the store is an old copy, and a warning if the logs may be.
 		warning, err = replica.Compare(logsFolder(cfg), cfg.StorePath(), id.NodeID)
 	case !wouldFound(cfg):
+		// A new node that will join must have no data. Other errors, such as a store that is in
+		// use, do not show that it has any.
 		if found := checkEmpty(cfg); errors.Is(found, disk.ErrNotEmpty) {
 			err = found
 		}

@@ -49,22 +49,28 @@ func (j *joiner) enter() (*identity, error) {
 			return nil, err
 		}
 	}
+	// The lobby records in contacted that a member has reached this node, and its method seeds adds
+	// a member that has sent an invitation.
 	l := openLobby(j.opts, id.NodeID)
 	defer l.close()
 	defer j.waitReason.Store(nil)
 	j.waitReason.Store(new("looking for its cluster"))
 	for began := time.Now(); ; {
+		// This is taken before the queries, so that only answers from after the wait allow a
+		// founding.
 		hasWaited := time.Since(began) >= j.timeouts.Founding
 		members, why := j.findMembers(id, l.seeds(seeds))
 		// A seed in a cluster, or a member that has contacted this node, proves that one exists.
 		if mayFound && (len(members) > 0 || l.contacted.Load()) {
 			mayFound = false
+			// A founder keeps its data, but now the node must join, and so must have none.
 			if err := checkEmpty(j.cfg); err != nil {
 				return nil, fmt.Errorf("other nodes have already created it: %w", err)
 			}
 		}
 		for _, member := range members {
 			if why = j.join(id, member); why == nil {
+				// The store is deleted, because the node gets its content from the cluster.
 				return id, discardEmptyStore(j.cfg)
 			}
 		}
@@ -109,6 +115,8 @@ func (j *joiner) checkCanJoin(hasSeeds, hasSecret bool) error {
 	case !c.Data:
 		return errors.New("cluster_data is false, so this node cannot create a cluster: name a " +
 			"data node in cluster_seed")
+	// Such a node listens on the loopback address by default, and cannot authenticate a member that
+	// invites it.
 	case !hasSecret && !c.Insecure:
 		return fmt.Errorf("%s is empty, and cluster_bootstrap is false: this node has lost its "+
 			"data. Run 'unio cluster token' on another node, and 'unio cluster join --force' "+
@@ -149,14 +157,15 @@ func (j *joiner) join(id *identity, seed string) error {
 	if a.Error != "" {
 		return fmt.Errorf("%s: %s", seed, a.Error)
 	}
-	// The request of a run that was killed may have been granted just now. The next one replaces
-	// it.
+	// A run that was killed while it joined may have been admitted just now, under another ID. The
+	// error makes enter ask again, and the member then replaces that entry.
 	isEarlierRun := func(m replica.Member) bool { return m.ID != me.ID && m.Address == me.Address }
 	if slices.ContainsFunc(a.Members, isEarlierRun) {
 		return fmt.Errorf("%s: an earlier request from this address has been granted, too", seed)
 	}
 	id.Cluster, id.Members = a.Cluster, a.Members
-	j.takeKeys(a.Keys) // This must precede the replicas of what they decrypt.
+	// The keys must be stored before the documents arrive whose secrets they decrypt.
+	j.takeKeys(a.Keys)
 	j.log.Info(fmt.Sprintf("cluster %s: %s admitted this node", j.opts.Cluster, seed))
 	return nil
 }

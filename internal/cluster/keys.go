@@ -55,6 +55,7 @@ func (k *keyExchange) exchange(ctx context.Context, id uint64, keys []string) ([
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
+	// Closing the connection interrupts a read or a write when ctx ends.
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if err := json.NewEncoder(conn).Encode(keys); err != nil {
 		return nil, err
@@ -87,9 +88,11 @@ func (k *keyExchange) keepEqual(ctx context.Context) {
 // sync exchanges keys with each linked member whose link is new, or that has not been offered
 // the keys that this node has now. It updates offered. The next call retries what has failed.
 func (k *keyExchange) sync(ctx context.Context, offered offeredKeys) {
+	// Members of level 1 do not know the request.
 	if !k.members.supports(clusterlevel.Reports) {
 		return
 	}
+	// A member without a link is forgotten, so that it is due again when it returns.
 	maps.DeleteFunc(offered, func(id uint64, _ []string) bool { return !k.isLinked(id) })
 	keys := k.stored()
 	due := slices.DeleteFunc(k.members.others(), func(m replica.Member) bool {

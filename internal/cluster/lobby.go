@@ -53,7 +53,7 @@ func (l *lobby) seeds(configured []string) []string {
 }
 
 // Serve implements mesh.Handler. It answers that this node is in no cluster yet, and records the
-// invitation of a member.
+// invitation of a member. Other requests, and malformed ones, get no answer.
 func (l *lobby) Serve(encoded json.RawMessage, conn net.Conn) {
 	var r request
 	switch err := json.Unmarshal(encoded, &r); {
@@ -63,6 +63,7 @@ func (l *lobby) Serve(encoded json.RawMessage, conn net.Conn) {
 	case r.Join != nil:
 		_ = json.NewEncoder(conn).Encode(joinAnswer{Error: "it is not in a cluster yet"})
 	case r.Invite != "":
+		// joiner.enter then asks the inviter for admission, and no longer creates a cluster.
 		l.inviter.Store(&r.Invite)
 		l.contacted.Store(true)
 	}

@@ -86,6 +86,8 @@ func (p *Part) AwaitArrivals(ctx context.Context, id string) error {
 			answers <- a
 		}()
 	}
+	// This node does its own share meanwhile. emptied collects the shards whose outboxes are
+	// flushed.
 	emptied, err := p.sendRouted(ctx, shard)
 	for range others {
 		a := <-answers
@@ -107,9 +109,11 @@ func (p *Part) AwaitArrivals(ctx context.Context, id string) error {
 // returns the shards of this node, whose outboxes then have nothing more for it. It fails if this
 // node gains or loses a shard meanwhile.
 func (p *Part) sendRouted(ctx context.Context, to byte) (outboxes store.ShardSet, _ error) {
+	// Messages that event loops are routing right now must reach the store or the router first.
 	if !clock.Sleep(ctx, routingTime) {
 		return outboxes, ctx.Err()
 	}
+	// The version changes whenever this node gains or loses a shard.
 	owned, version := p.broker.Shards()
 	// An outbox hands out a message when it is committed, and commits keep their order. So after
 	// an empty change of each outbox, the router has all messages that were routed before.
@@ -135,7 +139,7 @@ func (p *Part) sendRouted(ctx context.Context, to byte) (outboxes store.ShardSet
 func (p *Part) serveArrivals(to byte, conn net.Conn) {
 	ctx, cancel := context.WithTimeout(p.stop, p.Timeouts.Agree)
 	defer cancel()
-	// The other node takes no answer for a failure.
+	// After a failure nothing is sent, which is an error for the other node.
 	if outboxes, err := p.sendRouted(ctx, to); err == nil {
 		_ = json.NewEncoder(conn).Encode(outboxes)
 	}

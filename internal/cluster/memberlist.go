@@ -102,6 +102,7 @@ func (l *memberList) isRemoved(all []replica.Member) bool {
 // voters returns the members that count for a majority: those that store data, and are not leaving.
 func voters(all []replica.Member, level int) []replica.Member {
 	return slices.DeleteFunc(slices.Clone(all), func(m replica.Member) bool {
+		// At early cluster levels a leaving node still counts.
 		return m.Front || m.Leaving && !leaversVote(level)
 	})
 }

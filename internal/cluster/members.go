@@ -35,6 +35,8 @@ func (p *Part) keepOwnMemberCurrent() {
 		all := p.replica.Members()
 		i := slices.IndexFunc(all, func(m replica.Member) bool { return m.ID == p.identity.NodeID })
 		if i >= 0 { // Otherwise the node has not got the members yet.
+			// updated keeps what the cluster decides, such as Leaving, and omits options that the
+			// cluster level does not allow yet.
 			current := p.own.updated(all[i], p.Level())
 			if current != all[i] {
 				_ = p.replica.Set(current) // The next round tries again.
@@ -59,11 +61,15 @@ func (p *Part) membersChanged(all []replica.Member) {
 		peers[i] = mesh.Peer{ID: m.ID, Address: m.Address}
 	}
 	if p.members.replace(all) {
+		// Messages may have been acknowledged without the new member, so the router will report a
+		// gap to it. That must be noted before SetPeers dials it.
 		p.router.MemberAdded()
 	}
 	p.mesh.SetLevel(p.Level())
 	p.mesh.SetPeers(peers)
 	p.router.SetLevel(p.Level())
+	// The router has a quorum while it is linked with most voters. It names nodes by their run
+	// numbers, which the callback translates into IDs.
 	voting := voters(all, p.Level())
 	p.router.SetVoters(len(voting), func(run uint64) bool {
 		id := p.identity.NodeID
@@ -73,5 +79,6 @@ func (p *Part) membersChanged(all []replica.Member) {
 		return slices.ContainsFunc(voting, func(m replica.Member) bool { return m.ID == id })
 	})
 	p.router.SetMembers(len(all))
+	// This begins or ends the drain of this node, if its entry says so.
 	p.drainer.follow(all)
 }

@@ -68,6 +68,7 @@ func (p *Part) Nodes(ctx context.Context) []Node {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Request)
 	defer cancel()
 	members := p.replica.Members()
+	// A node that was removed while it was down still has itself in its outdated list.
 	if p.members.isRemoved(members) {
 		members = slices.DeleteFunc(members,
 			func(m replica.Member) bool { return m.ID == p.identity.NodeID })
@@ -96,6 +97,7 @@ func (p *Part) ownerOf(id string) uint64 {
 	if p.mesh == nil {
 		return 0
 	}
+	// The router names a node by its run number, which is new at each start, and 0 for none.
 	switch run := p.router.Owner(store.ShardOf(id)); run {
 	case 0:
 		return 0
@@ -168,6 +170,7 @@ func (a *About) isFrom(id uint64) bool { return a.Self == id || a.Self == 0 }
 func (p *Part) ownStatus() *About {
 	description, err := json.Marshal(p.handlers.Describe())
 	if err != nil {
+		// The rest of the status is still reported.
 		description = []byte("{}")
 	}
 	state, _ := p.State()
@@ -188,6 +191,8 @@ func (p *Part) ownStatus() *About {
 func (p *Part) roundTrips() map[uint64]routing.RoundTrip {
 	all := make(map[uint64]routing.RoundTrip)
 	for run, trip := range p.router.Pulse().RoundTrips() {
+		// The router names nodes by their run numbers. The ID is 0 if the mesh does not know the
+		// run.
 		if id := p.mesh.NodeOf(run); id != 0 {
 			all[id] = trip
 		}

@@ -40,8 +40,11 @@ func (r replicator) Attachments() (map[string][]byte, error) { return r.files.Te
 // secret it refuses to listen anywhere but on a loopback address, unless cluster_insecure is set.
 func (p *Part) open() error {
 	c := &p.cfg.Cluster
+	// p.own is the source of this node's entry in the list of members.
 	p.own.isFront, p.own.level = !c.Data, p.KnownLevel
+	// The timeouts that detect failures grow with cluster_failure_timeout.
 	p.Timeouts = p.Timeouts.scaled(c.FailureTimeout)
+	// Prepare has reported the warnings.
 	if _, err := CheckSecret(p.cfg); err != nil {
 		return err
 	}
@@ -66,6 +69,7 @@ func (p *Part) open() error {
 			l.Close(),
 		)
 	}
+	// The identity is nil for a node that is in no cluster yet.
 	if p.identity, err = readState(p.cfg); err != nil {
 		return errors.Join(err, l.Close())
 	}
@@ -98,6 +102,8 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	}
 	p.members.self = p.identity.NodeID
 	// The mesh and the router do not exist yet, so the callbacks look them up when they are called.
+	// Frozen keeps a node that a recovery has halted out of Raft. Leaving lets clients follow their
+	// sessions before a shard gets another owner.
 	ro := replica.Options{
 		ID: p.identity.NodeID, Dir: logsFolder(p.cfg), FS: p.FS, Log: p.log,
 		Send:       func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
@@ -112,6 +118,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 		Diverged:    p.greeter.markDiverged,
 		Leaving:     func(shards []byte) { p.broker.HandOver(shards, p.stopping.Load()) },
 	}
+	// New logs begin with this node as the only member. Existing logs ignore Founders.
 	if p.identity.Founder {
 		ro.Founders = []replica.Member{p.own.member(p.identity.NodeID)}
 		ro.Founders[0].Grows = p.identity.Grows
@@ -121,6 +128,8 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	}
 	ownerless := ownerlessFile{path: ownerlessPath(p.cfg), log: p.log, isStalled: p.isStalled}
 	p.heldWills = heldWillsFile{cfg: p.cfg, log: p.log}
+	// The router continues with what the last run has left: the filters of the shards that had no
+	// owner, and the wills that were not published.
 	kept, err := ownerless.read()
 	if err != nil {
 		return err
@@ -135,6 +144,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	if fresh { // The identity is written last, so that a node that fails before begins anew.
 		if err := p.identity.write(p.cfg.ClusterFolder()); err != nil {
 			err = errors.Join(err, p.replica.Close())
+			// Close then has nothing to close.
 			p.replica = nil
 			return err
 		}
@@ -143,6 +153,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 		log: p.log, timeouts: &p.Timeouts, stop: p.stop, members: p.members, list: p.replica,
 		hasQuorum: func() bool { return p.hasQuorum(p.replica.Health()) }, isRunning: p.isLinked,
 	}
+	// The loopback queues the frames that the router sends to this node.
 	p.loopback.Init()
 	p.router = routing.New(p.broker, routing.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
@@ -152,6 +163,8 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 		SendSoon:         func(to uint64, frame []byte) { p.mesh.SendSoon(to, frame) },
 	})
 	p.router.SetRetainedCache(p.cfg.Cluster.RetainedCache)
+	// Greetings carry these. By the run number, other nodes notice a restart or a copy of this
+	// node, and by the cluster's number another cluster with the same name.
 	o.ID, o.Run, o.Number = p.identity.NodeID, p.router.Node(), p.identity.Cluster
 	o.Address = p.own.address
 	p.meshOptions, p.greeter.opts = o, o

@@ -117,6 +117,7 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p := &Part{log: log, broker: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
 	p.Timeouts = DefaultTimeouts
 	p.members = newMemberList()
+	// The Keeper names nodes in its log, and refuses texts that the cluster level does not allow.
 	p.Files.NameOf, p.Files.Level = p.members.addressOf, p.Level
 	p.stop, p.cancel = context.WithCancel(context.Background())
 	p.healthy, p.abort = context.WithCancelCause(p.stop)
@@ -126,6 +127,8 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p.fullMailboxes = newFullMailboxes(p.members, p.requests, b.SetFullElsewhere,
 		func(id string, filters []string) bool { return hasFilters(b, id, filters) })
 	p.fetcher = newShardFetcher(p.requests)
+	// The router, the mesh and the replica do not exist yet, so closures look them up when they are
+	// called.
 	p.trunks = &trunks{
 		log: log, stop: p.stop, members: p.members, requests: p.requests,
 		ownRun:  func() uint64 { return p.router.Node() },
@@ -136,6 +139,7 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p.drainer = &drainer{
 		log: log, stop: p.stop, spawn: p.wg.Go, members: p.members, broker: b, handOver: h.Drained,
 		isEmpty: func() bool {
+			// The counts of a node that is still starting prove nothing.
 			return p.started.Load() && p.replica.Copies() == 0 && b.Stats().Connections == 0
 		},
 	}
@@ -159,14 +163,17 @@ func (p *Part) Abort(err error) { p.abort(err) }
 // need a restart, and checks the shared files.
 func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 	c := &cfg.Cluster
+	// Use runs once all parts have accepted the configuration, at the start and at each reload.
 	ready := part.Prepared{Use: func() {
 		if p.cfg == nil {
 			p.cfg = cfg
 		}
+		// The paths of the shared files may have changed.
 		p.Files.Follow(cfg)
 		if p.router != nil {
 			p.router.SetRetainedCache(c.RetainedCache)
 		}
+		// keepOwnMemberCurrent proposes these two for this node's entry in the list of members.
 		p.own.replicas.Store(int32(c.Replicas))
 		p.own.zone.Store(cmp.Or(c.Zone, os.Getenv(zoneVariable)))
 		p.fetcher.setRate(rate.Limit(c.CopyRate))
@@ -183,6 +190,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 	at := cfg.Origin("cluster_name", -1)
 	if c.Name == "" {
 		var err error
+		// Pending keeps showing the warning to operators while the broker runs.
 		p.staleWarning, err = checkAlone(cfg)
 		if err != nil {
 			return ready, config.Errors{}.Add(err, at.File, at.Line, "cluster_name")

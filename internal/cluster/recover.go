@@ -65,9 +65,11 @@ func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
 	if r.Standing, err = replica.Survey(logsFolder(cfg), id.NodeID); err != nil {
 		return nil, err
 	}
+	// The logs of a node that has only just joined lack the list.
 	if len(r.Members) == 0 {
 		r.Members = id.Members
 	}
+	// After an interrupted recovery, the other nodes still have the former number of the cluster.
 	o := mesh.Options{Cluster: cfg.Cluster.Name, Number: cmp.Or(id.Former, id.Cluster)}
 	k, err := openCredentials(cfg.ClusterSecret(), cfg.Cluster.Name, slog.New(slog.DiscardHandler))
 	if err != nil {
@@ -78,12 +80,14 @@ func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
 	}
 	r.Answering = runningMembers(ctx, o, id, r.Members)
 	r.others = survivors{o, id.NodeID, make(map[uint64]string)}
+	// The running members are sources of copies, unless any member's release is too old for that.
 	canCopy := allReportPositions(r.Members)
 	for _, m := range r.Members {
 		if canCopy && slices.Contains(r.Answering, m.ID) {
 			r.others.address[m.ID] = m.Address
 		}
 	}
+	// This fills in the counts of r. With false, it does not freeze the other nodes.
 	return r, r.others.chooseBestCopies(ctx, r, false)
 }
 
@@ -97,6 +101,7 @@ func lastWrite(folder string) (last time.Time, err error) {
 	}
 	for _, e := range all {
 		info, err := e.Info()
+		// The file was deleted after the listing.
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -147,6 +152,7 @@ func (r *Remains) Name(m *replica.Member) string { return displayName(m, r.Membe
 func (r *Remains) Majority() bool {
 	running, all := 0, 0
 	for _, m := range r.Members {
+		// A front node stores no data, and has no vote.
 		if m.Front {
 			continue
 		}
@@ -168,17 +174,20 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 		return err
 	}
 	self := (&ownEntry{address: Advertised(cfg)}).member(r.NodeID)
+	// The new cluster inherits whether it goes from 3 to 5 replicas by itself.
 	self.Grows = replica.Grows(r.Members)
 	for _, m := range r.Members {
 		if m.ID == self.ID {
 			self.Address = m.Address // It may differ: without a secret it is a loopback address.
 		}
 	}
+	// The other nodes are frozen now, so that their copies stay as they report them. The choice is
+	// made again, because they may have advanced since Survey.
 	if err := r.others.chooseBestCopies(ctx, r, true); err != nil {
 		return fmt.Errorf("%w. Nodes that responded are halted: run the command again", err)
 	}
-	// The new number comes first. If something fails later, the node does not start, and another
-	// call continues.
+	// The new number comes first. While Former is set, the node refuses to start, and another call
+	// continues the recovery. The node is no Founder, because replica.Recover writes its members.
 	id.Former = cmp.Or(id.Former, id.Cluster)
 	id.Cluster, id.Founder, id.Members = newClusterNumber(), false, nil
 	if err := id.write(folder); err != nil {
@@ -193,6 +202,8 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	if err != nil {
 		return fmt.Errorf("copy from other nodes: %w. Run the command again", err)
 	}
+	// The logs are rewritten with this node as the only member, so that they fit the last entry
+	// that each shard of the store has applied.
 	applied, err := disk.AppliedIn(cfg.StorePath())
 	if err == nil {
 		err = replica.Recover(logsFolder(cfg), self, taken, &applied)
@@ -200,11 +211,14 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	if err != nil {
 		return fmt.Errorf("recover the logs: %w", err)
 	}
+	// Renew updates the record of synced data by which a start detects damage, because both
+	// databases were changed without it.
 	err = errors.Join(integrity.Renew(cfg.StorePath()), integrity.Renew(logsFolder(cfg)),
 		removeMarks(cfg))
 	if err != nil {
 		return err
 	}
+	// The recovery is complete, so the node may start again.
 	id.Former = ""
 	return id.write(folder)
 }

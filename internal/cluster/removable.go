@@ -26,6 +26,7 @@ var (
 // be removed. While other nodes still have links to it, it checks again for a while, because the
 // links of a node that has just stopped need time to end.
 func (p *Part) awaitRemovable(ctx context.Context, m *replica.Member) error {
+	// A link to a stopped node ends after Silence, and half as much again is a margin.
 	deadline := time.Now().Add(p.Timeouts.Silence * 3 / 2)
 	for {
 		err := checkRemovable(m, p.Nodes(ctx), p.Level())
@@ -45,10 +46,13 @@ func checkRemovable(m *replica.Member, all []Node, level int) error {
 	for _, other := range all {
 		members = append(members, other.Member)
 		switch {
+		// A node that has not answered is no witness.
 		case other.About == nil:
 		case other.ID != m.ID:
 			witnesses = append(witnesses, other.Member)
 			isLinked = isLinked || slices.Contains(other.Linked, m.ID)
+		// The member itself has answered. HandsOver is set until it has given its list of offline
+		// clients to the others.
 		case other.State == Stalled || m.Leaving && other.Copies == 0 && !other.HandsOver:
 			return nil
 		default:
@@ -58,6 +62,7 @@ func checkRemovable(m *replica.Member, all []Node, level int) error {
 	if isLinked {
 		return errStillLinked
 	}
+	// Voters are the members that count for a majority.
 	if 2*len(voters(witnesses, level)) <= len(voters(members, level)) {
 		return files.ErrTooFew
 	}

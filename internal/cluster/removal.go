@@ -24,6 +24,8 @@ func (p *Part) watchRemoval() {
 			return
 		}
 	}
+	// From here on the state is Removed, and a start that waits for a quorum returns. The drainer
+	// sees the mark, so it needs no list of members.
 	p.members.markRemoved()
 	p.drainer.follow(nil)
 	p.mesh.Unlink() // the members would count this node, and wait for its answers

@@ -95,6 +95,7 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 	case r.Arrivals != nil:
 		p.serveArrivals(*r.Arrivals, conn)
 	case r.Removed != 0:
+		// Lacks is true only if the committed list of members certainly lacks the node.
 		_ = json.NewEncoder(conn).Encode(p.replica.Lacks(r.Removed))
 	case r.Recover != nil:
 		p.serveRecovery(r.Recover, conn)
@@ -110,6 +111,7 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 		}
 	case r.Join != nil:
 		a := joinAnswer{Cluster: p.identity.Cluster}
+		// admit returns once the cluster has accepted the new member.
 		if err := p.editor.admit(*r.Join); err != nil {
 			a.Error = err.Error()
 		} else {
@@ -127,6 +129,7 @@ func queryAddress(
 	conn, err := mesh.OpenAt(ctx, *o, from, address, r)
 	if err == nil {
 		defer func() { _ = conn.Close() }()
+		// Closing the connection interrupts the read when ctx ends.
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 		err = json.NewDecoder(conn).Decode(answer)
 	}

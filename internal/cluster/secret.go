@@ -75,8 +75,10 @@ func ReadSecrets(path string) (all []string, err error) {
 	return all, nil
 }
 
-// CheckSecret refuses a cluster_secret_file that is not there or has no secret, and warns about a
-// secret that every user may read.
+// CheckSecret returns an error if the file with the secrets is empty or invalid, or if
+// cluster_secret_file names one that does not exist. It warns if every user may read the file. The
+// default file may be missing: the node then has no secret, and Open allows that on a loopback
+// address or with cluster_insecure.
 func CheckSecret(cfg *config.Config) ([]config.Warning, error) {
 	const option = "cluster_secret_file"
 	if cfg.Cluster.Name == "" {
@@ -84,8 +86,11 @@ func CheckSecret(cfg *config.Config) ([]config.Warning, error) {
 	}
 	path, at := cfg.ClusterSecret(), cfg.Origin(option, -1)
 	if cfg.Cluster.SecretFile == "" {
+		// No line sets the option, so messages point to the line that enables the cluster.
 		at = cfg.Origin("cluster_name", -1)
 	}
+	// --test-config may run as a user who cannot read the secret. If the broker itself cannot,
+	// openCredentials fails at the start.
 	if _, err := ReadSecrets(path); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return nil, config.Errors{}.Add(err, at.File, at.Line, option)
 	}
@@ -151,6 +156,7 @@ func openCredentials(path, cluster string, log *slog.Logger) (*credentials, erro
 func (k *credentials) TLS() *tls.Config {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	// If the file is gone, the previous configuration stays in use.
 	info, err := os.Stat(k.path)
 	if err == nil && (!info.ModTime().Equal(k.changed) || info.Size() != k.size) {
 		if err = k.reload(info); err == nil {
@@ -166,7 +172,7 @@ func (k *credentials) TLS() *tls.Config {
 // reload reads the secrets, and replaces the TLS configuration unless that fails. info describes
 // the file.
 func (k *credentials) reload(info fs.FileInfo) error {
-	// also after an error, which is then reported once
+	// These are set even if the rest fails, so that TLS reports a faulty file only once.
 	k.changed, k.size = info.ModTime(), info.Size()
 	secrets, err := ReadSecrets(k.path)
 	if err != nil {

@@ -68,6 +68,7 @@ type readmission struct {
 // itself, it forgets what it has measured, because all nodes then look slow.
 func (s *slowNodes) watch() {
 	for last := time.Now(); clock.Sleep(s.stop, s.timeouts.Watch); last = time.Now() {
+		// A sleep that is late by half of the failure timeout counts as a pause.
 		if time.Since(last) > s.timeouts.Watch+s.timeouts.Silence/2 {
 			clear(s.periods) // This node has stood still itself.
 			continue
@@ -80,6 +81,7 @@ func (s *slowNodes) watch() {
 // timeout for long enough, if the cluster can do without it. A slow period outlasts the end of a
 // link, because a link that is too slow often ends by its silence, and then begins again.
 func (s *slowNodes) check(now time.Time) {
+	// Silence is the failure timeout. A member that was not seen slow for two periods begins anew.
 	period := slowTimeouts * s.timeouts.Silence
 	maps.DeleteFunc(s.periods, func(_ uint64, sp slowPeriod) bool {
 		return now.Sub(sp.last) > 2*period
@@ -87,6 +89,7 @@ func (s *slowNodes) check(now time.Time) {
 	for id, trip := range s.roundTrips() {
 		// The queue of a node that is busy with messages says nothing about the network.
 		if trip.Least <= s.timeouts.Silence || trip.IsBusy {
+			// A new link without any answer does not show that the member has recovered.
 			if trip.HasAnswer {
 				delete(s.periods, id)
 			}
@@ -94,6 +97,7 @@ func (s *slowNodes) check(now time.Time) {
 		}
 		sp := slowPeriod{first: cmp.Or(s.periods[id].first, now), last: now}
 		s.periods[id] = sp
+		// A member that is relayed, or avoided already, has no direct link to end.
 		if now.Sub(sp.first) >= period && s.mesh.Via(id) == 0 && !s.mesh.Avoids(id) &&
 			s.canDoWithout(id) {
 			s.log.Warn(fmt.Sprintf("cluster: the round trip to %s stays above %v, so this node "+
@@ -109,11 +113,13 @@ func (s *slowNodes) check(now time.Time) {
 func (s *slowNodes) canDoWithout(id uint64) bool {
 	all, trips, unfit := s.members.all(), s.roundTrips(), 0
 	for _, m := range voters(all, s.members.level()) {
+		// To count as fast, a node must be well below the timeout at which it is too slow.
 		isFast := trips[m.ID].HasAnswer && trips[m.ID].Least <= s.timeouts.Silence/2
 		if m.ID != s.members.self && (m.ID == id || !isFast) {
 			unfit++
 		}
 	}
+	// Even a shard that has a replica on each unfit node must keep its majority.
 	return hasMember(all, id) && 2*unfit < replica.Replicas(all)
 }
 
@@ -135,7 +141,8 @@ func (s *slowNodes) awaitRecovery(id uint64) {
 	s.mesh.Readmit(id)
 }
 
-// answersQuickly times a direct greeting, which takes two round trips, or three with TLS.
+// answersQuickly times a direct greeting, which takes two round trips, or three with TLS. The limit
+// allows three of those that canDoWithout counts as fast.
 func (s *slowNodes) answersQuickly(id uint64) bool {
 	limit := s.timeouts.Silence * 3 / 2
 	ctx, cancel := context.WithTimeout(s.stop, limit)

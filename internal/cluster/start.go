@@ -18,20 +18,26 @@ func (p *Part) Start() error {
 	if p.replica == nil { // There is no cluster.
 		return nil
 	}
+	// The identity file notes that the store and the logs exist, so that a later start notices
+	// their loss. A full disk may delay their creation.
 	if !p.recordStart() {
 		p.wg.Go(p.recordStartLater)
 	}
 	p.mesh = mesh.New(p.meshOptions)
 	p.wg.Go(p.deliverLoopback)
 	p.router.Up(p.router.Node()) // The loopback is the link of this node to itself.
+	// From here on, the Keeper of the shared files applies the documents that Raft delivers.
 	p.Files.Start(p.replica, p.identity.NodeID)
 	err := p.replica.Start(p.store)
 	if err != nil {
 		return err
 	}
+	// Distrusted counts the groups that are fetched anew, because the store has run without the
+	// cluster.
 	if p.replica.Distrusted() > 0 {
 		p.log.Error("cluster: " + hasRunAlone)
 	}
+	// A process on a copy of a running node's disk must stop before it makes any link.
 	if err := p.greeter.refuseCopy(p.healthy, p.Members()); err != nil {
 		return err
 	}
@@ -47,6 +53,8 @@ func (p *Part) Start() error {
 		mesh: p.mesh, roundTrips: p.roundTrips, periods: make(map[uint64]slowPeriod),
 	}
 	p.wg.Go(slow.watch)
+	// However the wait ends, started ends the state Joining. The enforcer then suspends the
+	// persistent sessions if the node is impaired, and keeps the state current.
 	defer func() {
 		p.started.Store(true)
 		p.enforcer.enforce()
@@ -86,6 +94,7 @@ func (p *Part) awaitReady() (err error) {
 	case <-p.members.removed:
 	case <-p.healthy.Done():
 	}
+	// Close ends p.healthy too, but that is no failure.
 	if p.stop.Err() != nil {
 		return err
 	}
@@ -118,6 +127,8 @@ func (p *Part) syncSharedFiles() error {
 	}
 	ctx, cancel := context.WithTimeout(p.healthy, timeout)
 	defer cancel()
+	// With the empty map, keys are exchanged with every linked member. They decrypt the secrets
+	// in the documents.
 	p.keys.sync(ctx, make(offeredKeys))
 	return p.Files.Agree(ctx)
 }
@@ -126,6 +137,7 @@ func (p *Part) syncSharedFiles() error {
 // over its sessions, and flushes what it has for them. It then closes the components, and stores
 // the wills that remain for the next start.
 func (p *Part) Close(ctx context.Context) error {
+	// There is no cluster, or Open has failed.
 	if p.replica == nil {
 		p.cancel()
 		p.Files.Close()
@@ -137,19 +149,24 @@ func (p *Part) Close(ctx context.Context) error {
 		p.router.Close()
 		return errors.Join(p.replica.Close(), p.meshOptions.Listener.Close())
 	}
-	p.broker.HandOver(nil, true) // After this, no further wills come.
+	// Without shards, this only marks the broker as stopping. It then refuses clean sessions with a
+	// will, so EndWills, which closes the existing ones and publishes their wills, misses none.
+	p.broker.HandOver(nil, true)
 	wills, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
 	p.router.EndWills(wills)
 	cancel()
 	p.handOverShards(ctx)
+	// Flush waits until the messages that this node has sent have arrived.
 	events, cancel := context.WithTimeout(ctx, p.Timeouts.Leave)
 	p.router.Flush(events)
 	cancel()
 	err := p.replica.Close()
 	p.Files.Close()
+	// Without Raft no commit can complete, so Lose fails all that still wait.
 	for shard := range store.Shards {
 		p.store.Lose(byte(shard))
 	}
+	// While the mesh still runs, the owners of proxied clients learn that this is no crash.
 	p.trunks.stopAll(ctx)
 	p.mesh.Close()
 	p.router.Close()
@@ -160,12 +177,17 @@ func (p *Part) Close(ctx context.Context) error {
 	return err
 }
 
-// handOverShards makes this node give up the leadership of all its groups, and waits for that. It
-// gives up after Timeouts.Leave without progress, or after twice that time in all.
+// handOverShards asks Raft to give the groups that this node leads to others, and polls until it
+// serves none. The only member of a cluster does not wait, because nobody can take them. It gives
+// up after Timeouts.Leave without progress, or after twice that time in all.
 func (p *Part) handOverShards(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*p.Timeouts.Leave)
 	defer cancel()
+	// Each transfer that Retire begins passes this flag to Broker.HandOver. Then only clients whose
+	// sockets are at other nodes follow their sessions, because the sockets here are about to
+	// close.
 	p.stopping.Store(true)
+	// Retire does not wait. It also keeps the others from giving groups back.
 	p.replica.Retire()
 	leads, progress := p.replica.Leads(), time.Now()
 	for len(p.replica.Members()) > 1 && leads > 0 &&

@@ -59,6 +59,7 @@ func (p *Part) State() (State, error) {
 // assess derives the current state of this node, and its reason, from the members, the disk, the
 // quorum and the broker. The first case that applies wins. The state is empty without a cluster.
 func (p *Part) assess() (State, error) {
+	// The reason is set only while a new node waits to be admitted, and so knows no members.
 	if why := p.joinWaitReason.Load(); why != nil {
 		return Joining, errors.New(*why)
 	}
@@ -74,6 +75,7 @@ func (p *Part) assess() (State, error) {
 			"refused: %w", err)
 	}
 	switch {
+	// started is set when Start has stopped waiting for the cluster.
 	case !p.started.Load():
 		return Joining, p.whyNotStarted()
 	case !p.hasQuorum(p.replica.Health()):

@@ -114,10 +114,14 @@ func (s *survivors) chooseBestCopies(ctx context.Context, r *Remains, freeze boo
 		}
 		positions[id] = a.Positions
 	}
+	// The best copy has the latest term, and then the longest log. Stuck means that these nodes are
+	// no majority of some group.
 	r.bestCopyAt, r.Stuck = replica.Best(positions, s.self)
 	// Without survivors that report their copies, as at level 1, Stuck would be a guess.
 	r.Stuck = r.Stuck && len(s.address) > 0
 	r.Taken, r.Lost, r.Partial = 0, 0, 0
+	// The last group has the members and documents, and no shards, so it is not counted. The ID is
+	// 0 if no node has a complete copy, and Missing has the shards of which this node has nothing.
 	for n, id := range r.bestCopyAt[:Groups] {
 		switch {
 		case id != 0 && id != s.self:
@@ -150,11 +154,13 @@ func (s *survivors) copyBestGroups(ctx context.Context, dir string, r *Remains) 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, to.Close()) }()
+	// No broker uses this store, so there are no sessions to wake or to recover.
 	if err := to.Start(func([]any) {}, store.Recovery{}); err != nil {
 		return nil, err
 	}
 	taken = make(map[byte]*replica.Tail)
 	for n, id := range r.bestCopyAt {
+		// Nobody has a complete copy, or the best one is here already.
 		if id == 0 || id == s.self {
 			continue
 		}
@@ -163,6 +169,7 @@ func (s *survivors) copyBestGroups(ctx context.Context, dir string, r *Remains) 
 			return nil, fmt.Errorf("group %d of %s: %w", n, s.address[id], err)
 		}
 	}
+	// Settle waits until the applied entries are in the database, and Sync makes them durable.
 	return taken, errors.Join(to.Settle(), to.Sync())
 }
 
@@ -177,6 +184,7 @@ func copyGroup(
 		if err != nil {
 			return nil, err
 		}
+		// The transfer has no rate limit, but fails if the survivor stays silent.
 		in := newTransfer(ctx, conn, rate.NewLimiter(rate.Inf, copyBurst), copySilence)
 		if err := errors.Join(to.Import(in, shard), in.Close()); err != nil {
 			return nil, err
@@ -188,6 +196,7 @@ func copyGroup(
 	if err != nil {
 		return nil, err
 	}
+	// A copy of a shard lacks these entries, which a leader may have acknowledged already.
 	a.Tail.Apply(to, group)
 	return a.Tail, nil
 }

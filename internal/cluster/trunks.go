@@ -55,6 +55,7 @@ type trunk struct {
 // first client of a trunk has it dialled, and all wait for that.
 func (ts *trunks) forward(ctx context.Context, run uint64, f *broker.Forwarded) (net.Conn, error) {
 	id := ts.nodeOf(run)
+	// While any member's release lacks trunks, each client gets a connection of its own.
 	if !ts.members.supports(clusterlevel.Multiplexing) {
 		return forwardWithoutTrunk(ctx, ts.requests, id, f)
 	}
@@ -98,6 +99,7 @@ func (s *proxiedStream) SendAway() {
 // stopAll ends the proxied connections because this node stops, and lets the owners of their
 // sessions know that.
 func (ts *trunks) stopAll(ctx context.Context) {
+	// An earlier release would not understand the notice. The trunks then just close with ts.stop.
 	if !ts.members.supports(clusterlevel.OrderlyEnds) {
 		return
 	}
@@ -109,6 +111,7 @@ func (ts *trunks) stopAll(ctx context.Context) {
 		select {
 		case <-t.ready:
 			if t.err == nil {
+				// Stop sends the notice, and waits until the owner has closed the trunk.
 				stopping.Go(func() { t.session.Stop(ctx) })
 			}
 		default: // It has no clients yet.
@@ -119,6 +122,7 @@ func (ts *trunks) stopAll(ctx context.Context) {
 
 // run dials a trunk, and serves it until it ends.
 func (ts *trunks) run(t *trunk, key trunkKey, id uint64) {
+	// Once this trunk has failed or ended, the next client dials a new one.
 	defer ts.dialled.CompareAndDelete(key, t)
 	conn, err := ts.dial(key.run, id)
 	t.err = err
@@ -128,6 +132,7 @@ func (ts *trunks) run(t *trunk, key trunkKey, id uint64) {
 	close(t.ready)
 	if err == nil {
 		defer context.AfterFunc(ts.stop, func() { _ = conn.Close() })()
+		// Run gets no callback, because only this side opens streams.
 		ts.logEnd(conn, t.session.Run(nil))
 	}
 }
@@ -148,6 +153,7 @@ func (ts *trunks) dial(run, id uint64) (net.Conn, error) {
 func (ts *trunks) serve(conn net.Conn) {
 	var entry atomic.Uint64 // It is the ID of the node with the sockets, or 0 before a client.
 	session := mux.New(conn)
+	// The session passes the error that ends a stream through Explain, before the broker sees it.
 	session.Explain = func(err error) error { return ts.explainEnd(entry.Load(), err) }
 	ts.logEnd(conn, session.Run(func(request []byte, st *mux.Stream) {
 		go func() { // Hooks may wait, and the reader of the trunk must not.
@@ -156,6 +162,7 @@ func (ts *trunks) serve(conn net.Conn) {
 				_ = st.Close()
 				return
 			}
+			// All clients of a trunk come from one node, whose run number is f.Node.
 			if entry.Load() == 0 {
 				entry.CompareAndSwap(0, ts.nodeOf(f.Node))
 			}
@@ -174,6 +181,7 @@ func (ts *trunks) explainEnd(entry uint64, err error) error {
 			mqtt.UseAnotherServer)
 	case errors.Is(err, mux.ErrStopped):
 		return fmt.Errorf("%s was shut down: %w", reason.Proxy(name), mqtt.ServerShuttingDown)
+	// At this level every orderly end is announced, so any other one means that the node is lost.
 	case ts.members.supports(clusterlevel.OrderlyEnds):
 		return reason.ProxyLostError{Node: name}
 	}

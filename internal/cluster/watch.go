@@ -25,6 +25,7 @@ func (p *Part) watchMembers() {
 			return
 		}
 		all := p.Members()
+		// The warning is given once, and only when there are other nodes to be split from.
 		if !warned && len(all) > 1 {
 			warned = true
 			p.warnOfFounding()
@@ -33,9 +34,11 @@ func (p *Part) watchMembers() {
 		for _, m := range all {
 			contact := func(m *replica.Member) { p.greeter.invite(p.stop, m) }
 			switch {
+			// The member has a link, but this node has not yet dialled its address with success.
 			case p.mesh.Unproven(m.ID):
 				// The empty request makes the mesh find out whether the member is at its address.
 				contact = func(m *replica.Member) { p.requests.notify(p.stop, m.ID, request{}) }
+			// A linked member needs no invitation, and a cluster of level 1 has none.
 			case p.isLinked(m.ID) || !p.members.supports(clusterlevel.Reports):
 				continue
 			}
@@ -88,6 +91,7 @@ func (p *Part) greetSeeds() {
 		}
 		var greeting sync.WaitGroup
 		for _, seed := range seeds {
+			// If a member answers, both meshes learn the other's address, and can link again.
 			greeting.Go(func() { _ = p.mesh.ExchangeAddresses(p.stop, seed) }) // it may be down
 		}
 		greeting.Wait()

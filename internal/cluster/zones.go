@@ -20,6 +20,8 @@ type Zone struct {
 // leaders judge the replicas where they are now, and not where they should be.
 func (h *Health) Zones(all []Node) []Zone {
 	var names, critical []string
+	// A group without a leader reports no critical zones, which are those that it cannot do
+	// without. While any report may be missing or outdated, no zone counts as survivable.
 	unknown := h.WithoutQuorum > 0
 	for i := range all {
 		m := &all[i]

@@ -21,6 +21,8 @@ var errStopping = errors.New("the broker is shutting down")
 // Document has received before the call.
 func (k *Keeper) Texts() (map[string][]byte, error) {
 	all, done := make(map[string][]byte), make(chan error, 1)
+	// The goroutine of the Keeper runs this after the changes that are queued. Put fails after
+	// Close.
 	if !k.work.Put(func() { done <- k.collectTexts(all) }) {
 		return nil, errStopping
 	}
@@ -44,6 +46,7 @@ func (k *Keeper) collectTexts(texts map[string][]byte) error {
 		}
 		var executor Executor
 		for _, e := range entries {
+			// With a refusal, this node could not use the document, so its Executor is outdated.
 			if e.Name == name && e.refusal == nil {
 				executor = k.kinds.executor(&e.File)
 			}
@@ -63,6 +66,8 @@ func Saved(cfg *config.Config) (map[string][]byte, error) {
 		return nil, err
 	}
 	all := make(map[string][]byte)
+	// withNames yields only documents, and not the records or the other files of the folder. A
+	// shared file may have no copy yet.
 	for _, f := range withNames(cfg, slices.Values(names)) {
 		text, err := files.Read(filepath.Join(FolderOf(cfg), f.Name), files.MaxUsers)
 		if err == nil {
@@ -103,6 +108,7 @@ func Restore(cfg *config.Config, texts map[string][]byte) (unused []string, err 
 		text, ok := texts[f.Name]
 		delete(remaining, f.Name)
 		if !ok {
+			// The backup lacks this document, so an old copy must not come into the new cluster.
 			if err := os.RemoveAll(filepath.Join(k.folder, f.Name)); err != nil {
 				return nil, err
 			}
@@ -111,6 +117,7 @@ func Restore(cfg *config.Config, texts map[string][]byte) (unused []string, err 
 		if err := k.writeToFolder(f.Name, text); err != nil {
 			return nil, err
 		}
+		// The document is in no file.
 		if f.Path == "" {
 			continue
 		}
@@ -120,7 +127,8 @@ func Restore(cfg *config.Config, texts map[string][]byte) (unused []string, err 
 				return nil, err
 			}
 		}
-		// With its sum in the record, the file does not count as an edit, and is overwritten.
+		// With its sum in the record, the file does not count as an edit, and is overwritten. The
+		// copy will be version 1 of the document in the new cluster.
 		records[f.Name] = record{Version: 1, Sums: []string{sumOf(local)}}
 	}
 	data, err := json.Marshal(records)

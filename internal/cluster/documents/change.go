@@ -37,6 +37,7 @@ func (k *Keeper) Change(
 	for retry := false; ; retry = true {
 		k.mu.Lock()
 		e := k.entries[path]
+		// The file is not shared, or the Keeper has not started.
 		if e == nil || k.changes == nil {
 			k.mu.Unlock()
 			return false, nil
@@ -48,6 +49,8 @@ func (k *Keeper) Change(
 			text = k.textWithoutDocument(e)
 		}
 		next, refusal := change(text)
+		// Version 0 means that the cluster has no document, so even an unchanged text is proposed.
+		// The proposal fails with ErrOutdated if the document no longer has d.Version.
 		if refusal == nil && (d.Version == 0 || !bytes.Equal(next, text)) {
 			err = k.replaceDocument(ctx, &file, d.Version, next)
 		} else if err = k.confirmVersion(ctx, file.Name, d.Version); err == nil {
@@ -60,7 +63,9 @@ func (k *Keeper) Change(
 		if err != nil && !errors.Is(err, replica.ErrOutdated) {
 			return true, sharedError(err)
 		}
-		// Whether this change has won or another one, wait until the newer version is in force.
+		// Whether this change has won or another one, wait until the newer version is in force. If
+		// a reload has replaced the entry, the old one gets no more versions, so that ends the wait
+		// too.
 		inForce := k.await(ctx, func() bool {
 			return k.entries[path] != e || e.version > d.Version
 		})
@@ -80,6 +85,8 @@ func (k *Keeper) confirmVersion(ctx context.Context, name string, version uint64
 		return err
 	}
 	newest := make(chan uint64, 1)
+	// The goroutine runs this after the versions that Document has queued. After Close, ctx has
+	// ended.
 	k.work.Put(func() { newest <- k.documents[name].Version })
 	select {
 	case found := <-newest:
@@ -131,6 +138,7 @@ func (k *Keeper) Append(path string, data []byte, mine any) (ok bool, err error)
 	id, c := rand.Uint64(), &command{mine, make(chan struct{})}
 	k.mu.Lock()
 	e := k.entries[path]
+	// The file is not shared, or the Keeper has not started.
 	if e == nil || k.changes == nil {
 		k.mu.Unlock()
 		return false, nil
@@ -151,7 +159,9 @@ func (k *Keeper) Append(path string, data []byte, mine any) (ok bool, err error)
 			err = replica.ErrUncertain
 		}
 	}
-	if k.takeOwnCommand(id) == nil { // It is being executed after all.
+	// This withdraws the waiter. If it is gone, executeOne has taken it, so the command has been
+	// accepted after all.
+	if k.takeOwnCommand(id) == nil {
 		<-c.done
 		return true, nil
 	}
@@ -170,13 +180,15 @@ func (k *Keeper) takeOwnCommand(id uint64) *command {
 
 // applyCommands brings an Executor up to the version of a document, which is a text at version
 // d.Start and one command for each later version. It executes the new commands, or loads all anew
-// if it is too far behind. The result is saved at once the first time, and later after a delay.
+// if it is too far behind. If that fails, the previous content stays in force. The result is saved
+// at once the first time, and later after a delay.
 func (k *Keeper) applyCommands(e *entry, executor Executor, d *document) {
 	mine := false
 	switch {
 	case e.version == 0, e.version < d.Start: // The missing commands are not there one by one.
 		commands := make([][]byte, len(d.Commands))
 		for i, c := range d.Commands {
+			// The Executor gets the command without its ID.
 			commands[i] = c[min(len(c), idSize):]
 		}
 		if err := executor.Load(d.Data, commands); err != nil {
@@ -199,6 +211,7 @@ func (k *Keeper) applyCommands(e *entry, executor Executor, d *document) {
 			return
 		}
 	}
+	// e.version is 0 until a version has been in force in this run.
 	first := !e.hasText || e.version == 0
 	k.mutate(func() { e.version, e.start, e.refusal = d.Version, d.Start, nil })
 	if first {
@@ -215,6 +228,7 @@ func (k *Keeper) applyCommands(e *entry, executor Executor, d *document) {
 // executeOne executes a command, which begins with its ID. If this node has proposed it, it wakes
 // the caller of Append, and reports true.
 func (k *Keeper) executeOne(executor Executor, c []byte) (mine bool) {
+	// Append makes no such command, so it is skipped as malformed.
 	if len(c) < idSize {
 		return false
 	}
@@ -233,6 +247,7 @@ func (k *Keeper) executeOne(executor Executor, c []byte) (mine bool) {
 func (k *Keeper) saveResult(e *entry) {
 	k.mutate(func() { e.saveDue = false })
 	executor := k.kinds.executor(&e.File)
+	// Nobody has the content on this node, or it is not that of the current version.
 	if executor == nil || e.refusal != nil {
 		return
 	}
@@ -241,6 +256,7 @@ func (k *Keeper) saveResult(e *entry) {
 		text = executor.Text()
 	}
 	k.mutate(func() { e.text, e.hasText = text, true })
+	// The copy is for the next start. reconcile writes the file, unless somebody has edited it.
 	k.saveCopy(e)
 	k.reconcile(e, false)
 }

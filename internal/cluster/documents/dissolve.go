@@ -21,8 +21,10 @@ func Final(cfg *config.Config, all map[string]replica.Document) (map[string][]by
 	if err != nil {
 		return nil, err
 	}
+	// Without readable records, the versions of the copies are unknown, and the copies are trusted.
 	records, _ := readRecords(FolderOf(cfg))
 	for name, d := range all {
+		// Kept is the version of the saved copy, or 0 if that is unknown.
 		kept := records[name].Kept
 		switch {
 		case len(d.Commands) == 0:
@@ -48,6 +50,7 @@ func compareFile(f *File, text []byte, r record) (lacks, isEdited bool) {
 // WriteFiles gives the shared files of a stopped node their texts. It leaves those alone that
 // somebody has edited, and returns their paths.
 func WriteFiles(cfg *config.Config, texts map[string][]byte) (edited []string, _ error) {
+	// Without readable records, each file with other content counts as edited, and stays.
 	records, _ := readRecords(FolderOf(cfg))
 	for _, f := range FilesOf(cfg) {
 		text, isShared := texts[f.Name]
@@ -68,6 +71,7 @@ func WriteFiles(cfg *config.Config, texts map[string][]byte) (edited []string, _
 // Stale returns the names of the documents that a former node lacks while it runs alone: it has a
 // copy from its cluster, which is in no file, or which an unedited file does not have.
 func Stale(cfg *config.Config) []string {
+	// Copies that cannot be read are not named. Without records, other content counts as an edit.
 	texts, _ := Saved(cfg)
 	records, _ := readRecords(FolderOf(cfg))
 	for _, f := range FilesOf(cfg) {

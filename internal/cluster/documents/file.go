@@ -47,6 +47,7 @@ func FilesOf(cfg *config.Config) []File {
 		return nil
 	}
 	all := []File{{Accounts, Accounts, cfg.AccountsFile()}}
+	// Each path becomes one document, and the empty path of an unset option none.
 	known := map[string]bool{"": true, cfg.AccountsFile(): true}
 	for _, option := range []struct {
 		name string

@@ -66,8 +66,9 @@ type Keeper struct {
 	stop    context.Context
 	cancel  context.CancelFunc
 	tasks   sync.WaitGroup
-	// hasAgreed says that the documents have been current since the start. Only the goroutine uses
-	// it.
+	// hasAgreed is set once Agree has caught up with the cluster. Until then, a document that is
+	// older than the saved copy is taken for a replay of the logs, and ignored. Only the goroutine
+	// uses it.
 	hasAgreed bool
 
 	mu          sync.Mutex // guards the rest, which only the goroutine changes after Start
@@ -130,6 +131,7 @@ func (k *Keeper) Recall(cfg *config.Config, joins bool, kinds []Kind) {
 	for _, kind := range kinds {
 		k.kinds[kind.Name] = kind
 	}
+	// These are the shared files, and the documents that are in no file.
 	all := withNames(cfg, maps.Keys(k.kinds))
 	if len(all) == 0 {
 		return
@@ -139,6 +141,8 @@ func (k *Keeper) Recall(cfg *config.Config, joins bool, kinds []Kind) {
 		e := &entry{File: f, record: records[f.Name]}
 		text, err := files.Read(filepath.Join(k.folder, f.Name), files.MaxUsers)
 		e.text, e.hasText = text, err == nil
+		// Without a copy the file itself counts. If that is missing too, an empty text lets the
+		// broker start until the cluster's document arrives.
 		if err != nil && joins {
 			if _, missing := os.Stat(f.Path); errors.Is(missing, fs.ErrNotExist) {
 				e.text, e.hasText = f.placeholder()
@@ -203,14 +207,16 @@ func (k *Keeper) Document(name string, d replica.Document, by uint64) {
 }
 
 // applyDocument puts the latest version of an entry's document in force on this node, saves a copy,
-// and updates the file. If this node cannot use that version, the previous text stays in force. Old
-// versions that the logs replay at a start are skipped.
+// and updates the file. If this node cannot use that version, the previous text stays in force.
+// Versions older than the saved copy, which the logs replay at a start, are skipped.
 func (k *Keeper) applyDocument(e *entry) {
 	d := k.documents[e.Name]
 	// Version 0 means that there is no document yet.
 	if d.Version == 0 || k.isReplaying(e) || k.stop.Err() != nil {
 		return
 	}
+	// This document has commands instead of whole texts. Without an Executor, nothing on this node
+	// uses it.
 	if e.Option == DynamicSecurity {
 		if executor := k.kinds.executor(&e.File); executor != nil {
 			k.applyCommands(e, executor, &d)
@@ -225,6 +231,7 @@ func (k *Keeper) applyDocument(e *entry) {
 		old, had := e.text, e.hasText
 		// This comes first, so that a broker that reads its files now does not undo the change.
 		k.mutate(func() { e.text, e.hasText = d.Data, true })
+		// use gives the text to the part of the broker that works with it.
 		if err := k.kinds.use(&e.File, d.Data, here); err != nil {
 			k.mutate(func() { e.text, e.hasText = old, had })
 			k.markUnusable(e, &d, err)
@@ -236,6 +243,7 @@ func (k *Keeper) applyDocument(e *entry) {
 		}
 	}
 	k.mutate(func() { e.version, e.refusal = d.Version, nil })
+	// The copy is for the next start. reconcile writes the file, unless somebody has edited it.
 	k.saveCopy(e)
 	k.reconcile(e, false)
 }
@@ -259,6 +267,8 @@ func (k *Keeper) Agree(ctx context.Context) error {
 		return nil
 	}
 	if err := k.changes.Change(ctx, replica.Change{Kind: replica.Nothing}); err != nil {
+		// The server is stopping or has failed, which is no lack of a quorum. The caller has the
+		// cause.
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return nil
 		}
@@ -266,7 +276,9 @@ func (k *Keeper) Agree(ctx context.Context) error {
 			"users, rules and bans, and they cannot be changed.")
 		return nil
 	}
-	k.work.Put(func() { k.hasAgreed = true }) // A recovery may have lost the last versions.
+	// This runs after all versions that the logs have delivered. From then on a document counts
+	// even if it is older than the saved copy, because a recovery may have lost the last versions.
+	k.work.Put(func() { k.hasAgreed = true })
 	k.Settle(ctx)
 	return k.checkMissingFiles()
 }
@@ -277,6 +289,8 @@ func (k *Keeper) checkMissingFiles() error {
 	defer k.mu.Unlock()
 	var all []error
 	for _, e := range k.entries {
+		// Only a file that the broker cannot do without has a placeholder. With a version, the
+		// cluster has its document.
 		if _, needed := e.placeholder(); !needed || e.version > 0 {
 			continue
 		}
@@ -289,11 +303,14 @@ func (k *Keeper) checkMissingFiles() error {
 }
 
 // Settle makes files and documents equal, after somebody may have changed files. It waits until the
-// changes are in force here, or until ctx ends.
+// proposals of edited files have been accepted or have failed, or until ctx ends. It does nothing
+// before Start and after Close.
 func (k *Keeper) Settle(ctx context.Context) {
 	compared := make(chan struct{})
 	if k.changes == nil || !k.work.Put(func() {
 		for _, e := range k.allEntries() {
+			// The entry may lack a version that was skipped as a replay, or be new since a reload.
+			// With true, reconcile proposes an edited file to the cluster.
 			k.applyDocument(e)
 			k.reconcile(e, true)
 		}
@@ -363,6 +380,7 @@ func (k *Keeper) Prepare(cfg *config.Config) error {
 			continue // The document is in force, and Settle will log what is wrong.
 		}
 		k.mu.Lock()
+		// A text that the Keeper has recently seen or written, or that is in force, is no edit.
 		known := e.hasSumOf(local) || bytes.Equal(local, e.text)
 		k.mu.Unlock()
 		if !known {
@@ -399,6 +417,8 @@ func (k *Keeper) entryOf(f File) *entry {
 		case e.File == f:
 			return e
 		case e.Name == f.Name: // The path has changed, so the content counts as an edit.
+			// A record without sums, at the current version, makes reconcile propose the new file.
+			// Work that is under way ends on the old entry, so the copy must not wait for it.
 			moved := *e
 			moved.File, moved.record, moved.lastWarning = f, record{Version: e.version}, ""
 			moved.proposals, moved.saveDue, moved.isCondensing = 0, false, false

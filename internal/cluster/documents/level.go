@@ -36,6 +36,8 @@ func (k *Keeper) Problems() (all []string) {
 		case e.refusal != nil:
 			all = append(all, fmt.Sprintf("this node cannot use the cluster's version of %s, and "+
 				"keeps an earlier one: %v", e.Name, e.refusal))
+		// The cluster level is known, some node has an earlier release, and the document that is in
+		// force needs a higher level than that node has.
 		case level > 0 && level < wire.Newest() && e.version > 0 &&
 			level < k.kinds.level(&e.File, e.text):
 			all = append(all, fmt.Sprintf("a node with an earlier release cannot use the cluster's "+

@@ -22,6 +22,7 @@ func (k *Keeper) reconcile(e *entry, mayPropose bool) {
 		return
 	}
 	if k.isReplaying(e) {
+		// The operator's edit is not dropped, but tried again after retryInterval.
 		if mayPropose {
 			k.reconcileLater(e)
 		}
@@ -29,6 +30,7 @@ func (k *Keeper) reconcile(e *entry, mayPropose bool) {
 	}
 	k.reconcileNow(e, mayPropose)
 	if mayPropose && e.proposals == 0 { // There was nothing to propose.
+		// Operators no longer see the file among the changes that wait for the cluster.
 		k.mutate(func() { e.pending = "" })
 	}
 }
@@ -37,9 +39,14 @@ func (k *Keeper) reconcile(e *entry, mayPropose bool) {
 // cluster has none. A file that nobody has edited is overwritten. An edit is proposed to the
 // cluster if mayPropose is set, or is set aside if the document has changed too. Without a
 // document, what this node has becomes the first one.
+//
+// Three versions take part: d.Version is the cluster's, e.version is in force here, and e.Version
+// is the one that the file last had. e.Sums are the checksums of the texts that the Keeper has
+// recently seen in the file or written there.
 func (k *Keeper) reconcileNow(e *entry, mayPropose bool) {
 	d := k.documents[e.Name]
 	switch {
+	// This node cannot use the document, so the file is neither overwritten nor proposed.
 	case e.refusal != nil:
 		return
 	case e.Path == "": // The document is in no file.
@@ -65,6 +72,7 @@ func (k *Keeper) reconcileNow(e *entry, mayPropose bool) {
 	case d.Version == 0:
 		k.propose(e, local, 0)
 	case !missing && bytes.Equal(local, e.text):
+		// The file is current, so a later edit counts as based on this version.
 		k.recordInFile(e, local, e.version)
 	case missing || e.isUnedited(local):
 		k.writeFile(e)
@@ -85,7 +93,8 @@ func (k *Keeper) warnOnce(e *entry, text string) {
 }
 
 // createFirstDocument creates and proposes the first content of dynamic security, if the broker has
-// started without a file and no node has one. It does nothing for other files.
+// started without a file and no node has one. It does nothing for other files. Without hasText the
+// broker has not started from a placeholder, and uses the file itself.
 func (k *Keeper) createFirstDocument(e *entry) {
 	if e.Option != DynamicSecurity || !e.hasText {
 		return
@@ -110,6 +119,8 @@ func (k *Keeper) propose(e *entry, local []byte, after uint64) {
 		return
 	}
 	k.mutate(func() {
+		// While a proposal is open, Settle waits and reconcile leaves the entry alone. Operators
+		// see pending.
 		e.proposals++
 		if e.Path != "" {
 			e.pending = e.key() + " was changed, and takes effect once a quorum has accepted it"
@@ -132,8 +143,10 @@ func (k *Keeper) finishProposal(e *entry, local []byte, after uint64, err error)
 	case err == nil:
 		// The text need not be from the file, so reconcileNow must find out what that has.
 		k.mutate(func() { e.lastWarning, e.pending, e.inFile = "", "", "" })
+		// The text is now the next version, so a file that has it no longer counts as edited.
 		k.recordSum(e, local, after+1)
 		k.reconcileNow(e, false)
+	// The Keeper is closing, and the next start compares the file again.
 	case k.stop.Err() != nil:
 	case errors.Is(err, replica.ErrOutdated):
 		k.mutate(func() { e.pending = "" })
@@ -143,6 +156,7 @@ func (k *Keeper) finishProposal(e *entry, local []byte, after uint64, err error)
 			"upgraded, because one could not use it", e.key()))
 		k.mutate(func() { e.pending = e.lastWarning })
 		k.reconcileLater(e)
+	// A retry would fail too, so the file waits for the next reload.
 	case errors.Is(err, replica.ErrTooLarge):
 		k.warnOnce(e, fmt.Sprintf("%s is not shared: %v. Other nodes do not get it", e.key(), err))
 		k.mutate(func() { e.pending = e.lastWarning })
@@ -173,6 +187,8 @@ func (k *Keeper) setAside(e *entry, local []byte) {
 		"newer and active. The local content is now in %s: edit %[1]s again if something is "+
 		"missing",
 		e.Path, backup))
+	// The saved content no longer counts as an edit, so it is not set aside again if the write
+	// fails.
 	k.recordInFile(e, local, e.Version)
 	k.writeFile(e)
 }
