@@ -52,13 +52,24 @@ func (d *drainer) follow(all []replica.Member) {
 		d.cancel = cancel
 		d.log.Info("cluster: this node is draining, and refuses new clients")
 		d.hasHandedOver.Store(false)
-		d.spawn(func() { d.broker.Drain(ctx, me.Over) })
+		d.spawn(func() { d.drain(ctx, me.Over) })
 		d.spawn(func() { d.finish(ctx) })
 	case !me.Leaving && d.cancel != nil:
 		d.cancel()
 		d.cancel = nil
 		d.broker.Resume()
 		d.log.Info("cluster: this node accepts clients again")
+	}
+}
+
+// drain has the broker disconnect and refuse clients until ctx ends. If the drain was taken back
+// before this goroutine began, that has resumed the broker too early, so drain does it again.
+func (d *drainer) drain(ctx context.Context, over time.Duration) {
+	d.broker.Drain(ctx, over)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.cancel == nil {
+		d.broker.Resume()
 	}
 }
 

@@ -80,3 +80,22 @@ func TestADrainedNodeHandsOverOnceItIsEmpty(t *testing.T) {
 		}
 	})
 }
+
+func TestADrainThatIsTakenBackBeforeItBeginsLeavesTheNodeOpen(t *testing.T) {
+	t.Parallel()
+	b := broker.Make()
+	var spawned []func()
+	d := &drainer{
+		log: slog.New(slog.DiscardHandler), stop: t.Context(), members: membersAt(1, 2), broker: b,
+		spawn:   func(f func()) { spawned = append(spawned, f) },
+		isEmpty: func() bool { return true },
+	}
+	d.follow([]replica.Member{{ID: 1, Leaving: true}, {ID: 2}})
+	d.follow(d.members.all())
+	for _, f := range spawned {
+		f()
+	}
+	if b.Draining() {
+		t.Error("the node refuses clients")
+	}
+}

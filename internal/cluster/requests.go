@@ -83,7 +83,7 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 	case r.Keys:
 		p.keys.serve(conn)
 	case r.Full != nil:
-		p.fullMailboxes.receiveFull(r.Full)
+		p.receiveFull(r.Full)
 	case r.About:
 		if a := p.ownStatus(); !p.replica.Closed() { // Once closed, it would seem to have no data.
 			_ = json.NewEncoder(conn).Encode(a) // The other node notices an error.

@@ -45,7 +45,7 @@ func (p *Part) Start() error {
 	p.wg.Go(p.keepOwnMemberCurrent)
 	p.wg.Go(p.greetSeeds)
 	p.wg.Go(func() { p.keys.keepEqual(p.stop) })
-	p.wg.Go(func() { p.fullMailboxes.notifyLoop(p.stop) })
+	p.wg.Go(func() { p.notifyLoop(p.stop) })
 	p.wg.Go(p.watchMembers)
 	p.wg.Go(p.watchRemoval)
 	slow := &slowNodes{

@@ -59,10 +59,7 @@ const retryPause = time.Second
 func (f *Feed[I, O]) All(
 	ctx context.Context, in func(node string) I, consume func(node string, v O) error,
 ) error {
-	here := ""
-	if all := f.nodes.Peers(); len(all) > 0 {
-		here = all[slices.IndexFunc(all, isHere)].Name
-	}
+	here := f.nodes.Here()
 	ctx, cancel := context.WithCancelCause(ctx)
 	var mu sync.Mutex // held while in or consume runs
 	lockedIn := func(node string) I {

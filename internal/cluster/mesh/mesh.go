@@ -213,6 +213,8 @@ func (m *Mesh) Unlink() {
 }
 
 // disconnect ends the links to a node, and the attempts to make them.
+//
+// TODO: The callers hold Mesh.mu, and closing a TLS connection may wait for its socket.
 func (p *peer) disconnect() {
 	p.cancel()
 	for _, l := range p.links {
