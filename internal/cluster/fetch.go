@@ -41,8 +41,9 @@ func newShardFetcher(requests requester) *shardFetcher {
 // setRate sets the bytes a second of all copies together. 0 means no limit.
 func (f *shardFetcher) setRate(limit rate.Limit) { f.limit.SetLimit(cmp.Or(limit, rate.Inf)) }
 
-// fetch opens a stream with a copy of a shard from another node. With latest, that node first makes
-// sure that its copy is current, so it may be silent for longer, and the copy waits for no slot.
+// fetch opens a stream with a copy of a shard from another node. latest is for backups: that node
+// first makes sure that its copy is current, so it may be silent for longer. A backup copies one
+// shard at a time, and takes none of the slots that limit concurrent copies.
 func (f *shardFetcher) fetch(
 	ctx context.Context, from uint64, shard byte, latest bool,
 ) (io.ReadCloser, error) {

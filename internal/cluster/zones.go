@@ -21,7 +21,10 @@ type Zone struct {
 func (h *Health) Zones(all []Node) []Zone {
 	var names, critical []string
 	// A group without a leader reports no critical zones, which are those that it cannot do
-	// without. While any report may be missing or outdated, no zone counts as survivable.
+	// without, so no zone counts as survivable then. The same holds for a silent node that hosts
+	// replicas and is not leaving, until shards are underreplicated. A front node has no data.
+	//
+	// TODO: They may be so from an earlier loss, and the reports that are trusted then are stale.
 	unknown := h.WithoutQuorum > 0
 	for i := range all {
 		m := &all[i]
@@ -31,7 +34,7 @@ func (h *Health) Zones(all []Node) []Zone {
 		if m.About != nil {
 			critical = append(critical, m.CriticalZones...)
 		} else if m.Hosts() && h.Underreplicated == 0 {
-			unknown = true // The leaders have not noticed yet that the node is lost.
+			unknown = true
 		}
 	}
 	slices.Sort(names)

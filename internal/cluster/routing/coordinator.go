@@ -108,10 +108,13 @@ func (c *coordinator) tick(now time.Time, healthy bool) {
 	c.feeds.repartition()
 	// Copy wills to other nodes, and have the due ones published.
 	c.wills.tick(now)
-	// Complete, retry or fail the rounds on which SUBACKs wait, here and at other nodes.
+	// A SUBACK waits until the other nodes know its filters. A round finds that out: it sends each
+	// node a barrier, a frame that is acknowledged when all before it are handled. Acknowledge the
+	// barriers of others that need wait no longer, then repeat, fail or end this node's rounds.
 	c.outbound.answerBarriers()
 	c.announcements.retryQuorumRounds(now)
 	c.announcements.complete(now)
+
 	c.checkReady()
 }
 

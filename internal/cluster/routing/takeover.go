@@ -280,7 +280,7 @@ func (t *takeover) replaceEarlier(key string, claim uint64) {
 	t.claims.evictEarlier(key, claim)
 }
 
-// learnRecent handles the connections that a newly linked node has accepted lately, as numbers by
+// learnRecent handles the connections that a newly linked node has heard of lately, as numbers by
 // the digest of the client's key. It ends the earlier connections and wills of these clients here.
 // A digest cannot be reversed, so it hashes each key that this node knows.
 func (t *takeover) learnRecent(claims map[uint64]uint64) {
@@ -293,6 +293,7 @@ func (t *takeover) learnRecent(claims map[uint64]uint64) {
 			}
 		}
 	}
-	// The numbers are kept, so that earlier connections and wills that turn up later lose, too.
+	// An order by numbers keeps them, so that earlier connections and wills that turn up later
+	// lose, too.
 	t.view.order.rememberRecent(claims)
 }
