@@ -98,6 +98,7 @@ type waits struct {
 	pending []*commit        // commits whose acknowledgements are not sent yet, in order
 	backlog *backlog.Backlog // retained messages that are still to be sent; nil: none
 	feeds   *feedSet         // nil: the connection has never had a feed
+	directs []*direct        // those whose callers wait, the oldest first
 	// closed when a paused reader may continue; nil: the reader is not paused
 	resumed chan struct{}
 	// closed when nothing is read any more; nil: no goroutine waits for that

@@ -327,7 +327,10 @@ func (c *conn) pump(bt *batch) {
 			c.isOverRate(bt, len(d.Message.Payload)) {
 			return
 		}
-		c.sendKept(bt, d)
+		isSent := c.sendKept(bt, d)
+		if c.isAwaited() {
+			c.noteDirectLeft(bt, d, isSent)
+		}
 		c.sess.Pop()
 	}
 	c.sendRetained(bt)
@@ -450,6 +453,9 @@ func (c *conn) sendStored(bt *batch, d *store.Delivery) bool {
 		c.b.ledger.Dequeued(c.sub, d.Message)
 	}
 	sent := isNeeded && c.sendKept(bt, d)
+	if c.isAwaited() {
+		c.noteDirectLeft(bt, d, sent)
+	}
 	if !sent {
 		feedsOf(c).finished(d.Ordinal, ErrNotDelivered)
 	}

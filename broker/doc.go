@@ -43,7 +43,8 @@
 //
 // [Broker.Sessions] lists the clients, [Broker.Retained] the retained messages, and
 // [Broker.Filters] the subscriptions. [Broker.Trace] reports each packet of selected clients, and
-// [Broker.Tap] copies the messages that are published. [Broker.Disconnect] disconnects a client.
+// [Broker.Tap] copies the messages that are published. [Broker.Disconnect] disconnects a client,
+// and [Session.SendDirect] sends it a message and waits for its answer.
 // [Broker.Reconfigure] replaces the limits and hooks of a running broker, and [Broker.Recheck]
 // applies changed access rules to the clients that are already connected.
 //

@@ -100,6 +100,7 @@ func (c *conn) finish(cause error, report bool) {
 	if feeds := feedsOf(c); feeds != nil {
 		feeds.detach() // A session that has moved to another broker was not left.
 	}
+	c.endDirects()
 	if c.Meter != nil {
 		c.charges().release(c.sess, !c.b.hasDisk)
 	}

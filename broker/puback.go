@@ -97,6 +97,9 @@ func (c *conn) afterAck(bt *batch, out session.Outcome) {
 	if out.Done {
 		bt.count(inFlight, -1)
 		feedsOf(c).acknowledged(out.Ordinal, a.Reason)
+		if c.isAwaited() {
+			c.noteDirectAck(a)
+		}
 	}
 	if ref := c.sub.Ref(); ref != 0 && out.Known {
 		if !out.Done {

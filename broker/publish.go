@@ -53,6 +53,9 @@ func (c *conn) handlePublish(frame []byte, bt *batch) error {
 		c.addAck(bt, p, digest, code)
 		return nil
 	}
+	if c.isAwaited() {
+		c.noteDirectAnswer(bt, p)
+	}
 	if isResent {
 		return c.routeResent(bt, p, digest)
 	}

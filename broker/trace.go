@@ -59,6 +59,7 @@ const (
 	markEnded                // in a cluster: endClean has counted the connection
 	markProxy                // in a cluster: extra.proxy is set
 	markMovable              // in a cluster: extra.move is set
+	markAwaited              // the caller of a Direct waits
 	// the connection belongs to the first Tracer; the next bits are for the next ones
 	markTraced
 )
