@@ -23,7 +23,7 @@ import (
 // sources returns what operators see and do over the admin listener.
 func (s *Server) sources() api.Sources {
 	return api.Sources{
-		Logger: s.log,
+		Logger: s.log, Direct: s.direct,
 		Broker: s.broker, Reasons: s.reasons, Timeline: s.timeline, Traces: s.traces,
 		Access: s.access, Cluster: s.cluster, Files: s.cluster.Files, Nodes: s.nodes,
 		Recent: s.sys.Recent, Ready: s.ready, Fault: s.fault, Damaged: s.brokerPart.Damaged,

@@ -68,6 +68,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/crash"
+	"github.com/uniomq/unio/internal/admin/direct"
 	"github.com/uniomq/unio/internal/admin/learnapi"
 	"github.com/uniomq/unio/internal/admin/newdevice"
 	"github.com/uniomq/unio/internal/admin/pernode"
@@ -178,6 +179,7 @@ type Server struct {
 	admin      *admin.Part
 	operators  *accounts.Accounts
 	nodes      *fanout.Nodes
+	direct     *direct.Sender
 	incidents  *incident.Log
 
 	failed  chan error  // the error of a listener that ended by itself, or of the store
@@ -271,6 +273,7 @@ func (s *Server) make() {
 		Installer: func() Installer { return s.Installer },
 	}, b, s.fail)
 	s.nodes = fanout.New(s.admin.API, s.cluster)
+	s.direct = direct.New(b, s.nodes)
 	pernode.ShareSessions(s.admin.API, s.nodes)
 	s.deviceIDs = newdevice.NewClientIDs(newdevice.ClientIDOptions{
 		Broker: b, Nodes: s.nodes, Roster: s.eventLog.Roster, IsDevice: s.console.IsDevice,
@@ -287,7 +290,7 @@ func (s *Server) make() {
 		Budgets: budgets,
 		On:      s.first.Things, Log: log, Broker: b, Access: s.access, Nodes: s.nodes,
 		Values: values, Tenants: s.tenants, Keys: keys, Upgraded: s.cluster.Upgraded,
-		TenantClient: s.tenantClientOf, ClusterLevel: s.cluster.Level,
+		TenantClient: s.tenantClientOf, ClusterLevel: s.cluster.Level, Direct: s.direct,
 	})
 	s.learning = newLearning(s)
 	s.tenants.OnDelete(s.learning.ForgetTenant)

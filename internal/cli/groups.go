@@ -13,7 +13,7 @@ var groups = []struct {
 }{
 	{"Get started:", []string{"init", "console", "user", "service", "home-assistant"}},
 	{"Monitor and manage a running broker:", []string{
-		"top", "clients", "sessions", "kick", "ban", "retained", "trace", "admin", "bridge",
+		"top", "clients", "sessions", "ask", "kick", "ban", "retained", "trace", "admin", "bridge",
 		"tenant", "thing", "cluster", "signal", "health", "status", "reload", "stream", "queue",
 		"delayed", "retired", "logs",
 	}},

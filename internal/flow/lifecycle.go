@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
 )
@@ -48,7 +48,7 @@ func (e *events) refusedAWS(c *broker.Client, cause error, why string) {
 func (e *events) disconnectedAWS(c *broker.Client, cause error, why string) {
 	fields := Keys{"clientInitiatedDisconnect": cause == nil, "disconnectReason": why}
 	if e.things() {
-		fields["versionNumber"], fields["disconnectReason"] = c.Serial(), disconnectReason(cause)
+		fields["versionNumber"], fields["disconnectReason"] = c.Serial(), reason.WordOfAWS(cause)
 	}
 	e.tellAWS("presence", "disconnected", c, fields)
 }
@@ -79,36 +79,6 @@ func sessionIdentifier(c *broker.Client) string {
 	b := sha256.Sum256(seed)
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80 // version and variant
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:16])
-}
-
-var disconnectReasons = [broker.EndCauses]string{
-	broker.EndDisconnect:     "CLIENT_INITIATED_DISCONNECT",
-	broker.EndWithWill:       "CLIENT_INITIATED_DISCONNECT",
-	broker.EndClosed:         "CONNECTION_LOST",
-	broker.EndFailed:         "CONNECTION_LOST",
-	broker.EndKeepAlive:      "MQTT_KEEP_ALIVE_TIMEOUT",
-	broker.EndWriteTimeout:   "CONNECTION_LOST",
-	broker.EndTakenOver:      "DUPLICATE_CLIENTID",
-	broker.EndProtocol:       "CLIENT_ERROR",
-	broker.EndNotAuthorized:  "AUTH_ERROR",
-	broker.EndExpired:        "AUTH_ERROR",
-	broker.EndAdministrative: "SERVER_INITIATED_DISCONNECT",
-	broker.EndShutdown:       "SERVER_INITIATED_DISCONNECT",
-	broker.EndBusy:           "THROTTLED",
-	broker.EndFault:          "SERVER_ERROR",
-}
-
-// disconnectReason returns AWS's word for the cause that broker.Events.Disconnected gets.
-func disconnectReason(cause error) string {
-	switch {
-	case errors.Is(cause, mqtt.AdministrativeAction):
-		return "API_INITIATED_DISCONNECT"
-	case errors.Is(cause, mqtt.Banned):
-		return "FORBIDDEN_ACCESS"
-	case errors.Is(cause, mqtt.MessageRateTooHigh):
-		return "THROTTLED"
-	}
-	return disconnectReasons[broker.EndCauseOf(cause)]
 }
 
 // lifecycleGuard keeps clients from making up events where the broker publishes them. A bridge may

@@ -14,6 +14,7 @@ import (
 	"github.com/uniomq/unio/internal/access"
 	"github.com/uniomq/unio/internal/admin"
 	adminapi "github.com/uniomq/unio/internal/admin/api"
+	"github.com/uniomq/unio/internal/admin/direct"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/lib/keyring"
@@ -53,6 +54,8 @@ type Options struct {
 	Access *access.Access
 	// Machines reaches the nodes of the cluster.
 	Nodes *fanout.Nodes
+	// Direct sends a message to one client.
+	Direct *direct.Sender
 	// Values is the cluster's key-value store, which has the data of all device services.
 	Values *sharded.Values
 	// Tenants keeps a tenant in memory during a request, and has its things removed when it is
@@ -115,6 +118,7 @@ func New(o Options) *Things {
 		Jobs:         jobs.New(s, r),
 		Provisioning: provision.New(o.Log, s, r, t.hookPolicy),
 		Fleet:        fleet.New(o.Broker, s, shadows, o.Nodes),
+		Direct:       o.Direct,
 		Shards:       s,
 		Streams:      streams.New(s, t.files),
 		Rules:        rules.New(s),

@@ -25,6 +25,7 @@ import (
 	"github.com/uniomq/unio/internal/access/explain"
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/bulk"
+	"github.com/uniomq/unio/internal/admin/direct"
 	"github.com/uniomq/unio/internal/admin/topictree"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
@@ -67,6 +68,8 @@ type Sources struct {
 	Cluster        Cluster
 	Files          *documents.Keeper // the files that the nodes of a cluster share
 	Nodes          *fanout.Nodes     // nil: there is only this one
+	// Direct sends a message to one client.
+	Direct *direct.Sender
 	// Incidents is the history of this node's problems.
 	Incidents *incident.Log
 	// Recent returns the numbers of the last seconds, as GET /history does.

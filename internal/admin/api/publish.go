@@ -17,42 +17,75 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
+// Content is what an operator's message has, whether it is published or sent to one client.
+type Content struct {
+	Topic   string `json:"topic" minLength:"1" maxLength:"65535"`
+	Text    string `json:"text,omitempty" doc:"the payload, as text"`
+	Payload []byte `json:"payload,omitempty" doc:"the payload in Base64, instead of text"`
+	QoS     byte   `json:"qos,omitempty" minimum:"0" maximum:"2"`
+
+	ContentType     string      `json:"content_type,omitempty" maxLength:"65535"`
+	ResponseTopic   string      `json:"response_topic,omitempty" maxLength:"65535"`
+	CorrelationData []byte      `json:"correlation_data,omitempty" maxLength:"65535"`
+	UserProperties  [][2]string `json:"user_properties,omitempty" maxItems:"100"`
+}
+
 // outgoingMessage is a message that an operator publishes.
 type outgoingMessage struct {
 	Body struct {
-		Topic   string `json:"topic" minLength:"1" maxLength:"65535"`
-		Text    string `json:"text,omitempty" doc:"the payload, as text"`
-		Payload []byte `json:"payload,omitempty" doc:"the payload in Base64, instead of text"`
-		QoS     byte   `json:"qos,omitempty" minimum:"0" maximum:"2"`
-		Retain  bool   `json:"retain,omitempty" doc:"an empty payload removes the retained message"`
-
-		Expiry          uint32      `json:"expiry,omitempty" doc:"the message expiry interval, in seconds"`
-		ContentType     string      `json:"content_type,omitempty" maxLength:"65535"`
-		ResponseTopic   string      `json:"response_topic,omitempty" maxLength:"65535"`
-		CorrelationData []byte      `json:"correlation_data,omitempty" maxLength:"65535"`
-		UserProperties  [][2]string `json:"user_properties,omitempty" maxItems:"100"`
+		Content
+		Retain bool   `json:"retain,omitempty" doc:"an empty payload removes the retained message"`
+		Expiry uint32 `json:"expiry,omitempty" doc:"the message expiry interval, in seconds"`
 	}
 }
 
 func (s *Sources) mountPublish(a *admin.API) {
 	admin.Add(a, accounts.Publish, forTenants(http.MethodPost, "/publish", "publish",
 		"Messages", "Publish a message. The access rules for clients do not apply"), s.publish)
+	admin.Add(a, accounts.Publish, forTenants(http.MethodPost, "/client/message", "send-to-client",
+		"Clients", "Send a message to one connected client, which needs no subscription, and wait "+
+			"for its acknowledgement or its answer"), s.sendToClient)
 }
 
 func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, error) {
-	b := &in.Body
+	m, err := s.acceptContent(ctx, &in.Body.Content, in.Body.Retain)
+	if err != nil {
+		return nil, err
+	}
+	if seconds := in.Body.Expiry; seconds > 0 {
+		m.Expires = clock.Now().Add(time.Duration(seconds) * time.Second).UnixMilli()
+	}
+	if p := s.route(ctx, m); p != nil {
+		return nil, p
+	}
+	countReceived(ctx, m)
+	return nil, nil
+}
+
+// countReceived adds a message to the usage of the caller's tenant, if it has one.
+func countReceived(ctx context.Context, m *store.Message) {
+	t := admin.CallerOf(ctx).Held()
+	t.Add(broker.UseReceived, 1)
+	t.Add(broker.UseReceivedBytes, int64(len(m.Payload)))
+}
+
+// acceptContent checks what an operator wants to send, notes it for the audit log, and charges it
+// to the rates of the operator's tenant. The topic of the result has the tenant's prefix.
+func (s *Sources) acceptContent(
+	ctx context.Context, b *Content, retain bool,
+) (*store.Message, error) {
 	payload := b.Payload
 	if len(payload) == 0 {
 		payload = []byte(b.Text)
 	}
 	admin.Note(ctx, slog.String("topic", b.Topic), slog.Int("bytes", len(payload)),
-		slog.Bool("retain", b.Retain))
+		slog.Bool("retain", retain))
 	if err := topic.ValidName(b.Topic); err != nil {
 		return nil, admin.Invalid("body.topic", err.Error())
 	}
 	v := viewOf(ctx)
 	target := strings.TrimPrefix(broker.DelaysOf(s.Broker).Target(v.mount(b.Topic)), v.mount(""))
-	if p := v.refusePublish(target, b.Retain && len(payload) > 0); p != nil {
+	if p := v.refusePublish(target, retain && len(payload) > 0); p != nil {
 		return nil, p
 	}
 	if s.Reserved(b.Topic) || s.Reserved(v.mount(target)) || broker.Reserved([]byte(b.Topic)) {
@@ -87,14 +120,10 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 		return nil, admin.Invalid("body", err.Error())
 	}
 	m := &store.Message{
-		Topic: v.mount(b.Topic), Payload: payload, QoS: b.QoS, Retain: b.Retain,
+		Topic: v.mount(b.Topic), Payload: payload, QoS: b.QoS, Retain: retain,
 		Properties: p.AppendForwarded(nil),
 	}
-	if b.Expiry > 0 {
-		m.Expires = clock.Now().Add(time.Duration(b.Expiry) * time.Second).UnixMilli()
-	}
-	t := admin.CallerOf(ctx).Held()
-	if t != nil {
+	if t := admin.CallerOf(ctx).Held(); t != nil {
 		// The message is the tenant's own.
 		m.Listener = (&broker.Client{Tenant: t}).StoredListener()
 		if err := s.Broker.Visit(s.TenantClient(t, "$api", "")).Charge(m); err != nil {
@@ -102,12 +131,7 @@ func (s *Sources) publish(ctx context.Context, in *outgoingMessage) (*struct{}, 
 				"the message is beyond a limit of the tenant: "+err.Error())
 		}
 	}
-	if p := s.route(ctx, m); p != nil {
-		return nil, p
-	}
-	t.Add(broker.UseReceived, 1)
-	t.Add(broker.UseReceivedBytes, int64(len(payload)))
-	return nil, nil
+	return m, nil
 }
 
 // route publishes a valid message, and returns why that has failed, or nil. Above QoS 0 the answer

@@ -33,7 +33,7 @@ func Commands(load func(file string) (*config.Config, error)) []*cobra.Command {
 		userCommand(t),
 		t.admin(), t.tenant(), t.thing(), t.cluster(), t.console(), t.status(), t.reload(),
 		streamCommand(t), queueCommand(t), delayedCommand(t), rulesCommand(t), retiredCommand(t),
-		t.logs(),
+		t.logs(), askCommand(t),
 	}
 	for _, cmd := range all {
 		t.prepare(cmd)

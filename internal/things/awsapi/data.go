@@ -100,6 +100,13 @@ func (t topicName) withTenantPrefix(r *request) (string, error) {
 	return broker.TenantPrefix(r.Tenant) + t.Topic, nil
 }
 
+// propertyParams are the parameters that become MQTT 5 properties of these names, unless they are
+// empty.
+type propertyParams struct {
+	ContentType   string `json:"contentType"`
+	ResponseTopic string `json:"responseTopic"`
+}
+
 // publication has the parameters of the API call Publish. The payload is the body of the request.
 type publication struct {
 	topicName
@@ -107,10 +114,7 @@ type publication struct {
 	QoS int `json:"qos"`
 	// Retain makes the message the topic's retained message.
 	Retain bool `json:"retain"`
-	// ContentType becomes the MQTT 5 property of this name, unless it is empty.
-	ContentType string `json:"contentType"`
-	// ResponseTopic becomes the MQTT 5 property of this name, unless it is empty.
-	ResponseTopic string `json:"responseTopic"`
+	propertyParams
 	// ExpirySeconds is the lifetime of the message. Zero means that it does not expire.
 	ExpirySeconds int64 `json:"messageExpiry"`
 }
@@ -141,7 +145,7 @@ func (v *Services) publish(r *request, in *publication) (any, error) {
 }
 
 // properties returns the encoded MQTT 5 properties from the request's parameters and headers.
-func (in *publication) properties(r *request) ([]byte, error) {
+func (in *propertyParams) properties(r *request) ([]byte, error) {
 	var p mqtt.Properties
 	var users []map[string]string
 	header := func(name string) string { return r.http.Header.Get("X-Amz-Mqtt5-" + name) }

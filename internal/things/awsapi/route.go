@@ -287,6 +287,11 @@ func (r *route) actions() []string {
 	return []string{"iot:" + r.name}
 }
 
+// isAudited reports whether each call of the operation goes to the audit log.
+func (r *route) isAudited() bool {
+	return r.plane == controlPlane && !r.isReadOnly() || r.name == "SendDirectMessage"
+}
+
 // isReadOnly reports whether the operation changes nothing, judging by its name.
 func (r *route) isReadOnly() bool {
 	return slices.ContainsFunc([]string{"Describe", "Get", "List", "Search"},

@@ -35,5 +35,17 @@ func (v *Services) dataRoutes() []route {
 			"DeleteConnection", "DELETE /connections/{clientId}", "client/{clientId}", dataPlane,
 			callHandler(v.Fleet.DeleteConnection),
 		},
+		{
+			"GetConnection", "GET /connections/{clientId}", "client/{clientId}", dataPlane,
+			callHandler(v.Fleet.GetConnection),
+		},
+		{
+			"ListSubscriptions", "GET /connections/{clientId}/subscriptions", "client/{clientId}",
+			dataPlane, callHandler(v.Fleet.ListSubscriptions),
+		},
+		{
+			"SendDirectMessage", "POST /connections/{clientId}/messages", "client/{clientId}",
+			dataPlane, withRawBody(requestHandler(v.sendDirect)),
+		},
 	}
 }

@@ -90,6 +90,10 @@ func (v *Services) thingRoutes() []route {
 			"SearchIndex", "POST /indices/search", "index/AWS_Things", controlPlane,
 			callHandler(v.Fleet.SearchIndex),
 		},
+		{
+			"GetThingConnectivityData", "POST /things/{thingName}/connectivity-data", thing,
+			controlPlane, callHandler(v.Fleet.GetThingConnectivityData),
+		},
 		{"DescribeEndpoint", "GET /endpoint", all, controlPlane, requestHandler(describeEndpoint)},
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/auth"
+	"github.com/uniomq/unio/internal/admin/direct"
 	"github.com/uniomq/unio/internal/lib/plainjson"
 	"github.com/uniomq/unio/internal/lib/sigv4"
 	"github.com/uniomq/unio/internal/things/fleet"
@@ -73,6 +74,8 @@ type Services struct {
 	Provisioning *provision.Provisioning
 	// Fleet searches things, and ends their connections.
 	Fleet *fleet.Fleet
+	// Direct sends a message to one client.
+	Direct *direct.Sender
 	// Rules has the topic rules.
 	Rules *rules.Rules
 	// Tags has the tags of all resources.
@@ -200,7 +203,7 @@ func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Reque
 	if err == nil {
 		out, err = route.handle(req, params)
 	}
-	if route.plane == controlPlane && !route.isReadOnly() || iot.Is(err, iot.Forbidden) {
+	if route.isAudited() || iot.Is(err, iot.Forbidden) {
 		s.audit(c, route.name, resource, err)
 	}
 	return out, err

@@ -37,6 +37,8 @@ type Fleet struct {
 	connectedRequest *fanout.Request[clientSelection, map[string]int64]
 	// disconnectRequest asks the nodes to disconnect a client. The node that has it answers true.
 	disconnectRequest *fanout.Request[clientSelection, bool]
+	// sessionRequest asks the nodes about the session of a client. Those without one answer nil.
+	sessionRequest *fanout.Request[sessionQuery, *sessionInfo]
 }
 
 // clientSelection names clients in a request to the nodes. It travels as JSON, so the names of its
@@ -55,6 +57,7 @@ func New(b *broker.Broker, s *shard.Service, sh *shadow.Shadows, m *fanout.Nodes
 	f := &Fleet{broker: b, shards: s, shadows: sh}
 	f.connectedRequest = fanout.AddInternal(m, "things-connected", f.connectedLocally)
 	f.disconnectRequest = fanout.AddInternal(m, "things-disconnect", f.disconnectLocally)
+	f.sessionRequest = fanout.AddInternal(m, "things-session", f.sessionLocally)
 	return f
 }
 

@@ -55,6 +55,7 @@ const (
 	Throttling        Kind = "Throttling"
 	Internal          Kind = "InternalFailure"
 	Unavailable       Kind = "ServiceUnavailable"
+	GatewayTimeout    Kind = "GatewayTimeout"
 )
 
 // httpStatuses has the HTTP status of each kind whose status is not 400.
@@ -66,7 +67,7 @@ var httpStatuses = map[Kind]int{
 	TooLarge: http.StatusRequestEntityTooLarge, BadEncoding: http.StatusUnsupportedMediaType,
 	Unauthorized: http.StatusUnauthorized, Throttling: http.StatusTooManyRequests,
 	Internal: http.StatusInternalServerError, Unavailable: http.StatusServiceUnavailable,
-	VersionsExceeded: http.StatusConflict,
+	VersionsExceeded: http.StatusConflict, GatewayTimeout: http.StatusGatewayTimeout,
 }
 
 // Status returns the HTTP status.

@@ -85,17 +85,26 @@ func (s *Service) BeginStreamRequest(c iot.Call) (end func(), _ error) {
 		"requests of this tenant for file streams")
 }
 
+// PauseRequest gives up the slot that the caller has from BeginRequest, for a wait that is bounded
+// in another way. The caller must call resume, which takes a slot again.
+func (s *Service) PauseRequest(c iot.Call) (resume func()) {
+	if c.Tenant == "" {
+		return func() {}
+	}
+	slots := &s.tenantLimits.requestSlots
+	slots.Release(c.Tenant)
+	// The caller will release a request slot in any case, so this wait has no deadline.
+	return func() { _ = slots.Acquire(context.Background(), c.Tenant) }
+}
+
 // BeginS3Work exchanges the slot that the caller has from BeginRequest for one in which it may wait
 // for the S3 store. Unless there is an error, the caller must call end, which changes them back.
 func (s *Service) BeginS3Work(c iot.Call) (end func(), _ error) {
 	if c.Tenant == "" {
 		return func() {}, nil
 	}
-	limits := &s.tenantLimits
-	limits.requestSlots.Release(c.Tenant)
-	// The caller will release a request slot in any case, so this wait has no deadline.
-	resume := func() { _ = limits.requestSlots.Acquire(context.Background(), c.Tenant) }
-	release, err := acquireSlot(c, &limits.s3Slots, c.Tenant, "reads of S3 by this tenant")
+	resume := s.PauseRequest(c)
+	release, err := acquireSlot(c, &s.tenantLimits.s3Slots, c.Tenant, "reads of S3 by this tenant")
 	if err != nil {
 		resume()
 		return nil, err

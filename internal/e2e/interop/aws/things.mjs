@@ -178,6 +178,20 @@ const scenarios = {
     await completed("blink");
 
     const fails = (promise, name) => assert.rejects(promise, { name });
+    const clientId = thingName;
+    const [[, command]] = await Promise.all([once(device, "message"),
+      data.sendDirectMessage({ clientId, topic: "a b/direct", payload: "blink", confirmation: true })]);
+    assert.equal(text(command), "blink");
+    await fails(data.sendDirectMessage({ clientId, topic: "not allowed" }), "ForbiddenException");
+    await fails(data.sendDirectMessage({ clientId: "none", topic: "a" }), "ResourceNotFoundException");
+    const connection = await data.getConnection({ clientId, includeSocketInformation: true });
+    assert.deepEqual([connection.connected, connection.sourceIp, connection.targetPort], [true, host, port]);
+    assert.equal((await data.getConnection({ clientId: "none" })).connected, false);
+    await device.subscribeAsync("a b/#", { qos: 0 });
+    assert.deepEqual((await data.listSubscriptions({ clientId })).subscriptions, [{ topicFilter: "a b/#", qos: 0 }]);
+    const connectivity = await iot.getThingConnectivityData({ thingName });
+    assert.deepEqual([connectivity.connected, connectivity.sourceIp], [true, undefined]);
+    assert(Math.abs(connectivity.timestamp - connection.connectedSince) < 2);
     await fails(iot.describeThing({ thingName: "none" }), "ResourceNotFoundException");
     await fails(iot.listAuthorizers({}), "UnknownOperationException");
     const wrong = new IoT({ ...settings, credentials: { accessKeyId, secretAccessKey: "wrong" } });

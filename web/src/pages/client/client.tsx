@@ -17,6 +17,7 @@ import { ClientState } from '../clients/columns'
 import { Refused } from '../clients/refused'
 import { tenantAt } from '../tenants/mount'
 import { ThingOfClient } from '../things/links'
+import { Ask } from './ask'
 import { GonePage } from './gone'
 import { LastValues } from './lastvalues'
 import { Published } from './published'
@@ -115,6 +116,7 @@ export function ClientPage() {
                 <Connection of={c} />
                 <Messages of={c} />
                 <Subscriptions of={c} />
+                <Ask of={c} />
               </div>
               <div className="stack">
                 {!own && (

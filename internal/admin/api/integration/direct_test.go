@@ -1,0 +1,82 @@
+package integration_test
+
+import (
+	"errors"
+	"net/http"
+	"testing"
+
+	"github.com/uniomq/unio/internal/admin/api"
+	adminclient "github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/admin/direct"
+	"github.com/uniomq/unio/mqtt"
+)
+
+// ask sends a message to a client, and returns a function that waits for the result.
+func (d *desk) ask(c *adminclient.Client, id string, m map[string]any) func() api.DirectResult {
+	var result api.DirectResult
+	done := make(chan error, 1)
+	go func() {
+		query := queryOf([]string{"id", id})
+		done <- c.Do(d.t.Context(), http.MethodPost, "/client/message", query, m, &result)
+	}()
+	return func() api.DirectResult {
+		d.t.Helper()
+		if err := <-done; err != nil {
+			d.t.Fatal(err)
+		}
+		return result
+	}
+}
+
+func TestATenantAsksItsOwnClientAndGetsItsAnswer(t *testing.T) {
+	t.Parallel()
+	d := startTenants(t)
+	acme := d.client(d.key)
+	result := d.ask(acme, "1", map[string]any{"topic": "get", "qos": 1, "answer_topic": "state"})
+	request := d.acme.Message()
+	if string(request.Topic) != "get" || string(request.Properties.ResponseTopic) != "state" {
+		t.Errorf("got %+v", request)
+	}
+	d.acme.Acknowledge(request)
+	d.zebra.Publish("state", "zebra", 1)
+	answer := mqtt.Publish{Topic: request.Properties.ResponseTopic, Payload: []byte("on")}
+	answer.Properties.SetCorrelationData(request.Properties.CorrelationData)
+	d.acme.Send(&answer)
+	r := result()
+	if r.Result != direct.Answered || !r.Acknowledged || r.Answer.Topic != "state" ||
+		r.Answer.Text != "on" {
+		t.Errorf("got %+v", r)
+	}
+	if r := d.ask(acme, "zebra-client", map[string]any{"topic": "get"})(); r.Result !=
+		direct.NotConnected {
+		t.Errorf("the client of another tenant: %+v", r)
+	}
+	if got := d.zebra.Ping(); len(got) > 0 {
+		t.Errorf("the other tenant has got %+v", got[0])
+	}
+}
+
+func TestAnAnswerThatDoesNotComeIsUnknownAndNeedsTheRightToPayloads(t *testing.T) {
+	t.Parallel()
+	d := startTenants(t)
+	dev := d.acme
+	m := map[string]any{"topic": "get", "answer_topic": "state", "timeout": 0.05}
+	if r := d.ask(d.client(d.key), "1", m)(); r.Result != direct.Unknown || r.Reason == "" {
+		t.Errorf("got %+v", r)
+	}
+	dev.Message()
+	var key struct{ Secret string }
+	d.do("POST", "/keys",
+		map[string]any{"name": "sender", "tenant": "acme", "scopes": []string{"publish"}}, &key)
+	sender := d.client(key.Secret)
+	err := sender.Do(t.Context(), "POST", "/client/message", queryOf([]string{"id", "1"}), m, nil)
+	if p, ok := errors.AsType[*adminclient.Problem](err); !ok || p.Code != "not_allowed" {
+		t.Errorf("without payloads:read: %v", err)
+	}
+	if r := d.ask(sender, "1", map[string]any{"topic": "set"})(); r.Result != direct.Sent {
+		t.Errorf("got %+v", r)
+	}
+	if got := dev.Message(); string(got.Topic) != "set" {
+		t.Errorf("the refused message was sent: %+v", got)
+	}
+}
