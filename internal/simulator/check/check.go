@@ -31,6 +31,7 @@ const (
 	wrongResult     history.Rule = "wrong-result"
 	missedSilence   history.Rule = "missed-silence"
 	wrongTime       history.Rule = "wrong-time"
+	wrongReceipt    history.Rule = "wrong-receipt"
 	wrongCoverage   history.Rule = "wrong-coverage"
 
 	unexpected      history.Rule = "unexpected"
@@ -111,6 +112,7 @@ var checks = []func(*model){
 	(*model).checkDelayedCounts,
 	(*model).checkComplaints,
 	(*model).checkLogins,
+	(*model).checkAsks,
 }
 
 // Judge runs all checks.

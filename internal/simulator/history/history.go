@@ -56,7 +56,19 @@ type Client struct {
 	*plan.Client
 	Connections []*Connection
 	Messages    []*Message // They include its wills.
+	Asks        []*Ask
 }
+
+// Ask is a direct message of the operator.
+type Ask struct {
+	Payload        string // No other Ask has the same.
+	Sent, Returned time.Duration
+	// Result is that of the API, or Refused, or empty if the operator has got no answer.
+	Result string
+}
+
+// Refused is the Result of an Ask that the API has answered with an error.
+const Refused = "refused"
 
 // Ending is the way in which a client has stopped to use a connection.
 type Ending string
@@ -94,6 +106,7 @@ type Connection struct {
 
 	Requests   []*Request
 	Deliveries []*Delivery
+	Directs    []*Delivery // They are the deliveries of Asks, and not among Deliveries.
 }
 
 // Accepted reports whether the client has got a CONNACK without an error.

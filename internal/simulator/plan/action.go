@@ -18,11 +18,13 @@ const (
 	Clear       Action = "clear" // It clears a retained message.
 	Subscribe   Action = "subscribe"
 	Unsubscribe Action = "unsubscribe"
+	// BeAsked makes the operator send the client a direct message through Step.Node.
+	BeAsked Action = "be-asked"
 )
 
 var clientActions = []Action{
 	Connect, TakeOver, StartClean, Disconnect, AskForWill, Close, FallSilent, Publish, Clear,
-	Subscribe, Unsubscribe,
+	Subscribe, Unsubscribe, BeAsked,
 }
 
 // What operators do. Step.Node is the node in question, or the one that gets the request.

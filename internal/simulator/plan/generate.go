@@ -55,6 +55,7 @@ func Generate(seed uint64, o Options) *Plan {
 	g.Setup.SmallSizes = oneOf(g, 0, g.Uint64N(1e9))
 	g.drawBridgeChanges()
 	g.drawLogins()
+	g.drawAsks()
 	g.sortSteps()
 	return g.Plan
 }

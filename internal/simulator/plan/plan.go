@@ -274,6 +274,7 @@ func (p *Plan) Traits() []string {
 	}
 	for _, step := range p.Steps {
 		add(string(step.Do), step.Client == "")
+		add("direct-messages", step.Do == BeAsked)
 		add("shared", strings.HasPrefix(step.Topic, "$share/"))
 	}
 	slices.Sort(all)

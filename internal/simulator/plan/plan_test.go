@@ -39,7 +39,7 @@ func TestEveryPlanIsValidHoweverShort(t *testing.T) {
 func allTraits() []string {
 	all := []string{
 		"alone", "cluster", "bridge", "tls", "partitioned", "preemption",
-		"small-sizes", "older-level", "logins",
+		"small-sizes", "older-level", "logins", "direct-messages",
 		"tiny-limits", "delayed", "presence", "shadows", "tenants",
 		"mount-point", "shared", "history", string(Stream), string(Queue), string(Create),
 	}

@@ -108,6 +108,8 @@ func (c *client) do(s plan.Step) {
 			c.goOffline(history.Abandoned)
 		case plan.Subscribe, plan.Unsubscribe:
 			c.want(s)
+		case plan.BeAsked:
+			c.beAsked(c.world.nodes[s.Node])
 		default:
 			for range 1 + s.Repeat {
 				c.publish(s)

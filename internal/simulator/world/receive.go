@@ -7,12 +7,17 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/simulator/history"
+	"github.com/uniomq/unio/internal/simulator/plan"
 	"github.com/uniomq/unio/mqtt"
 )
 
 func (c *client) handlePublish(p *mqtt.Publish) {
 	conn, now := c.conn, c.world.now()
 	d := conn.describe(p)
+	if d.Topic == plan.AskTopic {
+		c.handleDirect(d, p.PacketID)
+		return
+	}
 	if c.Bookmarks {
 		c.bookmark = userProperty(&p.Properties, "offset")
 	}
