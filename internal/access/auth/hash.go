@@ -175,8 +175,9 @@ func (h *Hash) hash(password []byte) ([]byte, error) {
 
 // String returns the hash in the format of a password file.
 func (h *Hash) String() string {
-	if h.scheme != nil { // no file has such a hash
-		return fmt.Sprintf("%s$%x$%x", h.scheme.text, h.salt, h.sum)
+	if h.scheme != nil {
+		algorithm := strings.ReplaceAll(h.scheme.text, " ", "-")
+		return fmt.Sprintf("%s%s$%x$%x", emqxPrefix, algorithm, h.salt, h.sum)
 	}
 	switch h.algorithm {
 	case bcryptHash:

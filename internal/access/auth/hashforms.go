@@ -78,8 +78,12 @@ func parsePHC(digest, parameters, salt, sum string) (*Hash, error) {
 
 func padBase64(text string) string { return text + strings.Repeat("=", -len(text)&3) }
 
-// parseFileHash reads the hash of a line in a password file, which may also be one of bcrypt.
+// parseFileHash reads the hash of a line in a password file, which may also be one of bcrypt or of
+// EMQX.
 func parseFileHash(text string) (*Hash, error) {
+	if rest, ok := strings.CutPrefix(text, emqxPrefix); ok {
+		return parseEMQXHash(rest)
+	}
 	if strings.HasPrefix(text, "$2") && looksHashed(text) {
 		return ParseForeignHash(text)
 	}

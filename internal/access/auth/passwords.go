@@ -186,12 +186,21 @@ func splitLine(line string) (user, rest string, kind lineKind) {
 // hashes of the file have, so that the response time does not reveal whether a user exists. If a
 // file mixes algorithms, the time does reveal which algorithm a user has.
 func (p *Passwords) chooseDummy() {
-	count := map[params]int{}
+	// Each line of a file has a Scheme of its own, so Schemes are compared by their texts.
+	type cost struct {
+		params params
+		scheme string
+	}
+	count, most := map[cost]int{}, 0
 	var likely *Hash
 	for _, h := range p.users {
-		count[h.params]++
-		if likely == nil || count[h.params] > count[likely.params] {
-			likely = h
+		c := cost{params: h.params}
+		if h.scheme != nil {
+			c.params.scheme, c.scheme = nil, h.scheme.text
+		}
+		count[c]++
+		if count[c] > most {
+			likely, most = h, count[c]
 		}
 	}
 	if likely == nil {

@@ -137,7 +137,12 @@ func (s *Scheme) parse(stored Stored) (*Hash, error) {
 	if err == nil || s == nil || s.digest == nil || looksHashed(stored.Hash) {
 		return h, err
 	}
-	h = &Hash{
+	return s.parseSalted(stored)
+}
+
+// parseSalted reads a stored password by a Scheme that has a digest.
+func (s *Scheme) parseSalted(stored Stored) (*Hash, error) {
+	h := &Hash{
 		params: params{algorithm: SHA512, scheme: s, length: s.length}, salt: []byte(stored.Salt),
 	}
 	if s.iterations > 0 {
@@ -148,6 +153,7 @@ func (s *Scheme) parse(stored Stored) (*Hash, error) {
 		h.sum = sum[:]
 		return h, nil
 	}
+	var err error
 	h.sum, err = hex.DecodeString(strings.TrimSpace(stored.Hash)) // CHAR(n) is padded
 	if err != nil || len(h.sum) != s.length {
 		return nil, fmt.Errorf("expected a hash of %d hexadecimal digits for %s",
