@@ -131,22 +131,10 @@ func (t *takeover) read() error {
 		return exit.With(exit.Invalid, fmt.Errorf("there is no configuration %s; if Mosquitto "+
 			"has another one: unio migrate FILE", t.file))
 	}
-	to := installation.System()
-	if _, err := user.Lookup(account.ServiceUser); err == nil {
-		to.User = account.ServiceUser
+	to, err := t.places()
+	if err != nil {
+		return err
 	}
-	if t.to != "" {
-		dir, err := filepath.Abs(t.to)
-		if err != nil {
-			return err
-		}
-		if info, err := os.Stat(dir); err == nil && !info.IsDir() {
-			return exit.With(exit.Invalid,
-				fmt.Errorf("--to: expected a folder, and %s is a file", t.to))
-		}
-		to = installation.Below(dir)
-	}
-	var err error
 	if t.plan, err = installation.New(t.file, to); err != nil {
 		return err
 	}
@@ -165,6 +153,26 @@ func (t *takeover) read() error {
 	}
 	t.addNotes()
 	return err
+}
+
+// places returns the folders of the new installation: those of the system, or that of --to.
+func (m *migration) places() (installation.Places, error) {
+	to := installation.System()
+	if m.to == "" {
+		if _, err := user.Lookup(account.ServiceUser); err == nil {
+			to.User = account.ServiceUser
+		}
+		return to, nil
+	}
+	dir, err := filepath.Abs(m.to)
+	if err != nil {
+		return to, err
+	}
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
+		return to, exit.With(exit.Invalid,
+			fmt.Errorf("--to: expected a folder, and %s is a file", m.to))
+	}
+	return installation.Below(dir), nil
 }
 
 // check finds the mistakes in the configuration and its files.
@@ -361,16 +369,20 @@ func (t *takeover) describe() {
 	}
 }
 
+// ownerFor returns the user that a broker with this configuration changes to, or nil.
+func ownerFor(cfg *config.Config) (*files.Owner, error) {
+	become, err := account.Of(cfg)
+	if err != nil || become == nil {
+		return nil, err
+	}
+	return new(become.Owner()), nil
+}
+
 // write writes all or nothing.
 func (t *takeover) write() error {
-	become, err := account.Of(t.cfg)
+	owner, err := ownerFor(t.cfg)
 	if err != nil {
 		return err
-	}
-	var owner *files.Owner
-	if become != nil {
-		o := become.Owner()
-		owner = &o
 	}
 	undo, err := t.plan.Write(owner)
 	if err != nil || t.content == nil {

@@ -26,6 +26,7 @@ type migration struct {
 	filters []string
 	caFile  string
 	aws     awsFlags
+	emqx    emqxFlags
 }
 
 // migrateCommand returns the command "unio migrate", which takes over an installed Mosquitto, or
@@ -37,8 +38,9 @@ func migrateCommand(load Load) *cobra.Command {
 		Use: `migrate [--check] [--to FOLDER] [--db FILE] [--replace] [FILE]
   unio migrate --from FILE [--db FILE] [--store FOLDER] [--dry-run]
   unio migrate --from mqtt://[USER@]HOST [--to URL] [-t FILTER] [--check] [--replace]
-  unio migrate --from aws --to URL --key FILE [--only KINDS] [--check] [--replace] [--delete]`,
-		Short: "Migrate from an installed Mosquitto, or from AWS IoT Core",
+  unio migrate --from aws --to URL --key FILE [--only KINDS] [--check] [--replace] [--delete]
+  unio migrate --from emqx [--to FOLDER] [--hash ALGORITHM] [--no-match allow] [--check] FILE...`,
+		Short: "Migrate from an installed Mosquitto, from EMQX, or from AWS IoT Core",
 		Long: `Migrate creates a Unio configuration from Mosquitto's configuration FILE, by default
 ` + installation.MosquittoConfig() + `, with copies of its password, ACL and other files, and
 imports Mosquitto's stored data. It never changes Mosquitto's files. If a Unio file is in
@@ -55,10 +57,19 @@ asks for the password of a USER.
 
 With --from aws, it copies a fleet from AWS IoT Core to the running Unio at --to, with the
 credentials that the aws CLI would use. It only reads from AWS, resumes after an interruption,
-and can be repeated until the devices have moved.`,
+and can be repeated until the devices have moved.
+
+With --from emqx, it creates a configuration from EMQX's users (FILE.csv or FILE.json), its
+acl.conf, and the rules of its /api/v5/rules (FILE.json). It lists what it cannot convert, grants
+no access for that, and then exits with status 1.`,
 		Example: `  unio migrate --check
   unio migrate --to /tmp/try /etc/mosquitto/mosquitto.conf`,
-		Args:                  exit.AtMost(1),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if m.isFromEMQX(args) {
+				return nil
+			}
+			return exit.AtMost(1)(cmd, args)
+		},
 		DisableFlagsInUseLine: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("config-file") {
@@ -69,10 +80,15 @@ and can be repeated until the devices have moved.`,
 				args = []string{file}
 			}
 			switch live := strings.Contains(m.configFile, "://"); {
+			case m.emqx != emqxFlags{} && !m.isFromEMQX(args):
+				return exit.Usage(exit.Invalid,
+					errors.New("--hash and --no-match need --from emqx"))
 			case m.isFromAWS():
 				return m.copyFromAWS(cmd, args)
 			case m.aws.given() != "":
 				return exit.Usage(exit.Invalid, fmt.Errorf("--%s needs --from aws", m.aws.given()))
+			case m.isFromEMQX(args):
+				return m.convertEMQX(cmd, args)
 			case live && (m.source != "" || m.folder != "" || len(args) > 0):
 				return exit.Usage(exit.Invalid, errors.New("a URL takes no --db, --store or FILE"))
 			case live:
@@ -104,6 +120,7 @@ and can be repeated until the devices have moved.`,
 	flags.StringArrayVarP(&m.filters, "topic", "t", nil, "with a URL: copy only this `FILTER`")
 	flags.StringVar(&m.caFile, "cafile", "", "with a URL or aws: a `FILE` with the CAs of the brokers")
 	m.aws.addTo(cmd)
+	m.emqx.addTo(cmd)
 	return cmd
 }
 
