@@ -265,6 +265,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/client/message": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Send a message to one connected client, which needs no subscription, and wait for its acknowledgement or its answer */
+        post: operations["send-to-client"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/client/queue": {
         parameters: {
             query?: never;
@@ -3312,6 +3329,46 @@ export interface components {
             kind: "mosquitto_pub" | "arduino" | "esphome" | "tasmota" | "python" | "node-red";
             text: string;
             title: string;
+        };
+        DirectAnswer: {
+            content_type?: string;
+            /** @description in Base64 */
+            payload: string;
+            /** @description the payload, if it is UTF-8 */
+            text?: string;
+            topic: string;
+            user_properties?: string[][];
+        };
+        DirectMessage: {
+            /** @description wait for the client's next message to this topic, which needs payloads:read; it is also the default of response_topic */
+            answer_topic?: string;
+            content_type?: string;
+            correlation_data?: string;
+            /** @description the payload in Base64, instead of text */
+            payload?: string;
+            /** Format: int32 */
+            qos?: number;
+            response_topic?: string;
+            /** @description the payload, as text */
+            text?: string;
+            /**
+             * Format: double
+             * @description how many seconds to wait; absent: 5
+             */
+            timeout?: number;
+            topic: string;
+            user_properties?: string[][];
+        };
+        DirectResult: {
+            /** @description the client has acknowledged the message, even if it has not answered */
+            acknowledged: boolean;
+            answer?: components["schemas"]["DirectAnswer"];
+            reason?: string;
+            /**
+             * @description sent is for QoS 0 without answer_topic; after unknown, the client may have got the message, or may still get it
+             * @enum {string}
+             */
+            result: "sent" | "acknowledged" | "answered" | "not_connected" | "denied" | "unknown";
         };
         DrainNode: {
             /**
@@ -6879,6 +6936,71 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description Unauthorized */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Forbidden */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Unprocessable Entity */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Internal Server Error */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    "send-to-client": {
+        parameters: {
+            query: {
+                /** @description the client id */
+                id: string;
+                /** @description of the client's listener; for a client of a tenant $tenant/NAME/ */
+                mount_point?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DirectMessage"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DirectResult"];
+                };
             };
             /** @description Unauthorized */
             401: {
