@@ -9,6 +9,7 @@ import (
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/access/explain"
 	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/admin/firstlogin"
 	"github.com/uniomq/unio/internal/brokerpart"
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/documents"
@@ -42,7 +43,7 @@ func CheckFiles(cfg *config.Config) ([]config.Warning, error) {
 	for _, checked := range slices.Concat(part.List{
 		access.Check(absent), transport.New(transport.Options{Shared: absent}),
 		admin.NewPart(admin.Options{}, nil, nil), otlp.New(nil, nil),
-		brokerpart.New(brokerpart.Options{}),
+		brokerpart.New(brokerpart.Options{}), firstlogin.New(nil, nil, nil),
 	}, newFeatures(new(services)).parts()) {
 		p, err := checked.Prepare(cfg)
 		if err != nil {

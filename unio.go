@@ -69,6 +69,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/admin/crash"
 	"github.com/uniomq/unio/internal/admin/direct"
+	"github.com/uniomq/unio/internal/admin/firstlogin"
 	"github.com/uniomq/unio/internal/admin/learnapi"
 	"github.com/uniomq/unio/internal/admin/newdevice"
 	"github.com/uniomq/unio/internal/admin/pernode"
@@ -355,6 +356,7 @@ func (s *Server) make() {
 		s.cluster, s.memory,
 		part.Starter(s.eventLog.BeginSaving),
 		s.sys, s.traces, part.Setting(s.enableControl), s.review.LoadBans(), s.console, s.tenants,
+		firstlogin.New(log, s.console, s.operators),
 		s.features.parts(), s.incidents, part.Starter(s.resumeOutages), s.operations,
 	}
 }

@@ -211,6 +211,12 @@ func (c *Console) TakesUsers() bool { return c.review.access.takesExtra.Load() }
 // Users returns the users as a password file.
 func (c *Console) Users() string { return c.current.Load().Users }
 
+// AllUsers returns the users of the Console, and those of each password file that is in force.
+func (c *Console) AllUsers() ([]*auth.Passwords, error) {
+	own, err := auth.ParsePasswords(ConsoleFile, []byte(c.Users()))
+	return append(slices.Collect(maps.Values(c.review.access.passwords.all())), own), err
+}
+
 // Rules returns the rules as a rules file.
 func (c *Console) Rules() string { return c.current.Load().Rules }
 

@@ -65,6 +65,12 @@ list the other statuses of these commands. docs/tools.md has those of all comman
   PUID, PGID                      the ids of the user and the group that the broker runs
                                   as if root starts it; overrides user in the
                                   configuration
+  UNIO_FIRST_USERS                lines of NAME:PASSWORD, from which the broker creates
+                                  users while it has none
+  UNIO_FIRST_OPERATOR             NAME:PASSWORD of an admin, whom the broker creates while
+                                  it has no operator
+  UNIO_FIRST_USERS_FILE,          files with the same content
+  UNIO_FIRST_OPERATOR_FILE
   UNIO_SETUP_HOST                 --remote-setup for a container: the name or address of
                                   its host
 

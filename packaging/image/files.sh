@@ -23,6 +23,7 @@ install -m 755 packaging/image/mosquitto.sh "$root/usr/sbin/mosquitto"
 install -m 755 packaging/image/docker-entrypoint.sh packaging/image/docker-healthcheck.sh "$root"
 install -m 644 packaging/image/mosquitto.conf "$root/mosquitto/config"
 install -D -m 644 packaging/image/mosquitto.conf "$root/usr/share/unio/mosquitto.conf"
+install -m 644 packaging/image/closed.conf "$root/usr/share/unio"
 install -m 644 packaging/image/mosquitto-no-auth.conf "$root"
 
 echo "mosquitto:x:1883:1883:Unio:/data:/sbin/nologin" >>"$root/etc/passwd"

@@ -24,10 +24,17 @@ if [ "$(id -u)" = 0 ]; then
 	chown -R "${PUID:-1883}:${PGID:-${PUID:-1883}}" "$data" 2>/dev/null
 fi
 
-# Unless the user has a configuration, the console writes one into the data volume.
+# An empty variable counts too, so that the broker refuses it.
+first_logins=${UNIO_FIRST_USERS+set}${UNIO_FIRST_USERS_FILE+set}
+first_logins=$first_logins${UNIO_FIRST_OPERATOR+set}${UNIO_FIRST_OPERATOR_FILE+set}
+
+# Unless the user has a configuration, the console writes one into the data volume. First logins
+# need none.
 if cmp -s "$config" /usr/share/unio/mosquitto.conf; then
 	if [ -e /data/unio.conf ]; then
 		exec /usr/bin/mosquitto -c /data/unio.conf
+	elif [ -n "$first_logins" ]; then
+		exec /usr/bin/mosquitto -c /usr/share/unio/closed.conf
 	elif [ -n "${UNIO_SETUP_HOST-}" ]; then
 		cd /data && exec /usr/bin/mosquitto
 	fi

@@ -159,6 +159,17 @@ environment='[]'
 start
 inside unio console | grep -q '^https://192.0.2.7:9883/#/login/'
 
+service "first logins start a closed broker"
+environment=$(list 'UNIO_FIRST_USERS=joe:a secret' 'UNIO_FIRST_OPERATOR=ann:a long password')
+volumes=(data:/data)
+start
+inside unio pub -u joe -P 'a secret' -q 1 -t a -m b
+if inside unio pub -t a -m b 2>/dev/null; then
+	echo "an anonymous client has connected" >&2
+	exit 1
+fi
+inside unio admin user list | grep -w ann >/dev/null
+
 service "the first start imports what Mosquitto has stored"
 printf '%s\n' 'listener 1883' 'allow_anonymous true' 'user root' 'persistence true' \
 	"persistence_location $work/data/" >"$work/original.conf"

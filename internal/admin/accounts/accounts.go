@@ -165,6 +165,27 @@ func (a *Accounts) add(tenant, name string, role Role, h *auth.Hash) error {
 	})
 }
 
+// AddFirst adds an admin if there is no user yet, and reports whether it has. Of several nodes
+// that do so at once, only one succeeds.
+func (a *Accounts) AddFirst(name string, h *auth.Hash) (isAdded bool, _ error) {
+	if err := auth.CheckName(name); err != nil {
+		return false, fmt.Errorf("%w: %w", ErrName, err)
+	}
+	a.changing.Lock()
+	defer a.changing.Unlock()
+	err := a.change(func(c *content) error {
+		if len(c.Users) > 0 {
+			return ErrExists
+		}
+		c.Users = []User{{Name: name, Role: Admin, Created: now(), Hash: h.String()}}
+		return nil
+	})
+	if errors.Is(err, ErrExists) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // SetUp adds an admin for somebody with the token of a setup link, which then ends.
 func (a *Accounts) SetUp(token, name string, h *auth.Hash) error {
 	return a.SetUpAfter(token, name, h, func() error { return nil })
