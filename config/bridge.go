@@ -35,6 +35,8 @@ type Bridge struct {
 	// for this one; empty for none.
 	RemoteUsername, RemotePassword string
 	LocalUsername, LocalPassword   string
+	// RemotePasswordFile has the password in place of RemotePassword; empty for none.
+	RemotePasswordFile string
 
 	// Start says when the bridge connects.
 	Start BridgeStart
@@ -78,6 +80,9 @@ type Bridge struct {
 	// an acknowledgement, with 5.0. It is at least 1.
 	ReceiveMaximum uint16
 
+	// Proxy is the URL of an HTTP or SOCKS5 proxy to connect through; empty for none. The password
+	// of its user is ProxyPassword, or is in ProxyPasswordFile.
+	Proxy, ProxyPassword, ProxyPasswordFile string
 	// BindAddress is the local IP address to connect from; empty for any.
 	BindAddress string
 	// TCPKeepAlive probes a silent connection; the zero value for the default of the system.

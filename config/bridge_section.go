@@ -147,10 +147,7 @@ func (p *parser) checkBridge() {
 		p.failBridge("notification_topic", expected(
 			"no + or # in the topic for notifications, which is %s", b.NotificationTopic))
 	}
-	if b.RemotePassword != "" && b.RemoteUsername == "" && b.Version < 5 {
-		p.failBridge("remote_password", expected(
-			"remote_username as well: before 5.0 there is no password without a username"))
-	}
+	p.checkBridgePasswords()
 	if b.LocalPassword != "" && b.LocalUsername == "" {
 		p.failBridge("local_password", expected("local_username as well"))
 	}
@@ -171,6 +168,29 @@ func (p *parser) checkBridge() {
 			"bridge: set local_cleansession false")
 	}
 	p.checkBridgeTLS()
+}
+
+// checkBridgePasswords checks the passwords of the current bridge for the other broker and for its
+// proxy.
+func (p *parser) checkBridgePasswords() {
+	b := p.bridge
+	for _, option := range []string{"remote_password", "bridge_proxy_password"} {
+		if b.lines[option] && b.lines[option+"_file"] {
+			p.failBridge(option+"_file", expected("only one of it and %s", option))
+		}
+	}
+	for _, option := range []string{"remote_password", "remote_password_file"} {
+		if b.lines[option] && b.RemoteUsername == "" && b.Version < 5 {
+			p.failBridge(option, expected(
+				"remote_username as well: before 5.0 there is no password without a username"))
+		}
+	}
+	for _, option := range []string{"bridge_proxy_password", "bridge_proxy_password_file"} {
+		if b.lines[option] && !strings.Contains(b.Proxy, "@") {
+			p.failBridge(option, expected(
+				"bridge_proxy with a user as well, such as http://USER@HOST:PORT"))
+		}
+	}
 }
 
 // checkBridgeTLS checks the options of TLS of the current bridge.

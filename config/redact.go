@@ -11,7 +11,7 @@ const redacted = "xxxxx"
 // The parts of a URL that may be secret. A web server may take a token as the user name, or as any
 // parameter. The URL of a database has a user and other parameters that operators need to see.
 var (
-	urlOption    = regexp.MustCompile(`_(url|endpoint|directory|websockets_path)$`)
+	urlOption    = regexp.MustCompile(`_(url|endpoint|directory|websockets_path|proxy)$`)
 	webUser      = regexp.MustCompile(`(://)[^/]*(@)`)
 	webParameter = regexp.MustCompile(`([?&](?:[^&=]*=)?)[^&]*`)
 	password     = regexp.MustCompile(`(://[^/:]*:)[^/]*(@)|([?&][^&=]*password=)[^&]*`)

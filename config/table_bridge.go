@@ -122,6 +122,14 @@ var bridgeOptions = []Option{
 			return nil
 		},
 	},
+	bridgeText("bridge_proxy", "The proxy through which the bridge connects: "+
+		"http://[USER@]HOST:PORT for HTTP CONNECT, or socks5://[USER@]HOST:PORT.",
+		func(b *Bridge) *string { return &b.Proxy }),
+	bridgeText("bridge_proxy_password", "The password for the user in bridge_proxy.",
+		func(b *Bridge) *string { return &b.ProxyPassword }).hidden(),
+	bridgeText("bridge_proxy_password_file", "A file with one line, which replaces "+
+		"bridge_proxy_password.",
+		func(b *Bridge) *string { return &b.ProxyPasswordFile }),
 	{
 		Name: "bridge_psk", Kind: Text, Scope: PerBridge, secret: true,
 		Doc: "The pre-shared key for bridge_identity, in hexadecimal.",
@@ -243,6 +251,9 @@ var bridgeOptions = []Option{
 		func(b *Bridge) *string { return &b.RemoteClientID }).alias("clientid"),
 	bridgeString("remote_password", "The password for remote_username.",
 		func(b *Bridge) *string { return &b.RemotePassword }).alias("password").hidden(),
+	bridgeText("remote_password_file", "A file with one line, which replaces remote_password. "+
+		"It is read at the start and at each reload.",
+		func(b *Bridge) *string { return &b.RemotePasswordFile }),
 	bridgeString("remote_username", "The bridge's username on the remote broker.",
 		func(b *Bridge) *string { return &b.RemoteUsername }).alias("username"),
 	{

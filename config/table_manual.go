@@ -46,7 +46,8 @@ var newOptions = map[string]string{
 	"message_timestamp": "Unio", "presence": "Unio", "queue_full": "Unio",
 	"message_sender": "Unio", "topic_metrics": "Unio",
 	"shared_strategy": "Unio", "cluster_failure_timeout": "Unio", "cluster_zone": "Unio",
-	"refuse_denied_will": "Unio",
+	"refuse_denied_will": "Unio", "remote_password_file": "Unio", "bridge_proxy": "Unio",
+	"bridge_proxy_password": "Unio", "bridge_proxy_password_file": "Unio",
 }
 
 // laterWorks names the planned work that will add each option that is not available. A "*" at the

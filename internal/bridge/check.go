@@ -11,8 +11,8 @@ import (
 	"github.com/uniomq/unio/internal/transport/psk"
 )
 
-// check finds cipher suites that no bridge can use, and topic lines that it cannot tell apart. It
-// reads no certificates: a bridge reads them for each connection.
+// check finds proxies and cipher suites that no bridge can use, and topic lines that it cannot tell
+// apart. It reads no certificates: a bridge reads them for each connection.
 func check(cfg *config.Config) (warnings []config.Warning, err error) {
 	var mistakes config.Errors
 	for i := range cfg.Bridges {
@@ -20,6 +20,10 @@ func check(cfg *config.Config) (warnings []config.Warning, err error) {
 			at := cfg.BridgeOrigin("topic", i)
 			warnings = append(warnings,
 				config.Warning{File: at.File, Line: at.Line, Option: "topic", Msg: text})
+		}
+		if _, err := proxyOf(&cfg.Bridges[i]); err != nil {
+			at := cfg.BridgeOrigin(proxyOption, i)
+			mistakes = mistakes.Add(err, at.File, at.Line, proxyOption)
 		}
 		found, err := checkSuites(&cfg.Bridges[i].TLS)
 		if wrong, ok := errors.AsType[*certs.OptionError](err); ok {

@@ -40,7 +40,7 @@ func fileOf(bridge, key string) string { return bridge + "-" + strings.Replace(k
 // standIns are the secret options, with a valid value for the time without their key.
 var standIns = map[string]string{
 	"remote_password": "-", "local_password": "-", "key_pem": "-", "bridge_psk": "00",
-	"bridge_websockets_path": "/",
+	"bridge_websockets_path": "/", "bridge_proxy_password": "-",
 }
 
 // isSecret reports whether a value is sealed, and never shown. A query may have a token.
@@ -56,7 +56,6 @@ func sessionOf(name string) string { return "local.console." + name }
 func (d Definition) tidy(name string) Definition {
 	host, _ := os.Hostname() // the id is valid without it
 	out := Definition{Options: map[string]string{"remote_clientid": host + "." + name}}
-	const blanks = " \t\r\n\ufeff"
 	for option, value := range d.Options {
 		if value = strings.Trim(value, blanks); value != "" {
 			out.Options[option] = value
@@ -79,6 +78,9 @@ func (d Definition) confine() error {
 			return wrong("options", "expected an option of a bridge, not %.50q", option)
 		case o.Name != option:
 			return wrong(option, "expected the name %s", o.Name)
+		case strings.HasSuffix(option, "password_file"):
+			return wrong(option, "expected no file: give the password in %s",
+				strings.TrimSuffix(option, "_file"))
 		case strings.HasSuffix(option, "file"), option == "bridge_capath":
 			return wrong(option, "expected no file: give its text in ca_pem, cert_pem or key_pem")
 		case option == "local_clientid", option == "local_cleansession",
@@ -165,10 +167,8 @@ func describe(mistakes []config.Warning, lines []string) error {
 
 // foresee tells early what a connection would refuse: a forbidden host, or a wrong certificate.
 func (b *settings) foresee(ctx context.Context) error {
-	for _, a := range b.Addresses {
-		if err := b.reach.Foresee(ctx, a.Host); err != nil {
-			return wrong("address", "%v", err)
-		}
+	if err := b.foreseeHosts(ctx); err != nil {
+		return err
 	}
 	for _, key := range []string{"ca_pem", "cert_pem"} { // they are not sealed
 		if strings.Contains(b.files[fileOf(b.Name, key)], "PRIVATE KEY") {
@@ -180,4 +180,23 @@ func (b *settings) foresee(ctx context.Context) error {
 		return wrong(inPEM.Replace("bridge_"+e.Option), "%v", e.Err)
 	}
 	return err
+}
+
+// foreseeHosts returns a Mistake if the bridge may not reach its proxy, or one of its addresses.
+func (b *settings) foreseeHosts(ctx context.Context) error {
+	checkTarget := b.reach.Foresee
+	if proxy, _ := proxyOf(&b.Bridge); proxy != nil { // compile has reported an error.
+		if err := b.reach.Foresee(ctx, proxy.Host()); err != nil {
+			return wrong(proxyOption, "%v", err)
+		}
+		checkTarget = func(ctx context.Context, host string) error {
+			return checkProxied(ctx, b.reach, host)
+		}
+	}
+	for _, a := range b.Addresses {
+		if err := checkTarget(ctx, a.Host); err != nil {
+			return wrong("address", "%v", err)
+		}
+	}
+	return nil
 }

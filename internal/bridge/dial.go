@@ -34,8 +34,8 @@ func newDialer(
 		Address: net.JoinHostPort(a.Host, strconv.Itoa(int(a.Port))), Bind: cfg.BindAddress,
 		Multipath: cfg.MPTCP, UserTimeout: cfg.TCPUserTimeout, On: cfg.network,
 	}
-	if cfg.reach.Confined {
-		d.Allow = func(ip netip.Addr) error { return cfg.reach.Check(a.Host, ip) }
+	if err := route(ctx, d, cfg, a.Host); err != nil {
+		return nil, err
 	}
 	if k := cfg.TCPKeepAlive; k != (config.TCPKeepAlive{}) {
 		d.KeepAlive = net.KeepAliveConfig{
@@ -76,4 +76,23 @@ func newDialer(
 		}
 	}
 	return d, nil
+}
+
+// route gives a dialer the proxy of a bridge, and keeps it to the hosts that the bridge may reach.
+func route(ctx context.Context, d *client.Dialer, cfg *settings, target string) error {
+	proxy, err := proxyOf(&cfg.Bridge)
+	if err != nil {
+		return fmt.Errorf("%s: %w", proxyOption, err)
+	}
+	firstHop := target
+	if proxy != nil {
+		if err := checkProxied(ctx, cfg.reach, target); err != nil {
+			return err
+		}
+		d.Proxy, firstHop = proxy, proxy.Host()
+	}
+	if cfg.reach.Confined {
+		d.Allow = func(ip netip.Addr) error { return cfg.reach.Check(firstHop, ip) }
+	}
+	return nil
 }

@@ -96,8 +96,10 @@ func (s *Bridges) Use(text []byte) error {
 	})
 }
 
-// storeQoS0 is an option that nodes below clusterlevel.BridgeStoreQoS0 do not know.
-const storeQoS0 = "bridge_store_qos0"
+// optionLevels has the options that nodes know only from a certain cluster level on.
+var optionLevels = map[string]int{
+	"bridge_store_qos0": clusterlevel.BridgeStoreQoS0, proxyOption: clusterlevel.BridgeProxies,
+}
 
 // recall reads the Document at the start.
 func (s *Bridges) recall() error {
@@ -217,9 +219,10 @@ func (s *Bridges) Set(ctx context.Context, name string, sent Definition) error {
 	if err != nil {
 		return err
 	}
-	if d.Options[storeQoS0] != "" && s.clustered &&
-		s.o.Cluster.Level() < clusterlevel.BridgeStoreQoS0 {
-		return fmt.Errorf("%s: %w", storeQoS0, files.ErrOlder)
+	for option, level := range optionLevels {
+		if d.Options[option] != "" && s.clustered && s.o.Cluster.Level() < level {
+			return fmt.Errorf("%s: %w", option, files.ErrOlder)
+		}
 	}
 	b := split(d)
 	if len(b.Plain) > 0 && s.o.Keys.Seals() {

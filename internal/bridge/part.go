@@ -82,6 +82,8 @@ type Bridges struct {
 	inactive map[string]error // of made
 	wanted   []*settings      // of cfg and made
 	running  map[string]*bridge
+	// configured has the bridges of cfg, with the passwords from their files.
+	configured []config.Bridge
 	// earlierIDs has, by default local client id, the one under which the bridge has its queue.
 	// Only Start sets it.
 	earlierIDs map[string]string
@@ -104,11 +106,15 @@ func New(o Options) *Bridges {
 // Prepare implements part.Part.
 func (s *Bridges) Prepare(cfg *config.Config) (part.Prepared, error) {
 	warnings, err := check(cfg)
+	if err != nil {
+		return part.Prepared{}, err
+	}
+	configured, err := withPasswords(cfg)
 	use := func() {
 		if s.cfg == nil { // later it cannot change
 			s.clustered = cfg.Cluster.Name != ""
 		}
-		s.cfg = cfg
+		s.cfg, s.configured = cfg, configured
 		s.o.Gate.shut()
 	}
 	return part.Prepared{Warnings: warnings, Use: func() { s.change(use) }}, err
@@ -124,7 +130,7 @@ func (s *Bridges) change(edit func()) {
 	defer s.mu.Unlock()
 	edit()
 	s.wanted = nil
-	for _, b := range s.cfg.Bridges {
+	for _, b := range s.configured {
 		b.LocalClientID = s.queueOf(&b)
 		s.wanted = append(s.wanted, &settings{Bridge: b, room: roomOf(&b, s.cfg)})
 	}

@@ -23,7 +23,13 @@ const testSuffix = "-test"
 // Test connects to each address of a bridge, and writes each step and its result to w. It returns
 // an error if a step has failed. It publishes nothing, and leaves no session at the other broker.
 func Test(ctx context.Context, cfg *config.Bridge, w io.Writer) error {
-	return (&settings{Bridge: *cfg}).test(ctx, w)
+	b := &settings{Bridge: *cfg}
+	if option, err := loadPasswords(&b.Bridge); err != nil {
+		err = fmt.Errorf("%s: %w", option, err)
+		(&test{out: w}).say("FAILED", "%v", err)
+		return err
+	}
+	return b.test(ctx, w)
 }
 
 // Report is the result of a test.
@@ -92,7 +98,7 @@ func (t *test) run(ctx context.Context, a config.BridgeAddress) error {
 	ctx, cancel := context.WithTimeout(ctx, client.DefaultTimeout)
 	defer cancel()
 	t.say("address", "%s, port %d", a.Host, a.Port)
-	if net.ParseIP(a.Host) == nil {
+	if net.ParseIP(a.Host) == nil && t.cfg.Proxy == "" { // A proxy resolves the name itself.
 		found, err := net.DefaultResolver.LookupHost(ctx, a.Host)
 		if err != nil {
 			return err
@@ -102,6 +108,9 @@ func (t *test) run(ctx context.Context, a config.BridgeAddress) error {
 	d, err := newDialer(ctx, t.cfg, a)
 	if err != nil {
 		return err
+	}
+	if d.Proxy != nil {
+		t.say("proxy", "%v", d.Proxy)
 	}
 	if d.TLS != nil {
 		check := d.TLS.VerifyConnection

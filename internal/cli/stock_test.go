@@ -166,8 +166,10 @@ func bridgeWith(option, line string, a *clitest.Authority) []string {
 		needed = append(needed, "bridge_psk 00")
 	case "bridge_psk":
 		needed = append(needed, "bridge_identity x")
-	case "remote_password":
+	case "remote_password", "remote_password_file":
 		needed = append(needed, "remote_username x")
+	case "bridge_proxy_password", "bridge_proxy_password_file":
+		needed = append(needed, "bridge_proxy http://x@127.0.0.1:1")
 	case "local_password":
 		needed = append(needed, "local_username x")
 	}
@@ -235,6 +237,8 @@ func sample(t *testing.T, o *config.Option, value string, a *clitest.Authority) 
 		return "#"
 	case "psk":
 		return "00"
+	case "proxy":
+		return "socks5://127.0.0.1:1"
 	case "tcp_keepalive":
 		return "60 10 3"
 	case "tcp_user_timeout":
@@ -267,7 +271,7 @@ func sample(t *testing.T, o *config.Option, value string, a *clitest.Authority) 
 		return "x mosquitto_acl_file.so"
 	case "things_s3_endpoint", "things_s3_device_endpoint":
 		return "http://127.0.0.1:1"
-	case "things_s3_key_file":
+	case "things_s3_key_file", "remote_password_file", "proxy_password_file":
 		return testenv.WriteFile(t, filepath.Join(dir, "key"), "id:secret\n")
 	case "include_dir":
 		return dir

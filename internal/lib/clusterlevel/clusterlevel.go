@@ -124,6 +124,8 @@ const (
 	ClientIDOwners = 7
 	// RosterHandover means that a node that leaves gives its offline clients to those that stay.
 	RosterHandover = 7
+	// BridgeProxies means that all nodes know the option bridge_proxy.
+	BridgeProxies = 7
 	// DelayedPurge means that all nodes delete the delayed messages of a deleted tenant on request.
 	DelayedPurge = 7
 )

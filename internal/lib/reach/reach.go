@@ -48,6 +48,23 @@ func (r Policy) Check(host string, ip netip.Addr) error {
 	return r.judge(host, ip, own)
 }
 
+// CheckName checks all addresses of a host that a proxy is to connect to, because the proxy may
+// choose any of them. isResolved is false if this machine finds none.
+func (r Policy) CheckName(ctx context.Context, host string) (isResolved bool, _ error) {
+	all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	for _, ip := range all {
+		if err := r.Check(host, ip); err != nil {
+			return true, err
+		}
+	}
+	return len(all) > 0, nil
+}
+
+// Lists reports whether Hosts has a host by its name.
+func (r Policy) Lists(host string) bool {
+	return slices.ContainsFunc(r.Hosts, func(h string) bool { return strings.EqualFold(h, host) })
+}
+
 // Foresee returns an error with the remedy if a host has addresses, and none may be reached. It
 // does not connect.
 func (r Policy) Foresee(ctx context.Context, host string) error {

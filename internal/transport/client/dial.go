@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/network"
+	"github.com/uniomq/unio/internal/lib/tunnel"
 	"github.com/uniomq/unio/internal/transport/psk"
 )
 
@@ -36,6 +37,9 @@ type Dialer struct {
 
 	// On opens the socket.
 	On network.Network
+	// Proxy is asked for the connection to Address, unless it is nil. The fields below then apply
+	// to the connection to the proxy.
+	Proxy *tunnel.Proxy
 	// Allow is asked about each address before it is dialed. It may be nil.
 	Allow func(netip.Addr) error
 	// Bind is the local host name or address to connect from. If it is "", the system chooses the
@@ -63,8 +67,8 @@ func (e *TLSError) Error() string { return "TLS handshake: " + e.Err.Error() }
 func (e *TLSError) Unwrap() error { return e.Err }
 
 // Dial connects to the server, and performs the handshakes of TLS and WebSocket if they are asked
-// for. Its errors are those of package net, *TLSError and *WebSocketError. A connection without TLS
-// and WebSocket is the *net.TCPConn or *net.UnixConn itself.
+// for. Its errors are those of package net, *TLSError and *WebSocketError. A connection without
+// TLS, WebSocket and a proxy is the *net.TCPConn or *net.UnixConn itself.
 func (d *Dialer) Dial(ctx context.Context) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(max(d.Timeout, 0), DefaultTimeout))
 	defer cancel()
@@ -96,7 +100,13 @@ func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {
 	if d.Multipath {
 		dialer.SetMultipathTCP(true)
 	}
-	return d.On.Dial(ctx, &dialer, cmp.Or(d.Network, "tcp"), d.Address)
+	if d.Proxy == nil {
+		return d.On.Dial(ctx, &dialer, cmp.Or(d.Network, "tcp"), d.Address)
+	}
+	direct := func(ctx context.Context, network, address string) (net.Conn, error) {
+		return d.On.Dial(ctx, &dialer, network, address)
+	}
+	return d.Proxy.Dial(ctx, direct, "tcp", d.Address)
 }
 
 func (d *Dialer) control(network, address string, c syscall.RawConn) error {
