@@ -68,6 +68,8 @@ type services struct {
 	ownsProcess func() bool
 	// latestProblems is api.Operations.LatestProblems, which is made after the features.
 	latestProblems func() []api.Finding
+	// tpmFailures is transport.Listening.TPMFailures for all listeners.
+	tpmFailures func(fn func(listener string, err error))
 
 	crashes      *crash.Watch
 	bridgeGate   bridge.Gate
@@ -108,6 +110,7 @@ var features = []func(*services) feature{
 	aclRefreshFeature,
 	presenceFeature,
 	topicCountFeature,
+	tpmFeature,
 }
 
 func crashFeature(v *services) feature {
@@ -360,6 +363,27 @@ func presenceFeature(v *services) feature {
 func topicCountFeature(*services) feature {
 	f := new(topiccount.Part)
 	return feature{Part: f, metrics: f.Metrics, addFirstHooks: f.AddFirstHooks}
+}
+
+func tpmFeature(v *services) feature {
+	// The first check makes each key try its TPM, before a client needs it.
+	tryKeys := func() error {
+		v.tpmFailures(func(string, error) {})
+		return nil
+	}
+	problems := func(c *admin.Caller) (all []api.Finding) {
+		if c.Tenant != "" {
+			return nil
+		}
+		v.tpmFailures(func(listener string, err error) {
+			all = append(all, api.Finding{
+				Kind: "certificate", Severity: api.SeverityError, Name: listener, Count: 1,
+				Subject: "tpm", Text: "TLS handshakes fail or wait for " + err.Error(),
+			})
+		})
+		return all
+	}
+	return feature{Part: part.Starter(tryKeys), problems: problems}
 }
 
 func (v *services) logHost() logset.Host {

@@ -304,6 +304,7 @@ func (s *Server) make() {
 		ownsProcess: func() bool { return s.OwnsProcess }, nodes: s.nodes,
 		values: values, bans: s.access.Imposed, learning: s.learning, network: s.machine.Network,
 		crashes:        s.crashes,
+		tpmFailures:    s.tpmFailures,
 		checker:        s.learning.Trying(s.access.Judge()),
 		latestProblems: func() []api.Finding { return s.operations.LatestProblems() },
 	})
@@ -398,6 +399,12 @@ func (s *Server) openCluster() (disk.Replicator, broker.Cluster, error) {
 func (s *Server) certificateEnds(fn func(listener string, end time.Time)) {
 	s.listening.CertificateEnds(fn)
 	s.admin.CertificateEnds(fn)
+}
+
+// tpmFailures calls fn for each listener whose TPM fails, also for those of operators.
+func (s *Server) tpmFailures(fn func(listener string, err error)) {
+	s.listening.TPMFailures(fn)
+	s.admin.TPMFailures(fn)
 }
 
 // observe sets whether the log reports connections, and which limits it names.

@@ -47,7 +47,8 @@ var bridgeOptions = []Option{
 	bridgeBool("bridge_insecure", "false", "Skips host name verification. Someone else can then "+
 		"impersonate the remote broker.",
 		func(b *Bridge) *bool { return &b.TLS.Insecure }),
-	bridgeText("bridge_keyfile", "A PEM file with the unencrypted private key for bridge_certfile.",
+	bridgeText("bridge_keyfile", "A PEM file with the unencrypted private key for "+
+		"bridge_certfile, or with a key of a TPM.",
 		func(b *Bridge) *string { return &b.TLS.KeyFile }),
 	bridgeNumber("bridge_max_inflight_qos2", 0, math.MaxUint16, "messages", "0",
 		"The maximum number of QoS 2 messages in flight to the remote broker. With MQTT 5.0, "+

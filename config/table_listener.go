@@ -96,7 +96,8 @@ var listenerOptions = []Option{
 	listenerBool("http_topics", "false", "Lets the clients of an HTTP API listener publish, and "+
 		"read retained messages, below /topics/.",
 		func(l *Listener) *bool { return &l.HTTPTopics }).fixed(),
-	listenerText("keyfile", "A PEM file with the unencrypted private key for certfile.",
+	listenerText("keyfile", "A PEM file with the unencrypted private key for certfile, or with "+
+		"a key of a TPM.",
 		func(l *Listener) *string { return &l.TLS.KeyFile }),
 	{
 		Name: "listener", Kind: Fields, Scope: PerListener, Repeated: true,
@@ -231,12 +232,15 @@ var listenerOptions = []Option{
 			"such as a claim of a token. See docs/tenants.md.",
 		set: setTenantFrom,
 	},
-	refused("tls_engine", PerListener, Text, "", "Unio cannot use a private key in hardware "+
-		"through an OpenSSL engine. Use keyfile with a PEM file."),
-	refused("tls_engine_kpass_sha1", PerListener, Text, "", "Unio cannot use a private key in "+
-		"hardware through an OpenSSL engine. Use keyfile with a PEM file."),
-	refused("tls_keyform", PerListener, Text, "pem", "Unio reads private keys only from PEM "+
-		"files, so the only accepted value is pem."),
+	refused("tls_engine", PerListener, Text, "tpm2tss", "Unio loads no OpenSSL engines and no "+
+		"PKCS#11 modules. The only accepted value is tpm2tss, because keyfile takes a key of a "+
+		"TPM."),
+	refused("tls_engine_kpass_sha1", PerListener, Text, "", "Unio cannot use a private key that "+
+		"has a password."),
+	{
+		Name: "tls_keyform", Kind: Word, Words: []string{"pem", "engine"}, Scope: PerListener,
+		State: NoEffect, Doc: "Unio sees from the content of keyfile whether the key is in a TPM.",
+	},
 	{
 		Name: "tls_version", Kind: Text, Scope: PerListener,
 		Doc: "The minimum TLS version, tlsv1.2 or tlsv1.3. Default: tlsv1.2. tlsv1.1 gives a " +

@@ -56,7 +56,7 @@ var laterWorks = []struct {
 	name    string
 	options []string
 }{
-	{"hardware keys, which are not planned", []string{"tls_*"}},
+	{"OpenSSL engines, which are not planned", []string{"tls_*"}},
 	{"nothing: Mosquitto has no use for it either", []string{"dhparamfile"}},
 }
 

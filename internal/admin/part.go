@@ -132,6 +132,9 @@ func (p *Part) CertificateEnds(fn func(listener string, end time.Time)) {
 	p.listening.CertificateEnds(fn)
 }
 
+// TPMFailures is as for [transport.Listening].
+func (p *Part) TPMFailures(fn func(listener string, err error)) { p.listening.TPMFailures(fn) }
+
 // Unloaded describes the admin listeners whose new TLS files are broken.
 func (p *Part) Unloaded() []string { return p.listening.Unloaded() }
 

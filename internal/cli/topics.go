@@ -73,6 +73,8 @@ list the other statuses of these commands. docs/tools.md has those of all comman
   UNIO_FIRST_OPERATOR_FILE
   UNIO_SETUP_HOST                 --remote-setup for a container: the name or address of
                                   its host
+  TPM2OPENSSL_TCTI                the TPM for keyfile and bridge_keyfile, if it is not
+                                  device:/dev/tpmrm0
 
 The other commands:
 

@@ -363,6 +363,18 @@ func (s *Listening) CertificateEnds(fn func(listener string, end time.Time)) {
 	}
 }
 
+// TPMFailures calls fn for each listener whose private key is in a TPM that fails, or is slow.
+func (s *Listening) TPMFailures(fn func(listener string, err error)) {
+	for _, ls := range s.allLayers() {
+		if ls.certs == nil {
+			continue
+		}
+		if err := ls.certs.CheckTPM(); err != nil {
+			fn(ls.config.Load().Name(), err)
+		}
+	}
+}
+
 // Unloaded describes the listeners whose new TLS files are broken.
 func (s *Listening) Unloaded() (all []string) {
 	for _, ls := range s.allLayers() {

@@ -8,7 +8,13 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+
+	"github.com/uniomq/unio/internal/transport/tpm"
 )
+
+// errTPMWithoutFile keeps what operators make in the API from the devices of this machine.
+var errTPMWithoutFile = errors.New("only a file that the configuration names may have a key of " +
+	"the TPM")
 
 // pair reads the server's certificate chain and its private key.
 func (l *loader) pair(o *Options) (*tls.Certificate, error) {
@@ -48,6 +54,12 @@ func (l *loader) pair(o *Options) (*tls.Certificate, error) {
 		return nil, &OptionError{"keyfile", o.KeyFile, err}
 	}
 	out := &tls.Certificate{PrivateKey: key, Leaf: chain[0]}
+	if inTPM, ok := key.(*tpm.Key); ok {
+		if _, isFromAPI := l.texts[o.KeyFile]; isFromAPI {
+			return nil, &OptionError{"keyfile", o.KeyFile, errTPMWithoutFile}
+		}
+		out.SupportedSignatureAlgorithms = inTPM.Schemes()
+	}
 	for _, c := range chain {
 		out.Certificate = append(out.Certificate, c.Raw)
 		l.noteCertificate(Server, "certfile", o.CertFile, c)
@@ -102,6 +114,9 @@ func privateKey(content []byte) (crypto.Signer, error) {
 		return nil, errors.New("the private key is encrypted, and there is nobody to ask for its " +
 			"passphrase; \"openssl pkey -in FILE -out FILE2\" takes the encryption off: protect " +
 			"the file by its permissions instead")
+	}
+	if b.Type == tpm.BlockType {
+		return tpm.Parse(b.Bytes)
 	}
 	key, err := parseKey(b)
 	if err != nil {

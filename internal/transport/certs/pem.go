@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/uniomq/unio/internal/transport/tpm"
 )
 
 const beginning = "-----BEGIN "
@@ -41,7 +43,7 @@ const trustedType = "TRUSTED CERTIFICATE"
 var (
 	certificateTypes = []string{"CERTIFICATE", "X509 CERTIFICATE", trustedType}
 	keyTypes         = []string{
-		"PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY", "ENCRYPTED PRIVATE KEY",
+		"PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY", "ENCRYPTED PRIVATE KEY", tpm.BlockType,
 	}
 )
 

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/uniomq/unio/internal/transport/tpm"
 )
 
 // Source keeps the TLS configuration of one listener up to date. Several goroutines may use it at
@@ -80,12 +82,39 @@ func (s *Source) reload(ctx context.Context, o Options) (changed bool, err error
 	}
 	o.ALPN = slices.Clone(o.ALPN)
 	s.options, s.acme = o, acme
+	st.keepTPMKey(s.state.Load())
 	s.state.Store(st)
 	s.paths = pathsOf(l.files, l.folders)
 	if s.watch != nil {
 		s.watch.poke() // makes it watch the new paths
 	}
 	return changed, nil
+}
+
+// tpmKey returns the private key if it is in a TPM, and otherwise nil. st may be nil.
+func (st *state) tpmKey() *tpm.Key {
+	if st == nil || len(st.config.Certificates) == 0 {
+		return nil
+	}
+	key, _ := st.config.Certificates[0].PrivateKey.(*tpm.Key)
+	return key
+}
+
+// keepTPMKey goes on with an unchanged key, so that a reload keeps its queue and its failure.
+func (st *state) keepTPMKey(previous *state) {
+	old, next := previous.tpmKey(), st.tpmKey()
+	if old != nil && next != nil && old.IsSame(next) {
+		st.config.Certificates[0].PrivateKey = old // withoutALPN has the same slice.
+	}
+}
+
+// CheckTPM returns why the TPM with the private key fails, or is slow. It does not wait, and
+// returns nil for any other key.
+func (s *Source) CheckTPM() error {
+	if key := s.state.Load().tpmKey(); key != nil {
+		return key.Check()
+	}
+	return nil
 }
 
 // configFor returns the configuration for one handshake.
