@@ -103,7 +103,8 @@ func (b *Broker) connectParts() {
 	}
 	b.connections.running = &b.wg
 	b.router = messageRouter{
-		environment: env, Router: router.New[*subscriber](&b.mounts), findSession: b.sessions.Find,
+		environment: env, findSession: b.sessions.Find,
+		subscriptionRouter: router.New[*subscriber](&b.mounts),
 	}
 	set := retained.NewSet(b.retained.changed)
 	b.retained = retainedMessages{

@@ -13,11 +13,33 @@ import (
 // A match is a subscription whose filter matches a message. Its Key is the session.
 type match = topic.Subscription[*subscriber]
 
+// subscriptionRouter has the methods of a router.Router. Behind an interface, they are not compiled
+// again in each package that can reach a Broker (ADR 109).
+type subscriptionRouter interface {
+	Subscribe(sub *subscriber, s store.Subscription) (isNew bool)
+	Unsubscribe(sub *subscriber, filter string) (existed bool)
+	Find(sub *subscriber, filter string) (s match, ok bool)
+	Group(filter string) *topic.Group[*subscriber]
+	ReturnToGroups(sub *subscriber)
+
+	Match(name []byte, audience string, m *router.Matches[*subscriber])
+	MatchFilters(name []byte, m *router.Matches[*subscriber])
+	RemoveDuplicates(m *router.Matches[*subscriber])
+	OfferToEach(bt *batch, publisher *subscriber, all []match)
+	OfferToGroup(bt *batch, m router.SharedMessage[*subscriber], g *topic.Group[*subscriber]) bool
+	LikelyMember(g *topic.Group[*subscriber]) (s match, ok bool)
+
+	Index() *topic.Index[*subscriber]
+	CountShared() int64
+	HasMatched(filter string) bool
+	MatchingFilters(name string) []string
+}
+
 // messageRouter connects the router to the rest of the broker. It charges subscriptions to their
 // accounts, shows messages to the hooks that watch them, and passes requests to their Service.
 type messageRouter struct {
 	*environment
-	*router.Router[*subscriber, *batch]
+	subscriptionRouter
 	// findSession returns the session with a key, or nil. Requests to a Service need no
 	// subscription, and find their mailbox this way.
 	findSession func(key string) *subscriber
@@ -144,7 +166,7 @@ func (r *messageRouter) offerToGroup(bt *batch, g *topic.Group[*subscriber]) (ha
 		IsOnlyForPresent: bt.isOnlyForPresent(),
 	}
 	m.Key, m.HasKey = bt.shareKey(g.Shared())
-	return r.OfferToGroup(bt, &m, g)
+	return r.OfferToGroup(bt, m, g)
 }
 
 // offerOnlyToGroup delivers bt.message to one member of the shared subscription with a filter,

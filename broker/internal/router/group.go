@@ -32,7 +32,7 @@ var passes = [...]pass{{isForConnected: true}, {}, {isForConnected: true, isLast
 // and reports whether the subscription has members for it. If none of them can take the message, it
 // counts one loss. [MQTT-4.8.2-3, -4]
 func (r *Router[S, W]) OfferToGroup(
-	work W, m *SharedMessage[S], g *topic.Group[S],
+	work W, m SharedMessage[S], g *topic.Group[S],
 ) (hasMembers bool) {
 	var loser S
 	var loss Outcome
@@ -48,13 +48,13 @@ func (r *Router[S, W]) OfferToGroup(
 			if s.Key.IsConnected() != p.isForConnected {
 				return false
 			}
-			outcome := r.offerToMember(work, m, s, Turn{g.Shared(), p.isLastResort})
+			outcome := r.offerToMember(work, &m, s, Turn{g.Shared(), p.isLastResort})
 			if outcome.isLoss() {
 				loser, loss = s.Key, outcome
 			}
 			return outcome.Result == Delivered
 		}
-		if r.visitMembers(work, m, g, p, takes) {
+		if r.visitMembers(work, &m, g, p, takes) {
 			return true
 		}
 	}

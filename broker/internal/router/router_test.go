@@ -78,7 +78,7 @@ func (f *fixture) route(m SharedMessage[*fakeSession], audience string) []string
 	f.RemoveDuplicates(&matches)
 	f.OfferToEach(&f.work, m.Publisher, matches.Subs)
 	for _, g := range matches.Groups {
-		f.OfferToGroup(&f.work, &m, g)
+		f.OfferToGroup(&f.work, m, g)
 	}
 	return slices.Sorted(slices.Values(f.work.delivered))
 }
@@ -210,7 +210,7 @@ func TestAnAbsentMemberIsSkippedUntilItReturns(t *testing.T) {
 	s := f.add("a", "$share/g/x", 0)
 	m := SharedMessage[*fakeSession]{Topic: []byte("x"), IsOnlyForPresent: true}
 	s.isOffline = true
-	if !f.OfferToGroup(&f.work, &m, f.Group("$share/g/x")) {
+	if !f.OfferToGroup(&f.work, m, f.Group("$share/g/x")) {
 		t.Error("the absent member does not count")
 	}
 	s.isOffline = false
