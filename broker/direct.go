@@ -154,6 +154,8 @@ func (c *conn) sendDirect(w *direct) {
 	bt := c.b.newBatch()
 	defer bt.finish(nil)
 	w.message.Accepted = bt.date
+	// TODO: A stored session keeps a message that has not left when its connection ends, so a
+	// client that returns within the timeout still gets it.
 	if w.message.QoS > 0 { // At QoS 0 it never waits in a queue.
 		w.message.Expires = bt.date + w.timeout.Milliseconds()
 	}

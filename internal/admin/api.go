@@ -274,8 +274,9 @@ func (a *API) run(ctx huma.Context, operation func(huma.Context)) {
 		p.Write(w)
 		return
 	}
+	leave = sync.OnceFunc(leave)
 	defer leave()
-	operation(ctx)
+	operation(huma.WithValue(ctx, turnKey{}, leave))
 }
 
 // locked are the scopes whose changes admin_settings_locked refuses.

@@ -128,3 +128,14 @@ func TakeTurn(ctx context.Context) (leave func(), _ *Problem) {
 		slots.Release(c.Tenant)
 	}, nil
 }
+
+// turnKey is the context key of the function that ends the turn of an operation.
+type turnKey struct{}
+
+// EndTurn lets the next request of the caller's tenant work. An operation of Add calls it in its
+// own goroutine before a long wait that is bounded in another way, and does little afterwards.
+func EndTurn(ctx context.Context) {
+	if leave, ok := ctx.Value(turnKey{}).(func()); ok {
+		leave()
+	}
+}

@@ -15,6 +15,8 @@ const blanks = " \t\r\n\ufeff"
 
 // withPasswords returns the bridges of a configuration with the passwords from their files. The
 // error is a config.Errors.
+//
+// TODO: A file that only root can read lets the broker start, and then makes each reload fail.
 func withPasswords(cfg *config.Config) ([]config.Bridge, error) {
 	all := slices.Clone(cfg.Bridges)
 	var mistakes config.Errors

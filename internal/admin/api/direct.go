@@ -51,6 +51,9 @@ func (s *Sources) sendToClient(
 ) (*struct{ Body DirectResult }, error) {
 	b, v := &in.Body, viewOf(ctx)
 	admin.Note(ctx, slog.String("client", in.ID))
+	if v == "" && in.MountPoint != "" {
+		admin.Note(ctx, slog.String("mount_point", in.MountPoint))
+	}
 	if err := b.expectAnswer(ctx); err != nil {
 		return nil, err
 	}
@@ -58,6 +61,7 @@ func (s *Sources) sendToClient(
 	if err != nil {
 		return nil, err
 	}
+	admin.EndTurn(ctx)
 	timeout := time.Duration(b.Timeout * float64(time.Second))
 	out, err := s.Direct.Send(ctx, direct.Request{
 		To: direct.Client{ID: in.ID, MountPoint: cmp.Or(string(v), in.MountPoint)},

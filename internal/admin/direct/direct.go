@@ -159,10 +159,12 @@ func (s *Sender) leave(tenant string) {
 	}
 }
 
-// locateHere returns a problem with codeNotHere unless the client is connected to this node.
+// locateHere returns a problem with codeNotHere unless this node has the client's session. It then
+// knows whether the client is connected, also while another node is lost.
 func (s *Sender) locateHere(_ context.Context, c Client) (struct{}, error) {
 	session, ok := s.broker.Session(c.ID, c.MountPoint)
-	if !ok || session.Internal() || session.Client() == nil {
+	if !ok || session.Internal() ||
+		session.Client() == nil && !session.Stored() {
 		return struct{}{}, problem.New(http.StatusNotFound, codeNotHere, notConnected.Reason)
 	}
 	return struct{}{}, nil

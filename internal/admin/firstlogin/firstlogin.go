@@ -110,7 +110,8 @@ func (p *Part) offerUsers(s secret) error {
 
 func (p *Part) createUsers(s secret) error {
 	if !p.console.TakesUsers() {
-		return access.ErrNoListener
+		return fmt.Errorf("%w. Give the listeners one password_file, which may be empty",
+			access.ErrNoListener)
 	}
 	hashes := make([]*auth.Hash, len(s.logins))
 	for i, l := range s.logins {

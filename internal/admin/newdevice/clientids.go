@@ -145,6 +145,10 @@ func shown(id string) string {
 // find returns what the nodes know about a client id. A node that does not answer can have only a
 // connection, which it would not hear about either. But without the owner of the id's shard, a
 // stored session might be overlooked, so find waits for one.
+//
+// TODO: A node that is stopping no longer answers, but still hears of claims. So a device can
+// displace one of its clients, shortly before that would be disconnected (simulator seed
+// 438020550).
 func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error) {
 	if len(ids.o.Nodes.Peers()) == 0 {
 		return []holder{ids.holderHere(key)}, nil

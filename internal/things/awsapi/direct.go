@@ -26,6 +26,9 @@ type directMessage struct {
 	TimeoutSeconds int `json:"timeout"`
 }
 
+// TODO: Policies cannot limit the topic, because they lack AWS's condition key iot:Topic. The
+// listener's rules for publishing do not apply either, and the audit log has no topic.
+
 func (v *Services) sendDirect(r *request, in *directMessage) (any, error) {
 	d, err := v.acceptDirect(r, in)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/broker"
-	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/observe/reason"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
@@ -88,8 +87,8 @@ func subscriptionsOf(s broker.Session, q sessionQuery) []subscription {
 	return all[:min(len(all), q.Subscriptions)]
 }
 
-// findSession returns the session of a client, or nil. While a node does not respond, only a
-// connection is certain, so it returns an error otherwise.
+// findSession returns the session of a client, or nil. It returns an error if a node that may have
+// it does not respond.
 func (f *Fleet) findSession(c iot.Call, q sessionQuery) (*sessionInfo, error) {
 	if strings.HasPrefix(q.ID, "$") || strings.ContainsRune(q.ID, 0) {
 		return nil, iot.InvalidRequest.Errorf("expected a client id that does not begin with $")
@@ -106,8 +105,8 @@ func (f *Fleet) findSession(c iot.Call, q sessionQuery) (*sessionInfo, error) {
 		}
 		offline = cmp.Or(offline, a.Value)
 	}
-	if len(found.Missing) > 0 {
-		return nil, sharded.ErrUnavailable
+	if len(found.Missing) > 0 && (offline == nil || !offline.IsStored) {
+		return nil, iot.Unavailable.Errorf("a node that may have the client is not responding")
 	}
 	return offline, nil
 }

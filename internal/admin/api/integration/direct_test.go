@@ -80,3 +80,21 @@ func TestAnAnswerThatDoesNotComeIsUnknownAndNeedsTheRightToPayloads(t *testing.T
 		t.Errorf("the refused message was sent: %+v", got)
 	}
 }
+
+func TestCallersThatWaitDoNotHoldUpTheirTenant(t *testing.T) {
+	t.Parallel()
+	d := startTenants(t)
+	m := map[string]any{"topic": "get", "answer_topic": "state", "timeout": 15}
+	var results []func() api.DirectResult
+	for range 20 {
+		results = append(results, d.ask(d.client(d.key), "1", m))
+		d.acme.Message()
+	}
+	d.asks("GET", "/clients", "", http.StatusOK)
+	for i, result := range results {
+		d.acme.Publish("state", "on", 1)
+		if r := result(); r.Result != direct.Answered {
+			t.Errorf("caller %d: %+v", i, r)
+		}
+	}
+}
