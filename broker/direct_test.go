@@ -86,8 +86,8 @@ func TestOnlyTheClientsOwnCorrelatedMessageIsItsAnswer(t *testing.T) {
 			Topic: "get", QoS: 1, AnswerTopic: "state", Properties: own.AppendForwarded(nil),
 		})
 		dev.message()
-		other.publish("state", "of another client")
-		dev.publish("elsewhere", "on another topic")
+		_ = other.publish("state", "of another client")  // It may have no subscribers.
+		_ = dev.publish("elsewhere", "on another topic") // It may have no subscribers.
 		for _, correlation := range []string{"foreign", "own"} {
 			dev.send(&mqtt.Publish{
 				Topic: []byte("state"), Payload: []byte(correlation), Properties: with(correlation),
@@ -107,7 +107,7 @@ func TestADirectMessageThatHasNotLeftExpiresAndHasNoAnswer(t *testing.T) {
 		first := sendDirect(t, b, broker.Direct{Topic: "first", QoS: 1})
 		inFlight := dev.message()
 		second := sendDirect(t, b, broker.Direct{Topic: "second", QoS: 1, AnswerTopic: "state"})
-		dev.publish("state", "too early")
+		_ = dev.publish("state", "too early") // It may have no subscribers.
 		if r := <-first; !errors.Is(r.err, broker.ErrUnconfirmed) || !r.Sent {
 			t.Errorf("the first: %+v", r)
 		}
@@ -185,7 +185,7 @@ func TestTheCallersOfOneClientAreBounded(t *testing.T) {
 		if r := <-sendDirect(t, b, d); !errors.Is(r.err, mqtt.QuotaExceeded) {
 			t.Errorf("one more: %+v", r)
 		}
-		dev.publish("state", "for the oldest")
+		_ = dev.publish("state", "for the oldest") // It may have no subscribers.
 		for i, done := range waiting {
 			if r := <-done; (r.Answer != nil) != (i == 0) {
 				t.Errorf("caller %d: %+v", i, r)

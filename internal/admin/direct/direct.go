@@ -17,8 +17,10 @@ import (
 )
 
 const (
-	// DefaultTimeout and MaxTimeout are those of AWS IoT.
-	DefaultTimeout, MaxTimeout = 5 * time.Second, 15 * time.Second
+	// DefaultTimeout is how long a caller waits unless it says otherwise, as in AWS IoT.
+	DefaultTimeout = 5 * time.Second
+	// MaxTimeout is the longest wait, as in AWS IoT.
+	MaxTimeout = 15 * time.Second
 	// replyTime is how long after its timeout another node may take to say what it knows.
 	replyTime = 2 * time.Second
 	// maxCallers is how many callers may wait at a node, and maxOfTenant how many for one tenant.
