@@ -28,6 +28,7 @@ var onlyParsed = map[string]string{
 	"https://":         "needs another host",
 	"aws iot":          "needs an account at AWS",
 	"unio kick se":     "needs a connected client",
+	"unio ask":         "needs a connected client",
 	"unio -c":          "runs until it is stopped",
 	"--follow":         "runs until it is interrupted",
 	"unio pub":         "needs a broker at the default port",
