@@ -119,6 +119,7 @@ func TestARefusalSaysThatItsFileIsNewer(t *testing.T) {
 	testenv.WriteFile(t, rules, "topic other")
 	// A login knows only what the last check of the files has found.
 	d.awaitProblem("settings", "warning", passwords+" is newer than the last reload")
+	d.awaitProblem("settings", "warning", rules+" is newer than the last reload")
 	servertest.Connect(t, d.Addrs()[0],
 		mqtt.Connect{Version: mqtt.V5, ClientID: "c", Username: "new", HasUsername: true})
 	d.awaitProblem("refused", "warning", "newer than the last reload")
