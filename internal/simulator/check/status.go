@@ -57,7 +57,9 @@ func (m *model) outlastsStatus(p *history.Probe) bool {
 			slices.Contains(d.Sites, conn.Client.Site) && slices.Contains(siteEnds, d.Do)
 		return hits && d.Overlaps(p.Since, p.At)
 	})
-	isJustOver := func(d *history.Disturbance) bool { return p.At-catchUp <= d.To && d.To <= p.At }
+	isJustOver := func(d *history.Disturbance) bool {
+		return p.At-catchUp <= d.To && d.To <= max(p.At, p.Answered)
+	}
 	switch {
 	case hasStarted:
 		return false

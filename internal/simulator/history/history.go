@@ -228,6 +228,7 @@ type Probe struct {
 	Waiting    string
 	// IsAnswered is false if the node has not given its status. Problems has none of severity info.
 	IsAnswered bool
+	Answered   time.Duration // The status may describe any time from At up to this one.
 	Problems   []Problem
 }
 

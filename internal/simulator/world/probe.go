@@ -98,8 +98,8 @@ const promptAnswer = 50 * time.Millisecond
 // probe notes nothing if the request has got its answer before the status has come.
 func (w *world) probe(p *history.Probe) {
 	problems, err := w.nodes[p.Connection.Node].api.problems()
-	p.IsAnswered, p.Problems = err == nil, problems
-	if w.now() > p.At+promptAnswer {
+	p.IsAnswered, p.Answered, p.Problems = err == nil, w.now(), problems
+	if p.Answered > p.At+promptAnswer {
 		time.Sleep(time.Second) // The node has stood still, and now answers all that has waited.
 	}
 	c, stillWaits := w.client(p.Connection.Client.ID), false
