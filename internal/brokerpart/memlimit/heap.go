@@ -29,6 +29,7 @@ const (
 	liveBytes      // bytes of the objects that were in use at the last garbage collection
 	allocatedBytes // bytes that were ever allocated
 	freeBytes      // free bytes that were not returned to the operating system
+	collections    // garbage collections that have ended
 )
 
 func memorySamples() []metrics.Sample {
@@ -37,7 +38,22 @@ func memorySamples() []metrics.Sample {
 		{Name: "/gc/heap/live:bytes"},
 		{Name: "/gc/heap/allocs:bytes"},
 		{Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/gc/cycles/total:gc-cycles"},
 	}
+}
+
+// floatingGarbage estimates by how much liveBytes is too large. The collector counts as live all
+// that is allocated while it runs, and near the limit it runs all the time. Without this amount,
+// liveBytes is what was in use when the last collection began.
+type floatingGarbage struct {
+	bytes                  uint64
+	allocated, collections uint64 // These are the totals at the last update.
+}
+
+// update sets bytes to what was allocated for each collection since the last update.
+func (f *floatingGarbage) update(allocated, collections uint64) {
+	f.bytes = (allocated - f.allocated) / max(collections-f.collections, 1)
+	f.allocated, f.collections = allocated, collections
 }
 
 // idleCollector decides when to collect garbage in an idle process. Go itself waits until there is
@@ -88,6 +104,8 @@ type Watch struct {
 	near    atomic.Bool   // see setNear
 	done    chan struct{} // closed by Close
 	running sync.WaitGroup
+
+	floating floatingGarbage // Only the goroutine of watch uses it.
 }
 
 // New returns a Watch that makes b refuse work when the heap of the process is too large. exempt
@@ -188,6 +206,7 @@ func (m *Watch) setNear(near bool) {
 func (m *Watch) measure(sample []metrics.Sample) uint64 {
 	exempt := m.exempt()
 	metrics.Read(sample)
+	m.floating.update(sample[allocatedBytes].Value.Uint64(), sample[collections].Value.Uint64())
 	heap := sample[heapBytes].Value.Uint64()
 	return heap - min(heap, uint64(max(exempt, m.exempt())))
 }
@@ -202,7 +221,8 @@ func (m *Watch) withoutGarbage(heap uint64, sample []metrics.Sample, limit int64
 	}
 	exempt := sample[heapBytes].Value.Uint64() - heap
 	live := sample[liveBytes].Value.Uint64()
-	return min(heap, max(live-min(live, exempt), uint64(growthLimit(limit))))
+	live -= min(live, exempt+m.floating.bytes)
+	return min(heap, max(live, uint64(growthLimit(limit))))
 }
 
 // collect collects garbage, and returns when that may be done again. A broker that refuses work

@@ -169,3 +169,23 @@ func TestARunningHashDoesNotCount(t *testing.T) {
 	}
 	runtime.KeepAlive(hash)
 }
+
+func TestWhatIsAllocatedDuringACollectionIsJudgedByTheNext(t *testing.T) {
+	const limit = 128 << 20
+	m := New(slog.New(slog.DiscardHandler), broker.Make(), nothing, func() bool { return true })
+	sample := memorySamples()
+	counted := func() int64 { return int64(m.withoutGarbage(m.measure(sample), sample, limit)) }
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	runtime.GC()
+	counted()
+	held := make([]byte, limit)
+	runtime.GC()
+	if got := counted(); got > growthLimit(limit) {
+		t.Errorf("after one collection, %d bytes count", got)
+	}
+	runtime.GC()
+	if got := counted(); got < limit {
+		t.Errorf("after two collections, only %d bytes count", got)
+	}
+	runtime.KeepAlive(held)
+}

@@ -46,8 +46,6 @@ func needGreed(t testing.TB) {
 	}
 }
 
-// TODO: In about two of five runs on a quiet machine, the heap reaches memory_limit for a second,
-// and the quiet tenant is refused. The log's largest known users do not explain it.
 func amongTenants(t testing.TB) scene {
 	needGreed(t)
 	s := startTenants(t)
