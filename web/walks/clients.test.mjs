@@ -135,3 +135,35 @@ test('many clients are disconnected at once', async () => {
   assert.deepEqual(page.troubles, [])
   await page.context().close()
 })
+
+test('a client is asked from its page, and its answer is shown', async () => {
+  const lamp = await broker.connect('lamp-3')
+  lamp.on('message', (_topic, payload, { properties }) => {
+    if (properties?.responseTopic) {
+      const { responseTopic, correlationData } = properties
+      lamp.publish(responseTopic, `<b>${payload}</b> is on`, { properties: { correlationData } })
+    }
+  })
+  const page = await openPage(browser)
+  await login(page, broker)
+  await page.goto(broker.url + '#/clients?q=lamp-3')
+  await page.getByRole('row', { name: /lamp-3/ }).click()
+  const form = page.locator('form', { has: page.getByLabel('Answer topic') })
+  const send = () => form.getByRole('button', { name: 'Send' }).click()
+  const result = form.getByRole('status')
+
+  await form.getByLabel('Topic', { exact: true }).fill('lamps/3/get')
+  await form.getByLabel('Payload').fill('light')
+  await send()
+  await result.getByText('acknowledged').waitFor()
+
+  await form.getByLabel('Answer topic').fill('lamps/3/state')
+  await send()
+  await result.getByText('<b>light</b> is on').waitFor()
+
+  await lamp.endAsync()
+  await send()
+  await result.getByText('not connected', { exact: true }).waitFor()
+  assert.deepEqual(page.troubles, [])
+  await page.context().close()
+})
