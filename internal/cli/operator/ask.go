@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -36,6 +37,9 @@ acknowledged or answered in time.`,
 			if timeout <= 0 || timeout > direct.MaxTimeout {
 				return exit.Usage(exit.Invalid,
 					fmt.Errorf("--timeout: expected more than 0, and at most %v", direct.MaxTimeout))
+			}
+			if cmd.Flags().Changed("answer") && m.AnswerTopic == "" {
+				return exit.Usage(exit.Invalid, errors.New("--answer: expected a topic"))
 			}
 			m.Topic, m.Timeout = args[1], timeout.Seconds()
 			if len(args) > 2 {

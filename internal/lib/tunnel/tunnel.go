@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"golang.org/x/net/proxy"
 )
@@ -42,6 +43,9 @@ func Parse(text, password string) (*Proxy, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "socks5" || u.Port() == "" {
 		return nil, errors.New("expected http://[USER@]HOST:PORT or socks5://[USER@]HOST:PORT")
+	}
+	if _, err := strconv.ParseUint(u.Port(), 10, 16); err != nil {
+		return nil, errors.New("expected a port of at most 65535")
 	}
 	if _, given := u.User.Password(); given {
 		return nil, ErrPasswordInURL

@@ -97,6 +97,21 @@ func TestKickDisconnectsAndRemoves(t *testing.T) {
 	shows(t, s.fail(exit.Invalid, "kick"), `expected either the ID`)
 }
 
+func TestAskPrintsTheResultAndFailsWithoutOne(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.connect("here")
+	s.leave("away")
+	shows(t, s.ask("ask", "here", "lamp/set", "on"), `^acknowledged$`)
+	fail := func(status int, args ...string) string {
+		return s.fail(status, append([]string{"ask", "-c", s.conf}, args...)...)
+	}
+	shows(t, fail(exit.Failure, "away", "lamp/set"), `not connected`)
+	shows(t, fail(exit.Failure, "here", "lamp/get", "--answer", "lamp", "--timeout", "50ms"),
+		`unknown`)
+	shows(t, fail(exit.Invalid, "here", "lamp/get", "--answer", ""), `--answer: expected a topic`)
+}
+
 func TestErrorsSayWhatToDo(t *testing.T) {
 	t.Parallel()
 	s := start(t)
