@@ -8,6 +8,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/peer"
 	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
@@ -17,12 +18,13 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
-// ownerPoll is how often a login asks again while no node has the shard of its client id.
-const ownerPoll = 200 * time.Millisecond
+// answerPoll is how often a login asks again while it lacks an answer that it needs.
+const answerPoll = 200 * time.Millisecond
 
 var plainID = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9_.:-]{0,99}$`)
 
-var errNoOwner = fmt.Errorf("no node can tell whose its client id is: %w", mqtt.ServerUnavailable)
+var errNoAnswer = fmt.Errorf("a node that may have its client id has not answered: %w",
+	mqtt.ServerUnavailable)
 
 // ClientIDOptions are the dependencies of ClientIDs.
 type ClientIDOptions struct {
@@ -142,13 +144,9 @@ func shown(id string) string {
 	return id
 }
 
-// find returns what the nodes know about a client id. A node that does not answer can have only a
-// connection, which it would not hear about either. But without the owner of the id's shard, a
-// stored session might be overlooked, so find waits for one.
-//
-// TODO: A node that is stopping no longer answers, but still hears of claims. So a device can
-// displace one of its clients, shortly before that would be disconnected (simulator seed
-// 438020550).
+// find returns what the nodes know about a client id. It waits for the owner of the id's shard,
+// which may have a stored session. It also waits for each node with a link, such as one that is
+// stopping, because that would hear of the login, and close its connection with the id.
 func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error) {
 	if len(ids.o.Nodes.Peers()) == 0 {
 		return []holder{ids.holderHere(key)}, nil
@@ -157,20 +155,28 @@ func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error
 	for {
 		answers, err := ids.holders.Send(ctx, key, "")
 		if err != nil {
-			return nil, errNoOwner
+			return nil, errNoAnswer
 		}
 		var all []holder
 		for _, answer := range answers.All {
 			all = append(all, answer.Value)
 		}
 		hasOwner := slices.ContainsFunc(all, func(h holder) bool { return h.OwnsShard })
-		if hasOwner || ids.o.ClusterLevel() < clusterlevel.ClientIDOwners {
+		isComplete := hasOwner && !ids.isAnyLinked(answers.Missing)
+		if isComplete || ids.o.ClusterLevel() < clusterlevel.ClientIDOwners {
 			return all, nil
 		}
-		if time.Now().After(patience) || !clock.Sleep(ctx, ownerPoll) {
-			return all, errNoOwner
+		if time.Now().After(patience) || !clock.Sleep(ctx, answerPoll) {
+			return all, errNoAnswer
 		}
 	}
+}
+
+// isAnyLinked reports whether this node has a link to one of the nodes with these names.
+func (ids *ClientIDs) isAnyLinked(names []string) bool {
+	return slices.ContainsFunc(ids.o.Nodes.Peers(), func(p peer.Peer) bool {
+		return p.Linked && slices.Contains(names, p.Name)
+	})
 }
 
 // answer tells a node what this one knows. The shard must not move while the session is looked up,

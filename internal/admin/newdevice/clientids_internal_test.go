@@ -1,10 +1,19 @@
 package newdevice
 
 import (
+	"context"
+	"errors"
+	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/cluster/peer"
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
+	"github.com/uniomq/unio/internal/observe/eventlog/roster"
+	"github.com/uniomq/unio/mqtt"
 )
 
 func TestASessionWithoutAUserIsOfTheClientThatAnyNodeHasSeenLast(t *testing.T) {
@@ -20,5 +29,53 @@ func TestASessionWithoutAUserIsOfTheClientThatAnyNodeHasSeenLast(t *testing.T) {
 		if got != want {
 			t.Errorf("after %s, the session belongs to %q, want %q", last, got, want)
 		}
+	}
+}
+
+// besideStoppingNode is a cluster whose other node answers nothing, and has a link until linkEnds.
+type besideStoppingNode struct{ linkEnds time.Time }
+
+func (c besideStoppingNode) Peers() []peer.Peer {
+	return []peer.Peer{
+		{ID: 1, Name: "here", Here: true, Linked: true},
+		{ID: 2, Name: "stopping", Linked: time.Now().Before(c.linkEnds)},
+	}
+}
+
+func (besideStoppingNode) Home(string) string { return "here" }
+
+func (besideStoppingNode) Ask(context.Context, uint64) (net.Conn, error) {
+	return nil, net.ErrClosed
+}
+
+func TestADeviceWaitsForEachNodeThatWouldHearOfItsLogin(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		level             int
+		linked, leastWait time.Duration
+		want              error
+	}{
+		"it is lost":     {clusterlevel.ClientIDOwners, 0, 0, nil},
+		"it stops":       {clusterlevel.ClientIDOwners, time.Second, time.Second, nil},
+		"it hangs":       {clusterlevel.ClientIDOwners, time.Hour, 0, mqtt.ServerUnavailable},
+		"it is of 0.5.0": {clusterlevel.ClientIDOwners - 1, time.Hour, 0, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			nodes := fanout.New(nil, besideStoppingNode{began.Add(c.linked)})
+			defer nodes.Close()
+			ids := &ClientIDs{o: ClientIDOptions{
+				Nodes: nodes, ClusterLevel: func() int { return c.level },
+				IsDevice: func(name string) bool { return name == "kitchen" },
+			}}
+			ids.holders = fanout.AddInternal(nodes, "holder",
+				func(context.Context, roster.Key) (holder, error) {
+					return holder{OwnsShard: true}, nil
+				})
+			err := ids.Check(t.Context(), &broker.Client{ID: "box", Username: "kitchen"}, "")
+			if waited := time.Since(began); !errors.Is(err, c.want) || waited < c.leastWait {
+				t.Errorf("%s: got %v after %v", name, err, waited)
+			}
+		})
 	}
 }
