@@ -181,7 +181,8 @@ func (l *link) enqueue(frame []byte, delay time.Duration) {
 	}
 	if len(l.queue) > maxQueued {
 		l.closed = true
-		_ = l.conn.Close() // The reader fails, and runLink then ends the link.
+		// Closing TLS writes, and so may wait. The reader fails, and runLink then ends the link.
+		go l.close()
 		return
 	}
 	isFirst := len(l.queue) == 0

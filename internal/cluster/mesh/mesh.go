@@ -167,10 +167,11 @@ func (m *Mesh) Close() {
 	m.cancel()
 	_ = m.opts.Listener.Close()
 	m.mu.Lock()
-	for c := range m.conns {
+	conns := maps.Clone(m.conns)
+	m.mu.Unlock()
+	for c := range conns {
 		_ = c.Close()
 	}
-	m.mu.Unlock()
 	m.tasks.Wait()
 }
 
@@ -212,14 +213,12 @@ func (m *Mesh) Unlink() {
 	}
 }
 
-// disconnect ends the links to a node, and the attempts to make them.
-//
-// TODO: The callers hold Mesh.mu, and closing a TLS connection may wait for its socket.
+// disconnect ends the links to a node, and the attempts to make them. Mesh.mu is held.
 func (p *peer) disconnect() {
 	p.cancel()
 	for _, l := range p.links {
 		if l != nil {
-			l.close()
+			go l.close() // Closing TLS writes, and so may wait.
 		}
 	}
 }
