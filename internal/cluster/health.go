@@ -127,15 +127,13 @@ func (h *Health) AboutLevel() string {
 // Discount lowers Tolerates for the data nodes that have not answered, which Raft may not have
 // noticed yet. all is the result of Nodes.
 func (h *Health) Discount(all []Node) {
-	silent := 0
 	for i := range all {
-		if all[i].About == nil && all[i].Hosts() {
-			silent++
+		m := &all[i]
+		// If replicas are reported as missing, Tolerates includes the nodes that have no link.
+		isIncluded := h.Underreplicated > 0 && !m.linked
+		if m.About == nil && m.Hosts() && !isIncluded {
+			h.Tolerates = max(0, h.Tolerates-1)
 		}
-	}
-	// If replicas are reported as missing, Raft has noticed a loss, and Tolerates includes it.
-	if h.Underreplicated == 0 && silent > 0 {
-		h.Tolerates = max(0, h.Tolerates-silent)
 	}
 }
 

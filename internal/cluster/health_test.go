@@ -118,6 +118,36 @@ func TestAZoneIsSurvivableOnlyIfNoLeaderNeedsIt(t *testing.T) {
 	}
 }
 
+func TestAnEarlierLossDoesNotHideThatANodeIsSilent(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		leader     About
+		survivable bool
+	}{
+		"the leader has noticed":     {About{Leads: Groups}, true},
+		"the leader still counts it": {About{Leads: Groups, Linked: []uint64{2}}, false},
+		"it has led a group":         {About{Leads: Groups - 1}, false},
+	} {
+		got := (&Health{Quorum: true, Underreplicated: 8}).Zones([]Node{
+			{Member: replica.Member{ID: 1, Zone: "a"}, About: &c.leader},
+			{Member: replica.Member{ID: 2, Zone: "b"}},
+		})
+		if got[0].Survivable != c.survivable {
+			t.Errorf("%s: the zones are %+v", name, got)
+		}
+	}
+	h := Health{Quorum: true, Replicas: 5, Tolerates: 1, Underreplicated: 8}
+	for _, step := range []struct {
+		silent    []Node
+		tolerates int
+	}{{[]Node{{}}, 1}, {[]Node{{}, {linked: true}}, 0}} {
+		h.Discount(step.silent)
+		if h.Tolerates != step.tolerates {
+			t.Errorf("with %d silent nodes, %s", len(step.silent), h.Tolerance())
+		}
+	}
+}
+
 func TestTheFailureTimeoutScalesTheTimesOfAFailover(t *testing.T) {
 	t.Parallel()
 	if got := DefaultTimeouts.scaled(0); got != DefaultTimeouts {

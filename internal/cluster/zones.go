@@ -21,11 +21,9 @@ type Zone struct {
 func (h *Health) Zones(all []Node) []Zone {
 	var names, critical []string
 	// A group without a leader reports no critical zones, which are those that it cannot do
-	// without, so no zone counts as survivable then. The same holds for a silent node that hosts
-	// replicas and is not leaving, until shards are underreplicated. A front node has no data.
-	//
-	// TODO: They may be so from an earlier loss, and the reports that are trusted then are stale.
-	unknown := h.WithoutQuorum > 0
+	// without, so no zone counts as survivable then. The same holds while the reports may be older
+	// than the loss of a node.
+	unknown := h.WithoutQuorum > 0 || hasUnnoticedLoss(all)
 	for i := range all {
 		m := &all[i]
 		if m.Zone != "" && !m.Front {
@@ -33,8 +31,6 @@ func (h *Health) Zones(all []Node) []Zone {
 		}
 		if m.About != nil {
 			critical = append(critical, m.CriticalZones...)
-		} else if m.Hosts() && h.Underreplicated == 0 {
-			unknown = true
 		}
 	}
 	slices.Sort(names)
@@ -47,6 +43,25 @@ func (h *Health) Zones(all []Node) []Zone {
 		zones[len(zones)-1].Nodes++
 	}
 	return zones
+}
+
+// hasUnnoticedLoss reports whether a data node has not answered, and the others have not yet gone
+// on without it: one of them still has a link to it, or they do not lead all groups.
+func hasUnnoticedLoss(all []Node) bool {
+	var silent, linked []uint64
+	leads := 0
+	for i := range all {
+		switch m := &all[i]; {
+		case m.About != nil:
+			leads += m.Leads
+			linked = append(linked, m.Linked...)
+		case !m.Front:
+			silent = append(silent, m.ID)
+		}
+	}
+	return slices.ContainsFunc(silent, func(id uint64) bool {
+		return leads < Groups || slices.Contains(linked, id)
+	})
 }
 
 // Tolerance returns a sentence that says whether the cluster survives the loss of the zone.
