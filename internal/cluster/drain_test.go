@@ -32,7 +32,8 @@ func TestARemovedNodeStaysDrained(t *testing.T) {
 			{[]replica.Member{{ID: 2}}, true},
 		} {
 			p.drainer.follow(step.members)
-			if synctest.Wait(); b.Draining() != step.drained {
+			synctest.Wait()
+			if b.Draining() != step.drained {
 				t.Errorf("%+v: draining is %v", step.members, b.Draining())
 			}
 		}

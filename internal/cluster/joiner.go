@@ -69,7 +69,8 @@ func (j *joiner) enter() (*identity, error) {
 			}
 		}
 		for _, member := range members {
-			if why = j.join(id, member); why == nil {
+			why = j.join(id, member)
+			if why == nil {
 				// The store is deleted, because the node gets its content from the cluster.
 				return id, discardEmptyStore(j.cfg)
 			}

@@ -84,7 +84,8 @@ func TestASecretIsReplacedWithoutAPause(t *testing.T) {
 	for name, secrets := range map[string][]string{
 		"old": {before}, "both": {before, after}, "new": {after}, "strange": {NewSecret()},
 	} {
-		if others[name], err = tlsConfig("home", secrets); err != nil {
+		others[name], err = tlsConfig("home", secrets)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

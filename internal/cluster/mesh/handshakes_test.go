@@ -45,10 +45,12 @@ func TestStrangersMakeRoomForNodesAndNodesWaitForEachOther(t *testing.T) {
 			t.Fatalf("strangers have closed or delayed a node: %v", time.Since(began))
 		}
 		time.AfterFunc(handshakeGrace/2, func() { d.finish(first) })
-		if enter(node, 1); first.closed || time.Since(began) != handshakeGrace/2 {
+		enter(node, 1)
+		if first.closed || time.Since(began) != handshakeGrace/2 {
 			t.Errorf("a node got the place of another after %v", time.Since(began))
 		}
-		if enter(node, 1); time.Since(began) != handshakeGrace || len(d.pending) != maxHandshakes {
+		enter(node, 1)
+		if time.Since(began) != handshakeGrace || len(d.pending) != maxHandshakes {
 			t.Errorf("%d handshakes after %v", len(d.pending), time.Since(began))
 		}
 	})
