@@ -2,6 +2,7 @@ package routing
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
@@ -55,6 +56,28 @@ func (f *feeds) repartition() {
 		default:
 			f.sendToAll(shard)
 		}
+	}
+}
+
+// dropOutdatedRetained treats a shard as partitioned if this node has lost its feed, but no quorum
+// has. The owner then acknowledges retained messages that do not arrive here, so new subscriptions
+// must wait for the next feed. A node without a quorum keeps what it has, and so does one that has
+// just been paused, and does not know yet what the others have recorded.
+func (f *feeds) dropOutdatedRetained(now time.Time) {
+	v := f.view
+	withoutFeed := v.unknownShards() // These have no records of a quorum either.
+	if withoutFeed.Empty() || !v.hasQuorum() || !v.isCaughtUp(now) {
+		return
+	}
+	for shard := range withoutFeed.All {
+		// SUBACKs wait for timeouts.grace after the end of a link, and this must come before them.
+		if v.timeWithoutFeed(shard) < v.timeouts.grace-tickEvery {
+			continue
+		}
+		if !f.isPartitioned(shard) {
+			f.partitioned[shard], _ = v.broker.RetainedSizes(shard)
+		}
+		v.broker.PartitionRetained(shard, f.partitioned[shard])
 	}
 }
 
