@@ -80,6 +80,8 @@ type goneRequests struct {
 	forget   *fanout.Request[[]Which, struct{}]
 	compare  *fanout.Request[[]sighting, []knownClient]
 	adopt    *fanout.Request[[]roster.Entry, struct{}]
+
+	attendances *fanout.Request[attendanceQuery, roster.Attendances]
 }
 
 func (l *clients) addGoneRequests() {
@@ -90,6 +92,8 @@ func (l *clients) addGoneRequests() {
 		forget:   fanout.Add(l.Nodes, "forget-clients", l.forgetHere),
 		compare:  fanout.AddInternal(l.Nodes, "compare-sightings", l.compareHere),
 		adopt:    fanout.AddInternal(l.Nodes, "adopt-clients", l.adoptHere),
+
+		attendances: fanout.AddInternal(l.Nodes, "attendances", l.attendancesHere),
 	}
 }
 

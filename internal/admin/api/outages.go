@@ -6,36 +6,85 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clip"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
 )
 
-// missingClients returns a finding for each group of clients that have left together.
-//
-// TODO: Judge the clients of all nodes together. Today each node has a warning with its own share,
-// and a notification has the count of one of them.
-func (o *Operations) missingClients(ctx context.Context) (all []Finding, _ error) {
-	clients, connections := o.EventLog.Roster, int(o.Broker.Stats().Connections)
-	outages := clients.Outages(connections, func(roster.Key) bool { return false })
-	hasPeers := len(o.Nodes.Peers()) > 0
-	if len(outages) > 0 && hasPeers { // Only then are the other nodes asked.
-		elsewhere := o.list.listedElsewhere(ctx)
-		outages = clients.Outages(connections, func(k roster.Key) bool { return elsewhere.keys[k] })
+// An attendanceQuery asks a node which clients of some tenants it has, and which it misses.
+type attendanceQuery struct {
+	Tenants []string `json:"tenants"`
+	// Compares makes the node first ask the others which of its clients have moved to them.
+	Compares bool `json:"compares,omitempty"`
+}
+
+func (l *clients) attendancesHere(
+	ctx context.Context, q attendanceQuery,
+) (roster.Attendances, error) {
+	var elsewhere overlap
+	if q.Compares {
+		elsewhere = l.listedElsewhere(ctx)
 	}
-	for i := range outages {
-		f := findingOfOutage(&outages[i])
-		if hasPeers {
-			f.Text += ". This counts only the clients of one node"
-		}
-		all = append(all, f)
+	connections := int(l.Broker.Stats().Connections)
+	return l.EventLog.Roster.Attendances(q.Tenants, connections, elsewhere.keys), nil
+}
+
+// missingClients returns a finding for each group of clients that have left together.
+func (l *clients) missingClients(ctx context.Context) ([]Finding, error) {
+	q := attendanceQuery{Tenants: l.EventLog.Roster.TenantsWithMissing()}
+	all := l.outagesToReport(ctx, q)
+	if len(all) > 0 && len(l.Nodes.Peers()) > 0 { // Only then is the comparison worth its cost.
+		q.Compares = true
+		all = l.outagesToReport(ctx, q)
 	}
 	return worst(all), nil
 }
 
+// outagesToReport judges the clients of all nodes together. Each node that misses a client does
+// that, so that it can take over an outage. Only the first one with a client in it reports it.
+func (l *clients) outagesToReport(ctx context.Context, q attendanceQuery) (all []Finding) {
+	answers := l.askForAttendances(ctx, q)
+	var nodes []roster.Attendances
+	for _, answer := range answers.All {
+		nodes = append(nodes, answer.Value)
+	}
+	for _, outage := range l.EventLog.Roster.Outages(nodes) {
+		if answers.All[outage.FirstNode].Node != l.Nodes.Here() {
+			continue
+		}
+		f := findingOfOutage(&outage)
+		if len(answers.Missing) > 0 {
+			f.Text += ". This lacks the clients of nodes that have not answered"
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// askForAttendances returns the answers that come in time. Without tenants it asks no node.
+func (l *clients) askForAttendances(
+	ctx context.Context, q attendanceQuery,
+) (answers fanout.Answers[roster.Attendances]) {
+	if len(q.Tenants) == 0 {
+		return answers
+	}
+	timeout := nestedTimeout
+	if q.Compares {
+		timeout += nestedTimeout // The nodes wait for others in turn.
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	// After a timeout, found still has the answers of the nodes that were in time.
+	if found, _ := l.gone.attendances.Send(ctx, q, ""); found != nil {
+		return *found
+	}
+	return answers
+}
+
 func findingOfOutage(outage *roster.Outage) Finding {
 	clients := outage.Clients
-	cause, _ := mostFrequent(clients, func(c *roster.Client) string { return c.Cause })
+	cause, _ := mostFrequent(clients, func(c *roster.MissingClient) string { return c.Cause })
 	text := fmt.Sprintf("%d clients left at about the same time, and have not returned; most "+
 		"frequent cause: %s", len(clients), reason.Plain(reason.Disconnected, cause))
 	if shared := sharedBy(outage); len(shared) > 0 {
@@ -51,7 +100,7 @@ func findingOfOutage(outage *roster.Outage) Finding {
 // sharedBy describes what at least four fifths of the clients of an outage have in common.
 func sharedBy(outage *roster.Outage) (shared []string) {
 	all := len(outage.Clients)
-	add := func(format string, valueOf func(*roster.Client) string) bool {
+	add := func(format string, valueOf func(*roster.MissingClient) string) bool {
 		value, n := mostFrequent(outage.Clients, valueOf)
 		if value == "" || 5*n < 4*all {
 			return false
@@ -63,20 +112,21 @@ func sharedBy(outage *roster.Outage) (shared []string) {
 		shared = append(shared, text)
 		return true
 	}
-	if !add("the address %s", (*roster.Client).Host) && !add("the network %s", networkOf(24, 64)) {
+	hostOf := (*roster.MissingClient).Host
+	if !add("the address %s", hostOf) && !add("the network %s", networkOf(24, 64)) {
 		add("the network %s", networkOf(16, 48))
 	}
 	// A tenant's notifications have this text, and tenants do not learn the names of listeners.
 	if outage.Tenant == "" {
-		add("the listener %s", func(c *roster.Client) string { return c.Listener })
+		add("the listener %s", func(c *roster.MissingClient) string { return c.Listener })
 	}
-	add("the user %q", func(c *roster.Client) string { return c.User })
+	add("the user %q", func(c *roster.MissingClient) string { return c.User })
 	return shared
 }
 
 // mostFrequent returns the value that most clients have, and how many these are.
 func mostFrequent(
-	clients []roster.Client, valueOf func(*roster.Client) string,
+	clients []roster.MissingClient, valueOf func(*roster.MissingClient) string,
 ) (value string, n int) {
 	counts := map[string]int{}
 	for i := range clients {
@@ -91,8 +141,8 @@ func mostFrequent(
 
 // networkOf returns a function that finds the network of a client, with so many bits for each
 // version of IP. It is "" for a Unix socket.
-func networkOf(bits4, bits6 int) func(*roster.Client) string {
-	return func(c *roster.Client) string {
+func networkOf(bits4, bits6 int) func(*roster.MissingClient) string {
+	return func(c *roster.MissingClient) string {
 		address, err := netip.ParseAddr(c.Host())
 		if err != nil {
 			return ""

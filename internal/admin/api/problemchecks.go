@@ -70,7 +70,7 @@ func (o *Operations) newProblemChecks(a *admin.API) *problemChecks {
 	checks := &problemChecks{
 		node:    newCheck("node", 10*time.Second, ofNode),
 		events:  newCheck("events", 10*time.Second, ofEvents),
-		outages: newCheck("outages", 10*time.Second, o.missingClients),
+		outages: newCheck("outages", 10*time.Second, o.list.missingClients),
 		queues:  newCheck("queues", 30*time.Second, o.slowClients),
 		cluster: newCheck("cluster", 30*time.Second, o.ofCluster),
 	}

@@ -2,6 +2,8 @@ package roster
 
 import (
 	"cmp"
+	"maps"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -44,7 +46,27 @@ type Outage struct {
 	// Number tells it apart from the other open outages of its tenant and cause.
 	Number  int
 	Began   time.Time
-	Clients []Client
+	Clients []MissingClient
+	// FirstNode is the index of the first Attendances that have one of the clients.
+	FirstNode int
+}
+
+// A MissingClient has left against its will, and is overdue.
+type MissingClient struct {
+	LastSeen time.Time `json:"last_seen"`
+	LeftAt   time.Time `json:"left_at"`
+	Cause    string    `json:"cause"`
+	Address  string    `json:"address,omitempty"`
+	Listener string    `json:"listener,omitempty"`
+	User     string    `json:"user,omitempty"`
+
+	node int // Outages sets it, for Outage.FirstNode.
+}
+
+// Host returns the address without its port.
+func (c *MissingClient) Host() string {
+	host, _, _ := net.SplitHostPort(c.Address)
+	return host
 }
 
 // openOutages remembers when the outages have happened. So an outage lasts while its clients are
@@ -67,84 +89,127 @@ func (c *record) isMissing(now time.Time) bool {
 	return isOverdue && away >= awayAtLeast && away <= awayAtMost
 }
 
-// earliestFailure and Time are the ends of the period in which a missing client has failed.
-func (c *record) earliestFailure() time.Time { return c.LastSeen().Add(-sameTime) }
+// earliestFailure and LeftAt are the ends of the period in which the client has failed.
+func (c *MissingClient) earliestFailure() time.Time { return c.LastSeen.Add(-sameTime) }
 
-// attendance has the clients of one tenant that are expected to be there.
-type attendance struct {
-	connected int
-	leftAt    []time.Time
-	missing   map[string][]*record // by Outage.Cause
+// An Attendance has the clients of one tenant that are expected to be there.
+type Attendance struct {
+	Connected int             `json:"connected"`
+	LeftAt    []time.Time     `json:"left_at,omitempty"` // of all that are away, missing or not
+	Missing   []MissingClient `json:"missing,omitempty"`
 }
 
-// Outages returns the present outages. connections is how many the broker has, which may be more
-// than a roster keeps. The clients that isElsewhere accepts are not missing.
-func (r *Roster) Outages(connections int, isElsewhere func(Key) bool) (all []Outage) {
-	tenants, listed := r.attendances()
+// Attendances are those of one node, by tenant.
+type Attendances map[string]*Attendance
+
+// TenantsWithMissing returns the tenants that miss a client. The broker's own clients have "".
+func (r *Roster) TenantsWithMissing() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.update()
+	now, tenants := time.Now(), map[string]bool{}
+	for _, c := range r.clients {
+		if c.isMissing(now) {
+			tenants[c.Tenant()] = true
+		}
+	}
+	if len(tenants) == 0 {
+		return nil
+	}
+	return slices.Collect(maps.Keys(tenants))
+}
+
+// Attendances returns those of some tenants. connections is how many the broker has, which may be
+// more than a roster keeps. The clients in elsewhere are not missing.
+func (r *Roster) Attendances(
+	tenants []string, connections int, elsewhere map[Key]bool,
+) Attendances {
+	all := make(Attendances, len(tenants))
+	for _, tenant := range tenants {
+		all[tenant] = new(Attendance)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.update()
+	now, unlisted := time.Now(), connections
+	for _, c := range r.clients {
+		if c.IsConnect() {
+			unlisted--
+		}
+		switch a := all[c.Tenant()]; {
+		case a == nil:
+		case c.IsConnect():
+			a.Connected++
+		case !c.oneTime && c.patience != endless && !c.elsewhere && !elsewhere[c.key()]:
+			a.addAbsent(c, now)
+		}
+	}
+	for _, a := range all {
+		a.Connected += max(unlisted, 0)
+	}
+	return all
+}
+
+func (a *Attendance) addAbsent(c *record, now time.Time) {
+	a.LeftAt = append(a.LeftAt, c.Time())
+	if c.isMissing(now) {
+		e := c.Event()
+		a.Missing = append(a.Missing, MissingClient{
+			LastSeen: c.LastSeen(), LeftAt: c.Time(), Cause: e.Cause,
+			Address: e.Address, Listener: e.Listener, User: e.User,
+		})
+	}
+}
+
+// Outages returns the present outages among the clients of all nodes together.
+func (r *Roster) Outages(nodes []Attendances) (all []Outage) {
+	tenants, missing := sumUp(nodes)
 	open := &r.outages
 	open.mu.Lock()
 	defer open.mu.Unlock()
 	earlier := open.moments
 	open.moments = map[outageKind]*[maxOutages]time.Time{}
-	for tenant, a := range tenants {
-		a.connected += max(connections-listed, 0)
-		slices.SortFunc(a.leftAt, time.Time.Compare)
-		for cause, missing := range a.missing {
-			missing = slices.DeleteFunc(missing,
-				func(c *record) bool { return isElsewhere(c.key()) })
-			kind := outageKind{tenant, cause}
-			open.moments[kind] = cmp.Or(earlier[kind], new([maxOutages]time.Time))
-			all = append(all, a.outages(kind, open.moments[kind], missing, r.Limit())...)
-		}
+	for kind, clients := range missing {
+		moments := cmp.Or(earlier[kind], new([maxOutages]time.Time))
+		open.moments[kind] = moments
+		all = append(all, tenants[kind.tenant].outages(kind, moments, clients, r.Limit())...)
 	}
 	return all
 }
 
-// attendances returns the tenants that miss a client, and how many connections the roster has.
-func (r *Roster) attendances() (tenants map[string]*attendance, connections int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.update()
-	now := time.Now()
-	tenants = map[string]*attendance{}
-	for _, c := range r.clients {
-		if c.IsConnect() {
-			connections++
-		}
-		if !c.isMissing(now) {
-			continue
-		}
-		if tenants[c.Tenant()] == nil {
-			tenants[c.Tenant()] = &attendance{missing: map[string][]*record{}}
-		}
-		a, cause := tenants[c.Tenant()], outageCauses[c.Cause()]
-		a.missing[cause] = append(a.missing[cause], c)
-	}
-	if len(tenants) == 0 {
-		return nil, connections
-	}
-	for _, c := range r.clients {
-		switch a := tenants[c.Tenant()]; {
-		case a == nil:
-		case c.IsConnect():
-			a.connected++
-		case !c.oneTime && c.patience != endless:
-			a.leftAt = append(a.leftAt, c.Time())
+// sumUp adds up the attendances of the nodes, each with a sorted LeftAt. It returns their missing
+// clients apart, in the order of the nodes.
+func sumUp(nodes []Attendances) (tenants Attendances, missing map[outageKind][]MissingClient) {
+	tenants, missing = Attendances{}, map[outageKind][]MissingClient{}
+	for node, attendances := range nodes {
+		for tenant, a := range attendances {
+			sum := cmp.Or(tenants[tenant], new(Attendance))
+			sum.Connected += a.Connected
+			sum.LeftAt = append(sum.LeftAt, a.LeftAt...)
+			tenants[tenant] = sum
+			for _, c := range a.Missing {
+				c.node = node
+				kind := outageKind{tenant, outageCauses[c.Cause]}
+				missing[kind] = append(missing[kind], c)
+			}
 		}
 	}
-	return tenants, connections
+	for _, sum := range tenants {
+		slices.SortFunc(sum.LeftAt, time.Time.Compare)
+	}
+	return tenants, missing
 }
 
 // outages gives the missing clients to the known moments, and looks for new ones among the rest.
-func (a *attendance) outages(
-	kind outageKind, moments *[maxOutages]time.Time, missing []*record, limit int,
+func (a *Attendance) outages(
+	kind outageKind, moments *[maxOutages]time.Time, missing []MissingClient, limit int,
 ) (all []Outage) {
 	gather := func(number int) {
 		o := Outage{Tenant: kind.tenant, Cause: kind.cause, Number: number, Began: moments[number]}
-		missing = slices.DeleteFunc(missing, func(c *record) bool {
-			isPart := !o.Began.Before(c.earliestFailure()) && !o.Began.After(c.Time())
+		missing = slices.DeleteFunc(missing, func(c MissingClient) bool {
+			isPart := !o.Began.Before(c.earliestFailure()) && !o.Began.After(c.LeftAt)
 			if isPart {
-				o.Clients = append(o.Clients, c.describe())
+				o.Clients = append(o.Clients, c)
 			}
 			return isPart
 		})
@@ -152,6 +217,7 @@ func (a *attendance) outages(
 			moments[number] = time.Time{}
 			return
 		}
+		o.FirstNode = o.Clients[0].node
 		all = append(all, o)
 	}
 	var unused []int
@@ -174,17 +240,17 @@ func (a *attendance) outages(
 
 // worstMoment returns the time that lies in the periods of most clients, if these are many, and
 // otherwise zero. The end of one of the periods is always such a time.
-func (a *attendance) worstMoment(missing []*record, limit int) (worst time.Time) {
+func (a *Attendance) worstMoment(missing []MissingClient, limit int) (worst time.Time) {
 	begins, ends := make([]time.Time, len(missing)), make([]time.Time, len(missing))
 	for i, c := range missing {
-		begins[i], ends[i] = c.earliestFailure(), c.Time()
+		begins[i], ends[i] = c.earliestFailure(), c.LeftAt
 	}
 	slices.SortFunc(begins, time.Time.Compare)
 	slices.SortFunc(ends, time.Time.Compare)
 	most := 0
 	for _, end := range ends {
 		failed := countBefore(begins, end) - countBefore(ends, end)
-		present := a.connected + len(a.leftAt) - countBefore(a.leftAt, end)
+		present := a.Connected + len(a.LeftAt) - countBefore(a.LeftAt, end)
 		if failed > most && (areMany(failed, present) || failed >= limit/2) {
 			most, worst = failed, end
 		}

@@ -20,7 +20,7 @@ func device(n int) *broker.Client {
 }
 
 func (r *run) outagesNow() []Outage {
-	return r.Outages(len(r.connected), func(Key) bool { return false })
+	return r.Outages([]Attendances{r.Attendances(r.TenantsWithMissing(), len(r.connected), nil)})
 }
 
 // leave disconnects the devices from first to before end.
