@@ -3,10 +3,14 @@ package things_test
 import (
 	"crypto/tls"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/uniomq/unio/internal/testkit/nodetest"
 	"github.com/uniomq/unio/internal/testkit/servertest"
+	"github.com/uniomq/unio/internal/testkit/testenv"
 	"github.com/uniomq/unio/internal/transport/pki"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -91,4 +95,34 @@ func TestPoliciesKnowTheConnection(t *testing.T) {
 		PUT /target-policies/q ` + target)
 	s.publishes(device, "t", true)
 	s.publishes(device, "u", false)
+}
+
+func TestPoliciesAndRulesLimitTheTopicOfADirectMessage(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.config = nodetest.OnSocket(t, "things true", "allow_anonymous true", "acl_file DIR/acl",
+		"audit_log DIR/audit", "listener 0 DIR/mqtts", "certfile DIR/crt", "keyfile DIR/key",
+		"listener 0 DIR/aws", "protocol aws_api", "certfile DIR/crt", "keyfile DIR/key")
+	s.dir, s.config.DataDir = s.config.Dir, s.config.Dir
+	s.file("acl", "topic read #\npattern write commands/#\npattern write other\n")
+	s.run()
+	s.do("POST", "/thing-keys", object{"name": "test", "admin": true}, &s.key)
+	lamp := s.connect("lamp", "")
+	const send = "POST /connections/lamp/messages?topic="
+	s.has(s.send(nil, "iotdata "+send+"unlisted on"), "403 ...the rules")
+
+	sender := selfSigned(s, "sender", time.Hour)
+	s.script(`POST /policies/p {"policyDocument":` + quote(`{"Statement":[{"Effect":"Allow",`+
+		`"Action":"iot:SendDirectMessage","Resource":"arn:aws:iot:r:1:client/lamp",`+
+		`"Condition":{"StringLike":{"iot:Topic":"commands/*"}}},{"Effect":"Deny","Action":"*",`+
+		`"Resource":"*","Condition":{"StringEquals":{"iot:Topic":"commands/erase"}}}]}`) + `}
+		PUT /target-policies/p {"target":"` + s.register(sender) + `"}`)
+	s.has(s.send(sender, send+"other on"), "403 ...no policy allows")
+	s.has(s.send(sender, send+"commands/erase on"), "403 ...statement 2 of the policy p denies")
+	s.has(s.send(sender, send+"commands/light on"), "200")
+	s.gets(lamp, "commands/light on")
+	testenv.Until(t, "the audit log has the topic", func() bool {
+		text, _ := os.ReadFile(filepath.Join(s.dir, "audit")) // The next attempt may succeed.
+		return fits(string(text), `"result":"ok","topic":"commands/light"`)
+	})
 }

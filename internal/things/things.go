@@ -127,6 +127,7 @@ func New(o Options) *Things {
 	t.Jobs.UseStore(t.files)
 	t.unserved = newUnserved(o, s)
 	t.logins = login.New(o.Broker, s, r, o.Nodes, t.checkUpgraded)
+	t.Logins = t.logins
 	t.enabledRequest = fanout.AddInternal(o.Nodes, "things-enabled",
 		func(context.Context, struct{}) (bool, error) { return o.On, nil })
 	o.Tenants.OnDelete(t.purge)

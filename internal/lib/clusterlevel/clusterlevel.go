@@ -126,6 +126,8 @@ const (
 	RosterHandover = 7
 	// BridgeProxies means that all nodes know the option bridge_proxy.
 	BridgeProxies = 7
+	// TopicConditions means that all nodes know the condition key iot:Topic of policies.
+	TopicConditions = 7
 	// DelayedPurge means that all nodes delete the delayed messages of a deleted tenant on request.
 	DelayedPurge = 7
 )

@@ -14,6 +14,8 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+const sendDirectMessage = "SendDirectMessage"
+
 // directMessage has the parameters of the API call SendDirectMessage. The payload is the body of
 // the request.
 type directMessage struct {
@@ -25,9 +27,6 @@ type directMessage struct {
 	// TimeoutSeconds limits that wait. Zero means the default.
 	TimeoutSeconds int `json:"timeout"`
 }
-
-// TODO: Policies cannot limit the topic, because they lack AWS's condition key iot:Topic. The
-// listener's rules for publishing do not apply either, and the audit log has no topic.
 
 func (v *Services) sendDirect(r *request, in *directMessage) (any, error) {
 	d, err := v.acceptDirect(r, in)
@@ -81,7 +80,14 @@ func (v *Services) acceptDirect(r *request, in *directMessage) (d broker.Direct,
 		return d, iot.InvalidRequest.Errorf("the properties of the message: %v", err)
 	}
 	countReceived(r.client, r.body)
-	if err := v.Broker.Visit(r.client).Charge(&m); err != nil {
+	visit := v.Broker.Visit(r.client)
+	if err := visit.Charge(&m); err != nil {
+		return d, brokerError(err)
+	}
+	publishing := broker.Access{
+		Action: broker.ActionPublish, Topic: []byte(name), QoS: d.QoS, Size: len(r.body),
+	}
+	if err := visit.Authorize(r, publishing); err != nil {
 		return d, brokerError(err)
 	}
 	d.Properties = m.Properties // Charge may have changed the Response Topic.

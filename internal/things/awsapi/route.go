@@ -289,7 +289,7 @@ func (r *route) actions() []string {
 
 // isAudited reports whether each call of the operation goes to the audit log.
 func (r *route) isAudited() bool {
-	return r.plane == controlPlane && !r.isReadOnly() || r.name == "SendDirectMessage"
+	return r.plane == controlPlane && !r.isReadOnly() || r.name == sendDirectMessage
 }
 
 // isReadOnly reports whether the operation changes nothing, judging by its name.

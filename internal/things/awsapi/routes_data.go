@@ -44,7 +44,7 @@ func (v *Services) dataRoutes() []route {
 			dataPlane, callHandler(v.Fleet.ListSubscriptions),
 		},
 		{
-			"SendDirectMessage", "POST /connections/{clientId}/messages", "client/{clientId}",
+			sendDirectMessage, "POST /connections/{clientId}/messages", "client/{clientId}",
 			dataPlane, withRawBody(requestHandler(v.sendDirect)),
 		},
 	}

@@ -55,6 +55,8 @@ type Services struct {
 	Audit func(event string, attrs ...slog.Attr)
 	// Authenticator checks the callers, as it checks MQTT clients.
 	Authenticator broker.Authenticator
+	// Logins applies the policies of the callers.
+	Logins *login.Logins
 	// Broker is the MQTT broker of this node.
 	Broker *broker.Broker
 	// Ready returns an error while the device services cannot be used yet.
@@ -193,6 +195,14 @@ func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Reque
 	if err := route.bind(req, params); err != nil {
 		return nil, err
 	}
+	var details []slog.Attr
+	if route.name == sendDirectMessage {
+		topic := params.text("topic")
+		if err := s.Logins.BindDirectMessage(ctx, c, topic); err != nil {
+			return nil, err
+		}
+		details = append(details, slog.String("topic", topic))
+	}
 	resource := route.resourceOf(params)
 	var out any
 	resources := append([]string{resource}, route.mentionedResources(params)...)
@@ -204,20 +214,24 @@ func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Reque
 		out, err = route.handle(req, params)
 	}
 	if route.isAudited() || iot.Is(err, iot.Forbidden) {
-		s.audit(c, route.name, resource, err)
+		s.audit(c, route.name, resource, err, details)
 	}
 	return out, err
 }
 
 // audit writes an operation and its result to the audit log.
-func (s *server) audit(c *broker.Client, operation, resource string, err error) {
+func (s *server) audit(
+	c *broker.Client, operation, resource string, err error, details []slog.Attr,
+) {
 	result := "ok"
 	if err != nil {
 		result = string(iot.ErrorOf(err).Kind)
 	}
-	s.Audit("aws_api", slog.String("user", c.Username), slog.String("tenant", c.TenantName()),
+	s.Audit("aws_api", append([]slog.Attr{
+		slog.String("user", c.Username), slog.String("tenant", c.TenantName()),
 		slog.String("address", c.RemoteAddr.String()), slog.String("operation", operation),
-		slog.String("resource", resource), slog.String("result", result))
+		slog.String("resource", resource), slog.String("result", result),
+	}, details...)...)
 }
 
 var errUnauthenticated = iot.Forbidden.Errorf("expected a signature with an access key, or an active " +

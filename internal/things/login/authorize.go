@@ -64,6 +64,24 @@ func MayCall(c *broker.Client, resources []string, names ...string) error {
 	return nil
 }
 
+// BindDirectMessage applies the policies of an HTTP request again, with the topic of the message
+// that it sends to one client.
+func (l *Logins) BindDirectMessage(ctx context.Context, c *broker.Client, topic string) error {
+	if len(topic) > policy.MaxName {
+		return iot.InvalidRequest.Errorf("expected a topic of at most %d bytes", policy.MaxName)
+	}
+	entry := loginOf(c)
+	facts := entry.facts()
+	facts.Topic = topic
+	perms, err := l.readPermissionsFor(ctx, entry, nil, facts)
+	if err != nil {
+		return err
+	}
+	perms.isForDirectMessage = true
+	entry.permissions.Store(perms)
+	return nil
+}
+
 // decide decides about an access. It builds the text of a policy's reason only with explain,
 // because that allocates.
 func (p *permissions) decide(access *broker.Access, explain bool) (allow bool, why string) {
@@ -83,7 +101,8 @@ func (p *permissions) decide(access *broker.Access, explain bool) (allow bool, w
 		return true, "the client has none"
 	case !p.hasPolicies:
 		return false, "without a policy, a client may use only $aws/things/ with its own client id"
-	case access.Client.Version == 0 && access.Action != broker.ActionPublish:
+	case access.Client.Version == 0 &&
+		(access.Action != broker.ActionPublish || p.isForDirectMessage):
 		// An HTTP request has been authorized under the name of its operation: see MayCall.
 		return true, ""
 	}

@@ -101,6 +101,8 @@ type permissions struct {
 	hasPolicies bool
 	// isAdmin is true for an access key that may do everything that no policy denies.
 	isAdmin bool
+	// isForDirectMessage is true for an HTTP request that sends a message to one client.
+	isForDirectMessage bool
 	// refusal is why the client's certificate or key is no longer valid. It is empty if it is
 	// valid.
 	refusal string
@@ -341,6 +343,13 @@ func (entry *login) facts() policy.Facts {
 func (l *Logins) readPermissions(
 	ctx context.Context, entry *login, p *registry.Principal,
 ) (*permissions, error) {
+	return l.readPermissionsFor(ctx, entry, p, entry.facts())
+}
+
+// readPermissionsFor is readPermissions with the facts that the policies get.
+func (l *Logins) readPermissionsFor(
+	ctx context.Context, entry *login, p *registry.Principal, facts policy.Facts,
+) (*permissions, error) {
 	c := entry.client
 	perms := new(permissions)
 	call := iot.Call{Context: ctx, Tenant: c.TenantName()}
@@ -355,7 +364,7 @@ func (l *Logins) readPermissions(
 	if p == nil || perms.refusal != "" {
 		return perms, err
 	}
-	perms.Grant, err = l.registry.GrantOf(call, entry.principal, p, entry.facts())
+	perms.Grant, err = l.registry.GrantOf(call, entry.principal, p, facts)
 	perms.hasPolicies = perms.hasPolicies || len(perms.Policies) > 0
 	perms.isAdmin = p.Admin
 	return perms, err

@@ -26,6 +26,8 @@ type condition struct {
 	ignoreCase bool
 	// needsLevel5 is true if release 0.3.0 would refuse the condition.
 	needsLevel5 bool
+	// isOnTopic is true if the condition tests the topic of a direct message.
+	isOnTopic bool
 	// patterns are the policy's values for an operator on strings or Booleans.
 	patterns []template
 	// networks are the policy's values for IpAddress and NotIpAddress.
@@ -75,7 +77,12 @@ func parseCondition(operator, key string, text []byte) (c condition, err error) 
 	c.negated = strings.Contains(operator, "Not")
 	c.forAll = c.forAll || c.negated && !forAny
 	c.ignoreCase = strings.HasSuffix(operator, "IgnoreCase")
-	c.variable, err = parseVariable(key)
+	c.isOnTopic = strings.EqualFold(key, "iot:Topic")
+	if c.isOnTopic { // It is only the key of a condition, so no pattern can have it.
+		c.variable = singleValued(func(f *Facts) string { return f.Topic })
+	} else {
+		c.variable, err = parseVariable(key)
+	}
 	if err != nil {
 		return c, err
 	}

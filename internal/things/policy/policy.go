@@ -35,6 +35,13 @@ func (p *Policy) NeedsLevel5() bool {
 	})
 }
 
+// HasTopicCondition reports whether the policy tests iot:Topic, which release 0.5.0 does not know.
+func (p *Policy) HasTopicCondition() bool {
+	return slices.ContainsFunc(p.statements, func(s *statement) bool {
+		return slices.ContainsFunc(s.conditions, func(c condition) bool { return c.isOnTopic })
+	})
+}
+
 // statement is one parsed statement of a policy. It allows or denies some actions, such as
 // iot:Publish, on some resources, such as topics.
 type statement struct {

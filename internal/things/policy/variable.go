@@ -30,6 +30,8 @@ type Facts struct {
 	HasWill bool
 	// WillTopic is the topic of that will.
 	WillTopic string
+	// Topic is the topic of a direct message. It is empty for all other actions.
+	Topic string
 	// Certificate is the registered certificate that the client has logged in with, or nil.
 	Certificate *x509.Certificate
 	// CertificateID is the id of Certificate.

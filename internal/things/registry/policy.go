@@ -83,6 +83,9 @@ func (r *policyService) CheckPolicy(p *NewPolicy) error {
 	if err != nil {
 		return err
 	}
+	if parsed.HasTopicCondition() {
+		return r.shards.Require(clusterlevel.TopicConditions, "the condition key iot:Topic")
+	}
 	if parsed.NeedsLevel5() {
 		return r.shards.Require(clusterlevel.ThingsOf040,
 			"a variable or a condition of this policy")
