@@ -109,7 +109,11 @@ func (s *Bridges) Prepare(cfg *config.Config) (part.Prepared, error) {
 	if err != nil {
 		return part.Prepared{}, err
 	}
-	configured, err := withPasswords(cfg)
+	s.mu.Lock()
+	inForce := s.configured
+	s.mu.Unlock()
+	configured, unread, err := withPasswords(cfg, inForce)
+	warnings = append(warnings, unread...)
 	use := func() {
 		if s.cfg == nil { // later it cannot change
 			s.clustered = cfg.Cluster.Name != ""

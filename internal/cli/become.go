@@ -147,6 +147,11 @@ func (p *process) warnUnreadable() {
 			keys[path] = true
 		}
 	}
+	passwords := map[string]bool{}
+	for _, b := range p.cfg.Bridges {
+		passwords[b.RemotePasswordFile], passwords[b.ProxyPasswordFile] = true, true
+	}
+	p.warnOf(passwords, "; a reload will keep the password that was read at startup")
 	p.warnOf(paths, "; a reload will fail")
 	p.warnOf(keys, "; a reload will keep the TLS files that were read at startup")
 }
