@@ -22,6 +22,7 @@ type record struct {
 	operation  string
 	attrs      []slog.Attr
 	proved     bool // somebody has logged in with the request
+	isRefused  bool // See NoteRefusal.
 	// afterAnswer, unless it is nil, is called when the answer has been sent.
 	afterAnswer func()
 }
@@ -39,6 +40,14 @@ func recordOf(ctx context.Context) *record {
 func Note(ctx context.Context, attrs ...slog.Attr) {
 	if r := recordOf(ctx); r != nil {
 		r.attrs = append(r.attrs, attrs...)
+	}
+}
+
+// NoteRefusal gives the record of a request the status 422, although its answer has the status 200
+// and reports the refusal in its body.
+func NoteRefusal(ctx context.Context) {
+	if r := recordOf(ctx); r != nil {
+		r.isRefused = true
 	}
 }
 
@@ -76,6 +85,9 @@ func (a *API) report(r *http.Request, c *Caller, rec *record, status int) {
 	}
 	if c.Tenant != "" {
 		rec.attrs = append(rec.attrs, slog.String("operator_tenant", c.Tenant))
+	}
+	if rec.isRefused {
+		status = http.StatusUnprocessableEntity
 	}
 	rec.shorten(c)
 	a.remember(c, rec, status)

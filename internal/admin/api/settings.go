@@ -187,12 +187,13 @@ func (s settings) reload(ctx context.Context, _ *struct{}) (*configCheck, error)
 	if errors.Is(err, ErrFixed) {
 		return nil, fixed()
 	}
-	// TODO: The audit log calls a refused reload done, because this answer has the status 200.
 	out := &configCheck{}
 	out.Body.OK, out.Body.Mistakes, out.Body.Warnings = err == nil, mistakesOf(err), []string{}
 	if err == nil {
 		out.Body.Warnings = append(out.Body.Warnings, s.Pending()...)
 		out.Body.Removes = removals
+	} else {
+		admin.NoteRefusal(ctx)
 	}
 	return out, nil
 }

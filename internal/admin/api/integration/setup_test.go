@@ -2,7 +2,9 @@ package integration_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -166,6 +168,25 @@ func TestWhatOperatorsHaveDoneIsOnRecord(t *testing.T) {
 	if len(found.Items) != 1 || found.Items[0].Details["topic"] != "x" {
 		t.Errorf("the record is %+v", found.Items)
 	}
+}
+
+func TestARefusedReloadIsOnRecordAsRefused(t *testing.T) {
+	t.Parallel()
+	d := start(t, nil)
+	d.ReloadConfig = func() error { return errors.New("a mistake") }
+	var answer struct{ OK bool }
+	d.do("POST", "/config/reload", nil, &answer)
+	if answer.OK {
+		t.Error("the reload was not refused")
+	}
+	testenv.Eventually(t, func() error {
+		var found struct{ Items []struct{ Status int } }
+		d.do("GET", "/audit", nil, &found)
+		if len(found.Items) != 1 || found.Items[0].Status != http.StatusUnprocessableEntity {
+			return fmt.Errorf("the record is %+v", found.Items)
+		}
+		return nil
+	})
 }
 
 // A listener on all addresses has a socket for IPv4 and one for IPv6.
