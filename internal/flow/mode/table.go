@@ -108,7 +108,7 @@ func (t *Table) Add(at int64, inputs []Input) error {
 			e = t.insert(string(in.Key))
 		}
 		before := e.size()
-		// TODO: With changes, a repeated value is not saved, so last_seen goes back in a crash.
+		isInNewMinute := at/time.Minute.Milliseconds() > e.lastSeen/time.Minute.Milliseconds()
 		e.lastSeen = max(e.lastSeen, at)
 		t.noteHint(in)
 		switch {
@@ -119,6 +119,10 @@ func (t *Table) Add(at int64, inputs []Input) error {
 			t.addSignOfLife(e)
 		default:
 			t.addSelected(e, in, at)
+		}
+		// A repeated value changes only lastSeen. To save that each time would wear a flash disk.
+		if isInNewMinute {
+			t.journal.touch(e)
 		}
 		t.bytes += e.size() - before
 		t.schedule(e)

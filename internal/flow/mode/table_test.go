@@ -245,3 +245,24 @@ func benchmarkTable(b *testing.B, s Settings) {
 	runtime.KeepAlive(table)
 	runtime.KeepAlive(names)
 }
+
+func TestTheTimeOfARepeatedValueIsSavedOnceAMinute(t *testing.T) {
+	t.Parallel()
+	const second, minutes = 1000, 10
+	d, settings := make(disk), Settings{Changes: true, MaxKeys: 1}
+	table, saves := d.load(t, settings), 0
+	for at := hour; at < hour+minutes*60*second; at += second {
+		add(t, table, at, "a", "1")
+		if table.HasUnsaved() {
+			d.save(table)
+			saves++
+		}
+		stored := d.load(t, settings).Keys(1, func(Key) bool { return true })
+		if behind := at - stored[0].LastSeen; behind >= 60*second {
+			t.Fatalf("the stored time is %d ms behind", behind)
+		}
+	}
+	if saves != minutes {
+		t.Errorf("the table was saved %d times in %d minutes", saves, minutes)
+	}
+}
