@@ -144,10 +144,9 @@ func (s *Listening) openAll(
 	for i, l := range cfg.Listeners {
 		sockets, err := open(s.o.Network, l, passed, log)
 		if err != nil && l.Optional {
-			// TODO: The commands then reach the broker that has this address, and after its end
-			// none, and do not advise a restart of the service.
+			// A later attempt could take the address from its broker while that restarts.
 			log.Warn(fmt.Sprintf("No admin listener at %s: %v. Use 'admin_listener' to choose "+
-				"another address.",
+				"another address, or restart this broker when that one is free.",
 				l.Place(), causeOf(err)))
 			continue
 		}

@@ -98,8 +98,7 @@ func (t *target) connect() (*client.Client, error) {
 		err = fmt.Errorf("%w. The service is stopped: 'net start unio' starts it. Why it has "+
 			"ended is in its log, or in stderr.log beside that", err)
 	case errors.Is(err, client.ErrNoBroker) && o.Socket == "":
-		err = fmt.Errorf("%w. If one is running, its configuration may name another socket: -c "+
-			"FILE finds it", err)
+		err = fmt.Errorf("%w. %s", err, adviceWithoutSocket(cfg != nil))
 	case errors.Is(err, client.ErrNotAllowed) && runtime.GOOS == "windows":
 		err = fmt.Errorf("%w. Run this in a terminal that you have opened with 'Run as "+
 			"administrator', or use --url and an API key", err)
@@ -108,6 +107,18 @@ func (t *target) connect() (*client.Client, error) {
 			"key", err)
 	}
 	return c, exit.Failed(err)
+}
+
+// adviceWithoutSocket says how to reach a broker that runs, but not at a default socket. With
+// hasConfig, its configuration is known to name no other one.
+func adviceWithoutSocket(hasConfig bool) string {
+	const restart = "another broker may have had the socket when it started: restart it, or its " +
+		"service"
+	if hasConfig {
+		return "If one is running, " + restart
+	}
+	return "If one is running, its configuration may name another socket: -c FILE finds it. Or " +
+		restart
 }
 
 // isServiceStopped reports whether Windows has Unio's service, and does not run it.
