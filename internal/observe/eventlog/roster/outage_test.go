@@ -202,6 +202,31 @@ func TestOneNewIDBehindNATStandsForOnlyOneLostDevice(t *testing.T) {
 	})
 }
 
+func TestAMonitorBehindNATStandsForNoLostDevice(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := fleet(t, 20)
+		r.visit(device(20), nil) // The others have been silent for a while, but have not timed out.
+		r.Connected(device(21))
+		r.leave(0, 20, mqtt.KeepAliveTimeout)
+		r.leave(21, 22, nil)
+		for n := range 30 {
+			r.visit(device(22+n), nil)
+		}
+		<-time.After(awayAtLeast)
+		if got := r.missing(); got != 20 {
+			t.Errorf("after the visits, %d are missing", got)
+		}
+
+		r.Connected(device(60))
+		<-time.After(awakeAtMost)
+		r.leave(60, 61, nil)
+		if got := r.missing(); got != 19 {
+			t.Errorf("after a device has returned and left in order, %d are missing", got)
+		}
+	})
+}
+
 func TestADeviceWithManyIDsIsMissedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -47,6 +47,8 @@ type succession struct {
 	arrivals [maxArrivals]*record
 	next     int                // is the oldest place in arrivals
 	lost     map[hash][]*record // by seriesKey, the oldest first
+	// predecessors has, by the key of each connected successor, the lost id as it was before.
+	predecessors map[hash]*record
 }
 
 // IsSucceeded reports whether a lost client has come back with another id.
@@ -68,28 +70,71 @@ func (r *Roster) followSuccession(c *record) {
 			s.arrivals[s.next], s.next = c, (s.next+1)%maxArrivals
 		}
 	case !c.oneTime && (outageCauses[c.Cause()] == CauseLost || c.Cause() == reason.Crash.Cause):
-		if c.Cause() == causeSilence && s.takeArrivalFor(c) {
-			c.patience = endless
-			return
-		}
-		if s.lost == nil || len(s.lost) >= r.Limit() {
-			s.lost = map[hash][]*record{}
-		}
-		earlier := s.lost[seriesKey(c)]
-		s.lost[seriesKey(c)] = append(earlier[max(len(earlier)+1-maxLost, 0):], c)
+		r.findSuccessor(c)
 	}
 }
 
-// takeArrivalFor removes a new id that has come while a client was silent, and reports whether
-// there was one.
-func (s *succession) takeArrivalFor(silent *record) bool {
-	for i, arrival := range s.arrivals {
-		if arrival != nil && arrival.succeeds(silent) && !arrival.isNeighbourOf(silent) {
-			s.arrivals[i] = nil
-			return true
+// findSuccessor pairs a lost id with a new one that has come while it was silent, or lets it wait
+// for one. The Roster must not have the record yet. The caller holds mu.
+func (r *Roster) findSuccessor(lost *record) {
+	s := &r.succession
+	for i := 0; i < len(s.arrivals) && lost.Cause() == causeSilence; i++ {
+		arrival := s.arrivals[i]
+		if arrival == nil || !arrival.succeeds(lost) || arrival.isNeighbourOf(lost) {
+			continue
+		}
+		s.arrivals[i] = nil
+		if lost.wasBrief() || !wasVisitor(arrival, r.clients[arrival.key().hash()]) {
+			r.noteSuccessor(arrival, new(*lost))
+			lost.patience = endless
+			return
 		}
 	}
-	return false
+	if s.lost == nil || len(s.lost) >= r.Limit() {
+		s.lost = map[hash][]*record{}
+	}
+	earlier := s.lost[seriesKey(lost)]
+	s.lost[seriesKey(lost)] = append(earlier[max(len(earlier)+1-maxLost, 0):], lost)
+}
+
+// wasBrief reports whether a lost client had been connected only briefly.
+func (c *record) wasBrief() bool { return c.patience > 0 }
+
+// wasVisitor reports whether a connection was brief, and has ended with DISCONNECT. That is rather
+// a monitor, so it succeeds only an id whose connection was brief, too. Either record may be nil.
+func wasVisitor(connect, end *record) bool {
+	return connect != nil && end != nil && end.Cause() == causeGoodbye &&
+		end.Time().Sub(connect.Time()) < awakeAtMost
+}
+
+// noteSuccessor remembers whom a new id stands for, in case that it is a visitor. The caller holds
+// mu.
+func (r *Roster) noteSuccessor(c, lost *record) {
+	s := &r.succession
+	if s.predecessors == nil || len(s.predecessors) >= r.Limit() {
+		s.predecessors = map[hash]*record{}
+	}
+	s.predecessors[c.key().hash()] = lost
+}
+
+// reviewSuccessor misses a lost id again if the next record of its successor shows a visitor. The
+// caller holds mu.
+func (r *Roster) reviewSuccessor(c, previous *record) {
+	if len(r.succession.predecessors) == 0 {
+		return
+	}
+	key := c.key().hash()
+	lost := r.succession.predecessors[key]
+	delete(r.succession.predecessors, key)
+	if lost == nil || lost.wasBrief() || !wasVisitor(previous, c) {
+		return
+	}
+	if listed := r.clients[lost.key().hash()]; listed != nil && listed.Seq == lost.Seq {
+		missed := *listed
+		missed.patience = lost.patience
+		r.findSuccessor(&missed)
+		r.put(&missed)
+	}
 }
 
 // isNeighbourOf reports whether a connect is rather that of another device, which was connected
@@ -104,9 +149,6 @@ func (c *record) isNeighbourOf(silent *record) bool {
 }
 
 // succeedLost reports whether a new id succeeds a lost one, and notes that. The caller holds mu.
-//
-// TODO: Take this back if the new id says goodbye. Behind NAT, a monitor whose ids look like those
-// of the devices hides one lost device with each visit.
 func (r *Roster) succeedLost(c *record) bool {
 	if len(r.succession.lost) == 0 {
 		return false
@@ -119,6 +161,7 @@ func (r *Roster) succeedLost(c *record) bool {
 			continue
 		}
 		c.learnPatience(listed)
+		r.noteSuccessor(c, listed)
 		succeeded := *listed
 		succeeded.patience = endless
 		r.put(&succeeded)

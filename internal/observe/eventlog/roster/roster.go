@@ -209,6 +209,7 @@ func (r *Roster) apply(v timeline.Visit) {
 	}
 	c.follow(previous, r.isAssigned(c.Client()))
 	r.followSeries(c, previous)
+	r.reviewSuccessor(c, previous)
 	r.followSuccession(c)
 	r.put(c)
 }

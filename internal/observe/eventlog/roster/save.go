@@ -108,6 +108,9 @@ func (r *Roster) Resume(lastRun uint64, why *reason.Reason, at time.Time) {
 	for _, c := range r.clients {
 		if c.IsConnect() && c.Seq <= lastRun {
 			end := c.ended(why, at)
+			if end.Time().Sub(c.Time()) < awakeAtMost {
+				end.patience = max(end.patience, 1) // See wasBrief.
+			}
 			r.followSuccession(end)
 			r.put(end)
 		}
