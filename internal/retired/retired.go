@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -68,6 +69,8 @@ type Keeper struct {
 	sweeper part.Periodic
 	cleanUp map[string]func(id string) // The keys are kinds.
 	losses  losses
+	// configured takes only the first configuration, because no reload moves the store.
+	configured sync.Once
 
 	// changing is held while a mailbox is retired, revived or deleted. No client waits for it.
 	changing sync.Mutex
@@ -94,10 +97,21 @@ func (k *Keeper) AfterDelete(kind string, cleanUp func(id string)) {
 }
 
 // Prepare implements part.Part.
-func (*Keeper) Prepare(*config.Config) (part.Prepared, error) { return part.Prepared{}, nil }
+func (k *Keeper) Prepare(cfg *config.Config) (part.Prepared, error) {
+	setPath := func() {
+		if cfg.Persistence {
+			k.losses.path = filepath.Join(cfg.StorePath(), lossesFile)
+		}
+	}
+	return part.Prepared{Use: func() { k.configured.Do(setPath) }}, nil
+}
 
 // Start implements part.Part.
 func (k *Keeper) Start() error {
+	if err := k.losses.load(); err != nil {
+		k.log.Warn(fmt.Sprintf("Problems lacks what was deleted before the start: %s: %v.",
+			k.losses.path, err))
+	}
 	k.sweeper.Start(sweepPeriod, k.sweep)
 	return nil
 }
@@ -105,6 +119,11 @@ func (k *Keeper) Start() error {
 // Close implements part.Part.
 func (k *Keeper) Close(context.Context) error {
 	k.sweeper.Stop()
+	k.changing.Lock()
+	defer k.changing.Unlock()
+	if err := k.losses.save(); err != nil {
+		k.log.Warn(fmt.Sprintf("The next start will not know of deleted messages: %v.", err))
+	}
 	return nil
 }
 
@@ -352,6 +371,7 @@ func (k *Keeper) sweep() {
 		return true
 	})
 	k.makeRoom()
+	_ = k.losses.save()   // A full disk may have refused it so far. Close reports an error.
 	all, _ := k.records() // A store reports its own failure.
 	for _, m := range all {
 		var err error
@@ -374,6 +394,7 @@ func (k *Keeper) discard(m Mailbox, cause string) error {
 		k.log.Warn(fmt.Sprintf("The %d messages of %v are deleted, because %s.",
 			m.Messages, m.Owner, cause))
 		k.losses.add(Loss{Mailbox: m, Cause: cause, At: clock.Now().UTC()})
+		_ = k.losses.save() // The next sweep tries again.
 	}
 	return k.remove(m)
 }

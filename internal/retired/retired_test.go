@@ -2,13 +2,17 @@ package retired
 
 import (
 	"log/slog"
+	"os"
+	"reflect"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/uniomq/unio/broker"
+	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/lib/format"
+	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/testkit/brokertest"
 	"github.com/uniomq/unio/internal/testkit/golden"
 	"github.com/uniomq/unio/internal/testkit/memnet"
@@ -73,6 +77,40 @@ func TestAMailboxIsKeptForADay(t *testing.T) {
 		<-time.After(2 * time.Minute)
 		if k.Has(id) || k.exists(id) || !cleanedUp.Load() || len(k.Losses()) != 1 {
 			t.Errorf("it is not deleted and shown: %v", k.Losses())
+		}
+	})
+}
+
+func TestALossIsStillShownAfterACrash(t *testing.T) {
+	t.Parallel()
+	cfg := config.Default()
+	cfg.Persistence, cfg.PersistenceLocation = true, t.TempDir()
+	if err := os.Mkdir(cfg.StorePath(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		first, _ := retireOne(t, &smallDisk{Store: memory.New()})
+		first.sweeper.Stop()
+		next := New(first.log, first.broker)
+		for _, k := range []*Keeper{first, next} {
+			p, err := part.List{k}.Prepare(cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			p.Use()
+		}
+		<-time.After(keepTime + time.Minute)
+		first.sweep()
+		if err := next.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = next.Close(t.Context()) })
+		if got := next.Losses(); len(got) != 1 || !reflect.DeepEqual(got, first.Losses()) {
+			t.Errorf("the losses are %v, and were %v", got, first.Losses())
+		}
+		<-time.After(time.Hour + time.Second)
+		if got := next.Losses(); len(got) != 0 {
+			t.Errorf("after an hour, the losses are %v", got)
 		}
 	})
 }
@@ -157,5 +195,16 @@ func TestTheRecordKeepsItsFormat(t *testing.T) {
 			return nil, err
 		}
 		return format.Retired.Marshal(m)
+	})
+}
+
+func TestTheLossesKeepTheirFormat(t *testing.T) {
+	t.Parallel()
+	golden.Document(t, "losses", format.RetiredLosses, func(text []byte) ([]byte, error) {
+		var saved savedLosses
+		if err := format.RetiredLosses.Unmarshal(text, &saved); err != nil {
+			return nil, err
+		}
+		return format.RetiredLosses.Marshal(saved)
 	})
 }

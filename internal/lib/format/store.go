@@ -80,6 +80,9 @@ const (
 	Things      = Version(1)
 )
 
+// RetiredLosses is the version of the file with the retired mailboxes that a node has deleted.
+const RetiredLosses = Version(1)
+
 // MigrationJournal is the version of the file in which unio migrate --from aws notes its progress.
 const MigrationJournal = Version(1)
 
