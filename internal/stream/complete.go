@@ -77,9 +77,6 @@ func (p *partition) describeLosses(ctx context.Context, sel *Selection, a *answe
 
 // completeFrom returns the time from which no limit has removed a message of a filter, or 0 if none
 // ever has.
-//
-// TODO: If a later era has earlier dates, the result must be the latest date that was removed, not
-// that of the first message that is left. That needs the last date of each era in the record.
 func (p *partition) completeFrom(ctx context.Context, filter string) (int64, error) {
 	after, newest := max(p.floor.Load(), p.record.current.Load().LostUpTo), p.log.Size().Newest
 	if p.history != nil {
@@ -93,11 +90,13 @@ func (p *partition) completeFrom(ctx context.Context, filter string) (int64, err
 	}
 	dates := p.dates()
 	d, found, err := p.first(store.Span{After: after, To: newest})
+	from := dates.Now
 	switch {
 	case found:
-		return dates.of(&d), nil
+		from = dates.of(&d)
 	case p.limits.age > 0 && after <= p.floor.Load():
-		return dates.Now - p.limits.age.Milliseconds(), err
+		from -= p.limits.age.Milliseconds()
 	}
-	return dates.Now, err
+	// An era that was removed may have had later dates than what is left.
+	return max(from, p.record.current.Load().EndOfErasUpTo(after, dates.Now)), err
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
@@ -76,6 +78,29 @@ func TestARangeHasTheMessagesOfAllRunsWithItsDates(t *testing.T) {
 			t.Errorf("backwards, the range of message %d has %s", n, got)
 		}
 	}
+}
+
+func TestAStreamIsIncompleteUpToTheLatestDateThatWasRemoved(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const file = "[stream.s]\nfilters = ['#']\nkeep = 1"
+		h := newSite(t, nil, file)
+		// The next run begins with a clock that is behind the first message.
+		behind := clock.Now().UnixMilli()
+		removed := behind + time.Minute.Milliseconds()
+		h.publish("a", "1", removed)
+		h.mustRestart(file)
+		synctest.Wait()
+		h.publish("a", "2", behind)
+		if cut := h.cutBefore(Selection{Filter: "a"}); cut != behind {
+			t.Errorf("while that date is ahead, it is complete from %d on, want %d", cut, behind)
+		}
+		<-time.After(2 * time.Minute)
+		h.mustRestart(file)
+		if cut := h.cutBefore(Selection{Filter: "a"}); cut != removed+1 {
+			t.Errorf("it is complete from %d on, want %d", cut, removed+1)
+		}
+	})
 }
 
 func TestAFilterThatWasMistypedForAMomentKeepsItsPast(t *testing.T) {

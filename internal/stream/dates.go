@@ -88,7 +88,17 @@ func (p *partition) watchEras(ctx context.Context) (*eraWatch, error) {
 	if err != nil || last <= begins && w.newest > begins {
 		return w, err
 	}
-	return w, p.endEra(ctx, coverage.Era{UpTo: last, Jump: lastJump})
+	era := coverage.Era{UpTo: last, Jump: lastJump}
+	if last > 0 {
+		d, found, err := p.first(store.Span{After: last - 1, To: last})
+		if err != nil {
+			return w, err
+		}
+		if found {
+			era.Latest = dates.of(&d)
+		}
+	}
+	return w, p.endEra(ctx, era)
 }
 
 // look ends an era if the clock was set back since the last call.

@@ -117,3 +117,17 @@ func TestAnEraWithoutMessagesKeepsOlderJumpsFromTheNextOnes(t *testing.T) {
 		t.Errorf("after a trim, the jumps are those after %d up to %d, of %v", after, upTo, r.Eras)
 	}
 }
+
+func TestTheLatestDateOfAForgottenEraStays(t *testing.T) {
+	t.Parallel()
+	var r Record
+	r.AddEra(Era{UpTo: 10, Latest: 500}, 0)
+	if end := r.EndOfErasUpTo(9, 1000); end != 0 {
+		t.Errorf("an era that still has its last message ends at %d", end)
+	}
+	r.AddEra(Era{UpTo: 20, Latest: 300}, 0)
+	r.AddEra(Era{UpTo: 30, Latest: 200}, 25)
+	if end := r.EndOfErasUpTo(25, 1000); end != 501 || len(r.Eras) != 2 {
+		t.Errorf("the removed eras end at %d, of %v", end, r.Eras)
+	}
+}

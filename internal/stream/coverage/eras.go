@@ -13,6 +13,9 @@ type Era struct {
 	UpTo uint64 `json:"up_to"`
 	// Jump is the number of the last jump of the clock that can be the next one for its messages.
 	Jump int `json:"jump"`
+	// Latest is the time of its last message, or of that of a forgotten era before it. It is 0 if a
+	// jump has ended the era, because the corrected times then go on ascending.
+	Latest int64 `json:"latest,omitempty"`
 }
 
 const maxEras = 128
@@ -23,22 +26,39 @@ const maxEras = 128
 func (r *Record) AddEra(e Era, floor uint64) bool {
 	last := Era{UpTo: floor}
 	if n := len(r.Eras); n > 0 {
-		last = Era{UpTo: max(r.Eras[n-1].UpTo, floor), Jump: r.Eras[n-1].Jump}
+		last = r.Eras[n-1]
+		last.UpTo = max(last.UpTo, floor)
 	}
-	if e.UpTo <= last.UpTo && e.Jump <= last.Jump {
+	if e.UpTo <= last.UpTo && e.Jump <= last.Jump && e.Latest <= last.Latest {
 		return false
 	}
-	all := append(slices.Clip(r.Eras), Era{UpTo: max(e.UpTo, last.UpTo), Jump: e.Jump})
+	e.UpTo = max(e.UpTo, last.UpTo)
+	all := append(slices.Clip(r.Eras), e)
 	hasMessages := func(i int) bool {
 		return all[i].UpTo > floor && (i == 0 || all[i].UpTo > all[i-1].UpTo)
 	}
 	r.Eras = nil
-	for i := max(len(all)-maxEras, 0); i < len(all); i++ {
-		if i == len(all)-1 || hasMessages(i) || hasMessages(i+1) {
+	for i := range all {
+		isNeeded := i == len(all)-1 || hasMessages(i) || hasMessages(i+1)
+		if isNeeded && i >= len(all)-maxEras {
 			r.Eras = append(r.Eras, all[i])
+		} else {
+			all[i+1].Latest = max(all[i+1].Latest, all[i].Latest)
 		}
 	}
 	return true
+}
+
+// EndOfErasUpTo returns a time after all messages of the eras that end at an ordinal or before it,
+// or 0. It leaves out an era that ends after now, so that a clock which was far ahead does not make
+// the log incomplete for years.
+func (r *Record) EndOfErasUpTo(ordinal uint64, now int64) (end int64) {
+	for _, e := range r.Eras {
+		if e.UpTo <= ordinal && e.Latest != 0 && e.Latest < now {
+			end = max(end, e.Latest+1)
+		}
+	}
+	return end
 }
 
 // LastEraEnd returns the last ordinal of the eras that have ended, or 0.
