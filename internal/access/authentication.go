@@ -76,6 +76,7 @@ func New(
 		logins: guard.New(guard.Options{}),
 	}
 	a.passwords.log = log
+	a.watcher.turn = make(chan struct{}, 1)
 	a.loaded.Store(new(loadedFiles))
 	a.maker = wiring.NewMaker(gate, func(err error) { a.fault("background", err) })
 	a.maker.KeysSkipped = func(report string) { a.log.Warn(report) }
@@ -100,7 +101,7 @@ func Check(shared files.Shared) *Access {
 
 // Prepare implements part.Part.
 func (a *Access) Prepare(cfg *config.Config) (part.Prepared, error) {
-	if err := a.watcher.checkVolumes(slowFileCheck); err != nil {
+	if err := a.awaitVolumes(); err != nil {
 		return part.Prepared{}, err
 	}
 	build, loaded := a.maker.Begin(cfg), stampFiles(cfg)

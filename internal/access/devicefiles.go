@@ -125,7 +125,7 @@ func (c *Console) changeRules(file ruleFile, change func(text string) string) er
 // rewriteRules changes a file on the disk, and returns its rules. They are nil if the change has
 // left the text as it was.
 func (a *Access) rewriteRules(file ruleFile, change func(text string) string) (*acl.Rules, error) {
-	if err := a.watcher.checkVolumes(slowFileCheck); err != nil {
+	if err := a.awaitVolumes(); err != nil {
 		return nil, err
 	}
 	path := file.path

@@ -96,10 +96,11 @@ func stampFiles(cfg *config.Config) *loadedFiles {
 	return all
 }
 
-// A fileWatcher checks the files in force each second. Nothing else touches them unless an operator
-// asks for a reload or an edit, so a volume that hangs holds up only this goroutine.
+// A fileWatcher checks the files in force each second, and before a reload or an edit. Nothing else
+// touches them, so a volume that hangs holds up only one round of checks.
 type fileWatcher struct {
 	part.Periodic
+	turn        chan struct{}             // It has a value during a round.
 	checking    atomic.Pointer[fileCheck] // It is nil between two rounds.
 	behindMount atomic.Pointer[[]string]  // See files.IsReplacedBehindMount.
 }
@@ -120,10 +121,6 @@ const (
 var ErrVolumeHangs = errors.New("does not respond")
 
 // checkVolumes returns ErrVolumeHangs while the check of a file has lasted for longer than limit.
-// A change that waited for the volume would hold up all other changes, and the broker's stop.
-//
-// TODO: A change that begins in the first two seconds of a hang still does that. Read the files
-// before a change takes its turn, and this check can go.
 func (w *fileWatcher) checkVolumes(limit time.Duration) error {
 	c := w.checking.Load()
 	if c == nil || time.Since(c.began) <= limit {
@@ -133,8 +130,40 @@ func (w *fileWatcher) checkVolumes(limit time.Duration) error {
 		"it does: what the broker has loaded stays in force", c.path, ErrVolumeHangs)
 }
 
+// awaitVolumes returns nil when a new round of checks has ended, or ErrVolumeHangs. A change that
+// waited for a volume itself would hold up all other changes, and the broker's stop.
+func (a *Access) awaitVolumes() error {
+	if a.loaded.Load().byPath == nil { // No configuration is in force yet.
+		return nil
+	}
+	turn, ended := a.watcher.turn, make(chan struct{})
+	for {
+		if err := a.watcher.checkVolumes(slowFileCheck); err != nil {
+			return err
+		}
+		select {
+		case turn <- struct{}{}:
+			turn = nil
+			go func() {
+				defer close(ended)
+				a.checkFilesInTurn()
+			}()
+		case <-ended:
+			return nil
+		case <-time.After(slowFileCheck / 4):
+		}
+	}
+}
+
 // checkFiles is one round of the fileWatcher.
 func (a *Access) checkFiles() {
+	a.watcher.turn <- struct{}{}
+	a.checkFilesInTurn()
+}
+
+// checkFilesInTurn is checkFiles for a caller that has taken the turn. It gives the turn back.
+func (a *Access) checkFilesInTurn() {
+	defer func() { <-a.watcher.turn }()
 	defer a.watcher.checking.Store(nil)
 	var behindMount []string
 	for _, path := range a.pathsInForce() {

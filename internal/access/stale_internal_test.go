@@ -120,3 +120,38 @@ func TestOnlyTheWatcherWaitsForAVolumeThatHangs(t *testing.T) {
 		}
 	})
 }
+
+// TestAChangeAtTheBeginningOfAHangIsRefused runs no watcher, which would not have noticed yet.
+func TestAChangeAtTheBeginningOfAHangIsRefused(t *testing.T) {
+	t.Parallel()
+	path := testenv.WriteFile(t, filepath.Join(t.TempDir(), "passwd"), "")
+	synctest.Test(t, func(t *testing.T) {
+		cfg := config.Default()
+		cfg.Listeners = []config.Listener{{Port: 1883}}
+		cfg.Listeners[0].PasswordFile = path
+		volume := &hangingVolume{thaw: make(chan struct{})}
+		a := Check(volume)
+		prepared, err := a.Prepare(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		prepared.Use()
+		t.Cleanup(a.Authenticator.Close)
+
+		volume.hangs.Store(true)
+		for range 3 {
+			if _, err := a.Prepare(cfg); !errors.Is(err, ErrVolumeHangs) {
+				t.Errorf("a reload gives %v", err)
+			}
+		}
+		if n := volume.held.Load(); n != 1 {
+			t.Errorf("%d calls wait for the volume", n)
+		}
+		volume.hangs.Store(false)
+		close(volume.thaw)
+		synctest.Wait()
+		if err := a.awaitVolumes(); err != nil {
+			t.Errorf("after the hang: %v", err)
+		}
+	})
+}

@@ -47,7 +47,7 @@ func (a *Access) QueueUserChange(path string, edit func(*auth.Editor) error) *Us
 // Calls must not overlap with each other or with the use of another configuration. If hasChanged is
 // true, the caller must then call Review.Users.
 func (a *Access) ChangeUsers(own *UserChange) (hasChanged bool, err error) {
-	if err := a.watcher.checkVolumes(slowFileCheck); err != nil {
+	if err := a.awaitVolumes(); err != nil {
 		a.passwords.refuseQueued(err)
 		return false, own.err
 	}
