@@ -125,7 +125,7 @@ func (b *Broker) connectParts() {
 		environment: env, router: &b.router, orphans: &b.orphans,
 		wills: &b.wills, timers: sessiontable.NewTimers(),
 	}
-	b.sessions.Init(func(key string) *subscriber { return &subscriber{key: key} })
+	b.sessions.Init(newSubscriber)
 	b.cluster = member{
 		environment: env, router: &b.router, sessions: &b.sessions, retained: &b.retained,
 		admission: admission{connections: &b.connections}, proxies: relay.Table{Context: b.ctx},

@@ -203,7 +203,7 @@ func (b *Broker) openMailbox(ctx context.Context, m *mailbox) (release func(), e
 	b.sessions.setTimer(sub, time.Time{})
 	sub.away.Store(nil)
 	sub.isBeforeV5.Store(m.o.Once || m.consumer == nil) // a Link always gets one copy
-	sub.chooseReceiver(true)
+	sub.receiveAsMailbox()
 	if sub.mailbox.Swap(m) == nil {
 		b.counters.mailboxes.Add(1)
 	}

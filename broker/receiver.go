@@ -28,18 +28,23 @@ var receivers = [...]receiver{
 	forLog:     new(logReceiver),
 }
 
-// chooseReceiver is called before a session gets a subscription or a mailbox. isMailbox says that
-// it gets a mailbox, or a subscription with the options of one.
-func (s *subscriber) chooseReceiver(isMailbox bool) {
+// newSubscriber returns a session with the receiver that its key calls for.
+func newSubscriber(key string) *subscriber {
+	s := &subscriber{key: key}
 	switch {
 	case s.Tenant() != "":
 		s.receiver.Store(forTenant)
-	case strings.HasPrefix(s.key, LogIDs):
+	case strings.HasPrefix(key, LogIDs):
 		s.receiver.Store(forLog)
-	case isMailbox || strings.HasPrefix(s.key, flowIDs):
+	case strings.HasPrefix(key, flowIDs):
 		s.receiver.Store(forMailbox)
 	}
+	return s
 }
+
+// receiveAsMailbox is called before a session gets a mailbox, or a subscription with the options of
+// one. A receiver that the key has called for stays.
+func (s *subscriber) receiveAsMailbox() { s.receiver.CompareAndSwap(forClient, forMailbox) }
 
 // Receiver implements router.Session.
 func (s *subscriber) Receiver() receiver { return receivers[s.receiver.Load()] }

@@ -47,7 +47,9 @@ type messageRouter struct {
 
 // subscribe adds or replaces a subscription in memory, and reports whether it is new.
 func (r *messageRouter) subscribe(sub *subscriber, s store.Subscription) (isNew bool) {
-	sub.chooseReceiver(s.Options&(storesQoS0|ownLimit) != 0)
+	if s.Options&(storesQoS0|ownLimit) != 0 {
+		sub.receiveAsMailbox()
+	}
 	if !r.Subscribe(sub, s) {
 		return false
 	}
