@@ -472,7 +472,9 @@ func (c *conn) sendStored(bt *batch, d *store.Delivery) bool {
 func (c *conn) sendKept(bt *batch, d *store.Delivery) bool {
 	m := d.Message
 	// [MQTT-3.3.2-5] A message expires only before its delivery has started.
-	if d.State == store.Queued && c.b.calendar.HasExpired(m, bt.date) {
+	// A Direct has a Message Expiry Interval, too, and also expires with its connection.
+	if d.State == store.Queued && m.Expires != 0 &&
+		(c.b.calendar.HasExpired(m, bt.date) || c.isAbandonedDirect(d)) {
 		c.sess.Skip(d)
 		c.b.drop(c.sub, DropExpired, m.Topic, m.ClientID)
 		return false

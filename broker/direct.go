@@ -67,7 +67,7 @@ var (
 // SendDirect sends a message to the session's client, and to nobody else. It waits for the answer
 // if d has an AnswerTopic, and otherwise for the acknowledgement, unless the QoS is 0. The message
 // is not retained, and no Interceptor sees it. If the connection ends while it is in flight, a
-// stored session sends it again.
+// stored session sends it again. One that has not left ends with the connection.
 //
 // The Receipt is valid with each error. Only after [ErrUnconfirmed] may the client still act on the
 // message. An error for a limit wraps a mqtt.ReasonCode.
@@ -134,11 +134,33 @@ func newDirect(d *Direct, mountPoint string) *direct {
 	return w
 }
 
-// isFor reports whether a message is that of w. The store may have made a copy of it.
-func (w *direct) isFor(m *store.Message) bool {
-	own := w.message
-	return m.Origin == own.Origin && m.Expires == own.Expires && m.Topic == own.Topic &&
+// directGroup is the store.Delivery.Group of a Direct in a stored queue. Releases up to 0.5.0 take
+// a group of one byte for a feed without a prefix, and send the message unchanged.
+const directGroup = "!"
+
+// awaits reports whether w waits for a delivery to leave. The store may have copied the message.
+func (w *direct) awaits(d *store.Delivery) bool {
+	m, own := d.Message, w.message
+	isCopy := d.Group == directGroup && m.Expires == own.Expires && m.Topic == own.Topic &&
 		bytes.Equal(m.Payload, own.Payload) && bytes.Equal(m.Properties, own.Properties)
+	return !w.receipt.Sent && (m == own || isCopy)
+}
+
+// findDirect returns the Direct that waits for a delivery to leave, or nil. The caller holds the
+// lock of c.
+func (c *conn) findDirect(d *store.Delivery) *direct {
+	for _, w := range c.directs() {
+		if w.awaits(d) {
+			return w
+		}
+	}
+	return nil
+}
+
+// isAbandonedDirect reports whether a queued delivery is a Direct that has certainly not left, and
+// whose caller does not wait for this connection. The caller holds the lock of c.
+func (c *conn) isAbandonedDirect(d *store.Delivery) bool {
+	return d.Group == directGroup && !d.Uncertain && c.findDirect(d) == nil
 }
 
 // directs returns those whose callers wait, the oldest first. The caller holds the lock of c.
@@ -154,8 +176,6 @@ func (c *conn) sendDirect(w *direct) {
 	bt := c.b.newBatch()
 	defer bt.finish(nil)
 	w.message.Accepted = bt.date
-	// TODO: A stored session keeps a message that has not left when its connection ends, so a
-	// client that returns within the timeout still gets it.
 	if w.message.QoS > 0 { // At QoS 0 it never waits in a queue.
 		w.message.Expires = bt.date + w.timeout.Milliseconds()
 	}
@@ -224,6 +244,7 @@ func (c *conn) storeDirect(bt *batch, w *direct) {
 		return
 	}
 	cm := bt.commit
+	cm.tx.Commands[0].Delivery.Group = directGroup
 	cm.term = c.b.mode.termOf(c.sub)
 	cm.then = func(err error) {
 		if err != nil {
@@ -262,12 +283,10 @@ func (c *conn) isAwaited() bool { return c.marks.Load()&markAwaited != 0 }
 // noteDirectLeft is called when a delivery has been sent or dropped, if it may be that of a Direct.
 // The caller holds the lock of c.
 func (c *conn) noteDirectLeft(bt *batch, d *store.Delivery, isSent bool) {
-	i := slices.IndexFunc(c.directs(),
-		func(w *direct) bool { return !w.receipt.Sent && w.isFor(d.Message) })
-	if i < 0 {
+	w := c.findDirect(d)
+	if w == nil {
 		return
 	}
-	w := c.directs()[i]
 	w.receipt.Sent = isSent
 	switch {
 	case !isSent && c.b.calendar.HasExpired(d.Message, bt.date):

@@ -193,3 +193,27 @@ func TestTheCallersOfOneClientAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestADirectMessageThatHasNotLeftEndsWithItsConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, l := serve(t, broker.Options{})
+		p := stored("dev")
+		p.Properties.SetReceiveMaximum(1)
+		dev, _ := connect(t, l, p)
+		sendDirect(t, b, broker.Direct{Topic: "first", QoS: 1})
+		dev.message()
+		second := sendDirect(t, b, broker.Direct{Topic: "second", QoS: 1})
+		dev.send(&mqtt.Disconnect{})
+		if r := <-second; !errors.Is(r.err, broker.ErrUnconfirmed) || r.Sent {
+			t.Errorf("the second: %+v", r)
+		}
+		dev, _ = connect(t, l, stored("dev"))
+		if m := dev.message(); string(m.Topic) != "first" || !m.Dup {
+			t.Errorf("got %+v", m)
+		}
+		dev.quiet()
+		if n := b.Stats().Dropped[broker.DropExpired]; n != 1 {
+			t.Errorf("%d drops are counted", n)
+		}
+	})
+}

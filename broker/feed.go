@@ -124,7 +124,9 @@ const feedGroup = "$"
 func isShared(d *store.Delivery) bool { return strings.HasPrefix(d.Group, "$share/") }
 
 // isFromFeed reports whether a delivery is from a feed.
-func isFromFeed(d *store.Delivery) bool { return d.Group != "" && !isShared(d) }
+func isFromFeed(d *store.Delivery) bool {
+	return d.Group != "" && d.Group != directGroup && !isShared(d)
+}
 
 // findFeed asks the sources about a subscription. It returns nil for an ordinary one.
 func (o *Options) findFeed(r FeedRequest) (*Feed, error) {
