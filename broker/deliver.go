@@ -243,7 +243,7 @@ func (c *conn) addressPublish(p *mqtt.Publish, d *store.Delivery) bool {
 		unmountResponse(c.ns.MountPoint, p)
 	}
 	// A Link adapts the packet for the other broker, and may find that it cannot be sent.
-	if !c.ns.role.prepare(p) {
+	if !c.ns.role.prepare(p, d) {
 		return false
 	}
 	if c.version == mqtt.V5 && d.SubscriptionID != 0 {

@@ -262,7 +262,8 @@ type peer struct {
 	// has been sent. The lock of the connection guards it.
 	queueEnd uint64
 	// copies has the topics whose retained messages this connection has just put into the queue.
-	copies map[string]bool
+	copies     map[string]bool
+	overtakers link.Overtakers
 
 	sending
 	receiving
@@ -644,9 +645,12 @@ func (c linkConn) handleAnswer(frame []byte, bt *batch) error {
 }
 
 // prepare changes a PUBLISH to the other broker to what that broker accepts. It returns false if
-// that is not possible.
-func (pe *peer) prepare(p *mqtt.Publish) bool {
-	if pe.noRetain {
+// that is not possible. A message that a newer one may have overtaken is sent, but not retained.
+func (pe *peer) prepare(p *mqtt.Publish, d *store.Delivery) bool {
+	isQueued := d.QoS > 0 || d.Ordinal != 0
+	isOutdated := p.Retain && pe.overtakers.IsOutdated(p.Topic, isQueued) &&
+		(d.Message == nil || !isCopy(d.Message))
+	if pe.noRetain || isOutdated {
 		p.Retain = false
 	}
 	if pe.Outgoing != nil {

@@ -151,9 +151,6 @@ func (pe *peer) pumps(c *conn, bt *batch) bool {
 	return pe.ready
 }
 
-// TODO: A retained message at QoS 0 overtakes one of its topic that waits in the queue, so the
-// other broker keeps the older value until the next connect.
-
 // outbound lowers the QoS of d to the other broker's maximum. early says that the SUBSCRIBEs have
 // not left yet. held says that d must wait for a retry, a limit or, with MaxRate, for the messages
 // that wait before it.
@@ -162,5 +159,31 @@ func (pe *peer) outbound(bt *batch, d *store.Delivery) (early, held bool) {
 		delete(pe.copies, string(bt.message.topic))
 	}
 	d.QoS = min(d.QoS, pe.maxQoS)
+	switch {
+	case !d.Retain:
+	case d.QoS > 0:
+		pe.overtakers.NoteQueued(bt.message.topic)
+	case pe.ready:
+		pe.overtakers.NoteShortcut(bt.message.topic, pe.isIdle())
+	}
 	return !pe.ready, pe.holds(bt, d.QoS) || pe.MaxRate > 0 && pe.session.Waiting() > 0
+}
+
+// isIdle reports whether no message waits for its turn or for its answer.
+func (pe *peer) isIdle() bool {
+	return pe.link.mailbox.waiting() <= 0 && pe.session.Waiting() == 0 && len(pe.flights.All()) == 0
+}
+
+// changePeer calls change with the lock of the connection, if the session is that of a connected
+// Link.
+func (s *subscriber) changePeer(change func(linkConn)) {
+	c := s.conn.Load()
+	if c == nil {
+		return
+	}
+	if pe, isLink := c.ns.role.(*peer); isLink {
+		c.Lock()
+		defer c.Unlock()
+		change(linkConn{c, pe})
+	}
 }

@@ -132,6 +132,9 @@ func (*mailboxReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outco
 		fate = bt.sendUnlessStored(s, turn, minQoS)
 	}
 	if fate == pending {
+		if bt.delivery.Retain {
+			s.Key.changePeer(func(c linkConn) { c.peer.overtakers.NoteQueued(bt.message.topic) })
+		}
 		fate = bt.storeDelivery(s)
 	}
 	return outcomeOf(fate)

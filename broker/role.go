@@ -41,7 +41,7 @@ type role interface {
 	defersRetained(c *conn) bool
 	sentRetained(bt *batch, searches *backlog.Backlog)
 	// prepare adapts a PUBLISH, and reports whether it can be sent. left says that it was.
-	prepare(p *mqtt.Publish) bool
+	prepare(p *mqtt.Publish, d *store.Delivery) bool
 	left(bt *batch, d *store.Delivery, size int)
 }
 
@@ -60,7 +60,7 @@ func (*server) wants(_ *store.Message, qos byte) (byte, bool) { return qos, true
 func (*server) resends(*store.Message) bool                   { return false }
 func (*server) defersRetained(*conn) bool                     { return false }
 func (*server) sentRetained(*batch, *backlog.Backlog)         {}
-func (*server) prepare(*mqtt.Publish) bool                    { return true }
+func (*server) prepare(*mqtt.Publish, *store.Delivery) bool   { return true }
 func (*server) left(*batch, *store.Delivery, int)             {}
 
 func (*server) retainedCopy(m *store.Message, _ bool) *store.Message { return m }
