@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/broker/internal/handshake"
 	"github.com/uniomq/unio/broker/internal/link"
 	"github.com/uniomq/unio/broker/internal/session"
@@ -37,6 +38,8 @@ type Link struct {
 	careful atomic.Bool   // messages leave one at a time
 	suspect atomic.Uint64 // ordinal of the oldest message without an answer
 	ends    atomic.Int64  // how many connections in a row have ended at it
+	// place is where the retained messages go on. The lock of the connection guards it.
+	place backlog.Place
 }
 
 // OpenLink opens the mailbox of a Link.

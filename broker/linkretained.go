@@ -14,7 +14,9 @@ import (
 // A Link sends copies of the retained messages of its filters, after the messages that have waited
 // for the connection. If the other broker has kept the session, it has got their changes through
 // the queue. Then a Link sends only those at QoS 0, those that Peer.ResendsRetained selects, and
-// the rest of a first transfer.
+// the rest of a first transfer. Each connection begins where the last one was interrupted, and
+// ends with what comes before that place, so all messages get their turn on a link that keeps
+// dropping.
 
 // forgetDropped ends LeaveOut for the topic of a retained message that is being sent.
 func (m *mailbox) forgetDropped(bt *batch, d *store.Delivery) {
@@ -66,7 +68,10 @@ func (c linkConn) expectRetained(hasQueue bool) {
 	if hasQueue {
 		pe.queueEnd = box.newest.Load()
 	}
-	for _, s := range box.o.Filters {
+	place, filters := pe.link.place, box.o.Filters
+	isInterrupted := func(s store.Subscription) bool { return s.Filter == place.Filter }
+	first := max(slices.IndexFunc(filters, isInterrupted), 0)
+	for _, s := range slices.Concat(filters[first:], filters[:first]) {
 		o := mqtt.SubscribeOptions(s.Options)
 		if o.RetainHandling() != 0 {
 			continue
@@ -77,9 +82,11 @@ func (c linkConn) expectRetained(hasQueue bool) {
 		from, isOpen := box.transfer.Filters[s.Filter]
 		cursor := c.searchRetained(s.Filter, o, s.ID)
 		cursor.IsTransferred = !isOpen
-		// TODO: Only a first transfer goes on, so a later one never ends on a link that keeps
-		// dropping. And a first one leaves out a value whose change a full queue has dropped.
-		cursor.BeginAt(from)
+		if from != "" {
+			cursor.BeginAt(from, true)
+		} else if isInterrupted(s) {
+			cursor.BeginAt(place.Position, cursor.IsTransferred)
+		}
 	}
 	if !pe.sessionPresent && len(box.transfer.Filters) > 0 {
 		box.stageTransfer(bt)
@@ -108,9 +115,10 @@ func (pe *peer) resends(m *store.Message) bool {
 	return pe.ResendsRetained != nil && pe.ResendsRetained(m.Topic)
 }
 
-// sentRetained notes how far the first transfers have come.
+// sentRetained notes how far the transfers have come. Only a first one is stored.
 func (pe *peer) sentRetained(bt *batch, searches *backlog.Backlog) {
 	clear(pe.copies)
+	pe.link.place = searches.Place()
 	box := &pe.link.mailbox
 	box.roomForCopies.Store(0)
 	hasMoved := false

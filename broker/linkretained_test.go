@@ -3,6 +3,8 @@ package broker_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/mqtt"
@@ -127,4 +129,68 @@ func TestCopiesTakeNoRoomFromOtherMessages(t *testing.T) {
 		r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: r.receive("z/live", fmt.Sprint(i)).PacketID})
 	}
 	r.leave()
+}
+
+func TestEachTransferEndsOnALinkThatKeepsDropping(t *testing.T) {
+	const values, perConnection = 300, 100
+	for _, hasSession := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b, link := withRetained(t, values)
+			link.Close(false)
+			inject(t, b,
+				&store.Message{Topic: "last", Payload: []byte("old"), QoS: 1, Retain: true})
+			link = openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#", "last")})
+			peer := asBridge
+			peer.ResendsRetained = func(string) bool { return true }
+			got := make(map[string]bool)
+			connectFor := func(messages int) {
+				r := accept(t, link, peer, oneAtATime(hasSession))
+				for range messages {
+					p := r.read().(*mqtt.Publish)
+					got[string(p.Topic)] = true
+					r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: p.PacketID})
+				}
+				synctest.Wait()
+				r.leave()
+			}
+			connectFor(values + 1)
+			clear(got)
+			for range 6 {
+				connectFor(perConnection)
+			}
+			if len(got) != values+1 {
+				t.Errorf("with a session: %t; %d values have arrived", hasSession, len(got))
+			}
+		})
+	}
+}
+
+func TestATransferSendsAValueWhoseChangeAFullQueueHasDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, link := withRetained(t, 1)
+		link.Close(false)
+		link = openLink(t, b, broker.MailboxOptions{Filters: toGet(1, "z/#"), MaxMessages: 2})
+		live := &store.Message{Topic: "z/live", Payload: []byte("on"), QoS: 1}
+		inject(t, b, live)
+		inject(t, b, live)
+		r := accept(t, link, asBridge, oneAtATime(false))
+		if err := r.nc.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+		inFlight := r.receive("z/live", "on")
+		synctest.Wait()
+		inject(t, b, live)
+		inject(t, b,
+			&store.Message{Topic: numbered(0), Payload: []byte("new"), QoS: 1, Retain: true})
+		if n := b.Stats().Dropped[broker.DropQueueFull]; n != 1 {
+			t.Fatalf("%d drops are counted", n)
+		}
+		for range 2 {
+			r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: inFlight.PacketID})
+			inFlight = r.receive("z/live", "on")
+		}
+		r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: inFlight.PacketID})
+		r.receive(numbered(0), "new")
+		r.leave()
+	})
 }

@@ -205,7 +205,8 @@ func (c *conn) wantsRetained(bt *batch, s *backlog.Cursor, e *retained.Entry) (q
 	m := e.Message
 	// A message that is newer than the subscription was routed to it. Below a mount point a leading
 	// wildcard does not match what the client sees as a topic with $.
-	if e.Serial > s.Serial || s.Options.NoLocal() && c.b.sessionOf(m) == c.sub.key ||
+	wasRouted := e.Serial > s.Serial && !s.HasMissedNewer
+	if wasRouted || s.Options.NoLocal() && c.b.sessionOf(m) == c.sub.key ||
 		mount.Hides(c.ns.MountPoint, s.Filter, m.Topic) {
 		return 0, false
 	}

@@ -83,7 +83,35 @@ func (b *Backlog) Untransferred(filter string) (position string, isOpen bool) {
 	if c == nil || c.IsTransferred {
 		return "", false
 	}
+	if c.start != "" && !c.hasWrapped && !c.isBeginningTransferred {
+		return "", true
+	}
 	return c.position.Position()
+}
+
+// A Place is a position in the search for a filter.
+type Place struct{ Filter, Position string }
+
+// Place returns where the searches go on. It is zero if they have ended.
+func (b *Backlog) Place() Place {
+	for _, c := range b.cursors {
+		if position, more := c.position.Position(); more {
+			return Place{c.Filter, position}
+		}
+	}
+	return Place{}
+}
+
+// NoteMissed records that the queue has dropped a new retained message. The present searches then
+// no longer rely on the queue for what is newer than they are. b may be nil.
+func (b *Backlog) NoteMissed(name string) {
+	if b == nil {
+		return
+	}
+	delete(b.newer, name)
+	for _, c := range b.cursors {
+		c.HasMissedNewer = true
+	}
 }
 
 // MarkEnding records that the client has unsubscribed from a filter, and reports whether messages

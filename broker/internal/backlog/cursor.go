@@ -19,6 +19,8 @@ type Subscription struct {
 	Serial uint64
 	// IsTransferred says that the session has got the messages at QoS 1 and 2 through its queue.
 	IsTransferred bool
+	// HasMissedNewer says that the queue has dropped a message that is newer than Serial.
+	HasMissedNewer bool
 }
 
 // Delivery returns the delivery of a retained message to the subscription [MQTT-3.3.1-8].
@@ -36,12 +38,14 @@ type Cursor struct {
 	// A search that has begun at start ends with the names before it, when it has wrapped.
 	start      string
 	hasWrapped bool
+	// isBeginningTransferred is IsTransferred for the names before start.
+	isBeginningTransferred bool
 }
 
-// BeginAt makes a new search go on with an interrupted transfer, from a result of
-// Backlog.Untransferred. It does nothing for an empty position.
-func (c *Cursor) BeginAt(position string) {
-	c.start = position
+// BeginAt makes a new search go on where an earlier one was interrupted, at a position from
+// Backlog.Untransferred or Backlog.Place. It does nothing for an empty position.
+func (c *Cursor) BeginAt(position string, isBeginningTransferred bool) {
+	c.start, c.isBeginningTransferred = position, isBeginningTransferred
 	if position != "" {
 		c.position.Back(position)
 	}
@@ -53,7 +57,7 @@ func (c *Cursor) wrap() bool {
 		return false
 	}
 	c.position, c.page = topic.NewCursor(c.Filter), nil
-	c.hasWrapped, c.IsTransferred = true, true
+	c.hasWrapped, c.IsTransferred = true, c.isBeginningTransferred
 	return true
 }
 

@@ -1,6 +1,8 @@
 package backlog
 
 import (
+	"slices"
+
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
@@ -64,7 +66,10 @@ func (b *Backlog) Send(out Output, w *Work) (isDone bool) {
 			return false
 		case !hasSpace || !more && b.isStaged:
 			i++ // The cursor stays until the store has reported that the queue had space.
-		case !more && !c.wrap():
+		case !more && c.wrap():
+			// The other searches go first, because their messages have waited longer.
+			b.cursors = append(slices.Delete(b.cursors, i, i+1), c)
+		case !more:
 			b.remove(i)
 		}
 	}
