@@ -85,7 +85,8 @@ func (m *machine) loadAll(r *store.Recovery) error {
 				if n >= store.Shards {
 					return
 				}
-				if errs[i] = m.loadShard(byte(n), r); errs[i] != nil {
+				errs[i] = m.loadShard(byte(n), r)
+				if errs[i] != nil {
 					failed.Store(true)
 				}
 			}
