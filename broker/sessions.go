@@ -167,8 +167,7 @@ type Absence struct {
 	Expires  time.Time // when the session ends; zero: never
 	// Restored says that the client left before this broker got the session from the store. Cause
 	// is then not known, and Username only if the store has kept it. Since is known only if the
-	// session expires, or if this broker has taken it over from one at which the client was still
-	// connected.
+	// session expires, or if the client was still connected when a broker of a cluster lost it.
 	Restored bool
 }
 

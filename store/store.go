@@ -203,7 +203,7 @@ type Session struct {
 	Subscriptions []Subscription
 	Will          *Will // not yet published; nil: none
 	// AbandonedAt is set if the client was connected when an earlier owner in a cluster lost the
-	// session. It is when the present owner got it.
+	// session. It is when a later owner got it.
 	AbandonedAt time.Time
 	// Username and KnowsUser are those of the last Attach, if the store has kept them.
 	Username  string

@@ -98,7 +98,9 @@ const (
 	flagAttached = 1 << iota
 	flagWill
 	flagWillExpiry
-	flagEpoch // the epoch of an attached session is known; older versions have not stored it
+	// flagEpoch says that the epoch of an attached session is known; older versions have not stored
+	// it. Any other session has abandonedAt in that place, where releases up to 0.5.0 ignore it.
+	flagEpoch
 	// flagUser says that the username is known. It is that of the will, or else ends the record.
 	// So releases that do not know this flag still read the record.
 	flagUser
@@ -109,6 +111,8 @@ func appendSession(b []byte, s *session) []byte {
 	var flags byte
 	if s.attached {
 		flags |= flagAttached | flagEpoch
+	} else if s.abandonedAt != 0 {
+		flags |= flagEpoch
 	}
 	if s.will != nil {
 		flags |= flagWill
@@ -123,6 +127,8 @@ func appendSession(b []byte, s *session) []byte {
 	b = binary.AppendUvarint(wire.AppendTime(b, s.expires), s.uncertain)
 	if s.attached {
 		b = binary.AppendUvarint(b, s.epoch)
+	} else if s.abandonedAt != 0 {
+		b = binary.AppendUvarint(b, uint64(s.abandonedAt))
 	}
 	b = wire.AppendText(b, s.key)
 	if s.will != nil {
@@ -138,8 +144,12 @@ func decodeSession(ref store.Ref, p []byte) (*session, error) {
 		ref: ref, expiry: uint32(d.Uint()), expires: d.Time(), uncertain: d.Uint(),
 		attached: flags&flagAttached != 0,
 	}
-	if flags&flagEpoch != 0 {
+	switch {
+	case flags&flagEpoch == 0:
+	case s.attached:
 		s.epoch = d.Uint()
+	default:
+		s.abandonedAt = int64(d.Uint())
 	}
 	s.key = d.Text()
 	if flags&flagWill != 0 {

@@ -25,6 +25,7 @@ import (
 type machine struct {
 	db           *pebble.DB
 	isReplicated bool // A Replicator decides who owns a shard.
+	entryLevel   int  // This is the level of the entry that is being applied, or 0.
 
 	shards   [store.Shards]shard
 	changed  []byte // the shards whose states the group has changed
@@ -112,6 +113,7 @@ func (m *machine) attach(g *group, a *store.Attach, at *store.Attached) (*sessio
 	at.Ref = sess.ref
 	sess.attached, sess.epoch, sess.expires, sess.expiry, sess.will =
 		true, sh.state.epoch, time.Time{}, a.Expiry, a.Will
+	sess.abandonedAt = 0
 	sess.setUser(a.Username, a.KnowsUser)
 	g.sync = true
 	return sess, m.writeSession(g.batch, sess)

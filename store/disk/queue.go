@@ -5,6 +5,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/sizes"
 	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/store/wire"
@@ -50,6 +51,9 @@ func (m *machine) touch(b *pebble.Batch, sess *session) error {
 	}
 	if err := m.load(sess); err != nil || !crashed {
 		return err
+	}
+	if sess.expiry == store.ExpiryNever && m.entryLevel >= clusterlevel.AbandonedSessions {
+		sess.abandonedAt = max(m.shards[sess.ref.Shard()].state.since.UnixMilli(), 0)
 	}
 	return m.writeSession(b, sess)
 }

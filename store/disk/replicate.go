@@ -111,7 +111,8 @@ func (s *Store) applyEntry(g *group, shard byte, index uint64, entry []byte) err
 		return nil
 	}
 	d := wire.Decoder{P: entry}
-	if err := wire.CheckLevel(int(d.Byte())); err != nil {
+	s.machine.entryLevel = int(d.Byte())
+	if err := wire.CheckLevel(s.machine.entryLevel); err != nil {
 		return err
 	}
 	epoch, number := d.Uint(), d.Uint()
@@ -279,8 +280,6 @@ func (s *Store) open(g *group, shard byte, epoch uint64) {
 	sh := &s.machine.shards[shard]
 	for _, sess := range sh.byRef {
 		kept := sess.kept()
-		// TODO: Keep this time for a session that never expires. A message for it clears crashed,
-		// so the owner after this one has no time. That needs a field in the session's record.
 		if sess.crashed {
 			kept.AbandonedAt = sh.state.since
 		}

@@ -23,6 +23,9 @@ type session struct {
 	crashed     bool
 	mayHaveKeys bool   // may have other keys than its own record: see machine.remove
 	uncertain   uint64 // deliveries up to this ordinal may have been sent, without a record of it
+	// abandonedAt keeps the beginning of the epoch, in milliseconds since 1970, when crashed is
+	// cleared in a session that never expires. It is 0 for all others, and from the next attach on.
+	abandonedAt int64
 	will        *store.Will
 	received    map[uint16]uint64
 	queue       *queue  // nil until it is needed
@@ -36,10 +39,14 @@ func (s *session) expired(now time.Time) bool {
 // kept returns the session as a store.Session, without its subscriptions.
 func (s *session) kept() store.Session {
 	id, point := store.SplitKey(s.key)
-	return store.Session{
+	kept := store.Session{
 		Ref: s.ref, ClientID: id, MountPoint: point, Expiry: s.expiry, ExpiresAt: s.expires,
 		Will: s.will, Username: s.username, KnowsUser: s.knowsUser,
 	}
+	if s.abandonedAt != 0 {
+		kept.AbandonedAt = time.UnixMilli(s.abandonedAt)
+	}
+	return kept
 }
 
 // setUser must be called after the will is set. A record with a will has the username only there.

@@ -55,3 +55,17 @@ func TestAUsernameThatTheRecordCannotHaveIsNotKnown(t *testing.T) {
 		t.Errorf("got %+v", s)
 	}
 }
+
+func TestTheRecordOfAnAbandonedSessionKeepsItsFormat(t *testing.T) {
+	t.Parallel()
+	want := &session{key: "c", expiry: store.ExpiryNever, abandonedAt: 1_800_000_000_000}
+	record := appendSession(nil, want)
+	now := hex.EncodeToString(record) + "\n"
+	if stored := golden.Read(t, "abandoned-level7.txt", []byte(now)); string(stored) != now {
+		t.Errorf("the record is now %s", now)
+	}
+	got, err := decodeSession(0, record)
+	if err != nil || got.abandonedAt != want.abandonedAt || got.key != want.key {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+}

@@ -120,6 +120,9 @@ const (
 	OrderlyEnds = 7
 	// StoredUsernames means that the replicas of a session have its username.
 	StoredUsernames = 7
+	// AbandonedSessions means that the replicas of a session that never expires keep the time at
+	// which it lost its connection together with its owner.
+	AbandonedSessions = 7
 	// ClientIDOwners means that all nodes answer whose a client id is.
 	ClientIDOwners = 7
 	// RosterHandover means that a node that leaves gives its offline clients to those that stay.
