@@ -345,8 +345,8 @@ func (cm *commit) reportDrops() {
 		case cmd.Dropped:
 			m := cmd.Delivery.Message
 			sub.overflowed(cm.env.options.Load())
-			if cmd.Delivery.Retain {
-				sub.changePeer(func(c linkConn) { c.backlog().NoteMissed(m.Topic) })
+			if m.Retain {
+				sub.noteMissedRetained(m.Topic)
 			}
 			cm.env.drop(sub, DropQueueFull, m.Topic, m.ClientID)
 		case cmd.Void && isShared(&cmd.Delivery) && !cm.repeats(cmd):

@@ -93,6 +93,12 @@ func (c linkConn) expectRetained(hasQueue bool) {
 	}
 }
 
+// noteMissedRetained lets the running transfer of a Link make up for a retained message that was
+// dropped for lack of room. It does nothing for other sessions.
+func (s *subscriber) noteMissedRetained(name string) {
+	s.changePeer(func(c linkConn) { c.backlog().NoteMissed(name) })
+}
+
 // defersRetained keeps retained messages behind the queue, whose older values would replace them.
 // They also wait for the answers to earlier copies, so the queue never has many of those.
 func (pe *peer) defersRetained(c *conn) bool {

@@ -137,6 +137,9 @@ func (*mailboxReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outco
 		}
 		fate = bt.storeDelivery(s)
 	}
+	if bt.message.retain && (fate == DropQueueFull || fate == DropBufferFull) {
+		s.Key.noteMissedRetained(string(bt.message.topic))
+	}
 	return outcomeOf(fate)
 }
 
