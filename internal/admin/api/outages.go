@@ -36,6 +36,9 @@ func (l *clients) missingClients(ctx context.Context) ([]Finding, error) {
 	all := l.outagesToReport(ctx, q)
 	if len(all) > 0 && len(l.Nodes.Peers()) > 0 { // Only then is the comparison worth its cost.
 		q.Compares = true
+		// A node learns from the others' comparisons which of its new ids are not new. So all of
+		// these must have ended before it counts.
+		l.askForAttendances(ctx, q)
 		all = l.outagesToReport(ctx, q)
 	}
 	return worst(all), nil

@@ -227,6 +227,23 @@ func TestAMonitorBehindNATStandsForNoLostDevice(t *testing.T) {
 	})
 }
 
+func TestAClientFromAnotherNodeStandsForNoLostDevice(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := fleet(t, 20)
+		r.leave(0, 20, io.EOF)
+		<-time.After(awayAtLeast)
+		r.Connected(device(20))
+		if got := r.missing(); got != 19 {
+			t.Fatalf("after a new id, %d are missing", got)
+		}
+		r.MarkReturning(Key{ID: device(20).ID})
+		if got := r.missing(); got != 20 {
+			t.Errorf("when another node has known the id, %d are missing", got)
+		}
+	})
+}
+
 func TestADeviceWithManyIDsIsMissedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

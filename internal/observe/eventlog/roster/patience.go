@@ -126,9 +126,29 @@ func (r *Roster) reviewSuccessor(c, previous *record) {
 	key := c.key().hash()
 	lost := r.succession.predecessors[key]
 	delete(r.succession.predecessors, key)
-	if lost == nil || lost.wasBrief() || !wasVisitor(previous, c) {
-		return
+	if lost != nil && !lost.wasBrief() && wasVisitor(previous, c) {
+		r.missAgain(lost)
 	}
+}
+
+// dismissSuccessor is called for an id that is new only to this node. It succeeds no other one. The
+// caller holds mu.
+func (r *Roster) dismissSuccessor(key Key) {
+	s := &r.succession
+	for i, arrival := range s.arrivals {
+		if arrival != nil && arrival.key() == key {
+			s.arrivals[i] = nil
+		}
+	}
+	if lost := s.predecessors[key.hash()]; lost != nil {
+		delete(s.predecessors, key.hash())
+		r.missAgain(lost)
+	}
+}
+
+// missAgain takes back that a lost id was succeeded, unless it has a newer record. The caller holds
+// mu.
+func (r *Roster) missAgain(lost *record) {
 	if listed := r.clients[lost.key().hash()]; listed != nil && listed.Seq == lost.Seq {
 		missed := *listed
 		missed.patience = lost.patience

@@ -149,6 +149,7 @@ func (r *Roster) MarkReturning(key Key) {
 		c := *old
 		c.returning, c.oneTime = true, false
 		r.put(&c)
+		r.dismissSuccessor(key)
 	}
 }
 
