@@ -34,8 +34,12 @@ func (s *Server) Reload(cfg *config.Config) error {
 }
 
 // ReloadRefused lists a problem until the next Reload succeeds. Call it if the configuration files
-// could not be read, or Reload has refused them.
+// could not be read, or Reload has refused them. The audit log gets one record in either case.
 func (s *Server) ReloadRefused() {
+	if !s.hasAuditedRefusal.Swap(false) {
+		s.access.Audit.Write("reload_failed",
+			slog.String("reason", "the configuration could not be read"))
+	}
 	const text = "the last reload was refused, so the files are not in force, and a restart may " +
 		"fail: 'unio reload' says why"
 	if old := s.pending.Load(); !slices.Contains(*old, text) {
@@ -74,6 +78,7 @@ func (s *Server) reload(cfg *config.Config) error {
 	next, err := s.parts.Prepare(cfg)
 	if err != nil {
 		s.access.Audit.Write("reload_failed", slog.String("reason", err.Error()))
+		s.hasAuditedRefusal.Store(true)
 		return err
 	}
 	for _, w := range slices.Concat(cfg.Warnings, next.Warnings) {

@@ -223,4 +223,13 @@ func TestReloadAsksTheDatabaseAgain(t *testing.T) {
 	if got := servertest.Audited(t, trail, len(want)+1); got[len(got)-1] != "reload_failed" {
 		t.Errorf("audit log ends in %q", got[len(got)-1])
 	}
+	s.ReloadRefused()
+	s.ReloadRefused() // This one is for a file that could not be read.
+	if err := s.Reload(cfg); err != nil {
+		t.Fatal(err)
+	}
+	last := servertest.Audited(t, trail, len(want)+3)[len(want):]
+	if !slices.Equal(last, []string{"reload_failed", "reload_failed", "reload"}) {
+		t.Errorf("audit log ends in %q", last)
+	}
 }

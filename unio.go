@@ -192,6 +192,8 @@ type Server struct {
 	inForce  atomic.Pointer[config.Config] // the configuration that is in use; Reload replaces it
 	first    *config.Config                // that of the start
 	pending  atomic.Pointer[[]string]      // what the last reload could not change
+	// hasAuditedRefusal is set from a Reload that fails until the ReloadRefused that follows it.
+	hasAuditedRefusal atomic.Bool
 }
 
 // New returns a server for a configuration. The server does not listen yet. New reads the password
