@@ -51,6 +51,9 @@ acknowledged or answered in time.`,
 			if err != nil {
 				return err
 			}
+			if result.Result == direct.NotConnected {
+				result.Reason += tenantHint(args[0])
+			}
 			return printDirectResult(cmd.OutOrStdout(), &result, t.asJSON)
 		}),
 		ValidArgsFunction: t.completeClients,

@@ -52,12 +52,21 @@ func askInTenant(
 // withTenantHint adds to an error how to name the client of a tenant. A command that changes
 // something does not guess whether ID@TENANT was meant.
 func withTenantHint(err error, name string) error {
-	id, tenant, hasTenant := splitClientName(name)
 	p, isProblem := errors.AsType[*client.Problem](err)
-	if !hasTenant || !isProblem || !isUnknownClient(p) {
+	hint := tenantHint(name)
+	if hint == "" || !isProblem || !isUnknownClient(p) {
 		return err
 	}
-	p.Detail += fmt.Sprintf(". For a client of the tenant %s, use the id %q with "+
-		"--mount-point '%s'", tenant, id, broker.TenantPrefix(tenant))
+	p.Detail += hint
 	return p
+}
+
+// tenantHint returns a further sentence for a name such as pump@acme, and "" for any other.
+func tenantHint(name string) string {
+	id, tenant, hasTenant := splitClientName(name)
+	if !hasTenant {
+		return ""
+	}
+	return fmt.Sprintf(". For a client of the tenant %s, use the id %q with --mount-point '%s'",
+		tenant, id, broker.TenantPrefix(tenant))
 }

@@ -107,6 +107,7 @@ func TestAskPrintsTheResultAndFailsWithoutOne(t *testing.T) {
 		return s.fail(status, append([]string{"ask", "-c", s.conf}, args...)...)
 	}
 	shows(t, fail(exit.Failure, "away", "lamp/set"), `not connected`)
+	shows(t, fail(exit.Failure, "here@acme", "lamp/set"), `--mount-point '.tenant/acme/'`)
 	shows(t, fail(exit.Failure, "here", "lamp/get", "--answer", "lamp", "--timeout", "50ms"),
 		`unknown`)
 	shows(t, fail(exit.Invalid, "here", "lamp/get", "--answer", ""), `--answer: expected a topic`)
