@@ -13,6 +13,10 @@ const (
 // Overtakers knows which way the newest retained message of a topic takes to the other broker.
 // There are two: the queue, and a shortcut for QoS 0. Each keeps its order, but may overtake the
 // other. So a message that takes the other way is outdated, and must not be retained there.
+//
+// TODO: This ends with the connection. The next one sends current values again, but no clearing, so
+// the other broker keeps a queued value that a clearing at QoS 0 has overtaken. If retained
+// messages waited behind the queue at any QoS, this type could go.
 type Overtakers struct {
 	seed maphash.Seed
 	// isNewestQueued has the hashes of the topics that have taken the shortcut.
