@@ -195,6 +195,14 @@ func (b *Broker) Proxied() int {
 	return b.cluster.proxies.Len()
 }
 
+// HasMoved reports whether this broker passes on a client whose session has moved while it was
+// connected. During the move the client stays connected, although no [Session] has it.
+//
+// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
+func (b *Broker) HasMoved(clientID, mountPoint string) bool {
+	return b.cluster.proxies.HasMoved(store.Key(clientID, mountPoint))
+}
+
 // checkCurrent returns an error if a later connection has the client id, or if another broker has
 // passed on the client, and the client has left that one. Its CONNECT has come late, and must not
 // take the session from the client's next connection.

@@ -267,8 +267,8 @@ func (c *conn) issueTicket() []byte {
 	}
 	proxies := &c.b.cluster.proxies
 	p := proxies.New(c, c.version)
-	p.PauseAt(c.b.cluster.Node())
 	proxies.Add(p)
+	p.PauseAt(c.b.cluster.Node())
 	c.extra.proxy = p
 	c.marks.Or(markProxy)
 	c.marks.And(markProxy | markMovable) // it is no client of this broker any more

@@ -58,6 +58,9 @@ func (c *conn) endProxy(p *relay.Proxy) {
 // IsClosing implements relay.Client.
 func (c *conn) IsClosing() bool { return c.phase >= session.Closing }
 
+// SessionKey implements relay.Client.
+func (c *conn) SessionKey() string { return c.sessionKey() }
+
 // FindOwner implements relay.Client.
 func (c *conn) FindOwner(ctx context.Context) (node uint64, err error) {
 	return c.b.cluster.findHome(ctx, c, true)

@@ -57,6 +57,7 @@ func (p *Proxy) handleMarker(rest []byte) error {
 	case pausing: // The client has sent a marker itself.
 		return mqtt.MalformedPacket
 	default:
+		p.table.noteMove(p)
 		p.state = pausing
 		p.pauseIfAble()
 		return nil
@@ -83,9 +84,10 @@ func (p *Proxy) follow(first []byte) {
 	p.Resume(ticket)
 }
 
-// PauseAt prepares a new Proxy for a client that this broker, node, has served until now. Resume
-// must follow.
+// PauseAt prepares a Proxy that was just added, for a client that this broker, node, has served
+// until now. Resume must follow.
 func (p *Proxy) PauseAt(node uint64) {
+	p.table.noteMove(p)
 	// The client has got its CONNACK from this broker.
 	p.node, p.state, p.isAnswered, p.sent.connack = node, paused, true, true
 }

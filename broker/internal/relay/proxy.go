@@ -35,6 +35,8 @@ type Client interface {
 	Flush()
 	Close(cause error)
 
+	// SessionKey returns the client id together with the mount point.
+	SessionKey() string
 	// Refuse answers CONNECT with an error.
 	Refuse(error)
 	// FindOwner returns the node that has the session now.
@@ -240,7 +242,7 @@ func (p *Proxy) SendAway() {
 
 // Close is the last call, when nothing is read from the client any more.
 func (p *Proxy) Close() {
-	p.table.remove(p.number)
+	p.table.remove(p)
 	if p.owner != nil {
 		_ = p.owner.Close()
 	}

@@ -18,6 +18,9 @@ type Table struct {
 	mu      sync.Mutex
 	last    uint64
 	present map[uint64]bool
+	// moved has the last client of each session that has followed it to another owner, or is
+	// about to.
+	moved map[string]*Proxy
 }
 
 // New returns a Proxy with a new number. It counts as present from Add until its Close.
@@ -38,10 +41,33 @@ func (t *Table) Add(p *Proxy) {
 	t.present[p.number] = true
 }
 
-func (t *Table) remove(number uint64) {
+func (t *Table) remove(p *Proxy) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.present, number)
+	delete(t.present, p.number)
+	if len(t.moved) > 0 && t.moved[p.client.SessionKey()] == p {
+		delete(t.moved, p.client.SessionKey())
+	}
+}
+
+// noteMove is called before the old owner lets go of a client. It ignores one that has left.
+func (t *Table) noteMove(p *Proxy) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.present[p.number] {
+		return
+	}
+	if t.moved == nil {
+		t.moved = make(map[string]*Proxy)
+	}
+	t.moved[p.client.SessionKey()] = p
+}
+
+// HasMoved reports whether a client is present whose session has moved, or is moving.
+func (t *Table) HasMoved(sessionKey string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.moved[sessionKey] != nil
 }
 
 // Has reports whether the client with a number is present.

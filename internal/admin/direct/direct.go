@@ -12,6 +12,7 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/fanout"
+	"github.com/uniomq/unio/internal/lib/clock"
 	"github.com/uniomq/unio/internal/lib/problem"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -23,6 +24,10 @@ const (
 	MaxTimeout = 15 * time.Second
 	// replyTime is how long after its timeout another node may take to say what it knows.
 	replyTime = 2 * time.Second
+	// movePoll is how often a caller tries again while the client's session moves to another node.
+	movePoll = 50 * time.Millisecond
+	// moveTimeout is how long a node may take to say whether a session moves.
+	moveTimeout = time.Second
 	// maxCallers is how many callers may wait at a node, and maxOfTenant how many for one tenant.
 	maxCallers, maxOfTenant = 1024, 64
 )
@@ -88,6 +93,7 @@ const (
 type Sender struct {
 	broker *broker.Broker
 	locate *fanout.Request[Client, struct{}]
+	moved  *fanout.Request[Client, struct{}]
 	// send is a feed of one value, because a request could not wait for long enough.
 	send *fanout.Feed[Request, Outcome]
 
@@ -100,6 +106,7 @@ type Sender struct {
 func New(b *broker.Broker, nodes *fanout.Nodes) *Sender {
 	s := &Sender{broker: b, ofTenant: make(map[string]int)}
 	s.locate = fanout.AddInternal(nodes, "direct-locate", s.locateHere)
+	s.moved = fanout.AddInternal(nodes, "direct-moved", s.hasMovedHere)
 	s.send = fanout.AddFeed(nodes, "direct-send", s.sendHere)
 	return s
 }
@@ -111,6 +118,38 @@ func (s *Sender) Send(ctx context.Context, r Request) (Outcome, error) {
 		return Outcome{}, err
 	}
 	defer s.leave(tenant)
+	for deadline := time.Now().Add(r.Timeout); ; {
+		out, err := s.sendToOwner(ctx, r)
+		if out.Result != NotConnected || !s.isMoving(ctx, r.To) {
+			return out, err
+		}
+		r.Timeout = time.Until(deadline) - movePoll
+		if r.Timeout <= 0 || !clock.Sleep(ctx, movePoll) {
+			return Outcome{}, problem.New(http.StatusServiceUnavailable, CodeNodeMissing,
+				"nothing was sent: the client's session is moving to another node")
+		}
+	}
+}
+
+// isMoving reports whether a client that no session has is connected nevertheless.
+func (s *Sender) isMoving(ctx context.Context, c Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
+	defer cancel()
+	_, _, err := s.moved.Find(ctx, c, codeNotHere)
+	return err == nil
+}
+
+// hasMovedHere returns a problem with codeNotHere unless this node has the socket of a client whose
+// session has moved.
+func (s *Sender) hasMovedHere(_ context.Context, c Client) (struct{}, error) {
+	if !s.broker.HasMoved(c.ID, c.MountPoint) {
+		return struct{}{}, problem.New(http.StatusNotFound, codeNotHere, notConnected.Reason)
+	}
+	return struct{}{}, nil
+}
+
+// sendToOwner gives a Request to the node that has the client's session.
+func (s *Sender) sendToOwner(ctx context.Context, r Request) (Outcome, error) {
 	_, node, err := s.locate.Find(ctx, r.To, codeNotHere)
 	if p, ok := errors.AsType[*problem.Problem](err); ok && p.Code == codeNotHere {
 		return notConnected, nil
