@@ -64,7 +64,8 @@ func (f *feeds) repartition() {
 // must wait for the next feed. A node without a quorum keeps what it has, and so does one that has
 // just been paused, and does not know yet what the others have recorded.
 func (f *feeds) dropOutdatedRetained(now time.Time) {
-	v := f.view
+	v, dropped := f.view, f.outdated
+	f.outdated = store.ShardSet{}
 	withoutFeed := v.unknownShards() // These have no records of a quorum either.
 	if withoutFeed.Empty() || !v.hasQuorum() || !v.isCaughtUp(now) {
 		return
@@ -72,6 +73,10 @@ func (f *feeds) dropOutdatedRetained(now time.Time) {
 	for shard := range withoutFeed.All {
 		// SUBACKs wait for timeouts.grace after the end of a link, and this must come before them.
 		if v.timeWithoutFeed(shard) < v.timeouts.grace-tickEvery {
+			continue
+		}
+		f.outdated.Add(shard)
+		if dropped.Has(shard) {
 			continue
 		}
 		if !f.isPartitioned(shard) {
