@@ -31,9 +31,24 @@ func as(d *newdevice.AddedDevice, id string, isClean bool) mqtt.Connect {
 	return p
 }
 
+// knock returns the answer to a CONNECT. It tries again if the session is just moving, as it does
+// while a new cluster balances itself.
+func (s *site) knock(p mqtt.Connect) (c *servertest.Client, connack mqtt.Connack) {
+	s.Helper()
+	testenv.Until(s.T, "the session stays at a node", func() bool {
+		c, connack = servertest.Connect(s.T, s.Addrs()[0], p)
+		return connack.Reason != mqtt.UseAnotherServer
+	})
+	return c, connack
+}
+
 func (s *site) enter(p mqtt.Connect) *servertest.Client {
 	s.Helper()
-	return servertest.MustConnect(s.T, s.Addrs()[0], p)
+	c, connack := s.knock(p)
+	if connack.Reason != mqtt.Success {
+		s.Fatalf("%s is refused: %v", p.ClientID, connack.Reason)
+	}
+	return c
 }
 
 // leaveCommand gives a client a stored session in which a message waits.
@@ -53,7 +68,7 @@ func (s *site) leaveCommand(p mqtt.Connect, topic string) {
 func (s *site) expectRefusal(d *newdevice.AddedDevice, id, whose string) {
 	s.Helper()
 	for _, isClean := range []bool{true, false} {
-		_, connack := servertest.Connect(s.T, s.Addrs()[0], as(d, id, isClean))
+		_, connack := s.knock(as(d, id, isClean))
 		if connack.Reason != mqtt.NotAuthorized {
 			s.Fatalf("%s as %s, clean %v: got %v", d.Name, id, isClean, connack.Reason)
 		}
