@@ -80,6 +80,10 @@ func (s *slowNodes) watch() {
 // check ends the direct link to each member whose shortest round trip has stayed above the failure
 // timeout for long enough, if the cluster can do without it. A slow period outlasts the end of a
 // link, because a link that is too slow often ends by its silence, and then begins again.
+//
+// TODO: A node whose CPU is far too slow for its frames cannot say on a new link that it is busy.
+// So the others end that link again and again, its clients wait for tens of seconds, and the status
+// of the others may stay green (simulator seed 9082060830, with 300 clients and preemption).
 func (s *slowNodes) check(now time.Time) {
 	// Silence is the failure timeout. A member that was not seen slow for two periods begins anew.
 	period := slowTimeouts * s.timeouts.Silence
