@@ -34,9 +34,11 @@ func (f *feeds) broadcastAbsent() {
 		clear(f.changedGroups)
 	})
 	for _, group := range groups {
-		// Only a set that differs from the last one is sent.
+		// Absent returns the shards here whose stored sessions have members, but no connected one.
 		absent := f.view.broker.Absent(group)
 		f.view.read(func() {
+			// This node's own entry in routes is the last set that it has sent, so only one that
+			// differs is sent. exchangeAbsent gives these entries to a new link.
 			if f.routes.setAbsent(f.view.id, group, absent) {
 				f.view.broadcast(absentFrame(group, absent))
 			}

@@ -9,9 +9,16 @@ import (
 	"github.com/uniomq/unio/mqtt"
 )
 
+// Other nodes must know a filter before its SUBACK, and a retained message before its
+// acknowledgement. This file has the wait for that. A voter is a node with data, and a quorum is
+// more than half of the voters. The feed of a shard is its filters and retained messages, which its
+// owner sends to all nodes.
+
 // announcements has the rounds by which this node finds out that the others have handled the frames
 // that it has sent them so far.
 type announcements struct {
+	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// runs when all locks are released.
 	guard
 	feeds *feeds
 
@@ -245,6 +252,8 @@ func (as *announcements) complete(now time.Time) {
 // queued, the round also lasts until view.graceEnds. By then that node has noticed what it lacks,
 // and sends all messages to the owners of the shards.
 func (as *announcements) tryToEnd(a *announcement, now time.Time) bool {
+	// lacksLinks says that some member has no link here. graceEnds is Options.Grace after this
+	// node's start, its last loss of a link, or its last gain of a shard.
 	uninformed := a.aheadOfFeeds || as.view.lacksLinks() && !a.linkedOnly
 	if len(a.unanswered) > 0 || uninformed && now.Before(as.view.graceEnds) {
 		return false

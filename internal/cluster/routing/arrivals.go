@@ -11,7 +11,8 @@ import (
 func (n *Node) AwaitArrivals(ctx context.Context, shard byte) error {
 	o := n.outbound
 	var last uint64
-	// Transfers are numbered in order, so those that begin later are not waited for.
+	// A transfer is a message on its way. Transfers are numbered in order, so those that begin
+	// later are not waited for.
 	o.do(func() { last = o.lastSequence })
 	for o.hasTransfersUpTo(shard, last) {
 		select {
@@ -27,6 +28,7 @@ func (n *Node) AwaitArrivals(ctx context.Context, shard byte) error {
 // holds no lock.
 func (o *outbound) hasTransfersUpTo(shard byte, sequence uint64) (owes bool) {
 	isEarlier := func(t *transfer) bool { return t.sequence <= sequence }
+	// The stream of a shard keeps each transfer until the owner has accepted it.
 	o.do(func() { owes = slices.ContainsFunc(o.shardStreams[shard].transfers, isEarlier) })
 	return owes
 }

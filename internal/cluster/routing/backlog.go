@@ -3,6 +3,10 @@ package routing
 // Messages that have waited for a link or for an owner are a backlog. Their frames say so, and the
 // queues of their subscribers may exceed their limits for them (ADR 157). So nobody else waits for
 // a subscriber.
+//
+// A transfer is a message on its way. A stream has the transfers that one destination still lacks,
+// in order. A destination is a shard, or the clean sessions of a node. The first stream.sent
+// transfers are in flight, which means sent and without a reply.
 
 const (
 	// firstWindow is how many transfers of a backlog are sent before the first reply, because the
@@ -28,6 +32,7 @@ func (s *stream) hasBacklog() bool { return s.window > 0 || s.isPaced() }
 
 // isBlocked reports whether a stream waits for its destination. It is restarted when that ends.
 func (o *outbound) isBlocked(s *stream) bool {
+	// withFeed has the shards whose owner is this node, or is linked and has sent their filters.
 	awaitsFeed := s.isShard() && !o.view.withFeed.Has(s.shard)
 	return s.refused || !o.view.links[o.view.nodeOf(s.destination)] || awaitsFeed
 }

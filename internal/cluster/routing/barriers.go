@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// A node sends its new filters to all others, and then a barrier: a frame whose acknowledgement
+// says that they are in use. A transfer is a message on its way from this node, and its sequence
+// number gives the order in which transfers began.
+
 // pendingBarrier is the barrier with which a node, which may be this one, announces new
 // subscriptions. It is acknowledged when the messages that this node has routed before it knew them
 // are retained everywhere. So a new subscription gets them as retained messages.
@@ -43,6 +47,8 @@ func (o *outbound) answerBarriers() {
 	now := time.Now()
 	// This also drops the finished entries of o.retaining, so it runs even without barriers.
 	oldest := o.oldestRetaining(now)
+	// A record has the last known filters of a shard without an owner. Other nodes send that shard
+	// only what the records match, so a new filter is not safe while they may still have one.
 	if len(o.barriers) == 0 || o.records.isWithdrawing(now) {
 		return
 	}

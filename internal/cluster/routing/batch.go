@@ -12,10 +12,13 @@ import (
 
 // Messages that a publisher sends together mostly go to the same destinations. They share one
 // transfer, and so one frame, one transaction and one reply.
+//
+// A transfer is what outbound retries until all its destinations have it.
 
 const batchBytes = 32 << 10
 
-// batchMessages is how many Parcels share one frame at most.
+// batchMessages is how many Parcels share one frame at most. Only the simulator gets a smaller size
+// than the first one, so that it reaches the limit.
 func batchMessages() int { return sizes.Choose("batch of parcels", 32, 2) }
 
 // SendAll sends Parcels at QoS 1 or 2 in their order, and calls done once for each when its
@@ -50,6 +53,8 @@ func followers(first *broker.Parcel, next []*broker.Parcel) (more []*store.Messa
 	for _, p := range next[:min(len(next), batchMessages()-1)] {
 		m := p.Message
 		size += m.Size()
+		// The frame has the Origin only once. Timeouts and wills look only at the ClientID of a
+		// transfer's first message.
 		if size > batchBytes || !canShareTransfer(p) ||
 			p.Shards != first.Shards || !slices.Equal(p.Nodes, first.Nodes) ||
 			m.Origin != first.Message.Origin || m.ClientID != first.Message.ClientID {

@@ -10,6 +10,8 @@ import (
 
 // calls has the requests of this broker that other nodes have not answered yet.
 type calls struct {
+	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// runs when all locks are released.
 	guard
 	lastNumber    uint64
 	open          map[uint64]call      // These are of Call.
@@ -41,6 +43,8 @@ func (n *Node) Calls() bool {
 func (n *Node) Call(ctx context.Context, node uint64, request []byte) (answer []byte) {
 	cs, c, number := n.calls, call{node, make(chan []byte, 1)}, uint64(0)
 	cs.do(func() {
+		// Partitioning is the first level of the cluster at which nodes answer calls. By these, a
+		// broker gets the retained messages that only their owner keeps.
 		if !n.view.links[node] || !n.view.supports(clusterlevel.Partitioning) {
 			c.answer <- nil
 			return
@@ -92,7 +96,8 @@ func (cs *calls) linkDown(node uint64) {
 
 // Waits asks the node that proxies a client whether the client is still connected to it. number
 // identifies the connection there. It repeats the query until there is an answer, and returns false
-// if the link or ctx ends first.
+// if the link or ctx ends first. To proxy a client is to have its socket, and to pass its bytes on
+// to the node that has its session.
 func (n *Node) Waits(ctx context.Context, node, number uint64) bool {
 	cs, answer, query := n.calls, make(chan bool, 1), uint64(0)
 	cs.do(func() {

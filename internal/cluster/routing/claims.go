@@ -8,17 +8,25 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// A claim is a node's request to let a client connect. Its number is the cluster's time in
+// microseconds when the connection began, so the higher one is the later one. A key is a client id
+// with its mount point. stored says that the client's session is stored in its shard, and so is not
+// a clean one. An epoch numbers the ownerships of a shard, and is higher for each later one.
+
 // claims keeps a client id to one connection in the whole cluster. The owner of the shard that the
 // id belongs to knows which node has the connection, in memory. A node sends it a claim before it
 // accepts a client. The owner then evicts the client from the node that had it before.
 //
 // The steps that also involve wills are in takeover.go.
 type claims struct {
+	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// runs when all locks are released.
 	guard
 	local   byShard[*localClaim] // These are of the clients that connect here.
 	holders byShard[holder]      // These are of all clients in the shards of this node.
 	// clients has the connections of stored sessions, and those that were granted while some wills
-	// were unknown. Only the shards of this node have a register.
+	// were unknown. Only the shards of this node have a register. That is a stored table of a fixed
+	// size, with the latest number of each client.
 	clients [store.Shards]*register
 }
 
@@ -168,15 +176,16 @@ func (cs *claims) setHolder(key string, h holder) bool {
 	if !cs.view.owns(store.ShardOf(key)) {
 		return false // The sender repeats the claim for the next owner.
 	}
-	// After a pause the shard may have another owner already. For a stored session, the store
-	// checks that.
+	// hasStaleOwners says that this process has just stood still, so the shard may have another
+	// owner already. For a stored session, the store checks that.
 	if !h.stored && cs.view.hasStaleOwners() {
 		return false // The sender retries.
 	}
 	previous, ok := cs.holders.lookup(key)
 	elsewhere := ok && previous.node != h.node
 	// Numbers are times. A claim that is older than the known one by more than clocks can differ
-	// has waited for a link, and is the one that loses.
+	// has waited for a link, and is the one that loses. Within clockError, the claim that arrives
+	// last wins here.
 	if elsewhere && cs.precedes(h, previous) && previous.number-h.number > clockError {
 		cs.evictHolder(key, h, true) // True keeps the stored session.
 		return false
@@ -218,6 +227,7 @@ func (cs *claims) grant(key string, h holder) bool {
 // the number is new. It does not wait: until the write is durable, two nodes have the number in
 // memory.
 func (cs *claims) storeNumber(key string, number uint64) {
+	// The register knows a client by digest, a hash of its key.
 	clients, client := cs.clients[store.ShardOf(key)], digest(key)
 	if clients == nil || clients.stampOf(client) >= number {
 		return
@@ -226,7 +236,8 @@ func (cs *claims) storeNumber(key string, number uint64) {
 	rec.Stamp = number
 	// A failed write is ignored, because the register in memory has the number as well.
 	tx := &store.Tx{Done: func(error) {}}
-	// The result is nil if the register is full of later connections.
+	// note updates the register in memory, and returns the value to store. That is nil if the
+	// register is full of later connections.
 	if v := clients.note(rec); v != nil && tx.Put(v.Table, v.Key, v.Data) == nil {
 		cs.view.broker.Store().Commit(tx)
 	}
@@ -316,6 +327,8 @@ func (cs *claims) learnConnected(key string, h holder) {
 		// True keeps a stored session at that node.
 		cs.evictHolder(key, previous, true)
 	default:
+		// If the connection that stays is of a clean session, a stored one at the reporting node
+		// ends, too.
 		cs.evictHolder(key, h, previous.stored)
 	}
 }

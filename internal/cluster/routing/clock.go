@@ -45,7 +45,8 @@ func (c *clock) now() uint64 {
 
 // settle sets the clock, once, to the date on which the nodes agree, in place of this machine's
 // wall clock. It never goes below a time that another node has sent. It does nothing after the
-// clock has given out a number, because numbers must not go back.
+// clock has given out a number, because numbers must not go back. That date is the median of their
+// wall clocks.
 func (c *clock) settle(date time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,7 +111,8 @@ func (c *clock) noteRunning(tick time.Time) {
 func (c *clock) observe(other uint64) (jump uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// other-passed is the offset with which this clock would show the other time now.
+	// other-passed is the offset with which this clock would show the other time now. An offset
+	// cannot be negative, so an even earlier time demands none.
 	if passed := uint64(time.Since(c.started).Microseconds()); other > passed {
 		c.heard = max(c.heard, other-passed)
 	}

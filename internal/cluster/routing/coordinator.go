@@ -8,6 +8,18 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// The view is what this node knows of the cluster: the links, the peers (nodes that have a link or
+// had one until lately), and the owner of each shard. An epoch numbers the ownerships of a shard,
+// and is higher for each later one. The feed of a shard is its filters and retained messages, which
+// its owner sends to all nodes. The routes are the filters so learned, each leading to a shard or
+// to the clean sessions of a node.
+//
+// Each destination has a stream in outbound, with the messages (transfers) that it still lacks. A
+// shard whose filters are unknown gets all messages at QoS 1 and 2. So when its feed is lost, the
+// nodes with data send each other its last filters, which is called a record. A claim is a node's
+// request to the owner of a client's shard to let the client connect. timeouts.grace is the time
+// within which a node notices that a link has ended.
+
 // coordinator changes the view, and lets all parts react in the same step.
 type coordinator struct {
 	parts
@@ -61,7 +73,9 @@ func (c *coordinator) run() {
 		case now := <-t.C:
 			healthy := c.isHealthy()
 			c.do(func() { c.tick(now, healthy) })
+			// Send the replies that have waited for slow subscribers here, if these have caught up.
 			c.inbound.retryDelayedReplies()
+			// Tell the others in which shards here a shared subscription has no connected member.
 			c.feeds.broadcastAbsent()
 		case <-c.view.stop:
 			return
@@ -162,7 +176,8 @@ func (c *coordinator) linkUp(to uint64) {
 		c.routes.exchangeAbsent(to)
 	}
 	// Send the last filters of ownerless shards, the waiting messages, and the barriers of the
-	// SUBACKs that are pending. These steps also run for this node's link to itself.
+	// SUBACKs that are pending. These steps also run for this node's link to itself. The barriers
+	// come last, so that their acknowledgement covers all that was sent before.
 	c.records.linkUp(to)
 	c.outbound.linkUp(to)
 	c.announcements.linkUp(to)
@@ -253,6 +268,7 @@ func (c *coordinator) gainShard(shard byte, epoch uint64) {
 		return // The loss of the shard follows.
 	}
 	c.setOwner(shard, v.id, epoch)
+	// own has the filters of the shard's stored sessions, which the broker has just loaded.
 	own, to := c.feeds.stored[shard].list(), destination{shard: shard}
 	// Messages have waited for the shard while its filters were unknown. The filters are routes for
 	// a moment, to drop the messages that match none.
@@ -366,6 +382,7 @@ func (c *coordinator) setOwner(shard byte, owner, epoch uint64) {
 func (c *coordinator) noteFeedLost(shard byte) {
 	c.view.shards[shard].feedLostAt = time.Now()
 	c.view.withFeed.Remove(shard)
+	// All its messages count as unsent again, and wait for the next feed.
 	c.outbound.restartStream(&c.outbound.shardStreams[shard])
 }
 

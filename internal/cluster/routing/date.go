@@ -16,6 +16,10 @@ import (
 //
 // Each clock is given as a skew, which is what wall.OwnSkew would be if this machine had that
 // clock. A skew stays the same while time passes, and if this machine's clock is set.
+//
+// wall.OwnSkew is how far this machine's clock was set since the process began, and wall.Own is the
+// date that it shows. A voter is a data node. A pong, the answer to a ping, has two dates in
+// milliseconds since 1970: by the sender's clock, and the cluster's if the sender is sure of it.
 
 // A node's clock is wrong from a difference of wrongClock on, until it is below rightClock again.
 // Both are above wall.Tolerance.

@@ -10,6 +10,11 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// The feed of a shard is one frame with all its filters and retained messages. It also tells the
+// receiver who owns the shard. A destination is a shard, for its stored sessions, or a node, for
+// its clean ones. A barrier is a frame that a node acknowledges when it has handled all frames
+// before it.
+
 // feeds sends the other nodes the filters of this node's sessions, and the retained messages of its
 // shards: everything when a link or an ownership begins, and then each change. So a node knows
 // where the messages go that it accepts. For a shard that it does not know completely, it sends all
@@ -18,6 +23,8 @@ import (
 //
 // A feed or a change is read and sent under one lock, so the last frame has the latest state.
 type feeds struct {
+	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// runs when all locks are released.
 	guard
 	routes *routes
 
@@ -105,9 +112,11 @@ func (f *feeds) subscribe(filter string, to destination) {
 	counts[filter]++
 	if counts[filter] == 1 && f.view.nodeOf(to) == f.view.id {
 		frame := filterFrame(frameSubscribed, to.isShard(), to.shard, filter)
-		// The frame may wait some milliseconds, to travel with the barrier of the SUBACK.
+		// The SUBACK waits for a barrier that follows this frame. So the frame may wait some
+		// milliseconds, to travel with that.
 		f.view.broadcastBeforeRound(frame)
-		// Only a shared subscription gets a route here, so that its members can be chosen.
+		// The broker matches its own sessions itself. Only a shared subscription gets a route here,
+		// because one member is chosen among those of all nodes.
 		f.routes.addOwn(filter, to)
 	}
 }
@@ -235,8 +244,8 @@ func (f *feeds) broadcastRetained(topic string) {
 // frameOfRetained returns a frame with what is retained for a topic now. That need not be the
 // message that has just arrived, which may be a retry that the store has left out.
 func (f *feeds) frameOfRetained(topic string) []byte {
-	// Only the owner keeps the messages of a partitioned shard, so the frame has just a hash of the
-	// topic.
+	// A partitioned shard has so many retained messages that only its owner keeps them. So the
+	// frame has just a hash of the topic.
 	if f.isPartitioned(store.ShardOf(topic)) {
 		return digestFrame(topic)
 	}

@@ -91,6 +91,8 @@ type shardFeed struct {
 // shardFrame encodes the feed of a shard of this node: its epoch, the filters of its sessions, and
 // its retained messages. If these are too many for all nodes to keep, it has only their size.
 func (f *feeds) shardFrame(shard byte) []byte {
+	// The epoch is higher for each later owner, so a receiver can ignore the feed of an earlier
+	// one.
 	b := binary.AppendUvarint([]byte{frameShard, shard}, f.view.shards[shard].epoch)
 	b = appendFilters(b, f.stored[shard].list())
 	if f.isPartitioned(shard) {
@@ -174,24 +176,31 @@ func messageFrame(kind byte, m *store.Message) []byte {
 // The source and the number of the transfer let a destination recognize a retry. The kind of the
 // frame says whether the reply may be delayed, or the message is of a backlog.
 func parcelFrame(number uint64, to *inflightFrame) []byte {
+	// A transfer is a message on its way to all its destinations, and an inflightFrame is one
+	// attempt to send it to those at one node. Its source is this node, or the outbox of a shard.
 	t, p := to.transfer, to.parcel()
 	b := binary.AppendUvarint(messageFrame(frameParcel, p.Message), number)
 	if to.paced {
+		// The receiver may hold its reply back while subscribers have much to take.
 		b[0] = framePaced
 	}
 	if to.isBacklog {
+		// The message has waited for a link or an owner, so queues may exceed their limits for it.
 		b[0] = frameBacklog
 	}
 	b = binary.BigEndian.AppendUint64(b, t.source)
-	// restarted has the shards that must stop refusing, because the sender begins again here.
+	// A shard that has refused a message refuses all later ones of the sender, to keep their order.
+	// restarted has the shards that must stop that, because the sender begins again here.
 	return p.Append(wire.AppendShards(binary.AppendUvarint(b, t.number), &to.restarted))
 }
 
 // parcel returns the Parcel with only the destinations of the frame.
 func (f *inflightFrame) parcel() broker.Parcel {
 	p := *f.transfer.parcel
-	// Served stays with the sender, which serves the shared subscriptions that it learns of late.
+	// Served lists the shared subscriptions that have got the message. Only the sender needs it, to
+	// serve those of which it learns late.
 	p.Shards, p.Nodes, p.Served = store.ShardSet{}, nil, nil
+	// Each stream is the queue for one destination: a shard, or the clean sessions of the node.
 	for _, s := range f.streams {
 		if s.isShard() {
 			p.Shards.Add(s.shard)

@@ -19,10 +19,17 @@ import (
 // A node without a quorum does not wait for that, because the partition may last. It disconnects
 // these clients at once, and their next SUBACK waits for a quorum. When it has one again, it
 // disconnects the clients whose retained messages it may have lost.
+//
+// Such a loss is a gap. A peer is a node that has a link, or had one and is not forgotten yet. A
+// quorum is more than half of the voters, which are the nodes with data. timeouts.grace is the time
+// within which a node notices that a link has ended. A transfer is a message on its way, and a
+// node's stream has those that its clean sessions still lack.
 
 // gaps keeps track of the nodes that acknowledged messages may have left out, and of the times at
 // which this node was itself cut off.
 type gaps struct {
+	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// runs when all locks are released.
 	guard
 	disconnected atomic.Int64 // It counts the clients that were disconnected.
 
@@ -90,7 +97,8 @@ func (g *gaps) addUnknownNodes(topic []byte, p *broker.Parcel, stale bool) {
 			continue
 		}
 		// A node that has just lost its link delays its SUBACKs for timeouts.grace, so its last
-		// filters are still complete during the first half of that.
+		// filters are still complete during the first half of that. downSince is zero on a link
+		// that has not brought the filters yet, so that node is added, too.
 		if stale || time.Since(peer.downSince) > v.timeouts.grace/2 {
 			p.Nodes = append(p.Nodes, id)
 		}
@@ -152,6 +160,7 @@ func (g *gaps) noteIsolation(now time.Time) {
 			// The node is back. Retained messages at QoS 0 may have been lost meanwhile, and
 			// devices publish their state again when they reconnect.
 			g.wasIsolated = false
+			// EndUnretained disconnects the clean sessions that publish such messages.
 			g.disconnect(v.broker.EndUnretained)
 		}
 	case g.isolatedFrom.IsZero():
@@ -213,7 +222,8 @@ func (g *gaps) sendGapReport(to uint64) {
 	}
 }
 
-// disconnectSubscribers disconnects the clients here that may have missed messages.
+// disconnectSubscribers disconnects the clients here that may have missed messages. These are the
+// clean sessions that have subscribed at QoS 1 or 2.
 func (g *gaps) disconnectSubscribers() { g.disconnect(g.view.broker.EndGaps) }
 
 // disconnect calls a function that disconnects clients, and counts them.

@@ -2,6 +2,10 @@ package routing
 
 import "slices"
 
+// A routeSet stands for one destination: a shard, or the clean sessions of a node. The shape of a
+// filter is a number of 16 bits that says where it has its wildcards, and is 0 without any.
+// sortedNumbers is a sorted list that may have a number several times.
+
 // hashedRoutes maps the hashes of filters to destinations. A collision only sends a message to a
 // destination that has no use for it. Each add has its own entry, so the removal of a filter leaves
 // those that collide with it.

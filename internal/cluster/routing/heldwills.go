@@ -12,6 +12,11 @@ import (
 // them, and its next run asks the owners as the last one would have. The ledgers recognize a will
 // that other nodes have published meanwhile, and an owner discards one whose client has connected
 // since. So the node also stores the clients that it has accepted without their owners.
+//
+// A willSet has the wills of the clean sessions of one node, its origin, which numbers them. A node
+// has another number after each start, so each run is an origin of its own. The ledger of a shard
+// is a stored list of the wills of its clients that are published, or never will be. A claim is the
+// number of a connection, from the cluster's clock, and a digest is a hash of a client's key.
 
 // Held is what a node that stops without a quorum leaves for its next run.
 type Held struct {
@@ -122,6 +127,7 @@ func (ws *wills) settleHeld(shard byte, e *ledgerEntry) {
 	// The request is answered, so it no longer counts as in flight, and the next need not wait.
 	s.inflightBytes -= p.inflightBytes
 	p.inflightBytes, p.requested = 0, time.Time{}
+	// due has the wills that the owner has yet to publish, and needsRequest the shards with any.
 	if len(p.due) == 0 {
 		s.needsRequest.Remove(shard)
 	}

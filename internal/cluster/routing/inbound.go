@@ -9,8 +9,16 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
+// The sender keeps each message at QoS 1 or 2 until a reply says that its destinations have it.
+// These are shards, for their stored sessions, and this node, for its clean ones (Here). The source
+// of a message is the node or the outbox that has numbered it. A stamp is the cluster's time when a
+// retained message was first routed. A message replaces no value with a later stamp. The feed of a
+// shard is its filters and retained messages, which its owner sends to all nodes.
+
 // inbound gives the messages of all nodes to the broker, and replies when they are durable.
 type inbound struct {
+	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// runs when all locks are released.
 	guard
 	feeds         *feeds
 	announcements *announcements
@@ -58,6 +66,8 @@ func newInbound(v *view, f *feeds, as *announcements, ws *wills) *inbound {
 	}
 }
 
+// linkUp makes all shards refuse the messages of a new link, until the sender says that it begins
+// at its first one without a reply.
 func (in *inbound) linkUp(to uint64) { in.refusing[to] = new(store.AllShards) }
 
 func (in *inbound) linkDown(to uint64) { delete(in.refusing, to) }
@@ -136,6 +146,7 @@ func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 	in, d := a.in, &a.delivery
 	// The reply waits for two steps: the return of Deliver, and its callback.
 	a.addressed, a.pendingSteps, a.taken = p.Shards, 2, true
+	// Group names the shared subscription for one of whose members the message is, if any.
 	d.Message, d.More, d.Shards, d.Group, d.Retain = p.Message, &a.more, p.Shards, p.Group, p.Retain
 	d.Here = slices.Contains(p.Nodes, in.view.id)
 	shard := store.ShardOf(p.Message.Topic)
@@ -160,7 +171,8 @@ func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 		// There is no stamp to compare, or the message is not to be retained here.
 		case a.stamp == 0 || !d.Shards.Has(shard):
 		default: // It is to be retained here, unless its topic has a later value.
-			// This marks d as superseded if so. It may also refuse the message for the shard.
+			// This marks d as superseded if so, and it is then delivered but not retained. It may
+			// also postpone the message, if this node's view does not have it as the owner yet.
 			in.view.retainedOrder.compare(a, p.Birth)
 		}
 	})
@@ -282,6 +294,8 @@ func (a *arrival) replyRetained() {
 		in.feeds.broadcastRetained(topic)
 		a.reply()
 	default:
+		// This sends all other nodes the topic's value, and calls a.reply when they have handled
+		// it.
 		in.announcements.announceRetained(topic, a.stamp, a.reply)
 	}
 }

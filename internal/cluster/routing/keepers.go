@@ -14,6 +14,12 @@ import (
 // each change. It takes a shard away only when all of its new keepers have confirmed it.
 //
 // This file has the side of the origin, and willshards.go that of a keeper.
+//
+// A willSet has the wills of the clean sessions of one node, its origin, which numbers them. A
+// keeper holds a copy of some of its shards in memory, to have these wills published if the origin
+// is lost. Copies of a lost origin's wills are orphans. wills.replicas has a willReplica for each
+// other linked node, whether or not that is a replica of any shard, and this includes its
+// keeperState.
 
 // keeperState is what the origin knows of the shards that a linked node keeps.
 type keeperState struct {
@@ -173,7 +179,8 @@ func (ws *wills) addSpareKeeper(shard byte) {
 // shards that it need not keep, once their keepers have them. A frameKeep ends the batch, and the
 // next one waits until the node has confirmed that.
 func (ws *wills) sendBatch(to uint64, r *willReplica) {
-	// A copy that has begun at an earlier level must end first.
+	// Earlier levels send each node whole sets, and such a copy must end first. r.copying has those
+	// that are under way, and is nil until copying has begun on this link.
 	isCopyingWholeSets := r.copying == nil || len(r.copying) > 0
 	isReady := r.replicaOf != nil && r.unconfirmed == nil && !isCopyingWholeSets
 	hasAll := r.isCurrent && r.sent == r.assigned && len(r.orphans) == 0
@@ -198,7 +205,8 @@ func (ws *wills) sendBatch(to uint64, r *willReplica) {
 		return
 	}
 	// frameKeep lists the shards to keep, and the node drops all others, also those from an earlier
-	// link. learnKept handles its confirmation.
+	// link. learnKept handles its confirmation. own.highest is the number of this node's latest
+	// will.
 	r.isCurrent, r.unconfirmed = true, &keptShards{r.sent, ws.own.highest}
 	ws.view.send(to, shardsFrame(frameKeep, &r.sent))
 }

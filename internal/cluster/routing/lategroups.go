@@ -11,6 +11,9 @@ import (
 // That does not work for a shared subscription, because the sender must choose one member. So such
 // a message notes the shared subscriptions that it has served (broker.Parcel.Served). When the
 // filters come, it serves the others, and is complete only when these have it, too.
+//
+// A group is a shared subscription. A transfer is a message on its way, and is complete when its
+// count of remaining destinations is zero.
 
 // servedBy returns broker.Parcel.Served for the Parcels of some shared subscriptions.
 func servedBy(groups []*broker.Parcel) *[]string {
@@ -31,6 +34,7 @@ func (o *outbound) serveLateGroups(t *transfer) {
 	}
 	for _, p := range o.routes.otherGroups(m.Topic, m.QoS, *served) {
 		*served = append(*served, p.Group)
+		// The Birth has the numbers by which a destination recognizes an outdated will.
 		p.Message, p.Birth = m, t.parcel.Birth
 		// The new transfer counts as a destination of t, and its end counts down again.
 		t.remaining++
@@ -43,6 +47,7 @@ func (o *outbound) serveLateGroups(t *transfer) {
 func (r *routes) otherGroups(name string, qos byte, but []string) (groups []*broker.Parcel) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
+	// The first function gets the ordinary subscriptions, which need nothing here.
 	r.matchLocked([]byte(name), func(destination) {}, func(g *topic.Group[*routeSet]) {
 		if slices.Contains(but, g.Shared()) {
 			return

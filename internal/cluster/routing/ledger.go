@@ -11,6 +11,12 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// The will of a clean session is in the memory of its client's node, the origin, which numbers it.
+// Other nodes have copies, and wills.sets has these by origin. The origin asks the owner of the
+// client's shard to publish a will when its connection ends, and the others ask if the origin is
+// lost. An epoch numbers the ownerships of a shard, and is higher for each later one. A claim is
+// the number of a connection, and the hooks are the broker's Authorizer and Interceptors.
+
 // ledgers has the ledger of each shard. The lock of wills guards it.
 type ledgers struct {
 	wills  *wills
@@ -255,10 +261,12 @@ func (t *ledgerTx) prune(l *ledger) {
 	ws := t.wills
 	l.entries = slices.DeleteFunc(l.entries, func(e *ledgerEntry) bool {
 		set := ws.sets[e.origin]
-		// Only a copy that the origin itself keeps up to date shows what that has discarded.
+		// Only a copy that the origin itself keeps up to date shows what that has discarded. source
+		// is the node that sends the copy, and presentShards are the shards that it has.
 		current := set != nil && ws.view.links[e.origin] && set.source == set.origin &&
 			set.presentShards.Has(t.shard)
 		maps.DeleteFunc(e.numbers, func(number uint64, since time.Time) bool {
+			// The copy has got all wills up to highest, so one that it lacks was discarded.
 			return number <= e.upTo || current && number <= set.highest &&
 				set.shards[t.shard].wills[number] == nil &&
 				time.Since(since) > ws.view.timeouts.lostNode

@@ -13,6 +13,10 @@ import (
 // clusterlevel.Numbers on, it tells its linked nodes beforehand whom it leaves out, and they report
 // it in its place once their own link to it ends. All these methods are called within
 // coordinator.do.
+//
+// To leave out a node is to acknowledge messages without it, after it has had no link for
+// timeouts.grace and is forgotten. Its clean subscribers then have a gap. The report of a gap is a
+// frame that makes the node disconnect them.
 
 // announceLeftOut updates the set of nodes that this one has lost, and whose subscribers may
 // therefore miss its messages, and sends it to the linked nodes if it has changed. If this node
@@ -33,8 +37,9 @@ func (g *gaps) announceLeftOut(now time.Time, pulse *Pulse) {
 		}
 	}
 	for id := range g.leftOut {
-		// If all members are linked and this node is not among them, it is no member.
+		// If all members are linked and id is not among them, it is no member.
 		hasLeftCluster := !v.links[id] && !v.lacksLinks()
+		// hasAnswered says that it has answered a ping on its present link.
 		if hasLeftCluster || pulse.hasAnswered(id) {
 			delete(g.leftOut, id)
 			hasChanged = true

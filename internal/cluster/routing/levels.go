@@ -4,7 +4,9 @@ import "github.com/uniomq/unio/internal/lib/clusterlevel"
 
 // rules are what a level does in another way than an earlier one. They are chosen when the level is
 // set. The files whose names begin with "older" have those of earlier levels, which also apply
-// while the level is not known yet.
+// while the level is not known yet. order decides which of two connections of a client stays, and
+// retainedOrder which of two retained messages. copies decides which nodes keep a will, and
+// backlogs how messages that have waited are sent.
 type rules struct {
 	order         connectionOrder
 	retainedOrder retainedOrder
@@ -13,7 +15,8 @@ type rules struct {
 }
 
 // chooseRules returns the rules of a level. It begins with those of today's, and replaces each one
-// that the level does not have yet by its earlier form.
+// that the level does not have yet by its earlier form. The level of a cluster is the highest
+// version of its protocol that all nodes know.
 func (p *parts) chooseRules(level int) rules {
 	r := rules{
 		order: numberedOrder{p.takeover}, retainedOrder: storedStamps{p.inbound},

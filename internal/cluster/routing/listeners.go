@@ -26,8 +26,8 @@ func (n *Node) Reference(node uint64, from broker.Door) string {
 		if id == v.id || !v.links[id] || node != 0 && node != id {
 			continue
 		}
-		// A Door is a listener. Its Reference is the address that clients are sent to, if it has
-		// one.
+		// A Door is a listener, and SameDoor finds the one with the same name, or else the same
+		// Order. Its Reference is the address that clients are sent to, if it has one.
 		if same := from.SameDoor(p.listeners); same != nil && same.Reference != "" {
 			return same.Reference
 		}

@@ -94,21 +94,35 @@ func New(b *broker.Broker, o Options) *Node {
 	return n
 }
 
-// newNode returns a Node that does not tick. It builds each part after those that it uses, and
-// begins with the rules of the earliest level.
+// newNode returns a Node whose periodic work has not begun: New starts that, and tests do without.
+// It builds each part after those that it uses, and begins with the rules of the earliest level.
 func newNode(id uint64, b *broker.Broker, o Options) *Node {
+	// The view has the links, the members and the owners of shards. All parts read it.
 	v := newView(id, b, o)
+	// routes has the filters of other nodes. gaps notes which nodes may have missed messages, and
+	// pulse measures round trips and clocks.
 	p := parts{view: v, routes: newRoutes(v), gaps: newGaps(v), pulse: newPulse(v)}
+	// claims keeps a client id to one connection, and calls has requests to other nodes.
 	p.claims, p.calls = newClaims(v), newCalls(v)
+	// feeds sends the others the filters and retained messages of this node.
 	p.feeds = newFeeds(v, p.routes)
+	// records has the last filters of shards without an owner, so that other messages need not wait
+	// for these.
 	p.records = newRecords(v, p.routes, o)
+	// announcements finds out when the others have handled what this node has sent.
 	p.announcements = newAnnouncements(v, p.feeds)
+	// outbound retries messages until their destinations have them.
 	p.outbound = newOutbound(v, p.routes, p.records, p.gaps)
+	// wills copies the wills of clean sessions to other nodes, and publishes each once.
 	p.wills = newWills(v, p.claims, p.outbound, p.announcements, o)
+	// inbound gives the messages that arrive to the broker, and replies.
 	p.inbound = newInbound(v, p.feeds, p.announcements, p.wills)
+	// takeover has the steps that change claims and wills together.
 	p.takeover = &takeover{view: v, claims: p.claims, wills: p.wills}
-	// The rules refer to the parts, so they come last. SetLevel replaces them.
+	// The rules are what differs between the levels of a cluster. They refer to the parts, so they
+	// come last. SetLevel replaces them.
 	v.rules = p.chooseRules(0)
+	// The coordinator applies changes of links and owners to all parts, and does the periodic work.
 	n := &Node{parts: p, coordinator: newCoordinator(p, o)}
 	// This gives the Node the methods by which the broker gets the numbers of connections.
 	n.numbering = numbering{n}

@@ -53,7 +53,7 @@ func (n numbering) ComparesNumbers() (compares bool) {
 // are out of the way. It waits until the owner of the client's shard grants that, or for a limited
 // time. number is that of the connection, or 0 for a new one. stored says that the session is
 // stored, and stays fails if the client has left. The result is the number of the claim, or 0 if
-// the client has left or has had a later connection.
+// the client has left or has had a later connection. key is the client id with its mount point.
 func (n numbering) ClaimAs(
 	ctx context.Context, key string, number uint64, stored bool, stays func(context.Context) error,
 ) (claim uint64) {
@@ -68,6 +68,8 @@ func (n numbering) ClaimAs(
 			c.checkConnected = stays
 		}
 	})
+	// awaitGrant is false only if the client has left. After a timeout it is served without a
+	// grant.
 	if c == nil || !n.node.awaitGrant(ctx, key, c) {
 		return 0
 	}
@@ -87,6 +89,7 @@ func (n numbering) BirthOf(origin store.Origin, key string, connection uint64) *
 	// A client's message may have lain in its socket during a pause: see newNumber.
 	b := &broker.Birth{Stamp: v.newNumber(origin == store.OriginClient)}
 	if connection != 0 {
+		// The hash of the key names the client, so that its will loses to its later connections.
 		b.Client, b.Connection = digest(key), connection
 	}
 	return b

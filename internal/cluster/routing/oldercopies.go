@@ -6,6 +6,10 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// A willSet has the wills of the clean sessions of one node, its origin, which numbers them.
+// wills.sets has this node's own set and its copies of others, by origin. A willReplica is what
+// this node has sent to one linked node, and a setPart is one frame of a set.
+
 // fullCopies is the willCopies below clusterlevel.Fleets. Each node has all wills of all others.
 type fullCopies struct{ *wills }
 
@@ -69,6 +73,7 @@ func (ws *wills) beginWholeCopy(from uint64, p *setPart) bool {
 	if s != nil {
 		ws.removeSet(s)
 	}
+	// Only the parts that come from source are added to the copy.
 	ws.sets[p.origin] = &willSet{origin: p.origin, source: from, presentShards: store.AllShards}
 	return true
 }

@@ -9,6 +9,10 @@ import (
 // Before clusterlevel.Bursts, a queue keeps its limits for a backlog, which would
 // overflow it. So only a window of the messages is on its way, and the receiver delays its replies
 // while a connected subscriber has much to take. All other messages for that destination wait, too.
+//
+// A transfer is a message on its way. A stream has the transfers that one destination still lacks,
+// in order. A destination is a shard, or the clean sessions of a node. A backlog is a stream whose
+// transfers have waited for a link or an owner.
 
 const (
 	paceWindow = 64 // This many messages may be inflight.
@@ -112,9 +116,11 @@ func (o *outbound) sendPaced(s *stream) {
 	for s.sent < len(s.transfers) {
 		t := s.transfers[s.sent]
 		messages += t.messages()
+		// The bytes in flight are estimated from this payload, and backlogBytes bounds them.
 		if !over && (messages > paceWindow || s.sent*len(t.parcel.Message.Payload) > backlogBytes) {
 			return
 		}
+		// paced allows the receiver to delay its reply, which the first level does not know.
 		paced := !over && o.view.supports(clusterlevel.DelayedReplies)
 		// This sends the frame, and advances s.sent.
 		o.transmit(&inflightFrame{to: node, transfer: t, streams: []*stream{s}, paced: paced})

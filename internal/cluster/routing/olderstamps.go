@@ -7,6 +7,9 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// A stamp is the cluster's time when a retained message was first routed. A message replaces no
+// value with a later stamp. A topic is known here by its digest, a hash of 64 bits.
+
 // memoryStamps is the retainedOrder below clusterlevel.Numbers. All nodes keep the stamps in
 // memory, because any of them may be the next owner.
 type memoryStamps struct{ *inbound }

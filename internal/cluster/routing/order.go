@@ -2,6 +2,10 @@ package routing
 
 import "github.com/uniomq/unio/store"
 
+// Before its CONNACK, a connection claims its client's key, the client id with its mount point, at
+// the owner of the client's shard. The owner grants that when it has ended the earlier connection
+// and its will is out of the way. If no grant comes in time, the client is accepted anyway.
+
 // connectionOrder decides which of two connections of a client is the later one. Its methods need
 // the locks of wills and claims, unless they say otherwise.
 type connectionOrder interface {
@@ -80,14 +84,17 @@ func (o numberedOrder) keepIfNeeded(key string, h holder) {
 // earlier connections and wills, if the owner of its shard may not have seen to that.
 func (o numberedOrder) announce(key string, c *localClaim) {
 	// Without an answer of the owner, or if it has no link to the node of an earlier will, nobody
-	// has ended the earlier connection.
+	// has ended the earlier connection. blockingWills are the unfinished wills of the client's
+	// other connections that this node knows.
 	isUnended := !c.isGranted || len(o.wills.blockingWills(key, o.view.id, c.number)) > 0
-	// The destinations of a will that is still on its way must know this connection.
+	// The destinations of a will that is still on its way must know this connection, so that they
+	// drop it. publishing counts such wills of this node, by client id.
 	id, _ := store.SplitKey(key)
 	if isUnended || o.wills.publishing[id] > 0 {
 		o.replaceEverywhere(key, c)
 	}
-	// The owner is told of a clean session that is accepted without its grant.
+	// The owner is told of a clean session that is accepted without its grant, so that it can end
+	// this connection for the next one.
 	o.reportUnanswered(key, c)
 }
 

@@ -14,8 +14,20 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// A destination is a shard, for its stored sessions, or a node, for its clean ones. An outbox is
+// the durable list of the messages that a shard has yet to deliver. A backlog is a stream whose
+// transfers have waited, and of which only a growing window is in flight. Parcel.Group names the
+// shared subscription for one of whose members a Parcel is.
+//
+// A retained message has a stamp, the cluster's time when it was first routed, so that it replaces
+// no later one. From clusterlevel.Numbers on, the stamp is in Parcel.Birth. While such a message is
+// on its way, SUBACKs wait, or a new subscription could miss it both as a live and as a retained
+// one.
+
 // outbound sends Parcels to their destinations, and retries until each one has accepted them.
 type outbound struct {
+	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// runs when all locks are released.
 	guard
 	routes  *routes
 	records *ownerlessRecords
@@ -92,6 +104,8 @@ var errTimeout = fmt.Errorf("a node that owns some of the sessions is not respon
 // errClosed is the error for a message that has not arrived when the node stops.
 var errClosed = fmt.Errorf("the node has stopped: %w", mqtt.ServerShuttingDown)
 
+// newOutbound begins with a stream for each shard, and one for the clean sessions of this node,
+// which is linked with itself. linkUp adds those of other nodes.
 func newOutbound(v *view, routes *routes, records *ownerlessRecords, gaps *gaps) *outbound {
 	o := &outbound{
 		guard: guard{view: v}, routes: routes, records: records, gaps: gaps,
@@ -126,8 +140,9 @@ func (o *outbound) send(p *broker.Parcel, done func(error)) {
 			o.dispatch(&transfer{parcel: p, source: o.view.id}, done)
 			return
 		}
-		// The shard of the topic gets a transfer of its own, which is retried. If that is declined,
-		// the shard stays in p, and gets the message once.
+		// The shard of the topic, the only one in p at QoS 0, gets a transfer of its own, which is
+		// retried. If the level is too low or too many of these wait, the shard stays in p, and
+		// gets the message once.
 		if o.retainQoS0(p, done) {
 			p.Shards = store.ShardSet{}
 		}
@@ -181,7 +196,7 @@ func (o *outbound) nextSequence() uint64 {
 }
 
 // isInherited reports whether an earlier owner has left a transfer in the outbox of a shard. Relay
-// gets those before Gained.
+// gets those before Gained. So the view does not have this node as the owner yet.
 func (o *outbound) isInherited(t *transfer) bool {
 	return t.inOutbox && !o.view.owns(t.outboxShard)
 }

@@ -6,6 +6,9 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// A transfer is a Parcel on its way. It is in the stream of each destination that lacks it, and
+// outbound.notify ends the wait for it.
+
 // parcelID names a Parcel in an outbox.
 type parcelID struct {
 	shard  byte
@@ -35,7 +38,8 @@ func (n *Node) Relay(shard byte, number uint64, p *broker.Parcel) {
 
 // Relayed calls done when all destinations have a Parcel of a shard's outbox, or after
 // Options.Timeout. It may be called before or after Relay hands over that Parcel. done gets an
-// error only if the shard has another owner.
+// error only if the shard has another owner. A timeout is no error, because the Parcel is durable
+// and is still retried.
 func (n *Node) Relayed(shard byte, number uint64, done func(error)) {
 	o := n.outbound
 	o.do(func() {
@@ -43,6 +47,8 @@ func (n *Node) Relayed(shard byte, number uint64, done func(error)) {
 		case !o.view.owns(shard):
 			// notify calls done after the lock is released, and the transfer only carries it.
 			o.notify(&transfer{done: done}, store.ErrNotOwner)
+		// Relay gets the Parcels in the order of their numbers, and a delivered one leaves
+		// o.outbox.
 		case number <= o.lastRelayed[shard] && o.outbox[parcelID{shard, number}] == nil:
 			o.notify(&transfer{done: done}, nil) // It has arrived already.
 		default:
@@ -74,8 +80,9 @@ func (o *outbound) removeFromOutbox(t *transfer, replacement *broker.Parcel) {
 		o.afterUnlock(func() { o.view.broker.Store().Commit(tx) })
 		return
 	}
-	// Commit does not wait. Under the lock it cannot follow Lost, after which another owner may
-	// have replaced the Parcel, too.
+	// A replacement is for another member of a shared subscription. It is committed under the lock,
+	// which is allowed because Commit does not wait. So it cannot follow Node.Lost, after which the
+	// next owner may have replaced the Parcel, too.
 	tx.Send(t.outboxShard, replacement.Append(nil))
 	o.view.broker.Store().Commit(tx)
 }

@@ -17,6 +17,12 @@ import (
 //
 // A node stores the records of shards whose elections fail. Otherwise most records would be gone
 // after the restart of a few nodes, and these shards would hold up all messages again.
+//
+// The feed of a shard is its filters and retained messages, which its owner sends to all nodes.
+// view.withFeed has the shards whose owner is this node, or is linked and has sent it. A voter is a
+// node with data, and a quorum is more than half of them. The routes map filters to shards, and
+// keep those of a shard whose feed is lost. timeouts.grace is the time within which a node notices
+// that a link has ended.
 
 // Records are the last known filters of the shards that a node has recorded as ownerless.
 type Records map[byte][]string
@@ -61,6 +67,7 @@ func (n *Node) Blocking() (shards int) {
 	v := n.view
 	v.mu.RLock()
 	defer v.mu.RUnlock()
+	// These have neither a feed nor the records of a quorum.
 	unknown := v.unknownShards()
 	for shard := range unknown.All {
 		// This is twice the time after which elections count as failed, and by which the voters

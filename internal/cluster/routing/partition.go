@@ -13,13 +13,18 @@ import (
 // Every node has all retained messages while they fit into a cache. Beyond that, the shards with
 // more than their part of it are partitioned: only the owner has their messages in memory, and the
 // other brokers ask it. The owner decides. See ADR 96.
+//
+// The feed of a shard is its filters and retained messages, which its owner sends to all nodes.
+// That of a partitioned shard has only the size of the messages. When a node loses a feed, it sends
+// the others a record with the shard's last filters.
 
 // SetRetainedCache sets the size of that cache in bytes.
 func (n *Node) SetRetainedCache(size int64) { n.feeds.do(func() { n.feeds.retainedCache = size }) }
 
 func (f *feeds) isPartitioned(shard byte) bool { return f.partitioned[shard].Messages > 0 }
 
-// footprint estimates the memory of retained messages.
+// footprint estimates the memory of retained messages. The factor is for the bytes that a message
+// takes besides its topic and payload.
 func footprint(s broker.RetainedSize) int64 { return s.Topics + s.Payloads + 300*s.Messages }
 
 // partitionOf decides whether only this node, as their owner, keeps the retained messages of a
@@ -64,6 +69,8 @@ func (f *feeds) repartition() {
 // must wait for the next feed. A node without a quorum keeps what it has, and so does one that has
 // just been paused, and does not know yet what the others have recorded.
 func (f *feeds) dropOutdatedRetained(now time.Time) {
+	// f.outdated is built anew at each tick, and dropped has the shards that are dealt with
+	// already.
 	v, dropped := f.view, f.outdated
 	f.outdated = store.ShardSet{}
 	withoutFeed := v.unknownShards() // These have no records of a quorum either.
@@ -71,7 +78,9 @@ func (f *feeds) dropOutdatedRetained(now time.Time) {
 		return
 	}
 	for shard := range withoutFeed.All {
-		// SUBACKs wait for timeouts.grace after the end of a link, and this must come before them.
+		// The other nodes wait for timeouts.grace after the end of a link before they acknowledge
+		// subscriptions and retained messages without this one. This must come before that, and so
+		// is one tick early.
 		if v.timeWithoutFeed(shard) < v.timeouts.grace-tickEvery {
 			continue
 		}
@@ -82,6 +91,7 @@ func (f *feeds) dropOutdatedRetained(now time.Time) {
 		if !f.isPartitioned(shard) {
 			f.partitioned[shard], _ = v.broker.RetainedSizes(shard)
 		}
+		// This makes the broker drop its copies of the messages.
 		v.broker.PartitionRetained(shard, f.partitioned[shard])
 	}
 }

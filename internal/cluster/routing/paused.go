@@ -11,6 +11,14 @@ import (
 // elsewhere meanwhile, or the other nodes have published their wills. So a retained message waits
 // until the node knows that: it would replace a newer one. A message at QoS 1 or 2 waits until the
 // node has the subscriptions that the others have acknowledged meanwhile.
+//
+// A tick is the node's periodic work, so a long time between two shows a pause. After
+// timeouts.resume others may own its shards, and after timeouts.pause, which is twice that, its
+// links may have ended. The feed of a shard is its filters and retained messages, which its owner
+// sends to all nodes. A barrier is a frame that a node acknowledges when it has handled all frames
+// before it. A round, or announcement, sends one to all linked nodes. A claim is a connection's
+// hold on its client id, which the owner of the client's shard grants, and timeouts.claim is how
+// long a node that is cut off waits for that.
 
 // pause is what a node knows of the last time that it stood still. It is a part of the view.
 type pause struct {

@@ -168,6 +168,8 @@ func (p *Pulse) learnPong(from uint64, a pong) {
 	}
 	// isBusy tells RoundTrips that a long trip may be due to load, and not to the network.
 	l.trips, l.isBusy = append(l.trips, trip), a.isBusy
+	// The last sample is passed in, so that the jitter of round trips does not move the clock's
+	// value.
 	l.date = newDateSample(l.date, a, now, trip)
 	p.updateDate()
 }

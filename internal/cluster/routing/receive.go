@@ -10,6 +10,14 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
+// The feed of a shard is its filters and retained messages, which its owner sends to all nodes. An
+// epoch numbers the ownerships of a shard, and is higher for each later one. A stamp is the
+// cluster's time when a retained message was first routed. A message replaces no value with a later
+// stamp. A barrier is a frame that a node acknowledges when it has handled all frames before it. A
+// claim is a node's request to the owner of a client's shard to let the client connect, and has the
+// number of the connection. The origin of a will is its client's node, and the position of a copy
+// of its wills counts their changes.
+
 // flushBytes is the size of the frames whose messages are written to a client together.
 const flushBytes = 16 << 10
 
@@ -112,6 +120,8 @@ func (r receiver) receive(frame []byte) error {
 	if d.Bad {
 		return d.Err()
 	}
+	// Each part's do takes its own lock, view.read only the read lock of the view, and
+	// coordinator.do the write lock, which stops all parts.
 	h.lock(func() {
 		if r.view.links[r.from] {
 			h.run()
@@ -138,7 +148,7 @@ func (r receiver) decodeViewChange(kind byte, d *wire.Decoder) func() {
 	// The feed of a shard says that the sender owns it, and has its filters and retained messages.
 	case frameShard, framePartition:
 		feed := readShard(kind, d)
-		// messages.
+		// For a large shard this is most of the work, so it is done before all parts are locked.
 		filters := r.prepare(feed.filters)
 		return func() { r.coordinator.learnFeed(r.from, feed, filters) }
 	case frameLost:

@@ -9,6 +9,9 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// A claim is the number of a connection, and a later connection has a higher one. timeouts.lostNode
+// is how long a node must be silent until the others publish its wills.
+
 // recentClients has the clients that have connected while a link or an owner was missing, or just
 // before that was noticed. They may have an earlier connection behind that link, whose will must
 // not be published any more. So a node sends them to each new link. From clusterlevel.Numbers on,
@@ -76,7 +79,8 @@ func (r *latestClaims) note(client, claim uint64) {
 // for timeouts.lostNode. By then every node has heard of these connections. They are still
 // remembered in past, if the level compares the numbers of wills. Each tick calls it.
 func (r *recentClients) expire(v *view, now time.Time) {
-	// While a link or an owner is missing, the time begins anew.
+	// While a link or an owner is missing, the time begins anew. withFeed has the shards whose
+	// owner is this node, or is linked and has sent their filters.
 	if v.lacksLinks() || v.withFeed != store.AllShards {
 		r.since = now
 	} else if now.Sub(r.since) > v.timeouts.lostNode {

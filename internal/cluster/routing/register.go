@@ -13,6 +13,10 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
+// The numbers are times of the cluster's clock, by which an owner refuses what is older than what
+// it has. A broker.Birth has those of a retained message: when it was first routed (Stamp), a hash
+// of its client's key, and the number of that client's connection.
+
 // A register has the latest numbers of the topics, or of the clients, of one shard. Each record is
 // also a value in the shard, so the next owner has them. A register has a fixed number of records,
 // and a new subject replaces the oldest one. So a topic that was cleared keeps its record, and yet
@@ -41,7 +45,8 @@ const (
 	ofTopics, ofClients = 't', 'c' // These are the kinds of registers.
 )
 
-// maxRecords is how many records a register has.
+// maxRecords is how many records a register has. Only the simulator gets fewer than the first
+// number.
 func maxRecords() int { return sizes.Choose("register", 1024, 1) }
 
 func newRegister(shard, kind byte) *register {

@@ -6,6 +6,11 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// A transfer is a message that outbound retries until its destinations have it, or until its
+// deadline. A stamp is the cluster's time when a retained message was first routed. A message
+// replaces no value with a later stamp. From clusterlevel.Numbers on, it is in the Birth of the
+// Parcel.
+
 // retainedQoS0 has the retained messages at QoS 0 that are on their way to the owners of their
 // topics. No window limits them, so a topic has one transfer, and only the latest message follows
 // it.
@@ -17,6 +22,7 @@ type retainedQoS0 struct {
 // maxRetainedQoS0 limits retainedQoS0.bytes. Further messages are sent once, like others at QoS 0.
 const maxRetainedQoS0 = 32 << 20
 
+// queuedSize estimates the memory of a message together with its transfer and Parcel.
 func queuedSize(m *store.Message) int64 { return m.Size() + 512 }
 
 // retainQoS0 sends a retained message at QoS 0 to the owner of its topic, and retries as for one at
@@ -27,6 +33,7 @@ func (o *outbound) retainQoS0(p *broker.Parcel, done func(error)) bool {
 	u, m := &o.retainedQoS0, p.Message
 	// follows says that a transfer of the topic is on its way, and t is the one that waits for it.
 	t, follows := u.next[m.Topic]
+	// That level has brought stamps. Without them, a retry could replace a newer value.
 	if !o.view.supports(clusterlevel.SharedWills) || !follows && u.bytes > maxRetainedQoS0 {
 		return false
 	}
@@ -87,6 +94,7 @@ func (o *outbound) abandonRetained() {
 		}
 	}
 	publishers := make(map[string]bool)
+	// awaited has the transfers whose publishers wait. One in an outbox is durable already.
 	for t := range o.awaited {
 		if !t.inOutbox && t.parcel.Retain {
 			publishers[t.parcel.Message.ClientID] = true

@@ -14,6 +14,11 @@ import (
 	"github.com/uniomq/unio/topic"
 )
 
+// A destination is a shard, for its stored sessions, or a node, for its clean ones. The shape of a
+// filter says where it has its wildcards. Of all filters with one shape only one can match a topic,
+// so a hash is enough to find it. Records are the last filters of shards without an owner, which
+// nodes exchange and store. A level is the version of the protocol that all nodes know.
+
 // routes maps filters to destinations. Of a filter with a shape it keeps only a hash: see ADR 96
 // and 149. All others, and shared subscriptions, are in an index.
 //
@@ -70,6 +75,7 @@ func (n *Node) Route(name []byte, qos byte, p *broker.Parcel) (groups []*broker.
 	if stale {
 		unknown = store.AllShards
 	}
+	// A ShardSet is an array of bits, so this is the union.
 	for i := range p.Shards {
 		p.Shards[i] |= unknown[i]
 	}
@@ -369,6 +375,7 @@ func anyMember(topic.Subscription[*routeSet]) bool { return true }
 // returns a Parcel without a message for it, or nil if there is none. It prefers destinations at
 // which a member is connected.
 func (r *routes) pickMemberLocked(g *topic.Group[*routeSet], qos byte) *broker.Parcel {
+	// Pick gives the destinations strict turns, and skips those that the function rejects.
 	s, ok := g.Pick(func(s topic.Subscription[*routeSet]) bool {
 		return r.hasConnectedMemberLocked(g.Shared(), s.Key.destination)
 	})
@@ -393,6 +400,7 @@ func (r *routes) pickMemberByKey(group string, key uint64, qos byte) *broker.Par
 	if g == nil {
 		return nil
 	}
+	// PickBy takes the destination with the highest rank.
 	s, ok := g.PickBy(func(set *routeSet) uint64 {
 		// A destination has either a node or a shard, so the sum identifies it.
 		rank := rendezvous.Rank(key, set.node+uint64(set.shard)) &^ (1 << 63)

@@ -11,6 +11,11 @@ import (
 // A retained message may wait for a link or an owner, and arrive after a newer one. So it has a
 // stamp, the cluster's time when it was sent, and replaces no value with a later stamp. The
 // owner of the topic stores the stamps in a register. See ADR 90.
+//
+// A register is a table of a fixed size in the shard, with one record for each of its latest
+// topics, by a hash of the topic (its digest). An arrival is a message that has come from some
+// node. If it is superseded, subscribers still get it, but it is not retained. The feed of a shard
+// is its filters and retained messages, which its owner sends to all nodes.
 
 // stamped puts a stamp before a frame, unless it is 0.
 func stamped(stamp uint64, frame []byte) []byte {
@@ -77,6 +82,7 @@ func (in *inbound) compareInRegister(a *arrival, birth *broker.Birth) {
 	if d.Superseded {
 		return
 	}
+	// note updates the register in memory, and returns the value to store, or nil.
 	d.Record = topics.note(rec)
 	// The register is full of later stamps, and may have forgotten this topic. The message is then
 	// so old that the dates of acceptance are exact enough.

@@ -10,6 +10,13 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// A claim is a node's request to the owner of a client's shard to let the client connect. It has
+// the number of the connection, which is higher for a later one. A localClaim is the claim at the
+// node that makes it, and a holder is the same at the owner. A key is a client id with its mount
+// point. stored says that the session is stored in the shard, and so is not a clean one. view.order
+// has the rules that differ between the levels of a cluster. The origin of a will is its client's
+// node.
+
 // takeover has the steps by which a connection replaces the earlier ones of its client. They change
 // claims and wills together, so that no will is published after the next CONNACK.
 type takeover struct {
@@ -67,6 +74,7 @@ func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
 			return true
 		case <-c.ownerChanged:
 		case <-retry.C:
+			// Ownerless says that the shard's elections have failed, so no grant is to be expected.
 			if time.Since(c.began) >= n.view.claimTimeout() || n.Ownerless(store.ShardOf(key)) {
 				return true
 			}
@@ -146,6 +154,8 @@ func (t *takeover) learnReplaced(key string, claim uint64) {
 func (t *takeover) learnClaim(key string, h holder) {
 	// Until its grant, the connection does not count as accepted, so it outdates no will.
 	h.pending = true
+	// setHolder evicts the client from its last node. It is false if this node is not sure to own
+	// the shard, or knows a later connection.
 	if t.refuseOutdated(key, h) || !t.claims.setHolder(key, h) {
 		return
 	}
@@ -156,7 +166,8 @@ func (t *takeover) learnClaim(key string, h holder) {
 		return
 	}
 	go func() {
-		// After a failure the sender retries, perhaps at the next owner of the shard.
+		// Evict waits until the end of the session is durable. After a failure the sender retries,
+		// perhaps at the next owner of the shard.
 		if endsSession && t.view.broker.Evict(key, false) != nil {
 			return
 		}
@@ -285,6 +296,8 @@ func (t *takeover) replaceEarlier(key string, claim uint64) {
 // A digest cannot be reversed, so it hashes each key that this node knows.
 func (t *takeover) learnRecent(claims map[uint64]uint64) {
 	for _, keys := range []iter.Seq[string]{
+		// These are the clients with a will or its copy here, those of the shards here, and those
+		// that connect here.
 		maps.Keys(t.wills.byKey), t.claims.holders.keys, t.claims.local.keys,
 	} {
 		for key := range keys {

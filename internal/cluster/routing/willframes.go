@@ -174,7 +174,9 @@ func encodeLedger(all []*ledgerEntry) []byte {
 	return b
 }
 
-// decodeLedger reads a ledger. It is empty if there is no data.
+// decodeLedger reads the stored ledger of a shard, which lists the wills of its clients that are
+// published or never will be. Each entry is for the wills of one node, their origin. The ledger is
+// empty if there is no data.
 func decodeLedger(data []byte) (all []*ledgerEntry, err error) {
 	if len(data) == 0 {
 		return nil, nil
@@ -183,6 +185,7 @@ func decodeLedger(data []byte) (all []*ledgerEntry, err error) {
 	if v := d.Byte(); v != ledgerVersion {
 		return nil, fmt.Errorf("the ledger of wills has version %d, expected %d", v, ledgerVersion)
 	}
+	// d.P is what is left to read, and a malformed entry empties it.
 	for len(d.P) > 0 {
 		all = append(all, readEntry(d))
 	}

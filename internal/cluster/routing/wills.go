@@ -22,9 +22,18 @@ import (
 //
 // A later connection of the client waits for the will. If that takes too long, the owner notes the
 // will without publishing it. See ADR 83.
+//
+// A willSet has the wills of the clean sessions of one node, its origin, which numbers them. To
+// revoke a will is to note it in the shard's ledger without publishing it, and a will is due when
+// the owner of its shard is to be asked. A key is a client id with its mount point. A claim is the
+// number of a connection, and is higher for a later one. A transfer is a message on its way. A
+// barrier is a frame that a node acknowledges when it has handled all frames before it.
+// timeouts.lostNode is how long a node must be silent until the others publish its wills.
 
 // wills is what a Node knows of wills.
 type wills struct {
+	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// runs when all locks are released.
 	guard
 	claims        *claims
 	outbound      *outbound
@@ -90,6 +99,7 @@ func newWills(v *view, cs *claims, o *outbound, as *announcements, options Optio
 		own: own, sets: map[uint64]*willSet{v.id: own}, byKey: make(map[string]*will),
 		replicas: make(map[uint64]*willReplica), awaitingCopies: make(map[uint64]*will),
 		publishing: make(map[string]int), wakeups: make(map[string]chan struct{}),
+		// A node starts without links, so its start counts as a time without them.
 		lastIsolated: time.Now(), lastUnlinked: time.Now(), replicasHere: options.Replicas,
 	}
 	ws.ledgers.wills = ws
@@ -417,8 +427,10 @@ func (ws *wills) tick(now time.Time) {
 	for to, r := range ws.replicas {
 		ws.beginCopies(to, r)
 	}
+	// Choose the nodes that keep copies anew if that is needed, and send them what they lack.
 	ws.view.copies.update()
 	ws.submitEnded(now)
+	// The held wills are those that an earlier run of this node has left.
 	ws.requestHeld(now)
 	for _, s := range ws.sets {
 		if s == ws.own || ws.isLost(s, now) {

@@ -13,6 +13,14 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// The nodes that have a copy of a shard's wills are its keepers. The owner of the shard publishes a
+// will on request: of the origin when the connection has ended, or of a keeper when the origin is
+// lost. It answers with an entry of the shard's ledger, a stored list of the wills that are
+// published or revoked. A claim is a node's request to that owner to let a client connect, and
+// timeouts.claim is how long a node that is cut off waits for the answer. timeouts.grace is the
+// time within which a node notices that a link has ended. timeouts.lostNode is how long a node must
+// be silent until the others publish its wills.
+
 // willSet has the wills of the clients of one node, its origin. The origin numbers them, and sends
 // them to the others in this order. So a copy has all wills of its shards up to a number, and one
 // number says which wills of a lost node are published.

@@ -11,6 +11,12 @@ import (
 
 // This file has what a keeper does with the shards of a willSet: see keepers.go. Keepers have
 // different shards, so they compare their copies of a lost node's wills shard by shard.
+//
+// A willSet has the wills of the clean sessions of one node, its origin, which numbers them. A
+// keeper has a copy of some of its shards, and wills.sets has these copies by origin. A position
+// counts the changes of a set, so the higher one is of the more recent copy. That copy is published
+// first, because an older one has wills that were discarded since. timeouts.lostNode is how long a
+// node must be silent until the others publish its wills.
 
 // shardVersion says how recent the copy of one shard of a willSet is.
 type shardVersion struct {
@@ -75,6 +81,7 @@ func (ws *wills) copyFedBy(origin uint64) *willSet {
 // one, they replace this node's copy of that shard. They come from the origin, or from another node
 // that has lost the origin.
 func (ws *wills) learnShardPart(from uint64, p *shardPart) {
+	// ws.replicas has the state of each link to another node.
 	r := ws.replicas[from]
 	r.incoming = append(r.incoming, p.wills...)
 	if !p.last {
