@@ -10,6 +10,9 @@ import (
 	"github.com/uniomq/unio/config"
 )
 
+// In config.Cluster, Address and Port are those of cluster_listener, where a node listens.
+// Advertised is cluster_address, which the other nodes dial.
+
 // checkAdvertised warns of a cluster_address that leads nodes on other hosts to themselves.
 func checkAdvertised(cfg *config.Config) []config.Warning {
 	host, _, err := net.SplitHostPort(cfg.Cluster.Advertised)
@@ -18,6 +21,7 @@ func checkAdvertised(cfg *config.Config) []config.Warning {
 	if err != nil || host != "" && !net.ParseIP(host).IsUnspecified() {
 		return nil
 	}
+	// Origin finds the line that sets an option, and -1 means that it is no listener's.
 	at := cfg.Origin("cluster_address", -1)
 	return []config.Warning{{
 		File: at.File, Line: at.Line, Option: "cluster_address",

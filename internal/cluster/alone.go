@@ -19,10 +19,12 @@ import (
 
 // A member that runs without its cluster loses what the majority has acknowledged, and has the
 // users and rules from before the cluster. So only Dissolve makes a single broker of it. See ADR
-// 165.
+// 165. Documents are what a cluster replicates for all its nodes, such as users, rules and bans.
+// Those that a single broker has in files are the shared files.
 
-// lastUse returns how the store was used last. It reads no database unless the node has an
-// identity.
+// lastUse returns how the store was used last: AsReplica in its cluster, Alone by a single broker
+// since then, or Unrelated if it has nothing from a cluster. It reads no database unless the node
+// has an identity, which is the file with its ID and its cluster.
 func lastUse(cfg *config.Config) replica.LastUse {
 	if _, err := os.Stat(filepath.Join(cfg.ClusterFolder(), identityFile)); err != nil {
 		return replica.Unrelated
@@ -108,9 +110,9 @@ func (p *Part) Faults() []string {
 var ErrNoMember = errors.New("this node is in no cluster")
 
 // Dissolve makes a single broker of the stopped last node of a cluster. It writes the shared files,
-// and calls keep for the other documents. It returns the files that stay as somebody has edited
-// them. A node that has run alone needs force, because its own documents are replaced, and so does
-// one with stored wills.
+// and calls keep, which must store the other documents where a single broker reads them. It returns
+// the files that stay as somebody has edited them. A node that has run alone needs force, because
+// its own documents are replaced, and so does one with stored wills.
 func Dissolve(
 	cfg *config.Config, force bool, keep func(texts map[string][]byte) error,
 ) (edited []string, _ error) {
@@ -161,7 +163,8 @@ func applyRemainingLogs(
 	if err != nil {
 		return nil, err
 	}
-	// The last node is the only member, and has a current copy of every group.
+	// The last node is the only member, and has a current copy of every Raft group. Copies counts
+	// the groups that it has, and Old those of them that it was still fetching.
 	isLast := len(standing.Members) <= 1 && standing.Copies == Groups && standing.Old == 0
 	// Former is set while a recovery is unfinished.
 	if use == replica.AsReplica && (!isLast || id.Former != "") {
@@ -184,12 +187,15 @@ func applyRemainingLogs(
 	if err := errors.Join(err, s.Close()); err != nil {
 		return nil, err
 	}
+	// Final completes them from the node's saved copies, because the logs have some documents as
+	// commands, which only a running node can execute.
 	return documents.Final(asMember(cfg), all)
 }
 
 // ForgetCluster removes what a stopped node has of its cluster, but not the store. The logs go
 // first, because the store belongs to no cluster without them.
 func ForgetCluster(cfg *config.Config) error {
+	// The second folder has the node's saved copies of the documents.
 	for _, path := range []string{logsFolder(cfg), documents.FolderOf(cfg)} {
 		if err := os.RemoveAll(path); err != nil && !isEmptyFolder(path) { // A mount point stays.
 			return err

@@ -29,6 +29,7 @@ func (p *Part) Drain(id uint64, over time.Duration) error {
 	if err != nil {
 		return err
 	}
+	// A front node only serves clients, and stores no data.
 	takesData := func(m replica.Member) bool { return !m.Leaving && !m.Front }
 	if !slices.ContainsFunc(others, takesData) {
 		return fmt.Errorf("%w: no other node is left to take its data", ErrNeeded)
@@ -82,7 +83,8 @@ func (p *Part) Balance(ctx context.Context) error {
 	if p.replica == nil {
 		return errStandalone
 	}
-	// This node begins to hand over its surplus groups, and the request makes each other one do so.
+	// The leader of a Raft group owns the sessions of its shards. This node begins to hand over the
+	// groups that others should lead, and the request makes each other node do so.
 	p.replica.Balance()
 	ctx, cancel := context.WithTimeout(ctx, p.Timeouts.Request)
 	defer cancel()

@@ -13,7 +13,9 @@ import (
 )
 
 // Two processes with one id would vote and acknowledge as one node. The members refuse the second
-// one (mesh.ErrCopy). It then stops, or it would take the node's place at its next restart.
+// one (mesh.ErrCopy). It then stops, or it would take the node's place at its next restart. A
+// greeting is the handshake that opens each connection between nodes. A member refuses it while it
+// has a link, a lasting connection, to another process with that id.
 
 var errCopy = errors.New("cluster: another process with the id of this node is running, so one " +
 	"of them has a copy of the other's disk. To add this host as a new node, run 'unio cluster " +
@@ -23,8 +25,8 @@ var errCopy = errors.New("cluster: another process with the id of this node is r
 type copyCheck struct{ refusedSince sync.Map }
 
 // isCertain notes the answer of a member to a greeting. It reports whether the member has refused
-// this process for longer than the links of an earlier run can last. Those end within silence, so
-// three times that leaves a margin.
+// this process for longer than the links of an earlier run can last. silence is the time after
+// which a link without frames ends, so three times that leaves a margin.
 func (c *copyCheck) isCertain(member uint64, answer error, silence time.Duration) bool {
 	if !errors.Is(answer, mesh.ErrCopy) {
 		c.refusedSince.Delete(member)
@@ -39,6 +41,7 @@ func (c *copyCheck) isCertain(member uint64, answer error, silence time.Duration
 // enough. It must run before the first link, because a member that is cut off from the original
 // would accept the copy.
 func (g *greeter) refuseCopy(ctx context.Context, all []replica.Member) error {
+	// g.opts has the ID and the address of this process.
 	hasMoved := func(m replica.Member) bool {
 		return m.ID == g.opts.ID && m.Address != g.opts.Address
 	}
@@ -62,7 +65,8 @@ func (g *greeter) refuseCopy(ctx context.Context, all []replica.Member) error {
 }
 
 // greetAll greets the members at their recorded addresses, and returns the error of each one. The
-// greeting lacks the address of this node, so that no member takes that of a copy.
+// request is empty, because only the answer to the greeting matters. The greeting lacks the address
+// of this node, or a member could record the address of a copy as that of the original.
 func (g *greeter) greetAll(ctx context.Context, all []replica.Member) []error {
 	ctx, cancel := context.WithTimeout(ctx, g.timeouts.Request)
 	defer cancel()

@@ -24,7 +24,8 @@ type drainer struct {
 	}
 	// isEmpty reports whether the last client and the last replica have left this node.
 	isEmpty func() bool
-	// handOver gives the other nodes what only this one has: see Handlers.Drained. It may be nil.
+	// handOver gives the other nodes the list of offline clients, which only this one has. It may
+	// be nil.
 	handOver func(context.Context) error
 
 	// hasHandedOver is set when handOver has returned in the current drain. Until then the node
@@ -73,8 +74,9 @@ func (d *drainer) drain(ctx context.Context, over time.Duration) {
 	}
 }
 
-// finish waits until this node is empty, and then hands over the list of its offline clients,
-// unless it is removed already. It gives up if the drain is cancelled.
+// finish polls until this node is empty, so that no client can still go offline here. It then hands
+// over the list of its offline clients, unless it is removed already. It gives up if the drain is
+// cancelled.
 func (d *drainer) finish(ctx context.Context) {
 	clock.Poll(ctx, stateInterval, d.isEmpty)
 	if ctx.Err() != nil {

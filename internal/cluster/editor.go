@@ -78,6 +78,8 @@ func (e *memberEditor) admit(m replica.Member) error {
 			m.Address,
 		)
 	}
+	// A member's Level is the newest version of the cluster's formats that its release knows. The
+	// cluster uses the lowest one of its members, and cannot go back to a lower one.
 	if level := e.list.Level(); m.Level < level {
 		return fmt.Errorf(
 			"the cluster uses format level %d, and the new node supports only %d: install a "+
@@ -110,6 +112,7 @@ func (e *memberEditor) replace(old *replica.Member, m replica.Member) error {
 		return fmt.Errorf("its address %s belongs to a running node: set cluster_address there",
 			m.Address)
 	}
+	// Replace removes the old member and adds the new one in a single log entry.
 	err := e.proposeUntil(func(all []replica.Member) bool { return !hasMember(all, old.ID) },
 		func() error { return e.list.Replace(old.ID, m) })
 	if err == nil {

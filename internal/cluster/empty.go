@@ -53,7 +53,8 @@ func CheckJoin(cfg *config.Config) error {
 	return nil
 }
 
-// checkEmpty returns an error if a node without an identity cannot join, because it has data.
+// checkEmpty returns an error if a node without an identity, which is the file with its ID and its
+// cluster, cannot join, because it has data.
 func checkEmpty(cfg *config.Config) error {
 	if err := checkNoData(cfg.StorePath()); err != nil {
 		return fmt.Errorf("there is no %s, so this node joins as a new one and must have no "+
@@ -154,6 +155,7 @@ func findData(r *disk.Reader) error {
 		// only if they have messages.
 		case !bridges[s.ClientID] && !slices.ContainsFunc(broker.ReservedIDs, isPrefix):
 			return has("the session of the client %q", s.ClientID)
+		// Received has the packet ids of incoming QoS 2 messages that are not released yet.
 		case s.Queued+s.InFlight+len(s.Received) > 0:
 			return has("messages in the queue of %q", s.ClientID)
 		}

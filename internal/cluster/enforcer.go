@@ -32,8 +32,8 @@ func (e *stateEnforcer) watch(ctx context.Context) {
 	}
 }
 
-// enforce suspends the persistent sessions while the node is impaired, and then publishes the
-// state.
+// enforce suspends the persistent sessions while the node is impaired, which means without a
+// quorum, stalled by its disk, or removed. It then publishes the state.
 func (e *stateEnforcer) enforce() {
 	state, cause := e.assess()
 	last := e.enforced.Load()

@@ -28,7 +28,8 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 	if state == Removed {
 		return map[string]fact{"quorum": {string(state), slog.LevelWarn, cause.Error()}}
 	}
-	// Health has a result in any cluster, and only a cluster has facts.
+	// Health has a result in any cluster, and only a cluster has facts. h.Replicas is how many
+	// replicas a shard should have, and h.Tolerates how many more nodes may fail.
 	h, _ := p.Health()
 	facts := map[string]fact{
 		"quorum": {text: "this node has a quorum again"},
@@ -48,6 +49,7 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 		facts["quorum"] = fact{string(WithoutQuorum), slog.LevelError, p.noQuorumError().Error()}
 		facts["shards"] = fact{}
 	case h.WithoutQuorum > 0:
+		// blocked means that these shards also hold up all messages at QoS 1 and 2.
 		state := fmt.Sprint("leaderless", h.blocked)
 		facts["shards"] = fact{state, slog.LevelError, h.describeLostQuorum()}
 	case h.Underreplicated > 0:
@@ -66,18 +68,22 @@ func (p *Part) facts(all []replica.Member) map[string]fact {
 		} else if !p.isLinked(m.ID) {
 			loss := p.describeLoss(m.ID)
 			f = fact{loss, slog.LevelWarn, m.Address + " " + loss}
+			// That member has stopped, because it has acknowledged writes that the others lost.
 			if loss == hasDiverged {
 				f.level = slog.LevelError
 			}
 		}
 		facts[m.Address] = f
 	}
+	// The level is the version of the formats that all members know. It rises with an upgrade.
 	facts["level"] = fact{fmt.Sprint(h.Level), slog.LevelInfo, h.AboutLevel()}
+	// ClockError is how far this node's clock is ahead of the cluster's time, or 0 if they agree.
 	facts["clock"] = fact{text: "this node's clock agrees with those of most nodes again"}
 	if by := p.router.Pulse().ClockError(); by != 0 {
 		facts["clock"] = fact{"wrong", slog.LevelWarn, "this node " + describeWrongClock(by)}
 	}
-	// The highest cluster_replicas of all members applies. 0 means that the option is not set here.
+	// p.own has this node's options. The highest cluster_replicas of all members applies. 0 means
+	// that the option is not set here.
 	own, inForce := int(p.own.replicas.Load()), replica.MinReplicas(all)
 	if own != 0 && own < inForce {
 		facts["option"] = fact{fmt.Sprint(own, inForce), slog.LevelWarn, fmt.Sprintf(

@@ -127,6 +127,7 @@ func (f *fullMailboxes) updateRefusals(ids []string) bool {
 	for _, id := range ids {
 		f.reportedAt[id] = now
 	}
+	// A full mailbox without Refuse drops new messages, so their publishers are not refused.
 	var refusing []broker.MailboxOptions
 	for id, last := range f.reportedAt {
 		if m := f.shared[id]; now.Sub(last) > fullTimeout {
@@ -148,7 +149,8 @@ func (f *fullMailboxes) receiveFull(ids []string) {
 	f.Filled() // This wakes notifyLoop, which lets the reports expire.
 }
 
-// fullHere returns the ids of the full mailboxes of this node, sorted.
+// fullHere returns the ids of the full mailboxes of this node, sorted so that notifyLoop can
+// compare them. The callbacks belong to other packages, and so run without the lock.
 func (f *fullMailboxes) fullHere() (ids []string) {
 	f.mu.Lock()
 	all := slices.Collect(maps.Values(f.shared))

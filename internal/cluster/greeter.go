@@ -42,11 +42,14 @@ func (g *greeter) invite(ctx context.Context, m *replica.Member) {
 	if err == nil {
 		_ = conn.Close()
 	}
-	// One refusal proves nothing, because the member may still have links to this node's last run.
+	// isCertain is true once the member has refused this process as a copy for several times
+	// Silence, after which a dead link ends. One refusal may be due to links to this node's last
+	// run.
 	if g.copyCheck.isCertain(m.ID, err, g.timeouts.Silence) {
 		g.failed(errCopy)
 	}
-	// The mark only changes how the status and the log describe the lost member.
+	// ErrOther means that another cluster with the same name is at the address. The mark only
+	// changes how the status and the log describe the lost member.
 	if errors.Is(err, mesh.ErrOther) {
 		g.estranged.Store(m.ID, nil)
 	} else {

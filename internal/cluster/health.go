@@ -13,6 +13,11 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
+// A Node is a member with the status that it has reported, its About, which is nil if it has not
+// answered. In that, Leads counts the Raft groups whose sessions it serves, and Copies those that
+// are on its disk. Hosts reports whether a member should have replicas: it is not being drained,
+// and is no front node, which only serves clients. All but front nodes are data nodes.
+
 // Health is how the cluster is, as one node sees it.
 type Health struct {
 	Quorum   bool `json:"quorum" doc:"the node reaches a majority of the data nodes"`
@@ -34,8 +39,9 @@ func (p *Part) Health() (h Health, ok bool) {
 	if p.Members() == nil {
 		return h, false
 	}
-	// Raft counts groups, and operators see shards. Blocking counts the ownerless shards whose
-	// filters are unknown, so that no message at QoS 1 or 2 can be acknowledged.
+	// Raft counts groups, and operators see shards. Short groups have a quorum but too few
+	// replicas, and Spare is how many more nodes may fail. Blocking counts the ownerless shards
+	// whose filters are unknown, so that no message at QoS 1 or 2 can be acknowledged.
 	groups := p.replica.Health()
 	return Health{
 		Quorum: p.hasQuorum(groups), Replicas: groups.Replicas, Tolerates: groups.Spare,
@@ -143,6 +149,7 @@ func (h *Health) Problems(all []Node) (found []string) {
 	// a lack of quorum here points to this node or its links, and not to the cluster.
 	othersServe := slices.ContainsFunc(all,
 		func(m Node) bool { return !m.Here && m.About != nil && m.Leads > 0 })
+	// A node is Stalled while its disk is full or does not respond.
 	stalled := slices.ContainsFunc(all,
 		func(m Node) bool { return m.Here && m.About != nil && m.State == Stalled })
 	if stalled && othersServe {
@@ -198,6 +205,7 @@ func (m *Node) problem(all []Node) string {
 	case !hasAnswered && m.linked:
 		return "is lost, or overloaded: it has a link, but has not responded in time"
 	case !hasAnswered:
+		// loss is what this node knows about why the member has no link.
 		return cmp.Or(m.loss, isLost)
 	case m.Copies == 0 && m.Hosts():
 		return "has no data yet"
@@ -248,6 +256,7 @@ func DrainRisk(all []Node, id uint64) string {
 			left++
 		}
 	}
+	// MinReplicas is the highest cluster_replicas of any member, or else 3.
 	if wanted := replica.MinReplicas(members); left < wanted {
 		return fmt.Sprintf("without it, running nodes have at most %d of the %d replicas that "+
 			"each shard should have", left, wanted)

@@ -19,7 +19,9 @@ const (
 	maxHeldWills                    = 1 << 30 // bytes
 )
 
-// heldWillsPath names the file with a routing.Held. It exists only while that has anything.
+// heldWillsPath names the file with a routing.Held, which is what a node leaves for its next run if
+// it stops before its clients' wills are published, as without a quorum. The file exists only while
+// that has anything.
 func heldWillsPath(cfg *config.Config) string {
 	return filepath.Join(cfg.ClusterFolder(), "wills.json")
 }

@@ -19,6 +19,9 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
+// A node has three things on its disk, which must fit together: its identity, its Raft logs, and
+// the store to which these are applied. replica.IfLost is the advice for a node that has lost one.
+
 // identity is what a node keeps about itself: who it is, and which cluster it belongs to.
 type identity struct {
 	NodeID  uint64 `json:"machine,string"`
@@ -151,12 +154,14 @@ func (p *Part) recordStartLater() {
 // broker may run as another user.
 func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 	if cfg.Cluster.Name == "" {
-		// A single broker must not use the store of a cluster's member.
+		// A single broker must not use the store of a cluster's member. If an earlier release has
+		// done so already, stale names the users, rules and other documents that the broker lacks.
 		stale, err := checkAlone(cfg)
 		return staleWarnings(cfg, stale), err
 	}
 	id, err := readState(cfg)
 	if err == nil {
+		// Check finds damaged or truncated files among the logs.
 		err = replica.Check(logsFolder(cfg))
 	}
 	var warning string
@@ -166,8 +171,8 @@ func CheckState(cfg *config.Config) (warnings []config.Warning, _ error) {
 		// Compare returns an error if the store is an old copy, and a warning if the logs may be.
 		warning, err = replica.Compare(logsFolder(cfg), cfg.StorePath(), id.NodeID)
 	case !wouldFound(cfg):
-		// A new node that will join must have no data. Other errors, such as a store that is in
-		// use, do not show that it has any.
+		// A new node that creates no cluster will join one, and so must have no data. Other errors,
+		// such as a store that is in use, do not show that it has any.
 		if found := checkEmpty(cfg); errors.Is(found, disk.ErrNotEmpty) {
 			err = found
 		}

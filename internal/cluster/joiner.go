@@ -20,6 +20,10 @@ import (
 	"github.com/uniomq/unio/internal/cluster/replica"
 )
 
+// Seeds are the addresses in cluster_seed, at which a new node looks for its cluster. To found a
+// cluster is to create it. A member invites whoever is at the address of a lost member, so a node
+// that has lost its disk learns of its cluster even without seeds.
+
 // joiner brings a node without an identity into a cluster, or lets it create one. ADR 85 has the
 // reasons for its rules.
 type joiner struct {
@@ -116,8 +120,8 @@ func (j *joiner) checkCanJoin(hasSeeds, hasSecret bool) error {
 	case !c.Data:
 		return errors.New("cluster_data is false, so this node cannot create a cluster: name a " +
 			"data node in cluster_seed")
-	// Such a node listens on the loopback address by default, and cannot authenticate a member that
-	// invites it.
+	// Without a secret or cluster_insecure, a node listens on the loopback address by default, and
+	// cannot authenticate a member that invites it.
 	case !hasSecret && !c.Insecure:
 		return fmt.Errorf("%s is empty, and cluster_bootstrap is false: this node has lost its "+
 			"data. Run 'unio cluster token' on another node, and 'unio cluster join --force' "+
@@ -140,6 +144,7 @@ func (j *joiner) findMembers(id *identity, seeds []string) ([]string, error) {
 	wg.Wait()
 	var members []string
 	for i, seed := range seeds {
+		// New means that the seed is in no cluster yet itself.
 		if errs[i] == nil && !answers[i].New {
 			members = append(members, seed)
 		}
@@ -165,7 +170,8 @@ func (j *joiner) join(id *identity, seed string) error {
 		return fmt.Errorf("%s: an earlier request from this address has been granted, too", seed)
 	}
 	id.Cluster, id.Members = a.Cluster, a.Members
-	// The keys must be stored before the documents arrive whose secrets they decrypt.
+	// The keys decrypt the secrets of connectors in the cluster's replicated documents, so they
+	// must be stored before those arrive.
 	j.takeKeys(a.Keys)
 	j.log.Info(fmt.Sprintf("cluster %s: %s admitted this node", j.opts.Cluster, seed))
 	return nil

@@ -50,6 +50,7 @@ func (k *keyExchange) share(ctx context.Context, keys []string) [][]string {
 func (k *keyExchange) exchange(ctx context.Context, id uint64, keys []string) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, k.timeouts.Request)
 	defer cancel()
+	// This opens a connection that serve answers on the other node.
 	conn, err := k.requests(ctx, id, request{Keys: true})
 	if err != nil {
 		return nil, err
@@ -88,7 +89,7 @@ func (k *keyExchange) keepEqual(ctx context.Context) {
 // sync exchanges keys with each linked member whose link is new, or that has not been offered
 // the keys that this node has now. It updates offered. The next call retries what has failed.
 func (k *keyExchange) sync(ctx context.Context, offered offeredKeys) {
-	// Members of level 1 do not know the request.
+	// Reports is cluster level 2. Members of level 1 do not know the request.
 	if !k.members.supports(clusterlevel.Reports) {
 		return
 	}
@@ -108,6 +109,7 @@ func (k *keyExchange) sync(ctx context.Context, offered offeredKeys) {
 	for i, m := range due {
 		if errs[i] == nil {
 			k.take(answers[i])
+			// If the answer has added keys, the next call offers them to all members.
 			offered[m.ID] = keys
 		}
 	}

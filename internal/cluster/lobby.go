@@ -53,7 +53,9 @@ func (l *lobby) seeds(configured []string) []string {
 }
 
 // Serve implements mesh.Handler. It answers that this node is in no cluster yet, and records the
-// invitation of a member. Other requests, and malformed ones, get no answer.
+// invitation of a member. Other requests, and malformed ones, get no answer. About asks for the
+// status, as a new node does that looks for a cluster. Join asks for admission. Invite has the
+// address of a member that misses the node which was at this address.
 func (l *lobby) Serve(encoded json.RawMessage, conn net.Conn) {
 	var r request
 	switch err := json.Unmarshal(encoded, &r); {

@@ -20,6 +20,9 @@ import (
 // has what they have routed before. Subscribes and AwaitArrivals establish these two things. They
 // need level 6.
 
+// Each shard has an outbox in the store. It keeps messages that the shard's sessions have caused,
+// such as those at QoS 2, until the router of its owner has delivered them to the other shards.
+
 // subscriber names a stored session, and filters that it should have.
 type subscriber struct {
 	ID      string   `json:"id"`
@@ -115,8 +118,9 @@ func (p *Part) sendRouted(ctx context.Context, to byte) (outboxes store.ShardSet
 	}
 	// The version changes whenever this node gains or loses a shard.
 	owned, version := p.broker.Shards()
-	// An outbox hands out a message when it is committed, and commits keep their order. So after
-	// an empty change of each outbox, the router has all messages that were routed before.
+	// An outbox hands out a message when it is committed, and commits keep their order. So after an
+	// empty change of each outbox, the router has all messages that were routed before. Unsend
+	// removes the message with a number from an outbox.
 	err := state.Commit(p.broker.Store(), func(tx *store.Tx) error {
 		for shard := range owned.All {
 			tx.Unsend(shard, 0) // No message has this number.

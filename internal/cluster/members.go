@@ -61,15 +61,17 @@ func (p *Part) membersChanged(all []replica.Member) {
 		peers[i] = mesh.Peer{ID: m.ID, Address: m.Address}
 	}
 	if p.members.replace(all) {
-		// Messages may have been acknowledged without the new member, so the router will report a
-		// gap to it. That must be noted before SetPeers dials it.
+		// replace has found a new member. Messages may have been acknowledged without it, so the
+		// router will notify it that its clients may have missed some. That must be noted before
+		// SetPeers dials it.
 		p.router.MemberAdded()
 	}
 	p.mesh.SetLevel(p.Level())
 	p.mesh.SetPeers(peers)
 	p.router.SetLevel(p.Level())
-	// The router has a quorum while it is linked with most voters. It names nodes by their run
-	// numbers, which the callback translates into IDs.
+	// The router has a quorum while it is linked with most voters, the members that store data and
+	// are not being drained. It names a node by its run number, which is new at each start, and
+	// which the callback translates into an ID.
 	voting := voters(all, p.Level())
 	p.router.SetVoters(len(voting), func(run uint64) bool {
 		id := p.identity.NodeID
@@ -78,6 +80,7 @@ func (p *Part) membersChanged(all []replica.Member) {
 		}
 		return slices.ContainsFunc(voting, func(m replica.Member) bool { return m.ID == id })
 	})
+	// With the count of all members, the router knows whether any of them lacks a link.
 	p.router.SetMembers(len(all))
 	// This begins or ends the drain of this node, if its entry says so.
 	p.drainer.follow(all)

@@ -62,6 +62,7 @@ const ShardsPerGroup = store.Shards / Groups
 // Nodes requests the status of all members at once, and returns them in the order of their names.
 // One that does not answer in time has no About. The result is empty without a cluster.
 func (p *Part) Nodes(ctx context.Context) []Node {
+	// There is no cluster, or the node is still opening its Raft logs and its store.
 	if p.replica == nil || p.store == nil {
 		return nil
 	}
@@ -77,6 +78,7 @@ func (p *Part) Nodes(ctx context.Context) []Node {
 	var wg sync.WaitGroup
 	for i, m := range members {
 		all[i] = Node{Member: m, Here: m.ID == p.identity.NodeID, loss: p.describeLoss(m.ID)}
+		// The displayed name is the host name, made unique by the port or the address.
 		all[i].Name, all[i].linked = displayName(&m, members), p.isLinked(m.ID)
 		wg.Go(func() { all[i].About = p.statusOf(ctx, m.ID) })
 	}
@@ -92,7 +94,7 @@ func (p *Part) Nodes(ctx context.Context) []Node {
 func (p *Part) Home(id string) string { return p.members.nameOf(p.ownerOf(id)) }
 
 // ownerOf returns the ID of the node that owns the shard of a client id, and so has its stored
-// session. It is 0 if there is none.
+// session. It is 0 if there is none, and before Start has created the mesh.
 func (p *Part) ownerOf(id string) uint64 {
 	if p.mesh == nil {
 		return 0

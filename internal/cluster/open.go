@@ -36,11 +36,13 @@ type replicator struct {
 // Attachments implements disk.Attacher.
 func (r replicator) Attachments() (map[string][]byte, error) { return r.files.Texts() }
 
-// open listens for other nodes, reads the identity of this one, and opens its components. Without a
-// secret it refuses to listen anywhere but on a loopback address, unless cluster_insecure is set.
+// open listens for other nodes, reads the identity of this one, which is the file with its ID and
+// its cluster, and opens its components. Without a secret it refuses to listen anywhere but on a
+// loopback address, unless cluster_insecure is set.
 func (p *Part) open() error {
 	c := &p.cfg.Cluster
-	// p.own is the source of this node's entry in the list of members.
+	// p.own is the source of this node's entry in the list of members. A front node stores no data.
+	// KnownLevel is 0, for the newest cluster level, unless a simulation plays an earlier release.
 	p.own.isFront, p.own.level = !c.Data, p.KnownLevel
 	// The timeouts that detect failures grow with cluster_failure_timeout.
 	p.Timeouts = p.Timeouts.scaled(c.FailureTimeout)
@@ -48,6 +50,7 @@ func (p *Part) open() error {
 	if _, err := CheckSecret(p.cfg); err != nil {
 		return err
 	}
+	// k makes the TLS configurations from the cluster's secret. It is nil if there is no secret.
 	k, err := openCredentials(p.cfg.ClusterSecret(), c.Name, p.log)
 	if err != nil {
 		return err
@@ -102,8 +105,11 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	}
 	p.members.self = p.identity.NodeID
 	// The mesh and the router do not exist yet, so the callbacks look them up when they are called.
-	// Frozen keeps a node that a recovery has halted out of Raft. Leaving lets clients follow their
-	// sessions before a shard gets another owner.
+	// Urgent frames are heartbeats and votes. Frozen keeps a node that a recovery has halted out of
+	// Raft. Unproven nodes were not yet found at their addresses, so balancing gives them no
+	// groups. A new leader waits briefly until it knows the cluster's date, which deadlines follow.
+	// Diverged notes, for the status, a node that has stopped because it has entries that this one
+	// has lost. Leaving lets clients follow their sessions before a shard gets another owner.
 	ro := replica.Options{
 		ID: p.identity.NodeID, Dir: logsFolder(p.cfg), FS: p.FS, Log: p.log,
 		Send:       func(to uint64, frame []byte) { p.mesh.SendLog(to, frame) },
@@ -121,6 +127,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	// New logs begin with this node as the only member. Existing logs ignore Founders.
 	if p.identity.Founder {
 		ro.Founders = []replica.Member{p.own.member(p.identity.NodeID)}
+		// Grows makes the cluster go from 3 to 5 replicas by itself, once it has 5 data nodes.
 		ro.Founders[0].Grows = p.identity.Grows
 	}
 	if err := os.MkdirAll(ro.Dir, 0o700); err != nil {
@@ -155,6 +162,8 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	}
 	// The loopback queues the frames that the router sends to this node.
 	p.loopback.Init()
+	// Superseded ends the lease of a shard that has a later owner. Replicas has the shards whose
+	// wills this node keeps. Once the wills of the last run are settled, their file is removed.
 	p.router = routing.New(p.broker, routing.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
 		Kept: kept, Keep: ownerless.write, Superseded: p.replica.Supersede, Serves: p.serves,

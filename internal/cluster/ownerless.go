@@ -14,6 +14,11 @@ import (
 	"github.com/uniomq/unio/internal/lib/format"
 )
 
+// A shard whose filters are unknown may match any message, so it holds up all messages at QoS 1 and
+// 2 while it has no owner. Nodes therefore record the last filters of such a shard, and only what
+// these match waits. Without the records more messages wait, but none is lost. An outdated record
+// is unsafe, because it may lack a filter.
+
 // ownerless is the content of an ownerlessFile. The file exists only while there are records.
 type ownerless struct {
 	Shards routing.Records `json:"shards"`

@@ -124,11 +124,13 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p.requests = func(ctx context.Context, id uint64, r request) (net.Conn, error) {
 		return p.mesh.Open(ctx, id, r) // The mesh exists only from Start on.
 	}
+	// This makes the broker refuse messages for mailboxes that are full at other nodes.
 	p.fullMailboxes = newFullMailboxes(p.members, p.requests, b.SetFullElsewhere,
 		func(id string, filters []string) bool { return hasFilters(b, id, filters) })
+	// The fetcher copies the shards of new replicas from other nodes.
 	p.fetcher = newShardFetcher(p.requests)
-	// The router, the mesh and the replica do not exist yet, so closures look them up when they are
-	// called.
+	// Trunks carry the connections of clients whose sessions another node owns. The router, the
+	// mesh and the replica do not exist yet, so closures look them up when they are called.
 	p.trunks = &trunks{
 		log: log, stop: p.stop, members: p.members, requests: p.requests,
 		ownRun:  func() uint64 { return p.router.Node() },
@@ -136,6 +138,8 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 		relayOf: func(id uint64) uint64 { return p.mesh.Via(id) },
 		accept:  func(f *broker.Forwarded, st *mux.Stream) { b.AcceptForwarded(f, st) },
 	}
+	// The drainer sends the clients away while this node is marked as leaving. Copies counts the
+	// groups that are still on its disk.
 	p.drainer = &drainer{
 		log: log, stop: p.stop, spawn: p.wg.Go, members: p.members, broker: b, handOver: h.Drained,
 		isEmpty: func() bool {
@@ -143,11 +147,14 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 			return p.started.Load() && p.replica.Copies() == 0 && b.Stats().Connections == 0
 		},
 	}
+	// The exchange gives all nodes the keys that encrypt the secrets of connectors.
 	p.keys = &keyExchange{
 		timeouts: &p.Timeouts, members: p.members, requests: p.requests, isLinked: p.isLinked,
 		take: h.TakeKeys,
 	}
+	// The greeter contacts lost members, and stops a process that runs on a copy of a node's disk.
 	p.greeter = &greeter{timeouts: &p.Timeouts, failed: h.Failed}
+	// The enforcer suspends the persistent sessions while this node cannot serve them.
 	p.enforcer = &stateEnforcer{
 		assess:  p.assess,
 		suspend: func(cause error, isStalled bool) { p.router.Suspend(cause, isStalled) },
@@ -171,6 +178,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 		// The paths of the shared files may have changed.
 		p.Files.Follow(cfg)
 		if p.router != nil {
+			// Every node has all retained messages in memory while they fit into this size.
 			p.router.SetRetainedCache(c.RetainedCache)
 		}
 		// keepOwnMemberCurrent proposes these two for this node's entry in the list of members.
@@ -190,7 +198,8 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 	at := cfg.Origin("cluster_name", -1)
 	if c.Name == "" {
 		var err error
-		// Pending keeps showing the warning to operators while the broker runs.
+		// checkAlone refuses the store of a member. If an earlier release has run it alone already,
+		// the warning names the documents that it lacks. Pending keeps showing that to operators.
 		p.staleWarning, err = checkAlone(cfg)
 		if err != nil {
 			return ready, config.Errors{}.Add(err, at.File, at.Line, "cluster_name")
@@ -203,6 +212,7 @@ func (p *Part) Prepare(cfg *config.Config) (part.Prepared, error) {
 		return ready, config.Errors{}.Add(err, at.File, at.Line, "cluster_name")
 	}
 	ready.Warnings, _ = CheckSecret(cfg) // Open returns the error.
+	// This warns of a cluster_address such as 0.0.0.0, which other hosts cannot dial.
 	ready.Warnings = append(ready.Warnings, checkAdvertised(cfg)...)
 	return ready, nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Peers returns the nodes of the cluster in the order of their names, this one included. It is
-// empty without a cluster.
+// empty without a cluster. A name is the host name, made unique by the port or the address.
 func (p *Part) Peers() []peer.Peer {
 	members := p.Members()
 	all := make([]peer.Peer, len(members))

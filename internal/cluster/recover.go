@@ -21,6 +21,10 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
+// Shards are replicated in Raft groups, and a node may have a copy of only some groups. A recovery
+// collects the best copy of each from the survivors, which are the other members that still run. A
+// cluster has a random number besides its name, and nodes refuse those with another number.
+
 // Remains is what a stopped node has of its cluster. It is for the case that most nodes are
 // lost for ever: Recover then makes a new cluster of this one.
 type Remains struct {
@@ -87,7 +91,8 @@ func Survey(ctx context.Context, cfg *config.Config) (*Remains, error) {
 			r.others.address[m.ID] = m.Address
 		}
 	}
-	// This fills in the counts of r. With false, it does not freeze the other nodes.
+	// This fills in the counts of r. With false, it does not freeze the survivors, which would keep
+	// them out of Raft.
 	return r, r.others.chooseBestCopies(ctx, r, false)
 }
 
@@ -187,17 +192,21 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 		return fmt.Errorf("%w. Nodes that responded are halted: run the command again", err)
 	}
 	// The new number comes first. While Former is set, the node refuses to start, and another call
-	// continues the recovery. The node is no Founder, because replica.Recover writes its members.
+	// continues the recovery. A Founder begins new logs with itself as the only member. This node
+	// is none, because replica.Recover writes its members.
 	id.Former = cmp.Or(id.Former, id.Cluster)
 	id.Cluster, id.Founder, id.Members = newClusterNumber(), false, nil
 	if err := id.write(folder); err != nil {
 		return err
 	}
-	if len(r.Missing) > 0 { // The store may have an outdated copy of these shards.
+	// Missing has the shards of which this node is no replica. Its store may have an outdated copy.
+	if len(r.Missing) > 0 {
 		if err := disk.Discard(cfg.StorePath(), r.Missing); err != nil {
 			return err
 		}
 	}
+	// This imports the groups of which a survivor has the best copy. taken has the end of the log
+	// of each.
 	taken, err := r.others.copyBestGroups(ctx, cfg.StorePath(), r)
 	if err != nil {
 		return fmt.Errorf("copy from other nodes: %w. Run the command again", err)
@@ -223,7 +232,8 @@ func Recover(ctx context.Context, cfg *config.Config, r *Remains) error {
 	return id.write(folder)
 }
 
-// removeMarks removes what a node has noted about faults of its former cluster.
+// removeMarks removes what a node has noted about faults of its former cluster: the filters of the
+// shards without an owner, and that a recovery has frozen it.
 func removeMarks(cfg *config.Config) error {
 	return errors.Join(os.RemoveAll(ownerlessPath(cfg)), os.RemoveAll(haltedPath(cfg)))
 }
@@ -257,8 +267,9 @@ func CheckStopped(cfg *config.Config) error {
 	return nil // There is no store, or a damaged one.
 }
 
-// Forget removes everything that a stopped node has stored, and its secret, so that it can join
-// a cluster as a new node.
+// Forget removes everything that a stopped node has stored, and its secret, so that it can join a
+// cluster as a new node. That includes its copies of the shared documents, and the wills that it
+// has not published.
 func Forget(cfg *config.Config) error {
 	if err := CheckStopped(cfg); err != nil {
 		return err

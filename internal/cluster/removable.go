@@ -13,7 +13,9 @@ import (
 )
 
 // A member that does not answer this node need not be lost: the fault may be in their link. So it
-// counts as lost only if most nodes answer, and none of them has a link to it.
+// counts as lost only if most nodes answer, and none of them has a link to it. A stalled member
+// cannot write to its disk. A drained one is Leaving, and has no Copies, which are the Raft groups
+// on its disk.
 
 var (
 	errRunning = fmt.Errorf("%w: it is running and holds replicas. Drain it first, and wait "+
@@ -46,7 +48,7 @@ func checkRemovable(m *replica.Member, all []Node, level int) error {
 	for _, other := range all {
 		members = append(members, other.Member)
 		switch {
-		// A node that has not answered is no witness.
+		// A node that has not answered has no About, which is its status, and is no witness.
 		case other.About == nil:
 		case other.ID != m.ID:
 			witnesses = append(witnesses, other.Member)
@@ -62,7 +64,8 @@ func checkRemovable(m *replica.Member, all []Node, level int) error {
 	if isLinked {
 		return errStillLinked
 	}
-	// Voters are the members that count for a majority.
+	// Voters are the members that count for a majority. Whether a leaving one does depends on the
+	// cluster level.
 	if 2*len(voters(witnesses, level)) <= len(voters(members, level)) {
 		return files.ErrTooFew
 	}

@@ -21,18 +21,20 @@ type request struct {
 	About  bool              `json:"about,omitempty"`  // gets the node's About
 	// Program asks whether a program of the node, such as a bridge, has opened this client id.
 	Program *string `json:"program,omitempty"`
-	// Subscriber is for Part.Subscribes, and Arrivals has the shard for Part.AwaitArrivals.
+	// Subscriber asks whether a session has some filters, and whether all nodes know that. Arrivals
+	// makes the node deliver all that it has routed to this shard so far.
 	Subscriber *subscriber `json:"subscriber,omitempty"`
 	Arrivals   *byte       `json:"arrivals,omitempty"`
-	// Clients makes the connection a mux.Session, with a stream for each client.
+	// Clients makes the connection a trunk: a mux.Session with a stream for each client whose
+	// socket the sender has, and whose session the receiver owns.
 	Clients bool `json:"clients,omitempty"`
-	// Balance makes it give away at once what others should have.
+	// Balance makes the node hand over at once the Raft groups that others should lead.
 	Balance bool `json:"balance,omitempty"`
-	// Operator is for the questions and orders of operators: see Handlers.Answer.
+	// Operator gives the connection to Handlers.Answer, for the HTTP requests of package fanout.
 	Operator bool `json:"operator,omitempty"`
-	// Keys is for Part.ShareKeys. Each side then sends an array of texts.
+	// Keys exchanges the keys of flow_key_file. Each side then sends an array of texts.
 	Keys bool `json:"keys,omitempty"`
-	// Full has the ids of mailboxes that are full: see Part.ShareFull.
+	// Full has the ids of the mailboxes that are full at the sender.
 	Full []string `json:"full,omitempty"`
 	// Removed asks whether the node with this ID, which was a member, is none any more.
 	Removed uint64 `json:"removed,omitempty"`
@@ -71,7 +73,8 @@ func (open requester) notify(ctx context.Context, id uint64, r request) {
 }
 
 // Serve implements mesh.Handler. It answers the request with which another node has opened a
-// connection. A request that it does not know gets no answer.
+// connection. A request that it does not know gets no answer. An empty request and an invitation
+// need none, because the mesh has already taken the sender's address from its greeting.
 func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 	var r request
 	if err := json.Unmarshal(encoded, &r); err != nil {
@@ -98,6 +101,8 @@ func (p *Part) Serve(encoded json.RawMessage, conn net.Conn) {
 		// Lacks is true only if the committed list of members certainly lacks the node.
 		_ = json.NewEncoder(conn).Encode(p.replica.Lacks(r.Removed))
 	case r.Recover != nil:
+		// A stopped node that recovers the cluster asks how far this one's Raft logs are, or for
+		// the end of one.
 		p.serveRecovery(r.Recover, conn)
 	case r.Balance:
 		p.replica.Balance()

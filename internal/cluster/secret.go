@@ -60,6 +60,8 @@ func ReadSecrets(path string) (all []string, err error) {
 		if secret == "" {
 			continue
 		}
+		// The key of the cluster's authority follows from the secret, so that must be too long to
+		// guess.
 		if len(secret) < 32 {
 			return nil, fmt.Errorf(
 				"%s has a secret of %d characters, expected at least 32: create one with unio "+
@@ -84,6 +86,7 @@ func CheckSecret(cfg *config.Config) ([]config.Warning, error) {
 	if cfg.Cluster.Name == "" {
 		return nil, nil
 	}
+	// Origin finds the line that sets an option, and -1 means that it is no listener's.
 	path, at := cfg.ClusterSecret(), cfg.Origin(option, -1)
 	if cfg.Cluster.SecretFile == "" {
 		// No line sets the option, so messages point to the line that enables the cluster.
@@ -243,8 +246,8 @@ func authority(cluster, secret string, by *pki.Pair) (*pki.Pair, error) {
 	}, ed25519.NewKeyFromSeed(seed), by)
 }
 
-// memberCertificate returns a new certificate for this node. The vouchers are certificates of
-// the authority by earlier ones.
+// memberCertificate returns a new certificate for this node, with a random key, which pki.Issue
+// generates for nil. The vouchers are certificates of the authority by earlier ones.
 func memberCertificate(authority *pki.Pair, vouchers [][]byte) (*tls.Certificate, error) {
 	p, err := pki.Issue(&x509.Certificate{
 		Subject: pkix.Name{CommonName: memberName}, DNSNames: []string{memberName},

@@ -17,7 +17,8 @@ import (
 
 // Each SUBACK and each retained message waits for all linked nodes, so a slow node slows down all.
 // The status names it. If it stays slower than the failure timeout, the others end their links to
-// it, which is a failure like any other. See ADR 140.
+// it, which is a failure like any other. The node is then avoided: the mesh allows no direct link
+// to it until it is readmitted. Timeouts.Silence is the failure timeout. See ADR 140.
 
 const (
 	// slowRoundTrip is the round trip above which the status names a node.
@@ -85,13 +86,15 @@ func (s *slowNodes) watch() {
 // So the others end that link again and again, its clients wait for tens of seconds, and the status
 // of the others may stay green (simulator seed 9082060830, with 300 clients and preemption).
 func (s *slowNodes) check(now time.Time) {
-	// Silence is the failure timeout. A member that was not seen slow for two periods begins anew.
+	// A member that was not seen slow for two periods begins anew.
 	period := slowTimeouts * s.timeouts.Silence
 	maps.DeleteFunc(s.periods, func(_ uint64, sp slowPeriod) bool {
 		return now.Sub(sp.last) > 2*period
 	})
 	for id, trip := range s.roundTrips() {
-		// The queue of a node that is busy with messages says nothing about the network.
+		// Least is the shortest of the last round trips, or how long a new link has waited for its
+		// first answer. IsBusy means that one of the two nodes is busy with messages, so the delay
+		// may be its queue and not the network.
 		if trip.Least <= s.timeouts.Silence || trip.IsBusy {
 			// A new link without any answer does not show that the member has recovered.
 			if trip.HasAnswer {
@@ -116,6 +119,7 @@ func (s *slowNodes) check(now time.Time) {
 // that are lost or not fast. It is false on the slow node itself, and if the whole network is slow.
 func (s *slowNodes) canDoWithout(id uint64) bool {
 	all, trips, unfit := s.members.all(), s.roundTrips(), 0
+	// Voters are the members that store data, and count for a majority.
 	for _, m := range voters(all, s.members.level()) {
 		// To count as fast, a node must be well below the timeout at which it is too slow.
 		isFast := trips[m.ID].HasAnswer && trips[m.ID].Least <= s.timeouts.Silence/2
@@ -123,7 +127,8 @@ func (s *slowNodes) canDoWithout(id uint64) bool {
 			unfit++
 		}
 	}
-	// Even a shard that has a replica on each unfit node must keep its majority.
+	// Replicas is how many each shard should have. Even a shard that has one on each unfit node
+	// must keep its majority.
 	return hasMember(all, id) && 2*unfit < replica.Replicas(all)
 }
 
@@ -157,7 +162,8 @@ func (s *slowNodes) answersQuickly(id uint64) bool {
 }
 
 // slowNodeRoundTrip returns the longest round trip to a member if it is slow for most of the other
-// nodes that have answered. Otherwise it returns 0. all is the result of Nodes.
+// nodes that have answered. Otherwise it returns 0. all is the result of Nodes. A node without
+// About has not answered, and Slow has only a node's round trips above slowRoundTrip.
 func slowNodeRoundTrip(all []Node, id uint64) time.Duration {
 	var trips []time.Duration
 	others := 0

@@ -12,6 +12,11 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// The replica runs the Raft groups, whose leaders own the shards. The mesh has the links to the
+// other nodes, and the router passes messages and clients over them. Files keeps the shared files,
+// such as users and rules, equal to the documents that Raft replicates. A stalled node is one whose
+// disk is full or does not respond.
+
 // Start implements part.Part. It starts Raft, the mesh and the background loops. It returns when
 // the node knows who has which sessions, so that clients can come.
 func (p *Part) Start() error {
@@ -24,6 +29,8 @@ func (p *Part) Start() error {
 		p.wg.Go(p.recordStartLater)
 	}
 	p.mesh = mesh.New(p.meshOptions)
+	// The router's frames for this node itself pass through a queue, the loopback, which this loop
+	// delivers.
 	p.wg.Go(p.deliverLoopback)
 	p.router.Up(p.router.Node()) // The loopback is the link of this node to itself.
 	// From here on, the Keeper of the shared files applies the documents that Raft delivers.
@@ -42,12 +49,20 @@ func (p *Part) Start() error {
 		return err
 	}
 	p.mesh.Start() // Only now can requests of other nodes be served.
+	// This proposes a new entry in the list of members when this node's address or options change.
 	p.wg.Go(p.keepOwnMemberCurrent)
+	// This looks for lost members at the addresses in cluster_seed, in case they have moved.
 	p.wg.Go(p.greetSeeds)
+	// This gives all nodes the keys that encrypt the secrets of connectors.
 	p.wg.Go(func() { p.keys.keepEqual(p.stop) })
+	// This notifies the other nodes of mailboxes that are full here, so they refuse messages too.
 	p.wg.Go(func() { p.notifyLoop(p.stop) })
+	// This logs changes of the cluster's health, checks the members' addresses, and invites a new
+	// node at the address of a lost member to join.
 	p.wg.Go(p.watchMembers)
+	// Without a quorum, this asks the others whether this node was removed, and drains it if so.
 	p.wg.Go(p.watchRemoval)
+	// This ends the direct links to members that stay too slow, because they delay all clients.
 	slow := &slowNodes{
 		log: p.log, timeouts: &p.Timeouts, stop: p.stop, spawn: p.wg.Go, members: p.members,
 		mesh: p.mesh, roundTrips: p.roundTrips, periods: make(map[uint64]slowPeriod),
@@ -67,6 +82,8 @@ func (p *Part) Start() error {
 // date. Without a quorum it returns nil after a timeout, and does the rest in the background. It
 // returns at once if the node is removed, and with the error of Abort if the server has failed.
 func (p *Part) awaitReady() (err error) {
+	// Ready allows for the other nodes to start. Grace is far shorter: it is about the time in
+	// which a node notices a failure.
 	timeout := p.Timeouts.Ready
 	if p.replica.Stalled() != nil {
 		timeout = p.Timeouts.Grace // The groups may have no leader without this node.
@@ -94,7 +111,8 @@ func (p *Part) awaitReady() (err error) {
 	case <-p.members.removed:
 	case <-p.healthy.Done():
 	}
-	// Close ends p.healthy too, but that is no failure.
+	// p.healthy ends with the error of Abort. Close ends it too, through p.stop, but that is no
+	// failure.
 	if p.stop.Err() != nil {
 		return err
 	}
@@ -127,9 +145,11 @@ func (p *Part) syncSharedFiles() error {
 	}
 	ctx, cancel := context.WithTimeout(p.healthy, timeout)
 	defer cancel()
-	// With the empty map, keys are exchanged with every linked member. They decrypt the secrets
-	// in the documents.
+	// The map lists the members that have this node's keys already, so with an empty one all linked
+	// members are asked. The keys come first, because they decrypt the secrets in the documents.
 	p.keys.sync(ctx, make(offeredKeys))
+	// Agree commits an empty change, after which this node has all earlier ones. If ctx ends first,
+	// the node goes on with its last known documents.
 	return p.Files.Agree(ctx)
 }
 
@@ -166,13 +186,16 @@ func (p *Part) Close(ctx context.Context) error {
 	for shard := range store.Shards {
 		p.store.Lose(byte(shard))
 	}
-	// While the mesh still runs, the owners of proxied clients learn that this is no crash.
+	// Proxied clients have their sockets here, and their sessions at other nodes. While the mesh
+	// still runs, those nodes learn that this is no crash.
 	p.trunks.stopAll(ctx)
 	p.mesh.Close()
 	p.router.Close()
 	p.cancel()
 	p.loopback.Close()
 	p.wg.Wait()
+	// Held is final only after the router is closed. The write also follows the wait, because a
+	// goroutine may still be removing the file of the last run.
 	p.heldWills.write(p.router.Held())
 	return err
 }
@@ -189,6 +212,7 @@ func (p *Part) handOverShards(ctx context.Context) {
 	p.stopping.Store(true)
 	// Retire does not wait. It also keeps the others from giving groups back.
 	p.replica.Retire()
+	// Leads counts the groups that this node still serves, so progress is when that last fell.
 	leads, progress := p.replica.Leads(), time.Now()
 	for len(p.replica.Members()) > 1 && leads > 0 &&
 		time.Since(progress) < p.Timeouts.Leave && ctx.Err() == nil {

@@ -70,6 +70,7 @@ func (p *Part) assess() (State, error) {
 	if p.members.isRemoved(members) {
 		return Removed, ErrRemoved
 	}
+	// Besides a bad disk, a recovery on another node that has frozen this one counts as a stall.
 	if err := p.replica.Stalled(); err != nil {
 		return Stalled, fmt.Errorf("nothing can be written, so all that must be stored is "+
 			"refused: %w", err)
@@ -82,6 +83,7 @@ func (p *Part) assess() (State, error) {
 		return WithoutQuorum, p.noQuorumError()
 	case p.broker.Draining():
 		return Draining, errDraining
+	// This holds only until the node has had all its replicas once, so later moves keep it ready.
 	case p.replica.Copying():
 		return Copying, errCopying
 	}

@@ -22,6 +22,11 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
+// A recovery makes a new cluster of one stopped node, after most nodes were lost for good. For each
+// Raft group it takes the best copy that it or a running member has. A position is the term and the
+// index at which a group's log ends. A tail has the entries that a node has not applied to its
+// store yet. A frozen node takes no part in Raft, so its copies do not change.
+
 // recoveryRequest is what a node that recovers the cluster wants of another one. Without Tail it
 // gets the positions. It needs level 2.
 type recoveryRequest struct {
@@ -135,7 +140,8 @@ func (s *survivors) chooseBestCopies(ctx context.Context, r *Remains, freeze boo
 	return nil
 }
 
-// unreplicated keeps a store from beginning new epochs, as it would outside a cluster.
+// unreplicated makes a store open as a replica, without Raft. Outside a cluster, a store begins a
+// new epoch in each shard, as a new owner does, and then ignores the log entries of earlier owners.
 type unreplicated struct{}
 
 // Propose implements disk.Replicator.

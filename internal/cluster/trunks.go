@@ -25,7 +25,8 @@ const stopTimeout = time.Second
 
 // trunks carries the connections of proxied clients. A client is proxied if one node has its
 // socket, and another one owns its session. All clients that go to the same owner by the same route
-// share one connection, a trunk, on which each has a stream.
+// share one connection, a trunk, on which each has a stream. A run number identifies one process of
+// a node: unlike the ID, it is new at each start.
 type trunks struct {
 	log      *slog.Logger
 	stop     context.Context // Its end closes the trunks that this node has dialled.
@@ -74,6 +75,7 @@ func (ts *trunks) forward(ctx context.Context, run uint64, f *broker.Forwarded) 
 	if err := cmp.Or(t.err, err); err != nil {
 		return nil, err
 	}
+	// The stream begins with f, from which the owner learns the client's listener and addresses.
 	st, err := t.session.Open(data)
 	if err != nil {
 		ts.dialled.CompareAndDelete(key, t) // The next client dials a new trunk.
@@ -181,7 +183,8 @@ func (ts *trunks) explainEnd(entry uint64, err error) error {
 			mqtt.UseAnotherServer)
 	case errors.Is(err, mux.ErrStopped):
 		return fmt.Errorf("%s was shut down: %w", reason.Proxy(name), mqtt.ServerShuttingDown)
-	// At this level every orderly end is announced, so any other one means that the node is lost.
+	// From this cluster level on, nodes announce each orderly end by one of the two errors above,
+	// so any other end means that the node is lost.
 	case ts.members.supports(clusterlevel.OrderlyEnds):
 		return reason.ProxyLostError{Node: name}
 	}

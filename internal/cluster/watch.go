@@ -12,7 +12,9 @@ import (
 
 // watchMembers runs until the part stops. In each round it logs what has changed in the cluster,
 // checks that linked members are at their addresses, and invites whoever is at the address of a
-// lost one. At most one such contact with a member is under way.
+// lost one. At most one such contact with a member is under way. An invitation makes a new node at
+// that address, such as the member after the loss of its disk, join this cluster instead of
+// creating another one.
 func (p *Part) watchMembers() {
 	t := time.NewTicker(p.Timeouts.Watch)
 	defer t.Stop()
@@ -30,6 +32,7 @@ func (p *Part) watchMembers() {
 			warned = true
 			p.warnOfFounding()
 		}
+		// Facts are the current states of the quorum, the shards, each member and the clock.
 		changes.logChanges(time.Now(), p.facts(all))
 		for _, m := range all {
 			contact := func(m *replica.Member) { p.greeter.invite(p.stop, m) }
@@ -38,7 +41,8 @@ func (p *Part) watchMembers() {
 			case p.mesh.Unproven(m.ID):
 				// The empty request makes the mesh find out whether the member is at its address.
 				contact = func(m *replica.Member) { p.requests.notify(p.stop, m.ID, request{}) }
-			// A linked member needs no invitation, and a cluster of level 1 has none.
+			// A linked member needs no invitation. Before Reports, which is cluster level 2, nodes
+			// do not know invitations.
 			case p.isLinked(m.ID) || !p.members.supports(clusterlevel.Reports):
 				continue
 			}
@@ -76,6 +80,7 @@ func (p *Part) warnOfFounding() {
 // no link, and that greeting has its address. The seeds are for members that have all moved, so
 // that none of them knows where another one is.
 func (p *Part) greetSeeds() {
+	// seedsOf leaves out this node's own address.
 	seeds, _ := seedsOf(p.cfg, p.own.address)
 	isLost := func(m replica.Member) bool { return !p.isLinked(m.ID) }
 	t := time.NewTicker(p.Timeouts.JoinRetry)

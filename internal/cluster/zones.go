@@ -5,6 +5,10 @@ import (
 	"slices"
 )
 
+// A Node has an About, its own report, unless it has not answered. In that, Leads counts the Raft
+// groups that it leads, of Groups in all, and Linked has the members to which it has a link. Data
+// nodes are all but the front nodes, which store nothing.
+
 // zoneVariable names the zone of a node without cluster_zone. Pods share one configuration, and
 // learn their zone from the environment.
 const zoneVariable = "UNIO_CLUSTER_ZONE"

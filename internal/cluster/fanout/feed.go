@@ -149,7 +149,7 @@ func (f *Feed[I, O]) follow(ctx context.Context, id uint64, in func() I, consume
 		if i < 0 {
 			return // The node was removed.
 		}
-		// A failure of one node is not reported.
+		// A failure of one node is not reported, so that the feeds of the others go on.
 		if done, _ := f.receive(ctx, &all[i], in(), consume); done {
 			return
 		}
@@ -165,6 +165,8 @@ func (f *Feed[I, O]) follow(ctx context.Context, id uint64, in func() I, consume
 func (f *Feed[I, O]) receive(
 	ctx context.Context, from *peer.Peer, in I, consume func(O) error,
 ) (done bool, err error) {
+	// An error that the node has answered itself is a Problem, with an HTTP status. Below 500 it
+	// refuses the request, and would do so again.
 	body, err := send(ctx, f.nodes, from, f.name, in)
 	if err != nil {
 		p, answered := errors.AsType[*problem.Problem](err)

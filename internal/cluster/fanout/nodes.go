@@ -84,7 +84,8 @@ type Nodes struct {
 }
 
 // New returns Nodes without requests. Add all of them before Start. With a nil Network there is
-// only this node. operators may be nil, too.
+// only this node. operators carries the operator of a request from the sender's context to the
+// receiver's. It may be nil, too.
 func New(operators Operators, n Network) *Nodes {
 	if n == nil {
 		n = noNetwork{}
@@ -94,6 +95,7 @@ func New(operators Operators, n Network) *Nodes {
 	}
 	nodes := &Nodes{Network: n, operators: operators, mux: http.NewServeMux()}
 	nodes.types = make(map[string]reflect.Type)
+	// The HTTP server has no socket. It accepts the connections that Serve hands to this listener.
 	nodes.listener = listener{arrived: make(chan net.Conn), closed: make(chan struct{})}
 	// The server's limit for reading a request is longer than Timeout, so the sender gives up
 	// first.
@@ -209,8 +211,8 @@ func (nodes *Nodes) handle(name string, input, output reflect.Type, answer handl
 type handler func(w http.ResponseWriter, r *http.Request, in any) error
 
 // route adds the HTTP handler of a request. That decodes the input and the operator, calls answer
-// on behalf of this operator, and sends an error back as a problem. After a panic it aborts the
-// connection.
+// on behalf of this operator, and sends an error back as a problem, which is an error of the admin
+// API with an HTTP status and a code. After a panic it aborts the connection.
 func (nodes *Nodes) route(name string, input reflect.Type, answer handler) {
 	nodes.mux.HandleFunc("POST /"+name, func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
@@ -238,6 +240,7 @@ func (nodes *Nodes) route(name string, input reflect.Type, answer handler) {
 		}
 		p, ok := errors.AsType[*problem.Problem](err)
 		if !ok {
+			// An operator who is confined to a tenant must learn nothing about the cluster.
 			if nodes.operators.TenantOf(ctx) != "" {
 				err = errors.New("an internal error") // the text may name nodes and files
 			}

@@ -14,8 +14,8 @@ import (
 // package that can reach them. untypedRequest does the work.
 type Request[I, O any] struct{ untyped *untypedRequest }
 
-// Add adds a request with the function that answers it on this node. Its ctx has the operator
-// who asks, see admin.CallerOf. An error for the operator is a *problem.Problem.
+// Add adds a request with the function that answers it on this node. Its ctx has the operator who
+// asks, which admin.CallerOf returns. An error for the operator is a *problem.Problem.
 func Add[I, O any](
 	nodes *Nodes, name string, answer func(context.Context, I) (O, error),
 ) *Request[I, O] {
@@ -26,6 +26,7 @@ func Add[I, O any](
 			return &out, err
 		},
 	}
+	// A request of another node is decoded into an I, and q.serve sends the answer back as JSON.
 	nodes.handle(name, reflect.TypeFor[I](), reflect.TypeFor[O](), q.serve)
 	return &Request[I, O]{q}
 }

@@ -16,6 +16,10 @@ import (
 	"github.com/uniomq/unio/internal/lib/problem"
 )
 
+// Peers lists all nodes, including this one, which has Here set. It is empty without a cluster. A
+// problem is an error that a node has answered, with an HTTP status and a code. Any other error of
+// a remote request means that the node has not answered.
+
 // untypedRequest is a Request without type parameters. Each input is a pointer to the Request's
 // I, and each output a pointer to its O.
 type untypedRequest struct {
@@ -27,7 +31,8 @@ type untypedRequest struct {
 	isInternal bool
 }
 
-// senderContext returns the context in which the request is sent.
+// senderContext returns the context in which the request is sent. That of an internal request has
+// the empty operator, which stands for the node itself, instead of the one who has caused it.
 func (q *untypedRequest) senderContext(ctx context.Context) context.Context {
 	if q.isInternal {
 		return q.nodes.operators.WithOperator(ctx, q.nodes.operators.NewOperator())
@@ -41,6 +46,7 @@ var ErrNoOwner = errors.New("the shard has no owner that responds")
 // sendToOwner sends the request once to the node that owns the shard of a key, and returns its
 // answer. It returns ErrNoOwner if there is no owner, or it does not answer.
 func (q *untypedRequest) sendToOwner(ctx context.Context, key string, in any) (any, error) {
+	// Home returns the name of the owner, or "" if there is none.
 	node := q.nodes.Home(key)
 	if node == "" && len(q.nodes.Peers()) > 0 { // Without a cluster, this node answers.
 		return nil, ErrNoOwner

@@ -83,8 +83,9 @@ type Request[I, O any] struct {
 	key     func(I) string
 }
 
-// Add adds a Request. key returns the key whose shard an item belongs to. answer returns one
-// result for each item. It must be idempotent, because a request is retried.
+// Add adds a Request, which nodes send on their own behalf and never on an operator's. key returns
+// the key whose shard an item belongs to. answer returns one result for each item. It must be
+// idempotent, because a request is retried.
 func Add[I, O any](
 	v *Values, name string, key func(I) string, answer func(context.Context, []I) ([]O, error),
 ) *Request[I, O] {
@@ -125,6 +126,7 @@ func (q *Request[I, O]) sendToOwners(ctx context.Context, items []I, out []O, do
 	byNode := make(map[string][]int)
 	for i, item := range items {
 		if !done[i] {
+			// Home is the owner's name. It is empty without a cluster, or without an owner.
 			node := q.values.nodes.Home(q.key(item))
 			byNode[node] = append(byNode[node], i)
 		}
@@ -190,6 +192,7 @@ func (v *Values) retry(ctx context.Context, try func(context.Context) error) err
 		if err == nil {
 			return nil
 		}
+		// The version counts the changes of a member's shards. A single broker has none.
 		_, version := v.broker.Shards()
 		isStandalone := version == 0
 		if isStandalone || !clock.Sleep(ctx, retryInterval) {

@@ -7,8 +7,9 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 )
 
-// Unwanted returns the ids that no node names in its answer to wantedBy. It returns none unless all
-// nodes respond.
+// Unwanted sends some ids, such as those of stored mailboxes, to all nodes. Each answers wantedBy
+// with those that it still uses. Unwanted returns the ids that no node names. It returns none
+// unless all nodes respond, because a missing one may use any of them.
 func Unwanted(
 	ctx context.Context, wantedBy *fanout.Request[[]string, []string], ids []string,
 ) []string {

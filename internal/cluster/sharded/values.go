@@ -14,6 +14,10 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// The methods that end in Here run on the node that has the data. v.get and v.change call getHere
+// and writeHere on the owner of each key's shard, and retry while it has none. v.scan calls
+// scanHere on all nodes.
+
 // A Digest identifies a value. It is never 0.
 type Digest uint64
 
@@ -194,6 +198,7 @@ func (v *Values) scanHere(ctx context.Context, s span) (p page, _ error) {
 		return p, nil
 	}
 	err := v.broker.Store().Scan(s.Range, func(key string, data []byte) bool {
+		// The store also has replicas of the shards of other owners, which may lag behind.
 		if p.Shards.Has(store.ShardOf(key)) {
 			p.Values = append(p.Values, store.Value{Table: s.Table, Key: key, Data: data})
 		}
