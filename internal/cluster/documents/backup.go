@@ -15,10 +15,15 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
+// A document is the text that the cluster has agreed on for a shared file, or for state that is in
+// no file. That of dynamic security is a text and the commands since, of which only its Executor
+// has the result. The folder of the Keeper has a copy of each document, and records with the
+// checksums by which an edit of a file is recognized. files.MaxUsers limits the bytes of a read.
+
 var errStopping = errors.New("the broker is shutting down")
 
-// Texts returns the texts of all documents by name, for a backup. They have each change that
-// Document has received before the call.
+// Texts returns the texts of all documents by name, for a backup. They have each change that the
+// Raft logs have delivered to the Keeper before the call.
 func (k *Keeper) Texts() (map[string][]byte, error) {
 	all, done := make(map[string][]byte), make(chan error, 1)
 	// The goroutine of the Keeper runs this after the changes that are queued. Put fails after

@@ -14,6 +14,14 @@ import (
 	"github.com/uniomq/unio/internal/lib/sizes"
 )
 
+// A document is the text that the cluster has agreed on for a shared file, and k.changes proposes
+// its changes to the Raft logs. k.documents has the latest versions that these have delivered. An
+// entry has what is in force of one on this node: e.version, or an older text if e.refusal says why
+// that version is unusable. An Executor holds the content of a document that changes by commands.
+//
+// One goroutine of the Keeper changes entries and documents, and k.work queues functions for it. It
+// makes each change in k.mutate, which holds k.mu for other readers, and wakes k.await.
+
 // Read implements files.Shared. It returns the text that is in force for a shared file. ok is false
 // if the file itself counts.
 func (k *Keeper) Read(path string) (text []byte, ok bool) {
@@ -266,6 +274,8 @@ func minCondenseSize() int { return sizes.Choose("commands of a document", 64<<1
 
 // condense proposes to replace the commands of a document by their result, once they are large, and
 // at least half the size of its text. Only the node that has proposed the last command calls it.
+// The proposal carries the whole text, so the second limit keeps its cost in proportion to that of
+// the commands.
 func (k *Keeper) condense(e *entry, executor Executor, d *document) {
 	size := 0
 	for _, c := range d.Commands {

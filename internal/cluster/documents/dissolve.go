@@ -14,6 +14,11 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
+// These functions serve a node that goes on without its cluster, and so by its files alone. In the
+// cluster, a document in the Raft logs was in force instead of each shared file. The folder of the
+// Keeper has a copy of each document, and a record with the checksums of the texts that the Keeper
+// has seen in the file or written there. Any other text in the file is somebody's edit.
+
 // Final returns the texts of the documents that the logs of a stopped node have. Only a running
 // node can execute commands, so such a document is taken from its copy.
 func Final(cfg *config.Config, all map[string]replica.Document) (map[string][]byte, error) {

@@ -113,6 +113,7 @@ func Absent(cfg *config.Config, joins bool) files.Shared {
 		if _, err := os.Stat(f.Path); !needed || !errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
+		// The copy is the cluster's version, which the node has saved in its last run.
 		if _, err := os.Stat(filepath.Join(FolderOf(cfg), f.Name)); err == nil || joins {
 			all.texts[f.Path] = text
 		}

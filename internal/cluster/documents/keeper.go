@@ -58,11 +58,11 @@ type Keeper struct {
 	Level func() int
 
 	log     *slog.Logger
-	kinds   kinds
+	kinds   kinds  // They check texts, and give them to the parts that use them.
 	folder  string // of copies and records
 	changes Log    // nil before Start
 	self    uint64
-	work    pipe.Pipe[func()] // for the goroutine
+	work    pipe.Pipe[func()] // The goroutine runs these in order. Put never waits.
 	stop    context.Context
 	cancel  context.CancelFunc
 	tasks   sync.WaitGroup
@@ -71,9 +71,9 @@ type Keeper struct {
 	// uses it.
 	hasAgreed bool
 
-	mu          sync.Mutex // guards the rest, which only the goroutine changes after Start
-	entries     map[string]*entry
-	documents   map[string]document
+	mu          sync.Mutex          // guards the rest, which only the goroutine changes after Start
+	entries     map[string]*entry   // by path, or by name for a document in no file
+	documents   map[string]document // by name
 	changed     chan struct{}       // closed and replaced when an entry has changed
 	ownCommands map[uint64]*command // by ID, those that are not executed yet
 }
@@ -86,7 +86,9 @@ type document struct {
 	by uint64 // the node that has changed it; 0: unknown
 }
 
-// entry is a File with what is in force of it.
+// entry is a File with what is in force of it. Its record is saved across restarts: the version
+// that the file last had, the checksums of the texts that the Keeper has seen or written there, and
+// the version of the copy.
 type entry struct {
 	File
 	record
@@ -125,7 +127,7 @@ func FolderOf(cfg *config.Config) string { return filepath.Join(cfg.ClusterFolde
 
 // Recall loads the copies of the documents that this node had when it last stopped, so that Read
 // returns them. Call it before anything else. If the node joins a cluster, files that it lacks
-// count as empty until Agree.
+// count as empty until Agree. kinds say how the broker checks and uses each document.
 func (k *Keeper) Recall(cfg *config.Config, joins bool, kinds []Kind) {
 	k.folder = FolderOf(cfg)
 	for _, kind := range kinds {
@@ -139,6 +141,7 @@ func (k *Keeper) Recall(cfg *config.Config, joins bool, kinds []Kind) {
 	records, _ := readRecords(k.folder) // CheckRecords refuses the start after an error.
 	for _, f := range all {
 		e := &entry{File: f, record: records[f.Name]}
+		// files.MaxUsers limits the bytes that are read.
 		text, err := files.Read(filepath.Join(k.folder, f.Name), files.MaxUsers)
 		e.text, e.hasText = text, err == nil
 		// Without a copy the file itself counts. If that is missing too, an empty text lets the
@@ -384,6 +387,8 @@ func (k *Keeper) Prepare(cfg *config.Config) error {
 		known := e.hasSumOf(local) || bytes.Equal(local, e.text)
 		k.mu.Unlock()
 		if !known {
+			// A mistake without a line of its own is reported at the option that names the file. -1
+			// asks for the setting of the broker, and not of a listener.
 			at := cfg.Origin(f.Option, -1)
 			mistakes = mistakes.Add(k.kinds.check(&f, local), at.File, at.Line, f.Option)
 		}

@@ -22,7 +22,8 @@ func (k *Keeper) replaceDocument(ctx context.Context, f *File, version uint64, t
 	})
 }
 
-// Problems describes the documents that this node or another one cannot use.
+// Problems describes the documents that this node or another one cannot use. A text may need a
+// cluster level, and k.Level is the highest one that all nodes know, or 0 while that is unknown.
 func (k *Keeper) Problems() (all []string) {
 	level := k.Level()
 	var inForce []entry
@@ -33,7 +34,7 @@ func (k *Keeper) Problems() (all []string) {
 	k.mu.Unlock()
 	for i := range inForce {
 		switch e := &inForce[i]; {
-		case e.refusal != nil:
+		case e.refusal != nil: // Putting the latest version in force has failed here.
 			all = append(all, fmt.Sprintf("this node cannot use the cluster's version of %s, and "+
 				"keeps an earlier one: %v", e.Name, e.refusal))
 		// The cluster level is known, some node has an earlier release, and the document that is in

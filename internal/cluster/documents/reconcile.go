@@ -13,6 +13,15 @@ import (
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
+// A document is the text that the cluster has agreed on for a shared file. It is in force, and the
+// file only follows it or proposes its next version. An entry is this node's state of one file:
+// e.text is what is in force if e.hasText is set. k.kinds has the broker's checks for each text.
+//
+// The goroutine of the Keeper owns the entries, and runs all functions of this file. It reads an
+// entry without a lock, but changes it in k.mutate, which holds the lock for other readers, and
+// wakes those who wait for a change. Timers and proposals get back to that goroutine by k.work.Put,
+// which queues a function for it.
+
 // reconcile makes the file of an entry and its document equal, unless a proposal of the file is
 // under way, or the logs are still replaying old versions. mayPropose is set if an operator means
 // what is in the file now: the broker starts, or reloads. Otherwise somebody may be writing it, and
@@ -55,7 +64,7 @@ func (k *Keeper) reconcileNow(e *entry, mayPropose bool) {
 		}
 		return
 	}
-	local, err := files.Read(e.Path, files.MaxUsers)
+	local, err := files.Read(e.Path, files.MaxUsers) // The limit is in bytes.
 	// An empty file that nobody has shared yet was made so that the broker may write it.
 	missing := errors.Is(err, fs.ErrNotExist) || err == nil && len(local) == 0 && e.Version == 0
 	if err != nil && !missing {
@@ -94,7 +103,8 @@ func (k *Keeper) warnOnce(e *entry, text string) {
 
 // createFirstDocument creates and proposes the first content of dynamic security, if the broker has
 // started without a file and no node has one. It does nothing for other files. Without hasText the
-// broker has not started from a placeholder, and uses the file itself.
+// broker has not started from an empty placeholder, and uses the file itself. The Executor is the
+// part of the broker that holds the content, and is nil if this node has none.
 func (k *Keeper) createFirstDocument(e *entry) {
 	if e.Option != DynamicSecurity || !e.hasText {
 		return
@@ -129,6 +139,8 @@ func (k *Keeper) propose(e *entry, local []byte, after uint64) {
 	k.tasks.Go(func() {
 		ctx, cancel := context.WithTimeout(k.stop, changeTimeout)
 		defer cancel()
+		// This waits for a quorum, and meanwhile the Keeper's goroutine must be free to apply new
+		// versions. It fails with ErrOutdated if the document no longer has the version after.
 		err := k.replaceDocument(ctx, &e.File, after, local)
 		k.work.Put(func() { k.finishProposal(e, local, after, err) })
 	})
@@ -141,7 +153,8 @@ func (k *Keeper) finishProposal(e *entry, local []byte, after uint64, err error)
 	defer k.mutate(func() { e.proposals-- }) // It is last, because Settle waits for it.
 	switch {
 	case err == nil:
-		// The text need not be from the file, so reconcileNow must find out what that has.
+		// The text need not be from the file, so inFile, the checksum of what that has, is cleared
+		// until reconcileNow has read it.
 		k.mutate(func() { e.lastWarning, e.pending, e.inFile = "", "", "" })
 		// The text is now the next version, so a file that has it no longer counts as edited.
 		k.recordSum(e, local, after+1)
@@ -151,7 +164,7 @@ func (k *Keeper) finishProposal(e *entry, local []byte, after uint64, err error)
 	case errors.Is(err, replica.ErrOutdated):
 		k.mutate(func() { e.pending = "" })
 		k.reconcileNow(e, true)
-	case errors.Is(err, files.ErrOlder):
+	case errors.Is(err, files.ErrOlder): // A node has an earlier release.
 		k.warnOnce(e, fmt.Sprintf("%s was changed. The change takes effect once all nodes are "+
 			"upgraded, because one could not use it", e.key()))
 		k.mutate(func() { e.pending = e.lastWarning })

@@ -20,7 +20,7 @@ import (
 // changed the file.
 type record struct {
 	Version uint64   `json:"version"` // of the document that the file has; 0: none
-	Sums    []string `json:"sums"`    // of what the Keeper has last seen in the file, or has written
+	Sums    []string `json:"sums"`    // of what the Keeper has last seen in the file, or written
 	// Kept is the version of the copy in the folder of the Keeper. Releases up to 0.5.0 do not set
 	// it.
 	Kept uint64 `json:"kept,omitempty"`
@@ -61,6 +61,7 @@ func readRecords(folder string) (all map[string]record, err error) {
 		return nil, nil
 	}
 	if err == nil {
+		// This decodes JSON, and refuses the format of a later release.
 		err = recordsVersion.Unmarshal(text, &all)
 	}
 	if err != nil {

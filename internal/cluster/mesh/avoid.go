@@ -4,8 +4,9 @@ import "errors"
 
 var errAvoided = errors.New("the direct link is too slow")
 
-// Avoid ends the direct links to a node, and allows none until Readmit. A third node may
-// relay them, and Open still works.
+// Avoid ends the direct links to a node that is too slow, and allows none until Readmit. Links are
+// the lasting connections. A third node may relay them, and Open still makes connections for single
+// requests.
 func (m *Mesh) Avoid(id uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -12,7 +12,10 @@ import (
 	"time"
 )
 
-// hello is the line of JSON that both sides of a connection send first. That of a link has a Kind.
+// hello is the line of JSON that both sides of a connection send first. That of a link, which is a
+// lasting connection between two nodes, has a Kind. Cluster is the name of the sender's cluster.
+// Number tells clusters with the same name apart, and is empty while the sender is in none. Run
+// identifies its process, and is 0 for a command, and for a node that is still joining.
 type hello struct {
 	Unio    int             `json:"unio"` // version of the protocol
 	Cluster string          `json:"cluster"`
@@ -106,6 +109,7 @@ func (m *Mesh) readHello(r *bufio.Reader) (h hello, err error) {
 	}
 	hasOtherNumber := h.Number != "" && m.opts.Number != "" && h.Number != m.opts.Number
 	switch {
+	// This comes before a refusal, so that the caller gets ErrOther itself, and not only its text.
 	case hasOtherNumber && h.Cluster == m.opts.Cluster:
 		err = ErrOther
 	case h.Error != "": // The caller reports the refusal.

@@ -13,6 +13,11 @@ import (
 	"time"
 )
 
+// Two nodes have a link of each kind: forRouting has the frames of the routing, forLogs those of
+// Raft, and forBeats Raft's heartbeats and votes. The Handler of the Mesh gets what arrives. A node
+// keeps its ID, but has a new run number at each start. The routing addresses a run, so that no
+// frame for one process reaches its successor.
+
 // link is one lasting connection to a node.
 type link struct {
 	conn net.Conn
@@ -40,7 +45,8 @@ func (m *Mesh) runLink(p *peer, kind int, c *greetedConn, via uint64) (linked bo
 	l := &link{conn: conn, run: run, via: via, stall: m.opts.Silence}
 	l.wake.L = &l.mu
 	m.mu.Lock()
-	// During the handshake, the node may have left, or got another link, or become too slow.
+	// During the handshake, the node may have left, or become too slow for a direct link, or
+	// another process with its ID may have got a link.
 	if p.ctx.Err() != nil || p.isLinkedToOtherRun(run) || p.avoided && via == 0 {
 		m.mu.Unlock()
 		return false
@@ -59,8 +65,8 @@ func (m *Mesh) runLink(p *peer, kind int, c *greetedConn, via uint64) (linked bo
 		p.upLock.Lock() // This waits until the old link has called Down.
 		defer p.upLock.Unlock()
 		m.mu.Lock()
-		// Send finds the link from now on. The node's address is unproven until Open has tried it
-		// again.
+		// Send finds the link from now on. Nothing is known about whether the node can be dialled
+		// at its address, until Open tries that for a request.
 		p.run, p.dialled, p.unreachable = run, false, false
 		m.mu.Unlock()
 		m.opts.Handler.Up(run)
@@ -102,7 +108,7 @@ func (m *Mesh) readFrames(p *peer, kind int, conn net.Conn, r *bufio.Reader, run
 	var head [4]byte
 	var frames [][]byte // Those that arrive together reach the Handler in one call.
 	// The first frame may take a whole round trip. Otherwise a slow link would begin and end for
-	// ever, and nobody could measure it.
+	// ever, and its round trip could never be measured. Later, Options.Silence is the limit.
 	if err := conn.SetReadDeadline(time.Now().Add(max(dialTimeout, m.opts.Silence))); err != nil {
 		return err
 	}

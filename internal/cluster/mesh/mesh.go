@@ -10,8 +10,10 @@
 // node serves. Those end when the lasting ones stay away (tied.go). A third node relays all of them
 // if two cannot reach each other (relay.go).
 //
-// Each greeting has the address of its sender. So any connection between two nodes, in either
-// direction, tells both where the other one is now (address.go).
+// Each connection begins with a greeting from both sides, the hello. That of the caller names the
+// kind of link, or has a request, or asks for a relay. Each has the address of its sender. So any
+// connection between two nodes, in either direction, tells both where the other one is now
+// (address.go).
 package mesh
 
 import (
@@ -237,8 +239,8 @@ func (m *Mesh) addPeer(id uint64) *peer {
 }
 
 // startDialling starts the goroutines that keep the links to a node, unless they run already. Of
-// two nodes, the one with the lower ID dials. The other one only knocks, to prompt that. The lock
-// is held.
+// two nodes, the one with the lower ID dials. The other one only knocks: it greets while there is
+// no link, in case the first does not know it yet. The lock is held.
 func (m *Mesh) startDialling(p *peer) {
 	if p.Address == "" { // SetPeers calls this again when it has the address.
 		return
@@ -271,6 +273,7 @@ func (m *Mesh) keepLink(p *peer, kind int) {
 	failures := 0
 	for p.ctx.Err() == nil {
 		address, timeout := m.addressOf(p), dialTimeout
+		// relayFor finds any third node to which this one has a direct link.
 		if m.relayFor(p) != nil {
 			timeout = defaultSilence // A relay could help, so do not wait long.
 		}
@@ -393,6 +396,7 @@ func (m *Mesh) accept() {
 			}
 			continue
 		}
+		// At the limit, this closes an older connection that has not finished its hello.
 		m.handshakes.admit(m.stop, conn)
 		m.tasks.Go(func() { m.serveIncoming(conn) })
 	}
@@ -413,6 +417,7 @@ func (m *Mesh) serveIncoming(plain net.Conn) {
 	r := pooledReader(conn)
 	h, err := m.readHello(r)
 	if err == nil {
+		// A copy is a second process with a node's ID, such as one on a clone of its disk.
 		err = cmp.Or(m.checkCopy(&h), m.checkRecipient(&h), m.checkAvoided(&h))
 	}
 	if err != nil {
@@ -435,7 +440,7 @@ func (m *Mesh) serveIncoming(plain net.Conn) {
 	}
 	// Anything but a direct link is closed if the direct link to the relay, or else to the caller,
 	// stays away. track undoes the tie on return.
-	if h.Kind == "" || h.Via != 0 {
+	if h.Kind == "" || h.Via != 0 { // Only a link has a Kind, and Via is the node that relays.
 		defer m.track(m.tie(cmp.Or(h.Via, h.ID), plain))()
 	}
 	if h.To != 0 { // The caller wants to be relayed to that node.

@@ -12,8 +12,9 @@ import (
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
-// If two nodes cannot reach each other, a third one relays their connections. It only copies
-// bytes: TLS and the greeting are between the two.
+// If two nodes cannot reach each other, a third one relays their connections. It only copies bytes:
+// TLS and the greeting are between the two. A link is one of the lasting connections between two
+// nodes, of which there are several kinds. That of the routing stands for all of them.
 
 // SetLevel sets the cluster level, and dials the links that it adds.
 func (m *Mesh) SetLevel(level int) {

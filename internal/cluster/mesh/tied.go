@@ -5,10 +5,12 @@ import (
 	"time"
 )
 
-// Only links have heartbeats. The other connections of a node that loses its power would stay
-// open for minutes. So they are tied to its link, and end if that stays away.
+// Only links, the lasting connections between two nodes, have heartbeats. The other connections of
+// a node that loses its power would stay open for minutes. So they are tied to its link, and end if
+// that stays away.
 
-// linger is how long a tied connection outlives the direct link to its node.
+// linger is how long a tied connection outlives the direct link to its node. At 1.5 seconds, it is
+// longer than the longest pause before that link is dialled again.
 const linger = 3 * defaultSilence / 2
 
 // tied is a connection that ends with the link to a node.

@@ -10,6 +10,10 @@ import (
 	"time"
 )
 
+// Each direction of a stream may have window bytes that were sent and not read. The sender's credit
+// is what is left of that, and the receiver gives it back as it reads. So a slow reader stops only
+// its own writer. The streams of a Session share one connection, and one bounded queue before it.
+
 // A Stream is the connection of one client. One goroutine may read it, and one may write it.
 //
 // After the other side has ended, writes are discarded without an error. So the reader always gets
@@ -100,7 +104,8 @@ func (st *Stream) Read(p []byte) (int, error) {
 }
 
 // takeInput moves bytes that have arrived into p. After each quarter of the window, it gives the
-// other side credit to send as much again. The lock is held.
+// other side credit to send as much again. That needs few frames, and comes well before a steady
+// sender runs out. The lock is held.
 func (st *Stream) takeInput(p []byte) int {
 	n := copy(p, st.in)
 	st.in = st.in[n:]
@@ -123,8 +128,9 @@ func (st *Stream) Offer(p []byte) int {
 }
 
 // offer queues as much of p as the credit of the stream allows, if the session has space, and
-// returns how many bytes that is. After the other side has ended the stream, it discards all of p
-// as if it were sent. The lock is held.
+// returns how many bytes that is. A large write does not pass a writer that waits for space, unless
+// hasTurn says that the caller is that writer. After the other side has ended the stream, offer
+// discards all of p as if it were sent. The lock is held.
 func (st *Stream) offer(p []byte, hasTurn bool) int {
 	n := min(len(p), st.credit)
 	switch {

@@ -12,11 +12,15 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
+// An epoch numbers the successive owners of a shard, and the store ignores the entries of an
+// earlier one. A leader owns its shards in the epoch firstEpoch plus its Raft term.
+//
 // Releases up to 0.5.0 let a member start without its cluster. Its store then differs from the
 // other replicas, and ignores the entries of their owners, because each such start raises the
 // epochs. That also gives it away: no entry of its logs has begun those epochs.
 
 // aloneMark is the value of kindLoad for a group whose shards are fetched again for that reason.
+// That key marks a group as loading, which means that the store lacks its complete shards.
 const aloneMark = "alone"
 
 // hasOwnEpoch reports whether a shard that has applied an entry has a later epoch than the log can
@@ -66,6 +70,7 @@ func LastUseOf(logs, storePath string) LastUse {
 	if slices.Max(epochs[:]) <= firstEpoch { // Only a cluster gives higher epochs.
 		return Unrelated
 	}
+	// Logs that cannot be read are nil here, and prove no run without the cluster.
 	if s := peekLogs(logs); s != nil && s.hasRunAlone(&applied, &epochs) {
 		return Alone
 	}
@@ -128,7 +133,7 @@ func (r *Replica) Distrusted() int { return int(r.distrusted.Load()) }
 func Finish(
 	dir string, id uint64, into *disk.Store, applies bool,
 ) (_ map[string]Document, err error) {
-	s, err := openOffline(dir, id, true)
+	s, err := openOffline(dir, id, true) // The logs are only read.
 	if err != nil {
 		return nil, err
 	}
@@ -144,6 +149,7 @@ func Finish(
 			}
 		}
 	}
+	// The documents are in the log of the meta group, which comes after those with shards.
 	last, _ := s.logs[metaGroup].LastIndex()
 	ds, err := readDocuments(s.db, s.logs[metaGroup], last)
 	if err != nil {

@@ -6,6 +6,13 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
+// The wanted nodes of a group are those that should be its voters, and the first one should lead
+// it. All nodes compute them from the members of the cluster. The meta group has that list of
+// members, and no shards. Only it has observers: the nodes that are leaving or only take clients.
+//
+// A node is heard if it has sent a message lately. It is behind if it is still fetching the group's
+// shards, or lacks more than a short end of the log.
+
 // rebalancer moves the groups that this node leads towards the members and the leader that they
 // should have. Only the Raft loop uses it.
 type rebalancer struct {
@@ -30,7 +37,8 @@ func (b *rebalancer) changeMembers(g *group) {
 		return
 	}
 	if len(g.log.conf.GetConfState().GetVotersOutgoing()) > 0 {
-		// An empty change leaves the joint configuration. Raft drops its own during a transfer.
+		// A change of several voters passes through a joint configuration, which an empty change
+		// ends. Raft proposes that itself, but drops it during a transfer of the leadership.
 		_ = g.node.ProposeConfChange(new(raftpb.ConfChangeV2))
 		return
 	}
@@ -106,6 +114,7 @@ func (b *rebalancer) nextChanges(
 // balanceAfter ticks, unless an operator has asked for the balance.
 func (b *rebalancer) balance(g *group, wanted []uint64) {
 	to, readyFor := wanted[0], &b.readyTicks[g.number]
+	// Clients could not be passed on to a node that has not been found at its address.
 	if to == b.self || g.isBehind(to) || b.isUnreachable(to) {
 		*readyFor = 0
 		return

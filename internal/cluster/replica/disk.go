@@ -42,7 +42,8 @@ func (d *logDisk) open(o *Options) (err error) {
 	}
 	d.spool = spool.New(d.progress, d.dir, "cluster: "+d.dir, d.log)
 	threshold := compactionThreshold(o.FS, d.dir)
-	// Writes stop at three times the threshold, which is the ratio of Pebble's defaults.
+	// Writes stop at three times the threshold, which is the ratio of Pebble's defaults. OpenDB
+	// sizes the caches by o.Memory, and calls d.fail when a write has failed for good.
 	d.db, err = d.spool.OpenDB(d.dir, &pebble.Options{
 		FS: d.spool, FormatMajorVersion: pebble.FormatValueSeparation, Logger: fatal{fail: d.fail},
 		L0CompactionThreshold: threshold, L0StopWritesThreshold: 3 * threshold,

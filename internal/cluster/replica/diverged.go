@@ -61,6 +61,7 @@ func (r *Replica) stopDiverged() {
 	if r.logs.failed.Load() { // The node is stopping already.
 		return
 	}
+	// Each message travels under a group. This one uses the meta group, which all nodes have.
 	for id := range r.members.byID {
 		if id != r.o.ID && r.members.supports(clusterlevel.Divergence) {
 			r.outbox.add(r.groups[metaGroup],

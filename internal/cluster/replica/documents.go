@@ -12,6 +12,12 @@ import (
 	"github.com/uniomq/unio/store/wire"
 )
 
+// The meta group is the Raft group that has no shards, and that all nodes follow. Its entries
+// change the members of the cluster, or the documents.
+//
+// In the encodings here, wire.AppendText writes a length and then the bytes. A wire.Decoder has its
+// remaining input in P, and sets Bad when that is too short or malformed.
+
 // MaxDocument is the size of the largest document, in bytes.
 const MaxDocument = 32 << 20
 
@@ -104,7 +110,7 @@ func entryOf(node, number uint64, parts []changePart) []byte {
 
 // apply applies an entry that entryOf has encoded, and calls changed for each document that it
 // changes. It ignores a repetition, whose number is not above the last one of its node. It records
-// which parts had no effect, for the proposer.
+// which parts had no effect, for the proposer. An entry has at most 64 parts, so each has a bit.
 func (ds *documents) apply(
 	entry []byte, changed func(name string, d Document, by uint64),
 ) error {
@@ -198,6 +204,7 @@ func (ds *documents) size() (n int) {
 // encode returns the number of documents, each document, and then the last proposal of each node.
 // The number of commands follows from the versions.
 func (ds *documents) encode() []byte {
+	// The extra capacity is a guess for the names and numbers.
 	b := binary.AppendUvarint(make([]byte, 0, ds.size()+1024), uint64(len(ds.all)))
 	for name, d := range ds.all {
 		b = wire.AppendText(b, name)
@@ -220,6 +227,7 @@ func (ds *documents) decode(data []byte) error {
 	ds.all, ds.last = make(map[string]Document), make(map[uint64]lastProposal)
 	for n := d.Uint(); n > 0 && !d.Bad; n-- {
 		name := d.Text()
+		// Clip keeps an append to Data from overwriting what follows it in the copy.
 		doc := Document{Version: d.Uint(), Start: d.Uint(), Data: slices.Clip(d.Bytes(d.Uint()))}
 		for v := doc.Start; v < doc.Version && !d.Bad; v++ {
 			doc.Commands = append(doc.Commands, d.Bytes(d.Uint()))
@@ -239,6 +247,7 @@ func (ds *documents) decode(data []byte) error {
 // starts from the saved documents, and applies the log. Entries that they have already are ignored.
 func readDocuments(db *pebble.DB, log *groupLog, upTo uint64) (*documents, error) {
 	ds := &documents{all: make(map[string]Document), last: make(map[uint64]lastProposal)}
+	// The documents are saved before the log is trimmed, so a young log may have none saved.
 	data, closer, err := db.Get([]byte{metaGroup, kindDocuments})
 	if err == nil {
 		err = errors.Join(ds.decode(data), closer.Close())

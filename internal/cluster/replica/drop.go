@@ -23,9 +23,12 @@ const dropAfter = 100
 // ticks, the leader must have reported that this node is no member, and that all wanted replicas
 // are complete. It is called every Options.CareEvery ticks.
 func (r *Replica) dropUnneeded(g *group) {
+	// A leader reports to all nodes whether each is a member, and how many voters are up and have
+	// the shards. wanted are the nodes that should be the voters. The meta group has no shards, and
+	// every node keeps it.
 	report, wanted := r.health.reports[g.number], r.members.wanted(g.number)
 	hasData := g.number != metaGroup && g.applied > 0
-	isRecent := r.ticks-report.at <= r.peers.maxSilence
+	isRecent := r.ticks-report.at <= r.peers.maxSilence // After that, a node counts as down.
 	hasMoved := report.excludesSelf && report.copies >= len(wanted)
 	if !hasData || !isRecent || !hasMoved || slices.Contains(wanted, r.o.ID) {
 		g.unneededTicks = 0

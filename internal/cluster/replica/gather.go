@@ -12,6 +12,10 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
+// A backup of the store needs all shards, also those that this node does not have. A replica is
+// complete if the node has the shards of the group, and a vote in it. The meta group has the
+// members of the cluster instead of shards, and all nodes follow it, with or without a vote.
+
 var _ disk.Gatherer = (*Replica)(nil)
 
 // pendingRead is a caller who waits until this node has applied all that a group had committed at

@@ -18,8 +18,9 @@ func (r *Replica) Unreachable(id uint64) {
 }
 
 // campaignDelay returns after how many ticks this node should ask for the votes of a group whose
-// leader has disconnected, or 0 if it should not. The wanted nodes ask in their order, 3 ticks
-// apart, so that they do not split the votes.
+// leader has disconnected, or 0 if it should not. The wanted nodes are those that should be the
+// voters, in an order that all nodes agree on. They ask in that order, 3 ticks apart, so that they
+// do not split the votes.
 func (r *Replica) campaignDelay(g *group, oldLeader uint64) int {
 	ticks := 1
 	for _, id := range r.members.wanted(g.number) {
@@ -67,8 +68,8 @@ func (r *Replica) Retire() {
 const maxTransfers = 4
 
 // transferLeadership begins to make another node the leader of a group, unless that is under way.
-// At most maxTransfers run at once. First the store proposes the acknowledgements that it holds
-// back, or clients would get those messages again.
+// At most maxTransfers run at once. The store delays the entries that record which messages clients
+// have acknowledged. It proposes them first, or the next owner would deliver those messages again.
 func (r *Replica) transferLeadership(g *group, to uint64) {
 	if g.transferring {
 		return

@@ -11,8 +11,12 @@ import (
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
-// Only the leader of a group knows its health. So each node reports the groups that it leads to
-// all others, while it hears most of their voters. A group that nobody reports has no quorum.
+// Only the leader of a group knows its health. So each node reports the groups that it leads to all
+// others, while it hears most of their voters. A group that nobody reports has no quorum.
+//
+// A node is heard if it has sent a message lately, and loading while it fetches the shards of a
+// group. A leader serves its shards only while it holds a lease, which ends unless it is renewed.
+// The meta group has no shards. All data nodes vote in it, so its quorum is that of the cluster.
 
 // msgReport is the type of the message with a report. Raft does not use it between nodes. Its
 // Context has three bytes for each group: the number, the spare voters and the copies.
@@ -147,6 +151,7 @@ func (t *healthTracker) sendReport(to uint64, encoded []byte) {
 			encoded[i] |= flagNotMember
 		}
 	}
+	// Each message travels under a group. A report uses the one that all nodes have.
 	t.send(t.groups[metaGroup], []*raftpb.Message{{
 		Type: msgReport.Enum(), From: new(t.self), To: new(to), Context: encoded,
 	}})
@@ -198,14 +203,18 @@ func (t *healthTracker) summarize() {
 // discount takes the replicas on disconnected nodes out of a report, which may be older than their
 // loss. It only lowers the numbers.
 func (t *healthTracker) discount(g *group, report *groupReport, lost []uint64) {
+	// The leader must also be heard, because it reports at intervals. Another node may have nothing
+	// to send, so only its connection counts.
 	isUp := func(id uint64) bool {
 		return !slices.Contains(lost, id) && (id != report.by || t.peers.hears(id))
 	}
 	if !isUp(report.by) { // No newer report will come, so any lost node may have been a voter.
+		// The leader counts as one loss even if it is still connected.
 		report.copies, report.spare = report.copies-1, max(0, report.spare-max(1, len(lost)))
 	}
 	// There cannot be more copies than connected members.
 	report.copies = min(report.copies, len(t.members.byID)-len(lost))
+	// With g.left, the others have removed this node, although its log may not say so.
 	if report.excludesSelf || !g.isCompleteVoter(t.self) || g.left {
 		return // Only a voter knows where the other replicas are.
 	}

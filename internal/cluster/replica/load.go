@@ -14,6 +14,14 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
+// A group is loading while the store lacks its complete shards. It then follows the log, but
+// applies nothing and must not lead. The key kindLoad marks that on the disk. The meta group never
+// loads: it has no shards, but the members of the cluster and the documents.
+//
+// An epoch numbers the successive owners of a shard, and the store ignores the entries of an
+// earlier one. A leader owns its shards in the epoch firstEpoch plus its Raft term. A store that
+// has never been in a cluster has epochs below firstEpoch.
+
 // openGroup reads the log of a group, and starts its Raft node. Then it brings the group's data up
 // to the log: it reads the members and documents, resumes a fetch, or gives the store the entries
 // that it lacks.
@@ -26,7 +34,8 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 	g.log = log
 	log.currentSnapshot = func() (*raftpb.Snapshot, error) { return r.snapshot(g) }
 	base, _ := log.FirstIndex()
-	// Raft delivers the entries after this one. The store may lack some before it.
+	// Raft delivers the entries after this one, so it repeats no change of members that is saved in
+	// log.conf. The store may lack some entries before it, which catchUp gives to it.
 	g.applied = max(log.conf.GetIndex(), base-1)
 	if log.hard.GetCommit() < g.applied {
 		// The entry was committed, but the node stopped before it could save that.
@@ -36,7 +45,9 @@ func (r *Replica) openGroup(n byte) (*group, error) {
 		}
 	}
 	// Only the owner of a shard may propose for it, so only the meta group forwards proposals to
-	// its leader.
+	// its leader. The limits bound the memory for a slow follower, and for a leader that cannot
+	// commit. With CheckQuorum a leader that is cut off steps down, and with PreVote a node that
+	// comes back does not depose the leader.
 	g.node, err = raft.NewRawNode(&raft.Config{
 		ID: r.o.ID, ElectionTick: r.o.ElectionTicks, HeartbeatTick: 2,
 		Storage: log, Applied: g.applied,
@@ -81,14 +92,18 @@ func (r *Replica) resumeLoading(g *group, mark string) {
 	}
 	if !g.dropped {
 		r.fetchLater(g)
-	} else if g.highestApplied(r.store.Applied) > 0 {
+	} else if g.highestApplied(r.store.Applied) > 0 { // The removal had not finished.
 		r.dropLater(g)
 	}
 }
 
-// originOf returns where the log of a group begins if there is none. A node that joins has no
-// founders, and gets its log from the leader. The store of a founder may have been in another
-// cluster before, so the new log begins after the indexes and terms that the store has seen there.
+// originOf returns where the log of a group begins if there is none. founders are the nodes that
+// begin a cluster. A node that joins has none, and gets its log from the leader.
+//
+// The store of a founder may have been in another cluster before, and would ignore entries with an
+// index or an epoch that it has passed. So the new log begins after those. An index counts within
+// one log, so only the group's own shards matter for it. The term comes from all shards, so that a
+// group of which the store has nothing also begins far above the latest known term.
 func originOf(g *group, founders []Member, s *disk.Store) *origin {
 	o := &origin{index: 1, term: 1}
 	if len(founders) == 0 {
@@ -102,6 +117,7 @@ func originOf(g *group, founders []Member, s *disk.Store) *origin {
 	}
 	for shard := range store.Shards {
 		if epoch := s.Epoch(byte(shard)); epoch > firstEpoch { // A cluster has given this epoch.
+			// The difference is the term of the last owner of the shard.
 			o.term = max(o.term, epoch-firstEpoch+recoveryTermGap)
 		}
 	}
@@ -175,14 +191,15 @@ const loadRetry = 500 * time.Millisecond
 // leader that is silent, or it would refuse its vote to the next one. And it notices that this node
 // was removed from the group, which then has no leader to fetch the shards from.
 func (r *Replica) watchLoading(g *group) {
-	// A dropped group expects no leader, and any other waits for maxSilence ticks.
+	// A dropped group has moved to other nodes, and expects no leader. Any other waits for
+	// maxSilence ticks, after which a node counts as down.
 	if g.dropped || r.ticks-g.leaderHeard <= r.peers.maxSilence {
 		return
 	}
 	_ = g.node.ForgetLeader() // It never fails.
 	report := r.health.reports[g.number]
-	// A report that this node is no member counts only if it has come long after the leader's last
-	// message, which has shown the opposite.
+	// Leaders report to all nodes whether they are members. A report that this node is none counts
+	// only if it has come long after the leader's last message, which has shown the opposite.
 	if report.excludesSelf && report.at > g.leaderHeard+r.peers.maxSilence {
 		g.left = true // fetchLater then drops the replica instead of retrying.
 	}
@@ -235,7 +252,8 @@ func (r *Replica) fetchShards(g *group) error {
 		return errNoLeader
 	}
 	for _, shard := range g.shards() {
-		from, err := r.o.Fetch(r.stop, leader, shard, false) // false is latest of Export.
+		// The leader answers with Export, for which latest is false: the log has what follows.
+		from, err := r.o.Fetch(r.stop, leader, shard, false)
 		if err != nil {
 			return err
 		}

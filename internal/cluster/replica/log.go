@@ -12,6 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// The meta group has the members of the cluster and the documents instead of shards. Any other
+// group is loading while the store lacks its shards, which are then fetched from the leader.
+
 // A key in the database of the logs begins with the group, and then its kind.
 const (
 	kindBase    = 'B' // the entry before the first one that is kept, as raftpb.SnapshotMetadata
@@ -186,7 +189,8 @@ func (l *groupLog) write(b *pebble.Batch, rd *raft.Ready) error {
 	}
 	if n := len(rd.Entries); n > 0 {
 		if after := rd.Entries[n-1].GetIndex() + 1; after <= last {
-			// A new leader replaces the end of the log.
+			// A new leader replaces the end of the log. The new entries overwrite those with their
+			// indexes, so only the old ones after them need to be deleted.
 			if err := b.DeleteRange(
 				entryKey(l.group, after),
 				entryKey(l.group, last+1),
@@ -234,7 +238,8 @@ func (l *groupLog) saveConf(db *pebble.DB, index uint64, conf *raftpb.ConfState)
 }
 
 // trim removes the entries up to an index from the disk and from memory, and saves where the log
-// now begins. The store must have their effects on the disk.
+// now begins. The store must have their effects on the disk. It does not sync, because a crash only
+// brings the longer log back.
 func (l *groupLog) trim(db *pebble.DB, to uint64) error {
 	term, err := l.Term(to)
 	if err != nil {

@@ -12,6 +12,11 @@ import (
 	"github.com/uniomq/unio/store/disk"
 )
 
+// A leader owns the shards of its group only while it holds the lease, which each tick with a
+// quorum renews. Another goroutine ends the leases that expire, also while the loop waits for the
+// disk. A group is loading while its shards are fetched from the leader. The meta group has the
+// members of the cluster and the documents instead of shards, and needs no lease.
+
 // run is the Raft loop. In each turn it takes a tick or the inbox, works until no group has
 // anything left to do, and sends the messages that have been collected. It pauses while the disk
 // cannot be written, and returns when the Replica is closed.
@@ -44,7 +49,8 @@ func (r *Replica) run() {
 }
 
 // tick advances the clock of all groups, which drives Raft's heartbeats and elections. Then it
-// publishes this node's health and its share of the groups, and does the periodic work that is due.
+// publishes this node's health and its share, which says how many groups it leads and of how many
+// it has a replica. Last comes the periodic work that is due.
 func (r *Replica) tick() {
 	r.ticks++
 	clear(r.idle[:])    // A tick may give any group something to do.
@@ -57,7 +63,8 @@ func (r *Replica) tick() {
 			r.watchLoading(g) // It notices a silent leader, and this node's removal.
 			continue
 		}
-		r.leases.grantEarned(g, r.ticks) // A new leader may be waiting for the check of its clock.
+		// A new leader's lease may be waiting until this node knows the date of the cluster.
+		r.leases.grantEarned(g, r.ticks)
 		g.node.Tick()
 		if g.campaignIn > 0 { // The leader has disconnected, so the election begins early.
 			g.campaignIn--
@@ -143,8 +150,8 @@ func (r *Replica) processReady() (more bool, err error) {
 	if len(all) == 0 && !sync {
 		return false, b.Close()
 	}
-	// With unsynced, no message may leave before the sync, because it could announce shards as
-	// complete that the disk still marks as loading.
+	// unsynced is set when a group has finished loading. No message may then leave before the sync,
+	// because it could announce shards as complete that the disk still marks as loading.
 	if sync && !r.unsynced {
 		r.outbox.flush() // The followers then write at the same time as this node.
 	}
@@ -221,6 +228,8 @@ func applyToStore(s *disk.Store, e *raftpb.Entry) {
 	}
 }
 
+// canWrite is false once the logs have failed, while writes that a full disk has refused wait in
+// memory, and while the node is stalled: a disk is full or hangs, or a recovery has frozen it.
 func (r *Replica) canWrite() bool {
 	return !r.logs.failed.Load() && !r.logs.spool.Behind() && r.Stalled() == nil
 }

@@ -31,7 +31,8 @@ func newMembership(setLevel func(level int), onChange func([]Member)) *membershi
 	return ms
 }
 
-// read reads the members that were saved last. In a new database, they are the founders.
+// read reads the members that were saved last. In a new database, they are the founders: the nodes
+// that begin the cluster. A node that joins has none, and learns the members from the leader.
 func (ms *membership) read(db *pebble.DB, founders []Member) error {
 	data, closer, err := db.Get([]byte{metaGroup, kindMembers})
 	switch {
@@ -75,6 +76,8 @@ func (ms *membership) update() error {
 	all := ms.byID.list()
 	ms.hosts, ms.zones = nil, make(zones)
 	for _, m := range all {
+		// A front node only takes clients. One that is leaving hosts no groups in the new
+		// placement, but its zone counts while it still has replicas.
 		if m.Zone != "" && !m.Front {
 			ms.zones[m.ID] = m.Zone
 		}
@@ -82,6 +85,7 @@ func (ms *membership) update() error {
 			ms.hosts = append(ms.hosts, m.ID)
 		}
 	}
+	// Each group gets as many hosts as the cluster should have copies, spread over the zones.
 	ms.places = placeGroups(ms.hosts, ms.zones, Replicas(all))
 	ms.published.Store(new(slices.Clone(all))) // It is a copy, because onChange gets all.
 	ms.onChange(all)

@@ -12,7 +12,7 @@ import (
 )
 
 // metaState is what the entries of the meta group change: the members of the cluster, and the
-// documents. Only the Raft loop uses it.
+// documents, which are texts that all nodes share. Only the Raft loop uses it.
 type metaState struct {
 	self       uint64
 	db         *pebble.DB
@@ -36,8 +36,8 @@ func (s *metaState) openDocuments(g *group) error {
 }
 
 // apply applies a committed entry of the meta group. It either changes documents, or is a
-// memberChange in JSON. The members are saved at once, and the documents only when the log is
-// trimmed.
+// memberChange in JSON. The members are saved at once. The documents may be large, and are saved
+// only when the log is trimmed, because a start applies the remaining entries to them again.
 func (s *metaState) apply(e *raftpb.Entry) error {
 	switch {
 	case len(e.GetData()) == 0: // Raft adds an empty entry for each new leader.
@@ -73,7 +73,7 @@ func (s *metaState) announceDocuments(before map[string]Document) {
 }
 
 // load replaces the members and the documents by a snapshot that another node has made with encode,
-// and announces what has changed.
+// and announces what has changed. The Raft loop has saved the snapshot already.
 func (s *metaState) load(data []byte) error {
 	members, rest, err := splitMeta(data)
 	if err == nil {

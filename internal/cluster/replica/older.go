@@ -79,7 +79,7 @@ func compareOnce(logs, store string, id uint64) (warning string, _ error) {
 		s = peekLogs(logs)
 	}
 	for n := 0; s != nil && n < Groups; n++ {
-		if s.loading[n] {
+		if s.loading[n] { // Its shards are being fetched or were dropped, so they may be anything.
 			continue
 		}
 		l, g := s.logs[n], group{number: byte(n)}

@@ -33,7 +33,7 @@ func Grows(all []Member) bool {
 func Replicas(all []Member) int {
 	hosts := 0
 	for _, m := range all {
-		if m.Hosts() {
+		if m.Hosts() { // A data node is one that neither is leaving nor only takes clients.
 			hosts++
 		}
 	}

@@ -11,6 +11,10 @@ import (
 	"github.com/uniomq/unio/internal/lib/sizes"
 )
 
+// A document is a text that all nodes share, such as a file of users. Its changes are entries of
+// the meta group, the Raft group that all nodes follow. Each entry has a number from the node that
+// proposes it, and is ignored unless that is above the node's last applied one.
+
 // The errors of Replica.Change.
 var (
 	// ErrTooFew says that nothing has changed, and that nothing will.
@@ -28,7 +32,7 @@ var (
 const maxChangesPerEntry = 64
 
 // maxPart returns how many bytes of Data one entry may have. A longer Data is split over several
-// entries, so that it delays no election.
+// entries, so that it delays no election. It is 256 KiB, and less only in the simulator.
 func maxPart() int { return sizes.Choose("part of a document", 256<<10, 128) }
 
 // The times of a proposal.
@@ -160,6 +164,7 @@ func (p *changeProposer) proposeTogether(all []*changeRequest) {
 	if len(parts) == 0 {
 		return
 	}
+	// The nodes collect the parts, and the offset shows them whether one is missing.
 	for first := &parts[0]; len(first.Data) > maxPart(); {
 		head := *first
 		head.Data, head.more = first.Data[:maxPart()], true

@@ -11,6 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// A group is loading on a node while that fetches its shards. Groups is the highest number of a
+// group: that of the meta group, which has the members of the cluster instead of shards.
+
 // stepFrame decodes the messages in a frame from another node, and dispatches them. Each one is a
 // byte with the group and flagLoading, then its length as a uvarint, and then a raftpb.Message.
 func (r *Replica) stepFrame(frame []byte) {
@@ -41,8 +44,8 @@ func (r *Replica) stepFrame(frame []byte) {
 // dispatch notes what a message reveals about its sender, and passes it on. Hashes, health reports,
 // notices of divergence and goodbyes are this package's own messages. All others are for Raft.
 func (r *Replica) dispatch(g *group, m *raftpb.Message) {
-	// After anything but an acknowledgement, a leader must not leave out its empty appends, as
-	// messagesToSend otherwise does.
+	// A leader usually leaves out the empty appends that only announce a commit. After anything but
+	// an acknowledgement, one of them may be Raft's probe of a follower, so all must be sent.
 	g.probed = g.probed || m.GetType() != raftpb.MsgAppResp || m.GetReject()
 	if m.GetType() == raftpb.MsgApp && g.firstCommitSeen == 0 {
 		g.firstCommitSeen = m.GetCommit() // This node has caught up when it has applied that.
@@ -51,11 +54,11 @@ func (r *Replica) dispatch(g *group, m *raftpb.Message) {
 		r.peers.noteMessage(m.GetFrom()) // The sender counts as up for a while.
 	}
 	switch {
-	case m.GetType() == msgHash:
+	case m.GetType() == msgHash: // The sender has hashed its replica of a shard.
 		r.checks.compare(g.number, m)
-	case m.GetType() == msgReport:
+	case m.GetType() == msgReport: // The sender reports on the groups that it leads.
 		r.health.receive(m)
-	case m.GetType() == msgDiverged:
+	case m.GetType() == msgDiverged: // The sender stops, because it has entries that others lost.
 		r.o.Diverged(m.GetFrom())
 	case g.isContradictedBy(m): // The leader has another entry than one that is applied here.
 		r.stopDiverged() // This informs the other members, and makes this node fail.

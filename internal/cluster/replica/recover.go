@@ -15,6 +15,10 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// The last of the logs is that of the meta group, which has the members of the cluster and the
+// documents instead of shards. The key kindLoad marks a group as loading: the store lacks its
+// complete shards. A group that has moved to other nodes is marked too, and is called dropped.
+
 // Standing summarizes the logs of a stopped node. If most nodes of a cluster are lost for ever, it
 // shows what a new cluster would have that Recover makes of this node.
 type Standing struct {
@@ -101,11 +105,12 @@ func (s *offlineLogs) hasReplica(group int) bool {
 // Survey returns of which groups a stopped node has a replica, and how far each one is. It changes
 // nothing.
 func Survey(dir string, id uint64) (Standing, error) {
-	s, err := openOffline(dir, id, true)
+	s, err := openOffline(dir, id, true) // The logs are only read.
 	if err != nil {
 		return Standing{}, err
 	}
 	standing := Standing{Members: s.members.list()}
+	// Positions includes the meta group. The counts below are only about the groups with shards.
 	for n, l := range s.logs {
 		if s.hasReplica(n) && !s.loading[n] {
 			standing.Positions[n] = l.position()
@@ -141,7 +146,7 @@ func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shar
 			s.close())
 	}
 	// This finds the latest known term. The new one is recoveryTermGap later, because the lost
-	// nodes may have had later ones.
+	// nodes may have had later ones. The store's IDs follow from the term, and must not repeat.
 	term := uint64(0)
 	for _, l := range s.logs {
 		last, _ := l.LastIndex()
@@ -152,7 +157,6 @@ func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shar
 		term = max(term, t.Term)
 	}
 	b := s.db.NewBatch()
-	// Positions includes the meta group. The counts below are only about the groups with shards.
 	for n, l := range s.logs {
 		g := group{number: byte(n)}
 		stored := g.highestApplied(func(shard byte) uint64 { return applied[shard] })
@@ -164,6 +168,7 @@ func Recover(dir string, self Member, taken map[byte]*Tail, applied *[store.Shar
 		// The log is useless if the group comes from another node, is missing here, is older than
 		// the store, or if nothing was fetched for it.
 		case t != nil, !s.hasReplica(n), stored > last, s.loading[n] && stored == 0:
+			// The new log continues after what the store has. No log begins before entry 1.
 			err = beginEmptyLog(b, byte(n), max(1, stored), term+recoveryTermGap, s.id)
 		default:
 			err = s.continueAlone(b, l, byte(n), term+recoveryTermGap, self)

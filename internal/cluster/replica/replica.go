@@ -106,6 +106,7 @@ func (o *Options) setDefaults() {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.MaxLog == 0 {
+		// Each log gets an equal part of the memory for logs. Only the simulator chooses less.
 		o.MaxLog = sizes.Choose("Raft log", o.Memory.RaftLog(Groups), 1<<10)
 	}
 	if o.Tick == 0 {
@@ -115,6 +116,7 @@ func (o *Options) setDefaults() {
 		o.ElectionTicks = 10
 	}
 	if o.LeaseTicks == 0 {
+		// This outlasts Raft's longest election timeout, which is twice ElectionTicks.
 		o.LeaseTicks = o.ElectionTicks * 5 / 2
 	}
 	if o.CheckEvery == 0 {
@@ -152,9 +154,9 @@ type Replica struct {
 	logs          logDisk
 	inbox         *inbox
 	leases        leases
-	proposer      *changeProposer
-	fetches       chan struct{} // It has a value for each group that is being fetched.
-	transfers     chan struct{} // It has a value for each group that is being handed over.
+	proposer      *changeProposer // It turns changes of documents into entries of the meta group.
+	fetches       chan struct{}   // It has a value for each group that is being fetched.
+	transfers     chan struct{}   // It has a value for each group that is being handed over.
 	metaHasLeader atomic.Bool
 	frozen        atomic.Bool  // A recovery on another node has stopped this one for good.
 	distrusted    atomic.Int32 // It counts the groups with isDistrusted.
@@ -169,15 +171,15 @@ type Replica struct {
 	idle [Groups + 1]bool
 	// unsynced says that the disk must have what was written before the next message leaves.
 	unsynced   bool
-	lastReadID uint64 // The first one is random, so that no two nodes use the same.
-	outbox     outbox
-	peers      *liveness
-	members    *membership
-	meta       metaState
-	health     healthTracker
-	share      shareTracker
-	checks     hashChecks
-	rebalancer rebalancer
+	lastReadID uint64        // The first one is random, so that no two nodes use the same.
+	outbox     outbox        // It collects the messages of a turn into frames for the other nodes.
+	peers      *liveness     // It knows which nodes have sent something lately.
+	members    *membership   // It has the members, and the nodes that each group should be on.
+	meta       metaState     // It applies the entries of the meta group.
+	health     healthTracker // It exchanges the leaders' reports on the quorums of their groups.
+	share      shareTracker  // It publishes how many groups this node leads, and has replicas of.
+	checks     hashChecks    // It compares the hashes of a shard with those of other replicas.
+	rebalancer rebalancer    // It moves groups to the voters and leaders that they should have.
 
 	stop   context.Context
 	cancel context.CancelFunc
@@ -215,9 +217,15 @@ func (r *Replica) connectParts() {
 		send: o.Send, sendUrgent: o.SendUrgent, peers: r.peers, log: o.Log,
 		frames: make(map[lane][]byte),
 	}
+	// A new owner lets sessions expire by their stored dates, so a wrong clock would end them
+	// early. Its lease therefore waits until the node knows the cluster's date, the median of the
+	// clocks. Nobody serves the shards meanwhile, so after two election timeouts, about the cost of
+	// a failover, the node goes on without it.
 	r.leases = leases{
 		duration: o.LeaseTicks, knowsDate: o.KnowsDate, maxDateWait: 2 * o.ElectionTicks,
 	}
+	// The store writes its entries in the format of the cluster level. Only Start sets r.store, so
+	// the function looks it up when it is called.
 	r.members = newMembership(func(level int) { r.store.SetLevel(level) }, o.Changed)
 	r.proposer = newChangeProposer(r.stop, o.ID, r.metaHasLeader.Load, func(entry []byte) {
 		r.inbox.addProposal(proposal{metaGroup, entry})
@@ -226,6 +234,8 @@ func (r *Replica) connectParts() {
 		self: o.ID, db: r.logs.db, members: r.members,
 		onDocument: o.Document, onOutcome: r.proposer.noteOutcome,
 	}
+	// A leader's report stays valid for longer than an election takes, so that a change of leaders
+	// does not count as a lost quorum. Each tick that finds a quorum renews the group's lease.
 	r.health = healthTracker{
 		self: o.ID, reportLife: 3 * o.ElectionTicks, groups: &r.groups, members: r.members,
 		peers: r.peers, isLinked: o.Linked, send: r.outbox.add, renewLease: r.leases.renew,
@@ -268,6 +278,7 @@ func (r *Replica) Start(s *disk.Store) error {
 	r.share.publish()
 	r.tasks.Go(r.run)
 	r.tasks.Go(func() { r.leases.run(r.o.Tick, r.stop.Done()) })
+	// It numbers its entries after this node's last applied one, which openGroup has given to it.
 	r.tasks.Go(r.proposer.run)
 	return nil
 }

@@ -61,7 +61,9 @@ func (o *outbox) add(g *group, all []*raftpb.Message) {
 		}
 		l := lane{m.GetTo(), o.sendUrgent != nil && urgent(m)}
 		o.frames[l] = g.appendPart(o.frames[l], data)
-		if m.GetType() == raftpb.MsgSnap { // It is small, so Raft need not wait for it.
+		// Raft pauses for a follower until its snapshot is reported as sent. That has no shards,
+		// which the follower fetches itself, and leaves in a frame like any other message.
+		if m.GetType() == raftpb.MsgSnap {
 			g.node.ReportSnapshot(m.GetTo(), raft.SnapshotFinish)
 		}
 	}
@@ -73,7 +75,9 @@ func (o *outbox) add(g *group, all []*raftpb.Message) {
 func (g *group) messagesToSend(rd *raft.Ready) []*raftpb.Message {
 	probed := g.probed
 	g.probed = false
-	// Nothing is left out unless this Ready commits entries, and all of them are the store's.
+	// Nothing is left out unless this Ready commits entries, and all of them are the store's: the
+	// meta group has members and documents instead, and an empty entry is a new leader's. probed
+	// says that something other than an acknowledgement has come since the last call.
 	if probed || g.number == metaGroup || len(rd.CommittedEntries) == 0 ||
 		slices.ContainsFunc(rd.CommittedEntries, func(e *raftpb.Entry) bool {
 			return e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0
@@ -110,6 +114,7 @@ func (o *outbox) isRepetition(g *group, m *raftpb.Message) bool {
 	}
 	last := g.largeAppends[to]
 	now := largeAppendSent{m.GetTerm(), m.GetIndex(), o.peers.now(), repeatLarge}
+	// An append's index is that of the entry before its own, so this one begins as the last did.
 	if last.term == now.term && last.index == now.index {
 		if now.at-last.at < last.wait {
 			return true

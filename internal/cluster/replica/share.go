@@ -10,6 +10,11 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
+// The wanted nodes of a group are those that should be its voters. On this node a group is loading
+// while its shards are fetched, left once the others have removed the node, and dropped once the
+// node has given up its replica. The meta group, the last one, has the members of the cluster
+// instead of shards. A zone is the nodes with the same cluster_zone, which may fail together.
+
 // share is this node's part of the groups. The Raft loop publishes it at each tick, so that it can
 // be read while the loop waits for the disk.
 type share struct {
@@ -69,7 +74,7 @@ type shareTracker struct {
 }
 
 // publish computes this node's share from the groups, and makes it visible to other goroutines. A
-// group counts as led only while the node holds its lease.
+// group counts as led only while the node holds its lease. That is the right to serve its shards.
 func (t *shareTracker) publish() {
 	s := share{copies: t.countCopies(), copying: t.isCopying(), criticalZones: t.criticalZones()}
 	for _, g := range t.groups[:Groups] {

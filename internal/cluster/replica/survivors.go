@@ -41,6 +41,7 @@ var ErrFrozen = errors.New("'unio cluster recover' on another node has taken thi
 // With freeze they stay so, because the node takes no further part in the groups. It fails while a
 // disk does not respond, because the Raft loop might never answer.
 func (r *Replica) Positions(freeze bool) (all Positions, err error) {
+	// A disk that is only full is no obstacle, because the loop then still answers calls.
 	if err := cmp.Or(r.leases.overdue(), r.store.Stalled()); isOverdue(err) {
 		return all, fmt.Errorf("%w. To recover without that node, take it off the network", err)
 	}
@@ -50,6 +51,7 @@ func (r *Replica) Positions(freeze bool) (all Positions, err error) {
 			r.o.Log.Error("cluster: " + ErrFrozen.Error())
 		}
 		for n, g := range r.groups {
+			// A loading group has the log, but is still without its shards.
 			if !g.loading && g.log.hasMember(r.o.ID) {
 				all[n] = g.log.position()
 			}
@@ -92,9 +94,9 @@ type Tail struct {
 	Documents []byte   `json:"documents,omitempty"`
 }
 
-// Tail returns the entries of a group that a frozen node has not applied, and for the meta group
-// also the documents before them. Changes of the group's members become empty entries, so that the
-// indexes stay.
+// Tail returns the entries of a group that a frozen node has not applied. The meta group has the
+// members and the documents instead of shards, so its Tail also has the documents before those
+// entries. Changes of the group's members become empty entries, so that the indexes stay.
 func (r *Replica) Tail(group byte) (t Tail, err error) {
 	if group > metaGroup || !r.frozen.Load() {
 		return t, fmt.Errorf("group %d is not frozen, so the node has restarted", group)

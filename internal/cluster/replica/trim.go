@@ -12,7 +12,8 @@ import (
 const laggingFactor = 4
 
 // trimOversized trims the logs between two rounds of maintenance, if together they exceed their
-// memory.
+// memory, which is Options.MaxLog for each. That of the meta group, which has the members and the
+// documents instead of shards, waits for the next round.
 func (r *Replica) trimOversized() {
 	total := 0
 	for _, g := range r.groups[:Groups] {
@@ -49,7 +50,9 @@ func (r *Replica) trimLater(g *group) {
 		return
 	}
 	for _, shard := range g.shards() {
-		r.store.Apply(shard, to, nil) // An empty entry moves an idle shard up to the index.
+		// An empty entry moves an idle shard up to the index, so that it does not seem to lack the
+		// trimmed entries at the next start.
+		r.store.Apply(shard, to, nil)
 	}
 	g.trimming = true
 	r.tasks.Go(func() {
