@@ -114,8 +114,6 @@ func (c *coordinator) tick(now time.Time, healthy bool) {
 	// Go on without the owners of shards that stay away, and store the last filters of these.
 	c.updateRecords()
 	c.records.save()
-	// Drop the retained messages of shards whose owners may be going on without this node.
-	c.feeds.dropOutdatedRetained(now)
 	// Fail the messages whose publishers have waited too long.
 	c.outbound.expire(now)
 	// Request new feeds of the shards whose retained messages may differ from their owner's.
@@ -214,6 +212,9 @@ func (c *coordinator) linkDown(to uint64) {
 	c.inbound.linkDown(to)
 	c.outbound.linkDown(to)
 	c.records.linkDown(to)
+	// TODO: If only this link is cut, the owner goes on acknowledging retained messages, and new
+	// subscriptions here get the old ones until a relay is found. To treat the shard as partitioned
+	// is worse: a short subscription with a wildcard then gets none at all (make chaos).
 	for shard := range store.Shards {
 		if v.owner(byte(shard)) == to {
 			c.noteFeedLost(byte(shard))

@@ -38,8 +38,6 @@ type feeds struct {
 	// partitioned has the size of each shard's retained messages, as its owner has sent it last. It
 	// is zero if all nodes have these messages.
 	partitioned [store.Shards]broker.RetainedSize
-	// outdated has the shards whose retained messages were dropped for lack of a feed.
-	outdated store.ShardSet
 }
 
 // filterCounts counts the subscriptions to each filter.

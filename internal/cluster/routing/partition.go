@@ -2,7 +2,6 @@ package routing
 
 import (
 	"encoding/binary"
-	"time"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
@@ -61,38 +60,6 @@ func (f *feeds) repartition() {
 		default:
 			f.sendToAll(shard)
 		}
-	}
-}
-
-// dropOutdatedRetained treats a shard as partitioned if this node has lost its feed, but no quorum
-// has. The owner then acknowledges retained messages that do not arrive here, so new subscriptions
-// must wait for the next feed. A node without a quorum keeps what it has, and so does one that has
-// just been paused, and does not know yet what the others have recorded.
-func (f *feeds) dropOutdatedRetained(now time.Time) {
-	// f.outdated is built anew at each tick, and dropped has the shards that are dealt with
-	// already.
-	v, dropped := f.view, f.outdated
-	f.outdated = store.ShardSet{}
-	withoutFeed := v.unknownShards() // These have no records of a quorum either.
-	if withoutFeed.Empty() || !v.hasQuorum() || !v.isCaughtUp(now) {
-		return
-	}
-	for shard := range withoutFeed.All {
-		// The other nodes wait for timeouts.grace after the end of a link before they acknowledge
-		// subscriptions and retained messages without this one. This must come before that, and so
-		// is one tick early.
-		if v.timeWithoutFeed(shard) < v.timeouts.grace-tickEvery {
-			continue
-		}
-		f.outdated.Add(shard)
-		if dropped.Has(shard) {
-			continue
-		}
-		if !f.isPartitioned(shard) {
-			f.partitioned[shard], _ = v.broker.RetainedSizes(shard)
-		}
-		// This makes the broker drop its copies of the messages.
-		v.broker.PartitionRetained(shard, f.partitioned[shard])
 	}
 }
 

@@ -138,37 +138,6 @@ func TestRetainedMessagesWaitForTheirOwner(t *testing.T) {
 	})
 }
 
-func TestANodeWithoutALinkToTheOwnerSendsNoOutdatedRetainedMessage(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		here, owner := w.nodes[1].p, w.nodes[0].p
-		name := w.nameAt(owner, "t")
-		w.retainText(name, "old")
-		w.net.cut(here.port, owner.port)
-		w.retainText(name, "new")
-		d := w.device(here, w.nameAt(here, "d"), false).subscribe(name, 0)
-		pause(time.Second)
-		w.net.link(here.port, owner.port)
-		pause(3 * time.Second)
-		if !slices.Equal(d.messages(), []string{"new"}) {
-			t.Errorf("got %v", d.messages())
-		}
-	})
-}
-
-func TestRetainedMessagesStayWhileNoMajorityHasTheirOwner(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		near, far := w.nameAt(w.nodes[0].p, "t"), w.nameAt(w.nodes[1].p, "t")
-		w.retainText(near, "0")
-		w.retainText(far, "1")
-		mend := w.isolate(w.nodes[1].p)
-		defer mend()
-		pause(4 * grace)
-		if got := w.retainedCopies(); got != 2*len(w.nodes) {
-			t.Errorf("%d copies are left", got)
-		}
-	})
-}
-
 func TestALargeRetainedMessageIsFetchedOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		r, topic := w.nodes[0].p.b.Retained(), w.nameAt(w.nodes[1].p, "t")
