@@ -160,11 +160,14 @@ var exceptions = []predicate{
 				m.mayBeRefusedSilently(message)
 		})
 	}},
-	// limits.md: a client that has missed the refusal of a message sends it again, after newer ones
-	// that were accepted.
-	{"refusal-missed", rules(outOfOrder), func(_ *model, v *violation) bool {
+	// resources.md: a client that has missed the refusal of a message sends it again, after newer
+	// ones that were accepted.
+	{"refusal-missed", rules(outOfOrder), func(m *model, v *violation) bool {
 		old := v.publication
-		return old.message.Sends > 1 && old.publisher().Space == plan.NoisyTenant
+		sent := old.message.Sent
+		mayBeRefused := old.publisher().Space == plan.NoisyTenant ||
+			m.couldNotStore(sent, sent) || m.wasPausedWhileRefusing(sent, sent)
+		return old.message.Sends > 1 && mayBeRefused
 	}},
 	// queues.md: a message on which a worker has crashed waits up to 30 seconds for the next try.
 	{"suspect-waits", rules(history.Unfinished), func(m *model, v *violation) bool {
