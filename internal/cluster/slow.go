@@ -117,9 +117,11 @@ func (s *slowNodes) check(now time.Time) {
 
 // canDoWithout reports whether every shard has a quorum without a member, and without all others
 // that are lost or not fast. It is false on the slow node itself, and if the whole network is slow.
+// It is also false for a node that was removed, which ends the wait for its recovery.
 func (s *slowNodes) canDoWithout(id uint64) bool {
 	all, trips, unfit := s.members.all(), s.roundTrips(), 0
-	// Voters are the members that store data, and count for a majority.
+	// Voters are the members that store data, and count for a majority. The level decides whether
+	// one that is being drained still does.
 	for _, m := range voters(all, s.members.level()) {
 		// To count as fast, a node must be well below the timeout at which it is too slow.
 		isFast := trips[m.ID].HasAnswer && trips[m.ID].Least <= s.timeouts.Silence/2

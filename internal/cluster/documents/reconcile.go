@@ -51,7 +51,8 @@ func (k *Keeper) reconcile(e *entry, mayPropose bool) {
 //
 // Three versions take part: d.Version is the cluster's, e.version is in force here, and e.Version
 // is the one that the file last had. e.Sums are the checksums of the texts that the Keeper has
-// recently seen in the file or written there.
+// recently seen in the file or written there. hasSumOf accepts each of those texts. isUnedited
+// accepts only the last one, except at the start, because a return to an earlier text is an edit.
 func (k *Keeper) reconcileNow(e *entry, mayPropose bool) {
 	d := k.documents[e.Name]
 	switch {
@@ -74,7 +75,8 @@ func (k *Keeper) reconcileNow(e *entry, mayPropose bool) {
 	switch {
 	case d.Version == 0 && e.hasText && len(e.Sums) > 0 && (missing || e.hasSumOf(local)):
 		// The node has begun a new cluster. What it had in force may be newer than the file,
-		// which it may never have been able to write.
+		// which it may never have been able to write. Without Sums the Keeper has never had the
+		// file, so the file counts.
 		k.propose(e, e.text, 0)
 	case d.Version == 0 && missing:
 		k.createFirstDocument(e)

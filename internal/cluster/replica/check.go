@@ -55,7 +55,7 @@ func (r *Replica) proposeCheck() {
 
 // checkAt hashes a shard in a goroutine if an entry asks for that, which is so if it has only the
 // shard's number. The store must just have got the entry. A node that is still hashing, or far
-// behind the log, skips the check.
+// behind the log, skips the check. One that catches up would only hash states that are long past.
 func (r *Replica) checkAt(g *group, e *raftpb.Entry) {
 	last, _ := g.log.LastIndex()
 	if len(e.GetData()) != 1 || g.checking || e.GetIndex()+maxCheckLag < last {
