@@ -211,7 +211,7 @@ func (a *arrival) dropRefusedAndRepeated(restarted *store.ShardSet) {
 		d.Shards[i] &^= a.missing[i]
 	}
 	// The numbers of a source rise, so one that is not above the last is a retry. For stored
-	// sessions the store checks that. A message that is sent only once has the source 0.
+	// sessions the store checks that. Only earlier releases send the source 0, which names none.
 	if d.Here && d.Source != 0 {
 		last := a.in.lastNumber[d.Source]
 		d.Here = d.Number > last
