@@ -52,9 +52,12 @@ func (p *process) welcome() {
 	}
 	// The link is a secret, and others may read the log.
 	isWatched := ask.IsTerminal(os.Stderr) && p.cfg.Log.Stderr && !p.flags.quiet && !isDaemon()
-	if link := p.server.SetupLink(); link != "" && (isWatched || p.offersRemoteSetup()) {
-		p.show(p.invitation(link))
-		return
+	// A new link ends the last one, which a script may just have got, so none is made in vain.
+	if isWatched || p.offersRemoteSetup() {
+		if link := p.server.SetupLink(); link != "" {
+			p.show(p.invitation(link))
+			return
+		}
 	}
 	command := program + " console"
 	if p.flags.configFile != "" {
