@@ -2,6 +2,7 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 
@@ -13,47 +14,40 @@ import (
 // inOrder calls fn for the keys of a kind from all shards together, in the order of what comes
 // after the shard and the kind. fn gets only this part of the key. The keys begin with prefix, and
 // come after or at start.
+//
+// One iterator serves all shards. An iterator holds a block of each level in memory, and a block
+// beside a large message is as large as that, so one for each shard could take hundreds of MB.
 func inOrder(
 	db pebble.Reader, kind byte, prefix, start []byte, fn func(key, value []byte) error,
 ) (err error) {
-	parts, err := openParts(db, kind, prefix, start)
-	defer func() {
-		for _, it := range parts {
-			err = errors.Join(err, it.Close())
-		}
-	}()
-	for err == nil && len(parts) > 0 {
-		first := parts[0]
-		value, valueErr := first.ValueAndErr()
-		if err = valueErr; err == nil {
-			err = fn(first.Key()[headSize:], value)
-		}
-		if err != nil {
+	it, err := db.NewIter(nil)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, it.Close()) }()
+	runs, err := findRuns(it, kind, prefix, start)
+	if err != nil {
+		return err
+	}
+	for len(runs) > 0 {
+		first := runs[0]
+		if err := first.pass(it, fn); err != nil {
 			return err
 		}
-		if !first.Next() {
-			parts = parts[1:]
-			err = first.Close()
+		if first.key() == nil {
+			runs = runs[1:]
 			continue
 		}
-		at, _ := slices.BinarySearchFunc(parts[1:], first, byRest)
-		copy(parts, parts[1:at+1])
-		parts[at] = first
+		at, _ := slices.BinarySearchFunc(runs[1:], first, byRest)
+		copy(runs, runs[1:at+1])
+		runs[at] = first
 	}
-	return err
+	return nil
 }
 
-// openParts returns an iterator for each shard that has keys of the range. The iterators are in the
-// order of the keys that they are at. The caller must close them, also after an error.
-func openParts(
-	db pebble.Reader, kind byte, prefix, start []byte,
-) (parts []*pebble.Iterator, err error) {
-	// The bounds keep look from stepping over the deleted keys of other ranges.
-	look, err := db.NewIter(nil)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, look.Close()) }()
+// findRuns returns a run for each shard that has keys of the range, in the order of their first
+// keys.
+func findRuns(it *pebble.Iterator, kind byte, prefix, start []byte) (runs []*shardRun, _ error) {
 	for shard := range store.Shards {
 		head := []byte{byte(shard), kind}
 		lower := append(bytes.Clone(head), prefix...)
@@ -65,27 +59,85 @@ func openParts(
 		if bytes.Compare(from, upper) >= 0 {
 			continue
 		}
-		look.SetBounds(from, upper)
-		if !look.First() {
-			if err := look.Error(); err != nil {
-				return parts, err
-			}
-			continue
-		}
-		it, err := look.Clone(pebble.CloneOptions{}) // It sees the same keys, so it is not empty.
-		if err != nil {
-			return parts, err
-		}
-		parts = append(parts, it)
-		if !it.First() {
-			return parts, it.Error()
+		// The bounds keep the iterator from stepping over the deleted keys of other ranges.
+		it.SetBounds(from, upper)
+		if it.First() {
+			runs = append(runs, &shardRun{unread: bytes.Clone(it.Key()), upper: upper})
+		} else if err := it.Error(); err != nil {
+			return nil, err
 		}
 	}
-	slices.SortFunc(parts, byRest)
-	return parts, nil
+	slices.SortFunc(runs, byRest)
+	return runs, nil
 }
 
-// byRest compares two iterators by their keys without the shard and the kind.
-func byRest(a, b *pebble.Iterator) int {
-	return bytes.Compare(a.Key()[headSize:], b.Key()[headSize:])
+// byRest compares two runs by their next keys without the shard and the kind.
+func byRest(a, b *shardRun) int {
+	return bytes.Compare(a.key()[headSize:], b.key()[headSize:])
+}
+
+// maxReadAhead is how many bytes of keys and values a shardRun copies at most.
+const maxReadAhead = 16 << 10
+
+// A shardRun has the keys of one shard that inOrder has not passed on yet.
+type shardRun struct {
+	ahead  []keyValue // These copies of its next keys save a seek for each.
+	unread []byte     // This is its first key after those, or nil if there is none.
+	upper  []byte     // Its keys come before this one.
+	passed int        // So many bytes were passed on. A short scan reads little ahead.
+}
+
+type keyValue struct{ key, value []byte }
+
+// key returns the next key of the run, or nil at its end.
+func (r *shardRun) key() []byte {
+	if len(r.ahead) > 0 {
+		return r.ahead[0].key
+	}
+	return r.unread
+}
+
+// pass gives the next key of the run to fn, without the shard and the kind.
+func (r *shardRun) pass(it *pebble.Iterator, fn func(key, value []byte) error) error {
+	if len(r.ahead) > 0 {
+		next := r.ahead[0]
+		r.ahead = r.ahead[1:]
+		r.passed += len(next.key) + len(next.value)
+		return fn(next.key[headSize:], next.value)
+	}
+	it.SetBounds(r.unread, r.upper)
+	if !it.First() { // An iterator always sees the same keys.
+		return cmp.Or(it.Error(), pebble.ErrNotFound)
+	}
+	value, err := it.ValueAndErr()
+	if err != nil {
+		return err
+	}
+	r.passed += len(it.Key()) + len(value)
+	if err := fn(it.Key()[headSize:], value); err != nil {
+		return err
+	}
+	return r.readAhead(it)
+}
+
+// readAhead copies what follows the key that the iterator is at, but no more bytes than the run has
+// passed on.
+func (r *shardRun) readAhead(it *pebble.Iterator) error {
+	copies := make([]byte, 0, min(r.passed, maxReadAhead))
+	for it.Next() {
+		value, err := it.ValueAndErr()
+		if err != nil {
+			return err
+		}
+		keyAt := len(copies)
+		valueAt := keyAt + len(it.Key())
+		if valueAt+len(value) > cap(copies) {
+			r.unread = bytes.Clone(it.Key())
+			return nil
+		}
+		copies = append(append(copies, it.Key()...), value...)
+		r.ahead = append(r.ahead, keyValue{copies[keyAt:valueAt], slices.Clip(copies[valueAt:])})
+	}
+	r.unread = nil
+	return it.Error()
 }

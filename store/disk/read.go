@@ -210,6 +210,19 @@ func readEntries(
 	if after >= to {
 		return nil, to, nil
 	}
+	// Each of these has an iterator, which holds a block of each level. So they take turns.
+	entries, end, err = readWithoutState(db, ref, after, to, room)
+	if err != nil || len(entries) == 0 {
+		return nil, end, err
+	}
+	return entries, end, readReleased(db, ref, entries)
+}
+
+// readWithoutState reads the entries of a range that is not empty, but not whether they are
+// released.
+func readWithoutState(
+	db *pebble.DB, ref store.Ref, after, to uint64, room int,
+) (entries []entry, end uint64, err error) {
 	bound := entryKey(nil, kindEntry, ref, to)
 	it, err := db.NewIter(&pebble.IterOptions{
 		LowerBound: entryKey(nil, kindEntry, ref, after+1), UpperBound: append(bound, 0),
@@ -239,10 +252,7 @@ func readEntries(
 		size += e.message.Size()
 		entries = append(entries, e)
 	}
-	if len(entries) == 0 {
-		return nil, end, nil
-	}
-	return entries, end, readReleased(db, ref, entries)
+	return entries, end, nil
 }
 
 func readBody(from pebble.Reader, id store.Ref) (*store.Message, error) {
