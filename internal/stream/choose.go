@@ -42,8 +42,8 @@ func keepsMore(a, b *catalog.Stream) bool {
 }
 
 // ReachingFurthest is Covering for a reader of the past. If that stream lacks the beginning of the
-// selection, because it or its filter is young or it was cut, it returns the one that has more of
-// it. A stream that cannot be asked counts with its limits alone.
+// selection, because it or its filter is young or it was cut, or if it has gaps, it returns the one
+// that has more of it. A stream that cannot be asked counts with its limits alone.
 func (s *Streams) ReachingFurthest(
 	ctx context.Context, tenant string, sel Selection, wanted ...string,
 ) *catalog.Stream {
@@ -63,14 +63,14 @@ func (s *Streams) ReachingFurthest(
 		return best
 	}
 	for _, st := range rivals {
-		if has.from <= sel.From && !has.hasGap {
+		if has.from <= sel.From && has.missed == 0 {
 			break
 		}
 		other, err := s.reachOf(ctx, st, sel)
 		if err != nil {
 			continue
 		}
-		closesGap := has.hasGap && !other.hasGap && other.from <= max(has.from, sel.From)
+		closesGap := other.missed < has.missed && other.from <= max(has.from, sel.From)
 		if closesGap || other.from < has.from && s.hasAnyBefore(ctx, st, sel, has.from) {
 			best, has = st, other
 		}
@@ -95,7 +95,7 @@ type reach struct {
 	// oldest message.
 	from         int64
 	completeFrom int64 // It is from without regard to the oldest message, or 0.
-	hasGap       bool  // It has missed messages for a while.
+	missed       int64 // For so many milliseconds it has missed messages.
 }
 
 func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection) (reach, error) {
@@ -117,7 +117,7 @@ func (s *Streams) reachOf(ctx context.Context, st *catalog.Stream, sel Selection
 		lacks.cut = 0
 	}
 	completeFrom := max(lacks.cut, lacks.covered)
-	return reach{max(oldest, completeFrom), completeFrom, lacks.gapsEnd > 0}, err
+	return reach{max(oldest, completeFrom), completeFrom, lacks.missed()}, err
 }
 
 // A Prologue is a part of the past that a history has, and the stream of a reader lacks.

@@ -28,6 +28,17 @@ type losses struct {
 
 func (l *losses) end() int64 { return max(l.cut, l.covered, l.gapsEnd) }
 
+// missed returns how many milliseconds the gaps last. One without a known beginning begins at 0.
+func (l *losses) missed() (total int64) {
+	if len(l.gaps) == 0 {
+		return l.gapsEnd
+	}
+	for _, gap := range l.gaps {
+		total += gap.To - gap.From + 1
+	}
+	return total
+}
+
 func (r *Reader) losses(ctx context.Context) (l losses, _ error) {
 	answers, err := r.askAll(ctx, func(int) request {
 		return request{Selection: r.selection, Seek: &Start{Latest: true}, AsksForCut: true}

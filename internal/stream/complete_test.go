@@ -118,6 +118,25 @@ func TestAFilterThatWasMistypedForAMomentKeepsItsPast(t *testing.T) {
 	}
 }
 
+func TestOfTwoStreamsWithGapsTheOneThatHasMissedLessAnswers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		streams := func(first, second string) string {
+			return fmt.Sprintf("[stream.s]\nfilters = ['%s']\n[stream.t]\nfilters = ['%s']", first, second)
+		}
+		h := newSite(t, nil, streams("a", "a"))
+		h.publish("a", "1", 0)
+		for _, file := range []string{streams("b", "a"), streams("b", "b"), streams("a", "a")} {
+			time.Sleep(time.Minute)
+			h.reload(file)
+		}
+		sel := Selection{Filter: "a"}
+		if got := h.ReachingFurthest(t.Context(), "", sel, "a").Name; got != "t" {
+			t.Errorf("the past is read from %s", got)
+		}
+	})
+}
+
 func TestOnlyAStartReplacesARetiredStreamByOneWithOtherPartitions(t *testing.T) {
 	t.Parallel()
 	const file = "[stream.s]\nfilters = ['#']\n"
