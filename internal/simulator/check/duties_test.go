@@ -5,6 +5,7 @@ import (
 
 	"github.com/uniomq/unio/internal/simulator/history"
 	"github.com/uniomq/unio/internal/simulator/plan"
+	"github.com/uniomq/unio/mqtt"
 )
 
 // namesOf returns the names of the failures and known faults of a history, and its counts.
@@ -62,6 +63,25 @@ func TestASubscriptionInADisturbanceGetsItsRetainedMessagesLater(t *testing.T) {
 		leave(subscribe(reconnect(s.join(plain), 1, 15), "a/#", 1), left, history.Closed)
 		if got, _ := namesOf(s); got != string(want) {
 			t.Errorf("a client that stays for %v s gives %q", left, got)
+		}
+	}
+}
+
+func TestOnlyADrainExplainsRefusedClientsByAListOfThem(t *testing.T) {
+	for action, want := range map[plan.Action]history.Rule{
+		plan.Drain: "", plan.CutLink: greenWhileBroken,
+	} {
+		s := newStage()
+		s.cluster()
+		s.fault(action, 0, 5, 30)
+		first := s.join(plain)
+		reconnect(first, 9, 21).Code = mqtt.UseAnotherServer
+		s.Probes = []history.Probe{{
+			Since: seconds(10), At: seconds(20), Connection: first, IsAnswered: true,
+			Waiting: history.Acceptance, Problems: []history.Problem{{Kind: "refused"}},
+		}}
+		if got, _ := namesOf(s); got != string(want) {
+			t.Errorf("%s gives %q", action, got)
 		}
 	}
 }

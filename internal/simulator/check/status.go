@@ -117,6 +117,13 @@ func (m *model) kindsThatExplain(p *history.Probe) (kinds []string) {
 	if c.Version < 5 && strings.HasPrefix(p.Waiting, "PUBLISH") && mayBeRefused {
 		kinds = append(kinds, "dropped")
 	}
+	// A node that is drained sends its clients to other servers on purpose, and lists them.
+	drainsNode := func(d *history.Disturbance) bool {
+		return d.Do == plan.Drain && d.Node == p.Connection.Node && d.Overlaps(p.At, p.At)
+	}
+	if p.Waiting == history.Acceptance && slices.ContainsFunc(m.Disturbances, drainsNode) {
+		kinds = append(kinds, "refused")
+	}
 	if m.hasSmallQueue() {
 		kinds = append(kinds, "queue")
 	}
