@@ -93,9 +93,6 @@ func (ids *ClientIDs) Check(ctx context.Context, c *broker.Client, mountPoint st
 // earlier release has stored sessions without their users. Such a session is that of the client
 // that any node has last seen with the id. If there is none, it is not the device's if the device
 // could not have made its subscriptions.
-//
-// TODO: The node that remembers the client may be down. A refusal would then also lock a device
-// out of its own session, so store the users of such sessions once the cluster's level is raised.
 func (ids *ClientIDs) otherOwner(c *broker.Client, holders []holder) string {
 	isForeign := func(filter string) bool {
 		group, rest, _ := topic.SplitShare(filter)
@@ -146,7 +143,8 @@ func shown(id string) string {
 
 // find returns what the nodes know about a client id. It waits for the owner of the id's shard,
 // which may have a stored session. It also waits for each node with a link, such as one that is
-// stopping, because that would hear of the login, and close its connection with the id.
+// stopping, because that would hear of the login, and close its connection with the id. It waits
+// even for a lost node if only that one can tell whose a session is.
 func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error) {
 	if len(ids.o.Nodes.Peers()) == 0 {
 		return []holder{ids.holderHere(key)}, nil
@@ -162,7 +160,8 @@ func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error
 			all = append(all, answer.Value)
 		}
 		hasOwner := slices.ContainsFunc(all, func(h holder) bool { return h.OwnsShard })
-		isComplete := hasOwner && !ids.isAnyLinked(answers.Missing)
+		lacksWitness := len(answers.Missing) > 0 && hasForgottenOrphan(all)
+		isComplete := hasOwner && !ids.isAnyLinked(answers.Missing) && !lacksWitness
 		if isComplete || ids.o.ClusterLevel() < clusterlevel.ClientIDOwners {
 			return all, nil
 		}
@@ -170,6 +169,13 @@ func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error
 			return all, errNoAnswer
 		}
 	}
+}
+
+// hasForgottenOrphan reports whether a session was stored without its user, and none of the nodes
+// remembers its client.
+func hasForgottenOrphan(holders []holder) bool {
+	return slices.ContainsFunc(holders, func(h holder) bool { return h.IsOrphan }) &&
+		slices.MaxFunc(holders, byLastSeen).LastSeen.IsZero()
 }
 
 // isAnyLinked reports whether this node has a link to one of the nodes with these names.

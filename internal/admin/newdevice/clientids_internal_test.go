@@ -48,6 +48,29 @@ func (besideStoppingNode) Ask(context.Context, uint64) (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
+func TestASessionWithoutAUserWaitsForTheLostNodeThatMayKnowItsClient(t *testing.T) {
+	t.Parallel()
+	for lastSeen, want := range map[time.Time]error{
+		{}: mqtt.ServerUnavailable, time.Unix(1, 0): nil,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := fanout.New(nil, besideStoppingNode{})
+			defer nodes.Close()
+			ids := &ClientIDs{o: ClientIDOptions{
+				Nodes: nodes, ClusterLevel: func() int { return clusterlevel.ClientIDOwners },
+				IsDevice: func(name string) bool { return name == "kitchen" },
+			}}
+			here := holder{OwnsShard: true, IsOrphan: true, LastSeen: lastSeen, LastUser: "kitchen"}
+			ids.holders = fanout.AddInternal(nodes, "holder",
+				func(context.Context, roster.Key) (holder, error) { return here, nil })
+			err := ids.Check(t.Context(), &broker.Client{ID: "box", Username: "kitchen"}, "")
+			if !errors.Is(err, want) {
+				t.Errorf("for a client last seen at %v: got %v, want %v", lastSeen, err, want)
+			}
+		})
+	}
+}
+
 func TestADeviceWaitsForEachNodeThatWouldHearOfItsLogin(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
