@@ -53,7 +53,9 @@ func (p *Part) keepOwnMemberCurrent() {
 // membersChanged passes a new list of members from Raft on to the mesh, the router and the drainer,
 // with the cluster level that follows from it.
 func (p *Part) membersChanged(all []replica.Member) {
-	if len(all) == 0 { // The logs of a node that has just joined do not have the list yet.
+	// The logs of a node that has just joined do not have the list yet. Its identity has the one
+	// that it got when it was let in.
+	if len(all) == 0 {
 		all = p.identity.Members
 	}
 	peers := make([]mesh.Peer, len(all))
@@ -69,9 +71,9 @@ func (p *Part) membersChanged(all []replica.Member) {
 	p.mesh.SetLevel(p.Level())
 	p.mesh.SetPeers(peers)
 	p.router.SetLevel(p.Level())
-	// The router has a quorum while it is linked with most voters, the members that store data and
-	// are not being drained. It names a node by its run number, which is new at each start, and
-	// which the callback translates into an ID.
+	// The router has a quorum while it is linked with most voters, the members that store data.
+	// The level decides whether one that is being drained still votes. The router names a node by
+	// its run number, which is new at each start, and which the callback translates into an ID.
 	voting := voters(all, p.Level())
 	p.router.SetVoters(len(voting), func(run uint64) bool {
 		id := p.identity.NodeID

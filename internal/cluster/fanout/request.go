@@ -27,6 +27,7 @@ func Add[I, O any](
 		},
 	}
 	// A request of another node is decoded into an I, and q.serve sends the answer back as JSON.
+	// Both types are also recorded, so that a test can tell if a release changes their JSON.
 	nodes.handle(name, reflect.TypeFor[I](), reflect.TypeFor[O](), q.serve)
 	return &Request[I, O]{q}
 }

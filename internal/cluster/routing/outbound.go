@@ -644,8 +644,8 @@ func (o *outbound) abandon(which func(*transfer) bool, err error) {
 }
 
 // oldestAwaited returns, by client id, the sequence number of the oldest transfer that the client
-// has published and that has not arrived yet. Those in an outbox do not count. A will must not
-// overtake these.
+// has published and that has not arrived yet. The client's will must not overtake these. A transfer
+// from the outbox of a shard does not count: it is stored there, and no connection waits for it.
 func (o *outbound) oldestAwaited() map[string]uint64 {
 	oldest := make(map[string]uint64)
 	for t := range o.awaited {

@@ -147,10 +147,10 @@ func (t *takeover) learnReplaced(key string, claim uint64) {
 	t.view.order.remember(key, holder{number: claim})
 }
 
-// learnClaim handles a claim at the owner of the client's shard. Unless a later connection is
-// known, it evicts the client from its last node. It grants the claim at once if nothing else is in
-// the way. Otherwise a goroutine first ends the client's stored session, or waits for its earlier
-// wills.
+// learnClaim handles a claim at the owner of the client's shard. With a claim, a node asks whether
+// it may accept the connection h for a client id. Unless a later connection is known, it evicts the
+// client from its last node. It grants the claim at once if nothing else is in the way. Otherwise a
+// goroutine first ends the client's stored session, or waits for its earlier wills.
 func (t *takeover) learnClaim(key string, h holder) {
 	// Until its grant, the connection does not count as accepted, so it outdates no will.
 	h.pending = true
