@@ -53,18 +53,7 @@ func (c *cleaner) run() {
 		case <-c.stop:
 			return
 		}
-		var all []remains
-		err := each(c.db, kindGarbage, func(key, value []byte) error {
-			r := remains{ref: refOf(key)}
-			if len(value) > 0 { // older versions wrote no value
-				d := wire.Decoder{P: value}
-				if r.uncertain = d.Uint(); d.Bad {
-					return wire.ErrMalformed
-				}
-			}
-			all = append(all, r)
-			return nil
-		})
+		all, err := c.findRemains()
 		for _, r := range all {
 			if err == nil {
 				err = c.cleanSession(&r)
@@ -78,6 +67,26 @@ func (c *cleaner) run() {
 			return
 		}
 	}
+}
+
+// findRemains returns the ended sessions that still have keys.
+func (c *cleaner) findRemains() (all []remains, _ error) {
+	garbage, err := openCursor(c.db, kindGarbage, inKind(kindGarbage))
+	if err != nil {
+		return nil, err
+	}
+	err = garbage.each(func(key, value []byte) error {
+		r := remains{ref: refOf(key)}
+		if len(value) > 0 { // Older versions wrote no value.
+			d := wire.Decoder{P: value}
+			if r.uncertain = d.Uint(); d.Bad {
+				return wire.ErrMalformed
+			}
+		}
+		all = append(all, r)
+		return nil
+	})
+	return all, err
 }
 
 // errStopped means that the store is being closed.
@@ -203,9 +212,7 @@ func (c *cleaner) cleanSome(kind byte, r *remains) (done bool, err error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	it, err := c.db.NewIter(&pebble.IterOptions{
-		LowerBound: r.from(kind), UpperBound: refKey(nil, kind, r.ref+1),
-	})
+	it, err := c.db.NewIter(inSession(r.from(kind), refKey(nil, kind, r.ref+1)))
 	if err != nil {
 		return false, err
 	}

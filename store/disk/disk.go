@@ -259,6 +259,7 @@ func Open(dir string, o Options) (*Store, error) {
 			ManifestCreated: func(pebble.ManifestCreateInfo) { s.backups.hasManifest.Store(true) },
 		},
 	}, resources.Memory(o.MemoryLimit)
+	indexPlaces(library)
 	if o.ManyValues {
 		library.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // the other levels inherit it
 		memory = cmp.Or(memory, min(resources.Plenty, resources.Available()))

@@ -16,11 +16,11 @@ import (
 // come after or at start.
 //
 // One iterator serves all shards. An iterator holds a block of each level in memory, and a block
-// beside a large message is as large as that, so one for each shard could take hundreds of MB.
+// with a large message is as large as that, so one for each shard could take hundreds of MB.
 func inOrder(
 	db pebble.Reader, kind byte, prefix, start []byte, fn func(key, value []byte) error,
 ) (err error) {
-	it, err := db.NewIter(nil)
+	it, err := db.NewIter(inKind(kind))
 	if err != nil {
 		return err
 	}

@@ -45,9 +45,7 @@ func ends(db pebble.Reader, ref store.Ref) (sent, last progress, err error) {
 			return sent, last, damaged(key, err)
 		}
 	}
-	it, err := db.NewIter(&pebble.IterOptions{
-		LowerBound: refKey(nil, kindEntry, ref), UpperBound: refKey(nil, kindEntry, ref+1),
-	})
+	it, err := db.NewIter(inSession(refKey(nil, kindEntry, ref), refKey(nil, kindEntry, ref+1)))
 	if err != nil {
 		return sent, last, err
 	}
@@ -224,9 +222,7 @@ func readWithoutState(
 	db *pebble.DB, ref store.Ref, after, to uint64, room int,
 ) (entries []entry, end uint64, err error) {
 	bound := entryKey(nil, kindEntry, ref, to)
-	it, err := db.NewIter(&pebble.IterOptions{
-		LowerBound: entryKey(nil, kindEntry, ref, after+1), UpperBound: append(bound, 0),
-	})
+	it, err := db.NewIter(inSession(entryKey(nil, kindEntry, ref, after+1), append(bound, 0)))
 	if err != nil {
 		return nil, after, err
 	}
@@ -270,10 +266,10 @@ func readBody(from pebble.Reader, id store.Ref) (*store.Message, error) {
 // readReleased marks the entries for which PUBREC has come.
 func readReleased(db *pebble.DB, ref store.Ref, entries []entry) error {
 	first, last := entries[0].ordinal, entries[len(entries)-1].ordinal
-	it, err := db.NewIter(&pebble.IterOptions{
-		LowerBound: entryKey(nil, kindReleased, ref, first),
-		UpperBound: append(entryKey(nil, kindReleased, ref, last), 0),
-	})
+	it, err := db.NewIter(inSession(
+		entryKey(nil, kindReleased, ref, first),
+		append(entryKey(nil, kindReleased, ref, last), 0),
+	))
 	if err != nil {
 		return err
 	}

@@ -32,10 +32,10 @@ func (s *Store) ReadSpan(
 func readSpan(
 	db pebble.Reader, ref store.Ref, span store.Span, dst []store.Delivery,
 ) (_ []store.Delivery, err error) {
-	it, err := db.NewIter(&pebble.IterOptions{
-		LowerBound: entryKey(nil, kindEntry, ref, span.After+1),
-		UpperBound: append(entryKey(nil, kindEntry, ref, span.To), 0),
-	})
+	it, err := db.NewIter(inSession(
+		entryKey(nil, kindEntry, ref, span.After+1),
+		append(entryKey(nil, kindEntry, ref, span.To), 0),
+	))
 	if err != nil {
 		return dst, err
 	}
