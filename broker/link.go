@@ -267,6 +267,7 @@ type peer struct {
 	// copies has the topics whose retained messages this connection has just put into the queue.
 	copies     map[string]bool
 	overtakers link.Overtakers
+	sentValues *link.SentValues // It is nil unless a transfer follows a queue.
 
 	sending
 	receiving
@@ -663,11 +664,12 @@ func (pe *peer) prepare(p *mqtt.Publish, d *store.Delivery) bool {
 }
 
 // wants lowers the QoS of a retained message to the other broker's maximum, and reports whether the
-// mailbox's Match accepts the message, and no operator has dropped it.
+// mailbox's Match accepts the message, no operator has dropped it, and the queue has not sent it.
 func (pe *peer) wants(m *store.Message, qos byte) (byte, bool) {
 	box := &pe.link.mailbox
 	isMatched := box.o.Match == nil || box.o.Match(m, new(Memo))
-	return min(qos, pe.maxQoS), isMatched && !box.transfer.LeavesOut(m)
+	isNeeded := !box.transfer.LeavesOut(m) && !pe.sentValues.Has(m)
+	return min(qos, pe.maxQoS), isMatched && isNeeded
 }
 
 // resume changes a delivery from the store to what the other broker still needs, and reports

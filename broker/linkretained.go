@@ -16,7 +16,19 @@ import (
 // the queue. Then a Link sends only those at QoS 0, those that Peer.ResendsRetained selects, and
 // the rest of a first transfer. Each connection begins where the last one was interrupted, and
 // ends with what comes before that place, so all messages get their turn on a link that keeps
-// dropping.
+// dropping. It leaves out the values that it has just sent from the queue.
+
+// noteValue updates sentValues for a retained message that is being sent.
+func (pe *peer) noteValue(bt *batch, d *store.Delivery) {
+	switch m := d.Message; {
+	case m == nil:
+		pe.sentValues.Forget(string(bt.message.topic))
+	case d.Ordinal == 0 || isCopy(m) || pe.overtakers.IsOutdated([]byte(m.Topic), true):
+		pe.sentValues.Forget(m.Topic)
+	default:
+		pe.sentValues.Note(m)
+	}
+}
 
 // forgetDropped ends LeaveOut for the topic of a retained message that is being sent.
 func (m *mailbox) forgetDropped(bt *batch, d *store.Delivery) {
@@ -88,6 +100,9 @@ func (c linkConn) expectRetained(hasQueue bool) {
 			cursor.BeginAt(place.Position, cursor.IsTransferred)
 		}
 	}
+	if hasQueue && !c.backlog().IsEmpty() {
+		pe.sentValues = link.NewSentValues()
+	}
 	if !pe.sessionPresent && len(box.transfer.Filters) > 0 {
 		box.stageTransfer(bt)
 	}
@@ -124,6 +139,9 @@ func (pe *peer) resends(m *store.Message) bool {
 // sentRetained notes how far the transfers have come. Only a first one is stored.
 func (pe *peer) sentRetained(bt *batch, searches *backlog.Backlog) {
 	clear(pe.copies)
+	if searches.IsEmpty() {
+		pe.sentValues = nil
+	}
 	pe.link.place = searches.Place()
 	box := &pe.link.mailbox
 	box.roomForCopies.Store(0)

@@ -53,6 +53,9 @@ func (pe *peer) tooFast() bool {
 func (pe *peer) left(bt *batch, d *store.Delivery, size int) {
 	pe.pace.Count()
 	pe.link.mailbox.forgetDropped(bt, d)
+	if d.Retain && pe.sentValues != nil {
+		pe.noteValue(bt, d)
+	}
 	if pe.Sent != nil {
 		pe.Sent(size)
 	}

@@ -76,6 +76,9 @@ func (b *Backlog) Find(filter string) *Cursor {
 	return b.byFilter[filter]
 }
 
+// IsEmpty reports whether all searches have ended. b may be nil.
+func (b *Backlog) IsEmpty() bool { return b == nil || len(b.cursors) == 0 }
+
 // Untransferred returns the position from which the transfer of a filter goes on. It returns false
 // if that has ended.
 func (b *Backlog) Untransferred(filter string) (position string, isOpen bool) {
