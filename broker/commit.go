@@ -346,7 +346,7 @@ func (cm *commit) reportDrops() {
 			m := cmd.Delivery.Message
 			sub.overflowed(cm.env.options.Load())
 			if m.Retain {
-				sub.noteMissedRetained(m.Topic)
+				sub.noteMissedRetained(m, &cmd.Delivery)
 			}
 			cm.env.drop(sub, DropQueueFull, m.Topic, m.ClientID)
 		case cmd.Void && isShared(&cmd.Delivery) && !cm.repeats(cmd):

@@ -261,8 +261,8 @@ type peer struct {
 
 	subscribed    atomic.Bool // all SUBSCRIBEs are answered
 	resubscribing resubscribing
-	// queueEnd is the ordinal of the last message that was queued before the connection, until that
-	// has been sent. The lock of the connection guards it.
+	// queueEnd is the ordinal of the last message that was queued before the searches for retained
+	// messages began, until that has been sent. The lock of the connection guards it.
 	queueEnd uint64
 	// copies has the topics whose retained messages this connection has just put into the queue.
 	copies     map[string]bool
@@ -665,8 +665,12 @@ func (pe *peer) prepare(p *mqtt.Publish, d *store.Delivery) bool {
 
 // wants lowers the QoS of a retained message to the other broker's maximum, and reports whether the
 // mailbox's Match accepts the message, no operator has dropped it, and the queue has not sent it.
-func (pe *peer) wants(m *store.Message, qos byte) (byte, bool) {
+func (pe *peer) wants(s *backlog.Cursor, m *store.Message, qos byte) (byte, bool) {
 	box := &pe.link.mailbox
+	// The copy takes the way of the message that was dropped, or it could overtake older ones.
+	if s.IsForMissed {
+		return s.Options.QoS(), true
+	}
 	isMatched := box.o.Match == nil || box.o.Match(m, new(Memo))
 	isNeeded := !box.transfer.LeavesOut(m) && !pe.sentValues.Has(m)
 	return min(qos, pe.maxQoS), isMatched && isNeeded

@@ -72,3 +72,56 @@ func TestAValueThatHasWaitedInTheQueueArrivesOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestAConnectedLinkMakesUpForValuesThatItsFullQueueHasDropped(t *testing.T) {
+	for _, isStored := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b, _ := serve(t, broker.Options{})
+			link, err := b.OpenLink(t.Context(), broker.MailboxOptions{
+				ID: "local", Stored: isStored, MaxMessages: 1,
+				Filters: toGet(1|retainAsPublished, "z/#"),
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			r := acceptInBubble(t, link, oneAtATime(false))
+			injectRetained(t, b, "z/first", "in flight", 1)
+			synctest.Wait()
+			injectRetained(t, b, "z/stale", "queued", 1)
+			injectRetained(t, b, "z/replaced", "dropped", 1)
+			injectRetained(t, b, "z/stale", "dropped", 1)
+			injectRetained(t, b, "z/stale", "dropped last", 1)
+			injectRetained(t, b, "z/other", "dropped", 1)
+			injectRetained(t, b, "z/replaced", "sent", 0)
+			synctest.Wait()
+			inFlight := r.receive("z/first", "in flight")
+			r.receive("z/replaced", "sent")
+			r.send(&mqtt.Ack{Kind: mqtt.PUBACK, PacketID: inFlight.PacketID})
+			r.complete("z/stale", "queued")
+			if !r.complete("z/stale", "dropped last").Retain {
+				t.Error("the current value is not retained")
+			}
+			r.complete("z/other", "dropped")
+			r.expectNoMore()
+		})
+	}
+}
+
+func TestAValueThatIsMadeUpForFollowsTheQueueAtQoS0Too(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, _ := serve(t, broker.Options{})
+		link := openLink(t, b, broker.MailboxOptions{
+			Filters: toGet(1|retainAsPublished, "z/#"), MaxMessages: 1, StoreQoS0: true,
+		})
+		r := acceptInBubble(t, link, oneAtATime(false))
+		payloads := []string{"in flight", "queued", "dropped"}
+		for _, payload := range payloads {
+			injectRetained(t, b, "z/a", payload, 0)
+			synctest.Wait()
+		}
+		for _, payload := range payloads {
+			r.complete("z/a", payload)
+		}
+		r.expectNoMore()
+	})
+}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/uniomq/unio/broker/internal/backlog"
 	"github.com/uniomq/unio/broker/internal/link"
+	"github.com/uniomq/unio/broker/internal/session"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store"
@@ -17,6 +18,8 @@ import (
 // the rest of a first transfer. Each connection begins where the last one was interrupted, and
 // ends with what comes before that place, so all messages get their turn on a link that keeps
 // dropping. It leaves out the values that it has just sent from the queue.
+//
+// A value that is dropped during a connection gets a search of its own, and is sent as a copy, too.
 
 // noteValue updates sentValues for a retained message that is being sent.
 func (pe *peer) noteValue(bt *batch, d *store.Delivery) {
@@ -108,10 +111,30 @@ func (c linkConn) expectRetained(hasQueue bool) {
 	}
 }
 
-// noteMissedRetained lets the running transfer of a Link make up for a retained message that was
+// noteMissedRetained lets a connected Link make up for the delivery of a retained value that was
 // dropped for lack of room. It does nothing for other sessions.
-func (s *subscriber) noteMissedRetained(name string) {
-	s.changePeer(func(c linkConn) { c.backlog().NoteMissed(name) })
+func (s *subscriber) noteMissedRetained(m *store.Message, d *store.Delivery) {
+	s.changePeer(func(c linkConn) {
+		if c.phase != session.Live || len(m.Payload) == 0 {
+			return
+		}
+		if c.backlog() == nil {
+			c.peer.queueEnd = c.peer.link.mailbox.newest.Load()
+			c.peer.paceTimer.Reset(0) // The queue may be empty by now, and no answer due.
+		}
+		search := backlog.Subscription{
+			Options: mqtt.SubscribeOptions(d.QoS).Bridged(), ID: d.SubscriptionID,
+			Serial: c.searchSerial(),
+		}
+		c.withBacklog().AddMissed(search, m)
+	})
+}
+
+// noteQueuedRetained is called for a new retained message that goes through the stored queue.
+func (pe *peer) noteQueuedRetained(name []byte) {
+	// A copy that is being committed could get behind the message.
+	delete(pe.copies, string(name))
+	pe.overtakers.NoteQueued(name)
 }
 
 // defersRetained keeps retained messages behind the queue, whose older values would replace them.
@@ -186,8 +209,7 @@ func (pe *peer) retainedCopy(m *store.Message, isQueued bool) *store.Message {
 }
 
 // isOutdatedCopy reports whether a delivery from the queue is a copy that must not be sent: an
-// operator has dropped its message, a newer one at QoS 0 has overtaken it, or an earlier connection
-// has left it.
+// operator has dropped its message, a newer one has come, or an earlier connection has left it.
 func (pe *peer) isOutdatedCopy(d *store.Delivery) bool {
 	m := d.Message
 	if d.State == store.Released || !isCopy(m) {

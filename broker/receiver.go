@@ -124,21 +124,22 @@ type mailboxReceiver struct{}
 // Offer implements router.Receiver.
 func (*mailboxReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outcome {
 	fate := bt.selectForMailbox(s)
-	if fate == pending {
-		var minQoS byte
-		if s.Options&storesQoS0 != 0 {
-			minQoS = 1 // The store keeps only what must be settled.
-		}
-		fate = bt.sendUnlessStored(s, turn, minQoS)
+	if fate != pending {
+		return outcomeOf(fate)
 	}
+	var minQoS byte
+	if s.Options&storesQoS0 != 0 {
+		minQoS = 1 // The store keeps only what must be settled.
+	}
+	fate = bt.sendUnlessStored(s, turn, minQoS)
 	if fate == pending {
 		if bt.delivery.Retain {
-			s.Key.changePeer(func(c linkConn) { c.peer.overtakers.NoteQueued(bt.message.topic) })
+			s.Key.changePeer(func(c linkConn) { c.peer.noteQueuedRetained(bt.message.topic) })
 		}
 		fate = bt.storeDelivery(s)
 	}
 	if bt.message.retain && (fate == DropQueueFull || fate == DropBufferFull) {
-		s.Key.noteMissedRetained(string(bt.message.topic))
+		s.Key.noteMissedRetained(bt.lentMessage(), &bt.delivery)
 	}
 	return outcomeOf(fate)
 }

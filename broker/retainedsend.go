@@ -53,13 +53,18 @@ func (c *conn) withBacklog() *backlog.Backlog {
 // searchRetained starts the search for the retained messages of a subscription that is not shared.
 // The caller holds the lock of c.
 func (c *conn) searchRetained(filter string, o mqtt.SubscribeOptions, id uint32) *backlog.Cursor {
-	s := backlog.Subscription{Filter: filter, Options: o, ID: id, Serial: c.b.retained.Serial()}
+	s := backlog.Subscription{Filter: filter, Options: o, ID: id, Serial: c.searchSerial()}
+	return c.withBacklog().Add(s)
+}
+
+// searchSerial returns the Serial for a search that begins now.
+func (c *conn) searchSerial() uint64 {
 	if c.b.mode.sharesStore() {
 		// Another broker may have routed a newer message before it knew the subscription. The
 		// client rather gets it twice.
-		s.Serial = math.MaxUint64
+		return math.MaxUint64
 	}
-	return c.withBacklog().Add(s)
+	return c.b.retained.Serial()
 }
 
 // endSearch ends the search for the retained messages of a filter at once, if there is one.
@@ -205,12 +210,12 @@ func (c *conn) wantsRetained(bt *batch, s *backlog.Cursor, e *retained.Entry) (q
 	m := e.Message
 	// A message that is newer than the subscription was routed to it. Below a mount point a leading
 	// wildcard does not match what the client sees as a topic with $.
-	wasRouted := e.Serial > s.Serial && !s.HasMissedNewer
+	wasRouted := e.Serial > s.Serial
 	if wasRouted || s.Options.NoLocal() && c.b.sessionOf(m) == c.sub.key ||
 		mount.Hides(c.ns.MountPoint, s.Filter, m.Topic) {
 		return 0, false
 	}
-	qos, ok = c.ns.role.wants(m, bt.o.deliveryQoS(m.QoS, s.Options))
+	qos, ok = c.ns.role.wants(s, m, bt.o.deliveryQoS(m.QoS, s.Options))
 	if !ok || qos > 0 && s.IsTransferred && !c.ns.role.resends(m) {
 		return 0, false
 	}

@@ -31,7 +31,7 @@ type role interface {
 	resume(d *store.Delivery) bool
 	pulled(ordinal uint64)
 	// wants reports whether a retained message is sent, and at which QoS.
-	wants(m *store.Message, qos byte) (byte, bool)
+	wants(s *backlog.Cursor, m *store.Message, qos byte) (byte, bool)
 	// resends reports whether it is sent although the other side has had its changes.
 	resends(m *store.Message) bool
 	// retainedCopy returns it as it is sent or queued.
@@ -50,17 +50,20 @@ type server struct{}
 
 func (*server) unframed(_ *conn, _ *batch, _ []byte, err error) ([]byte, error) { return nil, err }
 
-func (*server) hello() *mqtt.Connect                          { return nil }
-func (*server) pumps(*conn, *batch) bool                      { return true }
-func (*server) holds(*batch, byte) bool                       { return false }
-func (*server) outbound(*batch, *store.Delivery) (_, _ bool)  { return false, false }
-func (*server) resume(*store.Delivery) bool                   { return true }
-func (*server) pulled(uint64)                                 {}
-func (*server) wants(_ *store.Message, qos byte) (byte, bool) { return qos, true }
-func (*server) resends(*store.Message) bool                   { return false }
-func (*server) defersRetained(*conn) bool                     { return false }
-func (*server) sentRetained(*batch, *backlog.Backlog)         {}
-func (*server) prepare(*mqtt.Publish, *store.Delivery) bool   { return true }
-func (*server) left(*batch, *store.Delivery, int)             {}
+func (*server) hello() *mqtt.Connect                         { return nil }
+func (*server) pumps(*conn, *batch) bool                     { return true }
+func (*server) holds(*batch, byte) bool                      { return false }
+func (*server) outbound(*batch, *store.Delivery) (_, _ bool) { return false, false }
+func (*server) resume(*store.Delivery) bool                  { return true }
+func (*server) pulled(uint64)                                {}
+func (*server) resends(*store.Message) bool                  { return false }
+func (*server) defersRetained(*conn) bool                    { return false }
+func (*server) sentRetained(*batch, *backlog.Backlog)        {}
+func (*server) prepare(*mqtt.Publish, *store.Delivery) bool  { return true }
+func (*server) left(*batch, *store.Delivery, int)            {}
+
+func (*server) wants(_ *backlog.Cursor, _ *store.Message, qos byte) (byte, bool) {
+	return qos, true
+}
 
 func (*server) retainedCopy(m *store.Message, _ bool) *store.Message { return m }

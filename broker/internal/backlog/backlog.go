@@ -14,9 +14,11 @@
 package backlog
 
 import (
+	"hash/crc32"
 	"slices"
 	"sync/atomic"
 
+	"github.com/uniomq/unio/store"
 	"github.com/uniomq/unio/topic"
 )
 
@@ -105,15 +107,16 @@ func (b *Backlog) Place() Place {
 	return Place{}
 }
 
-// NoteMissed records that the queue has dropped a new retained message. The present searches then
-// no longer rely on the queue for what is newer than they are. b may be nil.
-func (b *Backlog) NoteMissed(name string) {
-	if b == nil {
-		return
-	}
-	delete(b.newer, name)
-	for _, c := range b.cursors {
-		c.HasMissedNewer = true
+// maxSearches is the number of searches from which AddMissed adds none.
+const maxSearches = 1 << 16
+
+// AddMissed starts a search for the topic of a retained message that the session has not got. It
+// finds only that message, and nothing if a different one has replaced it. s needs no Filter.
+func (b *Backlog) AddMissed(s Subscription, m *store.Message) {
+	s.Filter = m.Topic
+	if len(b.cursors) < maxSearches || b.byFilter[s.Filter] != nil {
+		c := b.Add(s)
+		c.IsForMissed, c.missedSum = true, crc32.ChecksumIEEE(m.Payload)
 	}
 }
 

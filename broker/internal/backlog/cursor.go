@@ -1,6 +1,7 @@
 package backlog
 
 import (
+	"hash/crc32"
 	"slices"
 
 	"github.com/uniomq/unio/broker/internal/lookup"
@@ -19,8 +20,10 @@ type Subscription struct {
 	Serial uint64
 	// IsTransferred says that the session has got the messages at QoS 1 and 2 through its queue.
 	IsTransferred bool
-	// HasMissedNewer says that the queue has dropped a message that is newer than Serial.
-	HasMissedNewer bool
+	// IsForMissed says that the search comes from Backlog.AddMissed. missedSum is then the CRC-32
+	// of the payload.
+	IsForMissed bool
+	missedSum   uint32
 }
 
 // Delivery returns the delivery of a retained message to the subscription [MQTT-3.3.1-8].
@@ -61,9 +64,13 @@ func (c *Cursor) wrap() bool {
 	return true
 }
 
-// hasPassed reports whether the search has found a name before it has wrapped.
-func (c *Cursor) hasPassed(name string) bool {
-	return c.hasWrapped && topic.Compare(name, c.start) >= 0
+// leavesOut reports whether a message is not the missed one, or whether the search has found its
+// name before it has wrapped.
+func (c *Cursor) leavesOut(m *store.Message) bool {
+	if c.IsForMissed {
+		return crc32.ChecksumIEEE(m.Payload) != c.missedSum
+	}
+	return c.hasWrapped && topic.Compare(m.Topic, c.start) >= 0
 }
 
 // page has messages of other brokers.

@@ -83,7 +83,7 @@ func (b *Backlog) offer(out Output, c *Cursor, found []*retained.Entry) (hasSpac
 	from := out.Commands()
 	for _, e := range found {
 		// A topic is skipped if the client has got a newer message for it since this search began.
-		isDue := b.newer[e.Message.Topic] < c.number && !c.hasPassed(e.Message.Topic)
+		isDue := b.newer[e.Message.Topic] < c.number && !c.leavesOut(e.Message)
 		if isDue && !out.Take(c, e) {
 			c.back(e.Message.Topic)
 			hasSpace = false
