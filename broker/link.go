@@ -267,6 +267,7 @@ type peer struct {
 	// copies has the topics whose retained messages this connection has just put into the queue.
 	copies     map[string]bool
 	overtakers link.Overtakers
+	queued     queuedRetained
 	sentValues *link.SentValues // It is nil unless a transfer follows a queue.
 
 	sending
@@ -651,16 +652,26 @@ func (c linkConn) handleAnswer(frame []byte, bt *batch) error {
 // prepare changes a PUBLISH to the other broker to what that broker accepts. It returns false if
 // that is not possible. A message that a newer one may have overtaken is sent, but not retained.
 func (pe *peer) prepare(p *mqtt.Publish, d *store.Delivery) bool {
-	isQueued := d.QoS > 0 || d.Ordinal != 0
-	isOutdated := p.Retain && pe.overtakers.IsOutdated(p.Topic, isQueued) &&
-		(d.Message == nil || !isCopy(d.Message))
-	if pe.noRetain || isOutdated {
+	if pe.noRetain || p.Retain && pe.isOvertaken(p.Topic, d) {
 		p.Retain = false
 	}
 	if pe.Outgoing != nil {
 		pe.Outgoing(p)
 	}
 	return pe.Fits == nil || pe.Fits(p)
+}
+
+// isOvertaken reports whether the newest retained message of a topic takes another way than d.
+func (pe *peer) isOvertaken(name []byte, d *store.Delivery) bool {
+	if m := d.Message; m != nil && isCopy(m) {
+		if len(m.Payload) == 0 {
+			return pe.overtakers.Newest(name) == link.ValueByShortcut
+		}
+		if d.Ordinal == 0 || pe.copies[m.Topic] {
+			return false // The copy has the newest value itself.
+		}
+	}
+	return pe.overtakers.IsOutdated(name, d.QoS > 0 || d.Ordinal != 0)
 }
 
 // wants lowers the QoS of a retained message to the other broker's maximum, and reports whether the
@@ -690,6 +701,7 @@ func (pe *peer) resume(d *store.Delivery) bool {
 		pe.earlier--
 		pe.noteUnanswered()
 	}
+	pe.queued.noteTaken(d)
 	if pe.isOutdatedCopy(d) {
 		pe.session.Skip(d)
 		return false

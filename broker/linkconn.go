@@ -164,7 +164,7 @@ func (pe *peer) outbound(bt *batch, d *store.Delivery) (early, held bool) {
 	case d.QoS > 0:
 		pe.overtakers.NoteQueued(bt.message.topic)
 	case pe.ready:
-		pe.overtakers.NoteShortcut(bt.message.topic, pe.isIdle())
+		pe.overtakers.NoteShortcut(bt.message.topic, bt.message.payload, pe.isIdle())
 	}
 	return !pe.ready, pe.holds(bt, d.QoS) || pe.MaxRate > 0 && pe.session.Waiting() > 0
 }

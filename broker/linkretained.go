@@ -82,6 +82,7 @@ func (c linkConn) expectRetained(hasQueue bool) {
 	defer c.Unlock()
 	if hasQueue {
 		pe.queueEnd = box.newest.Load()
+		pe.queued.inheritedEnd = pe.queueEnd
 	}
 	place, filters := pe.link.place, box.o.Filters
 	isInterrupted := func(s store.Subscription) bool { return s.Filter == place.Filter }
@@ -135,6 +136,7 @@ func (pe *peer) noteQueuedRetained(name []byte) {
 	// A copy that is being committed could get behind the message.
 	delete(pe.copies, string(name))
 	pe.overtakers.NoteQueued(name)
+	pe.queued.unsent++
 }
 
 // defersRetained keeps retained messages behind the queue, whose older values would replace them.
@@ -203,13 +205,18 @@ func (pe *peer) retainedCopy(m *store.Message, isQueued bool) *store.Message {
 		pe.copies[m.Topic] = true
 		pe.link.mailbox.roomForCopies.Store(int32(len(pe.copies)))
 	}
+	return markAsCopy(m)
+}
+
+func markAsCopy(m *store.Message) *store.Message {
 	marked := *m
 	marked.Properties = slices.Concat(m.Properties, resentMark)
 	return &marked
 }
 
 // isOutdatedCopy reports whether a delivery from the queue is a copy that must not be sent: an
-// operator has dropped its message, a newer one has come, or an earlier connection has left it.
+// operator has dropped its message, a newer one has come, or an earlier connection has left it. The
+// copy of a clearing has rules of its own.
 func (pe *peer) isOutdatedCopy(d *store.Delivery) bool {
 	m := d.Message
 	if d.State == store.Released || !isCopy(m) {
@@ -217,5 +224,8 @@ func (pe *peer) isOutdatedCopy(d *store.Delivery) bool {
 	}
 	// The other broker may know the packet id of a delivery in any other state.
 	isUnsent := d.State == store.Queued && !d.Uncertain
+	if len(m.Payload) == 0 {
+		return isUnsent && !pe.needsClearing(d)
+	}
 	return pe.link.mailbox.transfer.LeavesOut(m) || isUnsent && !pe.copies[m.Topic]
 }

@@ -80,10 +80,14 @@ func takeResentMark(p *mqtt.Publish) bool {
 }
 
 // routeResent is routePublish for a message that had the mark. It is a replay if it equals the
-// retained message. If another node has that one, it counts as news.
+// retained message, or clears a topic without one. If another node has the topic, it is news.
 func (c *conn) routeResent(bt *batch, p *mqtt.Publish, digest uint64) error {
-	has := c.b.Retained().Local().Get(string(p.Topic))
-	bt.isReplay = has != nil && bytes.Equal(has.Payload, p.Payload)
+	name := string(p.Topic)
+	if has := c.b.Retained().Local().Get(name); has != nil {
+		bt.isReplay = bytes.Equal(has.Payload, p.Payload)
+	} else {
+		bt.isReplay = len(p.Payload) == 0 && !c.b.retained.shards.Lacks(name)
+	}
 	defer func() { bt.isReplay = false }()
 	return c.routePublish(bt, p, digest)
 }

@@ -137,6 +137,8 @@ func (*mailboxReceiver) Offer(bt *batch, s match, turn router.Turn) router.Outco
 			s.Key.changePeer(func(c linkConn) { c.peer.noteQueuedRetained(bt.message.topic) })
 		}
 		fate = bt.storeDelivery(s)
+	} else if bt.delivery.Retain && fate == delivered && len(bt.message.payload) == 0 {
+		bt.queueClearing(s)
 	}
 	if bt.message.retain && (fate == DropQueueFull || fate == DropBufferFull) {
 		s.Key.noteMissedRetained(bt.lentMessage(), &bt.delivery)

@@ -1,7 +1,7 @@
 // Package link has what a bridge remembers about its connection to another broker: the messages
 // that are not accepted yet (Flights), its rate (Pace), which retained messages the other broker
-// still needs (Transfer) and which are outdated (Overtakers), and which of that broker's messages
-// only answer a SUBSCRIBE (Answers).
+// still needs (Transfer), which it has got (SentValues) and which are outdated (Overtakers), and
+// which of that broker's messages only answer a SUBSCRIBE (Answers).
 //
 // It does no I/O, and has no locks: the connection that owns a value guards it.
 package link
