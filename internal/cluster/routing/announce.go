@@ -27,6 +27,9 @@ type announcements struct {
 
 	barriers          roundQueue // It has the rounds of frameBarrier.
 	subscribeBarriers roundQueue // It has those of frameSubscribeBarrier.
+
+	// missesFeedsSince is since when each tick has found view.missesFeeds true, or else zero.
+	missesFeedsSince time.Time
 }
 
 // roundQueue lets the callers of announce share the rounds of one kind. A round costs every node a
@@ -247,6 +250,24 @@ func (as *announcements) complete(now time.Time) {
 	as.open = slices.DeleteFunc(as.open, func(a *announcement) bool { return as.tryToEnd(a, now) })
 }
 
+// noteMissingFeeds updates missesFeedsSince. Each tick calls it.
+func (as *announcements) noteMissingFeeds(now time.Time) {
+	switch {
+	case !as.view.missesFeeds():
+		as.missesFeedsSince = time.Time{}
+	case as.missesFeedsSince.IsZero():
+		as.missesFeedsSince = now
+	}
+}
+
+// awaitsFeeds reports whether new subscriptions must wait, because the retained messages that
+// follow their SUBACK may be out of date. They wait no longer than a publisher does: if most nodes
+// have restarted, a shard may get neither an owner nor enough records. See ADR 88.
+func (as *announcements) awaitsFeeds(now time.Time) bool {
+	since := as.missesFeedsSince
+	return as.view.missesFeeds() && (since.IsZero() || now.Sub(since) < as.view.timeouts.ack)
+}
+
 // tryToEnd ends a round if all linked nodes have acknowledged it, and reports whether it has. If
 // some node may not have got this one's filters, for lack of a link or because they were still
 // queued, the round also lasts until view.graceEnds. By then that node has noticed what it lacks,
@@ -256,6 +277,9 @@ func (as *announcements) tryToEnd(a *announcement, now time.Time) bool {
 	// node's start, its last loss of a link, or its last gain of a shard.
 	uninformed := a.aheadOfFeeds || as.view.lacksLinks() && !a.linkedOnly
 	if len(a.unanswered) > 0 || uninformed && now.Before(as.view.graceEnds) {
+		return false
+	}
+	if a.kind == frameSubscribeBarrier && as.awaitsFeeds(now) {
 		return false
 	}
 	// The next caller of announce may then begin a round without waiting for roundGap.

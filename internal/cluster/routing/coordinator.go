@@ -126,6 +126,7 @@ func (c *coordinator) tick(now time.Time, healthy bool) {
 	// node a barrier, a frame that is acknowledged when all before it are handled. Acknowledge the
 	// barriers of others that need wait no longer, then repeat, fail or end this node's rounds.
 	c.outbound.answerBarriers()
+	c.announcements.noteMissingFeeds(now)
 	c.announcements.retryQuorumRounds(now)
 	c.announcements.complete(now)
 
@@ -212,9 +213,8 @@ func (c *coordinator) linkDown(to uint64) {
 	c.inbound.linkDown(to)
 	c.outbound.linkDown(to)
 	c.records.linkDown(to)
-	// TODO: If only this link is cut, the owner goes on acknowledging retained messages, and new
-	// subscriptions here get the old ones until a relay is found. To treat the shard as partitioned
-	// is worse: a short subscription with a wildcard then gets none at all (make chaos).
+	// The retained messages of its shards stay. If only this link is cut, they may be replaced
+	// there, so new subscriptions wait: see view.missesFeeds.
 	for shard := range store.Shards {
 		if v.owner(byte(shard)) == to {
 			c.noteFeedLost(byte(shard))

@@ -52,7 +52,9 @@
 //     A shard without an owner wants what the filters in the records of a quorum match. Until
 //     there are such records, it may want every message.
 //   - A subscription is acknowledged only when every linked node has its filter, and every other
-//     node has had Options.Grace to notice that it has no link.
+//     node has had Options.Grace to notice that it has no link. A node with a quorum also waits,
+//     for up to Options.Timeout, for the retained messages of each owner that only a minority has
+//     lost.
 //   - A destination accepts the messages of one sender in order. After a refusal, a new link or a
 //     new owner, the sender begins again at the first message without a reply.
 //   - A retry has no effect, whichever owners there are in between (ADR 115). A message at QoS 2 of

@@ -138,6 +138,33 @@ func TestRetainedMessagesWaitForTheirOwner(t *testing.T) {
 	})
 }
 
+func TestASubscriptionWaitsForAnOwnerThatGoesOnWithoutItsNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		cutFor time.Duration // It counts from the SUBSCRIBE.
+		want   string
+	}{
+		"the link returns":    {grace / 2, "new"},
+		"the link stays away": {time.Minute, "old"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				here, owner := w.nodes[1].p, w.nodes[0].p
+				topic, d := w.nameAt(owner, "t"), w.device(here, "d", false)
+				w.retainText(topic, "old")
+				w.net.cut(here.port, owner.port)
+				w.retainText(topic, "new")
+				relay := time.AfterFunc(c.cutFor, func() { w.net.link(here.port, owner.port) })
+				defer relay.Stop()
+				d.subscribe("+", 0)
+				pause(time.Second)
+				if !slices.Equal(d.messages(), []string{c.want}) {
+					t.Errorf("got %v, want %s", d.messages(), c.want)
+				}
+			})
+		})
+	}
+}
+
 func TestALargeRetainedMessageIsFetchedOnce(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		r, topic := w.nodes[0].p.b.Retained(), w.nameAt(w.nodes[1].p, "t")

@@ -227,6 +227,22 @@ func (v *view) unknownShards() (unknown store.ShardSet) {
 	return unknown
 }
 
+// missesFeeds reports whether this node has a quorum, and has lost the feed of a shard that no
+// quorum has recorded as ownerless. That shard's owner may be acknowledging retained messages which
+// do not arrive here. A shard that never had a feed has no retained messages here either.
+func (v *view) missesFeeds() bool {
+	unknown := v.unknownShards()
+	if unknown.Empty() {
+		return false
+	}
+	for shard := range unknown.All {
+		if !v.shards[shard].feedLostAt.IsZero() {
+			return v.hasQuorum()
+		}
+	}
+	return false
+}
+
 // HasQuorum reports whether this node has links to a majority of the nodes with data, itself
 // included if it is one. Exactly half of them is no quorum. It makes no network requests.
 func (n *Node) HasQuorum() bool {
