@@ -211,6 +211,9 @@ func (m *Node) problem(all []Node) string {
 		return "has no data yet"
 	case m.State == Copying:
 		return "is still copying its replicas"
+	case m.IsBehind:
+		return "has not caught up with the other nodes, so its subscriptions and its QoS 1 and 2 " +
+			"messages wait. Check the network and the CPUs"
 	}
 	return ""
 }

@@ -21,6 +21,11 @@ func (p *Part) Forward(ctx context.Context, run uint64, f *broker.Forwarded) (ne
 	return p.trunks.forward(ctx, run, f)
 }
 
+// isReplaced is routing.Options.IsReplaced.
+func (p *Part) isReplaced(run uint64) bool {
+	return run != p.router.Node() && p.mesh.NodeOf(run) == 0
+}
+
 // deliverLoopback gives the router the frames that it has sent to this node, until Close.
 func (p *Part) deliverLoopback() {
 	for frames := p.loopback.Take(nil); len(frames) > 0; frames = p.loopback.Take(frames) {

@@ -47,6 +47,8 @@ type About struct {
 	Linked []uint64 `json:"linked,omitempty"`
 	// Slow has its round trips that are too long, by the ID of the other node.
 	Slow map[uint64]time.Duration `json:"slow,omitempty"`
+	// IsBehind says that it has lacked the filters of some shards for long, though all have owners.
+	IsBehind bool `json:"behind,omitempty"`
 	// ClockError is how far its clock is ahead of the cluster's time, or 0 if they agree.
 	ClockError time.Duration `json:"clock_error,omitempty"`
 	// Description is what Handlers.Describe has returned.
@@ -185,8 +187,18 @@ func (p *Part) ownStatus() *About {
 		Proxied:   p.broker.Proxied(),
 		HandsOver: p.broker.Draining() && !p.drainer.hasHandedOver.Load(),
 		Clients:   int(p.broker.Stats().Connections), Description: description,
-		Relayed: p.relayed(),
+		Relayed: p.relayed(), IsBehind: p.isBehind(),
 	}
+}
+
+// isBehind returns About.IsBehind. The round trips do not show that state: the owners send the
+// filters in portions, and so pings pass between them.
+func (p *Part) isBehind() bool {
+	if p.router.Blocking() == 0 {
+		return false
+	}
+	h, ok := p.Health()
+	return ok && h.Quorum && h.WithoutQuorum == 0
 }
 
 // roundTrips returns the round trips to the linked members, by their IDs.

@@ -167,7 +167,7 @@ func (p *Part) openComponents(l net.Listener, k *credentials) error {
 	p.router = routing.New(p.broker, routing.Options{
 		Mesh: p, Grace: p.Timeouts.Grace, Timeout: p.Timeouts.Ack,
 		Kept: kept, Keep: ownerless.write, Superseded: p.replica.Supersede, Serves: p.serves,
-		Replicas: p.replica.Shards, Held: held,
+		Replicas: p.replica.Shards, Held: held, IsReplaced: p.isReplaced,
 		HeldWillsSettled: func() { p.wg.Go(p.heldWills.clear) },
 		SendSoon:         func(to uint64, frame []byte) { p.mesh.SendSoon(to, frame) },
 	})

@@ -81,10 +81,6 @@ func (s *slowNodes) watch() {
 // check ends the direct link to each member whose shortest round trip has stayed above the failure
 // timeout for long enough, if the cluster can do without it. A slow period outlasts the end of a
 // link, because a link that is too slow often ends by its silence, and then begins again.
-//
-// TODO: A node whose CPU is far too slow for its frames cannot say on a new link that it is busy.
-// So the others end that link again and again, its clients wait for tens of seconds, and the status
-// of the others may stay green (simulator seed 9082060830, with 300 clients and preemption).
 func (s *slowNodes) check(now time.Time) {
 	// A member that was not seen slow for two periods begins anew.
 	period := slowTimeouts * s.timeouts.Silence
@@ -96,8 +92,9 @@ func (s *slowNodes) check(now time.Time) {
 		// first answer. IsBusy means that one of the two nodes is busy with messages, so the delay
 		// may be its queue and not the network.
 		if trip.Least <= s.timeouts.Silence || trip.IsBusy {
-			// A new link without any answer does not show that the member has recovered.
-			if trip.HasAnswer {
+			// A new link without any answer does not show that the network has recovered, unless
+			// load explains the delay.
+			if trip.HasAnswer || trip.IsBusy {
 				delete(s.periods, id)
 			}
 			continue

@@ -20,6 +20,7 @@ func TestTheStatusNamesWhatIsSlowOrHasAWrongClock(t *testing.T) {
 		}
 		return a
 	}
+	behind := &About{Copies: Groups, IsBehind: true}
 	late := &About{Copies: Groups, ClockError: -2 * time.Hour}
 	for _, c := range []struct {
 		answers [3]*About
@@ -28,6 +29,7 @@ func TestTheStatusNamesWhatIsSlowOrHasAWrongClock(t *testing.T) {
 		{[3]*About{slowTo(3), slowTo(3), slowTo(1, 2)}, "c is slow, with a round trip of 800ms"},
 		{[3]*About{slowTo(3), slowTo(3), nil}, "c is slow"},
 		{[3]*About{slowTo(3), slowTo(), slowTo(1)}, "the link between a and c is slow"},
+		{[3]*About{slowTo(), slowTo(), behind}, "c has not caught up"},
 		{[3]*About{slowTo(), late, slowTo()}, "b has a different clock, which is 2h0m0s behind"},
 	} {
 		got := (&Health{Quorum: true}).Problems(threeNodes(c.answers))

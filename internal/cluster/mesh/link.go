@@ -119,7 +119,10 @@ func (m *Mesh) readFrames(p *peer, kind int, conn net.Conn, r *bufio.Reader, run
 		// The next read may wait, so the frames that are collected are delivered first.
 		if len(frames) > 0 && !hasFrame(r) {
 			if err := m.opts.Handler.Receive(run, frames...); err != nil {
-				m.opts.Log.Error(fmt.Sprintf("cluster: %s: %v", m.addressOf(p), err))
+				// With net.ErrClosed, the Handler has left the frames of a link that is replaced.
+				if !errors.Is(err, net.ErrClosed) {
+					m.opts.Log.Error(fmt.Sprintf("cluster: %s: %v", m.addressOf(p), err))
+				}
 				return err
 			}
 			frames = slices.Delete(frames, 0, len(frames))
@@ -335,7 +338,8 @@ func (m *Mesh) Linked(id uint64) bool {
 	return p != nil && p.links[forRouting] != nil
 }
 
-// NodeOf returns the ID of the linked node with a run number, or 0 if there is none.
+// NodeOf returns the ID of the linked node with a run number, or 0 if there is none. It is also 0
+// while a new link waits for the Down of the one that it replaces.
 func (m *Mesh) NodeOf(run uint64) uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -25,6 +25,7 @@ type coordinator struct {
 	parts
 	superseded func(shard byte, epoch uint64) // This is Options.Superseded.
 	serves     func() bool                    // This is Options.Serves.
+	isReplaced func(node uint64) bool         // This is Options.IsReplaced.
 	ready      chan struct{}                  // It is closed when all filters are known.
 	readyOnce  sync.Once
 
@@ -36,8 +37,8 @@ type coordinator struct {
 
 func newCoordinator(p parts, o Options) *coordinator {
 	return &coordinator{
-		parts: p, superseded: o.Superseded, serves: o.Serves, ready: make(chan struct{}),
-		listeners: ownListeners{frame: listenersFrame(nil)},
+		parts: p, superseded: o.Superseded, serves: o.Serves, isReplaced: o.IsReplaced,
+		ready: make(chan struct{}), listeners: ownListeners{frame: listenersFrame(nil)},
 	}
 }
 

@@ -21,7 +21,9 @@ func (n *Node) Skew(d time.Duration) {
 }
 
 // IsPulse reports whether a frame is one of those that nodes send all the time: see pulse.go.
-func IsPulse(frame []byte) bool { return frame[0] == framePing || frame[0] == framePong }
+func IsPulse(frame []byte) bool {
+	return frame[0] == framePing || frame[0] == frameBusyPing || frame[0] == framePong
+}
 
 // KeepsWillOf reports whether the node has a will of a client.
 func (n *Node) KeepsWillOf(key string) (keeps bool) {

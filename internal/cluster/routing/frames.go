@@ -75,7 +75,8 @@ const (
 	framePositions = 'v' // It has shardPositions, and replaces framePosition in a broadcast.
 
 	// from level 7 on
-	frameBacklog = 'f' // It is frameParcel for a message that has waited: see backlog.go.
+	frameBacklog  = 'f' // It is frameParcel for a message that has waited: see backlog.go.
+	frameBusyPing = '!' // It is framePing from a node that is busy.
 )
 
 // shardFeed is the feed of a shard: what its owner sends all other nodes, so that they can route

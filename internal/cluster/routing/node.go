@@ -48,6 +48,9 @@ type Options struct {
 	// Serves reports false while the node is without quorum, stalled or removed. Each tick calls
 	// it without a lock, once the node has linked with itself. It must not wait, and it may be nil.
 	Serves func() bool
+	// IsReplaced reports whether the link to a node has a successor, which waits until Receive has
+	// returned. It is called without a lock, and it may be nil.
+	IsReplaced func(node uint64) bool
 	// Replicas returns the shards of which this node is or should be a replica, and how many
 	// replicas a shard should have. It must not wait. If it is nil, all nodes have all shards.
 	Replicas func() (here store.ShardSet, count int)

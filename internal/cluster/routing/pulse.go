@@ -112,12 +112,19 @@ func (p *Pulse) hasAnswered(node uint64) bool {
 	return l != nil && len(l.trips) > 0
 }
 
+// ping also says whether this node is busy. Its answers say so too, but they are late just then,
+// because the pings of the others wait behind the frames that it has yet to handle.
 func (p *Pulse) ping(to uint64) {
 	l := p.links[to]
-	if p.view.supports(clusterlevel.Numbers) && len(l.unanswered) < maxUnanswered {
-		l.unanswered = append(l.unanswered, time.Now())
-		p.view.send(to, []byte{framePing})
+	if !p.view.supports(clusterlevel.Numbers) || len(l.unanswered) >= maxUnanswered {
+		return
 	}
+	kind := byte(framePing)
+	if p.isBusy && p.view.supports(clusterlevel.BusyPings) {
+		kind = frameBusyPing
+	}
+	l.unanswered = append(l.unanswered, time.Now())
+	p.view.send(to, []byte{kind})
 }
 
 func (p *Pulse) tick(now time.Time) {
@@ -143,7 +150,10 @@ func (a pong) frame() []byte {
 
 func readPong(d *wire.Decoder) pong { return pong{d.Uint(), d.Uint(), d.Byte() != 0} }
 
-func (p *Pulse) learnPing(from uint64) {
+func (p *Pulse) learnPing(from uint64, isBusy bool) {
+	if l := p.links[from]; l != nil && p.view.supports(clusterlevel.BusyPings) {
+		l.isBusy = isBusy
+	}
 	now := time.Now()
 	own := wall.Own(now)
 	a := pong{own: uint64(max(own.UnixMilli(), 0)), isBusy: p.isBusy}

@@ -3,6 +3,7 @@ package routing
 import (
 	"bytes"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/uniomq/unio/broker"
@@ -22,8 +23,8 @@ import (
 const flushBytes = 16 << 10
 
 // Receive handles frames from another node, or from this one. The Mesh calls it for the frames of a
-// node in their order. An error means that a frame is not what this version of Unio expects, and
-// that the Mesh must end the link.
+// node in their order. After an error the Mesh must end the link. It is net.ErrClosed if the link
+// is replaced, and otherwise means that a frame is not what this version of Unio expects.
 func (n *Node) Receive(from uint64, frames ...[]byte) error {
 	// The time spent on the frames of other nodes shows whether this one is busy.
 	if from != n.view.id {
@@ -93,7 +94,11 @@ func (r receiver) receive(frame []byte) error {
 		return r.receiveReply(d)
 	case frameShard, framePartition, frameLost, frameCleanFilters, frameListeners, frameOwnerless,
 		frameOwned, frameLeftOut:
-		h = handler{r.coordinator.do, r.decodeViewChange(kind, d)}
+		// The next link is silent until Receive returns, and then repeats all that matters.
+		if isReplaced := r.coordinator.isReplaced; isReplaced != nil && isReplaced(r.from) {
+			return net.ErrClosed
+		}
+		h = handler{r.changeView, r.decodeViewChange(kind, d)}
 	case frameSubscribed, frameUnsubscribed, frameAbsent, frameRefeed, frameSize, frameRetained,
 		frameDigest, frameGap:
 		h = r.decodeFeedChange(kind, stamp, d)
@@ -108,8 +113,9 @@ func (r receiver) receive(frame []byte) error {
 		h = handler{r.wills.do, r.decodeWills(kind, d)}
 	case frameReplicaOf, frameShardPart, frameKeep, frameKept, framePositions:
 		h = handler{r.wills.do, r.decodeKeepers(kind, d)}
-	case framePing:
-		h = handler{r.pulse.do, func() { r.pulse.learnPing(r.from) }}
+	case framePing, frameBusyPing:
+		isBusy := kind == frameBusyPing
+		h = handler{r.pulse.do, func() { r.pulse.learnPing(r.from, isBusy) }}
 	case framePong:
 		answer := readPong(d)
 		h = handler{r.pulse.do, func() { r.pulse.learnPong(r.from, answer) }}
@@ -128,6 +134,14 @@ func (r receiver) receive(frame []byte) error {
 		}
 	})
 	return nil
+}
+
+// changeView is coordinator.do for a frame, and notes its time at once. Each such frame may go
+// through all waiting messages, so one call of Receive can last for seconds, in which the node must
+// count as busy. Receive notes that time again, which suits a step that stops all parts.
+func (r receiver) changeView(fn func()) {
+	defer r.pulse.noteHandling(time.Now())
+	r.coordinator.do(fn)
 }
 
 // receiveReply needs no handler, which would allocate for each message: the frames that were

@@ -133,4 +133,6 @@ const (
 	TopicConditions = 7
 	// DelayedPurge means that all nodes delete the delayed messages of a deleted tenant on request.
 	DelayedPurge = 7
+	// BusyPings means that a ping says whether its sender is busy.
+	BusyPings = 7
 )
