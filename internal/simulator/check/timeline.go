@@ -302,7 +302,7 @@ func (tl *timeline) transit(message *history.Message) time.Duration {
 }
 
 // silenceDue adds to the time at which a report is due all that may have held it up. The downtime
-// of a single broker only pauses the period.
+// of a single broker only pauses the period, and each crash may add a twentieth of it.
 func (tl *timeline) silenceDue(o *history.Object, due time.Duration) time.Duration {
 	from := due - plan.SilencePeriod - while
 	for _, d := range tl.Disturbances {
@@ -313,6 +313,9 @@ func (tl *timeline) silenceDue(o *history.Object, due time.Duration) time.Durati
 			return never
 		case d.Overlaps(from, due):
 			due += d.To - d.From
+			if d.Do == plan.Kill || d.Do == plan.PowerCut {
+				due += plan.SilencePeriod / 20
+			}
 		}
 	}
 	if tl.hadEver(due, plan.BootAhead, plan.TargetHangs, plan.TargetRefuses) ||
