@@ -14,7 +14,9 @@ import (
 
 // Attendance notes that a member of a shared subscription has connected or disconnected. The next
 // tick tells the other nodes if that changes where members are connected.
-func (n *Node) Attendance(group string) { n.feeds.do(func() { n.feeds.noteGroupChange(group) }) }
+func (n *Node) Attendance(group string) {
+	n.feeds.locked(func() { n.feeds.noteGroupChange(group) })
+}
 
 // noteGroupChange makes the next tick check the members of a filter, if it is a shared
 // subscription.
@@ -29,7 +31,7 @@ func (f *feeds) noteGroupChange(filter string) {
 // goroutine calls it, without locks.
 func (f *feeds) broadcastAbsent() {
 	var groups []string
-	f.do(func() {
+	f.locked(func() {
 		groups = slices.Collect(maps.Keys(f.changedGroups))
 		clear(f.changedGroups)
 	})

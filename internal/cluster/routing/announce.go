@@ -17,7 +17,7 @@ import (
 // announcements has the rounds by which this node finds out that the others have handled the frames
 // that it has sent them so far.
 type announcements struct {
-	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// Its methods locked and nested run a function under this part's lock. What afterUnlock gets
 	// runs when all locks are released.
 	guard
 	feeds *feeds
@@ -92,7 +92,7 @@ func (n *Node) AnnouncedToMost(done func(error)) {
 // it calls p.done. Otherwise it leaves p for a tick to retry. The caller holds no lock.
 func (as *announcements) announceToQuorum(p quorumRound) {
 	as.announce(frameSubscribeBarrier, func(votes int) {
-		as.do(func() {
+		as.locked(func() {
 			if as.view.isQuorum(votes) {
 				as.afterUnlock(func() { p.done(nil) })
 			} else {
@@ -124,7 +124,7 @@ func (as *announcements) retryQuorumRounds(now time.Time) {
 // kind is the barrier frame that finds this out, and votes is how many voters have acknowledged it.
 // Callers within one roundGap share a round. The caller holds no lock.
 func (as *announcements) announce(kind byte, done func(votes int)) {
-	as.do(func() {
+	as.locked(func() {
 		q := as.queueOf(kind)
 		q.waiting = append(q.waiting, done)
 		switch wait := as.roundGap() - time.Since(q.began); {
@@ -132,7 +132,7 @@ func (as *announcements) announce(kind byte, done func(votes int)) {
 		case q.latest == nil || wait <= 0:
 			as.beginShared(kind)
 		default:
-			time.AfterFunc(wait, func() { as.do(func() { as.beginShared(kind) }) })
+			time.AfterFunc(wait, func() { as.locked(func() { as.beginShared(kind) }) })
 		}
 	})
 }
@@ -141,7 +141,7 @@ func (as *announcements) announce(kind byte, done func(votes int)) {
 // that is 0. It calls done when all of them have handled it.
 func (as *announcements) announceRetained(topic string, stamp uint64, done func()) {
 	f := as.feeds
-	f.do(func() { f.view.broadcastBeforeRound(stamped(stamp, f.frameOfRetained(topic))) })
+	f.locked(func() { f.view.broadcastBeforeRound(stamped(stamp, f.frameOfRetained(topic))) })
 	as.announce(frameBarrier, func(int) { done() })
 }
 

@@ -13,7 +13,7 @@ func (n *Node) AwaitArrivals(ctx context.Context, shard byte) error {
 	var last uint64
 	// A transfer is a message on its way. Transfers are numbered in order, so those that begin
 	// later are not waited for.
-	o.do(func() { last = o.lastSequence })
+	o.locked(func() { last = o.lastSequence })
 	for o.hasTransfersUpTo(shard, last) {
 		select {
 		case <-time.After(flushPoll):
@@ -29,6 +29,6 @@ func (n *Node) AwaitArrivals(ctx context.Context, shard byte) error {
 func (o *outbound) hasTransfersUpTo(shard byte, sequence uint64) (owes bool) {
 	isEarlier := func(t *transfer) bool { return t.sequence <= sequence }
 	// The stream of a shard keeps each transfer until the owner has accepted it.
-	o.do(func() { owes = slices.ContainsFunc(o.shardStreams[shard].transfers, isEarlier) })
+	o.locked(func() { owes = slices.ContainsFunc(o.shardStreams[shard].transfers, isEarlier) })
 	return owes
 }

@@ -27,11 +27,11 @@ type pendingRetain struct {
 // acknowledges no new subscriptions, so those that the message misses get it as a retained one.
 func (n *Node) Retaining() (end func()) {
 	o, t := n.outbound, new(transfer)
-	o.do(func() {
+	o.locked(func() {
 		t.sequence = o.nextSequence()
 		o.beginRetaining(t)
 	})
-	return func() { o.do(func() { o.endRetaining(t) }) }
+	return func() { o.locked(func() { o.endRetaining(t) }) }
 }
 
 func (o *outbound) learnSubscribeBarrier(from, number uint64) {

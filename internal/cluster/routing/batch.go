@@ -25,7 +25,7 @@ func batchMessages() int { return sizes.Choose("batch of parcels", 32, 2) }
 // destinations have it, or with an error. Consecutive Parcels for the same destinations share a
 // transfer, if all nodes can read such frames.
 func (n *Node) SendAll(all []*broker.Parcel, done func(error)) {
-	n.outbound.do(func() {
+	n.outbound.locked(func() {
 		for len(all) > 0 {
 			t := &transfer{parcel: all[0], source: n.view.id}
 			if n.view.supports(clusterlevel.Batches) {

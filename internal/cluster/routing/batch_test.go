@@ -70,7 +70,7 @@ func TestABatchWaitsForAShardThatWantsAnyOfItsMessages(t *testing.T) {
 		n, done := sender(clusterlevel.Batches), 0
 		n.SendAll(parcels(3), func(error) { done++ })
 		n.routes.replace(destination{shard: 0}, []string{filter})
-		n.outbound.do(func() { n.outbound.dropUnwanted(0) })
+		n.outbound.locked(func() { n.outbound.dropUnwanted(0) })
 		if done != want {
 			t.Errorf("with the filter %s, %d messages are acknowledged", filter, done)
 		}

@@ -10,7 +10,7 @@ import (
 
 // calls has the requests of this broker that other nodes have not answered yet.
 type calls struct {
-	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// Its methods locked and nested run a function under this part's lock. What afterUnlock gets
 	// runs when all locks are released.
 	guard
 	lastNumber    uint64
@@ -42,7 +42,7 @@ func (n *Node) Calls() bool {
 // first.
 func (n *Node) Call(ctx context.Context, node uint64, request []byte) (answer []byte) {
 	cs, c, number := n.calls, call{node, make(chan []byte, 1)}, uint64(0)
-	cs.do(func() {
+	cs.locked(func() {
 		// Partitioning is the first level of the cluster at which nodes answer calls. By these, a
 		// broker gets the retained messages that only their owner keeps.
 		if !n.view.links[node] || !n.view.supports(clusterlevel.Partitioning) {
@@ -57,7 +57,7 @@ func (n *Node) Call(ctx context.Context, node uint64, request []byte) (answer []
 	select {
 	case answer = <-c.answer:
 	case <-ctx.Done():
-		cs.do(func() { delete(cs.open, number) })
+		cs.locked(func() { delete(cs.open, number) })
 	case <-n.view.stop:
 	}
 	return answer
@@ -100,12 +100,12 @@ func (cs *calls) linkDown(node uint64) {
 // to the node that has its session.
 func (n *Node) Waits(ctx context.Context, node, number uint64) bool {
 	cs, answer, query := n.calls, make(chan bool, 1), uint64(0)
-	cs.do(func() {
+	cs.locked(func() {
 		query = cs.nextNumber()
 		// learnClientStatus finds the channel by this number, which the reply repeats.
 		cs.clientQueries[query] = answer
 	})
-	defer cs.do(func() { delete(cs.clientQueries, query) })
+	defer cs.locked(func() { delete(cs.clientQueries, query) })
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
 	for {

@@ -19,7 +19,7 @@ import (
 //
 // The steps that also involve wills are in takeover.go.
 type claims struct {
-	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// Its methods locked and nested run a function under this part's lock. What afterUnlock gets
 	// runs when all locks are released.
 	guard
 	local   byShard[*localClaim] // These are of the clients that connect here.
@@ -88,14 +88,14 @@ func newClaims(v *view) *claims { return &claims{guard: guard{view: v}} }
 // Holds reports whether a claim is still this node's latest one for a client, so that its
 // connection may go on.
 func (n *Node) Holds(key string, claim uint64) (holds bool) {
-	n.claims.do(func() { holds = n.claims.find(key, claim) != nil })
+	n.claims.locked(func() { holds = n.claims.find(key, claim) != nil })
 	return holds
 }
 
 // Release ends a claim whose connection has closed, and notifies the owner of the client's shard.
 // It ignores a claim that a later one has replaced.
 func (n *Node) Release(key string, claim uint64) {
-	n.claims.do(func() {
+	n.claims.locked(func() {
 		if n.claims.find(key, claim) != nil {
 			n.claims.release(key, claim)
 		}

@@ -43,7 +43,7 @@ func TestAClaimThatWasDelayedEvictsNoLaterConnection(t *testing.T) {
 func TestANewOwnerLearnsTheClientsOfThisNode(t *testing.T) {
 	n := linkedNode(wire.Newest(), 3, Options{})
 	var c *localClaim
-	n.claims.do(func() { c, _ = n.claims.begin("dev", 5, false) })
+	n.claims.locked(func() { c, _ = n.claims.begin("dev", 5, false) })
 	receive(t, n, 2, claimFrame(frameGrant, "dev", c.number, false))
 	receive(t, n, 3, feedFrame(store.ShardOf("dev"), 1))
 	if len(takeSent(n, 3, frameConnected)) != 1 || !n.Holds("dev", c.number) {
@@ -54,7 +54,7 @@ func TestANewOwnerLearnsTheClientsOfThisNode(t *testing.T) {
 func TestTheGrantOfAnEarlierOwnerDoesNotCount(t *testing.T) {
 	n := linkedNode(wire.Newest(), 3, Options{})
 	var c *localClaim
-	n.claims.do(func() { c, _ = n.claims.begin("dev", 5, false) })
+	n.claims.locked(func() { c, _ = n.claims.begin("dev", 5, false) })
 	receive(t, n, 3, feedFrame(store.ShardOf("dev"), 1))
 	receive(t, n, 2, claimFrame(frameGrant, "dev", c.number, false))
 	if c.isGranted {
@@ -69,9 +69,9 @@ func TestTheGrantOfAnEarlierOwnerDoesNotCount(t *testing.T) {
 func TestANodeThatKnowsOfALaterOwnerGrantsNoClaim(t *testing.T) {
 	n := ownerOfClient()
 	h := holder{node: 2, number: 5, pending: true}
-	n.claims.do(func() { n.claims.setHolder("dev", h) })
+	n.claims.locked(func() { n.claims.setHolder("dev", h) })
 	receive(t, n, 3, feedFrame(store.ShardOf("dev"), 2))
-	n.claims.do(func() { n.claims.grant("dev", h) })
+	n.claims.locked(func() { n.claims.grant("dev", h) })
 	if len(takeSent(n, 2, frameGrant)) != 0 {
 		t.Error("the claim is granted")
 	}
@@ -93,7 +93,7 @@ func TestAClaimIsPatientOnlyWhileTheNodeServes(t *testing.T) {
 		if !c.quorate {
 			n.Down(2)
 		}
-		n.coordinator.do(func() { n.coordinator.tick(time.Now(), c.serves) })
+		n.coordinator.locked(func() { n.coordinator.tick(time.Now(), c.serves) })
 		if got := n.view.claimTimeout(); got != c.want {
 			t.Errorf("%s: a claim waits for %v", c.name, got)
 		}

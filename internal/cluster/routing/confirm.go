@@ -57,7 +57,7 @@ func (c *confirmations) reset(shard byte) {
 // unconfirmedBy returns the shards of which a node does not know that they are here. The caller
 // holds no lock.
 func (f *feeds) unconfirmedBy(node uint64) (shards store.ShardSet) {
-	f.do(func() {
+	f.locked(func() {
 		if l := f.links[node]; l != nil {
 			shards = l.confirmations.unconfirmed
 		}

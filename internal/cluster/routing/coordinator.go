@@ -42,10 +42,10 @@ func newCoordinator(p parts, o Options) *coordinator {
 	}
 }
 
-// do calls fn with the write lock of the view, so fn may use all parts without their locks. After
-// unlocking, it runs the callbacks that any part has deferred meanwhile. The caller holds no lock.
-// The coordinator's other methods, but for run and isHealthy, are called within do.
-func (c *coordinator) do(fn func()) {
+// locked calls fn with the write lock of the view, so fn may use all parts without their locks.
+// After unlocking, it runs the callbacks that any part has deferred meanwhile. The caller holds no
+// lock. The coordinator's other methods, but for run and isHealthy, are called within locked.
+func (c *coordinator) locked(fn func()) {
 	c.view.mu.Lock()
 	fn()
 	deferred := slices.Concat(c.deferred, c.gaps.takeDeferred(), c.outbound.takeDeferred(),
@@ -58,7 +58,7 @@ func (c *coordinator) do(fn func()) {
 	}
 }
 
-// afterUnlock makes the current call of do run fn when it has released the lock.
+// afterUnlock makes the current call of locked run fn when it has released the lock.
 func (c *coordinator) afterUnlock(fn func()) { c.deferred = append(c.deferred, fn) }
 
 // tickEvery is how often a node looks for what is overdue.
@@ -73,7 +73,7 @@ func (c *coordinator) run() {
 		select {
 		case now := <-t.C:
 			healthy := c.isHealthy()
-			c.do(func() { c.tick(now, healthy) })
+			c.locked(func() { c.tick(now, healthy) })
 			// Send the replies that have waited for slow subscribers here, if these have caught up.
 			c.inbound.retryDelayedReplies()
 			// Tell the others in which shards here a shared subscription has no connected member.
@@ -372,7 +372,7 @@ func (c *coordinator) setOwner(shard byte, owner, epoch uint64) {
 		return
 	}
 	c.announcements.announceToLinked(func() {
-		c.do(func() {
+		c.locked(func() {
 			// The barriers of new subscriptions that the withdrawal has held up are acknowledged.
 			c.records.endWithdrawal()
 			c.outbound.answerBarriers()

@@ -162,7 +162,7 @@ func medianRange[T cmp.Ordered](known []T, count int) (low, high T, ok bool) {
 // KnowsDate reports whether this node has heard the clocks of most data nodes since its start, or
 // has no way to ask for them.
 func (p *Pulse) KnowsDate() (knows bool) {
-	p.do(func() {
+	p.locked(func() {
 		p.updateDate()
 		knows = p.agreement.exists || !p.view.supports(clusterlevel.Numbers)
 	})
@@ -177,7 +177,7 @@ func (n numbering) DateDoubt() time.Duration {
 
 // ClockError returns how far this node's clock is ahead of the cluster's date, or 0 if it is right.
 func (p *Pulse) ClockError() (by time.Duration) {
-	p.do(func() {
+	p.locked(func() {
 		if p.agreement.isWrong {
 			by = wall.OwnSkew(time.Now()) - p.agreement.skew
 		}

@@ -31,7 +31,7 @@ func TestTheMedianOfMissingClocksIsARange(t *testing.T) {
 // answer gives a node the pong of another one, whose dates are ahead by some time.
 func answer(t *testing.T, n *Node, from uint64, own time.Duration, agreed *time.Duration) {
 	t.Helper()
-	n.pulse.do(func() { n.pulse.ping(from) })
+	n.pulse.locked(func() { n.pulse.ping(from) })
 	a := pong{own: uint64(time.Now().Add(own).UnixMilli())}
 	if agreed != nil {
 		a.agreed = uint64(time.Now().Add(*agreed).UnixMilli())

@@ -5,7 +5,7 @@ import "time"
 // Stall makes the node believe that it has not run for some time. So it has not noticed either that
 // it was cut off.
 func (n *Node) Stall(d time.Duration) {
-	n.coordinator.do(func() {
+	n.coordinator.locked(func() {
 		n.view.pause.lastTick = time.Now().Add(-d)
 		c := n.view.clock
 		c.mu.Lock()
@@ -27,6 +27,6 @@ func IsPulse(frame []byte) bool {
 
 // KeepsWillOf reports whether the node has a will of a client.
 func (n *Node) KeepsWillOf(key string) (keeps bool) {
-	n.wills.do(func() { keeps = n.wills.byKey[key] != nil })
+	n.wills.locked(func() { keeps = n.wills.byKey[key] != nil })
 	return keeps
 }

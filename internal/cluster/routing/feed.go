@@ -23,7 +23,7 @@ import (
 //
 // A feed or a change is read and sent under one lock, so the last frame has the latest state.
 type feeds struct {
-	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// Its methods locked and nested run a function under this part's lock. What afterUnlock gets
 	// runs when all locks are released.
 	guard
 	routes *routes
@@ -67,18 +67,18 @@ func newFeeds(v *view, r *routes) *feeds {
 // Subscribed counts a subscription of a session here. stored says whether the session is stored,
 // and then shard is its shard. The other nodes get each new filter.
 func (n *Node) Subscribed(filter string, stored bool, shard byte) {
-	n.feeds.do(func() { n.feeds.subscribe(filter, n.view.destinationOf(stored, shard)) })
+	n.feeds.locked(func() { n.feeds.subscribe(filter, n.view.destinationOf(stored, shard)) })
 }
 
 // Unsubscribed undoes Subscribed. The other nodes learn when a filter has no subscription left.
 func (n *Node) Unsubscribed(filter string, stored bool, shard byte) {
-	n.feeds.do(func() { n.feeds.unsubscribe(filter, n.view.destinationOf(stored, shard)) })
+	n.feeds.locked(func() { n.feeds.unsubscribe(filter, n.view.destinationOf(stored, shard)) })
 }
 
 // RetainedChanged sends the other nodes the retained message of a topic after a change that no
 // Parcel has made, and calls done when they have it.
 func (n *Node) RetainedChanged(topic string, done func()) {
-	n.inbound.do(func() { n.inbound.noteRetainedChange(store.ShardOf(topic)) })
+	n.inbound.locked(func() { n.inbound.noteRetainedChange(store.ShardOf(topic)) })
 	n.announcements.announceRetained(topic, 0, done)
 }
 
@@ -236,7 +236,7 @@ func (f *feeds) learnRetainedOf(feed *shardFeed) {
 // broadcastRetained sends the other nodes what is retained for a topic now. The caller holds no
 // lock.
 func (f *feeds) broadcastRetained(topic string) {
-	f.do(func() { f.view.broadcast(f.frameOfRetained(topic)) })
+	f.locked(func() { f.view.broadcast(f.frameOfRetained(topic)) })
 }
 
 // frameOfRetained returns a frame with what is retained for a topic now. That need not be the

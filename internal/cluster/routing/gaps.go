@@ -28,7 +28,7 @@ import (
 // gaps keeps track of the nodes that acknowledged messages may have left out, and of the times at
 // which this node was itself cut off.
 type gaps struct {
-	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// Its methods locked and nested run a function under this part's lock. What afterUnlock gets
 	// runs when all locks are released.
 	guard
 	disconnected atomic.Int64 // It counts the clients that were disconnected.
@@ -61,7 +61,7 @@ func newGaps(v *view) *gaps {
 // Gaps returns how many clients were disconnected because messages may have been lost, and how many
 // messages may have reached no member of a shared subscription.
 func (n *Node) Gaps() (clients, shared int64) {
-	n.gaps.do(func() { shared = n.gaps.unconfirmed })
+	n.gaps.locked(func() { shared = n.gaps.unconfirmed })
 	return n.gaps.disconnected.Load(), shared
 }
 
@@ -70,7 +70,7 @@ func (n *Node) Gaps() (clients, shared int64) {
 func (n *Node) MemberAdded() {
 	select {
 	case <-n.Ready():
-		n.gaps.do(func() { n.gaps.lastOmission = time.Now() })
+		n.gaps.locked(func() { n.gaps.lastOmission = time.Now() })
 	default: // It has served no client yet.
 	}
 }

@@ -11,7 +11,7 @@ func TestANewMemberIsToldOfAGapOnlyByANodeThatHasServedWithoutIt(t *testing.T) {
 	for hasServed, want := range map[bool]int{true: 1, false: 0} {
 		n := linkedNode(clusterlevel.Gaps, 2, Options{})
 		if hasServed {
-			n.coordinator.do(n.coordinator.checkReady)
+			n.coordinator.locked(n.coordinator.checkReady)
 		}
 		n.MemberAdded()
 		n.SetMembers(3)
@@ -41,7 +41,7 @@ func TestAGapIsReportedUntilALinkHasCarriedIt(t *testing.T) {
 func TestANodeTellsWhomItLeavesOutUntilThatOneHasAnswered(t *testing.T) {
 	n := linkedNode(clusterlevel.Numbers, 3, Options{Grace: time.Second})
 	announced := func(after time.Duration) [][]byte {
-		n.coordinator.do(func() { n.gaps.announceLeftOut(time.Now().Add(after), n.pulse) })
+		n.coordinator.locked(func() { n.gaps.announceLeftOut(time.Now().Add(after), n.pulse) })
 		return takeSent(n, 2, frameLeftOut)
 	}
 	n.Down(3)

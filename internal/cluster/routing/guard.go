@@ -3,15 +3,16 @@ package routing
 import "sync"
 
 // A guard is the lock of one part of a Node. Unless its comment says otherwise, a method of a part
-// must be called within do or nested of that part, or within coordinator.do.
+// must be called within locked or nested of that part, or within coordinator.locked.
 type guard struct {
 	view     *view
 	mu       sync.Mutex
 	deferred []func()
 }
 
-// do calls fn with the lock of the part and the read lock of the view. The caller holds no lock.
-func (g *guard) do(fn func()) {
+// locked calls fn with the lock of the part and the read lock of the view. The caller holds no
+// lock.
+func (g *guard) locked(fn func()) {
 	g.view.mu.RLock()
 	g.mu.Lock()
 	fn()

@@ -80,7 +80,7 @@ func (n *Node) Held() (held Held) {
 	add := func(w *will) {
 		held.Wills = append(held.Wills, HeldWill{w.set.origin, w.number, w.claim, w.key, w.data})
 	}
-	n.wills.do(func() {
+	n.wills.locked(func() {
 		if n.wills.held.endsAlone {
 			for client, claim := range n.wills.recent.all {
 				held.Clients = append(held.Clients, HeldClient{client, claim})

@@ -17,7 +17,7 @@ import (
 
 // inbound gives the messages of all nodes to the broker, and replies when they are durable.
 type inbound struct {
-	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// Its methods locked and nested run a function under this part's lock. What afterUnlock gets
 	// runs when all locks are released.
 	guard
 	feeds         *feeds
@@ -96,7 +96,7 @@ func (a *arrival) receive(d *wire.Decoder) error {
 // under which outbound still has the Parcel, so nothing is encoded. The caller holds no lock.
 func (in *inbound) receiveOwn(o *outbound, number uint64) {
 	var frame *inflightFrame
-	o.do(func() { frame = o.inflight[number] })
+	o.locked(func() { frame = o.inflight[number] })
 	if frame == nil { // The link has ended.
 		return
 	}
@@ -163,7 +163,7 @@ func (a *arrival) deliver(p *broker.Parcel, restarted *store.ShardSet) {
 		in.arriving[shard].Lock()
 		defer in.arriving[shard].Unlock()
 	}
-	in.do(func() {
+	in.locked(func() {
 		a.dropRefusedAndRepeated(restarted)
 		switch {
 		case isOutdatedWill: // Its client has connected again, so nobody gets it.
@@ -232,7 +232,7 @@ func (a *arrival) refuse(missing *store.ShardSet) {
 	if missing.Empty() {
 		return
 	}
-	a.in.do(func() {
+	a.in.locked(func() {
 		if refusing := a.in.refusing[a.from]; refusing != nil {
 			for i := range refusing {
 				refusing[i] |= missing[i]
@@ -275,7 +275,7 @@ func (a *arrival) replyRetained() {
 	in, topic := a.in, a.delivery.Message.Topic
 	shard := store.ShardOf(topic)
 	attempted, failed := a.delivery.Shards.Has(shard), a.missing.Has(shard)
-	in.do(func() {
+	in.locked(func() {
 		if failed {
 			// The stamp of a message that was not stored must not make others look outdated.
 			in.stamps.withdraw(a.topic, a.stamp)
@@ -305,7 +305,7 @@ func (a *arrival) replyRetained() {
 func (a *arrival) reply() {
 	in := a.in
 	if a.paced && in.view.broker.Crowded(&a.delivery) {
-		in.do(func() { in.delayedReplies = append(in.delayedReplies, a) })
+		in.locked(func() { in.delayedReplies = append(in.delayedReplies, a) })
 		return
 	}
 	in.view.read(func() { in.view.send(a.from, replyFrame(a.frame, &a.missing, a.taken)) })

@@ -161,7 +161,7 @@ func (t *ledgerTx) run(read bool) {
 			return
 		}
 	}
-	ws.do(func() {
+	ws.locked(func() {
 		if read {
 			l.epoch, l.entries = t.epoch, entries
 		}
@@ -282,7 +282,7 @@ func (t *ledgerTx) prune(l *ledger) {
 // requests.
 func (t *ledgerTx) end(err error) {
 	ws := t.wills
-	ws.do(func() {
+	ws.locked(func() {
 		l := &ws.ledgers.shards[t.shard]
 		l.busy = false
 		defer ws.ledgers.begin(t.shard)

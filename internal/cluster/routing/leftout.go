@@ -12,7 +12,7 @@ import (
 // A node that has left out another one may fail before it can report that gap. So from
 // clusterlevel.Numbers on, it tells its linked nodes beforehand whom it leaves out, and they report
 // it in its place once their own link to it ends. All these methods are called within
-// coordinator.do.
+// coordinator.locked.
 //
 // To leave out a node is to acknowledge messages without it, after it has had no link for
 // timeouts.grace and is forgotten. Its clean subscribers then have a gap. The report of a gap is a

@@ -42,7 +42,7 @@ func (v *view) supports(level int) bool { return v.level >= level }
 
 // SetLevel sets the level of the format that all nodes know: see wire.Newest.
 func (n *Node) SetLevel(level int) {
-	n.coordinator.do(func() {
+	n.coordinator.locked(func() {
 		previous := n.view.level
 		n.view.level, n.view.rules = level, n.chooseRules(level)
 		if level > previous {

@@ -157,13 +157,13 @@ func (n *Node) Ready() <-chan struct{} { return n.coordinator.ready }
 func (n *Node) Close() {
 	close(n.view.stop)
 	n.view.workers.Wait()
-	n.outbound.do(n.outbound.close)
+	n.outbound.locked(n.outbound.close)
 	wall.Leave()
 }
 
 // SetMembers sets how many nodes the cluster has, including those that are down.
 func (n *Node) SetMembers(count int) {
-	n.coordinator.do(func() {
+	n.coordinator.locked(func() {
 		n.view.members = count
 		n.coordinator.checkReady()
 		n.announcements.complete(time.Now())
@@ -172,22 +172,22 @@ func (n *Node) SetMembers(count int) {
 
 // SetVoters sets how many members have data, and how to tell whether a linked node is one of them.
 func (n *Node) SetVoters(count int, has func(node uint64) bool) {
-	n.coordinator.do(func() {
+	n.coordinator.locked(func() {
 		n.view.voters = voters{count, has}
 		n.coordinator.updateRecords()
 	})
 }
 
 // Up is called when a link to another node, or to this one, has begun.
-func (n *Node) Up(to uint64) { n.coordinator.do(func() { n.coordinator.linkUp(to) }) }
+func (n *Node) Up(to uint64) { n.coordinator.locked(func() { n.coordinator.linkUp(to) }) }
 
 // Down is called when a link has ended.
-func (n *Node) Down(to uint64) { n.coordinator.do(func() { n.coordinator.linkDown(to) }) }
+func (n *Node) Down(to uint64) { n.coordinator.locked(func() { n.coordinator.linkDown(to) }) }
 
 // Gained says that this node owns a shard from now on, in an epoch that is higher for each owner.
 func (n *Node) Gained(shard byte, epoch uint64) {
-	n.coordinator.do(func() { n.coordinator.gainShard(shard, epoch) })
+	n.coordinator.locked(func() { n.coordinator.gainShard(shard, epoch) })
 }
 
 // Lost says that this node no longer owns a shard.
-func (n *Node) Lost(shard byte) { n.coordinator.do(func() { n.coordinator.loseShard(shard) }) }
+func (n *Node) Lost(shard byte) { n.coordinator.locked(func() { n.coordinator.loseShard(shard) }) }

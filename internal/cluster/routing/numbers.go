@@ -59,7 +59,7 @@ func (n numbering) ClaimAs(
 ) (claim uint64) {
 	var c *localClaim
 	t := n.node.takeover
-	t.do(func() {
+	t.locked(func() {
 		// This sends the claim to the owner. It returns nil if the connection is outdated, or has a
 		// claim already.
 		c = t.beginClaim(key, number, stored)
@@ -101,7 +101,7 @@ func (n numbering) BirthOf(origin store.Origin, key string, connection uint64) *
 func (n numbering) Gaining(shard byte) {
 	node := n.node
 	topics, clients := readRegisters(node.view.broker.Store(), shard)
-	node.coordinator.do(func() {
+	node.coordinator.locked(func() {
 		node.inbound.topics[shard], node.claims.clients[shard] = topics, clients
 		node.view.learnTime(max(topics.highest(), clients.highest()))
 	})

@@ -15,7 +15,7 @@ import (
 func TestAMovingConnectionDisplacesNoLaterOne(t *testing.T) {
 	n := ownerOfClient()
 	begin := func(number uint64) (c *localClaim) {
-		n.takeover.do(func() { c = n.takeover.beginClaim("dev", number, true) })
+		n.takeover.locked(func() { c = n.takeover.beginClaim("dev", number, true) })
 		return c
 	}
 	if begin(6) == nil || begin(5) != nil || !n.Holds("dev", 6) {
@@ -26,10 +26,10 @@ func TestAMovingConnectionDisplacesNoLaterOne(t *testing.T) {
 func TestAConnectionKeepsItsNumberThroughAnUpgrade(t *testing.T) {
 	earlier, later := linkedNode(clusterlevel.Numbers-1, 3, Options{}), ownerOfClient()
 	const born = 5
-	earlier.takeover.do(func() {
+	earlier.takeover.locked(func() {
 		earlier.takeover.accept("dev", earlier.takeover.beginClaim("dev", born, true))
 	})
-	later.takeover.do(func() {
+	later.takeover.locked(func() {
 		later.takeover.beginClaim("dev", born, true)
 		later.takeover.learnRecent(earlier.wills.recent.newer)
 	})
@@ -73,7 +73,7 @@ func TestNoNodeDeliversAWillAfterALaterConnection(t *testing.T) {
 func TestAWillIsStillOutdatedAfterItHasWaitedLong(t *testing.T) {
 	n := linkedNode(wire.Newest(), 3, Options{})
 	receive(t, n, 3, replacedFrame(6, "dev"))
-	n.wills.do(func() {
+	n.wills.locked(func() {
 		n.view.withFeed = store.AllShards
 		for hours := range time.Duration(4) {
 			n.wills.recent.expire(n.view, time.Now().Add(hours*time.Hour))
@@ -105,7 +105,7 @@ func TestTheLaterMessagesOfAPublisherFailWithTheFirst(t *testing.T) {
 	n.view.timeouts.ack = 3 * time.Hour
 	send("a")
 	send("b")
-	n.outbound.do(func() { n.outbound.expire(time.Now().Add(2 * time.Hour)) })
+	n.outbound.locked(func() { n.outbound.expire(time.Now().Add(2 * time.Hour)) })
 	if failed != "aa" {
 		t.Errorf("the messages of %q have failed", failed)
 	}
@@ -141,7 +141,7 @@ func TestWithAllLinksOnlySomeNumbersAreStored(t *testing.T) {
 		}
 		clients := newRegister(shard, ofClients)
 		n.claims.clients[shard] = clients
-		n.takeover.do(func() {
+		n.takeover.locked(func() {
 			if n.wills.mayLackWills(shard) == c.keepsWills {
 				t.Errorf("%+v: it may lack wills: %v", c, c.keepsWills)
 			}

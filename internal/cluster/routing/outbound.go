@@ -26,7 +26,7 @@ import (
 
 // outbound sends Parcels to their destinations, and retries until each one has accepted them.
 type outbound struct {
-	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// Its methods locked and nested run a function under this part's lock. What afterUnlock gets
 	// runs when all locks are released.
 	guard
 	routes  *routes
@@ -135,7 +135,7 @@ func (o *outbound) send(p *broker.Parcel, done func(error)) {
 		o.sendQoS0(p)
 		return
 	}
-	o.do(func() {
+	o.locked(func() {
 		if p.Message.QoS > 0 {
 			o.dispatch(&transfer{parcel: p, source: o.view.id}, done)
 			return
@@ -590,7 +590,7 @@ func (n *Node) Flush(ctx context.Context) {
 	o := n.outbound
 	var last uint64
 	// Transfers are numbered in order, so those that begin later are not waited for.
-	o.do(func() { last = o.lastSequence })
+	o.locked(func() { last = o.lastSequence })
 	for o.awaitsUpTo(last) {
 		select {
 		case <-time.After(flushPoll):
@@ -606,7 +606,7 @@ const flushPoll = 10 * time.Millisecond
 // awaitsUpTo reports whether a transfer up to a sequence number is awaited, and in no outbox. The
 // caller holds no lock.
 func (o *outbound) awaitsUpTo(sequence uint64) (awaits bool) {
-	o.do(func() {
+	o.locked(func() {
 		for t := range o.awaited {
 			awaits = awaits || !t.inOutbox && t.sequence <= sequence
 		}

@@ -37,7 +37,7 @@ func TestARefusedMessageIsSentAgainBeforeLaterOnes(t *testing.T) {
 	if len(takeSent(n, 2, frameParcel)) != 0 {
 		t.Fatal("a message follows one that was refused")
 	}
-	n.outbound.do(n.outbound.retry)
+	n.outbound.locked(n.outbound.retry)
 	first, second := n.outbound.inflight[2], n.outbound.inflight[3]
 	if first.transfer.parcel != all[0] || !first.restarted.Has(0) ||
 		second.transfer.parcel != all[1] {
@@ -50,7 +50,9 @@ func TestAPublisherGetsAnErrorAtItsDeadline(t *testing.T) {
 	var got error
 	n.Send(parcels(1)[0], func(err error) { got = err })
 	for wait, want := range []error{nil, errTimeout} {
-		n.outbound.do(func() { n.outbound.expire(time.Now().Add(time.Duration(wait) * time.Hour)) })
+		n.outbound.locked(func() {
+			n.outbound.expire(time.Now().Add(time.Duration(wait) * time.Hour))
+		})
 		if !errors.Is(got, want) {
 			t.Errorf("after %d hours: got %v, want %v", wait, got, want)
 		}
@@ -88,7 +90,7 @@ func TestAShardAcceptsNothingUntilASeriesBegins(t *testing.T) {
 		{fresh: shard, accepted: true},
 	} {
 		a := &arrival{in: n.inbound, from: 2, delivery: broker.Arrival{Shards: shard}}
-		n.inbound.do(func() { a.dropRefusedAndRepeated(&c.fresh) })
+		n.inbound.locked(func() { a.dropRefusedAndRepeated(&c.fresh) })
 		if a.delivery.Shards.Has(0) != c.accepted || a.missing.Has(0) == c.accepted {
 			t.Errorf("message %d: accepted by %v, missing %v", i, a.delivery.Shards, a.missing)
 		}

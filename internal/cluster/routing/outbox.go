@@ -28,7 +28,7 @@ func (n *Node) RecordsMoves() bool {
 // when all destinations have it. A second call for the same Parcel has no effect.
 func (n *Node) Relay(shard byte, number uint64, p *broker.Parcel) {
 	o := n.outbound
-	o.do(func() {
+	o.locked(func() {
 		if t := o.outboxTransfer(shard, number); t.parcel == nil {
 			t.parcel, o.lastRelayed[shard] = p, number
 			o.enqueue(t)
@@ -42,7 +42,7 @@ func (n *Node) Relay(shard byte, number uint64, p *broker.Parcel) {
 // and is still retried.
 func (n *Node) Relayed(shard byte, number uint64, done func(error)) {
 	o := n.outbound
-	o.do(func() {
+	o.locked(func() {
 		switch {
 		case !o.view.owns(shard):
 			// notify calls done after the lock is released, and the transfer only carries it.
@@ -95,7 +95,7 @@ func (t *transfer) isWill() bool { return t.parcel.Message.Origin == store.Origi
 func (o *outbound) removeWill(t *transfer) {
 	id := parcelID{t.outboxShard, t.number}
 	tx := &store.Tx{Done: func(err error) {
-		o.do(func() {
+		o.locked(func() {
 			// The entry is gone, or another one, if the shard was lost meanwhile.
 			if err == nil && o.outbox[id] == t {
 				delete(o.outbox, id)

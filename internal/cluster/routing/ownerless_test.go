@@ -49,7 +49,7 @@ func TestAPausedNodeReliesOnNoRecord(t *testing.T) {
 	if len(n.outbound.shardStreams[0].transfers) != 1 {
 		t.Error("the message has skipped the shard")
 	}
-	n.coordinator.do(func() { n.coordinator.tick(time.Now(), true) })
+	n.coordinator.locked(func() { n.coordinator.tick(time.Now(), true) })
 	if n.view.ownerless.Has(0) {
 		t.Error("the shard counts as recorded")
 	}
@@ -109,7 +109,7 @@ func TestAnAnnouncementThatOvertakesAFeedWaitsForGrace(t *testing.T) {
 	if done {
 		t.Fatal("it has ended while the other node may route by the feed of the earlier owner")
 	}
-	n.announcements.do(func() { n.announcements.complete(time.Now().Add(time.Hour)) })
+	n.announcements.locked(func() { n.announcements.complete(time.Now().Add(time.Hour)) })
 	if !done {
 		t.Error("it does not end")
 	}

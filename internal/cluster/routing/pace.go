@@ -18,7 +18,7 @@ const outboxPaceTime = 2 * time.Second
 // have much to take. Other messages for the same destinations do not wait.
 func (n *Node) PaceOutbox(shard byte) {
 	o := n.outbound
-	o.do(func() { o.pacedOutbox[shard] = time.Now().Add(outboxPaceTime) })
+	o.locked(func() { o.pacedOutbox[shard] = time.Now().Add(outboxPaceTime) })
 }
 
 // isProgramBacklog reports whether PaceOutbox applies to a transfer.
@@ -32,7 +32,7 @@ func (o *outbound) isProgramBacklog(t *transfer) bool {
 // retryDelayedReplies sends the replies that need not wait any more. The caller holds no lock.
 func (in *inbound) retryDelayedReplies() {
 	var held []*arrival
-	in.do(func() { held, in.delayedReplies = in.delayedReplies, nil })
+	in.locked(func() { held, in.delayedReplies = in.delayedReplies, nil })
 	for _, a := range held {
 		a.reply()
 	}

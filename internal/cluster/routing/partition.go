@@ -18,7 +18,9 @@ import (
 // the others a record with the shard's last filters.
 
 // SetRetainedCache sets the size of that cache in bytes.
-func (n *Node) SetRetainedCache(size int64) { n.feeds.do(func() { n.feeds.retainedCache = size }) }
+func (n *Node) SetRetainedCache(size int64) {
+	n.feeds.locked(func() { n.feeds.retainedCache = size })
+}
 
 func (f *feeds) isPartitioned(shard byte) bool { return f.partitioned[shard].Messages > 0 }
 

@@ -98,7 +98,7 @@ func (c *coordinator) catchUp(now time.Time) {
 		p.isRoundOpen, p.rounds = true, max(p.rounds, 0)
 		c.afterUnlock(func() {
 			c.announcements.announce(frameBarrier, func(int) {
-				c.do(func() { p.isRoundOpen, p.rounds = false, p.rounds+1 })
+				c.locked(func() { p.isRoundOpen, p.rounds = false, p.rounds+1 })
 			})
 		})
 	}
@@ -144,7 +144,7 @@ func (n *Node) Awake(ctx context.Context) {
 func (n *Node) Confirm(ctx context.Context, key string, claim uint64) (err error) {
 	for {
 		known := true
-		n.claims.do(func() {
+		n.claims.locked(func() {
 			// A claim is removed when its client connects elsewhere. One that is still there proves
 			// nothing until the node has caught up.
 			switch c := n.claims.find(key, claim); {

@@ -63,7 +63,7 @@ func (n *Node) Pulse() *Pulse { return n.pulse }
 // RoundTrips returns the round trip to each linked node. It is 0 until it is known.
 func (p *Pulse) RoundTrips() map[uint64]RoundTrip {
 	all := make(map[uint64]RoundTrip)
-	p.do(func() {
+	p.locked(func() {
 		for node, l := range p.links {
 			all[node] = RoundTrip{
 				Time: l.roundTrip(), Least: l.leastTrip(), HasAnswer: len(l.trips) > 0,

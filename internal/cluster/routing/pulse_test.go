@@ -20,7 +20,7 @@ func TestANodeIsBusyBeforeItsBatchOfFramesEnds(t *testing.T) {
 		if err := r.receive([]byte{frameOwned, 7}); err != nil {
 			t.Fatal(err)
 		}
-		n.pulse.do(func() { n.pulse.tick(time.Now()) })
+		n.pulse.locked(func() { n.pulse.tick(time.Now()) })
 		if !n.pulse.RoundTrips()[2].IsBusy {
 			t.Error("the node is not busy")
 		}
@@ -40,7 +40,7 @@ func TestPingsSayThatTheirSenderIsBusy(t *testing.T) {
 				if isBusy {
 					slow.pulse.noteHandling(began)
 				}
-				slow.pulse.do(func() { slow.pulse.tick(time.Now()) })
+				slow.pulse.locked(func() { slow.pulse.tick(time.Now()) })
 				receive(t, other, 2, sent[2][0])
 				want := isBusy && level > clusterlevel.Numbers
 				if got := other.pulse.RoundTrips()[2].IsBusy; got != want {

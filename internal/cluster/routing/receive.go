@@ -105,20 +105,20 @@ func (r receiver) receive(frame []byte) error {
 	case frameBarrier, frameSubscribeBarrier, frameBarrierAck:
 		h = r.decodeAnnouncement(kind, d)
 	case frameCall, frameReturn, frameClientQuery, frameClientStatus:
-		h = handler{r.calls.do, r.decodeCall(kind, d)}
+		h = handler{r.calls.locked, r.decodeCall(kind, d)}
 	case frameClaim, frameGrant, frameEvict, frameRelease, frameConnected, frameReplaced,
 		frameRecent:
 		h = r.decodeClaim(kind, d)
 	case frameWills, frameCopied, frameDiscard, framePosition, framePublish, frameEntry, frameTime:
-		h = handler{r.wills.do, r.decodeWills(kind, d)}
+		h = handler{r.wills.locked, r.decodeWills(kind, d)}
 	case frameReplicaOf, frameShardPart, frameKeep, frameKept, framePositions:
-		h = handler{r.wills.do, r.decodeKeepers(kind, d)}
+		h = handler{r.wills.locked, r.decodeKeepers(kind, d)}
 	case framePing, frameBusyPing:
 		isBusy := kind == frameBusyPing
-		h = handler{r.pulse.do, func() { r.pulse.learnPing(r.from, isBusy) }}
+		h = handler{r.pulse.locked, func() { r.pulse.learnPing(r.from, isBusy) }}
 	case framePong:
 		answer := readPong(d)
-		h = handler{r.pulse.do, func() { r.pulse.learnPong(r.from, answer) }}
+		h = handler{r.pulse.locked, func() { r.pulse.learnPong(r.from, answer) }}
 	default:
 		return fmt.Errorf("a frame of the kind %q is not known here: it is from a newer version",
 			kind)
@@ -127,7 +127,7 @@ func (r receiver) receive(frame []byte) error {
 		return d.Err()
 	}
 	// Each part's do takes its own lock, view.read only the read lock of the view, and
-	// coordinator.do the write lock, which stops all parts.
+	// coordinator.locked the write lock, which stops all parts.
 	h.lock(func() {
 		if r.view.links[r.from] {
 			h.run()
@@ -136,12 +136,12 @@ func (r receiver) receive(frame []byte) error {
 	return nil
 }
 
-// changeView is coordinator.do for a frame, and notes its time at once. Each such frame may go
+// changeView is coordinator.locked for a frame, and notes its time at once. Each such frame may go
 // through all waiting messages, so one call of Receive can last for seconds, in which the node must
 // count as busy. Receive notes that time again, which suits a step that stops all parts.
 func (r receiver) changeView(fn func()) {
 	defer r.pulse.noteHandling(time.Now())
-	r.coordinator.do(fn)
+	r.coordinator.locked(fn)
 }
 
 // receiveReply needs no handler, which would allocate for each message: the frames that were
@@ -151,7 +151,7 @@ func (r receiver) receiveReply(d *wire.Decoder) error {
 	if d.Bad {
 		return d.Err()
 	}
-	r.outbound.do(func() { r.outbound.learnReply(number, &missing, taken) })
+	r.outbound.locked(func() { r.outbound.learnReply(number, &missing, taken) })
 	return nil
 }
 
@@ -225,21 +225,23 @@ func (r receiver) decodeFeedChange(kind byte, stamp uint64, d *wire.Decoder) han
 	// The sender asks for the filters and retained messages of a shard again.
 	case frameRefeed:
 		shard := d.Byte()
-		return handler{r.feeds.do, func() { r.feeds.sendTo(r.from, shard) }}
+		return handler{r.feeds.locked, func() { r.feeds.sendTo(r.from, shard) }}
 	// Only the sender keeps this shard's retained messages, and reports their size.
 	case frameSize:
 		shard, size := d.Byte(), readSize(d)
-		return handler{r.feeds.do, func() { r.feeds.learnSize(r.from, shard, size) }}
+		return handler{r.feeds.locked, func() { r.feeds.learnSize(r.from, shard, size) }}
 	case frameRetained:
 		m := d.Message()
-		return handler{r.inbound.do, func() { r.inbound.learnRetained(r.from, m, stamp) }}
+		return handler{r.inbound.locked, func() { r.inbound.learnRetained(r.from, m, stamp) }}
 	// A retained message of such a shard has changed. Only its stamp is noted here.
 	case frameDigest:
 		shard, topic := d.Byte(), d.Fixed()
-		return handler{r.inbound.do, func() { r.inbound.learnStamp(r.from, shard, topic, stamp) }}
+		return handler{r.inbound.locked, func() {
+			r.inbound.learnStamp(r.from, shard, topic, stamp)
+		}}
 	// It is frameGap: clean subscribers here may have missed messages, and are disconnected.
 	default:
-		return handler{r.gaps.do, r.gaps.disconnectSubscribers}
+		return handler{r.gaps.locked, r.gaps.disconnectSubscribers}
 	}
 }
 
@@ -253,9 +255,11 @@ func (r receiver) decodeAnnouncement(kind byte, d *wire.Decoder) handler {
 		answer := numberFrame(frameBarrierAck, number)
 		return handler{r.view.read, func() { r.view.send(r.from, answer) }}
 	case frameSubscribeBarrier:
-		return handler{r.outbound.do, func() { r.outbound.learnSubscribeBarrier(r.from, number) }}
+		return handler{r.outbound.locked, func() {
+			r.outbound.learnSubscribeBarrier(r.from, number)
+		}}
 	default: // It is frameBarrierAck.
-		return handler{r.announcements.do, func() {
+		return handler{r.announcements.locked, func() {
 			r.announcements.learnBarrierAck(r.from, number)
 		}}
 	}
@@ -293,11 +297,11 @@ func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 	// The sender has accepted a client, whose earlier connections and wills must end.
 	case frameReplaced:
 		claim, key := d.Uint(), d.Text()
-		return handler{r.takeover.do, func() { r.takeover.learnReplaced(key, claim) }}
+		return handler{r.takeover.locked, func() { r.takeover.learnReplaced(key, claim) }}
 	// A new link lists the same for all clients that the sender has accepted lately.
 	case frameRecent:
 		claims := readRecent(d)
-		return handler{r.takeover.do, func() { r.takeover.learnRecent(claims) }}
+		return handler{r.takeover.locked, func() { r.takeover.learnRecent(claims) }}
 	}
 	// The other frames share one layout. The owner of the client's shard gets a claim before a
 	// CONNACK, and a release after the connection. It answers a claim with a grant, and evicts the
@@ -306,16 +310,16 @@ func (r receiver) decodeClaim(kind byte, d *wire.Decoder) handler {
 	key := string(d.P)
 	switch kind {
 	case frameClaim:
-		return handler{r.takeover.do, func() { r.takeover.learnClaim(key, h) }}
+		return handler{r.takeover.locked, func() { r.takeover.learnClaim(key, h) }}
 	case frameGrant:
-		return handler{r.claims.do, func() { r.claims.learnGrant(r.from, key, h.number) }}
+		return handler{r.claims.locked, func() { r.claims.learnGrant(r.from, key, h.number) }}
 	case frameEvict:
-		return handler{r.claims.do, func() { r.claims.learnEvict(key, h.number, h.stored) }}
+		return handler{r.claims.locked, func() { r.claims.learnEvict(key, h.number, h.stored) }}
 	case frameRelease:
-		return handler{r.claims.do, func() { r.claims.learnRelease(key, h) }}
+		return handler{r.claims.locked, func() { r.claims.learnRelease(key, h) }}
 	// It is frameConnected: the sender reports a connection that it has accepted already.
 	default:
-		return handler{r.takeover.do, func() { r.takeover.learnConnected(key, h) }}
+		return handler{r.takeover.locked, func() { r.takeover.learnConnected(key, h) }}
 	}
 }
 

@@ -66,7 +66,7 @@ func (o *outbound) dispatchRetainedQoS0(t *transfer) {
 	// The entry marks the topic as having a transfer on its way, and none that waits.
 	u.next[m.Topic] = nil
 	o.dispatch(t, func(err error) {
-		o.do(func() {
+		o.locked(func() {
 			u.bytes -= queuedSize(m)
 			if next := u.next[m.Topic]; next != nil {
 				o.dispatchRetainedQoS0(next)

@@ -28,8 +28,8 @@ type takeover struct {
 // claimRetry is how often a node repeats a claim that has no answer.
 const claimRetry = 500 * time.Millisecond
 
-// do calls fn with the locks of wills and claims. The caller holds no lock.
-func (t *takeover) do(fn func()) { t.wills.do(func() { t.claims.nested(fn) }) }
+// locked calls fn with the locks of wills and claims. The caller holds no lock.
+func (t *takeover) locked(fn func()) { t.wills.locked(func() { t.claims.nested(fn) }) }
 
 // claimTimeout returns how long a connecting client waits until other connections and sessions with
 // its id are known to have ended. After that the node accepts it, so that every part of a cluster
@@ -84,7 +84,7 @@ func (n *Node) awaitGrant(ctx context.Context, key string, c *localClaim) bool {
 			n.Release(key, c.number)
 			return false
 		}
-		n.claims.do(func() { n.claims.request(key, c) })
+		n.claims.locked(func() { n.claims.request(key, c) })
 	}
 	return true
 }
@@ -172,7 +172,7 @@ func (t *takeover) learnClaim(key string, h holder) {
 			return
 		}
 		if t.awaitEarlierWills(key, h) {
-			t.do(func() { t.grant(key, h) })
+			t.locked(func() { t.grant(key, h) })
 		}
 	}()
 }
@@ -188,7 +188,7 @@ func (t *takeover) awaitEarlierWills(key string, h holder) bool {
 	id, _ := store.SplitKey(key)
 	overdue := false
 	expire := func(anyway bool) {
-		ws.do(func() {
+		ws.locked(func() {
 			// At earlier levels, a healthy node delays its wills while another node is missing.
 			// Then only the second timer makes them overdue.
 			overdue = anyway || !v.order.delaysWills()
@@ -229,7 +229,7 @@ func (n *Node) Accept(
 	n.awaitPublishedWills(ctx, key, claim)
 	var c *localClaim
 	var added *will
-	n.takeover.do(func() {
+	n.takeover.locked(func() {
 		c = n.claims.find(key, claim)
 		if c == nil {
 			return // A later connection has replaced this one, which ends.
@@ -255,7 +255,7 @@ func (n *Node) awaitPublishedWills(ctx context.Context, key string, claim uint64
 	for {
 		n.wills.await(ctx, id, func() bool { return n.wills.publishing[id] == 0 })
 		var reopened *localClaim
-		n.claims.do(func() { reopened = n.claims.reopen(key, claim) })
+		n.claims.locked(func() { reopened = n.claims.reopen(key, claim) })
 		if reopened == nil || !n.awaitGrant(ctx, key, reopened) {
 			return
 		}

@@ -32,7 +32,7 @@ import (
 
 // wills is what a Node knows of wills.
 type wills struct {
-	// Its methods do and nested run a function under the lock of this part. What afterUnlock gets
+	// Its methods locked and nested run a function under this part's lock. What afterUnlock gets
 	// runs when all locks are released.
 	guard
 	claims        *claims
@@ -118,7 +118,7 @@ func (n *Node) SharesWills() bool {
 // Publishing says that a will of a client is on its way, and makes the client's next connection
 // wait until done is called.
 func (n *Node) Publishing(id string) (done func()) {
-	n.wills.do(func() { done = n.wills.beginPublishing(id) })
+	n.wills.locked(func() { done = n.wills.beginPublishing(id) })
 	return done
 }
 
@@ -126,7 +126,7 @@ func (n *Node) Publishing(id string) (done func()) {
 // client's shard to publish, or discards the will if m is nil. If kept is false, the cluster's
 // level is too low for that, and the broker must publish m itself. After an error nobody does.
 func (n *Node) EndWill(key string, claim uint64, m *store.Message) (kept bool, err error) {
-	n.wills.do(func() {
+	n.wills.locked(func() {
 		kept = n.view.supports(clusterlevel.SharedWills)
 		switch w := n.wills.findOwn(key, claim); {
 		case w == nil: // It is published already, or never will be.
@@ -148,7 +148,7 @@ func (n *Node) EndWills(ctx context.Context) {
 	defer t.Stop()
 	for {
 		waits := false
-		n.wills.do(func() {
+		n.wills.locked(func() {
 			hasQuorum := n.view.hasQuorum()
 			// Without a quorum, Held also returns the recent connections, which the others may not
 			// know.
@@ -180,7 +180,7 @@ func (ws *wills) await(ctx context.Context, id string, condition func() bool) bo
 	var timeout <-chan time.Time
 	for {
 		var changed chan struct{}
-		ws.do(func() {
+		ws.locked(func() {
 			if condition() {
 				return
 			}
@@ -204,7 +204,7 @@ func (ws *wills) await(ctx context.Context, id string, condition func() bool) bo
 		}
 		// This removes the channel from wakeups. Others who wait on it check again, and make a new
 		// one.
-		ws.do(func() { ws.wake(id) })
+		ws.locked(func() { ws.wake(id) })
 		return false
 	}
 }
@@ -223,7 +223,7 @@ func (ws *wills) wake(key string) {
 func (ws *wills) beginPublishing(id string) (done func()) {
 	ws.publishing[id]++
 	return func() {
-		ws.do(func() {
+		ws.locked(func() {
 			ws.publishing[id]--
 			if ws.publishing[id] == 0 {
 				delete(ws.publishing, id)
@@ -332,7 +332,7 @@ func (ws *wills) mayLackWills(shard byte) bool {
 // The caller holds no lock.
 func (ws *wills) isOutdatedWill(p *broker.Parcel) (outdated bool) {
 	if b := p.Birth; b != nil && b.Connection != 0 && p.Message.Origin == store.OriginWill {
-		ws.do(func() { outdated = ws.recent.latestIncludingPast(b.Client) > b.Connection })
+		ws.locked(func() { outdated = ws.recent.latestIncludingPast(b.Client) > b.Connection })
 	}
 	return outdated
 }
@@ -352,7 +352,7 @@ func (ws *wills) submitEnded(now time.Time) {
 	// announce takes its own locks, and calls back when the linked nodes have acknowledged.
 	ws.afterUnlock(func() {
 		ws.announcements.announce(frameBarrier, func(int) {
-			ws.do(func() { ws.submitAnnounced(ended) })
+			ws.locked(func() { ws.submitAnnounced(ended) })
 		})
 	})
 }
@@ -457,9 +457,10 @@ func (ws *wills) linkDown(to uint64, now time.Time) {
 	}
 }
 
-// ownerChanged is called within coordinator.do when a shard has another owner, or a new link to it.
-// It makes the next tick repeat the requests to publish that shard's wills. If the owner is this
-// node, the next connections of clients wait for their wills that are still in the shard's outbox.
+// ownerChanged is called within coordinator.locked when a shard has another owner, or a new link to
+// it. It makes the next tick repeat the requests to publish that shard's wills. If the owner is
+// this node, the next connections of clients wait for their wills that are still in the shard's
+// outbox.
 func (ws *wills) ownerChanged(shard byte) {
 	// The owner of a shard is one of the nodes that keep copies of its wills.
 	ws.mustChooseKeepers = true

@@ -209,9 +209,9 @@ func (ws *wills) awaitCopies(ctx context.Context, w *will, began time.Time) {
 	id, _ := store.SplitKey(w.key)
 	limit := ws.view.timeouts.claim
 	// The condition below runs only when the client id is woken, so a timer wakes it at the limit.
-	t := time.AfterFunc(limit-time.Since(began), func() { ws.do(func() { ws.wake(id) }) })
+	t := time.AfterFunc(limit-time.Since(began), func() { ws.locked(func() { ws.wake(id) }) })
 	defer t.Stop()
-	defer ws.do(func() { delete(ws.awaitingCopies, w.number) })
+	defer ws.locked(func() { delete(ws.awaitingCopies, w.number) })
 	// The result is ignored: if the wait times out, the client is accepted with fewer copies.
 	ws.await(ctx, id, func() bool {
 		late := time.Since(began) >= limit

@@ -22,7 +22,7 @@ func withWillOfNode3(t *testing.T, members int) *Node {
 
 // requestsAfter returns how many requests to publish wills a node sends the owner after some time.
 func requestsAfter(n *Node, d time.Duration) int {
-	n.wills.do(func() { n.wills.tick(time.Now().Add(d)) })
+	n.wills.locked(func() { n.wills.tick(time.Now().Add(d)) })
 	return len(takeSent(n, 2, framePublish))
 }
 
@@ -64,14 +64,14 @@ func TestAKeeperStaysUntilTheOthersHaveConfirmedTheLastWill(t *testing.T) {
 	for _, node := range []uint64{2, 3, 4} {
 		declare(node, store.AllShards)
 	}
-	n.wills.do(func() { n.wills.addOwn(&will{key: "dev", own: new(ownWill)}) })
+	n.wills.locked(func() { n.wills.addOwn(&will{key: "dev", own: new(ownWill)}) })
 	declare(4, store.ShardSet{})
 	for _, node := range []uint64{2, 3} {
 		if !n.wills.replicas[4].sent.Has(shard) {
 			t.Fatalf("the shard is taken away before the node %d has its will", node)
 		}
 		receive(t, n, node, copiedFrame(1, 1, true))
-		n.wills.do(n.view.copies.update)
+		n.wills.locked(n.view.copies.update)
 	}
 	if n.wills.replicas[4].sent.Has(shard) {
 		t.Error("the shard is not taken away")
