@@ -43,6 +43,8 @@ type numberer interface {
 	BirthOf(origin store.Origin, key string, connection uint64) *Birth
 	// DateDoubt returns how much later than this broker's date that of the cluster may be.
 	DateDoubt() time.Duration
+	// StoresSkips reports whether all brokers read the records of calendar.Calendar.StoreSkips.
+	StoresSkips() bool
 	// Gaining is called before Gained, and may read the store.
 	Gaining(shard byte)
 }

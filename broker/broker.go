@@ -164,23 +164,12 @@ func (b *Broker) Start(o Options) error {
 	if err := b.store.Start(b.wake, r); err != nil {
 		return err
 	}
-	// TODO: Store the jumps and leaps of a cluster, which has no place that belongs to one node. A
-	// failover or a restart undoes the corrections of its dates, and a second start with clocks
-	// that are far ahead believes them.
-	if !b.mode.sharesStore() {
-		b.calendar.Now()
-		pending, err := b.calendar.Load(b.store)
-		if err != nil {
+	if err := b.loadJumps(); err != nil {
+		return err
+	}
+	if o.Restored != nil && !b.mode.sharesStore() {
+		if err := o.Restored(); err != nil {
 			return err
-		}
-		// These are jumps of the clock that the last process had no time to apply to sessions.
-		if len(pending) > 0 {
-			b.sessions.catchUp(pending)
-		}
-		if o.Restored != nil {
-			if err := o.Restored(); err != nil {
-				return err
-			}
 		}
 	}
 	b.restoredAt.Store(new(time.Now()))

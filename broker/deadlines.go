@@ -39,10 +39,30 @@ func (a *away) resumeWill(date time.Time) {
 	}
 }
 
+// loadJumps reads what the store knows about the jumps of the clock in earlier runs.
+func (b *Broker) loadJumps() error {
+	if b.mode.sharesStore() {
+		// TODO: Let the nodes of a cluster agree on its jumps, also on those that go back. Skips
+		// correct only ages. So a node that has not seen a jump shows the earlier times of messages
+		// uncorrected, and publishes a message that is delayed until a date early after a leap.
+		return b.calendar.LoadSkips(b.store)
+	}
+	b.calendar.Now()
+	pending, err := b.calendar.Load(b.store)
+	// These are jumps of the clock that the last process had no time to apply to sessions.
+	if len(pending) > 0 {
+		b.sessions.catchUp(pending)
+	}
+	return err
+}
+
 // followClock gives the store the deadlines of all sessions again, after the clock was set.
 func (st *sessionTable) followClock(by time.Duration) {
 	if event := st.options.Load().Events.ClockSet; event != nil {
 		event(by)
+	}
+	for shard := range store.AllShards.All {
+		st.mode.storeSkips(shard)
 	}
 	st.moveDeadlines(func(a *away) {
 		interval, date := a.due.Sub(a.since), time.Unix(0, a.recorded)

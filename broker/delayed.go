@@ -175,8 +175,12 @@ func (s Delays) Read(m *store.Message) (*Delayed, error) {
 		d.Due = time.UnixMilli(1000*header.Seconds + leapt)
 		return d, nil
 	}
+	began := accepted + leapt
+	if skipped := jumps.Skipped(m.Accepted, now); skipped > 0 {
+		began = max(began, m.Accepted+skipped)
+	}
 	// Accepted is rounded down, and the message must not be early.
-	d.Due = time.UnixMilli(accepted + leapt + 1 + 1000*header.Seconds)
+	d.Due = time.UnixMilli(began + 1 + 1000*header.Seconds)
 	return d, nil
 }
 

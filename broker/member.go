@@ -139,6 +139,12 @@ func (*member) announce(bt *batch, promises bool) bool {
 
 func (*member) sharesStore() bool { return true }
 
+func (m *member) storeSkips(shard byte) {
+	if m.shards.Has(shard) && m.node != nil && m.node.StoresSkips() {
+		m.calendar.StoreSkips(m.store, shard)
+	}
+}
+
 func (m *member) owns(sub *subscriber) bool { return m.shards.Has(sub.Ref().Shard()) }
 
 // awake returns when this broker knows what has changed while it did not run, usually at once.
@@ -207,6 +213,7 @@ func (m *member) termOf(sub *subscriber) *ownership.Term {
 // gainShard begins to serve a shard that the store has loaded, and starts the timers of its
 // sessions. It waits for no session, because who holds one may wait for the store.
 func (m *member) gainShard(shard byte, epoch uint64) {
+	m.calendar.LearnSkips(m.store, shard)
 	m.shards.Gain(shard)
 	m.retained.updateLedgerOfShard(shard, true)
 	m.restoredAt.Store(new(time.Now()))

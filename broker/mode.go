@@ -17,6 +17,9 @@ type mode interface {
 	// sharesStore reports whether other brokers write to the store. Then a session may come while
 	// the broker runs, dates are from other clocks, and a message is retained after it was routed.
 	sharesStore() bool
+	// storeSkips tells the later owners of a shard which dates the cluster's clock has passed over.
+	// It may wait for the disk.
+	storeSkips(shard byte)
 	// runOnOne is Broker.RunOnOne.
 	runOnOne(ctx context.Context, id string, run func(context.Context))
 }
@@ -110,6 +113,7 @@ func (*alone) subscribed(*subscriber, string)                   {}
 func (*alone) unsubscribed(*subscriber, string)                 {}
 func (*alone) notePresence(*subscriber)                         {}
 func (*alone) sharesStore() bool                                { return false }
+func (*alone) storeSkips(byte)                                  {}
 func (*alone) endWill(c *conn, sub *subscriber, w *will)        { c.b.wills.publishWill(w, sub) }
 func (*alone) beginWill(string) (func(), bool)                  { return nil, false }
 func (*alone) announce(*batch, bool) bool                       { return false }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/uniomq/unio/store"
+	"github.com/uniomq/unio/store/memory"
 )
 
 type silentCluster struct{ Cluster }
@@ -14,6 +15,7 @@ func (silentCluster) Lost(byte)           {}
 func TestTheLastOwnerDoesNotUndoTheRetainedMessagesOfAGainedShard(t *testing.T) {
 	t.Parallel()
 	b, shard := Make(), store.ShardOf("state")
+	b.store = memory.New()
 	var r store.Recovery
 	b.cluster.join(silentCluster{}, &r)
 	value := func(text string) []*store.Message {

@@ -16,6 +16,7 @@ func (st *sessionTable) runTimers() {
 		st.watchClock()
 		st.calendar.NoteDate(clock.SeenEvery)
 		for _, shard := range st.timers.TakeGained() {
+			st.mode.storeSkips(shard)
 			st.setTimers(shard)
 		}
 		sub, wait := st.timers.Next(time.Now())

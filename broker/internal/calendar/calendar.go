@@ -30,7 +30,7 @@ type Calendar struct {
 	unhandled atomic.Int64 // This is the sum of the jumps since TakeJump.
 
 	mu    sync.Mutex  // It is held while history is replaced.
-	store store.Store // It is nil until Load.
+	store store.Store // It is nil until Load, and in a cluster.
 
 	lastRun int64 // This is the argument of Reset.
 }
@@ -97,13 +97,16 @@ func (c *Calendar) noteJump() time.Time {
 // replace sets the history, and gives it to the store. The caller holds mu.
 func (c *Calendar) replace(h *clock.History) {
 	c.history.Store(h)
-	if c.store == nil {
-		return
+	if c.store != nil {
+		put(c.store, clockKey, h)
 	}
+}
+
+func put(s store.Store, key string, h *clock.History) {
 	tx := &store.Tx{Wait: true, Done: func(error) {}} // A store reports its own failure.
 	data, err := clock.Version.Marshal(h)
-	if err == nil && tx.Put(clockTable, clockKey, data) == nil {
-		c.store.Commit(tx)
+	if err == nil && tx.Put(clockTable, key, data) == nil {
+		s.Commit(tx)
 	}
 }
 
@@ -143,7 +146,7 @@ func (c *Calendar) NoteDate(age time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.history.Load()
-	if h := old.Seeing(now); h.Seen != old.Seen && c.store != nil {
+	if h := old.Seeing(now); h.Seen != old.Seen {
 		c.replace(h)
 	}
 }

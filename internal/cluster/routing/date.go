@@ -175,6 +175,12 @@ func (n numbering) DateDoubt() time.Duration {
 	return time.Duration(n.node.pulse.uncertainty.Load())
 }
 
+// StoresSkips reports whether all nodes have clusterlevel.Skips.
+func (n numbering) StoresSkips() (stores bool) {
+	n.node.view.read(func() { stores = n.node.view.supports(clusterlevel.Skips) })
+	return stores
+}
+
 // ClockError returns how far this node's clock is ahead of the cluster's date, or 0 if it is right.
 func (p *Pulse) ClockError() (by time.Duration) {
 	p.locked(func() {

@@ -32,6 +32,8 @@ type Jump struct {
 type History struct {
 	Jumps []Jump `json:"jumps"`
 	Leaps []Leap `json:"leaps,omitempty"`
+	// Skips are those that a node of a cluster knows, in ascending order.
+	Skips []Skip `json:"skips,omitempty"`
 	// Seen is a recent date at which the broker has run, or 0: see [History.Seeing].
 	Seen int64 `json:"seen,omitempty"`
 	// IsUnset says that the clock has never been set in the last run so far. SetAt is the beginning
@@ -167,8 +169,17 @@ func (h *History) CorrectBetween(date, now int64, after, upTo int) int64 {
 
 // Age returns how much time has passed at least since a past date was read. Whatever is deleted
 // when it gets old goes by this. No jump counts, because it may be a mistake, and neither does a
-// Leap.
+// Leap or a Skip.
 func (h *History) Age(date, now int64) int64 {
+	age := h.ageByOwnJumps(date, now)
+	// The skips include the jumps and leaps of this run, so the two must not be added.
+	if skipped := h.Skipped(date, now); skipped > 0 {
+		return min(age, now-date-skipped)
+	}
+	return age
+}
+
+func (h *History) ageByOwnJumps(date, now int64) int64 {
 	if !h.isOfThisEra(date, now) {
 		first := h.firstAfter(date, func(j *Jump) bool { return !j.Repeated })
 		isSet := first >= 0 || date >= unset

@@ -16,6 +16,7 @@ func TestFormatOfTheHistory(t *testing.T) {
 	}
 	golden.Document(t, "jumps", Version, rewrite)
 	golden.Document(t, "leaps", Version, rewrite)
+	golden.Document(t, "skips", Version, rewrite)
 }
 
 func TestCorrect(t *testing.T) {

@@ -135,4 +135,7 @@ const (
 	DelayedPurge = 7
 	// BusyPings means that a ping says whether its sender is busy.
 	BusyPings = 7
+	// Skips means that each shard has a record of the dates that the cluster's clock has passed
+	// over.
+	Skips = 7
 )
