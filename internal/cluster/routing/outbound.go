@@ -306,8 +306,13 @@ func (o *outbound) wants(shard byte, t *transfer) bool {
 // node.
 func (o *outbound) dropUnwanted(shard byte) {
 	s := &o.shardStreams[shard]
+	// A catch-up does this for each shard with all messages that wait, while all parts are locked.
+	// So it matches no shared subscriptions unless the shard has brought some.
+	hasGroups := len(s.transfers) > 0 && o.routes.hasSharedFilter(shard)
 	for _, t := range slices.Clone(s.transfers) {
-		o.serveLateGroups(t)
+		if hasGroups {
+			o.serveLateGroups(t)
+		}
 		if !o.wants(shard, t) {
 			o.delivered(t, s)
 		}

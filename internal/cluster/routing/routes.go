@@ -44,6 +44,8 @@ type routeSet struct {
 	slot   uint64          // This is its slot in routes.hashed, while it has any routes there.
 }
 
+func (s *routeSet) isEmpty() bool { return len(s.named) == 0 && s.hashed.isEmpty() }
+
 // hashPrefix begins the text for a key in Records. No valid filter continues after it.
 const hashPrefix = "#/"
 
@@ -341,10 +343,25 @@ func (r *routes) route(name []byte, qos byte, p *broker.Parcel) (groups []*broke
 func (r *routes) hasMatchingFilter(to destination, name string) (found bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
+	if to.isShard() && r.shards[to.shard].isEmpty() {
+		return false
+	}
 	r.matchLocked([]byte(name),
 		func(matched destination) { found = found || matched == to },
 		func(*topic.Group[*routeSet]) {})
 	return found
+}
+
+// hasSharedFilter reports whether add or replace has given a shard a shared subscription.
+func (r *routes) hasSharedFilter(shard byte) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for filter := range r.shards[shard].named {
+		if isShared(filter) {
+			return true
+		}
+	}
+	return false
 }
 
 // addDestination adds a destination to a Parcel. At QoS 0, the owner of a shard stands for the
