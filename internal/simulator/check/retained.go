@@ -115,7 +115,8 @@ func (m *model) heldUntil(p *publication) (until time.Duration) {
 }
 
 // clockLag returns how far one node's shared clock may be behind another's, because it advances
-// with what a node hears over links that are slow.
+// with what a node hears over links that are slow, or behind the frames of a catch-up on a busy
+// machine.
 func (m *model) clockLag(site int, at time.Duration) (lag time.Duration) {
 	if !m.setup.IsCluster(site) {
 		return 0
@@ -124,6 +125,9 @@ func (m *model) clockLag(site int, at time.Duration) (lag time.Duration) {
 		if slices.Contains(slowLinks, d.Do) {
 			lag += time.Duration(d.Amount)
 		}
+	}
+	if !m.calm(site, at, at) {
+		lag += 40 * time.Duration(m.setup.Preemption)
 	}
 	return lag
 }
