@@ -42,9 +42,6 @@ func (a *away) resumeWill(date time.Time) {
 // loadJumps reads what the store knows about the jumps of the clock in earlier runs.
 func (b *Broker) loadJumps() error {
 	if b.mode.sharesStore() {
-		// TODO: Let the nodes of a cluster agree on its jumps, also on those that go back. Skips
-		// correct only ages. So a node that has not seen a jump shows the earlier times of messages
-		// uncorrected, and publishes a message that is delayed until a date early after a leap.
 		return b.calendar.LoadSkips(b.store)
 	}
 	b.calendar.Now()

@@ -169,7 +169,7 @@ func (s Delays) Read(m *store.Message) (*Delayed, error) {
 	jumps := s.b.calendar.History()
 	// A date in the future is from a wrong clock whose correction this broker has not seen.
 	accepted := min(jumps.Correct(m.Accepted, now), now)
-	leapt := jumps.AfterLeaps(accepted, now) - accepted
+	leapt := jumps.Leapt(accepted, now)
 	// As in EMQX, so large a number is a date in seconds since 1970, and not a delay.
 	if header.Seconds >= delay.MaxSeconds {
 		d.Due = time.UnixMilli(1000*header.Seconds + leapt)

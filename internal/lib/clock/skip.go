@@ -14,6 +14,8 @@ import (
 type Skip struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
+	// IsLeap says that the later date is probably wrong. After a jump it is probably right.
+	IsLeap bool `json:"leap,omitempty"`
 }
 
 const (
@@ -39,7 +41,7 @@ func (h *History) AllSkips(now int64) []Skip {
 	}
 	for _, l := range h.Leaps {
 		if l.Return == 0 {
-			own = append(own, Skip{From: l.From, To: l.To})
+			own = append(own, Skip{From: l.From, To: l.To, IsLeap: true})
 		}
 	}
 	own = slices.DeleteFunc(own, func(s Skip) bool { return !s.countsAt(now) })
@@ -49,18 +51,29 @@ func (h *History) AllSkips(now int64) []Skip {
 // JoinSkips returns the latest skips of two lists, in ascending order.
 func JoinSkips(a, b []Skip) []Skip {
 	all := slices.Concat(a, b)
-	slices.SortFunc(all, func(s, t Skip) int {
+	slices.SortStableFunc(all, func(s, t Skip) int {
 		return cmp.Or(cmp.Compare(s.From, t.From), cmp.Compare(s.To, t.To))
 	})
-	all = slices.Compact(all)
+	all = slices.CompactFunc(all, func(s, t Skip) bool { return s.From == t.From && s.To == t.To })
 	return all[max(len(all)-maxSkips, 0):]
 }
 
 // Skipped returns how much of the time between a past date and now is in h.Skips.
 func (h *History) Skipped(date, now int64) int64 {
+	return h.skipped(date, now, func(Skip) bool { return true })
+}
+
+// Leapt returns how much of the time between a past date and now is in leaps, of this process or of
+// h.Skips.
+func (h *History) Leapt(date, now int64) int64 {
+	inSkips := h.skipped(date, now, func(s Skip) bool { return s.IsLeap })
+	return max(inSkips, h.AfterLeaps(date, now)-date)
+}
+
+func (h *History) skipped(date, now int64, isWanted func(Skip) bool) int64 {
 	skipped, countedUntil := int64(0), date
 	for _, s := range h.Skips {
-		if s.follows(date) && s.countsAt(now) {
+		if isWanted(s) && s.follows(date) && s.countsAt(now) {
 			end := min(s.To, now)
 			skipped += max(end-max(s.From, countedUntil), 0)
 			countedUntil = max(countedUntil, end)

@@ -47,6 +47,22 @@ func TestAWrongClockAtTheStartOfOneNodeIsNoSkip(t *testing.T) {
 	}
 }
 
+func TestANodeThatHasNotSeenALeapLearnsItFromTheSkips(t *testing.T) {
+	later := int64(noon + 400*day)
+	for name, c := range map[string]struct {
+		witness *History
+		want    int64
+	}{
+		"a leap": {Begin(History{Seen: noon}, later), 400 * day},
+		"a jump": {Begin(History{}, noon).With(400*day, later), 0},
+	} {
+		other := Begin(History{Skips: c.witness.AllSkips(later)}, later)
+		if got := other.Leapt(noon-hour, later+hour); got != c.want {
+			t.Errorf("after %s, a date that is due moves by %d ms, want %d", name, got, c.want)
+		}
+	}
+}
+
 func TestOnlyTheLatestSkipsAreKept(t *testing.T) {
 	var all []Skip
 	for i := range int64(2 * maxSkips) {
