@@ -28,8 +28,7 @@ var drops = []predicate{
 	// bridges.md: the queue of a bridge, or its session at the remote broker, is full.
 	{"bridge-queue-full", rules(lost), func(m *model, v *violation) bool {
 		return slices.ContainsFunc(m.droppableCrossings(v.publication), func(p *publication) bool {
-			return m.payOnce(v, payment{publication: p.parent}, m.queuedUntil(p),
-				queueFull, bufferFull)
+			return m.payForCrossing(v, p)
 		})
 	}},
 	// streams.md: the stream of a tenant misses what comes while the disk is full.

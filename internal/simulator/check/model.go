@@ -21,6 +21,7 @@ type model struct {
 	violations []*violation
 	spent      map[counter]float64 // It has the drops that have excused a violation so far.
 	paid       map[payment]bool
+	doubts     []doubt
 	// moves has for each session the times at which a move has explained a loss at QoS 0.
 	moves map[*session][]time.Duration
 

@@ -58,6 +58,39 @@ func (m *model) payOnce(v *violation, drop payment, by time.Duration, names ...s
 	return m.paid[drop]
 }
 
+// A doubt is a drop of the bridge that explains only one loss, which the full queue of its receiver
+// may explain as well.
+type doubt struct {
+	drop payment
+	loss violation
+}
+
+// payForCrossing is payOnce for a drop of the bridge. If earlier losses have used up the counters,
+// it takes the drop of one that the other site can pay for.
+func (m *model) payForCrossing(v *violation, crossed *publication) bool {
+	drop, site := payment{publication: crossed.parent}, crossed.parent.site
+	if m.paid[drop] {
+		m.doubts = slices.DeleteFunc(m.doubts, func(d doubt) bool { return d.drop == drop })
+		return true
+	}
+	until := m.queuedUntil(crossed)
+	if !m.payOnce(v, drop, until, queueFull, bufferFull) {
+		i := slices.IndexFunc(m.doubts, func(d doubt) bool {
+			return d.drop.publication.site == site && m.spend(&d.loss, queueFull, bufferFull)
+		})
+		if i < 0 {
+			return false
+		}
+		m.paid[drop], m.paid[m.doubts[i].drop] = true, false
+		m.doubts = slices.Delete(m.doubts, i, i+1)
+	}
+	isCounted := v.knownFault == "" && !m.Sites[site].WasUnwatched(crossed.parent.earliest, until)
+	if isCounted && m.receiverMayOverflow(v) {
+		m.doubts = append(m.doubts, doubt{drop, *v})
+	}
+	return true
+}
+
 // mostCopies returns how often the receiver of a duplicate may get its message at most, whatever
 // the exception. Each time that the publisher has sent it, a fault may repeat it on both sides of
 // a feature, and each connection of a receiver may bring all of these again.
