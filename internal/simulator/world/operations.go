@@ -197,8 +197,24 @@ func (n *node) returnToOldDisk(age time.Duration) error {
 	old := n.world.newFolder()
 	n.world.must(n.disk.Save(old))
 	time.Sleep(age)
+	// The old copy could form a majority with a node that a cut has left behind. Only a report of
+	// the loss is promised then.
+	if n.world.hasCut(n.site) {
+		return errSkipped
+	}
 	n.tolerate(rejoinAdvice, func() {})
 	return n.whileDown(func() { n.kill(0) }, 0, func() error { return n.disk.Restore(old) })
+}
+
+// hasCut reports whether a link of a site is cut at present.
+func (w *world) hasCut(site int) (has bool) {
+	cuts := []plan.Action{plan.CutLink, plan.CutOneWay, plan.Isolate}
+	isOpenCut := func(d *history.Disturbance) bool {
+		isOpen := d.To == history.Never
+		return isOpen && slices.Contains(cuts, d.Do) && slices.Contains(d.Sites, site)
+	}
+	w.record(func(h *history.History) { has = slices.ContainsFunc(h.Disturbances, isOpenCut) })
+	return has
 }
 
 // runClone runs a copy of a node on another host, to which no client connects.
