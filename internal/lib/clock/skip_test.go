@@ -48,7 +48,7 @@ func TestAWrongClockAtTheStartOfOneNodeIsNoSkip(t *testing.T) {
 }
 
 func TestANodeThatHasNotSeenALeapLearnsItFromTheSkips(t *testing.T) {
-	later := int64(noon + 400*day)
+	later := noon + 400*day
 	for name, c := range map[string]struct {
 		witness *History
 		want    int64
