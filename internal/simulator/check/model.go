@@ -22,6 +22,8 @@ type model struct {
 	spent      map[counter]float64 // It has the drops that have excused a violation so far.
 	paid       map[payment]bool
 	doubts     []doubt
+	// chargedInstead has the counters that have paid for the doubts which have given way.
+	chargedInstead map[payment]counter
 	// moves has for each session the times at which a move has explained a loss at QoS 0.
 	moves map[*session][]time.Duration
 
@@ -33,6 +35,7 @@ func newModel(h *history.History) *model {
 	return &model{
 		audience: newAudience(newFanOut(tl)), spent: make(map[counter]float64),
 		paid: make(map[payment]bool), moves: make(map[*session][]time.Duration),
-		done: make(map[*history.Object]map[arrival][]*history.Delivery),
+		chargedInstead: make(map[payment]counter),
+		done:           make(map[*history.Object]map[arrival][]*history.Delivery),
 	}
 }

@@ -61,8 +61,8 @@ func (m *model) payOnce(v *violation, drop payment, by time.Duration, names ...s
 // A doubt is a drop of the bridge that explains only one loss, which the full queue of its receiver
 // may explain as well.
 type doubt struct {
-	drop payment
-	loss violation
+	drop         payment
+	receiverSite int
 }
 
 // payForCrossing is payOnce for a drop of the bridge. If earlier losses have used up the counters,
@@ -74,21 +74,36 @@ func (m *model) payForCrossing(v *violation, crossed *publication) bool {
 		return true
 	}
 	until := m.queuedUntil(crossed)
-	if !m.payOnce(v, drop, until, queueFull, bufferFull) {
-		i := slices.IndexFunc(m.doubts, func(d doubt) bool {
-			return d.drop.publication.site == site && m.spend(&d.loss, queueFull, bufferFull)
-		})
-		if i < 0 {
-			return false
-		}
-		m.paid[drop], m.paid[m.doubts[i].drop] = true, false
-		m.doubts = slices.Delete(m.doubts, i, i+1)
+	if !m.payOnce(v, drop, until, queueFull, bufferFull) && !m.takeDoubtfulDrop(drop) {
+		return false
+	}
+	// The bridge's drop now explains two losses, so the first one needs none of its own any more.
+	if c, wasCharged := m.chargedInstead[drop]; wasCharged {
+		m.spent[c]--
+		delete(m.chargedInstead, drop)
+		return true
 	}
 	isCounted := v.knownFault == "" && !m.Sites[site].WasUnwatched(crossed.parent.earliest, until)
 	if isCounted && m.receiverMayOverflow(v) {
-		m.doubts = append(m.doubts, doubt{drop, *v})
+		m.doubts = append(m.doubts, doubt{drop, v.site})
 	}
 	return true
+}
+
+// takeDoubtfulDrop pays for a drop with that of a doubt, whose loss it charges to the receiver.
+func (m *model) takeDoubtfulDrop(drop payment) bool {
+	for i, d := range m.doubts {
+		c := counter{d.receiverSite, queueFull}
+		hasSpare := m.spent[c] < m.Sites[c.site].Counters[queueFull]
+		if d.drop.publication.site == drop.publication.site && hasSpare {
+			m.spent[c]++
+			m.chargedInstead[d.drop] = c
+			m.paid[drop], m.paid[d.drop] = true, false
+			m.doubts = slices.Delete(m.doubts, i, i+1)
+			return true
+		}
+	}
+	return false
 }
 
 // mostCopies returns how often the receiver of a duplicate may get its message at most, whatever
