@@ -60,8 +60,14 @@ func (m *model) outlastsStatus(p *history.Probe) bool {
 	isJustOver := func(d *history.Disturbance) bool {
 		return p.At-catchUp <= d.To && d.To <= max(p.At, p.Answered)
 	}
+	hasJustHung := slices.ContainsFunc(m.Disturbances, func(d *history.Disturbance) bool {
+		return d.Do == plan.DiskHangs && d.Node == conn.Node && isJustOver(d)
+	})
 	switch {
 	case hasStarted:
+		return false
+	// A disk that answers again counts as slow only after some seconds.
+	case hasJustHung && m.had(p.At, p.At, plan.DiskSlow):
 		return false
 	case m.setup.IsCluster(conn.Client.Site) && m.isCatchingUp(conn.Client.Site, p.At):
 		return false
