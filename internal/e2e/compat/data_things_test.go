@@ -18,6 +18,8 @@ func fillThings(t *testing.T, n *node, _ *version) check {
 	ask[any](t, n, "POST", named, object{"state": object{"reported": object{"build": 7}}})
 	key := ask[object](t, n, "POST", "/thing-keys", object{"name": "backend", "admin": true})
 	delete(key, "secret") // it is shown only once
+	// Up to 0.5.0 the response has the time of the answer, which may be a second later.
+	key["created"] = ask[list[object]](t, n, "GET", "/thing-keys", nil).Items[0]["created"]
 	shadows := func(t *testing.T, n *node) (all []object) {
 		for _, path := range []string{classic, named} {
 			shadow := ask[object](t, n, "GET", path, nil)

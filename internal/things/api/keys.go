@@ -92,6 +92,19 @@ func (s *Sources) createKey(c iot.Call, in *newAccessKey) (*response[AccessKey],
 			_ = s.Registry.DeleteKey(c, id)
 		}
 	}
-	created := timeOfMillis(1000 * clock.Now().Unix())
-	return &response[AccessKey]{AccessKey{id, b.Name, b.Admin, b.Policies, created, secret}}, err
+	if err != nil {
+		return nil, err
+	}
+	created := s.creationOfKey(c, id)
+	return &response[AccessKey]{AccessKey{id, b.Name, b.Admin, b.Policies, created, secret}}, nil
+}
+
+// creationOfKey returns the stored time of a new key. If that cannot be read, it returns the
+// present time, because the caller must get the secret in any case.
+func (s *Sources) creationOfKey(c iot.Call, id string) time.Time {
+	stored, err := registry.Principals.Read(s.Shards, c, registry.Key+id)
+	if err != nil || stored == nil {
+		return timeOfMillis(1000 * clock.Now().Unix())
+	}
+	return timeOfMillis(1000 * stored.Created)
 }
