@@ -79,7 +79,8 @@ func (c *cleaner) findRemains() (all []remains, _ error) {
 		r := remains{ref: refOf(key)}
 		if len(value) > 0 { // Older versions wrote no value.
 			d := wire.Decoder{P: value}
-			if r.uncertain = d.Uint(); d.Bad {
+			r.uncertain = d.Uint()
+			if d.Bad {
 				return wire.ErrMalformed
 			}
 		}

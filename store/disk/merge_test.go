@@ -49,7 +49,8 @@ func TestAScanOfAllShardsIsInOrderAndHoldsFewBlocks(t *testing.T) {
 	db := withRetained(t, values)
 	var got []string
 	err := inOrder(db, kindRetained, nil, nil, func(key, value []byte) error {
-		if got = append(got, string(key)); !bytes.Equal(value, values[string(key)]) {
+		got = append(got, string(key))
+		if !bytes.Equal(value, values[string(key)]) {
 			t.Errorf("%s has a wrong value of %d bytes", key, len(value))
 		}
 		if len(got)%1000 != 1 {
@@ -76,7 +77,8 @@ func BenchmarkScanOfAllShards(b *testing.B) {
 			for b.Loop() {
 				left := limit
 				_ = inOrder(db, kindRetained, nil, nil, func(_, _ []byte) error {
-					if left--; left == 0 {
+					left--
+					if left == 0 {
 						return errEnough
 					}
 					return nil
