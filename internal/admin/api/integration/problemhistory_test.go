@@ -80,6 +80,8 @@ func TestAnOutageOfABridgeKeepsItsBeginningOverRetriesAndARestart(t *testing.T) 
 		t.Fatal(err)
 	}
 	d = start(t, persistent)
+	// The outage goes on at once, but the bridge has an address only from its first attempt on.
+	d.awaitBridge(func(b bridge.Status) bool { return b.Failures > 0 })
 	check()
 	d.do("DELETE", "/bridges/cloud", nil, nil)
 	testenv.Until(t, "the problem is gone", func() bool { return len(d.problems("bridge")) == 0 })
