@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
@@ -79,12 +80,11 @@ func (n *Node) Blocking() (shards int) {
 	return shards
 }
 
-// timeWithoutFeed returns for how long this node has known no linked owner of a shard.
+// timeWithoutFeed returns for how long this node has known no linked owner of a shard. If it never
+// had the feed, the time begins with the records of the others, because a start can take long.
 func (v *view) timeWithoutFeed(shard byte) time.Duration {
-	if since := v.shards[shard].feedLostAt; !since.IsZero() {
-		return time.Since(since)
-	}
-	return time.Since(v.started)
+	state := &v.shards[shard]
+	return time.Since(cmp.Or(state.feedLostAt, state.recordedAt, v.started))
 }
 
 // electionsHaveFailed reports whether a shard without a feed should have had an owner by now.
@@ -243,6 +243,7 @@ func (r *ownerlessRecords) countVotes() (added []byte) {
 			v.ownerless.Remove(shard)
 		case !v.ownerless.Has(shard):
 			v.ownerless.Add(shard)
+			v.shards[shard].recordedAt = time.Now()
 			for _, all := range r.byNode {
 				r.routes.merge(shard, all[shard])
 			}

@@ -42,6 +42,26 @@ func TestARecordedShardWantsTheFiltersOfAllRecords(t *testing.T) {
 	}
 }
 
+// A Clean Start does not wait for a shard that counts as ownerless, and leaves its stored session.
+func TestASlowStartIsNotTakenForFailedElections(t *testing.T) {
+	n := linkedNode(clusterlevel.EarlyRecords, 3, Options{Grace: time.Hour})
+	n.view.started = time.Now().Add(-24 * time.Hour)
+	n.view.withFeed.Remove(0)
+	n.view.shards[0] = shardState{}
+	receive(t, n, 2, ownerlessFrame(0, nil))
+	receive(t, n, 3, ownerlessFrame(0, nil))
+	if !n.view.ownerless.Has(0) {
+		t.Fatal("the records of a quorum do not count")
+	}
+	if n.Ownerless(0) {
+		t.Error("the elections count as failed at once")
+	}
+	n.view.shards[0].recordedAt = time.Now().Add(-2 * time.Hour)
+	if !n.Ownerless(0) {
+		t.Error("the elections never count as failed")
+	}
+}
+
 func TestAPausedNodeReliesOnNoRecord(t *testing.T) {
 	n, p := inTransit(t), parcels(1)[0]
 	n.Stall(time.Hour)

@@ -67,6 +67,8 @@ type shardState struct {
 	epoch uint64
 	// feedLostAt is zero while this node has the shard's feed, and if it never had.
 	feedLostAt time.Time
+	// recordedAt is when this node last learned that a quorum has recorded the shard as ownerless.
+	recordedAt time.Time
 }
 
 // A destination is where messages go: to a shard, or to the clean sessions of a node.
