@@ -24,3 +24,21 @@ func groupOf(t *testing.T, number byte, voters ...uint64) *group {
 	}
 	return g
 }
+
+func TestAHeartbeatDoesNotMakeAGroupCaughtUp(t *testing.T) {
+	g := groupOf(t, 0, 1, 2, 3)
+	err := g.node.Step(&raftpb.Message{
+		Type: raftpb.MsgHeartbeat.Enum(), From: new(uint64(2)), To: new(uint64(1)),
+		Term: new(uint64(1)),
+	})
+	if err != nil || g.node.BasicStatus().Lead != 2 {
+		t.Fatalf("the node does not follow the leader: %v", err)
+	}
+	if g.caughtUp() {
+		t.Error("the group has caught up before it knows what it lacks")
+	}
+	g.firstCommitSeen, g.applied = 5, 5
+	if !g.caughtUp() {
+		t.Error("the group has not caught up with all entries")
+	}
+}

@@ -139,9 +139,12 @@ func (t *shareTracker) isCopying() (copying bool) {
 }
 
 // caughtUp reports whether this node knows the leader, and has applied what the group had committed
-// when the node began to follow it.
+// when the node began to follow it. Heartbeats do not tell how much that is, and may come long
+// before the first append. Each leader sends one to a node that has returned, also in an idle
+// group: see Unreachable.
 func (g *group) caughtUp() bool {
-	return g.node.BasicStatus().Lead != raft.None && g.applied >= g.firstCommitSeen
+	knowsCommit := g.firstCommitSeen > 0 || g.leads()
+	return knowsCommit && g.node.BasicStatus().Lead != raft.None && g.applied >= g.firstCommitSeen
 }
 
 // countsForQuorum reports whether this node has the data of a group, and a vote in it. The vote may
