@@ -69,7 +69,8 @@ func (s *FS) listener() pebble.EventListener {
 			}
 		},
 		BackgroundError: func(err error) {
-			if errors.Is(err, errPaused) {
+			// Pebble cancels and repeats a flush or a compaction whose keys an import replaces.
+			if errors.Is(err, errPaused) || errors.Is(err, pebble.ErrCancelledCompaction) {
 				return
 			}
 			s.log.Warn(fmt.Sprintf("%s: %v; retrying in %v", s.name, err, compactionPause))
