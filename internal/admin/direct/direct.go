@@ -162,7 +162,7 @@ func (s *Sender) sendToOwner(ctx context.Context, r Request) (Outcome, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout+replyTime)
 	defer cancel()
-	out := Outcome{Result: Unknown, Reason: "the client's node has not responded"}
+	out := Outcome{Result: Unknown, Reason: "the node with the session has stopped or not responded"}
 	err = s.send.From(ctx, node, r, func(o Outcome) error {
 		out = o
 		return nil

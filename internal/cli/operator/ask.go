@@ -48,6 +48,9 @@ acknowledged or answered in time.`,
 			var result api.DirectResult
 			to := which(args[0], mountPoint)
 			err := c.Do(cmd.Context(), http.MethodPost, "/client/message", to, m, &result)
+			if errors.Is(err, io.EOF) {
+				return fmt.Errorf("%w; the client may have got the message", err)
+			}
 			if err != nil {
 				return err
 			}
