@@ -71,9 +71,9 @@ type extra struct {
 	lease       *time.Timer              // ends the connection at client.Expires; nil: never
 	auth        *enhancedAuth            // nil: CONNECT has named no method
 
-	// Only the reader uses these, in a cluster.
-	usesOutbox  bool // A message has gone into the outbox, and may still be there.
-	isRetaining bool // A retained message may still be on its way.
+	// usesOutbox says that a message has gone into the outbox, and may still be there. Only the
+	// reader uses it, in a cluster.
+	usesOutbox bool
 }
 
 // withExtra returns c.extra, and makes it first if necessary.

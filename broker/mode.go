@@ -71,7 +71,7 @@ type routingMode interface {
 	// needsOutbox says that it is at QoS 2 or retained.
 	mayRoute(c *conn, bt *batch, needsOutbox bool) (hold bool, err error)
 	// mayRetain is called before a PUBLISH with RETAIN is handled. It returns as throttle does.
-	mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error)
+	mayRetain(c *conn, bt *batch) (hold bool, err error)
 	// order chooses the way of bt.message, which is retained or at QoS 1 or 2.
 	order(c *conn, bt *batch, p *mqtt.Publish)
 	// sendParcels makes the commit of a batch wait for its Parcels and its announcements.
@@ -118,7 +118,7 @@ func (*alone) endWill(c *conn, sub *subscriber, w *will)        { c.b.wills.publ
 func (*alone) beginWill(string) (func(), bool)                  { return nil, false }
 func (*alone) announce(*batch, bool) bool                       { return false }
 func (*alone) mayRoute(*conn, *batch, bool) (bool, error)       { return false, nil }
-func (*alone) mayRetain(*conn, *batch, bool) (bool, error)      { return false, nil }
+func (*alone) mayRetain(*conn, *batch) (bool, error)            { return false, nil }
 func (*alone) order(*conn, *batch, *mqtt.Publish)               {}
 func (*alone) sendParcels(*batch, *conn)                        {}
 func (*alone) awaitOutbox(*commit, *atomic.Int32, func(error))  {}

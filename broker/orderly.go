@@ -65,7 +65,6 @@ func (m *member) committed(cm *commit) {
 // QoS 2 must arrive once, and a retained one must be the last in the end. Others follow them while
 // they are not acknowledged, so that they do not overtake [MQTT-4.6.0-6].
 func (c *conn) usesOutbox(bt *batch, p *mqtt.Publish) bool {
-	c.extra.isRetaining = c.extra.isRetaining || p.Retain
 	switch {
 	case p.QoS == 2 || p.Retain:
 		c.extra.usesOutbox = c.sub.Ref() != 0
@@ -95,18 +94,6 @@ func awaitDirect(c *conn, bt *batch) (hold bool, err error) {
 		return false, c.closeCause()
 	}
 	return false, nil
-}
-
-// awaitRetained makes a retained message at QoS 0 wait until the client's earlier retained messages
-// are acknowledged. It takes the direct way, so an older value could replace it. hold is as for
-// throttle.
-func (c *conn) awaitRetained(bt *batch) (hold bool) {
-	if !bt.readyToWait(c) {
-		return true
-	}
-	c.pause(func() bool { return c.pending() > 0 })
-	c.extra.isRetaining = false
-	return false
 }
 
 // awaitOutbox adds one to left for each Parcel that a durable commit has put into an outbox, and

@@ -38,10 +38,9 @@ func (m *member) mayRoute(c *conn, bt *batch, needsOutbox bool) (hold bool, err 
 	return false, nil
 }
 
-// mayRetain makes a retained PUBLISH wait where it could get out of order. After a pause the
-// cluster must confirm that the connection still has its client id. At QoS 0 the client's earlier
-// retained messages must be acknowledged. On an event loop it returns hold instead of waiting.
-func (m *member) mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error) {
+// mayRetain makes a retained PUBLISH wait after a pause, until the cluster has confirmed that the
+// connection still has its client id. On an event loop it returns hold instead of waiting.
+func (m *member) mayRetain(c *conn, bt *batch) (hold bool, err error) {
 	// the message may have lain in its socket while this broker was paused
 	if m.node != nil && c.claim() != 0 && m.node.WasPaused() {
 		if !bt.readyToWait(c) {
@@ -51,7 +50,7 @@ func (m *member) mayRetain(c *conn, bt *batch, qos0 bool) (hold bool, err error)
 			return false, err
 		}
 	}
-	return c.extra.isRetaining && qos0 && c.awaitRetained(bt), nil
+	return false, nil
 }
 
 // readyToWait sends what the batch has. It reports false on an event loop, where nothing may wait.

@@ -183,6 +183,9 @@ func (c *conn) load(bt *batch, p *mqtt.Publish) {
 	if p.QoS > 0 || p.Retain {
 		c.b.mode.order(c, bt, p)
 	}
+	if p.QoS > 0 && p.Retain {
+		c.marks.Or(markRetaining)
+	}
 }
 
 // route routes bt.message, and returns the reason code for its acknowledgement.

@@ -2,8 +2,8 @@ package broker
 
 import "github.com/uniomq/unio/mqtt"
 
-// throttle is called before each packet. In a cluster a PUBLISH that is retained, or at QoS 1 or 2,
-// may first have to wait for the routes or for earlier messages. Otherwise throttle acts only on a
+// throttle is called before each packet. A PUBLISH that is retained, or in a cluster at QoS 1 or 2,
+// may first have to wait for earlier messages or for the routes. Otherwise throttle acts only on a
 // QoS 1 PUBLISH that exceeds the Receive Maximum. Then it first sends the PUBACKs that the broker
 // owes the client. If some of them must wait for the store, throttle waits, too. An event loop must
 // not wait: there it returns hold, and the packet is handled later.
@@ -14,8 +14,11 @@ import "github.com/uniomq/unio/mqtt"
 // connection ends.
 func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
 	if frame[0]&^(publishDup|publishQoS) == publishRetainedQoS0 {
-		if hold, err := c.b.mode.mayRetain(c, bt, frame[0]&publishQoS == 0); hold || err != nil {
+		if hold, err := c.b.mode.mayRetain(c, bt); hold || err != nil {
 			return hold, err
+		}
+		if frame[0]&publishQoS == 0 && c.awaitRetained(bt) {
+			return true, nil
 		}
 	}
 	if mqtt.Type(frame[0]>>4) == mqtt.PUBLISH && frame[0]&publishQoS != 0 {
@@ -40,6 +43,21 @@ func (c *conn) throttle(frame []byte, bt *batch) (hold bool, err error) {
 		return false, byOption("max_inflight_messages", bt.o.MaxInflight, errTooManyInFlight)
 	}
 	return false, nil
+}
+
+// awaitRetained makes a retained message at QoS 0 wait until the client's earlier retained messages
+// are acknowledged. It takes neither a stored queue nor an outbox, so it would overtake them, and
+// an older value would come last. hold is as for throttle.
+func (c *conn) awaitRetained(bt *batch) (hold bool) {
+	if c.marks.Load()&markRetaining == 0 {
+		return false
+	}
+	if !bt.readyToWait(c) {
+		return true
+	}
+	c.pause(func() bool { return c.pending() > 0 })
+	c.marks.And(^uint32(markRetaining))
+	return false
 }
 
 // throttled reports whether the client has reached its Receive Maximum and the broker still owes it

@@ -54,12 +54,13 @@ var ErrTracers = errors.New("broker: too many traces at once")
 
 // The bits of conn.marks.
 const (
-	markAccepted = 1 << iota // CONNACK was sent with success
-	markRetains              // in a cluster: the client has sent a retained message at QoS 0
-	markEnded                // in a cluster: endClean has counted the connection
-	markProxy                // in a cluster: extra.proxy is set
-	markMovable              // in a cluster: extra.move is set
-	markAwaited              // the caller of a Direct waits
+	markAccepted  = 1 << iota // CONNACK was sent with success
+	markRetains               // in a cluster: the client has sent a retained message at QoS 0
+	markEnded                 // in a cluster: endClean has counted the connection
+	markProxy                 // in a cluster: extra.proxy is set
+	markMovable               // in a cluster: extra.move is set
+	markAwaited               // the caller of a Direct waits
+	markRetaining             // a retained message at QoS 1 or 2 may be unacknowledged
 	// the connection belongs to the first Tracer; the next bits are for the next ones
 	markTraced
 )

@@ -94,15 +94,14 @@ func (m *model) readBy(p *publication) time.Duration {
 	if message.Sends == 1 {
 		read = min(read, cmp.Or(m.firstSeen[message.ID], never))
 	}
-	read = min(read, max(message.LastSent+m.transit(message), m.heldUntil(p)))
+	read = min(read, max(message.LastSent+m.transit(message), heldUntil(message)))
 	return min(message.Answered, read+m.clockLag(p.site, read))
 }
 
-// heldUntil returns how long a cluster holds a retained message at QoS 0, which must not overtake
+// heldUntil returns how long a broker holds a retained message at QoS 0, which must not overtake
 // the earlier retained messages of its connection. It is 0 for other messages.
-func (m *model) heldUntil(p *publication) (until time.Duration) {
-	message := p.message
-	if message.QoS > 0 || !m.setup.IsCluster(p.site) {
+func heldUntil(message *history.Message) (until time.Duration) {
+	if message.QoS > 0 {
 		return 0
 	}
 	for _, earlier := range message.Connection.Client.Messages {
