@@ -36,10 +36,10 @@ func TestInitializationAllocatesLittle(t *testing.T) {
 			t.Errorf("%s allocates %d bytes; use lazyregexp or sync.OnceValue", name, bytes)
 		}
 	}
-	if strings.Contains(string(out), "gc 1 @") {
+	// The race detector makes the same code allocate more, and users do not get such a binary.
+	if strings.Contains(string(out), "gc 1 @") && !testenv.Race {
 		t.Error("the command has collected garbage")
 	}
-	// The race detector makes the same code allocate more, and users do not get such a binary.
 	if total == 0 || total > maxTotal && !testenv.Race {
 		t.Errorf("all packages allocate %d bytes, want at most %d\n%s", total, maxTotal, out)
 	}
