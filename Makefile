@@ -182,7 +182,7 @@ release: export SOURCE_DATE_EPOCH = $(shell git log -1 --format=%ct)
 release: ## build all files of a release into bin/release and bin/packages: that of the tag in git, or a trial with VERSION=X (Debian's nsis)
 	@snapshot=--snapshot; \
 	if [ -z "$$VERSION$$(git status --porcelain)" ] && git describe --tags --exact-match; then snapshot=; fi; \
-	$(RELEASE_TOOL) goreleaser release --clean --skip=publish,announce $$snapshot
+	$(RELEASE_TOOL) goreleaser release --clean --skip=publish,announce --timeout 4h $$snapshot
 
 vulncheck: ## look for known vulnerabilities in the code that the command can reach (needs the network)
 	GOBIN=$(CURDIR)/bin go install golang.org/x/vuln/cmd/govulncheck@v1.10.0
