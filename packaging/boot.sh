@@ -25,6 +25,8 @@ mount -t tmpfs tmpfs run
 mkdir -p test
 mount --bind "$folder" test
 ip link set lo up
+# The copy starts none of this machine's services, so it must not open their sockets either.
+rm -f /mnt/root/etc/systemd/system/sockets.target.wants/*
 
 cat >etc/systemd/system/installed.service <<-EOF
 	[Unit]
