@@ -66,6 +66,8 @@ statement = """INSERT INTO windows VALUES (${key}, ${start}, ${count}, ${n.sum})
 type site struct {
 	t     *testing.T
 	nodes []*clitest.Node
+	// receive gets the messages of the session, on each of its connections.
+	receive paho.MessageHandler
 }
 
 func (s *site) must(err error) {
@@ -78,13 +80,13 @@ func (s *site) must(err error) {
 func start(t *testing.T, size int, lines ...string) *site {
 	lines = append(lines, "allow_anonymous true")
 	if size > 1 {
-		return &site{t, clitest.StartCluster(t, size, lines...)}
+		return &site{t: t, nodes: clitest.StartCluster(t, size, lines...)}
 	}
 	c := nodetest.OnPort(t, lines...)
 	c.DataDir = c.Dir
 	n := clitest.NewNode(t, c)
 	n.Start()
-	return &site{t, []*clitest.Node{n}}
+	return &site{t: t, nodes: []*clitest.Node{n}}
 }
 
 // stageNode returns the node on which the stage of the only flow runs.
@@ -127,7 +129,7 @@ func (s *site) readStream(query url.Values) (*http.Response, error) {
 // connect returns a client with a stored session.
 func (s *site) connect() (c paho.Client) {
 	o := paho.NewClientOptions().SetClientID("sensor").SetCleanSession(false)
-	o.SetAutoReconnect(false)
+	o.SetAutoReconnect(false).SetDefaultPublishHandler(s.receive)
 	for _, n := range s.nodes {
 		o.AddBroker("tcp://" + n.Address())
 	}
@@ -335,12 +337,13 @@ func TestNoMessageIsLostWhileAModeIsAddedAndRemoved(t *testing.T) {
 	s.must(define(flowfile.ModeKeys{}))
 	var mu sync.Mutex
 	got := make(map[string]bool)
-	c := s.connect()
-	token := c.Subscribe("out", 1, func(_ paho.Client, m paho.Message) {
+	s.receive = func(_ paho.Client, m paho.Message) {
 		mu.Lock()
 		defer mu.Unlock()
 		got[string(m.Payload())] = true
-	})
+	}
+	c := s.connect()
+	token := c.Subscribe("out", 1, nil)
 	token.Wait()
 	s.must(token.Error())
 	sent := 0
@@ -357,6 +360,10 @@ func TestNoMessageIsLostWhileAModeIsAddedAndRemoved(t *testing.T) {
 			c = s.publish(c, numbers, func() {})
 		}
 		s.must(<-changed)
+		if round == 5 { // A node also ends the connection when the session moves.
+			c.Disconnect(0)
+			c = s.connect()
+		}
 	}
 	testenv.Eventually(t, func() error {
 		mu.Lock()
