@@ -32,12 +32,10 @@ install_conda() {
 	export PATH=$prefix/bin:$PATH
 }
 
-# The web console needs a newer Node.js than Debian 12 has, and npm 11.
+# The web console needs Node.js 26, which is newer than that of Debian 12.
 install_node() {
-	local fits='const [a, b] = process.versions.node.split(".").map(Number)
-		process.exit(a > 22 || a === 22 && b >= 12 || a === 20 && b >= 19 ? 0 : 1)'
-	node -e "$fits" || install_conda node 'nodejs>=22.12'
-	[ "$(npm --version | cut -d. -f1)" -ge 11 ] || npm install -g npm@11
+	node -e 'process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)' ||
+		install_conda node 'nodejs>=26'
 }
 
 install_gate() {
