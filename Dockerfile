@@ -7,7 +7,7 @@ FROM alpine:3.23 AS base
 
 # Only BuildKit sets BUILDPLATFORM, TARGETOS and TARGETARCH. Docker's older builder gets the
 # defaults, and builds for the processor that it runs on.
-FROM --platform=${BUILDPLATFORM:-linux} golang:1.26 AS build
+FROM --platform=${BUILDPLATFORM:-linux} golang:1.27 AS build
 ARG TARGETOS TARGETARCH VERSION
 WORKDIR /src
 COPY . .

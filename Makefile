@@ -185,7 +185,7 @@ release: ## build all files of a release into bin/release and bin/packages: that
 	$(RELEASE_TOOL) goreleaser release --clean --skip=publish,announce --timeout 4h $$snapshot
 
 vulncheck: ## look for known vulnerabilities in the code that the command can reach (needs the network)
-	GOBIN=$(CURDIR)/bin go install golang.org/x/vuln/cmd/govulncheck@v1.10.0
+	GOBIN=$(CURDIR)/bin go install golang.org/x/vuln/cmd/govulncheck@v1.11.0
 	for system in linux windows darwin freebsd; do \
 		CGO_ENABLED=0 GOOS=$$system bin/govulncheck ./cmd/unio || exit 1; done
 

@@ -8,5 +8,5 @@ import _ "embed"
 // file has the name below, so the go command prints it and stops before it compiles anything. Keep
 // the build constraint the opposite of the one in swiss.
 //
-//go:embed "With Go 1.28 or later, set GOTOOLCHAIN=go1.26.8. See docs/install.md"
+//go:embed "With Go 1.28 or later, set GOTOOLCHAIN=go1.27.5. See docs/install.md"
 var _ string

@@ -1,5 +1,5 @@
 # The Supervisor builds this when the app is installed. Its context has only this folder.
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 # This is the commit of the version in config.yaml. With "latest", an update would get the old
 # binary from the build cache.
 ARG UNIO_VERSION=1c7a609f94ae98682d426a710acde1b7f88ef384

@@ -59,15 +59,15 @@ var prepareHuma = sync.OnceFunc(func() {
 			p.Field = p.Errors[0].Location
 			p.Detail += ": " + p.Errors[0].Message
 		}
-		if len(errs) > maxErrors {
-			p.Detail += fmt.Sprintf(" (%d more errors are not listed)", len(errs)-maxErrors)
+		if len(errs) >= maxErrors { // huma stops counting there.
+			p.Detail += fmt.Sprintf(" (only the first %d errors are listed)", maxErrors)
 		}
 		return p
 	}
 })
 
 // An answer lists at most maxErrors errors of a request, each with maxQuoted bytes of it. huma
-// would repeat a whole object for each of its unknown members.
+// bounds only those of its own validation, and not those that a handler returns.
 const (
 	maxErrors = 100
 	maxQuoted = 1024

@@ -58,7 +58,7 @@ func TestSignalTellsTheBrokerWhatToDo(t *testing.T) {
 	expect(exit.Failure, "no broker is running", "config-reload")
 	expect(exit.Invalid, "expected an argument SIGNAL")
 	expect(exit.Invalid, `unknown argument "twice"`, "config-reload", "twice")
-	expect(exit.Invalid, `--pid: expected a number, not "x"`, "-p", "x", "config-reload")
+	expect(exit.Invalid, `"x" for "-p, --pid" flag: must be an integer`, "-p", "x", "config-reload")
 	one, conf := start("one")
 	expect(exit.OK, "", "config-reload")
 	one.Await("Reloading config")

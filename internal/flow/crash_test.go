@@ -160,11 +160,13 @@ func TestAnActionThatCrashesTheProcessTwiceStartsPaused(t *testing.T) {
 
 func TestOnlyTheGoroutineAtFaultNamesAnAction(t *testing.T) {
 	t.Parallel()
-	const labeled = `goroutine 7 [running labels:{"unio_flow": "action%2Fa%2Bf%2Fc"}]:` + "\n"
+	const labeled = `goroutine 7 [running] {unio_flow: "action%2Fa%2Bf%2Fc"}:` + "\n"
+	const ofRelease050 = `goroutine 7 [running labels:{"unio_flow": "action%2Ff%2Fc"}]:` + "\n"
 	const plain = "goroutine 8 [running]:\n"
 	for report, want := range map[string]string{
 		"":                                  "",
 		"panic: x\n\n" + labeled:            "action/a+f/c",
+		"panic: x\n\n" + ofRelease050:       "action/f/c",
 		"panic: x\n\n" + plain + labeled:    "",
 		"panic: x\n\t" + labeled + plain:    "",
 		"SIGQUIT: quit\n\n" + labeled:       "",

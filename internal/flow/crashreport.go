@@ -62,11 +62,6 @@ func (c *crashReports) create() error {
 		return err
 	}
 	c.own = f.Name()
-	// Go reads this variable again when it changes. The last setting counts.
-	settings := strings.TrimPrefix(os.Getenv("GODEBUG")+",tracebacklabels=1", ",")
-	if err := os.Setenv("GODEBUG", settings); err != nil {
-		return errors.Join(err, f.Close())
-	}
 	err = debug.SetCrashOutput(f, debug.CrashOptions{}) // It duplicates the descriptor.
 	return errors.Join(err, f.Close())
 }
@@ -117,7 +112,9 @@ var (
 	// goroutineHeader matches the first line about a goroutine other than one of the scheduler. Go
 	// indents the further lines in the text of a panic, so a target cannot make one up.
 	goroutineHeader = lazyregexp.New(`(?m)^goroutine [1-9].*$`)
-	labelInHeader   = lazyregexp.New(`labels:\{.*"` + crashLabel + `": "([^"]+)"`)
+	// labelInHeader matches a name with or without quotes. Go writes them only where they are
+	// needed, as for the %2F in each of these values, but a report of 0.5.0 always has them.
+	labelInHeader = lazyregexp.New(`\{.*\b` + crashLabel + `"?: "([^"]+)"`)
 )
 
 // crashKeyIn returns the label of the goroutine at fault, which is the first one in a report. It

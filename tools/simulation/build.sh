@@ -11,10 +11,10 @@ cd "$here/../.."
 root=$(go env GOROOT)
 version=$(go env GOVERSION)
 case $version in
-go1.26* | go1.27*) ;;
+go1.27*) ;;
 *)
 	supported=$(sed -n 's/^toolchain //p' go.mod)
-	echo "$0: the simulator needs Go 1.26 or 1.27, and this is $version." >&2
+	echo "$0: the simulator needs Go 1.27, and this is $version." >&2
 	echo "Set GOTOOLCHAIN=$supported, and Go downloads that version itself." >&2
 	exit 1
 	;;
@@ -35,6 +35,7 @@ mkdir -p "$work/runtime" "$work/sync" "$work/time" "$work/$maps"
 cp "$here/runtime.go.in" "$work/runtime/simulation.go"
 cp "$here/sync.go.in" "$work/sync/simulation.go"
 cp "$here/time.go.in" "$work/time/simulation.go"
+cp "$here/maps.go.in" "$work/$maps/simulation.go"
 
 # edit FILE SCRIPT applies a script of sed, and fails if that changes nothing.
 edit() {
@@ -60,18 +61,9 @@ edit runtime/time.go 's/t\.rand = .*/if t.rand == 0 { t.rand = uint32(simulatedR
 # So does the order of a map whose keys are pointers, although their addresses may differ.
 edit runtime/iface.go 's/cheaprand()/simulatedCacheChoice()/'
 without_aes='s/^\([[:space:]]*\)if \(.*GOARCH\)/\1if false \&\& \2/'
-case $version in
-go1.26*)
-	edit runtime/alg.go "/^func alginit(/,/^}/$without_aes"
-	edit runtime/hash64.go '/^func memhash64Fallback(/,/^}/s/r8(p)/stableAddress(r8(p))/'
-	;;
-*)
-	cp "$here/maps.go.in" "$work/$maps/simulation.go"
-	edit $maps/runtime_alg.go "/^func AlgInit(/,/^}/$without_aes"
-	edit $maps/runtime_hash64.go '/^func memHash64Fallback(/,/^}/s/uintptr(k)/StableAddress(&)/'
-	edit runtime/proc.go 's/maps\.AlgInit()/maps.StableAddress = stableAddress; &/'
-	;;
-esac
+edit $maps/runtime_alg.go "/^func AlgInit(/,/^}/$without_aes"
+edit $maps/runtime_hash64.go '/^func memHash64Fallback(/,/^}/s/uintptr(k)/StableAddress(&)/'
+edit runtime/proc.go 's/maps\.AlgInit()/maps.StableAddress = stableAddress; &/'
 edit runtime/mheap.go '/^type mspan struct/,/^}/s/^}/simulatedSerial uintptr }/'
 begin runtime/mheap.go '(h \*mheap) initSpan' 'numberSpan(s, typ, spanclass)'
 
@@ -113,7 +105,6 @@ begin sync/rwmutex.go '(rw \*RWMutex) RLock' 'mayBePreempted()'
 	printf '{"Replace": {'
 	separator=
 	for file in "$work"/runtime/*.go "$work"/sync/*.go "$work"/time/*.go "$work/$maps"/*.go; do
-		[ -f "$file" ] || continue
 		printf '%s"%s": "%s"' "$separator" "$from${file#"$work"}" "$file"
 		separator=,
 	done

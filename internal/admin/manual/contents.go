@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/v2/ast"
 )
 
 // entry is a line of the table of contents: a page, or a heading with the entries below it.
@@ -57,7 +57,7 @@ func (m *Manual) listedPages(d *document, list ast.Node) (pages []*entry) {
 		title := d.text(link)
 		pages = append(pages, &entry{
 			title:   title,
-			address: m.resolve(indexPage, string(link.Destination)),
+			address: m.resolve(indexPage, link.Destination.Value(d.source)),
 			summary: strings.TrimPrefix(d.text(item), title+": "),
 		})
 	}

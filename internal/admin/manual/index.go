@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/v2/ast"
 )
 
 // These files have the words that readers use and the pages do not. Each explains its format.
@@ -114,7 +114,7 @@ func (m *Manual) indexPage(x *index, name string, keywords map[string][]phrase) 
 			s.address, s.keywords, s.isIntroduction = name, p.labels, true
 			continue
 		}
-		s.address = name + "#" + idOf(heading)
+		s.address = name + "#" + d.idOf(heading)
 		s.keywords, s.headingParts = keywords[s.address], x.addList(s.heading)
 		above = slices.DeleteFunc(above, func(earlier *ast.Heading) bool {
 			return earlier.Level >= heading.Level

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/renderer/html"
-	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 )
 
 // repository is where the links lead whose targets are not in the manual, such as the source code.
@@ -28,7 +28,6 @@ type page struct {
 
 // document is a parsed file. Its headings have the attribute id.
 type document struct {
-	markdown goldmark.Markdown
 	source   []byte
 	root     ast.Node
 	headings []*ast.Heading
@@ -39,12 +38,8 @@ func (m *Manual) parse(name string) *document {
 	if err != nil {
 		panic(err) // New has found the file, and the files do not change.
 	}
-	// The Content-Security-Policy allows no attribute style. The manual's HTML is only anchors.
-	tables := extension.NewTable(
-		extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
-	d := &document{source: source, markdown: goldmark.New(
-		goldmark.WithExtensions(tables), goldmark.WithRendererOptions(html.WithUnsafe()))}
-	d.root = d.markdown.Parser().Parse(text.NewReader(source))
+	markdown := parser.New(parser.WithExtensions(extension.NewTableParser()))
+	d := &document{source: source, root: markdown.Parse(source)}
 	uses := make(map[string]int)
 	for n := d.root.FirstChild(); n != nil; n = n.NextSibling() {
 		heading, ok := n.(*ast.Heading)
@@ -56,7 +51,7 @@ func (m *Manual) parse(name string) *document {
 		if uses[id] > 1 {
 			id = fmt.Sprint(id, "-", uses[id]-1)
 		}
-		heading.SetAttributeString("id", []byte(id))
+		heading.SetAttribute("id", text.NewMultiLineValue(id, text.IdentityDecoder))
 		d.headings = append(d.headings, heading)
 	}
 	return d
@@ -68,7 +63,7 @@ func (d *document) anchorID(n ast.Node) string {
 	if !ok {
 		return ""
 	}
-	rest, ok := strings.CutPrefix(string(raw.Segments.Value(d.source)), `<a id="`)
+	rest, ok := strings.CutPrefix(raw.Value.Value(d.source), `<a id="`)
 	if !ok {
 		return ""
 	}
@@ -84,9 +79,9 @@ func (d *document) takeID(heading *ast.Heading) string {
 		return slug(d.text(heading))
 	}
 	if end := start.NextSibling(); end != nil {
-		heading.RemoveChild(heading, end)
+		heading.RemoveChild(end)
 	}
-	heading.RemoveChild(heading, start)
+	heading.RemoveChild(start)
 	return id
 }
 
@@ -103,9 +98,9 @@ func slug(heading string) string {
 	}, heading)
 }
 
-func idOf(heading *ast.Heading) string {
-	id, _ := heading.AttributeString("id")
-	return string(id.([]byte))
+func (d *document) idOf(heading *ast.Heading) string {
+	id, _ := heading.Attribute("id")
+	return id.Value(d.source)
 }
 
 // walk calls visit for a node and all below it, in the order of the text.
@@ -120,17 +115,19 @@ func walk(root ast.Node, visit func(ast.Node)) {
 func (d *document) text(root ast.Node) string {
 	var b bytes.Buffer
 	walk(root, func(n ast.Node) {
-		if n.Type() == ast.TypeBlock {
+		if _, isBlock := n.(ast.BlockNode); isBlock {
 			b.WriteByte(' ')
 		}
 		switch n := n.(type) {
 		case *ast.Text:
-			b.Write(n.Value(d.source))
+			b.WriteString(n.Value.Value(d.source))
 			if n.SoftLineBreak() {
 				b.WriteByte(' ')
 			}
-		case *ast.FencedCodeBlock, *ast.CodeBlock:
-			b.Write(n.Lines().Value(d.source))
+		case *ast.CodeSpan:
+			b.WriteString(n.Value.Value(d.source))
+		case *ast.CodeBlock:
+			b.Write(n.Value.Bytes(d.source))
 		}
 	})
 	return strings.Join(strings.Fields(b.String()), " ")
@@ -148,15 +145,20 @@ func (m *Manual) render(name string) *page {
 	walk(d.root, func(n ast.Node) {
 		switch n := n.(type) {
 		case *ast.Link:
-			n.Destination = []byte(m.resolve(name, string(n.Destination)))
+			address := m.resolve(name, n.Destination.Value(d.source))
+			n.Destination = text.NewSingleLineValue(address, text.IdentityDecoder)
 		case *ast.CodeSpan:
 			if hasLongWord(d.text(n)) {
-				n.SetAttributeString("class", []byte("long"))
+				n.SetAttribute("class", text.NewMultiLineValue("long", text.IdentityDecoder))
 			}
 		}
 	})
+	// The Content-Security-Policy allows no attribute style. The manual's HTML is only anchors.
+	tables := extension.NewTableHTMLRenderer(
+		extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
+	renderer := html.New(html.WithUnsafe(), html.WithExtensions(tables))
 	var b strings.Builder
-	_ = d.markdown.Renderer().Render(&b, d.source, d.root) // A Builder has no errors.
+	_ = renderer.Render(&b, d.source, d.root) // A Builder has no errors.
 	// A wide table or example scrolls by itself, and the keyboard must be able to scroll it.
 	body := strings.NewReplacer("<table>", `<table tabindex="0">`, "<pre>", `<pre tabindex="0">`).
 		Replace(b.String())
@@ -193,7 +195,7 @@ func (d *document) outline() string {
 	for _, heading := range d.headings {
 		if heading.Level == 2 || heading.Level == 3 {
 			fmt.Fprintf(&b, "<li class=\"level%d\">%s</li>\n",
-				heading.Level, anchorTo("#"+idOf(heading), d.text(heading)))
+				heading.Level, anchorTo("#"+d.idOf(heading), d.text(heading)))
 		}
 	}
 	if b.Len() == 0 {

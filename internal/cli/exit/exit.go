@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/uniomq/unio/config/mistake"
 )
@@ -101,14 +99,7 @@ func ofPlugin(m *mistake.Error) bool {
 
 // InvalidFlag gives the error about a wrong flag the status [Invalid]. It is for
 // [cobra.Command.SetFlagErrorFunc].
-func InvalidFlag(_ *cobra.Command, err error) error {
-	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		if _, ok := errors.AsType[*strconv.NumError](err); ok {
-			err = fmt.Errorf("--%s: expected a number, not %q", e.GetFlag().Name, e.GetValue())
-		}
-	}
-	return Usage(Invalid, err)
-}
+func InvalidFlag(_ *cobra.Command, err error) error { return Usage(Invalid, err) }
 
 // NoArguments returns an error if the command has arguments that are not flags.
 func NoArguments(cmd *cobra.Command, args []string) error { return AtMost(0)(cmd, args) }

@@ -131,18 +131,18 @@ func (m *members) material() (any, error) {
 		}
 		return certificate.PublicKey, nil
 	}
+	if m.Kty == "oct" && strings.TrimSpace(toURLEncoding(m.K)) == "" {
+		return nil, errors.New("is an empty secret")
+	}
 	jwk, err := jwkset.NewJWKFromMarshal(jwkset.JWKMarshal{
-		KTY: jwkset.KTY(m.Kty), CRV: jwkset.CRV(m.Crv), N: toURLEncoding(m.N),
+		KTY: jwkset.Kty(m.Kty), CRV: jwkset.Crv(m.Crv), N: toURLEncoding(m.N),
 		E: toURLEncoding(m.E), X: toURLEncoding(m.X), Y: toURLEncoding(m.Y), K: toURLEncoding(m.K),
-	}, jwkset.JWKMarshalOptions{Private: true}, jwkset.JWKValidateOptions{SkipAll: true})
+	}, jwkset.JWKReadOptions{Private: true, Validate: jwkset.JWKValidateOptions{SkipAll: true}})
 	switch {
 	case errors.Is(err, jwkset.ErrUnsupportedKey):
 		return nil, fmt.Errorf("has the unsupported type %.32q", strings.TrimSpace(m.Kty+" "+m.Crv))
 	case err != nil:
 		return nil, fmt.Errorf("is not a valid key of the type %.32q", m.Kty)
-	}
-	if secret, ok := jwk.Key().([]byte); ok && len(secret) == 0 {
-		return nil, errors.New("is an empty secret")
 	}
 	return jwk.Key(), nil
 }
@@ -155,13 +155,13 @@ func (s Set) PublicJSON() ([]byte, error) {
 			continue
 		}
 		jwk, err := jwkset.NewJWKFromKey(k.Key, jwkset.JWKOptions{
-			Metadata: jwkset.JWKMetadataOptions{KID: k.ID, ALG: jwkset.ALG(k.Algorithm)},
+			Metadata: jwkset.JWKMetadataOptions{KID: k.ID, ALG: jwkset.Alg(k.Algorithm)},
 			Validate: jwkset.JWKValidateOptions{SkipAll: true},
 		})
 		if err != nil {
 			return nil, fmt.Errorf("key %.64q: %w", k.ID, err)
 		}
-		document.Keys = append(document.Keys, jwk.Marshal())
+		document.Keys = append(document.Keys, jwk.MarshalPublic())
 	}
 	return json.Marshal(document)
 }

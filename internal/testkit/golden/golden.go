@@ -117,6 +117,8 @@ func shape(path string, of reflect.Type, above []reflect.Type) (lines []string) 
 	switch kind := of.Kind(); {
 	case slices.Contains(above, of):
 		return []string{path + " recursive"}
+	case of == reflect.TypeFor[json.RawMessage](): // It is an alias of a type with another name.
+		return []string{path + " RawMessage"}
 	case pointer.Implements(reflect.TypeFor[json.Marshaler]()),
 		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
 		return []string{path + " " + of.Name()}

@@ -68,18 +68,16 @@ func (s signer) pem(t *testing.T) []byte {
 // keySet returns a JWKS with the public keys of signers and one key of an unknown type.
 func keySet(t *testing.T, signers ...signer) []byte {
 	t.Helper()
-	set := jwkset.NewMemoryStorage()
+	set := jwkset.NewSet()
 	for _, s := range signers {
 		key, err := jwkset.NewJWKFromKey(&s.PublicKey,
 			jwkset.JWKOptions{Metadata: jwkset.JWKMetadataOptions{KID: s.id, USE: jwkset.UseSig}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := set.KeyWrite(t.Context(), key); err != nil {
-			t.Fatal(err)
-		}
+		set.KeyAppend(key)
 	}
-	text, err := set.JSONPublic(t.Context())
+	text, err := set.JSONPublic()
 	if err != nil {
 		t.Fatal(err)
 	}

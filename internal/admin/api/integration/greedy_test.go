@@ -68,7 +68,8 @@ func TestAFlatBodyGetsAShortAnswer(t *testing.T) {
 	for i := range 500 {
 		unknown += fmt.Sprintf(`,"m%d":1`, i)
 	}
-	if text := d.asks("POST", "/publish", unknown+"}", invalid, "400 more"); len(text) > 20_000 {
+	text := d.asks("POST", "/publish", unknown+"}", invalid, "the first 100 errors")
+	if len(text) > 20_000 {
 		t.Errorf("the answer has %d bytes", len(text))
 	}
 }

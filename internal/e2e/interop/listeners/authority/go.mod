@@ -2,9 +2,9 @@
 // module of its own, so that Unio has nothing of it.
 module github.com/uniomq/unio/internal/e2e/interop/listeners/authority
 
-go 1.26.0
+go 1.27.0
 
-toolchain go1.26.8
+toolchain go1.27.5
 
 tool (
 	github.com/letsencrypt/pebble/v2/cmd/pebble
@@ -13,9 +13,10 @@ tool (
 
 require (
 	github.com/go-jose/go-jose/v4 v4.1.8 // indirect
-	github.com/letsencrypt/challtestsrv v1.4.2 // indirect
+	github.com/letsencrypt/challtestsrv v1.5.0 // indirect
 	github.com/letsencrypt/pebble/v2 v2.10.3 // indirect
 	github.com/miekg/dns v1.1.62 // indirect
+	golang.org/x/crypto v0.51.0 // indirect
 	golang.org/x/mod v0.24.0 // indirect
 	golang.org/x/net v0.55.0 // indirect
 	golang.org/x/sync v0.14.0 // indirect
