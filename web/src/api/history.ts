@@ -19,7 +19,7 @@ function curvesOf(c: Schemas['Chart']): Curves {
   const count = Math.max(0, ...Object.values(c.series).map((s) => s.length))
   const from = Date.parse(c.from) / 1000
   const times = Array.from({ length: count }, (_, i) => from + i * c.step)
-  return { times, step: c.step, series: c.series, missing: c.missing ?? undefined }
+  return { times, step: c.step, series: c.series, missing: c.missing }
 }
 
 // joined adds newer numbers at the end, and keeps as long a time as it is asked to. It also fills in
@@ -107,7 +107,7 @@ export type Now = Record<string, number | undefined>
 // newest returns the last known number of each series.
 export function newest(chart: Schemas['Chart']): Now {
   return Object.fromEntries(
-    Object.entries(chart.series).map(([name, values]) => [name, values.findLast((v) => v !== null) ?? undefined]),
+    Object.entries(chart.series).map(([name, values]) => [name, values.findLast((v) => v !== null)]),
   )
 }
 

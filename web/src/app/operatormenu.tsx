@@ -4,7 +4,7 @@ import { api } from '../api/client'
 import { ManualLink } from '../ui/manuallink'
 import { become } from './me'
 import { useMe } from './session'
-import { useTheme, setTheme, type Theme } from './theme'
+import { useTheme, setTheme } from './theme'
 
 export function OperatorMenu() {
   const me = useMe()
@@ -20,7 +20,7 @@ export function OperatorMenu() {
       <Menu.Portal>
         <Menu.Positioner className="over" align="end" sideOffset={6}>
           <Menu.Popup className="menu">
-            <Menu.RadioGroup value={theme} onValueChange={(value) => setTheme(value as Theme)}>
+            <Menu.RadioGroup value={theme} onValueChange={setTheme}>
               {(['auto', 'light', 'dark'] as const).map((t) => (
                 <Menu.RadioItem key={t} value={t}>
                   {{ auto: 'System theme', light: 'Light', dark: 'Dark' }[t]}
