@@ -2,11 +2,11 @@ package broker
 
 import (
 	"cmp"
-	"crypto/rand"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
+	"uuid"
 
 	"github.com/uniomq/unio/mqtt"
 )
@@ -148,7 +148,8 @@ func (n *negotiation) assignID() error {
 	case n.connect.Version == mqtt.V311 && !n.connect.CleanStart:
 		return errEmptyStoredID
 	}
-	n.client.ID = n.ns.AutoIDPrefix + uuid()
+	// Mosquitto writes the UUID in capital letters, too.
+	n.client.ID = n.ns.AutoIDPrefix + strings.ToUpper(uuid.NewV4().String())
 	if n.connect.Version == mqtt.V5 {
 		n.connack.Properties.SetAssignedClientID(n.client.ID) // [MQTT-3.1.3-7]
 	}
@@ -210,12 +211,4 @@ func versions(all []mqtt.Version) string {
 		names[i] = fmt.Sprint(int(v))
 	}
 	return strings.Join(names, ", ")
-}
-
-// uuid returns a random UUID (version 4 of RFC 9562) in capital letters, as Mosquitto does.
-func uuid() string {
-	var p [16]byte
-	_, _ = rand.Read(p[:]) // rand.Read never fails
-	p[6], p[8] = p[6]&0x0F|0x40, p[8]&0x3F|0x80
-	return fmt.Sprintf("%X-%X-%X-%X-%X", p[:4], p[4:6], p[6:8], p[8:10], p[10:])
 }

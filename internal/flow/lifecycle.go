@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"strings"
+	"uuid"
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -78,7 +79,7 @@ func sessionIdentifier(c *broker.Client) string {
 	}
 	b := sha256.Sum256(seed)
 	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80 // version and variant
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:16])
+	return uuid.UUID(b[:16]).String()
 }
 
 // lifecycleGuard keeps clients from making up events where the broker publishes them. A bridge may

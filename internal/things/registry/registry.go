@@ -10,9 +10,8 @@
 package registry
 
 import (
-	"crypto/rand"
-	"fmt"
 	"slices"
+	"uuid"
 
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/things/iot"
@@ -165,15 +164,7 @@ func (change listChange) apply(all *[]string, limit int, what string) error {
 }
 
 // NewID returns a random UUID.
-func NewID() string {
-	var b [16]byte
-	// Read never fails.
-	_, _ = rand.Read(b[:])
-	// These bits mark version 4 and the variant of RFC 9562.
-	b[6] = b[6]&0x0f | 0x40
-	b[8] = b[8]&0x3f | 0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-}
+func NewID() string { return uuid.NewV4().String() }
 
 // PageOf returns a page of a short, sorted list, and the token for the next one.
 func PageOf(all []string, p iot.Page) (page []string, next string) {

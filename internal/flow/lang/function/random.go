@@ -1,9 +1,9 @@
 package function
 
 import (
-	"encoding/hex"
 	"math/rand/v2"
 	"strings"
+	"uuid"
 
 	"github.com/uniomq/unio/internal/lib/value"
 )
@@ -19,13 +19,7 @@ var randomFunctions = []Function{
 func random(*Env, []value.Value) (value.Value, string) { return number(rand.Float64()) }
 
 func newUUID(*Env, []value.Value) (value.Value, string) {
-	var id [16]byte
-	for i := range id {
-		id[i] = byte(rand.Uint32())
-	}
-	id[6], id[8] = id[6]&0x0F|0x40, id[8]&0x3F|0x80 // RFC 9562: the version and the variant
-	s := hex.EncodeToString(id[:])
-	return value.OfText(strings.Join([]string{s[:8], s[8:12], s[12:16], s[16:20], s[20:]}, "-")), ""
+	return value.OfText(uuid.NewV4().String()), ""
 }
 
 func plainUUID(e *Env, _ []value.Value) (value.Value, string) {
