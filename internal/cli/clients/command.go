@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -114,8 +115,12 @@ func (c *clientConfig) usage(w io.Writer) {
 		what = "publishes a request and prints the first response."
 		synopsis = "{-t TOPIC | -L URL} -e TOPIC {-m MESSAGE | -f FILE | -s | -n} [OPTION...]"
 	}
+	// The switches of Mosquitto's tools take no value. The spaces keep the columns aligned.
+	const switchValue = "[=true|false]"
+	options := strings.ReplaceAll(c.flagSet().FlagUsages(), switchValue,
+		strings.Repeat(" ", len(switchValue)))
 	fmt.Fprintf(w, "%s %s\n\nUsage: %s %s\n\nOptions (defaults in parentheses):\n%s",
-		c.name, what, c.name, synopsis, c.flagSet().FlagUsages())
+		c.name, what, c.name, synopsis, options)
 	if c.name != c.tool.linkName() {
 		fmt.Fprintf(w, "\nExamples:\n%s\n", terminal.Examples(c.tool.example()))
 	}
