@@ -96,6 +96,7 @@ async function startV1(device, { cert, key }) {
   const shadows = v1.thingShadow({
     host, clientId: device.name, caCert: Buffer.from(ca),
     clientCert: Buffer.from(cert), privateKey: Buffer.from(key),
+    servername: "", // The SDK would name the host, but Node.js refuses an IP address as SNI.
   });
   shadows.on("error", () => {});
   await once(shadows, "connect");

@@ -220,6 +220,7 @@ const scenarios = {
     const options = {
       host, port, region, clientId: thingName, caCert: Buffer.from(ca),
       clientCert: Buffer.from(cert), privateKey: Buffer.from(key),
+      servername: "", // The SDK would name the host, but Node.js refuses an IP address as SNI.
     };
     const shadows = v1.thingShadow(options);
     await once(shadows, "connect");
