@@ -56,6 +56,10 @@ linters:
     misspell:
       ignore-rules:
         - mosquitto
+    modernize:
+      disable:
+        # A literal may name its embedded struct, which shows where the fields come from.
+        - embedlit
     nolintlint:
       require-explanation: true
       require-specific: true

@@ -187,8 +187,8 @@ func split(e *Env, a []value.Value) (value.Value, string) {
 	case "leading":
 		parts = strings.SplitN(s, separator, 2)
 	case "trailing":
-		if i := strings.LastIndex(s, separator); i >= 0 {
-			parts = []string{s[:i], s[i+len(separator):]}
+		if before, after, found := strings.CutLast(s, separator); found {
+			parts = []string{before, after}
 		} else {
 			parts = []string{s}
 		}
