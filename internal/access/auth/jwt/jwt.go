@@ -81,7 +81,7 @@ func (*Backend) Name() string { return Name }
 
 // Check verifies the token that the client sent as its password.
 func (b *Backend) Check(ctx context.Context, r *auth.Request) (auth.Answer, error) {
-	text := string(r.Password)
+	text := strings.TrimRight(string(r.Password), "\r\n") // A token from a file may end so.
 	if !isToken(text) {
 		return auth.Unknown("no token"), nil
 	}

@@ -463,3 +463,16 @@ func TestOddKeysAreReportedOnceAndTheOthersWork(t *testing.T) {
 		t.Errorf("%d reports: %s", reports.Load(), got)
 	}
 }
+
+func TestATokenMayEndWithALineBreak(t *testing.T) {
+	t.Parallel()
+	s := newSigner(t, "")
+	b := backend(t, strict(s, t))
+	token := s.sign(t, with(nil))
+	want := ask(t, b, joe(), token)
+	for _, end := range []string{"\n", "\r\n"} {
+		if got := ask(t, b, joe(), token+end); got.Verdict != want.Verdict {
+			t.Errorf("with %q: got %+v, want %+v", end, got, want)
+		}
+	}
+}

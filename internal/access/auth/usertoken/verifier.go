@@ -7,6 +7,7 @@ package usertoken
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	gojwt "github.com/golang-jwt/jwt/v5"
@@ -43,6 +44,7 @@ func (v Verifier) endsAtExpiry() bool {
 }
 
 func (v Verifier) verify(text string, checkExpiry bool) (t Token, valid bool) {
+	text = strings.TrimRight(text, "\r\n") // A token from a file may end so.
 	claims := gojwt.MapClaims{}
 	key := func(*gojwt.Token) (any, error) { return []byte(v.Secret), nil }
 	if _, err := parser.ParseWithClaims(text, claims, key); err != nil {

@@ -23,3 +23,16 @@ func TestAnInvalidExpiryCountsAsExpired(t *testing.T) {
 		}
 	}
 }
+
+func TestATokenMayEndWithALineBreak(t *testing.T) {
+	t.Parallel()
+	token := gojwt.NewWithClaims(gojwt.SigningMethodHS256, gojwt.MapClaims{"sub": "ann"})
+	text, err := token.SignedString([]byte("key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, valid := Verifier{Secret: "key"}.ForLogin(text + "\r\n")
+	if !valid || got.User != "ann" {
+		t.Errorf("got %+v, %v", got, valid)
+	}
+}
