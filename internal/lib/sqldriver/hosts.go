@@ -72,7 +72,9 @@ func (h *postgresHosts) split(
 				c.Fallbacks = append(c.Fallbacks, entry)
 				continue
 			}
-			c := h.config.Copy()
+			// The driver finds a client certificate by the identity of entry.TLSConfig, which Copy
+			// would change.
+			c := new(*h.config)
 			c.Host, c.Port, c.TLSConfig, c.Fallbacks = entry.Host, entry.Port, entry.TLSConfig, nil
 			c.LookupFunc = func(context.Context, string) ([]string, error) {
 				return []string{ip}, nil

@@ -146,7 +146,8 @@ func forgetEnvironment(cfg *pgconn.Config) {
 	clear(cfg.RuntimeParams)
 	for _, way := range append(cfg.Fallbacks, &pgconn.FallbackConfig{TLSConfig: cfg.TLSConfig}) {
 		if way.TLSConfig != nil {
-			way.TLSConfig.Certificates, way.TLSConfig.GetClientCertificate = nil, nil
+			// With nil instead of an empty list, the driver would read the files at each handshake.
+			way.TLSConfig.Certificates, way.TLSConfig.GetClientCertificate = []tls.Certificate{}, nil
 		}
 	}
 }
