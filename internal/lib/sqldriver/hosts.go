@@ -50,18 +50,21 @@ func prefersStandby(c *pgx.ConnConfig) bool {
 		reflect.ValueOf(pgconn.ValidateConnectTargetSessionAttrsPreferStandby).Pointer()
 }
 
+// entriesOf returns the first entry of a configuration, followed by its fallbacks.
+func entriesOf(c *pgx.ConnConfig) []*pgconn.FallbackConfig {
+	first := &pgconn.FallbackConfig{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}
+	return append([]*pgconn.FallbackConfig{first}, c.Fallbacks...)
+}
+
 // split returns the addresses of all hosts, and a configuration for each. A host has several
 // entries if sslmode tries it with and without TLS.
 func (h *postgresHosts) split(
 	ctx context.Context,
 ) (addresses []string, configs map[string]*pgx.ConnConfig, _ error) {
-	first := &pgconn.FallbackConfig{
-		Host: h.config.Host, Port: h.config.Port, TLSConfig: h.config.TLSConfig,
-	}
 	configs = make(map[string]*pgx.ConnConfig)
 	resolved := make(map[string][]string)
 	var errs []error
-	for _, entry := range append([]*pgconn.FallbackConfig{first}, h.config.Fallbacks...) {
+	for _, entry := range entriesOf(h.config) {
 		if _, known := resolved[entry.Host]; !known {
 			ips, err := h.lookup(ctx, entry.Host)
 			resolved[entry.Host], errs = ips, append(errs, err)

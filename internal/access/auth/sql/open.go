@@ -62,6 +62,7 @@ func open(o *Options) (db *sql.DB, numbered bool, err error) {
 		if password != "" {
 			cfg.Password = password
 		}
+		sqldriver.KeepCertificate(cfg, text)
 		return sqldriver.Postgres(cfg, readlimit.Default, readlimit.MaxIterations), true, nil
 	case "mysql", "mariadb":
 		db, err = openMySQL(u, password)

@@ -4,8 +4,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"net/url"
 	"os"
 	"path/filepath"
 	"testing"
@@ -42,11 +44,16 @@ func certificateInEnvironment(t *testing.T) tls.Certificate {
 	return certificate
 }
 
-// countCertificates begins TLS as PostgreSQL does, and returns how many certificates a client sends.
-func countCertificates(l net.Listener, own tls.Certificate) (int, error) {
+// certificatesSent connects with cfg, begins TLS on l as PostgreSQL does, and returns how many
+// certificates the client has sent.
+func certificatesSent(t *testing.T, cfg *pgx.ConnConfig, l net.Listener, own tls.Certificate) int {
+	t.Helper()
+	db := sqldriver.Postgres(cfg, 1<<20, 4096)
+	t.Cleanup(func() { _ = db.Close() })
+	go func() { _ = db.PingContext(t.Context()) }() // The server stops after the handshake.
 	socket, err := l.Accept()
 	if err != nil {
-		return 0, err
+		t.Fatal(err)
 	}
 	defer socket.Close()
 	var sslRequest [8]byte
@@ -54,8 +61,10 @@ func countCertificates(l net.Listener, own tls.Certificate) (int, error) {
 	_, writeErr := io.WriteString(socket, "S")
 	server := tls.Server(socket,
 		&tls.Config{Certificates: []tls.Certificate{own}, ClientAuth: tls.RequestClientCert})
-	err = errors.Join(readErr, writeErr, server.Handshake())
-	return len(server.ConnectionState().PeerCertificates), err
+	if err := errors.Join(readErr, writeErr, server.Handshake()); err != nil {
+		t.Fatal(err)
+	}
+	return len(server.ConnectionState().PeerCertificates)
 }
 
 func TestOnlyAnUnconfinedConnectorSendsTheCertificateOfTheEnvironment(t *testing.T) {
@@ -69,11 +78,27 @@ func TestOnlyAnUnconfinedConnectorSendsTheCertificateOfTheEnvironment(t *testing
 		if isConfined {
 			forgetEnvironment(&cfg.Config)
 		}
-		db := sqldriver.Postgres(cfg, 1<<20, 4096)
-		t.Cleanup(func() { _ = db.Close() })
-		go func() { _ = db.PingContext(t.Context()) }() // The server stops after the handshake.
-		if got, err := countCertificates(l, certificate); got != want || err != nil {
-			t.Errorf("confined %v: got %d certificates and %v, want %d", isConfined, got, err, want)
+		if got := certificatesSent(t, cfg, l, certificate); got != want {
+			t.Errorf("confined %v: got %d certificates, want %d", isConfined, got, want)
 		}
+	}
+}
+
+func TestTheKeyOfAURLNeedNotStayReadable(t *testing.T) {
+	certificate := certificateInEnvironment(t)
+	key := os.Getenv("PGSSLKEY")
+	l := testenv.Listen(t)
+	text := fmt.Sprintf("postgres://joe@%s/db?sslcert=%s&sslkey=%s",
+		l.Addr(), url.QueryEscape(os.Getenv("PGSSLCERT")), url.QueryEscape(key))
+	cfg, err := pgx.ParseConfig(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sqldriver.KeepCertificate(cfg, text)
+	if err := os.Remove(key); err != nil {
+		t.Fatal(err)
+	}
+	if got := certificatesSent(t, cfg, l, certificate); got != 1 {
+		t.Errorf("got %d certificates", got)
 	}
 }

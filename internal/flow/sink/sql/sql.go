@@ -112,6 +112,8 @@ func openPostgres(t sink.Table, o *options, password string) *sql.DB {
 	}
 	if t.Reach().Confined {
 		forgetEnvironment(&cfg.Config)
+	} else {
+		sqldriver.KeepCertificate(cfg, o.URL)
 	}
 	if password != "" {
 		cfg.Password = password
