@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/uniomq/unio/internal/lib/backoff"
 )
 
 const (
@@ -43,6 +45,8 @@ type buffer struct {
 	turn *Turn
 	// hadLarge says that the last batch needed the turn.
 	hadLarge atomic.Bool
+	// hasPostponed says that a batch has just got errBufferFull or errNotOurTurn.
+	hasPostponed atomic.Bool
 
 	mu sync.Mutex
 	// unassigned has the bytes that were just unpacked, until the client says where they belong.
@@ -80,6 +84,14 @@ func (b *buffer) isFull() bool { return b.size() >= b.limits.buffered }
 
 // Decompress implements kgo.Decompressor.
 func (b *buffer) Decompress(packed []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	unpacked, err := b.unpack(packed, codec)
+	if errors.Is(err, errBufferFull) || errors.Is(err, errNotOurTurn) {
+		b.hasPostponed.Store(true)
+	}
+	return unpacked, err
+}
+
+func (b *buffer) unpack(packed []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	b.turn.unpacking.Lock()
 	defer b.turn.unpacking.Unlock()
 	size := b.size()
@@ -105,6 +117,15 @@ func (b *buffer) Decompress(packed []byte, codec kgo.CompressionCodecType) ([]by
 		b.peak, b.peakAt = size, time.Now()
 	}
 	return unpacked, err
+}
+
+// pause returns how long the client waits after failures. It takes a postponed batch for one, and
+// would wait for seconds after each part of a backlog.
+func (b *buffer) pause(failures int) time.Duration {
+	if b.hasPostponed.Swap(false) {
+		return 10 * time.Millisecond
+	}
+	return backoff.Delay(250*time.Millisecond, 5*time.Second, failures-1)
 }
 
 // peakTime is how long a peak counts. Its memory is free only after the next garbage collection.

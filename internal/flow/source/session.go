@@ -70,7 +70,7 @@ func (s *session) connect() (err error) {
 		kgo.KeepControlRecords(), // The offsets must pass the markers of transactions.
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchMaxBytes(fetchBytes), kgo.BrokerMaxReadBytes(responseBytes),
-		kgo.WithDecompressor(s.held), kgo.WithHooks(s.held))
+		kgo.WithDecompressor(s.held), kgo.WithHooks(s.held), kgo.RetryBackoffFn(s.held.pause))
 	if err != nil {
 		return err
 	}

@@ -58,6 +58,21 @@ func TestABacklogIsUnpackedLittleByLittle(t *testing.T) {
 	}
 }
 
+func TestAPostponedBatchIsFetchedAgainWithoutTheBackoffOfAFailure(t *testing.T) {
+	s := newSite(t)
+	b, err := newBuffer(limitsFor(testMemory), new(Turn))
+	s.must(err)
+	b.client, b.unassigned = s.client, b.limits.buffered
+	if _, err := b.Decompress(nil, kgo.CodecZstd); !errors.Is(err, errBufferFull) {
+		t.Fatal(err)
+	}
+	const failures = 10
+	postponed, failed := b.pause(failures), b.pause(failures)
+	if postponed > 10*time.Millisecond || failed < time.Second {
+		t.Errorf("it waits %v for a postponed batch, and %v after a failure", postponed, failed)
+	}
+}
+
 func TestRecordsAreGivenUpWhileTheBrokerIsShortOfMemory(t *testing.T) {
 	s := newSite(t)
 	s.produceBatches(1, 3*batchRecords, 10)
