@@ -109,13 +109,19 @@ func TestNewPasswordsHaveTheFormatOfMosquitto20(t *testing.T) {
 func TestMistakesInAFileHaveTheirLine(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"{\n\"clients\": [\n}":           "FILE:3: expected JSON: ",
-		"{\"clients\":\n7}":              "FILE:2: clients: expected a list",
-		"[]":                             "FILE:1: expected an object with clients, groups and roles",
-		"{} x":                           "FILE:1: expected JSON: ",
-		"{\"a\": 1,\n\"b\"":              "FILE:2: expected JSON: unexpected EOF",
-		"{\"roles\": {},\n\"groups\":7}": "FILE:1: roles: expected a list\nFILE:2: groups: expected a list",
-		"\xff":                           "FILE:1: expected JSON: it is not UTF-8",
+		"{\n\"clients\": [\n}":             "FILE:3: expected JSON: ",
+		"{\"clients\":\n7}":                "FILE:2: clients: expected a list",
+		"[]":                               "FILE:1: expected an object with clients, groups and roles",
+		"{\n\"clients\": [],\ngroups: []}": "FILE:3: expected JSON: ",
+		"{\n\n// a note\n}":                "FILE:3: expected JSON: ",
+		"{\"a\": 1\n\"b\": 2}":             "FILE:2: expected JSON: ",
+		"{\"a\":\n'b'}":                    "FILE:2: expected JSON: ",
+		"{}\n\n}":                          "FILE:3: expected JSON: ",
+		"{}\n{\n}":                         "FILE:2: expected JSON: something stands after the end",
+		"{} x":                             "FILE:1: expected JSON: ",
+		"{\"a\": 1,\n\"b\"":                "FILE:2: expected JSON: unexpected EOF",
+		"{\"roles\": {},\n\"groups\":7}":   "FILE:1: roles: expected a list\nFILE:2: groups: expected a list",
+		"\xff":                             "FILE:1: expected JSON: it is not UTF-8",
 	} {
 		path := filepath.Join(t.TempDir(), "d.json")
 		servertest.Write(t, path, text)

@@ -62,17 +62,14 @@ func parse(data []byte, all bool) (*value, error) {
 	}
 	p.dec.UseNumber()
 	v, err := p.value(0)
-	if err == nil && all {
-		if _, err = p.dec.Token(); errors.Is(err, io.EOF) {
-			return v, nil
-		}
+	if err == nil && all && len(bytes.TrimLeft(p.rest(), whitespace)) > 0 {
 		err = errors.New("something stands after the end")
 	}
 	if err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
-		return nil, &syntaxError{p.line(), err}
+		return nil, &syntaxError{p.lineOfMistake(), err}
 	}
 	return v, nil
 }
@@ -90,6 +87,22 @@ func (p *parser) line() int {
 	p.lines += bytes.Count(p.data[p.at:to], []byte("\n"))
 	p.at = to
 	return p.lines
+}
+
+const whitespace = " \t\r\n"
+
+// rest returns the text behind the last token.
+func (p *parser) rest() []byte { return p.data[min(int(p.dec.InputOffset()), len(p.data)):] }
+
+// lineOfMistake returns the line at which parsing has failed. The decoder stays behind its last good
+// token, which may be on an earlier line.
+func (p *parser) lineOfMistake() int {
+	rest := p.rest()
+	gap := len(rest) - len(bytes.TrimLeft(rest, whitespace+",:"))
+	if gap == len(rest) { // The text is cut short.
+		return p.line()
+	}
+	return p.line() + bytes.Count(rest[:gap], []byte("\n"))
 }
 
 func (p *parser) value(depth int) (*value, error) {

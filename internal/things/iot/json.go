@@ -46,7 +46,7 @@ func DecodeStored(text []byte, to any) error {
 func DescribeJSONError(err error) string {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		return fmt.Sprintf("%.100s: a %.40s does not fit here",
-			"JSON "+e.Field[strings.LastIndexByte(e.Field, '.')+1:], e.Value)
+			strings.TrimSpace("JSON "+e.Field), e.Value)
 	}
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
 		return fmt.Sprintf("Unio does not support %.100s: leave it out", name)
