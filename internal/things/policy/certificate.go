@@ -200,7 +200,23 @@ func generalNameText(name asn1.RawValue) string {
 		if _, err := asn1.Unmarshal(name.Bytes, &directoryName); err != nil {
 			return ""
 		}
+		for _, attributes := range directoryName {
+			for i := range attributes {
+				encodeUnnamed(&attributes[i])
+			}
+		}
 		return directoryName.String()
 	}
 	return string(name.Bytes)
+}
+
+// encodeUnnamed makes an attribute without a short name print as OID=#HEX (RFC 4514, 2.4). Stored
+// policies compare with that form, and Go would print the text.
+func encodeUnnamed(attribute *pkix.AttributeTypeAndValue) {
+	if !strings.HasPrefix(pkix.RDNSequence{{*attribute}}.String(), attribute.Type.String()+"=") {
+		return
+	}
+	if der, err := asn1.Marshal(attribute.Value); err == nil {
+		attribute.Value = asn1.RawValue{FullBytes: der}
+	}
 }

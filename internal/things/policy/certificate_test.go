@@ -43,7 +43,9 @@ func marshal(t *testing.T, value any) []byte {
 func alternativeNames(t *testing.T, lastOfOID int, side string, address byte) pkix.Extension {
 	t.Helper()
 	const class = asn1.ClassContextSpecific
-	directory := marshal(t, pkix.Name{CommonName: side}.ToRDNSequence())
+	domain := pkix.AttributeTypeAndValue{Type: []int{0, 9, 2342, 19200300, 100, 1, 25}, Value: "a"}
+	name := pkix.Name{CommonName: side, ExtraNames: []pkix.AttributeTypeAndValue{domain}}
+	directory := marshal(t, name.ToRDNSequence())
 	return pkix.Extension{Id: []int{2, 5, 29, lastOfOID}, Value: marshal(t, []asn1.RawValue{
 		{Class: class, Tag: 1, Bytes: []byte(side + "@example.com")},
 		{Class: class, Tag: 2, Bytes: []byte(side + ".example.com")},
@@ -76,7 +78,7 @@ func TestEachVariableOfACertificateHasItsValue(t *testing.T) {
 		name.ExtraNames = append(name.ExtraNames, attribute(3, "second"))
 		want[side+".AlternativeName.RFC822Name"] = side + "@example.com"
 		want[side+".AlternativeName.DNSName"] = side + ".example.com"
-		want[side+".AlternativeName.DirectoryName"] = "CN=" + side
+		want[side+".AlternativeName.DirectoryName"] = "0.9.2342.19200300.100.1.25=#130161,CN=" + side
 		want[side+".AlternativeName.UniformResourceIdentifier"] = "urn:" + side
 		return name
 	}
