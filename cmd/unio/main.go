@@ -1,9 +1,11 @@
 // Command unio is an MQTT broker.
 //
 // Like Mosquitto, it admits certificates with a negative serial number, which older tools have put
-// into many devices. A program that embeds the broker decides that with its own GODEBUG.
+// into many devices. With a server that lacks ML-KEM it prefers X25519 to P-384, which takes seven
+// times as long. A program that embeds the broker decides both with its own GODEBUG.
 //
 //go:debug x509negativeserial=1
+//go:debug tlsdemote256ecc=0
 package main
 
 import (
