@@ -41,6 +41,9 @@ func (s *routes) progress(_ context.Context, name string) (p progress, _ error) 
 // starter returns a function that waits until all nodes that answer have this node's version of a
 // flow, and its queues are open. It waits for the former up to startTime, and returns false if it
 // has waited openTime for the latter.
+//
+// TODO: Find out why a mode that is added soon after its removal can take longer than openTime on a
+// busy machine, instead of one second. TestNoMessageIsLostWhileAModeIsAddedAndRemoved then fails.
 func (s *routes) starter() func(ctx context.Context, name string) (isOpen bool) {
 	q := fanout.AddInternal(s.Nodes, "flow-progress", s.progress)
 	return func(ctx context.Context, name string) bool {
