@@ -94,8 +94,8 @@ const whitespace = " \t\r\n"
 // rest returns the text behind the last token.
 func (p *parser) rest() []byte { return p.data[min(int(p.dec.InputOffset()), len(p.data)):] }
 
-// lineOfMistake returns the line at which parsing has failed. The decoder stays behind its last good
-// token, which may be on an earlier line.
+// lineOfMistake returns the line at which parsing has failed. The decoder stays behind its last
+// good token, which may be on an earlier line.
 func (p *parser) lineOfMistake() int {
 	rest := p.rest()
 	gap := len(rest) - len(bytes.TrimLeft(rest, whitespace+",:"))

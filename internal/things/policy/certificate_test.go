@@ -78,7 +78,8 @@ func TestEachVariableOfACertificateHasItsValue(t *testing.T) {
 		name.ExtraNames = append(name.ExtraNames, attribute(3, "second"))
 		want[side+".AlternativeName.RFC822Name"] = side + "@example.com"
 		want[side+".AlternativeName.DNSName"] = side + ".example.com"
-		want[side+".AlternativeName.DirectoryName"] = "0.9.2342.19200300.100.1.25=#130161,CN=" + side
+		const domain = "0.9.2342.19200300.100.1.25=#130161"
+		want[side+".AlternativeName.DirectoryName"] = domain + ",CN=" + side
 		want[side+".AlternativeName.UniformResourceIdentifier"] = "urn:" + side
 		return name
 	}

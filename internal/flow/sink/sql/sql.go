@@ -149,7 +149,8 @@ func forgetEnvironment(cfg *pgconn.Config) {
 	for _, way := range append(cfg.Fallbacks, &pgconn.FallbackConfig{TLSConfig: cfg.TLSConfig}) {
 		if way.TLSConfig != nil {
 			// With nil instead of an empty list, the driver would read the files at each handshake.
-			way.TLSConfig.Certificates, way.TLSConfig.GetClientCertificate = []tls.Certificate{}, nil
+			way.TLSConfig.Certificates = []tls.Certificate{}
+			way.TLSConfig.GetClientCertificate = nil
 		}
 	}
 }
