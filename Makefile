@@ -124,7 +124,7 @@ interop: ## drive other projects' clients and servers against unio: a part of e2
 	go test -count=1 -tags e2e ./internal/e2e/interop/...
 
 # The servers run as nobody, who may not be able to read the checkout.
-SERVERS ?= /var/tmp/unio-servers
+SERVERS ?= /var/tmp/servers-for-unio
 sinks: ## hold all sinks to their contract, with long outages (micromamba, and the packages of .ci/long)
 	test -x $(SERVERS)/bin/opensearch || \
 		micromamba create -y -q -p $(SERVERS) -c conda-forge mysql-server minio-server opensearch
