@@ -42,8 +42,8 @@ func (s *routes) progress(_ context.Context, name string) (p progress, _ error) 
 // flow, and its queues are open. It waits for the former up to startTime, and returns false if it
 // has waited openTime for the latter.
 //
-// TODO: Find out why a mode that is added soon after its removal can take longer than openTime on a
-// busy machine, instead of one second. TestNoMessageIsLostWhileAModeIsAddedAndRemoved then fails.
+// The actions of a flow that gains a mode open their queues only once no shard is moving, so a
+// rebalance on a busy machine can outlast openTime. Their messages stay queued meanwhile.
 func (s *routes) starter() func(ctx context.Context, name string) (isOpen bool) {
 	q := fanout.AddInternal(s.Nodes, "flow-progress", s.progress)
 	return func(ctx context.Context, name string) bool {

@@ -20,6 +20,7 @@ import (
 	paho "github.com/eclipse/paho.mqtt.golang"
 	_ "github.com/jackc/pgx/v5/stdlib"
 
+	"github.com/uniomq/unio/internal/admin/client"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/testkit/clitest"
@@ -119,6 +120,23 @@ func (s *site) stageNode() (found *clitest.Node) {
 		return errors.Join(err, fmt.Errorf("%v does not have the node %s", members, stage.Node))
 	})
 	return found
+}
+
+// saveFlow saves the flow f, and returns when its queues are open. A new cluster rebalances some
+// seconds after its start, and a mode is not added while shards move. The answer may then be 503,
+// and the request is repeated as the manual advises. Any other error is final.
+func (s *site) saveFlow(d flow.Definition) error {
+	var final error
+	unavailable := testenv.Poll(testenv.Patience, func() error {
+		err := s.nodes[1].Admin().Do(s.t.Context(), http.MethodPut, "/flows/f", nil, d, nil)
+		p, isProblem := errors.AsType[*client.Problem](err)
+		if isProblem && p.Status == http.StatusServiceUnavailable {
+			return err
+		}
+		final = err
+		return nil
+	})
+	return errors.Join(unavailable, final)
 }
 
 func (s *site) readStream(query url.Values) (*http.Response, error) {
@@ -329,10 +347,10 @@ func TestEachNodeAnswersForTheKeysAlsoAfterAFailover(t *testing.T) {
 func TestNoMessageIsLostWhileAModeIsAddedAndRemoved(t *testing.T) {
 	s := start(t, 3, "max_queued_messages 0")
 	define := func(keys flowfile.ModeKeys) error {
-		return s.nodes[1].Admin().Do(t.Context(), http.MethodPut, "/flows/f", nil, flow.Definition{
+		return s.saveFlow(flow.Definition{
 			SQL: "SELECT payload.n AS n FROM 'rooms/+'", ModeKeys: keys,
 			Actions: []flow.Keys{{"topic": "out", "payload": "${n}"}},
-		}, nil)
+		})
 	}
 	s.must(define(flowfile.ModeKeys{}))
 	var mu sync.Mutex
