@@ -45,7 +45,7 @@ type group struct {
 	campaignIn int
 	// leaderHeard is the tick of the last message from a leader of the group.
 	leaderHeard int
-	// firstCommitSeen is the commit index in the first append that this node has received.
+	// firstCommitSeen is the commit index in the first append or snapshot that has arrived.
 	firstCommitSeen uint64
 	// probed says that something other than an acknowledgement has come since this node last sent
 	// as the leader.

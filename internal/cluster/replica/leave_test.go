@@ -25,6 +25,7 @@ type machines struct {
 	got int    // bytes of the frames that have arrived
 
 	stores [5]*disk.Store
+	stops  [5]func()
 	member replica.Member // what all machines say of themselves, but for the ID
 	zones  map[uint64]string
 	disk   vfs.FS // of the only machine; nil: each has a new one
@@ -127,7 +128,7 @@ func (ms *machines) boot(t *testing.T, id uint64) replica.Member {
 	ms.mu.Lock()
 	ms.all[id-1], ms.stores[id-1] = r, s
 	ms.mu.Unlock()
-	t.Cleanup(func() {
+	ms.stops[id-1] = sync.OnceFunc(func() {
 		if err := r.Close(); err != nil {
 			t.Error(err)
 		}
@@ -138,7 +139,19 @@ func (ms *machines) boot(t *testing.T, id uint64) replica.Member {
 			t.Error(err)
 		}
 	})
+	t.Cleanup(ms.stops[id-1])
 	return me
+}
+
+// stop closes a machine, and reports the end of their connections to the others.
+func (ms *machines) stop(id uint64) {
+	ms.lose(id)
+	ms.stops[id-1]()
+	for _, r := range ms.all {
+		if r != nil {
+			r.Unreachable(id)
+		}
+	}
 }
 
 // set changes a member, and waits until the first machine or the second one knows that.

@@ -47,8 +47,8 @@ func (r *Replica) dispatch(g *group, m *raftpb.Message) {
 	// A leader usually leaves out the empty appends that only announce a commit. After anything but
 	// an acknowledgement, one of them may be Raft's probe of a follower, so all must be sent.
 	g.probed = g.probed || m.GetType() != raftpb.MsgAppResp || m.GetReject()
-	if m.GetType() == raftpb.MsgApp && g.firstCommitSeen == 0 {
-		g.firstCommitSeen = m.GetCommit() // This node has caught up when it has applied that.
+	if g.firstCommitSeen == 0 {
+		g.firstCommitSeen = leaderCommit(m) // This node has caught up when it has applied that.
 	}
 	if m.GetType() != raftpb.MsgPreVote { // A node that hears nobody sends those, so it is not up.
 		r.peers.noteMessage(m.GetFrom()) // The sender counts as up for a while.
@@ -66,6 +66,19 @@ func (r *Replica) dispatch(g *group, m *raftpb.Message) {
 	case g.loading && m.GetType() == raftpb.MsgTimeoutNow: // It must not lead without its shards.
 	default:
 		r.stepMessage(g, m)
+	}
+}
+
+// leaderCommit returns the leader's commit index as a message shows it, or 0 if it shows none. A
+// heartbeat does not count, because its index is limited to what the follower has already.
+func leaderCommit(m *raftpb.Message) uint64 {
+	switch m.GetType() {
+	case raftpb.MsgApp:
+		return m.GetCommit()
+	case raftpb.MsgSnap:
+		return m.GetSnapshot().GetMetadata().GetIndex()
+	default:
+		return 0
 	}
 }
 

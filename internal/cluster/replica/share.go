@@ -140,8 +140,8 @@ func (t *shareTracker) isCopying() (copying bool) {
 
 // caughtUp reports whether this node knows the leader, and has applied what the group had committed
 // when the node began to follow it. Heartbeats do not tell how much that is, and may come long
-// before the first append. Each leader sends one to a node that has returned, also in an idle
-// group: see Unreachable.
+// before the first append or snapshot. Each leader sends one of these to a node that has returned,
+// also in an idle group: see Unreachable.
 func (g *group) caughtUp() bool {
 	knowsCommit := g.firstCommitSeen > 0 || g.leads()
 	return knowsCommit && g.node.BasicStatus().Lead != raft.None && g.applied >= g.firstCommitSeen

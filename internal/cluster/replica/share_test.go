@@ -1,11 +1,14 @@
 package replica_test
 
 import (
+	"math"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/lib/clusterlevel"
@@ -33,6 +36,31 @@ func TestANewNodeIsCopyingUntilAnotherMayStop(t *testing.T) {
 		awaitTrue(t, "the copy is complete", func() bool { return !ms.all[2].Copying() })
 		ms.lose(2)
 		ms.put(t, "k", []byte("with the new node's vote"))
+	})
+}
+
+// A snapshot brings the node up to the end of the log, so in an idle group no append follows.
+func TestANodeThatCatchesUpBySnapshotsStopsCopying(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		disks := []vfs.FS{vfs.NewMem(), vfs.NewMem(), vfs.NewMem()}
+		ms := &machines{member: replica.Member{Level: 2}}
+		ms.adjust = func(o *replica.Options) {
+			o.FS = disks[o.ID-1]
+			o.CheckEvery = math.MaxInt // A check of the replicas would append an entry.
+		}
+		for id := range uint64(3) {
+			ms.start(t, id+1)
+		}
+		ms.await(t, replica.Groups, 1, 2, 3)
+		ms.stop(3)
+		time.Sleep(5 * time.Second)
+		ms.overflowLogs(t, 1, 2)
+		ms.boot(t, 3)
+		awaitTrue(t, "the node has caught up", func() bool { return !ms.all[2].Copying() })
+		if copies := ms.all[2].Copies(); copies != replica.Groups {
+			t.Errorf("the node has stopped copying with %d replicas", copies)
+		}
 	})
 }
 
