@@ -26,6 +26,8 @@ func TestOlderLogsAreFoundAndEndTheStart(t *testing.T) {
 	for i := range 10 {
 		a.subscribe(fmt.Sprint(i))
 	}
+	// The two others are a quorum, so c may lag. A backup waits until its store has all commits.
+	c.backup()
 	c.stop()
 	if warnings, err := cluster.CheckState(c.config()); len(warnings) > 0 || err != nil {
 		t.Errorf("with its own logs: %v, %v", warnings, err)
