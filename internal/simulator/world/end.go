@@ -19,6 +19,9 @@ const (
 	settlePatience = 150 * time.Second
 	// quietTime is how long nothing must arrive before the end.
 	quietTime = 4 * time.Second
+	// maxWindowDelay is how much later a window may close after its clock was set back. After a
+	// larger jump it closes at once.
+	maxWindowDelay = time.Minute
 )
 
 // settle lets all clients with a session return, and waits until all work has finished.
@@ -75,9 +78,14 @@ func (w *world) calmFrom() time.Duration {
 	for _, s := range w.plan.Steps {
 		end = max(end, time.Duration(s.At)+time.Duration(s.Delay)*time.Second+quietTime)
 	}
+	setsClock := slices.ContainsFunc(w.plan.Steps,
+		func(s plan.Step) bool { return s.Do == plan.SetClock })
 	for _, o := range w.plan.Objects {
 		if o.Mode == plan.Window || o.Mode == plan.Silence {
 			end = max(end, now+plan.SilencePeriod+2*quietTime)
+		}
+		if o.Mode == plan.Window && setsClock {
+			end = max(end, now+maxWindowDelay+plan.WindowLength+quietTime)
 		}
 	}
 	return end
