@@ -11,8 +11,17 @@ owned() { # owned PATH OWNER:GROUP MODE
 }
 publish() { unio pub -q 1 "$@"; }
 kept() { unio sub -t kept -C 1 -W 10 "$@"; }
+# A negated command does not end the script, but a function that fails does.
+refuses_anonymous() { ! kept 2>/dev/null; }
+
+# paths_of_unio lists the files and folders that are named after Unio, in sorted order.
+paths_of_unio() {
+	find /etc /usr /var -xdev -path /usr/local -prune -o -path /var/lib/dpkg -prune -o \
+		-path /var/cache/man -prune -o \( -name unio -o -name _unio -o -name 'unio[.-]*' \) -print | sort
+}
 
 rm -f /var/lib/man-db/auto-update # the index of all man pages takes longer than the tests
+paths_of_unio >paths-before # The machine may have such paths already, for example in a checkout.
 
 say "a new installation serves clients"
 systemctl disable --now --quiet mosquitto.service
@@ -62,7 +71,7 @@ sed -i 's/^#\(listener\|password_file\)/\1/' /etc/unio/unio.conf
 unio -c /etc/unio/unio.conf --test-config
 systemctl restart unio.service
 [ "$(kept -u ann -P secret)" = "before the upgrade" ]
-! kept 2>/dev/null
+refuses_anonymous
 
 say "an upgrade keeps the data and the configuration"
 before=$(unio --version)
@@ -90,15 +99,15 @@ owned /var/log/unio/unio.log unio:unio 640
 
 say "removed, the data stays; installed again, it is in use"
 apt-get remove -q -y unio >apt.log
-[ ! -e /usr/bin/unio ] && [ -z "$(ps -o pid= -C unio)" ]
+[ ! -e /usr/bin/unio ]
+[ -z "$(ps -o pid= -C unio)" ]
 install ./new.deb
 [ "$(kept -u ann -P secret)" = "before the upgrade" ]
 
 say "purged, nothing is left"
 apt-get purge -q -y unio >apt.log
 rm -r /etc/systemd/system/unio.socket.d # made above
-left=$(find /etc /usr /var -xdev -path /usr/local -prune -o -path /var/lib/dpkg -prune -o \
-	-path /var/cache/man -prune -o 	\( -name unio -o -name _unio -o -name 'unio[.-]*' \) -print)
+left=$(paths_of_unio | comm -13 paths-before -)
 [ -z "$left" ] || { echo "$left"; false; }
 
 say "one command replaces Debian's Mosquitto"
@@ -113,7 +122,7 @@ unio-replace-mosquitto
 [ "$(systemctl is-active mosquitto.service)" = inactive ]
 [ "$(unio sub -u bob -P hidden -t '$SYS/broker/version' -C 1 -W 10)" = "$(unio --version)" ]
 [ "$(kept -u bob -P hidden)" = "of Mosquitto" ]
-! kept 2>/dev/null
+refuses_anonymous
 
 say "back to Mosquitto, and once more to Unio"
 systemctl disable --now --quiet unio.service
