@@ -19,6 +19,7 @@ import (
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/admin/api"
 	adminclient "github.com/uniomq/unio/internal/admin/client"
+	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/reason"
 )
 
@@ -44,7 +45,10 @@ func newOperator(b *broker.Broker) (*operator, error) {
 	a := admin.New(admin.Options{
 		Accounts: accounts.New(nil, nil), Log: slog.New(slog.DiscardHandler),
 	})
-	api.Mount(a, api.Sources{Broker: b, Reasons: reason.New(config.Default())})
+	api.Mount(a, api.Sources{
+		Broker: b, Reasons: reason.New(config.Default()),
+		EventLog: eventlog.New(eventlog.Options{}),
+	})
 	dir, err := os.MkdirTemp("", "unio")
 	if err != nil {
 		return nil, err
