@@ -34,8 +34,6 @@ type load struct {
 const start = "start"
 
 var loads = []load{
-	// TODO: Find out why the garbage collector scans more for each connection than at cb01afe6.
-	// Then measure the rows of connections and of retained messages again, whose noise is wide.
 	{name: "connect", operations: 5000, run: connectAndDisconnect},
 	{name: "connect-tls", operations: 100, run: connectAndDisconnect, needsLogin: true},
 	{name: "subscribe", operations: 2000, run: subscribe, holds: true},
