@@ -57,8 +57,6 @@ func TestABackupHasTheWholeCluster(t *testing.T) {
 	var ids []string
 	for i := range 20 {
 		ids = append(ids, fmt.Sprint("client", i))
-		// TODO: Find out why this can end with EOF and no DISCONNECT on a starved machine. The
-		// proxy may lose its link to the owner, which is not proven.
 		c.subscribe(ids[i])
 	}
 	b.publish()

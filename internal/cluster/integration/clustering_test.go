@@ -142,7 +142,9 @@ func (m *machine) connect(id string) (conn *servertest.Client, present bool) {
 }
 
 // ask connects a client, sends a packet unless it is nil, and returns the first one that comes
-// back. If the session moves to another node meanwhile, the client does all this again.
+// back. If the session moves to another node meanwhile, the client does all this again. If the
+// test stalls for 10 seconds, ask can fail with EOF, because the nodes then give up their
+// connection for proxied clients.
 func (m *machine) ask(id string, p mqtt.Packet) (answer mqtt.Packet, present bool) {
 	m.t.Helper()
 	for range 10 {
