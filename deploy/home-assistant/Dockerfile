@@ -2,7 +2,7 @@
 FROM golang:1.27 AS build
 # This is the commit of the version in config.yaml. With "latest", an update would get the old
 # binary from the build cache.
-ARG UNIO_VERSION=1c7a609f94ae98682d426a710acde1b7f88ef384
+ARG UNIO_VERSION=998a699832a3f23eef1db2e6e1c56db6308e9ed6
 # With these settings a board with 1 GB can compile SQLite: see docs/install.md.
 RUN CGO_ENABLED=0 GOMAXPROCS=1 GOMEMLIMIT=450MiB \
     go install -trimpath -ldflags=-w -gcflags=github.com/ncruces/...=-dwarf=false \

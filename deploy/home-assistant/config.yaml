@@ -1,7 +1,7 @@
 name: Unio
 slug: unio
 description: MQTT broker with a web console and crash-safe persistence
-version: 0.5.0
+version: 0.6.0
 url: https://github.com/uniomq/unio/blob/main/docs/guides/home-assistant.md
 arch: [aarch64, amd64]
 startup: system
