@@ -88,29 +88,7 @@ func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 		// as missing, so that the caller delivers it again.
 		m.postponeRequests(bt.o, a, &missing)
 	}
-	bt.loadStored(a.Message)
-	bt.arrival, bt.numbered = a, store.ShardSet{}
-	defer func() { bt.arrival = nil }()
-	if shard := store.ShardOf(a.Message.Topic); a.Retain && a.Shards.Has(shard) {
-		bt.stageArrivalNumber(shard)
-		if !a.Superseded { // the number is durable only after the newer one
-			bt.stage().Retain(a.Message)
-			if v := a.Record; v != nil {
-				_ = bt.stage().Put(v.Table, v.Key, v.Data) // Only a bad key fails.
-			}
-			bt.commit.tx.Applied = bt.commit.retainApplied
-		}
-	}
-	taken = true
-	if a.Group == "" {
-		m.router.offerToAll(bt, "")
-		for _, msg := range a.more() {
-			bt.loadStored(msg)
-			m.router.offerToAll(bt, "")
-		}
-	} else {
-		taken = m.router.offerOnlyToGroup(bt, a.Group)
-	}
+	taken = m.router.offerArrival(bt, a)
 	bt.stage()
 	bt.commit.arrival = done
 	if done == nil {
@@ -125,6 +103,32 @@ func (m *member) deliver(a *Arrival, done func(error)) (missing store.ShardSet, 
 		missing = asked
 	}
 	return missing, taken
+}
+
+// offerArrival stages all that an Arrival does, and returns taken as Broker.Deliver does.
+func (r *messageRouter) offerArrival(bt *batch, a *Arrival) (taken bool) {
+	bt.loadStored(a.Message)
+	bt.arrival, bt.numbered = a, store.ShardSet{}
+	defer func() { bt.arrival = nil }()
+	if shard := store.ShardOf(a.Message.Topic); a.Retain && a.Shards.Has(shard) {
+		bt.stageArrivalNumber(shard)
+		if !a.Superseded { // the number is durable only after the newer one
+			bt.stage().Retain(a.Message)
+			if v := a.Record; v != nil {
+				_ = bt.stage().Put(v.Table, v.Key, v.Data) // Only a bad key fails.
+			}
+			bt.commit.tx.Applied = bt.commit.retainApplied
+		}
+	}
+	if a.Group != "" {
+		return r.offerOnlyToGroup(bt, a.Group)
+	}
+	r.offerToAll(bt, "")
+	for _, msg := range a.more() {
+		bt.loadStored(msg)
+		r.offerToAll(bt, "")
+	}
+	return true
 }
 
 // stageArrivalNumber stages the number of the Arrival, once for each of its shards that gets

@@ -108,8 +108,8 @@ func (b *Broker) connectParts() {
 	}
 	set := retained.NewSet(b.retained.changed)
 	b.retained = retainedMessages{
-		environment: env, ownership: &b.cluster.shards,
-		Set: set, shards: partition.NewIndex(set), searches: make(chan struct{}, maxSearches()),
+		environment: env, Set: set, shards: partition.NewIndex(set),
+		searches: make(chan struct{}, maxSearches()),
 	}
 	b.quotas = quotas{
 		environment: env, router: &b.router, retained: &b.retained, cluster: &b.cluster,
@@ -156,7 +156,7 @@ func (b *Broker) Start(o Options) error {
 		Orphaned: b.orphans.add,
 	}
 	left := new(undelivered)
-	// Parcels that are still in the store's outboxes are delivered at the end of Start.
+	// A broker that is alone delivers the Parcels in the store's outboxes itself.
 	r.Parcel = left.add
 	if o.Cluster != nil {
 		b.cluster.join(o.Cluster, &r)
@@ -167,19 +167,19 @@ func (b *Broker) Start(o Options) error {
 	if err := b.loadJumps(); err != nil {
 		return err
 	}
-	if o.Restored != nil && !b.mode.sharesStore() {
+	if o.Restored != nil && !b.mode.inCluster() {
 		if err := o.Restored(); err != nil {
 			return err
 		}
 	}
 	b.restoredAt.Store(new(time.Now()))
 	b.MeasureQueues()
+	b.deliverAll(left) // The wills that the timers publish are later than these messages.
 	b.wg.Go(b.orphans.run)
 	b.wg.Go(b.sessions.runTimers)
 	b.wg.Go(func() { b.wheel.Run(b.ctx) })
 	b.wg.Go(b.retained.sweep)
 	b.wg.Go(b.trimmer.run)
-	b.deliverAll(left)
 	return nil
 }
 

@@ -159,9 +159,13 @@ func moved(err error) error {
 	return err
 }
 
-// Shards returns the shards whose stored sessions this broker of a cluster has, and a number that
-// grows with each change of them. Without a cluster it is 0.
-func (b *Broker) Shards() (owned store.ShardSet, version uint64) { return b.cluster.shards.Get() }
+// InCluster reports whether the broker was started as a member of a cluster. Where its store has
+// come from does not matter. Call it only after Start.
+func (b *Broker) InCluster() bool { return b.mode.inCluster() }
+
+// Shards returns the shards whose stored sessions this broker has, and a number that grows with
+// each change of them. A broker without a cluster has all shards. Call it only after Start.
+func (b *Broker) Shards() (owned store.ShardSet, version uint64) { return b.mode.ownedShards() }
 
 // RunOnOne calls run on one broker of a cluster at a time: on the one that has the stored session
 // of a client id. There, and only there, run can open the stored mailbox with this ID. If another

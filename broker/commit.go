@@ -145,7 +145,7 @@ func (bt *batch) commitNow(c *conn) {
 		c.Unlock()
 	}
 	// A store holds back what nobody waits for, which is no latency.
-	holds := cm.tx.Deferrable || !cm.tx.Wait && bt.env.mode.sharesStore()
+	holds := cm.tx.Deferrable || !cm.tx.Wait && bt.env.mode.inCluster()
 	// A Follower waits for the end of these messages, so the store must not hold them back.
 	if holds && len(cm.journeys) > 0 {
 		cm.tx.Wait = true

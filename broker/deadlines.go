@@ -41,7 +41,7 @@ func (a *away) resumeWill(date time.Time) {
 
 // loadJumps reads what the store knows about the jumps of the clock in earlier runs.
 func (b *Broker) loadJumps() error {
-	if b.mode.sharesStore() {
+	if b.mode.inCluster() {
 		return b.calendar.LoadSkips(b.store)
 	}
 	b.calendar.Now()
@@ -172,7 +172,7 @@ func (a *away) stageDetach(bt *batch, sub *subscriber, expiry uint32) {
 // isJumpOfOwnDates reports whether stored dates are from the clock that has jumped. Most dates in a
 // cluster are from other clocks, and all are until the broker gains a shard.
 func (b *Broker) isJumpOfOwnDates(by time.Duration) bool {
-	return by > 0 && b.cluster.shards.HasEverGained() || !b.mode.sharesStore()
+	return by > 0 && b.cluster.shards.HasEverGained() || !b.mode.inCluster()
 }
 
 // AcceptedAt returns when the broker has accepted a message, or zero if that is not known. Unlike

@@ -67,8 +67,8 @@
 // Most other exported names exist because the features of package unio are built on this package's
 // public API. They stay compatible, but a program that embeds a broker can ignore them:
 //
-//   - Clustering: [Broker.RunOnOne] and [Broker.Shards]. The names by which the engine and the
-//     cluster meet are marked as deprecated.
+//   - Clustering: [Broker.InCluster], [Broker.RunOnOne] and [Broker.Shards]. The names by which the
+//     engine and the cluster meet are marked as deprecated.
 //   - Bridges: [Link], [Peer] and [Broker.OpenLink].
 //   - Tenants, rate limits and quotas: [Tenant], [Limiter], [Allowance], [Quota], [Cap], [Use] and
 //     [Account].

@@ -280,7 +280,7 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 	b := l.mailbox.b
 	// otherwise it could take the session from the broker that has it now
 	b.mode.awake(ctx)
-	if b.mode.sharesStore() && !l.mailbox.isOpen() {
+	if b.mode.inCluster() && !l.mailbox.isOpen() {
 		return errors.Join(ErrMailboxClosed, nc.Close())
 	}
 	pe := &peer{
@@ -297,7 +297,7 @@ func (l *Link) Run(ctx context.Context, nc net.Conn, o Peer) error {
 		o.Username != ""
 	c.client.Bridge, c.client.LoggedIn, c.client.Trusted = true, true, o.Username == ""
 	c.version = o.Connect.Version
-	if b.mode.sharesStore() {
+	if b.mode.inCluster() {
 		c.withExtra()
 	}
 	if !b.connections.add(c.conn, func() { c.Init(&b.engine, nc, c) }) {

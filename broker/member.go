@@ -51,7 +51,6 @@ type member struct {
 // join makes the broker a member of a cluster, and r tell it of its shards.
 func (m *member) join(c Cluster, r *store.Recovery) {
 	m.mode, m.Cluster = m, c
-	m.shards.Join()
 	for shard := range store.AllShards.All {
 		m.retained.ledger.SetOwned(shard, false)
 	}
@@ -137,7 +136,9 @@ func (*member) announce(bt *batch, promises bool) bool {
 	return true
 }
 
-func (*member) sharesStore() bool { return true }
+func (*member) inCluster() bool { return true }
+
+func (m *member) ownedShards() (store.ShardSet, uint64) { return m.shards.Get() }
 
 func (m *member) storeSkips(shard byte) {
 	if m.shards.Has(shard) && m.node != nil && m.node.StoresSkips() {

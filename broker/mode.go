@@ -14,9 +14,11 @@ import (
 type mode interface {
 	sessionMode
 	routingMode
-	// sharesStore reports whether other brokers write to the store. Then a session may come while
-	// the broker runs, dates are from other clocks, and a message is retained after it was routed.
-	sharesStore() bool
+	// inCluster is Broker.InCluster. In a cluster a session may come while the broker runs, dates
+	// are from other clocks, and a message is retained after it was routed.
+	inCluster() bool
+	// ownedShards is Broker.Shards.
+	ownedShards() (owned store.ShardSet, version uint64)
 	// storeSkips tells the later owners of a shard which dates the cluster's clock has passed over.
 	// It may wait for the disk.
 	storeSkips(shard byte)
@@ -112,7 +114,8 @@ func (*alone) reference(Door) string                            { return "" }
 func (*alone) subscribed(*subscriber, string)                   {}
 func (*alone) unsubscribed(*subscriber, string)                 {}
 func (*alone) notePresence(*subscriber)                         {}
-func (*alone) sharesStore() bool                                { return false }
+func (*alone) inCluster() bool                                  { return false }
+func (*alone) ownedShards() (store.ShardSet, uint64)            { return store.AllShards, 0 }
 func (*alone) storeSkips(byte)                                  {}
 func (*alone) endWill(c *conn, sub *subscriber, w *will)        { c.b.wills.publishWill(w, sub) }
 func (*alone) beginWill(string) (func(), bool)                  { return nil, false }

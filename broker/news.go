@@ -47,7 +47,7 @@ func (c linkConn) isReplay(bt *batch, p *mqtt.Publish) bool {
 	}
 	has := c.b.Retained().Local().Get(string(p.Topic))
 	// Another node may have the retained message, but an event loop must not wait for it.
-	if has == nil && c.b.mode.sharesStore() && bt.round == nil {
+	if has == nil && c.b.mode.inCluster() && bt.round == nil {
 		var err error
 		has = c.b.Retained().Reporting(&err).Get(string(p.Topic))
 		if err != nil { // The other answers must not wait for that node, too.

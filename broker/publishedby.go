@@ -29,7 +29,7 @@ func (c *conn) publishedListener(o *Options, isRetained bool) string {
 	switch {
 	case isRetained:
 		p = c.client.asPublisher()
-	case c.client.Tenant != nil && c.b.mode.sharesStore():
+	case c.client.Tenant != nil && c.b.mode.inCluster():
 		// The Quota accepts the message on this broker, while another one may queue it.
 		limits := c.sub.limits.Load()
 		p = c.client.asPublisher()

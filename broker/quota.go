@@ -77,7 +77,7 @@ func (qs *quotas) isQueued(bt *batch) bool {
 	if qs.router.hasStoredMatch(bt, func(s *subscriber) bool { return s.Tenant() != "" }) {
 		return true
 	}
-	if !qs.mode.sharesStore() {
+	if !qs.mode.inCluster() {
 		return false
 	}
 	all := []*Parcel{new(Parcel)}
@@ -135,7 +135,7 @@ func (c *conn) overQuota(bt *batch) bool {
 // mayLookUpRetained reports whether overQuota may have to wait for bt.publish.
 func (c *conn) mayLookUpRetained(a *sessionLimits, bt *batch) bool {
 	p := &bt.publish
-	return a.quota != nil && p.Retain && c.b.mode.sharesStore() &&
+	return a.quota != nil && p.Retain && c.b.mode.inCluster() &&
 		c.b.retained.shards.Lacks(string(c.mountTopic(bt, p.Topic)))
 }
 

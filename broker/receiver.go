@@ -220,7 +220,7 @@ func (bt *batch) sendUnlessStored(s match, turn router.Turn, minQoS byte) DropCa
 // message of the topic after bt.message. That could happen only in a cluster, where a message is
 // retained after it was routed.
 func (bt *batch) supersedeRetained(sub *subscriber) {
-	if !bt.env.mode.sharesStore() || bt.env.counters.retainedPending.Load() <= 0 {
+	if !bt.env.mode.inCluster() || bt.env.counters.retainedPending.Load() <= 0 {
 		return
 	}
 	if c := sub.conn.Load(); c != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/uniomq/unio/broker/internal/lookup"
-	"github.com/uniomq/unio/broker/internal/ownership"
 	"github.com/uniomq/unio/broker/internal/partition"
 	"github.com/uniomq/unio/broker/internal/retained"
 	"github.com/uniomq/unio/broker/internal/systopic"
@@ -15,7 +14,6 @@ import (
 // ledger in step with them.
 type retainedMessages struct {
 	*environment
-	ownership *ownership.Shards
 
 	*retained.Set
 	shards *partition.Index
@@ -47,7 +45,7 @@ func (rm *retainedMessages) changed(name string, old, fresh *retained.Entry) {
 	if fresh != nil {
 		rm.counters.countRetained(fresh.Message, 1)
 	}
-	if rm.mode.sharesStore() {
+	if rm.mode.inCluster() {
 		rm.shards.Note(name)
 	}
 	rm.updateLedger(old)

@@ -77,7 +77,7 @@ func (r Retained) find(q lookup.Request) lookup.Page {
 
 // Get returns the retained message of a topic, or nil if the topic has none.
 func (r Retained) Get(name string) *store.Message {
-	if !r.local && r.b.mode.sharesStore() && topic.ValidName(name) == nil {
+	if !r.local && r.b.mode.inCluster() && topic.ValidName(name) == nil {
 		for m := range r.Match(name, "") {
 			return m
 		}

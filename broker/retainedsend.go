@@ -59,7 +59,7 @@ func (c *conn) searchRetained(filter string, o mqtt.SubscribeOptions, id uint32)
 
 // searchSerial returns the Serial for a search that begins now.
 func (c *conn) searchSerial() uint64 {
-	if c.b.mode.sharesStore() {
+	if c.b.mode.inCluster() {
 		// Another broker may have routed a newer message before it knew the subscription. The
 		// client rather gets it twice.
 		return math.MaxUint64
@@ -92,7 +92,7 @@ func (c *conn) sendRetained(bt *batch) {
 	if !bl.IsReady(c.cursor) || c.ns.role.defersRetained(c) {
 		return
 	}
-	if bl.AwaitsSuback() && c.b.mode.sharesStore() {
+	if bl.AwaitsSuback() && c.b.mode.inCluster() {
 		return // Until SUBACK, messages that were routed without the subscription may be retained.
 	}
 	c.ns.role.sentRetained(bt, bl)

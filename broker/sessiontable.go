@@ -97,7 +97,7 @@ func (st *sessionTable) admit(
 		return err
 	}
 	// Nobody can change the session now. In a cluster this would be too late, after the claim.
-	if !held.isNew && !st.mode.sharesStore() {
+	if !held.isNew && !st.mode.inCluster() {
 		if err := c.checkClientID(ctx, in); err != nil {
 			return err
 		}
@@ -354,7 +354,7 @@ func (st *sessionTable) restore(s store.Session) error {
 	defer func() { st.Release(sub) }()
 	switch {
 	case fresh:
-	case !st.mode.sharesStore():
+	case !st.mode.inCluster():
 		return fmt.Errorf("the session of client %q is there already", s.ClientID)
 	case sub.Ref() == 0: // the client has begun a new session, and no broker had this one then
 		st.mode.discardStored(s.Ref)
@@ -367,7 +367,7 @@ func (st *sessionTable) restore(s store.Session) error {
 	sub.hasSlot = true
 	left := &away{restored: true, username: s.Username, knowsUser: s.KnowsUser}
 	// In a cluster the client may still be connected, and come with a ticket.
-	left.moving.Store(st.mode.sharesStore())
+	left.moving.Store(st.mode.inCluster())
 	if !s.AbandonedAt.IsZero() {
 		left.since = clock.Instant(s.AbandonedAt)
 	}
@@ -387,7 +387,7 @@ func (st *sessionTable) restore(s store.Session) error {
 		left.resumeWill(s.Will.At)
 	}
 	sub.away.Store(left)
-	if !st.mode.sharesStore() { // otherwise gainShard does it
+	if !st.mode.inCluster() { // otherwise gainShard does it
 		st.setTimer(sub, left.next())
 	}
 	return nil

@@ -212,7 +212,7 @@ func (c *conn) subscribe(
 	defer c.Unlock()
 	// Most filters match no retained message, and then need no search. In a cluster another broker
 	// may have one.
-	if c.backlog() == nil && c.sub.Ref() == 0 && !b.mode.sharesStore() &&
+	if c.backlog() == nil && c.sub.Ref() == 0 && !b.mode.inCluster() &&
 		b.retained.retainsNothing(bt, rest) {
 		return mqtt.ReasonCode(qos), false
 	}

@@ -43,7 +43,7 @@ func (b *Broker) MatchingFilters(name string) []string { return b.router.Matchin
 // NeverMatched reports whether it is certain that this broker has routed no message to a filter, as
 // Filters returns it, since its start. Retained messages that follow a SUBSCRIBE do not count.
 func (b *Broker) NeverMatched(filter string) bool {
-	if _, _, shared := topic.SplitShare(filter); shared && b.mode.sharesStore() {
+	if _, _, shared := topic.SplitShare(filter); shared && b.mode.inCluster() {
 		return false // the publisher's node does the matching
 	}
 	return !b.router.HasMatched(filter)

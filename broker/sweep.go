@@ -43,15 +43,14 @@ func (rm *retainedMessages) removeExpired() {
 	bt := rm.newBatch()
 	defer bt.finish(nil)
 	rm.ForgetExpiry()
-	owned, version := rm.ownership.Get()
+	owned, _ := rm.mode.ownedShards()
 	rm.Each(func(r *retained.Entry) {
 		switch m := r.Message; {
 		case m.Expires == 0:
 		case !rm.calendar.HasExpired(m, bt.date):
 			rm.ExpectExpiry(rm.calendar.Expires(m, bt.date))
-		// Version 0 is a broker without a cluster. In a cluster only the owner of the shard changes
-		// the store, and the others remove their copy in memory.
-		case version == 0 || owned.Has(store.ShardOf(m.Topic)):
+		// Only the owner of the shard changes the store. Other brokers remove their copy in memory.
+		case owned.Has(store.ShardOf(m.Topic)):
 			rm.remove(bt, m)
 		default:
 			rm.Remove(m)

@@ -62,7 +62,7 @@ func decodeTicket(p []byte) (*ticket, error) {
 
 // takeTicket reads the ticket of a connection that has moved here. Its CONNECT becomes the input.
 func (c *conn) takeTicket(in *login) error {
-	if c.b.mode.sharesStore() {
+	if c.b.mode.inCluster() {
 		c.withExtra() // for Prove
 	}
 	if f, ok := c.Net().(*forwardedConn); !ok || !f.moved {
@@ -85,7 +85,7 @@ func (c *conn) takeTicket(in *login) error {
 // result depends on, such as the password and its stored hash. If the connection moves to another
 // broker of a cluster, [Proven] there reports the last digest. ctx is as for [Gone].
 func Prove(ctx context.Context, digest [32]byte) {
-	if c, _ := ctx.Value(connKey{}).(*conn); c != nil && c.b.mode.sharesStore() {
+	if c, _ := ctx.Value(connKey{}).(*conn); c != nil && c.b.mode.inCluster() {
 		c.extra.proof.Store(new(digest))
 	}
 }
@@ -93,7 +93,7 @@ func Prove(ctx context.Context, digest [32]byte) {
 // Proven reports whether [Prove] was called with this digest for the connection.
 func Proven(ctx context.Context, digest [32]byte) bool {
 	c, _ := ctx.Value(connKey{}).(*conn)
-	if c == nil || !c.b.mode.sharesStore() {
+	if c == nil || !c.b.mode.inCluster() {
 		return false
 	}
 	proof := c.extra.proof.Load()
@@ -107,7 +107,7 @@ var errStaleTicket = fmt.Errorf(
 // check returns an error unless the session waits for the ticket. A connection without a ticket is
 // newer than one that is moving, and ends that wait.
 func (t *ticket) check(c *conn) error {
-	if !c.b.mode.sharesStore() {
+	if !c.b.mode.inCluster() {
 		return nil
 	}
 	switch sub := c.b.sessions.Find(c.sessionKey()); {

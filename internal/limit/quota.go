@@ -89,8 +89,7 @@ func (l *Limiter) quotaOf(c *broker.Client) broker.Quota {
 	}
 	l.enableCounting(q.storageLimits)
 	l.enableCounting(q.memoryLimits)
-	_, version := l.broker.Shards()
-	l.clustered.Store(version > 0)
+	l.clustered.Store(l.broker.InCluster())
 	return q
 }
 

@@ -108,7 +108,7 @@ func (p *Part) Start() error {
 	p.goroutines.Go(func() { p.events.run(ctx, p.nodes.Here) })
 	p.goroutines.Go(func() { p.follow(ctx, localNode) })
 	p.goroutines.Go(func() { p.followOthers(ctx) })
-	if _, clustered := p.events.broker.Shards(); clustered != 0 {
+	if p.events.broker.InCluster() {
 		p.goroutines.Go(func() { p.repeater.run(ctx, p.isSynced) })
 	} else {
 		p.roster.recent.disabled.Store(true)

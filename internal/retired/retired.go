@@ -303,13 +303,13 @@ func (k *Keeper) exists(id string) bool {
 
 // records returns the records in the shards that this node owns.
 func (k *Keeper) records() (all []Mailbox, _ error) {
-	owned, version := k.broker.Shards()
+	owned, _ := k.broker.Shards()
 	var damaged error
 	err := k.broker.Store().Scan(store.Range{Table: format.RetiredTable},
 		func(id string, data []byte) bool {
 			var m Mailbox
 			damaged = format.Retired.Unmarshal(data, &m)
-			if damaged == nil && (version == 0 || owned.Has(store.ShardOf(id))) {
+			if damaged == nil && owned.Has(store.ShardOf(id)) {
 				all = append(all, m)
 			}
 			return damaged == nil

@@ -168,7 +168,7 @@ func (ts *Tenants) Start() error {
 		// After an error, the next day tries again.
 		_ = ts.usage.Expire(ctx, clock.Now(), ts.opts.Broker.AgeOf)
 	})
-	if _, version := ts.opts.Broker.Shards(); version != 0 {
+	if ts.opts.Broker.InCluster() {
 		repeatEvery(pollInterval, ts.poll)
 	}
 	ts.goroutines.Go(func() { ts.runDeletions(ctx) })

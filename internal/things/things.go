@@ -204,7 +204,7 @@ func (t *Things) Start() error {
 		ctx, t.stop = context.WithCancel(context.Background())
 		t.shards.Start(t.mailboxes, t.Shadows.Handle, t.checkUpgraded)
 		t.goroutines.Go(func() { t.logins.Run(ctx) })
-		if _, clustered := t.opts.Broker.Shards(); clustered != 0 {
+		if t.opts.Broker.InCluster() {
 			t.goroutines.Go(func() { t.watchPeers(ctx) })
 		}
 	}

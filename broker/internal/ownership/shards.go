@@ -111,14 +111,6 @@ func (s *Shards) HasEverGained() bool {
 	return s.terms != nil
 }
 
-// Join records that the broker is a member of a cluster. The number that Get returns is then above
-// 0 even without shards, and 0 stands for a broker without a cluster.
-func (s *Shards) Join() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.version++
-}
-
 // Gain begins a term.
 func (s *Shards) Gain(shard byte) {
 	t := new(Term)

@@ -255,7 +255,7 @@ func (b *bulkOps) retained(ctx context.Context, r RetainedSelection) (bulk.Work,
 	if err := checkFilter("body.filter", r.Filter); err != nil {
 		return nil, err
 	}
-	if owned, changes := b.Broker.Shards(); changes > 0 && owned.Empty() && !r.NoUndo {
+	if owned, _ := b.Broker.Shards(); owned.Empty() && !r.NoUndo {
 		return nil, admin.NewProblem(http.StatusServiceUnavailable, "no_shards",
 			"this node owns no shard in which to keep the undo; use a node that has sessions")
 	}

@@ -16,7 +16,7 @@ const idLength, shardedIDLength = 12, 13
 
 func (u *Undo) newID() string {
 	owned, _ := u.b.Shards()
-	for !owned.Empty() {
+	for u.b.InCluster() && !owned.Empty() {
 		if id := rand.Text()[:shardedIDLength]; owned.Has(store.ShardOf(id)) {
 			return id
 		}
@@ -34,8 +34,8 @@ func partKey(id string, i int) string {
 
 // owns reports whether this broker may change a value.
 func (u *Undo) owns(key string) bool {
-	owned, changes := u.b.Shards()
-	return changes == 0 || owned.Has(store.ShardOf(key))
+	owned, _ := u.b.Shards()
+	return owned.Has(store.ShardOf(key))
 }
 
 // keep adds messages to a record, and returns when the store has them.

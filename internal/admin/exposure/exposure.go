@@ -159,8 +159,7 @@ func (f *Feature) Routes(a *admin.API, _ *fanout.Nodes) {
 func (f *Feature) set(ctx context.Context, listener string, isDismissed bool) error {
 	admin.Note(ctx, slog.String("listener", listener))
 	// In a cluster, the listener may be that of another node.
-	_, version := f.o.Broker.Shards()
-	if isDismissed && version == 0 && !slices.Contains(*f.open.Load(), listener) {
+	if isDismissed && !f.o.Broker.InCluster() && !slices.Contains(*f.open.Load(), listener) {
 		return admin.NotFound("unknown_listener",
 			"no listener with this name is open to anonymous clients: see 'unio status'")
 	}

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"testing"
 
 	"github.com/uniomq/unio/internal/admin/api"
@@ -15,21 +14,6 @@ import (
 	"github.com/uniomq/unio/mqtt"
 	"github.com/uniomq/unio/store/disk"
 )
-
-// backup returns a backup that the node makes.
-func (m *machine) backup() []byte {
-	m.t.Helper()
-	r, err := m.admin.Backup(m.t.Context())
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	defer r.Close()
-	all, err := io.ReadAll(r)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	return all
-}
 
 // expectRetained checks that a new subscriber gets the message of publish.
 func (m *machine) expectRetained() {

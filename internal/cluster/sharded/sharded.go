@@ -58,10 +58,7 @@ func New(b *broker.Broker, nodes *fanout.Nodes) *Values {
 
 // Owned returns the shards of this node: all of them without a cluster.
 func (v *Values) Owned() store.ShardSet {
-	set, version := v.broker.Shards()
-	if version == 0 { // There is no cluster.
-		return store.AllShards
-	}
+	set, _ := v.broker.Shards()
 	return set
 }
 
@@ -192,10 +189,7 @@ func (v *Values) retry(ctx context.Context, try func(context.Context) error) err
 		if err == nil {
 			return nil
 		}
-		// The version counts the changes of a member's shards. A single broker has none.
-		_, version := v.broker.Shards()
-		isStandalone := version == 0
-		if isStandalone || !clock.Sleep(ctx, retryInterval) {
+		if !v.broker.InCluster() || !clock.Sleep(ctx, retryInterval) {
 			// err is not wrapped, or a timeout would be blamed on the client that is logging in.
 			return fmt.Errorf("%s: %w", err.Error(), ErrUnavailable)
 		}

@@ -59,10 +59,7 @@ type Host struct {
 }
 
 // Clustered reports whether the broker is in a cluster. The broker must have started.
-func (h Host) Clustered() bool {
-	_, version := h.Broker.Shards()
-	return version != 0
-}
+func (h Host) Clustered() bool { return h.Broker.InCluster() }
 
 // TakesMessages reports whether the broker has room, and no mailbox waits for the store.
 func (h Host) TakesMessages() bool {

@@ -65,7 +65,7 @@ func (s *Set) sweep(unwanted []string) (isFinished bool) {
 		isLocal := !s.Clustered() && !all[id].Cluster
 		isObsolete := s.obsolete != nil && s.obsolete(id)
 		switch {
-		case members[id] != nil || s.Clustered() && !owned.Has(store.ShardOf(id)):
+		case members[id] != nil || !owned.Has(store.ShardOf(id)):
 		case isObsolete:
 			isFinished = s.remove(id) && isFinished
 		case isLocal || slices.Contains(unwanted, id) || s.Retired.Has(id):

@@ -111,7 +111,8 @@ func (j *job) run(ctx context.Context) (err error) {
 func (j *job) openMailbox(ctx context.Context) error {
 	b := j.s.o.Broker
 	o := broker.MailboxOptions{ID: "$service/replay/" + j.status.ID, Tenant: j.stream.Tenant}
-	if owned, version := b.Shards(); version != 0 {
+	if b.InCluster() {
+		owned, _ := b.Shards()
 		for shard := range owned.All {
 			stored := o
 			stored.ID = store.KeyIn(shard, fmt.Sprintf("$service/replay/%d/", j.slot))

@@ -192,7 +192,7 @@ func (l *Logins) announce(c iot.Call, subject string) error {
 func (l *Logins) announceToNodes(c iot.Call, subject string) (err error) {
 	ctx := context.WithoutCancel(c)
 	ch := change{Tenant: c.Tenant, Subject: subject}
-	if _, clustered := l.broker.Shards(); clustered != 0 {
+	if l.broker.InCluster() {
 		ch.Number, err = l.nextNumberOp.Do(iot.Call{Context: ctx}, revisionKey, struct{}{})
 	}
 	// The error is ignored, because a node that misses the announcement finds out in poll.
@@ -257,7 +257,7 @@ func (l *Logins) Run(ctx context.Context) {
 	for range reloadWorkers {
 		running.Go(func() { l.reloadStale(ctx) })
 	}
-	if _, clustered := l.broker.Shards(); clustered != 0 {
+	if l.broker.InCluster() {
 		for last := int64(0); clock.Sleep(ctx, pollInterval); {
 			last = l.poll(ctx, last)
 		}

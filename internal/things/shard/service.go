@@ -110,7 +110,6 @@ func (s *Service) Start(mailboxes *broker.Service, handle Handler, ready func() 
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	var opening sync.WaitGroup
-	_, clustered := s.broker.Shards()
 	s.calls = make([]chan *shardCalls, store.Shards)
 	for i := range s.calls {
 		s.calls[i] = make(chan *shardCalls)
@@ -120,7 +119,7 @@ func (s *Service) Start(mailboxes *broker.Service, handle Handler, ready func() 
 		}
 		w.onOpened = func() {}
 		// In a cluster, requests wait for the mailbox, so Start need not.
-		if clustered == 0 {
+		if !s.broker.InCluster() {
 			opening.Add(1)
 			w.onOpened = sync.OnceFunc(opening.Done)
 		}
