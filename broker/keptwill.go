@@ -97,25 +97,12 @@ func (m *member) endWill(c *conn, sub *subscriber, w *will) {
 }
 
 // AcceptWill asks the Authorizer and the Interceptors about the will of a client whose broker is
-// lost. It returns the message for [Broker.PublishWills], or nil if there is none. It may wait for
-// a [Blocking] Interceptor and for Options.HoldTenant. It is for a Cluster.
+// lost. It returns the message for [PublishKeptWills], or nil if there is none. It may wait for a
+// [Blocking] Interceptor and for Options.HoldTenant. It is for a Cluster.
 //
 // Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func (b *Broker) AcceptWill(w *store.Will) *store.Message {
 	return b.wills.acceptWill(storedWill(w))
-}
-
-// PublishWills puts wills into the outbox of a shard of this broker, in one transaction with a
-// value of this shard. It calls done when that is durable, or with the error of the store. It is
-// for a Cluster, which notes in the value that the wills are published.
-//
-// Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
-func (b *Broker) PublishWills(wills []*store.Message, v store.Value, done func(error)) {
-	kept := make([]KeptWill, len(wills))
-	for i, m := range wills {
-		kept[i].Message = m
-	}
-	PublishKeptWills(b, kept, v, done)
 }
 
 // A KeptWill is a will that a [Cluster] has kept, and that the hooks have accepted.
@@ -128,7 +115,9 @@ type KeptWill struct {
 	Claim uint64
 }
 
-// PublishKeptWills is [Broker.PublishWills] for wills whose connections are known: see [Birth].
+// PublishKeptWills puts wills into the outbox of a shard of this broker, in one transaction with a
+// value of this shard. It calls done when that is durable, or with the error of the store. It is
+// for a Cluster, which notes in the value that the wills are published.
 //
 // Deprecated: It is internal to Unio's cluster. To run a cluster, embed package unio.
 func PublishKeptWills(b *Broker, wills []KeptWill, v store.Value, done func(error)) {

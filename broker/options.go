@@ -288,19 +288,12 @@ type ListenerOptions struct {
 	// returns an error, the broker refuses the client, with the error's reason code or else with
 	// NotAuthorized.
 	Verify func(net.Conn) error
-	// RefuseQoS refuses messages at this QoS and above: 1 or 2; none.
-	//
-	// Deprecated: Use MaxQoS.
-	RefuseQoS byte
 }
 
 func (l *ListenerOptions) setDefaults() {
 	def(&l.MaxTopicAlias, 10)
 	def(&l.MaxTopicAliasBroker, 10)
 	def(&l.MaxQoS, 2)
-	if l.RefuseQoS == 1 || l.RefuseQoS == 2 {
-		l.MaxQoS = min(l.MaxQoS, int(l.RefuseQoS)-1)
-	}
 	for _, n := range []*int{&l.MaxTopicAlias, &l.MaxTopicAliasBroker, &l.MaxQoS} {
 		*n = min(max(*n, 0), math.MaxUint16)
 	}

@@ -185,14 +185,6 @@ func (s *subscriber) fillsWhileAway(bt *batch) bool {
 	return exceeds(w, limit, 2) && !exceeds(w, limit, 1)
 }
 
-// Congested reports whether a client that would get a message has half of its queue yet to take,
-// and is connected or has left only seconds ago. A program with a backlog can then wait before it
-// publishes more.
-func (b *Broker) Congested(m *store.Message) (congested bool) {
-	eachSubscriber(b, m, func(_ *subscriber, is bool) { congested = congested || is })
-	return congested
-}
-
 // reconnectTime is how long a backlog waits for a client that has left, or whose session has moved.
 const reconnectTime = 3 * time.Second
 

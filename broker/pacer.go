@@ -8,9 +8,10 @@ import (
 	"github.com/uniomq/unio/store"
 )
 
-// A Pacer tells a program with a backlog when to wait for the subscribers of this broker. It is
-// like [Broker.Congested], but gives up on each subscriber that makes no room, so that such a one
-// neither holds up the program nor ends the pacing for others. Only one goroutine may use a Pacer.
+// A Pacer tells a program with a backlog when to wait for the subscribers of this broker: while a
+// client that would get a message has half of its queue yet to take, and is connected or has left
+// only seconds ago. It gives up on each subscriber that makes no room, so that such a one neither
+// holds up the program nor ends the pacing for others. Only one goroutine may use a Pacer.
 type Pacer struct {
 	broker    *Broker
 	timeout   time.Duration

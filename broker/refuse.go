@@ -114,7 +114,7 @@ func RefuseCauseOf(err error) RefuseCause {
 func (b *Broker) admit(nc net.Conn, lo *ListenerOptions) bool {
 	var err error
 	limit := b.options.Load().MaxUnaccepted
-	if !lo.Admitted && b.hasTooManyUnaccepted(limit) || !countUp(&b.counters.unaccepted, limit) {
+	if !countUp(&b.counters.unaccepted, limit) {
 		err = byOption("max_unauthenticated_connections", limit, ErrUnaccepted)
 	} else {
 		// The listener has checked the address already, or a layer does once it knows the address.

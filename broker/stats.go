@@ -106,7 +106,6 @@ const PacketTypes = 16
 type counters struct {
 	connections, connectionsMax, sessions, unaccepted atomic.Int64
 	mailboxes                                         atomic.Int64
-	waiting                                           atomic.Int64 // see Broker.AddWaiting
 	accepted, connects, refused, probes               atomic.Int64
 	expired, panics, tapLost                          atomic.Int64
 	retainedSys                                       atomic.Int64

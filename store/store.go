@@ -40,10 +40,6 @@ var (
 	// ErrNotOwner means that another process of the cluster owns the shard, or none for now. Part
 	// of a transaction may have been applied.
 	ErrNotOwner = errors.New("store: another process has this part of the sessions")
-	// ErrNoSession is for a Ref that names no session.
-	//
-	// Deprecated: No store of this module returns it. They ignore commands for such a Ref.
-	ErrNoSession = errors.New("store: no such session")
 )
 
 // A Ref identifies one stored session. A Ref is never used again for another session, so a command

@@ -1,9 +1,6 @@
 package store
 
-import (
-	"cmp"
-	"time"
-)
+import "time"
 
 // Op is what a Command does.
 type Op uint8
@@ -67,21 +64,13 @@ type Command struct {
 	// whether PUBREC has come in Delivery.State.
 	Total uint64 // bytes of all messages up to this one since the beginning of the queue
 	Body  Ref    // where the message is kept for several queues; 0: nowhere
-
-	// Message is the message of Retain, if Delivery.Message is nil. Tx.Retain sets both.
-	//
-	// Deprecated: Use Delivery.Message.
-	Message *Message
 }
-
-// Retained returns the message of a Retain.
-func (c *Command) Retained() *Message { return cmp.Or(c.Delivery.Message, c.Message) }
 
 // Shard returns the shard that the command belongs to.
 func (c *Command) Shard() byte {
 	switch c.Op {
 	case Retain:
-		return ShardOf(c.Retained().Topic)
+		return ShardOf(c.Delivery.Message.Topic)
 	case Put, Delete:
 		return ShardOf(c.Value.Key)
 	default:
@@ -181,8 +170,7 @@ func (tx *Tx) Retain(m *Message) {
 		m = new(*m)
 		m.SetAttributes("")
 	}
-	c := tx.add(Retain, 0)
-	c.Delivery.Message, c.Message = m, m
+	tx.add(Retain, 0).Delivery.Message = m
 }
 
 // Detach stages that the connection has ended at the time at. The session expires

@@ -464,17 +464,3 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 		t.Errorf("%v is left behind, %v", entries, err)
 	}
 }
-
-func TestRetainTakesTheDeprecatedFieldOfACommand(t *testing.T) {
-	t.Parallel()
-	dir, m := t.TempDir(), &store.Message{Topic: "t", Payload: []byte("x")}
-	s := opened(t, dir, store.Recovery{})
-	committed(t, s, func(tx *store.Tx) {
-		tx.Retain(m)
-		tx.Commands[0].Delivery = store.Delivery{}
-	})
-	closed(t, s)
-	if got := contents(t, dir); len(got) != 1 || got[0] != "retained t x" {
-		t.Errorf("got %q", got)
-	}
-}

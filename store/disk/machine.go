@@ -131,7 +131,7 @@ func (m *machine) apply(g *group, c *store.Command) error {
 	b, key := g.batch, m.scratch[0]
 	switch c.Op {
 	case store.Retain:
-		return m.retain(b, c.Retained())
+		return m.retain(b, c.Delivery.Message)
 	case store.Put, store.Delete:
 		return m.put(b, c)
 	case store.Forget:

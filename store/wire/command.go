@@ -46,7 +46,7 @@ func appendCommand(b []byte, c *store.Command, last *store.Message) []byte {
 	b = append(b, byte(c.Op), version)
 	switch c.Op {
 	case store.Retain:
-		return AppendSized(b, c.Retained())
+		return AppendSized(b, c.Delivery.Message)
 	case store.Put, store.Delete:
 		return AppendText(AppendText(AppendText(b, c.Value.Table), c.Value.Key), c.Value.Data)
 	default:
