@@ -22,10 +22,7 @@ func (s *Server) documents() []documents.Kind {
 	all := []documents.Kind{
 		{Name: documents.Passwords, Check: check, Use: s.reviewing(use, s.review.Users)},
 		{Name: documents.ACL, Check: check, Use: s.reviewing(use, s.review.Rules)},
-		{
-			Name: documents.Rules, Check: check, Level: access.LevelOfRules,
-			Use: s.reviewing(use, s.review.Rules),
-		},
+		{Name: documents.Rules, Check: check, Use: s.reviewing(use, s.review.Rules)},
 		{Name: documents.DynamicSecurity, Check: check, Executor: s.executor},
 		{
 			Name: documents.Keys,
@@ -48,8 +45,8 @@ func (s *Server) documents() []documents.Kind {
 		},
 		{Name: guard.Document, Use: s.useBans},
 		{
-			Name: access.Document, Level: access.LevelOfDocument,
-			Use: func(_ *documents.File, text []byte, _ bool) error { return s.console.Use(text) },
+			Name: access.Document,
+			Use:  func(_ *documents.File, text []byte, _ bool) error { return s.console.Use(text) },
 		},
 	}
 	all = append(all, s.features.documents()...)

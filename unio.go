@@ -79,7 +79,6 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/sharded"
 	"github.com/uniomq/unio/internal/flow/sparkplug"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/limits/metering"
 	"github.com/uniomq/unio/internal/metrics"
@@ -94,7 +93,6 @@ import (
 	"github.com/uniomq/unio/internal/observe/trace"
 	"github.com/uniomq/unio/internal/observe/unserved"
 	"github.com/uniomq/unio/internal/part"
-	"github.com/uniomq/unio/internal/stream/logset"
 	"github.com/uniomq/unio/internal/tenant"
 	"github.com/uniomq/unio/internal/things"
 	"github.com/uniomq/unio/internal/transport"
@@ -255,8 +253,6 @@ func (s *Server) make() {
 	s.cluster.KnownLevel = s.machine.Level
 	s.crashes = crash.New(crash.Options{
 		Log: log, Broker: b, Timeline: s.timeline, EventLog: s.eventLog,
-		AsksNodes:  func() bool { return s.cluster.Level() >= clusterlevel.ClientsAtCrash },
-		AsksOwners: func() bool { return s.cluster.Level() >= clusterlevel.OrderlyEnds },
 	})
 	s.access = access.New(log, b, s.control, s.cluster.Files)
 	for i := range s.program {
@@ -280,20 +276,20 @@ func (s *Server) make() {
 	pernode.ShareSessions(s.admin.API, s.nodes)
 	s.deviceIDs = newdevice.NewClientIDs(newdevice.ClientIDOptions{
 		Broker: b, Nodes: s.nodes, Roster: s.eventLog.Roster, IsDevice: s.console.IsDevice,
-		Rules: s.access.Authorizer, ClusterLevel: s.cluster.Level,
+		Rules: s.access.Authorizer,
 	})
 	values, keys := sharded.New(b, s.nodes), &keyring.Ring{Cluster: s.cluster}
 	s.tenants = tenant.New(tenant.Options{
 		Log: log, Broker: b, Authorizer: s.access.Judge(), Gate: s.access.Gate,
 		Nodes: s.nodes, Disown: s.admin.DeleteTenant,
-		Values: values, Upgraded: s.cluster.Upgraded,
+		Values: values,
 	})
 	s.access.Tenants = s.tenants
 	devices := things.New(things.Options{
 		Budgets: budgets,
 		On:      s.first.Things, Log: log, Broker: b, Access: s.access, Nodes: s.nodes,
-		Values: values, Tenants: s.tenants, Keys: keys, Upgraded: s.cluster.Upgraded,
-		TenantClient: s.tenantClientOf, ClusterLevel: s.cluster.Level, Direct: s.direct,
+		Values: values, Tenants: s.tenants, Keys: keys,
+		TenantClient: s.tenantClientOf, Direct: s.direct,
 	})
 	s.learning = newLearning(s)
 	s.tenants.OnDelete(s.learning.ForgetTenant)
@@ -346,8 +342,7 @@ func (s *Server) make() {
 	})
 	s.sys.Routes(s.admin.API, s.nodes)
 	s.tenants.Routes(s.admin.API)
-	upgradedFully := logset.Host{Broker: b, Cluster: s.cluster}.UpgradedFully
-	newdevice.Mount(s.admin.API, s.sources(), s.deviceIDs, s.Explain, upgradedFully)
+	newdevice.Mount(s.admin.API, s.sources(), s.deviceIDs, s.Explain)
 	s.operations = api.Mount(s.admin.API, s.sources())
 	s.admin.UseTenants(tenantsOfOperators{s.tenants})
 	s.tenants.OnDelete(s.operations.ForgetTenant)
@@ -378,7 +373,7 @@ func newEventLog(s *Server) *eventlog.Log {
 // newLearning returns the feature that learns and tries rules.
 func newLearning(s *Server) *learnapi.Feature {
 	learner := learn.New(learn.Options{
-		Log: s.log, Broker: s.broker, Shared: s.cluster.Files, Level: s.cluster.Level,
+		Log: s.log, Broker: s.broker, Shared: s.cluster.Files,
 		WouldDeny: s.timeline.WouldDeny, Refresh: func() { s.brokerPart.Refresh() }, Alone: s.alone,
 	})
 	return learnapi.New(
@@ -425,7 +420,7 @@ func (s *Server) hooks(cfg *config.Config) broker.Options {
 		CheckClientID: s.deviceIDs.Check, LastRun: s.eventLog.LastAlive(),
 		AutoSubscribe: s.access.Authorizer.SubscriptionsOf, SharedStrategies: cfg.SharedStrategies,
 		TenantResponseTopics: cfg.TenantResponseTopics,
-		Sender:               senderOptions(cfg, s.cluster.Level),
+		Sender:               senderOptions(cfg),
 		Events: broker.Tee(s.observer.Events(cfg.Log.Types&config.LogDebug != 0),
 			broker.Events{
 				Denied: s.access.Denied, ClockSet: s.access.Imposed.ClockSet,

@@ -93,7 +93,7 @@ func detailOf(err error) *huma.ErrorDetail {
 // other errors.
 func Disagreement(err error) error {
 	if errors.Is(err, files.ErrTooFew) || errors.Is(err, files.ErrUncertain) ||
-		errors.Is(err, files.ErrOlder) || errors.Is(err, files.ErrBusy) {
+		errors.Is(err, files.ErrBusy) {
 		return NewProblem(http.StatusServiceUnavailable, "no_agreement", err.Error())
 	}
 	return nil

@@ -10,8 +10,6 @@ import (
 	"strings"
 
 	"github.com/uniomq/unio/config"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
-	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/keyring"
 	"github.com/uniomq/unio/internal/lib/state"
@@ -94,11 +92,6 @@ func (s *Bridges) Use(text []byte) error {
 		s.forgetInactive(inactive)
 		return nil
 	})
-}
-
-// optionLevels has the options that nodes know only from a certain cluster level on.
-var optionLevels = map[string]int{
-	"bridge_store_qos0": clusterlevel.BridgeStoreQoS0, proxyOption: clusterlevel.BridgeProxies,
 }
 
 // recall reads the Document at the start.
@@ -213,16 +206,8 @@ func (s *Bridges) accept(
 // Set adds a bridge, or replaces it. Its queued messages stay.
 func (s *Bridges) Set(ctx context.Context, name string, sent Definition) error {
 	d, _, err := s.accept(ctx, name, sent)
-	if err == nil && s.clustered {
-		err = s.o.Cluster.Upgraded()
-	}
 	if err != nil {
 		return err
-	}
-	for option, level := range optionLevels {
-		if d.Options[option] != "" && s.clustered && s.o.Cluster.Level() < level {
-			return fmt.Errorf("%s: %w", option, files.ErrOlder)
-		}
 	}
 	b := split(d)
 	if len(b.Plain) > 0 && s.o.Keys.Seals() {

@@ -19,10 +19,6 @@ type Cluster interface {
 	// Filled.
 	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
 	Filled()
-	// Upgraded returns an error while a node would ignore the Document.
-	Upgraded() error
-	// Level returns the level of the format that all nodes know.
-	Level() int
 }
 
 // search is what this machine knows about a bridge that another one should run. Only the goroutine

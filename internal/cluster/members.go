@@ -6,8 +6,6 @@ import (
 
 	"github.com/uniomq/unio/internal/cluster/mesh"
 	"github.com/uniomq/unio/internal/cluster/replica"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
-	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // Members returns the nodes of the cluster, as this one knows them. It is nil without a cluster.
@@ -17,14 +15,8 @@ func (p *Part) Members() []replica.Member { return p.members.all() }
 // cluster, and before the members are known.
 func (p *Part) Level() int { return p.members.level() }
 
-// Upgraded returns files.ErrOlder while a node has a release that would ignore what the API
-// creates, such as bridges, users and tenants.
-func (p *Part) Upgraded() error {
-	if len(p.Members()) > 0 && !p.members.supports(clusterlevel.Console) {
-		return files.ErrOlder
-	}
-	return nil
-}
+// KnowsMembers reports whether this node is in a cluster, and has got the list of its members.
+func (p *Part) KnowsMembers() bool { return len(p.Members()) > 0 }
 
 // keepOwnMemberCurrent proposes a new entry for this node whenever its name, address, level or
 // options differ from those in the list of members. It runs until the part stops.

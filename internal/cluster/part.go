@@ -117,8 +117,8 @@ func New(log *slog.Logger, b *broker.Broker, h Handlers) *Part {
 	p := &Part{log: log, broker: b, handlers: h, failed: h.Failed, Files: documents.New(log)}
 	p.Timeouts = DefaultTimeouts
 	p.members = newMemberList()
-	// The Keeper names nodes in its log, and refuses texts that the cluster level does not allow.
-	p.Files.NameOf, p.Files.Level = p.members.addressOf, p.Level
+	// The Keeper names nodes in its log.
+	p.Files.NameOf = p.members.addressOf
 	p.stop, p.cancel = context.WithCancel(context.Background())
 	p.healthy, p.abort = context.WithCancelCause(p.stop)
 	p.requests = func(ctx context.Context, id uint64, r request) (net.Conn, error) {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // attributesOf returns the attributes of a client's login. One with several values is a list.
@@ -23,14 +22,6 @@ func attributesOf(c *broker.Client) Keys {
 func attributesJSON(c *broker.Client) string {
 	text, _ := json.Marshal(attributesOf(c)) // texts cannot fail
 	return string(text)
-}
-
-// keepAttributes is for broker.Options.
-func (s *environment) keepAttributes(c *broker.Client) string {
-	if !s.supports(clusterlevel.Attributes) {
-		return ""
-	}
-	return attributesJSON(c)
 }
 
 // needsAttributes reports whether the flow reads client_attrs of messages.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
-	"slices"
 	"strconv"
 	"time"
 
@@ -55,19 +54,6 @@ func stageBackfill(tx *store.Tx, id string, wanted bool) error {
 		return err
 	}
 	return tx.Put(format.FlowBackfillTable, id, data)
-}
-
-// checkStart refuses the keys start and start_stream while a node does not know them.
-func (s *environment) checkStart(d *Definition) error {
-	hasStart := func(action Keys) bool { return action["start"] != nil }
-	namesStream := func(action Keys) bool { return action["start_stream"] != nil }
-	if s.clustered && slices.ContainsFunc(d.Actions, namesStream) {
-		return s.o.Streams().Catalog.UpgradedFully()
-	}
-	if s.clustered && slices.ContainsFunc(d.Actions, hasStart) {
-		return s.o.Streams().Catalog.Upgraded()
-	}
-	return nil
 }
 
 // A backfill gives the messages of a stream to the workers of a reader.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/uniomq/unio/broker"
@@ -47,12 +46,6 @@ func (s *editor) edit(change func(m *managed, file *source) error) error {
 // SetFlow adds a flow, or replaces it. Messages that wait for an action stay if it keeps its name.
 func (s *editor) SetFlow(name string, d Definition) error {
 	d.ByAdmin = d.ByAdmin && !OfTenant(name) && d.User == ""
-	if err := s.checkStart(&d); err != nil {
-		return err
-	}
-	if err := s.checkModeLevel(); err != nil && d.HasMode() {
-		return err
-	}
 	err := s.set(name, d, func(m *managed, file *source, t *broker.Tenant) error {
 		if _, isRule := m.TopicRules[name]; isRule {
 			return errIsTopicRule
@@ -148,9 +141,6 @@ func (s *editor) SetConnector(name string, keys Keys) error {
 // SetConnectorAs is SetConnector for a caller who may be an admin of the broker. Anybody else ends
 // Definition.ByAdmin for the flows that use the connector.
 func (s *editor) SetConnectorAs(isAdmin bool, name string, keys Keys) error {
-	if err := s.checkModeLevel(); err != nil && slices.Contains(level5Kinds, textOf(keys, "type")) {
-		return err
-	}
 	key, err := s.secrets.keys.Key(context.Background())
 	if errors.Is(err, files.ErrTooFew) || err != nil && ownerOf(name) != "" {
 		return err

@@ -11,12 +11,6 @@ type environment struct {
 	presence  bool // Clients get the events about connections.
 }
 
-// supports reports whether all nodes have a level, which is a constant of clusterlevel. Without a
-// cluster, it is always true.
-func (s *environment) supports(level int) bool {
-	return !s.clustered || s.o.Cluster.Level() >= level
-}
-
 // inForce is everything that runs. It is never changed, but replaced.
 type inForce struct {
 	file       *source

@@ -8,7 +8,6 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/store"
 )
 
@@ -33,7 +32,7 @@ type handover struct {
 // once if that has none. The caller then calls end, unless there is an error.
 func (h handover) begin(ctx context.Context) (end func(), _ error) {
 	s := h.f.s
-	if !s.clustered || !s.supports(clusterlevel.FlowHandover) || !h.hasInputs() {
+	if !s.clustered || !h.hasInputs() {
 		return func() {}, nil
 	}
 	marker, err := s.o.Broker.Consume(ctx, broker.MailboxOptions{ID: handoverMarker(h.id)})

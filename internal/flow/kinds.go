@@ -35,9 +35,6 @@ var Kinds = map[string]sink.Kind{
 	"sql":            sql.New,
 }
 
-// level5Kinds are types of connectors that a node of release 0.3.0 lacks.
-var level5Kinds = []string{"lambda", "sns"}
-
 // Products returns the forms of the connectors that the API can make.
 func Products() []sink.Product {
 	all := slices.Concat(http.Products(), sql.Products(), kafka.Products(), redis.Products(),

@@ -447,7 +447,7 @@ func (s *Flows) AddHooks(o *broker.Options) {
 	o.KeepAddresses = o.KeepAddresses || len(now.flows)+len(now.file.Flows) > 0
 	for _, f := range now.flows {
 		if f.needsAttributes() {
-			o.KeepAttributes = s.keepAttributes
+			o.KeepAttributes = attributesJSON
 		}
 	}
 	o.Events = broker.Tee(o.Events, broker.Events{Dropped: s.dropped})

@@ -86,13 +86,8 @@ func (s *editor) DeleteValidation(name string) error {
 	})
 }
 
-// define is edit for what an earlier release does not know.
+// define is edit for a change that depends on what is in force.
 func (s *editor) define(change func(*managed, *inForce) error) error {
-	if s.clustered {
-		if err := s.o.Cluster.Upgraded(); err != nil {
-			return err
-		}
-	}
 	return s.edit(func(m *managed, _ *source) error { return change(m, s.current.Load()) })
 }
 

@@ -18,10 +18,6 @@ import (
 
 // Cluster is what flows need of the other nodes.
 type Cluster interface {
-	// Level returns the level of the format that all nodes know.
-	Level() int
-	// Upgraded returns an error while a node would ignore schemas and validations of the API.
-	Upgraded() error
 	// Runs reports whether some node has opened the mailbox with an id.
 	Runs(ctx context.Context, id string) (bool, error)
 	// Subscribes reports whether all nodes know that the mailbox with an id has some filters.

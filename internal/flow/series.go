@@ -7,7 +7,6 @@ import (
 
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/flow/sink/prometheus"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // The actions of the connector prometheus keep their series in memory, on the node where they run.
@@ -78,9 +77,6 @@ func (s *Flows) Series(tenant, scraper string) (all []prometheus.Family) {
 	}
 	return all
 }
-
-// KnowsScrapers reports whether all nodes can be asked for the series of a certain scraper.
-func (s *Flows) KnowsScrapers() bool { return s.supports(clusterlevel.Scrapers) }
 
 // checkMetrics returns an error if a new version of a flow defines a metric differently than
 // another flow of its owner, or asks for more series than a tenant may have.

@@ -11,8 +11,6 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/flow/lang"
 	kafkasource "github.com/uniomq/unio/internal/flow/source"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
-	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/value"
 	"github.com/uniomq/unio/internal/part"
@@ -58,9 +56,6 @@ func (f *running) newReader() *kafkasource.Reader {
 // readSource fills the mailbox from the flow's source until ctx ends or the store fails.
 func (r *runner) readSource(ctx context.Context, c *broker.Consumer) error {
 	s := r.f.s
-	if !s.supports(clusterlevel.Sources) {
-		return files.ErrOlder
-	}
 	stored, _, err := s.o.Broker.Store().Get(format.FlowSourceTable, r.id)
 	if err != nil {
 		return err

@@ -8,8 +8,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/flow/flowfile"
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
-	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/store"
 )
 
@@ -21,14 +19,6 @@ const (
 	// settleTime is how long subscriptions and messages may be on their way between nodes.
 	settleTime = 250 * time.Millisecond
 )
-
-// checkModeLevel returns an error while a node of the cluster does not know flows with state.
-func (s *environment) checkModeLevel() error {
-	if !s.supports(clusterlevel.StatefulFlows) {
-		return files.ErrOlder
-	}
-	return nil
-}
 
 func (f *running) stageID() string { return mailboxIDs + f.name + "/" + flowfile.StageName }
 

@@ -69,9 +69,6 @@ func (f *running) logDiscard(keys int) {
 // begin waits until the actions can get results, and loads the state.
 func (s *stageRun) begin() error {
 	f := s.r.f
-	if err := f.s.checkModeLevel(); err != nil {
-		return fmt.Errorf("messages are queued, because %w", err)
-	}
 	stored, err := f.s.mailboxes.readState(s.r.id)
 	if err != nil {
 		return err

@@ -126,7 +126,7 @@ type packedChart struct {
 	From   time.Time
 	Step   time.Duration
 	Series map[string][]byte
-	Starts []time.Time `json:",omitempty"` // A node with release 0.4.0 or earlier has none.
+	Starts []time.Time `json:",omitempty"`
 }
 
 func pack(c history.Chart) *packedChart {

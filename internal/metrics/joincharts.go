@@ -54,8 +54,7 @@ func joinCharts(answers []fanout.Answer[*packedChart], names []string, features 
 	return out
 }
 
-// weigh turns the averages over a node's own recorded seconds into those over the cluster's. A node
-// with release 0.4.0 or earlier has no recorded seconds, and its numbers stay as they are.
+// weigh turns the averages over a node's own recorded seconds into those over the cluster's.
 func weigh(numbers, own, ofCluster history.Numbers) {
 	for i := range min(len(numbers), len(own)) {
 		numbers[i] = float32(float64(numbers[i]) * float64(own[i]) / float64(ofCluster[i]))

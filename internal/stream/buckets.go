@@ -27,8 +27,6 @@ var ErrTooManySeries = fmt.Errorf("expected at most %d series, and a filter that
 var ErrRangeTooLarge = errors.New("the range has more buckets than the broker can remember: " +
 	"choose a shorter range or fewer series")
 
-var errEarlierRelease = errors.New("the node that has it must be upgraded to compute buckets")
-
 // A BucketQuery asks for the numbers in some fields of the messages of a filter.
 type BucketQuery struct {
 	Filter string      `json:"filter"`
@@ -77,7 +75,7 @@ func (s *Streams) Buckets(
 	}
 	for {
 		answers, err := r.askAll(ctx, func(int) request {
-			return request{Seek: &Start{Latest: true}, Buckets: &q}
+			return request{Buckets: &q}
 		})
 		if err != nil {
 			return nil, err
@@ -114,14 +112,11 @@ func (s *Streams) outgrowsACache(st *catalog.Stream, answers []answer) bool {
 func joinBuckets(answers []answer, grid bucket.Grid) (*Buckets, error) {
 	found := new(Buckets)
 	for i := range answers {
-		switch a := answers[i].Buckets; {
-		case a == nil:
-			return nil, fmt.Errorf("%w: %w", ErrUnavailable, errEarlierRelease)
-		case a.TooManySeries:
+		a := answers[i].Buckets
+		if a.TooManySeries {
 			return nil, ErrTooManySeries
-		default:
-			found.PartialBefore = max(found.PartialBefore, a.PartialBefore)
 		}
+		found.PartialBefore = max(found.PartialBefore, a.PartialBefore)
 	}
 	var table, skipped bucket.Table
 	for i := range answers {

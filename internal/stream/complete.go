@@ -23,16 +23,13 @@ type losses struct {
 	cut     int64 // The limits have removed earlier messages.
 	covered int64 // The stream has had the filter since then.
 	gapsEnd int64
-	gaps    []coverage.Gap // An earlier release tells only gapsEnd.
+	gaps    []coverage.Gap
 }
 
 func (l *losses) end() int64 { return max(l.cut, l.covered, l.gapsEnd) }
 
 // missed returns how many milliseconds the gaps last. One without a known beginning begins at 0.
 func (l *losses) missed() (total int64) {
-	if len(l.gaps) == 0 {
-		return l.gapsEnd
-	}
 	for _, gap := range l.gaps {
 		total += gap.To - gap.From + 1
 	}
@@ -41,7 +38,7 @@ func (l *losses) missed() (total int64) {
 
 func (r *Reader) losses(ctx context.Context) (l losses, _ error) {
 	answers, err := r.askAll(ctx, func(int) request {
-		return request{Selection: r.selection, Seek: &Start{Latest: true}, AsksForCut: true}
+		return request{Selection: r.selection, AsksForCut: true}
 	})
 	raise := func(latest *int64, at int64) {
 		if at > r.selection.From {

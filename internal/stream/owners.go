@@ -21,9 +21,9 @@ type request struct {
 	Selection Selection
 	// Seek, if it is set, asks only for the Position of a Start.
 	Seek *Start `json:",omitempty"`
-	// AsksForCut, together with Seek, asks only for what the partition lacks.
+	// AsksForCut asks only for what the partition lacks.
 	AsksForCut bool `json:",omitempty"`
-	// Buckets, together with Seek, asks only for answer.Buckets. Release 0.4.0 ignores it.
+	// Buckets, if it is set, asks only for answer.Buckets.
 	Buckets *BucketQuery `json:",omitempty"`
 	// isCharged says that the goroutine which asks is charged for its CPU time already. It does not
 	// travel to another node.
@@ -48,8 +48,7 @@ type answer struct {
 	Encoded      []byte `json:",omitempty"` // It has the entries on their way to another node.
 
 	// CoveredFrom is since when the partition has the filters for the Selection, or 0. Gaps are
-	// those in its range. GapsEnd is when the last of them has ended, and all that release 0.5.0
-	// knows.
+	// those in its range. GapsEnd is when the last of them has ended.
 	CoveredFrom int64          `json:",omitempty"`
 	Gaps        []coverage.Gap `json:",omitempty"`
 	GapsEnd     int64          `json:"Revived,omitempty"`

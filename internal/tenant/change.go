@@ -17,9 +17,6 @@ var (
 
 // createRecord stores a new, active tenant.
 func (ts *Tenants) createRecord(ctx context.Context, name string, r record) (record, error) {
-	if err := ts.opts.Upgraded(); err != nil {
-		return r, err
-	}
 	r.ID = rand.Text()
 	r.State = stateActive
 	r.Created = clock.Now().UTC()

@@ -34,8 +34,8 @@ func TestARoomEndsAfterAWeekWithoutUse(t *testing.T) {
 		b, m := broker.Make(), fanout.New(nil, nil)
 		ts := New(Options{
 			Log: slog.New(slog.DiscardHandler), Broker: b, Nodes: m,
-			Values:   sharded.New(b, m),
-			Upgraded: func() error { return nil }, Disown: func(string) error { return nil },
+			Values: sharded.New(b, m),
+			Disown: func(string) error { return nil },
 		})
 		ts.config.Store(new(config.Config))
 		if err := errors.Join(b.Start(broker.Options{}), ts.Start()); err != nil {

@@ -71,9 +71,6 @@ var errTooManyRooms = fmt.Errorf("its address has created %d rooms today", rooms
 // another login has created the tenant first.
 func (ts *Tenants) createRoom(ctx context.Context, r *auth.Request) (refusal string, _ error) {
 	c := r.Client
-	if err := ts.opts.Upgraded(); err != nil {
-		return "", err
-	}
 	hash, err := ts.opts.Gate.NewHash(ctx, c, auth.PBKDF2, r.Password)
 	if errors.Is(err, mqtt.ServerBusy) {
 		return "", err

@@ -49,8 +49,6 @@ type Options struct {
 	Nodes *fanout.Nodes
 	// Values is the cluster's key-value store, which has the tenants, their users and their usage.
 	Values *sharded.Values
-	// Upgraded returns an error while a node of the cluster runs a release without tenants.
-	Upgraded func() error
 	// Disown deletes the operators and API keys of the tenant with this name. They are not in the
 	// store, so they may be left from a tenant that a restore has removed.
 	Disown func(name string) error

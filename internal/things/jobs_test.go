@@ -83,7 +83,7 @@ func inLab(t *testing.T, test func(*lab)) {
 		r.Changed = func(iot.Call, string) error { return nil }
 		l := &lab{&site{TB: t}, iot.Call{Context: t.Context()}, s, r, jobs.New(s, r), shadow.New(s)}
 		l.check(b.Start(broker.Options{}))
-		s.Start(mailboxes, l.shadows.Handle, func() error { return nil })
+		s.Start(mailboxes, l.shadows.Handle)
 		defer func() {
 			s.Close()
 			l.check(b.Shutdown(t.Context()))

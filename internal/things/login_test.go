@@ -247,8 +247,7 @@ func TestConcurrentChangesLeaveNoHalfOfARelation(t *testing.T) {
 // When a session moves, the next owner checks the signature of its client again.
 func TestASignedURLIsAsOldAsWhenItWasReceived(t *testing.T) {
 	inLab(t, func(l *lab) {
-		logins := login.New(nil, l.shards, l.registry, fanout.New(nil, nil),
-			func() error { return nil })
+		logins := login.New(nil, l.shards, l.registry, fanout.New(nil, nil))
 		id, secret, err := l.registry.CreateKey(l.call, "app", true)
 		l.check(err)
 		address, _, err := v4.NewSigner().PresignHTTP(l.Context(),

@@ -28,8 +28,8 @@ func (t *Things) watchPeers(ctx context.Context) {
 
 // checkAvailable returns the reason why requests must be refused, or nil.
 func (t *Things) checkAvailable() error {
-	if peerErr := t.peerErr.Load(); peerErr != nil && *peerErr != nil {
+	if peerErr := t.peerErr.Load(); peerErr != nil {
 		return *peerErr
 	}
-	return t.checkUpgraded()
+	return nil
 }

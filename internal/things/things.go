@@ -65,10 +65,6 @@ type Options struct {
 	Keys *keyring.Ring
 	// TenantClient returns a client of a tenant, whose limits apply to the tenant's operators.
 	TenantClient func(t *broker.Tenant, id, user string) *broker.Client
-	// Upgraded returns an error while a node of the cluster runs a release without things.
-	Upgraded func() error
-	// ClusterLevel returns the cluster's level, or 0 without a cluster.
-	ClusterLevel func() int
 }
 
 // Things is the component of a server with the device services: the registry, shadows, jobs and
@@ -90,9 +86,6 @@ type Things struct {
 	mailboxes *broker.Service
 	// config is the configuration that is in force.
 	config atomic.Pointer[config.Config]
-	// allUpgraded is true once all nodes were found to run a release with things. Options.Upgraded
-	// is not called again then.
-	allUpgraded atomic.Bool
 	// enabledRequest asks each node whether it has the option things.
 	enabledRequest *fanout.Request[struct{}, bool]
 	// peerErr points to an error that names a node without the option things. It is nil, or points
@@ -108,7 +101,6 @@ type Things struct {
 func New(o Options) *Things {
 	s := shard.New(o.Log, o.Broker, o.Values)
 	s.Budgets = o.Budgets
-	s.SetClusterLevel(o.ClusterLevel)
 	t := &Things{opts: o, shards: s, files: s3.New(o.Log), stop: func() {}}
 	r := registry.New(s, o.Keys)
 	shadows := shadow.New(s)
@@ -126,7 +118,7 @@ func New(o Options) *Things {
 	}
 	t.Jobs.UseStore(t.files)
 	t.unserved = newUnserved(o, s)
-	t.logins = login.New(o.Broker, s, r, o.Nodes, t.checkUpgraded)
+	t.logins = login.New(o.Broker, s, r, o.Nodes)
 	t.Logins = t.logins
 	t.enabledRequest = fanout.AddInternal(o.Nodes, "things-enabled",
 		func(context.Context, struct{}) (bool, error) { return o.On, nil })
@@ -137,15 +129,6 @@ func New(o Options) *Things {
 		o.Access.Reserved = isRefusedByGuard
 	}
 	return t
-}
-
-// checkUpgraded returns an error while a node of the cluster runs a release without things.
-func (t *Things) checkUpgraded() (err error) {
-	if !t.allUpgraded.Load() {
-		err = t.opts.Upgraded()
-		t.allUpgraded.CompareAndSwap(false, err == nil)
-	}
-	return err
 }
 
 // hookPolicy returns the hosts that a tenant's provisioning hooks may connect to. The tenant ""
@@ -202,7 +185,7 @@ func (t *Things) Start() error {
 	if t.opts.On {
 		var ctx context.Context
 		ctx, t.stop = context.WithCancel(context.Background())
-		t.shards.Start(t.mailboxes, t.Shadows.Handle, t.checkUpgraded)
+		t.shards.Start(t.mailboxes, t.Shadows.Handle)
 		t.goroutines.Go(func() { t.logins.Run(ctx) })
 		if t.opts.Broker.InCluster() {
 			t.goroutines.Go(func() { t.watchPeers(ctx) })

@@ -13,7 +13,6 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/access/acl"
 	"github.com/uniomq/unio/internal/cluster/documents"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
@@ -31,8 +30,6 @@ type Options struct {
 	Log    *slog.Logger
 	Broker *broker.Broker
 	Shared files.Shared // It has the plans in a cluster.
-	// Level returns the level of the cluster, or 0 for a single broker.
-	Level func() int
 	// WouldDeny adds an event to the timeline.
 	WouldDeny func(q broker.Access, rule func() string)
 	// Refresh makes the server ask for the hooks again. Alone calls it while no reload runs.
@@ -93,7 +90,7 @@ func (l *Learner) Start() error {
 	if err := l.o.Alone(l.resume); err != nil {
 		return err
 	}
-	if len(*l.scopes.Load()) > 0 && l.Upgraded() == nil {
+	if len(*l.scopes.Load()) > 0 {
 		if err := l.document.Share(); err != nil { // The broker may have been alone before.
 			l.o.Log.Warn("Other nodes do not learn or try rules: " + err.Error() + ".")
 		}
@@ -133,17 +130,9 @@ func (l *Learner) Close(context.Context) error {
 // Documents returns the document with the plans.
 func (l *Learner) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document, Level: documents.Since(clusterlevel.LearnedRules),
-		Use: func(_ *documents.File, text []byte, _ bool) error { return l.use(text) },
+		Name: Document,
+		Use:  func(_ *documents.File, text []byte, _ bool) error { return l.use(text) },
 	}}
-}
-
-// Upgraded returns files.ErrOlder while a node of the cluster does not know learned rules.
-func (l *Learner) Upgraded() error {
-	if level := l.o.Level(); level > 0 && level < clusterlevel.LearnedRules {
-		return files.ErrOlder
-	}
-	return nil
 }
 
 // use puts other plans in force. Before Start it only checks them, because Start reads them.

@@ -163,9 +163,6 @@ func (p *Period) stop(now time.Time, forget bool) {
 
 // edit changes the plan of a scope for the whole cluster.
 func (l *Learner) edit(tenant string, change func(p *Plan, now time.Time)) error {
-	if err := l.Upgraded(); err != nil {
-		return err
-	}
 	return l.document.Change(func(text []byte) ([]byte, error) {
 		all, err := parsePlans(text)
 		if err != nil {

@@ -44,7 +44,6 @@ import (
 // Cluster is what the operations need of a *cluster.Part.
 type Cluster interface {
 	Health() (h cluster.Health, ok bool)
-	Level() int
 	Nodes(ctx context.Context) []cluster.Node
 	Drain(id uint64, over time.Duration) error
 	Resume(id uint64) error

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/pernode"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/store"
 )
 
@@ -160,10 +158,6 @@ func (l *clients) list(ctx context.Context, q *clientQuery) (out *clientPage, er
 func (l *clients) page(ctx context.Context, q *clientQuery) (*clientPage, error) {
 	if q.Node == "" && len(l.Nodes.Peers()) == 0 {
 		return l.here(ctx, q)
-	}
-	order := strings.TrimPrefix(q.Sort, "-")
-	if (order == "last_seen" || order == "cause") && l.hasOlderNode() {
-		return nil, admin.Disagreement(fmt.Errorf("cannot sort by %s: %w", order, files.ErrOlder))
 	}
 	for began := time.Now(); ; {
 		out, whole, err := l.gather(ctx, q)

@@ -198,8 +198,8 @@ var kinds = []string{
 // severities are the severities of findings, the worst first.
 var severities = []string{SeverityError, SeverityWarning, SeverityInfo}
 
-// rank sorts findings. Those without a severity, as older nodes send them, get that of their kind.
-// What is about a tenant is never an error, since the broker is healthy nevertheless.
+// rank sorts findings. Those without a severity get that of their kind. What is about a tenant is
+// never an error, since the broker is healthy nevertheless.
 func rank(all []Finding) {
 	for i := range all {
 		usual := SeverityWarning

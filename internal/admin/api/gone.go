@@ -11,8 +11,6 @@ import (
 	"github.com/uniomq/unio/internal/admin"
 	"github.com/uniomq/unio/internal/admin/accounts"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
-	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 )
 
@@ -25,27 +23,11 @@ const (
 	stateOneTime = "one_time"
 )
 
-// hasOlderNode reports whether the cluster is below clusterlevel.GoneClients. Lists and counts then
-// have only sessions, because an older node cannot say which of the gone clients it has.
-func (s *Sources) hasOlderNode() bool {
-	return len(s.Nodes.Peers()) > 0 && s.Cluster.Level() < clusterlevel.GoneClients
-}
-
-// unlinkedNodes returns the names of the other nodes to which this one has no connection.
-func (s *Sources) unlinkedNodes() (names []string) {
-	for _, p := range s.Nodes.Peers() {
-		if !p.Here && !p.Linked {
-			names = append(names, p.Name)
-		}
-	}
-	return names
-}
-
 // GoneClients counts the clients that have left, and have no session.
 type GoneClients struct {
 	Offline int      `json:"offline" doc:"those that are expected back"`
 	OneTime int      `json:"one_time" doc:"those that are not, such as commands with random ids"`
-	Limit   int      `json:"limit" doc:"how many a node keeps, besides a tenth as many one-time clients; 0 until all nodes of a cluster are upgraded"`
+	Limit   int      `json:"limit" doc:"how many a node keeps, besides a tenth as many one-time clients"`
 	Full    bool     `json:"full" doc:"the limit has displaced some, so offline is too low"`
 	Missing []string `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 }
@@ -140,7 +122,7 @@ func (l *clients) goneFor(
 	ctx context.Context, q *clientQuery,
 ) (gone []*roster.Client, missing []string, err error) {
 	withOneTime := q.Include == includeAll || q.State == stateOneTime
-	if q.Include != includeGone && !withOneTime || l.hasOlderNode() {
+	if q.Include != includeGone && !withOneTime {
 		return nil, nil, nil
 	}
 	gone, missing, err = l.goneHere(ctx)
@@ -199,11 +181,6 @@ func (l *clients) countGoneHere(ctx context.Context, _ struct{}) (GoneClients, e
 }
 
 func (l *clients) countGone(ctx context.Context, _ *struct{}) (*struct{ Body GoneClients }, error) {
-	if l.hasOlderNode() {
-		// The console of a tenant learns only from this answer that a node is down.
-		missing := missingFor(ctx, l.unlinkedNodes())
-		return &struct{ Body GoneClients }{GoneClients{Missing: missing}}, nil
-	}
 	found, err := l.gone.count.Send(ctx, struct{}{}, "")
 	if err != nil {
 		return nil, err
@@ -249,9 +226,6 @@ func (l *clients) forgetHere(_ context.Context, keys []Which) (struct{}, error) 
 func (l *clients) forget(
 	ctx context.Context, in *struct{ Body ForgetRequest },
 ) (_ *struct{ Body ForgottenClients }, err error) {
-	if l.hasOlderNode() {
-		return nil, admin.Disagreement(files.ErrOlder)
-	}
 	request := in.Body
 	by := &request.ClientFilter
 	if len(by.IDs) == 0 && !request.All {

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/peer"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -25,12 +23,9 @@ import (
 // twoNodes is a cluster of this node and of one that has no clients, and compares no sightings.
 type twoNodes struct {
 	Cluster
-	level  int
 	isDown bool // The other node is.
 	other  *fanout.Nodes
 }
-
-func (n *twoNodes) Level() int { return n.level }
 
 func (*twoNodes) Home(string) string { return "" }
 
@@ -48,9 +43,9 @@ func (n *twoNodes) Ask(context.Context, uint64) (net.Conn, error) {
 
 // withGoneClient returns the operations of a node in twoNodes, which has one gone client. Each of
 // more adds a request to the other node.
-func withGoneClient(t *testing.T, level int, more ...func(other *fanout.Nodes)) *clients {
+func withGoneClient(t *testing.T, more ...func(other *fanout.Nodes)) *clients {
 	t.Helper()
-	cluster := &twoNodes{level: level, other: fanout.New(nil, nil)}
+	cluster := &twoNodes{other: fanout.New(nil, nil)}
 	fanout.Add(cluster.other, "count-gone",
 		func(context.Context, struct{}) (GoneClients, error) { return GoneClients{}, nil })
 	fanout.Add(cluster.other, "client-keys",
@@ -100,32 +95,9 @@ func goneAndListed(t *testing.T, l *clients) (GoneClients, *clientPage) {
 	return count.Body, list
 }
 
-func TestWithAnOlderNodeOnlySessionsAreListedAndCounted(t *testing.T) {
-	t.Parallel()
-	l := withGoneClient(t, 5)
-	count, list := goneAndListed(t, l)
-	if count.Offline != 0 || count.Limit != 0 || list.Body.Total != 0 || list.Body.Missing != nil {
-		t.Errorf("got %+v and %+v", count, list.Body)
-	}
-	_, byTime := l.page(t.Context(), &clientQuery{Paging: Paging{Limit: 10}, Sort: "-last_seen"})
-	_, byCause := l.page(t.Context(), &clientQuery{Paging: Paging{Limit: 10}, Sort: "cause"})
-	_, forgetting := l.forget(t.Context(), &struct{ Body ForgetRequest }{ForgetRequest{All: true}})
-	for i, err := range []error{byTime, byCause, forgetting} {
-		if err == nil || !strings.Contains(err.Error(), "upgrade all nodes first") {
-			t.Errorf("request %d: got %v", i, err)
-		}
-	}
-	s := &subscriptions{Operations: &Operations{Sources: l.Sources}}
-	s.filters = fanout.Add(s.Nodes, "filters", s.here)
-	filters, err := s.list(t.Context(), &filterQuery{Paging: Paging{Limit: 1}})
-	if err != nil || filters.Body.Subscriptions != nil {
-		t.Errorf("the subscriptions are %+v, %v", filters, err)
-	}
-}
-
 func TestANodeThatComparesNoSightingsIsMissing(t *testing.T) {
 	t.Parallel()
-	count, list := goneAndListed(t, withGoneClient(t, clusterlevel.GoneClients))
+	count, list := goneAndListed(t, withGoneClient(t))
 	want := []string{"other"}
 	if count.Offline != 1 || !slices.Equal(count.Missing, want) {
 		t.Errorf("the count is %+v", count)
@@ -135,19 +107,10 @@ func TestANodeThatComparesNoSightingsIsMissing(t *testing.T) {
 	}
 }
 
-func TestWithAnOlderNodeTheCountStillSaysThatANodeIsDown(t *testing.T) {
-	t.Parallel()
-	l := withGoneClient(t, 5)
-	l.Cluster.(*twoNodes).isDown = true
-	if count, _ := goneAndListed(t, l); !slices.Equal(count.Missing, []string{"other"}) {
-		t.Errorf("the count is %+v", count)
-	}
-}
-
 func TestAClientThatHasMovedIsListedHereOnlyWhileItsNodeIsDown(t *testing.T) {
 	t.Parallel()
 	var isSlow atomic.Bool
-	l := withGoneClient(t, clusterlevel.GoneClients, func(other *fanout.Nodes) {
+	l := withGoneClient(t, func(other *fanout.Nodes) {
 		fanout.AddInternal(other, "compare-sightings",
 			func(ctx context.Context, all []sighting) ([]knownClient, error) {
 				if isSlow.Load() {

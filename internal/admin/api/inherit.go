@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/peer"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/store"
 )
@@ -30,7 +29,7 @@ func (o *Operations) HandOverRoster(ctx context.Context) (err error) {
 	l := o.list
 	heirs := slices.DeleteFunc(l.Nodes.Peers(),
 		func(p peer.Peer) bool { return p.Here || !p.Linked || p.Leaving })
-	if len(heirs) == 0 || l.Cluster.Level() < clusterlevel.RosterHandover {
+	if len(heirs) == 0 {
 		return nil
 	}
 	parts := make([][]roster.Entry, len(heirs))

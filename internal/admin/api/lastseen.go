@@ -56,15 +56,14 @@ const maxLastSeen = 200
 // lastSeen has the operation that finds clients which were refused or have left.
 type lastSeen struct {
 	*Operations
-	// byText is for a filter that has only a text. Nodes of release 0.3.0 answer it, too.
-	byText   *fanout.Request[string, []timeline.Event]
 	byFilter *fanout.Request[lastSeenFilter, []timeline.Event]
 }
 
 func (o *Operations) mountLastSeen(a *admin.API) {
 	l := &lastSeen{Operations: o}
 	l.byFilter = fanout.Add(o.Nodes, "last-seen-filtered", l.here)
-	l.byText = fanout.Add(o.Nodes, "last-seen",
+	// A node of release 0.6.0 asks this question if its filter has only a text.
+	fanout.Add(o.Nodes, "last-seen",
 		func(ctx context.Context, text string) ([]timeline.Event, error) {
 			return l.here(ctx, lastSeenFilter{Text: text})
 		})
@@ -139,9 +138,6 @@ func (l *lastSeen) ask(
 		if f.Since, err = l.TenantCreated(ctx, tenant); err != nil {
 			return nil, err
 		}
-	}
-	if f == (lastSeenFilter{Text: in.Q}) {
-		return l.byText.Send(ctx, in.Q, "")
 	}
 	return l.byFilter.Send(ctx, f, "")
 }

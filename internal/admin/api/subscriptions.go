@@ -46,7 +46,7 @@ type filterPage struct {
 		Items         []SubscribedFilter `json:"items"`
 		Next          string             `json:"next,omitempty"`
 		Total         int                `json:"total" doc:"approximate in a cluster with thousands of filters"`
-		Subscriptions *int               `json:"subscriptions,omitempty" doc:"the subscribers of all these filters, across all pages; absent until all nodes of a cluster are upgraded"`
+		Subscriptions int                `json:"subscriptions" doc:"the subscribers of all these filters, across all pages"`
 		Missing       []string           `json:"missing,omitempty" doc:"cluster nodes that did not respond"`
 	}
 }
@@ -194,11 +194,8 @@ func (s *subscriptions) list(ctx context.Context, q *filterQuery) (*filterPage, 
 	more := max(later, len(sums)) > best.most
 	rows, next := best.page(q.Offset, more)
 	b.Items, b.Next, b.Missing = make([]SubscribedFilter, 0, len(rows)), next, found.Missing
-	if !s.hasOlderNode() {
-		b.Subscriptions = new(0)
-		for _, a := range found.All {
-			*b.Subscriptions += a.Value.Subscriptions
-		}
+	for _, a := range found.All {
+		b.Subscriptions += a.Value.Subscriptions
 	}
 	for _, f := range rows {
 		b.Items = append(b.Items, *f)

@@ -120,11 +120,6 @@ func (w *Watch) countReturned() {
 func (w *Watch) findConnected(wanted []roster.Key) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	if !w.o.AsksNodes() {
-		found, _ := w.connectedHere(ctx, wanted) // It never fails.
-		w.absent.remove(found)
-		return true
-	}
 	found, err := w.absent.question.Send(ctx, wanted, "")
 	if err != nil {
 		return false

@@ -44,10 +44,6 @@ type Options struct {
 	Broker   *broker.Broker
 	Timeline *timeline.Timeline
 	EventLog *eventlog.Log
-	// AsksNodes reports whether all nodes of the cluster can be asked for their clients.
-	AsksNodes func() bool
-	// AsksOwners reports whether they can also be asked for the clients that this node has proxied.
-	AsksOwners func() bool
 }
 
 // Watch is a part of a server. It must start after the store is open, and before the flows, which

@@ -12,6 +12,7 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/admin"
+	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/observe/eventlog"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/internal/observe/reason"
@@ -25,8 +26,9 @@ func run(t *testing.T, cfg *config.Config) (w *Watch, text string) {
 	t.Helper()
 	w = New(Options{
 		Log: slog.New(slog.DiscardHandler), Timeline: timeline.New(),
-		EventLog: eventlog.New(eventlog.Options{}), AsksOwners: func() bool { return false },
+		EventLog: eventlog.New(eventlog.Options{}),
 	})
+	w.Routes(nil, fanout.New(nil, nil))
 	p, err := w.Prepare(cfg)
 	if err != nil {
 		t.Fatal(err)

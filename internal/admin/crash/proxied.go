@@ -39,9 +39,6 @@ func (w *Watch) addOwners(m *fanout.Nodes) {
 
 // expectProxied adds the proxied clients to the absentees. It asks each node until it has answered.
 func (w *Watch) expectProxied() {
-	if !w.o.AsksOwners() {
-		return
-	}
 	lost := lostProxy{Node: w.owners.nodes.Here(), LastAlive: w.last.Load().at}
 	open := make(map[string]lostProxy)
 	for _, node := range w.owners.nodes.Peers() {

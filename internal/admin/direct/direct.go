@@ -157,8 +157,7 @@ func (s *Sender) sendToOwner(ctx context.Context, r Request) (Outcome, error) {
 	if err != nil {
 		// The error names the nodes, which the operators of tenants must not learn.
 		return Outcome{}, problem.New(http.StatusServiceUnavailable, CodeNodeMissing,
-			"nothing was sent: a node that may have the client is not responding, or runs an "+
-				"older release")
+			"nothing was sent: a node that may have the client is not responding")
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout+replyTime)
 	defer cancel()

@@ -17,7 +17,6 @@ import (
 	"github.com/uniomq/unio/internal/admin/api"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
@@ -97,8 +96,8 @@ func (*Feature) Close(context.Context) error { return nil }
 // Documents returns the document with what operators have dismissed.
 func (f *Feature) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document, Level: documents.Since(clusterlevel.Dashboard),
-		Use: func(_ *documents.File, text []byte, _ bool) error { return f.use(text) },
+		Name: Document,
+		Use:  func(_ *documents.File, text []byte, _ bool) error { return f.use(text) },
 	}}
 }
 

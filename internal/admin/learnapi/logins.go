@@ -50,9 +50,6 @@ func (f *Feature) compareHere(_ context.Context, logins []Login) ([]learn.Passwo
 
 // compare compares passwords on all nodes. It fails if one does not answer.
 func (f *Feature) compare(ctx context.Context, logins []Login) ([]LoginCheck, error) {
-	if err := f.Upgraded(); err != nil {
-		return nil, problemOf(err)
-	}
 	answers, err := f.passwords.Send(ctx, logins, "")
 	if err != nil {
 		return nil, err

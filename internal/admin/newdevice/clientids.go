@@ -10,7 +10,6 @@ import (
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/peer"
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/mqtt"
@@ -33,8 +32,6 @@ type ClientIDOptions struct {
 	Roster   *roster.Roster
 	Rules    broker.Authorizer
 	IsDevice func(username string) bool
-	// ClusterLevel is called only in a cluster.
-	ClusterLevel func() int
 }
 
 // ClientIDs decides which client ids an added device may use. Its name is always its own, and those
@@ -161,8 +158,7 @@ func (ids *ClientIDs) find(ctx context.Context, key roster.Key) ([]holder, error
 		}
 		hasOwner := slices.ContainsFunc(all, func(h holder) bool { return h.OwnsShard })
 		lacksWitness := len(answers.Missing) > 0 && hasForgottenOrphan(all)
-		isComplete := hasOwner && !ids.isAnyLinked(answers.Missing) && !lacksWitness
-		if isComplete || ids.o.ClusterLevel() < clusterlevel.ClientIDOwners {
+		if hasOwner && !ids.isAnyLinked(answers.Missing) && !lacksWitness {
 			return all, nil
 		}
 		if time.Now().After(patience) || !clock.Sleep(ctx, answerPoll) {

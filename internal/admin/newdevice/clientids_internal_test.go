@@ -11,7 +11,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/peer"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/observe/eventlog/roster"
 	"github.com/uniomq/unio/mqtt"
 )
@@ -57,7 +56,7 @@ func TestASessionWithoutAUserWaitsForTheLostNodeThatMayKnowItsClient(t *testing.
 			nodes := fanout.New(nil, besideStoppingNode{})
 			defer nodes.Close()
 			ids := &ClientIDs{o: ClientIDOptions{
-				Nodes: nodes, ClusterLevel: func() int { return clusterlevel.ClientIDOwners },
+				Nodes:    nodes,
 				IsDevice: func(name string) bool { return name == "kitchen" },
 			}}
 			here := holder{OwnsShard: true, IsOrphan: true, LastSeen: lastSeen, LastUser: "kitchen"}
@@ -74,21 +73,19 @@ func TestASessionWithoutAUserWaitsForTheLostNodeThatMayKnowItsClient(t *testing.
 func TestADeviceWaitsForEachNodeThatWouldHearOfItsLogin(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		level             int
 		linked, leastWait time.Duration
 		want              error
 	}{
-		"it is lost":     {clusterlevel.ClientIDOwners, 0, 0, nil},
-		"it stops":       {clusterlevel.ClientIDOwners, time.Second, time.Second, nil},
-		"it hangs":       {clusterlevel.ClientIDOwners, time.Hour, 0, mqtt.ServerUnavailable},
-		"it is of 0.5.0": {clusterlevel.ClientIDOwners - 1, time.Hour, 0, nil},
+		"it is lost": {0, 0, nil},
+		"it stops":   {time.Second, time.Second, nil},
+		"it hangs":   {time.Hour, 0, mqtt.ServerUnavailable},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			nodes := fanout.New(nil, besideStoppingNode{began.Add(c.linked)})
 			defer nodes.Close()
 			ids := &ClientIDs{o: ClientIDOptions{
-				Nodes: nodes, ClusterLevel: func() int { return c.level },
+				Nodes:    nodes,
 				IsDevice: func(name string) bool { return name == "kitchen" },
 			}}
 			ids.holders = fanout.AddInternal(nodes, "holder",

@@ -61,17 +61,15 @@ type operation struct {
 	admin          *admin.API
 	ids            *ClientIDs
 	decide         func(explain.Question) (*explain.Answer, error)
-	upgraded       func() error
 	uncheckedNames *fanout.Request[struct{}, []string]
 }
 
-// Mount adds the operation. decide answers a question by the rules in force. upgraded returns an
-// error while a node of the cluster could not read the rules of a device.
+// Mount adds the operation. decide answers a question by the rules in force.
 func Mount(
 	a *admin.API, s api.Sources, ids *ClientIDs,
-	decide func(explain.Question) (*explain.Answer, error), upgraded func() error,
+	decide func(explain.Question) (*explain.Answer, error),
 ) {
-	o := &operation{Sources: s, admin: a, ids: ids, decide: decide, upgraded: upgraded}
+	o := &operation{Sources: s, admin: a, ids: ids, decide: decide}
 	o.uncheckedNames = fanout.Add(s.Nodes, "unchecked-usernames", o.uncheckedNamesHere)
 	admin.Add(a, accounts.WriteAccess, admin.Describe(http.MethodPost, "/devices", "add-device",
 		"Users", "Create a login with rights to its own topics, and get what to paste"),
@@ -88,9 +86,6 @@ func (o *operation) add(ctx context.Context, d *NewDevice) (*AddedDevice, error)
 		slog.Bool("force", d.Force))
 	if err := d.check(); err != nil {
 		return nil, err
-	}
-	if err := o.upgraded(); err != nil {
-		return nil, problemOf(err)
 	}
 	doubts, err := o.checkNameIsFree(ctx, d)
 	if err != nil {

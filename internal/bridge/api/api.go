@@ -16,7 +16,6 @@ import (
 	"github.com/uniomq/unio/internal/bridge"
 	"github.com/uniomq/unio/internal/cluster/documents"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 )
 
 // Feature is the bridges as a part of a server.
@@ -28,8 +27,8 @@ func New(o bridge.Options) Feature { return Feature{bridge.New(o)} }
 // Documents returns the document with the bridges of the API.
 func (f Feature) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: bridge.Document, Level: documents.Since(clusterlevel.Console),
-		Use: func(_ *documents.File, text []byte, _ bool) error { return f.Use(text) },
+		Name: bridge.Document,
+		Use:  func(_ *documents.File, text []byte, _ bool) error { return f.Use(text) },
 	}}
 }
 

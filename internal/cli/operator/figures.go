@@ -49,13 +49,6 @@ func (r *reading) sum(name, label string) (n float64) {
 	return n
 }
 
-func (r *reading) offline() float64 {
-	if _, known := r.stats["unio_offline_clients"]; !known { // an older broker
-		return r.sum("unio_sessions", "disconnected")
-	}
-	return r.sum("unio_offline_clients", "")
-}
-
 // figures are what the top of the screen says about the broker. Rates are per second.
 type figures struct {
 	Version       string   `json:"version"`
@@ -76,7 +69,7 @@ type figures struct {
 	Causes        []string `json:"dropped_causes"` // of the last drops; the most frequent first
 	CPU           float64  `json:"cpu"`            // 1: one processor is busy
 	Heap          float64  `json:"heap_bytes"`
-	Resident      float64  `json:"resident_bytes,omitzero"` // 0: an older broker does not say it
+	Resident      float64  `json:"resident_bytes,omitzero"`
 
 	// Gone counts the offline clients without a session, which Offline leaves out.
 	Gone api.GoneClients `json:"gone,omitzero"`
@@ -91,7 +84,7 @@ func between(was, is *reading) *figures {
 	f := &figures{
 		Uptime:        is.sum("unio_uptime_seconds", ""),
 		Connected:     is.sum("unio_sessions", "connected"),
-		Offline:       is.offline(),
+		Offline:       is.sum("unio_offline_clients", ""),
 		Gone:          is.gone,
 		Refused:       rate("unio_connections_refused_total"),
 		Received:      rate("unio_messages_received_total"),

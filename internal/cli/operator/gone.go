@@ -14,30 +14,27 @@ import (
 	"github.com/uniomq/unio/internal/admin/client"
 )
 
-// countGone counts the clients that have left and have no session. The result is zero, even its
-// limit, if a node is too old to know them, or if the key may not read clients.
+// countGone counts the clients that have left and have no session. The result is zero if the key
+// may not read clients.
 func countGone(ctx context.Context, c *client.Client) (gone api.GoneClients, err error) {
 	err = c.Do(ctx, http.MethodGet, "/clients/gone", nil, nil, &gone)
 	p, ok := errors.AsType[*client.Problem](err)
-	if ok && (p.Status == http.StatusNotFound || p.Status == http.StatusForbidden) {
+	if ok && p.Status == http.StatusForbidden {
 		return api.GoneClients{}, nil
 	}
 	return gone, err
 }
 
-// includeGone sets the parameter include of a query for clients, unless its value is empty or the
-// broker is too old for it. It returns the counts of the gone clients if it has set it.
+// includeGone sets the parameter include of a query for clients, unless its value is empty. It
+// returns the counts of the gone clients if it has set it.
 func includeGone(
 	ctx context.Context, c *client.Client, query url.Values, include string,
 ) (api.GoneClients, error) {
 	if include == "" {
 		return api.GoneClients{}, nil
 	}
-	gone, err := countGone(ctx, c)
-	if gone.Limit > 0 {
-		query.Set("include", include)
-	}
-	return gone, err
+	query.Set("include", include)
+	return countGone(ctx, c)
 }
 
 // offlineCount returns the number of all offline clients, as text.

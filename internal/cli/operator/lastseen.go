@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -14,7 +13,7 @@ import (
 )
 
 // refusals returns the clients that were refused, if -q is the only filter. Unless the list of
-// clients has the gone ones, which an older broker cannot do, it returns those, too.
+// clients has the gone ones, it returns those, too.
 func refusals(
 	cmd *cobra.Command, c *client.Client, s *selection, goneAreListed bool,
 ) ([]api.LastSeen, error) {
@@ -28,9 +27,6 @@ func refusals(
 	}
 	var found struct{ Items []api.LastSeen }
 	err := c.Do(cmd.Context(), http.MethodGet, "/last-seen", q, nil, &found)
-	if p, ok := errors.AsType[*client.Problem](err); ok && p.Status == http.StatusNotFound {
-		return nil, nil // an older broker
-	}
 	return found.Items, err
 }
 

@@ -55,7 +55,7 @@ confirmation. They can be restored for a day.`,
 				return t.finish(cmd, c, j, m.path, "restored")
 			case remove:
 				m.selection = map[string]any{"filter": args[0]}
-				if noUndo { // A broker of an earlier release refuses the key.
+				if noUndo {
 					m.selection["no_undo"] = true
 				}
 				return m.run(cmd, c)

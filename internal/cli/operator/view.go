@@ -130,9 +130,6 @@ func (v *view) write(s *sheet) {
 
 // memoryOf describes the memory as the console does: it is the resident memory of the process.
 func memoryOf(f *figures) string {
-	if f.Resident == 0 {
-		return "heap " + size(f.Heap)
-	}
 	return fmt.Sprintf("memory %s, %s of it heap", size(f.Resident), size(f.Heap))
 }
 

@@ -296,3 +296,11 @@ func (k *Keeper) condense(e *entry, executor Executor, d *document) {
 		k.work.Put(func() { k.mutate(func() { e.isCondensing = false }) })
 	})
 }
+
+// replaceDocument proposes a new text for a document, which takes effect only if that still has the
+// given version.
+func (k *Keeper) replaceDocument(ctx context.Context, f *File, version uint64, text []byte) error {
+	return k.changes.Change(ctx, replica.Change{
+		Name: f.Name, Kind: replica.Replace, Version: version, Data: text,
+	})
+}

@@ -54,8 +54,6 @@ type Executor interface {
 type Keeper struct {
 	// NameOf returns the name of a node for operators. Set it before Start.
 	NameOf func(id uint64) string
-	// Level returns that of the cluster, or 0 if it is not known. Set it before Start.
-	Level func() int
 
 	log     *slog.Logger
 	kinds   kinds  // They check texts, and give them to the parts that use them.
@@ -115,7 +113,6 @@ func New(log *slog.Logger) *Keeper {
 		documents: make(map[string]document), changed: make(chan struct{}),
 		ownCommands: make(map[uint64]*command),
 		NameOf:      func(uint64) string { return "another node" },
-		Level:       func() int { return 0 },
 	}
 	k.work.Init()
 	k.stop, k.cancel = context.WithCancel(context.Background())
@@ -343,6 +340,20 @@ func (k *Keeper) Pending() (all []string) {
 	for _, e := range k.entries {
 		if e.pending != "" {
 			all = append(all, e.pending)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// Problems describes the documents whose latest version this node cannot use.
+func (k *Keeper) Problems() (all []string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, e := range k.entries {
+		if e.refusal != nil {
+			all = append(all, fmt.Sprintf("this node cannot use the cluster's version of %s, and "+
+				"keeps an earlier one: %v", e.Name, e.refusal))
 		}
 	}
 	slices.Sort(all)

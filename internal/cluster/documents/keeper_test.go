@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -382,37 +381,6 @@ func TestAStartBringsBackNoEarlierVersion(t *testing.T) {
 	b.stop()
 	c.tooFew = false // A recovery has lost the last version.
 	has(t, b.start(), "old")
-}
-
-func TestATextThatANodeCouldNotUseWaitsForTheUpgrade(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		c, a, b := two(t)
-		var level atomic.Int32
-		level.Store(5)
-		synctest.Wait()
-		a.Level = func() int { return int(level.Load()) }
-		novel := func([]byte) ([]byte, error) { return []byte("novel"), nil }
-		if _, err := a.Keeper.Change(Bans, novel); !errors.Is(err, files.ErrOlder) {
-			t.Errorf("a change: %v", err)
-		}
-		a.write("passwd", "novel")
-		c.settle(a)
-		has(t, b, "old")
-		if pending := a.Pending(); len(pending) != 1 || !strings.Contains(pending[0], "upgraded") {
-			t.Errorf("%q is pending", pending)
-		}
-		level.Store(6)
-		time.Sleep(2 * retryInterval)
-		has(t, b, "novel")
-		if all := a.Problems(); len(all) > 0 {
-			t.Errorf("the problems are %q", all)
-		}
-		level.Store(5) // As if release 0.5.0 had accepted the text.
-		if all := a.Problems(); len(all) != 1 || !strings.Contains(all[0], Passwords) {
-			t.Errorf("with an earlier release, the problems are %q", all)
-		}
-	})
 }
 
 func TestEachListenerMayHaveItsFiles(t *testing.T) {

@@ -11,16 +11,11 @@ type Kind struct {
 	Name string
 	// Check returns what is wrong with a text. It is nil if nobody edits the text by hand.
 	Check func(f *File, text []byte) error
-	// Level returns the cluster level from which all nodes can use a text. If it is nil, all can.
-	Level func(text []byte) int
 	// Use puts a text in force. here says that it was changed on this node.
 	Use func(f *File, text []byte, here bool) error
 	// Executor is for DynamicSecurity. It returns nil if nobody on this node has the content.
 	Executor func(f *File) Executor
 }
-
-// Since returns the Kind.Level of a document whose texts all need the same level.
-func Since(level int) func([]byte) int { return func([]byte) int { return level } }
 
 // inNoFile matches the names of the documents that no option names.
 var inNoFile = regexp.MustCompile(`^[a-z]+$`)
@@ -33,13 +28,6 @@ func (all kinds) check(f *File, text []byte) error {
 		return check(f, text)
 	}
 	return nil
-}
-
-func (all kinds) level(f *File, text []byte) int {
-	if level := all[f.Option].Level; level != nil && len(text) > 0 {
-		return level(text)
-	}
-	return 0
 }
 
 func (all kinds) use(f *File, text []byte, here bool) error {

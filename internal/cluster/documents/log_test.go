@@ -172,17 +172,9 @@ func (m *machine) Change(_ context.Context, c replica.Change) error {
 // Bans is a document in no file.
 const Bans = "bans"
 
-// levelOf is a Kind.Level by which only the text "novel" needs the level 6.
-func levelOf(text []byte) int {
-	if string(text) == "novel" {
-		return 6
-	}
-	return 0
-}
-
 func (m *machine) uses() (all []Kind) {
 	for _, name := range []string{Passwords, ACL, Accounts, DynamicSecurity, Bans} {
-		all = append(all, Kind{name, m.Check, levelOf, m.Use, m.Executor})
+		all = append(all, Kind{name, m.Check, m.Use, m.Executor})
 	}
 	return all
 }

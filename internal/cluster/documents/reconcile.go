@@ -149,8 +149,8 @@ func (k *Keeper) propose(e *entry, local []byte, after uint64) {
 }
 
 // finishProposal handles the result of proposing a text as the successor of the version after. If
-// another change was faster, the file is compared again at once. If a quorum or an upgrade is
-// missing, that happens later. A new version of the document has been applied before this call.
+// another change was faster, the file is compared again at once. If a quorum is missing, that
+// happens later. A new version of the document has been applied before this call.
 func (k *Keeper) finishProposal(e *entry, local []byte, after uint64, err error) {
 	defer k.mutate(func() { e.proposals-- }) // It is last, because Settle waits for it.
 	switch {
@@ -166,11 +166,6 @@ func (k *Keeper) finishProposal(e *entry, local []byte, after uint64, err error)
 	case errors.Is(err, replica.ErrOutdated):
 		k.mutate(func() { e.pending = "" })
 		k.reconcileNow(e, true)
-	case errors.Is(err, files.ErrOlder): // A node has an earlier release.
-		k.warnOnce(e, fmt.Sprintf("%s was changed. The change takes effect once all nodes are "+
-			"upgraded, because one could not use it", e.key()))
-		k.mutate(func() { e.pending = e.lastWarning })
-		k.reconcileLater(e)
 	// A retry would fail too, so the file waits for the next reload.
 	case errors.Is(err, replica.ErrTooLarge):
 		k.warnOnce(e, fmt.Sprintf("%s is not shared: %v. Other nodes do not get it", e.key(), err))

@@ -24,10 +24,8 @@ import (
 	"github.com/uniomq/unio/internal/cluster"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/cluster/peer"
-	"github.com/uniomq/unio/internal/cluster/replica"
 	"github.com/uniomq/unio/internal/flow"
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/part"
 )
 
@@ -40,8 +38,6 @@ const (
 
 // Cluster is what the alerts need of cluster.Part.
 type Cluster interface {
-	Members() []replica.Member
-	Level() int
 	Health() (h cluster.Health, ok bool)
 	Peers() []peer.Peer
 }
@@ -165,12 +161,6 @@ func (a *Alerts) Problems(c *admin.Caller) (all []api.Finding) {
 	if c.Tenant != "" {
 		return nil
 	}
-	if a.o.Flows.SelectsAnyProblems() && a.hasOlderNodes() {
-		all = append(all, api.Finding{
-			Kind: "settings", Severity: api.SeverityWarning, Count: 1,
-			Text: "flows get no events about problems until all nodes are upgraded",
-		})
-	}
 	for _, u := range a.o.Flows.UnstoredProblems() {
 		found := api.Finding{
 			Kind: "flow", Name: u.Flow, Severity: api.SeverityError, Count: u.Events,
@@ -183,10 +173,6 @@ func (a *Alerts) Problems(c *admin.Caller) (all []api.Finding) {
 		all = append(all, found.QuotingPayload(what, u.Cause))
 	}
 	return all
-}
-
-func (a *Alerts) hasOlderNodes() bool {
-	return len(a.o.Cluster.Members()) > 0 && a.o.Cluster.Level() < clusterlevel.Alerts
 }
 
 func (a *Alerts) hasQuorum() bool {
@@ -202,9 +188,6 @@ func (a *Alerts) canStore() bool {
 func (a *Alerts) round(ctx context.Context) {
 	if !a.o.Flows.SelectsAnyProblems() {
 		a.ledger.keepOwners(a.o.Flows.SelectsProblemsOf)
-		return
-	}
-	if a.hasOlderNodes() {
 		return
 	}
 	answers, err := a.question.Send(ctx, nil, "")

@@ -28,7 +28,7 @@ type problem struct {
 
 	// AsError is the ID that the problem would have as an error. It is empty for an error.
 	AsError string `json:"as_error,omitempty"`
-	// QuotesNoPayload is missing in the files and reports of releases up to 0.5.0.
+	// QuotesNoPayload is missing in the files of releases up to 0.5.0.
 	QuotesNoPayload bool `json:"quotes_no_payload,omitempty"`
 }
 

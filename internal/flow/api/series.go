@@ -17,8 +17,6 @@ import (
 type seriesPage struct {
 	flows    *flow.Flows
 	question *fanout.Request[scrape, []prometheus.Family]
-	// ofTenant is the question that release 0.4.0 knows.
-	ofTenant *fanout.Request[string, []prometheus.Family]
 	// slots lets each owner have one page at a time. So a slow reader holds up only its own.
 	slots fairpool.Slots
 }
@@ -34,7 +32,8 @@ func (s *routes) addSeriesPage(a *admin.API) {
 		func(_ context.Context, in scrape) ([]prometheus.Family, error) {
 			return s.Flows.Series(in.Tenant, in.Scraper), nil
 		})
-	page.ofTenant = fanout.Add(s.Nodes, "flow-series",
+	// No node asks this question, but the protocol of release 0.6.0 has it.
+	fanout.Add(s.Nodes, "flow-series",
 		func(_ context.Context, tenant string) ([]prometheus.Family, error) {
 			return s.Flows.Series(tenant, ""), nil
 		})
@@ -61,7 +60,7 @@ func (p *seriesPage) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer p.slots.Release(tenant)
-	found, err := p.ask(ctx, scrape{tenant, prometheus.ScraperOf(r)})
+	found, err := p.question.Send(ctx, scrape{tenant, prometheus.ScraperOf(r)}, "")
 	if err != nil {
 		return err
 	}
@@ -71,13 +70,4 @@ func (p *seriesPage) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	prometheus.Serve(w, r, families, len(found.Missing))
 	return nil
-}
-
-func (p *seriesPage) ask(
-	ctx context.Context, in scrape,
-) (*fanout.Answers[[]prometheus.Family], error) {
-	if !p.flows.KnowsScrapers() {
-		return p.ofTenant.Send(ctx, in.Tenant, "")
-	}
-	return p.question.Send(ctx, in, "")
 }

@@ -22,8 +22,6 @@ var (
 	ErrTooFew = errors.New("the cluster has no quorum, so nothing can be changed")
 	// ErrBusy says that nothing has changed, because other changes came first.
 	ErrBusy = errors.New("too many changes at once, so this one was not applied: retry")
-	// ErrOlder says that a node would ignore the change.
-	ErrOlder = errors.New("a node of the cluster has an earlier release: upgrade all nodes first")
 	// ErrUncertain says that the change may be done, or may still come.
 	ErrUncertain = errors.New("the nodes did not agree in time: check whether the change was " +
 		"applied")

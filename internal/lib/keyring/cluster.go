@@ -6,23 +6,22 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 )
 
 // Cluster is what a Ring needs of the other nodes.
 type Cluster interface {
-	// Level returns the level of the format that all nodes know.
-	Level() int
+	// KnowsMembers reports whether this node knows which other nodes there are.
+	KnowsMembers() bool
 	// ShareKeys gives keys to all other nodes. It returns an answer for each of them; nil if
 	// it has given none.
 	ShareKeys(ctx context.Context, keys []string) [][]string
 }
 
-// Seals reports whether secrets are to be sealed.
+// Seals reports whether secrets are to be sealed. A node that does not know the members yet seals
+// nothing, because it cannot give the key to a majority.
 func (k *Ring) Seals() bool {
-	return k.File() != "" &&
-		(!k.Clustered.Load() || k.Cluster.Level() >= clusterlevel.SealedSecrets)
+	return k.File() != "" && (!k.Clustered.Load() || k.Cluster.KnowsMembers())
 }
 
 // Exchange gives the keys to the other nodes, and takes theirs. It returns those in the file, and

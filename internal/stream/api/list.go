@@ -88,7 +88,7 @@ func (s *routes) list(ctx context.Context, in *Owner) (*streamList, error) {
 	}
 	out.Body.Items = []Stream{}
 	all := s.Catalog.StreamsOf(owner)
-	if len(all) == 0 { // Nodes with an earlier release do not know the question.
+	if len(all) == 0 {
 		return out, nil
 	}
 	found, err := s.status.Send(ctx, statusQuery{Tenant: owner}, "")

@@ -17,7 +17,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/documents"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/limits/fairpool"
@@ -161,7 +160,7 @@ func (c *Catalog) Start() error {
 	}
 	c.change(func(next *inForce) { next.managed, next.started = m, true })
 	c.adopter.start()
-	if len(text) > 0 && c.Upgraded() == nil {
+	if len(text) > 0 {
 		if err := c.document.Share(); err != nil { // The broker may have been alone before.
 			c.Log.Warn("Other nodes do not have the streams from the console: " + err.Error() + ".")
 		}
@@ -178,8 +177,8 @@ func (c *Catalog) Close(context.Context) error {
 // Documents returns the document with the definitions of the API.
 func (c *Catalog) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document, Level: documents.Since(clusterlevel.Logs),
-		Use: func(_ *documents.File, text []byte, _ bool) error { return c.use(text) },
+		Name: Document,
+		Use:  func(_ *documents.File, text []byte, _ bool) error { return c.use(text) },
 	}}
 }
 

@@ -70,8 +70,8 @@ func (c *Catalog) Unavailable(t *broker.Tenant) error {
 	if !c.current.Load().persistence {
 		return ErrNoPersistence
 	}
-	if err := c.Upgraded(); err != nil || t == nil {
-		return err
+	if t == nil {
+		return nil
 	}
 	if streams, bytes := c.LimitsOf(t); streams <= 0 || bytes <= 0 {
 		return fmt.Errorf("%w: the tenant may have no streams or queues until the broker's "+
@@ -145,9 +145,6 @@ func (c *Catalog) SetQueue(
 ) error {
 	if wrong := d.Complete(); len(wrong) > 0 {
 		return wrong[0]
-	}
-	if err := c.UpgradedFully(); err != nil && d.RefuseQoS0 {
-		return fmt.Errorf("refuse_qos0: %w", err)
 	}
 	qualified := Qualified(tenant, name)
 	return c.set(ctx, tenant, name, func(m *managed, file logspec.Logs) error {

@@ -109,9 +109,6 @@ func (m *Messages) admit(r broker.DelayRequest) (onlyReplaces bool, _ error) {
 // refreshUsage is called once a second. It forgets what this node has admitted, because the owner
 // has those messages by now, unless the broker has refused them after all.
 func (m *Messages) refreshUsage() {
-	if m.o.Upgraded() != nil {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	reported, err := ask(ctx, m.askUsage, struct{}{})

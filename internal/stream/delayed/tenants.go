@@ -7,22 +7,16 @@ import (
 
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/fanout"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/store"
 )
 
 // removeTenant is a step of the deletion of a tenant.
-func (m *Messages) removeTenant(ctx context.Context, name string) (err error) {
-	settings := m.settings.Load()
-	switch {
-	case !settings.persistence:
-	case !m.o.Clustered() || m.o.Cluster.Level() >= clusterlevel.DelayedPurge:
-		_, err = ask(ctx, m.askPurge, name)
-	case settings.On && m.o.Upgraded() == nil:
-		_, err = ask(ctx, m.askCancel, cancelRequest{Tenant: name})
+func (m *Messages) removeTenant(ctx context.Context, name string) error {
+	if !m.settings.Load().persistence {
+		return nil
 	}
-	if err != nil {
+	if _, err := ask(ctx, m.askPurge, name); err != nil {
 		return fmt.Errorf("delete its delayed messages: %w", err)
 	}
 	return nil

@@ -40,7 +40,7 @@ func (s *Set) wanted(_ context.Context, ids []string) ([]string, error) {
 // nodes respond.
 func (s *Set) unwantedOrphans() []string {
 	orphans := s.Orphans()
-	if len(orphans) == 0 || s.Upgraded() != nil {
+	if len(orphans) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askPatience)
@@ -72,9 +72,6 @@ var errNotOpen = errors.New("no node has opened it")
 // Await waits until some logs get each message that any node acknowledges, and until all nodes that
 // respond have their definitions. It gives up after fanout.Timeout.
 func (s *Set) Await(ctx context.Context, ids ...string) error {
-	if s.UpgradedFully() != nil {
-		return nil //nolint:nilerr // Some nodes do not know the question.
-	}
 	ctx, cancel := context.WithTimeout(ctx, fanout.Timeout)
 	defer cancel()
 	for _, id := range ids {
@@ -136,9 +133,6 @@ func (s *Set) checkOwners() {
 
 // whyUnopened returns why the owner of a log does not open it.
 func (s *Set) whyUnopened(id string) error {
-	if err := s.Upgraded(); err != nil {
-		return err
-	}
 	return fmt.Errorf("node %s owns it, but does not have its definition: give all nodes the same "+
 		"configuration and flow_file", s.Cluster.Home(id))
 }

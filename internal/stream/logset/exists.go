@@ -8,7 +8,7 @@ import (
 // Exists reports whether any node may have a log whose id has a prefix, also a retired one. It is
 // true if that cannot be found out.
 func (s *Set) Exists(ctx context.Context, prefix string) bool {
-	if !s.Clustered() || s.UpgradedFully() != nil {
+	if !s.Clustered() {
 		exists, err := s.existsHere(ctx, prefix)
 		return exists || err != nil
 	}

@@ -20,8 +20,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/internal/cluster/fanout"
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
-	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/part"
 	"github.com/uniomq/unio/internal/retired"
 )
@@ -39,7 +37,6 @@ const (
 
 // Cluster is what logs need of a cluster.Part.
 type Cluster interface {
-	Level() int
 	ShareFull(o broker.MailboxOptions, full func() bool) (stop func())
 	Filled()
 	RefuseUntil(ctx context.Context, o broker.MailboxOptions)
@@ -64,20 +61,6 @@ func (h Host) Clustered() bool { return h.Broker.InCluster() }
 // TakesMessages reports whether the broker has room, and no mailbox waits for the store.
 func (h Host) TakesMessages() bool {
 	return h.Broker.HasRoom() && (h.Cluster == nil || !h.Cluster.AwaitsMailbox())
-}
-
-// Upgraded returns files.ErrOlder while a node of the cluster does not know logs.
-func (h Host) Upgraded() error { return h.reaches(clusterlevel.Logs) }
-
-// UpgradedFully returns files.ErrOlder while a node of the cluster has release 0.4.0 or an earlier
-// one.
-func (h Host) UpgradedFully() error { return h.reaches(clusterlevel.RetiredLogs) }
-
-func (h Host) reaches(level int) error {
-	if h.Clustered() && h.Cluster.Level() < level {
-		return files.ErrOlder
-	}
-	return nil
 }
 
 // A Spec describes one log of a Set.
@@ -340,9 +323,6 @@ func (s *Set) keepOpen(ctx context.Context, m *member, tried func()) {
 
 func (s *Set) openAndRun(ctx context.Context, m *member, tried func()) error {
 	defer tried()
-	if err := s.Upgraded(); err != nil {
-		return err
-	}
 	l, err := s.openLog(ctx, m)
 	if err != nil {
 		return err

@@ -11,7 +11,6 @@ import (
 	"github.com/uniomq/unio/broker"
 	"github.com/uniomq/unio/config"
 	"github.com/uniomq/unio/internal/cluster/documents"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/files"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/lib/state"
@@ -80,8 +79,8 @@ func (*Feature) Close(context.Context) error { return nil }
 // Documents returns the document with the pins.
 func (f *Feature) Documents() []documents.Kind {
 	return []documents.Kind{{
-		Name: Document, Level: documents.Since(clusterlevel.Dashboard),
-		Use: func(_ *documents.File, text []byte, _ bool) error { return f.use(text) },
+		Name: Document,
+		Use:  func(_ *documents.File, text []byte, _ bool) error { return f.use(text) },
 	}}
 }
 

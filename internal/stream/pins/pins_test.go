@@ -23,25 +23,22 @@ func TestTheDocumentKeepsItsFormat(t *testing.T) {
 	})
 }
 
-// olderCluster refuses each change, as one with an earlier release does.
-type olderCluster struct{ files.Alone }
+// withoutQuorum is a cluster that refuses each change.
+type withoutQuorum struct{ files.Alone }
 
-func (olderCluster) Change(string, func([]byte) ([]byte, error)) (bool, error) {
-	return true, files.ErrOlder
+func (withoutQuorum) Change(string, func([]byte) ([]byte, error)) (bool, error) {
+	return true, files.ErrTooFew
 }
 
-func TestAClusterWithAnOlderNodeRefusesChanges(t *testing.T) {
+func TestAClusterWithoutAQuorumRefusesChanges(t *testing.T) {
 	t.Parallel()
-	f := New(Options{Shared: olderCluster{}})
-	if level := f.Documents()[0].Level(nil); level != 6 {
-		t.Errorf("the document needs level %d", level)
-	}
+	f := New(Options{Shared: withoutQuorum{}})
 	_, errPin := f.pin(t.Context(), &struct{ Body NewPin }{NewPin{"a", []string{"b"}}})
 	_, errUnpin := f.unpin(t.Context(), &pinPath{ID: "a"})
 	for _, err := range []error{errPin, errUnpin} {
 		p, ok := errors.AsType[*admin.Problem](err)
 		if !ok || p.Status != http.StatusServiceUnavailable ||
-			!strings.Contains(p.Detail, "upgrade all nodes first") {
+			!strings.Contains(p.Detail, "no quorum") {
 			t.Errorf("got %v", err)
 		}
 	}

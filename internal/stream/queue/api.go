@@ -160,9 +160,6 @@ const notRun = "no node runs it at the moment"
 func (r *routes) statusesHere(_ context.Context, tenant string) (all []QueueStatus, _ error) {
 	for _, q := range r.allHere(r.catalog.QueuesOf(tenant)) {
 		if q.hasMoved {
-			if r.logs.UpgradedFully() != nil { // An earlier release would take it for the owner's.
-				continue
-			}
 			q.Problem = notRun
 		}
 		all = append(all, q.QueueStatus)
@@ -175,7 +172,7 @@ func (r *routes) statusOf(
 	ctx context.Context, tenant string, queues []*catalog.Queue,
 ) ([]QueueStatus, error) {
 	all := make([]QueueStatus, 0, len(queues))
-	if len(queues) == 0 { // Nodes of an earlier release do not know the question.
+	if len(queues) == 0 {
 		return all, nil
 	}
 	answers, err := r.statuses.Send(ctx, tenant, "")

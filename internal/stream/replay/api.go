@@ -158,9 +158,6 @@ func (r *routes) list(ctx context.Context, in *streams.Owner) (*admin.Items[Repl
 	if err != nil {
 		return nil, err
 	}
-	if r.o.Streams.Catalog.Upgraded() != nil { // Some nodes do not know the question.
-		return admin.ItemsOf[Replay](nil), nil
-	}
 	found, err := r.listing.Send(ctx, tenant, "")
 	if err != nil {
 		return nil, err

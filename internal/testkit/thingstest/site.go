@@ -57,19 +57,19 @@ func Run(t *testing.T, name string, test func(*Site)) {
 }
 
 func (s *Site) start() (stop func()) {
-	machines, ready := fanout.New(nil, nil), func() error { return nil }
+	machines := fanout.New(nil, nil)
 	values := sharded.New(s.broker, machines)
 	s.Shards = shard.New(slog.New(slog.DiscardHandler), s.broker, values)
 	s.Registry = registry.New(s.Shards, new(keyring.Ring))
 	s.Jobs = jobs.New(s.Shards, s.Registry)
-	s.Logins = login.New(s.broker, s.Shards, s.Registry, machines, ready)
+	s.Logins = login.New(s.broker, s.Shards, s.Registry, machines)
 	authenticator := auth.New(auth.Options{
 		Listener: auth.Listener{Chain: []auth.Backend{s.Logins, new(anyUser)}}, Policies: s.Logins,
 	})
 	s.Check(s.broker.Start(broker.Options{
 		Authenticator: authenticator, Authorizer: s.Logins, Events: s.Logins.Events(),
 	}))
-	s.Shards.Start(broker.NewService("things", nil), nil, ready)
+	s.Shards.Start(broker.NewService("things", nil), nil)
 	ctx, cancel := context.WithCancel(s.Context())
 	var reloading sync.WaitGroup
 	reloading.Go(func() { s.Logins.Run(ctx) })

@@ -170,7 +170,7 @@ func (s *server) serve(ctx context.Context, w http.ResponseWriter, r *http.Reque
 		return nil, iot.TooLarge.Errorf("expected a whole body of at most 256 KiB")
 	}
 	if err := s.Ready(); err != nil {
-		return nil, iot.Unavailable.Errorf("things need all nodes upgraded, and with 'things true'")
+		return nil, iot.Unavailable.Errorf("things need 'things true' on all nodes")
 	}
 	signature, err := sigv4.Read(r, body)
 	if err != nil && !errors.Is(err, sigv4.ErrUnsigned) {

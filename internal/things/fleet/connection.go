@@ -106,8 +106,7 @@ func (f *Fleet) findSession(c iot.Call, q sessionQuery) (*sessionInfo, error) {
 		offline = cmp.Or(offline, a.Value)
 	}
 	if len(found.Missing) > 0 && (offline == nil || !offline.IsStored) {
-		return nil, iot.Unavailable.Errorf(
-			"a node that may have the client is not responding, or runs an older release")
+		return nil, iot.Unavailable.Errorf("a node that may have the client is not responding")
 	}
 	return offline, nil
 }

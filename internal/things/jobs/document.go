@@ -8,7 +8,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/lib/lru"
 	"github.com/uniomq/unio/internal/lib/plainjson"
@@ -91,9 +90,6 @@ func (r *documentReader) readSource(c iot.Call, in *Content) error {
 		return iot.InvalidRequest.Errorf("expected either a document, or a documentSource of at " +
 			"most 1,350 bytes")
 	}
-	if err := r.shards.Require(clusterlevel.ThingsOf040, "documentSource"); err != nil {
-		return err
-	}
 	object, err := r.store.Locate(c.Tenant, in.Source)
 	if err != nil {
 		return err
@@ -138,7 +134,7 @@ func (r *documentReader) checkPlaceholders(c iot.Call, document string) error {
 			return err
 		}
 	}
-	return r.shards.Require(clusterlevel.ThingsOf040, "presigned URLs")
+	return nil
 }
 
 // escapeHint says how a placeholder names an object whose key it cannot contain.

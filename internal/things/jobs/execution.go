@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -369,11 +368,8 @@ func (t *queueTx) retryIfAllowed(e Execution) {
 		if (e.Status == Failed || e.Status == TimedOut) && e.RetriesLeft[failure] > 0 {
 			e.RetriesLeft[failure]--
 			e.RetryCount++
-			// A node of an earlier release would not take the retry out of the count.
-			if t.Supports(clusterlevel.ThingsOf040) {
-				e.RetryCause = e.Status
-				changeCounts(t.Tx, e.jobID, func(c *shardCount) { c.Retrying.move("", e.Status) })
-			}
+			e.RetryCause = e.Status
+			changeCounts(t.Tx, e.jobID, func(c *shardCount) { c.Retrying.move("", e.Status) })
 			t.queueAttempt(&e)
 			return
 		}
@@ -391,8 +387,7 @@ func (t *queueTx) endExecution(in ending) {
 		// The execution may finish, but is not retried.
 		e.RetriesLeft = nil
 		executions.Of(e.jobID).Put(t.Tx, e)
-	case in.Status == Removed && e.Status != Removed && !e.HasLeft &&
-		t.Supports(clusterlevel.ThingsOf040):
+	case in.Status == Removed && e.Status != Removed && !e.HasLeft:
 		e.HasLeft = true
 		executions.Of(e.jobID).Put(t.Tx, e)
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -207,7 +206,7 @@ func (j *Jobs) CreateJob(c iot.Call, in *NewJob) (iot.Object, error) {
 	return job.identity(in.ID), j.createJobOp.Do(c, in.ID, creation{job, t.Content.Document})
 }
 
-// checkNewJob checks the parameters that a template cannot have, and the cluster's level.
+// checkNewJob checks the parameters that a template cannot have.
 func (j *Jobs) checkNewJob(in *NewJob) error {
 	if err := iot.JobID.Check(in.ID); err != nil {
 		return err
@@ -217,8 +216,6 @@ func (j *Jobs) checkNewJob(in *NewJob) error {
 		return iot.InvalidRequest.Errorf("expected 1 to %d targets", maxTargets)
 	case in.Selection != selectionSnapshot && in.Selection != selectionContinuous:
 		return iot.InvalidRequest.Errorf("expected the targetSelection SNAPSHOT or CONTINUOUS")
-	case in.PresignedURLs != presignedURLConfig{}:
-		return j.shards.Require(clusterlevel.ThingsOf040, "presignedUrlConfig")
 	}
 	return nil
 }

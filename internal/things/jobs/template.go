@@ -3,7 +3,6 @@ package jobs
 import (
 	"strings"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -76,9 +75,6 @@ type NewTemplate struct {
 // CreateJobTemplate creates a template. It reads a documentSource now, and not for each job.
 func (j *Jobs) CreateJobTemplate(c iot.Call, in *NewTemplate) (iot.Object, error) {
 	if err := templateID.Check(in.ID); err != nil {
-		return nil, err
-	}
-	if err := j.shards.Require(clusterlevel.ThingsOf040, "job templates"); err != nil {
 		return nil, err
 	}
 	t := new(template)
@@ -175,8 +171,5 @@ func (j *Jobs) ListJobTemplates(c iot.Call, in *iot.Page) (iot.Object, error) {
 
 // DeleteJobTemplate deletes a template. The jobs that were made from it stay as they are.
 func (j *Jobs) DeleteJobTemplate(c iot.Call, in *TemplateID) (iot.Object, error) {
-	if err := j.shards.Require(clusterlevel.ThingsOf040, "job templates"); err != nil {
-		return nil, err
-	}
 	return nil, j.deleteTemplateOp.Do(c, in.ID, struct{}{})
 }

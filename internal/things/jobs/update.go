@@ -3,7 +3,6 @@ package jobs
 import (
 	"encoding/json"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -18,9 +17,6 @@ type Update struct {
 // keep their timeout and their retries.
 func (j *Jobs) UpdateJob(c iot.Call, in *Update) (iot.Object, error) {
 	if err := in.check(); err != nil {
-		return nil, err
-	}
-	if err := j.shards.Require(clusterlevel.ThingsOf040, "UpdateJob"); err != nil {
 		return nil, err
 	}
 	return nil, j.updateJobOp.Do(c, in.ID, in.Options)
@@ -62,9 +58,6 @@ func (j *Jobs) DeleteJobExecution(c iot.Call, in *ExecutionDeletion) (iot.Object
 	}
 	if n, err := in.Number.Int64(); err != nil || n < 1 {
 		return nil, iot.InvalidRequest.Errorf("expected an executionNumber of at least 1")
-	}
-	if err := j.shards.Require(clusterlevel.ThingsOf040, "DeleteJobExecution"); err != nil {
-		return nil, err
 	}
 	r := &Request{Thing: in.Thing, Job: in.ID, ExecutionNumber: in.Number, Force: in.Force}
 	return j.runDeviceOp(c, r, j.deleteExecutionOp)

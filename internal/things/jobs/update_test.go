@@ -164,16 +164,3 @@ func TestJobTemplates(t *testing.T) {
 		s.Script(`ListJobTemplates {} -> {"jobTemplates":[]}`)
 	})
 }
-
-func TestWhatOlderNodesWouldLoseNeedsLevel5(t *testing.T) {
-	t.Parallel()
-	run(t, "at level 4", func(s site) {
-		s.Shards.SetClusterLevel(func() int { return 4 })
-		s.create("j", "thinggroup/g")
-		s.Script(`UpdateJob {"jobId":"j","description":"d"} -> InvalidRequest
-			DeleteJobExecution {$AJ,"executionNumber":1,"force":true} -> InvalidRequest
-			CreateJobTemplate {"jobTemplateId":"t","document":"{}"} -> InvalidRequest
-			CreateJob {"jobId":"k","targets":["thing/a"],"document":"{}",
-				"presignedUrlConfig":{"expiresInSec":60}} -> InvalidRequest`)
-	})
-}

@@ -44,17 +44,12 @@ type Logins struct {
 	shards *shard.Service
 	// registry has the principals and their policies.
 	registry *registry.Registry
-	// checkReady returns an error while the registry cannot be used yet.
-	checkReady func() error
 	tracker
 }
 
-// New returns the Logins of a node. ready returns an error while there can be no registry.
-func New(
-	b *broker.Broker, s *shard.Service, r *registry.Registry, m *fanout.Nodes,
-	ready func() error,
-) *Logins {
-	l := &Logins{broker: b, shards: s, registry: r, checkReady: ready}
+// New returns the Logins of a node.
+func New(b *broker.Broker, s *shard.Service, r *registry.Registry, m *fanout.Nodes) *Logins {
+	l := &Logins{broker: b, shards: s, registry: r}
 	l.initTracker(m)
 	r.Changed = l.announce
 	return l
@@ -149,8 +144,7 @@ func (l *Logins) Check(ctx context.Context, r *auth.Request) (auth.Answer, error
 	c := r.Client
 	call := iot.Call{Context: ctx, Tenant: r.Client.TenantName()}
 	id, signature := credentialsOf(c)
-	if id+signature == "" || c.Tenant != nil && !broker.ValidTenant(call.Tenant) ||
-		l.checkReady() != nil {
+	if id+signature == "" || c.Tenant != nil && !broker.ValidTenant(call.Tenant) {
 		return auth.Answer{}, nil
 	}
 	var sig *sigv4.Signature
@@ -354,7 +348,7 @@ func (l *Logins) readPermissionsFor(
 	perms := new(permissions)
 	call := iot.Call{Context: ctx, Tenant: c.TenantName()}
 	var err error
-	if p == nil && l.checkReady() == nil {
+	if p == nil {
 		p, err = registry.Principals.Read(l.shards, call, entry.principal)
 	}
 	perms.hasPolicies = !entry.isUser()

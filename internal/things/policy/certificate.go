@@ -24,11 +24,6 @@ var nameAttributes = map[string]int{
 	"GenerationQualifier": 44, "DistinguishedNameQualifier": 46, "Pseudonym": 65,
 }
 
-// level4NameAttributes are the attributes that release 0.3.0 knows.
-var level4NameAttributes = []string{
-	"CommonName", "SerialNumber", "Country", "State", "Organization", "OrganizationalUnit",
-}
-
 // The tags of the kinds of GeneralName in RFC 5280, section 4.2.1.6.
 const (
 	tagRFC822Name    = 1
@@ -56,8 +51,6 @@ type certificateField struct {
 	name string
 	// values returns all values of the field, in the order of the certificate.
 	values func(*x509.Certificate) []string
-	// needsLevel5 is true if release 0.3.0 does not know the field.
-	needsLevel5 bool
 }
 
 // awsFields returns the fields that AWS's guide lists, sorted by name.
@@ -66,21 +59,20 @@ func awsFields() []certificateField {
 		name:   "SerialNumber",
 		values: func(c *x509.Certificate) []string { return []string{c.SerialNumber.String()} },
 	}}
-	add := func(name string, needsLevel5 bool, values func(*x509.Certificate) []string) {
-		all = append(all, certificateField{name, values, needsLevel5})
+	add := func(name string, values func(*x509.Certificate) []string) {
+		all = append(all, certificateField{name, values})
 	}
 	for name := range nameAttributes {
-		needsLevel5 := !slices.Contains(level4NameAttributes, name)
-		add("Subject."+name, needsLevel5,
+		add("Subject."+name,
 			func(c *x509.Certificate) []string { return NameValues(c.Subject, name) })
-		add("Issuer."+name, needsLevel5,
+		add("Issuer."+name,
 			func(c *x509.Certificate) []string { return NameValues(c.Issuer, name) })
 	}
 	for name, tag := range alternativeNameTags {
-		add("Subject.AlternativeName."+name, true, func(c *x509.Certificate) []string {
+		add("Subject.AlternativeName."+name, func(c *x509.Certificate) []string {
 			return alternativeNames(c, oidSubjectAlternativeName, tag)
 		})
-		add("Issuer.AlternativeName."+name, true, func(c *x509.Certificate) []string {
+		add("Issuer.AlternativeName."+name, func(c *x509.Certificate) []string {
 			return alternativeNames(c, oidIssuerAlternativeName, tag)
 		})
 	}
@@ -88,7 +80,8 @@ func awsFields() []certificateField {
 	return all
 }
 
-// oldSpellings are the names that release 0.3.0 had for two fields. AWS does not have them.
+// oldSpellings are the names that release 0.3.0 had for two fields. AWS does not have them, but
+// stored policies may.
 var oldSpellings = []certificateField{
 	{
 		name:   "SubjectAlternativeName.DNSName",
@@ -105,11 +98,11 @@ func addCertificateVariables(to map[string]variable) {
 	fields := awsFields()
 	for _, field := range slices.Concat(fields, oldSpellings) {
 		name := strings.ToLower(certificatePrefix + field.name)
-		to[name+".list"] = variable{values: field.valuesFor, needsLevel5: field.needsLevel5}
-		to[name] = variable{values: field.item(0), needsLevel5: field.needsLevel5}
+		to[name+".list"] = variable{values: field.valuesFor}
+		to[name] = variable{values: field.item(0)}
 		// In AWS's guide, the suffix .1 selects the second value.
 		for i := range maxItems {
-			to[name+"."+strconv.Itoa(i)] = variable{values: field.item(i), needsLevel5: true}
+			to[name+"."+strconv.Itoa(i)] = variable{values: field.item(i)}
 		}
 	}
 	availableKeys := func(f *Facts) (names []string) {
@@ -120,7 +113,7 @@ func addCertificateVariables(to map[string]variable) {
 		}
 		return names
 	}
-	to["iot:certificate.availablekeys"] = variable{values: availableKeys, needsLevel5: true}
+	to["iot:certificate.availablekeys"] = variable{values: availableKeys}
 }
 
 // valuesFor returns the field's values in a client's certificate. It parses the certificate's

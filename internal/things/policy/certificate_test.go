@@ -153,22 +153,3 @@ func TestConditionsOnTheConnection(t *testing.T) {
 		}
 	}
 }
-
-func TestWhichPoliciesAnEarlierReleaseCannotParse(t *testing.T) {
-	t.Parallel()
-	for condition, want := range map[string]bool{
-		`"StringLike":{"iot:Certificate.Subject.State.List":"${iot:ClientId}"}`: false,
-		`"StringLike":{"iot:Certificate.SubjectAlternativeName.DNSName":"a"}`:   false,
-		`"StringLike":{"iot:Certificate.Subject.AlternativeName.DNSName":"a"}`:  true,
-		`"StringLike":{"iot:Certificate.Subject.State.1":"a"}`:                  true,
-		`"StringLike":{"iot:Certificate.Subject.Title":"a"}`:                    true,
-		`"StringLike":{"iot:ClientId":"${iot:CertificateId}"}`:                  true,
-		`"StringLike":{"iot:ClientId":[]}`:                                      true,
-		`"StringLikeIfExists":{"iot:ClientId":"a"}`:                             true,
-		`"Null":{"iot:ClientId":true}`:                                          true,
-	} {
-		if got := parseCondition(t, condition).NeedsLevel5(); got != want {
-			t.Errorf("%s: got %v", condition, got)
-		}
-	}
-}

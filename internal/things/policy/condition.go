@@ -24,26 +24,17 @@ type condition struct {
 	ifExists bool
 	// ignoreCase is true if values are compared without regard to case.
 	ignoreCase bool
-	// needsLevel5 is true if release 0.3.0 would refuse the condition.
-	needsLevel5 bool
-	// isOnTopic is true if the condition tests the topic of a direct message.
-	isOnTopic bool
 	// patterns are the policy's values for an operator on strings or Booleans.
 	patterns []template
 	// networks are the policy's values for IpAddress and NotIpAddress.
 	networks []netip.Prefix
 }
 
-// level4Operators are the operators that release 0.3.0 knows.
-var level4Operators = []string{
+var operators = []string{
 	"Bool", "StringEquals", "StringNotEquals", "StringLike", "StringNotLike", "IpAddress",
-	"NotIpAddress",
+	"NotIpAddress", "StringEqualsIgnoreCase", "StringNotEqualsIgnoreCase", "ArnEquals",
+	"ArnNotEquals", "ArnLike", "ArnNotLike", "Null",
 }
-
-var operators = slices.Concat(level4Operators, []string{
-	"StringEqualsIgnoreCase", "StringNotEqualsIgnoreCase", "ArnEquals", "ArnNotEquals", "ArnLike",
-	"ArnNotLike", "Null",
-})
 
 func parseConditions(text []byte) (all []condition, _ error) {
 	byOperator, err := parseObject(text)
@@ -77,8 +68,8 @@ func parseCondition(operator, key string, text []byte) (c condition, err error) 
 	c.negated = strings.Contains(operator, "Not")
 	c.forAll = c.forAll || c.negated && !forAny
 	c.ignoreCase = strings.HasSuffix(operator, "IgnoreCase")
-	c.isOnTopic = strings.EqualFold(key, "iot:Topic")
-	if c.isOnTopic { // It is only the key of a condition, so no pattern can have it.
+	// iot:Topic is only the key of a condition, so no pattern can have it.
+	if strings.EqualFold(key, "iot:Topic") {
 		c.variable = singleValued(func(f *Facts) string { return f.Topic })
 	} else {
 		c.variable, err = parseVariable(key)
@@ -91,8 +82,6 @@ func parseCondition(operator, key string, text []byte) (c condition, err error) 
 	}
 	// An empty list with ForAllValues: requires that the variable has no value.
 	isEmpty := string(text) == "[]"
-	c.needsLevel5 = isEmpty || c.ifExists || c.variable.needsLevel5 ||
-		!slices.Contains(level4Operators, operator)
 	if operator == "Null" {
 		c.variable = isMissing(c.variable)
 	}
@@ -140,7 +129,6 @@ func (c *condition) addValue(operator, value string) error {
 	// As in IAM, ArnEquals has wildcards too.
 	wildcards := strings.HasSuffix(operator, "Like") || strings.HasPrefix(operator, "Arn")
 	t, err := parseTemplate(value, wildcards)
-	c.needsLevel5 = c.needsLevel5 || t.needsLevel5()
 	c.patterns = append(c.patterns, t)
 	return err
 }

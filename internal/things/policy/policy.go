@@ -27,21 +27,6 @@ type Policy struct {
 	statements []*statement
 }
 
-// NeedsLevel5 reports whether a node of release 0.3.0 would fail to parse the policy.
-func (p *Policy) NeedsLevel5() bool {
-	return slices.ContainsFunc(p.statements, func(s *statement) bool {
-		return slices.ContainsFunc(s.resources, template.needsLevel5) ||
-			slices.ContainsFunc(s.conditions, func(c condition) bool { return c.needsLevel5 })
-	})
-}
-
-// HasTopicCondition reports whether the policy tests iot:Topic, which release 0.5.0 does not know.
-func (p *Policy) HasTopicCondition() bool {
-	return slices.ContainsFunc(p.statements, func(s *statement) bool {
-		return slices.ContainsFunc(s.conditions, func(c condition) bool { return c.isOnTopic })
-	})
-}
-
 // statement is one parsed statement of a policy. It allows or denies some actions, such as
 // iot:Publish, on some resources, such as topics.
 type statement struct {

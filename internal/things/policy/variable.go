@@ -58,19 +58,11 @@ type variable struct {
 	values func(*Facts) []string
 	// isResource is true if the values are resources, which a policy writes as ARNs.
 	isResource bool
-	// needsLevel5 is true if release 0.3.0 does not know the variable.
-	needsLevel5 bool
 }
 
 // singleValued turns a function with one result into a variable.
 func singleValued(value func(*Facts) string) variable {
 	return variable{values: func(f *Facts) []string { return []string{value(f)} }}
-}
-
-// sinceLevel5 marks a variable that release 0.3.0 does not know.
-func sinceLevel5(v variable) variable {
-	v.needsLevel5 = true
-	return v
 }
 
 // variables has the variables by their names in lower case.
@@ -92,17 +84,13 @@ var variables = func() map[string]variable {
 			text, _ := f.Address.MarshalText()
 			return string(text)
 		}),
-		"iot:certificateid": sinceLevel5(singleValued(func(f *Facts) string {
-			return f.CertificateID
-		})),
-		"iot:domainname": sinceLevel5(singleValued(func(f *Facts) string {
-			return f.DomainName
-		})),
-		"iot:connectattributes": sinceLevel5(variable{values: connectAttributes}),
-		"iot:lastwilltopic":     sinceLevel5(variable{values: willResource, isResource: true}),
+		"iot:certificateid":     singleValued(func(f *Facts) string { return f.CertificateID }),
+		"iot:domainname":        singleValued(func(f *Facts) string { return f.DomainName }),
+		"iot:connectattributes": {values: connectAttributes},
+		"iot:lastwilltopic":     {values: willResource, isResource: true},
 	}
 	// Some examples in AWS's guide have this spelling.
-	all["iot:thing.thingname"] = sinceLevel5(all["iot:connection.thing.thingname"])
+	all["iot:thing.thingname"] = all["iot:connection.thing.thingname"]
 	addCertificateVariables(all)
 	return all
 }()
@@ -198,11 +186,6 @@ func parseTemplate(text string, wildcards bool) (t template, _ error) {
 			t.variables = append(t.variables, v)
 		}
 	}
-}
-
-// needsLevel5 reports whether the template has a variable that release 0.3.0 does not know.
-func (t template) needsLevel5() bool {
-	return slices.ContainsFunc(t.variables, func(v variable) bool { return v.needsLevel5 })
 }
 
 // maxValue is the length of the longest value of a variable.

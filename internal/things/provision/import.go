@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -21,9 +20,6 @@ type TemplateImport struct {
 func (p *Provisioning) ImportProvisioningTemplate(
 	c iot.Call, in *TemplateImport,
 ) (iot.Object, error) {
-	if err := p.shards.Require(clusterlevel.ThingsOf040, "The import of templates"); err != nil {
-		return nil, err
-	}
 	if err := p.checkNewTemplate(c, &in.NewTemplate); err != nil || in.DryRun {
 		return nil, err
 	}

@@ -11,7 +11,6 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/reach"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
@@ -248,13 +247,6 @@ func (p *Provisioning) checkBody(text string) error {
 	if err != nil {
 		return err
 	}
-	if b.needsLevel5() {
-		const feature = "BillingGroup, ThingPrincipalType, OverrideSettings for Status, and " +
-			"undeclared parameters"
-		if err := p.shards.Require(clusterlevel.ThingsOf040, feature); err != nil {
-			return err
-		}
-	}
 	return b.checkPolicies(p.registry.CheckPolicy)
 }
 
@@ -262,11 +254,7 @@ func (p *Provisioning) checkBody(text string) error {
 func (p *Provisioning) checkNewTemplate(c iot.Call, in *NewTemplate) error {
 	var failure iot.FirstError
 	failure.Add(iot.TemplateName.Check(in.Name))
-	switch in.Type {
-	case "", fleetProvisioning:
-	case justInTime:
-		failure.Add(p.shards.Require(clusterlevel.ThingsOf040, "templates of the type JITP"))
-	default:
+	if in.Type != "" && in.Type != fleetProvisioning && in.Type != justInTime {
 		failure.Add(iot.InvalidRequest.Errorf("expected the type %s or %s, not %.40q",
 			fleetProvisioning, justInTime, in.Type))
 	}
@@ -294,11 +282,6 @@ func (p *Provisioning) UpdateProvisioningTemplate(
 ) (iot.Object, error) {
 	if err := p.checkHook(c, in.Hook); err != nil {
 		return nil, err
-	}
-	if in.DefaultVersion != 0 && in.DefaultVersion != firstVersion {
-		if err := p.requireVersions(); err != nil {
-			return nil, err
-		}
 	}
 	return nil, p.putTemplateOp.Do(c, in.Name, &NewTemplate{TemplateChange: *in})
 }

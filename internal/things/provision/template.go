@@ -63,9 +63,6 @@ type templateBody struct {
 		// OverrideSettings matter only for a thing or a certificate.
 		OverrideSettings overrideSettings
 	}
-
-	// hasUndeclared is true if a Ref names a parameter that the text does not declare.
-	hasUndeclared bool
 }
 
 // declaration describes a parameter of a template.
@@ -166,18 +163,6 @@ func (b *templateBody) check() error {
 	return b.checkFunctions(b.DeviceConfiguration)
 }
 
-// needsLevel5 reports whether a node of release 0.3.0 would fail to parse the template.
-func (b *templateBody) needsLevel5() bool {
-	for _, r := range b.Resources {
-		_, hasBillingGroup := r.Properties["BillingGroup"]
-		_, hasPrincipalType := r.Properties["ThingPrincipalType"]
-		if hasBillingGroup || hasPrincipalType || r.OverrideSettings.Status != "" {
-			return true
-		}
-	}
-	return b.hasUndeclared
-}
-
 // checkPolicies calls check for the documents that do not depend on parameters. A request checks
 // the others.
 func (b *templateBody) checkPolicies(check func(*registry.NewPolicy) error) error {
@@ -234,7 +219,6 @@ func (b *templateBody) declare(argument any) error {
 		b.Parameters = make(map[string]declaration)
 	}
 	b.Parameters[name] = declaration{}
-	b.hasUndeclared = true
 	return nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -113,10 +112,6 @@ func deleteVersion(tx *shard.Tx, id int) error {
 	return nil
 }
 
-func (p *Provisioning) requireVersions() error {
-	return p.shards.Require(clusterlevel.ThingsOf040, "versions of provisioning templates")
-}
-
 // NewVersion has the parameters of the API call CreateProvisioningTemplateVersion.
 type NewVersion struct {
 	TemplateName
@@ -130,9 +125,6 @@ type NewVersion struct {
 func (p *Provisioning) CreateProvisioningTemplateVersion(
 	c iot.Call, in *NewVersion,
 ) (iot.Object, error) {
-	if err := p.requireVersions(); err != nil {
-		return nil, err
-	}
 	if err := p.checkBody(in.Body); err != nil {
 		return nil, err
 	}
@@ -220,9 +212,6 @@ func (p *Provisioning) DeleteProvisioningTemplateVersion(
 ) (iot.Object, error) {
 	id, err := in.number()
 	if err != nil {
-		return nil, err
-	}
-	if err := p.requireVersions(); err != nil {
 		return nil, err
 	}
 	return nil, p.deleteVersionOp.Do(c, in.Name, id)

@@ -3,7 +3,6 @@ package registry
 import (
 	"slices"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -184,11 +183,6 @@ func (r *attachmentService) AttachThingPrincipal(c iot.Call, in *Attachment) (io
 		return nil, err
 	}
 	exclusive := in.Type == ExclusiveThing
-	if exclusive {
-		if err := r.shards.Require(clusterlevel.ThingsOf040, "exclusive things"); err != nil {
-			return nil, err
-		}
-	}
 	p, err := readPrincipal(r.shards, c, in.Principal)
 	if err != nil {
 		return nil, err

@@ -5,7 +5,6 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 	"github.com/uniomq/unio/internal/transport/certs"
@@ -202,9 +201,6 @@ func (r *caService) ImportCACertificate(c iot.Call, in *NewCA) (iot.Object, erro
 
 // checkNewCA checks what needs no stored data, and returns the CA's certificate.
 func (r *caService) checkNewCA(in *NewCA) (*x509.Certificate, error) {
-	if err := r.shards.Require(clusterlevel.ThingsOf040, "CA certificates"); err != nil {
-		return nil, err
-	}
 	if in.Mode != "" && in.Mode != modeDefault && in.Mode != modeSNIOnly {
 		return nil, iot.InvalidRequest.Errorf(
 			"expected the certificateMode DEFAULT or SNI_ONLY, not %.40q", in.Mode)
@@ -313,17 +309,11 @@ func (r *caService) UpdateCACertificate(c iot.Call, in *CAChange) (iot.Object, e
 			return nil, err
 		}
 	}
-	if err := r.shards.Require(clusterlevel.ThingsOf040, "CA certificates"); err != nil {
-		return nil, err
-	}
 	return nil, r.updateCA.Do(c, in.ID, in)
 }
 
 // DeleteCACertificate deletes a CA that is not active. Its certificates stay registered.
 func (r *caService) DeleteCACertificate(c iot.Call, in *CertificateID) (iot.Object, error) {
-	if err := r.shards.Require(clusterlevel.ThingsOf040, "CA certificates"); err != nil {
-		return nil, err
-	}
 	return nil, r.deleteCA.Do(c, in.ID, false)
 }
 

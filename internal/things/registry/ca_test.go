@@ -175,22 +175,3 @@ func TestWhoMayRegisterJustInTime(t *testing.T) {
 		}
 	})
 }
-
-func TestAnEarlierNodeGetsNothingThatItWouldLose(t *testing.T) {
-	t.Parallel()
-	run(t, "level 4", func(s *thingstest.Site) {
-		s.Shards.SetClusterLevel(func() int { return 4 })
-		device := issue(s, "device", newCA(s))
-		const document = `{"Statement":{"Effect":"Allow","Action":"*",` +
-			`"Resource":"arn:aws:iot:r:1:topic/${iot:CertificateId}"}}`
-		s.Script(registerCA+` -> InvalidRequest
-			GetRegistrationCode {} -> InvalidRequest
-			CreatePolicy {$P,"policyDocument":%q} -> InvalidRequest
-			CreatePolicy {$P,$DOCUMENT}
-			RegisterCertificateWithoutCA {"certificatePem":%q}
-			ListCertificates {} -> {"certificates":[{"certificateMode":"DEFAULT"}]}
-			CreateThing {$A}
-			AttachThingPrincipal {$A,"principal":"user/ann","thingPrincipalType":"EXCLUSIVE_THING"}
-				-> InvalidRequest`, document, device.CertPEM())
-	})
-}

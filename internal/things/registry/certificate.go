@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/transport/certs"
 )
@@ -164,12 +163,8 @@ func (r *certificateService) RegisterCertificateWithoutCA(
 	if err != nil {
 		return nil, err
 	}
-	// Below level 5 the mode is not stored, because an older node would drop it.
 	return r.addCertificate(c, cert,
-		&Principal{
-			Status:  cmp.Or(in.Status, in.status()),
-			SNIOnly: r.shards.Supports(clusterlevel.ThingsOf040),
-		})
+		&Principal{Status: cmp.Or(in.Status, in.status()), SNIOnly: true})
 }
 
 // parse returns the certificate of a request, and that of its issuer if the request has one.

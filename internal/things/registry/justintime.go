@@ -10,7 +10,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/uniomq/unio/internal/lib/clock"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 	"github.com/uniomq/unio/internal/transport/certs"
@@ -93,7 +92,7 @@ func (r *applicantService) FindApplicant(
 		}
 		der = decodePEM(record.PEM)
 	}
-	if der == nil || len(der) > maxPEM || !r.shards.Supports(clusterlevel.ThingsOf040) {
+	if der == nil || len(der) > maxPEM {
 		return nil, nil
 	}
 	cert, err := x509.ParseCertificate(der)

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 	"github.com/uniomq/unio/store"
@@ -27,10 +26,6 @@ func (r *attachmentService) changeThings(tx *shard.Tx, p *Principal, change list
 	isFull := len(p.Things) >= maxThings
 	if slices.Contains(p.Things, change.Name) || !isFull && p.OverflowCount == 0 {
 		return change.apply(&p.Things, maxThings, "things of a certificate")
-	}
-	if change.Add && !r.shards.Supports(clusterlevel.ThingsOf040) {
-		return iot.LimitExceeded.Errorf("a certificate can have at most %d things while a node of "+
-			"the cluster has an earlier release: upgrade all nodes first", maxThings)
 	}
 	p.OverflowCount += changeOverflow(tx, change)
 	return nil

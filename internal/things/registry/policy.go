@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/policy"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -79,18 +78,8 @@ func (r *policyService) CheckPolicy(p *NewPolicy) error {
 	if err := iot.PolicyName.Check(p.Name); err != nil {
 		return err
 	}
-	parsed, err := policy.Parse(p.Name, p.Document)
-	if err != nil {
-		return err
-	}
-	if parsed.HasTopicCondition() {
-		return r.shards.Require(clusterlevel.TopicConditions, "the condition key iot:Topic")
-	}
-	if parsed.NeedsLevel5() {
-		return r.shards.Require(clusterlevel.ThingsOf040,
-			"a variable or a condition of this policy")
-	}
-	return nil
+	_, err := policy.Parse(p.Name, p.Document)
+	return err
 }
 
 // VersionID has the parameters of the API calls about one version.

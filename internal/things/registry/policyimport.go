@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -33,9 +32,6 @@ type ImportedVersion struct {
 
 // ImportPolicy creates a policy, or replaces all its versions at once. The versions keep their ids.
 func (r *policyService) ImportPolicy(c iot.Call, in *PolicyImport) (iot.Object, error) {
-	if err := r.shards.Require(clusterlevel.ThingsOf040, "The import of policies"); err != nil {
-		return nil, err
-	}
 	if len(in.Versions) > maxVersions {
 		return nil, iot.VersionsExceeded.Errorf("a policy has at most %d versions", maxVersions)
 	}

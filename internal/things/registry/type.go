@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -145,9 +144,6 @@ func (r *typeService) CreateThingType(c iot.Call, in *NewType) (iot.Object, erro
 
 // UpdateThingType replaces those properties of a type that are given.
 func (r *typeService) UpdateThingType(c iot.Call, in *NewType) (iot.Object, error) {
-	if err := r.shards.Require(clusterlevel.ThingsOf040, "UpdateThingType"); err != nil {
-		return nil, err
-	}
 	return nil, r.updateType.Do(c, in.Name, in.Properties)
 }
 

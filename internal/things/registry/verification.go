@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -56,18 +55,12 @@ func (r *caService) registerVerificationOps() {
 // GetRegistrationCode returns the common name for verification certificates. It stays the same
 // until it is deleted.
 func (r *caService) GetRegistrationCode(c iot.Call, _ *struct{}) (iot.Object, error) {
-	if err := r.shards.Require(clusterlevel.ThingsOf040, "CA certificates"); err != nil {
-		return nil, err
-	}
 	code, err := r.ensureCode.Do(c, registrationCodeKey, struct{}{})
 	return iot.Object{"registrationCode": code}, err
 }
 
 // DeleteRegistrationCode invalidates the code. It also succeeds if there is none.
 func (r *caService) DeleteRegistrationCode(c iot.Call, _ *struct{}) (iot.Object, error) {
-	if err := r.shards.Require(clusterlevel.ThingsOf040, "CA certificates"); err != nil {
-		return nil, err
-	}
 	return nil, r.deleteCode.Do(c, registrationCodeKey, struct{}{})
 }
 

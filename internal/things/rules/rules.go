@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/topicrule"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
@@ -75,12 +74,9 @@ func (r *Rules) DeleteTopicRule(c iot.Call, in *Name) (iot.Object, error) {
 	return r.change(in.Name, func() error { return r.Store.Delete(c, c.Tenant, in.Name) })
 }
 
-// change checks the name of a rule and the level of the cluster, and then changes the Store.
+// change checks the name of a rule, and then changes the Store.
 func (r *Rules) change(name string, apply func() error) (iot.Object, error) {
 	if err := ruleName.Check(name); err != nil {
-		return nil, err
-	}
-	if err := r.shards.Require(clusterlevel.ThingsOf040, "topic rules"); err != nil {
 		return nil, err
 	}
 	return nil, asAWSError(apply())

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
 )
@@ -62,22 +61,8 @@ type Import struct {
 // can be repeated while both sides are in use: a value that the source has not changed since the
 // last import stays as it is here, and the version never goes down.
 func (sh *Shadows) ImportThingShadow(c iot.Call, in *Import) (iot.Object, error) {
-	if err := sh.shards.Require(clusterlevel.ThingsOf040, "The import of shadows"); err != nil {
-		return nil, err
-	}
 	if err := (&Request{Thing: in.Thing, Name: in.Name}).check(); err != nil {
 		return nil, err
-	}
-	// The owner of the thing may know neither Absent nor Seen.
-	if !sh.shards.Supports(clusterlevel.ThingsOf050) {
-		in.Seen = nil
-		if in.Absent && in.DryRun {
-			return iot.Object{"result": Deleted}, nil
-		}
-		if in.Absent {
-			_, err := sh.Do(c, Request{Thing: in.Thing, Name: in.Name, Operation: Delete})
-			return iot.Object{"result": Deleted}, err
-		}
 	}
 	answer, err := sh.importOp.Do(c, in.Thing, in)
 	result, mark, isOutdated := strings.Cut(answer, " ")

@@ -31,7 +31,7 @@ func withShards(t *testing.T, handle shard.Handler, play func(*broker.Broker, *s
 	if err := b.Start(broker.Options{Services: []*broker.Service{mailboxes}}); err != nil {
 		t.Fatal(err)
 	}
-	s.Start(mailboxes, handle, func() error { return nil })
+	s.Start(mailboxes, handle)
 	play(b, s)
 	s.Close()
 	if err := b.Shutdown(t.Context()); err != nil {

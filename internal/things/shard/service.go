@@ -65,8 +65,6 @@ type Service struct {
 	space recordSpace
 	// tenantLimits bounds the work and the memory of each tenant on this node.
 	tenantLimits tenantLimits
-	// clusterLevel returns the cluster's level, or 0 without a cluster.
-	clusterLevel func() int
 
 	// calls has a channel for each shard, which hands calls of Ops to the shard's worker.
 	calls []chan *shardCalls
@@ -89,7 +87,7 @@ type Service struct {
 func New(log *slog.Logger, b *broker.Broker, v *sharded.Values) *Service {
 	s := &Service{
 		faults: make(map[string]error),
-		log:    log, broker: b, values: v, stop: func() {}, clusterLevel: func() int { return 0 },
+		log:    log, broker: b, values: v, stop: func() {},
 		ops: make(map[string]func(*Tx, json.RawMessage) (any, error)),
 	}
 	s.opRequest = sharded.Add(v, "things", func(r opCall) string { return r.Key }, s.serveOps)
@@ -104,9 +102,8 @@ func New(log *slog.Logger, b *broker.Broker, v *sharded.Values) *Service {
 // A Handler answers a request from a mailbox. It sets the tenant and the key of tx.
 type Handler func(tx *Tx, m *store.Message)
 
-// Start returns when the shards that this node owns take requests, or have failed once. In a
-// cluster nothing is stored while ready returns an error.
-func (s *Service) Start(mailboxes *broker.Service, handle Handler, ready func() error) {
+// Start returns when the shards that this node owns take requests, or have failed once.
+func (s *Service) Start(mailboxes *broker.Service, handle Handler) {
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	var opening sync.WaitGroup
@@ -123,12 +120,7 @@ func (s *Service) Start(mailboxes *broker.Service, handle Handler, ready func() 
 			opening.Add(1)
 			w.onOpened = sync.OnceFunc(opening.Done)
 		}
-		s.goroutines.Go(func() {
-			for ready() != nil && clock.Sleep(ctx, time.Second) {
-				continue
-			}
-			s.broker.RunOnOne(ctx, w.mailboxID, w.run)
-		})
+		s.goroutines.Go(func() { s.broker.RunOnOne(ctx, w.mailboxID, w.run) })
 	}
 	s.started.Store(true)
 	opening.Wait()

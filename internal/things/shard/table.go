@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/uniomq/unio/internal/cluster/sharded"
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/format"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/store"
@@ -215,7 +214,7 @@ func (t Table[T]) List(
 // Remove deletes records without a transaction on them. Use it only for records that nothing
 // changes any more.
 func (t Table[T]) Remove(s *Service, c iot.Call, keys ...string) error {
-	if c.Tenant != "" && s.Started() && s.Supports(clusterlevel.ThingsOf040) {
+	if c.Tenant != "" && s.Started() {
 		// Only the workers of the shards count the space of a tenant's records.
 		_, err := s.removeOp.DoAll(c, keys, t.storeName(c.Tenant))
 		return err

@@ -33,7 +33,7 @@ func TestATimerGoesOnSoonAfterACallThatHasWaited(t *testing.T) {
 		if err := b.Start(broker.Options{}); err != nil {
 			t.Fatal(err)
 		}
-		s.Start(broker.NewService("things", nil), nil, func() error { return nil })
+		s.Start(broker.NewService("things", nil), nil)
 		if err := set.Do(iot.Call{Context: t.Context()}, "key", 1); err != nil {
 			t.Error(err)
 		} else if first := <-ended; (<-ended).Sub(first)-wait > 2*time.Second {
@@ -67,7 +67,7 @@ func TestATenantWithSlowTimersDelaysNoOther(t *testing.T) {
 		if err := b.Start(broker.Options{}); err != nil {
 			t.Fatal(err)
 		}
-		s.Start(broker.NewService("things", nil), nil, func() error { return nil })
+		s.Start(broker.NewService("things", nil), nil)
 		for _, tenant := range []string{"greedy", "quiet"} {
 			if err := set.Do(iot.Call{Context: t.Context(), Tenant: tenant}, "key", 1); err != nil {
 				t.Fatal(err)

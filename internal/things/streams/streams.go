@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/registry"
 	"github.com/uniomq/unio/internal/things/s3"
@@ -175,9 +174,6 @@ func (s *Streams) define(
 	if err := in.check(); err != nil {
 		return nil, err
 	}
-	if err := s.shards.Require(clusterlevel.ThingsOf040, "file streams"); err != nil {
-		return nil, err
-	}
 	record := &stream{ChangeID: registry.NewID(), Description: in.Description, RoleARN: in.RoleARN}
 	for _, f := range in.Files {
 		part, err := s.store.Read(c, f.Object, "", 0, 1)
@@ -249,8 +245,5 @@ func (s *Streams) ListStreams(c iot.Call, in *Query) (iot.Object, error) {
 
 // DeleteStream deletes a stream. Its objects stay in the store.
 func (s *Streams) DeleteStream(c iot.Call, in *StreamID) (iot.Object, error) {
-	if err := s.shards.Require(clusterlevel.ThingsOf040, "file streams"); err != nil {
-		return nil, err
-	}
 	return nil, s.deleteOp.Do(c, in.ID, struct{}{})
 }

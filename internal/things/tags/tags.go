@@ -8,7 +8,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/uniomq/unio/internal/lib/clusterlevel"
 	"github.com/uniomq/unio/internal/lib/lazyregexp"
 	"github.com/uniomq/unio/internal/things/iot"
 	"github.com/uniomq/unio/internal/things/shard"
@@ -138,7 +137,7 @@ func (t *Tags) Check(all []Tag) error {
 		}
 		seen[tag.Key] = true
 	}
-	return t.shards.Require(clusterlevel.ThingsOf040, "tags")
+	return nil
 }
 
 // Change removes the tags with some keys, and then sets others.

@@ -3500,9 +3500,9 @@ export interface components {
             next?: string;
             /**
              * Format: int64
-             * @description the subscribers of all these filters, across all pages; absent until all nodes of a cluster are upgraded
+             * @description the subscribers of all these filters, across all pages
              */
-            subscriptions?: number;
+            subscriptions: number;
             /**
              * Format: int64
              * @description approximate in a cluster with thousands of filters
@@ -3953,7 +3953,7 @@ export interface components {
             full: boolean;
             /**
              * Format: int64
-             * @description how many a node keeps, besides a tenth as many one-time clients; 0 until all nodes of a cluster are upgraded
+             * @description how many a node keeps, besides a tenth as many one-time clients
              */
             limit: number;
             /** @description cluster nodes that did not respond */
