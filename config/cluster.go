@@ -143,7 +143,7 @@ var clusterOptions = []Option{
 		"How many nodes keep a copy of each shard, that is, of each part of the stored data. "+
 			"With 3 replicas, one node can fail; with 5, two can. If the nodes have different "+
 			"values, the highest wins. If no node sets the option, there are 3 replicas, or 5 "+
-			"once five or more nodes store data. A cluster that release 0.2.0 created stays at 3.",
+			"once five or more nodes store data.",
 		func(c *Config) *int { return &c.Cluster.Replicas }),
 	{
 		Name: "cluster_secret_file", Kind: Text, Fixed: true,
