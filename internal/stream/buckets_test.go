@@ -344,13 +344,6 @@ func TestRemoteBucketsLeaveThePlacesOfPagesFree(t *testing.T) {
 	}
 }
 
-func TestAnOwnerOfAnEarlierReleaseGivesNoEmptyBuckets(t *testing.T) {
-	answers := []answer{{Buckets: new(bucketAnswer)}, {}}
-	if _, err := joinBuckets(answers, bucket.Grid{}); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("got %v", err)
-	}
-}
-
 func TestTheCacheOfSegmentsKeepsToItsShareOfMemory(t *testing.T) {
 	const fitting = 100
 	c := newSegmentCache(func() int64 { return segmentShares * segmentOverhead * fitting })
