@@ -78,7 +78,7 @@ var exceptions = []predicate{
 	// concepts.md: a feature does the same after a failover, while the subscriber stays connected.
 	{"published-again-after-failover", rules(duplicate), func(m *model, v *violation) bool {
 		first := v.earlier
-		return isUnstored(first) && v.publication.route != direct && m.setup.IsCluster(v.site) &&
+		return isUnstored(first) && v.publication.route != direct && m.beganInCluster(v) &&
 			!m.calm(v.site, first.At, first.At)
 	}},
 	// MQTT: at QoS 1 the broker sends a message again unless it has stored the acknowledgement.
@@ -177,7 +177,7 @@ var exceptions = []predicate{
 	{"queue-was-full", rules(falseRefusal), func(m *model, v *violation) bool {
 		earlier := *v.publication
 		earlier.earliest -= 2500 * time.Millisecond
-		return m.setup.IsCluster(v.site) && m.hasTrueCause(&earlier)
+		return m.beganInCluster(v) && m.hasTrueCause(&earlier)
 	}},
 	// cluster.md: a node that is lost, stalled or treated as failed can be removed.
 	{"stalled-node-removed", rules(history.WrongOperation), func(m *model, v *violation) bool {
@@ -233,7 +233,7 @@ var exceptions = []predicate{
 	// The will of the earlier one may then follow the messages of the later one.
 	{"cluster-1-connects", rules(evicted, outOfOrder), func(m *model, v *violation) bool {
 		if v.rule == evicted {
-			return m.setup.IsCluster(v.site) && isSimultaneous(v.connection)
+			return m.beganInCluster(v) && isSimultaneous(v.connection)
 		}
 		will, later := v.publication.message, v.other.message.Connection
 		return will.IsWill && m.setup.IsCluster(v.publication.publisher().Site) &&
@@ -243,7 +243,7 @@ var exceptions = []predicate{
 	// clock, and so do the first nodes after all have restarted. Where that is ahead, an older
 	// CONNECT counts as the later one, and where it is behind, a newer one as the earlier one.
 	{"clock-of-lone-node", rules(evicted), func(m *model, v *violation) bool {
-		return m.setup.IsCluster(v.site) &&
+		return m.beganInCluster(v) &&
 			(m.followsWronglyDated(v.connection) || m.isDatedTooEarly(v.connection))
 	}},
 	// Exception 2: a persistent session at QoS 0 misses messages while it moves, and may get one
@@ -252,7 +252,7 @@ var exceptions = []predicate{
 		sub := v.subscription
 		p := v.publication
 		if sub == nil || !sub.session.client.Persistent || sub.qosOf(p) > 0 ||
-			!m.setup.IsCluster(v.site) {
+			!m.beganInCluster(v) {
 			return false
 		}
 		if v.rule == lost {
@@ -263,7 +263,7 @@ var exceptions = []predicate{
 	// Exception 3: a message at QoS 2 may arrive a second time during a failover.
 	{"cluster-3-shared", rules(duplicate), func(m *model, v *violation) bool {
 		isShared := v.group != nil || m.mayHaveInherited(v) || wasJoining(v)
-		return isShared && m.setup.IsCluster(v.site) &&
+		return isShared && m.beganInCluster(v) &&
 			!m.calm(v.site, v.publication.earliest, v.at)
 	}},
 	// Exception 4: a clean start that cannot reach the owner of a persistent session keeps that.
@@ -277,7 +277,7 @@ var exceptions = []predicate{
 				}
 				conn = sub.session.connections[0] // It keeps its position in a stream, too.
 			}
-			return conn != nil && m.setup.IsCluster(v.site) && m.hadUnheardCleanStart(conn)
+			return conn != nil && m.beganInCluster(v) && m.hadUnheardCleanStart(conn)
 		},
 	},
 }

@@ -173,6 +173,14 @@ var repeatBorders = []border{
 		}
 		s.fault(plan.Kill, 1, either(which, 12.5, 13.5), 14)
 	}},
+	{"cluster-3-shared, which ends with the cluster", func(s stage, which side) {
+		s.cluster()
+		m := publish(s.join(plain), 2, 10)
+		for range 2 {
+			receive(subscribe(s.join(plain), "$share/g/a/#", 2), m, 2, 12)
+		}
+		s.fault(plan.Dissolve, 0, 8, either(which, 10.5, 9.5))
+	}},
 }
 
 // evict lets a client give up a CONNECT at node 0, and lose the next one as taken over.

@@ -65,6 +65,21 @@ func (tl *timeline) hadEver(before time.Duration, actions ...plan.Action) bool {
 	return tl.had(-never, before, actions...)
 }
 
+// beganInCluster reports whether the message of a violation, or else its connection, is from a
+// time at which its site was a cluster. A dissolved one has no exceptions for what comes later.
+func (tl *timeline) beganInCluster(v *violation) bool {
+	began := -never
+	if v.publication != nil {
+		began = v.publication.message.Sent
+	} else if v.connection != nil {
+		began = v.connection.Sent
+	}
+	isDissolved := slices.ContainsFunc(tl.Disturbances, func(d *history.Disturbance) bool {
+		return d.Do == plan.Dissolve && slices.Contains(d.Sites, v.site) && d.To < began
+	})
+	return tl.setup.IsCluster(v.site) && !isDissolved
+}
+
 // hasUncertainDate reports whether the cluster's date may have been wrong before a time. One wrong
 // clock has that effect only for a moment after all nodes have restarted.
 func (tl *timeline) hasUncertainDate(at time.Duration) bool {
@@ -199,6 +214,7 @@ var (
 		plan.Kill, plan.KillAll, plan.PowerCut, plan.Blackout, plan.WrongClock, plan.DiskFails,
 		plan.FlipBit, plan.EmptyDisk, plan.OldDisk, plan.Restore, plan.Restart, plan.Retire,
 		plan.Replace, plan.RemoveRunning, plan.StopAll, plan.BootAhead, plan.Upgrade,
+		plan.Dissolve,
 	}
 	// clockFaults give one node another clock than the others.
 	clockFaults = []plan.Action{plan.WrongClock, plan.SetClock}

@@ -48,6 +48,9 @@ const (
 	// StopAll stops the nodes of a cluster one after the other, Step.Amount apart, and starts all
 	// after Step.For.
 	StopAll Action = "stop-all"
+	// Dissolve stops the node once the others of its cluster are retired, makes a single broker of
+	// it, and starts that after Step.For.
+	Dissolve Action = "dissolve"
 )
 
 // The faults. Each lasts for Step.For.
@@ -159,6 +162,7 @@ var triggers = []trigger{
 	{RemoveRunning, 2, needsCluster | destroys},
 	{Rebalance, 4, needsCluster},
 	{StopAll, 4, needsCluster},
+	{Dissolve, 0, needsPatched}, // drawDissolution draws it.
 }
 
 func allActions() []Action {
@@ -167,6 +171,11 @@ func allActions() []Action {
 		all = append(all, t.action)
 	}
 	return all
+}
+
+// Dissolves reports whether a plan makes a single broker of its cluster.
+func (p *Plan) Dissolves() bool {
+	return slices.ContainsFunc(p.Steps, func(s Step) bool { return s.Do == Dissolve })
 }
 
 // NeedsPatchedRuntime reports whether a plan has something that Go's own runtime cannot simulate.

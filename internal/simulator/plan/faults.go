@@ -114,6 +114,26 @@ func (g *generator) drawUpgrades() {
 	}
 }
 
+// drawDissolution makes the cluster of each eighth seed end as a single broker, while its clients
+// go on. Its nodes have no faults, because two of them have no majority to spare. The first seeds,
+// which the gate plays, keep their faults.
+func (g *generator) drawDissolution() {
+	if g.options.Stock || !g.Setup.IsCluster(0) || g.Setup.Level != 0 || g.Seed%8 != 0 {
+		return
+	}
+	harmless := []Action{Create, Edit, Delete, Reload, BackUp, TargetRefuses, TargetHangs}
+	g.Steps = slices.DeleteFunc(g.Steps, func(s Step) bool {
+		return !slices.Contains(harmless, s.Do)
+	})
+	nodes := g.Perm(g.Setup.Sites[0])
+	for _, node := range nodes[1:] {
+		g.add(g.between(2*time.Second, 5*time.Second), Step{Do: Retire, Node: node})
+	}
+	at, down := g.between(g.length()*2/3, g.length()*5/6), g.between(0, 2*time.Second)
+	g.add(at, Step{Do: Dissolve, Node: nodes[0], For: Duration(down)})
+	g.moments = []time.Duration{at, at + down}
+}
+
 // drawPreemption makes the machines of half of the plans busy.
 func (g *generator) drawPreemption() {
 	if !g.options.Stock {

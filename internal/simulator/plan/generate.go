@@ -46,6 +46,7 @@ func Generate(seed uint64, o Options) *Plan {
 	g.drawPowerCuts()
 	g.drawBoots()
 	g.drawUpgrades()
+	g.drawDissolution()
 	g.drawClients()
 	g.drawRushes()
 	g.drawLastWords()

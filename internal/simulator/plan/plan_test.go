@@ -86,6 +86,7 @@ func TestParseSaysWhatIsWrong(t *testing.T) {
 		begin + `{"do": "explode"}]}`:                 "step 1, " + `{"at":"0s","do":"explode"}: there is no such`,
 		begin + `{"do": "publish", "client": "b"}]}`:  "expected one of the plan's clients",
 		begin + `{"do": "edit", "object": "q"}]}`:     "one of the plan's objects",
+		begin + `{"do": "dissolve"}]}`:                "expected the node of a cluster",
 		begin + `{"do": "kill", "node": 7}]}`:         "expected nodes from 0 to 0",
 		begin + `{"do": "kill", "for": "-1s"}]}`:      "expected no negative",
 		begin + "\n" + `{"do": "kill", "for": "1"}]}`: "line 2: expected a plan in JSON: expected a time",

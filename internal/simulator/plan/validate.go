@@ -147,6 +147,8 @@ func (p *Plan) validateStep(s *Step, c *Client) error {
 		return fmt.Errorf("expected nodes from 0 to %d", lastNode)
 	case min(s.At, s.For) < 0 || min(s.Repeat, s.Delay, s.Expiry, s.Padding) < 0:
 		return errors.New("expected no negative number or time")
+	case s.Do == Dissolve && !p.Setup.IsCluster(p.Setup.SiteOf(s.Node)):
+		return errors.New("expected the node of a cluster")
 	case ofClient:
 		return p.Setup.validatePacket(s, c)
 	}

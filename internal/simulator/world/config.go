@@ -70,7 +70,7 @@ func (n *node) configText(dir string) string {
 		l.add("rules_file %s", filepath.Join(dir, "rules"))
 	}
 	n.addLoginLines(&l, dir)
-	if setup.IsCluster(n.site) {
+	if setup.IsCluster(n.site) && !n.isDissolved.Load() {
 		n.addClusterLines(&l, dir)
 	}
 	for _, space := range plan.Spaces {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/uniomq/unio/internal/brokerpart"
@@ -35,6 +36,8 @@ type node struct {
 	host  *simnet.Host
 	disk  *simdisk.Disk
 	api   *adminClient
+
+	isDissolved atomic.Bool // Its configuration has no lines for a cluster.
 
 	mu  sync.Mutex
 	run *run // It is nil while the server is meant to be down.

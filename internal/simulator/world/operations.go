@@ -56,6 +56,8 @@ func (w *world) operate(n *node, s plan.Step) error {
 		w.join()
 	case plan.Drain, plan.Retire:
 		return w.drain(n, s)
+	case plan.Dissolve:
+		return w.dissolve(n, s.For)
 	case plan.Replace:
 		n.upgrade() // The level may rise while the node is no member.
 		return n.whileDown(kill, s.For, func() error {
@@ -284,13 +286,24 @@ func (w *world) askOther(n *node, request func(*adminClient, nodeInfo) error) er
 }
 
 // drain takes a node out of service, and then resumes or removes it. The operator drains one node
-// at a time, and only while three are left to count on.
+// at a time, and only while three are left to count on. If the cluster is to be dissolved, each
+// node waits for its turn, and one is enough to remain.
 func (w *world) drain(n *node, s plan.Step) error {
-	if !w.draining.CompareAndSwap(false, true) {
-		return errSkipped
+	patience, fewest := time.Duration(0), 3
+	if w.plan.Dissolves() {
+		patience, fewest = operatorPatience, 2
+	}
+	takeTurn := func() error {
+		if !w.draining.CompareAndSwap(false, true) {
+			return errSkipped
+		}
+		return nil
+	}
+	if err := poll(100*time.Millisecond, patience, takeTurn); err != nil {
+		return err
 	}
 	defer w.draining.Store(false)
-	if members := w.members(n.site); len(members) < 3 || !slices.Contains(members, n) {
+	if members := w.members(n.site); len(members) < fewest || !slices.Contains(members, n) {
 		return errSkipped
 	}
 	err := w.askOther(n, func(api *adminClient, info nodeInfo) error {
