@@ -109,7 +109,7 @@ func TestLeftoverParcelsArriveOnceAndMakeNoCluster(t *testing.T) {
 	}
 	n.restart()
 	if owned, version := n.Shards(); n.InCluster() || owned != store.AllShards || version != 0 {
-		t.Errorf("in a cluster: %t, with the shards %x of version %d", n.InCluster(), owned, version)
+		t.Errorf("in a cluster: %t, shards: %x, version: %d", n.InCluster(), owned, version)
 	}
 	n.restart()
 	n.expect("served", "2")

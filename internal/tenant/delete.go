@@ -78,7 +78,7 @@ func (ts *Tenants) runDeletions(ctx context.Context) {
 			return
 		}
 		pause := sweepInterval
-		if version != 0 || sweptHour.IsZero() {
+		if ts.opts.Broker.InCluster() || sweptHour.IsZero() {
 			pause = pollInterval
 		}
 		select {
